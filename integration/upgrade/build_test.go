@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kolkstreams/kolk/integration/maven"
@@ -18,9 +19,10 @@ const root = "../.."
 
 // commits has the full hash of each release: a server gives out a commit by no other name.
 var commits = map[string]string{
-	"098006a": "098006a3fc23689f95c12ec64d9d416eadbe7adf",
-	"96d1b14": "96d1b14c677af1e7d152c3db14bf99a0fe57e6fa",
-	"598abfd": "598abfd1112113cd9b24b0f9dcaf65c268976e74",
+	"098006a":  "098006a3fc23689f95c12ec64d9d416eadbe7adf",
+	"96d1b14":  "96d1b14c677af1e7d152c3db14bf99a0fe57e6fa",
+	"598abfd":  "598abfd1112113cd9b24b0f9dcaf65c268976e74",
+	"0fb7daf8": "0fb7daf8c047c23c8b6245a7a7b56bf3a1b67ed1",
 }
 
 func must(t *testing.T, err error) {
@@ -41,7 +43,7 @@ func command(dir, name string, args ...string) error {
 
 // buildMain builds the program against the working tree.
 func buildMain(t *testing.T) string {
-	binary := filepath.Join(t.TempDir(), "main")
+	binary := filepath.Join(t.TempDir(), everystate.Main)
 	must(t, command(".", "go", "build", "-o", binary, "./program"))
 	return binary
 }
@@ -80,9 +82,19 @@ func buildRelease(t *testing.T, release string) string {
 		must(t, os.WriteFile(filepath.Join(dir, name), text, 0o644))
 	}
 	unfinished := fmt.Sprint(binary, ".", os.Getpid())
-	must(t, command(dir, "go", "build", "-buildvcs=false", "-o", unfinished, "./program"))
+	must(t, command(dir, "go", "build", "-buildvcs=false", quickCompile, "-ldflags=-w", "-o", unfinished, "./program"))
 	must(t, os.Rename(unfinished, binary))
 	return binary
+}
+
+// quickCompile turns optimisations off for the release's own packages. The others keep their flags,
+// so those that main has too come from the build cache.
+const quickCompile = "-gcflags=github.com/kolkstreams/kolk/...=-N -l -dwarf=false"
+
+// buildOf returns the release of a binary, or everystate.Main.
+func buildOf(binary string) string {
+	build, _, _ := strings.Cut(filepath.Base(binary), "-")
+	return build
 }
 
 // checkOut returns a directory with the files of a commit.

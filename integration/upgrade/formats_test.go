@@ -1,10 +1,11 @@
 package upgrade
 
 import (
+	"regexp"
 	"slices"
 	"strings"
+	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 )
 
@@ -26,10 +27,47 @@ func (r *run) checkFormats(output []string) []string {
 		}
 		return ok
 	})
+	mode := r.repeats()
+	if mode == repeatedRecords { // each format has its own repartition topic, and so its own repeats
+		for format, lines := range results {
+			results[format] = eventsOf(lines)
+		}
+	}
+	want := results["plain"]
+	if mode != noRepeats {
+		want = slices.Compact(want)
+	}
 	for _, format := range []string{"avro-record", "avro-bytes", "protobuf", "json-schema"} {
-		if diff := cmp.Diff(results["plain"], results[format]); diff != "" || len(results[format]) == 0 {
+		if diff := mode.diff(want, results[format]); diff != "" || len(results[format]) == 0 {
 			r.t.Errorf("%s has %d results (-plain +got):\n%s", format, len(results[format]), diff)
 		}
 	}
 	return output
+}
+
+var event = regexp.MustCompile(`[abc](\d+|-late|-kill|-end)`)
+
+// eventsOf returns each key with each distinct event of its longest concatenation, sorted.
+func eventsOf(results []string) (events []string) {
+	longest := make(map[string]string)
+	for _, line := range results {
+		key, value, _ := strings.Cut(line, " ")
+		if len(value) > len(longest[key]) {
+			longest[key] = value
+		}
+	}
+	for key, value := range longest {
+		for _, e := range event.FindAllString(value, -1) {
+			events = append(events, key+" "+e)
+		}
+	}
+	slices.Sort(events)
+	return slices.Compact(events)
+}
+
+func TestEventsIgnoreRepeatsButNotLostState(t *testing.T) {
+	got := eventsOf([]string{"A a1", "A a1a1", "A a1a1b-late", "B a3", "B b15"})
+	if want := []string{"A a1", "A b-late", "B b15"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

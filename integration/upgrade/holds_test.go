@@ -23,7 +23,7 @@ func TestDeployWithHolds(t *testing.T) {
 	if *record != "" {
 		return
 	}
-	old, main := buildRelease(t, everystate.Releases[len(everystate.Releases)-1]), buildMain(t)
+	latest, main := buildRelease(t, everystate.Latest), buildMain(t)
 	try := func(name string, inShortForm bool, body func(h *holdsRun)) {
 		if *all || inShortForm {
 			t.Run(name, func(t *testing.T) {
@@ -34,16 +34,20 @@ func TestDeployWithHolds(t *testing.T) {
 			})
 		}
 	}
-	try("release_alone", false, func(h *holdsRun) { h.deployAndRollBack(old, old) })
-	try("deploy_and_rollback", true, func(h *holdsRun) { h.deployAndRollBack(old, main) })
-	try("rollback_and_deploy", false, func(h *holdsRun) { h.deployAndRollBack(main, old) })
+	try("release_alone", false, func(h *holdsRun) { h.deployAndRollBack(latest, latest) })
+	try("deploy_and_rollback", false, func(h *holdsRun) { h.deployAndRollBack(latest, main) })
+	try("rollback_and_deploy", false, func(h *holdsRun) { h.deployAndRollBack(main, latest) })
 	try("grouped_table_with_a_TTL", true, func(h *holdsRun) {
 		h.args, h.hasLots = append(h.args, "-lots"), true
-		h.deployAndRollBack(old, main)
+		h.deployAndRollBack(latest, main)
 	})
-	try("refused_rollback", true, func(h *holdsRun) { h.refusedRollback(old, main) })
-	try("no_limit_beside_the_release", false, func(h *holdsRun) { h.besideTheRelease(old, main, false) })
-	try("no_limit_beside_the_release_if_main_leads", false, func(h *holdsRun) { h.besideTheRelease(old, main, true) })
+	try("due_window_beside_the_release", false, func(h *holdsRun) { h.handOverDueWindow(latest, main) })
+	try("due_window_if_main_leads", true, func(h *holdsRun) { h.handOverDueWindow(main, latest) })
+	if *all {
+		old := buildRelease(t, tooOld)
+		try("calls_of_"+tooOld, false, func(h *holdsRun) { h.replaceDuringCalls(old, main) })
+		try("refused_rollback_to_"+tooOld, false, func(h *holdsRun) { h.refusedRollback(old, main) })
+	}
 }
 
 type holdsRun struct {
@@ -124,7 +128,7 @@ func (h *holdsRun) changeLots(round, second int) {
 // until waits until the committed metadata of some partition of a topic meets a condition.
 func (h *holdsRun) until(topic, what string, holds func(m *meta.Meta) bool) (found meta.Meta) {
 	h.t.Helper()
-	h.Until(topic+" "+what, func() bool {
+	h.await("a commit in which "+topic+" "+what, func() bool {
 		for _, o := range h.Committed()[h.App+topic] {
 			if found = everystate.MetaOf(o); holds(&found) {
 				return true
@@ -193,27 +197,38 @@ func (h *holdsRun) deployAndRollBack(from, to string) {
 	h.finish(third)
 }
 
+// replaceDuringCalls kills a release whose calls hold windows back, and starts main in its place.
+func (h *holdsRun) replaceDuringCalls(old, main string) {
+	dir := h.t.TempDir()
+	in := h.start(old, dir, static)
+	h.hold(0)
+	in.kill()
+	in = h.start(main, dir, static)
+	h.goOn(0, 40)
+	h.release(0)
+	h.call(h.keys, "quick", lastSecond)
+	h.finish(in)
+}
+
 // order sends an order to each partition, and its payment if it has one.
-func (h *holdsRun) order(second int, isPaid, counts bool) {
+func (h *holdsRun) order(second int, isPaid bool) {
 	topics, keys := "orders feed-1", h.keys
 	if !isPaid {
 		topics, keys = "orders", keysWith("unpaid")
 	}
 	h.send(topics, keys, "order", second)
 	for _, key := range keys {
-		if counts {
-			h.expect("orders", key, second)
-		}
+		h.expect("orders", key, second)
 	}
 	h.Settle()
 }
 
 // waitingOrders leaves the window of an order that still waits for its payment due by a later order.
-// isKept says whether a limit keeps this window open.
-func (h *holdsRun) waitingOrders(isKept bool) {
-	h.order(1, true, true)
-	h.order(8, false, isKept)
-	h.order(35, true, true)
+// A limit keeps this window open.
+func (h *holdsRun) waitingOrders() {
+	h.order(1, true)
+	h.order(8, false)
+	h.order(35, true)
 }
 
 // refusedRollback goes back while a limit that the release lacks holds a due window back. Nothing
@@ -221,12 +236,12 @@ func (h *holdsRun) waitingOrders(isKept bool) {
 func (h *holdsRun) refusedRollback(old, main string) {
 	dir := h.t.TempDir()
 	in := h.start(main, dir, static)
-	h.waitingOrders(true)
+	h.waitingOrders()
 	in.stop()
 	before := h.Committed()
 
 	refused := h.launch(old, dir, static)
-	h.Until("the release ends", func() bool { return refused.said(meta.ErrNewer.Error()) })
+	h.await("the release to end", func() bool { return refused.said(meta.ErrNewer.Error()) })
 	if err := refused.process.Err(); err == nil || refused.said("running tasks:") {
 		h.t.Errorf("the release has run, and ended with %v", err)
 	}
@@ -235,31 +250,26 @@ func (h *holdsRun) refusedRollback(old, main string) {
 	}
 
 	in = h.start(main, dir, static)
-	h.order(100, true, true)
+	h.order(100, true)
 	for _, key := range h.keys {
 		h.OutputWith("orders " + key + " 30 ")
 	}
 	in.stop()
 	in.keptLocalStores()
 	in = h.start(old, dir, static)
-	h.order(lastSecond, true, true)
+	h.order(lastSecond, true)
 	h.finish(in)
 	in.keptLocalStores()
 }
 
-// besideTheRelease lets two builds share the group. No limit may begin, so the release can take all
-// tasks, and has the results that it has alone.
-func (h *holdsRun) besideTheRelease(old, main string, isLedByMain bool) {
-	former, in := h.start(old, h.t.TempDir()), h.start(main, h.t.TempDir())
-	if isLedByMain {
-		first := former
-		former = h.start(old, h.t.TempDir())
-		first.stop()
-	}
-	h.waitingOrders(false)
-	in.stop()
-	h.order(lastSecond, true, true)
-	h.finish(former)
+// handOverDueWindow lets two builds share the group while a limit holds a due window back. Then the
+// leader stops, and the other must send the window whole.
+func (h *holdsRun) handOverDueWindow(leader, other string) {
+	first, second := h.start(leader, h.t.TempDir()), h.start(other, h.t.TempDir())
+	h.waitingOrders()
+	first.stop()
+	h.order(lastSecond, true)
+	h.finish(second)
 }
 
 // want returns the results of a batch.

@@ -3,18 +3,22 @@ package upgrade
 import (
 	"bytes"
 	"encoding/json/v2"
+	"errors"
+	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
-// recordRelease writes what a release has stored after the first half and at each moment, and its
-// uninterrupted output.
+// recordRelease writes what a release has stored after the first half, at each moment, and after each
+// script. It writes the uninterrupted output of new parts, and checks that of the others.
 func recordRelease(t *testing.T, release string) {
 	binary := buildRelease(t, release)
 	as := func(name string, scope everystate.Scope, body func(r *run, dir string)) {
@@ -29,13 +33,19 @@ func recordRelease(t *testing.T, release string) {
 	output := func(scope everystate.Scope) {
 		as(everystate.OutputFiles[scope], scope, func(r *run, dir string) {
 			r.steps(binary, dir, 0, end)
-			r.write(everystate.OutputFiles[scope], []byte(strings.Join(r.Output(), "\n")+"\n"))
+			_, err := os.Stat(filepath.Join(testdata, everystate.OutputFiles[scope]))
+			if errors.Is(err, fs.ErrNotExist) {
+				r.write(everystate.OutputFiles[scope], []byte(strings.Join(r.Output(), "\n")+"\n"))
+				return
+			}
+			r.compare(r.Output())
 		})
 	}
 	output(everystate.BaseOnly)
 	as("half", everystate.BaseOnly, func(r *run, dir string) {
 		in := r.start(binary, dir)
 		r.Process(0, half)
+		r.awaitWatermark(".owners", time.Minute+time.Second)
 		r.write(release+"/kafka.json", r.encode(r.Record(in.stop)))
 		r.write(release+"/statedir.zip", r.pack(dir))
 	})
@@ -46,9 +56,7 @@ func recordRelease(t *testing.T, release string) {
 	for _, m := range everystate.Moments {
 		as(m.Name, everystate.ExtensionOnly, func(r *run, dir string) {
 			in := r.reach(m, binary, dir)
-			recording := r.encode(r.Record(func() { in.leave(m) }))
-			must(r.t, os.WriteFile(filepath.Join(dir, "kafka.json"), recording, 0o644))
-			r.write(release+"/"+m.Name+".zip", r.pack(dir))
+			r.archive(release, dir, r.Record(func() { in.leave(m) }))
 		})
 	}
 	as("savepoint", everystate.ExtensionOnly, func(r *run, dir string) {
@@ -56,9 +64,60 @@ func recordRelease(t *testing.T, release string) {
 			func(m everystate.Moment) bool { return m.Name == "calls" })]
 		in := r.reach(m, binary, r.t.TempDir())
 		r.call(binary, "savepoint", "create", dir)
-		must(r.t, os.WriteFile(filepath.Join(dir, "kafka.json"), r.encode(r.Record(in.kill)), 0o644)) // for the outputs
-		r.write(release+"/savepoint.zip", r.pack(dir))
+		r.archive(release, dir, r.Record(in.kill)) // for the outputs
 	})
+	if everystate.IsBefore(release, "0fb7daf8") {
+		return
+	}
+	output(everystate.TablesOnly)
+	as("tables", everystate.TablesOnly, func(r *run, dir string) {
+		in := r.start(binary, dir)
+		r.Process(0, half)
+		r.AwaitHalf()
+		r.archive(release, dir, r.Record(in.stop))
+	})
+	for name, script := range everystate.Scripts {
+		as(name, everystate.PaymentsOnly, func(r *run, dir string) {
+			// Tests begin ten minutes after the recording.
+			script(r.Driver, scripted{r, binary, dir}, time.Now().Add(15*time.Minute))
+			r.archive(release, dir, r.Stored())
+		})
+	}
+}
+
+// awaitWatermark waits until the tasks with records of an input have committed a stream time. A
+// watermark that no result waits for comes seconds after the records, and changes the metadata.
+func (r *run) awaitWatermark(input string, after time.Duration) {
+	r.await("the last watermark of "+input, func() bool {
+		for _, o := range r.Committed()[r.App+input] {
+			m := everystate.MetaOf(o)
+			if m.PartitionTime >= 0 && m.StreamTime() < epoch.Add(after).UnixMilli() {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// scripted is the everystate.Build of a binary.
+type scripted struct {
+	*run
+	binary, dir string
+}
+
+func (s scripted) Start(application string) (stop func()) {
+	in := s.spawn(s.binary, s.commandLine(application, s.dir, "run"))
+	s.watch(in)
+	s.await("the instance to join", func() bool { return in.said("assigned tasks") })
+	return in.stop
+}
+
+func (s scripted) Call(code int, args ...string) {
+	cmd := exec.CommandContext(s.ctx, s.binary, s.commandLine(s.App, s.dir, args...)...)
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != code {
+		s.t.Fatalf("%q: %v, want exit code %d\n%s", args, err, code, out)
+	}
 }
 
 // reach brings a build to a moment, and leaves it running.
@@ -76,7 +135,7 @@ func (r *run) reach(m everystate.Moment, binary, dir string) *instance {
 	case everystate.CallsUnderWay:
 		r.AwaitCalls()
 	case everystate.BetweenSteps:
-		r.Until("the instance hangs after a commit between two steps", func() bool {
+		r.await("the instance to hang after a commit between two steps", func() bool {
 			return in.said("hangs\n") && everystate.Left(r.Committed()) == m.Kind
 		})
 	}
@@ -92,11 +151,21 @@ func (in *instance) leave(m everystate.Moment) {
 	}
 }
 
-// call runs a verb of a build on the extension.
+// call runs a command of a build.
 func (r *run) call(binary string, args ...string) {
 	r.t.Helper()
-	must(r.t, command(".", binary, append(args, "--execute", "--extended", "--without-base", "--topics", r.App,
-		"--application", r.App, "--brokers", strings.Join(kafka.Shared(r.t).Seeds(), ","), "--state-dir", r.t.TempDir())...))
+	scripted{r, binary, r.t.TempDir()}.Call(0, append(args, "--execute")...)
+}
+
+func (r *run) commandLine(application, dir string, args ...string) []string {
+	return slices.Concat(args, flagsOf[r.Scope], []string{"--topics", r.App, "--application", application,
+		"--brokers", strings.Join(kafka.Shared(r.t).Seeds(), ","), "--state-dir", dir})
+}
+
+// archive writes a recording together with a directory.
+func (r *run) archive(release, dir string, recording *everystate.Recording) {
+	must(r.t, os.WriteFile(filepath.Join(dir, "kafka.json"), r.encode(recording), 0o644))
+	r.write(release+"/"+r.App+".zip", r.pack(dir))
 }
 
 // encode returns JSON with a line for each topic.

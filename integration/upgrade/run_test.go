@@ -17,6 +17,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
@@ -25,10 +26,21 @@ type run struct {
 	*everystate.Driver
 	t    *testing.T
 	args []string
+	ctx  context.Context
 	fail context.CancelCauseFunc
 
-	instances []*instance
-	builds    [everystate.Steps][]string // that may have processed a step
+	atLeastOnce bool
+	instances   []*instance
+	builds      [everystate.Steps][]string // that may have processed a step
+	unfinished  []int                      // the steps that were sent, and not awaited
+}
+
+// flagsOf has the flags that give the program the parts of a scope.
+var flagsOf = map[everystate.Scope][]string{
+	everystate.Both:          {"--extended"},
+	everystate.ExtensionOnly: {"--without-base", "--extended"},
+	everystate.TablesOnly:    {"--without-base", "--tables"},
+	everystate.PaymentsOnly:  {"--without-base", "--payments"},
 }
 
 func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) *run {
@@ -36,32 +48,40 @@ func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) 
 	t.Cleanup(cancel)
 	ctx, fail := context.WithCancelCause(ctx)
 	seeds := kafka.Shared(t).Seeds()
-	r := &run{Driver: everystate.NewDriver(ctx, t, app, kgo.SeedBrokers(seeds...)), t: t, fail: fail,
-		args: []string{"-app", app, "-brokers", strings.Join(seeds, ","), fmt.Sprint("-at-least-once=", atLeastOnce)}}
-	if r.Scope = scope; scope != everystate.BaseOnly {
-		r.args = append(r.args, "-extended", fmt.Sprint("-without-base=", scope == everystate.ExtensionOnly))
-	}
+	r := &run{Driver: everystate.NewDriver(ctx, t, app, kgo.SeedBrokers(seeds...)), t: t, ctx: ctx, fail: fail,
+		atLeastOnce: atLeastOnce,
+		args:        []string{"-app", app, "-brokers", strings.Join(seeds, ","), fmt.Sprint("-at-least-once=", atLeastOnce)}}
+	r.Scope = scope
+	r.args = append(r.args, flagsOf[scope]...)
 	r.CreateTopics()
 	r.FillGlobal()
 	return r
+}
+
+// await waits for a condition, until the run times out or one of its instances ends.
+func (r *run) await(what string, holds func() bool) {
+	r.t.Helper()
+	must(r.t, wait.For{What: what}.UntilTrue(r.ctx, holds))
 }
 
 // Process also notes which builds may process the steps.
 func (r *run) Process(first, end int) {
 	r.t.Helper()
 	for step := first; step < end; step++ {
-		for _, in := range r.instances {
-			if !in.ending.Load() && !slices.Contains(r.builds[step], in.binary) {
-				r.builds[step] = append(r.builds[step], in.binary)
-			}
-		}
+		r.Send(step)
+		r.Settle()
+		r.unfinished = nil
 	}
-	r.Driver.Process(first, end)
 }
 
-// Send notes that the test may stop the running builds before they have finished the step.
+// Send notes that the running builds may process a step, and those that start before it is finished.
 func (r *run) Send(step int) {
-	r.builds[step] = []string{"this build", "the next"}
+	for _, in := range r.instances {
+		if !in.ending.Load() {
+			r.builds[step] = append(r.builds[step], buildOf(in.binary))
+		}
+	}
+	r.unfinished = append(r.unfinished, step)
 	r.Driver.Send(step)
 }
 
@@ -78,22 +98,34 @@ type instance struct {
 func (r *run) start(binary, dir string, args ...string) *instance {
 	r.t.Helper()
 	in := r.launch(binary, dir, args...)
-	go func() {
-		if err := in.process.Err(); !in.ending.Load() {
-			r.fail(fmt.Errorf("%s has ended: %v", filepath.Base(binary), err))
-		}
-	}()
-	r.Until("the instance runs tasks", func() bool { return in.said("running tasks:") })
+	r.watch(in)
+	r.await("the instance to run tasks", func() bool { return in.said("running tasks:") })
 	return in
 }
 
+// watch ends all waiting of the run if an instance ends by itself.
+func (r *run) watch(in *instance) {
+	go func() {
+		if err := in.process.Err(); !in.ending.Load() {
+			r.fail(fmt.Errorf("%s has ended: %v", filepath.Base(in.binary), err))
+		}
+	}()
+}
+
 func (r *run) launch(binary, dir string, args ...string) *instance {
+	for _, step := range r.unfinished {
+		r.builds[step] = append(r.builds[step], buildOf(binary))
+	}
+	return r.spawn(binary, slices.Concat(args, []string{"-dir", dir}, r.args))
+}
+
+func (r *run) spawn(binary string, args []string) *instance {
 	in := &instance{t: r.t, binary: binary, logFile: filepath.Join(r.t.TempDir(), "log")}
 	r.instances = append(r.instances, in)
 	log, err := os.Create(in.logFile)
 	must(r.t, err)
 	defer log.Close()
-	cmd := exec.Command(binary, append(append(args, "-dir", dir), r.args...)...)
+	cmd := exec.Command(binary, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	in.process, err = child.Start(cmd)
 	must(r.t, err)
@@ -125,9 +157,6 @@ func (in *instance) stop() {
 	must(in.t, in.process.Stop(syscall.SIGTERM, time.Minute))
 	must(in.t, in.process.Err())
 	for line := range strings.Lines(in.log()) {
-		if strings.Contains(line, "-tracked-rows: the topology no longer has it") { // said by 598abfd
-			continue
-		}
 		if strings.HasPrefix(line, "notice: store ") || strings.HasPrefix(line, "notice: topic ") {
 			in.t.Error(line)
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -51,8 +52,8 @@ func TestSavepoints(t *testing.T) {
 			defer cancel()
 			ctx, fail := context.WithCancelCause(ctx)
 			c := kafka.Shared(t)
-			r := &run{Driver: everystate.NewDriver(ctx, t, c.Name(t), kgo.SeedBrokers(c.Seeds()...)), t: t, fail: fail,
-				args: []string{"-brokers", strings.Join(c.Seeds(), ",")}}
+			r := &run{Driver: everystate.NewDriver(ctx, t, c.Name(t), kgo.SeedBrokers(c.Seeds()...)), t: t,
+				ctx: ctx, fail: fail, args: []string{"-brokers", strings.Join(c.Seeds(), ",")}}
 			g := &growth{r, binary, t.TempDir(), kadm.NewClient(c.Client(t)), rand.New(rand.NewPCG(*seed, 0)), kills}
 			g.useRegistry()
 			g.Recreate(4, append(everystate.Inputs, "out")...)
@@ -104,7 +105,7 @@ func (g *growth) underLoad() {
 			g.Settle()
 			step = step[12:]
 		}
-		g.Until("the broker compacts", func() bool {
+		g.await("the broker to compact", func() bool {
 			now := g.Records(log)
 			return slices.ContainsFunc(before, func(a *kgo.Record) bool {
 				return !slices.ContainsFunc(now, func(b *kgo.Record) bool {
@@ -148,12 +149,12 @@ func (g *growth) underLoad() {
 
 // refusesHalfRestored kills a restore after its first write, and starts both builds.
 func (g *growth) refusesHalfRestored(old string) {
-	p, out := g.launch("savepoint", "restore", g.dir, "--execute")
-	for offsets := (kadm.OffsetResponses{}); len(offsets) == 0; offsets, _ = g.admin.FetchOffsets(g.t.Context(), g.App) {
-		if endsWithin(p, 10*time.Millisecond) {
-			g.t.Fatal(out)
-		}
-	}
+	p, _ := g.launch("savepoint", "restore", g.dir, "--execute")
+	firstWrite := wait.For{What: "the restore to write", Every: 10 * time.Millisecond, Watch: []*child.Process{p}}
+	firstWrite.RequireTrue(g.t, func() bool {
+		offsets, _ := g.admin.FetchOffsets(g.t.Context(), g.App)
+		return len(offsets) > 0
+	})
 	must(g.t, p.Kill())
 	refuses := func(binary, want string) {
 		ctx, cancel := context.WithTimeout(g.t.Context(), 3*time.Minute)
@@ -212,7 +213,7 @@ func (g *growth) while(f func()) {
 			g.fail(errors.New(out.String()))
 		}
 	}()
-	g.Until("the instance has joined", func() bool { return g.members() > 0 })
+	g.await("the instance to join", func() bool { return g.members() > 0 })
 	f()
 	must(g.t, p.Stop(syscall.SIGTERM, time.Minute))
 	must(g.t, p.Err())
@@ -224,7 +225,7 @@ func (g *growth) members() int {
 }
 
 func (g *growth) awaitEmptyGroup() {
-	g.Until("the group is empty", func() bool { return g.members() == 0 })
+	g.await("an empty group", func() bool { return g.members() == 0 })
 }
 
 // verb runs a verb, and kills it after limit unless that is 0.

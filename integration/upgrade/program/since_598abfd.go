@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -46,10 +47,14 @@ func init() {
 	})
 	verbs = func() {
 		topics := flag.String("topics", "", "prefix of the inputs and the output")
+		topicConfig := map[string]string{"segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"} // compacts early
+		if slices.Contains(os.Args, "--payments") {                                                 // a recording needs every record
+			topicConfig = map[string]string{"retention.ms": "-1"}
+		}
 		cli.Main(cli.Service{
+			NoSideEffects: true,
 			Config: kolk.Config{Workers: 1, Memory: 64 << 20, MinFreeDisk: 1, SessionTimeout: 6 * time.Second,
-				InternalTopics: kolk.InternalTopics{Config: map[string]string{ // brokers compact as soon as they can
-					"segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}}},
+				InternalTopics: kolk.InternalTopics{Config: topicConfig}},
 			Topology: func() (*topology.Topology, error) {
 				b := everystate.Growing(*topics)
 				if *withoutBase {

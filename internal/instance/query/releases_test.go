@@ -35,6 +35,25 @@ func TestRequestsOfReleases(t *testing.T) {
 	}
 }
 
+func TestVersion2RequestOfReleases(t *testing.T) {
+	want := state.Question{Op: state.OpChange, Key: []byte("k"), Lo: -1, Hi: 1000, IsReverse: true,
+		Seen: &state.Seen{Position: 7, Digest: 1 << 63}, Others: []int32{2, 300}, Next: []string{"c", "d"},
+		After:   []state.Mark{{Topic: "a", ID: [16]byte{1, 2}, Next: 5}, {Topic: "a", ID: [16]byte{1, 2}, Partition: 1, Next: 6}},
+		Unblock: []state.Mark{{Topic: "b", Partition: 2, Next: 8}}, Since: []state.Mark{{Topic: "c", Partition: 3, Next: 9}}}
+	written := appendQuestion(nil, "format", &want)
+	stored, err := os.ReadFile("testdata/request-0fb7daf8")
+	if err != nil {
+		t.Fatal(err)
+	}
+	format, got, err := readQuestion(stored)
+	if err != nil || format != "format" || !cmp.Equal(got, want, cmpopts.EquateEmpty()) {
+		t.Errorf("read %q, %+v, %v; want %+v", format, got, err, want)
+	}
+	if !bytes.Equal(written, stored) {
+		t.Errorf("wrote %x, want %x", written, stored)
+	}
+}
+
 func TestResponseOfReleases(t *testing.T) {
 	stored, err := os.ReadFile("testdata/response-96d1b14")
 	if err != nil {

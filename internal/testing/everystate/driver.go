@@ -74,30 +74,37 @@ func (d *Driver) Until(what string, holds func() bool) {
 // CreateTopics creates the inputs and the outputs.
 func (d *Driver) CreateTopics() {
 	streams, tables := "out", ""
-	if d.Scope != ExtensionOnly {
+	if d.Scope.HasBase() {
 		streams, tables = "out events", "prices rates owners shops names"
 	}
-	if d.Scope != BaseOnly {
+	if d.Scope.HasExtension() {
 		streams += " bids claims orders feed-1 feed-2 out-ranking out-sliced out-sessions out-timers out-release"
 		tables += " sellers lots customers"
+	}
+	partitions := Partitions
+	switch d.Scope {
+	case TablesOnly:
+		streams, tables = "out sales", "stock"
+	case PaymentsOnly:
+		streams, tables, partitions = "out out-paid dead payments alarms invoices receipts", "accounts", 1
 	}
 	for policy, names := range map[string][]string{"delete": strings.Fields(streams), "compact": strings.Fields(tables)} {
 		for i := range names {
 			names[i] = d.App + "." + names[i]
 		}
-		got, err := d.admin.CreateTopics(d.ctx, Partitions, -1,
+		got, err := d.admin.CreateTopics(d.ctx, int32(partitions), -1,
 			map[string]*string{"cleanup.policy": &policy, "retention.ms": new("-1")}, names...)
 		d.ok(err)
 		d.ok(got.Error())
 		for _, name := range names { // a busy broker learns of them later than an instance waits
-			d.awaitPartitions(name, Partitions)
+			d.awaitPartitions(name, partitions)
 		}
 	}
 }
 
 // FillGlobal writes the global table. Call it before the first start.
 func (d *Driver) FillGlobal() {
-	if d.Scope == ExtensionOnly {
+	if !d.Scope.HasBase() {
 		return
 	}
 	for _, key := range keysAt(Half) {
@@ -109,11 +116,14 @@ func (d *Driver) FillGlobal() {
 // Send produces the records of a step.
 func (d *Driver) Send(step int) {
 	var records []*kgo.Record
-	if d.Scope != ExtensionOnly {
+	if d.Scope.HasBase() {
 		records = input(d.App, step)
 	}
-	if d.Scope != BaseOnly {
+	if d.Scope.HasExtension() {
 		records = append(records, extensionInput(d.App, step)...)
+	}
+	if d.Scope == TablesOnly {
+		records = tablesInput(d.App, step)
 	}
 	d.ok(d.client.ProduceSync(d.ctx, records...).FirstErr())
 }
@@ -137,7 +147,7 @@ func (d *Driver) topics() kadm.TopicDetails {
 
 // consumed matches the topics for which the group commits offsets.
 var consumed = regexp.MustCompile(`^\.(events|prices|rates|owners|shops)$|-repartition$|-subscription-.*-topic$|` +
-	`^\.(bids|claims|orders|feed-.|sellers|lots|customers)$`)
+	`^\.(bids|claims|orders|feed-.|sellers|lots|customers|stock|sales|payments|accounts|alarms|invoices|receipts)$`)
 
 // Settle waits until the application has committed the ends of its inputs and repartition topics,
 // and has no steps or calls left.
@@ -229,19 +239,25 @@ func (d *Driver) read(topics ...string) (out []*kgo.Record, ends kadm.ListedOffs
 // Output returns the results of all steps, sorted.
 func (d *Driver) Output() []string {
 	var last []string
-	if d.Scope != ExtensionOnly {
+	if d.Scope.HasBase() {
 		last = append(last, "regrouped all 200-250 ")
 	}
-	if d.Scope != BaseOnly {
+	if d.Scope.HasExtension() {
 		last = append(last, "regroup all 200-250 ", "called all 200-250 ")
+	}
+	if d.Scope == TablesOnly {
+		last = finalsOfTables("150-200")
 	}
 	return d.OutputWith(last...)
 }
 
 // AwaitHalf waits for the results of the first half that only a watermark makes due.
 func (d *Driver) AwaitHalf() {
-	if d.Scope != BaseOnly {
+	if d.Scope.HasExtension() {
 		d.OutputWith("regroup all 0-50 ")
+	}
+	if d.Scope == TablesOnly {
+		d.OutputWith(finalsOfTables("0-50")...)
 	}
 }
 
@@ -273,13 +289,14 @@ func (d *Driver) OutputWith(prefixes ...string) (lines []string) {
 	return lines
 }
 
-// OutputFiles have the output of an uninterrupted run of each part.
-var OutputFiles = map[Scope]string{BaseOnly: "output.txt", ExtensionOnly: "extension.txt"}
+// OutputFiles have the uninterrupted output of each part, by the first release that has it.
+var OutputFiles = map[Scope]string{BaseOnly: "output.txt", ExtensionOnly: "extension.txt", TablesOnly: "grouped.txt"}
 
 // Uninterrupted returns the Output that every run must have, except for its Corrections.
 func (d *Driver) Uninterrupted(testdata string) (want []string) {
 	for scope, file := range OutputFiles {
-		if d.Scope == scope || d.Scope == Both {
+		isOneOfBoth := d.Scope == Both && scope != TablesOnly
+		if d.Scope == scope || isOneOfBoth {
 			text, err := os.ReadFile(filepath.Join(testdata, file))
 			d.ok(err)
 			want = append(want, strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")...)
@@ -289,8 +306,9 @@ func (d *Driver) Uninterrupted(testdata string) (want []string) {
 	return want
 }
 
-// Correction is a result in which main differs from the last release, if it processes a step.
+// Correction is a result in which builds after Release differ from it, if they process a step.
 type Correction struct {
+	Release string
 	Step    int
 	Line    string
 	isAdded bool
@@ -301,10 +319,10 @@ func (d *Driver) Corrections(testdata string) (all []Correction) {
 	text, err := os.ReadFile(filepath.Join(testdata, "corrected.txt"))
 	d.ok(err)
 	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) > 0 && fields[0] != "#" && d.Scope != BaseOnly {
-			step, err := strconv.Atoi(fields[0])
+		if fields := strings.Fields(line); len(fields) > 0 && fields[0] != "#" && d.Scope.HasExtension() {
+			step, err := strconv.Atoi(fields[1])
 			d.ok(err)
-			all = append(all, Correction{step, strings.Join(fields[2:], " "), fields[1] == "+"})
+			all = append(all, Correction{fields[0], step, strings.Join(fields[3:], " "), fields[2] == "+"})
 		}
 	}
 	return all

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,12 +18,20 @@ type Scope int
 const (
 	BaseOnly      Scope = iota // Topology
 	ExtensionOnly              // Extend
-	Both                       // side by side
+	Both                       // these two side by side
+	TablesOnly                 // AddTables
+	PaymentsOnly               // AddPayments
 )
 
-// ScopeOf returns the parts that a release can run.
+// HasBase reports whether the application has Topology.
+func (s Scope) HasBase() bool { return s == BaseOnly || s == Both }
+
+// HasExtension reports whether the application has Extend.
+func (s Scope) HasExtension() bool { return s == ExtensionOnly || s == Both }
+
+// ScopeOf returns the parts that a release can run side by side.
 func ScopeOf(release string) Scope {
-	if slices.Index(Releases, release) < slices.Index(Releases, "598abfd") {
+	if IsBefore(release, "598abfd") {
 		return BaseOnly
 	}
 	return Both

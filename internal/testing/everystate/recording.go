@@ -2,17 +2,31 @@ package everystate
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Releases are the released commits, oldest first. Each has a directory in testdata.
-var Releases = []string{"098006a", "96d1b14", "598abfd"}
+var Releases = []string{"098006a", "96d1b14", "598abfd", "0fb7daf8"}
+
+// Latest is the last of Releases.
+var Latest = Releases[len(Releases)-1]
+
+// Main names the build of the working tree.
+const Main = "main"
+
+// IsBefore reports whether one build is older than another. A build is one of Releases, or Main.
+func IsBefore(build, other string) bool {
+	builds := append(slices.Clone(Releases), Main)
+	return slices.Index(builds, build) < slices.Index(builds, other)
+}
 
 // Recording is what an application has left in Kafka.
 type Recording struct {
@@ -20,6 +34,8 @@ type Recording struct {
 	// Subscription and Assignment are the user data of the group's only member.
 	Subscription, Assignment []byte
 	Topics                   map[string]*Topic
+	// DualRun has the offsets of the group Driver.DualRun.
+	DualRun []kadm.Offset `json:",omitempty"`
 }
 
 // Topic is a topic of a Recording.
@@ -47,21 +63,33 @@ type Record struct {
 
 // Record reads what the application has in Kafka. One instance must be running, which end ends.
 func (d *Driver) Record(end func()) *Recording {
-	brokers, err := d.admin.BrokerMetadata(d.ctx)
-	d.ok(err)
-	out := &Recording{Cluster: brokers.Cluster, Topics: make(map[string]*Topic)}
 	groups, err := d.admin.DescribeGroups(d.ctx, d.App)
 	d.ok(err)
 	subscription, _ := groups[d.App].Members[0].Join.AsConsumer()
 	assignment, _ := groups[d.App].Members[0].Assigned.AsConsumer()
-	out.Subscription, out.Assignment = subscription.UserData, assignment.UserData
 	end()
-	d.abortTransactions()
+	out := d.Stored()
+	out.Subscription, out.Assignment = subscription.UserData, assignment.UserData
+	return out
+}
 
+// Stored is Record without the user data of the group. No instance may be running.
+func (d *Driver) Stored() *Recording {
+	d.abortTransactions()
+	brokers, err := d.admin.BrokerMetadata(d.ctx)
+	d.ok(err)
+	out := &Recording{Cluster: brokers.Cluster, Topics: make(map[string]*Topic)}
 	topics := d.topics()
+	if topics.Has(d.DualRun() + "-control-topic") {
+		offsets, err := d.admin.FetchOffsets(d.ctx, d.DualRun())
+		d.ok(err)
+		out.DualRun = offsets.Offsets().Sorted()
+	}
 	records, ends := d.read(topics.Names()...)
 	committed, err := d.admin.FetchOffsets(d.ctx, d.App)
-	d.ok(err)
+	if !errors.Is(err, kerr.GroupIDNotFound) { // after a reset
+		d.ok(err)
+	}
 	configs, err := d.admin.DescribeTopicConfigs(d.ctx, topics.Names()...)
 	d.ok(err)
 	for _, c := range configs {
@@ -120,6 +148,10 @@ func (d *Driver) Replay(from *Recording) {
 				}
 				p.Records = []Record{{Key: []byte("never read")}}
 			}
+			if d.Scope == PaymentsOnly && !strings.HasSuffix(name, "-changelog") {
+				d.replayWithMarkers(name, p)
+				continue
+			}
 			for offset := range p.End {
 				n, exists := slices.BinarySearchFunc(p.Records, offset, func(r Record, at int64) int {
 					return cmp.Compare(r.Offset, at)
@@ -140,5 +172,34 @@ func (d *Driver) Replay(from *Recording) {
 	d.ok(aborter.BeginTransaction())
 	d.ok(aborter.ProduceSync(d.ctx, aborted...).FirstErr())
 	d.ok(aborter.EndTransaction(d.ctx, kgo.TryAbort))
-	d.ok(d.admin.CommitAllOffsets(d.ctx, d.App, offsets))
+	if len(offsets) > 0 {
+		d.ok(d.admin.CommitAllOffsets(d.ctx, d.App, offsets))
+	}
+	if len(from.DualRun) > 0 {
+		d.ok(d.admin.CommitAllOffsets(d.ctx, d.DualRun(), kadm.OffsetsList(from.DualRun).Offsets()))
+	}
+}
+
+// replayWithMarkers writes a topic of one partition, with a commit marker in each gap. Commands
+// refer to dead letters and control records by offset, and would take a copy for another record.
+func (d *Driver) replayWithMarkers(topic string, p Partition) {
+	transactional := d.connect(kgo.TransactionalID("replay"))
+	defer transactional.Close()
+	for i, r := range p.Records {
+		next := p.End
+		if i+1 < len(p.Records) {
+			next = p.Records[i+1].Offset
+		}
+		sent := &kgo.Record{Topic: topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: time.UnixMilli(r.Time)}
+		if next == r.Offset+1 {
+			d.ok(d.client.ProduceSync(d.ctx, sent).FirstErr())
+		} else {
+			d.ok(transactional.BeginTransaction())
+			d.ok(transactional.ProduceSync(d.ctx, sent).FirstErr())
+			d.ok(transactional.EndTransaction(d.ctx, kgo.TryCommit))
+		}
+		if sent.Offset != r.Offset {
+			d.t.Fatalf("%s@%d was replayed at offset %d: a gap has more than one marker", topic, r.Offset, sent.Offset)
+		}
+	}
 }

@@ -1,7 +1,7 @@
 package everystate_test
 
 import (
-	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -13,9 +13,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
-	"github.com/kolkstreams/kolk/internal/tools/verbs"
-	"github.com/kolkstreams/kolk/serde/registry"
-	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 // Each release has processed the first half of the input, or has left it at a moment. The rest must
@@ -27,9 +25,12 @@ func TestStateOfReleasesOpens(t *testing.T) {
 		if everystate.ScopeOf(release) != everystate.BaseOnly {
 			moments = append(moments, everystate.Moments...)
 		}
+		if !everystate.IsBefore(release, "0fb7daf8") {
+			moments = append(moments, everystate.Moment{Name: "tables", Step: everystate.Half - 1})
+		}
 		for _, m := range moments {
 			for _, hasDisk := range []bool{true, false} {
-				if testing.Short() && (!hasDisk || m.Kind == everystate.BetweenSteps && m.Name != "ranking") {
+				if !isInTier(release, m, hasDisk) {
 					continue
 				}
 				t.Run(fmt.Sprint(release, " ", m.Name, " disk=", hasDisk), func(t *testing.T) {
@@ -42,6 +43,23 @@ func TestStateOfReleasesOpens(t *testing.T) {
 			}
 		}
 	}
+}
+
+var everyCase = flag.Bool("all", false, "open every recording with its state directory and without")
+
+// isInTier chooses the cases of TestStateOfReleasesOpens. The long tier opens every recording.
+func isInTier(release string, m everystate.Moment, hasDisk bool) bool {
+	switch {
+	case *everyCase:
+		return true
+	case !tier.IsLong():
+		isLatestStop := release == everystate.Latest && m.Kind == everystate.Stopped
+		return hasDisk && (isLatestStop || m.Name == "app")
+	case m.Kind == everystate.Stopped:
+		return true
+	}
+	// These moments differ in their offsets, and each runs both ways in some release.
+	return hasDisk == (release == everystate.Latest)
 }
 
 func (w *releaseWorld) goOn(m everystate.Moment, hasDisk, isWiped bool) {
@@ -94,7 +112,7 @@ func (w *releaseWorld) checkPause(app *kolk.App) {
 // The savepoint has the extension with calls under way. Only the outputs of the recording are used.
 func TestSavepointOfReleasesGoesOn(t *testing.T) {
 	t.Parallel()
-	for _, release := range everystate.Releases {
+	for _, release := range tier.Pick([]string{everystate.Latest}, everystate.Releases) {
 		if everystate.ScopeOf(release) == everystate.BaseOnly {
 			continue
 		}
@@ -112,19 +130,7 @@ func TestSavepointOfReleasesGoesOn(t *testing.T) {
 			}
 			d.Produce(outputs)
 			d.Group, w.WrapConn = d.App+"2", nil // the inputs are other topics, as on another cluster
-			c := w.Config(d.Group)
-			c.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
-			env := &verbs.Env{Service: verbs.Service{Config: c,
-				Topology: func(*registry.Registry) (*topology.Topology, error) { return w.topology().Build() }}}
-			var out logtest.Buffer
-			root := env.Root("program")
-			root.SetOut(&out)
-			root.SetErr(&out)
-			ctx, cancel := context.WithTimeout(w.T.Context(), 5*time.Minute)
-			defer cancel()
-			if env.Execute(ctx, root, []string{"savepoint", "restore", w.stateDir, "--execute"}) != 0 {
-				w.T.Fatal(out.String())
-			}
+			w.call(0, "savepoint", "restore", w.stateDir, "--execute")
 			w.Start(w.topology(), w.Config(d.Group)).Ready()
 			w.finish(everystate.Half, everystate.Half)
 		})

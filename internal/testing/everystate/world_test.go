@@ -22,6 +22,9 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/logtest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -29,16 +32,23 @@ import (
 // releaseWorld has the topics of a release's recording, still empty.
 type releaseWorld struct {
 	*apptest.World
+	release  string
 	driver   *everystate.Driver
 	recorded everystate.Recording
 	stateDir string // as the release has left it
+	isFixed  bool   // see everystate.AddPayments
 }
 
-// runRelease runs body for a recording: that of the base if name is "app", else one of the extension.
+// runRelease runs body for a recording: "app" for the base, "tables", a script or a moment.
 func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) {
-	w := &releaseWorld{World: &apptest.World{T: t}, stateDir: t.TempDir()}
+	w := &releaseWorld{World: &apptest.World{T: t}, release: release, stateDir: t.TempDir()}
 	scope, packed, recording := everystate.ExtensionOnly, name+".zip", w.stateDir
-	if name == "app" {
+	switch {
+	case name == "tables":
+		scope = everystate.TablesOnly
+	case everystate.Scripts[name] != nil:
+		scope = everystate.PaymentsOnly
+	case name == "app":
 		scope, packed, recording = everystate.BaseOnly, "statedir.zip", "testdata/"+release
 	}
 	written, err := everystate.Unpack(filepath.Join("testdata", release, packed), w.stateDir)
@@ -56,10 +66,10 @@ func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) 
 		}
 		requests, responses := strings.NewReplacer(toBroker...), strings.NewReplacer(toClient...)
 		w.WrapConn = func(c net.Conn) net.Conn { return &topicIDConn{Conn: c, requests: requests, responses: responses} }
-		ctx, cancel := context.WithTimeout(w.T.Context(), 5*time.Minute)
+		ctx, cancel := context.WithTimeout(w.T.Context(), 20*time.Minute)
 		defer cancel()
 		w.driver = everystate.NewDriver(ctx, w.T, name, kgo.SeedBrokers(w.Fake.ListenAddrs()...),
-			kgo.Dialer(w.Net.DialContext))
+			kgo.Dialer(w.Net.DialContext), kgo.DisableClientMetrics())
 		w.driver.Scope = scope
 		body(w)
 	}, kfake.ClusterID(w.recorded.Cluster))
@@ -104,10 +114,43 @@ func (w *releaseWorld) keepBoot() bool {
 
 // topology declares what was recorded.
 func (w *releaseWorld) topology() *topology.Builder {
-	if w.driver.Scope == everystate.BaseOnly {
+	switch w.driver.Scope {
+	case everystate.TablesOnly:
+		return everystate.AddTables(topology.New(), w.driver.App)
+	case everystate.PaymentsOnly:
+		return everystate.AddPayments(topology.New(), w.driver.App, w.isFixed)
+	case everystate.BaseOnly:
 		return everystate.Topology(w.driver.App, func(_, _ string) {})
 	}
 	return everystate.Extend(topology.New(), w.driver.App, func(context.Context, string) {})
+}
+
+// dial connects a command as World connects an instance.
+func (w *releaseWorld) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := w.Net.DialContext(ctx, network, addr)
+	if err == nil && w.WrapConn != nil {
+		conn = w.WrapConn(conn)
+	}
+	return conn, err
+}
+
+// call runs a command for the driver's group. It must exit with code. call returns what it prints.
+func (w *releaseWorld) call(code int, args ...string) string {
+	w.T.Helper()
+	c := w.Config(w.driver.Group)
+	c.Kafka = []kgo.Opt{kgo.Dialer(w.dial), kgo.DisableClientMetrics()}
+	env := &verbs.Env{Service: verbs.Service{Config: c, NoSideEffects: true,
+		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.topology().Build() }}}
+	var out logtest.Buffer
+	root := env.Root("program")
+	root.SetOut(&out)
+	root.SetErr(&out)
+	ctx, cancel := context.WithTimeout(w.T.Context(), 5*time.Minute)
+	defer cancel()
+	if got := env.Execute(ctx, root, args); got != code {
+		w.T.Fatalf("%q: exit code %d, want %d\n%s", args, got, code, out.String())
+	}
+	return out.String()
 }
 
 // finish processes the steps from first on. The release has left those from unfinished on to this
@@ -118,7 +161,7 @@ func (w *releaseWorld) finish(unfinished, first int) {
 	w.driver.Process(first, everystate.Steps)
 	want := w.driver.Uninterrupted("testdata")
 	for _, c := range w.driver.Corrections("testdata") {
-		if c.Step >= unfinished {
+		if c.Step >= unfinished || everystate.IsBefore(c.Release, w.release) {
 			want = c.Apply(want)
 		}
 	}

@@ -3,6 +3,7 @@ package everystate_test
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json/v2"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,7 +17,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -25,10 +28,10 @@ import (
 // fails, see docs/stored-formats.md.
 func TestStateIsWrittenAsByTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"app", "stopped", "calls"} {
+	for _, name := range tier.Pick([]string{"app", "tables"}, []string{"app", "tables", "stopped", "calls"}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			runRelease(t, everystate.Releases[len(everystate.Releases)-1], name, (*releaseWorld).writeAgain)
+			runRelease(t, everystate.Latest, name, (*releaseWorld).writeAgain)
 		})
 	}
 }
@@ -65,8 +68,7 @@ func (w *releaseWorld) writeAgain() {
 	}
 	w.Wait(6 * time.Second) // a watermark that no result waits for is asked for every 5 s
 	got := d.Record(func() { w.OK(r.Stop()) })
-	w.takeOutAdditions(got)
-	if diff := cmp.Diff(storedInKafka(d.App, &w.recorded), storedInKafka(d.App, got)); diff != "" {
+	if diff := cmp.Diff(w.storedInKafka(&w.recorded), w.storedInKafka(got)); diff != "" {
 		w.T.Errorf("Kafka (-release +now):\n%s", diff)
 	}
 	if d.App == "calls" { // the release was killed
@@ -82,7 +84,8 @@ func (w *releaseWorld) writeAgain() {
 var followsWatermark = regexp.MustCompile(`^app\.(owners|shops)$|^app-foreign-subscription-.*-topic$`)
 
 // storedInKafka returns the bytes that do not depend on when the commits were.
-func storedInKafka(app string, from *everystate.Recording) map[string]string {
+func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]string {
+	app := w.driver.App
 	out := map[string]string{"assignment": fmt.Sprintf("%q", from.Assignment)}
 	if app == "app" { // after a restart, it has the offsets of the local stores
 		out["subscription"] = fmt.Sprintf("%q", from.Subscription)
@@ -98,7 +101,7 @@ func storedInKafka(app string, from *everystate.Recording) map[string]string {
 				out["stamp"] = mark
 			}
 			if strings.HasPrefix(name, app+".") {
-				out[at+" metadata"] = metadata
+				out[at+" metadata"] = w.withoutWallClock(metadata)
 				continue
 			}
 			for _, r := range p.Records {
@@ -130,6 +133,30 @@ func storedInKafka(app string, from *everystate.Recording) map[string]string {
 		}
 	}
 	return out
+}
+
+// withoutWallClock returns the metadata of an offset as text, without the times in its remarks. It
+// checks that this build encodes the same content as the same bytes.
+func (w *releaseWorld) withoutWallClock(stored string) string {
+	if stored == "" {
+		return ""
+	}
+	m, err := meta.DecodeMeta(stored)
+	w.OK(err)
+	if m.Encode() != stored {
+		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
+	}
+	for reason, lost := range m.Lost {
+		m.Lost[reason] = meta.Lost{Records: lost.Records}
+	}
+	if m.Chosen != nil {
+		for topic := range m.Chosen.Last {
+			m.Chosen.Last[topic] = 0
+		}
+	}
+	text, err := json.Marshal(m, json.Deterministic(true))
+	w.OK(err)
+	return string(text)
 }
 
 // storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,

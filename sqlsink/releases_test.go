@@ -1,0 +1,28 @@
+package sqlsink
+
+import (
+	"bytes"
+	"encoding/json/v2"
+	"os"
+	"testing"
+)
+
+func TestOffsetMetadataOfReleases(t *testing.T) {
+	want := note{Version: noteVersion, At: 3000, CaughtUp: 2000, Gap: gap{Offset: 7, At: 1000}}
+	written, err := json.Marshal(want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored, err := os.ReadFile("testdata/metadata-0fb7daf8")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got note
+	err = json.Unmarshal(stored, &got)
+	if err != nil || got != want {
+		t.Errorf("read %+v, %v", got, err)
+	}
+	if !bytes.Equal(written, stored) {
+		t.Errorf("wrote %s, want %s", written, stored)
+	}
+}
