@@ -42,6 +42,9 @@ func resetCommand(e *Env) *cobra.Command {
 						e.Out.Say("%s is reset. Delete its state directories, or the next start sets their stores aside.",
 							c.Application)
 					}
+					if err == nil && len(p.Undecided) > 0 {
+						e.Out.Say("It cannot start yet: restore a savepoint, or run `reset` with --from.")
+					}
 					return err
 				})
 			})

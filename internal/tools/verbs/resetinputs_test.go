@@ -87,7 +87,7 @@ func TestResetBeforeARestoreNeedsNoFrom(t *testing.T) {
 		migrateSend(w, "in", "a", 2, graph.Partition)
 		migrateGives(w, b, "a")
 		dir := b.savepoint()
-		b.ok("reset", "--execute").says("shop is reset", "no instance starts until `savepoint restore`")
+		b.ok("reset", "--execute").says("shop is reset", "no instance starts until `savepoint restore`", "cannot start yet")
 		b.restore(0, dir)
 		migrateSend(w, "in", "b", 2, graph.Partition)
 		migrateGives(w, b, "ab")
