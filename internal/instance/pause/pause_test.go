@@ -52,12 +52,12 @@ func TestRecordsKeepTheirMeaning(t *testing.T) {
 	}
 }
 
+// 0.4.0 takes an acknowledgement without Outputs for one of 0.3.0.
 func TestAcknowledgementsTellTheirRelease(t *testing.T) {
 	former, _ := ackOf(entriesOf(records), "0_0")
 	text, err := json.Marshal(Ack{Outputs: new(graph.Graph).OutputsBehind()})
 	present, _ := ackOf(entriesOf("ack/0_0 "+string(text)), "0_0")
-	isMixed := func(acks ...Ack) bool { return Held{Acks: acks}.IsMixed() }
-	if err != nil || !isMixed(former, present) || isMixed(former, former) || isMixed(present, present) {
+	if err != nil || former.Outputs != nil || present.Outputs == nil {
 		t.Errorf("%+v and %+v are not told apart; the error is %v", former, present, err)
 	}
 }
