@@ -13,12 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 var (
-	seeds     = flag.Int("seeds", tier.Pick(2, 8), "how many runs of random faults")
+	seeds     = flag.Int("seeds", 8, "how many runs of random faults")
 	firstSeed = flag.Uint64("seed", 1, "the first of them")
 )
 

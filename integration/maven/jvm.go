@@ -1,7 +1,7 @@
 package maven
 
 // QuickJVM returns options that save CPU time in a JVM that lives for minutes at most. They lower its
-// peak speed, so a benchmark must not use them.
+// peak speed, so a benchmark of throughput must not use them.
 func QuickJVM() []string {
 	return []string{
 		"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",

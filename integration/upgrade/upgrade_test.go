@@ -71,6 +71,9 @@ func (c upgradeCase) run(t *testing.T, main string) {
 	if c.release != everystate.Main {
 		old = buildRelease(t, c.release)
 	}
+	if c.release == tooOld { // some of its cases pass through the next release
+		buildRelease(t, "0fb7daf8")
+	}
 	t.Parallel()
 	r := newRun(t, kafka.Shared(t).Name(t), c.scope, c.atLeastOnce)
 	hasRegistry := c.release != everystate.Releases[0] && c.scope.HasBase()
@@ -240,7 +243,7 @@ func (r *run) besideTooOld(old, main string) {
 	dir := r.t.TempDir()
 	second := r.launch(main, dir)
 	r.watch(second)
-	r.await("the notice of main", func() bool { return second.said("too old for this release") })
+	r.await("the notice of main", func() bool { return second.said("this instance takes no tasks: member") })
 	r.Process(2, half)
 	for step := range half { // the results must be those of the release alone
 		r.builds[step] = []string{buildOf(old)}
