@@ -40,7 +40,7 @@ func (b *Builder) Build() (*Topology, error) {
 		return nil, b.faults.sorted()
 	}
 	t := &Topology{subTopologies: b.subTopologies(), version: b.version}
-	g := &graph.Graph{}
+	g := &graph.Graph{IsOrdered: b.isOrdered}
 	for i, p := range t.subTopologies {
 		if x := b.globalOf(p); x != nil {
 			t.subTopologies[i].global = true

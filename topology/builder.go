@@ -33,6 +33,7 @@ type Builder struct {
 	built    *Topology // set by the first Build without faults
 
 	defaultsToJSON bool
+	isOrdered      bool
 }
 
 type registered struct {

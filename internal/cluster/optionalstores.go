@@ -16,7 +16,7 @@ import (
 )
 
 // ensureInternal creates and checks the internal topics. A store that may lag is taken out of
-// c.Graph if its changelog is not to be had: 0.3.0 ran the same program without that topic.
+// c.Graph if its changelog is unavailable: 0.3.0 ran the same program without that topic.
 func (c *Cluster) ensureInternal(
 	ctx context.Context, specs []changelog.Spec, stores map[string]*state.Decl,
 ) (changelog.Topics, error) {

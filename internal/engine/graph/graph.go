@@ -22,6 +22,8 @@ type Graph struct {
 	// Notices say what Build accepts although it is probably a mistake. The check of a start reports
 	// them.
 	Notices []notice.Notice
+	// IsOrdered is set if tasks take their records as from one log: see topology.Builder.Ordered.
+	IsOrdered bool
 }
 
 // Sub is a sub-topology: nodes that are connected without a topic between them. A task runs a Sub
