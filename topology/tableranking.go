@@ -52,7 +52,8 @@ func TableTop[K comparable, V any, S cmp.Ordered](
 	return rankingOf(t, x.slots, o)
 }
 
-// WindowTableTop is TableTop for each key and window. The rows expire with their window.
+// WindowTableTop is TableTop for each key and window. The rows expire with their window. The
+// final result of a slot has the event time of the row in it.
 func WindowTableTop[K comparable, V any, S cmp.Ordered](
 	g GroupedWindowTable[K, V], name string, n int, score func(V) S, opts ...StateOption,
 ) WindowRanking[K, V] {

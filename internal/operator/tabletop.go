@@ -33,9 +33,15 @@ func TableTop[K, S comparable, V any, O cmp.Ordered](
 	settle := func(r *engine.Rec, k K, start int64, from, end int) {
 		now := r.Time
 		for i := from; i < end; i++ {
-			value, has := board.Ranked(i)
+			value, rowAt, has := board.Ranked(i)
 			old, at, had := board.Slot(i)
+			// Final results take their times from the slots. The time of an update would depend on
+			// which rows have passed through the slot, and so on the order of arrival.
+			takesRowTime := has && board.Slots.HasWindows()
 			if has == had && bytes.Equal(value, old) {
+				if takesRowTime && at != rowAt {
+					board.SetSlot(i, value, rowAt)
+				}
 				continue
 			}
 			var c Change[V]
@@ -43,7 +49,11 @@ func TableTop[K, S comparable, V any, O cmp.Ordered](
 				c.Old, _, c.HasOld = to.last(slot(k, i), start)
 			}
 			r.Time = max(now, at)
-			board.SetSlot(i, value, r.Time)
+			if takesRowTime {
+				board.SetSlot(i, value, rowAt)
+			} else {
+				board.SetSlot(i, value, r.Time)
+			}
 			c.New, _, c.HasNew = to.last(slot(k, i), start)
 			to.send(r, slot(k, i), start, c)
 			t.SetNode(n)

@@ -233,16 +233,16 @@ func (b *Board) fit(l *leaders) {
 	})
 }
 
-// Ranked returns the encoded value with a rank below n, after a Set. It is valid until the next
-// write to the index.
-func (b *Board) Ranked(rank int) (value []byte, ok bool) {
+// Ranked returns the encoded value with a rank below n, after a Set, and the time of its row. The
+// value is valid until the next write to the index.
+func (b *Board) Ranked(rank int) (value []byte, at int64, ok bool) {
 	l, _ := b.leaders()
 	if rank >= len(l.list) {
-		return nil, false
+		return nil, 0, false
 	}
 	b.entry = append(b.entry[:0], l.list[rank].entry[l.list[rank].id:]...)
-	_, value, _ = b.Row(b.entry)
-	return value, true
+	_, value, at = b.Row(b.entry)
+	return value, at, true
 }
 
 // Slot returns the encoded value in a slot and its event time.

@@ -69,7 +69,7 @@ func (u rowUpdate) rank(b *Board) {
 	}
 	b.Seek([]byte("key"), 0)
 	for i, to := b.Set(AppendID(nil, []byte(u.row)), order, []byte(u.String()), 0); i < to; i++ {
-		value, _ := b.Ranked(i)
+		value, _, _ := b.Ranked(i)
 		b.SetSlot(i, value, 0)
 	}
 }
@@ -226,7 +226,7 @@ func TestBoardForgetsKeysToStayWithinItsMemory(t *testing.T) {
 	}
 	b.Seek(fmt.Appendf(nil, "%1000d", 0), 0)
 	b.Set(AppendID(nil, []byte("b")), Earliest(nil, 2), []byte("second"), 0)
-	if got, _ := b.Ranked(0); string(got) != "first" {
+	if got, _, _ := b.Ranked(0); string(got) != "first" {
 		t.Errorf("the best row of a forgotten key is %q", got)
 	}
 }

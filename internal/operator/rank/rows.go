@@ -45,6 +45,9 @@ func (r Rows) Last(name []byte, start int64) (value []byte, at int64, ok bool) {
 // Gone reports whether the TTL of an entry with the given time is over.
 func (r Rows) Gone(at int64) bool { return r.table != nil && r.table.Gone(at) }
 
+// HasWindows reports whether this is a window store.
+func (r Rows) HasWindows() bool { return r.timed != nil }
+
 // Admits reports whether the window has not expired.
 func (r Rows) Admits(start int64) bool {
 	return r.timed == nil || r.timed.Admits(rows.Place{At: start})
