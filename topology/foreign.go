@@ -20,9 +20,9 @@ import (
 //
 // An update of t goes through two internal topics before the result changes. An update of the other
 // table goes through one topic, once for each row that refers to it. Until then the result has the
-// old row. If a row of t changes again in the meantime, outdated answers are dropped and counted as
-// "stale". Where the row's time does not tell, those from its present foreign key are joined
-// with its present value instead.
+// old row. If a row of t changes again in the meantime, answers from its present foreign key are
+// joined with its present value, so the same result may be sent more than once. Answers from other
+// foreign keys are dropped and counted as "stale".
 //
 // key must depend only on the row. If key fails for a row, the error policy decides. If the
 // application goes on, the result keeps its old row until the row of t changes again.

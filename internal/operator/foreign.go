@@ -308,7 +308,7 @@ func Resolve[K comparable, V, V2, R any](
 	noKeys, nulls, stale := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.NullValue)),
 		t.Counter(n, string(processor.Stale))
 	call, isNull, continues, recordsIn := call2(t, n, joiner.New()), IsNull[R](), t.Guarded(n), t.OwnRecordsIn(n)
-	overtaken, trustsTime := t.Overtaken(n.Foreign.Responses), hasStableTimes(t.Sub, n)
+	overtaken := t.Overtaken(n.Foreign.Responses)
 	return func(r *engine.Rec, k K, response Response[V2], null bool) {
 		*recordsIn++
 		switch {
@@ -339,10 +339,10 @@ func Resolve[K comparable, V, V2, R any](
 		}
 		isStale := ok != response.hasHash || currentHash != response.hash
 		from, hasOrigin := takeOrigin(r, response.hash)
-		isNewer := at > from.subscribedAt
-		if isStale && hasOrigin && ok && response.hasHash && !(isNewer && trustsTime) {
+		if isStale && hasOrigin && ok && response.hasHash {
 			tag, isKnown := tagOf(r, k, v)
-			if isStale = !isKnown || tag != from.tag; !isStale && isNewer {
+			isStale = !isKnown || tag != from.tag
+			if !isStale && at > from.subscribedAt {
 				r.Time = max(r.Time, at) // as in the answer to the row's own subscription
 			}
 		}

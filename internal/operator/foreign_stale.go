@@ -5,15 +5,16 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// The hash of the left row alone misjudges an answer in two cases. For these, an answer also says
+// The hash of the left row alone misjudges an answer in three cases. For these, an answer also says
 // which foreign key it comes from. The answers from one foreign key arrive in order.
 //
 // A deploy may change the bytes of left rows without an update, as of a mapped table with a new
 // field. No stored subscription would fit again. So answers have foreignHeader.
+//
+// A row may change faster than its answers come back, so that none ever fits. Here too, an answer
+// from the row's present foreign key is joined with the present row.
 //
 // A row of an inner join may leave a foreign key, be deleted, and return. A late answer from its
 // first stay then fits, and the new subscription gets none if the right row has gone meanwhile. So
@@ -70,14 +71,6 @@ func headerTag(tag uint64, row hash128) uint64 { return tag ^ binary.BigEndian.U
 type origin struct {
 	tag          uint64
 	subscribedAt int64
-}
-
-// hasStableTimes reports whether a left row that is newer than its subscription must have sent
-// another one. A restore from a source computes times anew, and a deploy may add a join.
-func hasStableTimes(s *graph.Sub, resolver *graph.Node) bool {
-	return len(resolver.Lookups) == 1 && slices.ContainsFunc(s.Stores, func(d *state.Decl) bool {
-		return d.Name == resolver.Lookups[0] && d.Source == ""
-	})
 }
 
 // originHeaders has the buffers for the headers of answers.
