@@ -18,6 +18,8 @@ import (
 type Caller interface {
 	// IsEmpty reports whether all results were sent.
 	IsEmpty() bool
+	// HasKey reports whether a result that was not sent may follow from an input record with a key.
+	HasKey(key []byte) bool
 	// IsFull reports whether the task must take no more records.
 	IsFull() bool
 	// CanGoOn reports whether GoOn has something to do. Env.Wake is called when it may become true.
@@ -101,6 +103,8 @@ type caller struct {
 	committed  *int64               // Hold at the last commit
 	gate       *gate                // has the watermark of its input
 	rivals     map[*graph.Node]bool // what they send meets the results in state, without passing the node
+	// keyRivals are the nodes whose records meet only the results of their own keys, in a topic.
+	keyRivals []*graph.Node
 }
 
 // AddCaller registers an operator. Sub.Build calls it. If feedsState is set, all results must keep
@@ -112,6 +116,12 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 	x := &caller{Caller: c, rivals: make(map[*graph.Node]bool)}
 	x.behind, x.sentFrom = flow.Downstream(nil, n)[1:], slices.Repeat([]int64{Never}, len(t.queues))
 	stateful := slices.DeleteFunc(slices.Clone(x.behind), func(m *graph.Node) bool { return !s.KeepsState(m) })
+	sinks, isByKey := s.SharedSinks(n)
+	if isByKey { // waiting for the calls of all keys would let only one run at a time
+		x.keyRivals = flow.Upstream(func(m *graph.Node) bool { return m == n }, sinks...)
+	} else {
+		stateful = append(stateful, sinks...)
+	}
 	for _, from := range s.Nodes {
 		isRival := false
 		for _, other := range flow.Downstream(func(m *graph.Node) bool { return m == n }, from) {
@@ -310,10 +320,21 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
+	if t.overtakesOwnKey(from, &t.queues[input]) {
+		return true
+	}
 	// A newer record moves the clocks itself. And nudges that begin calls take turns with records.
 	drains := t.drains && t.queues[input].time <= t.newest && t.processedAtNudge != t.processed &&
 		t.anyCaller(func(c *caller) bool { return c.feedsState && !c.IsEmpty() && c.IsStuck() }) == nil
 	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
+}
+
+// overtakesOwnKey reports whether the next record of a source could reach a topic before the result
+// for an earlier record of its key.
+func (t *Task) overtakesOwnKey(source *graph.Node, q *queue) bool {
+	key := q.recs[q.head].Key
+	isAhead := func(c *caller) bool { return slices.Contains(c.keyRivals, source) && c.HasKey(key) }
+	return key != nil && t.anyCaller(isAhead) != nil
 }
 
 // canDrain reports whether calls that feed state are under way, and may end soon.

@@ -293,6 +293,7 @@ func (q *waiting) IsEmpty() bool             { return len(q.r.held[q.name]) == 0
 func (q *waiting) IsFull() bool              { return len(q.r.held[q.name]) >= 3 }
 func (q *waiting) CanGoOn() bool             { return q.r.answers > 0 && !q.IsEmpty() }
 func (q *waiting) GoOn()                     { q.r.answers--; q.pop() }
+func (q *waiting) HasKey([]byte) bool        { return !q.IsEmpty() }
 func (q *waiting) IsStuck() bool             { return false }
 func (q *waiting) FirstOffset(int) int64     { return engine.Never }
 func (q *waiting) Save()                     {}

@@ -35,11 +35,12 @@ type callQueue struct {
 	isBlocking bool
 	inOrder    bool // all results keep their order, not only those of one key
 
-	inMemory map[uint64]*pendingCall
-	bytes    int
-	last     map[string]*pendingCall // by lane
-	first    *pendingCall            // the oldest in memory, if inOrder
-	ready    []*pendingCall          // whose results can be sent
+	inMemory   map[uint64]*pendingCall
+	sourceKeys map[hash128]int // how many of them have each pendingCall.sourceKey
+	bytes      int
+	last       map[string]*pendingCall // by lane
+	first      *pendingCall            // the oldest in memory, if inOrder
+	ready      []*pendingCall          // whose results can be sent
 	// The backlog has the numbers from loaded to before next.
 	loaded, next uint64
 	// backlogHold and backlogSince are no later than the hold and the Since of the backlog's first
@@ -56,7 +57,7 @@ func newCallQueue(
 	env := t.Env()
 	_, blocks := t.Sub.Blocks(n)
 	q = &callQueue{AsyncOptions: o, prepare: prepare, isBlocking: blocks || env.Wake == nil && env.Delay == nil,
-		skipped:  t.Counter(n, string(processor.Skipped)),
+		skipped: t.Counter(n, string(processor.Skipped)), sourceKeys: make(map[hash128]int),
 		inMemory: make(map[uint64]*pendingCall), last: make(map[string]*pendingCall)}
 	if q.waitingRows, err = openWaitingRows(t, n, store); err != nil {
 		return nil, err
@@ -145,6 +146,19 @@ func (q *callQueue) hasRoom() bool {
 
 func (q *callQueue) IsEmpty() bool { return len(q.inMemory) == 0 && !q.hasBacklog() }
 
+func (q *callQueue) HasKey(key []byte) bool {
+	return q.hasBacklog() || q.sourceKeys[hash128{}] > 0 || q.sourceKeys[murmur3(key)] > 0
+}
+
+// countKey notes that a record has entered memory, or left it.
+func (q *callQueue) countKey(c *pendingCall, by int) {
+	key := c.sourceKey()
+	q.sourceKeys[key] += by
+	if q.sourceKeys[key] == 0 {
+		delete(q.sourceKeys, key)
+	}
+}
+
 // IsFull also lets the records that a former owner has stored go before the first blocking call.
 func (q *callQueue) IsFull() bool {
 	return q.hasBacklog() || !q.hasRoom() || q.isBlocking && !q.IsEmpty()
@@ -201,6 +215,7 @@ func (q *callQueue) laneOf(c *pendingCall) (lane []byte, ok bool) {
 
 func (q *callQueue) start(c *pendingCall, waits bool) {
 	q.inMemory[c.number], q.bytes, c.Owner = c, q.bytes+c.size(), c
+	q.countKey(c, 1)
 	if lane, ok := q.laneOf(c); ok {
 		if before := q.last[string(lane)]; before != nil {
 			before.behind, c.follows = c, true
@@ -289,6 +304,7 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 	c := q.ready[0]
 	q.ready[0], q.ready = nil, q.ready[1:]
 	delete(q.inMemory, c.number)
+	q.countKey(c, -1)
 	q.bytes -= c.size()
 	if q.inOrder {
 		q.first = c.behind

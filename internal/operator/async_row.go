@@ -106,6 +106,14 @@ func (c *pendingCall) from(yield func(input int, offset int64) bool) {
 	slices.All(c.origins)(yield)
 }
 
+// sourceKey returns the hash of the key of the input record; zero if that key is not known.
+func (c *pendingCall) sourceKey() hash128 {
+	if c.flags&hasSource == 0 {
+		return hash128{}
+	}
+	return murmur3(c.source.key)
+}
+
 // size returns about how many bytes the record takes, encoded and decoded.
 func (c *pendingCall) size() int {
 	n := 2*(len(c.key)+len(c.row.New)) + len(c.source.key) + len(c.source.value)

@@ -46,10 +46,11 @@ func (n *Node) maySendSeveral() bool {
 }
 
 // sharesState reports whether the order in which two nodes get records can change state, or what is
-// read from it. They may be the same node.
+// read from it. They may be the same node. A topic is state too: its readers may keep the last
+// value of each key.
 func (f *Flow) sharesState(a, b *Node) bool {
 	if x, y := f.Output[a], f.Output[b]; x != nil && y != nil {
-		return x.Topic == y.Topic && (x.Repartition || x.Linked)
+		return x.Topic == y.Topic
 	}
 	return a == b && (a.WrittenStore != "" || a.IsProcessor) || a.DependsOn(b) || b.DependsOn(a)
 }
@@ -64,4 +65,28 @@ func (g *Graph) BlockingCalls() (all []Blocking) {
 		}
 	}
 	return all
+}
+
+// SharedSinks returns the sinks of all topics that get records both through the calls of a node and
+// beside them. isByKey is set if all their records follow from input records with the same keys,
+// and wait for nothing but calls. An input record can then overtake only the calls of its own key.
+func (s *Sub) SharedSinks(call *Node) (sinks []*Node, isByKey bool) {
+	flow := NewFlow(Parents, s)
+	var sources []*Node
+	for _, in := range s.Inputs {
+		sources = append(sources, in.Node)
+	}
+	behind, beside := flow.Downstream(nil, call), flow.Downstream(func(n *Node) bool { return n == call }, sources...)
+	for _, a := range s.Outputs {
+		for _, b := range s.Outputs {
+			if a.Topic == b.Topic && slices.Contains(behind, a.Node) && slices.Contains(beside, b.Node) {
+				sinks = append(sinks, a.Node, b.Node)
+			}
+		}
+	}
+	sendsOtherKeys := func(n *Node) bool {
+		sendsLater := n.WrittenStore != "" || n.Holds != HoldsNothing
+		return n.Keys != SameKeys || sendsLater && n.Holds != UntilAnswer
+	}
+	return sinks, !slices.ContainsFunc(flow.Upstream(nil, sinks...), sendsOtherKeys)
 }
