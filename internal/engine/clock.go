@@ -244,7 +244,7 @@ func (t *Task) expireByClocks() {
 	t.readLater = nil
 	for slot, keep := range t.keeps {
 		switch o, c := t.writers[slot], t.storeClocks[slot]; {
-		case o != nil && c != nil && t.Sub.Stores[slot].Retention > 0:
+		case o != nil && c != nil && t.Sub.Stores[slot].HasRetention():
 			keep.Clock, t.readLater = &c.forgets, append(t.readLater, slot)
 		case o != nil:
 			keep.Clock = &o.doneUpTo
@@ -289,7 +289,7 @@ func (t *Task) expireByCommit(slot int) {
 	} else if t.env.Former.Part(t.parts[slot].Name) != nil {
 		known = true // only the offsets of the former input had its clock, which may be far behind
 	}
-	if t.storeClocks[slot] != nil && t.Sub.Stores[slot].Retention > 0 {
+	if t.storeClocks[slot] != nil && t.Sub.Stores[slot].HasRetention() {
 		at = min(at, ofStore)
 	}
 	if !known {

@@ -43,7 +43,7 @@ func (t *Task) listParts() {
 		if t.env.TopicID != nil {
 			p.Log = meta.LogHash(t.env.TopicID(graph.LogTopic(t.env.App, d)))
 		}
-		if d.Retention > 0 {
+		if d.HasRetention() {
 			p.retention = d.Retention + d.Beyond
 			p.Retention = max(p.retention, t.keeps[slot].Retention)
 			p.clocks[slices.Index(meta.ClockSuffixes[:], meta.FloorSuffix)] = &t.keeps[slot].Floor

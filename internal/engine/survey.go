@@ -310,7 +310,7 @@ func (t *Task) Turn() progress.Turn { return t.surveys.turn }
 func findSlack(s *graph.Sub) int64 {
 	slack := int64(Never)
 	for _, d := range s.Stores {
-		if life := max(d.Retention, d.TTL); life > 0 {
+		if life := d.Life(); life > 0 {
 			slack = min(slack, life/4)
 		}
 	}

@@ -288,7 +288,7 @@ func (t *Task) build() (err error) {
 		return t.failed
 	}
 	for slot, d := range t.Sub.Stores {
-		if d.Retention > 0 && t.writers[slot] == nil || t.env.Plan.IsReadLater(t.Sub, d.Name) {
+		if d.HasRetention() && t.writers[slot] == nil || t.env.Plan.IsReadLater(t.Sub, d.Name) {
 			t.storeClock(slot)
 		}
 	}

@@ -101,6 +101,14 @@ type Decl struct {
 	Placement string
 }
 
+// HasRetention reports whether the store drops entries that are older than Retention. That may be
+// 0: a join of equal times keeps its records only for Beyond.
+func (d *Decl) HasRetention() bool { return d.Retention > 0 || d.Beyond > 0 }
+
+// Life returns for how long the store needs an entry, in ms of event time. It is 0 only if entries
+// do not expire.
+func (d *Decl) Life() int64 { return cmp.Or(max(d.Retention, d.TTL), d.Beyond) }
+
 // OpenAt opens a store whose records are in the given topic.
 func (d *Decl) OpenAt(ctx context.Context, topic string, env Env) (Live, error) {
 	if d.Bind == nil {

@@ -55,7 +55,7 @@ func outputsTo(in *Input, subs []*Sub) (found []*Output) {
 // moved on. A processor with a store counts, because it may have a timer.
 func (s *Sub) GoesByTime(in *Input) bool {
 	for slot, d := range s.Stores {
-		if max(d.Retention, d.TTL) > 0 && in.Feeds(slot) {
+		if d.Life() > 0 && in.Feeds(slot) {
 			return true
 		}
 	}

@@ -298,7 +298,7 @@ func (p *Plan) life(n *graph.Node) (ms int64) {
 	if s := p.flow.Sub[n]; s != nil {
 		for _, d := range s.Stores {
 			if d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name) {
-				ms = max(ms, d.Retention, d.TTL)
+				ms = max(ms, d.Life())
 			}
 		}
 	}
@@ -311,7 +311,7 @@ func (p *Plan) IsReadLater(s *graph.Sub, store string) bool {
 	others := slices.DeleteFunc(slices.Clone(p.readers[store]), func(n *graph.Node) bool {
 		return slices.Contains(n.Together, store) || len(n.Parents) > 0 && p.flow.StoreOf(n.Parents[0]).Layout.IsAppended
 	})
-	hasWindows := slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return d.Name == store && d.Retention > 0 })
+	hasWindows := slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return d.Name == store && d.HasRetention() })
 	return hasWindows && len(others) > 0 && p.lagsTask(s.Declared(), others)
 }
 

@@ -193,7 +193,7 @@ func (j *job) reach(source *graph.Node, t *target) (ms int64, ok bool) {
 // graceOf returns by how many ms a record may be behind at a node, if the node goes by event time.
 func (j *job) graceOf(n *graph.Node) (ms int64, ok bool) {
 	d := j.StoreOf(n)
-	return max(n.Grace, d.Cell-1), d.Retention > 0 || n.Holds == graph.UntilEventTime && !isFinal(n)
+	return max(n.Grace, d.Cell-1), d.HasRetention() || n.Holds == graph.UntilEventTime && !isFinal(n)
 }
 
 // doubtOperators finds the operators whose results depend on more than other orders can show.
