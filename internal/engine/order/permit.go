@@ -1,0 +1,71 @@
+package order
+
+import "slices"
+
+// Permit is what a survey allows a task: once it has fetched up to Ends, it may take the records
+// before Known whose places are before Frontier. The slices are by input.
+type Permit struct {
+	// Known are the offsets before which all records were on the broker when the task asked. A later
+	// record may follow a source record of which the survey knows nothing.
+	Known    []int64
+	Ends     []int64
+	Frontier int64
+	// Holds are the times of the oldest results that timers upstream may yet send. They stop clocks,
+	// but no record.
+	Holds []int64
+}
+
+// Covers reports whether the permit is for a record with the time of its place.
+func (p *Permit) Covers(input int, offset, time int64) bool {
+	return time < p.Frontier && offset < p.Known[input]
+}
+
+// mostPermits bounds the list. A permit that is left out only makes records wait for a later one.
+const mostPermits = 128
+
+// Permits are those of a task, oldest first. In a backlog the old ones matter: the ends of the
+// newest are far ahead, and all records up to there would have to be in the queue.
+type Permits struct {
+	all  []*Permit
+	last *Permit // that Find has returned
+}
+
+// Add adds the permit of a new survey.
+func (ps *Permits) Add(p *Permit) {
+	ps.Drop(func(old *Permit) bool {
+		return old.Frontier <= p.Frontier && slices.Equal(old.Ends, p.Ends) && slices.Equal(old.Known, p.Known)
+	})
+	if len(ps.all) == mostPermits {
+		n := 0
+		ps.Drop(func(*Permit) bool {
+			n++
+			return n%2 == 0
+		})
+	}
+	ps.all = append(ps.all, p)
+}
+
+// Drop removes the permits that are of no more use.
+func (ps *Permits) Drop(isSpent func(*Permit) bool) {
+	ps.all, ps.last = slices.DeleteFunc(ps.all, isSpent), nil
+}
+
+// Find returns a permit that covers a record, or nil. unfetched returns an input that must be
+// fetched for a permit, or -1. Find returns such an input if only that keeps the record waiting.
+func (ps *Permits) Find(input int, offset, time int64, unfetched func(*Permit) int) (found *Permit, toFetch int) {
+	if p := ps.last; p != nil && p.Covers(input, offset, time) && unfetched(p) < 0 {
+		return p, -1
+	}
+	toFetch = -1
+	for _, p := range slices.Backward(ps.all) {
+		if !p.Covers(input, offset, time) {
+			continue
+		}
+		toFetch = unfetched(p)
+		if toFetch < 0 {
+			ps.last = p
+			return p, -1
+		}
+	}
+	return nil, toFetch
+}

@@ -1,0 +1,132 @@
+package order
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/kolkstreams/kolk/internal/codec/wire"
+)
+
+// Beginning is the time before that of any place. Loaded rows come between it and 0.
+const Beginning = -1 << 61
+
+// Place is the position of a record in the log. Places compare field by field.
+type Place struct {
+	Time      int64  // of the source partition, ms
+	Source    uint64 // the rank of the topic in the upper half; in the lower, a hash for a match of a pattern
+	Partition int32
+	Offset    int64
+	Path      Path
+}
+
+// Compare returns a negative number if p comes first, and a positive one if q does.
+func (p *Place) Compare(q *Place) int {
+	if p.Time != q.Time {
+		return cmp.Compare(p.Time, q.Time)
+	}
+	return cmp.Or(cmp.Compare(p.Source, q.Source), cmp.Compare(p.Partition, q.Partition),
+		cmp.Compare(p.Offset, q.Offset), cmp.Compare(p.Path, q.Path))
+}
+
+func (p *Place) append(b []byte) []byte {
+	b = binary.AppendVarint(b, p.Time)
+	b = binary.AppendUvarint(b, bits.RotateLeft64(p.Source, 32))
+	b = binary.AppendUvarint(b, uint64(p.Partition))
+	b = binary.AppendUvarint(b, uint64(p.Offset))
+	return binary.AppendUvarint(b, bits.Reverse64(uint64(p.Path)))
+}
+
+func readPlace(d *wire.Reader) Place {
+	return Place{Time: d.Varint(), Source: bits.RotateLeft64(d.Uvarint(), 32), Partition: int32(d.Uvarint()),
+		Offset: int64(d.Uvarint()), Path: Path(bits.Reverse64(d.Uvarint()))}
+}
+
+// Path sorts the results of one source record depth first, as if there were no topics between the
+// operators. Without it, two results that pass different tasks could swap where they meet again.
+//
+// From the highest bit on, it has the number of the result at each hop in an exponential Golomb
+// code, and then a single 1. The path of the source record itself is 0.
+type Path uint64
+
+// Result returns the path of the n-th result, from 0. All that do not fit share the last path.
+func (p Path) Result(n uint64) Path {
+	free := min(bits.TrailingZeros64(uint64(p)), 63)
+	prefix := p &^ (1 << free)
+	width := bits.Len64(n+1) - 1
+	length := 2*width + 1
+	if length > free {
+		return prefix | (1<<(free+1) - 1)
+	}
+	ones := Path(1)<<width - 1
+	code := ones<<(width+1) | Path(n+1)&ones
+	return prefix | (code<<1|1)<<(free-length)
+}
+
+// Header is the name of the last header of a record in a repartition topic. Its value is a Stamp.
+const Header = "kolk.p"
+
+// Stamp is what a writer tells the reader of a repartition topic about a record.
+type Stamp struct {
+	Place
+	Writer int32 // the partition of the task
+	Flags
+}
+
+// Flags say what the time of a place is not good for.
+type Flags uint8
+
+// The flags. Results inherit them.
+const (
+	// Inexact is set if the record is out of order, or its time is of another clock. Its place then
+	// is no watermark.
+	Inexact Flags = 1 << iota
+	// SetBack is set if user code upstream gives records earlier times. A clock at the place would
+	// find them all late.
+	SetBack
+)
+
+// Append appends the value of the Header. The time does not go by the timestamp of the record,
+// which a broker may replace.
+func (s *Stamp) Append(b []byte) []byte {
+	b = binary.AppendUvarint(append(b, byte(s.Flags)), uint64(s.Writer))
+	return s.Place.append(b)
+}
+
+func readStamp(d *wire.Reader) Stamp {
+	return Stamp{Flags: Flags(d.Byte()), Writer: int32(d.Uvarint()), Place: readPlace(d)}
+}
+
+// mostWriters keeps a damaged header from taking all memory.
+const mostWriters = 1 << 20
+
+// ParseStamp reads what Append has written. A later release may append fields.
+func ParseStamp(value []byte) (s Stamp, ok bool) {
+	d := wire.Reader{Rest: value}
+	s = readStamp(&d)
+	return s, !d.IsBad && s.Writer >= 0 && s.Writer < mostWriters
+}
+
+// Unordered is the stamp of a record that has no place in the log.
+func Unordered() Stamp { return Stamp{Place: Place{Time: Beginning}, Flags: Inexact} }
+
+// Stamper gives the results of a task their stamps.
+type Stamper struct {
+	cause   Stamp
+	results uint64
+}
+
+// Begin is called before the task takes a record, and before the steps that it makes due.
+func (s *Stamper) Begin(cause Stamp) { s.cause, s.results = cause, 0 }
+
+// OfRecord returns the stamp for the next result of that record.
+func (s *Stamper) OfRecord() Stamp {
+	out := s.cause
+	out.Path = out.Path.Result(s.results)
+	s.results++
+	return out
+}
+
+// OfClock returns the stamp for a result of a clock. It is no later than the last record: a nudge
+// can take a clock far ahead, and the next records would have to be raised to there.
+func (s *Stamper) OfClock(at int64) Stamp { return Stamp{Place: Place{Time: min(s.cause.Time, at)}} }
