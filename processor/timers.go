@@ -50,5 +50,8 @@ func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at in
 		t.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
 			"function", n.Name, name))
 	}
+	if kind == engine.KeyedTimers {
+		timers.OnPut = t.AwaitTimers(timers.Latest)
+	}
 	timers.Start()
 }

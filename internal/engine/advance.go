@@ -31,7 +31,7 @@ func (t *Task) intervalOf(x *Item) int64 {
 func (t *Task) follow() {
 	t.takeSurveys()
 	t.computeLimits()
-	t.limits.isStale = t.step(-1) || t.flush() || t.nudge()
+	t.limits.isStale = t.step(-1) || t.flush() || t.followRound() || t.nudge()
 }
 
 // followAtRest is follow for a task that can take no record. It reports whether that was needed.

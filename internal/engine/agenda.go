@@ -47,6 +47,9 @@ type Item struct {
 	// Due returns the time at which the item next has something to send or to end, or Never. An
 	// operator that never holds anything back leaves Due and Run nil.
 	Due func() int64
+	// Last returns when the last result that waits now is due, or -1. The end of the input advances
+	// that far. It is called only after a commit, and is nil if nothing can wait.
+	Last func() int64
 	// Run does what is due at Time, until Yield says to stop.
 	Run func(r *Rec)
 	// Hold is as for Context.Hold. If the node has final results, it concerns only those.

@@ -84,6 +84,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	n.StopsRecords = t.needsEnds(now)
 	n.Ends.IsUrgent = n.StopsRecords
 	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil || t.returnBarriers() != nil
+	n.Survey.IsUrgent = n.Survey.IsUrgent || t.ending.round != nil
 	for _, g := range t.limits.active {
 		t.needsOfLimit(g, &n)
 	}
@@ -233,6 +234,7 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 		}
 	}
 	t.takeSurveys()
+	isNew = t.lendGoal(s) || isNew
 	if !t.steps.isUnfinished && !t.limits.isStale {
 		x, _ := t.nextNudge()
 		t.limits.isStale, isNew = x != nil, isNew || x != nil

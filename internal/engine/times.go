@@ -21,6 +21,7 @@ type taskTimes struct {
 	setsBack   bool  // a processor may have a meta.SetBackBy
 	looksAhead bool  // something may have to be done before a record
 	ahead      ahead
+	ending     ending
 	trust      trust
 	steps      steps
 	clocks     map[string]*clock
@@ -69,6 +70,7 @@ func (t *Task) openTimes() {
 		t.sinks = append(t.sinks, sink{Sink: s, hold: Never})
 	}
 	t.addProcessorClocks()
+	t.openEnding()
 }
 
 // Clock returns a number that is committed with the offsets, so it survives restarts and moves.

@@ -158,6 +158,8 @@ func (t *Task) waitsUntil(q *queue, now int64) int64 {
 	case q.position < q.end:
 		q.idleSince = -1
 		return Never
+	case t.ending.round != nil: // no further record is expected
+		return now
 	case q.idleSince < 0:
 		q.idleSince = now
 	}

@@ -67,7 +67,8 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 	w.isNull, w.pass, w.send = isNil(w.in.Value), w.in.To(next), w.out.To(next)
 	w.work = t.AddItem(engine.Item{
 		Node: n, Time: w.time, Hold: w.first, Due: func() int64 { return span.Add(w.first(), w.Wait) },
-		Run: func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
+		Run:  func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
+		Last: w.lastDue,
 	})
 	t.OnErased(func() { w.oldest = 0 })
 	return w.in.Receive(w.receive), nil

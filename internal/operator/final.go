@@ -90,6 +90,7 @@ func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Conte
 	due, earliest := func() int64 { return f.nextClose(at(), delay) }, t.FinalOf(n).Earliest
 	f.work = t.AddItem(engine.Item{
 		Node: n, Time: time, Due: due, Run: func(r *engine.Rec) { f.sendUpTo(r, at()) },
+		Last: func() int64 { return f.lastClose(due(), delay) },
 		Hold: func() int64 {
 			if *f.bookmark.At >= 0 {
 				return *f.bookmark.At

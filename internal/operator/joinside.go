@@ -53,6 +53,7 @@ func newJoinWaits(
 	timer := engine.Item{Node: n, Time: j.time}
 	if unmatched != nil {
 		timer.Due, timer.Run, timer.Hold = j.due, j.sendDue, j.oldest
+		timer.Last = j.lastDue
 	}
 	if unmatched != nil && isLate {
 		timer.Overdue = j.overdue

@@ -52,7 +52,7 @@ func Sequence[K comparable, V, R any](
 	first := func() int64 { at, _ := s.due.First(); return at }
 	item := engine.Item{Node: n, Time: s.clock, Due: func() int64 { return span.Add(first(), 1) }, Run: s.endDue}
 	if p.Not.Is != nil { // else a deadline sends nothing
-		item.Hold, item.Waits = first, p.Within
+		item.Hold, item.Last, item.Waits = first, s.lastDue, p.Within
 	}
 	s.work = t.AddItem(item)
 	t.OnErased(s.due.Reset)

@@ -61,7 +61,7 @@ func Suppress[K comparable, V any](
 	)
 	run := guarded(t, n, func() { waits = x.wait(rec, key, change) })
 	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
-		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait})
+		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait, Last: x.lastDue})
 	t.EraseWith(s.Store, func(key []byte) { // it is a delete, which must not get lost
 		t.SetNode(n)
 		x.send(t.Rec(), key)

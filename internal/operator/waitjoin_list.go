@@ -64,7 +64,8 @@ func newWaitList(
 	}
 	w.table = t.StoreNamed(store).(*rows.Table)
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
-	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting})
+	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting,
+		Last: w.lastDue})
 	o.BeforeCommit(w.storeFresh)
 	t.OnErased(w.deadlines.Reset)
 	return w, nil

@@ -28,11 +28,11 @@
 // There are two clocks. Event time comes from the records. The first record has the start time of
 // the driver, and [Input.Send] makes each further record one millisecond later. [Input.SendAt] sets
 // the event time; use [Driver.At] for it. Only event time closes windows, expires rows and makes
-// records late, and each partition has its own. To see the result of the last window of a key, send
-// a later record with the same key:
+// records late, and each partition has its own. [Driver.AdvanceEventTime] moves it in all
+// partitions without a record. To see the last windows and time-outs, call [Driver.End]:
 //
 //	in.SendAt(d.At(0), "bonn", order)
-//	in.SendAt(d.At(5*time.Minute), "bonn", order) // closes the window before
+//	d.End()
 //	out.Next(window.Of("bonn", d.At(0), d.At(5*time.Minute)), 1)
 //
 // The wall clock moves only when the test calls [Driver.Advance]. This fires the processors' timers

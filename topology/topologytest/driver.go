@@ -44,6 +44,7 @@ type Driver struct {
 	running *task
 	speeds  *speeds  // nil without RandomSpeeds
 	delayed []func() // end the calls that are under way: see DelayCalls
+	ending  ending
 	closing bool
 	failed  bool
 }

@@ -90,7 +90,11 @@ func (d *Driver) open(t *task, sub *graph.Sub, partition int32) (err error) {
 	if d.group.Surveyor.Plan.Waits(sub) {
 		env.AheadRecords = d.speeds.ahead
 	}
-	return d.group.Open(&t.Task, sub, partition, env, host{d, t})
+	err = d.group.Open(&t.Task, sub, partition, env, host{d, t})
+	if err != nil {
+		return err
+	}
+	return d.passRound(t)
 }
 
 // committed returns the committed offset of a partition; 0 if there is none.

@@ -38,6 +38,7 @@ const (
 	WatermarkMark = "watermark" // of the input, if it is an internal topic
 	CallsMark     = "calls"     // no time: the first offset of the input whose call is under way
 	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
+	EndOf         = "end:"      // the last round of the end of the input, and the timers that it waits for
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due

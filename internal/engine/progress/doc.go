@@ -28,6 +28,7 @@
 //	Formula   the watermark of some edges, from the inputs and holds of their task
 //	Survey    the watermarks of topics
 //	Barrier   whether upstream has finished with the records that it had at some moment
+//	Round     how far event time advances at the end of the input
 //	align.go  which sources wait for a slower one
 //
 // Package worker asks the brokers, and package engine moves the clocks.

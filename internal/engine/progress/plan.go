@@ -2,6 +2,7 @@ package progress
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -24,6 +25,7 @@ type Plan struct {
 	readers map[string][]*graph.Node
 	meets   map[*graph.Node]bool // sources: see Meets
 	sinks   map[*graph.Node]*Sink
+	depths  func() depths
 	alignment
 }
 
@@ -80,6 +82,7 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 	}
 	p.findMeetings()
 	p.align(g)
+	p.depths = sync.OnceValue(p.findDepths)
 	return p
 }
 

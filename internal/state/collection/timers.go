@@ -24,6 +24,7 @@ type Timers struct {
 	// Due is the time of the first index row, once Start was called; the largest time if there is
 	// none.
 	Due   int64
+	OnPut func(at int64) // is called for each timer that is set; may be nil
 	queue *rows.Queue
 	index []byte // scratch space
 
@@ -70,10 +71,15 @@ func (t *Timers) When(name []byte) (at, indexed int64, ok bool) {
 	if !ok {
 		return 0, 0, false
 	}
+	at, indexed = t.parse(name, value)
+	return at, indexed, true
+}
+
+func (t *Timers) parse(name, value []byte) (at, indexed int64) {
 	if len(value) != 16 {
 		t.Fail("the timer %x has a value of %d bytes", name, len(value))
 	}
-	return int64(be.Uint64(value)), int64(be.Uint64(value[8:])), true
+	return int64(be.Uint64(value)), int64(be.Uint64(value[8:]))
 }
 
 // Waiting returns the name of each timer, and with withTimes also when it is due.
@@ -89,6 +95,19 @@ func (t *Timers) Waiting(withTimes bool) iter.Seq[[]byte] {
 	}
 }
 
+// Latest returns the time of the last timer that is due by a limit, or -1. It reads all timers,
+// because the index has a postponed one at its former time.
+func (t *Timers) Latest(limit int64) int64 {
+	latest := int64(-1)
+	t.Scan(nil, element.End(), false, func(f rows.Found) bool {
+		if at, _ := t.parse(f.Name, f.Value); at <= limit {
+			latest = max(latest, at)
+		}
+		return true
+	})
+	return latest
+}
+
 func (t *Timers) write(name []byte, at, indexed int64) {
 	t.scratch = be.AppendUint64(be.AppendUint64(t.scratch[:0], uint64(at)), uint64(indexed))
 	t.Set(name, t.scratch, t.Env().Now())
@@ -102,6 +121,9 @@ func (t *Timers) Put(name []byte, at int64) {
 	case t.isFiring && at <= t.firingAt && bytes.Equal(name, t.firing):
 		t.Refuse("the function of a timer sets it to a time that is not later, so it would fire for ever: " +
 			"add at least a millisecond")
+	}
+	if t.OnPut != nil {
+		t.OnPut(at)
 	}
 	was, indexed, ok := t.When(name)
 	if ok && at < indexed {

@@ -57,13 +57,23 @@ func (q *Queue) timeOf(name []byte) int64 {
 	return int64(binary.BigEndian.Uint64(name[1:]) ^ binary.BigEndian.Uint64(q.from[1:]))
 }
 
+// Backward yields the time and the name of each row, the latest first.
+func (q *Queue) Backward(yield func(at int64, name []byte) bool) {
+	q.table.Scan(q.from[:1], q.end(), true, func(f Found) bool { return yield(q.timeOf(f.Name), f.Name) })
+}
+
+// end returns the first name after those of the queue; nil if there is none.
+func (q *Queue) end() []byte {
+	if q.from[0] == 0xff {
+		return nil
+	}
+	return []byte{q.from[0] + 1}
+}
+
 // read reads the next page, and reports whether it has a row.
 func (q *Queue) read() bool {
-	var end, unread []byte
-	if q.from[0] < 0xff {
-		end = []byte{q.from[0] + 1}
-	}
-	q.table.Scan(q.unread, end, false, func(f Found) bool {
+	var unread []byte
+	q.table.Scan(q.unread, q.end(), false, func(f Found) bool {
 		if len(f.Name) < queueHead {
 			q.table.Fail("the row %x does not have the layout of its store", f.Name)
 		}
