@@ -127,8 +127,8 @@ func endResults(d *topologytest.Driver) (all []string) {
 func TestEndReleasesAnyTwoHoldersAndGoesNoFurther(t *testing.T) {
 	const orders = 8
 	names := slices.Sorted(maps.Keys(endHolders))
-	for seed := range tier.Seeds(uint64(len(names) * len(names) * len(endLinks))) {
-		n := int(seed % 1e6)
+	for seed := range tier.Seeds(uint64(tier.Pick(2, len(names)*len(names)*len(endLinks)))) {
+		n := int(seed%1e6) * 77 // coprime to the number of cases, so that few seeds differ in all parts
 		first, last := names[n%len(names)], names[n/len(names)%len(names)]
 		link := n / len(names) / len(names) % len(endLinks)
 		if first == "timer" && last == "waiting join" {
