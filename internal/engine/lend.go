@@ -6,7 +6,6 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
-	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // A source partition at its end takes the newest time of the partitions that it meets. It is never
@@ -53,36 +52,17 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 		return none
 	case g.goal > g.time.Now():
 		return borrowed{Never, Never}
-	case !slices.ContainsFunc(t.agenda.items, func(x *Item) bool { return x.Time == g.time && t.nudgeableAt(x) != Never }):
+	case t.firstNudgeable(g) == Never:
 		return none
 	case !s.HasOffsets && g.HasRemoteLenders(true):
 		return none
 	}
-	at, idle := t.newestOf(t.lendersOfNudge(g, q.at), q, s)
-	if g.askEvery = min(2*g.askEvery, askStill); at.own != g.sources || !g.isStanding {
-		g.askEvery = askNudge
-	}
-	if g.sources = at.own; idle < t.env.CloseIdle && at.own == *g.idleFrom { // it begins anew without a record
-		g.anchor = max(g.anchor, g.time.Now())
-	} else if at.own > *g.idleFrom {
-		g.anchor = -1
-	}
-	g.ceiling = t.ceilingOf(g, s)
-	if t.planIdle(g, q.at, idle, max(min(at.own, g.ceiling), g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
-		g.ceiling = span.Add(max(g.ceiling, g.anchor), idle)
-		at = borrowed{span.Add(max(at.own, g.anchor), idle), span.Add(max(at.remote, g.anchor), idle)}
-		// A clock that is further ahead has the idle time after an earlier record.
-		if at.own >= g.time.Now() && *g.idleFrom != g.sources {
-			*g.idleFrom, t.hasUncommitted = g.sources, true
-		}
-	}
-	if g.followsRegroup {
-		g.ceiling = min(g.ceiling, max(at.own, t.newest))
-	}
-	if g.isStanding = !t.halt.Rests && q.at-g.movedAt >= t.standsFor(); !g.isStanding {
-		return none
-	}
-	g.newest = at.own
+	f := nudgeFacts{now: q.at, clock: g.time.Now(), due: t.firstNudgeable(g), ceiling: t.ceilingOf(g, s),
+		read: t.newest, followsRegroup: g.followsRegroup,
+		closeIdle: t.env.CloseIdle, standsFor: t.standsFor(), isPaused: t.halt.Rests}
+	f.sources, f.idle = t.newestOf(t.lendersOfNudge(g, q.at), q, s)
+	at, mustCommit := g.decide(f)
+	t.hasUncommitted = t.hasUncommitted || mustCommit
 	return at
 }
 

@@ -80,8 +80,7 @@ func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.
 	g := &gate{Clock: c, name: name, node: n, stores: stores, input: -1, limit: Never, followsTopic: c.FollowsTopic(),
 		lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.Sub.Inputs))}
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
-	g.nudging.reset()
-	g.idleFrom, g.anchor, g.goal, g.most = t.mark(meta.IdleFrom+name), -1, -1, Never
+	g.nudging = newNudging(t.mark(meta.IdleFrom + name))
 	t.limits.gates = append(t.limits.gates, g)
 	return g
 }

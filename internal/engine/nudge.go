@@ -6,7 +6,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Only its own records move the clock of an operator. One that gets none would keep its results for
@@ -26,29 +25,6 @@ import (
 // standsAfter is how long no record must have moved a clock before it is nudged, in ms.
 const standsAfter = 10_000
 
-// nudging is what a gate knows of nudges. Its times are in ms.
-type nudging struct {
-	seen       int64 // gate.movedTo when the task last looked
-	movedAt    int64 // when that was new, on the clock of Process
-	isStanding bool  // it had stood still long enough when the last survey was asked for
-	newest     int64 // of the lenders, with those of the clocks behind
-	sources    int64 // newest without idle time
-	askEvery   int64 // the time between two surveys, which grows while sources stays
-	ceiling    int64 // no nudge goes further: see Task.ceilingOf and Clock.FollowsRegroup
-	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
-	// idleFrom is sources, when that and the idle time had last reached the clock. It is committed.
-	idleFrom *int64
-	// anchor is the time of the clock when the task was opened, or after an outage. Idle time counts
-	// from there at least, so a restart loses only the time in which the task did not run. It ends
-	// with a record that is newer than idleFrom.
-	anchor     int64
-	goal, most int64 // see Pursue and Cap; -1 and Never if there is none
-}
-
-func (n *nudging) reset() {
-	n.seen, n.isStanding, n.idleAt, n.askEvery = -2, false, Never, askNudge
-}
-
 // standsFor returns after how many ms a clock stands still.
 func (t *Task) standsFor() int64 {
 	after := max(standsAfter, t.env.MaxIdle)
@@ -65,12 +41,13 @@ func (g *gate) movedTo() int64 { return min(g.time.Received(), g.limit) }
 // noteMoves notes which clocks records have moved since the last call.
 func (t *Task) noteMoves(now int64) {
 	for _, g := range t.limits.gates {
-		g.movedAt = min(g.movedAt, now) // postpone takes off the whole pause, also if this was within it
-		if g.time == nil || g.movedTo() <= g.seen {
+		if g.time == nil {
 			continue
 		}
-		g.nudging.reset()
-		g.seen, g.movedAt = g.movedTo(), now
+		hasMoved := g.noteMove(g.movedTo(), now)
+		if !hasMoved {
+			continue
+		}
 		for i := range g.lent {
 			g.lent[i].nudge = -1
 		}
@@ -272,17 +249,15 @@ func (o *OperatorTime) nudge(at int64) {
 	}
 }
 
-// planIdle notes when the idle time can reach the next due time of a clock. It has been idle for
-// some ms at the time now, and its sources are at base.
-func (t *Task) planIdle(g *gate, now, idle, base int64) {
-	if g.idleAt = Never; t.env.CloseIdle <= 0 || idle < 0 || base < 0 {
-		return
-	}
+// firstNudgeable returns the earliest nudgeableAt of the items that use a gate's clock.
+func (t *Task) firstNudgeable(g *gate) int64 {
+	due := int64(Never)
 	for _, x := range t.agenda.items {
-		if due := t.nudgeableAt(x); due != Never && x.Time.gate == g {
-			g.idleAt = min(g.idleAt, span.Add(now-idle, max(due-base, t.env.CloseIdle)))
+		if x.Time == g.time {
+			due = min(due, t.nudgeableAt(x))
 		}
 	}
+	return due
 }
 
 // NudgedTo returns the latest time to which a nudge has moved a clock, in ms; -1 if none has.

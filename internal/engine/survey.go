@@ -166,18 +166,8 @@ func (t *Task) needsOfNudge(x *Item, n *Needs) {
 		return
 	}
 	need, asked := t.needOf(g, true, n)
-	at := asked + g.askEvery
-	if t.env.CloseIdle > 0 { // only surveys tell since when the sources of other tasks are idle
-		at = asked + min(askNudge, t.env.CloseIdle)
-		if idleAt := max(g.idleAt, g.movedAt+t.standsFor()); g.idleAt != Never {
-			if n.IdleAt = min(n.IdleAt, idleAt); idleAt > asked {
-				at = min(at, idleAt)
-			}
-		}
-	} else {
-		at = max(at, g.movedAt+t.standsFor())
-	}
-	need.At = min(need.At, at)
+	askAt, idleAt := g.nextSurvey(asked, t.standsFor(), t.env.CloseIdle)
+	need.At, n.IdleAt = min(need.At, askAt), min(n.IdleAt, idleAt)
 }
 
 // Question returns the question for a survey that the driver asks for next. Call Needs before.
