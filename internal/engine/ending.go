@@ -242,7 +242,7 @@ func (t *Task) Remains() (r progress.Remains, err error) {
 			continue
 		}
 		g := x.Time.gate
-		r.Newest = max(r.Newest, x.Time.Now(), t.newestKnown(g.Lenders(false)))
+		r.Newest = max(r.Newest, x.Time.Now(), t.newestKnown(g, g.Lenders(false)))
 		if w, ok := t.waitingIn(x); ok {
 			r.Waiting = append(r.Waiting, w)
 		}

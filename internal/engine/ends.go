@@ -72,7 +72,7 @@ func (t *Task) confirmEnds(question *Question, s *progress.Survey) bool {
 		}
 		end, ok := s.End(t.partitionOf(i))
 		if ok && q.hasNoLeader { // while producers could not write, it was neither idle nor stalled
-			q.idleSince, q.quietSince, q.movedAt = -1, -1, -1
+			q.idleSince, q.quietSince, q.movedAt, q.advances.endedAt = -1, -1, -1, -1
 		}
 		if q.hasNoLeader = !ok; ok {
 			q.end, q.confirms, q.confirmedAt = max(q.end, end), question.known, question.at

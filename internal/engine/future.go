@@ -50,8 +50,17 @@ func (t *Task) isFuture(at int64) bool {
 
 // noteTaken takes the event time of an input's record into account.
 func (t *Task) noteTaken(input int, at int64) {
+	q := &t.queues[input]
+	if q.hasOtherClock {
+		q.otherTime = max(q.otherTime, at)
+		return
+	}
 	if at > t.trust.present[input] && !t.isFuture(at) {
 		t.trust.present[input] = at
+	}
+	isNewestTrusted := at == t.trust.present[input] && at >= t.trust.started[input]
+	if isNewestTrusted || at == q.partitionTime {
+		q.advances.noteAdvance(t.env.Wall)
 	}
 }
 
@@ -79,23 +88,57 @@ func (t *Task) trustedTime(input int) int64 {
 	return min(at, t.queues[input].partitionTime)
 }
 
-// presentTime is trustedTime for the clocks of the task itself. For them, a time also counts once
-// it has reached a clock.
-func (t *Task) presentTime(input int) int64 {
-	at := t.trustedTime(input)
-	for _, o := range t.times {
+// presentTime is trustedTime for a clock of the task itself, for which a time also counts once it
+// has taken it.
+func (t *Task) presentTime(g *gate, input int) int64 {
+	return min(max(t.trustedTime(input), g.taken()), t.queues[input].partitionTime)
+}
+
+// taken returns the largest event time that has reached the gate's clock, or an operator upstream
+// or downstream of it in the task. Timers and TTLs count only for themselves, since no filter
+// protects them.
+func (g *gate) taken() int64 {
+	at := int64(-1)
+	if g.time != nil {
+		at = g.time.Received()
+	}
+	for _, o := range g.connected {
 		at = max(at, o.Received())
 	}
-	if firstDue(t.agenda.onStream()) != Never {
-		at = Never
+	return at
+}
+
+// connectClocks sets gate.connected, when the operators are sorted.
+func (t *Task) connectClocks() {
+	for _, g := range t.limits.gates {
+		g.connected = nil
+		if g.time == nil {
+			g.connected = t.times
+		}
 	}
-	return min(at, t.queues[input].partitionTime)
+	for _, x := range t.agenda.of(HeldResults) {
+		for _, before := range x.upstream {
+			x.Time.gate.connected = append(x.Time.gate.connected, before.Time)
+			before.Time.gate.connected = append(before.Time.gate.connected, x.Time)
+		}
+	}
+}
+
+// pastOf returns how far a nudge may take a clock whose sources are at a time, or Never. If a
+// record of next year has gone to another task, the sources say nothing about the next records of
+// this one. The wall clock then stands in for them.
+func (t *Task) pastOf(g *gate, sources int64) int64 {
+	isUnchecked := t.env.HasOldEnds && t.env.MaxAhead <= 0
+	if !isUnchecked || !t.isFuture(sources) || t.isFuture(g.taken()) {
+		return Never
+	}
+	return t.env.Wall() - meta.ClockSkew
 }
 
 // addTrust adds the trusted time of an input to the metadata of its offset, if anybody needs it.
 func (t *Task) addTrust(input int, m *meta.Meta) {
 	at := t.trustedTime(input)
-	isNeeded := len(t.trust.topics) > 0 || t.limits.exist
+	isNeeded := len(t.trust.topics) > 0 || t.limits.exist || t.env.Plan.IsOneLog()
 	if !isNeeded || !t.env.Plan.Races() && t.env.AheadRecords == 0 || at == m.PartitionTime {
 		return
 	}

@@ -74,6 +74,7 @@ func (t *Task) postpone(by int64) {
 		if q := &t.queues[i]; q.quietSince >= 0 {
 			q.quietSince += by
 		}
+		t.queues[i].advances.postpone(by)
 	}
 	for _, g := range t.limits.gates {
 		g.movedAt += by

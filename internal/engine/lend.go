@@ -20,7 +20,7 @@ func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input in
 	if g.followsTopic && !s.HasOffsets {
 		return
 	}
-	limit, _ := t.newestOf(g.Lenders(false), q, s)
+	limit, _ := t.newestOf(g, g.Lenders(false), q, s)
 	nudge := t.lendForNudge(g, q, s)
 	if !g.HasLimit && nudge.own < 0 {
 		return
@@ -37,8 +37,10 @@ func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input in
 					l.nudge = s.Watermark(in.Node, nudge.remote).At
 				}
 				give(i, l)
-			case g.goal >= 0 || t.countsAsRead(i, q.at):
+			case g.goal >= 0:
 				give(i, lent{limit: limit.own, nudge: nudge.own})
+			case t.countsAsRead(i, q.at):
+				give(i, lent{limit: min(limit.own, q.most[i]), nudge: min(nudge.own, q.most[i])})
 			}
 		}
 	}
@@ -60,7 +62,8 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	f := nudgeFacts{now: q.at, clock: g.time.Now(), due: t.firstNudgeable(g), ceiling: t.ceilingOf(g, s),
 		read: t.newest, followsRegroup: g.followsRegroup,
 		closeIdle: t.env.CloseIdle, standsFor: t.standsFor(), isPaused: t.halt.Rests}
-	f.sources, f.idle = t.newestOf(t.lendersOfNudge(g, q.at), q, s)
+	f.sources, f.idle = t.newestOf(g, t.lendersOfNudge(g, q.at), q, s)
+	f.past = t.pastOf(g, f.sources.own)
 	at, mustCommit := g.decide(f)
 	t.hasUncommitted = t.hasUncommitted || mustCommit
 	return at
@@ -72,7 +75,7 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 func (t *Task) lendersOfNudge(g *gate, now int64) []progress.Lender {
 	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
 		return l.IsOnlyForExpiry(t.mayHaveTimers) && (now-g.movedAt < progress.LeastKept ||
-			!t.env.Plan.Outgrows(l.For, g.time.Now(), t.newestKnown([]progress.Lender{l})))
+			!t.env.Plan.Outgrows(l.For, g.time.Now(), t.newestKnown(g, []progress.Lender{l})))
 	})
 }
 
@@ -93,18 +96,18 @@ func (t *Task) ceilingOf(g *gate, s *progress.Survey) int64 {
 	return ceiling
 }
 
-// newestOf returns the newest time of some lenders, and for how many ms all have been at their
-// ends; -1 if one is not.
-func (t *Task) newestOf(lenders []progress.Lender, q *Question, s *progress.Survey) (at borrowed, idle int64) {
+// newestOf returns the newest time of some lenders, and for how many ms all have been idle; -1 if
+// one is not at its end.
+func (t *Task) newestOf(g *gate, lenders []progress.Lender, q *Question, s *progress.Survey) (at borrowed, idle int64) {
 	var inputs []int
-	at.own, inputs = t.ownNewest(lenders, func(i int) int64 { return q.times[i] },
+	at.own, inputs = t.ownNewest(lenders, func(i int) int64 { return q.times[g][i] },
 		func(n *graph.Node) int64 { return q.sent[n] })
 	at.remote, idle = -1, Never
 	for _, i := range inputs {
 		if _, hasEnd := s.End(t.partitionOf(i)); !hasEnd && t.queues[i].started {
 			idle = -1
 		}
-		idle = min(idle, t.quietFor(i, q.at))
+		idle = min(idle, t.idleFor(i, q.at))
 	}
 	for _, l := range lenders {
 		newest, quiet := s.Newest(l, t.Partition)
@@ -121,8 +124,8 @@ func (t *Task) newestOf(lenders []progress.Lender, q *Question, s *progress.Surv
 }
 
 // newestKnown returns the newest time of some lenders, by this task and the last survey.
-func (t *Task) newestKnown(lenders []progress.Lender) int64 {
-	at, _ := t.ownNewest(lenders, t.presentTime, t.sentBy)
+func (t *Task) newestKnown(g *gate, lenders []progress.Lender) int64 {
+	at, _ := t.ownNewest(lenders, func(i int) int64 { return t.presentTime(g, i) }, t.sentBy)
 	for i := 0; t.surveys.last != nil && i < len(lenders); i++ {
 		newest, _ := t.surveys.last.Newest(lenders[i], t.Partition)
 		at = max(at, newest)

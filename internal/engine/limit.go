@@ -49,6 +49,9 @@ type gate struct {
 	limit  int64         // ms; Never if there is none
 	// These are Clock.FollowsTopic, Clock.FollowsRegroup and Clock.HasProcessorBehind.
 	followsTopic, followsRegroup, feedsProcessor bool
+	// follows is set if the clock is nudged even if no other clock waits for it.
+	follows   bool
+	connected []*OperatorTime // see taken
 
 	callers []*caller // before a clock that KeepsOrder
 	awaited []*caller // that a nudge of the clock waits for
@@ -80,7 +83,8 @@ func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.
 	g := &gate{Clock: c, name: name, node: n, stores: stores, input: -1, limit: Never, followsTopic: c.FollowsTopic(),
 		lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.Sub.Inputs))}
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
-	g.nudging = newNudging(t.mark(meta.IdleFrom + name))
+	g.follows = g.followsTopic || t.env.Plan.IsOneLog()
+	g.nudging = newNudging(t.mark(meta.IdleFrom+name), t.mark(meta.IdleTo+name))
 	t.limits.gates = append(t.limits.gates, g)
 	return g
 }
@@ -235,7 +239,7 @@ func (t *Task) HeldClocks() (all []HeldClock, err error) {
 			c.Now, c.Received = max(g.limit, g.time.Now()), g.time.Received()
 		}
 		if g.node != nil && g.node.Rows != nil { // those do not lead
-			c.Received = min(c.Received, t.newestKnown(g.Lenders(false)))
+			c.Received = min(c.Received, t.newestKnown(g, g.Lenders(false)))
 		}
 		if c.Now < c.Received && c.Node != nil && (g.time != nil || g.input >= 0) {
 			c.By = t.causeOf(g)

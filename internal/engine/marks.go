@@ -81,6 +81,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 		share(meta.SetBackBy, *c.setBack, *c.setBack >= 0)
 		share(meta.LatestOf, *c.latest, *c.latest >= 0 && *c.setBack < 0)
 	}
+	t.writeSourceMarks(input, x)
 	owed := int64(Never)
 	if x.HasCalls {
 		owed = max(t.streamTime, 0)
@@ -126,6 +127,7 @@ func (t *Task) committableWatermark(input int) int64 {
 // readMarks takes over what writeMarks has added, or what stands for it in the offset of an earlier
 // release.
 func (t *Task) readMarks(input int, m *meta.Meta) {
+	t.readSourceMarks(input, m)
 	for _, c := range t.clocks {
 		if at, ok := m.Marks.Time(c.mark); ok && c.mark != "" {
 			*c.at = max(*c.at, at)

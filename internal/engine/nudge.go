@@ -14,7 +14,7 @@ import (
 // time of the sources that reach the clocks behind.
 //
 // An operator with no topic before it is nudged only while its hold keeps another clock back. Until
-// then it waits for its own next record, as in Kafka Streams.
+// then it waits for its own next record, as in Kafka Streams. In one log, all clocks are nudged.
 //
 // Env.CloseIdle is the same nudge for all clocks. Once all those sources have been at their ends
 // that long, the time that they have been idle is added to their time.
@@ -56,7 +56,7 @@ func (t *Task) noteMoves(now int64) {
 
 // nudgeableAt returns when an item is due if a nudge may move its clock, and Never otherwise.
 func (t *Task) nudgeableAt(x *Item) int64 {
-	if x.Time == nil || t.env.CloseIdle <= 0 && (t.isSilent(x) || !x.Time.gate.followsTopic && !x.hasClockBehind) {
+	if x.Time == nil || t.env.CloseIdle <= 0 && (t.isSilent(x) || !x.Time.gate.follows && !x.hasClockBehind) {
 		return Never
 	}
 	return max(t.pendingAt(x), x.Time.Now()+1)
@@ -66,7 +66,7 @@ func (t *Task) nudgeableAt(x *Item) int64 {
 func (t *Task) nudgeLimit(g *gate) int64 {
 	return g.least(func(i int) int64 {
 		if t.queues[i].isOrdered {
-			return max(g.lent[i].limit, g.lent[i].nudge, t.presentTime(i))
+			return max(g.lent[i].limit, g.lent[i].nudge, t.presentTime(g, i))
 		}
 		return max(g.lent[i].limit, g.lent[i].nudge)
 	}).At
@@ -125,10 +125,10 @@ func (x *Item) usesStoreOf(other *Item) bool {
 // mayNudge reports whether anybody waits for an item whose watermark is at a time.
 func (t *Task) mayNudge(x *Item, limit int64) bool {
 	g := x.Time.gate
-	if t.env.CloseIdle > 0 || g.followsTopic {
+	if t.env.CloseIdle > 0 || g.follows {
 		return true
 	}
-	isDue := t.nudgeableAt(x) <= t.newestKnown(g.Lenders(false))
+	isDue := t.nudgeableAt(x) <= t.newestKnown(g, g.Lenders(false))
 	return x.Hold != nil && t.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), isDue, t.mayHaveTimers)
 }
 

@@ -2,6 +2,9 @@ package engine
 
 import "github.com/kolkstreams/kolk/internal/state/span"
 
+// saveIdleEvery is how often idle time is committed while something waits for it, in ms.
+const saveIdleEvery = 10_000
+
 // nudging decides when one clock is nudged, and how far. It knows no task: its methods take plain
 // values. Its times are in ms.
 type nudging struct {
@@ -15,9 +18,11 @@ type nudging struct {
 	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
 	// idleFrom is sources, when that and the idle time had last reached the clock. It is committed.
 	idleFrom *int64
-	// anchor is the time of the clock when the task was opened, or after an outage. Idle time counts
-	// from there at least, so a restart loses only the time in which the task did not run. It ends
-	// with a record that is newer than idleFrom.
+	// idleTo is how far idle time has come since, at most saveIdleEvery ago. It is committed.
+	idleTo *int64
+	// anchor is the time from which idle time counts at least. A restart, a move or an outage thus
+	// loses little more than the time in which the task did not run. It ends with a record that is
+	// newer than idleFrom.
 	anchor     int64
 	goal, most int64 // see Pursue and Cap; -1 and Never if there is none
 }
@@ -26,9 +31,9 @@ func (n *nudging) reset() {
 	n.seen, n.isStanding, n.idleAt, n.askEvery = -2, false, Never, askNudge
 }
 
-// newNudging takes the variable that is committed.
-func newNudging(idleFrom *int64) nudging {
-	n := nudging{idleFrom: idleFrom, anchor: -1, goal: -1, most: Never}
+// newNudging takes the variables that are committed.
+func newNudging(idleFrom, idleTo *int64) nudging {
+	n := nudging{idleFrom: idleFrom, idleTo: idleTo, anchor: -1, goal: -1, most: Never}
 	n.reset()
 	return n
 }
@@ -52,6 +57,7 @@ type nudgeFacts struct {
 	sources    borrowed // the newest time of its lenders
 	idle       int64    // for how long all lenders have been idle; negative if one is not
 	ceiling    int64    // see Task.ceilingOf
+	past       int64    // see Task.pastOf
 	read       int64    // the newest time that the task has read
 
 	closeIdle, standsFor     int64
@@ -76,6 +82,7 @@ func (n *nudging) decide(f nudgeFacts) (at borrowed, mustCommit bool) {
 		at = borrowed{withIdle(at.own), withIdle(at.remote)}
 		mustCommit = n.saveIdle(f, at.own)
 	}
+	n.ceiling = min(n.ceiling, f.past)
 	if f.followsRegroup {
 		n.ceiling = min(n.ceiling, max(at.own, f.read))
 	}
@@ -95,8 +102,9 @@ func (n *nudging) moveAnchor(f nudgeFacts) {
 	switch {
 	case n.sources > *n.idleFrom:
 		n.anchor = -1
-	case n.sources == *n.idleFrom && f.idle < f.closeIdle:
-		n.anchor = max(n.anchor, f.clock)
+	case n.sources == *n.idleFrom && f.idle >= 0:
+		// The present idle time may have begun under the previous owner, and must not count twice.
+		n.anchor = max(n.anchor, max(f.clock, *n.idleTo)-f.idle)
 	}
 }
 
@@ -116,8 +124,14 @@ func (n *nudging) saveIdle(f nudgeFacts, reached int64) (hasChanged bool) {
 	if reached < f.clock {
 		return false
 	}
-	hasChanged = *n.idleFrom != n.sources
-	*n.idleFrom = n.sources
+	if *n.idleFrom != n.sources {
+		*n.idleFrom, *n.idleTo, hasChanged = n.sources, -1, true
+	}
+	// The time of a pause is taken off only at its end.
+	to := min(reached, n.ceiling)
+	if !f.isPaused && f.idle >= saveIdleEvery && to-saveIdleEvery >= *n.idleTo {
+		*n.idleTo, hasChanged = to, true
+	}
 	return hasChanged
 }
 

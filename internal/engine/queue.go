@@ -30,6 +30,9 @@ type queue struct {
 	known  bool  // the head is decoded, and time is set
 	time   int64 // event time of the head
 	bytes  int   // approximate memory of the records
+	// hasOtherClock is set if the time of the decoded head is not by the clock of its topic: see
+	// Context.NoteOtherClock.
+	hasOtherClock bool
 	// partitionTime is the largest event time, in ms, of the records taken from the partition; -1
 	// if none was taken.
 	partitionTime int64
@@ -61,6 +64,9 @@ type sourceState struct {
 	// been seenTime. Both are on the clock of Process, or -1.
 	quietSince, movedAt, seenTime int64
 	endedAt                       int64 // when it was last at its end
+
+	advances  advances
+	otherTime int64 // the largest time taken with hasOtherClock; else -1
 }
 
 // isAtEnd reports whether the task has processed all records up to the last known end.
@@ -229,7 +235,7 @@ func (t *Task) decodeHead(input int) {
 		t.rec = t.record(input, r)
 		t.doing.set(&t.rec)
 		t.context().SetNode(t.Sub.Inputs[input].Node)
-		t.isDecoding = true
+		t.isDecoding, q.hasOtherClock = true, false
 		at, ok := q.reader.Decode(r)
 		t.isDecoding = false
 		if ok && t.env.MaxAhead > 0 && at > span.Add(max(t.env.Wall(), 0), t.env.MaxAhead) {

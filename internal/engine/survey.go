@@ -61,9 +61,10 @@ type pending struct {
 
 // Question is the state of a task before a survey is asked for.
 type Question struct {
-	at      int64   // on the clock of Process
-	known   []int64 // by input: the records before this offset were on the broker
-	times   []int64 // by input: see presentTime
+	at      int64             // on the clock of Process
+	known   []int64           // by input: the records before this offset were on the broker
+	times   map[*gate][]int64 // by input: see presentTime
+	most    []int64           // by input: see mostAtEnd
 	sent    map[*graph.Node]int64
 	barrier *progress.Barrier // of the round that waits for rows
 	returns []*progress.Barrier
@@ -118,7 +119,7 @@ func (t *Task) needsOfLimit(g *gate, n *Needs) {
 	if received <= g.limit || g.time == nil && g.input < 0 {
 		return
 	}
-	newest, _ := t.ownNewest(g.Lenders(false), t.presentTime, t.sentBy)
+	newest, _ := t.ownNewest(g.Lenders(false), func(i int) int64 { return t.presentTime(g, i) }, t.sentBy)
 	known, hoped := t.limitAfter(g, false, 0), min(received, t.limitAfter(g, true, newest))
 	if g.followsTopic {
 		hoped = received
@@ -175,7 +176,13 @@ func (t *Task) Question(now int64) *Question {
 	q := &Question{at: now, sent: make(map[*graph.Node]int64), barrier: t.awaited.barrier, returns: t.returnBarriers()}
 	for i := range t.queues {
 		q.known = append(q.known, max(t.queues[i].position, t.queues[i].end))
-		q.times = append(q.times, t.presentTime(i))
+		q.most = append(q.most, t.mostAtEnd(i))
+	}
+	q.times = make(map[*gate][]int64)
+	for _, g := range t.limits.gates {
+		for i := range t.queues {
+			q.times[g] = append(q.times[g], t.presentTime(g, i))
+		}
 	}
 	for n, c := range t.processors {
 		q.sent[n] = *c.sent

@@ -294,6 +294,7 @@ func (t *Task) build() (err error) {
 	}
 	t.holdDeletes()
 	t.sortOperators()
+	t.connectClocks()
 	t.bindAgenda()
 	t.yieldAll()
 	for i := range t.queues {

@@ -62,6 +62,7 @@ func (t *Task) openTimes() {
 	t.noteFormerLimits()
 	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
 	for i, in := range t.Sub.Inputs {
+		t.queues[i].advances, t.queues[i].otherTime = t.newAdvances(in), -1
 		if in.HasUpstream() && !plan.IsOrdered(in) {
 			t.addGate("input/"+t.inputs[i], in.Node, nil, plan.OfInput(in)).input = i
 		}

@@ -197,7 +197,17 @@ func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 		s.checkRecord(r)
 	}
 	s.at = r.Time
-	if s.timeOf != nil && (!s.port.isNull || s.value.SetNull != nil) && !s.extract(rec) {
+	switch {
+	case s.timeOf == nil:
+	case !s.port.isNull || s.value.SetNull != nil:
+		if !s.extract(rec) {
+			return 0, false
+		}
+	case slices.ContainsFunc(s.receivers, func(to Receiver) bool { return to.TakesNull }):
+		s.task.NoteOtherClock()
+	default:
+		// The tombstone has only a Kafka timestamp, which must not become the time of the partition.
+		s.Process(rec) // counts it as dropped
 		return 0, false
 	}
 	if s.at < 0 && s.fillsTime {

@@ -48,6 +48,9 @@ func (m *Meta) Trusted(wall, maxAhead int64) (partition, sent int64) {
 	if at, ok := m.Clocks[TrustedClock]; ok && partition > span.Add(wall, ClockSkew) {
 		partition = min(partition, at)
 	}
+	if at, ok := m.Marks.Time(TrustedMark); ok {
+		partition = min(partition, at)
+	}
 	trusted := Meta{PartitionTime: accepted(partition), Clocks: m.Clocks}
 	return trusted.PartitionTime, max(trusted.PartitionTime, accepted(trusted.LatestSent()))
 }

@@ -39,6 +39,9 @@ const (
 	CallsMark     = "calls"     // no time: the first offset of the input whose call is under way
 	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
 	EndOf         = "end:"      // the last round of the end of the input, and the timers that it waits for
+	AdvancedMark  = "advanced"  // the wall clock when the input last had a record that was not old
+	TrustedMark   = "trusted"   // the trusted time of the input, if a tombstone has set the partition time
+	IdleTo        = "idled:"    // how far idle time has come for a clock, since IdleFrom
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due

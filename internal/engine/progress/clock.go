@@ -156,7 +156,8 @@ func (c *Clock) HasProcessorBehind() bool {
 }
 
 // Lenders returns those whose records reach the clock. withBehind adds those that reach a clock
-// behind it: a quiet partition would hold that one for ever.
+// behind it: a quiet partition would hold that one for ever. In one log, it also adds the other
+// partitions of the clock's own sources.
 func (c *Clock) Lenders(withBehind bool) []Lender {
 	known := &c.lenders[0]
 	if withBehind {
@@ -168,7 +169,7 @@ func (c *Clock) Lenders(withBehind bool) []Lender {
 	p := c.plan
 	var from []Lender
 	for _, n := range c.leaders {
-		from = append(from, Lender{Node: n})
+		from = append(from, Lender{Node: n, IsRemote: withBehind && p.IsOneLog()})
 	}
 	if withBehind {
 		for _, x := range c.clocksBehind(true) {

@@ -27,6 +27,7 @@ type Plan struct {
 	sinks   map[*graph.Node]*Sink
 	depths  func() depths
 	alignment
+	isOrdered bool // see IsOneLog
 }
 
 // order describes the records on an edge. Calls change nothing here: their results keep their
@@ -63,7 +64,7 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), subs: g.Subs, tasks: tasks,
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
-	p.repeats = isAtLeastOnce
+	p.repeats, p.isOrdered = isAtLeastOnce, g.IsOrdered
 	for _, n := range f.Nodes {
 		if n.Returns != nil {
 			f.Before[n] = streamsOf(n)
@@ -88,6 +89,9 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 
 // Races reports whether tasks run at their own speeds.
 func (p *Plan) Races() bool { return p.tasks != nil }
+
+// IsOneLog reports whether tasks take their records as from one log: see graph.Graph.IsOrdered.
+func (p *Plan) IsOneLog() bool { return p.isOrdered }
 
 func (p *Plan) addSink(n *graph.Node) {
 	s, of, none := &Sink{Node: n}, []*graph.Node{n}, func(*graph.Node) bool { return false }

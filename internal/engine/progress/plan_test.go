@@ -257,7 +257,7 @@ func TestHadWatermarkFollowsTheRuleOfTheRelease(t *testing.T) {
 func TestPlanHoldsForTheMatchesOfAPattern(t *testing.T) {
 	p := plan("*a > hold > ttl > @r; r > window", 2)
 	s := p.Resolve([]graph.Match{{Anchor: p.Subs[0].Inputs[0], Topic: "a1"}}).Subs[0]
-	if len(s.Inputs) != 2 || !p.HasLimits(s) || !p.OfStore(s, "ttl").HasLimit || !p.IsOrdered(s.Inputs[1]) ||
+	if len(s.Inputs) != 2 || !p.HasLimits(s) || !p.OfStore(s, "ttl").HasLimit || !p.Plan.IsOrdered(s.Inputs[1]) ||
 		!p.Meets(s.Inputs[1]) || !p.Waits(s) || len(p.Sinks(s)) != 1 {
 		t.Error("the plan takes the sub-topology with a match for another one")
 	}

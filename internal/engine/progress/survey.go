@@ -30,8 +30,11 @@ type Partition struct {
 	// These are set by the Surveyor.
 	time, untrusted int64         // the trusted time, and how far records of the future are past it
 	sent            int64         // see meta.Meta.LatestSent
+	advancedAt      int64         // see meta.AdvancedMark
+	most            int64         // the latest time that a source takes at its end: see MostAtEnd
 	isRead          bool          // nothing is on its way, and nothing is expected soon
 	quiet           time.Duration // for how long it has been at its end; negative if it is not
+	idle            time.Duration // like quiet, but old and dropped records do not restart it
 	still           time.Duration // since its time last moved
 }
 
@@ -79,8 +82,9 @@ type surveyed struct {
 	unread, unpaused Mark  // the least time of those with unread records; of those that no pause ends
 	read             int64 // the least time of the others; Never if there is none
 	former           Mark  // the least time that a task without holds has left to send
+	most             int64 // the least of those without unread records
 	newest           int64
-	quiet            time.Duration // the least
+	idle             time.Duration // the least
 	hasTimers        bool
 }
 
@@ -129,16 +133,16 @@ func (p *Plan) newSurvey(all []Partition, latest int64) *Survey {
 
 func sumUp(partitions []*Partition) *surveyed {
 	none := Mark{At: Never}
-	x := &surveyed{unread: none, unpaused: none, former: none, read: Never, newest: -1, quiet: math.MaxInt64}
+	x := &surveyed{unread: none, unpaused: none, former: none, read: Never, most: Never, newest: -1, idle: math.MaxInt64}
 	for _, p := range partitions {
 		at, by := p.time, Cause{TopicPartition: p.TopicPartition}
 		if p.Input.HasUpstream() && p.Meta != nil {
 			at = p.Meta.Watermark()
 		}
-		x.newest, x.quiet = max(x.newest, p.time), min(x.quiet, p.quiet)
+		x.newest, x.idle = max(x.newest, p.time), min(x.idle, p.idle)
 		switch {
 		case p.isRead:
-			x.read = min(x.read, at)
+			x.read, x.most = min(x.read, at), min(x.most, p.most)
 		case p.Next < p.Limit:
 			x.unpaused.lower(at, by)
 			fallthrough
@@ -239,7 +243,7 @@ func (s *Survey) Limit(at TopicPartition) int64 {
 }
 
 // Newest returns the largest time of a lender, in ms, and for how long all its partitions have been
-// at their ends. That is negative if one is not. partition is that of the task that asks.
+// idle. That is negative if one has unread records. partition is that of the task that asks.
 func (s *Survey) Newest(l Lender, partition int32) (at int64, quiet time.Duration) {
 	at, quiet = -1, math.MaxInt64
 	switch x := s.inputs[l.Node]; {
@@ -247,7 +251,7 @@ func (s *Survey) Newest(l Lender, partition int32) (at int64, quiet time.Duratio
 		at = s.sent[l.Node]
 	case x == nil:
 	case l.IsRemote:
-		at, quiet = x.newest, x.quiet
+		at, quiet = x.newest, x.idle
 	default:
 		for _, p := range s.byInput[l.Node] {
 			if p.Partition == partition {
@@ -325,6 +329,9 @@ func (s *Survey) ofInput(n *graph.Node, lent int64, known map[*graph.Node]Mark) 
 		m = x.unpaused
 	}
 	if !in.HasUpstream() {
+		if lent != Never {
+			lent = min(lent, x.most)
+		}
 		m.lower(max(x.read, lent), Cause{})
 	} else if x.read != Never {
 		topic := s.ofTopic(n, lent, known)

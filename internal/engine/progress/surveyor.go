@@ -13,6 +13,8 @@ type Surveyor struct {
 	Plan     *Plan
 	Patience Patience
 	MaxAhead int64 // see engine.Env
+	// HasDelays is set if records take time to arrive, as they do on real brokers: see MostAtEnd.
+	HasDelays bool
 
 	seen map[TopicPartition]*seen
 	last time.Time // of the last survey
@@ -30,6 +32,9 @@ type seen struct {
 	movedAt time.Time
 	// readSince is since when all records have been processed; zero if there are more.
 	readSince time.Time
+	// idleSince is the first readSince after the last record that was not old; else zero.
+	idleSince  time.Time
+	advancedAt int64
 }
 
 // Resume says that the time since the last survey does not count: the application was paused, or
@@ -38,6 +43,9 @@ func (s *Surveyor) Resume(now time.Time) {
 	for _, p := range s.seen {
 		if p.changedAt, p.movedAt = now, now; !p.readSince.IsZero() {
 			p.readSince = p.readSince.Add(now.Sub(s.last))
+		}
+		if !p.idleSince.IsZero() {
+			p.idleSince = p.idleSince.Add(now.Sub(s.last))
 		}
 	}
 	s.last = now
@@ -49,9 +57,14 @@ func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 	s.last = now
 	for i := range partitions {
 		p := &partitions[i]
+		p.advancedAt, p.most, p.idle = -1, Never, math.MaxInt64
 		if p.time, p.sent = -1, -1; p.Meta != nil {
 			p.time, p.sent = p.Meta.Trusted(now.UnixMilli(), s.MaxAhead)
 			p.untrusted = p.Meta.PartitionTime - p.time
+			p.advancedAt, _ = p.Meta.Marks.Time(meta.AdvancedMark)
+		}
+		if s.HasDelays && !p.Input.HasUpstream() {
+			p.most = MostAtEnd(p.time, p.advancedAt, now.UnixMilli())
 		}
 		p.isRead, p.quiet = p.End == 0 || p.End > 0 && p.Next >= p.End, math.MaxInt64
 		if !p.Input.IsInternal() {
@@ -67,7 +80,8 @@ func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 // look lets a source partition count as read only after it has been at its end for MaxIdle. It also
 // counts as read if the task keeps up with it, but its event time is stalled.
 func (s *Surveyor) look(p *Partition, now time.Time) {
-	if p.quiet = -1; p.End < 0 {
+	p.quiet, p.idle = -1, -1
+	if p.End < 0 {
 		delete(s.seen, p.TopicPartition) // while producers cannot write, it is neither idle nor stalled
 		return
 	}
@@ -108,4 +122,20 @@ func (s *Surveyor) look(p *Partition, now time.Time) {
 		p.isRead = p.isRead && s.Patience.IsIdle(p.quiet.Milliseconds()) ||
 			keepsUp && s.Patience.IsStalled(now.Sub(previous.movedAt).Milliseconds())
 	}
+	p.idle = previous.noteIdle(p, hasMoved, now)
+}
+
+// noteIdle returns Partition.idle. A partition with a steady flow of old records may never be
+// committed up to its end, so it is enough that it counts as read.
+func (x *seen) noteIdle(p *Partition, hasMoved bool, now time.Time) time.Duration {
+	if hasMoved || p.advancedAt != x.advancedAt {
+		x.idleSince, x.advancedAt = time.Time{}, p.advancedAt
+	}
+	if p.quiet < 0 && !p.isRead {
+		return -1
+	}
+	if x.idleSince.IsZero() {
+		x.idleSince = now
+	}
+	return now.Sub(x.idleSince)
 }

@@ -1,0 +1,94 @@
+package engine
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// advances says when an input last had a record that was not old. Idle time counts from there, so
+// a device with a wrong clock cannot stop all time-outs. It also gives the delay of the producer:
+// see progress.MostAtEnd. Its times are in ms, or -1.
+type advances struct {
+	isUsed  bool  // somebody reads wall
+	wall    int64 // see meta.AdvancedMark
+	endedAt int64 // when the input was first at its end since, on the clock of Process
+}
+
+func (t *Task) newAdvances(in *graph.Input) advances {
+	plan := t.env.Plan
+	hasWatermark := t.limits.exist || len(plan.Sinks(t.Sub)) > 0 || plan.IsOneLog()
+	isUsed := !in.IsInternal() && hasWatermark && (t.env.HasOldEnds || t.env.CloseIdle > 0)
+	return advances{isUsed: isUsed, wall: -1, endedAt: -1}
+}
+
+// noteAdvance is called for each record that is not old. That includes one of the same time as the
+// last: event times may be as coarse as a date.
+func (a *advances) noteAdvance(wall func() int64) {
+	a.endedAt = -1
+	if a.isUsed {
+		a.wall = wall()
+	}
+}
+
+// noteEnd is called while the input is at its end.
+func (a *advances) noteEnd(now int64) {
+	if a.endedAt < 0 || a.endedAt > now { // see nudging.noteMove
+		a.endedAt = now
+	}
+}
+
+// postpone leaves a pause out of the idle time.
+func (a *advances) postpone(by int64) {
+	if a.endedAt >= 0 {
+		a.endedAt += by
+	}
+}
+
+// idleFor is like quietFor, but old and dropped records do not restart it.
+func (t *Task) idleFor(input int, now int64) int64 {
+	switch q := &t.queues[input]; {
+	case !q.started:
+		return Never
+	case q.advances.endedAt < 0 || !q.isAtEnd():
+		return -1
+	default:
+		return now - q.advances.endedAt
+	}
+}
+
+// mostAtEnd is progress.MostAtEnd for a source of the task.
+func (t *Task) mostAtEnd(input int) int64 {
+	if !t.env.HasOldEnds {
+		return Never
+	}
+	return progress.MostAtEnd(t.trustedTime(input), t.queues[input].advances.wall, t.env.Wall())
+}
+
+// NoteOtherClock is called in Reader.Decode if the record's time is not by the clock of its topic.
+// Under TimedBy, a tombstone has only its Kafka timestamp. Operators get that time, but no other
+// partition takes it.
+func (t *Context) NoteOtherClock() { t.queues[t.rec.Input].hasOtherClock = true }
+
+// writeSourceMarks adds the marks that concern only one input.
+func (t *Task) writeSourceMarks(input int, x *meta.Marks) {
+	q, trusted := &t.queues[input], t.trustedTime(input)
+	isRead := t.env.CloseIdle > 0 || progress.IsLive(trusted, q.advances.wall)
+	if q.advances.wall >= 0 && isRead {
+		x.Set(meta.AdvancedMark, q.advances.wall)
+	}
+	if trusted < q.partitionTime && q.partitionTime <= q.otherTime {
+		x.Set(meta.TrustedMark, trusted)
+	}
+}
+
+// readSourceMarks takes over what writeSourceMarks has added.
+func (t *Task) readSourceMarks(input int, m *meta.Meta) {
+	q := &t.queues[input]
+	if q.advances.isUsed {
+		q.advances.wall, _ = m.Marks.Time(meta.AdvancedMark)
+	}
+	if _, ok := m.Marks.Time(meta.TrustedMark); ok {
+		q.otherTime = m.PartitionTime
+	}
+}
