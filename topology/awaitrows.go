@@ -7,7 +7,10 @@ import (
 )
 
 // captured is the value serde of package debezium, which repartitions rows without being asked to.
-type captured interface{ CapturesRows() }
+type captured interface {
+	CapturesRows()
+	IsSnapshot(change any) bool
+}
 
 // awaitedOrigins returns the sources before a repartition topic for whose rows a stream waits.
 func (n *node) awaitedOrigins() []*node {

@@ -55,6 +55,7 @@ func (b *Builder) Build() (*Topology, error) {
 	b.groupStores()
 	g.LinkTopics()
 	b.awaitRows(g)
+	g.PlanOrder()
 	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates())
 	graph.SetGraph(&t.built, g)
 	b.built = t
@@ -274,7 +275,7 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 			s.Inputs[i].Follows = s.Inputs[input[n.partitionsLike]]
 		}
 		s.Inputs[i].HasPartitioner, s.Inputs[i].HasOwnTime = n.hasPartitioner, n.hasOwnTime
-		s.Inputs[i].IsCaptured = n.isCaptured
+		s.Inputs[i].IsCaptured, s.Inputs[i].Load = n.isCaptured, n.load
 		// kolk itself writes repartition topics, so they can only differ from other topics.
 		s.Inputs[i].ChecksPartitions = !n.topic.Repartition && (s.Stateful() || len(s.Copartitioned) > 0) ||
 			(len(n.peers) > 1 || n.copiesKeys()) && n.spellingStore() != nil

@@ -122,6 +122,10 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 			b.faults.add(at, t.name, "the topic is read with another Repartitioned than at "+src.run.Place,
 				"declare the Topic once, in a variable, and use it in both places", o.place)
 		}
+		if src.topic.load != t.load {
+			b.faults.add(at, t.name, "the topic is read with and without LoadFirst, here and at "+src.run.Place,
+				"declare the Topic once, in a variable, and use it in both places", o.place)
+		}
 		return src
 	}
 	src := b.newSource(t, o).repartition()
@@ -132,7 +136,7 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
 	n := b.addOutlet(t.types, b.number(opSource, o), o).node
 	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &graph.Topic{Name: t.name}, t.partition != nil
-	n.hasOwnTime, n.format = t.timed != nil, &t.serdes
+	n.hasOwnTime, n.format, n.load = t.timed != nil, &t.serdes, t.load
 	_, n.isCaptured = t.value.s.(captured)
 	n.byKey, n.placeKey, n.hash, n.run.Serdes = t.byKey, t.placeKey, t.hash, t.forTools()
 	n.setKeys(t.key)
@@ -170,6 +174,9 @@ func (s *topicSource) wire(w *wiring) {
 	}
 	if s.opts.fillTime {
 		reader.FillTime()
+	}
+	if in.Load == graph.LoadsSnapshot {
+		reader.LoadWhile(s.topic.value.s.(captured).IsSnapshot)
 	}
 	w.read(checkKeys(w, s.node, reader, s.topic.partitionOf()))
 }

@@ -53,6 +53,7 @@ type topicNode struct {
 	topic          *graph.Topic
 	dynamic        bool // the records of this sink name their topics
 	start          graph.Start
+	load           graph.Load
 	partitions     int                                           // requested for a repartition topic, or 0
 	reader         func(*wiring)                                 // adds the operator of a source
 	binds          func(ctx context.Context, topic string) error // binds the serdes

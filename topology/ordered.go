@@ -1,5 +1,7 @@
 package topology
 
+import "github.com/kolkstreams/kolk/internal/engine/graph"
+
 // Ordered gives the topology the results of one log in event-time order, whatever the partitions,
 // speeds, downtime and crashes. A record is then joined with the row of its time, and timers and
 // expiry come before later records, also downstream of repartition topics.
@@ -10,3 +12,19 @@ package topology
 //
 // Ordered needs no topic or store. A deploy can add or remove it over existing state.
 func (b *Builder) Ordered() { b.isOrdered = true }
+
+// LoadFirst makes a table of the topic take the rows that are there at the application's first start
+// before any record of a stream, whatever their times. Later rows come in the order of time. Use it
+// if the table was filled after the events that are joined with it:
+//
+//	customers := b.Table("customers", topic.LoadFirst(), store.FiniteKeys(100_000))
+//
+// Old events then find the latest of these rows, and not the row of their time. Builder.Ordered does
+// this by itself if only the stream has TimedBy. Sinks and global tables ignore LoadFirst.
+//
+//go:noinline
+func (t Topic[K, V]) LoadFirst() Topic[K, V] {
+	t.spec = specOf[K, V](t.spec)
+	t.spec.load = graph.LoadsAll
+	return t
+}

@@ -31,6 +31,7 @@ type topicSpec struct {
 	outsideKey, outsideValue *onDemand // nil if a serde is missing
 	// repartitioned has the options of Repartitioned; nil without it.
 	repartitioned []GroupOption
+	load          graph.Load
 }
 
 // specOf returns a copy of a Topic's spec.

@@ -113,7 +113,7 @@ func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
 		due = max(x.nextStep, reach)
 	case x.kind == Expiry && o.gate.KeepsOrder && o.nudged <= o.Now():
 		return Never, reach // see expireBefore
-	case !o.gate.KeepsOrder && o.Now() >= 0 && o.nudged <= o.Now():
+	case o.Now() >= 0 && (t.order != nil || !o.gate.KeepsOrder && o.nudged <= o.Now()):
 		// A timer makes up for all missed times with one call. After a record with a wrong event
 		// time, there may be years of them. So the clock gets there in few steps.
 		if (reach-due)/exactSteps > t.intervalOf(x) {

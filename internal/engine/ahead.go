@@ -54,7 +54,7 @@ func (t *Task) needsAheadLimit() bool {
 
 // isAligned reports whether the records of an input wait for the slowest source.
 func (t *Task) isAligned(input int) bool {
-	return t.env.AheadRecords > 0 && !t.Sub.Inputs[input].HasUpstream()
+	return t.env.AheadRecords > 0 && !t.Sub.Inputs[input].HasUpstream() && !t.queues[input].isLoading()
 }
 
 // mustWait reports whether the task has taken most records past the limit, and at is past it too.

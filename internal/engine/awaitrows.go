@@ -50,10 +50,23 @@ func (t *Task) rowRound() *progress.Barrier {
 					origins = append(origins, t.Sub.Inputs[k].AwaitedOrigins...)
 				}
 			}
-			a.barrier = progress.NewBarrier(origins)
+			a.barrier = progress.NewBarrier(stagesOf(origins)...)
 		}
 	}
 	return a.barrier
+}
+
+// stagesOf returns the stages of a barrier over some inputs, each after those that write it.
+func stagesOf(inputs []*graph.Input) [][]*graph.Input {
+	stages := make([][]*graph.Input, 1)
+	for _, in := range inputs {
+		if in.Repartition {
+			stages = append(stages, []*graph.Input{in})
+		} else {
+			stages[0] = append(stages[0], in)
+		}
+	}
+	return stages
 }
 
 // passRound reports whether a survey brings the round with a barrier to step 3.

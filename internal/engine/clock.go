@@ -181,6 +181,9 @@ func (t *Task) timeOfStore(slot int) int64 {
 // counts as one that the task has read. One of a timer does not: it follows from a clock.
 func (t *Context) NoteForward(n *graph.Node, at int64) {
 	isEarlier := at < t.rec.Time && (!t.inTimer.IsOnWall() || at < t.StreamTime(n))
+	if isEarlier {
+		t.NoteTime(at)
+	}
 	isWatched := len(t.sinks) > 0 || t.limits.exist // a clock behind it may be nudged
 	if at <= t.newest && !isEarlier && !t.setsBack && !isWatched {
 		return
@@ -221,7 +224,7 @@ func (t *Task) settle() {
 // at-least-once, a task may die after it has written its changes and before it has committed. Then
 // its store has later times than the next task, which processes the records again.
 func (t *Task) expiresByOperator() bool {
-	return t.limits.exist || t.limits.existed || t.env.KeepsAborted
+	return t.limits.exist || t.limits.existed || t.env.KeepsAborted || t.order != nil
 }
 
 // noteFormerLimits looks for a clock that was committed behind its records.

@@ -194,6 +194,7 @@ func (t *Task) markCommitted() committedTimes {
 		steps: t.steps.stepMark}
 	s.trust, t.oldestTaken = t.trust.clone(), Never
 	for i := range t.queues {
+		t.queues[i].commitPlaces()
 		s.partitions = append(s.partitions, t.queues[i].partitionTime)
 		s.next, s.watermarks = append(s.next, t.queues[i].next), append(s.watermarks, t.committableWatermark(i))
 	}
@@ -248,7 +249,9 @@ func (t *Task) Rollback() (err error) {
 		*q = queue{
 			partitionTime: t.lastCommit.partitions[i], next: t.lastCommit.next[i], position: t.lastCommit.next[i],
 			end: q.end, idleSince: -1, started: q.started, passed: q.taken(), sourceState: q.sourceState,
+			placing: q.placing,
 		}
+		q.rollBackPlaces()
 	}
 	for _, c := range t.counters {
 		// The dead letters were part of the aborted transaction, so they must be sent again.

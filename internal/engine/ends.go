@@ -13,7 +13,8 @@ import (
 
 // findMeetings is called whenever the task may have got its first timer.
 func (t *Task) findMeetings() {
-	goesByAll := false
+	// With Ordered all sources meet. A permit confirms their ends too, but not after a wait.
+	goesByAll := t.order != nil && (!t.awaitsFrontier() || t.env.MaxIdle > 0)
 	for _, x := range t.agenda.onStream() {
 		goesByAll = goesByAll || !x.Time.gate.HasLimit && (x.kind != PeriodicTimers || t.hasTimers(x.Node))
 	}
@@ -33,12 +34,20 @@ func (t *Task) unconfirmed(input int) int {
 	q := &t.queues[input]
 	for i := 0; q.meets && i < len(t.queues); i++ {
 		other := &t.queues[i]
-		if other.meets && other.started && other.len() == 0 && q.time > other.partitionTime && !t.AtLimit(i) &&
+		if other.meets && other.started && other.len() == 0 && t.isAheadOf(input, other) && !t.AtLimit(i) &&
 			(other.confirms == nil || q.recs[q.head].Offset >= other.confirms[input] || other.confirmedAt < t.idleUntil(i)) {
 			return i
 		}
 	}
 	return -1
+}
+
+// isAheadOf reports whether the next record of another source may go before the head of an input.
+func (t *Task) isAheadOf(input int, other *queue) bool {
+	if t.order != nil {
+		return t.stampOf(input).Time >= other.source.Time
+	}
+	return t.queues[input].time > other.partitionTime
 }
 
 // idleUntil returns when the task has waited Env.MaxIdle for an input; -1 if it does not wait so.

@@ -20,6 +20,9 @@ type Halt struct {
 	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
 	// next one, so the order is the same as without a pause. It may be nil.
 	Stopped []bool
+	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of them
+	// has taken. The sorted topics can then drain without passing the frontier.
+	Levels bool
 	// Rests stops wall timers and nudges. Their time does not count afterwards.
 	Rests bool
 	// Flushes makes operators send the updates of tables that they hold back.
@@ -42,6 +45,7 @@ type halt struct {
 func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 	if !slices.Equal(h.Limits, t.halt.Limits) {
 		t.awaited = awaitedRows{} // a round takes the limits of tables for their ends
+		t.order.forgetSurveys()
 	}
 	for i := range t.queues {
 		q := &t.queues[i]
@@ -50,6 +54,10 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 			limit = h.Limits[i]
 		}
 		mustFetch = mustFetch || t.AtLimit(i) && limit > q.position
+		if q.sorted != nil && limit != NoLimit { // records before the cursor are done, and cannot come again
+			limit = max(limit, q.sorted.Cursor().Seen)
+			h.Limits[i] = limit
+		}
 		end := q.end
 		t.Truncate(i, max(limit, q.next))
 		q.end = end
@@ -60,6 +68,7 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 		t.postpone(max(0, now-t.halt.restSince))
 	}
 	t.halt.Halt, t.halt.isStrict = h, slices.Contains(h.Stopped, true)
+	t.hasUncommitted = t.hasUncommitted || t.levels() // see decodeHead
 	return mustFetch
 }
 
@@ -88,7 +97,10 @@ func (t *Task) AtLimit(input int) bool {
 
 // IsStopped reports whether the records in the queue of an input wait for the end of a pause.
 func (t *Task) IsStopped(input int) bool {
-	return t.halt.IsFrozen || t.halt.isStrict && t.halt.Stopped[input]
+	if t.halt.IsFrozen || !t.halt.isStrict {
+		return t.halt.IsFrozen
+	}
+	return t.halt.Stopped[input] && !(t.levels() && t.isBeforeCommonPlace(input))
 }
 
 // withinLimit cuts the arguments of Add.

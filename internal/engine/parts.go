@@ -191,6 +191,7 @@ func (t *Task) meta(input int) meta.Meta {
 		m.Clocks[meta.StreamClock] = t.streamTime
 	}
 	t.writeMarks(input, &m)
+	t.writePlaces(input, &m)
 	t.addTrust(input, &m)
 	t.addSource(input, &m)
 	return m

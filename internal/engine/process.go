@@ -109,16 +109,24 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.context().SetWeight(timedEvery)
 	}
 	for i := range t.queues {
-		t.decodeHead(i)
+		if !t.isSorted(i) {
+			t.decodeHead(i)
+		}
 	}
 	i := 0
-	if len(t.queues) > 1 {
+	if len(t.queues) > 1 || t.order != nil {
 		var w Wait
 		if i, w = t.choose(now); w.Reason != NoReason {
 			return t.followAtRest(), nil
 		}
 	}
 	q := &t.queues[i]
+	if t.isSorted(i) {
+		t.decodeHead(i)
+		if !q.known { // it was dropped
+			return true, nil
+		}
+	}
 	if !q.known || hasCallers && t.overtakesCalls(i) {
 		t.isRecordBlocked = q.known
 		return t.followAtRest(), nil
@@ -126,6 +134,9 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	isAligned := t.isAligned(i)
 	if isAligned && t.ahead.mustWait(q.time, t.env.AheadRecords) {
 		return t.followAtRest(), nil
+	}
+	if t.order != nil && t.announce(i) {
+		return true, nil
 	}
 	if t.looksAhead && t.stepBefore(q.time) {
 		return true, nil
@@ -141,6 +152,9 @@ func (t *Task) Process(now int64) (did bool, err error) {
 func (t *Task) take(i int) {
 	t.beginStep()
 	t.lastTaken = i + 1
+	if t.order != nil {
+		t.notePlace(i)
+	}
 	q := &t.queues[i]
 	r := &q.recs[q.head]
 	t.rec = Rec{

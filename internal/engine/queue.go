@@ -51,6 +51,7 @@ type queue struct {
 	started bool
 	passed  int64 // how many taken or dropped records are no longer in recs
 	sourceState
+	placing
 }
 
 // sourceState is what a queue knows for watermarks. It outlives a Rollback.
@@ -126,6 +127,7 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 		*o.received = max(*o.received, *o.now)
 	}
 	t.readMarks(input, &m)
+	t.startPlaces(input, &m)
 	t.readSteps(input, &m)
 	t.bindLimits()
 	t.expireByClocks()
@@ -153,6 +155,10 @@ func (t *Task) Add(input int, recs []Record, position, end int64) {
 	for len(recs) > 0 && recs[0].Offset < q.position {
 		recs = recs[1:]
 	}
+	if q.sorted != nil {
+		t.addSorted(input, recs, position, end)
+		return
+	}
 	// Remove the records that were taken. Otherwise a queue that never becomes empty would grow for
 	// ever.
 	if q.head > 0 && q.head >= q.len() {
@@ -164,6 +170,9 @@ func (t *Task) Add(input int, recs []Record, position, end int64) {
 	q.recs = append(q.recs, recs...)
 	for i := range recs {
 		q.bytes += recs[i].size()
+		if len(recs[i].Headers) > 0 && t.Sub.Inputs[input].Repartition { // its writer may have had Ordered
+			takeStamp(&q.recs[len(q.recs)-len(recs)+i])
+		}
 	}
 	q.position, q.end = max(q.position, position), max(q.end, end)
 	switch {
@@ -180,6 +189,10 @@ func (t *Task) Add(input int, recs []Record, position, end int64) {
 func (t *Task) Truncate(input int, from int64) {
 	q := &t.queues[input]
 	if from >= q.position {
+		return
+	}
+	if q.sorted != nil {
+		t.truncateSorted(input, from)
 		return
 	}
 	keep := len(q.recs)
@@ -213,10 +226,21 @@ func (t *taskInputs) PartitionTime(input int) int64 { return t.queues[input].par
 func (t *Task) TakenFrom(input int) int64 { return t.queues[input].taken() }
 
 // BufferedBytes returns the approximate memory of the records that Buffered counts.
-func (t *Task) BufferedBytes(input int) int { return t.queues[input].bytes }
+func (t *Task) BufferedBytes(input int) int {
+	if sorted := t.queues[input].sorted; sorted != nil {
+		inMemory, inFiles := sorted.Bytes()
+		return inMemory + inFiles
+	}
+	return t.queues[input].bytes
+}
 
 // Buffered returns how many records of an input wait to be processed.
-func (t *Task) Buffered(input int) int { return t.queues[input].len() }
+func (t *Task) Buffered(input int) int {
+	if sorted := t.queues[input].sorted; sorted != nil {
+		return sorted.Len()
+	}
+	return t.queues[input].len()
+}
 
 // Next returns the offset that the next commit writes for an input.
 func (t *Task) Next(input int) int64 { return t.queues[input].next }
@@ -244,9 +268,15 @@ func (t *Task) decodeHead(input int) {
 		}
 		if ok {
 			q.known, q.time = true, at
+			if t.levels() {
+				t.hasUncommitted = true // the frontier needs the place at which the source stops
+			}
 			return
 		}
 		t.popHead(input)
+		if t.isSorted(input) {
+			return // the next record needs a permit of its own
+		}
 	}
 }
 
@@ -259,6 +289,10 @@ func (t *Task) record(input int, r *Record) Rec {
 // popHead moves past the head, which was processed or dropped.
 func (t *Task) popHead(input int) {
 	q := &t.queues[input]
+	if q.sorted != nil {
+		t.popSorted(input)
+		return
+	}
 	q.next = q.recs[q.head].Offset + 1
 	q.bytes -= q.recs[q.head].size()
 	q.recs[q.head] = Record{} // frees the bytes

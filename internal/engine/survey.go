@@ -26,6 +26,7 @@ func (n Need) Exists() bool { return n.IsUrgent || n.At != Never }
 type Needs struct {
 	Survey, Ends Need
 	StopsRecords bool // a record waits for Ends
+	IsPrompt     bool // a record waits for Survey, and probably only for the next commits
 	// IdleAt is when CloseIdle may next move a clock if no record comes; Never if it cannot.
 	IdleAt int64
 }
@@ -86,6 +87,9 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	n.Ends.IsUrgent = n.StopsRecords
 	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil || t.returnBarriers() != nil
 	n.Survey.IsUrgent = n.Survey.IsUrgent || t.ending.round != nil
+	if t.order != nil {
+		t.needsOfOrder(now, &n)
+	}
 	for _, g := range t.limits.active {
 		t.needsOfLimit(g, &n)
 	}
@@ -98,7 +102,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 }
 
 func (t *Task) asksWithoutClocks() bool {
-	return t.env.AheadRecords > 0 || t.meeting > 1 || len(t.returns) > 0 ||
+	return t.order != nil || t.env.AheadRecords > 0 || t.meeting > 1 || len(t.returns) > 0 ||
 		slices.ContainsFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
 }
 
@@ -202,6 +206,9 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 		t.surveys.last, t.surveys.asked[0] = s, q.at
 		isNew = t.passRound(q.barrier, s)
 		isNew = t.passReturns(q.returns, s) || isNew
+		if t.order != nil {
+			isNew = t.answerOrder(q, s) || isNew
+		}
 		if t.env.AheadRecords > 0 {
 			t.surveys.turn = s.Turn(t.Sub, t.Partition)
 			isNew = t.SetAheadLimit(t.surveys.turn.Until) || isNew

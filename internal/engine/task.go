@@ -50,6 +50,12 @@ type Env struct {
 	Plan *progress.Plan
 	// HasOldEnds is set if the ends that come with fetches may be out of date: see ends.go.
 	HasOldEnds bool
+	// IsReplay is set if the driver itself gives the tasks their records in the order of the log.
+	IsReplay bool
+	// Leeway is by how many ms event times may be past the wall clock, and still count for places.
+	Leeway int64
+	// ScratchDir is for the records of sorted inputs that do not fit into memory: see order.NewQueue.
+	ScratchDir string
 	// AheadRecords is how many records of users' topics the task may take past the limit of
 	// SetAheadLimit before it waits for other tasks. 0 means that it never waits.
 	AheadRecords    int64
@@ -151,6 +157,7 @@ type taskInputs struct {
 	inputParts      []inputParts
 	partitionChecks []*keycheck.PartitionCheck
 	awaited         awaitedRows
+	order           *ordering // nil unless the topology is Ordered
 	returns         []*returned
 	halt            halt
 	meeting         int // how many inputs have queue.meets
@@ -252,6 +259,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	}
 	t.listParts()
 	t.openTimes()
+	t.openOrder()
 	t.lastCommit = t.markCommitted()
 	if err := t.build(); err != nil {
 		t.closeGlobals()
@@ -274,6 +282,7 @@ func (t *Task) now() int64 {
 func (t *Task) build() (err error) {
 	defer t.recoverError("open", &err)
 	t.operators = operators{}
+	t.order.reset()
 	t.addPeriodicTimers()
 	t.addExpiry()
 	clear(t.expired)
@@ -398,6 +407,9 @@ func (t *taskInputs) Topic(r *Rec) string {
 func (t *Context) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
 	t.hasUncommitted = true
 	t.noteSent(topic, at)
+	if t.order != nil {
+		headers = t.stamped(topic, at, headers)
+	}
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
 		t.Fail("produce", t.writer(topic), &t.rec, err)
 	}
@@ -427,6 +439,7 @@ func (t *Task) Close() (err error) {
 	err = t.closeOperators()
 	defer t.recoverError("close", &err)
 	t.closeGlobals()
+	t.closeSorted()
 	for _, s := range t.stores {
 		s.Rollback()
 	}

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -22,6 +20,7 @@ const (
 	Unfetched          // the broker has records of an input that the task has not got
 	Unconfirmed        // the leader of an empty input must say whether that is at its end
 	MaxIdle            // an input is empty, and another one is not
+	Frontier           // earlier records may be in flight: see Slowest
 	// Only a driver knows these two.
 	Outage        // a serde or a function has reported one
 	CommitRefused // the group must assign the tasks again
@@ -69,13 +68,16 @@ func (t *Task) waitForRecord(now int64) Wait {
 	if !t.hasRecords() {
 		return t.waitForFetch()
 	}
-	if slices.ContainsFunc(t.queues, func(q queue) bool { return q.len() > 0 && !q.known }) {
-		return Wait{}
+	for i := range t.queues {
+		if t.queues[i].len() > 0 && !t.hasHead(i) {
+			return Wait{}
+		}
 	}
 	i, w := t.choose(now)
 	switch {
 	case w.Reason != NoReason:
 		return w
+	case !t.queues[i].known: // a sorted record is decoded in its turn
 	case t.overtakesCalls(i):
 		return Wait{Reason: Calls, Until: Never}
 	case t.isAligned(i) && t.ahead.mustWait(t.queues[i].time, t.env.AheadRecords):
@@ -109,25 +111,24 @@ func (t *Task) hasRecords() bool {
 }
 
 // choose returns the input whose head has the earliest event time, or why the task must not take
-// it yet. For equal times it takes the input that was declared first, so that the order does not
-// depend on the speed of fetching. The heads must be decoded.
+// it yet. For equal times it takes rows, and else the input that was declared first, so that the
+// order does not depend on the speed of fetching. The heads must be decoded.
 func (t *Task) choose(now int64) (best int, w Wait) {
 	best = -1
 	isHeld := false
 	for i := range t.queues {
-		q := &t.queues[i]
 		switch waits, _ := t.awaitsRows(i); {
 		case waits:
 			isHeld = true
-		case !q.known:
-		case best < 0 || q.time < t.queues[best].time:
+		case !t.hasHead(i):
+		case best < 0 || t.isBefore(i, best):
 			best = i
 		}
 	}
 	for i := range t.queues { // all of them, so that the task begins to wait for every empty queue at once
 		if q := &t.queues[i]; best < 0 {
 			q.idleSince = -1
-		} else if !q.known && q.started && !t.AtLimit(i) {
+		} else if !q.known && q.started && !t.AtLimit(i) && !t.isSorted(i) {
 			if until := t.waitsUntil(q, now); until > max(now, w.Until) {
 				w = Wait{Reason: MaxIdle, Input: i, Until: until}
 			}
@@ -147,13 +148,16 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 			w = Wait{Reason: Unconfirmed, Input: i, Until: Never}
 		}
 	}
+	if w.Reason == NoReason && t.awaitsFrontier() {
+		_, w = t.permitFor(best)
+	}
 	return best, w
 }
 
 // waitsUntil returns until when the task must wait for q, which is empty.
 func (t *Task) waitsUntil(q *queue, now int64) int64 {
 	switch {
-	case t.env.MaxIdle < 0:
+	case t.env.MaxIdle < 0 && q.position >= min(q.source.LoadEnd, q.end):
 		return now
 	case q.position < q.end:
 		q.idleSince = -1

@@ -64,14 +64,15 @@ func Taking[K comparable, V any](p *Port, take SourceReceive[K, V]) Receiver {
 
 // Source decodes the records of a topic and passes each to all its receivers, in order.
 type Source struct {
-	task      *engine.Context
-	node      *graph.Node
-	receivers []Receiver
-	timeOf    func(k, v any) time.Time
-	extract   func(*engine.Rec) bool // calls timeOf in a guard
-	noTime    *engine.Counter
-	fillsTime bool // a record without a time gets the partition's stream time
-	guarded   bool // a panic of a serde fails the record, not the task
+	task       *engine.Context
+	node       *graph.Node
+	receivers  []Receiver
+	timeOf     func(k, v any) time.Time
+	extract    func(*engine.Rec) bool // calls timeOf in a guard
+	noTime     *engine.Counter
+	fillsTime  bool             // a record without a time gets the partition's stream time
+	guarded    bool             // a panic of a serde fails the record, not the task
+	isSnapshot func(v any) bool // see LoadWhile; may be nil
 	sourceSerdes
 	decodedRecord
 	partitionCheck
@@ -186,6 +187,9 @@ func (s *Source) WriteRows(key, value Codec) {
 // FillTime gives records without a usable time the stream time of their partition.
 func (s *Source) FillTime() { s.fillsTime = true }
 
+// LoadWhile ends what the table loads first at the first value that is no row of a snapshot.
+func (s *Source) LoadWhile(isSnapshot func(v any) bool) { s.isSnapshot = isSnapshot }
+
 // Decode implements engine.Reader.
 func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 	rec := s.task.Rec()
@@ -195,6 +199,9 @@ func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 	}
 	if s.check != nil && r.Key != nil && s.check.Due() {
 		s.checkRecord(r)
+	}
+	if s.isSnapshot != nil && !s.isSnapshot(s.port.Value) {
+		s.task.EndSnapshot()
 	}
 	s.at = r.Time
 	switch {

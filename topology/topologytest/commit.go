@@ -147,7 +147,7 @@ func (d *Driver) Abort() {
 	for d.shown < d.sends && !d.failed {
 		d.shown++
 		d.fresh = true
-		d.run()
+		d.runInOrder()
 	}
 }
 
@@ -179,7 +179,14 @@ func (d *Driver) Crash() {
 	}
 	d.commit(false)
 	if !d.failed && d.openAll(false) {
-		d.run()
+		d.runInOrder()
+	}
+}
+
+// runInOrder is run, with the surveys without which an Ordered topology passes no repartition topic.
+func (d *Driver) runInOrder() {
+	d.run()
+	for d.graph.IsOrdered && d.survey() {
 	}
 }
 

@@ -181,6 +181,9 @@ func (d *Driver) check(err error) bool {
 	return err == nil
 }
 
+// leeway is engine.Env.Leeway. Tests send records of the next days without moving the wall clock.
+const leeway = 300 * 24 * time.Hour
+
 // env returns the environment for a task.
 func (d *Driver) env() engine.Env {
 	globals := make(map[string]*engine.Global, len(d.globals))
@@ -190,7 +193,7 @@ func (d *Driver) env() engine.Env {
 	env := engine.Env{App: Application, Context: context.Background(), Log: slog.New(slog.DiscardHandler),
 		Output: (*sink)(d), Partitions: d.partitions,
 		Wall: func() int64 { return d.wall }, MaxIdle: d.opts.maxIdle, MaxAhead: d.opts.maxAhead,
-		CloseIdle:       d.opts.closeIdle,
+		CloseIdle: d.opts.closeIdle, Leeway: leeway.Milliseconds(),
 		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped, Wake: d.opts.wake}
 	if d.opts.delaysCalls {
 		env.Delay = d.delay

@@ -60,6 +60,9 @@ func (d *Driver) catchUp(speed func() int) {
 			d.speeds.speed[s] = append(d.speeds.speed[s], speed())
 		}
 	}
+	for i := 0; d.settled == 0 && i < len(d.tasks); i++ {
+		d.group.BeginLoads(&d.tasks[i].Task)
+	}
 	for quiet := 0; quiet < 4 && !d.failed; quiet++ { // quiet counts rounds without work, plus one
 		// A task may only wait for another limit or watermark. So in the round after one without work,
 		// all tasks ask. If there is no work then either, nothing is left to read.
@@ -89,6 +92,7 @@ func (d *Driver) turn(i int) (did bool) {
 		if end := l.end(t.Partition); pos < end {
 			to := min(end, pos+1+int64(r.IntN(speed)))
 			t.Add(in, l.from(t.Partition, pos, to), to, end)
+			did = did || d.graph.IsOrdered // a task may have to fetch much before it can take a record
 		}
 	}
 	if r.asks || r.IntN(2) == 0 {
@@ -100,7 +104,7 @@ func (d *Driver) turn(i int) (did bool) {
 		return false
 	}
 	if !t.HasUncommitted() {
-		return n > 0
+		return did || n > 0
 	}
 	switch chance := r.IntN(40); {
 	case chance == 0:

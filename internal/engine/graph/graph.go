@@ -127,6 +127,7 @@ type Input struct {
 	IsCaptured bool
 	// Linked is set for a user's topic that has a watermark: see Graph.LinkTopics.
 	Linked bool
+	InputOrder
 }
 
 // Output is a topic that a sub-topology writes.

@@ -86,7 +86,7 @@ func Open(c Config) (*Replay, error) {
 	// This leaves no room for Bloom filters, which would come on top of Memory.
 	r.Env.Budget.Reserve(r.Env.Budget.Limit() * 3 / 2)
 	r.Env.MaxIdle, r.Env.CloseIdle = -1, 0 // the replay decides what comes next, and how far clocks go
-	r.Env.HasOtherProducers = true
+	r.Env.HasOtherProducers, r.Env.IsReplay = true, true
 	r.Env.Yield = func(items int, _ bool) bool { return items >= checkEvery }
 	if c.Overlaps && c.Step == nil {
 		r.overlapCalls()

@@ -150,6 +150,17 @@ func (g *Group) Seek(t *Task) error {
 	return nil
 }
 
+// BeginLoads takes the present ends of tables for those of the first start: see
+// topology.Topic.LoadFirst.
+func (g *Group) BeginLoads(t *Task) {
+	for _, i := range t.Inputs {
+		if in := t.Sub.Inputs[i]; in.Load != graph.LoadsNothing {
+			t.LoadUpTo(i, g.End(Partition{in.Full(g.App), t.Partition}))
+			g.commitOffsets(t)
+		}
+	}
+}
+
 // Run lets a task process up to most records or steps, and returns their number.
 func (t *Task) Run(most int) (n int, err error) {
 	for now := t.Env().Wall(); n < most; n++ {

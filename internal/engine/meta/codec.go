@@ -108,6 +108,10 @@ func (m Meta) encode(without int) []byte {
 		short.Times, short.LacksTimes = nil, true
 		b = short.append(b, m.PartitionTime)
 	}
+	if m.Cursor != nil {
+		field := m.Cursor.Append(nil)
+		b = append(binary.AppendUvarint(append(b, cursorTag), uint64(len(field))), field...)
+	}
 	b = m.Remarks.append(b)
 	for len(b)%3 != 0 {
 		b = append(b, 0)

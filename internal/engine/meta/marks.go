@@ -51,6 +51,15 @@ const (
 	SentBy        = "sent:"     // the latest time that a processor has chosen, if the task has read none as late
 )
 
+// Names for package order.
+const (
+	PlaceMark     = "place"      // of the last record of the input
+	NextPlaceMark = "next place" // of its next record, if that is known and later
+	LoadMark      = "load"       // no time: the first offset of a table that is not loaded first
+	SetsBackMark  = "sets back"  // no time: user code has given a record of an Ordered task an earlier time
+	SkewMark      = "skew"       // no time: see order.Source
+)
+
 // The tags of the field.
 const skippedMarks, neededMarks = 1, 2
 

@@ -1,6 +1,10 @@
 package meta
 
-import "hash/fnv"
+import (
+	"hash/fnv"
+
+	"github.com/kolkstreams/kolk/internal/engine/order"
+)
 
 // Meta is the metadata of a committed offset. With it, the next owner of a task goes on exactly
 // where the last one stopped.
@@ -32,6 +36,8 @@ type Meta struct {
 	Clocks map[string]int64
 	// Marks is nil if there are none, as in the offsets of 598abfd and before.
 	Marks *Marks
+	// Cursor is set for a sorted input. It is never left out, and 0.4.0 refuses it.
+	Cursor *order.Cursor
 	Remarks
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
 // ErrNewer is the error for stored bytes that only a later release can read. They are not damaged,
@@ -22,6 +23,9 @@ func Newer(what string, number uint64) error {
 // lastMetaVersion ends the numbers after metaVersion that are reserved for later layouts.
 const lastMetaVersion = 0x7f
 
+// cursorTag is the tag of Meta.Cursor.
+const cursorTag = 12
+
 // decodeExtensions reads the fields that are appended to offset metadata, up to the padding. Each
 // has a tag (1 byte, not 0), a length (uvarint) and its bytes. A reader may skip a field with an
 // odd tag, and must know one with an even tag.
@@ -32,6 +36,10 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 		case tag == skippedMarks || tag == neededMarks:
 			var ok bool
 			m.Marks, ok = decodeMarksField(tag, field, m.PartitionTime)
+			d.Require(ok)
+		case tag == cursorTag:
+			cursor, ok := order.ParseCursor(field)
+			m.Cursor = &cursor
 			d.Require(ok)
 		case tag == writesTag:
 			m.Writes = decodeWrites(field)

@@ -36,13 +36,26 @@ func (ps *Permits) Add(p *Permit) {
 		return old.Frontier <= p.Frontier && slices.Equal(old.Ends, p.Ends) && slices.Equal(old.Known, p.Known)
 	})
 	if len(ps.all) == mostPermits {
-		n := 0
-		ps.Drop(func(*Permit) bool {
-			n++
-			return n%2 == 0
-		})
+		ps.thinOut()
 	}
 	ps.all = append(ps.all, p)
+}
+
+// thinOut removes the permit whose neighbours have the fewest records between them.
+func (ps *Permits) thinOut() {
+	gap := func(k int) (records int64) {
+		for i, end := range ps.all[k+1].Ends {
+			records += end - ps.all[k-1].Ends[i]
+		}
+		return records
+	}
+	least := 1
+	for k := 2; k < len(ps.all)-1; k++ {
+		if gap(k) < gap(least) {
+			least = k
+		}
+	}
+	ps.all = slices.Delete(ps.all, least, least+1)
 }
 
 // Drop removes the permits that are of no more use.

@@ -46,7 +46,7 @@ func (p *Plan) align(g *graph.Graph) {
 		for _, d := range s.Stores {
 			p.span, ttl = max(p.span, d.Retention), max(ttl, d.TTL)
 		}
-		p.timed[s], p.after[s] = slices.ContainsFunc(s.Inputs, s.GoesByTime), make(map[*graph.Sub]bool)
+		p.timed[s], p.after[s] = slices.ContainsFunc(s.Inputs, s.GoesByTime) || readsSorted(s), make(map[*graph.Sub]bool)
 	}
 	p.span = cmp.Or(p.span, ttl)
 	for _, to := range g.Subs {
@@ -169,6 +169,9 @@ func (p *Plan) turnsOf(s *graph.Sub, survey *Survey) (turns []Turn) {
 		if with == s {
 			turns = slices.Repeat([]Turn{{Until: math.MaxInt64}}, len(tasks))
 		}
+		if readsSorted(with) {
+			continue // it waits for the frontier, and so for the tasks that would wait for it
+		}
 		left = append(left, slices.DeleteFunc(tasks, func(x reader) bool { return x.Topic == "" })...)
 	}
 	slices.SortFunc(left, func(a, b reader) int {
@@ -216,6 +219,9 @@ func readersOf(s *graph.Sub, survey *Survey) (tasks []reader) {
 		for _, x := range survey.byInput[in.Node] {
 			for int(x.Partition) >= len(tasks) {
 				tasks = append(tasks, reader{sub: s, time: -1, still: math.MaxInt64})
+			}
+			if in.Load != graph.LoadsNothing {
+				continue // its time says nothing of how far the task has come
 			}
 			t := &tasks[x.Partition]
 			if t.time = max(t.time, x.time+x.untrusted); !in.HasUpstream() && !x.isRead {

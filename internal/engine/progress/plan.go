@@ -227,6 +227,8 @@ func (p *Plan) out(n *graph.Node) (o order) {
 			o.hasCopies = p.repeats && slices.ContainsFunc(p.flow.Downstream(nil, n), p.isJoin)
 		} else if slices.ContainsFunc(graph.Walk(streamsOf, p.flow.Before[n]...), p.holdsAtCommit) {
 			o.delay = n // timers before the topic go by the time of another task
+		} else if in.Load != graph.LoadsNothing {
+			o.delay = n // its rows overtake the records of other inputs
 		}
 		p.orders[n] = o
 		return o
@@ -288,7 +290,9 @@ func (p *Plan) lagsTask(s *graph.Sub, nodes []*graph.Node) bool {
 	if len(s.Inputs) == 1 {
 		task = p.out(s.Inputs[0].Node)
 	} else {
-		task.isLost = slices.ContainsFunc(s.Inputs, (*graph.Input).HasUpstream)
+		task.isLost = slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool {
+			return in.HasUpstream() || in.Load != graph.LoadsNothing
+		})
 	}
 	return o.isLost || task.isLost || o.delay != task.delay || slices.ContainsFunc(nodes, p.joinsCopies)
 }

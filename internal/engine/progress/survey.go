@@ -73,7 +73,8 @@ type Survey struct {
 	hasFormer  map[*Sink]bool // some task has committed no hold for it
 	sent       map[*graph.Node]int64
 	setBack    map[*graph.Node]int64
-	turns      map[int][]Turn // by id of the sub-topology
+	turns      map[int][]Turn          // by id of the sub-topology
+	places     map[*graph.Node]*places // only with Ordered
 	digest     func() uint64
 }
 
@@ -126,6 +127,9 @@ func (p *Plan) newSurvey(all []Partition, latest int64) *Survey {
 		if n.IsProcessor {
 			s.findSent(n, latest)
 		}
+	}
+	if p.IsOneLog() {
+		s.findPlaces()
 	}
 	s.turns, s.digest = p.turns(s), sync.OnceValue(func() uint64 { return digestOf(all) })
 	return s

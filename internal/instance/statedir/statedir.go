@@ -77,6 +77,9 @@ func (d *Dir) Close() {
 	}
 }
 
+// Scratch returns the directory for files that do not outlive the process.
+func (d *Dir) Scratch() string { return d.path }
+
 // Process returns the id that the instance keeps over restarts. It is not the pid.
 func (d *Dir) Process() string { return d.process }
 

@@ -140,8 +140,8 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs
-		if r.task.Buffered(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most ||
-			r.task.AtLimit(r.input) {
+		isLong := r.task.Buffered(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most
+		if r.task.AtLimit(r.input) || isLong && !r.task.MustFetch(r.input, w.clock.uptime()) {
 			w.driver.Client().PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
 			w.inputs.paused[r] = true
 		}
@@ -240,7 +240,8 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 // resumeFetching fetches again what was paused, once the queue of the task has become short.
 func (w *Worker) resumeFetching(t *Task) {
 	for _, i := range t.inputs {
-		if t.Buffered(i) < pauseAbove/2 && t.BufferedBytes(i) < w.inputs.most/2 && !t.AtLimit(i) {
+		isShort := t.Buffered(i) < pauseAbove/2 && t.BufferedBytes(i) < w.inputs.most/2
+		if (isShort || t.MustFetch(i, w.clock.uptime())) && !t.AtLimit(i) {
 			w.unpause(route{t, i})
 		}
 	}
@@ -262,6 +263,9 @@ func (w *Worker) shareQueues() {
 	}
 	in, client := &w.inputs, w.driver.Client()
 	in.most = min(max(int(w.env.Limits.Queued)/max(n, 1), leastBytes), pauseBytes)
+	for _, t := range w.tasks {
+		t.SetQueueMemory(2 * in.most) // a queue is long only after a fetch has made it so
+	}
 	if in.fetchEach == 0 {
 		in.fetchAll = client.OptValue(kgo.FetchMaxBytes).(int32)
 		in.fetchEach = client.OptValue(kgo.FetchMaxPartitionBytes).(int32)

@@ -87,6 +87,7 @@ func (t *Task) followOrder() (mustFetch bool) {
 	w := t.worker
 	p := &w.pausing
 	h := engine.Halt{Rests: w.isResting() || w.isCatchingUp, IsFrozen: w.isFrozen()}
+	h.Levels = p.stage == pause.Draining && !p.stopsLoops
 	var goals map[string]int64
 	if w.isResting() {
 		goals, h.Flushes = p.order.Goals(t.taskID.Partition)

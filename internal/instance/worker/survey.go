@@ -25,9 +25,10 @@ const (
 
 // The times between two requests of a lane while something waits.
 const (
-	askSoon  = 10 * time.Millisecond  // for a whole survey
-	askEnds  = time.Millisecond       // for ends
-	askLater = 500 * time.Millisecond // at most, if the answer does not change
+	askSoon   = 10 * time.Millisecond  // for a whole survey
+	askEnds   = time.Millisecond       // for ends
+	askPrompt = 20 * time.Millisecond  // at most, while a record waits for the next commits upstream
+	askLater  = 500 * time.Millisecond // at most, if the answer does not change
 )
 
 // lane is a request that a worker sends again and again.
@@ -109,6 +110,9 @@ func (w *Worker) askSurveys() {
 		t.needs = [lanes]engine.Need{needs.Survey, needs.Ends, {At: engine.Never}}
 		if l := &w.lanes[ownEnds]; needs.StopsRecords && !t.lacksEnds && l.err == nil {
 			l.hurry(ownEnds)
+		}
+		if l := &w.lanes[wholeSurveys]; needs.IsPrompt && l.err == nil && l.pause > askPrompt {
+			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
 		}
 		if t.lacksEnds {
 			t.needs[ownEnds], t.needs[missingEnds] = t.needs[missingEnds], needs.Ends
@@ -211,6 +215,7 @@ func (w *Worker) answer(questions map[*Task]*engine.Question, s *progress.Survey
 		if isNew = isNew || hasNew; t.Turn().Until != slowest.Until {
 			t.wait.since = time.Now() // to wait for a source that moves is no fault
 		}
+		w.resumeFetching(t) // a sorted input may have to be fetched up to the ends of the survey
 		if s.HasOffsets {
 			t.noteSurvey(s, hasNew)
 		} else {

@@ -102,6 +102,13 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 		return "the task waits because it is far ahead of " + slowest + " in event time",
 			"check whether the task that reads that partition runs, is restoring or has much lag; " +
 				"this task goes on when the partition has stood still for a minute"
+	case engine.Frontier:
+		slowest := "a partition upstream"
+		if by := t.Slowest(); by.Topic != "" {
+			slowest = fmt.Sprintf("%s/%d", by.Topic, by.Partition)
+		}
+		return "the task waits for earlier records of " + slowest + ", because the topology is Ordered",
+			"check whether that partition has a leader, and whether its task runs, is restoring or has much lag"
 	case engine.Unfetched:
 		return "the task waits for records of " + t.partitionName(w.Input) + " that the broker has not delivered",
 			"check whether the leader of the partition answers, and whether a quota slows the application down"

@@ -1,0 +1,231 @@
+package graph
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/collection"
+)
+
+// InputOrder says how a task orders the records of an input: see package order.
+type InputOrder struct {
+	// HasRows is set if a join or a processor looks up rows that come from the input. They go before
+	// records of the same time.
+	HasRows bool
+	// Rank orders the users' topics among records of the same time: tables first, and then by name.
+	Rank uint32
+	Load Load
+	// IsSorted is set for a repartition topic of an Ordered graph, unless it closes a cycle of
+	// sub-topologies. There each record would wait for a round trip of the one before it.
+	IsSorted bool
+	// Delay is the worst that can keep records behind their places. It is set only with Ordered.
+	Delay Delay
+}
+
+// Load says which records of a table come before all others.
+type Load uint8
+
+// What is loaded first.
+const (
+	LoadsNothing  Load = iota
+	LoadsSnapshot      // the rows of a database's snapshot with which the topic begins
+	LoadsUntimed       // all at the first start, since only the stream has TimedBy
+	LoadsAll           // the same, by topology.Topic.LoadFirst
+)
+
+// Delay says why results may be sent after those of later records.
+type Delay uint8
+
+// The delays, from the least to the worst.
+const (
+	NoDelay     Delay = iota
+	MaybeTimers       // a processor may start periodic timers
+	ByTimers          // keyed timers, or the deletes of a TTL: holds say how late they may be
+	AnyDelay
+)
+
+// lookUp is a node that reads the rows of a table, with all nodes before each of its two sides.
+type lookUp struct {
+	node          *Node
+	stream, table []*Node
+	isVersioned   bool
+}
+
+func (f *Flow) lookUps() (all []lookUp) {
+	for _, n := range f.Nodes {
+		stores, parents := n.Stores, n.Parents
+		if n.LooksUpRows {
+			stores = n.Lookups
+		}
+		if n.GetsUpdates && len(parents) > 1 {
+			parents = parents[:len(parents)-1]
+		}
+		for _, store := range stores {
+			writers := slices.DeleteFunc(slices.Clone(f.Writers[store]), func(m *Node) bool { return m.IsProcessor })
+			if len(writers) == 0 {
+				continue
+			}
+			x := lookUp{node: n, stream: f.Upstream(nil, parents...),
+				isVersioned: f.StoreOf(writers[0]).Layout.Form == state.ByVersion}
+			x.table = slices.DeleteFunc(f.Upstream(nil, writers...), func(m *Node) bool { return slices.Contains(x.stream, m) })
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+func (f *Flow) inputsAmong(nodes []*Node) (all []*Input) {
+	for _, n := range nodes {
+		if in := f.Input[n]; in != nil {
+			all = append(all, in)
+		}
+	}
+	return all
+}
+
+// PlanOrder sets the InputOrder of all inputs. Call it once, after LinkTopics, and after LoadsAll
+// and AwaitsRows are set.
+func (g *Graph) PlanOrder() {
+	f := NewFlow(Parents|Repartitions, g.Subs...)
+	lookUps := f.lookUps()
+	for _, x := range lookUps {
+		for _, in := range f.inputsAmong(x.table) {
+			in.HasRows = true
+		}
+	}
+	g.rankSources()
+	if g.IsOrdered {
+		g.findSorted()
+		f.findDelays()
+		for _, x := range lookUps {
+			f.findLoads(x)
+		}
+	}
+	for _, x := range lookUps {
+		f.awaitLoad(x)
+	}
+	for _, s := range g.Subs {
+		s.endNeedlessWaits()
+	}
+}
+
+func (g *Graph) rankSources() {
+	sources := slices.DeleteFunc(g.Inputs(), func(in *Input) bool { return in.Repartition })
+	slices.SortFunc(sources, func(a, b *Input) int { return cmp.Compare(a.Name, b.Name) })
+	for i, in := range sources {
+		in.Rank = uint32(i)
+		if !in.HasRows {
+			in.Rank += uint32(len(sources))
+		}
+	}
+}
+
+func (g *Graph) findSorted() {
+	readers := func(from *Sub) []*Sub {
+		isFed := func(in *Input) bool { return in.Repartition && len(outputsTo(in, []*Sub{from})) > 0 }
+		return slices.DeleteFunc(slices.Clone(g.Subs), func(to *Sub) bool { return !slices.ContainsFunc(to.Inputs, isFed) })
+	}
+	for _, s := range g.Subs {
+		downstream := Walk(readers, s)
+		for _, in := range s.Inputs {
+			in.IsSorted = in.Repartition && len(outputsTo(in, downstream)) == 0
+		}
+	}
+}
+
+func (f *Flow) findDelays() {
+	for _, n := range f.Nodes {
+		delay, reached := f.delayOf(n)
+		if in := f.Input[n]; in != nil && in.HasUpstream() && !in.IsSorted {
+			delay, reached = AnyDelay, f.Downstream(nil, n)
+		}
+		for _, in := range f.inputsAmong(reached) {
+			in.Delay = max(in.Delay, delay)
+		}
+	}
+}
+
+// delayOf returns why an operator may send results after those of later records, and the nodes that
+// these results reach.
+func (f *Flow) delayOf(n *Node) (d Delay, reached []*Node) {
+	hasTimers := slices.ContainsFunc(f.Sub[n].Stores, func(d *state.Decl) bool {
+		return d.Kind == collection.TimersKind && slices.Contains(n.Stores, d.Name)
+	})
+	var stops func(*Node) bool
+	switch {
+	case hasTimers:
+		d = ByTimers
+	case n.IsProcessor:
+		d = MaybeTimers
+	case n.Holds != HoldsNothing || n.Earliest != nil:
+		d = AnyDelay
+	case n.Sends == Updates && f.StoreOf(n).TTL > 0:
+		d, stops = ByTimers, func(m *Node) bool { return m.DropsDeletes }
+	default:
+		return NoDelay, nil
+	}
+	reached = f.Downstream(stops, f.After[n]...)
+	// Other state turns a delete into an update, which no node drops.
+	if slices.ContainsFunc(reached, func(m *Node) bool { return m.Order != AnyOrder }) {
+		reached = f.Downstream(nil, f.After[n]...)
+	}
+	return d, reached
+}
+
+// findLoads finds the tables whose times cannot be compared with those of their stream.
+func (f *Flow) findLoads(x lookUp) {
+	if x.isVersioned { // it finds rows by their times in any order
+		return
+	}
+	isTimed := slices.ContainsFunc(f.inputsAmong(x.stream), func(in *Input) bool { return in.HasOwnTime })
+	rows := slices.DeleteFunc(slices.Clone(x.table), func(n *Node) bool { return !n.ReplacesRows })
+	for _, in := range f.inputsAmong(f.Upstream(nil, rows...)) {
+		switch {
+		case in.HasUpstream() || !slices.Contains(x.table, in.Node):
+		case isTimed && !in.HasOwnTime:
+			in.Load = max(in.Load, LoadsUntimed)
+		case in.IsCaptured:
+			in.Load = max(in.Load, LoadsSnapshot)
+		}
+	}
+}
+
+// awaitLoad makes a stream wait for loaded rows that pass a repartition topic which is not sorted.
+func (f *Flow) awaitLoad(x lookUp) {
+	for _, table := range f.inputsAmong(x.table) {
+		if !table.Repartition || f.Sub[table.Node] != f.Sub[x.node] {
+			continue
+		}
+		before := f.Upstream(nil, table.Node)[1:]
+		origins := f.inputsAmong(before)
+		isLoaded := slices.ContainsFunc(origins, func(in *Input) bool { return in.Load != LoadsNothing })
+		// A stream that feeds the table would wait for itself.
+		isOwn := slices.ContainsFunc(origins, func(in *Input) bool { return !slices.Contains(x.table, in.Node) })
+		if !isLoaded || isOwn {
+			continue
+		}
+		slices.Reverse(origins)
+		table.AwaitedOrigins = origins
+		for _, stream := range f.inputsAmong(x.stream) {
+			if f.Sub[stream.Node] == f.Sub[x.node] && !stream.HasRows {
+				stream.AwaitsRows = true
+			}
+		}
+	}
+}
+
+// endNeedlessWaits ends the waits for rows that come in order anyway.
+func (s *Sub) endNeedlessWaits() {
+	isUnsorted := func(in *Input) bool { return in.Repartition && !in.IsSorted }
+	hasWaits := false
+	for _, in := range s.Inputs {
+		if in.IsSorted && !slices.ContainsFunc(in.AwaitedOrigins, isUnsorted) {
+			in.AwaitedOrigins = nil
+		}
+		hasWaits = hasWaits || in.AwaitedOrigins != nil
+	}
+	for _, in := range s.Inputs {
+		in.AwaitsRows = in.AwaitsRows && hasWaits
+	}
+}

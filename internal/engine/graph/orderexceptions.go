@@ -1,0 +1,65 @@
+package graph
+
+import "slices"
+
+// Disorder is a reason why Ordered does not decide the order of a node's records.
+type Disorder uint8
+
+// The reasons.
+const (
+	InCycle        Disorder = iota + 1 // a topic closes a cycle of sub-topologies
+	HeldResults                        // of an operator, of keyed timers on either clock, or the deletes of a TTL
+	GlobalRows                         // a global table has the rows of the moment
+	Calls                              // a service answers
+	UsersTopic                         // the topology writes it and reads it again
+	PeriodicTimers                     // only if a processor starts one: the graph does not tell
+)
+
+// OrderException is a node whose results may differ from those of one log, in spite of Ordered.
+type OrderException struct {
+	Node  *Node
+	Why   Disorder
+	Cause *Node // the source or operator upstream at which order ends; it may be Node
+}
+
+// OrderExceptions returns an exception for each node whose results depend on an order that Ordered
+// does not decide, or on the results of such a node. Nodes without state are left out.
+func (g *Graph) OrderExceptions() (all []OrderException) {
+	f := NewFlow(Parents|Repartitions|Rereads, g.Subs...)
+	shared := NewFlow(Parents|Repartitions|Rereads|SharedStores, g.Subs...)
+	isAnyOrder := func(n *Node) bool { return n.Order == AnyOrder }
+	found := make(map[*Node]OrderException)
+	for _, cause := range f.Nodes {
+		why, reached := f.disorderOf(cause)
+		for _, n := range shared.Downstream(nil, slices.DeleteFunc(reached, isAnyOrder)...) {
+			if old, ok := found[n]; !isAnyOrder(n) && (!ok || why < old.Why) {
+				found[n] = OrderException{n, why, cause}
+			}
+		}
+	}
+	for _, n := range f.Nodes {
+		if x, ok := found[n]; ok {
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+// disorderOf returns why order ends at a node, and the nodes that this reaches.
+func (f *Flow) disorderOf(n *Node) (Disorder, []*Node) {
+	switch in := f.Input[n]; {
+	case in != nil && in.Repartition && !in.IsSorted:
+		return InCycle, f.Downstream(nil, n)
+	case in != nil && !in.Repartition && len(f.Before[n]) > 0:
+		return UsersTopic, f.Downstream(nil, n)
+	case len(n.Globals) > 0:
+		return GlobalRows, f.Downstream(nil, n)
+	case n.Holds == UntilAnswer:
+		return Calls, f.Downstream(nil, n)
+	}
+	delay, reached := f.delayOf(n)
+	if delay == MaybeTimers {
+		return PeriodicTimers, reached
+	}
+	return HeldResults, reached
+}

@@ -1,0 +1,134 @@
+package engine
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/order"
+)
+
+// When the turn of a record has come, no earlier one is in flight. So its place is a watermark of
+// all inputs whose records keep their places, and the clocks that it leads go there first. Where
+// order is lost, limits stay as they are without Ordered, and no record becomes late.
+
+// announcing says which clocks follow the places.
+type announcing struct {
+	led [][]ledClock // by input; nil before the first record
+	// The clocks of an input are at this time already.
+	lastInput int
+	lastTime  int64
+}
+
+// ledClock is a clock or a watermark that the records of an input move.
+type ledClock struct {
+	*gate
+	followsUserTimes, inTask bool // see progress.Clock.FollowsUserTimes
+}
+
+func (t *Task) findLedClocks() {
+	o := t.order
+	o.led, o.lastInput = make([][]ledClock, len(t.queues)), -1
+	for _, g := range t.limits.gates {
+		c := ledClock{gate: g}
+		c.followsUserTimes, c.inTask = g.FollowsUserTimes()
+		for i, in := range t.Sub.Inputs {
+			if g.IsLedBy(in.Node) {
+				o.led[i] = append(o.led[i], c)
+			}
+		}
+	}
+}
+
+// announce moves the clocks towards the place of an input's head, and reports whether that was a
+// step. The task takes the record once it returns false.
+func (t *Task) announce(input int) bool {
+	o, s := t.order, t.stampOf(input)
+	if o.led == nil {
+		t.findLedClocks()
+	}
+	if s.Flags&order.SetBack != 0 {
+		*o.setsBack = 1
+	}
+	isDone := input == o.lastInput && s.Time == o.lastTime
+	if isDone || len(o.led[input]) == 0 || s.Flags&order.Inexact != 0 {
+		return false
+	}
+	var permit *order.Permit
+	if o.awaitsFrontier {
+		permit, _ = t.permitFor(input)
+	}
+	at := t.promiseOf(input, permit, s.Time)
+	if at < 0 {
+		return false
+	}
+	o.stamper.Begin(s)
+	for i := range t.queues {
+		promise := t.promiseOf(i, permit, at)
+		for _, c := range o.led[input] {
+			c.lent[i].limit = max(c.lent[i].limit, promise)
+		}
+	}
+	// A clock that has moved may end a hold, and so let the next one go on.
+	for isFirst := true; ; isFirst = false {
+		t.computeLimits()
+		isBehind, hasNewGoal := t.lead(input, at)
+		if !isBehind || !hasNewGoal && !isFirst {
+			break
+		}
+		if t.step(-1) {
+			return true
+		}
+	}
+	o.lastInput, o.lastTime = input, at
+	return false
+}
+
+// slowProducer is from how many ms on the delay of a source keeps limits back, so that its records do
+// not become late. A shorter one may be only the task's own wait for the frontier.
+const slowProducer = 1000
+
+// promiseOf returns the watermark that an input has when a record of some place may go; -1 if that
+// says nothing about it.
+func (t *Task) promiseOf(input int, permit *order.Permit, place int64) int64 {
+	q, in := &t.queues[input], t.Sub.Inputs[input]
+	if waits, _ := t.awaitsRows(input); waits || in.Delay == graph.AnyDelay {
+		return -1
+	}
+	switch {
+	case !in.IsSorted && q.len() == 0 && t.mostAtEnd(input) < place-slowProducer:
+		return -1
+	case !in.IsSorted || !q.started:
+		return place
+	case !q.sorted.IsExact():
+		return -1
+	case permit != nil:
+		return min(place, permit.Holds[input])
+	case t.surveys.last != nil: // in a replay
+		return min(place, t.surveys.last.Hold(in))
+	case in.Delay == graph.NoDelay:
+		return place
+	}
+	return -1
+}
+
+// lead lets the clocks of an input go to a time, as far as the holds before them allow.
+func (t *Task) lead(input int, at int64) (isBehind, hasNewGoal bool) {
+	for _, c := range t.order.led[input] {
+		if c.time == nil || c.time.Now() >= at || t.keepsOwnTime(c) {
+			continue
+		}
+		to := min(at, c.limit)
+		if !c.HasLimit && !c.KeepsOrder { // results of calls and timers must not become late
+			to = min(to, c.least(func(i int) int64 { return t.watermarkOf(c.gate, i) }).At)
+		}
+		if to > c.time.Now() {
+			isBehind, hasNewGoal = true, hasNewGoal || to > c.time.nudged
+			c.time.nudged = max(c.time.nudged, to)
+		}
+	}
+	return isBehind, hasNewGoal
+}
+
+// keepsOwnTime reports whether a clock goes only by its own records, since user code may give them
+// earlier times than their places. In the same task, the first record must show whether it does.
+func (t *Task) keepsOwnTime(c ledClock) bool {
+	return c.followsUserTimes && (*t.order.setsBack > 0 || c.inTask && !c.time.ofTask && c.time.Received() < 0)
+}

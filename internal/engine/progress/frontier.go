@@ -1,0 +1,206 @@
+package progress
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	onelog "github.com/kolkstreams/kolk/internal/engine/order"
+)
+
+// Frontier finds the least place that is still in flight to sorted topics: see package order. It is
+// the least committed place of the partitions upstream that have unread records. It ignores holds,
+// so that no record waits for a clock.
+//
+// Like a Barrier, it counts only the records that the sources had at its first survey. Of many sparse
+// partitions, one always has a new record and an old place.
+type Frontier struct {
+	// ends has, by source node, the survey up to whose ends the partitions must be read. For a
+	// repartition topic, it is the first one after all upstream has been read that far.
+	ends map[*graph.Node]*Survey
+}
+
+// At returns the frontier of a sorted topic by a new survey, or Never. isFinal is set if no later
+// survey can move it. While waitsForSources is set, a source at its end counts as unread.
+func (f *Frontier) At(s *Survey, topic *graph.Node, waitsForSources bool) (m Mark, isFinal bool) {
+	m, isFinal = Mark{At: Never}, true
+	for _, sink := range s.plan.flow.Before[topic] {
+		for _, n := range s.plan.sinks[sink].Inputs {
+			own, isRead := f.ofInput(s, n, waitsForSources)
+			m.lower(own.At, own.By)
+			isFinal = isFinal && isRead
+		}
+	}
+	return m, isFinal
+}
+
+// ofInput returns the least place that the tasks of an input may still take.
+func (f *Frontier) ofInput(s *Survey, n *graph.Node, waitsForSources bool) (m Mark, isFinal bool) {
+	in, places := s.plan.flow.Input[n], s.places[n]
+	m, isFinal = Mark{At: Never}, true
+	switch {
+	case in.Repartition && !in.IsSorted: // its records have no places
+		return m, true
+	case places == nil: // its topic is not known yet
+		return Mark{At: onelog.Beginning}, false
+	case in.Repartition:
+		m, isFinal = f.At(s, n, waitsForSources)
+	case waitsForSources:
+		return places.least, places.least.At == Never
+	}
+	if isFinal && f.ends[n] == nil {
+		if f.ends == nil {
+			f.ends = make(map[*graph.Node]*Survey)
+		}
+		f.ends[n] = s
+	}
+	first := cmp.Or(f.ends[n], s)
+	m.lower(first.places[n].delayed.At, first.places[n].delayed.By)
+	for _, p := range places.unread {
+		if end, ok := first.End(p.TopicPartition); !ok || max(p.Next, 0) < end {
+			m.lower(p.place, Cause{TopicPartition: p.TopicPartition})
+			return m, false
+		}
+	}
+	return m, isFinal
+}
+
+// places sums up the partitions of an input for frontiers. Those that a pause ends do not count.
+type places struct {
+	unread  []placed // by place
+	least   Mark     // also of those at their ends
+	delayed Mark     // the least time that a busy producer may have yet to deliver
+	latest  int64    // the latest place that was taken
+}
+
+// placed is a partition with the least time that its next place can have.
+type placed struct {
+	*Partition
+	place int64
+}
+
+func placesOf(partitions []*Partition) *places {
+	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: onelog.Beginning}
+	for _, p := range partitions {
+		last, next := p.committedPlaces()
+		x.latest = max(x.latest, last)
+		if max(p.Next, 0) >= p.Limit || p.Input.Pattern != nil {
+			continue
+		}
+		by := Cause{TopicPartition: p.TopicPartition}
+		x.least.lower(next, by)
+		x.delayed.lower(max(p.most, next), by)
+		if p.End < 0 || max(p.Next, 0) < p.End {
+			x.unread = append(x.unread, placed{p, next})
+		}
+	}
+	slices.SortFunc(x.unread, func(a, b placed) int { return cmp.Compare(a.place, b.place) })
+	return x
+}
+
+func (p *Partition) committedPlaces() (last, next int64) {
+	var marks *meta.Marks
+	if p.Meta != nil {
+		marks = p.Meta.Marks
+	}
+	last, ok := marks.Time(meta.PlaceMark)
+	if !ok { // its task has not committed with Ordered yet
+		return onelog.Beginning, onelog.Beginning
+	}
+	if next, ok := marks.Time(meta.NextPlaceMark); ok {
+		return last, next
+	}
+	return last, last
+}
+
+func (s *Survey) findPlaces() {
+	s.places = make(map[*graph.Node]*places)
+	for n, partitions := range s.byInput {
+		s.places[n] = placesOf(partitions)
+	}
+}
+
+// Hold returns the time of the oldest result that timers upstream of a sorted topic may yet send
+// after the survey's ends, or Never. It is -1 if other results may come out of order too.
+func (s *Survey) Hold(in *graph.Input) int64 {
+	if in.Delay == graph.AnyDelay {
+		return -1
+	}
+	hasHold := func(n *graph.Node) bool {
+		sink := s.plan.sinks[n]
+		return sink != nil && s.holds[sink].At != Never
+	}
+	mayHold := in.Delay == graph.ByTimers ||
+		in.Delay == graph.MaybeTimers && slices.ContainsFunc(graph.Walk(s.plan.before, in.Node), hasHold)
+	if !mayHold {
+		return Never
+	}
+	return s.Watermark(in.Node, Never-1).At
+}
+
+// LatestPlace returns the time of the latest place that was taken of the sources whose records meet
+// those of a sub-topology in sorted topics.
+func (s *Survey) LatestPlace(sub *graph.Sub) int64 {
+	latest := int64(onelog.Beginning)
+	for _, other := range s.plan.sortedWith(sub) {
+		for _, in := range other.Inputs {
+			if x := s.places[in.Node]; x != nil && !in.Repartition {
+				latest = max(latest, x.latest)
+			}
+		}
+	}
+	return latest
+}
+
+// sortedWith returns a sub-topology, and all that sorted topics connect with it in any direction.
+func (p *Plan) sortedWith(s *graph.Sub) []*graph.Sub {
+	return graph.Walk(func(x *graph.Sub) (next []*graph.Sub) {
+		for to, links := range p.writers {
+			for _, l := range links {
+				if l.input.IsSorted && (to == x || l.from == x) {
+					next = append(next, to, l.from)
+				}
+			}
+		}
+		return next
+	}, p.flow.Sub[s.Inputs[0].Node])
+}
+
+// TouchesSorted reports whether a sub-topology reads or writes a sorted topic.
+func (p *Plan) TouchesSorted(s *graph.Sub) bool { return len(p.sortedWith(s)) > 1 }
+
+// SortedTopics returns the full names of the sorted topics that a sub-topology writes.
+func (p *Plan) SortedTopics(s *graph.Sub, app string) (names []string) {
+	for _, out := range s.Outputs {
+		if slices.ContainsFunc(p.flow.After[out.Node], func(n *graph.Node) bool { return p.flow.Input[n].IsSorted }) {
+			names = append(names, out.Full(app))
+		}
+	}
+	return names
+}
+
+// Writers returns the number of tasks that write a topic; 0 if that is not known.
+func (p *Plan) Writers(in *graph.Input) int {
+	if !p.Races() {
+		return 0
+	}
+	return int(p.writerTasks(in.Node))
+}
+
+func readsSorted(s *graph.Sub) bool {
+	return slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.IsSorted })
+}
+
+// IsLedBy reports whether the records of a source move the clock.
+func (c *Clock) IsLedBy(source *graph.Node) bool {
+	return slices.Contains(graph.Walk(streamsOf, c.leaders...), source)
+}
+
+// FollowsUserTimes reports whether user code may choose the times of the clock's records: anywhere
+// upstream, and in the clock's own task.
+func (c *Clock) FollowsUserTimes() (anywhere, inTask bool) {
+	setsTime := func(n *graph.Node) bool { return n.SetsTime || n.IsProcessor }
+	return slices.ContainsFunc(graph.Walk(c.plan.before, c.Inputs...), setsTime),
+		slices.ContainsFunc(graph.Walk(streamsOf, c.Inputs...), setsTime)
+}
