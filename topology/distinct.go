@@ -48,7 +48,8 @@ func (g Grouped[K, V]) CountDistinct[M comparable](
 }
 
 // CountDistinct is Grouped.CountDistinct for each key and window. The members expire with their
-// window. Build rejects sliding windows.
+// window. Build rejects sliding windows. A final result has the latest time of the records that
+// brought a new member, so its time, unlike its count, depends on the order of arrival.
 func (w Windowed[K, V]) CountDistinct[M comparable](
 	name string, member func(V) M, opts ...StateOption,
 ) WindowTable[K, int64] {

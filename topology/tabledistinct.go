@@ -43,7 +43,8 @@ func (g GroupedTable[K, V]) CountDistinct[M comparable](
 }
 
 // CountDistinct is GroupedTable.CountDistinct for each key and window. The members expire with
-// their window.
+// their window. A final result has the latest time of the updates that changed the count, so its
+// time depends on the order of arrival.
 func (g GroupedWindowTable[K, V]) CountDistinct[M comparable](
 	name string, member func(V) M, opts ...StateOption,
 ) WindowTable[K, int64] {
