@@ -20,7 +20,8 @@ func (s Stream[K, V]) JoinTable[V2, R any](t Table[K, V2], f func(V, V2) R, opts
 		return Stream[K, R]{}
 	}
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		return operator.JoinTable(w.task, out.run, t.t.lookup(w), nil, f, out.receive(w))
+		lookup := operator.Viewed(w.task, out.run, t.t.lookup(w))
+		return operator.JoinTable(w.task, out.run, lookup, nil, f, out.receive(w))
 	})
 	return Stream[K, R]{withNewValues(s.s, out)}
 }
@@ -37,7 +38,8 @@ func (s Stream[K, V]) LeftJoinTable[V2, R any](t Table[K, V2], f func(V, *V2) R,
 	}
 	out.nullKeys = true
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		return operator.LeftJoinTable(w.task, out.run, t.t.lookup(w), nil, f, out.receive(w))
+		lookup := operator.Viewed(w.task, out.run, t.t.lookup(w))
+		return operator.LeftJoinTable(w.task, out.run, lookup, nil, f, out.receive(w))
 	})
 	return Stream[K, R]{withNewValues(s.s, out)}
 }

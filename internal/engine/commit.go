@@ -170,6 +170,7 @@ func (t *Task) Committed() (err error) {
 	}
 	t.commitKeptCalls()
 	t.commitLost()
+	t.reviewSamples()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
 	for i := range t.inputParts {
 		f := &t.inputParts[i]

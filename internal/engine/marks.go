@@ -82,6 +82,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 		share(meta.LatestOf, *c.latest, *c.latest >= 0 && *c.setBack < 0)
 	}
 	t.writeSourceMarks(input, x)
+	t.queues[input].shareLag(x)
 	owed := int64(Never)
 	if x.HasCalls {
 		owed = max(t.streamTime, 0)

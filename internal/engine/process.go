@@ -163,6 +163,9 @@ func (t *Task) take(i int) {
 	t.doing.set(&t.rec)
 	q.partitionTime, t.oldestTaken = max(q.partitionTime, q.time), min(t.oldestTaken, q.time)
 	t.noteTaken(i, q.time)
+	if q.sharesLag {
+		q.lag.Note(q.partitionTime - q.time)
+	}
 	if q.time > t.newest {
 		t.newest = q.time
 		t.streamTime = max(t.streamTime, min(q.time, t.limits.least))

@@ -3,6 +3,8 @@ package engine
 import (
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/engine/witness"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -56,6 +58,9 @@ type queue struct {
 
 // sourceState is what a queue knows for watermarks. It outlives a Rollback.
 type sourceState struct {
+	lag       witness.Meter
+	sharesLag bool // commits have lag: see shareLag
+
 	isOrdered   bool    // see progress.Plan.IsOrdered
 	meets       bool    // its records are taken in the order of time with those of other such inputs
 	confirms    []int64 // by input: the records before this offset were on the broker before end was asked for
@@ -101,6 +106,7 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	t.streamTime = max(t.streamTime, committedStreamTime(&m))
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
+	q.lag.Lag = progress.LagOf(&m)
 	t.choices.inherit(&m)
 	if t.unjoined = max(t.unjoined, m.Unjoined); t.lost == nil {
 		t.lost = m.Lost

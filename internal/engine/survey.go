@@ -69,6 +69,7 @@ type Question struct {
 	sent    map[*graph.Node]int64
 	barrier *progress.Barrier // of the round that waits for rows
 	returns []*progress.Barrier
+	samples []*progress.Barrier
 }
 
 // Needs returns when the task wants a survey. Call it often: it also notes since when clocks and
@@ -90,6 +91,9 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	if t.order != nil {
 		t.needsOfOrder(now, &n)
 	}
+	if t.awaitsVerdict() {
+		n.Survey.At = min(n.Survey.At, t.surveys.asked[0]+askIdle)
+	}
 	for _, g := range t.limits.active {
 		t.needsOfLimit(g, &n)
 	}
@@ -102,7 +106,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 }
 
 func (t *Task) asksWithoutClocks() bool {
-	return t.order != nil || t.env.AheadRecords > 0 || t.meeting > 1 || len(t.returns) > 0 ||
+	return t.order != nil || t.env.AheadRecords > 0 || t.meeting > 1 || len(t.returns) > 0 || t.awaitsVerdict() ||
 		slices.ContainsFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
 }
 
@@ -188,6 +192,7 @@ func (t *Task) Question(now int64) *Question {
 			q.times[g] = append(q.times[g], t.presentTime(g, i))
 		}
 	}
+	q.samples = t.witnesses.barriers()
 	for n, c := range t.processors {
 		q.sent[n] = *c.sent
 	}
@@ -209,6 +214,7 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 		if t.order != nil {
 			isNew = t.answerOrder(q, s) || isNew
 		}
+		t.judgeSamples(q.samples, s)
 		if t.env.AheadRecords > 0 {
 			t.surveys.turn = s.Turn(t.Sub, t.Partition)
 			isNew = t.SetAheadLimit(t.surveys.turn.Until) || isNew

@@ -48,6 +48,8 @@ type Env struct {
 	KeepsAborted bool
 	// Plan says which clocks have limits. If it is nil, the sub-topology counts as the whole graph.
 	Plan *progress.Plan
+	// WatchesOrder is set if the task looks for reads that order has changed: see witnesses.go.
+	WatchesOrder bool
 	// HasOldEnds is set if the ends that come with fetches may be out of date: see ends.go.
 	HasOldEnds bool
 	// IsReplay is set if the driver itself gives the tasks their records in the order of the log.
@@ -142,6 +144,7 @@ type taskStores struct {
 	keeps       []*state.Keep
 	byName      map[string]int
 	parts       []part
+	witnesses   witnesses
 	writers     []*OperatorTime // time of the store's operator; nil if unknown
 	restored    []restored
 	readLater   []int              // see progress.Plan.IsReadLater
@@ -337,6 +340,7 @@ func (t *Task) Begin() (err error) {
 	}
 	t.bindAgenda()
 	t.beginRound()
+	t.watchOrder()
 	// The last commit may have no holds, or those of another partition, as after a restore.
 	if dirty, _, _ := t.UnwrittenBytes(); t.noteHolds() || dirty > 0 {
 		t.hasUncommitted = true

@@ -103,6 +103,12 @@ var (
 	// Subject: `event time of orders/3`
 	// See: event-time.md
 	FutureTime = define("future-time", Warning)
+	// Without `Ordered`, a record has got another row of a table than that of its time, has found an
+	// entry after its TTL, or has canceled a timer that was due. kolk checks a sample of the keys.
+	// The notice stays until the next start.
+	// Subject: `order at operator price (main.go:31)`
+	// See: event-time.md
+	Order = define("order", Info)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track
 	// (main.go:31), task 0_3`

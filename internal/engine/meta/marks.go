@@ -42,6 +42,8 @@ const (
 	AdvancedMark  = "advanced"  // the wall clock when the input last had a record that was not old
 	TrustedMark   = "trusted"   // the trusted time of the input, if a tombstone has set the partition time
 	IdleTo        = "idled:"    // how far idle time has come for a clock, since IdleFrom
+	LagMark       = "lag"       // no time: how far the records of a source were behind its partition's time, at most
+	LagFromMark   = "lag-from"  // the partition's time from which on LagMark holds
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due

@@ -28,6 +28,7 @@ type Plan struct {
 	depths  func() depths
 	alignment
 	isOrdered bool // see IsOneLog
+	exposures func() []*Exposure
 }
 
 // order describes the records on an edge. Calls change nothing here: their results keep their
@@ -84,6 +85,7 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 	p.findMeetings()
 	p.align(g)
 	p.depths = sync.OnceValue(p.findDepths)
+	p.exposures = sync.OnceValue(p.findExposures)
 	return p
 }
 

@@ -66,6 +66,22 @@ func (s *Status) keyLogs(r Task) (logs []func()) {
 	return logs
 }
 
+// keepOrderNotices keeps the first notice of each node, and returns the log lines of new ones,
+// without their keys. The caller holds the lock.
+func (s *Status) keepOrderNotices(r Task) (logs []func()) {
+	for _, n := range r.Order {
+		if _, had := s.notices[n.Subject]; had {
+			continue
+		}
+		s.notices[n.Subject] = n
+		logs = append(logs, func() {
+			s.log.Info("the order of arrival has changed a result; /health has the key",
+				"subject", n.Subject, "remedy", n.Remedy)
+		})
+	}
+	return logs
+}
+
 // slowNotice is how long a partition may hold a task back, without moving, before it gets a notice.
 const slowNotice = time.Minute
 

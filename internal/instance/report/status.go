@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -113,7 +114,7 @@ func (s *Status) Task(r Task) {
 		logs := s.setNotices(s.losses.Add(r.ID, r.Losses), ends(t.Notices, r.Notices), r.Notices)
 		t.Task, t.HasReport = r, true
 		s.now.Tasks[r.ID] = t
-		return append(s.keyLogs(r), logs...)
+		return slices.Concat(s.keyLogs(r), s.keepOrderNotices(r), logs)
 	})
 }
 

@@ -351,6 +351,7 @@ func (t *Task) report() report.Task {
 		}
 	}
 	t.expired = r.Expired
+	r.Order = t.orderNotices()
 	t.reportKeys(&r, time.Now())
 	t.reportGrowth(&r, time.Now())
 	t.reportWaits(&r, time.Now())
@@ -424,6 +425,7 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		KeepsAborted: env.Guarantee == exactlyonce.AtLeastOnce,
 		TopicID:      env.Cluster.Topics.ID, Former: former, ScratchDir: env.Dir.Scratch(),
 		Globals: env.Globals.load().tables, Plan: env.Surveyor.Plan, HasOldEnds: true,
+		WatchesOrder: !env.Cluster.Graph.IsOrdered,
 		AheadRecords: env.Surveyor.aheadOf(sub, env.CommitEvery),
 		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
 	}

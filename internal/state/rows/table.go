@@ -2,6 +2,7 @@ package rows
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -10,7 +11,9 @@ import (
 type Table struct {
 	Memory
 	Types
-	all *part
+	Watcher  Watcher // may be nil
+	all      *part
+	supposed *[]byte // see Suppose
 }
 
 // NewTable opens the rows of env.Slot. With a TTL, their index is in the next slot.
@@ -35,6 +38,9 @@ func (t *Table) Last(name []byte) (value []byte, cell int32, at int64, ok bool) 
 	t.Check()
 	if t.env.Global != nil {
 		return t.lastOfGlobal(name)
+	}
+	if t.supposed != nil {
+		return *t.supposed, NoCell, math.MaxInt64, *t.supposed != nil
 	}
 	return t.read(t.look(t.all, name))
 }

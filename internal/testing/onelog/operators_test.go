@@ -85,7 +85,7 @@ func TestForeignKeyJoinHasResultsForABusyRow(t *testing.T) {
 func withTown(s stream) stream {
 	return s.LookUpAsync("towns", topology.Calls{AtOnce: 20, Timeout: minute},
 		func(_ context.Context, _ string, e event) (event, error) {
-			time.Sleep(second)
+			<-time.After(second) // of virtual time
 			e.Kind = "Oslo"
 			return e, nil
 		})
