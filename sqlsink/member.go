@@ -65,7 +65,7 @@ func newMember(s *Sink, cfg instance.Config, mayWrite func() bool) *member {
 		remedies: make(map[concern]string)}
 }
 
-func (m *member) groupName() string { return m.cfg.Application + "-sqlsink-" + m.name }
+func (m *member) groupName() string { return report.SinkState{Name: m.name}.Group(m.cfg.Application) }
 
 func (m *member) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	c := &cluster.Cluster{Config: m.cfg.Cluster("sqlsink")}

@@ -27,6 +27,7 @@ type Counter struct {
 	recordsIn   *int64 // see Context.RecordsIn
 	last        int64  // value of recordsIn at the last drop
 	maxLateness int64  // see Loss.MaxLateness
+	endedAt     int64  // see Loss.EndedAt
 
 	open meta.Lost // the part of records that belongs to the open transaction
 
@@ -105,6 +106,9 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 		c.last = *c.recordsIn
 	}
 	c.maxLateness = max(c.maxLateness, t.streamTime-r.Time)
+	if r.Time < *t.ending.goal {
+		c.endedAt = *t.ending.goal
+	}
 	if t.env.Dropped != nil {
 		t.env.Dropped(t.event(c.Node, c.Reason, r))
 	}

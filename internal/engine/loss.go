@@ -18,6 +18,9 @@ type Loss struct {
 	MaxLateness int64
 	// WasNudged is set if a nudge has ever moved a clock of the task.
 	WasNudged bool
+	// EndedAt is the event time to which the end of the input has advanced the task, in ms, if an
+	// earlier record was lost since the last call of Losses; else 0.
+	EndedAt int64
 }
 
 // Losses returns the losses of all operators, in no particular order. It includes operators that
@@ -28,9 +31,9 @@ func (t *Task) Losses() []Loss {
 		if c.Node != nil && !c.harmless {
 			out = append(out, Loss{
 				Node: c.Node, Reason: c.Reason, RecordsIn: t.totalRecordsIn(c.Node), Lost: c.records, MaxLateness: c.maxLateness,
-				WasNudged: t.NudgedTo() >= 0,
+				WasNudged: t.NudgedTo() >= 0, EndedAt: c.endedAt,
 			})
-			c.maxLateness = 0
+			c.maxLateness, c.endedAt = 0, 0
 		}
 	}
 	for _, m := range t.misses {

@@ -6,11 +6,20 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 // CatchUp is Worker.CatchUp for an instance that is alone, and has one worker.
 func (in *Instance) CatchUp(ctx context.Context) ([]engine.Pending, bool) {
 	return in.workers[0].CatchUp(ctx)
+}
+
+// SetRound is Worker.SetRound for such an instance.
+func (in *Instance) SetRound(ctx context.Context, r *progress.Round) { in.workers[0].SetRound(ctx, r) }
+
+// Remains is Worker.Remains for such an instance.
+func (in *Instance) Remains(ctx context.Context) ([]progress.Remains, bool) {
+	return in.workers[0].Remains(ctx)
 }
 
 // HasCopied reports whether all global tables of a topic have a record.

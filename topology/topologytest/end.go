@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -72,7 +74,10 @@ func (d *Driver) AdvanceEventTime(to time.Time) {
 
 func (d *Driver) setRound(r *progress.Round) {
 	d.t.Helper()
-	d.ending.round = r
+	d.ending.round, d.group.Limit = r, nil
+	if r != nil {
+		d.group.Limit = d.limitAtEnd
+	}
 	for _, t := range d.tasks {
 		if d.failed || !d.check(d.passRound(t)) {
 			return
@@ -80,8 +85,20 @@ func (d *Driver) setRound(r *progress.Round) {
 	}
 }
 
+// limitAtEnd ends the sources as the pause of an application does. Without it, the records of an
+// Ordered topology would wait for slow producers, by a wall clock that stands still.
+func (d *Driver) limitAtEnd(p local.Partition) int64 {
+	if graph.IsInternalName(Application, p.Topic) {
+		return engine.NoLimit
+	}
+	return d.group.End(p)
+}
+
 // passRound tells a task the present round.
-func (d *Driver) passRound(t *task) error { return t.SetRound(d.ending.round, d.speeds == nil) }
+func (d *Driver) passRound(t *task) error {
+	t.SetHalt(engine.Halt{Rests: d.ending.round != nil})
+	return t.SetRound(d.ending.round, d.speeds == nil)
+}
 
 // runRound runs the tasks until they are at rest, and reports whether the driver may go on.
 func (d *Driver) runRound(r progress.Round) bool {

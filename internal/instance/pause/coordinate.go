@@ -78,6 +78,8 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 		return None, n, nil
 	case p.Stage == Approaching:
 		return Draining, n, nil
+	case p.Stage == Draining && p.End != nil && r.order.Round() == nil:
+		return None, note{Waits: "another pause must end first"}, nil
 	}
 	// The order matters: a task that rested at an end which was read later has got nothing since.
 	ends, err := r.c.Ends(ctx, slices.DeleteFunc(r.written(), r.graph.IsSource))

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 // Operator is the holder of the pause of the verb and of App.Pause.
@@ -66,6 +67,7 @@ type Request struct {
 	NoDrain bool    `json:",omitzero"` // goes to Stopping at once
 	// StopsNone lets the sources run that At lacks.
 	StopsNone bool `json:",omitzero"`
+	End       *End `json:",omitzero"` // set if the input ends at the offsets
 	// Within, unless it is 0, is how long a lease without offsets may take to hold.
 	Within time.Duration `json:"-"`
 
@@ -259,6 +261,8 @@ type Ack struct {
 	Outputs []string `json:",omitzero"`
 	// Chosen is set if such a task has a sink whose records choose their topics.
 	Chosen *meta.Chosen `json:",omitzero"`
+	// Remains is set if such a task has stopped for a request with End. 0.4.0 never sets it.
+	Remains *progress.Remains `json:",omitzero"`
 }
 
 func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {

@@ -36,10 +36,12 @@ type lossCount struct {
 	taken, lost int64
 	behind      time.Duration // the largest distance of a lost record from stream time
 	wasNudged   bool          // see engine.Loss
+	endedAt     int64         // see engine.Loss
 }
 
 func (c lossCount) plus(o lossCount) lossCount {
-	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind), c.wasNudged || o.wasNudged}
+	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind), c.wasNudged || o.wasNudged,
+		max(c.endedAt, o.endedAt)}
 }
 
 // lossWindow counts the records of the current period and of the one before.
@@ -139,6 +141,11 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 		n.Remedy += "; a clock of its task stood still and was nudged, which can close a window before rare records " +
 			"come: raise Config.MaxIdle above the pauses between them, and Config.CloseIdle if it is set"
 	}
+	if reason == processor.Late && c.endedAt > 0 {
+		n.Problem += "; run --until-end has advanced event time to " +
+			time.UnixMilli(c.endedAt).UTC().Format(time.RFC3339Nano)
+		n.Remedy = "to count records from before that time, reset the application or restore an earlier savepoint"
+	}
 	return n
 }
 
@@ -174,7 +181,7 @@ func (l *Losses) Add(task string, losses []engine.Loss) (changed []notice.Notice
 		k := lossKey{loss.Node, loss.Reason, loss.Forwarded}
 		c := lossCount{
 			taken: loss.RecordsIn - before[k].taken, lost: loss.Lost - before[k].lost,
-			behind: time.Duration(loss.MaxLateness) * time.Millisecond, wasNudged: loss.WasNudged,
+			behind: time.Duration(loss.MaxLateness) * time.Millisecond, wasNudged: loss.WasNudged, endedAt: loss.EndedAt,
 		}
 		before[k] = lossCount{taken: loss.RecordsIn, lost: loss.Lost}
 		w := l.windows[k]

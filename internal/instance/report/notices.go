@@ -147,7 +147,7 @@ func (p *Slow) notice() notice.Notice {
 		n.Problem = fmt.Sprintf("it has had no later record for %v, so its task keeps a window open; "+
 			"the results of Regroup wait for that window%s", still, behind)
 		n.Remedy = "check the producers of the partition; if it may be quiet, send it a later record, " +
-			"or set Config.CloseIdle, which lets the wall clock close the window"
+			"or set Config.CloseIdle, which lets the wall clock close the window; if all input has ended, use run --until-end"
 		return n
 	}
 	n.Problem = fmt.Sprintf("its event time has not moved for %v; final results wait for it%s", still, behind)

@@ -31,3 +31,6 @@ func (s *Status) Sink(state func() SinkState) {
 	defer s.mu.Unlock()
 	s.sinks = append(s.sinks, state)
 }
+
+// Group returns the consumer group to which the sink of an application copies its offsets.
+func (s SinkState) Group(app string) string { return app + "-sqlsink-" + s.Name }

@@ -27,6 +27,7 @@ type pausing struct {
 	stage      pause.Stage
 	since      time.Time // when the order came
 	stopsLoops bool
+	ownRound   *progress.Round // see Worker.SetRound
 }
 
 // acknowledged is what a task has told the coordinator of a pause.
@@ -86,13 +87,14 @@ func (w *Worker) haltTasks() {
 func (t *Task) followOrder() (mustFetch bool) {
 	w := t.worker
 	p := &w.pausing
-	h := engine.Halt{Rests: w.isResting() || w.isCatchingUp, IsFrozen: w.isFrozen()}
+	h := engine.Halt{Rests: w.isResting() || w.isCatchingUp || w.isAdvancing(), IsFrozen: w.isFrozen()}
 	h.Levels = p.stage == pause.Draining && !p.stopsLoops
 	var goals map[string]int64
 	if w.isResting() {
 		goals, h.Flushes = p.order.Goals(t.taskID.Partition)
 	}
 	t.Pursue(goals)
+	_ = t.SetRound(w.round(), false) // askSurveys reports the error
 	for i, in := range t.sub.Inputs {
 		if p.stage > pause.None {
 			isSource := w.env.Graph.IsSource(in)
@@ -136,6 +138,9 @@ func (t *Task) isBusy() bool {
 	if reason == engine.Paused || reason != engine.Outage && t.Processed() != a.processed {
 		a.processed, a.moved = t.Processed(), time.Now()
 	}
+	if w.round() != nil { // a batch job needs all results, however long calls or an outage take
+		return reason != engine.Paused || t.waitsForSerde()
+	}
 	switch reason {
 	case engine.Paused:
 		return false
@@ -150,7 +155,8 @@ func (t *Task) isBusy() bool {
 // offsets must hold soon, also if surveys fail.
 func (t *Task) settles() bool {
 	p := &t.worker.pausing
-	if p.stage != pause.Draining || p.order.IsNow && time.Since(p.since) >= blockedAfter || !t.retryAt.IsZero() {
+	hasGivenUp := !t.retryAt.IsZero() && t.worker.round() == nil
+	if p.stage != pause.Draining || p.order.IsNow && time.Since(p.since) >= blockedAfter || hasGivenUp {
 		return false
 	}
 	needs, _ := t.Needs(t.worker.clock.uptime()) // askSurveys reports the error
@@ -203,6 +209,13 @@ func (t *Task) acknowledge() (err error) {
 		if ack.Clocks, err = t.StoreClocks(compared); err != nil {
 			return err
 		}
+	}
+	if w.isFrozen() && w.pausing.order.Ending() != nil {
+		remains, err := t.Remains()
+		if err != nil {
+			return err
+		}
+		ack.Remains = &remains
 	}
 	w.env.Pauses.Acknowledge(t.id(), ack)
 	return nil

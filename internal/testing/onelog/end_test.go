@@ -98,15 +98,29 @@ var endLinks = []func(stream) stream{
 	},
 }
 
-var endTicks = topology.JSONTopic[event]("ticks")
+// endProbe is a driver with a processor beside the job, whose clock shows how far event time goes.
+type endProbe struct {
+	*topologytest.Driver
+	contexts []*processor.Context[string, event]
+}
 
-// endDriver returns a driver that was sent some orders, one every 10 s from yesterday on. A periodic
-// timer beside the job shows how far event time goes: see endReached.
-func endDriver(t *testing.T, declare job, orders int, opts ...topologytest.Option) *topologytest.Driver {
+func (d *endProbe) Init(ctx *processor.Context[string, event]) error {
+	d.contexts = append(d.contexts, ctx)
+	return nil
+}
+
+func (*endProbe) Process(*processor.Context[string, event], processor.Record[string, event]) error {
+	return nil
+}
+
+// endDriver returns a driver that was sent some orders, one every 10 s from yesterday on.
+func endDriver(t *testing.T, declare job, orders int, opts ...topologytest.Option) *endProbe {
 	t.Helper()
-	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+	d := new(endProbe)
+	type ofTask struct{ *endProbe }
+	d.Driver = topologytest.New(t, build(t, func(b *topology.Builder) {
 		declare(b)
-		endTimer{every: ms}.on("probe", b.Stream(other)).To(endTicks)
+		kinds(b.Stream(other).Process("probe", func() *ofTask { return &ofTask{d} }).Stream)
 	}), opts...)
 	d.Input(other).Send("probe", event{At: d.At(-day)})
 	for i := range orders {
@@ -115,9 +129,16 @@ func endDriver(t *testing.T, declare job, orders int, opts ...topologytest.Optio
 	return d
 }
 
-func endReached(d *topologytest.Driver) time.Time { return d.Output(endTicks).Map()["tick"].At }
+func endReached(d *endProbe) (latest time.Time) {
+	for _, ctx := range d.contexts {
+		if at := ctx.StreamTime(); at.After(latest) {
+			latest = at
+		}
+	}
+	return latest
+}
 
-func endResults(d *topologytest.Driver) (all []string) {
+func endResults(d *endProbe) (all []string) {
 	for _, r := range d.Output(out).Take() {
 		all = append(all, fmt.Sprint(r.Key, "=", r.Value, " ", r.Time.Sub(d.At(-day))))
 	}

@@ -29,6 +29,7 @@ type Config struct {
 	Partitions int32
 	Input      io.Reader
 	Topic      string // of lines that name none
+	End        bool   // at the end of the input, advance event time until no result waits
 	Serve      bool   // go on after the end of the input
 
 	Started func(broker, url string, inputs []string)
@@ -132,7 +133,7 @@ func (s *session) feed(ctx context.Context, app *kolk.App) error {
 		case l, ok := <-lines:
 			if ok {
 				err = s.take(ctx, l)
-			} else if err = s.flush(ctx); err == nil {
+			} else if err = s.finish(ctx); err == nil {
 				if s.Ended(s.summary); !s.Serve {
 					return nil
 				}

@@ -73,3 +73,7 @@ func (p Pending) WaitsFor() string {
 	}
 	return "has open windows or waiting records. It goes on when a record of " + at + " or later reaches it."
 }
+
+// EndsWithInput reports whether the work is of a kind for which the end of the input advances event
+// time.
+func (p Pending) EndsWithInput() bool { return p.Kind == "results" || p.Kind == "stream-timers" }

@@ -50,6 +50,7 @@ func devCommand(e *Env) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&d.Topic, "topic", "", "the `topic` of lines that name none")
+	f.BoolVar(&d.End, "end", false, "after the last line, close all windows and fire the timers of event time")
 	f.BoolVar(&d.Serve, "serve", false, "keep running after the end of the input, until Ctrl-C")
 	f.Int32Var(&d.Partitions, "partitions", 1, "give each topic `n` partitions")
 	f.StringVar(&d.listen, "listen", "127.0.0.1:0", "serve the page at this loopback `address`; port 0 is any free one")
@@ -160,8 +161,12 @@ func (d *devRun) ended(s dev.Summary) {
 		out.Note("Dropped by %s: %d.", kind, d.drops[kind])
 	}
 	aliases := graph.GraphOf(d.Topology).Aliases()
-	for _, p := range overview.PendingOf(s.Pending) {
+	pending := overview.PendingOf(s.Pending)
+	for _, p := range pending {
 		out.Note("Node %s %s", cmp.Or(aliases[p.Node], p.Node), p.WaitsFor())
+	}
+	if !d.End && slices.ContainsFunc(pending, overview.Pending.EndsWithInput) {
+		out.Note("With --end, event time would advance until the last windows and time-outs are sent.")
 	}
 	if d.Serve {
 		out.Note("The service runs until Ctrl-C.")

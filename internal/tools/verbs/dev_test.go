@@ -75,6 +75,14 @@ func TestDevFollowsTheLinesAndSaysWhatIsLeft(t *testing.T) {
 		`totals  "ann"  {"events":3,"cents":157}`)...)
 }
 
+func TestDevEndSendsTheLastWindow(t *testing.T) {
+	b := devShop(t, devPlan("gold", "18:00"), devEvent("a", "ann", 100, "18:00"))
+	total := `totals  "ann"  {"events":1,"cents":50}`
+	devPrints(b.ok("dev").says("With --end"), total)
+	devPrints(b.ok("dev", "--end", "--partitions", "2").says("out: 2"), total,
+		`hourly  {"key":"ann","start":"2024-03-01T18:00:00Z","end":"2024-03-01T19:00:00Z"}  50`)
+}
+
 func TestDevKeepsTheOrderInALongFile(t *testing.T) {
 	var lines []string
 	for i := range 300 {

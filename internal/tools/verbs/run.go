@@ -13,10 +13,14 @@ import (
 func runCommand(e *Env) *cobra.Command {
 	var create int
 	var from []string
+	var untilEnd, allowsFuture bool
 	cmd := &cobra.Command{
 		Use: "run", Short: "Run an instance until SIGINT or SIGTERM", Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
+			if allowsFuture && !untilEnd {
+				return exit(Usage, "--allow-future applies only to --until-end; give both, or neither")
+			}
 			t, err := e.Target()
 			if err != nil {
 				return err
@@ -33,6 +37,9 @@ func runCommand(e *Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if untilEnd {
+				return e.recorded(ctx, t, e.runUntilEnd(ctx, app, allowsFuture))
+			}
 			return e.recorded(ctx, t, app.Run(ctx))
 		},
 	}
@@ -44,6 +51,9 @@ func runCommand(e *Env) *cobra.Command {
 	f.StringSliceVar(&from, "from", nil,
 		"first start of streams, as `[topic=]position`: earliest, latest, an age such as 2h, or a time")
 	f.IntVar(&create, "create", 0, "create missing topics with `n` partitions, for development")
+	f.BoolVar(&untilEnd, "until-end", false,
+		"run as a batch job: process the present input, send the last windows and time-outs, and exit")
+	f.BoolVar(&allowsFuture, "allow-future", false, "let --until-end advance event time past the wall clock")
 	return cmd
 }
 

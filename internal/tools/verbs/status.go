@@ -317,4 +317,7 @@ func (v *statusVerb) showPending(s *overview.Status) {
 	if slices.ContainsFunc(s.Tasks, func(t overview.Task) bool { return len(t.Held) > 0 }) {
 		v.Out.Say("A clock that is held back also waits for what holds it, even if such a record has come.")
 	}
+	if slices.ContainsFunc(s.Pending, overview.Pending.EndsWithInput) {
+		v.Out.Say("If no more input will come, run --until-end sends the last windows and time-outs.")
+	}
 }

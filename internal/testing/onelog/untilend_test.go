@@ -1,0 +1,231 @@
+package onelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
+	"github.com/kolkstreams/kolk/internal/tools/batch"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// batchProcess is one process of run --until-end.
+type batchProcess struct {
+	allowsFuture bool
+	// onWrite is called when the process has written a record to a topic.
+	onWrite func(p *batchProcess, r *kgo.Record)
+	kill    func() // from then on, nothing reaches the broker
+	wait    func() (batch.Result, error)
+}
+
+func (p *batchProcess) OnProduceRecordUnbuffered(r *kgo.Record, _ error) {
+	if p.onWrite != nil {
+		p.onWrite(p, r)
+	}
+}
+
+func (w *world) startBatch(p batchProcess, declare job) *batchProcess {
+	ctx, kill := context.WithTimeout(w.T.Context(), 5*minute)
+	dial := func(dialing context.Context, network, addr string) (net.Conn, error) {
+		if ctx.Err() != nil {
+			return nil, net.ErrClosed
+		}
+		conn, err := w.Net.DialContext(dialing, network, addr)
+		if err == nil {
+			context.AfterFunc(ctx, func() { conn.Close() })
+		}
+		return conn, err
+	}
+	c := w.Config("app")
+	c.Kafka = []kgo.Opt{kgo.Dialer(dial), kgo.WithHooks(&p)}
+	app, err := kolk.New(build(w.T, declare), c)
+	w.OK(err)
+	done := make(chan struct{})
+	var r batch.Result
+	p.kill = kill
+	p.wait = func() (batch.Result, error) {
+		<-done
+		return r, err
+	}
+	go func() {
+		defer close(done)
+		r, err = batch.Run(ctx, app, p.allowsFuture)
+	}()
+	return &p
+}
+
+// finishBatch waits for processes, and compares the whole output in its order.
+func (w *world) finishBatch(want []string, all ...*batchProcess) (r batch.Result) {
+	w.T.Helper()
+	for _, p := range all {
+		var err error
+		r, err = p.wait()
+		if err != nil {
+			w.T.Error(err)
+		}
+	}
+	if got := w.lines(); !slices.Equal(got, want) {
+		w.T.Errorf("got %q, want %q", got, want)
+	}
+	return r
+}
+
+// batchTimeOuts counts by the minute the orders that are unpaid after an hour.
+func batchTimeOuts(b *topology.Builder) {
+	endCounts(unpaidByTimer(b.Stream(in).Repartition("hop"), hour, processor.StreamTime), minute)
+}
+
+// sendBatchOrders sends n orders in each of three minutes of yesterday, and returns the results of
+// batchTimeOuts.
+func (w *world) sendBatchOrders(n int) (want []string) {
+	var orders []event
+	for i := range 3 * n {
+		at := w.at(time.Duration(i)*minute/time.Duration(n) - day)
+		orders = append(orders, event{ID: fmt.Sprint("k", i), Kind: "order", At: at})
+		if i%n == 0 {
+			want = append(want, fmt.Sprint("all=", at.Add(hour).Format(clock), " ", n))
+		}
+	}
+	w.send(in, orders...)
+	return want
+}
+
+func inBatchWorlds(t *testing.T, declare job, body func(*world, job)) {
+	t.Run("default", func(t *testing.T) { inWorld(t, 2, func(w *world) { body(w, declare) }) })
+	t.Run("ordered", func(t *testing.T) { inWorld(t, 2, func(w *world) { body(w, ordered(declare)) }) })
+}
+
+func TestBatchFiresThousandsOfTimersInAFewRounds(t *testing.T) {
+	inBatchWorlds(t, batchTimeOuts, func(w *world, declare job) {
+		want := w.sendBatchOrders(1000)
+		r := w.finishBatch(want, w.startBatch(batchProcess{}, declare))
+		// A survey for each timer would take 30 s at least.
+		if took := time.Since(w.began); !r.EventTime.Equal(w.at(63*minute-day)) || took > 10*second {
+			w.T.Errorf("has advanced to %v within %v of virtual time", r.EventTime, took)
+		}
+	})
+}
+
+func TestBatchLeavesLaterRecordsWhichAreThenLate(t *testing.T) {
+	inBatchWorlds(t, batchTimeOuts, func(w *world, declare job) {
+		want, hasBegun := w.sendBatchOrders(4), make(chan struct{})
+		var once sync.Once
+		p := w.startBatch(batchProcess{onWrite: func(*batchProcess, *kgo.Record) {
+			once.Do(func() { close(hasBegun) })
+		}}, declare)
+		<-hasBegun
+		w.sendBatchOrders(10)
+		w.finishBatch(want, p)
+
+		r := w.start(kolk.Config{}, declare)
+		w.Wait(12 * second)
+		w.expect(want...)
+		h := r.App.Health()
+		namesIt := strings.Contains(fmt.Sprint(h.Notices), "run --until-end has advanced event time")
+		if len(h.Pauses) > 0 || !namesIt || !strings.Contains(signs(r), "late:30") {
+			w.T.Errorf("pauses %v, notices %v; %s", h.Pauses, h.Notices, signs(r))
+		}
+	})
+}
+
+func TestBatchRunsInSeveralProcessesAndBesideAnInstance(t *testing.T) {
+	inBatchWorlds(t, batchTimeOuts, func(w *world, declare job) {
+		r := w.start(kolk.Config{MaxIdle: hour}, declare)
+		want := w.sendBatchOrders(4)
+		w.finishBatch(want, w.startBatch(batchProcess{}, declare), w.startBatch(batchProcess{}, declare))
+		w.Wait(second)
+		if pauses := r.App.Health().Pauses; len(pauses) > 0 {
+			w.T.Errorf("pauses are left: %v", pauses)
+		}
+	})
+}
+
+func TestBatchIsKilledAtAnyWriteAndRunAgain(t *testing.T) {
+	beats := func(b *topology.Builder) { // a run that began anew would fire them again
+		endCounts(endTimer{after: hour, repeats: true}.on("beat", b.Stream(in)), minute)
+	}
+	for seed := range tier.Seeds(uint64(tier.Pick(1, 12))) {
+		inBatchWorlds(t, beats, func(w *world, declare job) {
+			want := w.sendBatchOrders(2)
+			var mu sync.Mutex
+			left := 1 + int((110+13*seed)%157) // about the number of records that a run writes
+			_, err := w.startBatch(batchProcess{onWrite: func(p *batchProcess, _ *kgo.Record) {
+				mu.Lock()
+				defer mu.Unlock()
+				left--
+				if left == 0 {
+					p.kill()
+				}
+			}}, declare).wait()
+			w.T.Logf("seed %d: the first run has sent %d results: %v", seed, len(w.lines()), err)
+			w.finishBatch(want, w.startBatch(batchProcess{}, declare))
+		})
+	}
+}
+
+func TestBatchNeedsConsentToPassTheWallClock(t *testing.T) {
+	inBatchWorlds(t, batchTimeOuts, func(w *world, declare job) {
+		w.send(in, event{ID: "a", Kind: "order"})
+		_, err := w.startBatch(batchProcess{}, declare).wait()
+		if !errors.Is(err, batch.ErrRefused) || !strings.Contains(err.Error(), "--allow-future") || len(w.lines()) > 0 {
+			w.T.Errorf("got %v and %q", err, w.lines())
+		}
+		w.send(in, event{ID: "b", Kind: "order", At: w.at(second)})
+		w.finishBatch([]string{"all=01T01:00:00 2"}, w.startBatch(batchProcess{allowsFuture: true}, declare))
+	})
+}
+
+func TestBatchWaitsForSlowCallsAndAnotherPause(t *testing.T) {
+	slow := func(b *topology.Builder) {
+		unpaid := unpaidByTimer(b.Stream(in), hour, processor.StreamTime)
+		endCounts(unpaid.LookUpAsync("call", topology.Calls{AtOnce: 3, Timeout: minute},
+			func(ctx context.Context, _ string, e event) (event, error) {
+				select {
+				case <-ctx.Done():
+				case <-time.After(15 * second):
+				}
+				return e, ctx.Err()
+			}), minute)
+	}
+	inBatchWorlds(t, slow, func(w *world, declare job) {
+		r := w.start(kolk.Config{}, declare)
+		want := w.sendBatchOrders(1)
+		p := w.startBatch(batchProcess{}, declare)
+		w.Wait(8 * second)
+		w.OK(r.App.Pause(w.T.Context(), "meanwhile"))
+		if _, err := w.startBatch(batchProcess{}, declare).wait(); !errors.Is(err, batch.ErrRefused) {
+			w.T.Errorf("a run of a paused application: %v", err)
+		}
+		w.Wait(5 * second)
+		w.OK(r.App.Resume(w.T.Context()))
+		w.finishBatch(want, p)
+	})
+}
+
+func TestBatchOfNoInputEnds(t *testing.T) {
+	inBatchWorlds(t, batchTimeOuts, func(w *world, declare job) {
+		if r := w.finishBatch(nil, w.startBatch(batchProcess{}, declare)); !r.EventTime.IsZero() {
+			w.T.Errorf("has advanced to %v", r.EventTime)
+		}
+	})
+}
+
+func TestBatchNamesAMissingInput(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		_, err := w.startBatch(batchProcess{}, func(b *topology.Builder) { kinds(b.Stream(timed("typo"))) }).wait()
+		if took := time.Since(w.began); !strings.Contains(fmt.Sprint(err), "typo does not exist") || took > 30*second {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}

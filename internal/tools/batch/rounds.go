@@ -1,0 +1,108 @@
+package batch
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+)
+
+// lead runs all rounds, and returns the last.
+func (j *job) lead(ctx context.Context) (end pause.End, err error) {
+	end.Round = progress.FirstRound(0)
+	for {
+		remains, err := j.runRound(ctx, end)
+		if err != nil {
+			return end, err
+		}
+		end.Round.Input = j.inputID()
+		next, isDone, err := end.Round.Next(remains)
+		if err != nil {
+			return end, err
+		}
+		if isDone {
+			return end, j.awaitSinks(ctx)
+		}
+		goal := time.UnixMilli(next.Goal).UTC()
+		if goal.After(time.Now()) && !j.allowsFuture {
+			return end, fmt.Errorf("%w: it is read, but the last results need the event time %s, which is in the future, "+
+				"so records that are sent until then could be late; if none will come, add --allow-future",
+				ErrRefused, goal.Format(time.RFC3339Nano))
+		}
+		if next.Goal > end.Round.Goal {
+			j.log.Info("the input is read; advancing event time", "to", goal)
+		}
+		end.Round = next
+	}
+}
+
+// runRound repeats a round until all tasks have reported on it.
+func (j *job) runRound(ctx context.Context, end pause.End) ([]progress.Remains, error) {
+	for {
+		err := j.lease.Move(ctx, j.request(&end))
+		if err != nil {
+			return nil, err
+		}
+		remains, err := remainsIn(j.lease.Acks, j.ends)
+		if err != nil || remains != nil {
+			return remains, err
+		}
+		if !retry.Sleep(ctx, time.Second) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// remainsIn returns the reports of tasks that have stopped; nil if the round must be repeated.
+func remainsIn(acks []pause.Ack, ends pause.Offsets) (all []progress.Remains, err error) {
+	if slices.ContainsFunc(acks, func(a pause.Ack) bool { return a.Epoch != acks[0].Epoch }) {
+		return nil, nil // a task's former owner has overwritten one
+	}
+	for _, ack := range acks {
+		if ack.Remains == nil {
+			return nil, fmt.Errorf("%w: process %s runs kolk 0.4.0, which cannot advance event time; "+
+				"stop or upgrade all instances of that release", ErrRefused, ack.Process)
+		}
+		all = append(all, *ack.Remains)
+	}
+	read := readBy(acks, ends)
+	for topic, partitions := range ends {
+		for partition, end := range partitions {
+			if read[topic][partition] < end {
+				return nil, nil // a pattern has yet to find the topic
+			}
+		}
+	}
+	return all, nil
+}
+
+// readBy returns how far tasks have read the topics of ends.
+func readBy(acks []pause.Ack, ends pause.Offsets) pause.Offsets {
+	read := make(pause.Offsets)
+	for _, ack := range acks {
+		for topic, next := range ack.Next {
+			if ends[topic] != nil {
+				read.Raise(topic, ack.Partition, next)
+			}
+		}
+	}
+	return read
+}
+
+// inputID returns the progress.Round.Input for the tasks as they have stopped. It covers the nodes
+// too, because the depths of a committed round mean nothing in another topology.
+func (j *job) inputID() int64 {
+	h := fnv.New64a()
+	fmt.Fprintln(h, readBy(j.lease.Acks, j.ends)) // fmt sorts maps
+	for _, sub := range j.graph.Subs {
+		for _, n := range sub.Nodes {
+			fmt.Fprintln(h, n.Name)
+		}
+	}
+	return int64(h.Sum64() >> 16) // it is stored like a time
+}

@@ -1,0 +1,30 @@
+package verbs
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/batch"
+)
+
+// runUntilEnd runs an instance as a batch job.
+func (e *Env) runUntilEnd(ctx context.Context, app *kolk.App, allowsFuture bool) error {
+	r, err := batch.Run(ctx, app, allowsFuture)
+	if errors.Is(err, batch.ErrRefused) || errors.Is(err, pause.ErrRetired) || errors.Is(err, cluster.ErrOldMember) {
+		return exitError{err, Negative}
+	}
+	if err != nil {
+		return err
+	}
+	return e.Out.Result(r, func() {
+		e.Out.Say("The input is processed, and all its results are committed.")
+		if !r.EventTime.IsZero() {
+			e.Out.Say("Event time is at %s. Further records for closed windows will be late.",
+				r.EventTime.Format(time.RFC3339Nano))
+		}
+	})
+}
