@@ -30,9 +30,10 @@ func count(w window.Spec, minutes ...int) {
 	b.Stream(cars).GroupByKey().Windowed(w).Count("cars").Final().ByKey(label).To(counts)
 
 	d := topologytest.Must(b.Build())
-	for _, minute := range append(minutes, 7*24*60) { // the last car closes the windows
+	for _, minute := range minutes {
 		d.Input(cars).SendAt(d.At(12*time.Hour+time.Duration(minute)*time.Minute), "bridge", "car")
 	}
+	d.End()
 	for _, r := range d.Output(counts).Take() {
 		fmt.Println(r.Value)
 	}
@@ -96,9 +97,10 @@ func ExampleSessions() {
 	b.Stream(cars).GroupByKey().Sessions(window.Sessions(10 * time.Minute)).Count("cars").Final().ByKey(label).To(counts)
 
 	d := topologytest.Must(b.Build())
-	for _, minute := range []int{0, 9, 18, 40, 60} { // the last car closes the session before
+	for _, minute := range []int{0, 9, 18, 40} {
 		d.Input(cars).SendAt(d.At(time.Duration(minute)*time.Minute), "bridge", "car")
 	}
+	d.End()
 	for _, r := range d.Output(counts).Take() {
 		fmt.Println(r.Value)
 	}

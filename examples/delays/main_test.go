@@ -63,11 +63,7 @@ func TestEqualToBatch(t *testing.T) {
 		t.Errorf("%d days, the batch has %d, or other ones", len(days), len(want))
 	}
 
-	// A flight of next year leaves every airport: now time has passed the last hour in every
-	// partition.
-	for code := range onPacificTime {
-		in.Send(code, data.Flight{Origin: code, Departed: time.Date(2002, 1, 1, 8, 0, 0, 0, time.UTC)})
-	}
+	d.End() // closes the last hour of every partition
 	hours := make(map[window.Key[string]]delay)
 	for _, r := range byHour.Take() {
 		if earlier, sent := hours[r.Key]; sent {

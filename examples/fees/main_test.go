@@ -88,9 +88,7 @@ func TestEqualToBatch(t *testing.T) {
 			d.Restart() // the disk is lost, with flights that wait and a history
 		}
 	}
-	for _, code := range []string{"ATL", "DEN", "JFK", "LAX", "ORD", "SEA", "SFO"} { // of all three partitions
-		in.SendAt(time.Date(2002, 1, 1, 0, 0, 0, 0, time.UTC), code, data.Flight{Origin: code})
-	}
+	d.End() // releases the flights that still wait
 	var got []charge
 	for _, r := range out.Take() {
 		got = append(got, r.Value)

@@ -37,11 +37,11 @@ func TestFraud(t *testing.T) {
 	out.None()
 
 	// What was not confirmed in time is told when the time has passed, in order.
-	in.SendAt(at(630), "dora", pay(1000))
+	d.AdvanceEventTime(at(630))
 	out.None()
-	in.SendAt(at(632), "dora", pay(1000))
+	d.AdvanceEventTime(at(632))
 	out.Next("anna", alert{"not confirmed", "shop", 60_000, 0})
 	out.Next("bert", alert{"not confirmed", "shop", 70_000, 0})
-	in.SendAt(at(10_000), "dora", pay(1000))
+	d.End()
 	out.None()
 }

@@ -45,7 +45,7 @@ func Example_windows() {
 	d := topologytest.Must(b.Build())
 	d.Input(views).SendAt(d.At(5*time.Minute), "ann", "/")
 	d.Input(views).SendAt(d.At(20*time.Minute), "ann", "/cart")
-	d.Input(views).SendAt(d.At(61*time.Minute), "bo", "/") // closes the first hour
+	d.End() // closes the hour
 	for _, r := range d.Records("hourly") {
 		fmt.Printf("%s %s\n", r.Key, r.Value)
 	}
@@ -117,7 +117,7 @@ func Example_processors() {
 
 	d := topologytest.Must(b.Build())
 	d.Input(beats).SendAt(d.At(0), "pump", "ok")
-	d.Input(beats).SendAt(d.At(2*time.Minute), "fan", "ok")
+	d.AdvanceEventTime(d.At(2 * time.Minute))
 	fmt.Println(d.Output(alarms).Map())
 	// Output:
 	// map[pump:quiet]

@@ -29,13 +29,13 @@ func TestUnpaid(t *testing.T) {
 	paid.SendAt(at(30.9), "2", payment{"transfer", 2500})
 	out.Next("2", status{"bert", 500, "transfer"})
 
-	// Half an hour and a minute after the third order somebody else's record says so. A payment at
+	// The third order is reported as unpaid after half an hour and a minute. A payment at
 	// the last moment would have come in time.
-	paid.SendAt(at(33), "9", payment{"card", 1})
+	d.AdvanceEventTime(at(33))
 	out.None()
-	paid.SendAt(at(33.1), "9", payment{"card", 1})
+	d.AdvanceEventTime(at(33.1))
 	out.Next("3", status{"cleo", 4000, ""})
-	in.SendAt(at(90), "5", order{"emil", 100})
+	d.End()
 	out.Next("4", status{"dora", 100, ""})
 	out.None()
 }

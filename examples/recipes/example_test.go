@@ -40,8 +40,7 @@ func run(d *topologytest.Driver) *topologytest.Driver {
 	in.Send("p2", scan{"north", "sorted", at(9, 28)}) // out of order
 	in.Send("p1", scan{"south", "loaded", at(9, 40)})
 	in.Send("p1", scan{"west", "delivered", at(9, 55)})
-	in.Send("p3", scan{"north", "received", at(12, 0)})
-	in.Send("p3", scan{"north", "sorted", at(12, 10)})
+	d.End() // closes the last windows and time-outs
 	return d
 }
 
@@ -133,7 +132,7 @@ func Example_enrichment() {
 	d := topologytest.Must(b.Build())
 	d.Input(depots).Send("north", depot{"Assen"})
 	last := run(d).Output(places).Map()
-	fmt.Println(last["p1"], "/", last["p3"])
+	fmt.Println(last["p1"], "/", last["p2"])
 	// Output: delivered / sorted in Assen
 }
 
@@ -157,7 +156,6 @@ func Example_countWindows() {
 	// Output:
 	// p2 [received loaded]
 	// p1 [received loaded]
-	// p3 [received sorted]
 }
 
 func renderLabel(s scan) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s.Depot))) }

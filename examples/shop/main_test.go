@@ -39,8 +39,7 @@ func TestShop(t *testing.T) {
 	bills.None()
 	earned.None()
 
-	// This order shows that the time of the others is over, and the first hour too.
-	in.SendAt(at(70), "4", order{"anna", 100})
+	d.End() // the time to pay is over, and the first hour too
 	bills.Next("2", bill{"bert", 3000})
 	bills.Next("3", bill{"anna", 500})
 	bills.None()
@@ -51,8 +50,8 @@ func TestShop(t *testing.T) {
 	if got := earned.Map(); !maps.Equal(got, want) {
 		t.Errorf("the regions earned %v, want %v", got, want)
 	}
-	if cents, _, err := d.Store(totals).Get(t.Context(), "anna"); cents != 2600 || err != nil {
-		t.Errorf("anna has bought for %d cents, %v; want 2600", cents, err)
+	if cents, _, err := d.Store(totals).Get(t.Context(), "anna"); cents != 2500 || err != nil {
+		t.Errorf("anna has bought for %d cents, %v; want 2500", cents, err)
 	}
 }
 

@@ -37,7 +37,7 @@ func TestVisits(t *testing.T) {
 	see(46, "bob", 9900) // 34 minutes are, but his first visit can still be told of another click, for five more
 	out.None()
 
-	see(76, "eve", 0)
+	d.AdvanceEventTime(d.At(76 * time.Minute))
 	out.Next(between(d, "bob", 12, 12), visit{1, 0})
 	out.Next(between(d, "ada", 0, 40), visit{3, 570})
 	out.None()
@@ -49,7 +49,7 @@ func TestLateClick(t *testing.T) {
 	see(0, "ada", 1)
 	see(31, "ada", 10)
 	see(20, "ada", 100)
-	see(100, "bob", 0)
+	d.End()
 	out.Next(between(d, "ada", 0, 31), visit{3, 111})
 	out.None()
 }
@@ -59,7 +59,7 @@ func TestRobot(t *testing.T) {
 	for minute := 0; minute < 24*60; minute += 10 {
 		see(minute, "robot", 0)
 	}
-	see(48*60, "ada", 0)
+	d.End()
 	out.Next(between(d, "robot", 0, 720), visit{73, 0})
 	out.Next(between(d, "robot", 730, 1430), visit{71, 0})
 	out.None()
