@@ -100,7 +100,7 @@ func (r Round) second(tasks []Remains) Round {
 	return slices.MaxFunc(begun, func(a, b Round) int { return cmp.Or(a.Depth-b.Depth, cmp.Compare(a.Goal, b.Goal)) })
 }
 
-// extended returns r with a later goal, for a result that the planned one has not released. Periodic
+// extended returns r with a later goal, for a result that the planned one did not release. Periodic
 // timers or deletes have filled an operator upstream again, whose hold keeps the watermark back.
 func (r Round) extended(waiting []Waiting, overdue Waiting) (Round, error) {
 	next := r

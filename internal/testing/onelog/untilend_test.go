@@ -159,7 +159,7 @@ func TestBatchIsKilledAtAnyWriteAndRunAgain(t *testing.T) {
 		inBatchWorlds(t, beats, func(w *world, declare job) {
 			want := w.sendBatchOrders(2)
 			var mu sync.Mutex
-			left := 1 + int((110+13*seed)%157) // about the number of records that a run writes
+			left := 1 + int((85+11*seed)%127) // about the number of records that a run writes
 			_, err := w.startBatch(batchProcess{onWrite: func(p *batchProcess, _ *kgo.Record) {
 				mu.Lock()
 				defer mu.Unlock()
