@@ -112,6 +112,9 @@ func committedOf(c exactlyonce.CommittedOffset) meta.Committed {
 	if m, err := meta.DecodeMeta(c.Metadata); err == nil && c.Offset >= 0 {
 		out.Known, out.Meta = true, m
 	}
+	if out.Moved() {
+		out.Meta.ForgetPlaces()
+	}
 	return out
 }
 

@@ -26,6 +26,9 @@ type awaitedRows struct {
 // no round in step 3 covers the record.
 func (t *Task) awaitsRows(input int) (waits, needsRound bool) {
 	q, a := &t.queues[input], &t.awaited
+	if t.env.IsReplay { // it needs no rounds, since no row is in flight
+		return t.Sub.Inputs[input].AwaitsRows && q.len() > 0 && t.hasAwaitedRows(), false
+	}
 	if !t.Sub.Inputs[input].AwaitsRows || !t.env.Plan.Races() || t.env.MaxIdle < 0 || q.len() == 0 {
 		return false, false
 	}

@@ -3,7 +3,6 @@ package engine
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -16,7 +15,6 @@ import (
 type ordering struct {
 	sources []uint64 // by input: order.Place.Source
 	latest  int64    // the time of the latest place that was taken
-	behind  int64    // see OutOfOrder
 	// setsBack is 1 once user code here or upstream has given a record an earlier time.
 	setsBack *int64
 
@@ -27,6 +25,7 @@ type ordering struct {
 
 	frontiers
 	announcing
+	disorder
 }
 
 func (t *Task) openOrder() {
@@ -43,6 +42,7 @@ func (t *Task) openOrder() {
 		o.sources, o.writers = append(o.sources, source), append(o.writers, plan.Writers(in))
 		o.awaitsFrontier = o.awaitsFrontier || in.IsSorted && !t.env.IsReplay
 	}
+	o.behind, o.disorderedAt = make([]int64, len(t.Sub.Inputs)), t.mark(meta.DisorderMark)
 	o.touchesSorted, o.commonPlace = plan.TouchesSorted(t.Sub), order.Beginning
 	if !t.env.IsReplay {
 		t.env.MaxIdle = max(t.env.MaxIdle, 0) // without waiting for fetches there is no order
@@ -120,11 +120,9 @@ func (t *Task) isBefore(input, other int) bool {
 
 // notePlace is called when the head of an input is taken.
 func (t *Task) notePlace(input int) {
-	o, in, s := t.order, t.Sub.Inputs[input], t.stampOf(input)
+	o, s := t.order, t.stampOf(input)
 	o.stamper.Begin(s)
-	if s.Time < o.latest && s.Time >= 0 && in.Delay == graph.NoDelay {
-		o.behind++
-	}
+	t.noteDisorder(input, &s)
 	if s.Flags&order.Inexact != 0 {
 		return
 	}
@@ -137,15 +135,6 @@ func (t *Task) notePlace(input int) {
 			q.source.Time = s.Time
 		}
 	}
-}
-
-// OutOfOrder returns how many records an Ordered task has taken after later ones since it was
-// opened, because they had not reached Kafka then.
-func (t *Task) OutOfOrder() int64 {
-	if t.order == nil {
-		return 0
-	}
-	return t.order.behind
 }
 
 // NoteTime is called before user code gives the present record a time.

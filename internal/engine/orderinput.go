@@ -28,6 +28,7 @@ type placing struct {
 // startPlaces takes over the place, the load and the cursor of an input's committed offset.
 func (t *Task) startPlaces(input int, m *meta.Meta) {
 	q, in := &t.queues[input], t.Sub.Inputs[input]
+	t.noteUnorderedPast(input, m)
 	q.source = order.Source{Time: t.trust.started[input]}
 	if in.Repartition {
 		q.source.Time = order.Beginning

@@ -153,7 +153,7 @@ func (t *Task) Listed(input int, m meta.Meta) bool {
 			return false
 		}
 	}
-	return !m.Foreign && !m.V1
+	return !m.Foreign && !m.V1 && !t.isSwitched(input, &m)
 }
 
 // meta returns the metadata for the next commit of an input's offset.

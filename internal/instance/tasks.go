@@ -79,6 +79,9 @@ func (in *Instance) prepareMember() {
 	}
 	for _, s := range env.Graph.Subs {
 		sub := rebalance.SubTopology{ID: s.ID, Fingerprint: fingerprint(s), Stateful: s.Stateful()}
+		if env.Graph.IsOrdered { // its tasks would wait for places that the other build does not commit
+			sub.Fingerprint = ^sub.Fingerprint
+		}
 		for _, i := range s.Inputs {
 			sub.Topics = append(sub.Topics, i.Full(env.Application))
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -200,6 +201,8 @@ type Serdes struct {
 	Partition  any // TopicCodecs.Partition, or nil
 	Hash       KeyHash
 	Origin     string // the user's topic whose bytes the records have; else empty
+	// TimeOf is the function of TimedBy, or nil. It takes pointers.
+	TimeOf func(key, value any) time.Time
 }
 
 // Inputs returns the inputs of all sub-topologies.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -29,10 +30,13 @@ type Config struct {
 	Ranges map[Partition]Range
 	// Fetch returns the first records of a range, and the offset after them.
 	Fetch func(Partition, Range) (recs []engine.Record, next int64, err error)
-	// Offsets and Saved are those of a savepoint, or nil. Saved visits a changelog, or the unread
-	// records of a repartition topic.
+	// Loads has, for tables that are loaded first, the offsets up to which the application did that.
+	Loads map[Partition]int64
+	// Offsets, Saved and Unread are those of a savepoint, or nil. Saved visits a changelog, and Unread
+	// the records of a repartition topic that are not done. The offsets must have no cursors.
 	Offsets map[Partition]Offset
 	Saved   func(Partition, func(*engine.Record) error) error
+	Unread  func(*graph.Input, func(partition int32, r *engine.Record) error) error
 	Order   Order
 	// Overlaps lets look-ups make as many calls at once as in an application. Without it, each call
 	// ends before the next record is taken.
@@ -77,10 +81,11 @@ type Hooks struct {
 
 // Open opens all tasks and loads the global tables.
 func Open(c Config) (*Replay, error) {
-	r := &Replay{Config: c, queues: make(map[string][]*queue)}
+	r := &Replay{Config: c, queues: make(map[string][]*queue), reached: order.Unordered().Place}
 	r.group = Group{App: c.Env.App, Count: c.Env.Partitions, End: r.end, Limit: r.limit,
 		Offsets: make(map[Partition]Offset)}
-	r.group.Surveyor = progress.Surveyor{Plan: progress.New(c.Graph, r.tasksOf), MaxAhead: c.Env.MaxAhead}
+	r.group.Surveyor = progress.Surveyor{Plan: progress.New(c.plannedGraph(), r.tasksOf), MaxAhead: c.Env.MaxAhead}
+	r.reach(order.Unordered().Place)
 	maps.Copy(r.group.Offsets, c.Offsets)
 	r.Env.Budget, r.Env.Globals = state.NewBudget(c.Memory/4), make(map[string]*engine.Global)
 	// This leaves no room for Bloom filters, which would come on top of Memory.
@@ -137,6 +142,7 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 		return err
 	}
 	r.tasks = append(r.tasks, t)
+	t.SetQueueMemory(int(r.Memory/8) / len(r.Graph.Inputs()) / int(r.tasksOf(sub)))
 	for _, i := range t.Inputs {
 		in := sub.Inputs[i]
 		q := &queue{Partition: Partition{in.Full(env.App), partition}, task: t, input: i}
@@ -147,6 +153,9 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 			}
 		} else if !in.IsInternal() {
 			t.sources = append(t.sources, q)
+			if t.PartitionTime(i) < 0 { // else the offset of the savepoint has the load
+				t.LoadUpTo(i, r.Loads[q.Partition])
+			}
 			t.Add(i, nil, r.Ranges[q.Partition].From, -1)
 			if r.Order.Stage != nil {
 				q.rank = r.Order.Stage(q.Partition)

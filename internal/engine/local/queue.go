@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
 // Origin is the record of a user's topic from which a record follows.
@@ -24,11 +25,12 @@ type running struct {
 	Task
 	replay                     *Replay
 	byInput, sources, internal []*queue
-	last                       Origin     // of the present step, with Hooks.Step
-	lastRec                    engine.Rec // its record; Input is -1 without one
-	isReady                    bool       // it is in Replay.ready
-	head                       int64      // event time of the next record of its sources
-	due                        int64      // the earliest event time in its agenda, if hasDue
+	last                       Origin      // of the present step, with Hooks.Step
+	lastRec                    engine.Rec  // its record; Input is -1 without one
+	isReady                    bool        // it is in Replay.ready
+	head                       int64       // event time of the next record of its sources
+	place                      order.Place // of its next record, when byHead last asked
+	due                        int64       // the earliest event time in its agenda, if hasDue
 	hasDue                     bool
 
 	taken map[taken]Origin // of the records whose calls may be under way; nil if calls block
@@ -175,6 +177,7 @@ func (r *Replay) flush() error {
 // next fills the queues of a task's sources, and returns the one with the earliest record, or nil.
 // It sets t.head.
 func (t *running) next() (first *queue, _ error) {
+	var least order.Place
 	for _, q := range t.sources {
 		at, ok, err := t.NextTime(q.input)
 		for err == nil && !ok && t.Position(q.input) < q.limit {
@@ -192,8 +195,11 @@ func (t *running) next() (first *queue, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if ok && (first == nil || at < t.head) {
-			first, t.head = q, at
+		if !ok {
+			continue
+		}
+		if place := t.HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
+			first, least, t.head = q, place, at
 		}
 	}
 	return first, nil
@@ -218,7 +224,7 @@ func (t *running) hasWork() (bool, error) {
 type byHead []*running
 
 func (h byHead) Len() int           { return len(h) }
-func (h byHead) Less(i, j int) bool { return h[i].head < h[j].head }
+func (h byHead) Less(i, j int) bool { return h[i].place.Compare(&h[j].place) < 0 }
 func (h byHead) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
 func (h *byHead) Push(t any)        { *h = append(*h, t.(*running)) }
 

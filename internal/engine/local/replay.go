@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -24,13 +25,15 @@ type Replay struct {
 	outbox   outbox
 	ready    []*running // a stack, so that downstream tasks go first and queues stay short
 	goal     Goal
-	lag      int64 // see Origin.Lag
-	newest   int64 // event time of the records of sources
+	lag      int64       // see Origin.Lag
+	newest   int64       // event time of the records of sources
+	reached  order.Place // see reach
 
 	callEnded chan struct{} // nil if calls block
 
 	steps, commits, committedAt       int64
 	hasBegun, isFlushing, isPreparing bool
+	isCutShort                        bool // see Goal.Before
 	isEnding                          bool // all sources are read up to the goal
 }
 
@@ -41,6 +44,9 @@ type Goal struct {
 	// watermark. So the end of a range closes the windows that the application has closed, and no
 	// other.
 	Clocks map[string][]meta.Meta
+	// Before, unless it is nil, is the time of the first place that only a later goal has. An Ordered
+	// replay leaves the records from there on to that goal, and with them the Clocks.
+	Before *int64
 }
 
 // How many steps lie between two looks at memory and context, and between two commits.
@@ -48,7 +54,7 @@ const checkEvery, commitEvery = 256, 100_000
 
 // Advance processes the records up to a goal, and commits.
 func (r *Replay) Advance(to Goal) error {
-	r.goal = to
+	r.goal, r.isCutShort = to, false
 	r.pursue(false)
 	stages := []int{0}
 	for _, t := range r.tasks {
@@ -62,7 +68,7 @@ func (r *Replay) Advance(to Goal) error {
 			return err
 		}
 	}
-	if err := r.settle(); err != nil {
+	if err := r.settle(); err != nil || r.isCutShort {
 		return err
 	}
 	r.pursue(true)
@@ -95,7 +101,7 @@ func (r *Replay) limit(p Partition) int64 {
 // read processes the sources of a stage in the order of event time.
 func (r *Replay) read(stage int) error {
 	for _, t := range r.tasks {
-		t.head = math.MinInt64
+		t.place = order.Place{Time: math.MinInt64}
 		for _, q := range t.sources {
 			if q.rank == stage {
 				q.limit = r.goal.Offsets[q.Partition]
@@ -108,13 +114,17 @@ func (r *Replay) read(stage int) error {
 	tasks, awaited := byHead(slices.Clone(r.tasks)), r.findAwaited()
 	for heap.Init(&tasks); len(tasks) > 0; {
 		t := tasks[0]
-		q, err := t.next()
+		q, err := t.nextInLog()
 		if err != nil {
 			return err
 		}
 		if q == nil {
 			heap.Pop(&tasks)
 		} else if heap.Fix(&tasks, 0); tasks[0] == t {
+			r.isCutShort = r.goal.Before != nil && r.isOrdered() && t.place.Time >= *r.goal.Before
+			if r.isCutShort {
+				break
+			}
 			if err = r.takeRows(awaited, q); err == nil {
 				err = r.take(q)
 			}
@@ -132,13 +142,16 @@ func (r *Replay) begin() error {
 		return nil
 	}
 	r.hasBegun = true
+	if err := r.loadSorted(); err != nil {
+		return err
+	}
 	for _, t := range slices.Backward(r.tasks) { // a topic's old records come before its new ones
 		r.wake(t)
-		for _, q := range t.internal {
-			if err := r.Saved(q.Partition, func(rec *engine.Record) error {
-				r.send(q, *rec, Origin{Due: t.PartitionTime(q.input)})
-				return r.finish()
-			}); err != nil {
+		if t.Partition > 0 {
+			continue
+		}
+		for _, in := range t.Sub.Inputs {
+			if err := r.sendUnsorted(in); err != nil {
 				return err
 			}
 		}
@@ -146,9 +159,15 @@ func (r *Replay) begin() error {
 	return r.finish()
 }
 
-// take processes the next record of a source.
+// take processes the next record of a source, or one that has waited at the savepoint.
 func (r *Replay) take(q *queue) error {
 	t := q.task
+	place := t.HeadPlace(q.input)
+	r.reach(place)
+	if t.Sub.Inputs[q.input].Repartition {
+		r.wake(t)
+		return r.drain()
+	}
 	behind := t.PartitionTime(q.input) - t.head
 	q.disorder, r.lag = max(q.disorder, behind), max(r.lag, behind)
 	// Input that is all out of order must not cause a commit for each record.
@@ -159,7 +178,10 @@ func (r *Replay) take(q *queue) error {
 		_, err = r.commit()
 		r.group.IsCaughtUp = false
 	}
-	if r.newest = max(r.newest, t.head); err == nil {
+	if place.Time >= 0 { // loaded rows make nothing due
+		r.newest = max(r.newest, t.head)
+	}
+	if err == nil {
 		err = r.step(t)
 	}
 	if err != nil {
@@ -200,6 +222,9 @@ func (r *Replay) wake(t *running) {
 
 // drain runs the tasks that are ready, until they need a record of their sources.
 func (r *Replay) drain() error {
+	if r.isOrdered() {
+		return r.drainInOrder()
+	}
 	for len(r.ready) > 0 {
 		t := r.ready[len(r.ready)-1]
 		hasWork, err := t.hasWork()
@@ -232,7 +257,7 @@ func (r *Replay) finish() (err error) {
 
 func (r *Replay) step(t *running) error {
 	if !t.Unfinished() {
-		head := t.head // the heap goes by it
+		head := t.head // take goes by it
 		if _, err := t.next(); err != nil {
 			return err
 		}

@@ -31,21 +31,19 @@ func (r *Replay) findAwaited() *awaited {
 // takeRows processes the rows that were written before all unread records of the streams. next is
 // the source whose turn it is.
 func (r *Replay) takeRows(a *awaited, next *queue) error {
-	if next.timestamp() < a.oldest || !slices.Contains(r.Order.Streams, next.Topic) {
+	if !slices.Contains(r.Order.Streams, next.Topic) || next.timestamp() < a.oldest {
 		return nil
 	}
 	until := int64(math.MaxInt64)
 	for _, q := range a.streams {
-		head := q.task.head // the heap goes by it
 		if _, err := q.task.next(); err != nil {
 			return err
 		}
-		q.task.head, until = head, min(until, q.timestamp())
+		until = min(until, q.timestamp())
 	}
 	newest := r.newest // rows make nothing due, since no watermark passes the streams
 	a.oldest = math.MaxInt64
 	for _, q := range a.rows {
-		head := q.task.head
 		row, err := q.task.next()
 		for err == nil && row != nil && q.timestamp() <= until {
 			err = r.take(q)
@@ -56,7 +54,7 @@ func (r *Replay) takeRows(a *awaited, next *queue) error {
 		if err != nil {
 			return err
 		}
-		q.task.head, a.oldest = head, min(a.oldest, q.timestamp())
+		a.oldest = min(a.oldest, q.timestamp())
 	}
 	return nil
 }

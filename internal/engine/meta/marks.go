@@ -59,6 +59,7 @@ const (
 	NextPlaceMark = "next place" // of its next record, if that is known and later
 	LoadMark      = "load"       // no time: the first offset of a table that is not loaded first
 	SetsBackMark  = "sets back"  // no time: user code has given a record of an Ordered task an earlier time
+	DisorderMark  = "disorder"   // the wall clock when the task last deviated from the order of the log
 	SkewMark      = "skew"       // no time: see order.Source
 )
 

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -108,6 +109,7 @@ type Topic struct {
 
 	partition reflect.Value
 	hash      graph.KeyHash
+	timeOf    func(key, value any) time.Time
 }
 
 func newTopic(ctx context.Context, name string, s *graph.Serdes, use serde.Use) *Topic {
@@ -118,7 +120,7 @@ func newTopic(ctx context.Context, name string, s *graph.Serdes, use serde.Use) 
 	if s.Origin != "" {
 		at = serde.Target{Topic: s.Origin, Use: serde.Reads}
 	}
-	t := &Topic{Name: name, partition: reflect.ValueOf(s.Partition), hash: s.Hash}
+	t := &Topic{Name: name, partition: reflect.ValueOf(s.Partition), hash: s.Hash, timeOf: s.TimeOf}
 	t.Value = NewCodec(ctx, pointee(s.Value), at)
 	t.Value.readLeniently() // a repartition topic may have the bytes of a producer too
 	at.Key = true

@@ -83,6 +83,11 @@ var table = []metric{
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) { v.set(v.lag(in).Seconds(), in.Topic, p) })
 		}, "topic", "partition"),
+	counter("kolk_input_out_of_order_records_total",
+		"Records that an Ordered topology has taken after later ones, because they reached Kafka too late.",
+		func(v *view) {
+			v.eachInput(func(in report.Input, p string) { v.set(float64(in.OutOfOrder), in.Topic, p) })
+		}, "topic", "partition"),
 	counter("kolk_input_records_total", "Records that were taken from an input.",
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.Records), in.Topic, p) })

@@ -99,7 +99,9 @@ var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 	processor.NoTime: {"have no event time, or one before 1970",
 		"take the time from the record with Topic.TimedBy, or read the topic with FillTime"},
 	processor.NoRow: {"found no row of their key in the table",
-		"compare the keys of both sides; if rows are younger than their records, use JoinTableWithin or let it wait " +
+		"compare the keys of both sides; if the table was filled after these records, read its topic with LoadFirst " +
+			"and reset, or with TimedBy if its rows say since when they hold; " +
+			"if rows are younger than their records, use JoinTableWithin or let it wait " +
 			"longer; raise Config.MaxIdle if rows come later than the records that need them; " +
 			"use a left join and Filter if rows may be missing"},
 	processor.RowNewer: {"are older than the first row of their key in the table",

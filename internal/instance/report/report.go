@@ -92,6 +92,8 @@ type Input struct {
 	Records int64     // taken since the task was opened
 	Lag     int64     // offsets from the next one to process to the last known end
 	Time    time.Time // largest event time of the records taken; zero before the first one
+
+	OutOfOrder int64 // see engine.Task.OutOfOrder
 }
 
 // Store is the size of a store.

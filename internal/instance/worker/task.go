@@ -332,7 +332,7 @@ func (t *Task) report() report.Task {
 		ID: t.id(), Partition: t.taskID.Partition, Worker: t.worker.index, Nodes: t.NodeStats(),
 		Dropped: t.Dropped(), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
 	for _, i := range t.inputs {
-		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.lagInPause(i)}
+		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.lagInPause(i), OutOfOrder: t.OutOfOrder(i)}
 		if at := t.PartitionTime(i); at >= 0 {
 			in.Time = time.UnixMilli(at)
 		}

@@ -54,6 +54,10 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 	}
 	var batch []*kgo.Record // each letter, and its entry
 	size, letters := 0, 0
+	sorted, err := findSorted(ctx, c)
+	if err != nil {
+		return 0, err
+	}
 	flush := func() error {
 		err := w.commit(ctx, batch)
 		if err == nil {
@@ -66,7 +70,7 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 			return nil
 		}
 		if !dismisses {
-			batch, size = append(batch, l.original()), size+len(l.record.Key)+len(l.record.Value)
+			batch, size = append(batch, sorted.stamped(l.original())), size+len(l.record.Key)+len(l.record.Value)
 		}
 		batch = append(batch, w.settle(l, dismisses, c.HasTopology()))
 		if letters++; size < batchBytes && letters < batchLetters {

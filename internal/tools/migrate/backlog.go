@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/places"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -196,7 +197,14 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 	for _, b := range out.Backlog {
 		out.Until[b.Topic][b.Partition], newest = b.Last+1, max(newest, b.newest)
 	}
+	levelled, err := out.level(ctx, places.Reader{Cluster: c.Cluster, Catalog: catalog}, inputsOf(c.Graph, m))
+	if err != nil {
+		return nil, err
+	}
 	for topic, offsets := range out.Until {
+		if levelled[topic] {
+			continue
+		}
 		for p := int32(0); newest >= 0 && int(p) < len(offsets); p++ {
 			next, err := c.Beginning(ctx, topic, p, graph.Start{At: newest + 1})
 			if err != nil {

@@ -58,6 +58,8 @@ type Plan struct {
 	Stores   []Store  `json:"stores"`
 	Refusals []string `json:"refusals"`
 	Notices  []Notice `json:"notices"`
+	// Order says where results may depend on timing, and which tables are loaded first.
+	Order []string `json:"order,omitempty"`
 	// Doubt says why a start may be refused although there are no Refusals.
 	Doubt string `json:"doubt,omitempty"`
 	// Heir is the version for which the application has given up the real outputs, if it has.
@@ -109,6 +111,8 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 		p.notice(t.Collision())
 	}
 	p.checkRole(ctx)
+	p.Order = describeOrder(cfg.Graph)
+	p.warn("times of tables", nil, p.checkTableTimes(ctx))
 	p.warn("dead letter topics", nil, p.checkDeadLetters(ctx))
 	found, _, lookErr := writers.Find(ctx, p.c.Cluster, shared)
 	p.warn("other writers of the outputs", found, lookErr)

@@ -198,9 +198,10 @@ func (j *job) graceOf(n *graph.Node) (ms int64, ok bool) {
 
 // doubtOperators finds the operators whose results depend on more than other orders can show.
 func (j *job) doubtOperators(v *view) {
+	j.doubtDisorder(v)
 	for _, n := range j.Nodes {
 		up := j.upstream(n)
-		isRacy, seesCommits := j.isRacy(up), up.has(isOnCommit)
+		isRacy, seesCommits := j.isRacy(up) && !v.inOrder[n], up.has(isOnCommit)
 		_, isTimed := j.graceOf(n)
 		isTimed = isTimed || v.hasTimers[n]
 		countsUpdates := j.countsUpdates(n)
@@ -211,7 +212,7 @@ func (j *job) doubtOperators(v *view) {
 			v.doubts.add(n, "a cut-over may have made %q send its rows early", n.Label())
 		case seesCommits && (countsUpdates || n.Order == graph.ClockOrder && !n.IsProcessor):
 			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Label())
-		case countsUpdates && j.hasRacyUpdates(up):
+		case countsUpdates && isRacy && j.hasRacyUpdates(up):
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Label())
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Label())

@@ -130,6 +130,9 @@ func (x *explainer) run() error {
 	if err := x.try(v, x.live(), saved, theirs); err != nil || len(x.Differences) == 0 || !x.isRacy(x.target.upstream) {
 		return err
 	}
+	if v.isInOrder(x.target) {
+		return nil
+	}
 	first := x.Explanation
 	if err = x.try(v, x.backlog(), saved, theirs); len(x.Differences) > 0 {
 		x.Explanation = first
@@ -148,7 +151,7 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 	maps.Copy(x.rows, saved)
 	w := x.newWitness(v)
 	if err := x.replay(v, o, w.watch(local.Hooks{Step: x.step, Dropped: x.dropped}), w, func(r *local.Replay) error {
-		if err := r.Advance(x.goal(v.before)); err != nil {
+		if err := x.advanceToFirst(v, r); err != nil {
 			return err
 		}
 		x.moved = make(map[place]bool)

@@ -108,6 +108,7 @@ func (j *job) hasOpenOrder(t *target) bool {
 // stability is what recomputations in several orders have shown of a target.
 type stability struct {
 	hasRaces        bool // it follows timers that fire by a watermark
+	isInOrder       bool // see view.isInOrder
 	hasFixedWindows bool // all orders give a record the same windows
 	// changed has the hashes of the keys that have changed, and of their fixed windows. A value is
 	// true if that casts doubt on all rows.
@@ -117,7 +118,8 @@ type stability struct {
 
 func (j *job) newStability(v *view, t *target) *stability {
 	return &stability{changed: make(map[uint64]bool), room: int(j.Memory/128) / max(1, len(j.targets)),
-		hasRaces: t.upstream.has(func(n *graph.Node) bool { return v.hasTimers[n] && j.isRacy(j.upstream(n)) }),
+		isInOrder: v.isInOrder(t),
+		hasRaces:  t.upstream.has(func(n *graph.Node) bool { return v.hasTimers[n] && j.isRacy(j.upstream(n)) }),
 		hasFixedWindows: t.hasWindows() && !t.upstream.has(func(n *graph.Node) bool {
 			return n.IsProcessor || j.StoreOf(n).Layout.Form == state.BySession
 		})}
@@ -135,6 +137,9 @@ func (s *stability) hashes(r diff.Row) (key, row uint64) {
 
 // note notes a row that has changed in an order.
 func (s *stability) note(r diff.Row, o local.Order) {
+	if s.isInOrder && o.RanksPartitions() {
+		return
+	}
 	if key, row := s.hashes(r); len(s.changed) <= s.room {
 		s.changed[row] = s.changed[row] || !s.hasRaces || o.IsLazy
 		if key != row {
@@ -186,6 +191,12 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 			orders[i].IsLazy = true
 		}
 		orders = append(orders, j.live(), j.eager())
+	}
+	if !slices.ContainsFunc(tallies, func(t *tally) bool { return !t.isInOrder }) {
+		orders = slices.DeleteFunc(orders, func(o local.Order) bool { return o.RanksPartitions() })
+	}
+	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.isInOrder }) {
+		orders = append(orders, orders[0]) // their second run
 	}
 	var first *ledger
 	for _, o := range orders {

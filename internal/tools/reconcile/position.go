@@ -43,6 +43,8 @@ type view struct {
 	incomplete    map[*target]string // why rows may be absent from its log
 	overtaken     []*target          // stores whose expired windows were deleted during the read
 	thinned       []*graph.Node      // sources that may have lost records to compaction
+	rival         position           // of the other version of a dual run
+	inOrder       nodes              // those whose records came in the order of the log
 }
 
 func (j *job) position(stable bool) (position, error) {

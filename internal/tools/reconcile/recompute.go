@@ -75,7 +75,7 @@ func (j *job) tally(out *Result) (tallies []*tally, err error) {
 	}
 	// Any possible order that gives the application's rows shows them to be right.
 	isOpen := func(t *tally) bool {
-		return t.Unknown > 0 && t.Verdict() == diff.CannotTell && j.hasOpenOrder(t.target)
+		return t.Unknown > 0 && t.Verdict() == diff.CannotTell && j.hasOpenOrder(t.target) && !c.v.isInOrder(t.target)
 	}
 	orders := []local.Order{j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return isOpen(t) && t.upstream.has(j.followsOthers) }) {
@@ -207,7 +207,7 @@ func (j *job) compare(o local.Order) (_ *comparison, err error) {
 		return nil, err
 	}
 	if err := j.replay(v, o, w.watch(hooks), w, func(r *local.Replay) error {
-		if err := r.Advance(j.goal(v.before)); err != nil {
+		if err := j.advanceToFirst(v, r); err != nil {
 			return err
 		}
 		w.doubtLosses(r, v.before)

@@ -30,6 +30,7 @@ func (j *job) findRanges(v *view) error {
 	if j.reset != nil && v.after.isRestored() {
 		j.reset.AtEnd = nil // the restore has set all offsets again
 	}
+	j.findOrdered(v)
 	all, err := j.c.Ranges(j.ctx, cluster.Written, j.userInputs()...)
 	v.ranges, v.ends = make(map[local.Partition]local.Range), make(map[local.Partition]int64)
 	for _, r := range all {
@@ -153,6 +154,7 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 			return j.Start.Read(j.ctx, j.saved(j.Start, p.Topic), p.Number, visit)
 		}
 	}
+	j.addPlaces(v, &c)
 	r, err := local.Open(c)
 	if err == nil {
 		err = errors.Join(run(r), r.Close())

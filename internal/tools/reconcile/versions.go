@@ -46,7 +46,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 			return err
 		}
 		theirs := j.positionOfRival(at)
-		v.before = v.after
+		v.before, v.rival = v.after, theirs
 		if err := j.doubtTiming(v, theirs); err != nil {
 			return err
 		}

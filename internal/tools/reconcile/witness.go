@@ -166,11 +166,11 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 		old, had := t.values[key]
 		if t.values[key] = value; int64(len(t.values)) > w.Memory/256/int64(len(w.tables)) {
 			t.values = nil
-			for _, n := range t.joins {
+			for _, n := range w.v.outOfOrder(t.joins) {
 				w.v.doubts.add(n, "%s has too many rows to see which have changed; raise --memory", p.Topic)
 			}
 		} else if had && old != value || w.inputs[p.Topic] != nil && (w.Start != nil || w.mayMeetEarlier(p, r.Offset)) {
-			for _, n := range t.joins {
+			for _, n := range w.v.outOfOrder(t.joins) {
 				d := w.v.doubts.add(n, "rows of %s have changed, and the log does not say when %q saw that", p.Topic, n.Label())
 				w.doubtKey(d, p.Topic, r.Key, -1)
 			}
@@ -422,6 +422,8 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 		for _, n := range t.Sub.Nodes {
 			switch ttl := w.StoreOf(n).TTL; {
 			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, reached-ttl):
+			case w.v.inOrder[n]: // nudges decide when expired rows are deleted
+				w.v.doubts.add(n, "the log does not say when %q deleted its expired rows", n.Label()).concerns = isOneSided
 			case isRacy:
 				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Label())
 			case w.upstream(n).has(isOnCommit):

@@ -132,7 +132,7 @@ func (p *Plan) findTopics(context.Context) error {
 			}
 			if p.Positions = append(p.Positions, x); in.IsInternal() {
 				p.Fills = append(p.Fills, &Fill{Topic: x.Topic, Was: x.Was, Partitions: x.Partitions, Saved: x.Saved, Sub: sub,
-					Input: x, Rows: s.Rows(x.Saved)})
+					Input: x, Rows: s.Unread(x.Saved, in)})
 			}
 		}
 		for _, d := range sub.Stores {

@@ -328,6 +328,7 @@ func (x *restore) unlock(ctx context.Context) error {
 		for partition, next := range in.Offsets {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
+			x.movePlaces(in, int32(partition), &m)
 			m.Parts = slices.DeleteFunc(m.Parts, func(p meta.Part) bool { return slices.Contains(x.leftOut, p.Name) })
 			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
 			// compare holds the totals against a recomputation of all input.

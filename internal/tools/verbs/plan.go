@@ -36,6 +36,9 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 		table.Row(s.Name, s.Verdict, s.Topic)
 	}
 	table.End()
+	for _, line := range p.Order {
+		e.Out.Say("\nOrder: %s", line)
+	}
 	for _, n := range p.Notices {
 		if e.Out.Say("\nNotice: %s: %s", n.Subject, n.Problem); n.Remedy != "" {
 			e.Out.Say("Remedy: %s", n.Remedy)

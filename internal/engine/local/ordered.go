@@ -1,0 +1,142 @@
+package local
+
+import (
+	"math"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/order"
+)
+
+// The replay of an Ordered topology needs no frontier. It sees all queues, and always runs the task
+// that has the least place.
+
+// plannedGraph returns the graph by which the tasks go. An Order that ranks partitions asks what
+// happens where order is lost, and clocks that follow places would find most records late there.
+func (c *Config) plannedGraph() *graph.Graph {
+	g := *c.Graph
+	g.IsOrdered = g.IsOrdered && !c.Order.RanksPartitions()
+	return &g
+}
+
+// RanksPartitions reports whether records meet in another order than that of their times.
+func (o *Order) RanksPartitions() bool { return o.Stage != nil || o.Rank != nil }
+
+func (r *Replay) isOrdered() bool { return r.group.Surveyor.Plan.IsOneLog() }
+
+// loadSorted fills the queues of sorted topics from the savepoint. Their records wait there, since
+// sources may have earlier ones.
+func (r *Replay) loadSorted() error {
+	for _, in := range r.Graph.Inputs() {
+		if !in.IsSorted || !r.isOrdered() {
+			continue
+		}
+		queues := r.queues[in.Full(r.Env.App)]
+		err := r.Unread(in, func(partition int32, rec *engine.Record) error {
+			q := queues[partition]
+			rec.Offset = q.task.Position(q.input)
+			q.first = rec.Offset + 1
+			q.task.Add(q.input, []engine.Record{*rec}, q.first, -1)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sendUnsorted processes what the other repartition topics had at the savepoint.
+func (r *Replay) sendUnsorted(in *graph.Input) error {
+	isSorted := in.IsSorted && r.isOrdered()
+	if !in.Repartition || isSorted {
+		return nil
+	}
+	queues := r.queues[in.Full(r.Env.App)]
+	return r.Unread(in, func(partition int32, rec *engine.Record) error {
+		q := queues[partition]
+		rec.RemoveStamp()
+		r.send(q, *rec, Origin{Due: q.task.PartitionTime(q.input)})
+		return r.finish()
+	})
+}
+
+// nextInLog returns the input with the task's earliest record, or nil. It sets t.place.
+func (t *running) nextInLog() (*queue, error) {
+	first, err := t.next()
+	if first != nil {
+		t.place = t.HeadPlace(first.input)
+	}
+	if err != nil || !t.replay.isOrdered() {
+		return first, err
+	}
+	q, place, err := t.nextInternal()
+	if q != nil && (first == nil || place.Compare(&t.place) < 0) {
+		first, t.place = q, place
+	}
+	return first, err
+}
+
+// nextInternal returns the repartition topic with the task's earliest record, or nil.
+func (t *running) nextInternal() (first *queue, least order.Place, err error) {
+	for _, q := range t.internal {
+		hasHead := t.Buffered(q.input) > 0
+		if hasHead && !t.Sub.Inputs[q.input].IsSorted {
+			_, hasHead, err = t.NextTime(q.input)
+		}
+		if err != nil {
+			return nil, least, err
+		}
+		if !hasHead {
+			continue
+		}
+		if place := t.HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
+			first, least = q, place
+		}
+	}
+	return first, least, nil
+}
+
+// reach lets drainInOrder take all results of the source record with a place.
+func (r *Replay) reach(p order.Place) {
+	p.Path = math.MaxUint64
+	if p.Compare(&r.reached) > 0 {
+		r.reached = p
+	}
+}
+
+// drainInOrder is drain for an Ordered topology.
+func (r *Replay) drainInOrder() error {
+	for {
+		t, err := r.earliestReady()
+		if t != nil {
+			err = r.step(t)
+		}
+		if t == nil || err != nil {
+			return err
+		}
+	}
+}
+
+// earliestReady returns the ready task with the least place, or else one that has something due. It
+// removes those that have neither.
+func (r *Replay) earliestReady() (best *running, _ error) {
+	least := r.reached
+	for _, t := range slices.Backward(r.ready) {
+		q, place, err := t.nextInternal()
+		switch {
+		case err != nil:
+			return nil, err
+		case q != nil && place.Compare(&least) <= 0:
+			best, least = t, place
+		case q != nil && place.Compare(&r.reached) <= 0:
+		case t.Wait(t.Env().Wall()).Reason != engine.DueFirst:
+			t.isReady = false
+		case best == nil:
+			best = t
+		}
+	}
+	r.ready = slices.DeleteFunc(r.ready, func(t *running) bool { return !t.isReady })
+	return best, nil
+}

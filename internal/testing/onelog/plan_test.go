@@ -1,0 +1,142 @@
+package onelog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/debezium"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func TestPlanSaysWhereOrderEnds(t *testing.T) {
+	fold := func(s stream) { s.GroupByKey().Reduce("folded", few, mix) }
+	for name, c := range map[string]struct {
+		declare job
+		want    []string // a part of each line
+	}{
+		"no topic":  {func(b *topology.Builder) { fold(b.Stream(in)) }, nil},
+		"no state":  {passedOrders, nil},
+		"unordered": {func(b *topology.Builder) { fold(rekeyed(b)) }, []string{"Records can reach folded out of order"}},
+		"join":      {ordered(pricedOrders), nil},
+		"timers":    {ordered(shapes["timers"]), nil},
+		"ttl":       {ordered(shapes["ttl"]), nil},
+		"held": {ordered(func(b *topology.Builder) { fold(unpaidByTimer(rekeyed(b), minute, processor.StreamTime)) }),
+			[]string{"cover folded: timing decides when the held results of watch meet"}},
+		"cycle": {ordered(func(b *topology.Builder) {
+			t := table(b)
+			numbers(b.Stream(in).LeftJoinTable(t, withRow).SelectKey(byRef).Repartition("back").
+				LeftJoinTable(t, withRow, topology.Named("again")))
+		}), []string{"cover again: a cycle of sub-topologies, closed by topic back,"}},
+		"user's topic": {ordered(func(b *topology.Builder) {
+			b.Stream(in).To(other)
+			fold(b.Stream(other))
+		}), []string{"cover folded: records lose their order in topic other,"}},
+		"global": {ordered(func(b *topology.Builder) {
+			ref := func(_ string, e event) (string, bool) { return e.Ref, true }
+			numbers(b.Stream(in).JoinGlobal(b.GlobalTable("g", rows, few), ref, mix, topology.Named("rate")))
+		}), []string{"cover rate: a global table"}},
+		"calls": {ordered(func(b *topology.Builder) {
+			ask := func(_ context.Context, _ string, e event) (event, error) { return e, nil }
+			numbers(b.Stream(in).LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: second}, ask))
+		}), []string{"cover ask: the calls of ask"}},
+		"untimed table": {ordered(func(b *topology.Builder) {
+			numbers(rekeyed(b).JoinTable(b.Table("t", topology.JSONTopic[event]("rows"), few), mix))
+		}), []string{"rows has at the first start is loaded first, because only its stream has TimedBy"}},
+	} {
+		inWorld(t, 1, func(w *world) {
+			lines := slices.DeleteFunc(strings.Split(w.verb(0, c.declare, "plan"), "\n"), func(line string) bool {
+				return !strings.HasPrefix(line, "Order: ")
+			})
+			if !slices.EqualFunc(lines, c.want, strings.Contains) {
+				w.T.Errorf("%s: got %q", name, lines)
+			}
+		})
+	}
+}
+
+func TestPlanOrderDescribesEachInput(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		joined := rekeyed(b).JoinTable(b.Table("t", topology.JSONTopic[event]("rows"), few), mix)
+		unpaidByTimer(joined, minute, processor.StreamTime).Repartition("due").GroupByKey().Count("n", store.TTL(day))
+	}
+	for i, want := range []map[string]graph.InputOrder{
+		{"rows": {HasRows: true, Rank: 1}, "in": {Rank: 2}},
+		{"rows": {HasRows: true, Rank: 1, Load: graph.LoadsUntimed}, "in": {Rank: 2}, "by-ref": {IsSorted: true},
+			"due": {IsSorted: true, Delay: graph.ByTimers}},
+	} {
+		for _, in := range graph.GraphOf(build(t, []job{declare, ordered(declare)}[i])).Inputs() {
+			if in.InputOrder != want[in.Name] {
+				t.Errorf("%s has %+v, want %+v", in.Name, in.InputOrder, want[in.Name])
+			}
+		}
+	}
+}
+
+func TestPlanNamesLoadFirstIfATableIsNewerThanItsStream(t *testing.T) {
+	joining := func(customers topic) job {
+		return func(b *topology.Builder) { numbers(b.Stream(in).JoinTable(b.Table("t", customers, few), mix)) }
+	}
+	inWorld(t, 2, func(w *world) {
+		check := func(when string, declare job, want bool) {
+			got := w.verb(0, declare, "plan")
+			if strings.Contains(got, "read the topic with LoadFirst") != want || strings.Contains(got, "Notice") != want {
+				w.T.Errorf("%s: %s", when, got)
+			}
+		}
+		untimed := topology.JSONTopic[event]("rows")
+		w.send(in, slices.Repeat([]event{{ID: "ann", At: w.at(-day)}}, 20)...)
+		check("without rows", joining(untimed), false)
+		w.send(rows, event{ID: "ann", At: w.at(-day)})
+		check("with a row of today", joining(untimed), true)
+		check("with TimedBy", joining(rows), false)
+		check("with LoadFirst", joining(untimed.LoadFirst()), false)
+		check("with Ordered", ordered(joining(untimed)), false)
+		r := w.start(kolk.Config{}, joining(untimed))
+		w.Wait(5 * second)
+		if got := fmt.Sprint(r.App.Health().Notices); !strings.Contains(got, "LoadFirst") || !strings.Contains(got, "TimedBy") {
+			w.T.Errorf("the notices are %s", got)
+		}
+		w.OK(r.Stop())
+		w.send(in, event{ID: "ann", At: w.at(-day)})
+		w.send(rows, event{ID: "bob"})
+		check("once the table is read", joining(untimed), false)
+	})
+}
+
+func TestSnapshotIsLoadedFirstAndLaterChangesTakeTheirPlaces(t *testing.T) {
+	type price struct{ N int64 }
+	type change = debezium.Change[price]
+	prices := debezium.JSON[string, price]("rows").TimedBy(func(_ string, c change) time.Time { return c.Time })
+	declare := ordered(func(b *topology.Builder) {
+		rekeyed(b).JoinTable(debezium.Rows(b, prices).ToTable("prices", few), func(o event, p *price) string {
+			return fmt.Sprint(o.ID, " at ", p.N)
+		}).To(out)
+	})
+	inWorld(t, 2, func(w *world) {
+		for _, c := range []change{
+			{Op: debezium.Snapshot, After: &price{1}, Time: w.at(-4 * hour)},
+			{Op: debezium.Update, After: &price{2}, Time: w.at(-2 * hour)},
+		} {
+			r, err := prices.Record("tea", c)
+			w.OK(err)
+			w.produce(r)
+		}
+		w.send(in, event{ID: "a", Ref: "tea", At: w.at(-day)}, event{ID: "b", Ref: "tea", At: w.at(-3 * hour)},
+			event{ID: "c", Ref: "tea", At: w.at(-hour)})
+		if got := w.verb(0, declare, "plan"); !strings.Contains(got, "The snapshot at the beginning of rows") {
+			w.T.Error(got)
+		}
+		w.start(kolk.Config{}, declare)
+		w.Wait(2 * second)
+		w.expect("tea=a at 1", "tea=b at 1", "tea=c at 2")
+		w.verb(0, declare, "reconcile")
+	})
+}
