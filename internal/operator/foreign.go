@@ -32,7 +32,8 @@ import (
 // So after a stale null the left side subscribes again, with an instruction that is always
 // answered. The answer has the time of the row, so the left side holds that time until then.
 //
-// foreign_stale.go has the cases in which the hash does not decide.
+// foreign_stale.go has the cases in which the hash does not decide. By those, the null of the
+// example is stale only if it does not say where it comes from, as one of Kafka Streams.
 
 // SubscriptionOptions describes how the left table of a foreign-key join subscribes.
 type SubscriptionOptions[K comparable, V any, K2 comparable] struct {

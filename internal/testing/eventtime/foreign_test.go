@@ -38,14 +38,14 @@ func endedOrders(isRemote bool) func(*topology.Builder) {
 }
 
 // orderAndCustomer returns the records before a race, and those of the race: the customer is
-// deleted, and the order changes. So the null is stale, and the join subscribes again. The records
-// of an hour later close the window.
+// deleted, and the order moves to an unknown one. So the null is stale, and the join subscribes
+// again. The records of an hour later close the window.
 func orderAndCustomer() (before, race []*kgo.Record) {
 	deleted := record("other", "x", "", past.Add(time.Minute))
 	deleted.Value = nil
 	before = []*kgo.Record{record("other", "x", "ada", past), record("other", "y", "bob", past),
 		record("in", "a", "x1", past)}
-	return before, []*kgo.Record{deleted, record("in", "a", "x2", past.Add(time.Minute)),
+	return before, []*kgo.Record{deleted, record("in", "a", "z2", past.Add(time.Minute)),
 		record("other", "y", "bob", past.Add(time.Hour)), record("in", "b", "y1", past.Add(time.Hour))}
 }
 
