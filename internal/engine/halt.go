@@ -66,6 +66,7 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 		t.halt.restSince = now
 	} else if !h.Rests {
 		t.postpone(max(0, now-t.halt.restSince))
+		t.awaitBacklog()
 	}
 	t.halt.Halt, t.halt.isStrict = h, slices.Contains(h.Stopped, true)
 	t.hasUncommitted = t.hasUncommitted || t.levels() // see decodeHead

@@ -50,8 +50,9 @@ type gate struct {
 	// These are Clock.FollowsTopic, Clock.FollowsRegroup and Clock.HasProcessorBehind.
 	followsTopic, followsRegroup, feedsProcessor bool
 	// follows is set if the clock is nudged even if no other clock waits for it.
-	follows   bool
-	connected []*OperatorTime // see taken
+	follows       bool
+	followsSorter bool            // see Clock.FollowsSorter
+	connected     []*OperatorTime // see taken
 
 	callers []*caller // before a clock that KeepsOrder
 	awaited []*caller // that a nudge of the clock waits for
@@ -84,6 +85,7 @@ func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.
 		lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.Sub.Inputs))}
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
 	g.follows = g.followsTopic || t.env.Plan.IsOneLog()
+	g.followsSorter = c.FollowsSorter()
 	g.nudging = newNudging(t.mark(meta.IdleFrom+name), t.mark(meta.IdleTo+name))
 	t.limits.gates = append(t.limits.gates, g)
 	return g
@@ -142,6 +144,7 @@ func (t *Task) bindLimits() {
 	m.active, m.behindCalls, m.followsRecords, m.followsHolds = nil, nil, false, false
 	for _, g := range m.gates {
 		g.binding = t.bind(g.Inputs...)
+		t.passNudgesOn(g)
 		if len(g.callers) > 0 {
 			m.behindCalls, m.followsRecords = append(m.behindCalls, g), true
 		}

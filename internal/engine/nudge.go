@@ -15,6 +15,7 @@ import (
 //
 // An operator with no topic before it is nudged only while its hold keeps another clock back. Until
 // then it waits for its own next record, as in Kafka Streams. In one log, all clocks are nudged.
+// So is a clock whose next records wait in an InOrder.
 //
 // Env.CloseIdle is the same nudge for all clocks. Once all those sources have been at their ends
 // that long, the time that they have been idle is added to their time.
@@ -56,7 +57,12 @@ func (t *Task) noteMoves(now int64) {
 
 // nudgeableAt returns when an item is due if a nudge may move its clock, and Never otherwise.
 func (t *Task) nudgeableAt(x *Item) int64 {
-	if x.Time == nil || t.env.CloseIdle <= 0 && (t.isSilent(x) || !x.Time.gate.follows && !x.hasClockBehind) {
+	if x.Time == nil {
+		return Never
+	}
+	g := x.Time.gate
+	isAwaited := g.follows || g.followsSorter || x.hasClockBehind
+	if t.env.CloseIdle <= 0 && (t.isSilent(x) || !isAwaited) {
 		return Never
 	}
 	return max(t.pendingAt(x), x.Time.Now()+1)
@@ -126,6 +132,10 @@ func (x *Item) usesStoreOf(other *Item) bool {
 func (t *Task) mayNudge(x *Item, limit int64) bool {
 	g := x.Time.gate
 	if t.env.CloseIdle > 0 || g.follows {
+		return true
+	}
+	// Only the clock's own limit counts here. The time of other partitions could make records late.
+	if g.followsSorter && t.nudgeableAt(x) <= min(g.limit, g.taken()) {
 		return true
 	}
 	isDue := t.nudgeableAt(x) <= t.newestKnown(g, g.Lenders(false))

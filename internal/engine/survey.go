@@ -70,6 +70,7 @@ type Question struct {
 	barrier *progress.Barrier // of the round that waits for rows
 	returns []*progress.Barrier
 	samples []*progress.Barrier
+	backlog *progress.Barrier
 }
 
 // Needs returns when the task wants a survey. Call it often: it also notes since when clocks and
@@ -102,6 +103,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 			t.needsOfNudge(x, &n)
 		}
 	}
+	t.needsOfBacklog(&n)
 	return n, nil
 }
 
@@ -186,6 +188,7 @@ func (t *Task) Question(now int64) *Question {
 		q.known = append(q.known, max(t.queues[i].position, t.queues[i].end))
 		q.most = append(q.most, t.mostAtEnd(i))
 	}
+	q.backlog = t.backlog.barrier
 	q.times = make(map[*gate][]int64)
 	for _, g := range t.limits.gates {
 		for i := range t.queues {
@@ -221,6 +224,7 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 		}
 	}
 	isNew = t.confirmEnds(q, s) || isNew
+	t.passBacklog(q.backlog, s)
 	next := make([]pending, len(t.queues))
 	for k, g := range t.limits.gates {
 		t.lend(g, q, s, func(i int, l lent) {

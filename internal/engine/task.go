@@ -341,6 +341,7 @@ func (t *Task) Begin() (err error) {
 	t.bindAgenda()
 	t.beginRound()
 	t.watchOrder()
+	t.awaitBacklog()
 	// The last commit may have no holds, or those of another partition, as after a restore.
 	if dirty, _, _ := t.UnwrittenBytes(); t.noteHolds() || dirty > 0 {
 		t.hasUncommitted = true

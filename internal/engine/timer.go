@@ -115,7 +115,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	t.pin()
 	t.beginStep()
 	t.processedAtWall = t.processed
-	t.runItems(t.agenda.onWall(), wall)
+	t.runItems(t.wallItems(), wall)
 	t.limits.isStale = t.limits.isStale || t.limits.followsHolds
 	return nil
 }
@@ -132,7 +132,7 @@ func (t *Task) NextWall(wall int64) int64 {
 			tm.due = min(tm.due, span.Add(wall, tm.every))
 		}
 	}
-	return firstDue(t.agenda.onWall())
+	return firstDue(t.wallItems())
 }
 
 // addPeriodicTimers adds an item for each processor's timers of stream time, and one for all timers

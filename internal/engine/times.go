@@ -24,6 +24,7 @@ type taskTimes struct {
 	ending     ending
 	trust      trust
 	steps      steps
+	backlog    backlog
 	clocks     map[string]*clock
 	lastCommit committedTimes // clocks and offsets at the last commit
 }

@@ -104,7 +104,7 @@ func (w *delayer) receive(r *engine.Rec) {
 	if r.Time <= w.time.Now()-w.Wait {
 		w.work.Finish()
 	}
-	w.time.Observe(r.Time)
+	w.work.ObserveInSteps(r.Time)
 	dueUpTo := w.time.Now() - w.Wait
 	if r.Time < dueUpTo {
 		w.pass(r)

@@ -101,3 +101,13 @@ type ForeignJoin struct {
 	// Keys has the serdes of the keys in these topics, by source.
 	Keys map[*Node]any
 }
+
+// Sorts reports whether the node holds records only to send them in the order of event time.
+func (t *Traits) Sorts() bool { return t.Holds == UntilEventTime && t.Order == RecordOrder }
+
+// PassesAll reports whether the node sends an event for each one that it gets, at once and with the
+// same time.
+func (t *Traits) PassesAll() bool {
+	mayDrop := t.Filters || t.Splits || t.IsPlumbing
+	return t.Sends == Events && (t.IsRowByRow || t.OnlyForwards) && !mayDrop && !t.SetsTime
+}

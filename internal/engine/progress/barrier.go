@@ -37,6 +37,23 @@ func (p *Plan) RoundTrip(n *graph.Node) *Barrier {
 	return b
 }
 
+// Upstream returns a barrier for the records that are on their way to a sub-topology.
+func (p *Plan) Upstream(s *graph.Sub) *Barrier {
+	var sinks []*graph.Node
+	for _, in := range s.Inputs {
+		sinks = append(sinks, p.flow.Before[in.Node]...)
+	}
+	var stages [][]*graph.Input
+	for _, n := range graph.Walk(p.before, sinks...) {
+		if in := p.flow.Input[n]; in != nil {
+			stages = append(stages, []*graph.Input{in})
+		}
+	}
+	nodesBefore := func(stage []*graph.Input) int { return len(graph.Walk(p.before, stage[0].Node)) }
+	slices.SortStableFunc(stages, func(a, b []*graph.Input) int { return nodesBefore(a) - nodesBefore(b) })
+	return NewBarrier(stages...)
+}
+
 // returnsTo returns the sink to which a node sends records back, or nil.
 func (p *Plan) returnsTo(n *graph.Node) *graph.Node {
 	if s := p.flow.Sub[n]; s != nil {

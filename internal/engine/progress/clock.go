@@ -112,6 +112,14 @@ func (c *Clock) FollowsTopic() bool {
 	})
 }
 
+// FollowsSorter reports whether all records of the clock's sources reach it, by way of an InOrder.
+// Without that operator, the records that wait there would have moved the clock.
+func (c *Clock) FollowsSorter() bool {
+	before := graph.Walk(streamsOf, c.Inputs...)
+	return slices.ContainsFunc(before, (*graph.Node).Sorts) &&
+		!slices.ContainsFunc(before, func(n *graph.Node) bool { return !n.Sorts() && !n.PassesAll() })
+}
+
 // FollowsRegroup reports whether a Regroup is before the clock. Its watermark is then at the end of
 // the next window, which no record may have reached.
 func (c *Clock) FollowsRegroup() bool {
