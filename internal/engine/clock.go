@@ -58,6 +58,7 @@ func (o *OperatorTime) Observe(at int64) bool {
 	if at <= *o.now {
 		return false
 	}
+	o.noteLag(at)
 	if o.limit != nil {
 		*o.received = max(*o.received, at)
 		if at = min(at, *o.limit); at <= *o.now {
@@ -66,6 +67,13 @@ func (o *OperatorTime) Observe(at int64) bool {
 	}
 	o.doneUpTo, *o.now = *o.now, at
 	return true
+}
+
+// noteLag is called before the clock receives a record.
+func (o *OperatorTime) noteLag(at int64) {
+	if at > *o.received {
+		o.gate.lag.noteNewest(at)
+	}
 }
 
 // reach returns how far the clock may go. next is the time of the record that the task is about to

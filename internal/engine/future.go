@@ -50,6 +50,7 @@ func (t *Task) isFuture(at int64) bool {
 
 // noteTaken takes the event time of an input's record into account.
 func (t *Task) noteTaken(input int, at int64) {
+	t.noteLag(input, at)
 	q := &t.queues[input]
 	if q.hasOtherClock {
 		q.otherTime = max(q.otherTime, at)
@@ -66,6 +67,7 @@ func (t *Task) noteTaken(input int, at int64) {
 
 // noteSent takes the event time of a record that the task sends into account.
 func (t *Context) noteSent(topic string, at int64) {
+	t.lags.noteSent(topic, at)
 	if at <= t.trust.sent || !slices.Contains(t.trust.topics, topic) {
 		return
 	}
@@ -124,12 +126,17 @@ func (t *Task) connectClocks() {
 	}
 }
 
+// distrusts reports whether a time is of the future, and Env.MaxAhead has not allowed it. Drivers
+// without brokers have no real wall clock.
+func (t *Task) distrusts(at int64) bool {
+	return t.env.HasOldEnds && t.env.MaxAhead <= 0 && t.isFuture(at)
+}
+
 // pastOf returns how far a nudge may take a clock whose sources are at a time, or Never. If a
 // record of next year has gone to another task, the sources say nothing about the next records of
 // this one. The wall clock then stands in for them.
 func (t *Task) pastOf(g *gate, sources int64) int64 {
-	isUnchecked := t.env.HasOldEnds && t.env.MaxAhead <= 0
-	if !isUnchecked || !t.isFuture(sources) || t.isFuture(g.taken()) {
+	if !t.distrusts(sources) || t.isFuture(g.taken()) {
 		return Never
 	}
 	return t.env.Wall() - meta.ClockSkew

@@ -64,6 +64,7 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 		closeIdle: t.env.CloseIdle, standsFor: t.standsFor(), isPaused: t.halt.Rests}
 	f.sources, f.idle = t.newestOf(g, t.lendersOfNudge(g, q.at), q, s)
 	f.past = t.pastOf(g, f.sources.own)
+	f.lag = t.updateLag(g, s, min(f.sources.own, f.past))
 	at, mustCommit := g.decide(f)
 	t.hasUncommitted = t.hasUncommitted || mustCommit
 	return at

@@ -83,6 +83,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 	}
 	t.writeSourceMarks(input, x)
 	t.queues[input].shareLag(x)
+	t.lags.trimMarks(x)
 	owed := int64(Never)
 	if x.HasCalls {
 		owed = max(t.streamTime, 0)
@@ -129,6 +130,7 @@ func (t *Task) committableWatermark(input int) int64 {
 // release.
 func (t *Task) readMarks(input int, m *meta.Meta) {
 	t.readSourceMarks(input, m)
+	t.lags.readMarks(m)
 	for _, c := range t.clocks {
 		if at, ok := m.Marks.Time(c.mark); ok && c.mark != "" {
 			*c.at = max(*c.at, at)

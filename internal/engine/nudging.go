@@ -14,7 +14,7 @@ type nudging struct {
 	newest     int64 // of the lenders, with those of the clocks behind
 	sources    int64 // newest without idle time
 	askEvery   int64 // the time between two surveys, which grows while sources stays
-	ceiling    int64 // no nudge goes further: see Task.ceilingOf and Clock.FollowsRegroup
+	ceiling    int64 // no nudge goes further: see decide
 	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
 	// idleFrom is sources, when that and the idle time had last reached the clock. It is committed.
 	idleFrom *int64
@@ -58,6 +58,7 @@ type nudgeFacts struct {
 	idle       int64    // for how long all lenders have been idle; negative if one is not
 	ceiling    int64    // see Task.ceilingOf
 	past       int64    // see Task.pastOf
+	lag        int64    // see clockLag
 	read       int64    // the newest time that the task has read
 
 	closeIdle, standsFor     int64
@@ -81,6 +82,14 @@ func (n *nudging) decide(f nudgeFacts) (at borrowed, mustCommit bool) {
 		n.ceiling = withIdle(n.ceiling)
 		at = borrowed{withIdle(at.own), withIdle(at.remote)}
 		mustCommit = n.saveIdle(f, at.own)
+	} else if f.lag > 0 {
+		// The lag was measured against the record before, so it may be somewhat larger. Idle time
+		// shortens it, or the last result would never come.
+		margin := min(f.lag, standsAfter)
+		back := f.lag + margin - max(f.idle, 0)
+		if back > 0 {
+			n.ceiling = min(n.ceiling, min(n.sources, f.past)-back)
+		}
 	}
 	n.ceiling = min(n.ceiling, f.past)
 	if f.followsRegroup {

@@ -38,6 +38,8 @@ type queue struct {
 	// partitionTime is the largest event time, in ms, of the records taken from the partition; -1
 	// if none was taken.
 	partitionTime int64
+	// surveyed is the latest watermark that surveys have given to an internal input; else 0.
+	surveyed int64
 	// next is the offset that the next commit writes. It is after the last record that was taken or
 	// dropped, and after the control records that follow this record.
 	next int64

@@ -13,6 +13,7 @@ func (w *Item) ObserveInSteps(at int64) {
 		w.Time.Observe(at)
 		return
 	}
+	w.Time.noteLag(at)
 	*w.Time.received = max(*w.Time.received, at)
 	t.limits.isStale = true
 }

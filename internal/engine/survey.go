@@ -311,6 +311,9 @@ func (t *Task) takeSurveys() {
 				if own.limit = max(own.limit, p.lent[k].limit); p.asked >= g.movedAt {
 					own.nudge = max(own.nudge, p.lent[k].nudge)
 				}
+				if t.Sub.Inputs[i].HasUpstream() && own.limit != Never {
+					t.queues[i].surveyed = max(t.queues[i].surveyed, own.limit)
+				}
 			}
 			s.mayNudge = true
 		}

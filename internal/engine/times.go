@@ -25,6 +25,7 @@ type taskTimes struct {
 	trust      trust
 	steps      steps
 	backlog    backlog
+	lags       lags
 	clocks     map[string]*clock
 	lastCommit committedTimes // clocks and offsets at the last commit
 }
@@ -61,6 +62,7 @@ func (t *Task) openTimes() {
 	plan := t.env.Plan
 	t.limits.exist = plan.HasLimits(t.Sub)
 	t.noteFormerLimits()
+	t.openLags()
 	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
 	for i, in := range t.Sub.Inputs {
 		t.queues[i].advances, t.queues[i].otherTime = t.newAdvances(in), -1

@@ -44,6 +44,8 @@ const (
 	IdleTo        = "idled:"    // how far idle time has come for a clock, since IdleFrom
 	LagMark       = "lag"       // no time: how far the records of a source were behind its partition's time, at most
 	LagFromMark   = "lag-from"  // the partition's time from which on LagMark holds
+	LagOf         = "lag:"      // no time: the lag of the newest record of a clock, or of NewestTo
+	NewestTo      = "newest:"   // the latest time sent to a topic, which is named as for HoldOf
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due

@@ -72,6 +72,7 @@ type Survey struct {
 	holds      map[*Sink]Mark
 	hasFormer  map[*Sink]bool // some task has committed no hold for it
 	sent       map[*graph.Node]int64
+	newestSent map[*graph.Node]newestSent // by sink
 	setBack    map[*graph.Node]int64
 	turns      map[int][]Turn          // by id of the sub-topology
 	places     map[*graph.Node]*places // only with Ordered
@@ -112,7 +113,7 @@ func (p *Plan) newSurvey(all []Partition, latest int64) *Survey {
 	s := &Survey{HasOffsets: true, plan: p, partitions: make(map[TopicPartition]*Partition, len(all)),
 		byInput: make(map[*graph.Node][]*Partition), inputs: make(map[*graph.Node]*surveyed),
 		holds: make(map[*Sink]Mark), hasFormer: make(map[*Sink]bool), sent: make(map[*graph.Node]int64),
-		setBack: make(map[*graph.Node]int64)}
+		setBack: make(map[*graph.Node]int64), newestSent: make(map[*graph.Node]newestSent)}
 	for i := range all {
 		x := &all[i]
 		s.partitions[x.TopicPartition], s.byInput[x.Input.Node] = x, append(s.byInput[x.Input.Node], x)
@@ -122,6 +123,7 @@ func (p *Plan) newSurvey(all []Partition, latest int64) *Survey {
 	}
 	for _, sink := range p.sinks {
 		s.findHold(sink)
+		s.newestSent[sink.Node] = s.findNewest(sink)
 	}
 	for _, n := range p.flow.Nodes {
 		if n.IsProcessor {

@@ -1,0 +1,136 @@
+package engine
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// Refunds may be in order among themselves, but five minutes behind the sales of their partition. A
+// nudge to the time of the sales would close their windows too early. So a clock remembers the lag
+// of its newest record, if no grace covers that, and nudges stay as far back. A newer record
+// without lag ends this, and so does idle time: see nudging.decide.
+//
+// If the sales are filtered out before a topic, only the task upstream sees the lag. It commits the
+// lag of the newest record that it has sent.
+//
+// In one log, clocks follow all records of their sources, so no lag is noted.
+
+// recordLag is the event time of the record that the task has taken last, and how far that was
+// behind its input, in ms.
+type recordLag struct{ time, lag int64 }
+
+// of returns the lag of a record at an operator, or -1. One with another time has waited somewhere
+// or comes from a timer, and a hold has covered it.
+func (r *recordLag) of(at int64) int64 {
+	if at != r.time || r.lag <= 0 {
+		return -1
+	}
+	return r.lag
+}
+
+// clockLag is the lag of the newest record of a clock.
+type clockLag struct {
+	ms     *int64 // -1 if it is within the grace; it is committed
+	grace  int64
+	record *recordLag
+}
+
+// noteNewest is called for a record that is later than all that the clock has received.
+func (l *clockLag) noteNewest(at int64) {
+	*l.ms = -1
+	l.raise(l.record.of(at))
+}
+
+func (l *clockLag) raise(lag int64) {
+	if lag > l.grace {
+		*l.ms = max(*l.ms, lag)
+	}
+}
+
+// sentLag is the newest record that the task has sent to a topic with a watermark.
+type sentLag struct {
+	out       *graph.Output
+	topic     string
+	time, lag *int64 // see progress.LagMarks
+}
+
+// lags is what a task knows of lag, beside that of its clocks.
+type lags struct {
+	isUsed bool
+	record recordLag
+	sent   []sentLag
+}
+
+// openLags is called once, before the committed marks are read.
+func (t *Task) openLags() {
+	t.lags.isUsed = !t.env.Plan.IsOneLog()
+	for _, out := range t.Sub.Outputs {
+		if t.lags.isUsed && (out.Repartition || out.Linked) {
+			time, lag := progress.LagMarks(out)
+			t.lags.sent = append(t.lags.sent, sentLag{out, out.Full(t.env.App), t.mark(time), t.mark(lag)})
+		}
+	}
+}
+
+// noteLag is called before a record of an input moves the clocks.
+func (t *Task) noteLag(input int, at int64) {
+	if !t.lags.isUsed {
+		return
+	}
+	q := &t.queues[input]
+	watermark := q.surveyed
+	if q.isOrdered && at < q.partitionTime {
+		watermark = max(watermark, t.trustedTime(input))
+	}
+	// No nudge goes by such a time: see pastOf. A lag of a year would stop all nudges.
+	if watermark > at && t.distrusts(watermark) {
+		watermark = t.trust.present[input]
+	}
+	t.lags.record = recordLag{at, watermark - at}
+	if at > t.newest {
+		for _, c := range t.taskClocks {
+			c.gate.lag.noteNewest(at)
+		}
+	}
+}
+
+func (l *lags) noteSent(topic string, at int64) {
+	for i := range l.sent {
+		if s := &l.sent[i]; at > *s.time && topic == s.topic {
+			*s.time, *s.lag = at, l.record.of(at)
+		}
+	}
+}
+
+// trimMarks removes the times that nobody needs. For a user's topic, they also tell the
+// application's records from those of other producers.
+func (l *lags) trimMarks(x *meta.Marks) {
+	for _, s := range l.sent {
+		if *s.lag < 0 && !s.out.Linked {
+			time, _ := progress.LagMarks(s.out)
+			delete(x.Times, meta.NameHash(time))
+		}
+	}
+}
+
+// readMarks assumes that an owner who has not noted what it sent to a user's topic has sent all.
+func (l *lags) readMarks(m *meta.Meta) {
+	for _, s := range l.sent {
+		time, _ := progress.LagMarks(s.out)
+		if _, ok := m.Marks.Time(time); !ok && s.out.Linked {
+			*s.time = max(*s.time, m.LatestSent(), 0)
+		}
+	}
+}
+
+// updateLag adds what a survey says of the tasks upstream to the lag of a clock, and returns that.
+func (t *Task) updateLag(g *gate, s *progress.Survey, sources int64) int64 {
+	if !t.lags.isUsed {
+		return -1
+	}
+	if g.followsTopic {
+		g.lag.raise(s.LagBefore(g.Clock, g.time.Received(), sources))
+	}
+	return *g.lag.ms
+}

@@ -1,0 +1,56 @@
+package onelog
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// A sale comes every 5 s, and a refund every 20 s. Refunds are in order, but two minutes behind.
+func TestNudgeStaysBehindRareRecordsWithLag(t *testing.T) {
+	linked := topology.JSONTopic[event]("other")
+	refunds := func(s stream) stream { return s.FilterValues(is("refund")) }
+	minutes := func(s stream) { finals(s.GroupByKey().Windowed(window.Tumbling(minute)).Count("counts")) }
+	for name, c := range map[string]struct {
+		to      topic
+		declare job
+	}{
+		"filter before the topic": {in, func(b *topology.Builder) { minutesByRef(refunds(b.Stream(in))) }},
+		"filter behind the topic": {in, func(b *topology.Builder) {
+			minutes(refunds(b.Stream(in).Repartition("all")))
+		}},
+		"another producer": {linked, func(b *topology.Builder) {
+			refunds(b.Stream(in)).To(linked)
+			minutes(b.Stream(linked))
+		}},
+	} {
+		for _, partitions := range []int32{1, 3} {
+			t.Run(fmt.Sprint(name, ", ", partitions), func(t *testing.T) {
+				inWorld(t, partitions, func(w *world) {
+					w.start(kolk.Config{}, c.declare)
+					var all []event
+					for i := range 20 {
+						w.send(in, event{ID: "shop", Kind: "sale"})
+						if i%4 == 0 {
+							e := event{ID: "shop", Ref: "shop", Kind: "refund", At: time.Now().Add(-2 * minute)}
+							r := record(c.to, e)
+							r.Timestamp, all = e.At, append(all, e)
+							w.produce(r)
+						}
+						w.Wait(5 * second)
+						if i == 4 {
+							w.OK(w.last.Stop())
+							w.start(kolk.Config{}, c.declare)
+						}
+					}
+					w.Wait(minute) // the last window closes without a further record
+					w.expect(batchFinals(all, minute)...)
+				})
+			})
+		}
+	}
+}
