@@ -71,6 +71,16 @@ var (
 	// read, or it is quiet and has an open window before a `Regroup`. Subject: `partition 3 of
 	// topic orders` See: event-time.md#what-holds-a-clock-back
 	SlowPartition = define("slow-partition", Warning)
+	// For a minute, the partition of an operator has been past a result that is due, but no later
+	// record has reached the operator. `Config.CloseIdle` or `Ordered` would send the result.
+	// Subject: `results of operator paid (main.go:31), task 0_3`
+	// See: event-time.md#when-no-records-come
+	Overdue = define("overdue", Info)
+	// For a minute, a record that waits in another operator has kept results back by five windows or
+	// TTLs, or by five minutes where there are none.
+	// Subject: `results of operator totals (main.go:31), task 0_3`
+	// See: event-time.md#what-holds-a-clock-back
+	HeldResults = define("held-results", Info)
 )
 
 // Commits.

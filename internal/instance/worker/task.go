@@ -64,6 +64,8 @@ type Task struct {
 	isOwedCommit bool
 	isOutOfRange bool // see Worker.outOfRange
 
+	delayedSince map[delay]time.Time
+
 	lastCommits []lastCommit // in the order of inputs
 
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
@@ -356,6 +358,7 @@ func (t *Task) report() report.Task {
 	t.reportGrowth(&r, time.Now())
 	t.reportWaits(&r, time.Now())
 	t.reportHeld(&r, time.Now())
+	t.reportDelayed(&r, time.Now())
 	if r.Lag == 0 {
 		r.Pending, _ = t.AwaitingTime() // the next record finds the task failed
 	}
