@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -151,6 +152,9 @@ func (t *Task) Offsets() []InputOffset {
 		}
 		out[i] = InputOffset{Input: i, Next: t.queues[i].next, Metadata: m.Encode()}
 	}
+	if invariants.Enabled {
+		t.checks.offered = slices.Clone(out)
+	}
 	return out
 }
 
@@ -158,6 +162,7 @@ func (t *Task) Offsets() []InputOffset {
 // committed.
 func (t *Task) Committed() (err error) {
 	defer t.recoverError("commit", &err)
+	t.checks.committed = t.checks.offered
 	if t.commitFirst { // what processors wrote when they began belongs to the next commit
 		t.lastCommit, t.commitFirst = t.markCommitted(), false
 		return nil
@@ -225,6 +230,9 @@ func (t *Task) markCommitted() committedTimes {
 func (t *Task) Rollback() (err error) {
 	if _, broken := errors.AsType[state.Broken](t.failed); broken {
 		return t.failed
+	}
+	if invariants.Enabled {
+		defer t.checkRollback(&err)
 	}
 	defer t.recoverError("rollback", &err)
 	t.failed = nil

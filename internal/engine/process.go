@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -74,6 +75,14 @@ type unwind struct{ err error }
 // After an error, Failed reports whether the task must be rolled back or closed. If not, Process
 // may be called again later.
 func (t *Task) Process(now int64) (did bool, err error) {
+	did, err = t.process(now)
+	if invariants.Enabled && err == nil {
+		err = t.checkProcess(now, did)
+	}
+	return did, err
+}
+
+func (t *Task) process(now int64) (did bool, err error) {
 	hasCallers := len(t.agenda.of(CallResults)) > 0
 	if t.failed != nil || t.commitFirst || t.halt.IsFrozen || hasCallers && t.waitsForKeptCall() {
 		return false, t.failed

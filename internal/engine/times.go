@@ -27,6 +27,7 @@ type taskTimes struct {
 	backlog    backlog
 	lags       lags
 	clocks     map[string]*clock
+	checks     checks
 	lastCommit committedTimes // clocks and offsets at the last commit
 }
 

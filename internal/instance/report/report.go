@@ -57,7 +57,8 @@ type Task struct {
 
 	Order []notice.Notice // they name keys too, and stay when the task leaves
 
-	Pending []engine.Pending // what waits for event time; empty while the task has lag
+	Pending []engine.Pending  // what waits for event time; empty while the task has lag
+	Clocks  engine.ClockTable // only if invariants.Enabled is set
 
 	LargeKeys       []LargeKey
 	Folder          string        // in Disk.Used

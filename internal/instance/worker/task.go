@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
@@ -359,6 +360,9 @@ func (t *Task) report() report.Task {
 	t.reportWaits(&r, time.Now())
 	t.reportHeld(&r, time.Now())
 	t.reportDelayed(&r, time.Now())
+	if invariants.Enabled && !t.Unfinished() {
+		r.Clocks, _ = t.ClockTable() // the next record finds the task failed
+	}
 	if r.Lag == 0 {
 		r.Pending, _ = t.AwaitingTime() // the next record finds the task failed
 	}

@@ -20,6 +20,19 @@ func TestPropertyTestsHaveAFixedSeed(t *testing.T) {
 	}
 }
 
+func TestTestsThatRunTasksCheckTheirInvariants(t *testing.T) {
+	runsTasks := func(imported string) bool {
+		return permits(short(imported), ". topology/topologytest internal/testing/apptest internal/engine/local")
+	}
+	for _, p := range list(t, ".") {
+		countsAllocations := p.name == "internal/operator/cost"
+		hasChecks := slices.Contains(p.tests, module+"/internal/testing/tier")
+		if slices.ContainsFunc(p.tests, runsTasks) && !hasChecks && !countsAllocations {
+			t.Errorf("the tests of %s run tasks without checks; import internal/testing/tier in one of them", p.name)
+		}
+	}
+}
+
 func TestOnlyTheTierChoosesTheFormOfATest(t *testing.T) {
 	for _, s := range sources(t) {
 		s.calls("testing", func(name string, call *ast.CallExpr) {

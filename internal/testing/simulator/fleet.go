@@ -287,6 +287,11 @@ func (s *run) tellHealth() {
 			for _, c := range t.Held {
 				s.tell("    %s is held back by %s", c.Node, c.By)
 			}
+			if clocks := host.Of(in.App).Snapshot().Tasks[t.Task].Clocks; len(clocks) > 0 {
+				for row := range strings.Lines(clocks.String()) {
+					s.tell("    %s", strings.TrimSpace(row))
+				}
+			}
 		}
 	}
 }

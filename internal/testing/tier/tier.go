@@ -4,7 +4,8 @@
 // with them. They do not begin with KOLK_, because programs would take them for settings.
 //
 // Importing the package also sets the defaults of rapid's flags. So each package with property
-// tests imports it, if only for that effect.
+// tests imports it, if only for that effect. It also turns on the invariant checks of the engine,
+// unless benchmarks run.
 package tier
 
 import (
@@ -12,9 +13,13 @@ import (
 	"fmt"
 	"iter"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 
 	_ "pgregory.net/rapid" // declares its flags before init sets them
+
+	"github.com/kolkstreams/kolk/internal/engine/invariants"
 )
 
 var (
@@ -45,6 +50,10 @@ func Seeds[N int | uint64](n N) iter.Seq[N] {
 }
 
 func init() {
+	// The flags are not parsed yet.
+	invariants.Enabled = !slices.ContainsFunc(os.Args, func(arg string) bool {
+		return strings.HasPrefix(arg, "-test.bench")
+	})
 	setDefault("rapid.seed", "RAPID_SEED", firstSeed+1) // with 0, rapid draws a new seed
 	if !isLong {
 		setDefault("rapid.checks", "RAPID_CHECKS", 20)

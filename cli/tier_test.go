@@ -1,0 +1,3 @@
+package cli_test
+
+import _ "github.com/kolkstreams/kolk/internal/testing/tier" // turns on the checks of the engine
