@@ -153,7 +153,7 @@ func (t *Task) joinsLeap(x *Item, due, reach, next int64) bool {
 func (t *Task) moveClocks(at, next int64) {
 	for _, x := range t.agenda.of(HeldResults) {
 		o := x.Time
-		if !o.moveTo(min(at, o.reach(-1))) {
+		if !o.moveTo(min(at, o.reach(-1), x.endOfStep())) {
 			continue
 		}
 		if t.hasUncommitted = true; at != Never && x.Run != nil {

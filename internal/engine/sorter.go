@@ -7,18 +7,29 @@ package engine
 // ObserveInSteps is OperatorTime.Observe for an operator that holds the record. If that sorts
 // records for timers or a TTL, the task moves its clock after the record, one due time at a time.
 func (w *Item) ObserveInSteps(at int64) {
-	t := w.task
-	releases := w.Node.Sorts() && at > w.Time.Now() && w.Due() <= at
-	if !releases || !t.limits.exist || !t.hasTimersOrTTL() {
+	releases := at > w.Time.Now() && w.movesInSteps() && w.Due() <= at
+	if !releases {
 		w.Time.Observe(at)
 		return
 	}
 	w.Time.noteLag(at)
 	*w.Time.received = max(*w.Time.received, at)
-	t.limits.isStale = true
+	w.task.limits.isStale = true
 }
 
-func (t *Task) hasTimersOrTTL() bool { return t.hasTimers(nil) || len(t.agenda.of(Expiry)) > 0 }
+func (w *Item) movesInSteps() bool {
+	t := w.task
+	return w.Node.Sorts() && t.limits.exist && (t.hasTimers(nil) || len(t.agenda.of(Expiry)) > 0)
+}
+
+// endOfStep returns how far one step may move the clock of an operator, or Never. An operator
+// upstream may have sent it records in the same step, which make many others due.
+func (w *Item) endOfStep() int64 {
+	if !w.movesInSteps() {
+		return Never
+	}
+	return max(w.Due(), w.Time.Now()+1)
+}
 
 // passNudgesOn lets the limit of timers or a TTL follow the nudges of each InOrder upstream. The
 // records that such a nudge releases are past the watermark, and would overtake the timers.

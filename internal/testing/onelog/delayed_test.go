@@ -1,10 +1,12 @@
 package onelog
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -15,9 +17,9 @@ import (
 func (w *world) expectDelayNotice(words ...string) {
 	w.T.Helper()
 	var all []string
-	for _, n := range w.last.App.Health().Notices {
+	for _, n := range host.Of(w.last.App).Snapshot().Infos {
 		if strings.HasPrefix(n.Subject, "results of ") {
-			all = append(all, string(n.Kind)+": "+n.Subject+": "+n.Problem+": "+n.Remedy)
+			all = append(all, fmt.Sprint(n.Kind)+": "+n.Subject+": "+n.Problem+": "+n.Remedy)
 		}
 	}
 	if len(all) != min(len(words), 1) {

@@ -18,20 +18,23 @@ func TestNudgeStaysBehindRareRecordsWithLag(t *testing.T) {
 	for name, c := range map[string]struct {
 		to      topic
 		declare job
+		after   time.Duration // from the first sale to the first refund
 	}{
-		"filter before the topic": {in, func(b *topology.Builder) { minutesByRef(refunds(b.Stream(in))) }},
+		"filter before the topic": {in, func(b *topology.Builder) { minutesByRef(refunds(b.Stream(in))) }, 0},
 		"filter behind the topic": {in, func(b *topology.Builder) {
 			minutes(refunds(b.Stream(in).Repartition("all")))
-		}},
+		}, 6 * second}, // here the lag shows only once a survey has given a watermark
 		"another producer": {linked, func(b *topology.Builder) {
 			refunds(b.Stream(in)).To(linked)
 			minutes(b.Stream(linked))
-		}},
+		}, 0},
 	} {
 		for _, partitions := range []int32{1, 3} {
 			t.Run(fmt.Sprint(name, ", ", partitions), func(t *testing.T) {
 				inWorld(t, partitions, func(w *world) {
 					w.start(kolk.Config{}, c.declare)
+					w.send(in, event{ID: "shop", Kind: "sale"})
+					w.Wait(c.after)
 					var all []event
 					for i := range 20 {
 						w.send(in, event{ID: "shop", Kind: "sale"})
