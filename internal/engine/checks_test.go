@@ -98,3 +98,13 @@ func TestTablesOfThePackageComment(t *testing.T) {
 	survey(900, 110, 0)
 	expect("nudge", "!out 500")
 }
+
+func TestLimitFollowsACorrectionThatEndsAHold(t *testing.T) {
+	r := newRig(t, "a > hold > hold2 > !out, a > hold2, a > window")
+	r.take(80, 100, 125)
+	r.expect("while 100 is held", "")
+	r.held["hold"] = nil // as if the correction had erased its rows
+	r.must(r.Correct(0, nil, nil))
+	r.run()
+	r.expect("afterwards", "!out 80, !out 80")
+}

@@ -44,6 +44,7 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
 	t.beginStep()
 	t.hasUncommitted, t.steps.finishing = true, true // all is done in one transaction
 	defer func() { t.steps.finishing = false }()
+	t.limits.hasOldHolds = t.limits.followsHolds // the rows may be what an operator holds
 	d := t.Sub.Stores[slot]
 	table, isTable := t.Sub.Tables[d.Name]
 	if value == nil && !isTable && d.Layout.Form != state.ByVersion {
