@@ -106,6 +106,9 @@ func (t *Task) nextStep(next int64) int64 {
 func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
 	o := x.Time
 	due, reach = x.Due(), o.reach(-1)
+	if t.order != nil { // else a record of another input would take the clock past the due time
+		reach = o.reach(next)
+	}
 	switch {
 	case x.kind == KeyedTimers:
 		reach = o.reach(next)
@@ -116,7 +119,7 @@ func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
 	case o.Now() >= 0 && (t.order != nil || !o.gate.KeepsOrder && o.nudged <= o.Now()):
 		// A timer makes up for all missed times with one call. After a record with a wrong event
 		// time, there may be years of them. So the clock gets there in few steps.
-		if (reach-due)/exactSteps > t.intervalOf(x) {
+		if (reach-due)/exactSteps > t.intervalOf(x) && !t.keepsTimes(x) {
 			due = max(due, o.Now()+(reach-o.Now())/timerSteps)
 		}
 	default:
@@ -132,7 +135,7 @@ func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
 // whose hold stops its clock. If it cut that step short, the other would never leap. An item with
 // few runs on that way keeps their times.
 func (t *Task) joinsLeap(x *Item, due, reach, next int64) bool {
-	if x.kind == KeyedTimers {
+	if x.kind == KeyedTimers || t.keepsTimes(x) {
 		return false
 	}
 	for _, y := range t.agenda.span(Expiry, PeriodicTimers) {

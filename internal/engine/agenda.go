@@ -79,6 +79,8 @@ type Item struct {
 	hadEntries     bool      // see noteEntries
 	follows        []*caller // see waitsForCalls
 	nextStep       int64     // periodic timers cause no step before: one that replaces itself is always due
+	// runs counts those of a periodic item since the last record: see Task.keepsTimes.
+	runs int
 }
 
 // agenda has the items of a task. Each Rollback builds it again.

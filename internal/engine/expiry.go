@@ -15,8 +15,9 @@ func (t *Task) addExpiry() {
 			continue
 		}
 		c := t.storeClock(slot)
-		t.agenda.add(Expiry, Item{Node: t.writerOf(d.Name), Time: &c.OperatorTime, store: d.Name,
-			Due: func() int64 { return c.due }, Run: func(*Rec) { t.expire(slot) }})
+		x := t.agenda.add(Expiry, Item{Node: t.writerOf(d.Name), Time: &c.OperatorTime, store: d.Name,
+			Due: func() int64 { return c.due }})
+		x.Run = func(*Rec) { t.expire(x, slot) }
 	}
 	t.resumeExpiry()
 }
@@ -82,13 +83,14 @@ func (t *Task) planExpiry(slot int, after int64) {
 func expiryEvery(d *state.Decl) int64 { return max(1, d.TTL/8) }
 
 // expire removes the expired entries of a store, until the step ends.
-func (t *Task) expire(slot int) {
+func (t *Task) expire(x *Item, slot int) {
 	now := t.storeClocks[slot].Now()
 	t.setTimerRec(now)
 	before := t.context().SetWeight(0) // no operator does this work
 	for !t.yield() {
 		if !t.stores[slot].Expire(now, 1) {
 			t.planExpiry(slot, now)
+			x.runs++
 			break
 		}
 	}

@@ -123,6 +123,9 @@ func (t *Task) notePlace(input int) {
 	o, s := t.order, t.stampOf(input)
 	o.stamper.Begin(s)
 	t.noteDisorder(input, &s)
+	for _, x := range t.agenda.span(Expiry, PeriodicTimers) {
+		x.runs = 0
+	}
 	if s.Flags&order.Inexact != 0 {
 		return
 	}

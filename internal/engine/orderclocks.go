@@ -132,3 +132,10 @@ func (t *Task) lead(input int, at int64) (isBehind, hasNewGoal bool) {
 func (t *Task) keepsOwnTime(c ledClock) bool {
 	return c.followsUserTimes && (*t.order.setsBack > 0 || c.inTask && !c.time.ofTask && c.time.Received() < 0)
 }
+
+// keepsTimes reports whether a periodic item runs at its next time, however far its clock must go.
+// How far that is depends on the other keys of the task, so a leap would make the times of results
+// depend on the partitions. All entries of a store expire within exactSteps looks after a record.
+func (t *Task) keepsTimes(x *Item) bool {
+	return t.order != nil && x.runs < exactSteps && !t.isSilent(x) && t.pendingAt(x) != Never
+}

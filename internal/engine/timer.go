@@ -188,6 +188,7 @@ func (t *Task) firePeriodic(kind Kind) {
 			tm.due = span.Add(tm.due+missed*tm.every, tm.every)
 		} else {
 			tm.due, s.fired, tm.item.nextStep = nextMultiple(now, tm.every), tm.number, span.Add(now, 1)
+			tm.item.runs++
 		}
 		t.call(tm.node, kind, now, func() error { return tm.f(now) })
 	}

@@ -54,6 +54,7 @@ func (d *Driver) catchUp(speed func() int) {
 	if d.speeds == nil || d.failed {
 		return
 	}
+	d.feedGlobals() // as an application does before it starts its tasks
 	for _, s := range d.graph.Subs {
 		d.speeds.speed[s] = nil
 		for range s.Tasks(Application, d.count) {

@@ -31,6 +31,9 @@ func (g *Graph) OrderExceptions() (all []OrderException) {
 	found := make(map[*Node]OrderException)
 	for _, cause := range f.Nodes {
 		why, reached := f.disorderOf(cause)
+		if why != GlobalRows { // those delay no record
+			reached = append(reached, f.expiringFor(reached)...)
+		}
 		for _, n := range shared.Downstream(nil, slices.DeleteFunc(reached, isAnyOrder)...) {
 			if old, ok := found[n]; !isAnyOrder(n) && (!ok || why < old.Why) {
 				found[n] = OrderException{n, why, cause}
@@ -43,6 +46,17 @@ func (g *Graph) OrderExceptions() (all []OrderException) {
 		}
 	}
 	return all
+}
+
+// expiringFor returns the writers of the stores with a TTL in which some nodes look rows up. Rows
+// stay for records that are delayed, so a later update may come in place of their deletes.
+func (f *Flow) expiringFor(readers []*Node) (writers []*Node) {
+	for _, n := range readers {
+		for _, store := range slices.Concat(n.Lookups, n.Stores) {
+			writers = append(writers, f.Writers[store]...)
+		}
+	}
+	return slices.DeleteFunc(writers, func(n *Node) bool { return f.StoreOf(n).TTL <= 0 })
 }
 
 // disorderOf returns why order ends at a node, and the nodes that this reaches.

@@ -56,7 +56,21 @@ func (p *Plan) OfOperator(n *graph.Node) *Clock {
 	if c.HasLimit = c.HasLimit || p.merged(c.Inputs).isLost || p.joinsCopies(n); !c.HasLimit && n.GetsUpdates {
 		c.leaders = c.Inputs
 	}
+	// In one log, a row shows that the stream has nothing earlier. If it did not end the waits before
+	// it, the other keys of the task would decide whether a record still finds it.
+	if n.Rows != nil && p.IsOneLog() && !p.followsLoad(n.Rows) {
+		c.leaders = c.Inputs
+	}
 	return c
+}
+
+// followsLoad reports whether rows that are loaded first reach a node. Their times are not those of
+// the log.
+func (p *Plan) followsLoad(n *graph.Node) bool {
+	return slices.ContainsFunc(graph.Walk(p.before, n), func(m *graph.Node) bool {
+		in := p.flow.Input[m]
+		return in != nil && in.Load != graph.LoadsNothing
+	})
 }
 
 // OfInput returns the watermark of a source as a clock.

@@ -1,0 +1,102 @@
+package onelog
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+)
+
+// With Ordered, the results of a key must not depend on which other keys its task has.
+
+var (
+	loneEvents  = topology.NewTopic("events", serde.String(), serde.String())
+	loneRows    = topology.NewTopic("rows", serde.String(), serde.String())
+	loneResults = topology.NewTopic("results", serde.String(), serde.String())
+)
+
+func loneRow(_, row string) string { return row }
+
+func loneTopology(t *testing.T, declare func(*topology.Builder)) *topology.Topology {
+	t.Helper()
+	b := topology.New()
+	b.Ordered()
+	declare(b)
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return top
+}
+
+func TestDeleteOfAnExpiredRowHasTheSameTimeAfterAnyGap(t *testing.T) {
+	others := topology.NewTopic("others", serde.String(), serde.String())
+	top := loneTopology(t, func(b *topology.Builder) {
+		rows := b.Table("rows", loneRows, store.TTL(8*time.Second))
+		rows.To(loneResults)
+		// The task gets inputs that do not lead the clock of the rows.
+		rows.Stream().Merge(b.Stream(loneEvents)).Merge(b.Stream(others).Repartition("moved")).
+			To(topology.NewTopic("all", serde.String(), serde.String()))
+	})
+	for _, gap := range []time.Duration{12 * time.Second, time.Hour} {
+		d := topologytest.New(t, top, topologytest.RandomSpeeds(1))
+		d.Input(loneRows).SendAt(d.At(0), "ann", "old")
+		d.Input(loneEvents).SendAt(d.At(gap-time.Second), "bob", "other")
+		d.Input(loneRows).SendAt(d.At(gap), "bob", "new")
+		d.CatchUp()
+		if got := d.Output(loneResults).Take(); len(got) != 3 || !got[1].Time.Equal(d.At(9*time.Second)) {
+			t.Errorf("with a gap of %v: got %v, want a delete after 9 s", gap, got)
+		}
+	}
+}
+
+func TestRowAfterTheWaitIsNotJoinedInAQuietPartition(t *testing.T) {
+	d := topologytest.New(t, loneTopology(t, func(b *topology.Builder) {
+		joined := b.Stream(loneEvents).
+			JoinTableWithin("waiting", b.Table("rows", loneRows, store.FiniteKeys(9)), time.Second, loneRow)
+		joined.To(loneResults)
+		joined.InOrder("sorted", time.Second).To(topology.NewTopic("all", serde.String(), serde.String()))
+	}))
+	d.Input(loneEvents).SendAt(d.At(0), "ann", "order")
+	d.Input(loneRows).SendAt(d.At(30*time.Second), "ann", "too late")
+	d.Output(loneResults).None()
+}
+
+func TestWaitingRecordIsJoinedBeforeALaterRowEndsTheHistory(t *testing.T) {
+	d := topologytest.New(t, loneTopology(t, func(b *topology.Builder) {
+		rows := b.VersionedTable("rows", loneRows, store.FiniteKeys(9), 10*time.Second)
+		b.Stream(loneEvents).JoinAsOf(rows, loneRow, topology.WaitFor("waiting", time.Second)).To(loneResults)
+	}))
+	d.Input(loneRows).SendAt(d.At(0), "ann", "first")
+	d.Input(loneEvents).SendAt(d.At(time.Second), "ann", "order")
+	d.Input(loneRows).SendAt(d.At(50*time.Second), "ann", "second")
+	d.End()
+	d.Output(loneResults).Next("ann", "first")
+}
+
+func TestTableWhoseExpiryWaitsForHeldResultsIsAnException(t *testing.T) {
+	top := loneTopology(t, func(b *topology.Builder) {
+		rows := b.Table("rows", loneRows, store.TTL(time.Minute))
+		b.Stream(loneEvents).InOrder("sorted", time.Second).JoinTable(rows, loneRow).To(loneResults)
+	})
+	isTable := func(x graph.OrderException) bool { return x.Node.WrittenStore == "rows" && x.Why == graph.HeldResults }
+	if !slices.ContainsFunc(graph.GraphOf(top).OrderExceptions(), isTable) {
+		t.Error("the table is not named")
+	}
+}
+
+func TestCatchUpReadsGlobalTablesFirst(t *testing.T) {
+	d := topologytest.New(t, loneTopology(t, func(b *topology.Builder) {
+		byKey := func(key, _ string) (string, bool) { return key, true }
+		b.Stream(loneEvents).JoinGlobal(b.GlobalTable("rows", loneRows, store.FiniteKeys(9)), byKey, loneRow).To(loneResults)
+	}), topologytest.RandomSpeeds(1))
+	d.Input(loneRows).Send("ann", "row")
+	d.Input(loneEvents).Send("ann", "order")
+	d.CatchUp()
+	d.Output(loneResults).Next("ann", "row")
+}
