@@ -28,8 +28,11 @@ var aggregateEntries = []entry{
 		return s.grouped().Reduce(s.id, s.bound(), combine, s.state()...)
 	}, aggregate(total)},
 	{"Grouped.Aggregate", oneGrouped, aTable, bounded, func(s site) any {
+		if s.uses("does not commute") {
+			return s.grouped().Aggregate(s.id, number, s.bound(), addInOrder, s.state()...)
+		}
 		return s.grouped().Aggregate(s.id, number, s.bound(), add, s.state()...)
-	}, aggregate(total)},
+	}, aggregateInOrder},
 	{"Grouped.AggregateFrom", oneGrouped, aTable, bounded, func(s site) any {
 		return s.grouped().AggregateFrom(s.id, number, s.bound(), seven, add, s.state()...)
 	}, aggregate(totalFromSeven)},
@@ -108,6 +111,12 @@ func aggregate(f fold) func(*batch) {
 				b.row(b.lastLife(f, byTime(group)))
 			} else {
 				b.row(exactly(f.of(group)))
+			}
+		}
+		if b.ttl > 0 && isOrdered && b.knowsOrder() {
+			b.anyEvents = false
+			for _, group := range byName(records) {
+				b.expectLives(f, group)
 			}
 		}
 		if b.ttl > 0 {

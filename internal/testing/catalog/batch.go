@@ -90,11 +90,14 @@ func (b *batch) mayDrop(d Drop) bool {
 	if b.ttl > 0 && d.Reason == processor.Expired && !b.hasOwnTime() {
 		return true
 	}
+	if d.Reason == processor.Expired && b.mayBeForgotten(d.Time) {
+		return true
+	}
 	if b.keepsTimes && !b.isExposed && !b.mayHaveClosed && !slices.Contains(b.old, d.Time) {
 		return false
 	}
 	isWindows := b.has(hasClock) && len(b.parents) == 1 && b.parents[0].has(makesWindow)
-	if !b.isExcepted() || !isWindows || b.root == nil || b.feedsClock() || b.CloseIdle > 0 {
+	if !b.isExcepted() || !isWindows || b.root == nil || b.feedsClock() || b.CloseIdle > 0 || b.IsOrdered {
 		return b.isExcepted()
 	}
 	var observed [mostPartitions]int64

@@ -16,6 +16,8 @@ type Case struct {
 	Topics             []Topic
 	Bursts             []Burst // the first is a backlog: write it before the application starts
 	MaxIdle, CloseIdle time.Duration
+	MaxAhead           time.Duration
+	IsOrdered          bool // the topology has Builder.Ordered
 	// Patience is how long results may take after the last burst, without faults and costs.
 	Patience time.Duration
 
@@ -23,11 +25,15 @@ type Case struct {
 	partitions int
 	end        int64 // the time of the records that make all others due
 	closesAll  bool  // CloseIdle is longer than the input takes
+	isLive     bool
+	log        []logged // only in the case of a reference
 
 	// derive computes these.
-	slack  int64   // no result is due longer than this after its records
-	newest int64   // of all input
-	old    []int64 // the times of the records that have more lag than their sources admit
+	references map[int]*reference // by Observed.Backlog; Check adds them
+	times      map[int64]int64    // of the input records, by value
+	slack      int64              // no result is due longer than this after its records
+	newest     int64              // of all input
+	old        []int64            // the times of the records that have more lag than their sources admit
 }
 
 // Topic is a topic of the user. It must exist before the application starts, and keep all records.
@@ -51,7 +57,7 @@ type Record struct {
 	Topic      string
 	Partition  int32
 	Key, Value []byte
-	Time       int64 // Unix milliseconds, before the year 2000
+	Time       int64 // Unix milliseconds, before the wall clock
 }
 
 // Hooks let records cost time. The functions may be nil.
@@ -64,6 +70,8 @@ type Hooks struct {
 	Flaw Flaw
 	// Change, unless it is 0, makes the build another one with the same outputs.
 	Change Change
+	// WithoutOrder leaves Builder.Ordered out.
+	WithoutOrder bool
 	// More, if set, declares operators that the oracle does not know.
 	More func(*topology.Builder)
 }
@@ -96,6 +104,14 @@ type Observed struct {
 	// Took is the time from the first start until the last burst was written. If faults have made
 	// it as long as CloseIdle, records may be late.
 	Took time.Duration
+	// Backlog is the last burst that was written before the first start.
+	Backlog int
+	// WasUnordered says that a build with Hooks.WithoutOrder has run.
+	WasUnordered bool
+	// WasUnsteady says that a burst of a live case has missed its moment, so records may be late.
+	WasUnsteady bool
+	// Timing is nil if results may take any time.
+	Timing *Timing
 }
 
 // ErrMissing says that nothing is wrong, except that results which are due have not come.

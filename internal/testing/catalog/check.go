@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,13 +10,31 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 )
 
-// Check returns nil if the results keep the guarantee of event time. If some are only missing, the
-// error is ErrMissing. The outputs of a running application may show a result without its cause,
-// so only an error that stays is a fault.
+// Check returns nil if the results keep the guarantee of event time, and that of Ordered. If some
+// are only missing, the error is ErrMissing. The outputs of a running application may show a result
+// without its cause, so only an error that stays is a fault.
 func (c *Case) Check(o Observed) error {
 	j := c.newJudge(o)
+	if !j.promisesOneLog() {
+		return j.judgeAll()
+	}
+	return gravest(j.judgeAll(), j.judgeOrder())
+}
+
+// gravest returns the first error that is not ErrMissing, or else the first one.
+func gravest(errs ...error) error {
+	for _, err := range errs {
+		if err != nil && !errors.Is(err, ErrMissing) {
+			return err
+		}
+	}
+	return cmp.Or(errs...)
+}
+
+// judgeAll returns the verdict of the models.
+func (j *judge) judgeAll() error {
 	var missing error
-	for _, n := range c.nodes {
+	for _, n := range j.nodes {
 		switch err := j.judgeNode(n); {
 		case err == nil:
 		case !errors.Is(err, ErrMissing):
@@ -38,12 +57,14 @@ type judge struct {
 	losses []Drop // that may explain a missing result
 	// mayHaveClosed is exception 2: CloseIdle may have been over before the last burst.
 	mayHaveClosed bool
-	facts         []facts // by node
+	facts         []facts    // by node
+	reference     *reference // nil unless it is what is judged
 }
 
 func (c *Case) newJudge(o Observed) *judge {
 	j := &judge{Case: c, Observed: o, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
 	j.mayHaveClosed = c.CloseIdle > 0 && (!c.closesAll || o.Took >= c.CloseIdle)
+	j.mayHaveClosed = j.mayHaveClosed || o.WasUnsteady
 	for _, r := range o.Outputs {
 		j.topics[r.Topic] = append(j.topics[r.Topic], r)
 	}
@@ -76,7 +97,11 @@ func (j *judge) judgeLosses() error {
 			if !j.AtLeastOnce && !slices.ContainsFunc(j.nodes, mayDrop) {
 				why = "it was within the grace"
 			}
-		case processor.Ahead, processor.NoTime, processor.Overflow, processor.Skipped:
+		case processor.Ahead:
+			if d.Time != importedAt { // the drop has its timestamp
+				why = "it is not of the future"
+			}
+		case processor.NoTime, processor.Overflow, processor.Skipped:
 			why = "the input has no such record"
 		}
 		if why != "" {
@@ -111,6 +136,9 @@ func (j *judge) judgeNode(n *node) error {
 	}
 	isDue := j.dueTest(n)
 	errs := []error{j.judgeEvents(n, f, isDue), j.judgeRows(n, f, isDue)}
+	if j.reference != nil {
+		f.events[sent] = where(j.withSteps(n), isUpdate)
+	}
 	if check := f.expected[sent].check; check != nil {
 		errs = append(errs, check(f.seen))
 	}
@@ -173,7 +201,7 @@ func areCertain(wants []want) bool {
 
 // dueTest returns a function that reports whether the node's clock for a key must reach a time.
 func (j *judge) dueTest(n *node) func(key string, t int64) bool {
-	observed := [mostPartitions]int64{always, always, always}
+	observed := slices.Repeat([]int64{always}, mostPartitions)
 	partition := map[string]int{}
 	for _, key := range keys {
 		partition[key] = j.taskOf(n, key)
@@ -187,7 +215,11 @@ func (j *judge) dueTest(n *node) func(key string, t int64) bool {
 			}
 		}
 	}
+	inAll := j.orderedClock(holder)
 	return func(key string, t int64) bool {
+		if t <= inAll {
+			return true
+		}
 		if isKeyed {
 			return t <= j.clock(holder, partition[key], observed[partition[key]])
 		}

@@ -6,6 +6,10 @@
 // lists what its operator may send, what it must send, and when that is due. Results that do not
 // depend on order go on to the next model as the batch has them, and others as they were sent.
 //
+// With Builder.Ordered, each key's results must also equal the reference: what topologytest makes
+// of the merged log, with one partition. Only the nodes that plan names, and those downstream, are
+// excused. The models judge the reference too, and there they know the order of all records.
+//
 // # To add an operator
 //
 // Add an entry to the file of its kind. Its traits say what it does with keys and time; graces,
@@ -20,6 +24,11 @@
 //	input.go             bursts that keep clear of the exceptions, and their endings
 //	places.go            the guarantee: which partitions meet, and which clocks must move
 //	batch.go, want.go    what a model gets, and what it expects
+//	variants.go          options of drawn cases: TimedBy, many keys, the smallest durations
+//	wire.go, live.go     records that must change nothing; producers near the wall clock
+//	log.go, reference.go the merged log, and its results
+//	ordered.go, exact.go the guarantee of Ordered; the models that know the order
+//	likeness.go          what that comparison excuses
 //	check.go             the verdict
 //	shrink.go, story.go  for the report of a failure
 package catalog

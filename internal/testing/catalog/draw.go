@@ -14,7 +14,12 @@ const mostNodes = 24
 func Draw(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 1))
 	d := steered(r, seed)
-	for range r.IntN(6) {
+	c, w := &Case{IsOrdered: hash("Ordered", seed)%2 == 0}, writer{Rand: r}
+	more := r.IntN(6)
+	if c.IsOrdered { // most of a long chain is downstream of held results, and so is not compared
+		more /= 2
+	}
+	for range more {
 		d.extend(d.addAny)
 	}
 	if r.IntN(5) == 0 {
@@ -22,7 +27,6 @@ func Draw(seed uint64) *Case {
 	} else if r.IntN(8) == 0 {
 		d.extend(d.addWaitingJoin)
 	}
-	c, w := &Case{partitions: d.partitions}, writer{Rand: r}
 	e := oneOf(r, oneGoesOn, oneGoesOn, oneGoesOn, allGoOn, allGoOn, allGoOn, closeIdle, nothing)
 	switch r.IntN(24) {
 	case 0, 1:
@@ -38,18 +42,28 @@ func Draw(seed uint64) *Case {
 	case 6, 7:
 		c.MaxIdle = oneOf(r, 300*time.Millisecond, 2*time.Second)
 	}
-	if r.IntN(4) > 0 {
+	if r.IntN(4) > 0 && (!c.IsOrdered || r.IntN(2) == 0) {
 		d.extend(func() { d.addWindow(d.lastStream()) })
 	}
 	if r.IntN(10) == 0 {
 		d.extend(d.addTableRanking)
 	}
+	if r.IntN(2) == 0 && len(d.choices) <= mostNodes/2 {
+		d.extend(d.addReader)
+	}
+	d.vary()
+	c.partitions = d.partitions
+	c.isLive = r.IntN(8) == 0 && e != closeIdle
 	if c.link(d.choices); e == closeIdle && c.slack > day { // no history waits for days of the wall clock
 		c.CloseIdle, e = 0, oneGoesOn
 	}
 	c.closesAll = e == closeIdle && c.CloseIdle == 0
 	w.Case = c
-	w.write(e)
+	if c.isLive {
+		w.writeLive()
+	} else {
+		w.write(e)
+	}
 	c.derive()
 	return c
 }
@@ -65,7 +79,7 @@ type drawing struct {
 // steered returns a topology with the pair of a seed, unless Build refuses that pair.
 func steered(r *rand.Rand, seed uint64) *drawing {
 	pairs := candidates()
-	d, n := &drawing{Rand: r, partitions: 1 + r.IntN(mostPartitions)}, uint64(len(pairs))
+	d, n := &drawing{Rand: r, partitions: 1 + r.IntN(usualPartitions)}, uint64(len(pairs))
 	// A prime spreads the kinds of operators over short runs of seeds.
 	if p := pairs[seed%n*7919%n]; !d.begin(p, 8) {
 		if d.choices = witness(p); d.choices == nil {

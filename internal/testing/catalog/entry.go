@@ -125,6 +125,7 @@ type site struct {
 	b          *topology.Builder
 	partitions int
 	hooks      Hooks
+	timeOf     func(string, int64) time.Time
 	made       []any // by node
 }
 
@@ -176,7 +177,11 @@ func (s site) windowVia() topology.Topic[inWindow, int64] {
 // Build declares the topology.
 func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	s := site{b: topology.New(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
+	s.timeOf = c.timeOf
 	s.b.DefaultJSON()
+	if c.IsOrdered && !hooks.WithoutOrder {
+		s.b.Ordered()
+	}
 	for i, n := range c.nodes {
 		s.node = n
 		if s.made[i] = n.declare(s); n.isTapped {

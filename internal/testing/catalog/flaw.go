@@ -67,6 +67,8 @@ func (c *Case) DependsOnOrder(o Observed) bool {
 		takesUpdates := len(n.parents) > 0 && (n.out == aStream || n.out == aWindowStream) && !n.has(closes) &&
 			!slices.Contains([]kind{aStream, aWindowStream, aSplit}, n.parents[0].out)
 		switch {
+		case n.uses("wall timers"):
+			return true
 		case j.excepts(n) && (n.has(hasClock|looksUp) || n.ttl > 0), isTimed && takesUpdates, isRacy && e.usesOrder:
 			return true
 		case n.out.isTable():

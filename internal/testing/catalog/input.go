@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"encoding/binary"
 	"math/bits"
 	"math/rand/v2"
 	"time"
@@ -36,7 +35,9 @@ type writer struct {
 	*rand.Rand
 	newest  [64]int64 // by source partition
 	written []Record
-	sendOld bool // some records have more lag than the graces allow
+	sendOld bool  // some records have more lag than the graces allow
+	lagsFar bool  // those are not the first of their bursts
+	floor   int64 // each partition of a burst begins after this time
 }
 
 func oneOf[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -44,22 +45,30 @@ func oneOf[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 // write draws the bursts. A partition may get no records, a few, or a long history.
 func (w *writer) write(e ending) {
 	bursts, sizes := 1+w.IntN(7), []int{0, 1, 3, 10, 25}
-	pauses := []int64{0, 100, 1000, 3000, 12_000, 25_000}
+	pauses := []int64{0, 100, 1000, 3000, 12_000, oneOf[int64](w.Rand, 25_000, 25_000, 70_000)}
 	if w.IntN(4) == 0 { // as live records come
 		bursts, sizes, pauses = 10+w.IntN(20), []int{0, 1, 1, 2, 3}, []int64{50, 200, 500, 1000, 1000, 2000}
 	}
 	most := mostRecords
 	if w.JoinsPairs() {
 		most = mostPaired
+	} else if w.nodes[0].isWide && len(w.nodes) <= mostNodes/3 {
+		most, sizes = 4*mostRecords, append(sizes, 100)
 	}
+	// With Ordered, a record that begins a burst with an old time is outside the guarantee. One that
+	// follows a new time is only late.
+	w.lagsFar = w.sendOld && w.IsOrdered && w.IntN(3) > 0
 	for i := 0; i < bursts && len(w.written) < most; i++ {
 		b, before := Burst{Pause: ms(oneOf(w.Rand, pauses...))}, w.newest
+		if w.IsOrdered {
+			w.floor = newestOf(^sources(0), &before)
+		}
 		w.eachPartition(func(n *node, p int) {
 			at := max(epoch, w.newest[n.first+p], newestOf(n.meet[p], &before))
 			switch x := w.IntN(24); {
 			case x == 0 || x < 4 && n.out != aStream && bursts < 10: // as rows of today beside old events
 				at += 200 * grid
-			case x > 17 && w.sendOld && n.out != aVersioned:
+			case x > 17 && w.sendOld && !w.lagsFar && n.out != aVersioned:
 				at = max(epoch, at-w.Int64N(60)*grid)
 			}
 			w.append(&b, n, p, at, min(oneOf(w.Rand, sizes...), max(1, most-len(w.written))))
@@ -107,29 +116,42 @@ func newestOf(set sources, newest *[64]int64) (t int64) {
 // append adds records from a time on. The first moves the partition's time, which so never stalls.
 func (w *writer) append(b *Burst, n *node, p int, at int64, count int) {
 	gap, newest := 1+w.Int64N(8), &w.newest[n.first+p]
-	isOld := at < *newest
+	isOld := at < max(*newest, w.floor)
 	for i := range count {
 		at = max(at, (at/grid+w.Int64N(gap+1))*grid-oneOf[int64](w.Rand, 0, 0, 0, 1))
 		t := at - oneOf(w.Rand, 0, 0, n.lagIn, n.lagIn/2)
 		if i == 0 && !isOld {
-			t = max(t, *newest+1)
+			t = max(t, *newest+1, w.floor+1)
 			at = max(at, t)
 		}
-		key := oneOf(w.Rand, keys...)
-		for n.inputOf(key) != p {
-			key = oneOf(w.Rand, keys...)
+		if i > 0 && w.lagsFar && n.out != aVersioned && w.IntN(4) == 0 {
+			t -= w.Int64N(30) * grid
 		}
+		key := w.keyIn(n, p)
 		if near := w.onBounds(n, p, at); len(near) > 0 && w.IntN(3) == 0 {
 			x := oneOf(w.Rand, near...)
 			key, at, t = string(x.Key), x.Time, x.Time
 		}
-		*newest = max(*newest, t)
-		r := Record{Topic: n.input(), Partition: int32(p), Key: []byte(key), Time: t}
-		if n.out == aStream || !n.chance("deletes", 2) || w.IntN(5) > 0 {
-			r.Value = binary.BigEndian.AppendUint64(nil, uint64(valueOf(1<<w.IntN(32), uint32(len(w.written)+1))))
-		}
-		b.Records, w.written = append(b.Records, r), append(w.written, r)
+		w.put(b, n, p, key, t)
 	}
+}
+
+func (w *writer) keyIn(n *node, p int) string {
+	for {
+		if key := oneOf(w.Rand, n.keys()...); n.inputOf(key) == p {
+			return key
+		}
+	}
+}
+
+// put adds a record. A delete has no value from which TimedBy could take its time.
+func (w *writer) put(b *Burst, n *node, p int, key string, t int64) {
+	w.newest[n.first+p] = max(w.newest[n.first+p], t)
+	r := Record{Topic: n.input(), Partition: int32(p), Key: []byte(key), Time: t}
+	if n.out == aStream || n.uses("TimedBy") || !n.chance("deletes", 2) || w.IntN(5) > 0 {
+		r.Value = bytesOf(valueOf(1<<w.IntN(32), uint32(len(w.written)+1)))
+	}
+	b.Records, w.written = append(b.Records, r), append(w.written, r)
 }
 
 // onBounds returns keys and times, soon after a time, at which the span of an operator ends for an
@@ -180,14 +202,18 @@ func (c *Case) surveyInput() {
 		if hasOld&(1<<at) != 0 {
 			burst++
 		}
-		if r.Time+n.lagIn < max(newest[at], newestOf(n.meet[r.Partition], &before[burst])) {
+		reached := newest[at]
+		if !c.isLive { // else no partition is ever idle
+			reached = max(reached, newestOf(n.meet[r.Partition], &before[burst]))
+		}
+		if r.Time+n.lagIn < reached {
 			c.old, hasOld = append(c.old, r.Time), hasOld|1<<at
 		}
 		newest[at] = max(newest[at], r.Time)
 	})
 	c.newest = max(epoch, newestOf(^sources(0), &newest))
 	for _, n := range c.nodes {
-		n.getsOld = (n.before[0]|n.before[1]|n.before[2])&hasOld != 0
+		n.getsOld = union(n.before)&hasOld != 0
 	}
 }
 

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
@@ -158,7 +159,11 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 		updates, table := indexByName(b.versions()), b.parents[1]
 		// Such a table may have had rows that its topic does not show.
 		isVague := table.isVolatile || table.isReadEarly() || b.AtLeastOnce && b.parent(1).areEventsUnknown
-		for _, r := range b.records(0) {
+		records, find := b.records(0), find
+		if strings.HasSuffix(b.name, "JoinTable") && b.knowsOrder() {
+			records, updates, find = b.parent(0).events[sent], indexByName(b.withSteps(table)), rowInLog
+		}
+		for _, r := range records {
 			f := find(b, r, updates)
 			rows := where(f.rows, isUpdate)
 			mayMiss := f.mayMiss || len(rows) < len(f.rows) || isVague && !table.onlyGrows()
@@ -233,7 +238,7 @@ func (n *node) onlyGrows() bool {
 // sources, it finds the earlier rows of the backlog, or later ones.
 func anyVersion(b *batch, r rec, updates map[name][]rec) found {
 	f, table := found{updates[r.name], true, always}, b.parents[1]
-	if b.root == nil || table.root == nil || table.has(holds|delays) ||
+	if b.reference != nil || b.root == nil || table.root == nil || table.has(holds|delays) ||
 		slices.ContainsFunc(f.rows, func(row rec) bool { return row.origin == 0 }) {
 		return f
 	}
@@ -322,10 +327,19 @@ func versionAsOf(b *batch, r rec, updates map[name][]rec) found {
 	f := found{byTime(where(updates[r.name], func(row rec) bool { return row.time <= r.time })), true, always}
 	if b.uses("WaitFor") {
 		if f.due = r.time + b.grace; len(f.rows) > 0 && !b.isExcepted() {
-			f.rows, f.mayMiss = f.rows[len(f.rows)-1:], false
+			f.rows, f.mayMiss = f.rows[len(f.rows)-1:], b.mayBeForgotten(r.time)
 		}
 	}
 	return f
+}
+
+// mayBeForgotten reports whether the node reads a versioned table that may have forgotten a time.
+func (b *batch) mayBeForgotten(at int64) bool {
+	if !slices.Contains(b.in, aVersioned) {
+		return false
+	}
+	table := b.parents[1]
+	return table.uses("short history") && at+table.history() < latest(b.written(table))
 }
 
 // globalVersion finds no row that was replaced before the start.

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-const mostPartitions = 3
+// Only cases with many keys have more than usualPartitions.
+const usualPartitions, mostPartitions = 3, 5
 
 // choice is what was drawn for a node. All else follows from the choices.
 type choice struct {
@@ -21,6 +22,7 @@ type choice struct {
 	expires bool
 	// isReckless puts the node under an exception: its topic is cut, or no grace allows for its shift.
 	isReckless bool
+	variant
 }
 
 // node is an entry in a topology.
@@ -181,6 +183,7 @@ func (n *node) chooseOptions() {
 	case "WindowTable.Suppress":
 		offer("UntilWindowCloses", !n.chance("until", 3), closes)
 	}
+	n.chooseVariant(offer)
 }
 
 // meetsOthers reports whether the records of a node reach one with several inputs.
@@ -193,7 +196,10 @@ func (c *Case) followKeys(n *node) {
 		n.root, n.isForeign = n, n.uses("written by librdkafka")
 	}
 	if n.width = c.partitions; n.uses("Repartitioned") || n.out == aGlobal { // they need not be co-partitioned
-		n.width = int(n.pick("width", 1, 2, mostPartitions))
+		n.width = int(n.pick("width", 1, 2, usualPartitions))
+	}
+	if c.log != nil {
+		n.width = 1
 	}
 	n.isRemote, n.isExposed, n.keepsTimes = n.has(viaTopic), n.isReckless, true
 	n.hasWriters = n.isRemote && n.width > 1
@@ -241,6 +247,9 @@ func (n *node) followLag() {
 	}
 	if n.uses("TTL") {
 		n.ttl = n.lagIn + grid + int64(n.pick("ttl", 1, 2, 5))*max(n.span, 2*grid)
+		if n.span <= 1 && !n.isSource() {
+			n.ttl = n.lagIn + 1
+		}
 	}
 	for _, p := range n.parents {
 		if n.out.isTable() && p.out.isTable() || n.out == aGroupedTable {
@@ -315,8 +324,7 @@ func (n *node) followWindows() {
 
 // derive computes what follows from the nodes and the input.
 func (c *Case) derive() {
-	c.Topics = nil
-	stages := 0
+	c.Topics, c.references = nil, map[int]*reference{}
 	for _, n := range c.nodes {
 		add := func(name string, isOutput bool) {
 			c.Topics = append(c.Topics, Topic{Name: name, Partitions: int32(c.partitions), IsOutput: isOutput})
@@ -331,13 +339,11 @@ func (c *Case) derive() {
 		if n.isTapped {
 			add(n.output(), true)
 		}
-		if n.has(holds) {
-			stages++
-		}
 	}
 	c.surveyInput()
 	c.findMoved()
-	c.Patience = time.Duration(2+stages) * (10*time.Second + max(c.MaxIdle, 0))
+	c.deriveTimes()
+	c.Patience = time.Duration(2+holders(c.nodes)) * (10*time.Second + max(c.MaxIdle, 0))
 	if c.closesAll {
 		c.CloseIdle = time.Minute
 		for _, b := range c.Bursts {

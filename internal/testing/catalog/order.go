@@ -16,7 +16,14 @@ var orderEntries = []entry{
 		return s.stream().Process(s.id, newKeeper, stores...).Stream
 	}, process},
 	{"Stream.ProcessValues", oneStream, aStream, hasClock, func(s site) any {
-		if a := s.alarms(); s.uses("timers") {
+		switch a := s.alarms(); {
+		case s.uses("time-outs"):
+			return s.timeOuts()
+		case s.uses("store with a TTL"):
+			return s.recaller()
+		case s.uses("wall timers"):
+			return s.stream().ProcessValues(s.id, func() *wallDelayer { return &wallDelayer{a} }, a.due, a.copies).Stream
+		case s.uses("timers"):
 			return s.stream().ProcessValues(s.id, func() *keyedDelayer { return &keyedDelayer{a} }, a.due, a.copies).Stream
 		}
 		return s.stream().ProcessValues(s.id, s.relay).Stream

@@ -16,6 +16,13 @@ type sources uint64
 
 const mostSources = 64 / mostPartitions
 
+func union(sets [mostPartitions]sources) (all sources) {
+	for _, set := range sets {
+		all |= set
+	}
+	return all
+}
+
 // places are the facts about a node in each partition.
 type places struct {
 	first int // a source's first bit in a set of sources
@@ -103,7 +110,10 @@ func (c *Case) findPeers() {
 			}
 		}
 		for p := 0; n.isSource() && n.has(viaTopic) && p < mostPartitions; p++ {
-			n.meet[p] |= n.meet[0] | n.meet[1] | n.meet[2]
+			n.meet[p] |= union(n.meet)
+		}
+		for p := 0; c.IsOrdered && p < mostPartitions; p++ {
+			n.meet[p] = ^sources(0)
 		}
 	}
 }
@@ -162,7 +172,9 @@ func (c *Case) findMoved() {
 	}
 	for i, n := range slices.Concat(c.nodes, c.nodes) { // the second round knows which readers stand still
 		isFree := i < len(c.nodes) || n.ttl == 0 || n.leadsHolder() || !n.isReadAfter(stands)
-		n.isFree = [mostPartitions]bool{isFree, isFree, isFree}
+		for p := range n.isFree {
+			n.isFree[p] = isFree
+		}
 		n.waitsForReader = n.expiresLate() || slices.ContainsFunc(n.awaited(), func(p *node) bool { return p.waitsForReader })
 		c.edges(n, n.awaited(), func(p int, parent *node, q int) {
 			n.isFree[p] = n.isFree[p] && parent.isFree[q] && (!parent.has(holds) || parent.isMoved[q])

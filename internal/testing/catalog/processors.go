@@ -16,6 +16,7 @@ import (
 // alarms sends each record again after a span, by a timer.
 type alarms struct {
 	span   time.Duration
+	keys   []string
 	due    store.TimersHandle[string]
 	copies store.MapHandle[string, string, int64] // equal records share a timer
 	timers *store.Timers[string]
@@ -23,7 +24,7 @@ type alarms struct {
 }
 
 func (s site) alarms() alarms {
-	return alarms{span: ms(s.span), due: store.NewTimers(s.id, str, store.InMemory()),
+	return alarms{span: ms(s.span), keys: s.keys(), due: store.NewTimers(s.id, str, store.InMemory()),
 		copies: store.NewMap(s.id+"-copies", str, str, number, few, store.InMemory())}
 }
 
@@ -88,7 +89,7 @@ func (s *sweeper) Init(ctx *processor.Context[string, int64]) error {
 	s.counts = ctx.Store(s.copies)
 	send := s.ring(func(key string, value int64, at time.Time) { ctx.Forward(record{Key: key, Value: value, Time: at}) })
 	ctx.Every(s.span, processor.StreamTime, func(now time.Time) (err error) {
-		for _, key := range keys {
+		for _, key := range s.keys {
 			for _, name := range slices.Sorted(maps.Keys(maps.Collect(s.counts.All(key)))) {
 				var value, at int64
 				if fmt.Sscan(name, &value, &at); at <= now.UnixMilli() {
@@ -152,7 +153,14 @@ func (p relay) Process(ctx *processor.FixedKeyContext[string, int64], r keyed) e
 func (s site) relay() relay { return relay{s.node} }
 
 func process(b *batch) {
-	if !b.has(holds) {
+	switch {
+	case b.uses("time-outs"):
+		b.expectTimeOuts()
+		return
+	case b.uses("store with a TTL"):
+		b.expectRecalls()
+		return
+	case !b.has(holds):
 		b.usesOrder = b.has(rekeys) // the lists of a keeper
 		same(b)
 		return

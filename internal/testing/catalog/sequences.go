@@ -15,6 +15,9 @@ func (s site) pattern() topology.Pattern[int64] {
 	if s.uses("ThenNot") {
 		return p.ThenNot("b", answers)
 	}
+	if s.uses("three steps") {
+		return p.Then("b", answers).Then("c", opens)
+	}
 	return p.Then("b", answers)
 }
 
@@ -30,6 +33,10 @@ func matched(_ string, m topology.Match[int64]) int64 {
 
 // sequence follows each partial match on its own. Without Overlap, a match ends others.
 func sequence(b *batch) {
+	if b.uses("three steps") {
+		b.expectThreeSteps()
+		return
+	}
 	records, isOrdered := b.arrived()
 	for _, group := range byName(records) {
 		if isOrdered && !b.uses("Overlap") && !b.uses("ThenNot") && b.disjointMatches(group) {

@@ -119,6 +119,13 @@ func (n *node) standIns() (found []*node) {
 }
 
 func (c *Case) fewerRecords(yield func(draft) bool) {
+	if c.isLive { // its producers must not pause
+		if d := c.draft(); len(c.Bursts) > 1 {
+			d.Bursts = d.Bursts[:len(d.Bursts)-1]
+			yield(d)
+		}
+		return
+	}
 	total := 0
 	for i, b := range c.Bursts {
 		total += len(b.Records)
@@ -146,7 +153,7 @@ func (c *Case) fewerRecords(yield func(draft) bool) {
 
 // simpler takes away partitions, settings and options.
 func (c *Case) simpler(yield func(draft) bool) {
-	for n := 1; n < c.partitions; n++ {
+	for n := 1; n < c.partitions && !c.isLive; n++ {
 		d := c.draft()
 		d.partitions = n
 		d.link(d.choices)

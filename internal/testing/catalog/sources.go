@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"time"
+
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -9,9 +11,19 @@ import (
 const history = 3650 * day
 
 var sourceEntries = []entry{
-	{"Builder.Stream", nil, aStream, 0, func(s site) any { return s.b.Stream(s.source()) }, read},
+	{"Builder.Stream", nil, aStream, 0, func(s site) any {
+		var options []topology.SourceOption
+		if s.uses("From") {
+			options = append(options, topology.From(topology.At(time.UnixMilli(readFrom))))
+		}
+		all := s.b.Stream(s.source(), options...)
+		if s.uses("filtered future") {
+			return all.FilterValues(func(v int64) bool { return v != futureValue })
+		}
+		return all
+	}, read},
 	{"Builder.StreamMatching", nil, aStream, 0, func(s site) any {
-		return s.b.StreamMatching(topic("all-"+s.id), s.input()+".*", s.partitions)
+		return s.b.StreamMatching(s.source(), s.input()+".*", s.partitions)
 	}, read},
 	{"Builder.Table", nil, aTable, bounded, func(s site) any {
 		options := s.tableState()
@@ -21,24 +33,47 @@ var sourceEntries = []entry{
 		return s.b.Table(s.id, s.source(), s.bound(), options...)
 	}, read},
 	{"Builder.VersionedTable", nil, aVersioned, 0, func(s site) any {
-		return s.b.VersionedTable(s.id, s.source(), few, ms(history), s.tableState()...)
+		return s.b.VersionedTable(s.id, s.source(), few, ms(s.history()), s.tableState()...)
 	}, read},
 	{"Builder.GlobalTable", nil, aGlobal, 0, func(s site) any {
 		return s.b.GlobalTable(s.id, s.source(), few, s.tableState()...)
 	}, read},
 }
 
+// history is that of a versioned table. The short one is still longer than its rows lag.
+func (n *node) history() int64 {
+	if n.uses("short history") {
+		return 20 * grid
+	}
+	return history
+}
+
+// declaredTopic is the name of the Topic of a source.
+func (n *node) declaredTopic() string {
+	if n.name == "Builder.StreamMatching" {
+		return "all-" + n.id
+	}
+	return n.input()
+}
+
 func (s site) source() topology.Topic[string, int64] {
+	t := topic(s.declaredTopic())
+	if s.uses("TimedBy") {
+		t = t.TimedBy(s.timeOf)
+	}
+	if s.uses("LoadFirst") {
+		t = t.LoadFirst()
+	}
 	if s.uses("Repartitioned") {
-		return topic(s.input()).Repartitioned(topology.Partitions(s.partitions))
+		return t.Repartitioned(topology.Partitions(s.partitions))
 	}
 	if s.uses("PartitionedAs") {
-		return topic(s.input()).PartitionedAs(topology.Librdkafka)
+		return t.PartitionedAs(topology.Librdkafka)
 	}
 	if s.uses("PartitionedBy") {
-		return topic(s.input()).PartitionedByKey(partitionOf)
+		return t.PartitionedByKey(partitionOf)
 	}
-	return topic(s.input())
+	return t
 }
 
 func (s site) tableState() []topology.TableOption {

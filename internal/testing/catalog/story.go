@@ -10,6 +10,12 @@ import (
 func (c *Case) String() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%d partitions, MaxIdle %v, CloseIdle %v", c.partitions, c.MaxIdle, c.CloseIdle)
+	if c.IsOrdered {
+		s.WriteString(", Ordered")
+	}
+	if c.isLive {
+		s.WriteString(", near the wall clock")
+	}
 	if c.old != nil {
 		s.WriteString(", some records are older than the graces allow")
 	}

@@ -66,7 +66,12 @@ var streamEntries = []entry{
 	{"Stream.FlatMapValues", oneStream, aStream, 0, func(s site) any {
 		return s.stream().FlatMapValues(func(v int64) iter.Seq[int64] { return slices.Values(s.spread(v)) })
 	}, flatMap},
-	{"Stream.SelectKey", oneStream, aStream, rekeys, func(s site) any { return s.stream().SelectKey(s.rekey) }, selectKey},
+	{"Stream.SelectKey", oneStream, aStream, rekeys, func(s site) any {
+		if s.uses("through structs") {
+			return s.throughStructs().SelectKey(s.rekey)
+		}
+		return s.stream().SelectKey(s.rekey)
+	}, selectKey},
 	{"Stream.Peek", oneStream, aStream, 0, func(s site) any { return s.stream().Peek(func(string, int64) {}) }, same},
 	{"Stream.Merge", twoStreams, aStream, 0, func(s site) any { return s.stream().Merge(s.arg[stream](1)) }, same},
 	{"Stream.Split", oneStream, aSplit, 0, func(s site) any { return s.stream().Split() }, same},
@@ -108,7 +113,7 @@ func (n *node) keeps(k string, v int64) bool {
 
 // rekey may leave partitions without keys.
 func (n *node) rekey(k string, v int64) string {
-	return keys[hash(k, uint64(marksOf(v)), n.salt)%n.pick("keys", 1, 3, 7, 7)]
+	return keys[hash(k, uint64(marksOf(v)), n.salt)%n.pick("keys", 1, 3, usualKeys, uint64(len(n.keys())))]
 }
 
 func (n *node) rekeyed(r rec) rec { r.key = n.rekey(r.key, r.value); return r }

@@ -79,6 +79,9 @@ func rankRows(b *batch) {
 		rows = slices.SortedFunc(slices.Values(rows), func(x, y rec) int { return byBytes(y, x) })
 		return listOf(rows[:min(len(rows), b.slots())])
 	})(b)
+	if b.out == aWindowRanking {
+		b.timeLists()
+	}
 	had, grouping := map[rec]bool{}, b.parents[0]
 	for _, r := range b.facts[grouping.parents[0].index].events[sent] {
 		r = grouping.regrouped(r)
@@ -91,5 +94,23 @@ func rankRows(b *batch) {
 			}
 		}
 		return nil
+	}
+}
+
+// timeLists gives the list of each window the latest time of its rows. Of equal rows that compete
+// for the last slots, any may be in it.
+func (b *batch) timeLists() {
+	for i, rows := range byName(b.rowsOf(0)) {
+		timeIfFirst := func(rows []rec) int64 {
+			slices.SortStableFunc(rows, func(x, y rec) int { return byBytes(y, x) })
+			return latest(rows[:min(len(rows), b.slots())])
+		}
+		newestFirst := byTime(rows)
+		slices.Reverse(newestFirst)
+		w := &b.rows[i]
+		w.isTimeless, w.options[0].time = false, timeIfFirst(byTime(rows))
+		if most := timeIfFirst(newestFirst); most > w.options[0].time {
+			w.most = &rec{name: rows[0].name, value: w.options[0].value, time: most}
+		}
 	}
 }

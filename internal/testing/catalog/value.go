@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"math/bits"
+	"strings"
 )
 
 // All keys are strings and all values int64, so any entry can follow any other. A value has two
@@ -15,7 +16,10 @@ func valueOf(marks, sum uint32) int64 { return int64(marks)<<32 | int64(sum) }
 func marksOf(v int64) uint32          { return uint32(v >> 32) }
 func sumOf(v int64) uint32            { return uint32(v) }
 
-var keys = []string{"a", "b", "c", "d", "e", "f", "g"}
+var keys = strings.Split("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMN", "")
+
+// usualKeys is how many of the keys most cases have.
+const usualKeys = 7
 
 func hash(key string, numbers ...uint64) uint64 {
 	h := uint64(len(key))
@@ -114,4 +118,9 @@ func (r rec) String() string {
 }
 
 // clockText is a time in seconds since the input began.
-func clockText(t int64) string { return fmt.Sprint(float64(t-epoch) / 1000) }
+func clockText(t int64) string {
+	if t > liveEpoch-month {
+		t -= liveEpoch - epoch
+	}
+	return fmt.Sprint(float64(t-epoch) / 1000)
+}

@@ -36,6 +36,7 @@ var windowEntries = []entry{
 		for i := range b.rows {
 			b.rows[i].isTimeless = true // a record of a known member is no update
 		}
+		b.check = b.checkDistinctTimes
 	}},
 	{"Windowed.AggregateDistinct", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
 		return s.windowed().AggregateDistinct(s.id, number, addMember, s.state()...)
@@ -106,7 +107,7 @@ type windows struct {
 // advance does not divide each size.
 func (w windows) advance() int64 {
 	if w.shape == hopping {
-		return max(w.size*2/5/grid, 1) * grid
+		return min(w.size, max(w.size*2/5/grid, 1)*grid)
 	}
 	return w.size
 }
@@ -268,6 +269,19 @@ func inWindows(f fold) func(*batch) {
 func distinctInWindows(b *batch) {
 	inWindows(distinct)(b)
 	b.check = nil // what a record adds depends on the others
+}
+
+// checkDistinctTimes demands that each count has the time of one of its records, by which there
+// were so many members.
+func (b *batch) checkDistinctTimes(seen []rec) error {
+	inWindow := indexByName(slices.Concat(b.windows.assign(b.records(0))...))
+	for _, row := range where(seen, isUpdate) {
+		before := where(inWindow[row.name], func(r rec) bool { return r.time <= row.time })
+		if !b.AtLeastOnce && (latest(before) != row.time || distinct(before) < row.value) {
+			return fmt.Errorf("it has sent %v, whose time no order of its records gives", row)
+		}
+	}
+	return nil
 }
 
 func checkSessions(sessions, records []rec) error {

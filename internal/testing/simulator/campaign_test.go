@@ -57,6 +57,11 @@ func TestSimulation(t *testing.T) {
 	}
 	fmt.Printf("%d histories, %d failed; %v of virtual time, %v of CPU time\n", n, len(c.failed), c.took.Round(time.Second),
 		c.cpu.Round(time.Second))
+	compared, stateful := c.coverage.Compared, c.coverage.Stateful
+	fmt.Printf("with Ordered, %d of %d nodes with state were compared with the reference\n", compared, stateful)
+	if n >= fixedSet && *withMove == "" && compared < stateful*2/5 {
+		t.Error("too few nodes were compared: look for an exception that covers too much")
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.failed)) {
 		t.Errorf("FAILED %s: %.300s", name, c.failed[name])
 	}

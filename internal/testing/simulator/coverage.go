@@ -12,6 +12,7 @@ import (
 // Coverage counts in how many histories each operator, pair of neighbours and move has occurred.
 type Coverage struct {
 	Histories               int
+	Stateful, Compared      int // see Result
 	operators, pairs, moves counts
 	tried, worked           counts // commands, and faults of the network
 }
@@ -42,6 +43,8 @@ func (c *Coverage) Add(h *History, r Result) {
 		moves = append(moves, m.Kind)
 	}
 	c.Histories++
+	c.Stateful += r.Stateful
+	c.Compared += r.Compared
 	c.operators.add(h.Case.Operators())
 	c.pairs.add(pairNames(h.Case.Pairs()))
 	c.moves.add(moves)
@@ -85,7 +88,7 @@ func (s *run) reached(check string) { s.note(check + " exits with 0") }
 // run in none.
 func (c *Coverage) Unused() []string {
 	all := append(writingVerbs(), erasedRows, erasedBeside, inRestore, converted, loaded, readWrites, watchedChange,
-		"dualrun cutover"+changedBuild)
+		orderNotice, "dualrun cutover"+changedBuild)
 	return slices.DeleteFunc(all, func(verb string) bool { return c.worked[verb] > 0 })
 }
 

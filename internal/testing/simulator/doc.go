@@ -12,7 +12,7 @@
 // # Invariants
 //
 //   - No fault makes the input break the guarantee of event time. A burst shows in all its
-//     partitions at once, and is never delayed if the case has MaxIdle or CloseIdle.
+//     partitions at once, and is never delayed if the case has MaxIdle or CloseIdle, or is live.
 //   - Faults happen in the instances' connections. Only a new leader needs the broker's help.
 //   - No mutex is held while time passes, here or in kolk: virtual time would stop.
 //   - After a cut-over between versions that differ, the oracle judges the heir's own results. If
@@ -34,6 +34,7 @@
 //	corrections.go           verbs that change a key, after the verdict
 //	callers.go, watchers.go  Send, reads with tokens and Watch, after the verdict
 //	judgements.go            what reconcile and dualrun compare may say; planted flaws
+//	order.go, timetable.go   moves and notices of Ordered; by when results must come
 //	versions.go              what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed
 //	frames.go, prefix.go     the wire; how histories share a real broker

@@ -45,7 +45,7 @@ func (s *run) config(application, name string) kolk.Config {
 	set := s.Settings
 	c := kolk.Config{Application: application, Brokers: s.Brokers, Workers: 1 + set.MoreWorkers, Standbys: set.Standbys,
 		CommitEvery: set.CommitEvery, CheckpointEvery: set.CheckpointEvery, SessionTimeout: set.SessionTimeout,
-		MaxIdle: s.Case.MaxIdle, CloseIdle: s.Case.CloseIdle, Memory: 8 << 20, MinFreeDisk: 1,
+		MaxIdle: s.Case.MaxIdle, CloseIdle: s.Case.CloseIdle, MaxAhead: s.Case.MaxAhead, Memory: 8 << 20, MinFreeDisk: 1,
 		StateDir: filepath.Join(s.dir, name), Logger: slog.New(slog.DiscardHandler),
 		Kafka: []kgo.Opt{kgo.DisableClientMetrics()}}
 	if set.AtLeastOnce {
@@ -73,7 +73,7 @@ func (s *run) build(application string) (*topology.Topology, error) {
 		nextCall = &s.nextTrialCall
 	}
 	top, err := s.Case.Build(catalog.Hooks{Flaw: s.flawOf(application), Change: s.changeOf(application),
-		More: s.declareAttempts,
+		More: s.declareAttempts, WithoutOrder: s.isUnordered.Load(),
 		Work: func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) },
 		Call: func(ctx context.Context, _ string) error {
 			sleep(ctx.Done(), s.cost(s.Settings.Call, nextCall))
@@ -107,11 +107,14 @@ func (s *run) cost(most time.Duration, next *atomic.Int64) time.Duration {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Duration(float64(most) * s.costs.Float64() * s.costs.Float64())
+	d := time.Duration(float64(most) * s.costs.Float64() * s.costs.Float64())
+	s.times.spend(d)
+	return d
 }
 
 // hinder notes that a fault may keep instances from committing for d.
 func (s *run) hinder(d time.Duration) {
+	s.times.disturb(time.Now(), d+afterFault)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if until := time.Now().Add(d); until.After(s.hinderedUntil) {
@@ -174,7 +177,7 @@ func (s *run) start(application, dir string) {
 // observe gives the settings of an instance the hooks of the simulator.
 func (s *run) observe(c *kolk.Config, in *process) {
 	c.Hooks = &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
-	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, in.application}))
+	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, in.application}, &s.times))
 }
 
 // supervise fails the history if an instance ends by itself, or with an error. Two errors are
@@ -205,6 +208,7 @@ func (s *run) end(in *process, isKilled bool) bool {
 	if in.isEnding.Swap(true) {
 		return false
 	}
+	s.collectNotices(in)
 	if in.isKilled.Store(isKilled); isKilled {
 		s.tell("%s is killed", in.name)
 		in.Cable.Unplug()

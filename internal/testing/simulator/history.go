@@ -41,6 +41,9 @@ type Settings struct {
 	Memory    int64 // so little that the few rows of a case do not fit
 	MoreTasks int   // for the pace of the workers
 	Callers   bool  // and watchers, after the verdict
+
+	StartsUnordered bool // until a move switches Ordered on
+	QueueMemory     int  // so little that the queues of Ordered go to files
 }
 
 // Move is a fault or a command. It begins some time after a burst, and may overlap with others.
@@ -92,6 +95,7 @@ func Draw(seed uint64) *History {
 		s.Memory = pick[int64](r, 0, 1<<10, 32<<10)
 	}
 	s.Callers = r.IntN(5) == 0
+	h.drawOrder(r)
 	return h
 }
 

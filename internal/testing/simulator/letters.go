@@ -28,7 +28,7 @@ func (s *run) deadLetters(r *rand.Rand) {
 	if len(inputs) == 0 {
 		return
 	}
-	if s.Case.MaxIdle > 0 || s.Case.CloseIdle > 0 { // the transaction of a replay would hide a part of a burst
+	if s.reliesOnMoments() { // the transaction of a replay would hide a part of a burst
 		<-s.isFed
 	}
 	defer s.holdProducer()()

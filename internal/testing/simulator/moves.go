@@ -35,6 +35,8 @@ var kinds = []kind{
 	{"savepoint in a restore", 1, alone((*run).savepointInRestore)},
 	{"reconcile", 0, alone((*run).reconcile)}, // see Draw
 	{"dual run", 2, alone((*run).dualRun)},
+	{downtimeMove, 0, alone((*run).downtime)}, // see drawOrder
+	{switchMove, 0, alone((*run).switchOrder)},
 	{"doctor", 1, (*run).doctor},
 	{"restore", 2, alone((*run).restore)},
 	{"reset", 1, alone((*run).reset)},
@@ -151,6 +153,7 @@ func (s *run) fray(r *rand.Rand) {
 		if r.IntN(3) == 0 {
 			s.tell("  %s/%d refuses %s for %v", p.topic, p.number, keyNames(keys), d)
 			s.net.add(d, fault{name: "ragged burst", keys: keys, rewrite: p.noLeader})
+			s.times.disturb(time.Now(), d+afterRefusal)
 		}
 	}
 }

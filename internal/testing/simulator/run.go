@@ -41,6 +41,8 @@ type Result struct {
 	Commands []string        // how each has ended
 	Hits     map[string]bool // by the name of a fault of the network: whether it has changed anything
 	Took     time.Duration   // on the history's clock
+	// With Ordered: the nodes with state, and those of them that were compared with the reference.
+	Stateful, Compared int
 }
 
 // run is a history under way.
@@ -66,6 +68,8 @@ type run struct {
 	changes    sync.Map      // see changeOf
 	took       time.Duration // until the last burst was written
 	isFed      chan struct{} // is closed then
+	times      timetable
+	ordering
 
 	moving, background sync.WaitGroup
 	// These are locks that are held while time passes. Virtual time would stop at a mutex.
@@ -97,8 +101,10 @@ func Run(h *History, c Cluster, dir string) Result {
 		costs: rand.New(rand.NewPCG(h.Seed, 4)), starting: make(chan struct{}, 1), commanding: make(chan struct{}, 1)}
 	s.net.latency, s.net.keepAlive, s.isFed = h.Settings.Latency, c.keepAlive, make(chan struct{})
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
+	s.isUnordered.Store(h.Settings.StartsUnordered)
 	s.check(s.run())
 	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
+	r.Compared, r.Stateful = s.compared, s.stateful
 	if s.isUnjudged {
 		r.Commands = append(r.Commands, "dualrun cutover of versions that differ, so later nodes are not judged")
 	}
@@ -129,6 +135,8 @@ func (s *run) run() (err error) {
 	s.moving.Wait()
 	if s.ctx.Err() == nil {
 		s.check(s.settle())
+		s.check(s.judgeNotices())
+		s.compared, s.stateful = s.Case.Strictness(s.observed())
 		s.judgeAtRest()
 	}
 	for _, check := range s.lastChecks {
@@ -171,21 +179,28 @@ func (s *run) judgeStopped() error {
 // feed starts the application, writes the bursts, and begins the moves that follow each.
 func (s *run) feed() {
 	bursts := s.Case.Bursts
-	backlog, begun := min(s.Settings.Backlog, len(bursts)-1), 0
+	backlog, begun := s.backlog(), 0
 	var started, due time.Time
+	// A dual run from the earliest offsets would read these records, and rightly so.
+	if !s.has("dual run") && !s.check(s.write(s.Case.BeforeStart())) {
+		return
+	}
 	for i, b := range bursts {
-		if i > backlog {
+		if s.Case.IsLive() {
+			s.sleep(time.Until(s.momentOf(i)))
+		} else if i > backlog {
 			due = due.Add(b.Pause)
 			s.awaitTurn(due, b.Pause)
 		}
 		if i >= backlog && s.Settings.Ragged > 0 {
 			s.fray(rand.New(rand.NewPCG(s.Seed, uint64(5+i))))
 		}
-		if err := s.write(b); err != nil || s.ctx.Err() != nil {
+		if err := s.write(s.Case.OnWire(i)); err != nil || s.ctx.Err() != nil {
 			s.check(err)
 			return
 		}
 		s.tell("burst %d, %d records", i, len(b.Records))
+		s.noteBurst(i)
 		if i < backlog {
 			continue
 		}
@@ -194,6 +209,8 @@ func (s *run) feed() {
 			for range 1 + s.Settings.MoreInstances {
 				s.start(s.application(), "")
 			}
+			s.times.disturb(s.began, time.Since(s.began)+afterStart)
+			s.check(s.awaitLoad())
 		}
 		s.took = time.Since(started)
 		for ; begun < len(s.Moves) && (s.Moves[begun].Burst <= i || i == len(bursts)-1); begun++ {
@@ -216,7 +233,7 @@ func (s *run) awaitTurn(due time.Time, pause time.Duration) {
 
 // holdProducer keeps bursts back until release is called, unless the case relies on their moments.
 func (s *run) holdProducer() (release func()) {
-	if s.Case.MaxIdle > 0 || s.Case.CloseIdle > 0 {
+	if s.reliesOnMoments() {
 		return func() {}
 	}
 	s.holds.Add(1)
@@ -227,7 +244,9 @@ func (s *run) begin(m Move) {
 	k := kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == m.Kind })]
 	s.moving.Go(func() {
 		if s.sleep(m.After) {
+			began := time.Now()
 			k.do(s, rand.New(rand.NewPCG(m.Seed, 0)))
+			s.times.disturb(began, time.Since(began)+afterFault)
 		}
 	})
 }
@@ -298,7 +317,8 @@ func (s *run) observed() catalog.Observed {
 	s.mu.Unlock()
 	// Without a move, no record is processed twice.
 	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce && len(s.Moves) > 0, Took: s.took,
-		WasCutOver: s.wasCutOver.Load()}
+		WasCutOver: s.wasCutOver.Load(), Backlog: s.backlog(), WasUnsteady: s.wasUnsteady,
+		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing()}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})

@@ -91,19 +91,19 @@ func (s *run) partitions(ofAll bool) (out []partition) {
 }
 
 // write writes a burst, which the instances see in all its partitions at once.
-func (s *run) write(b catalog.Burst) error {
-	if len(b.Records) == 0 {
+func (s *run) write(burst []catalog.Record) error {
+	if len(burst) == 0 {
 		return nil
 	}
 	if err := s.producer.BeginTransaction(); err != nil {
 		return err
 	}
 	// A fetch returns whole batches, so small fetches need small batches.
-	size := len(b.Records)
+	size := len(burst)
 	if s.Settings.FetchBytes > 0 {
 		size = 1 + size/8
 	}
-	for part := range slices.Chunk(b.Records, size) {
+	for part := range slices.Chunk(burst, size) {
 		var records []*kgo.Record
 		for _, r := range part {
 			records = append(records, &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key,

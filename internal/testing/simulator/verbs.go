@@ -86,7 +86,8 @@ func (s *run) execute(c *call) *call {
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) {
 			if c.judges() { // its functions cost no time
-				return s.Case.Build(catalog.Hooks{Flaw: c.flaw, Change: s.changeOf(c.version())})
+				return s.Case.Build(catalog.Hooks{Flaw: c.flaw, Change: s.changeOf(c.version()),
+					WithoutOrder: s.isUnordered.Load()})
 			}
 			return s.build(c.version())
 		}}}

@@ -12,11 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 )
 
 // Simulate runs a history in virtual time.
 func Simulate(t *testing.T, h *History) (r Result) {
+	order.LimitMemory(h.Settings.QueueMemory)
+	defer order.LimitMemory(0)
 	apptest.Run(t, nil, func(w *apptest.World) {
 		for i := range h.Settings.MoreBrokers {
 			_, _, err := w.Fake.AddNode(int32(1+i), 9093+i)

@@ -1,0 +1,76 @@
+package catalog
+
+import "slices"
+
+// A likeness says how the results of a node must agree with the reference.
+type likeness int
+
+const (
+	unlike       likeness = iota // only the models judge them
+	sameRows                     // each key ends with the same value
+	sameResults                  // in any order
+	sameSequence                 // for each key
+)
+
+// likeness has all that the oracle excuses with Ordered.
+func (j *judge) likeness(n *node, ref *reference) likeness {
+	isDecided := n.isDecided(ref)
+	switch {
+	case !n.isTapped:
+		return unlike
+	case !isDecided && !n.out.isTable() && j.ignoresOrder(n, ref):
+		return sameResults
+	case !isDecided:
+		return unlike
+	case n.follows((*node).sendsAtCommits) && n.out.isTable():
+		return sameRows
+	case n.follows((*node).sendsAtCommits):
+		return unlike
+	// If keys have changed, several tasks write each, so their topic has no order.
+	case n.isRekeyed, n.uses("wall timers"), n.follows((*node).mixesDelays):
+		return sameResults
+	}
+	return sameSequence
+}
+
+// follows reports whether something is true of the node, or of one upstream.
+func (n *node) follows(is func(*node) bool) bool { return slices.ContainsFunc(n.upstream(), is) }
+
+// isDecided reports whether the log alone decides the results of a node.
+func (n *node) isDecided(ref *reference) bool {
+	return !n.follows(func(m *node) bool { return ref.excepted[m.output()] || m.goesByItsTask() })
+}
+
+// goesByItsTask reports whether the documentation of a node lets the other keys of its task change
+// its results. MaxRecords counts them. And after a function that sets times back, a clock goes by
+// its records and not by the log.
+func (n *node) goesByItsTask() bool {
+	return n.uses("MaxRecords") || n.has(hasClock) && n.follows(func(m *node) bool { return m.has(shifts) })
+}
+
+// sendsAtCommits reports whether the wall clock decides which updates of a table are left out.
+func (n *node) sendsAtCommits() bool { return n.has(delays) && n.out.isTable() }
+
+// mixesDelays reports whether results that were held, or have passed a user's topic, meet others
+// here. Plan names only the nodes with state for that.
+func (n *node) mixesDelays() bool {
+	meets := len(n.leaders()) > 1 || len(n.parents) > 0 && n.crosses(0)
+	return n.has(rereads) || meets && !n.out.isTable() && n.isDelayed()
+}
+
+// ignoresOrder reports whether a node gets the records of the reference, and has the same events or
+// final results in whatever order they come. So windows downstream of held results are compared.
+func (j *judge) ignoresOrder(n *node, ref *reference) bool {
+	if n.isDecided(ref) {
+		return !n.follows((*node).sendsAtCommits)
+	}
+	if n.isSource() || j.excepts(n) || n.goesByItsTask() {
+		return false
+	}
+	takesUpdates := n.in[0].isTable() && n.name != "WindowTable.Final"
+	readsState := n.has(looksUp|bounded) || n.out == aWindowRanking || n.in[0] == aGroupedWindowTable ||
+		slices.Contains([]string{"Stream.Deduplicate", "Stream.Sequence", "Windowed.CountDistinct"}, n.name) ||
+		slices.ContainsFunc([]string{"time-outs", "store with a TTL", "Every", "MaxLength"}, n.uses)
+	return !takesUpdates && !readsState &&
+		!slices.ContainsFunc(n.parents, func(p *node) bool { return !j.ignoresOrder(p, ref) })
+}

@@ -1,0 +1,204 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// This file states the guarantee of Builder.Ordered: each key has the results of the reference,
+// and they come in time.
+
+// dueWithin is how long a result that is due may take for each operator that holds it.
+const dueWithin = 15 * time.Second
+
+// Timing says when an application has sent its results.
+type Timing struct {
+	SentAt []time.Time // by index into Observed.Outputs; zero if it is not known
+	// Deadline returns by when a result must have been sent that a burst has made due, if it may be
+	// held for so long, and passes so many topics and holders.
+	Deadline func(burst int, held time.Duration, stages int) time.Time
+}
+
+// promisesOneLog reports whether results must equal the reference.
+func (j *judge) promisesOneLog() bool {
+	return j.IsOrdered && !j.WasUnordered && !j.AtLeastOnce && !j.mayHaveClosed && j.arrivesInOrder(j.Backlog)
+}
+
+// judgeOrder compares all nodes with the reference, as far as their likeness goes.
+func (j *judge) judgeOrder() error {
+	ref := j.referenceFor(j.Backlog)
+	if ref.err != nil {
+		return fmt.Errorf("%v (in the reference)", ref.err) // waiting does not mend it, so it is no ErrMissing
+	}
+	var errs []error
+	for _, n := range j.nodes {
+		var err error
+		switch like := j.likeness(n, ref); like {
+		case sameRows:
+			err = j.compareRows(n, ref)
+		case sameResults, sameSequence:
+			err = j.compare(n, ref, like)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%v: %w", n, err))
+		}
+	}
+	return gravest(errs...)
+}
+
+// compare demands that each key has the reference's results, and of them all that are due.
+func (j *judge) compare(n *node, ref *reference, like likeness) error {
+	wanted := map[rec][]result{}
+	groupOf := func(r rec) rec {
+		if like == sameResults {
+			return r
+		}
+		return rec{name: r.name}
+	}
+	for _, r := range ref.results[n.output()] {
+		group := groupOf(n.decoded(r.Record))
+		wanted[group] = append(wanted[group], r)
+	}
+	checkTime := j.timeCheck(n)
+	for i, r := range j.Outputs {
+		if r.Topic != n.output() {
+			continue
+		}
+		got := n.decoded(r)
+		rest := wanted[groupOf(got)]
+		if len(rest) == 0 {
+			return fmt.Errorf("it has sent %v, which one log does not give", got)
+		}
+		if want := n.decoded(rest[0].Record); got != want {
+			return fmt.Errorf("it has sent %v where one log gives %v", got, want)
+		}
+		if err := checkTime(i, rest[0].burst); err != nil {
+			return err
+		}
+		wanted[groupOf(got)] = rest[1:]
+	}
+	for _, r := range ref.results[n.output()] {
+		if rest := wanted[groupOf(n.decoded(r.Record))]; len(rest) > 0 && rest[0].burst >= 0 {
+			return fmt.Errorf("%w: one log gives %v", ErrMissing, n.decoded(rest[0].Record))
+		}
+	}
+	return nil
+}
+
+// compareRows demands that each key ends with the last value that is due in the reference, or with
+// a later one.
+func (j *judge) compareRows(n *node, ref *reference) error {
+	allowed, last := map[name][]rec{}, map[name]rec{}
+	for _, r := range ref.results[n.output()] {
+		x := n.decoded(r.Record)
+		if r.burst >= 0 {
+			allowed[x.name], last[x.name] = nil, rec{name: x.name, isDelete: true}
+		}
+		allowed[x.name] = append(allowed[x.name], x)
+	}
+	for _, r := range j.topics[n.output()] {
+		last[n.decoded(r).name] = n.decoded(r)
+	}
+	for name, got := range last {
+		isSame := func(x rec) bool { return x.value == got.value && x.isDelete == got.isDelete }
+		if !slices.ContainsFunc(allowed[name], isSame) {
+			return fmt.Errorf("%w: the row is %v, and one log gives %v", ErrMissing, got, allowed[name])
+		}
+	}
+	return nil
+}
+
+// decoded is decode for records whose form the models judge.
+func (n *node) decoded(r Record) rec {
+	x, _ := n.decode(r)
+	return x
+}
+
+// timeCheck returns a function that finds an output of a node which has come too long after the
+// burst that made it due.
+func (j *judge) timeCheck(n *node) func(output, burst int) error {
+	before := slices.DeleteFunc(slices.Clone(j.nodes), func(m *node) bool { return !slices.Contains(n.upstream(), m) })
+	held, stages := time.Duration(max(1, holders(before)))*dueWithin, 1+holders(before)
+	for _, m := range before {
+		if m.has(viaTopic | needsKey) {
+			stages++
+		}
+	}
+	return func(output, burst int) error {
+		if j.Timing == nil || burst < 0 || burst == len(j.Bursts) {
+			return nil
+		}
+		if over := j.Timing.SentAt[output].Sub(j.Timing.Deadline(burst, held, stages)); over > 0 {
+			return fmt.Errorf("it has sent %v, which burst %d made due, %v later than the %v that it may hold it",
+				n.decoded(j.Outputs[output]), burst, over, held)
+		}
+		return nil
+	}
+}
+
+func holders(nodes []*node) (count int) {
+	for _, n := range nodes {
+		if n.has(holds) {
+			count++
+		}
+	}
+	return count
+}
+
+// orderedClock returns a time that the clock of a node must reach with Ordered, in all partitions:
+// the newest of its sources, less what operators upstream may hold.
+func (j *judge) orderedClock(n *node) int64 {
+	isCut := n.follows(func(m *node) bool { return m.has(cuts | shifts) })
+	if !j.IsOrdered || j.WasUnordered || isCut {
+		return always
+	}
+	reach, newest := union(n.reach), int64(0)
+	j.eachRecord(func(source *node, _ int, r Record) {
+		if reach&(1<<source.first) != 0 {
+			newest = max(newest, r.Time)
+		}
+	})
+	if n.isBehind || n.waitsForReader || n.isJoined {
+		return newest - j.slack
+	}
+	return newest
+}
+
+// Strictness counts the nodes with state of a case with Ordered, and those of them that Check
+// compares with the reference.
+func (c *Case) Strictness(o Observed) (compared, all int) {
+	j := c.newJudge(o)
+	isPromised := j.promisesOneLog()
+	for _, n := range c.nodes {
+		if !c.IsOrdered || !n.isTapped || !n.has(hasClock|bounded|looksUp) && len(n.parents) < 2 {
+			continue
+		}
+		all++
+		if isPromised && j.likeness(n, c.referenceFor(o.Backlog)) != unlike {
+			compared++
+		}
+	}
+	return compared, all
+}
+
+// CheckNotice returns an error if the notice "order" has named a node of the topology although
+// order has changed none of its results.
+func (c *Case) CheckNotice(o Observed, named string) error {
+	top, err := c.Build(Hooks{})
+	if err != nil {
+		return err
+	}
+	outputs := outputsBehind(top, func(n *graph.Node) bool { return n.Name == named || n.Alias == named })
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return outputs[n.output()] })
+	if i < 0 {
+		return fmt.Errorf("the notice of order names %q, which is no node with results", named)
+	}
+	o.Timing = nil
+	if c.newJudge(o).compare(c.nodes[i], c.referenceFor(o.Backlog), sameSequence) == nil {
+		return fmt.Errorf("%v: it has a notice of order, but its results are those of one log", c.nodes[i])
+	}
+	return nil
+}

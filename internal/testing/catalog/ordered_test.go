@@ -1,0 +1,170 @@
+package catalog
+
+import (
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed of TestDrawnCasesAtRandomSpeeds")
+	cases     = flag.Int("cases", 0, "how many seeds it runs; 0 means the fixed set")
+	shrinks   = flag.Bool("shrink", true, "whether it shrinks and tells the cases that fail")
+)
+
+// atRandomSpeeds runs a case with its partitions, through aborts and crashes. The seed decides
+// whether it is read burst by burst, as a backlog, or with downtimes.
+func atRandomSpeeds(c *Case, seed uint64, hooks Hooks) (Observed, error) {
+	top, err := c.Build(hooks)
+	if err != nil {
+		return Observed{}, err
+	}
+	var failure firstFailure
+	defer failure.close()
+	d := c.newDriver(&failure, top, topologytest.RandomSpeeds(seed))
+	backlog := 0
+	if seed%3 == 0 || c.isLive { // the driver does not wait for slow producers
+		backlog = len(c.Bursts) - 1
+	}
+	for i, b := range c.Bursts {
+		isDown := i < backlog || i > 0 && seed%3 == 1 && hash("down", seed, uint64(i/2))%2 == 0
+		if i > backlog && !isDown {
+			d.Advance(b.Pause)
+		}
+		for _, r := range c.OnWire(i) {
+			sendTo(d, r)
+		}
+		if !isDown {
+			d.CatchUp()
+		}
+	}
+	for range 8 { // each holder waits for a nudge of its own
+		d.CatchUp()
+		d.Advance(c.Patience / 4)
+	}
+	d.CatchUp()
+	o := observe(c, d)
+	o.Backlog = backlog
+	if failure.err != nil {
+		return o, failure.err
+	}
+	return o, c.Check(o)
+}
+
+// smallest returns a case that fails at the same node, and of which no smaller one does.
+func smallest(c *Case, seed uint64, failure error) (*Case, error) {
+	node, _, _ := strings.Cut(failure.Error(), " ")
+	for s := range c.Smaller() {
+		if _, err := atRandomSpeeds(s, seed, Hooks{}); err != nil && strings.HasPrefix(err.Error(), node) {
+			return smallest(s, seed, err)
+		}
+	}
+	return c, failure
+}
+
+func TestDrawnCasesAtRandomSpeeds(t *testing.T) {
+	count, compared, stateful := *cases, 0, 0
+	if count == 0 {
+		count = tier.Pick(20, 300)
+	}
+	for i := range uint64(count) {
+		seed := *firstSeed + i
+		c := Draw(seed)
+		o, err := atRandomSpeeds(c, seed, Hooks{})
+		if err != nil && *shrinks {
+			c, err = smallest(c, seed, err)
+			t.Fatalf("seed %d: %v\n%v", seed, err, c)
+		} else if err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+		some, all := c.Strictness(o)
+		compared, stateful = compared+some, stateful+all
+	}
+	t.Logf("with Ordered, %d of %d nodes with state were compared with the reference", compared, stateful)
+}
+
+// orderedExample is example with Ordered, and what topologytest makes of it.
+func orderedExample(t *testing.T, operators, records string) (*Case, Observed) {
+	t.Helper()
+	c := example(operators, records)
+	c.IsOrdered = true
+	o, err := atRandomSpeeds(c, 0, Hooks{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, o
+}
+
+const (
+	priced = "Builder.Stream Stream.Repartition Builder.Table Stream.JoinTable"
+	prices = "0/a@2 2/a@1 2/a@3"
+)
+
+// withLastPrice returns the outputs as if the record had found the later row.
+func withLastPrice(o Observed) Observed {
+	o.Outputs = slices.Clone(o.Outputs)
+	o.Outputs[len(o.Outputs)-1].Value = bytesOf(innerEnrich(1, 4))
+	return o
+}
+
+func TestLaterRowIsWrongOnlyWithOrdered(t *testing.T) {
+	c, o := orderedExample(t, priced, prices)
+	o = withLastPrice(o)
+	if err := c.Check(o); err == nil || !strings.Contains(err.Error(), "where one log gives") {
+		t.Errorf("with Ordered: %v", err)
+	}
+	o.WasUnordered = true
+	if err := c.Check(o); err != nil {
+		t.Errorf("without it: %v", err)
+	}
+}
+
+func TestModelsRejectAReferenceWithALaterRow(t *testing.T) {
+	c, _ := orderedExample(t, priced, prices)
+	ref := c.referenceFor(0)
+	ref.results["out-n03"][0].Value = bytesOf(innerEnrich(1, 4))
+	if c.asOneLog(0).judgeReference(ref, nil) == nil {
+		t.Error("they accept it")
+	}
+}
+
+func TestNoticeNeedsAResultThatOrderHasChanged(t *testing.T) {
+	c, o := orderedExample(t, priced, prices)
+	_, g := build(t, c)
+	nodes := graph.NewFlow(graph.Parents, g.Subs...).Nodes
+	join := nodes[slices.IndexFunc(nodes, func(n *graph.Node) bool { return n.LooksUpRows })].Name
+	if err := c.CheckNotice(withLastPrice(o), join); err != nil {
+		t.Errorf("for the later row: %v", err)
+	}
+	if c.CheckNotice(o, join) == nil {
+		t.Error("the right row may have a notice")
+	}
+}
+
+func TestResultMustComeInTime(t *testing.T) {
+	c, o := orderedExample(t, "Builder.Stream Stream.ProcessValues/timers", "0/a@1 0/b@11")
+	deadline := func(_ int, held time.Duration, _ int) time.Time { return LiveStart.Add(held) }
+	for took, isInTime := range map[time.Duration]bool{15 * time.Second: true, 16 * time.Second: false} {
+		o.Timing = &Timing{SentAt: make([]time.Time, len(o.Outputs)), Deadline: deadline}
+		o.Timing.SentAt[len(o.Outputs)-1] = LiveStart.Add(took)
+		if err := c.Check(o); (err == nil) != isInTime {
+			t.Errorf("after %v: %v", took, err)
+		}
+	}
+}
+
+func TestLogKeepsTheOrderOfAPartitionAndPutsRowsFirst(t *testing.T) {
+	var got []int64
+	for _, x := range example(priced, "0/a@2 0/a@1 0/a@4 2/a@1.5 2/a@2 2/a@3").merged(0) {
+		got = append(got, decode(x.Record).value)
+	}
+	if want := []int64{8, 16, 1, 2, 32, 4}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -1,0 +1,180 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+)
+
+// A reference is what topologytest makes of the merged log with one partition, record by record.
+type reference struct {
+	results  map[string][]result // by topic
+	excepted map[string]bool     // the output topics of the nodes that plan names, and of those downstream
+	err      error               // why the driver has failed, or the models reject the results
+}
+
+// result is a record that the reference has sent.
+type result struct {
+	Record
+	step  int // how many records of the log had been sent
+	burst int // that has made it due; one past the last if only idle time has, and -1 if only End has
+}
+
+// referenceFor returns the reference of an application that has found some bursts at its start.
+func (c *Case) referenceFor(backlog int) *reference {
+	if c.references[backlog] == nil {
+		c.references[backlog] = c.asOneLog(backlog).runReference()
+	}
+	return c.references[backlog]
+}
+
+// firstFailure is a topologytest.TB. After a failure, the driver does nothing.
+type firstFailure struct {
+	err      error
+	cleanups []func()
+}
+
+func (f *firstFailure) Helper()           {}
+func (f *firstFailure) Cleanup(do func()) { f.cleanups = append(f.cleanups, do) }
+
+func (f *firstFailure) Fatalf(format string, args ...any) {
+	if f.err == nil {
+		f.err = fmt.Errorf(format, args...)
+	}
+}
+
+func (f *firstFailure) close() {
+	for _, do := range f.cleanups {
+		do()
+	}
+}
+
+func rawTopic(name string) topology.Topic[string, []byte] {
+	return topology.NewTopic(name, str, serde.Bytes())
+}
+
+// newDriver returns a driver that reads all inputs of the case.
+func (c *Case) newDriver(t topologytest.TB, top *topology.Topology, opts ...topologytest.Option) *topologytest.Driver {
+	opts = append(opts, topologytest.Partitions(c.partitions), topologytest.MaxAhead(c.MaxAhead))
+	if c.CloseIdle > 0 {
+		opts = append(opts, topologytest.CloseIdle(c.CloseIdle))
+	}
+	for _, x := range c.Topics {
+		opts = append(opts, topologytest.Topic(x.Name, int(x.Partitions)))
+	}
+	d := topologytest.New(t, top, opts...)
+	for _, x := range c.Topics {
+		if x.IsInput {
+			d.Input(rawTopic(x.Name)) // a pattern takes its topic up
+		}
+	}
+	return d
+}
+
+func sendTo(d *topologytest.Driver, r Record) {
+	in := d.Input(rawTopic(r.Topic).PartitionedByKey(func(string, int) int { return int(r.Partition) }))
+	if r.Value == nil {
+		in.SendNullAt(time.UnixMilli(r.Time), string(r.Key))
+	} else {
+		in.SendAt(time.UnixMilli(r.Time), string(r.Key), r.Value)
+	}
+}
+
+// runReference runs a case that asOneLog has returned.
+func (c *Case) runReference() *reference {
+	top, err := c.Build(Hooks{})
+	if err != nil {
+		return &reference{err: err}
+	}
+	ref := &reference{results: map[string][]result{}, excepted: c.exceptedOutputs(top)}
+	var failure firstFailure
+	defer failure.close()
+	d := c.newDriver(&failure, top)
+	collect, step := ref.collector(d, c.Topics), 0
+	for i, b := range c.Bursts {
+		for _, r := range b.Records {
+			sendTo(d, r)
+			step++
+			collect(step, i)
+		}
+	}
+	nudges := time.Duration(1+holders(c.nodes)) * dueWithin
+	d.Advance(min(nudges, time.Minute-time.Second)) // which is shorter than CloseIdle
+	collect(step+1, len(c.Bursts)-1)
+	if c.CloseIdle > 0 {
+		d.Advance(2 * c.Patience)
+	} else {
+		d.Advance(nudges)
+	}
+	collect(step+1, len(c.Bursts))
+	ref.err = c.judgeReference(ref, d.Drops())
+	d.End()
+	collect(step+1, -1)
+	if failure.err != nil {
+		ref.err = failure.err
+	}
+	return ref
+}
+
+// collector returns a function that adds the driver's new results to the reference.
+func (ref *reference) collector(d *topologytest.Driver, topics []Topic) func(step, burst int) {
+	outputs := map[string]*topologytest.Output[string, []byte]{}
+	for _, t := range topics {
+		if t.IsOutput {
+			outputs[t.Name] = d.Output(rawTopic(t.Name))
+		}
+	}
+	return func(step, burst int) {
+		for topic, out := range outputs {
+			for _, got := range out.Take() {
+				r := Record{Topic: topic, Key: []byte(got.Key), Value: got.Value, Time: got.Time.UnixMilli()}
+				ref.results[topic] = append(ref.results[topic], result{r, step, burst})
+			}
+		}
+	}
+}
+
+// judgeReference gives the results to the models, which here know the order of all records.
+func (c *Case) judgeReference(ref *reference, drops []topologytest.Dropped) error {
+	var o Observed
+	for _, results := range ref.results {
+		for _, r := range results {
+			o.Outputs = append(o.Outputs, r.Record)
+		}
+	}
+	for _, x := range drops {
+		o.Drops = append(o.Drops, Drop{x.Node, x.Reason, x.Time.UnixMilli()})
+	}
+	j := c.newJudge(o)
+	j.reference = ref
+	return j.judgeAll()
+}
+
+// exceptedOutputs returns the topics downstream of the nodes that plan names. Plan cannot know
+// whether any processor starts a periodic timer, but the case does.
+func (c *Case) exceptedOutputs(top *topology.Topology) map[string]bool {
+	isPeriodic := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("Every") })
+	named := map[*graph.Node]bool{}
+	for _, x := range graph.GraphOf(top).OrderExceptions() {
+		named[x.Node] = x.Why != graph.PeriodicTimers || isPeriodic
+	}
+	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
+}
+
+// outputsBehind returns the topics that the results of some nodes reach.
+func outputsBehind(top *topology.Topology, isNamed func(*graph.Node) bool) map[string]bool {
+	g := graph.GraphOf(top)
+	flow, topics := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...), map[string]bool{}
+	named := slices.DeleteFunc(slices.Clone(flow.Nodes), func(n *graph.Node) bool { return !isNamed(n) })
+	for _, n := range flow.Downstream(nil, named...) {
+		if out := flow.Output[n]; out != nil {
+			topics[out.Name] = true
+		}
+	}
+	return topics
+}

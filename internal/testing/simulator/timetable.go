@@ -1,0 +1,131 @@
+package simulator
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+)
+
+// How long it may take until all tasks run and keep up.
+const (
+	afterStart   = 10 * time.Second
+	afterRefusal = 5 * time.Second // a client looks for the leader again
+	afterFault   = lurks           // this also outlasts the session of a dead instance
+)
+
+// timetable notes when bursts and results are written, and when the application cannot keep up.
+type timetable struct {
+	mu        sync.Mutex
+	written   []time.Time // by burst
+	sent      map[position]time.Time
+	disturbed []period // by their starts
+	busy      []period // with the costs of records and calls; in order, and apart
+}
+
+type position struct {
+	partition
+	offset int64
+}
+
+type period struct{ from, to time.Time }
+
+func positionOf(r *kgo.Record) position {
+	return position{partition{topic: r.Topic, number: r.Partition}, r.Offset}
+}
+
+// OnProduceRecordUnbuffered implements kgo.HookProduceRecordUnbuffered.
+func (t *timetable) OnProduceRecordUnbuffered(r *kgo.Record, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sent == nil {
+		t.sent = make(map[position]time.Time)
+	}
+	if err == nil {
+		t.sent[positionOf(r)] = time.Now()
+	}
+}
+
+func (t *timetable) sentAt(r *kgo.Record) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sent[positionOf(r)]
+}
+
+func (t *timetable) noteBurst() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.written = append(t.written, time.Now())
+}
+
+func (t *timetable) bursts() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.written)
+}
+
+// disturb notes a period with a fault.
+func (t *timetable) disturb(from time.Time, d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.disturbed = append(t.disturbed, period{from, from.Add(d)})
+	slices.SortFunc(t.disturbed, func(a, b period) int { return a.from.Compare(b.from) })
+}
+
+// spend notes that a record or a call takes d from now on. Gaps of under a second count as work:
+// a task with a backlog commits and fetches in them.
+func (t *timetable) spend(d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p, last := period{time.Now(), time.Now().Add(d)}, len(t.busy)-1
+	switch {
+	case last < 0 || p.from.Sub(t.busy[last].to) >= time.Second:
+		t.busy = append(t.busy, p)
+	case p.to.After(t.busy[last].to):
+		t.busy[last].to = p.to
+	}
+}
+
+// deadline returns when the application has first had a whole wait without a fault since a burst.
+// The time in which it works does not count.
+func (t *timetable) deadline(burst int, wait time.Duration) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	from := t.written[burst]
+	for _, p := range t.disturbed {
+		if p.to.After(from) && p.from.Before(t.afterIdle(from, wait)) {
+			from = p.to
+		}
+	}
+	return t.afterIdle(from, wait)
+}
+
+func (t *timetable) afterIdle(from time.Time, wait time.Duration) time.Time {
+	end := from.Add(wait)
+	for _, p := range t.busy {
+		if p.to.After(from) && p.from.Before(end) {
+			end = end.Add(min(p.to.Sub(p.from), p.to.Sub(from)))
+		}
+	}
+	return end
+}
+
+// timing returns nil unless the times of results tell of the application. On a real broker they
+// depend on the load of the machine, and after a reset all results come again.
+func (s *run) timing() *catalog.Timing {
+	if !s.IsVirtual || s.wasReset.Load() || s.times.bursts() < len(s.Case.Bursts) {
+		return nil
+	}
+	perStage := cmp.Or(s.Settings.CommitEvery, 100*ms) + max(s.Case.MaxIdle, 0)
+	timing := &catalog.Timing{Deadline: func(burst int, held time.Duration, stages int) time.Time {
+		return s.times.deadline(burst, held+time.Duration(stages)*perStage)
+	}}
+	for _, r := range s.outputs.records {
+		timing.SentAt = append(timing.SentAt, s.times.sentAt(r))
+	}
+	return timing
+}
