@@ -90,8 +90,8 @@ func (j *job) doubtDisorder(v *view) {
 	}
 }
 
-// advanceToFirst brings a recomputation to view.before. Tasks commit at different places, so a record
-// beyond these offsets may be earlier than some before them.
+// advanceToFirst brings a recomputation to view.before. Tasks commit at different places, so a
+// record beyond these offsets may be earlier than some before them.
 func (j *job) advanceToFirst(v *view, r *local.Replay) error {
 	goal := j.goal(v.before)
 	if !j.graph.IsOrdered {
