@@ -40,8 +40,9 @@ type Calls struct {
 // State downstream gets what it would get from a blocking call. So if what follows from one input
 // record can reach the same state both through the look-up and beside it, each call does block its
 // worker. Describe and the verb plan say so. A call that would outlast its transaction goes on,
-// and its record is processed again when the result is there. A topic that gets records both
-// through the look-up and beside it counts as state: the records of each key keep their order.
+// and its record is processed again when the result is there. If a topic gets records both
+// through the look-up and beside it, the input records of each key keep their order. With
+// Builder.Ordered, or if it has the rows of a table, that topic counts as state.
 //
 // In the verb explain, and in topologytest without DelayCalls, each call ends before the next
 // record is taken. docs/services.md has more.

@@ -29,7 +29,13 @@ func (t *Task) awaitsRows(input int) (waits, needsRound bool) {
 	if t.env.IsReplay { // it needs no rounds, since no row is in flight
 		return t.Sub.Inputs[input].AwaitsRows && q.len() > 0 && t.hasAwaitedRows(), false
 	}
-	if !t.Sub.Inputs[input].AwaitsRows || !t.env.Plan.Races() || t.env.MaxIdle < 0 || q.len() == 0 {
+	in := t.Sub.Inputs[input]
+	if !in.AwaitsRows || !t.env.Plan.Races() || q.len() == 0 {
+		return false, false
+	}
+	// The first record of the stream shows that the load is over.
+	awaitsLoad := in.AwaitsLoad && q.partitionTime < 0
+	if !awaitsLoad && (in.AwaitsOnlyLoad || t.env.MaxIdle < 0) {
 		return false, false
 	}
 	if a.streams == nil || q.recs[q.head].Offset >= a.streams[input] {

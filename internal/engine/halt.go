@@ -20,6 +20,8 @@ type Halt struct {
 	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
 	// next one, so the order is the same as without a pause. It may be nil.
 	Stopped []bool
+	// CutsLog is set if a user has chosen the Limits, so earlier records may lie behind them.
+	CutsLog bool
 	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of them
 	// has taken. The sorted topics can then drain without passing the frontier.
 	Levels bool
@@ -56,7 +58,7 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 		mustFetch = mustFetch || t.AtLimit(i) && limit > q.position
 		if q.sorted != nil && limit != NoLimit { // records before the cursor are done, and cannot come again
 			limit = max(limit, q.sorted.Cursor().Seen)
-			h.Limits[i] = limit
+			h.Limits[i] = limit // also for the driver, which waits for it
 		}
 		end := q.end
 		t.Truncate(i, max(limit, q.next))

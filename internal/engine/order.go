@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -60,7 +61,8 @@ func (o *ordering) reset() {
 }
 
 // isSorted reports whether the head of an input is decoded only in its turn. If it were dropped
-// earlier, the cursor would pass records that are still in flight.
+// earlier, the cursor would pass records that are still in flight. It equals graph.Input.IsSorted.
+// An input that was sorted before a deploy still has placing.sorted, but is decoded as any other.
 func (t *Task) isSorted(input int) bool { return t.order != nil && t.Sub.Inputs[input].IsSorted }
 
 // hasHead reports whether an input has a record whose turn can be decided.
@@ -103,13 +105,28 @@ func (t *Task) nextPlace(input int) int64 {
 	return q.source.Time
 }
 
+// turnOf returns the place by which an input's head is compared with those of other inputs. A
+// record without a place goes by its time, as without Ordered. It would overtake all unread rows.
+func (t *Task) turnOf(input int) order.Place {
+	p, in := t.stampOf(input).Place, t.Sub.Inputs[input]
+	if p.Time > order.Beginning || !in.Repartition {
+		return p
+	}
+	q := &t.queues[input]
+	p = order.Place{Time: q.recs[q.head].Time}
+	if !in.HasRows {
+		p.Source = math.MaxUint64
+	}
+	return p
+}
+
 // isBefore reports whether the head of one input goes before that of an input declared earlier.
 func (t *Task) isBefore(input, other int) bool {
 	a, b := &t.queues[input], &t.queues[other]
 	switch {
 	case t.order != nil:
-		first, second := t.stampOf(input), t.stampOf(other)
-		return first.Compare(&second.Place) < 0
+		first, second := t.turnOf(input), t.turnOf(other)
+		return first.Compare(&second) < 0
 	case a.isLoading() != b.isLoading():
 		return a.isLoading()
 	case a.time != b.time:
@@ -154,9 +171,14 @@ func (t *Context) stamped(topic string, at int64, headers []Header) []Header {
 	if !slices.Contains(o.topics, topic) {
 		return headers
 	}
-	s := o.stamper.OfClock(at)
-	if t.rec.Input >= 0 {
+	var s order.Stamp
+	switch reached := max(t.streamTime, *t.nudged); {
+	case t.rec.Input >= 0:
 		s = o.stamper.OfRecord()
+	case t.task().isFuture(span.Sub(reached, t.env.Leeway)): // see stampOf
+		s = o.stamper.OfClock(at, order.Beginning)
+	default:
+		s = o.stamper.OfClock(at, reached)
 	}
 	s.Writer = t.Partition
 	if *o.setsBack > 0 {

@@ -95,9 +95,11 @@ func (t *Task) promiseOf(input int, permit *order.Permit, place int64) int64 {
 	switch {
 	case !in.IsSorted && q.len() == 0 && t.mostAtEnd(input) < place-slowProducer:
 		return -1
-	case !in.IsSorted || !q.started:
+	case t.halt.CutsLog && q.len() == 0 && t.AtLimit(input): // its next record may be earlier
+		return -1
+	case !in.IsSorted || !q.started: // its head is later, or its end is confirmed
 		return place
-	case !q.sorted.IsExact():
+	case !q.sorted.IsExact(): // a record that waits is older than its place
 		return -1
 	case permit != nil:
 		return min(place, permit.Holds[input])

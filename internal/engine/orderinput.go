@@ -83,6 +83,9 @@ func (q *queue) isLoading() bool {
 	return q.next < q.source.LoadEnd && q.len() > 0 && q.recs[q.head].Offset < q.source.LoadEnd
 }
 
+// placesSize is by how many bytes the cursor and the marks of writePlaces can grow.
+const placesSize = 80
+
 // writePlaces adds what startPlaces reads, and what frontiers go by.
 func (t *Task) writePlaces(input int, m *meta.Meta) {
 	q, in := &t.queues[input], t.Sub.Inputs[input]
@@ -247,6 +250,12 @@ func recordOf(offset int64, payload []byte) Record {
 		r.Headers[i] = Header{unsafe.String(unsafe.SliceData(key), len(key)), readNullable(&d)}
 	}
 	return r
+}
+
+func keyOf(payload []byte) []byte {
+	d := wire.Reader{Rest: payload}
+	d.Varint()
+	return readNullable(&d)
 }
 
 func appendNullable(b, field []byte) []byte {

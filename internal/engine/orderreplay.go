@@ -75,7 +75,7 @@ func (t *Task) OutOfOrder(input int) int64 {
 // have found that. Without Ordered, places only compare as isBefore does.
 func (t *Task) HeadPlace(input int) order.Place {
 	if t.order != nil {
-		return t.stampOf(input).Place
+		return t.turnOf(input)
 	}
 	q := &t.queues[input]
 	unread := order.Source{Time: order.Beginning, LoadEnd: q.source.LoadEnd}

@@ -23,6 +23,8 @@ type frontiers struct {
 	slowest        progress.Cause // of the frontier that the oldest round has
 	touchesSorted  bool           // see progress.Plan.TouchesSorted
 	commonPlace    int64          // see Halt.Levels
+	// The number of the last record that has waited for the frontier, and since when.
+	waitsFor, waitsSince int64
 }
 
 type round struct {
@@ -35,8 +37,11 @@ const (
 	mostRounds = 8
 	// askAhead is the time between two rounds while records still have a permit, in ms.
 	askAhead = 50
-	// promptFor is for how many ms a round is likely to end with the next commits upstream.
+	// promptFor is for how many ms a wait is likely to end with the next commits upstream.
 	promptFor = 300
+	// mostSought is how many bytes go to files in search of a record before the frontier. While a task
+	// upstream is down, all that the others write would.
+	mostSought = 64 << 20
 )
 
 // forgetSurveys is called when ends or limits have changed. o may be nil.
@@ -100,7 +105,11 @@ func (t *Task) MustFetch(input int, now int64) bool {
 		return true
 	}
 	w := t.waitForRecord(now)
-	return w.Reason == Unfetched && w.Input == input || w.Reason == Frontier && !t.knowsHead(input)
+	if w.Reason == Frontier {
+		_, inFiles := q.sorted.Bytes()
+		return !t.knowsHead(input) && inFiles < mostSought
+	}
+	return w.Reason == Unfetched && w.Input == input
 }
 
 // Slowest returns the partition for which the task waits if Wait says Frontier. It is zero before
@@ -119,7 +128,10 @@ func (t *Task) needsOfOrder(now int64, n *Needs) {
 	n.Survey.At = min(n.Survey.At, t.surveys.asked[0]+askAhead)
 	if t.waitForRecord(now).Reason == Frontier {
 		n.Survey.IsUrgent = true
-		n.IsPrompt = len(o.rounds) == 0 || now-o.rounds[0].at < promptFor
+		if o.waitsFor != t.processed+1 {
+			o.waitsFor, o.waitsSince = t.processed+1, now
+		}
+		n.IsPrompt = now-o.waitsSince < promptFor
 	}
 }
 
@@ -171,6 +183,9 @@ func (t *Task) permitOf(s *progress.Survey) (p order.Permit, ok bool) {
 		}
 		if in.IsSorted { // confirmEnds sees to the sources
 			p.Ends[i], p.Holds[i] = end, s.Hold(in)
+		}
+		if t.halt.CutsLog && s.HasCut() { // else windows would close over the records behind the limit
+			p.Holds[i] = -1
 		}
 	}
 	return p, true

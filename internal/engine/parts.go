@@ -198,7 +198,14 @@ func (t *Task) meta(input int) meta.Meta {
 }
 
 // MetaSize returns the length in bytes of the metadata that the next commit writes for an input.
-func (t *Task) MetaSize(input int) int { return len(t.meta(input).Encode()) }
+// With Ordered, it has the longest cursor and places, which are never left out.
+func (t *Task) MetaSize(input int) int {
+	m := t.meta(input)
+	if t.order != nil {
+		m.TransactionalID += strings.Repeat(" ", placesSize)
+	}
+	return len(m.Encode())
+}
 
 // listFormerParts returns formerParts as the next commit lists them.
 func (f *inputParts) listFormerParts() []meta.Part {

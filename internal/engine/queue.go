@@ -347,6 +347,10 @@ func (p presentQueue) Place() (input int, taken int64) {
 
 func (p presentQueue) Key(n int) ([]byte, bool) {
 	q := &p.t.queues[p.t.rec.Input]
+	if q.sorted != nil && n > 0 {
+		payload, ok := q.sorted.Peek(n)
+		return keyOf(payload), ok
+	}
 	if n >= q.len() {
 		return nil, false
 	}

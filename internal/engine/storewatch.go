@@ -7,6 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/witness"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/collection"
 	stored "github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -150,7 +151,12 @@ func (w *storeWatch) showsAtNode(x witness.Witness) (shows bool) {
 		return false
 	}
 	// The user's functions may fail for a row that they have never got. That must not stop the task.
-	defer func() { _ = recover() }()
+	defer func() {
+		p := recover()
+		if _, isBroken := p.(state.Broken); isBroken {
+			panic(p)
+		}
+	}()
 	key, err := w.Store.DecodeKey(x.Name)
 	if err != nil {
 		return false

@@ -237,7 +237,7 @@ func TestCallBlocksOnlyIfOneInputReachesStateBothWays(t *testing.T) {
 		"other input":         {func(_, asked, other callStream) { reduce(asked.Merge(other)) }, false},
 		"other table":         {func(_, asked, other callStream) { join(asked, other) }, false},
 		"both only read":      {func(in, asked, other callStream) { join(asked.Merge(in), other) }, false},
-		"one topic":           {func(in, asked, _ callStream) { asked.Merge(in).To(callTopic("out")) }, true},
+		"one topic":           {func(in, asked, _ callStream) { asked.Merge(in).To(callTopic("out")) }, false},
 		"two topics":          {func(in, asked, _ callStream) { asked.To(callTopic("x")); in.To(callTopic("y")) }, false},
 		"state beside it":     {func(in, _, _ callStream) { reduce(in) }, false},
 		"split":               {func(in, _, _ callStream) { reduce(callAskSome("some", in)) }, false},

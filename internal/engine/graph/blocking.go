@@ -46,11 +46,10 @@ func (n *Node) maySendSeveral() bool {
 }
 
 // sharesState reports whether the order in which two nodes get records can change state, or what is
-// read from it. They may be the same node. A topic is state too: its readers may keep the last
-// value of each key.
+// read from it. They may be the same node.
 func (f *Flow) sharesState(a, b *Node) bool {
 	if x, y := f.Output[a], f.Output[b]; x != nil && y != nil {
-		return x.Topic == y.Topic
+		return x.Topic == y.Topic && (x.Repartition || x.Linked || x.KeepsOrder)
 	}
 	return a == b && (a.WrittenStore != "" || a.IsProcessor) || a.DependsOn(b) || b.DependsOn(a)
 }
@@ -70,6 +69,7 @@ func (g *Graph) BlockingCalls() (all []Blocking) {
 // SharedSinks returns the sinks of all topics that get records both through the calls of a node and
 // beside them. isByKey is set if all their records follow from input records with the same keys,
 // and wait for nothing but calls. An input record can then overtake only the calls of its own key.
+// It is also set unless Output.KeepsOrder is worth the price of one call at a time.
 func (s *Sub) SharedSinks(call *Node) (sinks []*Node, isByKey bool) {
 	flow := NewFlow(Parents, s)
 	var sources []*Node
@@ -77,10 +77,12 @@ func (s *Sub) SharedSinks(call *Node) (sinks []*Node, isByKey bool) {
 		sources = append(sources, in.Node)
 	}
 	behind, beside := flow.Downstream(nil, call), flow.Downstream(func(n *Node) bool { return n == call }, sources...)
+	keepsOrder := false
 	for _, a := range s.Outputs {
 		for _, b := range s.Outputs {
 			if a.Topic == b.Topic && slices.Contains(behind, a.Node) && slices.Contains(beside, b.Node) {
 				sinks = append(sinks, a.Node, b.Node)
+				keepsOrder = keepsOrder || a.KeepsOrder
 			}
 		}
 	}
@@ -88,5 +90,5 @@ func (s *Sub) SharedSinks(call *Node) (sinks []*Node, isByKey bool) {
 		sendsLater := n.WrittenStore != "" || n.Holds != HoldsNothing
 		return n.Keys != SameKeys || sendsLater && n.Holds != UntilAnswer
 	}
-	return sinks, !slices.ContainsFunc(flow.Upstream(nil, sinks...), sendsOtherKeys)
+	return sinks, !keepsOrder || !slices.ContainsFunc(flow.Upstream(nil, sinks...), sendsOtherKeys)
 }

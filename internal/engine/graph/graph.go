@@ -137,6 +137,9 @@ type Output struct {
 	Node *Node
 	// Dynamic is set if each record names its topic. Name is then only the name of the sink.
 	Dynamic bool
+	// KeepsOrder is set if no record may overtake a call on its way to the topic, even if calls must
+	// block for that: the topic has the rows of a table, or the graph is Ordered.
+	KeepsOrder bool
 	// Linked is as in Input.
 	Linked bool
 }

@@ -16,6 +16,9 @@ type InputOrder struct {
 	// Rank orders the users' topics among records of the same time: tables first, and then by name.
 	Rank uint32
 	Load Load
+	// AwaitsLoad is set if AwaitsRows is for rows that are loaded first, and AwaitsOnlyLoad too if the
+	// stream waits for no later ones.
+	AwaitsLoad, AwaitsOnlyLoad bool
 	// IsSorted is set for a repartition topic of an Ordered graph, unless it closes a cycle of
 	// sub-topologies. There each record would wait for a round trip of the one before it.
 	IsSorted bool
@@ -93,6 +96,9 @@ func (g *Graph) PlanOrder() {
 		for _, in := range f.inputsAmong(x.table) {
 			in.HasRows = true
 		}
+	}
+	for _, out := range g.Outputs() {
+		out.KeepsOrder = g.IsOrdered || slices.ContainsFunc(out.Node.Parents, func(n *Node) bool { return n.Sends != Events })
 	}
 	g.rankSources()
 	if g.IsOrdered {
@@ -209,7 +215,8 @@ func (f *Flow) awaitLoad(x lookUp) {
 		table.AwaitedOrigins = origins
 		for _, stream := range f.inputsAmong(x.stream) {
 			if f.Sub[stream.Node] == f.Sub[x.node] && !stream.HasRows {
-				stream.AwaitsRows = true
+				stream.AwaitsOnlyLoad = stream.AwaitsOnlyLoad || !stream.AwaitsRows
+				stream.AwaitsRows, stream.AwaitsLoad = true, true
 			}
 		}
 	}

@@ -66,7 +66,8 @@ func (b *blocks) put(bytes []byte) (block, error) {
 		_, err = f.Write(bytes)
 	}
 	if err != nil {
-		return block{}, fmt.Errorf("write records that wait for earlier ones to a scratch file: %w", err)
+		return block{}, fmt.Errorf("write records that wait for earlier ones to a scratch file: %w; "+
+			"nothing is lost: give the disk room for the lag of the repartition topics, and start again", err)
 	}
 	x := block{file: f, at: f.size, size: len(bytes), sum: crc32.ChecksumIEEE(bytes)}
 	f.size += x.size

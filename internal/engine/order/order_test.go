@@ -183,3 +183,30 @@ func TestOldPermitNeedsLessFetching(t *testing.T) {
 		t.Errorf("%d permits are kept", len(ps.all))
 	}
 }
+
+func TestPeekShowsTheNextRecords(t *testing.T) {
+	q := NewQueue(t.TempDir())
+	for offset := range int64(600) {
+		writer := offset / 300
+		time := offset%300*2 + writer
+		must(t, q.Push(offset, stampAt(int32(writer), time), fmt.Append(nil, time)))
+	}
+	for i := range 600 {
+		if payload, ok := q.Peek(50); ok != (i < 550) || ok && string(payload) != fmt.Sprint(i+50) {
+			t.Fatalf("after %d records: %q, %v", i, payload, ok)
+		}
+		must(t, q.Pop())
+	}
+}
+
+func TestResultOfAClockHasItsOwnTime(t *testing.T) {
+	for _, c := range []struct{ cause, at, reached, want int64 }{
+		{10, 5, 10, 5}, {10, 50, 60, 50}, {10, 1000, 60, 60}, {Beginning, 50, 60, 50}, {Beginning + 9, 9, 9, Beginning + 9},
+	} {
+		var s Stamper
+		s.Begin(*stampAt(0, c.cause))
+		if got := s.OfClock(c.at, c.reached).Time; got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}

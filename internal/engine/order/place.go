@@ -127,6 +127,11 @@ func (s *Stamper) OfRecord() Stamp {
 	return out
 }
 
-// OfClock returns the stamp for a result of a clock. It is no later than the last record: a nudge
-// can take a clock far ahead, and the next records would have to be raised to there.
-func (s *Stamper) OfClock(at int64) Stamp { return Stamp{Place: Place{Time: min(s.cause.Time, at)}} }
+// OfClock returns the stamp for a result of a clock. It has the result's own time, but no later one
+// than the task has reached: the next records would have to be raised to there.
+func (s *Stamper) OfClock(at, reached int64) Stamp {
+	if isLoading := s.cause.Time > Beginning && s.cause.Time < 0; isLoading {
+		reached = s.cause.Time
+	}
+	return Stamp{Place: Place{Time: min(at, max(s.cause.Time, reached))}}
+}

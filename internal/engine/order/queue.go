@@ -21,6 +21,7 @@ type Queue struct {
 	first             int64  // the least offset of all records
 	count, inexact    int
 	blocks            blocks
+	peeked            [][]byte // see Peek
 }
 
 // NewQueue returns an empty queue that keeps scratch files in a directory. An empty name means that
@@ -137,6 +138,10 @@ func (q *Queue) Pop() error {
 		q.cursor.Last = r.head
 	}
 	q.count--
+	if len(q.peeked) > 0 {
+		q.peeked[0] = nil
+		q.peeked = q.peeked[1:]
+	}
 	if r.head.Flags&Inexact != 0 {
 		q.inexact--
 	}

@@ -71,10 +71,15 @@ func (r *run) readHead(b *blocks) (err error) {
 	default:
 		r.reading, r.writing = r.writing, r.writing[len(r.writing):]
 	}
+	before := len(r.reading)
+	r.decodeHead()
+	b.inMemory -= before - len(r.reading)
+	return nil
+}
+
+func (r *run) decodeHead() {
 	d := wire.Reader{Rest: r.reading}
 	r.head = Entry{Stamp: readStamp(&d), At: int64(d.Uvarint()), section: int64(d.Uvarint())}
 	r.payload = d.Counted()
-	b.inMemory -= len(r.reading) - len(d.Rest)
 	r.reading = d.Rest
-	return nil
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	onelog "github.com/kolkstreams/kolk/internal/engine/order"
+	logorder "github.com/kolkstreams/kolk/internal/engine/order"
 )
 
 // Frontier finds the least place that is still in flight to sorted topics: see package order. It is
@@ -43,7 +43,7 @@ func (f *Frontier) ofInput(s *Survey, n *graph.Node, waitsForSources bool) (m Ma
 	case in.Repartition && !in.IsSorted: // its records have no places
 		return m, true
 	case places == nil: // its topic is not known yet
-		return Mark{At: onelog.Beginning}, false
+		return Mark{At: logorder.Beginning}, false
 	case in.Repartition:
 		m, isFinal = f.At(s, n, waitsForSources)
 	case waitsForSources:
@@ -72,6 +72,7 @@ type places struct {
 	least   Mark     // also of those at their ends
 	delayed Mark     // the least time that a busy producer may have yet to deliver
 	latest  int64    // the latest place that was taken
+	hasCut  bool     // see Survey.HasCut
 }
 
 // placed is a partition with the least time that its next place can have.
@@ -81,11 +82,12 @@ type placed struct {
 }
 
 func placesOf(partitions []*Partition) *places {
-	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: onelog.Beginning}
+	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: logorder.Beginning}
 	for _, p := range partitions {
 		last, next := p.committedPlaces()
 		x.latest = max(x.latest, last)
 		if max(p.Next, 0) >= p.Limit || p.Input.Pattern != nil {
+			x.hasCut = x.hasCut || p.End != max(p.Next, 0)
 			continue
 		}
 		by := Cause{TopicPartition: p.TopicPartition}
@@ -106,7 +108,7 @@ func (p *Partition) committedPlaces() (last, next int64) {
 	}
 	last, ok := marks.Time(meta.PlaceMark)
 	if !ok { // its task has not committed with Ordered yet
-		return onelog.Beginning, onelog.Beginning
+		return logorder.Beginning, logorder.Beginning
 	}
 	if next, ok := marks.Time(meta.NextPlaceMark); ok {
 		return last, next
@@ -119,6 +121,16 @@ func (s *Survey) findPlaces() {
 	for n, partitions := range s.byInput {
 		s.places[n] = placesOf(partitions)
 	}
+}
+
+// HasCut reports whether a pause has stopped a partition before its end.
+func (s *Survey) HasCut() bool {
+	for _, x := range s.places {
+		if x.hasCut {
+			return true
+		}
+	}
+	return false
 }
 
 // Hold returns the time of the oldest result that timers upstream of a sorted topic may yet send
@@ -142,7 +154,7 @@ func (s *Survey) Hold(in *graph.Input) int64 {
 // LatestPlace returns the time of the latest place that was taken of the sources whose records meet
 // those of a sub-topology in sorted topics.
 func (s *Survey) LatestPlace(sub *graph.Sub) int64 {
-	latest := int64(onelog.Beginning)
+	latest := int64(logorder.Beginning)
 	for _, other := range s.plan.sortedWith(sub) {
 		for _, in := range other.Inputs {
 			if x := s.places[in.Node]; x != nil && !in.Repartition {

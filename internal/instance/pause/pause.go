@@ -212,6 +212,12 @@ func (o *Order) OwnsOutputs() bool {
 	return o.Role.IsLive && !slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Name == Cutover })
 }
 
+// CutsLog reports whether a user has chosen offsets. Those that commands choose leave no earlier
+// record unread.
+func (o *Order) CutsLog() bool {
+	return slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Holder == Operator && p.At != nil })
+}
+
 // Compares reports whether a verb of a dual run is waiting to compare what two versions hold.
 func (o *Order) Compares() bool {
 	return slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Holder == Cutover && p.At != nil })

@@ -88,6 +88,7 @@ func (t *Task) followOrder() (mustFetch bool) {
 	w := t.worker
 	p := &w.pausing
 	h := engine.Halt{Rests: w.isResting() || w.isCatchingUp || w.isAdvancing(), IsFrozen: w.isFrozen()}
+	h.CutsLog = p.order.CutsLog()
 	h.Levels = p.stage == pause.Draining && !p.stopsLoops
 	var goals map[string]int64
 	if w.isResting() {

@@ -108,7 +108,8 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 			slowest = fmt.Sprintf("%s/%d", by.Topic, by.Partition)
 		}
 		return "the task waits for earlier records of " + slowest + ", because the topology is Ordered",
-			"check whether that partition has a leader, and whether its task runs, is restoring or has much lag"
+			"check whether its task runs, is restoring or has much lag; if it keeps up, " +
+				"the clock of another producer is probably ahead, which Config.MaxAhead limits"
 	case engine.Unfetched:
 		return "the task waits for records of " + t.partitionName(w.Input) + " that the broker has not delivered",
 			"check whether the leader of the partition answers, and whether a quota slows the application down"

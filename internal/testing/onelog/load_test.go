@@ -94,3 +94,16 @@ func TestLoadedRowsMoveNoClockOfTheStream(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadThroughATopicIsAwaitedWithoutMaxIdle(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		w.send(rows, event{ID: "ann"})
+		w.send(in, event{ID: "ann", Kind: "order", At: w.at(-day)})
+		w.start(kolk.Config{MaxIdle: -1}, func(b *topology.Builder) {
+			customers := b.Table("customers", rows.LoadFirst().Repartitioned(), few)
+			kinds(b.Stream(in).JoinTable(customers, func(o, _ event) event { return o }))
+		})
+		w.Wait(2 * second)
+		w.expect("ann=order")
+	})
+}

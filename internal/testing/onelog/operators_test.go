@@ -108,15 +108,15 @@ func TestRecordsDoNotOvertakeALookUpOnTheWayToATopic(t *testing.T) {
 		secondID, want string
 	}{
 		"table without a store": {latestAddresses, "ann", "ann=Oslo ann=Bergen"},
-		"two sinks and new keys": {func(b *topology.Builder) {
+		"two sinks and new keys": {ordered(func(b *topology.Builder) {
 			lookedUp, rest := splitAddresses(b.Stream(in).SelectKey(byRef))
 			kinds(lookedUp)
 			kinds(rest)
-		}, "other", "ann=Oslo ann=Bergen"},
-		"one record on both paths": {func(b *topology.Builder) {
+		}), "other", "ann=Oslo ann=Bergen"},
+		"one record on both paths": {ordered(func(b *topology.Builder) {
 			s := b.Stream(in)
 			kinds(withTown(s).Merge(s))
-		}, "ann", "ann=Oslo ann=postcode ann=Oslo ann=Bergen"},
+		}), "ann", "ann=Oslo ann=postcode ann=Oslo ann=Bergen"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {

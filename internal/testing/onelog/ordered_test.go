@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func pricedOrders(b *topology.Builder) {
@@ -201,4 +202,46 @@ func TestTombstoneTakesItsPlaceAmongTheRows(t *testing.T) {
 			w.expect("tea=o1 at 0", "tea=o5 at 4")
 		})
 	}
+}
+
+func TestPauseAtAnOffsetClosesNoWindowOverItsBacklog(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		r := w.start(kolk.Config{CloseIdle: 10 * second}, ordered(func(b *topology.Builder) {
+			finals(b.Stream(in).GroupBy(byRef).Windowed(window.Tumbling(10 * second)).Count("n"))
+		}))
+		paused := make(chan error, 1)
+		go func() {
+			paused <- r.App.PauseAt(w.T.Context(), "test", map[string]map[int32]int64{"in": {0: 2, 1: 30}})
+		}()
+		w.Wait(5 * second)
+		var all []event
+		var records []*kgo.Record
+		for i := range 60 {
+			all = append(all, event{ID: keyIn("a", i%2, 2), Ref: "k", At: w.at(time.Duration(i)*second - hour)})
+			records = append(records, record(in, all[i]))
+		}
+		w.SendAtOnce(records...)
+		w.OK(<-paused)
+		w.OK(r.App.Resume(w.T.Context()))
+		w.Wait(30 * second)
+		w.expect(batchFinals(all, 10*second)...)
+	})
+}
+
+// The build before has left records in the repartition topic, and rows in theirs.
+func TestRecordsWithoutPlacesOvertakeNoRows(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.OK(w.start(kolk.Config{}, pricedOrders).Stop())
+		for i := range int64(3) {
+			w.send(rows, event{ID: "tea", N: i})
+			w.Wait(second)
+			r := record(in, event{ID: fmt.Sprint("o", i)})
+			r.Topic, r.Key = "app-by-ref-repartition", []byte("tea")
+			w.produce(r)
+			w.Wait(second)
+		}
+		w.start(kolk.Config{}, ordered(pricedOrders))
+		w.Wait(2 * second)
+		w.expect("tea=o0 at 0", "tea=o1 at 1", "tea=o2 at 2")
+	})
 }
