@@ -13,14 +13,14 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 // Ordered needs no topic or store. A deploy can add or remove it over existing state.
 func (b *Builder) Ordered() { b.isOrdered = true }
 
-// LoadFirst makes a table of the topic take the rows that are there at the application's first start
-// before any record of a stream, whatever their times. Later rows come in the order of time. Use it
-// if the table was filled after the events that are joined with it:
+// LoadFirst makes a table of the topic take the rows that are there at the application's first
+// start before any record of a stream, whatever their times. Later rows come in the order of time.
+// Use it if the table was filled after the events that are joined with it:
 //
 //	customers := b.Table("customers", topic.LoadFirst(), store.FiniteKeys(100_000))
 //
-// Old events then find the latest of these rows, and not the row of their time. Builder.Ordered does
-// this by itself if only the stream has TimedBy. Sinks and global tables ignore LoadFirst.
+// Old events then find the latest of these rows, and not the row of their time. Builder.Ordered
+// does this by itself if only the stream has TimedBy. Sinks and global tables ignore LoadFirst.
 //
 //go:noinline
 func (t Topic[K, V]) LoadFirst() Topic[K, V] {

@@ -22,8 +22,8 @@ type Halt struct {
 	Stopped []bool
 	// CutsLog is set if a user has chosen the Limits, so earlier records may lie behind them.
 	CutsLog bool
-	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of them
-	// has taken. The sorted topics can then drain without passing the frontier.
+	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of
+	// them has taken. The sorted topics can then drain without passing the frontier.
 	Levels bool
 	// Rests stops wall timers and nudges. Their time does not count afterwards.
 	Rests bool

@@ -81,8 +81,8 @@ func (t *Task) announce(input int) bool {
 	return false
 }
 
-// slowProducer is from how many ms on the delay of a source keeps limits back, so that its records do
-// not become late. A shorter one may be only the task's own wait for the frontier.
+// slowProducer is from how many ms on the delay of a source keeps limits back, so that its records
+// do not become late. A shorter one may be only the task's own wait for the frontier.
 const slowProducer = 1000
 
 // promiseOf returns the watermark that an input has when a record of some place may go; -1 if that

@@ -71,7 +71,8 @@ func (t *Task) permitFor(input int) (*order.Permit, Wait) {
 	return nil, Wait{Reason: Frontier, Until: Never}
 }
 
-// unfetched returns a sorted input that may have an earlier record before the end of a permit, or -1.
+// unfetched returns a sorted input that may have an earlier record before the end of a permit, or
+// -1.
 func (t *Task) unfetched(p *order.Permit) int {
 	for i := range t.queues {
 		q := &t.queues[i]

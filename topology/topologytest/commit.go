@@ -183,7 +183,8 @@ func (d *Driver) Crash() {
 	}
 }
 
-// runInOrder is run, with the surveys without which an Ordered topology passes no repartition topic.
+// runInOrder is run, with the surveys without which an Ordered topology passes no repartition
+// topic.
 func (d *Driver) runInOrder() {
 	d.run()
 	for d.graph.IsOrdered && d.survey() {

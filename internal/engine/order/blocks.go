@@ -21,8 +21,8 @@ var memoryLimit atomic.Int64
 // with few records. 0 ends the limit.
 func LimitMemory(bytes int) { memoryLimit.Store(int64(bytes)) }
 
-// blocks keeps the full blocks of a queue: in memory while there is room, and else in scratch files.
-// These need no recovery, since the topic has their records.
+// blocks keeps the full blocks of a queue: in memory while there is room, and else in scratch
+// files. These need no recovery, since the topic has their records.
 type blocks struct {
 	dir               string
 	most              int
@@ -77,8 +77,8 @@ func (b *blocks) put(bytes []byte) (block, error) {
 	return x, nil
 }
 
-// writable returns the file for the next block. A single file would grow for as long as the queue is
-// never empty.
+// writable returns the file for the next block. A single file would grow for as long as the queue
+// is never empty.
 func (b *blocks) writable() (*file, error) {
 	if n := len(b.files); n > 0 && b.files[n-1].size < max(leastFile, b.inFiles/4) {
 		return b.files[n-1], nil

@@ -53,8 +53,8 @@ func (q *Queue) First() int64 { return q.first }
 // IsExact reports whether no record is Inexact.
 func (q *Queue) IsExact() bool { return q.inexact == 0 }
 
-// HasAll reports whether there is a record of each of the writers 0 to n-1. No record that is yet to
-// be pushed then comes before the head.
+// HasAll reports whether there is a record of each of the writers 0 to n-1. No record that is yet
+// to be pushed then comes before the head.
 func (q *Queue) HasAll(n int) bool {
 	return len(q.writers) == n && len(q.heads) == n && q.stampless.count == 0
 }

@@ -7,8 +7,9 @@ package order
 type Source struct {
 	Time    int64 // of the last place that was taken
 	LoadEnd int64 // the first offset that is not loaded first
-	// Skew is the Kafka timestamp of the last record less its event time. A tombstone under TimedBy has
-	// only a timestamp, which goes less this. In an import, all later rows would wait behind it otherwise.
+	// Skew is the Kafka timestamp of the last record less its event time. A tombstone under TimedBy
+	// has only a timestamp, which goes less this. In an import, all later rows would wait behind it
+	// otherwise.
 	Skew int64
 }
 

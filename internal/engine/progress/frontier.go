@@ -13,8 +13,8 @@ import (
 // the least committed place of the partitions upstream that have unread records. It ignores holds,
 // so that no record waits for a clock.
 //
-// Like a Barrier, it counts only the records that the sources had at its first survey. Of many sparse
-// partitions, one always has a new record and an old place.
+// Like a Barrier, it counts only the records that the sources had at its first survey. Of many
+// sparse partitions, one always has a new record and an old place.
 type Frontier struct {
 	// ends has, by source node, the survey up to whose ends the partitions must be read. For a
 	// repartition topic, it is the first one after all upstream has been read that far.

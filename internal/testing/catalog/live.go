@@ -8,8 +8,8 @@ const liveEpoch = 946_684_860_000
 // LiveStart is the time of the wall clock at which the first burst of a live case is written.
 var LiveStart = time.UnixMilli(liveEpoch)
 
-// IsLive reports whether event times are just behind the wall clock. Each burst must then be written
-// at its moment, or all of them before the application starts.
+// IsLive reports whether event times are just behind the wall clock. Each burst must then be
+// written at its moment, or all of them before the application starts.
 func (c *Case) IsLive() bool { return c.isLive }
 
 // writeLive draws the bursts of producers that send all the time, each with a delay of its own. No
