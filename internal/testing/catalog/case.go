@@ -99,6 +99,8 @@ type Observed struct {
 	Drops   []Drop
 	// AtLeastOnce says that records may have been processed twice. Check is stricter without it.
 	AtLeastOnce bool
+	// EndedAt is the event time to which the end of the input has advanced, in ms; else 0.
+	EndedAt int64
 	// WasCutOver says that a cut-over has made throttled rows leave before their time.
 	WasCutOver bool
 	// Took is the time from the first start until the last burst was written. If faults have made

@@ -53,6 +53,7 @@ func (j *judge) judgeAll() error {
 type judge struct {
 	*Case
 	Observed
+	newest int64 // that of the case, or EndedAt
 	topics map[string][]Record
 	losses []Drop // that may explain a missing result
 	// mayHaveClosed is exception 2: CloseIdle may have been over before the last burst.
@@ -63,6 +64,7 @@ type judge struct {
 
 func (c *Case) newJudge(o Observed) *judge {
 	j := &judge{Case: c, Observed: o, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
+	j.newest = max(c.newest, o.EndedAt)
 	j.mayHaveClosed = c.CloseIdle > 0 && (!c.closesAll || o.Took >= c.CloseIdle)
 	j.mayHaveClosed = j.mayHaveClosed || o.WasUnsteady
 	for _, r := range o.Outputs {
@@ -134,7 +136,7 @@ func (j *judge) judgeNode(n *node) error {
 		}
 		f.seen = append(f.seen, x)
 	}
-	isDue := j.dueTest(n)
+	isDue := j.orAtEnd(n, j.dueTest(n))
 	errs := []error{j.judgeEvents(n, f, isDue), j.judgeRows(n, f, isDue)}
 	if j.reference != nil {
 		f.events[sent] = where(j.withSteps(n), isUpdate)

@@ -60,7 +60,8 @@ type run struct {
 	outputs    *reader
 	database   database
 	versions   versions
-	isUnjudged bool // see versions
+	isUnjudged bool  // see versions
+	endedAt    int64 // see catalog.Observed
 	wasCutOver atomic.Bool
 	wasReset   atomic.Bool
 	attempts   atomic.Int64  // 0 before the callers: see declareAttempts
@@ -152,6 +153,9 @@ func (s *run) run() (err error) {
 		s.stop("")
 		s.check(s.judgeStopped())
 		s.call(rand.New(rand.NewPCG(s.Seed, 1<<32)))
+	}
+	if s.endsInput() && s.ctx.Err() == nil {
+		s.check(s.endInput())
 	}
 	if s.ctx.Err() != nil {
 		s.tellHealth()
@@ -322,6 +326,9 @@ func (s *run) observed() catalog.Observed {
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})
+	}
+	if s.endedAt > 0 { // a killed run may have repeated results
+		o.EndedAt, o.AtLeastOnce = s.endedAt, s.Settings.AtLeastOnce
 	}
 	return o
 }

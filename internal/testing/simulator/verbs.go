@@ -77,13 +77,13 @@ func (s *run) execute(c *call) *call {
 	s.openCalls.Add(1)
 	defer s.openCalls.Add(-1)
 	config := s.config(c.application, c.name)
-	if c.verb == "savepoint catch-up" { // it runs an instance
+	if c.verb == "savepoint catch-up" || c.verb == untilEnd { // it runs an instance
 		s.observe(&config, &c.process)
 	}
 	if config.Kafka = append(config.Kafka, kgo.Dialer(c.dial)); s.IsVirtual {
 		config.Kafka = append(config.Kafka, kgo.WithHooks(&earlyID{isKilled: &c.isKilled, isOfVerb: true}))
 	}
-	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
+	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true, Setup: s.setUpUntilEnd(c),
 		Topology: func(*registry.Registry) (*topology.Topology, error) {
 			if c.judges() { // its functions cost no time
 				return s.Case.Build(catalog.Hooks{Flaw: c.flaw, Change: s.changeOf(c.version()),
@@ -129,7 +129,7 @@ const killed = 137
 // execute is the flag of the verbs that write.
 const execute = "execute"
 
-// writingVerbs returns the verbs that have the flag --execute.
+// writingVerbs returns the verbs that have the flag --execute, and untilEnd.
 func writingVerbs() (all []string) {
 	e := &verbs.Env{Service: verbs.Service{Topology: func(*registry.Registry) (*topology.Topology, error) {
 		return nil, errors.ErrUnsupported
@@ -139,7 +139,7 @@ func writingVerbs() (all []string) {
 			all = append(all, open[0].CommandPath())
 		}
 	}
-	return all
+	return append(all, untilEnd)
 }
 
 // command runs a verb that no fault reaches.

@@ -1,0 +1,88 @@
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk"
+)
+
+// untilEnd is the command with which some histories end, after their verdict.
+const untilEnd = "run --until-end"
+
+// endsInput reports whether the history ends so. CloseIdle would leave nothing to send. Corrections
+// and callers change the results.
+func (h *History) endsInput() bool {
+	return h.Seed%3 == 0 && h.Case.CloseIdle == 0 && !h.has(correctionMove) && !h.Settings.Callers
+}
+
+var eventTimeLine = regexp.MustCompile(`Event time is at (\S+Z)`)
+
+// endInput runs the command alone or beside the instances, maybe after a run that was killed. When
+// it exits, all results must be there.
+func (s *run) endInput() error {
+	r := rand.New(rand.NewPCG(s.Seed, 1<<33))
+	if r.IntN(2) == 0 {
+		s.stop(s.application())
+	}
+	if r.IntN(2) == 0 {
+		s.killUntilEnd(r.IntN(pick(r, 10, 60)))
+	}
+	c := s.execute(s.newCall(s.application(), untilEnd, "--allow-future"))
+	if err := c.err(); err != nil {
+		return err
+	}
+	s.stop("")
+	s.endedAt = s.Case.Oldest() // if the topology has no clock
+	if line := eventTimeLine.FindStringSubmatch(c.text); line != nil {
+		at, err := time.Parse(time.RFC3339Nano, line[1])
+		if err != nil {
+			return err
+		}
+		s.endedAt = at.UnixMilli()
+	}
+	_, err := s.read(s.outputs)
+	if err == nil {
+		err = s.judge()
+	}
+	if err == nil && s.has(sinkMove) {
+		err = s.checkSink()
+	}
+	if err != nil {
+		return fmt.Errorf("after %s: %w", untilEnd, err)
+	}
+	return nil
+}
+
+// killUntilEnd runs the command, and kills it after some writes.
+func (s *run) killUntilEnd(writes int) {
+	c := s.newCall(s.application(), untilEnd, "--allow-future")
+	c.dial = s.net.dialer(c.name)
+	s.net.add(time.Hour, fault{name: "killed batch job", host: c.name, keys: []kmsg.Key{kmsg.Produce, kmsg.EndTxn},
+		spares: writes, times: 1, isLost: true, then: func() {
+			s.tell("%s is killed", c.name)
+			c.isKilled.Store(true)
+			s.net.add(time.Hour, fault{name: "killed batch job", host: c.name, isDown: true})
+			c.cancel()
+		}})
+	s.execute(c)
+}
+
+// setUpUntilEnd gives the instance of the command the SQL sink that all others have.
+func (s *run) setUpUntilEnd(c *call) func(context.Context, *kolk.App) error {
+	return func(_ context.Context, a *kolk.App) error {
+		if c.verb == untilEnd && s.has(sinkMove) {
+			db := s.attachSink(a, &c.process)
+			s.background.Go(func() {
+				<-c.ended
+				db.Close()
+			})
+		}
+		return nil
+	}
+}
