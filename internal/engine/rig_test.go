@@ -16,8 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/sketch"
 )
 
-// rig is task 0 of a sketched sub-topology. Its records are only times, and these are its
-// operators:
+// rig is task 0 of a sketched sub-topology. Its records are only times, and these are its operators:
 //
 //	window    drops what is more than 10 ms behind its clock
 //	hold      sends a record once its clock is 30 ms past it, and drops one that is late for that
@@ -50,8 +49,7 @@ type failer interface {
 	Fatalf(string, ...any)
 }
 
-// newRig returns a rig for the last of some sub-topologies with "; " between them. Each has two
-// tasks.
+// newRig returns a rig for the last of some sub-topologies with "; " between them. Each has two tasks.
 func newRig(t failer, text string, change ...func(*rig)) *rig {
 	r := &rig{t: t, graph: sketch.Graph(strings.Split(text, "; ")...), now: 1000, upstream: -1,
 		upstreamEnd: engine.NoLimit}

@@ -155,8 +155,8 @@ func callTopology(t *testing.T, seed uint64) (top *topology.Topology, streams in
 		if i == asks {
 			op = callOperators[r.IntN(2)]
 		}
-		// Behind an operator that holds records, timers and expiry follow a limit. Records may be ahead
-		// of that with blocking calls too, so the order is not the same in every run.
+		// Behind an operator that holds records, timers and expiry follow a limit. Records may be ahead of that
+		// with blocking calls too, so the order is not the same in every run.
 		if isHeld[x] && slices.Contains([]string{"ttl", "timers", "every", "deletes"}, op.name) {
 			op = callOperators[0]
 		}

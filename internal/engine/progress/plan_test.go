@@ -19,8 +19,7 @@ type planned struct {
 	*graph.Graph
 }
 
-// plan returns the plan of some sub-topologies with "; " between them. With 0 tasks, they do not
-// race.
+// plan returns the plan of some sub-topologies with "; " between them. With 0 tasks, they do not race.
 func plan(text string, tasks int32) planned {
 	g := sketch.Graph(strings.Split(text, "; ")...)
 	if tasks == 0 {
@@ -230,8 +229,7 @@ func hadWatermark(g *graph.Graph, s *graph.Sub, tasks int32) bool {
 	return slices.ContainsFunc(graph.Walk(writers, s), func(x *graph.Sub) bool { return len(writers(x))*int(tasks) > 1 })
 }
 
-// If the plan says yes in vain, a rollback loses windows. If it says no, a rolling deploy drops
-// records.
+// If the plan says yes in vain, a rollback loses windows. If it says no, a rolling deploy drops records.
 func TestHadWatermarkFollowsTheRuleOfTheRelease(t *testing.T) {
 	check := func(t interface{ Fatalf(string, ...any) }, text string, tasks int32) {
 		p := plan(text, tasks)

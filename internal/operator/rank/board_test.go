@@ -195,8 +195,7 @@ func TestTallyScansAnEmptyGroupOnce(t *testing.T) {
 	}
 }
 
-// The commit has ended after the second row got the member m, but before the number of m was
-// written.
+// The commit has ended after the second row got the member m, but before the number of m was written.
 func TestTallyKeepsAMemberWhoseOldNumberExpires(t *testing.T) {
 	tally := &Tally{Rows: changelog{}.restore(t), Expires: true, Stamp: NewStamp(true)}
 	tally.Seek([]byte("key"), 0)
