@@ -159,6 +159,8 @@ func (t *Task) moveClocks(at, next int64) {
 		if !o.moveTo(min(at, o.reach(-1), x.endOfStep())) {
 			continue
 		}
+		// The hold of sliced windows moves with their clock, even if nothing is due.
+		t.limits.hasOldHolds = t.limits.followsHolds
 		if t.hasUncommitted = true; at != Never && x.Run != nil {
 			t.setTimerRec(o.Now())
 			if x.run(); t.steps.isUnfinished {

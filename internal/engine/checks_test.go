@@ -108,3 +108,10 @@ func TestLimitFollowsACorrectionThatEndsAHold(t *testing.T) {
 	r.run()
 	r.expect("afterwards", "!out 80, !out 80")
 }
+
+func TestLimitFollowsAHoldThatMovesWithItsClock(t *testing.T) {
+	r := newRig(t, "a > @r; r > final > hold > !out, r > hold")
+	r.take(100, 200)
+	r.watermark(150)
+	r.expect("at the watermark", "!out 100")
+}

@@ -23,6 +23,7 @@ import (
 //	timer     passes its records on, and sends its time every 100 ms
 //	process   sends a record from a keyed timer, 30 ms later
 //	call      sends a record once the test has let it
+//	final     sends nothing, and has the time of its clock as its hold
 //	odd       passes only odd times on
 type rig struct {
 	*engine.Task
@@ -234,6 +235,10 @@ func (r *rig) operator(t *engine.Context, n *graph.Node, next func(int64)) func(
 		due := q.due()
 		t.AddKeyedTimers(n, engine.KeyedTimers, n.Name, &due, func() error { q.pop(); due = q.due(); return nil }, nil)
 		return func(at int64) { q.push(at); due = q.due() }
+	case kind == "final":
+		clock := t.Time(n.Name, ":time")
+		t.AddItem(engine.Item{Node: n, Time: clock, Hold: clock.Now})
+		return func(at int64) { clock.Observe(at) }
 	case kind == "call":
 		t.AddCaller(n, q)
 		return func(at int64) { r.held[n.Name] = append(r.held[n.Name], at) }
