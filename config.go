@@ -118,6 +118,9 @@ type Config struct {
 	// MaxIdle is also how long a partition at its end holds watermarks back, and the least time
 	// before a clock without records is nudged: see docs/event-time.md.
 	//
+	// With topology.Builder.Ordered, a record may wait this long at each repartition topic for
+	// partitions that are behind or empty. There, -1 counts as zero.
+	//
 	// MaxIdle is like max.task.idle.ms of Kafka Streams. There, time in which no input had records
 	// counts too.
 	MaxIdle time.Duration
@@ -153,6 +156,10 @@ type Config struct {
 	// The new stream time is committed. So closed windows stay closed after a restart or a move. Time
 	// in which the task does not run does not count. An application that was down for a day first
 	// reads the records of that day.
+	//
+	// Idle time counts from the last record that was not older than its partition, and that the
+	// source did not drop. It is committed every 10 seconds while a result waits. After a restart, it
+	// continues from there once the partitions have been idle for CloseIdle again.
 	//
 	// Results then depend on when records come: if the same input is read again, other windows may
 	// have closed.

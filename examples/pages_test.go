@@ -49,13 +49,10 @@ var _ = func(visits topology.Stream[string, string]) {
 		Count("views", store.FiniteKeys(100_000))
 }
 
-type Payment struct{ Account string }
-
-var _ = func(payments topology.Stream[string, Payment]) {
-	payments.
-		SelectKey(func(_ string, p Payment) string { return p.Account }).
-		InOrder("payments-in-order", time.Minute).
-		ToTable("last-payment", store.FiniteKeys(100_000))
+var _ = func() {
+	type Customer = string
+	customers := topology.JSONTopic[Customer]("customers").LoadFirst()
+	_ = customers
 }
 
 var _ = func(reg *registry.Registry) {

@@ -16,10 +16,12 @@ import (
 //
 // These timers are state: they survive aborts, crashes and moves, and fire in the transaction that
 // deletes them. They fire in the order of their times. With StreamTime, a timer fires before the
-// record that moves stream time to it or past it. Behind a repartition topic, or an operator that
-// holds records back, stream time follows a watermark, so later records may come first. Windows
-// downstream wait for such a timer. If f fails, the policy of the processor decides, and Skip drops
-// the timer.
+// record that moves stream time to it or past it. Downstream of a repartition topic, that needs
+// topology.Builder.Ordered. Without it, or downstream of an operator other than InOrder that holds
+// records back, later records may come first. Windows downstream wait for such a timer. With
+// WallTime, timers wait after a start or pause until the backlog is processed.
+//
+// If f fails, the policy of the processor decides, and Skip drops the timer.
 func (c *base) Timers[K comparable](
 	h store.TimersHandle[K], clock Clock, f func(key K, name string, at time.Time) error,
 ) *store.Timers[K] {

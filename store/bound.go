@@ -21,9 +21,10 @@ type Bound struct {
 // for an entry that is already older than d when it is written. It reaches the changelog, and the
 // operators that follow a table.
 //
-// Behind a repartition topic, or an operator that holds records back, a record may be far ahead of
-// stream time. A join does not find a row that has expired at the record's own time. But aggregates
-// and processors still find the entry, because earlier records may yet come and keep it alive.
+// Downstream of a repartition topic, use topology.Builder.Ordered, so that entries expire before
+// later records come. Without it, or downstream of an operator other than InOrder that holds
+// records back, a record may be far ahead of stream time. A join then does not find a row that has
+// expired at the record's own time, but aggregates and processors still find the entry.
 //
 // d is counted in whole milliseconds and is at least one. Build rejects a TTL for global tables and
 // together with SourceIsChangelog.

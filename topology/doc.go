@@ -82,7 +82,9 @@
 // in its partition. Stream time waits while earlier records may still come: from a slower partition
 // behind a repartition topic, by a slower path, or from an operator that holds them back. So a
 // grace only has to cover how far records are out of order within one partition of the input.
-// docs/event-time.md has this guarantee and its exceptions.
+//
+// Joins with tables, TTLs and timers also depend on the order of records. Builder.Ordered gives
+// them that of one log. docs/event-time.md has this guarantee, its price and its exceptions.
 //
 // Stream time is committed with the offsets. A restart or a move to another instance does not
 // change it. So the same records in the same order give the same results, if none is behind
@@ -91,8 +93,8 @@
 // While an operator gets no records, its stream time stands still. The last windows stay open, and
 // unmatched records and partial matches wait. If the operator is behind a repartition topic, or
 // another one waits for it, it is nudged after 10 seconds: it catches up with the records of other
-// partitions and paths. In a test, send a later record to the same partition. In an application,
-// kolk.Config.CloseIdle lets stream time go on without any records.
+// partitions and paths. With Ordered, every operator is. In a test, call the driver's End. In an
+// application, kolk.Config.CloseIdle lets stream time go on without any records.
 //
 // # Windows
 //

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// InOrder sorts the records of a stream by event time. Use it before operators whose results depend
-// on the order of records: ToTable, Sequence, Deduplicate, joins with tables, and some functions of
-// Reduce and Aggregate. Behind a repartition topic the order otherwise depends on how fast each
-// partition before the topic was read.
+// InOrder sorts the records of a stream by event time. Use it if records are out of order within
+// their input partition, before operators that depend on order: ToTable, Sequence, Deduplicate,
+// keyed timers, and some functions of Reduce and Aggregate. For the order among partitions, and for
+// joins with tables, use Builder.Ordered, which needs no store.
 //
 // Each record waits until stream time is wait past its event time. Set wait to the time by which
 // records may be out of order within their own partition, or to zero. A record that is later than

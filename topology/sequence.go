@@ -143,6 +143,7 @@ func (s Stream[K, V]) Sequence[R any](
 // than d away from it, and waits for stream time. It ends sooner only if its key has MaxPartial of
 // them, and such a record begins another. If the pattern ends with ThenNot, the oldest is then
 // given up and counted as processor.Overflow, because a slower partition may yet forbid its match.
+// Builder.Ordered prevents this for repartition topics.
 //
 // # After a match
 //

@@ -8,9 +8,10 @@ import (
 // JoinTable joins each record with the row that its key has in the table at this moment. A record
 // that finds no row is dropped and counted as "no_row". Records with a null key or value are
 // dropped and counted as "null_key" and "null_value". Updates of the table send nothing. A stream
-// whose keys were changed must go through Repartition first.
+// whose keys were changed must go through Repartition first. Then use Builder.Ordered, or the
+// records of a backlog may find later rows than those of their time.
 //
-// If the row may come after the record, use JoinTableWithin.
+// If the row may come after the record, use JoinTableWithin, or Topic.LoadFirst.
 func (s Stream[K, V]) JoinTable[V2, R any](t Table[K, V2], f func(V, V2) R, opts ...LookupOption) Stream[K, R] {
 	if s.s == nil {
 		return Stream[K, R]{}

@@ -34,6 +34,7 @@ var (
 
 func enrich() (*topology.Topology, error) {
 	b := topology.New()
+	b.Ordered() // a click gets the profile of its time, also in a backlog
 	known := b.Table("profiles", profiles, store.FiniteKeys(200_000))
 	b.Stream(clicks).
 		SelectKey(func(_ string, c click) string { return c.User }).

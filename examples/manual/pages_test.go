@@ -32,7 +32,7 @@ func TestPagesBeginWithTheirExampleAndEndOnLimits(t *testing.T) {
 	}
 	for _, e := range examples {
 		t.Run(e[1], func(t *testing.T) {
-			page := read(t, "../../docs/"+e[1]+".md")
+			page := read(t, "../../docs/"+strings.ReplaceAll(e[1], "_", "-")+".md")
 			program, output := indent.ReplaceAllString(e[2], ""), comment.ReplaceAllString(e[3], "")
 			want := "```go\n" + program + "```\n\n```text\n" + output + "```\n"
 			if opening, _, _ := strings.Cut(page, "\n## "); !strings.Contains(opening, want) {

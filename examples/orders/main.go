@@ -36,6 +36,7 @@ var (
 
 func withCustomers() (*topology.Topology, error) {
 	b := topology.New()
+	b.Ordered() // an order gets the customer of its time, also in a backlog
 	table := b.Table("customers", customers, store.FiniteKeys(100_000))
 	b.Stream(orders).
 		SelectKey(func(_ string, o order) string { return o.Customer }).

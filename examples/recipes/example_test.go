@@ -26,6 +26,7 @@ var scans = topology.JSONTopic[scan]("scans").TimedBy(func(_ string, s scan) tim
 func builder() *topology.Builder {
 	b := topology.New()
 	b.DefaultJSON()
+	b.Ordered()
 	return b
 }
 

@@ -73,6 +73,7 @@ func add(sum, cents int64) int64 { return sum + cents }
 // shop returns the topology, and the store with the total of each customer.
 func shop() (*topology.Topology, store.KeyValueHandle[string, int64], error) {
 	b := topology.New()
+	b.Ordered() // an order counts for the region of its time, also in a backlog
 	placed := b.Stream(orders)
 	placed.
 		LeftJoin("paid-orders", b.Stream(payments), window.Following(30*time.Minute).Grace(time.Minute), open).

@@ -27,6 +27,7 @@ var (
 func build() (*topology.Topology, error) {
 	b := topology.New()
 	b.DefaultJSON()
+	b.Ordered()
 	byShop := b.Stream(orders).
 		Deduplicate("seen", 24*time.Hour, func(id string, _ order) string { return id }).
 		SelectKey(func(_ string, o order) string { return o.Shop }).

@@ -24,6 +24,6 @@ func TestHourSurvivesALostDisk(t *testing.T) {
 	in.Send("b", order{"mill", 500, nine.Add(time.Minute)})
 	out.None()
 
-	in.Send("c", order{"dock", 100, nine.Add(65 * time.Minute)})
+	d.End() // closes the hour
 	out.Next(window.Of("Delft", nine, nine.Add(time.Hour)), revenue{2, 800})
 }

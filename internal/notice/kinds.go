@@ -117,7 +117,7 @@ var (
 	// entry after its TTL, or has canceled a timer that was due. kolk checks a sample of the keys.
 	// The notice stays until the next start.
 	// Subject: `order at operator price (main.go:31)`
-	// See: event-time.md
+	// See: event-time.md#the-notice-order
 	Order = define("order", Info)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track

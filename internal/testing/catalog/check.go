@@ -56,7 +56,7 @@ type judge struct {
 	newest int64 // that of the case, or EndedAt
 	topics map[string][]Record
 	losses []Drop // that may explain a missing result
-	// mayHaveClosed is exception 2: CloseIdle may have been over before the last burst.
+	// mayHaveClosed is set if CloseIdle may have been over before the last burst.
 	mayHaveClosed bool
 	facts         []facts    // by node
 	reference     *reference // nil unless it is what is judged

@@ -46,7 +46,7 @@ type node struct {
 	isForeign  bool  // its records are where librdkafka has put them
 	isOrdered  bool  // the last topic of results before it shows the order in which a key's records come
 	isExposed  bool  // to an exception of the guarantee that follows from the topology or the settings
-	getsOld    bool  // exception 1: a source before it has records with more lag than it admits
+	getsOld    bool  // a source before it has records with more lag than it admits
 	keepsTimes bool  // each record that it gets has the time of the input record that it is made of
 	isRemote   bool  // a topic is before it
 	hasWriters bool  // that topic has several writers, so its clock has a limit
