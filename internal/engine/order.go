@@ -84,7 +84,7 @@ func (t *Task) stampOf(input int) order.Stamp {
 	at, offset := q.time, q.recs[q.head].Offset
 	var flags order.Flags
 	if q.hasOtherClock {
-		at, flags = max(at-q.source.Skew, 0), order.Inexact
+		at, flags = max(at-q.source.Skew, 0), order.OtherClock
 	}
 	// One record of next year would put its partition last for a year, and take all clocks there.
 	if at > q.source.Time && t.isFuture(span.Sub(at, t.env.Leeway)) {
@@ -98,7 +98,7 @@ func (t *Task) stampOf(input int) order.Stamp {
 func (t *Task) nextPlace(input int) int64 {
 	q := &t.queues[input]
 	if q.known && !t.Sub.Inputs[input].Repartition {
-		if s := t.stampOf(input); s.Flags&order.Inexact == 0 {
+		if s := t.stampOf(input); s.IsWatermark() {
 			return s.Time
 		}
 	}
@@ -143,7 +143,7 @@ func (t *Task) notePlace(input int) {
 	for _, x := range t.agenda.span(Expiry, PeriodicTimers) {
 		x.runs = 0
 	}
-	if s.Flags&order.Inexact != 0 {
+	if !s.IsWatermark() {
 		return
 	}
 	o.latest = max(o.latest, s.Time)

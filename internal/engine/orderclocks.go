@@ -48,7 +48,7 @@ func (t *Task) announce(input int) bool {
 		*o.setsBack = 1
 	}
 	isDone := input == o.lastInput && s.Time == o.lastTime
-	if isDone || len(o.led[input]) == 0 || s.Flags&order.Inexact != 0 {
+	if isDone || len(o.led[input]) == 0 || !s.IsWatermark() {
 		return false
 	}
 	var permit *order.Permit

@@ -87,7 +87,9 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	t.noteQuiet(now)
 	n.StopsRecords = t.needsEnds(now)
 	n.Ends.IsUrgent = n.StopsRecords
-	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil || t.returnBarriers() != nil
+	// This begins the round. Without one, a task that needs a new limit too would wait for ever.
+	round := t.rowRound()
+	n.Survey.IsUrgent = t.needsAheadLimit() || round != nil || t.returnBarriers() != nil
 	n.Survey.IsUrgent = n.Survey.IsUrgent || t.ending.round != nil
 	if t.order != nil {
 		t.needsOfOrder(now, &n)

@@ -78,13 +78,18 @@ type Flags uint8
 
 // The flags. Results inherit them.
 const (
-	// Inexact is set if the record is out of order, or its time is of another clock. Its place then
-	// is no watermark.
+	// Inexact is set if the record is out of order. While it waits, no place is a watermark.
 	Inexact Flags = 1 << iota
 	// SetBack is set if user code upstream gives records earlier times. A clock at the place would
 	// find them all late.
 	SetBack
+	// OtherClock is set if the time is only estimated: see Source.Skew. The places of the records
+	// before it are still watermarks.
+	OtherClock
 )
+
+// IsWatermark reports whether clocks may go to the time of a place with these flags.
+func (f Flags) IsWatermark() bool { return f&(Inexact|OtherClock) == 0 }
 
 // Append appends the value of the Header. The time does not go by the timestamp of the record,
 // which a broker may replace.

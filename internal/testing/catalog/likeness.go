@@ -68,7 +68,8 @@ func (j *judge) ignoresOrder(n *node, ref *reference) bool {
 		return false
 	}
 	takesUpdates := n.in[0].isTable() && n.name != "WindowTable.Final"
-	readsState := n.has(looksUp|bounded) || n.out == aWindowRanking || n.in[0] == aGroupedWindowTable ||
+	readsState := n.has(looksUp|bounded) ||
+		slices.Contains(kinds{aRanking, aWindowRanking, aGroupedWindowTable}, n.in[0]) ||
 		slices.Contains([]string{"Stream.Deduplicate", "Stream.Sequence", "Windowed.CountDistinct"}, n.name) ||
 		slices.ContainsFunc([]string{"time-outs", "store with a TTL", "Every", "MaxLength"}, n.uses)
 	return !takesUpdates && !readsState &&

@@ -100,3 +100,41 @@ func TestCatchUpReadsGlobalTablesFirst(t *testing.T) {
 	d.CatchUp()
 	d.Output(loneResults).Next("ann", "row")
 }
+
+func TestTombstoneThatWaitsInATopicStopsNoClock(t *testing.T) {
+	start := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	timed := loneRows.TimedBy(func(_, after string) time.Time {
+		d, _ := time.ParseDuration(after)
+		return start.Add(d)
+	}).Repartitioned(topology.Partitions(1))
+	top := loneTopology(t, func(b *topology.Builder) { b.Table("rows", timed, store.TTL(8*time.Second)).To(loneResults) })
+	for seed := range uint64(10) {
+		d := topologytest.New(t, top, topologytest.Partitions(2), topologytest.RandomSpeeds(seed))
+		in, out := d.Input(timed), d.Output(loneResults)
+		in.Send("ann", "0s")
+		in.Send("ann", "30s")
+		in.SendNull("ann")
+		d.CatchUp()
+		out.Next("ann", "0s")
+		out.NextDeleted("ann")
+		out.Next("ann", "30s")
+	}
+}
+
+func TestStreamThatIsAheadStillAsksForItsRows(t *testing.T) {
+	b := topology.New()
+	rows := b.Table("rows", loneRows.Repartitioned(topology.Partitions(1)), store.FiniteKeys(9))
+	joined := b.Stream(loneEvents).JoinTable(rows, loneRow)
+	joined.To(loneResults)
+	joined.Repartition("moved").GroupByKey().Count("counts", store.TTL(time.Minute))
+	top, err := b.Build()
+	for seed := range uint64(20) {
+		d := topologytest.Must(top, err, topologytest.RandomSpeeds(seed))
+		d.Input(loneRows).Send("ann", "row")
+		d.Input(loneEvents).Send("ann", "order")
+		d.CatchUp()
+		if got := d.Output(loneResults).Take(); len(got) != 1 {
+			t.Errorf("seed %d: got %v", seed, got)
+		}
+	}
+}
