@@ -139,6 +139,9 @@ func (c *base) failTypes(name string) {
 // multiples of d since 1970. If stream time jumps over several of them, f is called once. While no
 // records arrive, these timers stand still, until a nudge or kolk.Config.CloseIdle moves stream
 // time: see docs/event-time.md.
+//
+// With topology.Builder.Ordered, f is called at each multiple, before the record that passes it.
+// Multiples may be skipped only after 32 calls without a record of the task.
 func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *Timer {
 	t := engine.TaskOf(&c.contextNode)
 	clock := engine.PeriodicTimers

@@ -39,6 +39,7 @@ func (s Stream[K, V]) JoinTableWithin[V2, R any](
 // Records with a null key are kept too, and do not wait. f may keep the pointer: it points to a
 // copy.
 //
+// With Builder.Ordered, rows always move stream time, unless the table is loaded first.
 // Behind a repartition topic, records whose time is over leave in the order of their event times.
 func (s Stream[K, V]) LeftJoinTableWithin[V2, R any](
 	name string, t Table[K, V2], wait time.Duration, f func(V, *V2) R, opts ...LookupOption,

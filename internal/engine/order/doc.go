@@ -7,8 +7,8 @@
 //  1. Each record has a [Place]: the trusted time of its source partition, the source, the offset.
 //     So a record with lag stays behind its predecessor.
 //  2. The place travels in a header of repartition topics: see [Stamp]. Results inherit it, and
-//     those of a clock take their own time. The records of one writer keep their order, so a removal
-//     cannot overtake its addition. The reader raises a place that goes back.
+//     those of a clock take their own time. The records of one writer keep their order, so a
+//     removal cannot overtake its addition. The reader raises a place that goes back.
 //  3. A task takes the least place of all its inputs, once a [Permit] shows that no earlier one is
 //     in flight. A record never waits for a clock.
 //  4. Before a record, the clocks that its input leads go to its place. So timers and expiry come
