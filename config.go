@@ -157,9 +157,11 @@ type Config struct {
 	// in which the task does not run does not count. An application that was down for a day first
 	// reads the records of that day.
 	//
-	// Idle time counts from the last record that was not older than its partition, and that the
-	// source did not drop. It is committed every 10 seconds while a result waits. After a restart, it
-	// continues from there once the partitions have been idle for CloseIdle again.
+	// Idle time counts from the last record that may have been in time. Records that the source drops
+	// do not restart it. Nor do those that are further behind their partition than the topology's
+	// longest grace, retention or TTL, plus its waits. Idle time is committed every 10 seconds while a
+	// result waits. After a restart, it continues from there once the partitions have been idle for
+	// CloseIdle again.
 	//
 	// Results then depend on when records come: if the same input is read again, other windows may
 	// have closed.

@@ -188,6 +188,9 @@ func (t *Task) runItems(items []*Item, wall int64) {
 
 // clockOf returns the time by which runItems runs an item.
 func (t *Task) clockOf(x *Item) int64 {
+	if x.kind == KeyedWallTimers {
+		return min(t.steps.now, t.latestWallTimer())
+	}
 	if x.Time == nil {
 		return t.steps.now
 	}

@@ -12,6 +12,8 @@ type Delayed struct {
 	// By has the operator whose hold keeps the clock back. It is zero if nothing does, and the
 	// operator only waits for its own next record.
 	By progress.Cause
+	// Lag is set if nudges stay back by so many ms: see clockLag.
+	Lag int64
 }
 
 // manyPeriods is for how many windows or TTLs a hold must delay a result for that to be Delayed.
@@ -31,6 +33,8 @@ func (t *Task) DelayedResults() (all []Delayed, err error) {
 			continue
 		}
 		if d, ok := t.heldResult(x); ok {
+			all = append(all, d)
+		} else if d, ok := t.laggingResult(x); ok {
 			all = append(all, d)
 		} else if d, ok := t.overdueResult(x); ok {
 			all = append(all, d)
@@ -65,6 +69,16 @@ func (t *Task) periodOf(x *Item) int64 {
 		return t.Sub.Stores[slot].Ends(0)
 	}
 	return otherPeriod
+}
+
+// laggingResult reports whether the lag of its newest record keeps a nudge from an item.
+func (t *Task) laggingResult(x *Item) (d Delayed, ok bool) {
+	g := x.Time.gate
+	if !g.isStanding || *g.lag.ms <= 0 {
+		return d, false
+	}
+	d = Delayed{Node: x.Node, Due: t.nudgeableAt(x), Passed: min(g.sources, t.pastOf(g, g.sources)), Lag: *g.lag.ms}
+	return d, g.ceiling < d.Due && d.Due <= d.Passed
 }
 
 // overdueResult reports whether the task's own partitions have passed the result of an operator

@@ -7,18 +7,53 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-// After a restart, an abort or a pause, keyed timers of the wall clock may be overdue while the
-// records that cancel them are still unread. So those timers wait:
+// After a restart, an abort, an outage or a pause, keyed timers of the wall clock may be overdue
+// while the records that cancel them are still unread. The backlog itself may set such timers. So
+// they wait:
 //
 //  1. A barrier shows that the tasks upstream have processed their backlog.
 //  2. The task reads its inputs up to the ends of that survey.
 //
 // Later records do not extend the wait. Nothing is stored: a new owner begins with step 1.
+//
+// Another interruption does not restart the wait, or timers would never fire in a task that lags.
+// The wait then releases only the timers that were due at its start, and a second one follows.
 
 // backlog is the state of that wait. The zero value waits for nothing.
 type backlog struct {
-	barrier *progress.Barrier // nil if nothing waits
-	ends    []int64           // by input; nil in step 1
+	barrier    *progress.Barrier // nil if nothing waits
+	ends       []int64           // by input; nil in step 1
+	since      int64             // the wall clock at the start of the wait, in ms
+	released   int64             // an earlier wait has covered the timers up to this time
+	mustRepeat bool              // the task was interrupted again
+}
+
+// begin starts a wait at a time of the wall clock, or asks for one after the present one.
+func (b *backlog) begin(barrier *progress.Barrier, wall int64) {
+	if b.barrier != nil {
+		b.mustRepeat = true
+		return
+	}
+	b.barrier, b.since = barrier, wall
+}
+
+// finish ends a wait whose backlog is read, and reports whether another must begin.
+func (b *backlog) finish() (mustRepeat bool) {
+	mustRepeat = b.mustRepeat
+	*b = backlog{released: max(b.released, b.since)}
+	return mustRepeat
+}
+
+// latest returns the time of the latest timer that may fire, or Never. next is as for isRead.
+// nextInPause is the same, but returns NoLimit for an input that a pause lets go no further.
+func (b *backlog) latest(next, nextInPause func(input int) int64) int64 {
+	switch {
+	case b.isRead(next) && !b.mustRepeat:
+		return Never
+	case b.isRead(nextInPause):
+		return b.since
+	}
+	return b.released
 }
 
 // noteEnds takes the ends of a survey that the barrier has passed.
@@ -41,18 +76,28 @@ func (b *backlog) isRead(next func(input int) int64) bool {
 	return b.barrier == nil || b.ends != nil
 }
 
-// awaitBacklog begins the wait, if the task has such timers.
+// awaitBacklog begins the wait, if the task can have such timers.
 func (t *Task) awaitBacklog() {
-	t.backlog = backlog{}
 	mayWait := t.env.HasOldEnds && t.env.MaxIdle >= 0
-	if mayWait && firstDue(t.agenda.of(KeyedWallTimers)) != Never {
-		t.backlog.barrier = t.env.Plan.Upstream(t.Sub)
+	if mayWait && len(t.agenda.of(KeyedWallTimers)) > 0 {
+		t.backlog.begin(t.env.Plan.Upstream(t.Sub), t.env.Wall())
 	}
+}
+
+// latestWallTimer returns the time of the latest keyed wall timer that may fire, or Never.
+func (t *Task) latestWallTimer() int64 {
+	return t.backlog.latest(t.Next, func(input int) int64 {
+		// Offsets that a user has chosen may leave much of the backlog unread.
+		if t.AtLimit(input) && t.queues[input].len() == 0 && !t.halt.CutsLog {
+			return NoLimit
+		}
+		return t.Next(input)
+	})
 }
 
 // wallItems returns the items of the wall clock that may run.
 func (t *Task) wallItems() []*Item {
-	if !t.backlog.isRead(t.Next) {
+	if firstDue(t.agenda.of(KeyedWallTimers)) > t.latestWallTimer() {
 		return t.agenda.of(PeriodicWallTimers)
 	}
 	return t.agenda.onWall()
@@ -61,8 +106,11 @@ func (t *Task) wallItems() []*Item {
 // needsOfBacklog asks for surveys until the wait is over.
 func (t *Task) needsOfBacklog(n *Needs) {
 	if t.backlog.isRead(t.Next) {
-		t.backlog = backlog{}
-		return
+		mustRepeat := t.backlog.finish()
+		if !mustRepeat {
+			return
+		}
+		t.awaitBacklog()
 	}
 	need, asked := &n.Ends, t.surveys.asked[1]
 	if slices.ContainsFunc(t.Sub.Inputs, (*graph.Input).HasUpstream) {

@@ -25,3 +25,28 @@ func TestBacklogEndsAtTheFirstEndsUnlessRecordsAreLost(t *testing.T) {
 		}
 	}
 }
+
+func TestInterruptedWaitReleasesTheTimersOfItsStart(t *testing.T) {
+	var b backlog
+	expect := func(next, nextInPause, want int64) {
+		t.Helper()
+		got := b.latest(func(int) int64 { return next }, func(int) int64 { return nextInPause })
+		if got != want {
+			t.Errorf("timers may fire up to %d, want %d", got, want)
+		}
+	}
+	b.begin(progress.NewBarrier(), 100)
+	b.noteEnds([]int64{5})
+	b.begin(progress.NewBarrier(), 200)
+	b.noteEnds([]int64{9})
+	expect(4, 4, 0)
+	expect(5, 5, 100)
+	if !b.finish() {
+		t.Fatal("no wait follows for the second interruption")
+	}
+	b.begin(progress.NewBarrier(), 300)
+	b.noteEnds([]int64{9})
+	expect(8, 8, 100)
+	expect(8, NoLimit, 300)
+	expect(9, 9, Never)
+}

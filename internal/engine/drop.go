@@ -22,12 +22,13 @@ type Counter struct {
 	input  int
 	sender *Sender
 
-	harmless    bool   // see Misses.Harmless
-	records     int64  // like n, but a record that was dropped for several of its windows counts once
-	recordsIn   *int64 // see Context.RecordsIn
-	last        int64  // value of recordsIn at the last drop
-	maxLateness int64  // see Loss.MaxLateness
-	endedAt     int64  // see Loss.EndedAt
+	harmless     bool   // see Misses.Harmless
+	records      int64  // like n, but a record that was dropped for several of its windows counts once
+	recordsIn    *int64 // see Context.RecordsIn
+	last         int64  // value of recordsIn at the last drop
+	maxLateness  int64  // see Loss.MaxLateness
+	endedAt      int64  // see Loss.EndedAt
+	followsNudge bool   // see Loss.FollowsNudge
 
 	open meta.Lost // the part of records that belongs to the open transaction
 
@@ -106,6 +107,7 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 		c.last = *c.recordsIn
 	}
 	c.maxLateness = max(c.maxLateness, t.streamTime-r.Time)
+	c.followsNudge = c.followsNudge || t.task().isNudgedPast(r.Time)
 	if r.Time < *t.ending.goal {
 		c.endedAt = *t.ending.goal
 	}

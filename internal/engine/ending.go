@@ -241,13 +241,28 @@ func (t *Task) Remains() (r progress.Remains, err error) {
 		if x.Time == nil || isUnused || r.IsBusy {
 			continue
 		}
-		g := x.Time.gate
-		r.Newest = max(r.Newest, x.Time.Now(), t.newestKnown(g, g.Lenders(false)))
+		r.Newest = max(r.Newest, t.newestFor(x))
 		if w, ok := t.waitingIn(x); ok {
 			r.Waiting = append(r.Waiting, w)
 		}
 	}
 	return r, nil
+}
+
+// newestFor returns the time to which the input has brought an item; -1 if it has had none.
+func (t *Task) newestFor(x *Item) int64 {
+	g := x.Time.gate
+	newest := max(x.Time.Now(), t.newestKnown(g, g.Lenders(false)))
+	if x.kind == HeldResults || !t.distrusts(newest) {
+		return newest
+	}
+	// No filter keeps a record of next year from the clocks of TTLs and timers. As the goal of all
+	// tasks, its time would empty their tables.
+	trusted, _ := t.ownNewest(g.Lenders(false), t.trustedTime, func(*graph.Node) int64 { return -1 })
+	if x.kind == KeyedTimers && x.Due() != Never {
+		return max(trusted, 0) // without any time, no round would follow
+	}
+	return trusted
 }
 
 // waitingIn returns the results of an item that the end of the input waits for, if there are any.

@@ -59,8 +59,11 @@ func (t *Task) noteTaken(input int, at int64) {
 	if at > t.trust.present[input] && !t.isFuture(at) {
 		t.trust.present[input] = at
 	}
-	isNewestTrusted := at == t.trust.present[input] && at >= t.trust.started[input]
-	if isNewestTrusted || at == q.partitionTime {
+	newest := q.partitionTime
+	if at <= t.trust.present[input] { // a record of next year does not make those of today old
+		newest = min(newest, max(t.trust.present[input], t.trust.started[input]))
+	}
+	if newest-at <= q.advances.oldAfter {
 		q.advances.noteAdvance(t.env.Wall)
 	}
 }

@@ -34,11 +34,14 @@ type clockLag struct {
 	ms     *int64 // -1 if it is within the grace; it is committed
 	grace  int64
 	record *recordLag
+	// estimated is the progress.Lag.OtherTime that ms covers, or -1. It is committed.
+	estimated     *int64
+	isOwnEstimate bool // and not that of a former owner
 }
 
 // noteNewest is called for a record that is later than all that the clock has received.
 func (l *clockLag) noteNewest(at int64) {
-	*l.ms = -1
+	*l.ms, *l.estimated = -1, -1
 	l.raise(l.record.of(at))
 }
 
@@ -46,6 +49,19 @@ func (l *clockLag) raise(lag int64) {
 	if lag > l.grace {
 		*l.ms = max(*l.ms, lag)
 	}
+}
+
+// noteSurvey takes the lag upstream, and reports whether that needs a commit. A new owner keeps the
+// estimate for a record. Its own would include all the time since, and so restart the wait.
+func (l *clockLag) noteSurvey(lag progress.Lag) (mustCommit bool) {
+	l.raise(lag.Own)
+	if lag.OtherTime > *l.estimated {
+		*l.estimated, l.isOwnEstimate, mustCommit = lag.OtherTime, true, true
+	}
+	if l.isOwnEstimate { // it grows while the sources have a backlog
+		l.raise(lag.Other)
+	}
+	return mustCommit
 }
 
 // sentLag is the newest record that the task has sent to a topic with a watermark.
@@ -130,7 +146,10 @@ func (t *Task) updateLag(g *gate, s *progress.Survey, sources int64) int64 {
 		return -1
 	}
 	if g.followsTopic {
-		g.lag.raise(s.LagBefore(g.Clock, g.time.Received(), sources))
+		mustCommit := g.lag.noteSurvey(s.LagBefore(g.Clock, g.time.Received(), sources))
+		if mustCommit && !t.halt.Rests {
+			t.hasUncommitted = true
+		}
 	}
 	return *g.lag.ms
 }

@@ -12,7 +12,7 @@ func TestClockHasTheLagOfItsNewestRecord(t *testing.T) {
 		"past the grace":   {recordLag{100, 11}, 11},
 		"it has waited":    {recordLag{130, 50}, -1},
 	} {
-		l := clockLag{ms: new(int64(999)), grace: 10, record: &c.record}
+		l := clockLag{ms: new(int64(999)), grace: 10, record: &c.record, estimated: new(int64)}
 		l.noteNewest(100)
 		if *l.ms != c.want {
 			t.Errorf("%s: a lag of %d, want %d", name, *l.ms, c.want)

@@ -87,7 +87,8 @@ func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
 	g.follows = g.followsTopic || t.env.Plan.IsOneLog()
 	g.followsSorter = c.FollowsSorter()
-	g.lag = clockLag{ms: t.mark(meta.LagOf + name), grace: c.Grace(), record: &t.lags.record}
+	g.lag = clockLag{ms: t.mark(meta.LagOf + name), grace: c.Grace(), record: &t.lags.record,
+		estimated: t.mark(meta.EstimatedOf + name)}
 	g.nudging = newNudging(t.mark(meta.IdleFrom+name), t.mark(meta.IdleTo+name))
 	t.limits.gates = append(t.limits.gates, g)
 	return g

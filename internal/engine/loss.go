@@ -18,6 +18,9 @@ type Loss struct {
 	MaxLateness int64
 	// WasNudged is set if a nudge has ever moved a clock of the task.
 	WasNudged bool
+	// FollowsNudge is set if a nudge had moved a clock past a record that was lost since the last call
+	// of Losses.
+	FollowsNudge bool
 	// EndedAt is the event time to which the end of the input has advanced the task, in ms, if an
 	// earlier record was lost since the last call of Losses; else 0.
 	EndedAt int64
@@ -31,9 +34,9 @@ func (t *Task) Losses() []Loss {
 		if c.Node != nil && !c.harmless {
 			out = append(out, Loss{
 				Node: c.Node, Reason: c.Reason, RecordsIn: t.totalRecordsIn(c.Node), Lost: c.records, MaxLateness: c.maxLateness,
-				WasNudged: t.NudgedTo() >= 0, EndedAt: c.endedAt,
+				WasNudged: t.NudgedTo() >= 0, EndedAt: c.endedAt, FollowsNudge: c.followsNudge,
 			})
-			c.maxLateness, c.endedAt = 0, 0
+			c.maxLateness, c.endedAt, c.followsNudge = 0, 0, false
 		}
 	}
 	for _, m := range t.misses {
@@ -44,4 +47,15 @@ func (t *Task) Losses() []Loss {
 		}
 	}
 	return out
+}
+
+// isNudgedPast reports whether a clock is past a time, but no further than the last nudge. Once
+// records have moved it further, a record of that time would be late without the nudge too.
+func (t *Task) isNudgedPast(at int64) bool {
+	for _, o := range t.times {
+		if at < o.Now() && o.Now() <= t.NudgedTo() {
+			return true
+		}
+	}
+	return false
 }

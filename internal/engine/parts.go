@@ -202,6 +202,7 @@ func (t *Task) meta(input int) meta.Meta {
 func (t *Task) MetaSize(input int) int {
 	m := t.meta(input)
 	if t.order != nil {
+		// The padding stands in for their growth. It is added before encoding, which expands it too.
 		m.TransactionalID += strings.Repeat(" ", placesSize)
 	}
 	return len(m.Encode())

@@ -52,4 +52,5 @@ func (t *Task) NoteOutage() {
 	for i := range t.queues {
 		t.queues[i].hasNoLeader = true
 	}
+	t.awaitBacklog()
 }

@@ -10,16 +10,22 @@ import (
 // a device with a wrong clock cannot stop all time-outs. It also gives the delay of the producer:
 // see progress.MostAtEnd. Its times are in ms, or -1.
 type advances struct {
-	isUsed  bool  // somebody reads wall
-	wall    int64 // see meta.AdvancedMark
-	endedAt int64 // when the input was first at its end since, on the clock of Process
+	isUsed   bool  // somebody reads wall
+	oldAfter int64 // a record is old if it is further behind its partition
+	wall     int64 // see meta.AdvancedMark
+	endedAt  int64 // when the input was first at its end since, on the clock of Process
 }
 
 func (t *Task) newAdvances(in *graph.Input) advances {
 	plan := t.env.Plan
 	hasWatermark := t.limits.exist || len(plan.Sinks(t.Sub)) > 0 || plan.IsOneLog()
 	isUsed := !in.IsInternal() && hasWatermark && (t.env.HasOldEnds || t.env.CloseIdle > 0)
-	return advances{isUsed: isUsed, wall: -1, endedAt: -1}
+	a := advances{isUsed: isUsed, wall: -1, endedAt: -1}
+	// Idle time must not close a window while records still come for it.
+	if t.env.CloseIdle > 0 {
+		a.oldAfter = plan.LongestLag()
+	}
+	return a
 }
 
 // noteAdvance is called for each record that is not old. That includes one of the same time as the
@@ -59,7 +65,7 @@ func (t *Task) idleFor(input int, now int64) int64 {
 
 // mostAtEnd is progress.MostAtEnd for a source of the task.
 func (t *Task) mostAtEnd(input int) int64 {
-	if !t.env.HasOldEnds {
+	if !t.env.HasOldEnds || t.env.IgnoresDelays {
 		return Never
 	}
 	return progress.MostAtEnd(t.trustedTime(input), t.queues[input].advances.wall, t.env.Wall())

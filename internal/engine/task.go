@@ -51,7 +51,12 @@ type Env struct {
 	// WatchesOrder is set if the task looks for reads that order has changed: see witnesses.go.
 	WatchesOrder bool
 	// HasOldEnds is set if the ends that come with fetches may be out of date: see ends.go.
+	// That is so with brokers, where the wall clock is real too. So it also turns on the delays of
+	// producers, the distrust of future times, and the wait of wall timers: see mostAtEnd, distrusts
+	// and awaitBacklog.
 	HasOldEnds bool
+	// IgnoresDelays turns the delays of producers off again.
+	IgnoresDelays bool
 	// IsReplay is set if the driver itself gives the tasks their records in the order of the log.
 	IsReplay bool
 	// Leeway is by how many ms event times may be past the wall clock, and still count for places.

@@ -73,6 +73,7 @@ var (
 	SlowPartition = define("slow-partition", Warning)
 	// For a minute, the partition of an operator has been past a result that is due, but no later
 	// record has reached the operator. `Config.CloseIdle` or `Ordered` would send the result.
+	// Or the result waits because the operator's newest record was far behind its input.
 	// Subject: `results of operator paid (main.go:31), task 0_3`
 	// See: event-time.md#when-no-records-come
 	Overdue = define("overdue", Info)
@@ -104,6 +105,11 @@ var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any partner.
 	// Subject: `operator totals (main.go:31), reason late`
 	Dropped = define("dropped", Warning)
+	// A record was late after a nudge had moved a clock past it. One record is enough; `dropped`
+	// takes over if there are many.
+	// Subject: `late records of operator totals (main.go:31)`
+	// See: event-time.md#when-no-records-come
+	LateAfterNudge = define("late-after-nudge", Info)
 	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
 	// `DeadLetter`.
 	// Subject: `operator price (main.go:20), reason skipped`

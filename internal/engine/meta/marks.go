@@ -35,24 +35,25 @@ type Marks struct {
 
 // Names in Marks.Times, and beginnings of names.
 const (
-	WatermarkMark = "watermark" // of the input, if it is an internal topic
-	CallsMark     = "calls"     // no time: the first offset of the input whose call is under way
-	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
-	EndOf         = "end:"      // the last round of the end of the input, and the timers that it waits for
-	AdvancedMark  = "advanced"  // the wall clock when the input last had a record that was not old
-	TrustedMark   = "trusted"   // the trusted time of the input, if a tombstone has set the partition time
-	IdleTo        = "idled:"    // how far idle time has come for a clock, since IdleFrom
-	LagMark       = "lag"       // no time: how far the records of a source were behind its partition's time, at most
-	LagFromMark   = "lag-from"  // the partition's time from which on LagMark holds
-	LagOf         = "lag:"      // no time: the lag of the newest record of a clock, or of NewestTo
-	NewestTo      = "newest:"   // the latest time sent to a topic, which is named as for HoldOf
-	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
-	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
-	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due
-	IdleFrom      = "idle:"     // the newest time of a clock's sources, when idle time last counted for it
-	SetBackBy     = "back:"     // the latest time that a processor has sent, if it sets times back
-	LatestOf      = "latest:"   // the latest time that it has sent, if a clock with a limit may follow
-	SentBy        = "sent:"     // the latest time that a processor has chosen, if the task has read none as late
+	WatermarkMark = "watermark"  // of the input, if it is an internal topic
+	CallsMark     = "calls"      // no time: the first offset of the input whose call is under way
+	NudgedMark    = "nudged"     // the latest time to which a clock has moved without a record
+	EndOf         = "end:"       // the last round of the end of the input, and the timers that it waits for
+	AdvancedMark  = "advanced"   // the wall clock when the input last had a record that was not old
+	TrustedMark   = "trusted"    // the trusted time of the input, if a tombstone has set the partition time
+	IdleTo        = "idled:"     // how far idle time has come for a clock, since IdleFrom
+	LagMark       = "lag"        // no time: how far the records of a source were behind its partition's time, at most
+	LagFromMark   = "lag-from"   // the partition's time from which on LagMark holds
+	EstimatedOf   = "estimated:" // the newest record of another producer that LagOf a clock covers
+	LagOf         = "lag:"       // no time: the lag of the newest record of a clock, or of NewestTo
+	NewestTo      = "newest:"    // the latest time sent to a topic, which is named as for HoldOf
+	HoldOf        = "hold:"      // the sinks of a topic, by its name without the application's
+	ClockOf       = "clock:"     // a processor or a store, unless that is at StreamTime
+	DueOf         = "due:"       // its first periodic timer or look for expired entries, if that is due
+	IdleFrom      = "idle:"      // the newest time of a clock's sources, when idle time last counted for it
+	SetBackBy     = "back:"      // the latest time that a processor has sent, if it sets times back
+	LatestOf      = "latest:"    // the latest time that it has sent, if a clock with a limit may follow
+	SentBy        = "sent:"      // the latest time that a processor has chosen, if the task has read none as late
 )
 
 // Names for package order.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // newestSent is the newest record that a sink has sent, and how far it was behind its source
@@ -40,11 +41,19 @@ func (s *Survey) findNewest(sink *Sink) newestSent {
 	return newest
 }
 
-// LagBefore returns the lag of the newest records in the topics upstream of a clock, in ms; -1 if
-// they have none. Records before the time received do not count, since the clock has had later
-// ones. sources is the newest time of the clock's lenders.
-func (s *Survey) LagBefore(c *Clock, received, sources int64) int64 {
-	lag := int64(-1)
+// Lag is the lag of the newest records in some topics, in ms. Each field is -1 if there is none.
+type Lag struct {
+	Own int64 // as the application's tasks have committed it
+	// Other is an estimate for the records of other producers, the newest of which has the time
+	// OtherTime. It is too large if that record came before the surveyor began.
+	Other, OtherTime int64
+}
+
+// LagBefore returns the lag of the newest records in the topics upstream of a clock. Records before
+// the time received do not count, since the clock has had later ones. sources is the newest time of
+// the clock's lenders.
+func (s *Survey) LagBefore(c *Clock, received, sources int64) Lag {
+	lag := Lag{-1, -1, -1}
 	for _, n := range graph.Walk(c.plan.before, c.Inputs...) {
 		in, x := c.plan.flow.Input[n], s.inputs[n]
 		if x == nil || !in.HasUpstream() {
@@ -55,13 +64,14 @@ func (s *Survey) LagBefore(c *Clock, received, sources int64) int64 {
 			sent := s.newestSent[sink]
 			own = max(own, sent.time)
 			if sent.time >= received {
-				lag = max(lag, sent.lag)
+				lag.Own = max(lag.Own, sent.lag)
 			}
 		}
 		// Another producer has written the newest record. Its time is assumed to have kept pace with
 		// the wall clock since.
 		if in.Linked && x.newest > own && x.newest >= received {
-			lag = max(lag, sources-x.newest-max(0, x.idle.Milliseconds()))
+			lag.OtherTime = max(lag.OtherTime, x.newest)
+			lag.Other = max(lag.Other, sources-x.newest-max(0, x.idle.Milliseconds()))
 		}
 	}
 	return lag
@@ -73,4 +83,19 @@ func (c *Clock) Grace() (ms int64) {
 		ms = max(ms, n.Grace)
 	}
 	return ms
+}
+
+// LongestLag returns a bound on how far a record can be behind its partition and still be in time
+// for some operator, in ms. Waits add up, since each keeps the clocks downstream back.
+func (p *Plan) LongestLag() int64 {
+	var kept, waits int64
+	for _, sub := range p.subs {
+		for _, d := range sub.Stores {
+			kept = max(kept, d.Life())
+		}
+		for _, n := range sub.Nodes {
+			kept, waits = max(kept, n.Grace), span.Add(waits, max(n.Waits, 0))
+		}
+	}
+	return span.Add(kept, waits)
 }

@@ -11,7 +11,7 @@ import (
 
 // Inside is what an App shares with other packages of kolk.
 type Inside struct {
-	// Settings returns the checked configuration, with its defaults. A test may replace it before Run.
+	// Settings returns the checked configuration, with its defaults. It may be replaced before Run.
 	Settings func() instance.Config
 	// Instance returns nil unless the App runs.
 	Instance func() *instance.Instance

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
@@ -76,6 +77,16 @@ func (c *Client) SourceEnds(ctx context.Context, g *graph.Graph) (Offsets, error
 		return nil, err
 	}
 	return c.EndsAtOnce(ctx, topics)
+}
+
+// WrittenEnds is like Ends, but does not stop at open transactions.
+func (c *Client) WrittenEnds(ctx context.Context, topics []string) (Offsets, error) {
+	var ends cluster.Ends
+	err := patiently.Do(ctx, func() (err error) {
+		ends, err = c.cluster.EndsOf(ctx, cluster.Written, topics)
+		return err
+	})
+	return Offsets(ends), err
 }
 
 // checkExist names a missing topic, for which Ends would wait two minutes. It leaves other errors

@@ -33,15 +33,16 @@ type lossKey struct {
 
 // lossCount says how many records an operator has taken in, and how many of them it has lost.
 type lossCount struct {
-	taken, lost int64
-	behind      time.Duration // the largest distance of a lost record from stream time
-	wasNudged   bool          // see engine.Loss
-	endedAt     int64         // see engine.Loss
+	taken, lost  int64
+	behind       time.Duration // the largest distance of a lost record from stream time
+	wasNudged    bool          // see engine.Loss
+	followsNudge bool          // see engine.Loss
+	endedAt      int64         // see engine.Loss
 }
 
 func (c lossCount) plus(o lossCount) lossCount {
 	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind), c.wasNudged || o.wasNudged,
-		max(c.endedAt, o.endedAt)}
+		c.followsNudge || o.followsNudge, max(c.endedAt, o.endedAt)}
 }
 
 // lossWindow counts the records of the current period and of the one before.
@@ -49,6 +50,7 @@ type lossWindow struct {
 	start            time.Time // of the current period
 	current, earlier lossCount
 	hasNotice        bool
+	hasNudgeNotice   bool
 }
 
 // A period ends after lossPeriod if it has lossSample records, which are enough to compute a share.
@@ -151,6 +153,24 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	return n
 }
 
+// updateNudgeNotice returns the notice for the first records that a nudge has made late, or its
+// end, if that has changed. A nudge hits rare records, which may never be enough for lossNotice.
+func (w *lossWindow) updateNudgeNotice(k lossKey, c lossCount) []notice.Notice {
+	isDue := processor.Reason(k.reason) == processor.Late && c.followsNudge && !c.matters(k.goesOn, w.hasNotice)
+	if isDue == w.hasNudgeNotice {
+		return nil
+	}
+	w.hasNudgeNotice = isDue
+	n := notice.Notice{Kind: notice.LateAfterNudge, Subject: "late records of " + OperatorName(k.node),
+		Node: k.node.Name, Store: k.node.WrittenStore}
+	if isDue {
+		n.Problem = "a record was dropped as late, after a clock of its task had stood still and was nudged past it"
+		n.Remedy = "give the operator a longer Grace, or raise Config.MaxIdle above the pauses between its records, " +
+			"and Config.CloseIdle if it is set"
+	}
+	return []notice.Notice{n}
+}
+
 // OperatorName returns the names by which users know a node: its own, and that of its store. It
 // adds the place of the declaration, because generated names say little.
 func OperatorName(n *graph.Node) string {
@@ -184,6 +204,7 @@ func (l *Losses) Add(task string, losses []engine.Loss) (changed []notice.Notice
 		c := lossCount{
 			taken: loss.RecordsIn - before[k].taken, lost: loss.Lost - before[k].lost,
 			behind: time.Duration(loss.MaxLateness) * time.Millisecond, wasNudged: loss.WasNudged, endedAt: loss.EndedAt,
+			followsNudge: loss.FollowsNudge,
 		}
 		before[k] = lossCount{taken: loss.RecordsIn, lost: loss.Lost}
 		w := l.windows[k]
@@ -192,6 +213,7 @@ func (l *Losses) Add(task string, losses []engine.Loss) (changed []notice.Notice
 			l.windows[k] = w
 		}
 		sum := w.add(c, now)
+		changed = append(changed, w.updateNudgeNotice(k, sum)...)
 		if sum.lost == 0 && !w.hasNotice {
 			continue
 		}
@@ -219,6 +241,7 @@ func (l *Losses) Close(task string) (changed []notice.Notice) {
 			if w.hasNotice {
 				changed = append(changed, lossNotice(k, lossCount{}, false))
 			}
+			changed = append(changed, w.updateNudgeNotice(k, lossCount{})...)
 			delete(l.windows, k)
 		}
 	}

@@ -18,7 +18,7 @@ func TestLossNoticeSaysShareCauseAndRemedy(t *testing.T) {
 		count             lossCount
 		problem, remedy   string // parts; without a problem nothing is said
 	}{
-		{processor.Late, false, false, lossCount{10_000, 9_200, 3 * time.Hour, false},
+		{processor.Late, false, false, lossCount{taken: 10_000, lost: 9_200, behind: 3 * time.Hour},
 			"92 % of the last 10000 records came when their time was over, up to 3h0m0s after the newest", "Grace"},
 		{processor.Late, false, false, lossCount{taken: 10_000, lost: 9_999}, "99.9 % of", "MaxIdle"},
 		{processor.Late, false, false, lossCount{taken: 20, lost: 20, wasNudged: true}, "100 % of", "was nudged"},

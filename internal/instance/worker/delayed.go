@@ -48,6 +48,13 @@ func (t *Task) delayNotice(d engine.Delayed) notice.Notice {
 		Subject: fmt.Sprintf("results of %s, task %s", report.OperatorName(d.Node), t.id()),
 		Problem: fmt.Sprintf("a result was due at %s, and the input is %v past that",
 			due.UTC().Format(time.RFC3339), time.UnixMilli(d.Passed).Sub(due).Round(time.Second))}
+	if d.Lag > 0 {
+		lag := time.Duration(d.Lag) * time.Millisecond
+		n.Problem += fmt.Sprintf("; the operator's newest record was %v behind the input, so its clock stays that far back",
+			lag.Round(time.Second))
+		n.Remedy = "wait that long, or check the event times of its records; a newer record without lag ends the wait"
+		return n
+	}
 	if d.By.Holder == nil {
 		n.Problem += "; the operator sends it only when a later record reaches the operator itself"
 		n.Remedy = "set Config.CloseIdle, or call Ordered on the builder; with either, time also advances " +

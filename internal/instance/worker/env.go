@@ -43,6 +43,9 @@ type Config struct {
 	CommitAfter int
 	// MoreTasks is added to the number of tasks that sets the pace. Only the simulator sets it.
 	MoreTasks int
+	// IgnoresDelays lets a partition be idle as soon as it is read: see progress.MostAtEnd. Only dev
+	// sets it, where no record is on its way.
+	IgnoresDelays bool
 
 	OnDecode, OnProcess, OnProduce graph.Policy
 	SkipRecords, SharedOutputs     []string

@@ -35,7 +35,8 @@ func NewSurveyor(c *cluster.Cluster, cfg Config) *Surveyor {
 	plan := progress.NewFor(c.Graph, c.Topics.Tasks, cfg.Guarantee == exactlyonce.AtLeastOnce)
 	patience := progress.PatienceOf(cfg.MaxIdle.Milliseconds(), cfg.CloseIdle.Milliseconds())
 	return &Surveyor{Plan: plan, c: c, turn: make(chan struct{}, 1),
-		surveyor: progress.Surveyor{Plan: plan, Patience: patience, MaxAhead: cfg.MaxAhead.Milliseconds(), HasDelays: true}}
+		surveyor: progress.Surveyor{Plan: plan, Patience: patience, MaxAhead: cfg.MaxAhead.Milliseconds(),
+			HasDelays: !cfg.IgnoresDelays}}
 }
 
 // aheadRecords is how many records a task may read past the limit before it waits for other tasks,

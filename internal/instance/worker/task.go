@@ -432,8 +432,9 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		KeepsAborted: env.Guarantee == exactlyonce.AtLeastOnce,
 		TopicID:      env.Cluster.Topics.ID, Former: former, ScratchDir: env.Dir.Scratch(),
 		Globals: env.Globals.load().tables, Plan: env.Surveyor.Plan, HasOldEnds: true,
-		WatchesOrder: !env.Cluster.Graph.IsOrdered,
-		AheadRecords: env.Surveyor.aheadOf(sub, env.CommitEvery),
-		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
+		IgnoresDelays: env.IgnoresDelays,
+		WatchesOrder:  !env.Cluster.Graph.IsOrdered,
+		AheadRecords:  env.Surveyor.aheadOf(sub, env.CommitEvery),
+		Dropped:       env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
 	}
 }

@@ -2,10 +2,12 @@ package onelog
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -55,5 +57,51 @@ func TestNudgeStaysBehindRareRecordsWithLag(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// The refund is two minutes behind. Its window closes after 130 s, and no instance runs that long.
+func TestRestartDoesNotRenewTheWaitForAnotherProducer(t *testing.T) {
+	linked := topology.JSONTopic[event]("other")
+	declare := func(b *topology.Builder) {
+		b.Stream(in).FilterValues(is("refund")).To(linked)
+		finals(b.Stream(linked).GroupByKey().Windowed(window.Tumbling(2 * minute)).Count("counts"))
+	}
+	inWorld(t, 1, func(w *world) {
+		sellFor := func(d time.Duration) {
+			for range d / (5 * second) {
+				w.send(in, event{ID: "shop", Kind: "sale"})
+				w.Wait(5 * second)
+			}
+		}
+		w.start(kolk.Config{}, declare)
+		e := event{ID: "shop", Ref: "shop", At: w.at(-2 * minute)}
+		r := record(linked, e)
+		r.Timestamp = e.At
+		w.produce(r)
+		sellFor(90 * second)
+		w.expect()
+		w.expectDelayNotice("overdue", "behind the input")
+		w.OK(w.last.Stop())
+		w.start(kolk.Config{}, declare)
+		sellFor(minute)
+		w.expect(batchFinals([]event{e}, 2*minute)...)
+	})
+}
+
+func TestFirstRecordThatANudgeMakesLateHasANotice(t *testing.T) {
+	for closedBy, want := range map[string]bool{"sale": true, "refund": false} {
+		inWorld(t, 1, func(w *world) {
+			r := w.start(kolk.Config{}, func(b *topology.Builder) { minutesByRef(b.Stream(in).FilterValues(is("refund"))) })
+			refund := event{ID: "shop", Ref: "shop", Kind: "refund", At: w.at(-hour)}
+			w.send(in, refund, event{ID: "shop", Ref: "shop", Kind: closedBy})
+			w.Wait(15 * second)
+			w.send(in, refund)
+			w.Wait(5 * second)
+			infos := fmt.Sprint(host.Of(r.App).Snapshot().Infos)
+			if strings.Contains(infos, "nudged past it") != want || len(r.App.Health().Notices) > 0 {
+				w.T.Errorf("closed by a %s: %s; %s", closedBy, infos, signs(r))
+			}
+		})
 	}
 }

@@ -1,11 +1,15 @@
 package onelog
 
 import (
+	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -164,4 +168,45 @@ func TestOrderedNudgesALoneOperatorByAnotherPartition(t *testing.T) {
 		w.Wait(15 * second)
 		w.expect(order + "=unpaid")
 	})
+}
+
+// A gateway uploads its records for longer than the rest of their grace.
+func TestOldRecordsWithinTheGraceAreNoIdleTime(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{CloseIdle: 10 * second}, func(b *topology.Builder) {
+			finals(b.Stream(in).GroupBy(byRef).Windowed(window.Tumbling(minute).Grace(20 * second)).Count("counts"))
+		})
+		w.send(in, event{ID: "k", Ref: "all", At: w.at(0)})
+		var old []event
+		for range 12 {
+			old = append(old, event{ID: "gateway", Ref: "all", At: w.at(-50 * second)})
+			w.send(in, old[0])
+			w.Wait(3 * second)
+		}
+		w.Wait(25 * second)
+		w.expect(batchFinals(old, minute)...)
+	})
+}
+
+// Both partitions have times close to the wall clock, as those of slow producers do.
+func TestDevWaitsForNoSlowProducer(t *testing.T) {
+	var lines, printed bytes.Buffer
+	for p := range 2 {
+		at := time.Now().Add(time.Duration(p) * 9 * second).Format(time.RFC3339Nano)
+		fmt.Fprintf(&lines, `{"key": %q, "value": {"Ref": "closed-window", "At": %q}}`+"\n", keyIn("k", p, 2), at)
+	}
+	e := &verbs.Env{Service: verbs.Service{Config: kolk.Config{Application: "app"},
+		Topology: func(*registry.Registry) (*topology.Topology, error) {
+			return builder(func(b *topology.Builder) {
+				finals(b.Stream(in).GroupBy(byRef).Windowed(window.Tumbling(second).Grace(7 * second)).Count("counts"))
+			}).Build()
+		}}}
+	root := e.Root("app")
+	root.SetIn(&lines)
+	root.SetOut(&printed)
+	root.SetErr(t.Output())
+	code := e.Execute(t.Context(), root, []string{"dev", "--partitions", "2"})
+	if code != 0 || strings.Count(printed.String(), "closed-window") != 1 {
+		t.Errorf("exits with %d, and prints %q", code, &printed)
+	}
 }

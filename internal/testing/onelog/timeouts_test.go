@@ -98,3 +98,18 @@ func TestWallTimerWaitsForTheRecordsOfTheDowntime(t *testing.T) {
 		}
 	}
 }
+
+// The task has no timer when it starts. The order sets one that is overdue at once.
+func TestWallTimerThatTheBacklogSetsWaitsForTheRest(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "o", Kind: "order"}, event{ID: "never", Kind: "order"})
+		w.send(other, event{ID: "o", Kind: "paid"})
+		w.Wait(minute)
+		w.start(kolk.Config{}, func(b *topology.Builder) {
+			payments := b.Stream(other).Repartition("first").Repartition("second")
+			kinds(unpaidByTimer(b.Stream(in).Merge(payments), 20*second, processor.WallTime))
+		})
+		w.Wait(5 * second)
+		w.expect("never=unpaid")
+	})
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/batch"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -226,6 +227,93 @@ func TestBatchNamesAMissingInput(t *testing.T) {
 		_, err := w.startBatch(batchProcess{}, func(b *topology.Builder) { kinds(b.Stream(timed("typo"))) }).wait()
 		if took := time.Since(w.began); !strings.Contains(fmt.Sprint(err), "typo does not exist") || took > 30*second {
 			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
+// The deadline passes while the run reads its input. The payment is in time, but after the ends.
+func TestBatchDoesNotPassTheTimeOfItsEnds(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "o", Kind: "order"})
+		p := w.startBatch(batchProcess{}, func(b *topology.Builder) {
+			slow := b.Stream(in).Peek(func(string, event) { <-time.After(3 * second) })
+			kinds(unpaidByTimer(slow, 2*second, processor.StreamTime))
+		})
+		w.Wait(second)
+		w.send(in, event{ID: "o", Kind: "paid"})
+		_, err := p.wait()
+		if !errors.Is(err, batch.ErrRefused) || len(w.lines()) > 0 {
+			w.T.Errorf("got %v and %q", err, w.lines())
+		}
+	})
+}
+
+func TestBatchWithMoreInputRunsAfterTheFirst(t *testing.T) {
+	slow := func(b *topology.Builder) {
+		kinds(b.Stream(in).Peek(func(string, event) { <-time.After(4 * second) }))
+	}
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "a", Kind: "first"})
+		first := w.startBatch(batchProcess{}, slow)
+		w.Wait(second)
+		w.send(in, event{ID: "b", Kind: "second"})
+		w.finishBatch([]string{"a=first", "b=second"}, first, w.startBatch(batchProcess{}, slow))
+	})
+}
+
+// The first run is killed in the round that fires the timer, before it commits that.
+func TestBatchReadsNewInputBeforeTheRoundOfAKilledRun(t *testing.T) {
+	declare := func(b *topology.Builder) { kinds(unpaidByTimer(b.Stream(in), hour, processor.StreamTime)) }
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "o", Kind: "order", At: w.at(-day)}, event{ID: "never", Kind: "order", At: w.at(-day)})
+		w.startBatch(batchProcess{onWrite: func(p *batchProcess, r *kgo.Record) {
+			if r.Topic == "out" {
+				p.kill()
+				<-time.After(ms) // until the connections are closed
+			}
+		}}, declare).wait()
+		w.send(in, event{ID: "o", Kind: "paid", At: w.at(minute - day)})
+		w.finishBatch([]string{"never=unpaid"}, w.startBatch(batchProcess{}, declare))
+	})
+}
+
+func TestBatchWaitsForAnOpenTransaction(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(w.Config("app").Brokers...), kgo.Dialer(w.Net.DialContext),
+			kgo.TransactionalID("upstream"))
+		w.OK(err)
+		defer producer.Close()
+		w.OK(producer.BeginTransaction())
+		w.OK(producer.ProduceSync(w.T.Context(), record(in, event{ID: "aborted", At: w.at(-day)})).FirstErr())
+		want := w.sendBatchOrders(1)
+		p := w.startBatch(batchProcess{}, batchTimeOuts)
+		w.Wait(10 * second)
+		w.OK(producer.EndTransaction(w.T.Context(), kgo.TryAbort))
+		w.finishBatch(want, p)
+	})
+}
+
+func TestBatchIgnoresAFilteredRecordOfNextYear(t *testing.T) {
+	inBatchWorlds(t, func(b *topology.Builder) {
+		orders := b.Stream(in).FilterValues(is("order"))
+		orders.ToTable("orders", store.TTL(30*day))
+		endCounts(orders, minute)
+	}, func(w *world, declare job) {
+		order := event{ID: keyIn("o", 0, 2), Ref: "all", Kind: "order", At: w.at(-day)}
+		w.send(in, order, event{ID: keyIn("wrong", 1, 2), At: w.at(400 * day)})
+		r := w.finishBatch(batchFinals([]event{order}, minute), w.startBatch(batchProcess{}, declare))
+		if !r.EventTime.Equal(w.at(minute - day)) {
+			w.T.Errorf("has advanced to %v", r.EventTime)
+		}
+	})
+}
+
+func TestRefusedBatchExitsWith3AndSaysHowFarItCame(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "o", Kind: "order", At: w.at(-minute)})
+		printed := w.verb(3, batchTimeOuts, "run --until-end")
+		if !strings.Contains(printed, "already advanced up to "+w.at(-minute).Format(time.RFC3339)) {
+			w.T.Error(printed)
 		}
 	})
 }

@@ -5,11 +5,12 @@
 // stop, and report what remains. After the last round the process stops its instance, and then
 // releases the lease.
 //
-// If the process is killed, its lease expires. Tasks commit their round with their offsets, so the
-// next run resumes it.
+// If the process is killed, the next run waits until that lease has expired. Tasks commit their
+// round with their offsets, so a run over the same input resumes it.
 //
 // Several processes may run the command together. The first leads. The others work as plain
-// instances and exit with it, or take over if its lease ends early.
+// instances and exit with it, or take over if its lease ends early. One that has found more input
+// than the leader waits, and runs afterwards.
 package batch
 
 import (
@@ -49,8 +50,9 @@ type job struct {
 	cluster      *cluster.Cluster
 	pauses       *pause.Client
 
-	ends  pause.Offsets
-	lease *pause.Lease // nil while another process leads
+	ends    pause.Offsets
+	endedAt time.Time    // ends includes all records that were written before
+	lease   *pause.Lease // nil while another process leads
 }
 
 // Run runs an App that has not run yet until all results of its present input are committed. Unless
@@ -87,14 +89,19 @@ func (j *job) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	j.endedAt = time.Now()
 	if slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Lease == 0 }) {
 		return fmt.Errorf("%w: %s is paused; resume it first", ErrRefused, j.cluster.Application)
+	}
+	err = j.awaitTransactions(ctx)
+	if err != nil {
+		return err
 	}
 	err = j.pauses.Prepare(ctx)
 	if err != nil {
 		return err
 	}
-	return j.claim(ctx)
+	return j.awaitTurn(ctx)
 }
 
 // withInstance calls finish while the App runs.
@@ -123,6 +130,10 @@ func (j *job) finish(ctx context.Context) (Result, error) {
 		end, err := play(ctx)
 		if err == nil {
 			return j.announce(ctx, end)
+		}
+		if errors.Is(err, ErrRefused) && end.Round.Goal >= 0 {
+			err = fmt.Errorf("%w (event time has already advanced up to %s, and the results so far are committed)",
+				err, time.UnixMilli(end.Round.Goal).UTC().Format(time.RFC3339Nano))
 		}
 		if !errors.Is(err, pause.ErrEnded) {
 			return Result{}, err
@@ -178,7 +189,7 @@ func (j *job) follow(ctx context.Context) (pause.End, error) {
 		}
 		for _, p := range others {
 			isDone := p.End != nil && p.End.IsDone
-			if isDone && wasAtWork[p.Name] {
+			if isDone && wasAtWork[p.Name] && len(shortOf(p.Others, j.ends)) == 0 {
 				j.ends = p.Others
 				return *p.End, nil
 			}

@@ -29,10 +29,11 @@ func (j *job) lead(ctx context.Context) (end pause.End, err error) {
 			return end, j.awaitSinks(ctx)
 		}
 		goal := time.UnixMilli(next.Goal).UTC()
-		if goal.After(time.Now()) && !j.allowsFuture {
-			return end, fmt.Errorf("%w: it is read, but the last results need the event time %s, which is in the future, "+
-				"so records that are sent until then could be late; if none will come, add --allow-future",
-				ErrRefused, goal.Format(time.RFC3339Nano))
+		// The records since endedAt are unread, however long ago that is by now.
+		if goal.After(j.endedAt) && !j.allowsFuture {
+			return end, fmt.Errorf("%w: it is read, but the last results need the event time %s, "+
+				"which is after the start of this run, so records that are sent until then could be late; "+
+				"if there will be none, add --allow-future", ErrRefused, goal.Format(time.RFC3339Nano))
 		}
 		if next.Goal > end.Round.Goal {
 			j.log.Info("the input is read; advancing event time", "to", goal)
@@ -70,13 +71,8 @@ func remainsIn(acks []pause.Ack, ends pause.Offsets) (all []progress.Remains, er
 		}
 		all = append(all, *ack.Remains)
 	}
-	read := readBy(acks, ends)
-	for topic, partitions := range ends {
-		for partition, end := range partitions {
-			if read[topic][partition] < end {
-				return nil, nil // a pattern has yet to find the topic
-			}
-		}
+	if len(shortOf(readBy(acks, ends), ends)) > 0 {
+		return nil, nil // a pattern has yet to find the topic
 	}
 	return all, nil
 }

@@ -99,6 +99,7 @@ func (s *session) run(outer context.Context) error {
 	if err != nil {
 		return err
 	}
+	ignoreDelays(host.Of(app))
 	ended := make(chan error, 1)
 	go func() {
 		ended <- app.Run(ctx)
@@ -109,6 +110,17 @@ func (s *session) run(outer context.Context) error {
 	}
 	stop()
 	return cmp.Or(s.lineage.explain(<-ended), err, s.showRest(outer))
+}
+
+// ignoreDelays keeps lines of the present time from looking like a slow producer. Results would
+// wait for that, and dev would exit without them.
+func ignoreDelays(app *host.Inside) {
+	settings := app.Settings
+	app.Settings = func() instance.Config {
+		c := settings()
+		c.IgnoresDelays = true
+		return c
+	}
 }
 
 // feed sends the input to the application, and shows the results.
