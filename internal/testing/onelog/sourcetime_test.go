@@ -2,17 +2,21 @@ package onelog
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func unpaidBehindAFilter(b *topology.Builder) {
@@ -189,7 +193,7 @@ func TestOldRecordsWithinTheGraceAreNoIdleTime(t *testing.T) {
 }
 
 // Both partitions have times close to the wall clock, as those of slow producers do.
-func TestDevWaitsForNoSlowProducer(t *testing.T) {
+func TestDevPrintsTheWindowsOfLinesOfThePresent(t *testing.T) {
 	var lines, printed bytes.Buffer
 	for p := range 2 {
 		at := time.Now().Add(time.Duration(p) * 9 * second).Format(time.RFC3339Nano)
@@ -208,5 +212,27 @@ func TestDevWaitsForNoSlowProducer(t *testing.T) {
 	code := e.Execute(t.Context(), root, []string{"dev", "--partitions", "2"})
 	if code != 0 || strings.Count(printed.String(), "closed-window") != 1 {
 		t.Errorf("exits with %d, and prints %q", code, &printed)
+	}
+}
+
+// With its delay, the first partition keeps the window open for 8 s.
+func TestSettingOfDevTurnsDelaysOff(t *testing.T) {
+	for ignoresDelays, want := range map[bool]int{false: 0, true: 1} {
+		inWorld(t, 2, func(w *world) {
+			c := w.Config("app")
+			c.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+			app, err := kolk.New(build(w.T, func(b *topology.Builder) { endCounts(b.Stream(in), 8*second) }), c)
+			w.OK(err)
+			settings := host.Of(app).Settings()
+			settings.IgnoresDelays = ignoresDelays
+			host.Of(app).Settings = func() instance.Config { return settings }
+			w.send(in, event{ID: keyIn("k", 0, 2)}, event{ID: keyIn("k", 1, 2), At: w.at(9 * second)})
+			ctx, stop := context.WithTimeout(w.T.Context(), 5*second)
+			defer stop()
+			w.OK(app.Run(ctx))
+			if got := w.lines(); len(got) != want {
+				w.T.Errorf("IgnoresDelays is %v: got %q", ignoresDelays, got)
+			}
+		})
 	}
 }
