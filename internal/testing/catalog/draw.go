@@ -51,7 +51,11 @@ func Draw(seed uint64) *Case {
 	if r.IntN(2) == 0 && len(d.choices) <= mostNodes/2 {
 		d.extend(d.addReader)
 	}
-	d.vary()
+	hasLoad := c.IsOrdered && hash("load", seed)%12 == 0 // by chance alone, one of a hundred has one
+	if hasLoad {
+		d.extend(d.addPlainLookUp)
+	}
+	d.vary(hasLoad)
 	c.partitions = d.partitions
 	c.isLive = r.IntN(8) == 0 && e != closeIdle
 	if c.link(d.choices); e == closeIdle && c.slack > day { // no history waits for days of the wall clock

@@ -21,8 +21,8 @@ func (v variant) keys() []string {
 }
 
 // vary gives the topology its variants, as far as Build accepts them.
-func (d *drawing) vary() {
-	v := variant{isTimed: d.IntN(3) == 0, isWide: d.IntN(10) == 0}
+func (d *drawing) vary(isTimed bool) {
+	v := variant{isTimed: d.IntN(3) == 0 || isTimed, isWide: d.IntN(10) == 0}
 	if v.isWide && len(d.choices) <= mostNodes/2 {
 		d.partitions = oneOf(d.Rand, mostPartitions-1, mostPartitions)
 	}
@@ -70,10 +70,7 @@ func (d *drawing) addReader() {
 		"Stream.Repartition")
 	switch d.IntN(6) {
 	case 0, 1:
-		table := d.chain(-1, "Builder.Table")
-		c := d.newChoice(entryNamed(oneOf(d.Rand, "Stream.JoinTable", "Stream.LeftJoinTable")))
-		c.id, c.from = nodeID(len(d.choices)), []int{from, table}
-		d.choices = append(d.choices, c)
+		d.addLookUp(from)
 	case 2, 3:
 		d.chain(from, "Stream.ProcessValues")
 	case 4:
@@ -81,6 +78,21 @@ func (d *drawing) addReader() {
 	default:
 		d.chain(from, "Stream.GroupByKey", "Grouped.Aggregate")
 	}
+}
+
+// addLookUp joins a stream with a new table, which it returns.
+func (d *drawing) addLookUp(from int) (table int) {
+	table = d.chain(-1, "Builder.Table")
+	c := d.newChoice(entryNamed(oneOf(d.Rand, "Stream.JoinTable", "Stream.LeftJoinTable")))
+	c.id, c.from = nodeID(len(d.choices)), []int{from, table}
+	d.choices = append(d.choices, c)
+	return table
+}
+
+// addPlainLookUp joins a new stream with a table that can be loaded first.
+func (d *drawing) addPlainLookUp() {
+	table := d.addLookUp(d.chain(-1, []string{"Builder.Stream", "Stream.Repartition"}[:1+d.IntN(2)]...))
+	d.choices[table].expires = false
 }
 
 // chooseVariant offers the options that only drawn cases have.
