@@ -258,7 +258,9 @@ func TestWrongResultsAreFound(t *testing.T) {
 			}
 			planted++
 			r := o.Outputs[last]
-			isSlots := n.name == "Ranking.Slots" || n.name == "WindowRanking.Slots" && n.parents[0].name == "WindowTableTop"
+			// A row may enter several slots, and a record those of several windows.
+			entersTwice := n.windows.shape == hopping || !n.isSource() && n.parents[0].name == "WindowTableTop"
+			isSlots := n.name == "Ranking.Slots" || n.name == "WindowRanking.Slots" && entersTwice
 			if o.Outputs = append(o.Outputs, r); !n.out.isTable() && c.Check(o) == nil && !isSlots {
 				t.Errorf("%s: %v may come twice\n%v", e.name, decode(r), c)
 			}
