@@ -21,7 +21,7 @@ CHECKS ?= vulncheck lint test race campaign
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog
 
 ##@ Daily work
 
@@ -142,6 +142,10 @@ simulate: WHICH = $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(H
 chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=20 SEED=1, JOB=flights for one job, NODES=3 for three brokers (ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/chaos -faults $(FAULTS) -seed $(SEED) -nodes $(NODES) $(if $(JOB),-job $(JOB)) $(ARGS)
+
+backlog: ## an Ordered job on ten times its Memory, with one partition far behind: compares with a batch, and checks the memory (Linux): SEED=1
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/chaos -backlog -seed $(SEED) $(ARGS)
 
 mixed: ## chaos with instances of the latest release in the same group: FAULTS=20 SEED=1 JOB=count,flights,waits
 	@.ci/tools java javac mvn

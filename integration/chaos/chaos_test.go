@@ -30,6 +30,9 @@ func (o output) Write(b []byte) (int, error) {
 func suffer(t *testing.T, o chaos.Options, jobs ...string) {
 	for seed, job := range jobs {
 		for _, guarantee := range []string{chaos.ExactlyOnce, chaos.AtLeastOnce} {
+			if job == "ordered" && guarantee == chaos.AtLeastOnce {
+				continue // checks little, so it is left to "make chaos"
+			}
 			t.Run(job+" "+guarantee, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 				defer cancel()
@@ -101,5 +104,5 @@ func TestKillOnKafka(t *testing.T) {
 	if len(o.Nodes) > 0 {
 		o.Session = 2 * time.Second
 	}
-	suffer(t, o, "count", "flights", "foreign", "pairs", "waits", "ranks", "baskets")
+	suffer(t, o, "count", "flights", "foreign", "pairs", "waits", "ranks", "baskets", "ordered")
 }

@@ -124,6 +124,9 @@ func compare(ctx context.Context, seeds []string, j Job, guarantee string, seen 
 	c.Rows = int64(len(want))
 	inResult := make([]int64, j.Slots()) // updates that results show, by slot
 	for output, o := range j.Outputs() {
+		if o.NeedsOrder && !exact {
+			o.Rule = Totals
+		}
 		out, err := histories(ctx, seeds, j, output, output, exact)
 		if err != nil {
 			return c, err

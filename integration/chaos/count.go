@@ -48,7 +48,7 @@ func (c *count) out() string { return c.app + "-out" }
 func (c *count) Inputs() []string { return []string{c.in()} }
 
 func (c *count) Outputs() map[string]Output {
-	return map[string]Output{c.out(): {Counted, c.app + "-counts-changelog"}}
+	return map[string]Output{c.out(): {Rule: Counted, Changelog: c.app + "-counts-changelog"}}
 }
 
 func (c *count) Internal() []string { return []string{c.app + "-by-word-repartition"} }

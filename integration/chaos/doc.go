@@ -6,6 +6,7 @@
 //	go run ./cmd/chaos -faults 20 -seed 1                        # all jobs, both guarantees, on one real broker
 //	go run ./cmd/chaos -job count -guarantee exactly_once -nodes 3
 //	go run ./cmd/chaos -fake                                     # on the in-process broker
+//	go run ./cmd/chaos -backlog                                  # see Backlog
 //
 // The instances have too little memory for their rows, some less than others. So they read many rows
 // from disk, and write checkpoints early.
@@ -21,6 +22,10 @@
 // these checks. The job "waits" counts words that wait for a row of a table, and then for a service.
 // The job "baskets" has a map, a list and timers, and the operators that rank, combine and slice.
 // The job "ranks" has a distinct count, a top-N, and a minimum of its slots.
+//
+// The job "ordered" has a join with changing prices and timers that records cancel, each behind a
+// repartition topic. Its results must be those of one log. Under at-least-once, it must only lose no
+// record. "unordered" is the same job without Ordered, and shows that the comparison can fail.
 //
 // After the faults, two more checks look at the stores. First, the processes that have survived
 // update every row once more. Then they are stopped, and a new process restores all state and

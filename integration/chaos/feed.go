@@ -39,6 +39,24 @@ const ahead = 2000
 
 // Feed starts to produce records at a rate, in records per second.
 func Feed(client *kgo.Client, j Job, perSecond int) *Feeder {
+	return startFeeder(client, j.Next, perSecond)
+}
+
+// feedInOrder is Feed, but a record waits until all those of earlier event times are acknowledged. So
+// none reaches Kafka after a later one, even if its partition has no leader for a while.
+func feedInOrder(client *kgo.Client, j Job, perSecond int) *Feeder {
+	var last time.Time
+	return startFeeder(client, func() *kgo.Record {
+		r := j.Next()
+		if r.Timestamp.After(last) {
+			_ = client.Flush(context.Background()) // fails only when its context ends
+		}
+		last = r.Timestamp
+		return r
+	}, perSecond)
+}
+
+func startFeeder(client *kgo.Client, next func() *kgo.Record, perSecond int) *Feeder {
 	f := &Feeder{client: client, stop: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(f.done)
@@ -52,8 +70,9 @@ func Feed(client *kgo.Client, j Job, perSecond int) *Feeder {
 			case <-ticker.C:
 			}
 			due := int64(time.Since(began).Seconds() * float64(perSecond))
+			due = min(due, f.sent+ahead) // next may be slow, and Stop waits for this loop
 			for ; f.sent < due && f.sent < f.settled()+ahead; f.sent++ {
-				client.Produce(context.Background(), j.Next(), f.acknowledged)
+				client.Produce(context.Background(), next(), f.acknowledged)
 			}
 		}
 	}()
@@ -78,7 +97,11 @@ func (f *Feeder) settled() int64 {
 // Stop stops producing, and waits until all records are acknowledged.
 func (f *Feeder) Stop(ctx context.Context) error {
 	close(f.stop)
-	<-f.done
+	select {
+	case <-f.done:
+	case <-ctx.Done():
+		return fmt.Errorf("produce the input: %w", ctx.Err())
+	}
 	err := f.client.Flush(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()

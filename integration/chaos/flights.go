@@ -38,8 +38,8 @@ func (f *flights) Inputs() []string { return f.topics.Inputs() }
 
 func (f *flights) Outputs() map[string]Output {
 	return map[string]Output{
-		f.topics.AirportDelays.Name(): {Counted, f.app + "-" + job.AirportStore + "-changelog"},
-		f.topics.StateDelays.Name():   {Counted, f.app + "-" + job.StateStore + "-changelog"},
+		f.topics.AirportDelays.Name(): {Rule: Counted, Changelog: f.app + "-" + job.AirportStore + "-changelog"},
+		f.topics.StateDelays.Name():   {Rule: Counted, Changelog: f.app + "-" + job.StateStore + "-changelog"},
 	}
 }
 

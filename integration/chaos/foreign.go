@@ -95,9 +95,9 @@ func (f *foreign) Inputs() []string { return []string{f.topic("orders"), f.topic
 
 func (f *foreign) Outputs() map[string]Output {
 	return map[string]Output{
-		f.topic("matched"): {Versions, f.topic("matching-result-changelog")},
+		f.topic("matched"): {Rule: Versions, Changelog: f.topic("matching-result-changelog")},
 		f.topic("all"):     {Rule: Versions},
-		f.topic("totals"):  {Totals, f.topic("by-customer-changelog")},
+		f.topic("totals"):  {Rule: Totals, Changelog: f.topic("by-customer-changelog")},
 	}
 }
 

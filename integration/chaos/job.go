@@ -20,6 +20,8 @@ type Value struct{ N, Sum int64 }
 type Output struct {
 	Rule      Rule
 	Changelog string // changelog of the store with the same rows; empty if there is none
+	// NeedsOrder leaves the output unchecked under at-least-once, where second copies are out of order.
+	NeedsOrder bool
 }
 
 // Rule says what must hold for the records of an output.
@@ -95,6 +97,9 @@ var Jobs = map[string]func(application string, seed uint64) (Job, error){
 	"ranks":   newRanks,
 	"waits":   newWaits,
 	"wide":    newWide, // count, with a million rows
+
+	"ordered":   newOrdered(true),
+	"unordered": newOrdered(false), // must differ from the batch
 }
 
 // NewJob returns a new job.

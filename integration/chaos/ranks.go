@@ -34,7 +34,8 @@ func (j *ranks) least() string { return j.app + "-least" }
 
 func (j *ranks) Outputs() map[string]Output {
 	return map[string]Output{
-		j.out(): {Counted, j.app + "-counts-changelog"}, j.least(): {Totals, j.app + "-minima-changelog"},
+		j.out():   {Rule: Counted, Changelog: j.app + "-counts-changelog"},
+		j.least(): {Rule: Totals, Changelog: j.app + "-minima-changelog"},
 	}
 }
 

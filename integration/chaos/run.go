@@ -136,7 +136,11 @@ func Run(ctx context.Context, o Options) (c Comparison, err error) {
 	if _, isForeign := r.job.(*foreign); len(r.Nodes) > 1 && (isBaskets || isForeign) {
 		r.Rate = max(1, r.Rate/replicaWeight)
 	}
-	feeder := Feed(r.client, r.job, r.Rate)
+	feed := Feed
+	if _, isOrdered := r.job.(*ordered); isOrdered {
+		feed, r.Rate = feedInOrder, max(1, r.Rate/orderedWeight)
+	}
+	feeder := feed(r.client, r.job, r.Rate)
 	harm := r.harm()
 	if err := errors.Join(harm, feeder.Stop(ctx)); err != nil {
 		return c, err

@@ -49,13 +49,14 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&o.Standbys, "standbys", 1, "of each task")
 	flags.IntVar(&o.Rate, "rate", 2000, "records a second")
 	flags.Float64Var(&o.Overlap, "overlap", 0.33, "share of the faults that do not wait until the group is at rest")
-	jobs := flags.String("job", "count,flights,foreign,pairs,waits,ranks,baskets", "jobs to run")
+	jobs := flags.String("job", "count,flights,foreign,pairs,waits,ranks,baskets,ordered", "jobs to run")
 	guarantees := flags.String("guarantee", chaos.ExactlyOnce+","+chaos.AtLeastOnce, "guarantees to run them under")
 	nodes := flags.Int("nodes", 1, "brokers, 1 or 3")
 	flags.StringVar(&o.Other, "other", "",
 		"`path` of this command, built from another version; every second instance that starts runs it")
 	side := flags.Int("side", 1, "runs at a time; they share the brokers and their faults")
 	fake := flags.Bool("fake", false, "run on an in-process broker, in a process of its own")
+	backlog := flags.Bool("backlog", false, "in place of jobs and faults, run the job ordered on ten times its memory")
 	keep := flags.String("keep", "", "`folder` in which logs, state and brokers' data stay; empty: they stay, "+
 		"in a temporary folder, only if results differ")
 	flags.DurationVar(&o.Session, "session", 0, "session timeout; zero: 3 s on brokers of our own, else 6 s")
@@ -70,6 +71,10 @@ func run(ctx context.Context, args []string) error {
 			return nil
 		}
 		return err
+	}
+	check := chaos.Run
+	if *backlog {
+		check, *jobs, *guarantees, o.Faults = chaos.Backlog, "ordered", chaos.ExactlyOnce, 1
 	}
 
 	dir := *keep
@@ -99,7 +104,7 @@ func run(ctx context.Context, args []string) error {
 			runs = append(runs, o)
 		}
 	}
-	all := runAll(ctx, runs, *side)
+	all := runAll(ctx, check, runs, *side)
 	if len(all) > 0 {
 		fmt.Printf("DIFFERENT: %d of %d runs\n", len(all), len(runs))
 	} else {
@@ -156,9 +161,12 @@ func (p prefixed) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// checker is chaos.Run or chaos.Backlog.
+type checker func(context.Context, chaos.Options) (chaos.Comparison, error)
+
 // runAll does all runs, at most side of them at a time, and returns the errors of those that
 // failed.
-func runAll(ctx context.Context, runs []chaos.Options, side int) []error {
+func runAll(ctx context.Context, check checker, runs []chaos.Options, side int) []error {
 	outages := new(chaos.Outages)
 	errs := make([]error, len(runs))
 	free := make(chan struct{}, max(side, 1))
@@ -167,7 +175,7 @@ func runAll(ctx context.Context, runs []chaos.Options, side int) []error {
 		o.Outages = outages
 		free <- struct{}{}
 		group.Go(func() {
-			errs[i] = one(ctx, o)
+			errs[i] = one(ctx, check, o)
 			<-free
 		})
 	}
@@ -176,9 +184,9 @@ func runAll(ctx context.Context, runs []chaos.Options, side int) []error {
 }
 
 // one does one run.
-func one(ctx context.Context, o chaos.Options) error {
+func one(ctx context.Context, check checker, o chaos.Options) error {
 	fmt.Fprintf(o.Progress, "== %s, %s, %d faults, seed %d\n", o.Job, o.Guarantee, o.Faults, o.Seed)
-	c, err := chaos.Run(ctx, o)
+	c, err := check(ctx, o)
 	if err != nil {
 		fmt.Fprintf(o.Progress, "DIFFERENT: the run did not come to its end: %v\n", err)
 		return fmt.Errorf("%s, %s: %w", o.Job, o.Guarantee, err)
