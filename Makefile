@@ -221,7 +221,7 @@ smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/smoke -kills $(or $(KILLS),4) -seed $(SEED)
 
-history: ## final results of two hours of orders, by kolk and Kafka Streams, compared with a batch: MODE=cases, years or delay measures more (ARGS=-h: more)
+history: ## final results of two hours of orders, and their join with changing prices, by kolk and Kafka Streams, compared with a batch: MODE=cases, years or delay measures more; MODE=cost or cost-live: what Ordered costs (ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/history $(if $(MODE),-mode $(MODE)) $(ARGS)
 

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,13 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/integration/bench"
-	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 const (
@@ -108,17 +107,18 @@ func (r *run) withinLimit(name string, await func(*Process) error) error {
 // spilled waits until the records in scratch files would not fit into the process.
 func (r *run) spilled(p *Process) error {
 	var most int64
-	what := fmt.Sprintf("scratch files of %d MiB, without which the run proves nothing", backlogLimit>>20)
-	return wait.For{What: what, Limit: patience, Every: 20 * time.Millisecond}.Until(r.ctx, func() error {
-		if err := p.Unasked(); err != nil {
-			return wait.Abort(err)
-		}
+	enough := errors.New("the scratch files are large enough")
+	err := Drained(r.ctx, r.adm, r.Application, append(r.job.Inputs(), r.job.Internal()...), patience, func() error {
 		most = max(most, scratchBytes(p.Pid()))
-		if most < backlogLimit {
-			return fmt.Errorf("they had up to %d MiB", most>>20)
+		if most > backlogLimit {
+			return enough
 		}
-		return nil
+		return p.Unasked()
 	})
+	if errors.Is(err, enough) {
+		return nil
+	}
+	return cmp.Or(err, fmt.Errorf("scratch files had only %d MiB, so the run proves nothing", most>>20))
 }
 
 // drainedBy waits until a process has committed all input, and checks that it has no scratch files then.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -64,6 +65,9 @@ func (b *Bed) newApp(ctx context.Context, client *kgo.Client, c bench.Contender,
 			Brokers: b.Cluster.Seeds(), Scenario: scenario, Guarantee: contract.ExactlyOnce, Threads: 2, AppID: id,
 			In: []string{in}, Out: id + "-out", Partitions: partitions,
 		}}
+	if strings.HasPrefix(scenario, priceJoin) {
+		a.flags.In = append(a.flags.In, pricesOf(in))
+	}
 	return a, b.Cluster.CreateTopics(ctx, int32(partitions), a.flags.Out)
 }
 
@@ -132,8 +136,11 @@ func (a *app) committed(ctx context.Context, least, orders int64) error {
 
 // drained waits until the application has committed its input and its repartition topic.
 func (a *app) drained(ctx context.Context) error {
-	return chaos.Drained(ctx, a.adm, a.flags.AppID, append([]string{a.flags.AppID + "-revenue-repartition"},
-		a.flags.In...), patience, a.ended)
+	repartition := a.flags.AppID + "-revenue-repartition"
+	if strings.HasPrefix(a.flags.Scenario, "article-") {
+		repartition = a.flags.AppID + "-by-article-repartition"
+	}
+	return chaos.Drained(ctx, a.adm, a.flags.AppID, append([]string{repartition}, a.flags.In...), patience, a.ended)
 }
 
 // ended returns an error if an instance has ended by itself.

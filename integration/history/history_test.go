@@ -28,6 +28,15 @@ func bed(t *testing.T) *history.Bed {
 // is killed.
 func TestFinalResultsOfHistoryEqualABatch(t *testing.T) {
 	shared := bed(t)
+	t.Run("changing prices", func(t *testing.T) {
+		t.Parallel()
+		b := *shared
+		b.Name, b.Progress = b.Cluster.Name(t), t.Logf
+		results, err := b.Prices(t.Context(), 40_000)
+		if err != nil || !results[0].Exact() {
+			t.Errorf("results %+v, %v; want the price of its time for each order with Ordered", results, err)
+		}
+	})
 	for _, c := range append([]history.Case{history.TwoHours}, history.Cases...) {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()

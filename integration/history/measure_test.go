@@ -22,4 +22,14 @@ func TestMeasurements(t *testing.T) {
 		delays[0].P99 < delays[0].Median {
 		t.Errorf("delays: %+v, %v", delays, err)
 	}
+	backlog, backlogErr := b.BacklogCosts(ctx, 20_000, 1)
+	live, liveErr := b.LiveCosts(ctx, 100, 2*time.Second, 1)
+	if backlogErr != nil || liveErr != nil {
+		t.Fatal(backlogErr, liveErr)
+	}
+	for _, c := range append(backlog, live...) {
+		if c.With[0] <= 0 || c.Without[0] <= 0 {
+			t.Errorf("the cost of Ordered: %+v", c)
+		}
+	}
 }

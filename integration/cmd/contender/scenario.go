@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/binary"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -26,9 +27,16 @@ var (
 	near    = window.Within(10 * time.Second).Grace(30 * time.Second)
 )
 
+// setOrdered is nil if package scale builds this file with a commit of kolk that has no Ordered.
+var setOrdered func(*topology.Builder)
+
 // scenario builds the topology of a scenario.
 func scenario(f contract.Flags) (*topology.Topology, error) {
 	b := topology.New()
+	if name, ok := strings.CutSuffix(f.Scenario, "-ordered"); ok && setOrdered != nil {
+		f.Scenario = name
+		setOrdered(b)
+	}
 	in := topology.NewTopic(f.In[0], serde.String(), serde.Bytes())
 	switch f.Scenario {
 	case "count":
@@ -40,7 +48,7 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 	case "window":
 		out := topology.NewTopic(f.Out, window.KeySerde(serde.String(), minutes), serde.Int64())
 		b.Stream(in).GroupByKey().Windowed(minutes).Count("counts").To(out)
-	case "join", "ssjoin", "ssjoin-hour":
+	case "join", "ssjoin", "ssjoin-hour", "article-price":
 		if len(f.In) != 2 {
 			return nil, fmt.Errorf("scenario %s takes 2 input topics, not %q", f.Scenario, f.In)
 		}
@@ -49,6 +57,8 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 		switch f.Scenario {
 		case "join":
 			b.Stream(in).JoinTable(b.Table("table", right, store.FiniteKeys(keys)), numbers).To(out)
+		case "article-price":
+			byArticle(b.Stream(in)).JoinTable(b.Table("prices", right, store.FiniteKeys(keys)), numbers).To(out)
 		case "ssjoin-hour":
 			b.Stream(in).Join("join", b.Stream(right), window.Within(time.Hour).Grace(30*time.Second), bothEnds).To(out)
 		default:
@@ -74,6 +84,9 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			GroupBy(func(key string, _ int64) string { return key[1:] + key[:1] }).
 			Aggregate("sums", serde.Int64(), store.FiniteKeys(keys), func(_ string, n, sum int64) int64 { return sum + n }).
 			To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
+	case "article-count":
+		byArticle(b.Stream(in)).GroupByKey().Count("counts", store.TTL(time.Hour)).
+			To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	case "revenue":
 		revenue(b.Stream(in), window.Tumbling(5*time.Minute).Grace(time.Minute), f.Out)
 	case "revenue-live":
@@ -89,9 +102,14 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			MapValues(func(t total) int64 { return t.Cents }).To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
 		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, window, join, ssjoin, "+
-			"ssjoin-hour, dedup, avro, tally, tally-ends, tally-hour, regroup, revenue and revenue-live", f.Scenario)
+			"ssjoin-hour, dedup, avro, tally, tally-ends, tally-hour, regroup, article-count, article-price, "+
+			"revenue and revenue-live", f.Scenario)
 	}
 	return b.Build()
+}
+
+func byArticle(orders topology.Stream[string, []byte]) topology.Stream[string, []byte] {
+	return orders.SelectKey(func(_ string, order []byte) string { return string(order[8:20]) }).Repartition("by-article")
 }
 
 // tally returns the value, with the count of its key in the first 8 bytes.

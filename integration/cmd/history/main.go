@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -34,12 +35,13 @@ func main() {
 }
 
 func run(ctx context.Context) (err error) {
-	mode := flag.String("mode", "history", "history, cases, years or delay")
+	mode := flag.String("mode", "history", "history, cases, prices, years, delay, cost or cost-live")
 	orders := flag.Int("orders", 1_000_000, "in each history")
-	names := flag.String("contenders", "", "comma separated; default kolk,streams, or kolk for years and delay")
+	names := flag.String("contenders", "", "comma separated; default kolk,streams, or kolk for measurements")
 	span := flag.Duration("span", 2*365*24*time.Hour, "of event time in the mode years")
-	runs := flag.Int("runs", 1, "of each contender in the mode years; the fastest counts")
-	traffic := flag.Duration("traffic", time.Minute, "in the mode delay")
+	runs := flag.Int("runs", 0, "default 1 in the mode years, where the fastest counts, and 3 in cost and cost-live")
+	traffic := flag.Duration("traffic", 0, "default 1m in the mode delay, and 10s for each run of cost-live")
+	rate := flag.Int("rate", 100, "orders a second in the mode cost-live")
 	var with []string
 	flag.Func("with", "another contender, as `name=command` (repeatable)", func(s string) error {
 		with = append(with, s)
@@ -48,7 +50,7 @@ func run(ctx context.Context) (err error) {
 	flag.Parse()
 	if *names == "" {
 		*names = bench.Kolk
-		if *mode == "history" || *mode == "cases" {
+		if *mode == "history" || *mode == "cases" || *mode == "prices" {
 			*names += "," + bench.Streams
 		}
 	}
@@ -76,15 +78,21 @@ func run(ctx context.Context) (err error) {
 	}
 	switch *mode {
 	case "history":
-		return compare(ctx, b, *orders, history.TwoHours)
+		return errors.Join(compare(ctx, b, *orders, history.TwoHours), prices(ctx, b, *orders))
+	case "prices":
+		return prices(ctx, b, *orders)
 	case "cases":
 		return compare(ctx, b, *orders, history.Cases...)
 	case "years":
-		return years(ctx, b, *span, *runs)
+		return years(ctx, b, *span, cmp.Or(*runs, 1))
 	case "delay":
-		return delay(ctx, b, *traffic)
+		return delay(ctx, b, cmp.Or(*traffic, time.Minute))
+	case "cost":
+		return printCosts(b.BacklogCosts(ctx, *orders, cmp.Or(*runs, 3)))
+	case "cost-live":
+		return printCosts(b.LiveCosts(ctx, *rate, cmp.Or(*traffic, 10*time.Second), cmp.Or(*runs, 3)))
 	}
-	return fmt.Errorf("unknown mode %q; there are history, cases, years and delay", *mode)
+	return fmt.Errorf("unknown mode %q; there are history, cases, prices, years, delay, cost and cost-live", *mode)
 }
 
 func compare(ctx context.Context, b *history.Bed, orders int, cases ...history.Case) error {
@@ -103,6 +111,26 @@ func compare(ctx context.Context, b *history.Bed, orders int, cases ...history.C
 		}
 	}
 	return errors.Join(history.Print(os.Stdout, all), wrong)
+}
+
+func prices(ctx context.Context, b *history.Bed, orders int) error {
+	all, err := b.Prices(ctx, orders)
+	if err != nil {
+		return fmt.Errorf("changing prices: %w", err)
+	}
+	for _, p := range all {
+		if p.IsOrdered && !p.Exact() {
+			err = errDifferent
+		}
+	}
+	return errors.Join(history.PrintPrices(os.Stdout, all), err)
+}
+
+func printCosts(all []history.Cost, err error) error {
+	if err != nil {
+		return err
+	}
+	return history.PrintCosts(os.Stdout, all)
 }
 
 func years(ctx context.Context, b *history.Bed, span time.Duration, runs int) error {

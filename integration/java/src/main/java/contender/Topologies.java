@@ -20,6 +20,7 @@ import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.KTable;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
+import org.apache.kafka.streams.kstream.Repartitioned;
 import org.apache.kafka.streams.kstream.StreamJoined;
 import org.apache.kafka.streams.kstream.Suppressed;
 import org.apache.kafka.streams.kstream.Suppressed.BufferConfig;
@@ -96,6 +97,13 @@ final class Topologies {
                     counts = counts.toStream().groupBy((key, count) -> key + "+", Grouped.with(KEY, COUNT)).count(Materialized.as("hop" + i));
                 }
                 counts.toStream().to(out, Produced.with(KEY, COUNT));
+            }
+            case "article-price" -> {
+                KTable<String, byte[]> prices = b.table(in[1], Consumed.with(KEY, VALUE), Materialized.as("prices"));
+                input.selectKey((customer, order) -> new String(order, 8, 12, UTF_8))
+                    .repartition(Repartitioned.with(KEY, VALUE).withName("by-article"))
+                    .join(prices, Topologies::ids, Joined.with(KEY, VALUE, VALUE))
+                    .to(out, Produced.with(KEY, VALUE));
             }
             case "revenue" -> {
                 Duration size = Duration.ofMinutes(5);
