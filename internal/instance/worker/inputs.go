@@ -127,12 +127,13 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 			return
 		}
 		recs := w.inputs.buffer[:0]
-		for _, k := range p.Records {
+		var headers headerSlab
+		for i, k := range p.Records {
 			if k.Attrs.IsControl() {
 				continue
 			}
 			recs = append(recs, engine.Record{Key: k.Key, Value: k.Value, Time: k.Timestamp.UnixMilli(), Offset: k.Offset,
-				Headers: headersOf(k.Headers)})
+				Headers: headers.copyOf(k.Headers, len(p.Records)-i)})
 		}
 		last := p.Records[len(p.Records)-1]
 		r.task.epochs[r.input], r.task.activeAt = last.LeaderEpoch, w.clock.uptime()
@@ -148,9 +149,23 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 	})
 }
 
-func headersOf(headers []kgo.RecordHeader) (out []engine.Header) {
-	for _, h := range headers {
-		out = append(out, engine.Header{Key: h.Key, Value: h.Value})
+// headerSlab saves an allocation for each record that has headers. It is small, because an operator
+// that keeps the headers of one record keeps it all.
+type headerSlab []engine.Header
+
+// copyOf converts the headers of the first of so many records.
+func (s *headerSlab) copyOf(headers []kgo.RecordHeader, records int) []engine.Header {
+	n := len(headers)
+	if n == 0 {
+		return nil
+	}
+	if len(*s) < n {
+		*s = make(headerSlab, n*min(records, 32))
+	}
+	out := (*s)[:n:n]
+	*s = (*s)[n:]
+	for i, h := range headers {
+		out[i] = engine.Header(h)
 	}
 	return out
 }

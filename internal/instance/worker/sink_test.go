@@ -23,3 +23,16 @@ func TestHeadersCostNoAllocationPerRecordAndStayApart(t *testing.T) {
 		t.Error("a record with more headers than a slab has lost some")
 	}
 }
+
+func TestFetchedHeadersCostNoAllocationPerRecordAndStayApart(t *testing.T) {
+	var slab headerSlab
+	headers := []kgo.RecordHeader{{Key: "h", Value: []byte("1")}}
+	first, second := slab.copyOf(headers, 2), slab.copyOf(headers, 1)
+	first = append(first, engine.Header{Key: "trace"})
+	if got := fmt.Sprintf("%s %s", first, second); got != "[{h 1} {trace }] [{h 1}]" {
+		t.Errorf("the headers are %s", got)
+	}
+	if n := testing.AllocsPerRun(1000, func() { slab.copyOf(headers, pollRecords) }); n != 0 {
+		t.Errorf("%v allocations per record", n)
+	}
+}
