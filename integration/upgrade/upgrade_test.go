@@ -62,6 +62,7 @@ func TestUpgrade(t *testing.T) {
 		t.Run(everystate.Latest+"_large-stores", func(t *testing.T) {
 			largeStores(t, buildRelease(t, everystate.Latest), main)
 		})
+		t.Run(beforeOrdered+"_ordered", func(t *testing.T) { switchOrdered(t, buildRelease(t, beforeOrdered), main) })
 	}
 }
 
