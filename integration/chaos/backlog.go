@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/integration/bench"
+	usage "github.com/kolkstreams/kolk/integration/bench"
 )
 
 const (
@@ -60,7 +60,8 @@ func Backlog(ctx context.Context, o Options) (c Comparison, err error) {
 	return compare(ctx, r.Seeds, r.job, r.Guarantee, seen)
 }
 
-// writeBacklog gives all partitions about as many sales. Those of partition 0 come before all others.
+// writeBacklog gives all partitions about as many sales. Those of partition 0 come before all
+// others.
 func (r *run) writeBacklog() error {
 	if err := Create(r.ctx, r.adm, r.job, r.Partitions, r.Replicas); err != nil {
 		return err
@@ -95,7 +96,7 @@ func (r *run) withinLimit(name string, await func(*Process) error) error {
 	if err != nil {
 		return err
 	}
-	peak := bench.WatchAnon(p.Pid())
+	peak := usage.WatchAnon(p.Pid())
 	err = errors.Join(await(p), p.Kill())
 	r.say("the %s process took up to %.0f MiB of %d", name, peak(), backlogLimit>>20)
 	if peak() > backlogLimit>>20 {
@@ -121,7 +122,8 @@ func (r *run) spilled(p *Process) error {
 	return cmp.Or(err, fmt.Errorf("scratch files had only %d MiB, so the run proves nothing", most>>20))
 }
 
-// drainedBy waits until a process has committed all input, and checks that it has no scratch files then.
+// drainedBy waits until a process has committed all input, and checks that it has no scratch files
+// then.
 func (r *run) drainedBy(p *Process) error {
 	var most int64
 	err := Drained(r.ctx, r.adm, r.Application, append(r.job.Inputs(), r.job.Internal()...), patience, func() error {

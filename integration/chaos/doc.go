@@ -8,8 +8,8 @@
 //	go run ./cmd/chaos -fake                                     # on the in-process broker
 //	go run ./cmd/chaos -backlog                                  # see Backlog
 //
-// The instances have too little memory for their rows, some less than others. So they read many rows
-// from disk, and write checkpoints early.
+// The instances have too little memory for their rows, some less than others. So they read many
+// rows from disk, and write checkpoints early.
 //
 // Jobs that count must update every row to 1, 2, ... n under exactly-once. Each number must come
 // once, and in this order, in the committed output. The changelog must end at n and never go back.
@@ -19,13 +19,13 @@
 // The tables of the job "foreign" are replaced and deleted all the time. Their last rows must be
 // right under both guarantees. Under exactly-once no row may go back to an older version. The job
 // "pairs" joins two streams. Each of its results must come as often as in the batch. Rule describes
-// these checks. The job "waits" counts words that wait for a row of a table, and then for a service.
-// The job "baskets" has a map, a list and timers, and the operators that rank, combine and slice.
-// The job "ranks" has a distinct count, a top-N, and a minimum of its slots.
+// these checks. The job "waits" counts words that wait for a row of a table, and then for a
+// service. The job "baskets" has a map, a list and timers, and the operators that rank, combine and
+// slice. The job "ranks" has a distinct count, a top-N, and a minimum of its slots.
 //
 // The job "ordered" has a join with changing prices and timers that records cancel, each behind a
-// repartition topic. Its results must be those of one log. Under at-least-once, it must only lose no
-// record. "unordered" is the same job without Ordered, and shows that the comparison can fail.
+// repartition topic. Its results must be those of one log. Under at-least-once, it must only lose
+// no record. "unordered" is the same job without Ordered, and shows that the comparison can fail.
 //
 // After the faults, two more checks look at the stores. First, the processes that have survived
 // update every row once more. Then they are stopped, and a new process restores all state and

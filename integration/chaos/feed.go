@@ -42,8 +42,8 @@ func Feed(client *kgo.Client, j Job, perSecond int) *Feeder {
 	return startFeeder(client, j.Next, perSecond)
 }
 
-// feedInOrder is Feed, but a record waits until all those of earlier event times are acknowledged. So
-// none reaches Kafka after a later one, even if its partition has no leader for a while.
+// feedInOrder is Feed, but a record waits until all those of earlier event times are acknowledged.
+// So none reaches Kafka after a later one, even if its partition has no leader for a while.
 func feedInOrder(client *kgo.Client, j Job, perSecond int) *Feeder {
 	var last time.Time
 	return startFeeder(client, func() *kgo.Record {

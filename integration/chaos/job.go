@@ -20,7 +20,8 @@ type Value struct{ N, Sum int64 }
 type Output struct {
 	Rule      Rule
 	Changelog string // changelog of the store with the same rows; empty if there is none
-	// NeedsOrder leaves the output unchecked under at-least-once, where second copies are out of order.
+	// NeedsOrder leaves the output unchecked under at-least-once, where second copies are out of
+	// order.
 	NeedsOrder bool
 }
 

@@ -52,14 +52,15 @@
 //	revenue       windows of 5 minutes, grace 1 minute       region + window start (8 bytes, ms) -> number, sum
 //	revenue-live  windows of 1 second, no grace              the same
 //
-// Its orders of articles have 100 bytes, which begin with their number (8) and the article (12). They
-// pass the repartition topic "by-article". With the suffix -ordered, kolk runs any scenario with Ordered.
+// Its orders of articles have 100 bytes, which begin with their number (8) and the article (12).
+// They pass the repartition topic "by-article". With the suffix -ordered, kolk runs any scenario
+// with Ordered.
 //
 //	article-price  inner join with a table, the second topic  article -> number, price (8 bytes)
 //	article-count  count with a TTL of an hour; kolk only     article -> count, every update
 //
-// Package takeover starts several instances, with the further flags --session-ms N and --standbys N.
-// An instance then heartbeats 24 times in a session, and leaves the group when it ends. Twice a
+// Package takeover starts several instances, with the further flags --session-ms N and --standbys
+// N. An instance then heartbeats 24 times in a session, and leaves the group when it ends. Twice a
 // second it prints {"event":"current","tasks":n}: its tasks and standbys that have caught up.
 //
 //	tally         the store "rows" has the last value of a   key -> count, one record per input record

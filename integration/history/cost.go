@@ -42,8 +42,8 @@ func (c *Cost) add(isOrdered bool, value float64) {
 	}
 }
 
-// inTurns measures without and with Ordered in each run. Which comes first changes, since the broker
-// becomes faster over time.
+// inTurns measures without and with Ordered in each run. Which comes first changes, since the
+// broker becomes faster over time.
 func inTurns(runs int, measure func(isOrdered bool) error) error {
 	for run := range runs {
 		for _, isOrdered := range []bool{run%2 == 0, run%2 != 0} {
@@ -55,8 +55,8 @@ func inTurns(runs int, measure func(isOrdered bool) error) error {
 	return nil
 }
 
-// BacklogCosts measures the CPU time that the first contender takes for a history, from the start of
-// its process until all is committed. It needs Linux.
+// BacklogCosts measures the CPU time that the first contender takes for a history, from the start
+// of its process until all is committed. It needs Linux.
 func (b *Bed) BacklogCosts(ctx context.Context, orders, runs int) (all []Cost, err error) {
 	client, err := b.client()
 	if err != nil {
@@ -86,8 +86,8 @@ func (b *Bed) BacklogCosts(ctx context.Context, orders, runs int) (all []Cost, e
 	return all, nil
 }
 
-// LiveCosts measures the first contender in steady traffic: its CPU time, and the time from sending an
-// order until a reader of committed records has the result. It needs Linux.
+// LiveCosts measures the first contender in steady traffic: its CPU time, and the time from sending
+// an order until a reader of committed records has the result. It needs Linux.
 func (b *Bed) LiveCosts(ctx context.Context, perSecond int, d time.Duration, runs int) (all []Cost, err error) {
 	client, err := b.client()
 	if err != nil {

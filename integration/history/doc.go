@@ -4,8 +4,8 @@
 // Each contender has three instances, which start some seconds apart while the orders are read. One
 // instance is killed and started again.
 //
-// A second application joins orders with changing prices behind a repartition topic, in one instance.
-// With Ordered, each order must get the price of its time.
+// A second application joins orders with changing prices behind a repartition topic, in one
+// instance. With Ordered, each order must get the price of its time.
 //
 //	make history                  # kolk and Kafka Streams side by side on one topic
 //	make history MODE=cases       # partitions that are empty, end early, begin late, or are written late

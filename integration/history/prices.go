@@ -102,8 +102,8 @@ type Priced struct {
 // Exact reports whether each order has one result, with the price of its time.
 func (p Priced) Exact() bool { return p.Right == p.Orders && p.Wrong == 0 }
 
-// Prices lets one instance of each contender join a history of orders with changing prices. kolk runs
-// with and without Ordered.
+// Prices lets one instance of each contender join a history of orders with changing prices. kolk
+// runs with and without Ordered.
 func (b *Bed) Prices(ctx context.Context, orders int) (all []Priced, err error) {
 	client, err := b.client()
 	if err != nil {
