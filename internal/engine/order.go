@@ -71,14 +71,20 @@ func (t *Task) hasHead(input int) bool {
 	return q.known || q.len() > 0 && t.isSorted(input)
 }
 
-// stampOf returns the stamp of an input's head.
-func (t *Task) stampOf(input int) order.Stamp {
-	q, in := &t.queues[input], t.Sub.Inputs[input]
-	switch {
-	case in.IsSorted:
+// stampOf returns the stamp of an input's head. It is valid until the head changes.
+func (t *Task) stampOf(input int) *order.Stamp {
+	q := &t.queues[input]
+	if t.Sub.Inputs[input].IsSorted {
 		e, _ := q.sorted.Head()
-		return e.Stamp
-	case in.Repartition:
+		return &e.Stamp
+	}
+	return &q.stamp
+}
+
+// newStamp returns the stamp for the head of an input that is not sorted, when it is decoded.
+func (t *Task) newStamp(input int) order.Stamp {
+	q := &t.queues[input]
+	if t.Sub.Inputs[input].Repartition {
 		return order.Unordered()
 	}
 	at, offset := q.time, q.recs[q.head].Offset
@@ -125,6 +131,9 @@ func (t *Task) isBefore(input, other int) bool {
 	a, b := &t.queues[input], &t.queues[other]
 	switch {
 	case t.order != nil:
+		if x, y := t.stampOf(input).Time, t.stampOf(other).Time; x != y && min(x, y) > order.Beginning {
+			return x < y
+		}
 		first, second := t.turnOf(input), t.turnOf(other)
 		return first.Compare(&second) < 0
 	case a.isLoading() != b.isLoading():
@@ -138,8 +147,8 @@ func (t *Task) isBefore(input, other int) bool {
 // notePlace is called when the head of an input is taken.
 func (t *Task) notePlace(input int) {
 	o, s := t.order, t.stampOf(input)
-	o.stamper.Begin(s)
-	t.noteDisorder(input, &s)
+	o.stamper.Begin(*s)
+	t.noteDisorder(input, s)
 	for _, x := range t.agenda.span(Expiry, PeriodicTimers) {
 		x.runs = 0
 	}
@@ -175,7 +184,7 @@ func (t *Context) stamped(topic string, at int64, headers []Header) []Header {
 	switch reached := max(t.streamTime, *t.nudged); {
 	case t.rec.Input >= 0:
 		s = o.stamper.OfRecord()
-	case t.task().isFuture(span.Sub(reached, t.env.Leeway)): // see stampOf
+	case t.task().isFuture(span.Sub(reached, t.env.Leeway)): // see newStamp
 		s = o.stamper.OfClock(at, order.Beginning)
 	default:
 		s = o.stamper.OfClock(at, reached)

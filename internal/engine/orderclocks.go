@@ -59,7 +59,7 @@ func (t *Task) announce(input int) bool {
 	if at < 0 {
 		return false
 	}
-	o.stamper.Begin(s)
+	o.stamper.Begin(*s)
 	for i := range t.queues {
 		promise := t.promiseOf(i, permit, at)
 		for _, c := range o.led[input] {

@@ -3,9 +3,9 @@ package engine
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"unsafe"
 
-	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -23,6 +23,7 @@ type placing struct {
 	// stampedEnd is the end of a formerly sorted input when the task began.
 	stampedEnd int64
 	payload    []byte
+	stamp      order.Stamp // of the decoded head, unless the input is sorted
 }
 
 // startPlaces takes over the place, the load and the cursor of an input's committed offset.
@@ -230,44 +231,40 @@ func (t *Task) SetQueueMemory(bytes int) {
 
 // appendPayload appends all of a record except its offset.
 func (r *Record) appendPayload(b []byte) []byte {
-	b = appendNullable(appendNullable(binary.AppendVarint(b, r.Time), r.Key), r.Value)
-	b = binary.AppendUvarint(b, uint64(len(r.Headers)))
+	b = appendField(appendField(binary.LittleEndian.AppendUint64(b, uint64(r.Time)), r.Key), r.Value)
 	for _, h := range r.Headers {
-		b = appendNullable(append(binary.AppendUvarint(b, uint64(len(h.Key))), h.Key...), h.Value)
+		b = appendField(appendField(b, []byte(h.Key)), h.Value)
 	}
 	return b
 }
 
 // recordOf reads what appendPayload has written. The payload must never change.
 func recordOf(offset int64, payload []byte) Record {
-	d := wire.Reader{Rest: payload}
-	r := Record{Offset: offset, Time: d.Varint(), Key: readNullable(&d), Value: readNullable(&d)}
-	if n := d.Count(); n > 0 {
-		r.Headers = make([]Header, n)
+	r := Record{Offset: offset, Time: int64(binary.LittleEndian.Uint64(payload))}
+	r.Key, payload = cutField(payload[8:])
+	r.Value, payload = cutField(payload)
+	for len(payload) > 0 {
+		var key, value []byte
+		key, payload = cutField(payload)
+		value, payload = cutField(payload)
+		r.Headers = append(r.Headers, Header{unsafe.String(unsafe.SliceData(key), len(key)), value})
 	}
-	for i := range r.Headers {
-		key := d.Counted()
-		r.Headers[i] = Header{unsafe.String(unsafe.SliceData(key), len(key)), readNullable(&d)}
-	}
+	r.Headers = slices.Clip(r.Headers)
 	return r
 }
 
-func keyOf(payload []byte) []byte {
-	d := wire.Reader{Rest: payload}
-	d.Varint()
-	return readNullable(&d)
-}
-
-func appendNullable(b, field []byte) []byte {
+// appendField writes the length plus 1, or 0 for a null.
+func appendField(b, field []byte) []byte {
 	if field == nil {
-		return append(b, 0)
+		return binary.LittleEndian.AppendUint32(b, 0)
 	}
-	return append(binary.AppendUvarint(b, uint64(len(field))+1), field...)
+	return append(binary.LittleEndian.AppendUint32(b, uint32(len(field))+1), field...)
 }
 
-func readNullable(d *wire.Reader) []byte {
-	if n := d.Uvarint(); n > 0 {
-		return d.Bytes(int64(n - 1))
+func cutField(b []byte) (field, rest []byte) {
+	n := binary.LittleEndian.Uint32(b)
+	if n == 0 {
+		return nil, b[4:]
 	}
-	return nil
+	return b[4 : n+3 : n+3], b[n+3:]
 }

@@ -276,6 +276,9 @@ func (t *Task) decodeHead(input int) {
 		}
 		if ok {
 			q.known, q.time = true, at
+			if t.order != nil && !t.isSorted(input) {
+				q.stamp = t.newStamp(input)
+			}
 			if t.levels() {
 				t.hasUncommitted = true // the frontier needs the place at which the source stops
 			}
@@ -349,7 +352,10 @@ func (p presentQueue) Key(n int) ([]byte, bool) {
 	q := &p.t.queues[p.t.rec.Input]
 	if q.sorted != nil && n > 0 {
 		payload, ok := q.sorted.Peek(n)
-		return keyOf(payload), ok
+		if !ok {
+			return nil, false
+		}
+		return recordOf(0, payload).Key, true
 	}
 	if n >= q.len() {
 		return nil, false

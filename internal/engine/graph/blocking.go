@@ -86,9 +86,16 @@ func (s *Sub) SharedSinks(call *Node) (sinks []*Node, isByKey bool) {
 			}
 		}
 	}
-	sendsOtherKeys := func(n *Node) bool {
-		sendsLater := n.WrittenStore != "" || n.Holds != HoldsNothing
-		return n.Keys != SameKeys || sendsLater && n.Holds != UntilAnswer
+	before := flow.Upstream(nil, sinks...)
+	changesKeys := slices.ContainsFunc(before, func(n *Node) bool { return n.Keys != SameKeys })
+	sendsLater := slices.ContainsFunc(before, func(n *Node) bool {
+		return n.Holds != UntilAnswer && (n.WrittenStore != "" || n.Holds != HoldsNothing)
+	})
+	switch {
+	case keepsOrder:
+		return sinks, !changesKeys && !sendsLater
+	case sendsLater: // the calls of timers have no input key, and could keep all records waiting
+		return nil, true
 	}
-	return sinks, !keepsOrder || !slices.ContainsFunc(flow.Upstream(nil, sinks...), sendsOtherKeys)
+	return sinks, true
 }

@@ -2,8 +2,7 @@ package order
 
 import (
 	"encoding/binary"
-
-	"github.com/kolkstreams/kolk/internal/codec/wire"
+	"unsafe"
 )
 
 // run is a first-in, first-out list of records. They are copied into blocks, because a record that
@@ -18,8 +17,12 @@ type run struct {
 	full             []block
 }
 
-// entrySize is the most bytes that a record takes beside its payload.
-const entrySize = 9 * binary.MaxVarintLen64
+// entrySize is the size of an Entry and of the length of its payload. Blocks never leave the
+// process, so they have entries as they are in memory: varints are slower to read.
+const entrySize = int(unsafe.Sizeof(Entry{})) + 4
+
+// bytes returns the memory of an entry, which has no pointers.
+func (e *Entry) bytes() []byte { return unsafe.Slice((*byte)(unsafe.Pointer(e)), unsafe.Sizeof(*e)) }
 
 // push appends a record. The memory of b is shared by about so many runs.
 func (r *run) push(b *blocks, e *Entry, payload []byte, runs int) error {
@@ -33,11 +36,9 @@ func (r *run) push(b *blocks, e *Entry, payload []byte, runs int) error {
 		}
 		r.writing = make([]byte, 0, max(needed, b.sizeFor(runs, needed*(r.count+8))))
 	}
-	before := len(r.writing)
-	w := binary.AppendUvarint(e.Stamp.Append(r.writing), uint64(e.At))
-	w = binary.AppendUvarint(w, uint64(e.section))
-	r.writing = append(binary.AppendUvarint(w, uint64(len(payload))), payload...)
-	b.inMemory += len(r.writing) - before
+	w := binary.LittleEndian.AppendUint32(append(r.writing, e.bytes()...), uint32(len(payload)))
+	r.writing = append(w, payload...)
+	b.inMemory += entrySize + len(payload)
 	r.last = *e
 	r.count++
 	if r.count == 1 {
@@ -78,8 +79,7 @@ func (r *run) readHead(b *blocks) (err error) {
 }
 
 func (r *run) decodeHead() {
-	d := wire.Reader{Rest: r.reading}
-	r.head = Entry{Stamp: readStamp(&d), At: int64(d.Uvarint()), section: int64(d.Uvarint())}
-	r.payload = d.Counted()
-	r.reading = d.Rest
+	n := copy(r.head.bytes(), r.reading)
+	end := entrySize + int(binary.LittleEndian.Uint32(r.reading[n:]))
+	r.payload, r.reading = r.reading[entrySize:end:end], r.reading[end:]
 }

@@ -141,7 +141,7 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs
-		isLong := r.task.Buffered(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most
+		isLong := r.task.counted(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most
 		if r.task.AtLimit(r.input) || isLong && !r.task.MustFetch(r.input, w.clock.uptime()) {
 			w.driver.Client().PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
 			w.inputs.paused[r] = true
@@ -252,10 +252,19 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 			max(processed, loss.ResetTo), cluster.LossRemedy)})
 }
 
+// counted returns the number of records that counts against pauseAbove. For a sorted input only
+// bytes count: its queue must hold some commits of each writer, and each pause discards a fetch.
+func (t *Task) counted(input int) int {
+	if t.sub.Inputs[input].IsSorted {
+		return 0
+	}
+	return t.Buffered(input)
+}
+
 // resumeFetching fetches again what was paused, once the queue of the task has become short.
 func (w *Worker) resumeFetching(t *Task) {
 	for _, i := range t.inputs {
-		isShort := t.Buffered(i) < pauseAbove/2 && t.BufferedBytes(i) < w.inputs.most/2
+		isShort := t.counted(i) < pauseAbove/2 && t.BufferedBytes(i) < w.inputs.most/2
 		if (isShort || t.MustFetch(i, w.clock.uptime())) && !t.AtLimit(i) {
 			w.unpause(route{t, i})
 		}

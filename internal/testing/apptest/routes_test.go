@@ -14,7 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// The left row is replaced each time that the right task is about to answer.
+// The left row gets another foreign key each time that the right task is about to answer.
 func TestTokenWaitsForTheAnswerThatReplacesAStaleOne(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
@@ -28,15 +28,18 @@ func TestTokenWaitsForTheAnswerThatReplacesAStaleOne(t *testing.T) {
 			}
 			return n
 		})
-		joined := b.Table("left", words, few).JoinForeign("fk", right, func(_, _ string) (string, bool) { return "r", true },
+		foreignKey := func(_, v string) (string, bool) { return fmt.Sprint("r", len(v)%100), true }
+		joined := b.Table("left", words, few).JoinForeign("fk", right, foreignKey,
 			func(v string, _ int64) int64 { return int64(len(v)) }).Stored("joined")
 		near := joined.Store()
 		far := joined.Stream().Repartition("on").GroupByKey().Reduce("far", few, func(_, v int64) int64 { return v }).Store()
 		c := w.Config("app")
 		c.Workers = 3
 		a := w.Start(b, c).Ready()
-		_, err := a.App.Send(w.T.Context(), totals, "r", 7)
-		w.OK(err)
+		for i := range 100 {
+			_, err := a.App.Send(w.T.Context(), totals, fmt.Sprint("r", i), 7)
+			w.OK(err)
+		}
 		w.Wait(time.Second)
 		for _, s := range []store.KeyValueHandle[string, int64]{near, near, far} {
 			want := until.Add(5)
