@@ -125,7 +125,10 @@ func (r *Replay) read(stage int) error {
 			if r.isCutShort {
 				break
 			}
-			if err = r.takeRows(awaited, q); err == nil {
+			// Rows wake other tasks, which may take the record of q. So look again whose turn it is.
+			before := r.steps
+			err = r.takeRows(awaited, q)
+			if err == nil && r.steps == before {
 				err = r.take(q)
 			}
 			if err != nil {
