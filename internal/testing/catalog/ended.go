@@ -8,6 +8,11 @@ func (j *judge) orAtEnd(n *node, isDue func(key string, t int64) bool) func(stri
 	if j.EndedAt == 0 {
 		return isDue
 	}
+	// The end fires no timer of the wall clock, so the records that it releases upstream stay here.
+	// The verdict before the end has demanded all others.
+	if n.uses("wall timers") {
+		return func(string, int64) bool { return false }
+	}
 	comesAgain := slices.ContainsFunc(n.upstream(), func(m *node) bool { return m.ttl > 0 || m.uses("Every") })
 	isEmptied := n.has(holds) && !comesAgain
 	return func(key string, t int64) bool { return isEmptied || t <= j.EndedAt-j.slack || isDue(key, t) }
