@@ -29,16 +29,19 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 		"timers":    {ordered(shapes["timers"]), nil},
 		"ttl":       {ordered(shapes["ttl"]), nil},
 		"held": {ordered(func(b *topology.Builder) { fold(unpaidByTimer(rekeyed(b), minute, processor.StreamTime)) }),
-			[]string{"cover folded: timing decides when the held results of watch meet"}},
+			[]string{"cover folded: timing decides when the held results of watch ("}},
+		"window": {ordered(func(b *topology.Builder) {
+			endCounts(unpaidByTimer(rekeyed(b), minute, processor.StreamTime), hour)
+		}), []string{"sums and counts in windows are not affected"}},
 		"cycle": {ordered(func(b *topology.Builder) {
 			t := table(b)
 			numbers(b.Stream(in).LeftJoinTable(t, withRow).SelectKey(byRef).Repartition("back").
 				LeftJoinTable(t, withRow, topology.Named("again")))
-		}), []string{"cover again: a cycle of sub-topologies, closed by topic back,"}},
+		}), []string{"cover again: a cycle of sub-topologies, closed by topic back (plan_test.go:"}},
 		"user's topic": {ordered(func(b *topology.Builder) {
 			b.Stream(in).To(other)
 			fold(b.Stream(other))
-		}), []string{"cover folded: records lose their order in topic other,"}},
+		}), []string{"cover folded: records lose their order in topic other (plan_test.go:"}},
 		"global": {ordered(func(b *topology.Builder) {
 			ref := func(_ string, e event) (string, bool) { return e.Ref, true }
 			numbers(b.Stream(in).JoinGlobal(b.GlobalTable("g", rows, few), ref, mix, topology.Named("rate")))
@@ -49,7 +52,7 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 		}), []string{"cover ask: the calls of ask"}},
 		"untimed table": {ordered(func(b *topology.Builder) {
 			numbers(rekeyed(b).JoinTable(b.Table("t", topology.JSONTopic[event]("rows"), few), mix))
-		}), []string{"rows has at the first start is loaded first, because only its stream has TimedBy"}},
+		}), []string{"rows has at the first start is loaded first, because the table has no TimedBy"}},
 	} {
 		inWorld(t, 1, func(w *world) {
 			lines := slices.DeleteFunc(strings.Split(w.verb(0, c.declare, "plan"), "\n"), func(line string) bool {

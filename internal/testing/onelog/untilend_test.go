@@ -317,3 +317,36 @@ func TestRefusedBatchExitsWith3AndSaysHowFarItCame(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusAfterAKilledBatchSaysToRunItAgain(t *testing.T) {
+	declare := func(b *topology.Builder) { endCounts(b.Stream(in), minute) }
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "o", At: w.at(-day)})
+		killed, signal := context.WithCancel(w.T.Context())
+		defer signal()
+		p := w.startBatch(batchProcess{onWrite: func(p *batchProcess, r *kgo.Record) {
+			if r.Topic == "out" {
+				p.kill()
+				<-time.After(ms) // until the connections are closed
+				signal()
+			}
+		}}, declare)
+		defer p.wait()
+		<-killed.Done()
+		printed := w.verb(3, declare, "status")
+		if !strings.Contains(printed, "run it again") || strings.Contains(printed, "cut-over") {
+			w.T.Error(printed)
+		}
+	})
+}
+
+func TestBatchSaysWhatItHasDropped(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		order := event{ID: "o", Ref: "tea", At: w.at(-day)}
+		w.send(in, order, order)
+		printed := w.verb(0, ordered(pricedOrders), "run --until-end")
+		if !strings.Contains(printed, "as no_row: 2 in this process.") {
+			w.T.Error(printed)
+		}
+	})
+}

@@ -86,7 +86,8 @@ func (j *job) awaitTurn(ctx context.Context) error {
 		}
 		err = j.claim(ctx)
 		if j.lease == nil {
-			waits = "an earlier run --until-end must end, or its lease must expire"
+			waits = fmt.Sprintf("an earlier run --until-end must end; if it was killed, this takes %.0f s",
+				pause.LeaseTime.Seconds())
 		}
 		return waits, err
 	})

@@ -28,6 +28,7 @@ type Config struct {
 	NewApp     func(context.Context, *topology.Topology, kolk.Config) (*kolk.App, error)
 	Partitions int32
 	Input      io.Reader
+	IsTyped    bool   // Input is a terminal
 	Topic      string // of lines that name none
 	End        bool   // at the end of the input, advance event time until no result waits
 	Serve      bool   // go on after the end of the input
@@ -36,6 +37,9 @@ type Config struct {
 	Results func([]Record, []Drop) error
 	BadLine func(error) error // an error ends the input
 	Ended   func(Summary)     // all input is processed
+
+	// With Ordered, OlderLine gets the first line processed after a newer one of another topic.
+	OlderLine func(number int)
 }
 
 // Summary says what became of the input.
@@ -55,9 +59,11 @@ type session struct {
 	lineage  lineage
 	summary  Summary
 
-	batch    []*kgo.Record // not sent yet; all of one topic
+	batch    []*kgo.Record // not sent yet; all of one topic, except in a backlog
 	lastTime time.Time     // of the last line that had one
 	read     map[partition]int64
+	backlog  *backlog    // nil if lines are processed as they come
+	newest   newestLines // nil if OlderLine is not to be called
 }
 
 // showEvery is how long a line or a result waits for others.
@@ -100,6 +106,17 @@ func (s *session) run(outer context.Context) error {
 		return err
 	}
 	ignoreDelays(host.Of(app))
+	if s.readsBacklog() {
+		err = s.writeBacklog(ctx)
+	} else if s.graph.IsOrdered {
+		s.newest = make(newestLines)
+	}
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
 	ended := make(chan error, 1)
 	go func() {
 		ended <- app.Run(ctx)
@@ -127,13 +144,14 @@ func ignoreDelays(app *host.Inside) {
 func (s *session) feed(ctx context.Context, app *kolk.App) error {
 	err := s.await(ctx, func() bool {
 		s.instance = host.Of(app).Instance()
-		return s.instance != nil && s.hasCaughtUp(ctx)
+		// Waiting for a backlog would show its results before the address of the page.
+		return s.instance != nil && (s.backlog != nil || s.hasCaughtUp(ctx))
 	})
 	if err != nil {
 		return err
 	}
 	s.Started(s.App.Brokers[0], app.Health().URL, s.inputs())
-	lines, tick := readLines(ctx, s.Input), time.NewTicker(showEvery)
+	lines, tick := s.remainingLines(ctx), time.NewTicker(showEvery)
 	defer tick.Stop()
 	for err == nil {
 		select {
@@ -156,18 +174,27 @@ func (s *session) feed(ctx context.Context, app *kolk.App) error {
 	return err
 }
 
-// flush sends the batch, waits for all that follows from it, and shows that. Only this keeps the
-// order of lines across topics: a task would go by event time.
-func (s *session) flush(ctx context.Context) error {
+// send writes the batch, and returns its last offset in each partition.
+func (s *session) send(ctx context.Context) (map[partition]int64, error) {
 	last := make(map[partition]int64)
 	for _, r := range s.client.ProduceSync(ctx, s.batch...) {
 		if r.Err != nil {
-			return fmt.Errorf("line %d: send it to topic %s: %w", causeOf(r.Record).line, r.Record.Topic, r.Err)
+			return nil, fmt.Errorf("line %d: send it to topic %s: %w", causeOf(r.Record).line, r.Record.Topic, r.Err)
 		}
 		last[partition{r.Record.Topic, r.Record.Partition}] = r.Record.Offset
 	}
 	s.summary.Records, s.batch = s.summary.Records+len(s.batch), nil
-	err := s.await(ctx, func() bool {
+	return last, nil
+}
+
+// flush sends the batch, waits for all that follows from it, and shows that. Only this keeps the
+// order of lines across topics: a task would go by event time.
+func (s *session) flush(ctx context.Context) error {
+	last, err := s.send(ctx)
+	if err != nil {
+		return err
+	}
+	err = s.await(ctx, func() bool {
 		for p, offset := range last {
 			if !s.instance.HasCopied(p.topic, p.index, offset) {
 				return false

@@ -78,10 +78,7 @@ func readLines(ctx context.Context, r io.Reader) <-chan line {
 // take adds a line to the batch.
 func (s *session) take(ctx context.Context, l line) error {
 	var r *kgo.Record
-	if l.err == nil {
-		r, l.err = s.encode(ctx, l.Record)
-		l.err = text.Line{Number: l.number}.Wrap(l.err)
-	}
+	r, l.err = s.recordOf(ctx, l)
 	if l.err != nil || len(s.batch) == maxBatch || len(s.batch) > 0 && s.batch[0].Topic != r.Topic {
 		if err := s.flush(ctx); err != nil {
 			return err
@@ -90,12 +87,25 @@ func (s *session) take(ctx context.Context, l line) error {
 	if l.err != nil {
 		return s.BadLine(l.err)
 	}
-	s.lastTime = cmp.Or(l.Time, s.lastTime)
-	r.Timestamp, r.Context = s.lastTime, withCause(ctx, cause{line: l.number})
+	s.checkOrder(r)
 	if s.batch = append(s.batch, r); s.summary.Records < oneByOne {
 		return s.flush(ctx)
 	}
 	return nil
+}
+
+// recordOf returns the record of the next line.
+func (s *session) recordOf(ctx context.Context, l line) (*kgo.Record, error) {
+	if l.err != nil {
+		return nil, l.err
+	}
+	r, err := s.encode(ctx, l.Record)
+	if err != nil {
+		return nil, text.Line{Number: l.number}.Wrap(err)
+	}
+	s.lastTime = cmp.Or(l.Time, s.lastTime)
+	r.Timestamp, r.Context = s.lastTime, withCause(ctx, cause{line: l.number})
+	return r, nil
 }
 
 func (s *session) encode(ctx context.Context, l Record) (r *kgo.Record, err error) {
@@ -127,7 +137,7 @@ func (s *session) encode(ctx context.Context, l Record) (r *kgo.Record, err erro
 		}
 		r.Headers, size = append(r.Headers, kgo.RecordHeader{Key: name, Value: value}), size+len(name)+len(value)
 	}
-	switch n := s.instance.Partitions(t.Name); {
+	switch n := s.partitions(t.Name); {
 	case size > maxRecord:
 		err = fmt.Errorf("its record has %d bytes: give one of at most %d", size, maxRecord)
 	case l.Partition == nil:
@@ -164,7 +174,7 @@ func (s *session) topic(ctx context.Context, name string) (*text.Topic, error) {
 		return nil, fmt.Errorf("the topology does not read topic %.250q: give one of %s", name, strings.Join(inputs, ", "))
 	}
 	t, _ := s.catalog.Topic(name)
-	if len(anchors) == 0 || s.instance.Partitions(name) > 0 {
+	if len(anchors) == 0 || s.partitions(name) > 0 {
 		return t, nil
 	}
 	n := anchors[0].Pattern.Partitions
@@ -173,6 +183,9 @@ func (s *session) topic(ctx context.Context, name string) (*text.Topic, error) {
 	}
 	if err := s.broker.CreateTopic(name, n, nil); err != nil {
 		return nil, fmt.Errorf("create topic %s: %w", name, err)
+	}
+	if s.backlog != nil { // the application finds it at its start
+		return t, nil
 	}
 	return t, s.await(ctx, func() bool { return s.instance.HasMatched(name) && s.hasCaughtUp(ctx) })
 }

@@ -175,7 +175,7 @@ func (t *triage) checkGroup() {
 			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
 		reason := p.Reason
 		if rest, ok := strings.CutPrefix(reason, byVerb); ok {
-			a.Remedy, a.Command = "wait for the command; after a cut-over, give the other version as --application", ""
+			a.Remedy, a.Command = remedyForCommand(rest), ""
 			reason = "by the command " + rest
 		}
 		if !p.Holds && len(t.members) > 0 {

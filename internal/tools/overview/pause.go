@@ -27,6 +27,14 @@ func pauseOf(all []kolk.PauseHealth) (out *Pause) {
 	return out
 }
 
+// remedyForCommand takes the reason of a command's pause, without byVerb.
+func remedyForCommand(reason string) string {
+	if strings.HasPrefix(reason, pause.UntilEnd) {
+		return "if the process of run --until-end has ended, run it again: it resumes"
+	}
+	return "wait for the command; after a cut-over, give the other version as --application"
+}
+
 // readPause finds a pause and a retirement also when no instance answers.
 func (f *facts) readPause(ctx context.Context, c *admin.Client) {
 	client := pause.NewClient(c.Cluster)

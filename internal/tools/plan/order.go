@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +20,7 @@ var disorders = [...]string{
 	graph.InCycle: "a cycle of sub-topologies, closed by %s, is read as records arrive; " +
 		"use functions that give the same result in any order",
 	graph.HeldResults: "timing decides when the held results of %s meet other state; " +
-		"windows stay right, and JoinAsOf finds the row of a result's time",
+		"sums and counts in windows are not affected by that; in a join, JoinAsOf finds the row of a result's time",
 	graph.GlobalRows: "a global table gives %s its rows of the moment; use a Table for those of a record's time",
 	graph.Calls:      "the calls of %s get the answers of the moment; use a Table for those of a record's time",
 	graph.UsersTopic: "records lose their order in %s, which the topology writes and reads; use Repartition",
@@ -30,8 +31,9 @@ var disorders = [...]string{
 // loads says what a table loads first, and why.
 var loads = [...]string{
 	graph.LoadsSnapshot: "The snapshot at the beginning of %s is loaded first, because its times are those of the copy.",
-	graph.LoadsUntimed:  "What %s has at the first start is loaded first, because only its stream has TimedBy.",
-	graph.LoadsAll:      "What %s has at the first start is loaded first, because of LoadFirst.",
+	graph.LoadsUntimed: "What %s has at the first start is loaded first, because " +
+		"the table has no TimedBy and the joined stream has one.",
+	graph.LoadsAll: "What %s has at the first start is loaded first, because of LoadFirst.",
 }
 
 // describeOrder returns Plan.Order.
@@ -58,10 +60,25 @@ func describeExceptions(g *graph.Graph) (lines []string) {
 	for why, format := range disorders {
 		if len(nodes[why]) > 0 {
 			lines = append(lines, fmt.Sprintf("Ordered does not cover %s: "+format+".",
-				namesOf(g, nodes[why]), namesOf(g, causes[why])))
+				namesOf(g, nodes[why]), namesAndPlacesOf(g, causes[why])))
 		}
 	}
 	return lines
+}
+
+// namesAndPlacesOf is namesOf with the places in the source, since kolk makes up some of the names.
+func namesAndPlacesOf(g *graph.Graph, nodes []*graph.Node) string {
+	var names []string
+	for _, n := range nodes {
+		name := namesOf(g, []*graph.Node{n})
+		if n.Place != "" {
+			name += " (" + path.Base(n.Place) + ")"
+		}
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 // namesOf lists nodes as users know them: by their topics or stores, if they have any.

@@ -104,6 +104,7 @@ func (d *devRun) run(ctx context.Context) (err error) {
 	}
 	d.csv, d.drops = e.Out.Table("topic", "key", "value", "time"), make(map[string]int)
 	d.NewApp, d.Started, d.Results, d.BadLine, d.Ended = d.newApp, d.started, d.results, d.badLine, d.ended
+	d.IsTyped, d.OlderLine = output.IsTerminal(d.Input), d.olderLine
 	return dev.Run(ctx, d.Config)
 }
 
@@ -115,17 +116,26 @@ func (d *devRun) newApp(ctx context.Context, top *topology.Topology, c kolk.Conf
 
 func (d *devRun) started(broker, url string, inputs []string) {
 	d.e.Out.Note("Page: %s/kolk/  Broker: %s  Inputs: %s", url, broker, strings.Join(inputs, ", "))
-	if output.IsTerminal(d.Input) {
+	if d.IsTyped {
 		d.e.Out.Note(`Type lines such as {"topic": %q, "key": ..., "value": ...}. Ctrl-D ends the input.`, inputs[0])
 	}
 }
 
 func (d *devRun) badLine(err error) error {
-	if !output.IsTerminal(d.Input) {
+	if !d.IsTyped {
 		return exitError{err, Usage}
 	}
 	d.e.Out.Note("%v", err)
 	return nil
+}
+
+func (d *devRun) olderLine(number int) {
+	remedy := "Sort the lines by time, or give a file with --end."
+	if d.End {
+		remedy = "Sort the lines by time."
+	}
+	d.e.Out.Note("Line %d is older than an earlier line of another topic. Lines are processed as they come, "+
+		"so the results may differ from those of Ordered on a backlog. %s", number, remedy)
 }
 
 func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {

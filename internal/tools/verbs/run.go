@@ -33,12 +33,12 @@ func runCommand(e *Env) *cobra.Command {
 			if err := e.startFrom(ctx, t, from); err != nil {
 				return err
 			}
+			if untilEnd {
+				return e.runUntilEnd(ctx, t, allowsFuture)
+			}
 			app, err := e.instance(ctx, t.Topology, t.Given)
 			if err != nil {
 				return err
-			}
-			if untilEnd {
-				return e.recorded(ctx, t, e.runUntilEnd(ctx, app, allowsFuture))
 			}
 			return e.recorded(ctx, t, app.Run(ctx))
 		},

@@ -7,12 +7,28 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/batch"
 )
 
 // runUntilEnd runs an instance as a batch job.
-func (e *Env) runUntilEnd(ctx context.Context, app *kolk.App, allowsFuture bool) error {
+func (e *Env) runUntilEnd(ctx context.Context, t *Target, allowsFuture bool) error {
+	config := t.Given
+	drops := countDrops(&config)
+	app, err := e.instance(ctx, t.Topology, config)
+	if err != nil {
+		return err
+	}
+	err = e.runBatch(ctx, app, allowsFuture)
+	// Also after an error, because the next run will not drop these records again.
+	for _, line := range drops.lines(graph.GraphOf(t.Topology).Aliases()) {
+		e.Out.Note("%s", line)
+	}
+	return e.recorded(ctx, t, err)
+}
+
+func (e *Env) runBatch(ctx context.Context, app *kolk.App, allowsFuture bool) error {
 	r, err := batch.Run(ctx, app, allowsFuture)
 	if errors.Is(err, batch.ErrRefused) || errors.Is(err, pause.ErrRetired) || errors.Is(err, cluster.ErrOldMember) {
 		return exitError{err, Negative}

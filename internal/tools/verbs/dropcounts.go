@@ -1,0 +1,50 @@
+package verbs
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/processor"
+)
+
+// dropCounts counts the records that an instance drops.
+type dropCounts struct {
+	mu     sync.Mutex
+	counts map[dropKind]int
+}
+
+type dropKind struct {
+	node   string
+	reason processor.Reason
+}
+
+// countDrops adds a hook to those of the service.
+func countDrops(c *kolk.Config) *dropCounts {
+	d := &dropCounts{counts: make(map[dropKind]int)}
+	own := cmp.Or(c.Hooks, new(kolk.Hooks))
+	c.Hooks = new(*own)
+	c.Hooks.OnDrop = func(drop kolk.Drop) {
+		if own.OnDrop != nil {
+			own.OnDrop(drop)
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.counts[dropKind{drop.Node, drop.Reason}]++
+	}
+	return d
+}
+
+// lines returns a sentence for each node and reason.
+func (d *dropCounts) lines(aliases map[string]string) (lines []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for kind, n := range d.counts {
+		lines = append(lines, fmt.Sprintf("Dropped by node %s as %s: %d in this process.",
+			cmp.Or(aliases[kind.node], kind.node), kind.reason, n))
+	}
+	slices.Sort(lines)
+	return lines
+}
