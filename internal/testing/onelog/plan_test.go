@@ -33,6 +33,15 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 		"window": {ordered(func(b *topology.Builder) {
 			endCounts(unpaidByTimer(rekeyed(b), minute, processor.StreamTime), hour)
 		}), []string{"sums and counts in windows are not affected"}},
+		"OnCommit": {ordered(func(b *topology.Builder) { table(b).OnCommit().To(other) }),
+			[]string{"Commits decide which updates"}},
+		"Throttle": {ordered(func(b *topology.Builder) {
+			table(b).Throttle("slow", second, topology.MaxRecords(9)).To(other)
+		}), []string{"has MaxRecords or MaxBytes"}},
+		"MapRecord": {ordered(func(b *topology.Builder) {
+			same := func(r processor.Record[string, event]) processor.Record[string, event] { return r }
+			endCounts(b.Stream(in).MapRecord(same), hour)
+		}), []string{"gives records earlier times"}},
 		"cycle": {ordered(func(b *topology.Builder) {
 			t := table(b)
 			numbers(b.Stream(in).LeftJoinTable(t, withRow).SelectKey(byRef).Repartition("back").

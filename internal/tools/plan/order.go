@@ -39,7 +39,7 @@ var loads = [...]string{
 // describeOrder returns Plan.Order.
 func describeOrder(g *graph.Graph) (lines []string) {
 	if g.IsOrdered {
-		lines = describeExceptions(g)
+		lines = append(describeExceptions(g), describeLimits(g)...)
 	} else if nodes := g.OrderDependent(); len(nodes) > 0 {
 		lines = append(lines, fmt.Sprintf("Records can reach %s out of order, through a repartition topic. "+
 			"If that matters, as for joins, TTLs and timers, add b.Ordered().", namesOf(g, nodes)))
@@ -63,6 +63,33 @@ func describeExceptions(g *graph.Graph) (lines []string) {
 				namesOf(g, nodes[why]), namesAndPlacesOf(g, causes[why])))
 		}
 	}
+	return lines
+}
+
+// describeLimits names the nodes that get their records in order, and still leave something to
+// timing.
+func describeLimits(g *graph.Graph) (lines []string) {
+	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
+	hasWindows := func(n *graph.Node) bool { return f.StoreOf(n).HasRetention() }
+	var merging, buffering, retiming []*graph.Node
+	for _, n := range f.Nodes {
+		switch {
+		case n.Sends == graph.Updates && n.Holds == graph.UntilCommit:
+			merging = append(merging, n)
+		case n.Sends == graph.Updates && n.Holds == graph.UntilEventTime:
+			buffering = append(buffering, n)
+		case n.SetsTime && slices.ContainsFunc(f.Downstream(nil, n), hasWindows):
+			retiming = append(retiming, n)
+		}
+	}
+	add := func(nodes []*graph.Node, format string) {
+		if len(nodes) > 0 {
+			lines = append(lines, fmt.Sprintf(format, namesAndPlacesOf(g, nodes)))
+		}
+	}
+	add(merging, "Commits decide which updates %s leaves out; the last row is the same.")
+	add(buffering, "If %s has MaxRecords or MaxBytes, the other keys of a task decide which rows it sends early.")
+	add(retiming, "If %s gives records earlier times, timing decides which are late beyond the grace; prefer TimedBy.")
 	return lines
 }
 
