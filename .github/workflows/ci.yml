@@ -58,7 +58,7 @@ jobs:
       matrix:
         include:
           - checks: properties,simulate,simulate-kafka,fuzz,cutovers,plans,damage
-          - checks: upgrade,mixed,chaos,chaos-3,smoke,soak,bank,brokers
+          - checks: upgrade,mixed,chaos,chaos-3,backlog,smoke,soak,bank,brokers
           - checks: installs,tutorial,examples,page,measuring,drills,savepoints,reconcile,cdc,sink
     steps:
       - uses: actions/checkout@v4
