@@ -116,6 +116,9 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 				if name == "tables-best-sales-changelog" {
 					r.Time = 0 // in 0.4.0, the time of a slot depends on the order of arrival
 				}
+				if strings.HasSuffix(name, "-tracked-rows-changelog") && len(r.Value) > 0 {
+					r.Value = withoutLastVarint(r.Value) // an offset, which the markers of commits move
+				}
 				key, value := fmt.Sprintf("%s %q", at, r.Key), fmt.Sprintf("%q %q at %d", r.Value, r.Headers, r.Time)
 				switch {
 				case name == "app-hot-repartition": // one mark for each record that was combined
@@ -141,6 +144,14 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 		}
 	}
 	return out
+}
+
+func withoutLastVarint(b []byte) []byte {
+	end := len(b) - 1
+	for end > 0 && b[end-1] >= 0x80 {
+		end--
+	}
+	return b[:end]
 }
 
 // withoutWallClock returns the metadata of an offset as text, without the times in its remarks. It

@@ -163,7 +163,10 @@ func (s *session) feed(ctx context.Context, app *kolk.App) error {
 		case l, ok := <-lines:
 			if ok {
 				err = s.take(ctx, l)
-			} else if err = s.finish(ctx); err == nil {
+				continue
+			}
+			err = s.finish(ctx)
+			if err == nil {
 				if s.Ended(s.summary); !s.Serve {
 					return nil
 				}
