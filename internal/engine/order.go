@@ -131,6 +131,7 @@ func (t *Task) isBefore(input, other int) bool {
 	a, b := &t.queues[input], &t.queues[other]
 	switch {
 	case t.order != nil:
+		// The times nearly always decide, which saves copying both places.
 		if x, y := t.stampOf(input).Time, t.stampOf(other).Time; x != y && min(x, y) > order.Beginning {
 			return x < y
 		}

@@ -14,13 +14,14 @@ func (t *Task) patience() progress.Patience {
 func (t *Task) noteQuiet(now int64) {
 	for i := range t.queues {
 		q := &t.queues[i]
-		if !q.isAtEnd() {
-			q.quietSince = -1
-		} else if q.endedAt = now; q.quietSince < 0 || q.quietSince > now { // see nudging.noteMove
-			q.quietSince = now
-		}
 		if q.isAtEnd() {
+			q.endedAt = now
 			q.advances.noteEnd(now)
+			if q.quietSince < 0 || q.quietSince > now { // see nudging.noteMove
+				q.quietSince = now
+			}
+		} else {
+			q.quietSince = -1
 		}
 		// Its time may also stand still because no records come, or because the task does not take them.
 		if q.partitionTime != q.seenTime || q.movedAt < 0 || t.patience().IsPause(max(t.quietFor(i, now), now-q.endedAt)) {

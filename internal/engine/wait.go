@@ -157,7 +157,7 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 // waitsUntil returns until when the task must wait for q, which is empty.
 func (t *Task) waitsUntil(q *queue, now int64) int64 {
 	switch {
-	case t.env.MaxIdle < 0 && q.position >= min(q.source.LoadEnd, q.end):
+	case t.env.MaxIdle < 0 && q.position >= min(q.source.LoadEnd, q.end): // a load is always awaited
 		return now
 	case q.position < q.end:
 		q.idleSince = -1

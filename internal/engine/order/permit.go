@@ -6,7 +6,7 @@ import "slices"
 // before Known whose places are before Frontier. The slices are by input.
 type Permit struct {
 	// Known are the offsets before which all records were on the broker when the task asked. A later
-	// record may follow a source record of which the survey knows nothing.
+	// record may follow a source record that the survey has not seen.
 	Known    []int64
 	Ends     []int64
 	Frontier int64

@@ -44,7 +44,7 @@ func (s *Survey) findNewest(sink *Sink) newestSent {
 // Lag is the lag of the newest records in some topics, in ms. Each field is -1 if there is none.
 type Lag struct {
 	Own int64 // as the application's tasks have committed it
-	// Other is an estimate for the records of other producers, the newest of which has the time
+	// Other is an estimate for the records of other producers. Their newest record has the time
 	// OtherTime. It is too large if that record came before the surveyor began.
 	Other, OtherTime int64
 }

@@ -145,7 +145,7 @@ func (k *Key) Write(a Access) {
 	k.written = len(k.writes)
 }
 
-// Miss notes a write of which only its earliest place is known.
+// Miss notes a write when only its earliest place is known.
 func (k *Key) Miss(at int64) { k.missed, k.written = min(k.missed, at), k.written+1 }
 
 // Rotate frees the slots of keys that have had their turn. floor is as for NewSample, and clock is

@@ -57,7 +57,7 @@ func atRandomSpeeds(c *Case, seed uint64, hooks Hooks) (Observed, error) {
 	return o, c.Check(o)
 }
 
-// smallest returns a case that fails at the same node, and of which no smaller one does.
+// smallest returns a case that fails at the same node and cannot be shrunk further.
 func smallest(c *Case, seed uint64, failure error) (*Case, error) {
 	node, _, _ := strings.Cut(failure.Error(), " ")
 	for s := range c.Smaller() {

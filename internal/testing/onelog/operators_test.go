@@ -36,7 +36,7 @@ func TestJoinOfEqualTimesWaitsForFinalResults(t *testing.T) {
 	}
 }
 
-// Ann leads with two records, of which the later is at 2 s. Bob and Eve may lead before her.
+// Ann leads with two records; the later one is at 2 s. Bob and Eve may lead before her.
 func TestFinalRankingHasTheTimeOfItsValuesInAnyOrder(t *testing.T) {
 	top := build(t, func(b *topology.Builder) {
 		counts := b.Stream(in).GroupByKey().Windowed(window.Tumbling(minute)).Count("counts").
