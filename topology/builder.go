@@ -95,10 +95,12 @@ type topicSource struct {
 	opts      settings
 	receivers []func(w *wiring, p *operator.Port, value operator.Codec) operator.Receiver
 	events    bool // a stream already reads the topic
+	takesNull bool // addReceiver was called
 }
 
 // addReceiver adds an operator that gets all records of s, also those with a null value.
 func (s *topicSource) addReceiver[K comparable, V any](build func(*wiring) operator.SourceReceive[K, V]) {
+	s.takesNull = true
 	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, _ operator.Codec) operator.Receiver {
 		return operator.Taking(p, build(w))
 	})

@@ -80,10 +80,14 @@ func (s *topicSource) repartition() *topicSource {
 		}
 		return nil
 	}
-	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, _ operator.Codec) operator.Receiver {
+	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, value operator.Codec) operator.Receiver {
 		to := operator.Target{Topic: topic.Full(w.task.Env().App), RawKey: true, RawValue: true, Place: out.placer(w)}
 		send, err := operator.Sink(w.task, sink.run, to, &operator.Port{Key: p.Key, Value: new(struct{})})
 		w.fail(err)
+		if s.topic.timed != nil && !out.takesNull {
+			// A tombstone has only its Kafka timestamp, which would move the clocks downstream.
+			return operator.ToStream(w.task, s.run, value, true, send)
+		}
 		return operator.Receiver{Take: send, TakesNull: true}
 	})
 	return out
