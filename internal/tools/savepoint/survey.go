@@ -209,8 +209,13 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 // wasMatch reports whether a pattern has read the topic.
 func (t *Topic) wasMatch() bool { return hasRun(nil, t.offsets()) }
 
-// tasks returns how many tasks a sub-topology had; 0 if it has no changelog that tells.
+// tasks returns how many tasks a sub-topology had; 0 if it has no internal topic that tells.
 func (m *Manifest) tasks(s *graph.Sub) (n int32) {
+	for _, in := range s.Inputs {
+		if in.Repartition {
+			n = max(n, m.Topic(in.Full(m.Application)).Count())
+		}
+	}
 	for _, d := range s.Stores {
 		if log := m.Log(d); log != nil && log.Role == Changelog {
 			n = max(n, log.Count())
