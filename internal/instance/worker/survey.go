@@ -27,7 +27,7 @@ const (
 const (
 	askSoon   = 10 * time.Millisecond  // for a whole survey
 	askEnds   = time.Millisecond       // for ends
-	askPrompt = 20 * time.Millisecond  // at most, while a record waits for the next commits upstream
+	askPrompt = 40 * time.Millisecond  // while a record waits for the next commits upstream
 	askLater  = 500 * time.Millisecond // at most, if the answer does not change
 )
 
@@ -99,7 +99,7 @@ func (w *Worker) askSurveys() {
 	if l := &w.lanes[wholeSurveys]; l.err != nil { // only a response ends the notice
 		l.need.At = 0
 	}
-	uptime := w.clock.uptime()
+	uptime, awaitsCommits := w.clock.uptime(), false
 	for _, t := range w.tasks {
 		needs, err := t.Needs(uptime)
 		if err != nil {
@@ -111,9 +111,7 @@ func (w *Worker) askSurveys() {
 		if l := &w.lanes[ownEnds]; needs.StopsRecords && !t.lacksEnds && l.err == nil {
 			l.hurry(ownEnds)
 		}
-		if l := &w.lanes[wholeSurveys]; needs.IsPrompt && l.err == nil && l.pause > askPrompt {
-			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
-		}
+		awaitsCommits = awaitsCommits || needs.IsPrompt
 		if t.lacksEnds {
 			t.needs[ownEnds], t.needs[missingEnds] = t.needs[missingEnds], needs.Ends
 		}
@@ -126,6 +124,10 @@ func (w *Worker) askSurveys() {
 		l := &w.lanes[i]
 		if l.need.IsUrgent && !l.wasUrgent && l.err == nil { // the pauses were for another question
 			l.hurry(i)
+		}
+		// In steady traffic some record always waits. More surveys would cost more than the records do.
+		if i == wholeSurveys && awaitsCommits && l.err == nil {
+			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
 		}
 		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
 			w.ask(i, now, uptime)
