@@ -31,6 +31,7 @@ func (t *Task) intervalOf(x *Item) int64 {
 func (t *Task) follow() {
 	t.takeSurveys()
 	t.computeLimits()
+	t.leadAfterNudges()
 	t.limits.isStale = t.step(-1) || t.flush() || t.followRound() || t.nudge()
 }
 

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
@@ -23,12 +25,17 @@ type ledClock struct {
 	followsUserTimes, inTask bool // see progress.Clock.FollowsUserTimes
 }
 
+func newLedClock(g *gate) ledClock {
+	c := ledClock{gate: g}
+	c.followsUserTimes, c.inTask = g.FollowsUserTimes()
+	return c
+}
+
 func (t *Task) findLedClocks() {
 	o := t.order
 	o.led, o.lastInput = make([][]ledClock, len(t.queues)), -1
 	for _, g := range t.limits.gates {
-		c := ledClock{gate: g}
-		c.followsUserTimes, c.inTask = g.FollowsUserTimes()
+		c := newLedClock(g)
 		for i, in := range t.Sub.Inputs {
 			if g.IsLedBy(in.Node) {
 				o.led[i] = append(o.led[i], c)
@@ -51,17 +58,13 @@ func (t *Task) announce(input int) bool {
 	if isDone || len(o.led[input]) == 0 || !s.IsWatermark() {
 		return false
 	}
-	var permit *order.Permit
-	if o.awaitsFrontier {
-		permit, _ = t.permitFor(input)
-	}
-	at := t.promiseOf(input, permit, s.Time)
+	at := t.promiseOf(input, o.chosen, s.Time)
 	if at < 0 {
 		return false
 	}
 	o.stamper.Begin(*s)
 	for i := range t.queues {
-		promise := t.promiseOf(i, permit, at)
+		promise := t.promiseOf(i, o.chosen, at)
 		for _, c := range o.led[input] {
 			c.lent[i].limit = max(c.lent[i].limit, promise)
 		}
@@ -127,6 +130,30 @@ func (t *Task) lead(input int, at int64) (isBehind, hasNewGoal bool) {
 		}
 	}
 	return isBehind, hasNewGoal
+}
+
+// leadAfterNudges lets the operators downstream of a nudged clock follow it, as they would follow a
+// record. Otherwise a later result could replace an update that was due before it.
+func (t *Task) leadAfterNudges() {
+	if t.order == nil {
+		return
+	}
+	for _, x := range t.agenda.items {
+		if x.Time == nil || x.Time.nudged <= x.Time.Now() {
+			continue
+		}
+		for _, y := range t.agenda.of(HeldResults) {
+			g := y.Time.gate
+			to := min(x.Time.nudged, t.nudgeLimit(g), g.most)
+			if g.goal >= 0 {
+				to = min(to, g.goal)
+			}
+			isDue := to > y.Time.Now() && t.pendingAt(y) <= to
+			if isDue && slices.Contains(y.Node.Upstream(), x.Node) && !t.keepsOwnTime(newLedClock(g)) {
+				y.Time.nudge(to)
+			}
+		}
+	}
 }
 
 // keepsOwnTime reports whether a clock goes only by its own records, since user code may give them

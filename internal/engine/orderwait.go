@@ -20,6 +20,7 @@ type frontiers struct {
 	writers        []int // by input: see progress.Plan.Writers
 	rounds         []*round
 	permits        order.Permits
+	chosen         *order.Permit  // for the record that Task.choose has returned; may be nil
 	slowest        progress.Cause // of the frontier that the oldest round has
 	touchesSorted  bool           // see progress.Plan.TouchesSorted
 	commonPlace    int64          // see Halt.Levels

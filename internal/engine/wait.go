@@ -149,7 +149,7 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 		}
 	}
 	if w.Reason == NoReason && t.awaitsFrontier() {
-		_, w = t.permitFor(best)
+		t.order.chosen, w = t.permitFor(best)
 	}
 	return best, w
 }

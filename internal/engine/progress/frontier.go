@@ -57,6 +57,8 @@ func (f *Frontier) ofInput(s *Survey, n *graph.Node, waitsForSources bool) (m Ma
 	}
 	first := cmp.Or(f.ends[n], s)
 	m.lower(first.places[n].delayed.At, first.places[n].delayed.By)
+	// After a start, the delay of a producer shows only once its first records are committed.
+	m.lower(places.delayed.At, places.delayed.By)
 	for _, p := range places.unread {
 		if end, ok := first.End(p.TopicPartition); !ok || max(p.Next, 0) < end {
 			m.lower(p.place, Cause{TopicPartition: p.TopicPartition})

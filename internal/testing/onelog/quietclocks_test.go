@@ -1,0 +1,63 @@
+package onelog
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// The tombstone has today's Kafka timestamp, and the readings are a day old.
+func TestTombstoneOfARepartitionedStreamMovesNoTime(t *testing.T) {
+	top := build(t, func(b *topology.Builder) {
+		b.Stream(in.Repartitioned()).GroupByKey().Count("n", store.TTL(hour)).Stream().MapValues(text).To(out)
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(1))
+	d.Input(in).Send("meter", event{At: d.At(-day)})
+	d.Input(in).SendNull("gone")
+	d.Input(in).Send("meter", event{At: d.At(second - day)})
+	counts := d.Output(out)
+	counts.Next("meter", "1")
+	counts.Next("meter", "2")
+}
+
+// The first survey comes before any commit, so it cannot know that a producer is slow.
+func TestSlowProducerIsAwaitedFromTheStart(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		var all []event
+		for round := range 3 {
+			for p, delay := range []time.Duration{0, 0, 3 * second} {
+				all = append(all, event{ID: keyIn("gateway", p, 3), Ref: "all", At: time.Now().Add(-delay)})
+				w.send(in, all[len(all)-1])
+			}
+			if round == 0 {
+				w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
+					readings := b.Stream(in.Repartitioned(topology.Partitions(1)))
+					finals(readings.GroupBy(byRef).Windowed(window.Tumbling(second)).Count("counts"))
+				}))
+			}
+			w.Wait(1500 * ms)
+		}
+		w.send(in, event{ID: "last", Ref: "all", At: w.at(minute)})
+		w.Wait(30 * second)
+		w.expect(batchFinals(all, second)...)
+	})
+}
+
+// The task of the first key gets no further record, so nudges move its clocks.
+func TestSuppressedUpdateIsSentBeforeItsRowExpires(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		quiet, busy := keyIn("quiet", 0, 2), keyIn("busy", 1, 2)
+		w.send(in, event{ID: "a", Ref: quiet, At: w.at(-hour)}, event{ID: "a", Ref: busy, At: w.at(20*second - hour)})
+		w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
+			counts := b.Stream(in).GroupBy(byRef).Count("n", store.TTL(8*second))
+			counts.Suppress("calm", topology.UntilTimeLimit(3*second)).Stream().MapValues(text).To(out)
+		}))
+		w.Wait(30 * second)
+		w.expect(quiet + "=1")
+	})
+}
