@@ -149,6 +149,15 @@ func (o *Offsets) moved(ctx context.Context) (out []suspect, err error) {
 				continue // the topic is new
 			}
 		}
+		if s.isAbsent && !s.isInternal {
+			s, err = o.withoutNewPartitions(ctx, s)
+			if err != nil {
+				return nil, err
+			}
+			if len(s.partitions) == 0 {
+				continue
+			}
+		}
 		if s.store, err = o.downstreamState(ctx, s); err != nil {
 			return nil, err
 		}

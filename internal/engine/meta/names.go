@@ -1,6 +1,9 @@
 package meta
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"fmt"
+)
 
 // OffsetEntry is the entry of Meta.Sent that repeats the committed offset, because some tools move
 // an offset and keep its metadata. It is no clock: earlier releases would commit a clock again with
@@ -20,6 +23,9 @@ const (
 	GapChangelog Gap = "/changelog" // a store has another changelog than before
 	GapCopied    Gap = "/copied"    // likewise, and that has records which the task has not written
 )
+
+// RemovedInput returns the gap that begins when a task first runs without an input, by NameHash.
+func RemovedInput(name uint32) Gap { return Gap(fmt.Sprintf("/removed/%08x", name)) }
 
 // Entries of Meta.Sent: see OffsetEntry.
 const (

@@ -29,6 +29,7 @@ var gapTexts = map[meta.Gap]struct{ name, effect string }{
 // accepted lately. Call it after startInputs.
 func (o *opener) acceptGaps() error {
 	now := time.Now().UnixMilli()
+	o.noteRemovedInputs(now)
 	var topics []string
 	for _, i := range o.inputs {
 		topics = append(topics, o.topic(i))

@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// An input without offsets is either new, or has lost them. The offsets of the other inputs tell
+// which: each lists all inputs of its task, and has the time at which a former one was removed.
+
+// withoutNewPartitions takes the partitions that no task has read from a suspect without offsets.
+func (o *Offsets) withoutNewPartitions(ctx context.Context, s suspect) (suspect, error) {
+	name := meta.NameHash(s.topic)
+	if o.read[s.sub] == nil {
+		isNew, err := o.replacesInputs(ctx, s)
+		if isNew {
+			s.partitions = nil
+		}
+		return s, err
+	}
+	var lost []int32
+	for _, partition := range s.partitions {
+		// Tasks commit a new input one by one, so the offsets of the same task decide.
+		hasRun, wasRead, removedAt := false, false, int64(0)
+		for _, c := range o.Task(s.sub, partition) {
+			hasRun = hasRun || len(c.Meta.Inputs) > 0
+			wasRead = wasRead || slices.Contains(c.Meta.Inputs, name)
+			removedAt = max(removedAt, c.Meta.Clocks[string(meta.RemovedInput(name))])
+		}
+		switch {
+		case !hasRun:
+			wasRead = o.read[s.sub][name]
+		case !wasRead && removedAt > 0:
+			var err error
+			wasRead, err = o.wouldRepeat(ctx, s, partition, removedAt)
+			if err != nil {
+				return s, err
+			}
+			s.why = "there are no committed offsets since it was removed at " +
+				time.UnixMilli(removedAt).UTC().Format(time.RFC3339)
+		}
+		if wasRead {
+			lost = append(lost, partition)
+		}
+	}
+	if len(lost) > 0 {
+		o.read[s.sub][name] = true // no offset lists an input that comes back
+	}
+	s.partitions = lost
+	return s, nil
+}
+
+// wouldRepeat reports whether an input that comes back would begin with records from before its
+// removal. A table may: its rows replace themselves.
+func (o *Offsets) wouldRepeat(ctx context.Context, s suspect, partition int32, removedAt int64) (bool, error) {
+	i := slices.IndexFunc(s.sub.Inputs, func(in *graph.Input) bool { return in.Full(o.c.Application) == s.topic })
+	if o.c.IsTable(s.topic) || s.sub.Inputs[i].IsInternal() {
+		return false, nil
+	}
+	unread, err := o.c.Beginning(ctx, s.topic, partition, graph.Start{At: removedAt})
+	if err != nil {
+		return false, err
+	}
+	first, err := o.c.Beginning(ctx, s.topic, partition, s.sub.Inputs[i].Start)
+	return first < unread, err
+}
+
+// replacesInputs reports whether former inputs account for all that a sub-topology without offsets
+// has written to its repartition topics.
+func (o *Offsets) replacesInputs(ctx context.Context, s suspect) (replaces bool, _ error) {
+	all, err := o.c.Committed(ctx, false)
+	if err != nil {
+		return false, fmt.Errorf("look for former inputs: %w", err)
+	}
+	for _, out := range s.sub.Outputs {
+		if !out.Repartition {
+			continue
+		}
+		written, read := int64(-1), int64(-1) // the newest event times
+		for _, c := range all {
+			if slices.Contains(c.Meta.Inputs, meta.NameHash(s.topic)) {
+				return false, nil
+			}
+			if p := c.Meta.Part(meta.NameHash(out.Full(""))); p != nil && !c.Behind(p) {
+				written = max(written, c.Meta.PartitionTime)
+			}
+			if c.Topic == out.Full(o.c.Application) {
+				read = max(read, c.Meta.PartitionTime)
+			}
+		}
+		// The offsets of a former input stay for days. They must not hide that its successor has run.
+		if read > written {
+			return false, nil
+		}
+		replaces = replaces || written >= 0
+	}
+	return replaces, nil
+}
