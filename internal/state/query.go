@@ -53,7 +53,7 @@ const (
 	// OpChange waits until OpGet would differ from Seen, or for PollFor. It has no entries.
 	OpChange
 	// OpAwait waits until the tasks of an instance have committed After. It asks how far they have
-	// written Next.
+	// written Next. With Since, it waits until the records of that token have reached the store.
 	OpAwait
 	// OpSettle is OpAwait for the answers of a foreign-key join. It asks for a mark that has those
 	// which replace stale ones. If At is less than a record's mark, they may be further on.

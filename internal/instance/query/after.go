@@ -50,14 +50,8 @@ func (v view) askAfter(ctx context.Context, in Instance, w *token.Wait, partitio
 	waiting, cancel := context.WithTimeout(ctx, longestWait)
 	defer cancel()
 	f := &follower{view: v, in: in}
-	found, ok := w.Followed.Load(v.at)
-	if !ok {
-		if found, err = f.follow(waiting, w.Marks); err != nil {
-			return err
-		}
-		w.Followed.Store(v.at, found)
-	}
-	if q.After, err = f.arrive(waiting, found.([]arrival), partition); err != nil {
+	q.After, err = f.wait(waiting, w, partition)
+	if err != nil {
 		return err
 	}
 	var result error
@@ -77,15 +71,8 @@ func (v view) askAfter(ctx context.Context, in Instance, w *token.Wait, partitio
 
 // follow waits until the effects of some records have reached the inputs of the store's tasks.
 func (f *follower) follow(ctx context.Context, from []state.Mark) (all []arrival, err error) {
-	f.at.routing.Do(func() { f.at.route = progress.NewRoute(f.in.Graph(), f.App(), f.at.decl.Name) })
-	for _, m := range from {
-		_, err := f.at.route.Entry(m.Topic)
-		if err == nil {
-			err = f.retry(ctx, "the end of "+m.Topic, func(ctx context.Context) error { return f.in.CheckMark(ctx, m) })
-		}
-		if err != nil {
-			return nil, err
-		}
+	if err := f.check(ctx, from); err != nil {
+		return nil, err
 	}
 	for round := 0; len(from) > 0 && round <= f.at.route.Choosers; round++ {
 		marks := make(map[string][]state.Mark) // by Hop.Topic
@@ -97,10 +84,19 @@ func (f *follower) follow(ctx context.Context, from []state.Mark) (all []arrival
 			marks[entry] = append(marks[entry], m)
 		}
 		from = nil
+		var reached []string
 		for _, h := range f.at.route.Hops {
 			own := token.Merge(marks[h.Topic])
 			if h.IsLast && len(own) > 0 {
 				all = append(all, arrival{h, own})
+			}
+			// An empty topic may be new. The version before has then sent the records past it.
+			mayBeBypassed := len(own) == 0 && h.Asks == nil && slices.Contains(reached, h.Topic)
+			if mayBeBypassed {
+				own = []state.Mark{{Topic: h.Topic}}
+			}
+			if len(own) > 0 {
+				reached = append(reached, h.Next...)
 			}
 			sent, chosen, err := f.pass(ctx, h, own)
 			if err != nil {

@@ -1,6 +1,6 @@
 // Package query answers questions about the state of a running application. A question about a
 // partition goes to the task that has it: in this process, or in the instance to which the group
-// has assigned the task. That instance is asked over HTTP, and asks nobody else.
+// has assigned the task. That instance is asked over HTTP, and asks others only to follow a token.
 //
 // Queries and entries are encoded keys and values, so they go to other instances as they are. A
 // stale read may also go to a standby. Packages worker and standby say how each reads its stores.
@@ -40,6 +40,10 @@ type Instance interface {
 	Owner(sub *graph.Sub, partition int32) (o state.Owner, ok bool)
 	// Graph returns the graph that the tasks run.
 	Graph() *graph.Graph
+	// HasTasks reports whether the group has assigned tasks to the instance.
+	HasTasks() bool
+	// GroupReadsOtherRepartitions reports whether a member reads a repartition topic that Graph lacks.
+	GroupReadsOtherRepartitions() bool
 	// CheckMark returns an error unless the record of a mark exists, or has existed.
 	CheckMark(ctx context.Context, m state.Mark) error
 	// Await answers a question whose operation Awaits.
@@ -242,6 +246,10 @@ func (v view) Owner(partition int32) (state.Owner, error) {
 // askHere asks the task in this process, if there is one.
 func (s *Service) askHere(ctx context.Context, in Instance, at *place, partition int32,
 	q *state.Question, visit func(state.Found) bool) (isHere bool, err error) {
+	if q.Op == state.OpAwait && len(q.Since) > 0 {
+		f := &follower{view: view{s: s, at: at}, in: in}
+		return true, f.answerDelegated(ctx, q.Since, partition, visit)
+	}
 	if q.Op.Awaits() {
 		return true, answerAwait(ctx, in, q, visit)
 	}
