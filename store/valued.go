@@ -25,9 +25,12 @@ type values[V any] struct {
 
 func (c *values[V]) init(m *rows.Memory, t *rows.Types, value *codec) {
 	c.serde, c.m = value.serde.(serde.Serde[V]), m
-	c.isPlain = keepsDecoded(c.serde)
+	isPlain := keepsDecoded(c.serde)
+	// A cell would return the fields that JSON skips, but only until the next commit.
+	c.isPlain = isPlain && !jsonplan.OfSerde(value.serde).MayLoseFields()
 	m.SetCells(c)
 	t.NewKeeper = func(isTrusted bool) *rows.Keeper {
+		c.isPlain = isPlain
 		if c.isPlain && !isTrusted {
 			c.floats, c.isPlain = jsonplan.Lossless(value.serde)
 		}
