@@ -64,8 +64,8 @@
 //
 // # Keys
 //
-// Two keys are the same if their serde encodes them as the same bytes. So a time.Time in a struct
-// may be in any time zone.
+// Two keys are the same if their serde encodes them as the same bytes. JSON writes the zone of a
+// time.Time, so call UTC on a time in a key: see docs/keys.md.
 //
 // Build rejects these types as keys, and says what to use instead:
 //

@@ -112,7 +112,7 @@ var (
 	opChanges        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, ShowsChanges: true}}
 	opOnCommit       = &op{"KTABLE-ONCOMMIT-", traits{Sends: graph.Updates, Holds: graph.UntilCommit}}
 	opSuppress       = &op{"", traits{Sends: graph.Updates, Holds: graph.UntilEventTime, Order: graph.ClockOrder}}
-	opGroupRows      = &op{"KTABLE-SELECT-", traits{Sends: graph.EachUpdate, Keys: graph.OtherKeys}}
+	opGroupRows      = &op{"KTABLE-SELECT-", traits{Sends: graph.EachUpdate, Keys: graph.OtherKeys, GroupsRows: true}}
 	opRowSink        = &op{"KSTREAM-SINK-", eachRow}
 	opRowSource      = &op{"KSTREAM-SOURCE-", eachRow}
 	opRowAggregate   = &op{"KTABLE-AGGREGATE-", groupRows}

@@ -130,6 +130,11 @@ var (
 	// (main.go:31), task 0_3`
 	// See: keys.md
 	Keys = define("keys", Warning)
+	// A JSON key has a time outside UTC, so one moment may be several keys. The notice stays until the
+	// next start.
+	// Subject: `keys of store totals`
+	// See: keys.md#times-in-keys
+	KeyZone = define("key-zone", Info)
 	// Records do not fit their Go type in names, encoding or precision. The notice stays until the
 	// next start.
 	// Subject: `values of topic orders: names`
@@ -200,6 +205,15 @@ var (
 	// Subject: `store totals`, `topic <name>`
 	// See: changing.md
 	NewState = define("new-state", Warning)
+	// An aggregate was added to a table that had rows, so it lacks them. Every start has the notice,
+	// until the store is recomputed or those rows have expired.
+	// Subject: `rows of store totals`
+	// See: changing.md#aggregates-of-a-table
+	MissingRows = define("missing-rows", Info)
+	// The count of a grouped table has gone below zero. The notice stays until the next start.
+	// Subject: `counts of store totals`
+	// See: changing.md#aggregates-of-a-table
+	NegativeCount = define("negative-count", Warning)
 	// The topology no longer has a store whose changelog exists.
 	// Subject: `store totals`
 	// See: changing.md

@@ -72,6 +72,26 @@ type TableFold[K comparable, V, A any] struct {
 	Added *bool
 }
 
+// foldChange returns the aggregate after a change. As in Kafka Streams, Remove is called only if
+// there is an aggregate. If Remove returns null, the new row begins a new aggregate.
+func foldChange[K comparable, V, A any](
+	fold *TableFold[K, V, A], key K, change *Change[V], a A, has bool, isNull func(A) bool,
+) (A, bool) {
+	if change.HasOld && has {
+		a = fold.Remove(key, change.Old, a)
+		has = isNull == nil || !isNull(a)
+	}
+	if change.HasNew {
+		if !has && fold.First != nil {
+			a = fold.First(change.New)
+		} else {
+			a = fold.Add(key, change.New, a) // the zero A if there is none
+		}
+		has = isNull == nil || !isNull(a)
+	}
+	return a, has
+}
+
 // stored is called after a write of a change's new row, if it has one. It returns done.
 func stored(done, hasNew bool, added *bool) bool {
 	if done && hasNew && added != nil {
@@ -88,6 +108,7 @@ func stored(done, hasNew bool, added *bool) bool {
 // one fails. Otherwise one bad row would make the aggregate wrong for ever. For example, the next
 // update would remove a value that was never added. If the serde refuses the result of Remove, such
 // as the mean of no rows, that is no failure yet: Add goes on from it, as it would in one write.
+// Without a new row, the aggregate is deleted if the old row was its only one.
 func AggregateTable[K comparable, V, A any](
 	t *engine.Context, n *graph.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
@@ -105,34 +126,19 @@ func AggregateTable[K comparable, V, A any](
 		if old && !readsOld {
 			c.Old, c.HasOld = previous, ok
 		}
-		// As in Kafka Streams, Remove is called only if there is an aggregate. If Remove returns
-		// null, the new row begins a new aggregate.
-		a, has := previous, ok
 		if isRefused {
-			a = c.New
+			previous = c.New
 		}
 		if at = ts; ok && (change.HasOld || change.HasNew) {
 			at = max(ts, previousAt)
 		}
-		if change.HasOld && has {
-			a = fold.Remove(key, change.Old, a)
-			has = isNull == nil || !isNull(a)
-		}
-		if change.HasNew {
-			if !has && fold.First != nil {
-				a = fold.First(change.New)
-			} else {
-				a = fold.Add(key, change.New, a) // the zero A if there is none
-			}
-			has = isNull == nil || !isNull(a)
-		}
-		c.New, c.HasNew = a, has
-		return a, at, has
+		c.New, c.HasNew = foldChange(&fold, key, &change, previous, ok, isNull)
+		return c.New, at, c.HasNew
 	}
 	run, continues := guarded(t, n, func() { rows.Modify(key, step) }), t.Guarded(n)
 	remove := guarded(t, n, func() { isRefused = isRefusedWrite(func() { rows.Modify(key, step) }, &c.HasNew) })
 	apply := func(r *engine.Rec, in Change[V]) (done bool) {
-		if change, isRefused = in, false; !continues || !in.HasOld || !in.HasNew {
+		if change, isRefused = in, false; !continues || !in.HasOld {
 			return stored(run(r), in.HasNew, fold.Added)
 		}
 		change = Change[V]{Old: in.Old, HasOld: true}
@@ -142,13 +148,23 @@ func AggregateTable[K comparable, V, A any](
 			ts = at // the entry may be gone now, and its time may be later than the record's
 		}
 		change = Change[V]{New: in.New, HasNew: true}
-		if !stored(run(r), true, fold.Added) {
-			c = first
-			return removed
+		if in.HasNew && stored(run(r), true, fold.Added) {
+			c.Old, c.HasOld = first.Old, first.HasOld
+			return true
 		}
-		c.Old, c.HasOld = first.Old, first.HasOld
-		return true
+		c = first
+		switch {
+		case isRefused && deleteIfOnlyRow(rows, fold, key, in.Old, at):
+			c = Change[A]{Old: c.Old, HasOld: c.HasOld}
+			return true
+		case isRefused && !in.HasNew: // nothing has reported the failure yet
+			change, isRefused = in, false
+			return run(r)
+		}
+		return removed
 	}
+	count, _ := any(&c.New).(*int64)
+	noticeNegative := negativeCountNotice(t, n)
 	return func(r *engine.Rec, k K, in Change[V]) {
 		if r.NullKey {
 			t.Drop(noKeys, r)
@@ -162,6 +178,9 @@ func AggregateTable[K comparable, V, A any](
 		}
 		if !apply(r, in) {
 			return
+		}
+		if n.EmptiesToZero && *count < 0 {
+			noticeNegative()
 		}
 		r.Time = at
 		next(r, k, c)

@@ -33,6 +33,8 @@ type Traits struct {
 	// ReplacesRows is set if each record becomes the row of its key. NeedsWholeTopic is set too if the
 	// topic of the records is a table, which cannot be read from a later offset.
 	ReplacesRows, NeedsWholeTopic bool
+	// GroupsRows is set if the node sends the changes of a table's rows to the aggregates of groups.
+	GroupsRows bool
 	// KeepsEmptyGroups is set if an aggregate stays when the last row has left its group.
 	// EmptiesToZero is set too if it is then the number 0.
 	KeepsEmptyGroups, EmptiesToZero bool

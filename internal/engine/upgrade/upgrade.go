@@ -144,6 +144,7 @@ func Compare(
 		}
 		out.Notices = append(out.Notices, n)
 	}
+	r.noteMissingRows(out, counts, all)
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		if !r.hasStore(baseOf(name)) { // users may keep older versions of a store as long as they want
 			out.Notices = append(out.Notices, notice.Notice{Kind: notice.RemovedStore, Subject: "store " + name,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -15,6 +16,7 @@ import (
 type keys struct {
 	inputs []hotkeys.Input   // by input
 	stores []hotkeys.Store   // by slot
+	zones  []keycheck.Zones  // by slot
 	warned map[int]time.Time // by slot: when a large entry was last logged
 }
 

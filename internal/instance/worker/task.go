@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
@@ -100,7 +101,8 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &Task{
 		taskID: id, sub: sub, worker: w, epochs: slices.Repeat([]int32{-1}, len(sub.Inputs)),
-		keys:         keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
+		keys: keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores)),
+			zones: make([]keycheck.Zones, len(sub.Stores))},
 		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
 		streaks: make([]uint8, len(sub.Stores)), finished: make([]atomic.Int64, len(sub.Inputs)),
@@ -172,6 +174,9 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		}
 		if t.keys.stores[slot].Wrote(key, value) && d.Source == "" {
 			t.warnOfLarge(slot, topic, int64(len(key)+len(value)))
+		}
+		if t.keys.zones[slot].Finds(d, key) {
+			t.worker.env.Observer.Notice(keycheck.ZoneNotice(d))
 		}
 		if rows := t.growth.stores[slot].rows; rows != nil {
 			rows.Wrote(key, value)
