@@ -201,7 +201,7 @@ func (a *App) settings() instance.Config {
 			OnProduce: graph.PolicyOf(c.OnProduceError),
 			Dropped:   dropHook(c.Hooks.OnDrop), Missed: dropHook(c.Hooks.OnMiss), DeadLettered: c.Hooks.OnDeadLetter,
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
-			SharedOutputs: slices.Clone(c.SharedOutputs),
+			SharedOutputs: slices.Clone(c.SharedOutputs), AllowDroppedFields: c.AllowDroppedFields,
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
 		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys,

@@ -208,6 +208,12 @@ type Config struct {
 	// over a poison record, use SkipRecords. See docs/recovery.md.
 	AllowMovedOffsets bool
 
+	// AllowDroppedFields lets the App start although stored JSON values have fields that its types
+	// lack, as after the rollback of a build that added them. A row loses these fields when it is next
+	// written, and Health names them. Keep it set for as long as this build runs. Renamed fields,
+	// changed types and changed keys are still refused. See docs/changing.md.
+	AllowDroppedFields bool
+
 	// Logger receives a line for each change of state, each problem, and each query from outside.
 	// Only errors about a key, and HTTP.LogKeys, bring keys into the log. Nil means slog.Default.
 	Logger *slog.Logger

@@ -99,6 +99,15 @@ func (e *TopicError) Error() string {
 	return "kolk: topic " + e.Topic + ": " + e.Problem + "; " + e.Remedy
 }
 
+// mergedError joins errors, and its text has each cause once.
+type mergedError struct {
+	text string
+	all  []error
+}
+
+func (e *mergedError) Error() string   { return e.text }
+func (e *mergedError) Unwrap() []error { return e.all }
+
 // public converts errors of internal packages to the types of this package. It converts joined
 // errors one by one.
 func public(err error) error {
@@ -109,6 +118,9 @@ func public(err error) error {
 		var out []error
 		for _, e := range many.Unwrap() {
 			out = append(out, public(e))
+		}
+		if merged := cluster.MergeTopicErrors(many.Unwrap()); len(merged) < len(out) {
+			return &mergedError{errors.Join(merged...).Error(), out}
 		}
 		return errors.Join(out...)
 	}

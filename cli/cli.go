@@ -31,7 +31,8 @@ type Service struct {
 	TopologyWithRegistry func(*registry.Registry) (*topology.Topology, error)
 
 	// Setup is called before an instance runs, as to add handlers. Only the commands run, dev and
-	// savepoint catch-up call it. ctx ends when the instance is told to stop. Setup may be nil.
+	// savepoint catch-up call it, and `plan --sinks`, which never runs the App. ctx ends when the
+	// instance is told to stop. Setup may be nil.
 	Setup func(ctx context.Context, app *kolk.App) error
 
 	// NoSideEffects declares that the functions of the topology change nothing outside kolk: they send

@@ -62,7 +62,8 @@ type Sink struct {
 	timeout            time.Duration
 	takesTombstones    bool
 	statement          func(dialect, *kgo.Record) (query string, args []any, err error)
-	upsert             *upsert // nil if the statements are the user's
+	upsert             *upsert  // nil if the statements are the user's
+	queries            []string // Config.Statement and Config.Delete
 }
 
 var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
@@ -71,6 +72,7 @@ var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
 func New[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Config[K, V]) (*Sink, error) {
 	s := &Sink{db: db, name: c.Name, topic: t.Name(), table: c.OffsetsTable, timeout: c.Timeout}
 	s.statement = func(_ dialect, r *kgo.Record) (string, []any, error) { return c.statement(t, r) }
+	s.queries = []string{c.Statement, c.Delete}
 	_, _, err := t.Decode(new(kgo.Record))
 	s.takesTombstones = c.Delete != "" || err == nil
 	var faults []error
@@ -148,6 +150,7 @@ func (s *Sink) Attach(app *kolk.App) {
 	}
 	m.cfg.Observer.Sink(m.state)
 	inside.Beside = append(inside.Beside, m.run)
+	inside.SinkChecks = append(inside.SinkChecks, m.plan)
 }
 
 // Run runs the sink without an App until ctx ends. Of c it uses Application, Brokers, Kafka, Rack,

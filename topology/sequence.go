@@ -57,6 +57,9 @@ func (s Stream[K, V]) Sequence[R any](
 		ref.set(out.node, fresh, o)
 	}
 	out.run.Waits = 1 // a match that ends with a ThenNot is sent when its time is over
+	if ok && pattern.Not.Is != nil {
+		out.run.TimesOutAfter = pattern.Within
+	}
 	in.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		r, err := operator.Sequence(w.task, out.run, name, pattern, bind(w, key, ref, true), bind(w, value, ref, false),
 			func(k K, m operator.Match[V]) R { return f(k, Match[V]{m}) }, out.receive(w))

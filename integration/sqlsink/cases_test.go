@@ -31,6 +31,7 @@ func TestSink(t *testing.T) {
 			"a rival": rival, "a rival of another cluster": rivalOfAnotherCluster, "two databases": twoDatabases,
 			"metrics and page": figures, "a serde without its registry": noRegistry, "only the log": onlyTheLog,
 			"upsert of every kind": upsertOfEveryKind, "upsert of windows": upsertOfWindows,
+			"a plan":               planOfMissingColumn,
 			"upsert of keys alone": upsertOfKeysAlone, "upsert without a unique key": upsertWithoutUniqueKey,
 			"upsert with a second key": upsertWithSecondKey,
 		}

@@ -106,11 +106,15 @@ func LockOf(m *meta.Meta) string {
 
 func lockError(m meta.Meta) error {
 	if IsUndecided(&m) {
-		return fmt.Errorf("%w: %s; %s", upgrade.ErrIncompatible, UndecidedProblem, UndecidedRemedy)
+		return &upgrade.Refusal{Err: upgrade.ErrIncompatible, Cause: UndecidedProblem,
+			Step: "run `reset` with --from",
+			Page: "docs/reset.md#a-topic-that-the-application-writes-and-reads"}
 	}
 	if verb := LockOf(&m); verb != "" {
-		return fmt.Errorf("%w: `%s` has not finished, so the state is incomplete; if it was interrupted, run it again",
-			upgrade.ErrIncompatible, verb)
+		return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
+			Cause: fmt.Sprintf("`%s` has not finished, so the state is incomplete", verb),
+			Step:  "if it was interrupted, run it again",
+			Page:  "docs/recovery.md"}
 	}
 	return nil
 }
@@ -128,8 +132,10 @@ func (c *Cluster) IsTable(topic string) bool {
 // resetError refuses a table that a reset without the topology has set to its end.
 func (c *Cluster) resetError(topic string, at meta.Committed) error {
 	if at.Meta.Sent[meta.ResetEntry] != 0 && at.Next > 0 && c.IsTable(topic) {
-		return fmt.Errorf("%w: `reset` has set %s to its end, so its table would lack its rows; run `reset` again, "+
-			"without --from %[2]s=latest", upgrade.ErrIncompatible, topic)
+		return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
+			Cause: "`reset` has set " + topic + " to its end, so its table would lack its rows",
+			Step:  "run `reset` again, without --from " + topic + "=latest",
+			Page:  "docs/reset.md#a-topic-that-the-application-writes-and-reads"}
 	}
 	return nil
 }

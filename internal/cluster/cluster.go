@@ -40,6 +40,8 @@ type Config struct {
 	KafkaLog                        *slog.Logger // for the messages of clients; nil for warnings in Log
 	// IsReadOnly makes a Cluster that creates and alters no topic, and has no Fencer.
 	IsReadOnly bool
+	// AllowDroppedFields is that of kolk.Config.
+	AllowDroppedFields bool
 }
 
 // InternalTopics is how changelogs and repartition topics are created.

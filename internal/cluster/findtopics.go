@@ -272,7 +272,7 @@ func (t *Topics) checkSources(ctx context.Context, g *graph.Graph) error {
 				faults = append(faults, &changelog.TopicError{Topic: c.Name,
 					Problem: fmt.Sprintf("store %q is restored from it, but its cleanup.policy is %q: rows would be lost",
 						stores[c.Name], kv.MaybeValue()),
-					Remedy: fmt.Sprintf(alterToCompact+", or leave out topology.SourceIsChangelog", c.Name)})
+					Remedy: fmt.Sprintf("topology.SourceIsChangelog needs compaction: run "+alterToCompact, c.Name)})
 			}
 			t.readTombstoneLife(c.Name, kv)
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +14,6 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -70,19 +68,6 @@ func (o *Offsets) suspects() (out []suspect) {
 	return out
 }
 
-// The ways on from offsets that do not fit the state. The cost of each comes first.
-const (
-	onMirror    = "if this cluster is a mirror, restore a savepoint under a new name (docs/recovery.md); otherwise"
-	movedRemedy = onMirror + ", at the cost of losing the records that the offsets were moved past, or of counting " +
-		"twice those that they were moved back over, start once with Config.AllowMovedOffsets; or, " + upgrade.Reset
-	absentRemedy = onMirror + " they were deleted, or have expired: brokers drop the offsets of a group that has been " +
-		"empty for offsets.retention.minutes, 7 days by default; " +
-		"Config.AllowMovedOffsets alone would read these topics as at a " +
-		"first start, and count twice what was processed before; at the cost of the records that were unprocessed " +
-		"when the application stopped, set the offsets of your topics to that time and those of internal topics to " +
-		"their ends (docs/recovery.md), and then start once with Config.AllowMovedOffsets; or, " + upgrade.Reset
-)
-
 // Moved returns an error that names the inputs whose offsets were changed although there is state
 // from them; nil if there are none.
 func (o *Offsets) Moved(ctx context.Context) (fault, err error) {
@@ -90,21 +75,7 @@ func (o *Offsets) Moved(ctx context.Context) (fault, err error) {
 	if len(all) == 0 {
 		return nil, err
 	}
-	var moved, absent []string
-	for _, s := range all {
-		text := fmt.Sprintf("input %s, partitions %v: %s, but store %q has state from it", s.topic, s.partitions, s.why,
-			s.store)
-		if s.isAbsent {
-			absent = append(absent, text)
-		} else {
-			moved = append(moved, text)
-		}
-	}
-	remedy := movedRemedy
-	if len(absent) > 0 {
-		remedy = absentRemedy
-	}
-	return fmt.Errorf("%w: %s; %s", upgrade.ErrMovedOffsets, strings.Join(append(moved, absent...), "; "), remedy), nil
+	return o.movedError(all), nil
 }
 
 // Accept returns the partitions that Moved would name. It notes in since that the repartition

@@ -27,7 +27,7 @@ func (c *Cluster) CompareShapes(ctx context.Context) error {
 		return upgrade.CompareShapes(ctx, c.Graph, c.Application, c.Topics.Counts(),
 			func(d *state.Decl, partition int32) upgrade.ShapeLog {
 				return shapeLog{c: c, topic: graph.LogTopic(c.Application, d), partition: partition}
-			})
+			}, c.AllowDroppedFields)
 	})
 }
 
@@ -65,7 +65,7 @@ func (c *Cluster) OpenShapes(ctx context.Context, s *graph.Sub, partition int32,
 				return err
 			}
 		}
-		n, err := upgrade.OpenShapes(ctx, c.Application, d, log)
+		n, err := upgrade.OpenShapes(ctx, d, log)
 		if err != nil {
 			return err
 		}
@@ -105,6 +105,12 @@ func (c *Cluster) StoredShapes(ctx context.Context, s *graph.Sub, d *state.Decl)
 		}
 	}
 	return all, nil
+}
+
+// RecordedShapes returns the JSON types of the builds that have opened a store, whether or not
+// they wrote a row. Call it after CompareShapes.
+func (c *Cluster) RecordedShapes(d *state.Decl) []upgrade.Shape {
+	return shapeLog{c: c, topic: graph.LogTopic(c.Application, d)}.Shapes()
 }
 
 // shapeLog implements upgrade.ShapeLog.
@@ -225,9 +231,8 @@ func (l shapeLog) sample(ctx context.Context, d *state.Decl) error {
 	}
 	if names := slices.Sorted(maps.Keys(found)); len(names) > 0 {
 		l.c.Notice(notice.Notice{Kind: notice.ChangedFormat, Store: d.Name, Subject: upgrade.ShapeSubject(d),
-			Problem: fmt.Sprintf("stored rows have members that the type drops: %q", names[:min(len(names), sampleNames)]),
-			Remedy: "nothing, if they are not needed; else deploy serde.Converted at once: a value loses them when it " +
-				"is next written"})
+			Problem: fmt.Sprintf("stored rows have fields that the type drops: %q", names[:min(len(names), sampleNames)]),
+			Remedy:  "if you need them, deploy serde.Converted at once: a value loses them when it is next written"})
 	}
 	return nil
 }

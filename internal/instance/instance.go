@@ -54,6 +54,7 @@ func (cfg *Config) Cluster(process string) cluster.Config {
 		Application: cfg.Application, Process: process, Graph: cfg.Graph, Brokers: cfg.Brokers, Rack: cfg.Rack,
 		Kafka: cfg.Kafka, Internal: cfg.Internal, CommitEvery: cfg.CommitEvery,
 		TransactionTimeout: cfg.TransactionTimeout, Notice: cfg.Observer.Notice, Log: cfg.Log, KafkaLog: cfg.KafkaLog,
+		AllowDroppedFields: cfg.AllowDroppedFields,
 	}
 }
 

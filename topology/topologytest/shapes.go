@@ -29,7 +29,7 @@ func (d *Driver) recordShapes() bool {
 			}
 			for p := range sub.Tasks(Application, d.count) {
 				l, _ := d.changelog(decl, p)
-				if _, err := upgrade.OpenShapes(context.Background(), Application, decl, shapeLog{l, p}); !d.check(err) {
+				if _, err := upgrade.OpenShapes(context.Background(), decl, shapeLog{l, p}); !d.check(err) {
 					return false
 				}
 			}

@@ -48,7 +48,8 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	}
 	faults := found.Faults
 	if len(faults) == 0 {
-		faults = append(faults, upgrade.CompareShapes(context.Background(), d.graph, Application, d.count, d.shapeLog))
+		faults = append(faults,
+			upgrade.CompareShapes(context.Background(), d.graph, Application, d.count, d.shapeLog, false))
 	}
 	for _, topic := range slices.Sorted(maps.Keys(d.logs)) {
 		if n, ok := d.count[topic]; ok && len(d.logs[topic].parts) != int(n) {

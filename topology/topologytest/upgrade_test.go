@@ -345,8 +345,8 @@ func TestWaysOutOfARefusedRollback(t *testing.T) {
 		opts []topologytest.Option
 		want int64 // count of the next record
 	}{
-		"another version":    {"declare store.Version(1)", counting("words", store.Version(1)), nil, 1},
-		"the version before": {"go back to that version", counting("others", store.Renamed("")), nil, 3},
+		"another version":    {"#after-a-rollback", counting("words", store.Version(1)), nil, 1},
+		"the version before": {"#after-a-rollback", counting("others", store.Renamed("")), nil, 3},
 		"to accept the missing": {"start once with Config.AllowMovedOffsets", counting("words"),
 			[]topologytest.Option{topologytest.AllowMovedOffsets()}, 2},
 	} {

@@ -7,9 +7,12 @@ import (
 
 // Loss is something that a type would drop or misread.
 type Loss struct {
-	Text    string // such as `member "Cents" is gone`
+	Text    string // such as `field "Cents" is gone`
 	Dropped string // the path of the member, if a declared removal would allow the loss
 }
+
+// LacksConversion is the loss of a type that is older than a conversion of its rows.
+var LacksConversion = Loss{Text: "rows were written after a serde.Converted that this build lacks"}
 
 // Losses returns what t would drop or misread in values that were written by stored.
 func (t *Type) Losses(stored *Type) []Loss {
@@ -30,7 +33,7 @@ func (t *Type) Losses(stored *Type) []Loss {
 	}
 	losses := comparison{was: stored, is: t, removed: removed}.run()
 	if stored.Conversions > t.Conversions {
-		losses = append(losses, Loss{Text: "rows were written after a serde.Converted that this build lacks"})
+		losses = append(losses, LacksConversion)
 	}
 	return losses
 }
@@ -68,7 +71,7 @@ func subject(path string) string {
 	if path == "" {
 		return "the type"
 	}
-	return fmt.Sprintf("member %q", path)
+	return fmt.Sprintf("field %q", path)
 }
 
 func (c *comparison) nodes(i, j int, path string) {

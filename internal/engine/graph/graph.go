@@ -181,6 +181,8 @@ type Node struct {
 	// Waits is the longest time for which the node holds a record, in ms; 0 if Earliest tells. It
 	// stands in for the holds that release 598abfd does not commit.
 	Waits int64
+	// TimesOutAfter is how long a pattern that ends with an absence holds a match, in ms; else 0.
+	TimesOutAfter int64
 	// Rows is the table for whose rows the records of the node wait. With GetsUpdates, it is the last
 	// of Parents.
 	Rows *Node

@@ -76,6 +76,10 @@ func FormatDiff(oldFormat string, oldHash uint64, newFormat string, others ...st
 				value = v
 			}
 		}
+		if diff := placementDiff(value, oldHash, field(newFormat, name)); name == "key" && diff != "" {
+			out = append(out, diff)
+			continue
+		}
 		out = append(out, fmt.Sprintf("%s was %s and is %s", name, cmp.Or(value, "something else"), field(newFormat, name)))
 	}
 	return strings.Join(out, ", ")

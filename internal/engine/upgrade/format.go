@@ -49,12 +49,17 @@ func CompareMeaning(ctx context.Context, d *state.Decl, log ShapeLog, onDisk str
 	if cause == nil {
 		return err
 	}
-	remedy := "go back to the build that wrote the rows"
+	problem := fmt.Sprintf("its format was %q and is %q: %v", was, meta.StoreFormat(d), cause)
 	if recorded == "" {
-		remedy += ", or delete this state directory if it is older than they are"
+		problem = "according to this state directory, " + problem
 	}
-	return fmt.Errorf("%w: store %q: its format was %q and is %q: %v; %s; %s", ErrIncompatible, d.Name, was,
-		meta.StoreFormat(d), cause, remedy, startEmpty(d))
+	return misreadError(d, problem)
+}
+
+func misreadError(d *state.Decl, cause string) error {
+	return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d), Cause: cause,
+		Step: "roll back to the build that wrote the rows",
+		Page: "docs/changing.md#a-changed-format"}
 }
 
 // findMisread returns what check says against a present row within the last offsets of a log.
@@ -108,13 +113,12 @@ func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
 		return nil, err
 	}
 	if was != "" && misfits > 0 && misfits == len(rows) {
-		return nil, fmt.Errorf("%w: store %q: %s; go back to the build that wrote the rows; %s", ErrIncompatible, d.Name,
-			problem, startEmpty(d))
+		return nil, misreadError(d, problem)
 	}
 	return &notice.Notice{Kind: notice.ChangedFormat, Store: d.Name, Subject: "format of store " + d.Name,
 		Problem: problem,
-		Remedy: "nothing, if the serdes still read the old values and write the same keys; else go back at once; or, " +
-			Reset}, nil
+		Remedy: "roll back at once, unless the serdes still read the old values and write the same keys " +
+			"(docs/changing.md#serde-names)"}, nil
 }
 
 // recordedFormat returns the format in some shapes, or nothing. If they disagree, a task has ended

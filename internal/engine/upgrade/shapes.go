@@ -3,9 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
@@ -56,9 +54,10 @@ type ShapeLog interface {
 }
 
 // CompareShapes returns an error that wraps ErrIncompatible if the serdes of a topology would
-// drop or misread what its stores have. It records nothing.
+// drop or misread what its stores have. It records nothing. allowDropped is
+// Config.AllowDroppedFields.
 func CompareShapes(ctx context.Context, g *graph.Graph, app string, counts map[string]int32,
-	logOf func(d *state.Decl, partition int32) ShapeLog) error {
+	logOf func(d *state.Decl, partition int32) ShapeLog, allowDropped bool) error {
 	var faults []error
 	for _, sub := range g.Subs {
 		for _, d := range sub.Stores {
@@ -68,6 +67,7 @@ func CompareShapes(ctx context.Context, g *graph.Graph, app string, counts map[s
 			}
 			var all losses
 			var misfit error
+			canAccept := true
 			for partition := range sub.Tasks(app, counts) {
 				log := logOf(d, partition)
 				if misfit == nil && isHidden(recordedFormat(d, log.Shapes()), d) {
@@ -82,27 +82,28 @@ func CompareShapes(ctx context.Context, g *graph.Graph, app string, counts map[s
 					}
 				}
 				for _, stored := range log.Shapes() {
-					more := all.with(own, stored)
-					if more.count() == all.count() {
+					more, onlyLacks := all.with(own, stored), own.onlyLacksFields(stored)
+					isAccepted := allowDropped && onlyLacks
+					if more.count() == all.count() || isAccepted {
 						continue
 					}
 					if written, err := log.Written(ctx, stored.From); err != nil {
 						return err
 					} else if written {
-						all = more
+						all, canAccept = more, canAccept && onlyLacks
 					}
 				}
 			}
-			faults = append(faults, misfit, all.err(app, d))
+			faults = append(faults, misfit, all.err(d, canAccept))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(Merge(faults)...)
 }
 
 // OpenShapes compares the JSON types of a store when its task opens, and records them. Another
 // build may have had the task since the start. If that build has only added to the types, there is
 // a notice and no error: in a rolling deploy, a task may return to an old instance.
-func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (_ *notice.Notice, err error) {
+func OpenShapes(ctx context.Context, d *state.Decl, log ShapeLog) (_ *notice.Notice, err error) {
 	own, ok := ShapeOf(d)
 	if !ok {
 		return nil, nil
@@ -125,7 +126,7 @@ func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (_
 			refused = refused.with(own, stored)
 		}
 	}
-	if err := refused.err(app, d); err != nil {
+	if err := refused.err(d, false); err != nil {
 		return nil, err
 	}
 	for _, s := range recorded {
@@ -154,9 +155,13 @@ func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (_
 	if added.count() == 0 {
 		return nil, nil
 	}
+	remedy := "finish the deploy; the next start of this build is refused"
+	if added.areDroppedFields() {
+		remedy = "deploy the newer build; this one starts only with Config.AllowDroppedFields"
+	}
 	return &notice.Notice{Kind: notice.ChangedFormat, Store: d.Name, Subject: ShapeSubject(d),
 		Problem: "this instance loses some of what a newer build has stored: " + texts(append(added.keys, added.values...)),
-		Remedy:  "finish the deploy; the next start of this build is refused"}, nil
+		Remedy:  remedy}, nil
 }
 
 // ShapeSubject returns the subject of notices about the JSON types of a store.
@@ -200,37 +205,30 @@ func texts(all []shape.Loss) string {
 	return strings.Join(out, ", ")
 }
 
-func startEmpty(d *state.Decl) string {
-	if d.Derived {
-		return "or lose the store's state: give its operator another name, and start once with Config.AllowMovedOffsets"
-	}
-	return "or lose the store's state: declare store.Version with a number that was not used yet"
-}
-
-// err returns the refusal of a store, or nil if nothing is lost.
-func (l losses) err(app string, d *state.Decl) error {
-	if l.count() == 0 {
+// err returns the refusal of a store, or nil if nothing is lost. canAccept says whether
+// Config.AllowDroppedFields would help.
+func (l losses) err(d *state.Decl, canAccept bool) error {
+	switch {
+	case l.count() == 0:
 		return nil
+	case len(l.keys) > 0:
+		return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d),
+			Cause: "the JSON type of the keys has changed, so stored rows would not be found: " + texts(l.keys),
+			Step:  "keep the JSON of the keys as it was, with field tags",
+			Page:  "docs/changing.md#json-types"}
+	case slices.Contains(l.values, shape.LacksConversion):
+		return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d),
+			Cause: "the JSON type of the values would drop or misread what is stored: " + texts(l.values),
+			Step:  "deploy a build with that conversion",
+			Page:  "docs/changing.md#roll-back"}
+	case canAccept:
+		return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d),
+			Cause: "the JSON type of the values lacks stored fields: " + texts(l.values),
+			Step:  "at the cost of these fields, set Config.AllowDroppedFields (--allow-dropped-fields=true)",
+			Page:  "docs/changing.md#roll-back-an-added-field"}
 	}
-	anew := startEmpty(d)
-	if len(l.keys) > 0 {
-		return fmt.Errorf("%w: store %q: the JSON type of its keys has changed, so stored rows would not be found: %s; "+
-			"go back, or keep the JSON of the keys with field tags; %s", ErrIncompatible, d.Name, texts(l.keys), anew)
-	}
-	var dropped []string
-	for _, loss := range l.values {
-		if loss.Dropped != "" {
-			dropped = append(dropped, strconv.Quote(loss.Dropped))
-		}
-	}
-	remove := ""
-	if len(dropped) == len(l.values) {
-		remove = fmt.Sprintf("or, if a field was only renamed, keep its old JSON name with a tag; "+
-			"or lose these members: wrap the serde s in serde.Removed(s, %s), or, without a new build, "+
-			"stop all instances and delete the topic %s; ", strings.Join(dropped, ", "), graph.ShapesTopic(app))
-	}
-	return fmt.Errorf("%w: store %q: the JSON type of its values would drop or misread what is stored: %s; "+
-		"go back to the build that wrote the rows; or keep the state with serde.Converted; "+
-		"or convert it with `savepoint restore --convert`; %s%s",
-		ErrIncompatible, d.Name, texts(l.values), remove, anew)
+	return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d),
+		Cause: "the JSON type of the values would drop or misread what is stored: " + texts(l.values),
+		Step:  "read the stored rows with serde.Converted",
+		Page:  "docs/changing.md#json-types"}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -86,6 +85,7 @@ func (r *comparison) compareTask(
 			if f.kind, err = newOrBehind(r.past.HasRecord(ctx, d, partition)); err != nil {
 				return nil, err
 			}
+			r.findRemovedPlacement(f)
 		}
 		out = append(out, f)
 	}
@@ -287,69 +287,4 @@ func (f *finding) subject() string {
 		return "topic " + f.unread
 	}
 	return "topic " + f.output.Full(f.app)
-}
-
-// err returns why the application must not start, or nil if it may. If allow is true, gaps in the
-// state are accepted.
-func (f *finding) err(allow bool) error {
-	switch {
-	case f.kind == formatChanged && f.store.Placement != "" && strings.Contains(f.diff, "key was"):
-		return fmt.Errorf("%w: store %q: its keys go to other partitions now, as after a new Repartitioned or "+
-			"PartitionedAs, and its rows do not move (%s); go back; or run this version as another application; or, %s",
-			ErrIncompatible, f.store.Name, f.diff, Reset)
-	case f.kind == formatChanged:
-		return fmt.Errorf("%w: store %q: %s; go back, or %s, with which the store starts empty; "+
-			"`savepoint restore --convert` keeps the rows if only the values differ (docs/savepoints.md)", ErrIncompatible,
-			f.store.Name, f.diff, f.anew())
-	case f.kind == isNew || allow:
-		return nil
-	case f.kind == isUnread:
-		return fmt.Errorf("%w: topic %s has records that were not processed, and the topology no longer reads the topic; "+
-			"go back to the version that reads it; or give the repartition topic its old name, if only the name is new; or "+
-			"let the version before read the rest while no new records come; or, at the cost of the records that are "+
-			"left in the topic, start once with Config.AllowMovedOffsets", ErrMovedOffsets, f.unread)
-	case f.kind == usedSource:
-		return fmt.Errorf("%w: store %q: its changelog lacks the rows that came while topology.SourceIsChangelog was "+
-			"declared; declare it again, or store.Version(%d), with which the store starts empty under a new name",
-			ErrIncompatible, f.store.Name, f.unused)
-	case f.kind == recreated:
-		return fmt.Errorf("%w: store %q: its changelog %s is empty, and is not the topic with which the offsets were "+
-			"committed; if this cluster is a mirror, restore a savepoint under a new name (docs/recovery.md); if the topic "+
-			"was deleted and made anew, StateDir may have the last copy: restore a savepoint, or, at the cost of this "+
-			"store's state, start once with Config.AllowMovedOffsets, which sets the local store aside; or, %s",
-			ErrIncompatible, f.store.Name, graph.LogTopic(f.app, f.store), Reset)
-	case f.kind == copied:
-		return fmt.Errorf("%w: store %q: its changelog %s has records, but is not the topic with which the offsets were "+
-			"committed; probably it is a copy, from a mirror of another cluster or from a backup; state and offsets are then "+
-			"of different moments, so records would count twice or be missing; restore a savepoint under a new name "+
-			"(docs/recovery.md); a start with Config.AllowMovedOffsets is right only if the application was stopped before "+
-			"the last records and offsets were copied, the copy has no records of aborted transactions, and each offset, "+
-			"also of a repartition topic, names the same record in the copy", ErrIncompatible, f.store.Name,
-			graph.LogTopic(f.app, f.store))
-	}
-	has := "lacks records"
-	if f.was != nil {
-		has = fmt.Sprintf("is complete up to offset %d", f.was.Left)
-	}
-	if f.others > 0 {
-		has = fmt.Sprintf("and %d more tasks: it %s", f.others, has)
-	}
-	empty := "; or, to start it empty, " + f.anew()
-	if f.store != nil && f.store.Derived {
-		empty = "" // the next start would take the other name for a renaming
-	}
-	return fmt.Errorf("%w: %s %s of %s, but another version of the application, without it, read on to offset %d; "+
-		"go back to that version%s; or, at the cost of the records in between, start once with "+
-		"Config.AllowMovedOffsets; or, %s", ErrMovedOffsets, f.subject(), has, f.input, f.next, empty, Reset)
-}
-
-// anew returns how to declare the store or topic so that it starts empty.
-func (f *finding) anew() string {
-	switch {
-	case f.store == nil:
-		return "give it another name"
-	case f.store.Derived: // its operator takes no options for the store
-		return "give its operator another name"
-	}
-	return fmt.Sprintf("declare store.Version(%d)", f.unused)
 }

@@ -91,7 +91,7 @@ func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partiti
 	for _, f := range found {
 		faults = append(faults, f.err(allow))
 	}
-	return errors.Join(faults...)
+	return errors.Join(Merge(faults)...)
 }
 
 // Compare checks whether all tasks can continue with their state. counts are the numbers of
@@ -136,23 +136,32 @@ func Compare(
 			out.Faults = append(out.Faults, err)
 		}
 		n := notice.Notice{Kind: notice.NewState, Subject: f.subject(),
-			Problem: fmt.Sprintf("it is new in a running application: it has what came after %s",
+			Problem: fmt.Sprintf("it starts empty, and lacks the records up to %s",
 				time.UnixMilli(f.time).UTC().Format(time.RFC3339)),
-			Remedy: "nothing, if that is enough; else run this version as another application; or, " + Reset}
+			Remedy: Backfill("the stores downstream")}
 		if f.store != nil {
-			n.Store = f.store.Name
+			n.Store, n.Remedy = f.store.Name, Backfill(f.store.Name)
 		}
 		out.Notices = append(out.Notices, n)
 	}
 	r.noteMissingRows(out, counts, all)
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
-		if !r.hasStore(baseOf(name)) { // users may keep older versions of a store as long as they want
-			out.Notices = append(out.Notices, notice.Notice{Kind: notice.RemovedStore, Subject: "store " + name,
-				Problem: fmt.Sprintf("the topology no longer has it, but its changelog %s-%s-changelog exists", app, name),
-				Remedy:  "delete the topic once you will not go back to a version that has the store"})
+		if !r.hasStore(BaseOf(name)) { // users may keep older versions of a store as long as they want
+			out.Notices = append(out.Notices, r.removedNotice(name, lost[name]))
 		}
 	}
+	out.Faults = Merge(out.Faults)
 	return out, nil
+}
+
+func (r *comparison) removedNotice(name string, format uint64) notice.Notice {
+	n := notice.Notice{Kind: notice.RemovedStore, Subject: "store " + name,
+		Problem: fmt.Sprintf("the topology no longer has it, but its changelog %s-%s-changelog exists", r.app, name),
+		Remedy:  "delete the topic once you will not roll back to a build that has the store"}
+	if IsBuffer(r.graph, format) {
+		n.Problem += ", and anything that still waits in it is never sent"
+	}
+	return n
 }
 
 // compareAll calls compareTask for all tasks. It returns each difference once, and counts the other
@@ -217,32 +226,33 @@ func (r *comparison) renamed(f *finding, lost map[string]uint64) error {
 		return nil
 	}
 	for old := range lost {
-		if baseOf(old) == cmp.Or(d.OldName, d.Name) {
+		if BaseOf(old) == cmp.Or(d.OldName, d.Name) {
 			return nil // store.Version has changed, so the store must start empty
 		}
 	}
 	for _, old := range slices.Sorted(maps.Keys(lost)) {
-		base := baseOf(old)
+		base := BaseOf(old)
 		// Skip older versions of a store that the topology still has.
 		if !meta.SameFormat(lost[old], meta.FormatHash(meta.StoreFormat(d))) || r.hasStore(base) {
 			continue
 		}
-		remedy := fmt.Sprintf("declare store.Renamed(%q) if it is the same store, or store.Renamed(\"\") if it is another "+
-			"one and starts empty", base)
+		cause := fmt.Sprintf("it is new, and store %q, which has the same format, is gone", old)
 		if d.Derived {
-			remedy = "give its operator the old name; or, if it is another one and may start empty, " +
-				"start once with Config.AllowMovedOffsets"
+			return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d), Cause: cause,
+				Step: "to keep the state, give its operator the old name",
+				Page: "docs/changing.md#rename-a-store"}
 		}
-		return fmt.Errorf("%w: store %q is new, and store %q, which has the same format, is gone: %s", ErrIncompatible,
-			d.Name, old, remedy)
+		return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d), Cause: cause,
+			Step: fmt.Sprintf("if it is the same store, declare store.Renamed(%q)", base),
+			Page: "docs/changing.md#rename-a-store"}
 	}
 	return nil
 }
 
 var version = regexp.MustCompile(`-v[0-9]+$`)
 
-// baseOf returns the full name of a store without its version.
-func baseOf(name string) string { return version.ReplaceAllString(name, "") }
+// BaseOf returns the full name of a store without its version.
+func BaseOf(name string) string { return version.ReplaceAllString(name, "") }
 
 // hasStore reports whether the topology has a store with this name, in any version.
 func (r *comparison) hasStore(name string) bool {

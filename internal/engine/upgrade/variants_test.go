@@ -21,9 +21,9 @@ func TestTopicMayComeBackOnlyAfterAVariantThatWasRead(t *testing.T) {
 		"partials":  {between: "sums-partials"},
 		"no values": {between: "sums-no-values", unread: "app-other-repartition"},
 		"partials on their way": {between: "sums-partials", unread: "app-sums-partials-repartition",
-			refusal: "not processed"},
-		"another topic":           {between: "other", refusal: "is complete up to offset 7"},
-		"a topic of a like name ": {between: "sums-partials", isStillWritten: true, refusal: "is complete up to offset 7"},
+			refusal: "unprocessed records"},
+		"another topic":           {between: "other", refusal: "from offset 7 to"},
+		"a topic of a like name ": {between: "sums-partials", isStillWritten: true, refusal: "from offset 7 to"},
 	} {
 		m := meta.Meta{PartitionTime: 1000, Parts: []meta.Part{
 			{Name: meta.NameHash(topic("sums").Full("")), Since: -1, Left: 7},

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,8 +9,7 @@ import (
 
 // IsAbout reports whether a refusal names a store. Names have neither spaces nor quotes.
 func IsAbout(refusal error, d *state.Decl) bool {
-	return strings.Contains(refusal.Error(), fmt.Sprintf("store %q", d.Name)) ||
-		strings.HasPrefix(refusal.Error(), fmt.Sprintf("%v: store %s ", ErrMovedOffsets, d.Name))
+	return strings.Contains(refusal.Error(), StoreSubject(d))
 }
 
 // Converts reports whether the types convert rows of the stored types. If none are recorded, any

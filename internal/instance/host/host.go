@@ -7,6 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Inside is what an App shares with other packages of kolk.
@@ -21,6 +22,8 @@ type Inside struct {
 	Mount func(...serve.Route)
 	// Beside has functions that run as long as Run does, a drain included.
 	Beside []func(context.Context)
+	// SinkChecks has a function for each attached sink, for `plan`. It returns nil if the table fits.
+	SinkChecks []func(context.Context) *notice.Notice
 }
 
 // Field is embedded in kolk.App, under an unexported alias. It holds the *Inside as any, or each

@@ -38,6 +38,7 @@ type Config struct {
 	Memory, MinFreeDisk int64
 	Fit                 container.Fit
 	AllowMovedOffsets   bool
+	AllowDroppedFields  bool
 	// CommitAfter ends each transaction after so many records and items of due work, unless it is 0.
 	// Only the simulator sets it.
 	CommitAfter int

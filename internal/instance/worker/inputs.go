@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -223,12 +224,12 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 			case offsets.At(topic, partition).Next > position:
 				w.env.Host.Rejoin()
 			default:
-				w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker: "+
-					"it was deleted before it was read, or the topic was made anew, or the brokers have lost commits (%w); "+
-					"in the first two cases, at the cost of the deleted records, "+
-					"set the group's offset of this partition to the earliest one (docs/recovery.md), "+
-					"and start once with Config.AllowMovedOffsets; %s", t.id(), topic, partition, position, cause,
-					lostCommitsRemedy))
+				w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker "+
+					"(%w): %w", t.id(), topic, partition, position, cause, &upgrade.Refusal{
+					Cause: "it was deleted before it was read, unless the brokers have lost commits",
+					Step: "at the cost of the deleted records, set the partition's offset to the earliest one, " +
+						"and start once with Config.AllowMovedOffsets",
+					Page: "docs/recovery.md#deleted-input"}))
 			}
 		})
 	})

@@ -217,9 +217,10 @@ func (o *opener) startInputs() error {
 			o.CommitFirst()
 		}
 		if n := o.MetaSize(i); n > meta.MaxMeta {
-			return fmt.Errorf("%w: input %s feeds %d stores: to list them with each committed offset takes %d bytes, "+
-				"and brokers accept %d; put topology.Repartition before some of the operators",
-				upgrade.ErrIncompatible, topic, len(o.sub.Stores), n, meta.MaxMeta)
+			return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
+				Cause: fmt.Sprintf("input %s feeds %d stores: to list them with each committed offset takes %d bytes, "+
+					"and brokers accept %d", topic, len(o.sub.Stores), n, meta.MaxMeta),
+				Step: "put topology.Repartition before some of the operators", Page: "docs/changing.md#limits"}
 		}
 	}
 	return nil

@@ -26,10 +26,11 @@ func (env *Env) AwaitRole(ctx context.Context) (*pause.Role, error) {
 	err := env.Pauses.Await(ctx)
 	r := &env.Pauses.Order().Role
 	if err == nil && !r.IsStarted {
-		err = fmt.Errorf("%w: %s is part of a dual run, and topic %s does not say that it may start; "+
-			"run `dualrun start` to its end, and grant READ and WRITE on the topic; "+
-			"if it is to run alone, choose a name without -dualrun-",
-			upgrade.ErrIncompatible, env.Application, control.Topic(env.Application))
+		err = &upgrade.Refusal{Err: upgrade.ErrIncompatible,
+			Cause: fmt.Sprintf("%s is part of a dual run, as -dualrun- in its name says, and topic %s does not say "+
+				"that it may start", env.Application, control.Topic(env.Application)),
+			Step: "run `dualrun start` to its end, and grant READ and WRITE on the topic",
+			Page: "docs/dual-run.md#start"}
 	}
 	return r, err
 }

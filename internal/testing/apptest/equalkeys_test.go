@@ -259,7 +259,7 @@ func TestRepartitionedIsRefusedOnlyIfRowsWouldHaveToMove(t *testing.T) {
 		r, _, _ := w.runJoin("app", join(left, right))
 		w.OK(r.Stop())
 		err := w.Start(join(left, right.Repartitioned()), w.Config("app")).Failed()
-		if !errors.Is(err, kolk.ErrIncompatible) || !strings.Contains(err.Error(), "docs/reset.md") {
+		if !errors.Is(err, kolk.ErrIncompatible) || !strings.Contains(err.Error(), "docs/keys.md") {
 			t.Errorf("added to a table: %v", err)
 		}
 		kcatKeys.send(w, "left", keyCount, keyAsValue)

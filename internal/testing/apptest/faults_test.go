@@ -303,7 +303,7 @@ func TestRecreatedChangelog(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := w.Start(counting(), c).Failed()
-		if !errors.Is(err, kolk.ErrIncompatible) || !strings.Contains(err.Error(), "app-counts-changelog") {
+		if !errors.Is(err, kolk.ErrIncompatible) || !strings.Contains(err.Error(), `"counts": the changelog was deleted`) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -347,7 +347,7 @@ func TestMovedOffsets(t *testing.T) {
 					}
 					err := w.Start(b(), c).Failed()
 					if !errors.Is(err, kolk.ErrMovedOffsets) || !strings.Contains(err.Error(), "words") ||
-						!strings.Contains(err.Error(), "AllowMovedOffsets") {
+						!strings.Contains(err.Error(), "docs/recovery.md#") {
 						t.Fatalf("got %v", err)
 					}
 					c.AllowMovedOffsets = true

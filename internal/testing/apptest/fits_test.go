@@ -50,7 +50,7 @@ func TestStoreBehindAnotherVersionIsRefused(t *testing.T) {
 				if c.want == 0 {
 					err := w.Start(c.again, config).Failed()
 					if !errors.Is(err, kolk.ErrMovedOffsets) || !strings.Contains(err.Error(),
-						"store counts is complete up to offset 2 of words/0") || !strings.Contains(err.Error(), "store.Version(1)") {
+						`store "counts": a build without this state has processed words/0 from offset 2`) {
 						t.Errorf("got %v", err)
 					}
 					return
@@ -97,7 +97,7 @@ func TestStoreBehindARepartitionTopicIsRefused(t *testing.T) {
 		w.version(shouting(), c, "a=x")
 		err := w.Start(countingValues(), c).Failed()
 		if !errors.Is(err, kolk.ErrMovedOffsets) || !strings.Contains(err.Error(),
-			"app-counts-repartition is complete up to offset 2 of words/0") {
+			"app-counts-repartition: a build without this state has processed words/0 from offset 2") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -57,7 +57,7 @@ func TestStoreBehindOnOneOfItsInputsIsRefused(t *testing.T) {
 				}
 				err := w.Start(job(true, true), c).Failed()
 				if !errors.Is(err, kolk.ErrMovedOffsets) || !strings.Contains(err.Error(),
-					"store counts is complete up to offset 2 of lines/0") {
+					`store "counts": a build without this state has processed lines/0 from offset 2`) {
 					t.Errorf("got %v", err)
 				}
 			})

@@ -25,7 +25,7 @@ func TestMirroredChangelogIsNotCalledDeleted(t *testing.T) {
 		})
 		x.OK(x.Admin.CommitAllOffsets(x.T.Context(), "app", synced.Offsets()))
 
-		err = x.refused("mirror", "different moments", "count twice", "savepoint", "AllowMovedOffsets", "only if")
+		err = x.refused("mirror", "count twice", "savepoint", "#fail-over-to-another-cluster")
 		if strings.Contains(err.Error(), "deleted") {
 			x.T.Error(err)
 		}

@@ -184,10 +184,10 @@ func TestEveryKindOfStoreKeepsItsJSONState(t *testing.T) {
 		for _, topic := range jsonBuild(t, everyJSONStore(jsonText, jsonText)).Topics("app").Internal {
 			name, isStore := strings.CutSuffix(strings.TrimPrefix(topic, "app-"), "-changelog")
 			if isStore {
-				wantTypeRefused(t, keys, fmt.Sprintf("store %q: the JSON type of its keys", name), `member "Note" is new`)
+				wantTypeRefused(t, keys, fmt.Sprintf("store %q", name), "JSON type of the keys", `field "Note" is new`)
 			}
 			if isStore && name != "seen" && name != "foreign-subscription-store" {
-				wantTypeRefused(t, values, fmt.Sprintf("store %q: the JSON type of its values", name), `member "Text" is gone`)
+				wantTypeRefused(t, values, fmt.Sprintf("store %q", name), "JSON type of the values", `field "Text" is gone`)
 			}
 		}
 	})
@@ -209,7 +209,7 @@ func TestJSONInsideOtherSerdesIsCheckedAndConverted(t *testing.T) {
 		first, converted := jsonBuild(t, appending(c.first)), jsonBuild(t, appending(c.converted))
 		d := topologytest.New(t, first)
 		d.Input(words).Send("k", "a")
-		wantTypeRefused(t, d.Upgrade(jsonBuild(t, appending(c.renamed))), `member "Text" is gone`)
+		wantTypeRefused(t, d.Upgrade(jsonBuild(t, appending(c.renamed))), `field "Text" is gone`)
 		// A build that writes nothing leaves nothing behind.
 		if err := errors.Join(d.Upgrade(converted), d.Upgrade(first), d.Upgrade(converted)); err != nil {
 			t.Fatal(err)
@@ -230,7 +230,7 @@ func TestTagKeepsTheStateOfARenamedField(t *testing.T) {
 	}
 	d := topologytest.New(t, jsonBuild(t, appending(jsonText)))
 	d.Input(words).Send("k", "a")
-	wantTypeRefused(t, d.Upgrade(jsonBuild(t, appending(jsonBody))), "keep its old JSON name with a tag")
+	wantTypeRefused(t, d.Upgrade(jsonBuild(t, appending(jsonBody))), "#json-types")
 	if err := d.Upgrade(jsonBuild(t, appending(textIn(serde.JSON[tagged]())))); err != nil {
 		t.Fatal(err)
 	}
@@ -271,7 +271,7 @@ func TestBufferWithAnotherJSONTypeStartsEmptyUnderAnotherName(t *testing.T) {
 	}
 	d := topologytest.New(t, ordered("old", jsonText))
 	d.Input(words).SendAt(d.At(0), "lost", "a")
-	wantTypeRefused(t, d.Upgrade(ordered("old", jsonBody)), "another name, and start once with Config.AllowMovedOffsets")
+	wantTypeRefused(t, d.Upgrade(ordered("old", jsonBody)), "#json-types")
 	err := d.Upgrade(ordered("new", jsonBody), topologytest.AllowMovedOffsets())
 	d.Input(words).SendAt(d.At(time.Second), "k", "b")
 	d.Input(words).SendAt(d.At(time.Hour), "waits", "c")
@@ -285,13 +285,13 @@ func TestRenamedJSONMemberIsRefusedUntilItIsConverted(t *testing.T) {
 	Run(t, map[string]int32{"words": 2, "texts": 1}, func(w *World) {
 		c := w.Config("app")
 		w.version(appending(jsonText), c, "k=a", "idle=x")
-		wantTypeRefused(t, w.Start(appending(jsonBody), w.Config("app")).Failed(), `store "all"`, `member "Text" is gone`)
+		wantTypeRefused(t, w.Start(appending(jsonBody), w.Config("app")).Failed(), `store "all"`, `field "Text" is gone`)
 		w.version(appending(jsonConverted), c) // it writes nothing, so the old build goes on
 		w.version(appending(jsonText), c, "k=b")
 		w.version(appending(jsonText), c)
 		w.version(appending(jsonConverted), c, "k=c")
-		wantTypeRefused(t, w.Start(appending(jsonText), c).Failed(), `member "Body" is gone`, "that this build lacks")
-		wantTypeRefused(t, w.Start(appending(jsonBody), c).Failed(), `member "Text" is gone`, "store.Version")
+		wantTypeRefused(t, w.Start(appending(jsonText), c).Failed(), `field "Body" is gone`, "that this build lacks")
+		wantTypeRefused(t, w.Start(appending(jsonBody), c).Failed(), `field "Text" is gone`)
 		w.version(appending(jsonConverted), w.Config("app"), "k=d", "idle=y")
 		w.wantAppended("idle:xy k:abcd")
 		w.version(appending(jsonBody, store.Version(1)), c, "k=e")
@@ -305,16 +305,16 @@ func TestRemovedJSONMemberIsDeclaredOrAdopted(t *testing.T) {
 		c := w.Config("app")
 		w.version(appending(jsonText), c, "k=a")
 		w.version(appending(jsonNote), c, "k=b")
-		wantTypeRefused(t, w.Start(appending(jsonText), c).Failed(), `serde.Removed(s, "Note")`, "delete the topic "+shapesTopic)
+		wantTypeRefused(t, w.Start(appending(jsonText), c).Failed(), `field "Note" is gone`, "AllowDroppedFields")
 		w.version(appending(textIn(serde.Removed(serde.JSON[withText](), "Note"))), c, "k=c")
 
 		// Without the topic, the state is like that of a release that records no types.
 		_, err := w.Admin.DeleteTopic(w.T.Context(), shapesTopic)
 		w.OK(err)
 		r := w.Start(appending(jsonText), c).Ready()
-		r.wantTypeNotice(`members that the type drops: ["Note"]`)
+		r.wantTypeNotice(`fields that the type drops: ["Note"]`)
 		w.OK(r.Stop())
-		wantTypeRefused(t, w.Start(appending(jsonBody), c).Failed(), `member "Text" is gone`)
+		wantTypeRefused(t, w.Start(appending(jsonBody), c).Failed(), `field "Text" is gone`)
 
 		_, err = w.Admin.DeleteTopic(w.T.Context(), shapesTopic)
 		w.OK(err)
@@ -389,7 +389,7 @@ func TestTaskReturnsToAnInstanceWithTheOldJSONType(t *testing.T) {
 				t.Fatal("the new instance gets no task")
 			}
 			send("2")
-			notice := `what a newer build has stored: member "Note" is gone`
+			notice := `what a newer build has stored: field "Note" is gone`
 			if change == "deleted topic" {
 				_, err := w.Admin.DeleteTopic(w.T.Context(), shapesTopic)
 				w.OK(err)
@@ -438,11 +438,11 @@ func TestApplicationStartsWithoutTheTopicOfJSONTypes(t *testing.T) {
 				w.wantAppended("k:ab")
 				r := w.Start(appending(jsonBody, store.InMemory()), w.Config("app"))
 				if c.isRecorded {
-					wantTypeRefused(t, r.Failed(), `member "Text" is gone`)
+					wantTypeRefused(t, r.Failed(), `field "Text" is gone`)
 					return
 				}
 				r.Ready().wantTypeNotice("are not recorded")
-				r.wantTypeNotice(`members that the type drops: ["Text"]`)
+				r.wantTypeNotice(`fields that the type drops: ["Text"]`)
 			}, kfake.EnableACLs(), kfake.User("PLAIN", "ANONYMOUS", "none", slices.Concat(others, c.acls)...))
 		})
 	}
@@ -469,7 +469,7 @@ func TestApplicationRunsWhileTheTopicOfJSONTypesIsAway(t *testing.T) {
 				w.OK(r.Stop())
 
 				time.AfterFunc(15*time.Second, away.Remove) // an election does not end the check
-				wantTypeRefused(t, start(jsonBody).Failed(), `member "Text" is gone`)
+				wantTypeRefused(t, start(jsonBody).Failed(), `field "Text" is gone`)
 				start(jsonNote).Ready().wantNoNoticeOf("topic " + shapesTopic)
 			})
 		})

@@ -346,7 +346,7 @@ func TestRecordsLeftInARepartitionTopicAreCounted(t *testing.T) {
 		finish("old", "a=x", "b=x")
 		w.Send("app-old-repartition", "x=x") // as if the task behind the topic had been slower
 		if err := w.Start(job("new"), c).Failed(); !errors.Is(err, kolk.ErrMovedOffsets) ||
-			!strings.Contains(err.Error(), "topic app-old-repartition has records") {
+			!strings.Contains(err.Error(), "topic app-old-repartition: unprocessed records") {
 			t.Errorf("the new version ended with %v", err)
 		}
 		finish("old")

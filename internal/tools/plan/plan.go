@@ -60,10 +60,16 @@ type Plan struct {
 	Notices  []Notice `json:"notices"`
 	// Order says where results may depend on timing, and which tables are loaded first.
 	Order []string `json:"order,omitempty"`
+	// Delays names the final results and timers that an operator upstream can delay.
+	Delays []string `json:"delays,omitempty"`
 	// Doubt says why a start may be refused although there are no Refusals.
 	Doubt string `json:"doubt,omitempty"`
 	// Heir is the version for which the application has given up the real outputs, if it has.
 	Heir string `json:"heir,omitempty"`
+	// HasSinks is set if the brokers know the group of a SQL sink. Make does not check sinks.
+	HasSinks bool `json:"-"`
+
+	faults []error // of Refusals
 }
 
 type planner struct {
@@ -112,6 +118,9 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	}
 	p.checkRole(ctx)
 	p.Order = describeOrder(cfg.Graph)
+	p.Delays = describeDelays(cfg.Graph)
+	p.warn("removed stores", nil, p.checkDeploy(ctx, inv.Topics))
+	p.warn("SQL sinks", nil, p.findSinks(ctx))
 	p.warn("times of tables", nil, p.checkTableTimes(ctx))
 	p.warn("dead letter topics", nil, p.checkDeadLetters(ctx))
 	found, _, lookErr := writers.Find(ctx, p.c.Cluster, shared)
@@ -131,7 +140,7 @@ func (p *planner) checkRole(ctx context.Context) {
 			"look at `status --application " + heir.Name + "`"})
 	case heir.IsPending:
 		p.Notices = append(p.Notices, Notice{app, "a cut-over between it and " + heir.Name + " has not finished",
-			"if no command is at work, run that one again; `status` names it"})
+			"unless that command is still running, run it again; `status` names it"})
 	case heir.IsFinal():
 		p.Notices = append(p.Notices, Notice{app, "it is retired, and has given the real outputs to " + heir.Name,
 			"to plan a deploy, give --application " + heir.Name})
@@ -183,6 +192,7 @@ func (p *planner) refuse(err error) {
 		return
 	}
 	p.Refusals = append(p.Refusals, err.Error())
+	p.faults = append(p.faults, err)
 	if e, ok := errors.AsType[*changelog.TopicError](err); ok {
 		p.refused = append(p.refused, e.Topic)
 	} else if e, ok := errors.AsType[*state.Unbound](err); ok {
@@ -262,9 +272,11 @@ func (p *planner) checkInputs(ctx context.Context) error {
 	}
 	for _, r := range ranges {
 		if next := p.offsets.At(r.Topic, r.Partition).Next; next >= 0 && next < r.From {
-			p.refuse(fmt.Errorf("input %s: the offsets %d to %d were deleted before they were read; at the cost of these "+
-				"records, set the group's offset to the earliest one (docs/recovery.md), and start once with "+
-				"Config.AllowMovedOffsets", r, next, r.From-1))
+			p.refuse(&upgrade.Refusal{Subject: fmt.Sprintf("input %s (offsets %d to %d)", r, next, r.From-1),
+				Cause: "records were deleted before they were read",
+				Step: "at the cost of these records, set the group's offset to the earliest one, " +
+					"and start once with Config.AllowMovedOffsets",
+				Page: "docs/recovery.md#deleted-input"})
 		}
 	}
 	return nil
@@ -298,6 +310,9 @@ func (p *planner) verdict(ctx context.Context, s *graph.Sub, d *state.Decl) (str
 		isUsed = isUsed || r.End > 0
 	}
 	stored, err := p.c.StoredShapes(ctx, s, d)
+	if lost := upgrade.Losses(d, stored); lost != "" && p.c.AllowDroppedFields {
+		p.add(Notice{Subject: "store " + d.Name, Problem: "accepted by AllowDroppedFields: " + lost})
+	}
 	switch own, _ := upgrade.ShapeOf(d); {
 	case !isUsed:
 		return New, err
@@ -327,9 +342,11 @@ func (p *planner) sample(ctx context.Context, d *state.Decl, r changelog.Range) 
 		if _, err := store.Value.Decode(row.Value); engine.IsOutage(err) {
 			return err
 		} else if err != nil {
-			faults[string(row.Key)] = fmt.Errorf("store %q: the row at %s@%d cannot be decoded: %w; an instance would "+
-				"start, and end when it needs the row; go back to the serde that wrote it, or declare store.Version, "+
-				"with which the store starts empty", d.Name, r, row.Offset, err)
+			faults[string(row.Key)] = &upgrade.Refusal{Subject: upgrade.StoreSubject(d),
+				Cause: fmt.Sprintf("the row at %s@%d cannot be decoded, so an instance would exit when it needs the row: %v",
+					r, row.Offset, err),
+				Step: "use the serde that wrote it",
+				Page: "docs/changing.md#a-changed-format"}
 		}
 		return nil
 	})

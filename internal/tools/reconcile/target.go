@@ -103,7 +103,7 @@ func (j *job) allTargets() (all []*target) {
 			upstream: j.upstream(writers...)}
 		switch {
 		case s.Decl.Layout.IsInternal:
-			t.unfit = "its rows are an operator's own, and show in the results downstream"
+			t.unfit = "it is an internal store, which is checked through the results downstream"
 		case s.Decl.Source != "":
 			t.unfit = "its input is its changelog"
 		case !j.isRowByRow:

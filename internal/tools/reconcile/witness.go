@@ -435,7 +435,7 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 			own := w.v.after[local.Partition{Topic: in.Name, Number: t.Partition}].Meta.PartitionTime
 			if most := w.Env.MaxAhead; most > 0 && !in.IsInternal() &&
 				(r.Disorder(in.Name) > most/2 || t.PartitionTime(i) > own) {
-				w.v.doubts.add(in.Node, "MaxAhead may have dropped records of %s when they came", in.Name)
+				w.v.doubts.add(in.Node, "records of %s with future timestamps may have been dropped by MaxAhead", in.Name)
 			}
 		}
 	}

@@ -67,6 +67,7 @@ var configRows = []Setting{
 	field("MinFreeDisk", "min.free.disk", "size that must stay free on the disk"),
 	field("Rack", "rack client.rack", "rack of this instance"),
 	field("AllowMovedOffsets", "allow.moved.offsets", "true accepts state that does not fit the offsets"),
+	field("AllowDroppedFields", "allow.dropped.fields", "true accepts the loss of stored JSON fields, for a rollback"),
 	field("HTTP.Listen", "http.listen", "address of the built-in server"),
 	field("HTTP.URL", "http.url", "where other instances reach this one"),
 	field("HTTP.Token", "http.token", "token of the built-in server").secret(),

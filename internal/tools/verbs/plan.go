@@ -1,16 +1,20 @@
 package verbs
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/tools/plan"
 )
 
 func planCommand(e *Env) *cobra.Command {
-	return &cobra.Command{
+	var sinks bool
+	cmd := &cobra.Command{
 		Use: "plan", Short: "Say whether this build can start, and what becomes of each store", Annotations: needsTopology,
 		Long: "Plan runs the checks of a start against the cluster, and changes nothing.\n" +
-			"Its exit code is 3 if the build is refused.",
+			"Its exit code is 3 if the build is refused. Warnings do not change it.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := e.Target()
 			if err != nil {
@@ -20,6 +24,12 @@ func planCommand(e *Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if sinks {
+				e.checkSinks(cmd.Context(), t, p)
+			} else if p.HasSinks {
+				p.Notices = append(p.Notices, plan.Notice{Subject: "SQL sinks", Problem: "their columns were not checked",
+					Remedy: "add --sinks, which calls the service's Setup"})
+			}
 			if err = e.Out.Result(p, func() { e.showPlan(p, t.Application) }); err == nil && len(p.Refusals) > 0 {
 				return exit(Negative, "this build would be refused")
 			} else if err == nil && p.Doubt != "" {
@@ -27,6 +37,30 @@ func planCommand(e *Env) *cobra.Command {
 			}
 			return err
 		},
+	}
+	cmd.Flags().BoolVar(&sinks, "sinks", false, "call the service's Setup, and check the tables of its SQL sinks")
+	return cmd
+}
+
+// checkSinks adds the warnings of the sinks that Setup attaches. It needs a flag, because Setup may
+// have side effects, such as a migration of the database.
+func (e *Env) checkSinks(ctx context.Context, t *Target, p *plan.Plan) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	app, err := e.instance(ctx, t.Topology, t.Given)
+	if err != nil {
+		p.Notices = append(p.Notices, plan.Notice{Subject: "SQL sinks", Problem: "none was checked: " + err.Error()})
+		return
+	}
+	checks := host.Of(app).SinkChecks
+	if len(checks) == 0 {
+		p.Notices = append(p.Notices, plan.Notice{Subject: "SQL sinks", Problem: "none was checked",
+			Remedy: "attach them in cli.Service.Setup"})
+	}
+	for _, check := range checks {
+		if n := check(ctx); n != nil {
+			p.Notices = append(p.Notices, plan.Notice{Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy})
+		}
 	}
 }
 
@@ -39,12 +73,15 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 	for _, line := range p.Order {
 		e.Out.Say("\nOrder: %s", line)
 	}
+	for _, line := range p.Delays {
+		e.Out.Say("\nDelay: %s", line)
+	}
 	for _, n := range p.Notices {
 		if e.Out.Say("\nNotice: %s: %s", n.Subject, n.Problem); n.Remedy != "" {
 			e.Out.Say("Remedy: %s", n.Remedy)
 		}
 	}
-	for _, why := range p.Refusals {
+	for _, why := range p.Explain() {
 		e.Out.Say("\nRefused: %s", why)
 	}
 	switch {

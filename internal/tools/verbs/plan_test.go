@@ -113,13 +113,13 @@ func TestPlanNamesWhatBecomesOfEachStore(t *testing.T) {
 		check(tally{name: "a", values: planConverted}, 0, "a converted")
 		check(tally{name: "a", values: planNew}, 3, "a refused", "Old")
 		check(tally{name: "a"}, 3, "a refused", "store.Version(1)")
-		check(tally{name: "b"}, 0, "b new", "a removed", "new in a running application")
+		check(tally{name: "b"}, 0, "b new", "a removed", "it starts empty")
 		check(tally{name: "b", values: planOld}, 3, "b refused", `store.Renamed("a")`)
 		check(tally{name: "a", values: planOld, out: "2"}, 3, "a unchecked", "out2: it is written but does not exist")
 
 		_, err := w.Admin.DeleteTopic(w.T.Context(), "shop-json-shapes-topic")
 		w.OK(err)
-		check(tally{name: "a", values: planNew}, 0, `members that the type drops: ["Old"]`)
+		check(tally{name: "a", values: planNew}, 0, `fields that the type drops: ["Old"]`)
 		w.Send("shop-a-changelog", "k=[")
 		check(first, 3, "a refused", "cannot be decoded")
 		w.Send("shop-a-changelog", `k={"Old":"|"}`)
@@ -127,8 +127,8 @@ func TestPlanNamesWhatBecomesOfEachStore(t *testing.T) {
 
 		w.Send("in", "k=2")
 		w.OK(tallyRun(w, w.Config("shop"), tally{}.declare))
-		check(first, 3, "a refused", "read on to offset 2")
-		binaryOf(w, "shop", first.declare).ok("plan", "--allow-moved-offsets=true").says("accepted by", "read on")
+		check(first, 3, "a refused", "from offset 1 to 2")
+		binaryOf(w, "shop", first.declare).ok("plan", "--allow-moved-offsets=true").says("accepted by", "a build without")
 	})
 }
 
