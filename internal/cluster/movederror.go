@@ -28,6 +28,12 @@ func (o *Offsets) movedError(all []suspect) error {
 	}
 	subject := strings.Join(inputs, ", ")
 	cause := strings.Join(causes, " or ") + ", but there is state in " + strings.Join(stores, ", ")
+	if !slices.ContainsFunc(all, func(s suspect) bool { return !s.wasRemoved }) {
+		return &upgrade.Refusal{Err: upgrade.ErrMovedOffsets, Subject: subject,
+			Cause: cause + ", so records would count twice",
+			Step:  "give the stream a start position at that time",
+			Page:  "docs/changing.md#adding-and-removing-inputs"}
+	}
 	if slices.ContainsFunc(all, func(s suspect) bool { return s.isAbsent }) {
 		return &upgrade.Refusal{Err: upgrade.ErrMovedOffsets, Subject: subject,
 			Cause: cause + " (offsets expire after offsets.retention.minutes), so records would count twice",

@@ -31,6 +31,7 @@ type suspect struct {
 	store      string // has state from the input
 	isInternal bool   // a repartition topic
 	isAbsent   bool   // there are no offsets, which is right for a new input
+	wasRemoved bool   // an earlier deploy has removed it
 	onlyTask   bool   // only the stores of the same tasks prove that something is missing
 }
 

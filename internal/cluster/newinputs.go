@@ -41,6 +41,7 @@ func (o *Offsets) withoutNewPartitions(ctx context.Context, s suspect) (suspect,
 			if err != nil {
 				return s, err
 			}
+			s.wasRemoved = true
 			s.why = "there are no committed offsets since it was removed at " +
 				time.UnixMilli(removedAt).UTC().Format(time.RFC3339)
 		}

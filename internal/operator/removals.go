@@ -20,7 +20,7 @@ import (
 func negativeCountNotice(t *engine.Context, n *graph.Node) func() {
 	return sync.OnceFunc(func() {
 		usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.NegativeCount, Store: n.WrittenStore,
-			Subject: "counts of store " + n.WrittenStore, Remedy: upgrade.Recompute(n.WrittenStore),
+			Subject: "counts of store " + n.WrittenStore, Remedy: upgrade.Backfill(n.WrittenStore),
 			Problem: "a count is below zero: it has subtracted rows that it never added, " +
 				"as after a deploy that changes a function between the table and the count"})
 	})

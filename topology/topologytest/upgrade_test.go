@@ -377,12 +377,12 @@ func TestWaysOutOfARefusedRollback(t *testing.T) {
 	}
 }
 
-// Version 1 of the store is in use, so going on without it takes version 2.
+// Version 1 of the store was used, so another format takes version 2.
 func TestErrorNamesAVersionOfTheStoreThatWasNotUsed(t *testing.T) {
-	out := slotTopic(0)
+	out, values := slotTopic(0), serde.String()
 	texts := func(opts ...topology.StateOption) *topology.Topology {
 		b := topology.New()
-		b.Stream(counted).GroupByKey().Aggregate("words", serde.String(), store.FiniteKeys(100),
+		b.Stream(counted).GroupByKey().Aggregate("words", values, store.FiniteKeys(100),
 			func(_, v, sum string) string { return sum + v }, opts...).To(out)
 		top, err := b.Build()
 		if err != nil {
@@ -397,6 +397,11 @@ func TestErrorNamesAVersionOfTheStoreThatWasNotUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	in.Send("k", "b")
+	if err := d.Upgrade(texts(), topologytest.AllowMovedOffsets()); err != nil {
+		t.Fatal(err)
+	}
+	in.Send("k", "c")
+	values = serde.JSON[string]()
 	if err := d.Upgrade(texts()); err == nil || !strings.Contains(err.Error(), "declare store.Version(2)") {
 		t.Errorf("refused with %v", err)
 	}

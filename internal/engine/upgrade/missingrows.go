@@ -16,11 +16,6 @@ import (
 // rows of that moment, and still subtracts them when they change. Every start finds that in the
 // offsets, from Part.Since of the stores and of the repartition topics upstream of them.
 
-// Recompute returns the remedy for a store whose content is wrong.
-func Recompute(store string) string {
-	return "recompute store " + store + " from the inputs (docs/changing.md#aggregates-of-a-table)"
-}
-
 // groupedTables compares the aggregates of grouped tables with their tables.
 type groupedTables struct {
 	*comparison
@@ -46,11 +41,11 @@ func (r *comparison) noteMissingRows(out *Result, counts map[string]int32, all [
 			name := aggregate.WrittenStore
 			for i, n := range out.Notices {
 				if n.Kind == notice.NewState && slices.Contains(aggregate.Together, n.Store) {
-					out.Notices[i].Remedy = Recompute(name) // to do nothing is not enough here
+					out.Notices[i].Remedy = Backfill(name) // also for its internal stores
 				}
 			}
 			out.Notices = append(out.Notices, notice.Notice{Kind: notice.MissingRows, Store: name,
-				Subject: "rows of store " + name, Remedy: Recompute(name),
+				Subject: "rows of store " + name, Remedy: Backfill(name),
 				Problem: fmt.Sprintf("it aggregates a table, but lacks the rows that the table had at %s, "+
 					"so their groups are wrong until a backfill", time.UnixMilli(since).UTC().Format(time.RFC3339))})
 		}

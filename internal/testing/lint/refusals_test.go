@@ -12,7 +12,7 @@ import (
 
 var (
 	// avoided has words for which the field has others: resume, roll back, repair, command and so on.
-	avoided = regexp.MustCompile(`(?i)\b(go(es)? (on|back)|ways? (on|back)|reads? on|anew|mend|verb|younger|lie (in|elsewhere))\b`)
+	avoided = regexp.MustCompile(`(?i)\b(go(es)? (on|back)|ways? (on|back)|(?-i:reads? on)|anew|mend|verb|younger|lie (in|elsewhere))\b`)
 	// secondOption finds the beginning of another cause or step.
 	secondOption = regexp.MustCompile(`;|, or\b|\botherwise\b|\belse\b`)
 	stateError   = regexp.MustCompile(`^(upgrade\.)?Err(Incompatible|MovedOffsets)$`)
