@@ -28,3 +28,13 @@ func (t Topic[K, V]) LoadFirst() Topic[K, V] {
 	t.spec.load = graph.LoadsAll
 	return t
 }
+
+// checkBufferLimit refuses a buffer that sends rows early in an Ordered topology.
+func (n *node) checkBufferLimit(name string, u until, o settings) {
+	hasLimit := o.maxRecords > 0 || o.maxBytes > 0
+	if n.b.isOrdered && hasLimit && !o.stopFull && !u.closes {
+		n.b.faults.add(n.id, name,
+			"a full buffer sends rows early, so results would depend on the partitions despite Ordered",
+			"leave MaxRecords and MaxBytes out, or use Suppress with StopWhenFull", o.place)
+	}
+}

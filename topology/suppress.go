@@ -13,6 +13,7 @@ import (
 
 // MaxRecords lets at most n rows wait in a Throttle or Suppress. When the buffer is full, the
 // oldest row is sent early. With StopWhenFull or UntilWindowCloses the application stops instead.
+// Builder.Ordered allows only those two, since a buffer is shared by the keys of a partition.
 func MaxRecords(n int64) interface {
 	BufferOption
 	SuppressOption
@@ -259,6 +260,7 @@ func suppressionOf[K comparable, V any](
 		if problem := badName(name); problem != "" {
 			n.b.faults.add(n.id, name, problem, nameRemedy, o.place)
 		}
+		n.checkBufferLimit(name, u, o)
 		if s.lazyKey != nil {
 			s.lazyKey()
 		}

@@ -158,6 +158,9 @@ func (f *Flow) delayOf(n *Node) (d Delay, reached []*Node) {
 	hasTimers := slices.ContainsFunc(f.Sub[n].Stores, func(d *state.Decl) bool {
 		return d.Kind == collection.TimersKind && slices.Contains(n.Stores, d.Name)
 	})
+	hasExpiringMembers := func(m *Node) bool {
+		return m.Sends != Updates && slices.Contains(n.Together, m.WrittenStore) && f.StoreOf(m).TTL > 0
+	}
 	var stops func(*Node) bool
 	switch {
 	case hasTimers:
@@ -166,6 +169,8 @@ func (f *Flow) delayOf(n *Node) (d Delay, reached []*Node) {
 		d = MaybeTimers
 	case n.Holds != HoldsNothing || n.Earliest != nil:
 		d = AnyDelay
+	case n.Sends == Updates && slices.ContainsFunc(n.Parents, hasExpiringMembers):
+		d = ByTimers // a distinct count falls, and no node drops that update
 	case n.Sends == Updates && f.StoreOf(n).TTL > 0:
 		d, stops = ByTimers, func(m *Node) bool { return m.DropsDeletes }
 	default:

@@ -112,7 +112,7 @@ func (c *Case) link(choices []choice) {
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
-		n.chooseOptions()
+		n.chooseOptions(c.IsOrdered)
 		c.followKeys(n)
 		n.followLag()
 	}
@@ -135,7 +135,7 @@ func (n *node) isOnlyFinal() bool {
 		n.name != "Windowed.CountDistinct"
 }
 
-func (n *node) chooseOptions() {
+func (n *node) chooseOptions(isOrdered bool) {
 	offer := func(option string, isTaken bool, t traits) {
 		if isTaken {
 			n.options, n.is = append(n.options, option), n.is|t
@@ -168,7 +168,7 @@ func (n *node) chooseOptions() {
 		offer("timers", n.pick("timers", 0, 1, 1, 2) == 1, holds|byTask)
 		offer("Every", n.pick("timers", 0, 1, 1, 2) == 2, holds|byTask)
 	case "Table.Throttle", "WindowTable.Throttle":
-		offer("MaxRecords", n.chance("MaxRecords", 5), 0)
+		offer("MaxRecords", !isOrdered && n.chance("MaxRecords", 5), 0)
 	case "Stream.ProcessValues":
 		offer("timers", !n.chance("timers", 3) && !n.parents[0].isRekeyed, holds|byTask)
 	case "Stream.LeftJoinGlobal":

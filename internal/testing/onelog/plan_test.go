@@ -35,9 +35,10 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 		}), []string{"sums and counts in windows are not affected"}},
 		"OnCommit": {ordered(func(b *topology.Builder) { table(b).OnCommit().To(other) }),
 			[]string{"Commits decide which updates"}},
-		"Throttle": {ordered(func(b *topology.Builder) {
-			table(b).Throttle("slow", second, topology.MaxRecords(9)).To(other)
-		}), []string{"has MaxRecords or MaxBytes"}},
+		"distinct with a TTL": {ordered(func(b *topology.Builder) {
+			kinds := b.Stream(in).GroupByKey().CountDistinct("kinds", store.TTL(hour), func(e event) string { return e.Kind })
+			kinds.GroupBy(func(_ string, n int64) (string, int64) { return text(n), n }).Count("keys", few)
+		}), []string{"cover keys: timing decides when the held results of kinds ("}},
 		"MapRecord": {ordered(func(b *topology.Builder) {
 			same := func(r processor.Record[string, event]) processor.Record[string, event] { return r }
 			endCounts(b.Stream(in).MapRecord(same), hour)
@@ -151,4 +152,20 @@ func TestSnapshotIsLoadedFirstAndLaterChangesTakeTheirPlaces(t *testing.T) {
 		w.expect("tea=a at 1", "tea=b at 1", "tea=c at 2")
 		w.verb(0, declare, "reconcile")
 	})
+}
+
+func TestOrderedRefusesABufferThatSendsEarly(t *testing.T) {
+	limited := func(opts ...topology.SuppressOption) job {
+		return func(b *topology.Builder) {
+			table(b).Suppress("slow", topology.UntilTimeLimit(second), opts...).To(other)
+		}
+	}
+	for _, limit := range []topology.SuppressOption{topology.MaxRecords(9), topology.MaxBytes(900)} {
+		build(t, limited(limit))
+		build(t, ordered(limited(limit, topology.StopWhenFull())))
+		_, err := builder(ordered(limited(limit))).Build()
+		if err == nil || !strings.Contains(err.Error(), "sends rows early") {
+			t.Errorf("got %v", err)
+		}
+	}
 }

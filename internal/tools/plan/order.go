@@ -71,13 +71,11 @@ func describeExceptions(g *graph.Graph) (lines []string) {
 func describeLimits(g *graph.Graph) (lines []string) {
 	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
 	hasWindows := func(n *graph.Node) bool { return f.StoreOf(n).HasRetention() }
-	var merging, buffering, retiming []*graph.Node
+	var merging, retiming []*graph.Node
 	for _, n := range f.Nodes {
 		switch {
 		case n.Sends == graph.Updates && n.Holds == graph.UntilCommit:
 			merging = append(merging, n)
-		case n.Sends == graph.Updates && n.Holds == graph.UntilEventTime:
-			buffering = append(buffering, n)
 		case n.SetsTime && slices.ContainsFunc(f.Downstream(nil, n), hasWindows):
 			retiming = append(retiming, n)
 		}
@@ -88,7 +86,6 @@ func describeLimits(g *graph.Graph) (lines []string) {
 		}
 	}
 	add(merging, "Commits decide which updates %s leaves out; the last row is the same.")
-	add(buffering, "If %s has MaxRecords or MaxBytes, the other keys of a task decide which rows it sends early.")
 	add(retiming, "If %s gives records earlier times, timing decides which are late beyond the grace; prefer TimedBy.")
 	return lines
 }
