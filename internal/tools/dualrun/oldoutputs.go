@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
@@ -71,7 +72,7 @@ func (r *Run) startInSeconds() int64 { return max(0, r.New.Role.Copied.Add(-skew
 // skipEarlierRun deals with a reset of the old version, after which it has sent its results again.
 // They are left out if both versions have begun at the first record, and else in doubt.
 func (r *Run) skipEarlierRun(ctx context.Context, outputs []*output) error {
-	reset, err := reconcile.LastReset(ctx, r.Old.Client, r.Old.Role)
+	reset, err := recompute.LastReset(ctx, r.Old.Client, r.Old.Role)
 	if reset == nil || reset.Time.Before(r.New.Role.Copied) {
 		return err
 	}

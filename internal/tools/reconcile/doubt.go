@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // doubt is a reason why rows at a node and downstream may differ without a fault.
@@ -162,7 +163,7 @@ func (j *job) keepsRows(t *target) bool {
 	}
 	return !t.upstream.has(func(n *graph.Node) bool {
 		aggregates := n.Sends == graph.Updates && n.Order == graph.RecordOrder && j.StoreOf(n).Layout.Form != state.BySession
-		mapsAll := n.OnlyMaps && stops(cmp.Or(n.OnError, j.Env.OnProcess)) // else a failure leaves the record out
+		mapsAll := n.OnlyMaps && recompute.Stops(cmp.Or(n.OnError, j.Env.OnProcess)) // else a failure leaves the record out
 		passes := mapsAll || n.OnlyForwards || sendsUpdates(n) || isFinal(n) || isOnCommit(n) ||
 			j.Input[n] != nil || j.Output[n] != nil && !j.Output[n].Dynamic
 		return j.upstream(n).has(keepsState) && (n.Keys != graph.SameKeys || !passes && (!aggregates || j.mayDelete(n)))
@@ -190,19 +191,13 @@ func (j *job) reach(source *graph.Node, t *target) (ms int64, ok bool) {
 	return ms, t.hasTimes()
 }
 
-// graceOf returns by how many ms a record may be behind at a node, if the node goes by event time.
-func (j *job) graceOf(n *graph.Node) (ms int64, ok bool) {
-	d := j.StoreOf(n)
-	return max(n.Grace, d.Cell-1), d.HasRetention() || n.Holds == graph.UntilEventTime && !isFinal(n)
-}
-
 // doubtOperators finds the operators whose results depend on more than other orders can show.
 func (j *job) doubtOperators(v *view) {
 	j.doubtDisorder(v)
 	for _, n := range j.Nodes {
 		up := j.upstream(n)
 		isRacy, seesCommits := j.isRacy(up) && !v.inOrder[n], up.has(isOnCommit)
-		_, isTimed := j.graceOf(n)
+		_, isTimed := recompute.GraceOf(j.Flow, n)
 		isTimed = isTimed || v.hasTimers[n]
 		countsUpdates := j.countsUpdates(n)
 		switch {
@@ -239,7 +234,7 @@ const useSavepoint = "give --start a later savepoint"
 // doubtHistory finds what the offsets say about other builds, other starts and moves.
 func (j *job) doubtHistory(v *view) {
 	for _, p := range slices.SortedFunc(maps.Keys(v.after), byName) {
-		c, in, start := v.after[p], j.inputs[p.Topic], j.saved(j.Start, p.Topic).Committed(p.Number)
+		c, in, start := v.after[p], j.inputs[p.Topic], j.source.Saved(j.Start, p.Topic).Committed(p.Number)
 		sub := j.Sub[in.Node]
 		if j.reset != nil && j.Start != nil && j.Start.Created.Before(j.reset.Time) {
 			v.doubts.add(in.Node, "the application was reset after the savepoint; leave out --start, or give a later one")
@@ -318,7 +313,7 @@ func (j *job) doubtNudges(v *view, sub *graph.Sub, m *meta.Meta) {
 
 // hasClock reports whether a node may go by event time.
 func (j *job) hasClock(n *graph.Node) bool {
-	_, isTimed := j.graceOf(n)
+	_, isTimed := recompute.GraceOf(j.Flow, n)
 	return isTimed || n.IsProcessor || j.StoreOf(n).TTL > 0
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -35,7 +36,8 @@ func witnessOf(t *testing.T, b *topology.Builder) *witness {
 		t.Fatal(err)
 	}
 	g := graph.GraphOf(top)
-	j := &job{flow: newFlow(g), graph: g, catalog: text.New(t.Context(), g, "app"), inputs: map[string]*graph.Input{}}
+	j := &job{flow: newFlow(g), graph: g, catalog: text.New(t.Context(), g, "app"), source: new(recompute.Job),
+		inputs: map[string]*graph.Input{}}
 	for _, in := range j.Input {
 		j.inputs[in.Full("app")] = in
 	}
@@ -146,7 +148,7 @@ func TestFailureAtACombiningSinkIsDoubtedIfEitherPolicyStops(t *testing.T) {
 		w := witnessOf(t, b)
 		w.Env.OnProcess, w.Env.OnProduce = kinds[0], kinds[1]
 		w.dropped(engine.Drop{Reason: "skipped", Node: w.graph.Outputs()[0].Node.Name, Topic: "words"}, local.Origin{})
-		if isDoubted := len(w.v.doubts) > 0; isDoubted != slices.ContainsFunc(kinds[:], stops) {
+		if isDoubted := len(w.v.doubts) > 0; isDoubted != slices.ContainsFunc(kinds[:], recompute.Stops) {
 			t.Errorf("policies for processing and producing %v: the record is doubted: %v", kinds, isDoubted)
 		}
 	}
@@ -187,7 +189,7 @@ func TestWallTimerConcernsAllWhoShareItsStoreAndNoOthers(t *testing.T) {
 			Partitions: func(string) int32 { return 1 }, Wall: func() int64 { return 1 << 40 }},
 		Disk: func() (state.Backend, error) { return memstore.New(), nil }})
 	if err == nil {
-		err = errors.Join(w.doubtTasks(r), r.Close())
+		err = errors.Join(w.doubtTasks(&recompute.Run{Replay: r}), r.Close())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -205,10 +207,9 @@ func TestVersionsMayHaveSeenOtherRowsOfACompactedTable(t *testing.T) {
 	b.Stream(words).JoinTable(rows, func(_, row string) string { return row }).GroupByKey().Count("counts", few)
 	w, p := witnessOf(t, b), local.Partition{Topic: "rows"}
 	w.hasRival, w.tables = true, w.tableInputs()
-	w.v.ranges = map[local.Partition]local.Range{p: {End: 2}}
+	w.v.Ranges = map[local.Partition]local.Range{p: {End: 2}}
 	for _, read := range []int64{2, 1} {
-		w.read = map[local.Partition]int64{p: read}
-		w.doubtInputs()
+		w.doubtInputs(map[local.Partition]recompute.Gap{p: {MayBeThinned: read < 2}})
 		if got := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers["counts"]...)}); len(got) != int(2-read) {
 			t.Errorf("%d of 2 records are left, and there are %d doubts", read, len(got))
 		}
@@ -230,7 +231,7 @@ func TestWindowsExpireByTheClockOfTheirStore(t *testing.T) {
 	m := meta.Meta{PartitionTime: 9000, Clocks: map[string]int64{meta.StreamClock: 0}, Parts: []meta.Part{part},
 		Marks: new(meta.Marks)}
 	m.Marks.Set(meta.ClockOf+"kept", 5000)
-	v := &view{after: position{{Topic: "words"}: {Meta: m}}}
+	v := &view{after: recompute.Position{{Topic: "words"}: {Meta: m}}}
 	for start, want := range map[int64]bool{4000: true, 5000: false} {
 		row := diff.Row{Start: text.Time(start), End: text.Time(start + 1000)}
 		if got := w.hasExpired(v, &target{store: s}, row); got != want {

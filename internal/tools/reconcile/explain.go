@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // Explanation says how a key has got its value in a recomputation.
@@ -121,13 +122,14 @@ func (x *explainer) run() error {
 		err = x.findRanges(v)
 	}
 	if err == nil {
-		err = x.readSaved(x.Start, x.target.log, x.into(x.rows))
+		err = x.source.ReadSaved(x.Start, x.target.log, x.into(x.rows))
 	}
 	if err != nil {
 		return err
 	}
 	saved := x.rows
-	if err := x.try(v, x.live(), saved, theirs); err != nil || len(x.Differences) == 0 || !x.isRacy(x.target.upstream) {
+	err = x.try(v, x.source.Live(), saved, theirs)
+	if err != nil || len(x.Differences) == 0 || !x.isRacy(x.target.upstream) {
 		return err
 	}
 	if v.isInOrder(x.target) {
@@ -150,8 +152,8 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 	}
 	maps.Copy(x.rows, saved)
 	w := x.newWitness(v)
-	if err := x.replay(v, o, w.watch(local.Hooks{Step: x.step, Dropped: x.dropped}), w, func(r *local.Replay) error {
-		if err := x.advanceToFirst(v, r); err != nil {
+	if err := x.replay(v, o, w.watch(local.Hooks{Step: x.step, Dropped: x.dropped}), w, func(r *recompute.Run) error {
+		if err := r.Approach(v.before, x.catalog); err != nil {
 			return err
 		}
 		x.moved = make(map[place]bool)

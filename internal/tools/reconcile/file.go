@@ -21,6 +21,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/sheet"
 )
 
@@ -54,7 +55,7 @@ func WithFile(ctx context.Context, c *admin.Client, o Options, file File) (out R
 	}
 	defer s.Close()
 	if len(s.Sample) == 0 {
-		return out, cannotTell("%s has no rows", file.Name)
+		return out, recompute.CannotTell("%s has no rows", file.Name)
 	}
 	err = withJob(ctx, c, o, func(j *job) (err error) {
 		j.hasFile, j.isRowByRow = true, true
@@ -107,7 +108,7 @@ func (f *fileJob) flatten(key, value []byte, visit func(string, sheet.Cell)) err
 	}
 	decoded, valueErr := f.t.value.JSON(value)
 	if err = cmp.Or(err, valueErr, sheet.Flatten("value", decoded, visit)); err != nil {
-		return cannotTell("decode the row %s of %s: %w; use the build that has written it", row.Key, f.t.name, err)
+		return recompute.CannotTell("decode the row %s of %s: %w; use the build that has written it", row.Key, f.t.name, err)
 	}
 	return nil
 }
@@ -140,7 +141,7 @@ func (f *fileJob) findFields() (all fields, _ error) {
 	case err != nil && !errors.Is(err, enough):
 		return nil, err
 	case rows == 0:
-		return nil, cannotTell("%s has no rows yet", f.t.name)
+		return nil, recompute.CannotTell("%s has no rows yet", f.t.name)
 	}
 	for _, x := range all.where(func(x *field) bool { return x.kind == decimalKind && !x.isValue() }) {
 		x.kind = '"'
@@ -228,7 +229,7 @@ func (f *fileJob) into(s side) visitor {
 		at, id, value, err := f.encode(func(x *field) (c sheet.Cell, ok bool) { c, ok = cells[x.path]; return c, ok },
 			&sheet.Format{Decimal: "."})
 		if err != nil {
-			return cannotTell("the rows of %s are not all of one type: %w", f.t.name, err)
+			return recompute.CannotTell("the rows of %s are not all of one type: %w", f.t.name, err)
 		}
 		if raw == nil {
 			value = nil
@@ -286,9 +287,10 @@ func (f *fileJob) isBehind(v *view) (bool, error) {
 	if f.End != nil {
 		return false, nil
 	}
-	ranges, err := f.c.Ranges(f.ctx, cluster.Stable, slices.DeleteFunc(f.userInputs(), func(topic string) bool {
+	topics := slices.DeleteFunc(recompute.UserInputs(f.graph), func(topic string) bool {
 		return f.inputs[topic] == nil || !f.t.upstream[f.inputs[topic].Node]
-	})...)
+	})
+	ranges, err := f.c.Ranges(f.ctx, cluster.Stable, topics...)
 	if err == nil {
 		ranges, err = f.unread(ranges)
 	}
@@ -312,7 +314,7 @@ func (f *fileJob) closed(v *view) func(start int64, sides ...[]byte) bool {
 	for _, n := range f.Writers[d.Name] {
 		grace = max(grace, n.Grace)
 	}
-	earliest, _ := v.before.clocks(d, nil)
+	earliest, _ := v.before.Clocks(d, nil)
 	return func(start int64, sides ...[]byte) bool {
 		if d.WindowEnds != nil {
 			return d.WindowEnds(max(start, 0))+grace < earliest

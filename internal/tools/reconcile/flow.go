@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 type nodes map[*graph.Node]bool
@@ -43,17 +44,7 @@ func (set nodes) has(f func(*graph.Node) bool) bool {
 }
 
 // isRacy reports whether the log leaves open in which order records reach some nodes.
-func (f *flow) isRacy(upstream nodes) bool {
-	sources := 0
-	for n := range upstream {
-		if in := f.Input[n]; in != nil {
-			if sources++; in.IsMatch() {
-				return true
-			}
-		}
-	}
-	return sources > 1
-}
+func (f *flow) isRacy(upstream nodes) bool { return recompute.IsRacy(f.Flow, maps.Keys(upstream)) }
 
 // isLoop reports whether a source gets records from its own sub-topology. No watermark covers them.
 func (f *flow) isLoop(n *graph.Node) bool {

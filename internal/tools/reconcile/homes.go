@@ -142,7 +142,7 @@ func (j *job) noteGrown(v *view) (notes []string) {
 		}
 		var ranges []changelog.Range
 		for n := range j.c.Topics.Count(topic) {
-			r := v.ranges[local.Partition{Topic: topic, Number: n}]
+			r := v.Ranges[local.Partition{Topic: topic, Number: n}]
 			ranges = append(ranges,
 				changelog.Range{Topic: topic, Partition: n, ID: j.c.Topics.ID(topic), From: r.From, End: r.End})
 		}

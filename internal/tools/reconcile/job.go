@@ -13,14 +13,8 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
-	"os"
-	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
@@ -30,6 +24,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -63,12 +58,8 @@ type MisuseError struct{ error }
 
 func misuse(format string, args ...any) error { return MisuseError{fmt.Errorf(format, args...)} }
 
-// ErrCannotTell is wrapped by the errors that say why the log cannot be recomputed.
-var ErrCannotTell = errors.New("cannot tell")
-
-func cannotTell(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", ErrCannotTell, fmt.Errorf(format, args...))
-}
+// ErrCannotTell is wrapped by the errors that say why nothing can be compared.
+var ErrCannotTell = recompute.ErrCannotTell
 
 // job is one call of the package.
 type job struct {
@@ -78,9 +69,8 @@ type job struct {
 	c       *admin.Client
 	graph   *graph.Graph
 	catalog *text.Catalog
-	reader  *changelog.Reader // of the inputs
+	source  *recompute.Job
 	dir     string
-	configs kadm.ResourceConfigs
 	inputs  map[string]*graph.Input // by topic
 	targets []*target
 	leftOut []*target
@@ -96,34 +86,21 @@ type job struct {
 	wasResent  bool // its outputs may have changed hands without a cut
 }
 
-func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) (err error) {
-	g := c.Resolved()
+func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) error {
+	source, err := recompute.Open(ctx, c, recompute.Options{Env: o.Env, Memory: o.Memory, Start: o.Start,
+		Progress: o.Progress})
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	if err := source.CheckSavepoint(o.End); err != nil {
+		return err
+	}
+	g := source.Graph
 	j := &job{Options: o, flow: newFlow(g), ctx: ctx, c: c, graph: g, catalog: text.New(ctx, g, c.Application),
-		inputs: make(map[string]*graph.Input), written: make(map[string]bool)}
-	if c.TopicFaults != nil {
-		return cannotTell("the topics do not fit this build: %w", c.TopicFaults)
-	}
-	wall := time.Now().UnixMilli()
-	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
-	j.Env.Partitions, j.Env.Wall = j.partitions, func() int64 { return wall }
-	j.Env.SkipRecords = skipsOf(c, o.Env.SkipRecords)
-	for _, in := range g.Inputs() {
-		j.inputs[in.Full(c.Application)] = in
-	}
-	if err := errors.Join(j.checkSavepoint(j.Start), j.checkSavepoint(j.End)); err != nil {
-		return err
-	}
-	_, outputs := g.UserTopics()
-	j.describe(append(j.userInputs(), outputs...)...)
-	// With room for one fetch, the reader does not fetch ahead what would be thrown away.
-	if j.reader, err = changelog.NewReader(changelog.Config{Opts: c.Options("replay"), FetchBytes: 1}); err != nil {
-		return err
-	}
-	defer j.reader.Close()
-	if j.dir, err = os.MkdirTemp("", "kolk-reconcile-"); err != nil {
-		return fmt.Errorf("create a directory for the state: %w; set TMPDIR to one that can be written", err)
-	}
-	defer os.RemoveAll(j.dir)
+		source: source, dir: source.Dir, inputs: source.Inputs, written: make(map[string]bool)}
+	source.Env.Partitions = j.partitions
+	j.Env = source.Env
 	return f(j)
 }
 
@@ -136,18 +113,6 @@ func (j *job) partitions(topic string) int32 {
 	return n
 }
 
-// skipsOf returns the skips that hold for the present topics, as engine.RecordName writes them.
-func skipsOf(c *admin.Client, names []string) (valid []string) {
-	for _, name := range names {
-		var e engine.RecordError
-		e.Topic, e.Partition, e.Offset, _ = engine.ParseRecordName(name)
-		if e.TopicID = c.Topics.ID(e.Topic); !strings.Contains(name, ":") || name == e.SkipName() {
-			valid = append(valid, engine.RecordName(e.Topic, e.Partition, e.Offset))
-		}
-	}
-	return valid
-}
-
 // readRole finds out whether the outputs are the application's own, and since when.
 func (j *job) readRole() error {
 	pauses := pause.NewClient(j.c.Cluster)
@@ -156,46 +121,13 @@ func (j *job) readRole() error {
 	j.isTrial, j.wasDual = role.Of != "" && !role.IsLive && role.Heir == "", role.Generation > 0
 	j.heir, j.wasResent = role.Heir, !role.AlwaysCut
 	if err == nil {
-		j.reset, err = LastReset(j.ctx, j.c, role)
+		j.reset, err = recompute.LastReset(j.ctx, j.c, role)
 	}
 	if j.reset != nil && j.End != nil && j.End.Created.Before(j.reset.Time) {
 		j.reset = nil
 	}
+	j.source.Reset = j.reset
 	return err
-}
-
-// describe asks for the configurations of some topics: see setting.
-func (j *job) describe(topics ...string) {
-	more, _ := j.c.Admin.DescribeTopicConfigs(j.ctx, topics...)
-	j.configs = append(j.configs, more...)
-}
-
-// setting returns a configuration of a user's topic; empty if the brokers do not tell.
-func (j *job) setting(topic, name string) string {
-	rc, _ := j.configs.On(topic, nil)
-	for _, c := range rc.Configs {
-		if c.Key == name {
-			return c.MaybeValue()
-		}
-	}
-	return ""
-}
-
-func (j *job) mayBeCompacted(topic string) bool {
-	return j.setting(topic, "cleanup.policy") != "delete"
-}
-
-// userInputs returns the users' topics that tasks and global tables read.
-func (j *job) userInputs() (topics []string) {
-	for _, in := range j.graph.Inputs() {
-		if !in.IsInternal() {
-			topics = append(topics, in.Name)
-		}
-	}
-	for _, g := range j.graph.Globals {
-		topics = append(topics, g.Topic)
-	}
-	return topics
 }
 
 func partitionOf(r changelog.Range) local.Partition {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -34,8 +34,8 @@ func totalOf(l engine.Loss, since int64, of ...meta.Meta) (n int64) {
 
 // doubtLosses finds the tasks that had lost more records at a position than those of a
 // recomputation that has come there. A total names no keys, so the doubt concerns all.
-func (w *witness) doubtLosses(r *local.Replay, at position) {
-	committed, who, remedy := w.goal(at).Clocks, "the application", "; "+useSavepoint
+func (w *witness) doubtLosses(r *recompute.Run, at recompute.Position) {
+	committed, who, remedy := w.source.Goal(at).Clocks, "the application", "; "+useSavepoint
 	if w.hasRival {
 		who, remedy = "one version", ""
 	}
@@ -61,8 +61,8 @@ func (w *witness) doubtLosses(r *local.Replay, at position) {
 // the application's totals count.
 func (w *witness) mayLag(n *graph.Node) bool {
 	up := w.upstream(n)
-	for p, r := range w.v.ranges {
-		if in := w.inputs[p.Topic]; in != nil && up[in.Node] && r.From > w.startOf(p) {
+	for p, r := range w.v.Ranges {
+		if in := w.inputs[p.Topic]; in != nil && up[in.Node] && r.From > w.source.StartOf(p) {
 			return false
 		}
 	}

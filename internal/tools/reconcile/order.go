@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // The log does not say in which order partitions were read, and the graph does not say whether a
@@ -21,32 +22,9 @@ import (
 // due earlier. There is a first and a last moment for each timer, and an order for each. So only
 // the keys that differ between these two are in doubt.
 
-// live is the order of an application that keeps up with its producers.
-func (j *job) live() (o local.Order) {
-	for _, n := range j.Nodes {
-		if grace, ok := j.graceOf(n); ok && j.isRacy(j.upstream(n)) && (o.Disorder == 0 || grace < o.Disorder) {
-			o.Disorder = grace + 1
-		}
-	}
-	// A stream that waits for rows has found those that were there when it came, however old it is.
-	for _, in := range j.inputs {
-		for _, origin := range in.AwaitedOrigins {
-			o.Rows = append(o.Rows, origin.Name)
-		}
-		if in.AwaitsRows {
-			for _, n := range j.Upstream(nil, in.Node) { // without the tables of earlier joins
-				if from := j.Input[n]; from != nil && !from.IsInternal() {
-					o.Streams = append(o.Streams, from.Name)
-				}
-			}
-		}
-	}
-	return o
-}
-
 // eager is live, with the watermarks as early as possible.
 func (j *job) eager() local.Order {
-	o := j.live()
+	o := j.source.Live()
 	o.Disorder, o.IsEager = 0, true
 	return o
 }
@@ -71,8 +49,8 @@ func (j *job) rotations(v *view) (all []local.Order) {
 	maps.DeleteFunc(tables, func(_ string, t *tableInput) bool { // the order may matter to a computed table itself
 		return !slices.ContainsFunc(t.joins, func(n *graph.Node) bool { return !j.tableOf(n).has(isComputed) })
 	})
-	streams := slices.DeleteFunc(slices.SortedFunc(maps.Keys(v.ranges), byName), func(p local.Partition) bool {
-		return tables[p.Topic] != nil || v.ranges[p].From == v.ranges[p].End
+	streams := slices.DeleteFunc(slices.SortedFunc(maps.Keys(v.Ranges), byName), func(p local.Partition) bool {
+		return tables[p.Topic] != nil || v.Ranges[p].From == v.Ranges[p].End
 	})
 	n := max(2, len(streams))
 	for topic := range j.inputs {
@@ -176,12 +154,12 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 		return nil
 	}
 	// Even without a race, a second run finds functions that read a clock or draw lots.
-	orders := []local.Order{j.live(), j.backlog()}
+	orders := []local.Order{j.source.Live(), j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return j.hasOpenOrder(t.target) }) {
 		orders = append(orders, j.rotations(v)...)
 	}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.upstream.has(isOnCommit) }) {
-		each := j.live()
+		each := j.source.Live()
 		each.MergesNothing = true
 		orders = append(orders, each)
 	}
@@ -190,7 +168,7 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 		for i := range orders {
 			orders[i].IsLazy = true
 		}
-		orders = append(orders, j.live(), j.eager())
+		orders = append(orders, j.source.Live(), j.eager())
 	}
 	if !slices.ContainsFunc(tallies, func(t *tally) bool { return !t.isInOrder }) {
 		orders = slices.DeleteFunc(orders, func(o local.Order) bool { return o.RanksPartitions() })
@@ -237,7 +215,7 @@ func (j *job) tryOrder(v *view, o local.Order, tallies []*tally, first *ledger) 
 		return l.take(t, s, partition, key, value, at, keeps)
 	})
 	if err == nil {
-		err = j.replay(v, o, hooks, nil, func(r *local.Replay) error { return r.Advance(j.lastGoal(v)) })
+		err = j.replay(v, o, hooks, nil, func(r *recompute.Run) error { return r.Advance(j.lastGoal(v)) })
 	}
 	if err != nil || first == nil {
 		return next, err

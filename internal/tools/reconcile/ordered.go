@@ -3,13 +3,10 @@ package reconcile
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
-	"github.com/kolkstreams/kolk/internal/tools/places"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // With Ordered, the log does say in which order partitions were read, and no other order excuses a
@@ -32,7 +29,7 @@ func (j *job) findOrdered(v *view) {
 		isKept := in.Delay == graph.NoDelay && j.hasKeptOrder(c.Meta)
 		if j.hasRival {
 			theirs := v.rival[p].Meta
-			isKept = isKept && j.hasKeptOrder(theirs) && loadOf(theirs) == loadOf(c.Meta)
+			isKept = isKept && j.hasKeptOrder(theirs) && recompute.LoadOf(theirs) == recompute.LoadOf(c.Meta)
 		}
 		ends[in.Node] = ends[in.Node] || !isKept
 	}
@@ -51,11 +48,6 @@ func (j *job) hasKeptOrder(m meta.Meta) bool {
 	at, hasDeviated := m.Marks.Time(meta.DisorderMark)
 	isRecent := hasDeviated && at >= since.UnixMilli()-meta.ClockSkew
 	return m.IsOrdered() && !m.Marks.LacksTimes && !isRecent
-}
-
-func loadOf(m meta.Meta) int64 {
-	end, _ := m.Marks.Time(meta.LoadMark)
-	return max(end, 0)
 }
 
 // isInOrder reports whether the log decides the order of all that leads to the rows of a target.
@@ -86,46 +78,6 @@ func (j *job) doubtDisorder(v *view) {
 			if j.hasClock(n) && !j.isRacy(j.upstream(n)) {
 				v.doubts.add(n, "not all records have reached %q in the order of the log; %s", n.Label(), useSavepoint)
 			}
-		}
-	}
-}
-
-// advanceToFirst brings a recomputation to view.before. Tasks commit at different places, so a
-// record beyond these offsets may be earlier than some before them.
-func (j *job) advanceToFirst(v *view, r *local.Replay) error {
-	goal := j.goal(v.before)
-	if !j.graph.IsOrdered {
-		return r.Advance(goal)
-	}
-	var beyond []places.Unread
-	for p, x := range v.ranges {
-		if c, isInput := v.before[p]; isInput {
-			beyond = append(beyond, places.Unread{Input: j.inputs[p.Topic], Marks: c.Meta.Marks,
-				Range: changelog.Range{Topic: p.Topic, Partition: p.Number, From: max(c.Next, x.From), End: x.End}})
-		}
-	}
-	first, err := places.Reader{Cluster: j.c.Cluster, Catalog: j.catalog}.First(j.ctx, beyond)
-	if err != nil {
-		return unlessDeleted(err)
-	}
-	goal.Before = &first
-	return r.Advance(goal)
-}
-
-// addPlaces gives a recomputation the loads of the application, and the records that have waited at
-// the start. These get other offsets, so the cursors must go.
-func (j *job) addPlaces(v *view, c *local.Config) {
-	c.Env.ScratchDir, c.Loads = j.dir, make(map[local.Partition]int64)
-	for p, committed := range v.after {
-		c.Loads[p] = loadOf(committed.Meta)
-		if saved := j.saved(j.Start, p.Topic).Committed(p.Number); saved.Meta.Cursor != nil {
-			saved.Meta.Cursor = nil
-			c.Offsets[p] = local.Offset{Next: saved.Next, Metadata: saved.Meta.Encode()}
-		}
-	}
-	if j.Start != nil {
-		c.Unread = func(in *graph.Input, visit func(int32, *engine.Record) error) error {
-			return j.Start.Unread(j.saved(j.Start, in.Full(j.Env.App)), in)(j.ctx, visit)
 		}
 	}
 }

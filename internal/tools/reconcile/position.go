@@ -5,16 +5,15 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -28,27 +27,23 @@ import (
 // The rows have all that follows from the first offsets, and nothing beyond the second. So a row
 // that the records between them do not write has one right value. All other rows are left out.
 
-// position has the committed offsets of all inputs.
-type position map[local.Partition]meta.Committed
-
 // view is what is known of the application's rows.
 type view struct {
-	before, after position
+	recompute.Span
+	before, after recompute.Position
 	isRunning     bool
-	ranges        map[local.Partition]local.Range // what the recomputation reads
-	ends          map[local.Partition]int64       // of the inputs
-	records       int64                           // in the ranges
-	hasTimers     nodes                           // the processors that may have timers of stream time
+	records       int64 // in the ranges
+	hasTimers     nodes // the processors that may have timers of stream time
 	doubts        doubts
 	incomplete    map[*target]string // why rows may be absent from its log
 	overtaken     []*target          // stores whose expired windows were deleted during the read
 	thinned       []*graph.Node      // sources that may have lost records to compaction
-	rival         position           // of the other version of a dual run
+	rival         recompute.Position // of the other version of a dual run
 	inOrder       nodes              // those whose records came in the order of the log
 }
 
-func (j *job) position(stable bool) (position, error) {
-	at := func(topic string, n int32) meta.Committed { return j.saved(j.End, topic).Committed(n) }
+func (j *job) position(stable bool) (recompute.Position, error) {
+	at := func(topic string, n int32) meta.Committed { return j.source.Saved(j.End, topic).Committed(n) }
 	if j.End == nil {
 		offsets, err := j.c.Offsets(j.ctx, stable)
 		if err != nil {
@@ -56,32 +51,7 @@ func (j *job) position(stable bool) (position, error) {
 		}
 		at = offsets.At
 	}
-	return j.positionAt(at)
-}
-
-func (j *job) positionAt(at func(topic string, n int32) meta.Committed) (position, error) {
-	p, hasRun := make(position), false
-	for topic, in := range j.inputs {
-		for n := range j.c.Topics.Count(topic) {
-			c := at(topic, n)
-			c.Meta = c.Meta.ForInput(j.Sub[in.Node], in)
-			p[local.Partition{Topic: topic, Number: n}], hasRun = c, hasRun || c.Next >= 0
-		}
-	}
-	if !hasRun {
-		return nil, cannotTell("application %s has committed no offsets; check --application", j.c.Application)
-	}
-	return p, nil
-}
-
-// goal returns how far a recomputation must go to be at a position.
-func (j *job) goal(at position) local.Goal {
-	g := local.Goal{Offsets: map[local.Partition]int64{}, Clocks: map[string][]meta.Meta{}}
-	for p, c := range at {
-		task := j.Sub[j.inputs[p.Topic].Node].TaskID(p.Number)
-		g.Offsets[p], g.Clocks[task] = c.Next, append(g.Clocks[task], c.Meta)
-	}
-	return g
+	return j.source.PositionAt(at)
 }
 
 // look calls read between two positions.
@@ -130,9 +100,10 @@ const patience = 40 * time.Second
 // awaitCommit gives an application the time to commit the input that there is. At-least-once,
 // the rows of all later records would be left out, even if it is at rest.
 func (j *job) awaitCommit() error {
-	left, err := j.c.Ranges(j.ctx, cluster.Stable, slices.DeleteFunc(j.userInputs(), func(topic string) bool {
+	topics := slices.DeleteFunc(recompute.UserInputs(j.graph), func(topic string) bool {
 		return j.inputs[topic] == nil
-	})...)
+	})
+	left, err := j.c.Ranges(j.ctx, cluster.Stable, topics...)
 	for began := time.Now(); err == nil; {
 		if left, err = j.unread(left); err != nil || len(left) == 0 || time.Since(began) > patience {
 			break
@@ -154,7 +125,7 @@ func (j *job) awaitRepartitions(v *view) error {
 	}
 	for _, topic := range topics { // no path has more hops
 		if j.End != nil {
-			if j.saved(j.End, topic).Records() > 0 {
+			if j.source.Saved(j.End, topic).Records() > 0 {
 				doubt(topic)
 			}
 			continue
@@ -202,58 +173,18 @@ func (j *job) unread(ranges []changelog.Range) (left []changelog.Range, _ error)
 	return left, nil
 }
 
-// saved returns a topic in a savepoint, which may be that of an application with another name.
-func (j *job) saved(s *savepoint.Savepoint, topic string) *savepoint.Topic {
-	if s == nil {
-		return nil
-	}
-	if t := s.Topic(topic); t != nil {
-		return t
-	}
-	t := s.Topic(s.Application + strings.TrimPrefix(topic, j.c.Application))
-	if t != nil && (t.Role == savepoint.Internal || t.Role == savepoint.Changelog) {
-		return t
-	}
-	return nil
-}
-
-func (j *job) checkSavepoint(s *savepoint.Savepoint) error {
-	if s == nil {
-		return nil
-	}
-	for _, topic := range slices.Sorted(maps.Keys(j.inputs)) {
-		in := j.inputs[topic]
-		switch t, n := j.saved(s, topic), j.c.Topics.Count(topic); {
-		case t == nil && in.IsMatch():
-		case t.Count() != n:
-			return cannotTell("%s has %d partitions, and %d in the savepoint %s; use a later one", topic, n, t.Count(), s.Dir)
-		case !in.IsInternal() && t.ID != j.c.Topics.HexID(topic):
-			return cannotTell("%s is another topic than in the savepoint %s; use a later one", topic, s.Dir)
-		}
-	}
-	return s.Verify(j.ctx)
-}
-
 // visitor takes a record of a target's log.
 type visitor func(partition int32, key, value []byte, at int64) error
-
-func (j *job) readSaved(s *savepoint.Savepoint, topic string, visit visitor) (err error) {
-	t := j.saved(s, topic)
-	for n := int32(0); n < t.Count() && err == nil; n++ {
-		err = s.Read(j.ctx, t, n, func(r *engine.Record) error { return visit(n, r.Key, r.Value, r.Time) })
-	}
-	return err
-}
 
 // between narrows the range of an output to what was written between the savepoints. It reports
 // whether the brokers still have all of that.
 func (j *job) between(r *changelog.Range) (isWhole bool) {
 	from := int64(0)
-	if t := j.saved(j.Start, r.Topic); r.Partition < t.Count() {
+	if t := j.source.Saved(j.Start, r.Topic); r.Partition < t.Count() {
 		from = t.Partitions[r.Partition].End
 	}
 	isWhole = from <= r.End
-	if t := j.saved(j.End, r.Topic); r.Partition < t.Count() {
+	if t := j.source.Saved(j.End, r.Topic); r.Partition < t.Count() {
 		r.End = min(r.End, t.Partitions[r.Partition].End)
 	} else if t != nil { // the partition was added later
 		r.End = 0
@@ -266,21 +197,21 @@ func (j *job) between(r *changelog.Range) (isWhole bool) {
 func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 	visit, visitEarlier := into(got), into(earlier)
 	if t.store != nil && j.End != nil {
-		return j.readSaved(j.End, t.log, visit)
+		return j.source.ReadSaved(j.End, t.log, visit)
 	}
 	if j.c.Topics.IsMissing(t.log) {
-		return cannotTell("%s does not exist; use the build that the application runs", t.log)
+		return recompute.CannotTell("%s does not exist; use the build that the application runs", t.log)
 	}
 	for _, s := range []*savepoint.Savepoint{j.Start, j.End} {
-		if saved := j.saved(s, t.log); t.store == nil && saved != nil && saved.ID != j.c.Topics.HexID(t.log) {
-			return cannotTell("%s is another topic than in the savepoint %s; use a later one", t.log, s.Dir)
+		if saved := j.source.Saved(s, t.log); t.store == nil && saved != nil && saved.ID != j.c.Topics.HexID(t.log) {
+			return recompute.CannotTell("%s is another topic than in the savepoint %s; use a later one", t.log, s.Dir)
 		}
 	}
 	ranges, err := j.c.Ranges(j.ctx, cluster.Written, t.log)
 	if err != nil {
 		return err
 	}
-	if t.store == nil && j.mayBeCompacted(t.log) && (t.HasEvents && t.tail == 0 || j.End != nil) {
+	if t.store == nil && j.source.MayBeCompacted(t.log) && (t.HasEvents && t.tail == 0 || j.End != nil) {
 		v.incomplete[t] = "compaction may have removed records of " + t.log
 	}
 	for _, r := range ranges {
@@ -305,17 +236,10 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 			err = j.c.Read(j.ctx, r, take) // from the new start
 		}
 		if err != nil {
-			return unlessDeleted(err)
+			return recompute.UnlessDeleted(err)
 		}
 	}
 	return nil
-}
-
-func unlessDeleted(err error) error {
-	if errors.Is(err, changelog.ErrTruncated) || errors.Is(err, changelog.ErrRecreated) {
-		return cannotTell("records were deleted while they were read: %w; try again", err)
-	}
-	return err
 }
 
 // mayMeetEarlier reports whether a row from after the first position may have been joined with

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
@@ -14,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // Recompute compares stores and outputs with what the topology makes of the inputs.
@@ -58,13 +58,13 @@ func Recompute(ctx context.Context, c *admin.Client, o Options) (out Result, err
 
 // tally compares all targets, and tells out about the inputs.
 func (j *job) tally(out *Result) (tallies []*tally, err error) {
-	c, err := j.compare(j.live())
+	c, err := j.compare(j.source.Live())
 	if err == nil {
 		err = j.noteChosen(c.v.after)
 	}
 	if err == nil && j.addChosen() {
 		c.rows.Discard()
-		c, err = j.compare(j.live())
+		c, err = j.compare(j.source.Live())
 	}
 	if err == nil {
 		tallies, err = c.confirmed()
@@ -128,7 +128,7 @@ func (j *job) recomputed(put func(t *target, partition int32, key, value []byte,
 			continue
 		}
 		stores[t.store.Decl] = t
-		if err := j.readSaved(j.Start, t.log, func(partition int32, key, value []byte, at int64) error {
+		if err := j.source.ReadSaved(j.Start, t.log, func(partition int32, key, value []byte, at int64) error {
 			return put(t, partition, key, value, at)
 		}); err != nil {
 			return h, err
@@ -206,8 +206,8 @@ func (j *job) compare(o local.Order) (_ *comparison, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := j.replay(v, o, w.watch(hooks), w, func(r *local.Replay) error {
-		if err := j.advanceToFirst(v, r); err != nil {
+	if err := j.replay(v, o, w.watch(hooks), w, func(r *recompute.Run) error {
+		if err := r.Approach(v.before, j.catalog); err != nil {
 			return err
 		}
 		w.doubtLosses(r, v.before)
@@ -273,18 +273,12 @@ func (c *comparison) confirmed() ([]*tally, error) {
 
 // readOn recomputes the input that the application has not read. Only that shows which rows it
 // would change, since operators may shift times, and hold results back.
-func (j *job) readOn(v *view, r *local.Replay) error {
-	read := maps.Clone(v.ranges)
-	defer maps.Copy(v.ranges, read)
-	goal, isBehind := local.Goal{Offsets: j.lastGoal(v).Offsets}, false
-	for p, end := range v.ends {
-		if x := v.ranges[p]; j.inputs[p.Topic] != nil && end > x.End {
-			v.ranges[p], goal.Offsets[p], isBehind = local.Range{From: x.From, End: end}, end, true
-		}
-	}
-	if !isBehind {
+func (j *job) readOn(v *view, r *recompute.Run) error {
+	if !r.Extend(v.Ends) {
 		return nil
 	}
+	goal := local.Goal{Offsets: j.lastGoal(v).Offsets}
+	maps.Copy(goal.Offsets, v.Ends)
 	return r.Advance(goal)
 }
 
@@ -337,7 +331,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 			(!t.hasVersions() || t.history.mayLack(row)):
 			t.ignored[expired]++
 			continue
-		case row.Want == nil && g.isEarlier && t.HasEvents && !v.after.isRestored():
+		case row.Want == nil && g.isEarlier && t.HasEvents && !v.after.IsRestored():
 			t.ignored[beforeReset]++
 			continue
 		case row.Want == nil && (g.isEarlier || t.HasSlots && g.hadBeforeReset(p.got.value, t.same)):
@@ -377,18 +371,6 @@ func (j *job) hasOnePlace(t *target) bool {
 	})
 }
 
-// clocks returns the earliest and the latest stream time of a store's operator in the tasks that
-// have had records; -1 if none has. partition, unless it is nil, chooses one task.
-func (at position) clocks(d *state.Decl, partition *int32) (earliest, latest int64) {
-	earliest, latest = math.MaxInt64, -1
-	for p, c := range at {
-		if now := c.Meta.StoreTime(d); now >= 0 && (partition == nil || p.Number == *partition) {
-			earliest, latest = min(earliest, now), max(latest, now)
-		}
-	}
-	return min(earliest, latest), latest
-}
-
 // mayBeDeleted reports whether the last record of a row may have left the log unread.
 func (v *view) mayBeDeleted(t *target, row diff.Row) bool {
 	return row.Got == nil || slices.Contains(v.overtaken, t)
@@ -400,7 +382,7 @@ func (j *job) hasExpired(v *view, t *target, row diff.Row) bool {
 		return false
 	}
 	d := t.store.Decl
-	_, latest := v.after.clocks(d, row.Partition)
+	_, latest := v.after.Clocks(d, row.Partition)
 	if t.isByTime {
 		return row.Start.UnixMilli() <= latest-d.Retention
 	}
@@ -413,7 +395,7 @@ func (j *job) hasMoved(v *view, up nodes) bool {
 	for p, c := range v.before {
 		in := j.inputs[p.Topic]
 		if (up == nil || up[in.Node]) &&
-			!in.IsInternal() && (c.Next != v.after[p].Next || v.ranges[p].End > max(c.Next, 0)) {
+			!in.IsInternal() && (c.Next != v.after[p].Next || v.Ranges[p].End > max(c.Next, 0)) {
 			return true
 		}
 	}
@@ -425,7 +407,7 @@ func (j *job) hasMoved(v *view, up nodes) bool {
 func (j *job) mayBeMerged(v *view, t *target, row diff.Row) bool {
 	return !t.HasEvents && j.hasMoved(v, nil) && t.upstream.has(func(n *graph.Node) bool {
 		d := j.StoreOf(n)
-		earliest, _ := v.before.clocks(d, nil)
+		earliest, _ := v.before.Clocks(d, nil)
 		return d.Layout.Form == state.BySession && row.End.UnixMilli() >= earliest-n.Grace
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // target is a store or an output topic. The id of a row is its key in the log. A version, and an
@@ -158,7 +159,7 @@ func (j *job) topicTarget(name string) *target {
 		t.unfit = "it has updates of a table under other keys, or among other records"
 	case !isKnown && (j.Start != nil || j.End != nil):
 		t.unfit, t.isGap = "records choose it, so no savepoint says where it ended", true
-	case t.isByTime && j.setting(name, "message.timestamp.type") == "LogAppendTime":
+	case t.isByTime && j.source.Setting(name, "message.timestamp.type") == "LogAppendTime":
 		if t.isByTime, t.isByValue = false, true; j.hasPeriod() || j.isRowByRow {
 			t.unfit, t.isGap = "the brokers replace the times of its records", true
 		}
@@ -182,7 +183,7 @@ func (j *job) choose() error {
 		asked = append(asked, "topic "+name)
 		if !slices.ContainsFunc(all, func(t *target) bool { return t.name == "topic "+name }) &&
 			sinksOf(j.graph, name) != nil && !j.isRowByRow {
-			j.describe(name)
+			j.source.Describe(name)
 			all = append(all, j.topicTarget(name))
 		}
 	}
@@ -216,7 +217,7 @@ func (j *job) add(t *target) {
 	}
 	t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
 	// Compaction explains no other last value, and equal events in another order leave other rows.
-	why := t.WhyLast(Compaction(j.setting(t.log, "cleanup.policy")))
+	why := t.WhyLast(Compaction(j.source.Setting(t.log, "cleanup.policy")))
 	if why != "" && t.HasEvents && !j.isRowByRow && (t.hasWindows() || !j.hasPeriod()) {
 		last := *t
 		last.Shape, last.isByTime, last.isByValue, last.compaction = t.AsTable(), false, false, why
@@ -244,7 +245,7 @@ func TopicsByHash(ctx context.Context, c *admin.Client) (map[uint32]string, erro
 }
 
 // noteChosen notes the topics that the application has chosen. Another build may choose others.
-func (j *job) noteChosen(at position) error {
+func (j *job) noteChosen(at recompute.Position) error {
 	if !j.choosesTopics() {
 		return nil
 	}
@@ -279,9 +280,9 @@ const chooseOthers = "choose the others with --store and --topic"
 
 // chosenIn returns the hashes of the chosen topics in some offsets and before them, and why they
 // may not be all.
-func (j *job) chosenIn(at position, earlier *meta.Chosen) (hashes []uint32, lack string) {
+func (j *job) chosenIn(at recompute.Position, earlier *meta.Chosen) (hashes []uint32, lack string) {
 	var since, from int64
-	if j.reset != nil && !at.isRestored() { // the results from before it do not count
+	if j.reset != nil && !at.IsRestored() { // the results from before it do not count
 		from = j.reset.Time.Unix()
 	}
 	if earlier != nil {
@@ -309,7 +310,7 @@ func (j *job) chosenIn(at position, earlier *meta.Chosen) (hashes []uint32, lack
 		lack = "the offsets of some tasks have no list of them"
 	} else if since > 0 {
 		lack = "their list is complete only from " + time.Unix(since, 0).UTC().Format(time.RFC3339) + " on"
-	} else if earlier == nil && (at.isRestored() || j.wasResent && j.heir == "") && !j.isTrial {
+	} else if earlier == nil && (at.IsRestored() || j.wasResent && j.heir == "") && !j.isTrial {
 		lack = "no reset or handover has noted those of the run before"
 	}
 	slices.Sort(hashes)
@@ -325,7 +326,7 @@ func (j *job) addChosen() bool {
 		isKnown := func(t *target) bool { return t.log == name && t.store == nil }
 		if j.choosesTopics() && !slices.ContainsFunc(slices.Concat(j.targets, j.leftOut), isKnown) &&
 			!slices.Contains(j.letterTopics(), name) {
-			j.describe(name)
+			j.source.Describe(name)
 			t := j.topicTarget(name)
 			if _, err := j.c.Ranges(j.ctx, cluster.Written, name); cluster.IsGone(err) {
 				t.unfit, t.isGap = "records choose it, and it does not exist; "+chooseOthers, true

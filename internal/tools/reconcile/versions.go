@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // Leeway says in which results two versions of an application may differ although their builds are
@@ -33,7 +34,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 	l := &Leeway{tallies: make(map[string]*tally), isLoose: make(map[string]bool)}
 	err := withJob(ctx, c, o, func(j *job) (err error) {
 		j.hasRival = true
-		j.describe(topics...)
+		j.source.Describe(topics...)
 		for _, name := range topics {
 			t := j.topicTarget(name)
 			if slices.Contains(j.letterTopics(), name) { // any node may send a letter
@@ -42,7 +43,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 			t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
 		}
 		v := &view{}
-		if v.after, err = j.positionAt(at.Own.At); err != nil {
+		if v.after, err = j.source.PositionAt(at.Own.At); err != nil {
 			return err
 		}
 		theirs := j.positionOfRival(at)
@@ -70,7 +71,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 }
 
 // doubtTiming adds the doubts of the operators, and reads the input if they depend on it.
-func (j *job) doubtTiming(v *view, rival position) error {
+func (j *job) doubtTiming(v *view, rival recompute.Position) error {
 	thinned := slices.DeleteFunc(slices.Clone(j.Nodes), func(n *graph.Node) bool {
 		return !j.mayBeThinned(j.Input[n]) || !slices.ContainsFunc(j.targets, func(t *target) bool { return t.upstream[n] })
 	})
@@ -96,19 +97,15 @@ func (j *job) doubtTiming(v *view, rival position) error {
 }
 
 // witnessAll adds the doubts that the input gives rise to.
-func (j *job) witnessAll(v *view, rival position) error {
+func (j *job) witnessAll(v *view, rival recompute.Position) error {
 	if err := j.findRanges(v); err != nil {
 		return err
 	}
-	var records int64
-	for _, r := range v.ranges {
-		records += r.End - r.From
-	}
-	if err := j.Admit(records); err != nil {
+	if err := j.Admit(v.Size()); err != nil {
 		return err
 	}
 	w := j.newWitness(v)
-	return j.replay(v, j.live(), w.watch(local.Hooks{}), w, func(r *local.Replay) error {
+	return j.replay(v, j.source.Live(), w.watch(local.Hooks{}), w, func(r *recompute.Run) error {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
 		}
@@ -118,8 +115,8 @@ func (j *job) witnessAll(v *view, rival position) error {
 }
 
 // positionOfRival returns the offsets of the other version, under the names of this one's inputs.
-func (j *job) positionOfRival(cut Cut) position {
-	at := make(position)
+func (j *job) positionOfRival(cut Cut) recompute.Position {
+	at := make(recompute.Position)
 	for topic := range j.inputs {
 		name := topic
 		if rest, isOwn := strings.CutPrefix(name, j.Env.App+"-"); isOwn {
@@ -137,7 +134,7 @@ func (j *job) positionOfRival(cut Cut) position {
 }
 
 // doubtIdleClocks finds the clocks of one version that have moved without a record.
-func (j *job) doubtIdleClocks(v *view, at position) {
+func (j *job) doubtIdleClocks(v *view, at recompute.Position) {
 	for _, p := range slices.SortedFunc(maps.Keys(at), byName) {
 		if c := at[p]; c.Meta.IdleTime() >= 0 {
 			j.doubtNudges(v, j.Sub[j.inputs[p.Topic].Node], &c.Meta)
@@ -148,7 +145,7 @@ func (j *job) doubtIdleClocks(v *view, at position) {
 // mayBeThinned reports whether only the old version may have read all records of an input, which
 // may be nil.
 func (j *job) mayBeThinned(in *graph.Input) bool {
-	return in != nil && !in.IsInternal() && j.Copied.IsZero() && j.mayBeCompacted(in.Name)
+	return in != nil && !in.IsInternal() && j.Copied.IsZero() && j.source.MayBeCompacted(in.Name)
 }
 
 // mindCompaction returns the nodes whose results differ if an input is thinned. The rows of its

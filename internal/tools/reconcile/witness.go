@@ -6,9 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -17,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // witness watches a recomputation for input that the application may have treated otherwise.
@@ -56,9 +54,6 @@ type tableInput struct {
 	newest int64
 }
 
-// letter stands for the dead letters of one key.
-type letter struct{ node, topic, key string }
-
 func byName(a, b local.Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 }
@@ -73,7 +68,7 @@ func (j *job) newWitness(v *view) *witness {
 			return n.IsProcessor || n.SetsTime
 		})
 		for _, n := range j.Sub[in.Node].Nodes {
-			if _, ok := j.graceOf(n); ok && in.Repartition && j.upstream(n)[in.Node] {
+			if _, ok := recompute.GraceOf(j.Flow, n); ok && in.Repartition && j.upstream(n)[in.Node] {
 				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.StoreOf(n), isLate: j.lateness(n)})
 			}
 		}
@@ -93,7 +88,7 @@ func (j *job) lateness(n *graph.Node) func(at, streamTime int64) bool {
 
 func (j *job) tableInputs() map[string]*tableInput {
 	all := make(map[string]*tableInput)
-	for _, topic := range j.userInputs() {
+	for _, topic := range recompute.UserInputs(j.graph) {
 		t := &tableInput{values: make(map[uint64]uint64)}
 		for _, n := range j.Nodes {
 			if in := j.inputs[topic]; in == nil && j.readsGlobal(n, topic) ||
@@ -246,12 +241,12 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 	policy := w.Env.OnProcess
 	if w.Input[n] != nil {
 		policy = w.Env.OnDecode
-	} else if w.Output[n] != nil && (n.Holds == graph.HoldsNothing || !stops(policy)) {
+	} else if w.Output[n] != nil && (n.Holds == graph.HoldsNothing || !recompute.Stops(policy)) {
 		policy = w.Env.OnProduce // a sink that combines records also runs a function, so either may apply
 	}
 	isNamed := in != nil && !in.Repartition &&
 		slices.Contains(w.Env.SkipRecords, engine.RecordName(d.Topic, d.Partition, d.Offset))
-	if isNamed || !stops(cmp.Or(n.OnError, policy)) {
+	if isNamed || !recompute.Stops(cmp.Or(n.OnError, policy)) {
 		return
 	}
 	if in != nil && !from.IsKept {
@@ -265,89 +260,11 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 		name, w.named(d.Node).Label()), d.Topic, d.Key, -1)
 }
 
-// letterOf returns what the headers of a dead letter say. ok is false for other records.
-func (w *witness) letterOf(key []byte, headers []engine.Header) (l letter, ok bool) {
-	app := w.Env.App
-	for _, h := range headers {
-		switch h.Key {
-		case "kolk.node":
-			l.node, l.key = string(h.Value), string(key)
-		case "__streams.errors.topic":
-			l.topic = string(h.Value)
-		case "kolk.application":
-			app = string(h.Value)
-		}
-	}
-	return l, l.node != "" && app == w.Env.App
-}
-
-func (w *witness) countLetter(key []byte, headers []engine.Header, by int) {
-	if l, ok := w.letterOf(key, headers); ok {
-		if int64(len(w.letters)) > w.Memory/4096 && w.letters[l] == 0 {
-			l.key = ""
-		}
-		w.letters[l] += by
-	}
-}
-
-func (w *witness) doubtLetter(l letter, format string) {
-	n, key := w.named(l.node), []byte(nil)
-	if in := w.inputs[l.topic]; in != nil {
-		n = in.Node // a replay reaches all nodes
-	}
-	if l.key != "" {
-		key = []byte(l.key)
-	}
-	if n != nil {
-		w.doubtKey(w.v.doubts.add(n, format, l.node), l.topic, key, -1)
-	}
-}
-
-func (j *job) letterTopics() []string {
-	all := append([]string{"", j.Env.OnDecode.Topic, j.Env.OnProcess.Topic, j.Env.OnProduce.Topic},
-		j.graph.DeadLetters...)
-	slices.Sort(all)
-	return slices.Compact(all)[1:]
-}
-
-// doubtLetters compares the dead letters of both sides.
-func (w *witness) doubtLetters() error {
-	ranges, err := w.c.Ranges(w.ctx, cluster.Written, w.letterTopics()...)
-	if err != nil || len(ranges) == 0 {
-		return err
-	}
-	_, err = w.c.Ranges(w.ctx, cluster.Written, admin.ReplayedTopic(w.Env.App))
-	hasReplayed := !cluster.IsGone(err)
-	for _, r := range ranges {
-		period := r
-		w.between(&period)
-		if err := w.c.Read(w.ctx, r, func(rec changelog.Record) error {
-			headers := headersOf(&rec)
-			if period.From <= rec.Offset && rec.Offset < period.End {
-				w.countLetter(rec.Key, headers, -1)
-			}
-			l, ok := w.letterOf(rec.Key, headers)
-			if in := w.inputs[l.topic]; ok && hasReplayed && in != nil && in.Repartition {
-				w.doubtLetter(l, "dead letters of %q may have been replayed, which the input does not show; see `dlq list`")
-			}
-			return nil
-		}); err != nil {
-			return unlessDeleted(err)
-		}
-	}
-	for l, more := range w.letters {
-		if more != 0 {
-			w.doubtLetter(l, "the application has sent other dead letters at %q than the recomputation; see `dlq list`")
-		}
-	}
-	return nil
-}
-
 // doubtInputs finds input that is gone, or that the application has not taken.
-func (w *witness) doubtInputs() {
-	for _, p := range slices.SortedFunc(maps.Keys(w.v.ranges), byName) {
-		r, in, t := w.v.ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
-		isThinned := w.read[p] < r.End-r.From && w.mayBeCompacted(p.Topic)
+func (w *witness) doubtInputs(gaps map[local.Partition]recompute.Gap) {
+	for _, p := range slices.SortedFunc(maps.Keys(w.v.Ranges), byName) {
+		r, in, t := w.v.Ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
+		isThinned := gaps[p].MayBeThinned
 		if w.hasRival && isThinned && w.mayBeThinned(in) {
 			w.v.thinned = append(w.v.thinned, in.Node)
 			for _, n := range w.mindCompaction(in) {
@@ -370,7 +287,7 @@ func (w *witness) doubtInputs() {
 		case w.hasRival:
 		case isThinned:
 			w.v.doubts.add(in.Node, "compaction may have removed records of %s; %s", p.Topic, useSavepoint)
-		case r.From > w.startOf(p):
+		case gaps[p].IsTruncated:
 			d := w.v.doubts.add(in.Node, "retention has removed records of %s; %s", p.Topic, useSavepoint)
 			if d.before = max(d.before, w.first[p.Topic]); w.read[p] == 0 {
 				d.before = max(d.before, w.v.after[p].Meta.PartitionTime)
@@ -388,8 +305,8 @@ func (w *witness) doubtInputs() {
 }
 
 // doubtTasks looks at the clocks after a recomputation.
-func (w *witness) doubtTasks(r *local.Replay) (err error) {
-	clocks := w.goal(w.v.after).Clocks
+func (w *witness) doubtTasks(r *recompute.Run) (err error) {
+	clocks := w.source.Goal(w.v.after).Clocks
 	w.v.hasTimers = make(nodes)
 	for t := range r.Tasks {
 		newest := t.StreamTime() // the goal may keep it behind the records
@@ -456,8 +373,8 @@ func (w *witness) hadRecords(n *graph.Node, until int64) bool {
 }
 
 // finish adds all doubts to the view.
-func (w *witness) finish(r *local.Replay) error {
-	w.doubtInputs()
+func (w *witness) finish(r *recompute.Run) error {
+	w.doubtInputs(r.Gaps())
 	err := w.doubtTasks(r)
 	if !w.hasRival { // both versions have the same past
 		w.doubtHistory(w.v)
