@@ -114,7 +114,7 @@ func TestEnsureVerifies(t *testing.T) {
 			problems: []string{"it has 1 partitions, \"counts\" needs 4", "cleanup.policy is delete"},
 			remedy:   "kafka-topics.sh"},
 		"partitions": {spec: counts, partitions: 7, config: map[string]string{"cleanup.policy": "compact"},
-			problems: []string{"it has 7 partitions"}, remedy: "give topology.Partitions(7) to its GroupBy"},
+			problems: []string{"it has 7 partitions"}, remedy: "docs/rescaling.md"},
 		"also deletes": {spec: counts, config: map[string]string{"cleanup.policy": "compact,delete"},
 			problems: []string{"cleanup.policy is compact,delete"},
 			remedy:   "--entity-name app-counts-changelog --add-config 'cleanup.policy=compact'"},

@@ -20,7 +20,7 @@ func (e *ensurer) verify(w wanted, partitions int32, config map[string]string) (
 		timeAhead: true, timeBehind: true, timeDifference: true}
 
 	if partitions != w.Partitions {
-		fault(e.partitionRemedy(w, partitions), "it has %d partitions, %s needs %d", partitions, w.owner(), w.Partitions)
+		fault(e.partitionRemedy(w), "it has %d partitions, %s needs %d", partitions, w.owner(), w.Partitions)
 	}
 	if got, ok := config[timestampType]; ok && got != createTime {
 		fault(e.alterCommand(w, timestampType), "%s is %s: records would get the broker's time instead of their own",
@@ -102,15 +102,9 @@ func millis(ms int64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-func (e *ensurer) partitionRemedy(w wanted, partitions int32) string {
-	return fmt.Sprintf("rows are placed by the number of partitions, so it cannot be changed in place: "+
-		"`savepoint create` and `savepoint restore` move them to a multiple of it (docs/savepoints.md); or, "+
-		"to keep the state of a stream whose topic has grown, give topology.Partitions(%d) to its GroupBy, or to a "+
-		"Repartition after its source (docs/recovery.md); or, at the cost of all state that the inputs no longer retain, "+
-		"and of wrong results for keys whose records lie in two partitions since a growth, "+
-		"stop all instances and reset the application with the command `reset`, which also deletes this topic; "+
-		"to delete only the topic, run kafka-topics.sh --bootstrap-server %s --delete --topic %s "+
-		"(safe if it is empty, for instance because the broker created it by itself)", partitions, e.broker,
+func (e *ensurer) partitionRemedy(w wanted) string {
+	return fmt.Sprintf("if it has records, see docs/rescaling.md; if it is empty, as when a broker has created it, run "+
+		"kafka-topics.sh --bootstrap-server %s --delete --topic %s", e.broker,
 		strings.ReplaceAll(w.Name, ".", "'[.]'")) // --topic takes a regular expression
 }
 

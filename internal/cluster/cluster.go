@@ -42,6 +42,8 @@ type Config struct {
 	IsReadOnly bool
 	// AllowDroppedFields is that of kolk.Config.
 	AllowDroppedFields bool
+	// Kept is set by a restore. It replaces the partition counts of existing repartition topics.
+	Kept map[string]int32
 }
 
 // InternalTopics is how changelogs and repartition topics are created.

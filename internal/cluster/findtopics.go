@@ -28,12 +28,8 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 	if err := t.findUserTopics(ctx, c.Graph); err != nil {
 		return nil, err
 	}
-	counts, misfits := graph.PartitionCounts(c.Graph, c.Application, t.counts)
-	var faults []error
-	for _, m := range misfits {
-		faults = append(faults, &changelog.TopicError{Topic: m.Topic, Problem: m.Problem, Remedy: m.Remedy})
-	}
-	if err := errors.Join(faults...); err != nil {
+	counts, refusal, err := c.partitionCounts(ctx, t.counts)
+	if err := cmp.Or(err, refusal); err != nil {
 		return nil, err
 	}
 	t.counts = counts
@@ -216,6 +212,9 @@ func (t *Topics) findUserTopics(ctx context.Context, g *graph.Graph) error {
 		t.counts[name], t.ids[name] = cmp.Or(Pinned(ctx, name), int32(len(d.Partitions))), d.ID
 		if strings.HasPrefix(uses[name], "written") {
 			t.written[name] = true
+		}
+		if uses[name] == "read" && Pinned(ctx, name) == 0 {
+			t.watched = append(t.watched, name)
 		}
 	}
 	return errors.Join(faults...)

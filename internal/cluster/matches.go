@@ -97,7 +97,7 @@ func (c *Cluster) Find(ctx context.Context, names []string) (out []Found, err er
 	}
 	resp, err := req.RequestWith(ctx, c.Client)
 	if err != nil {
-		return nil, fmt.Errorf("look for topics that match a pattern: %w", err)
+		return nil, fmt.Errorf("look up topics: %w", err)
 	}
 	const describe, read = 1 << kmsg.ACLOperationDescribe, 1 << kmsg.ACLOperationRead
 	lacksLeader := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }

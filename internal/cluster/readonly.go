@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func (c *Cluster) ensure(ctx context.Context, specs []changelog.Spec) (changelog.Topics, error) {
@@ -41,7 +40,7 @@ func (c *Cluster) inspectTopics(ctx context.Context) error {
 		t.counts[f.Name], t.ids[f.Name] = f.Partitions, f.ID
 		t.missing = slices.DeleteFunc(t.missing, func(name string) bool { return name == f.Name })
 	}
-	wanted, _ := graph.PartitionCounts(c.Graph, c.Application, t.counts)
+	wanted, _, _ := c.partitionCounts(ctx, t.counts) // TopicFaults has what is wrong
 	specs, _ = c.internalTopics(wanted)
 	for _, s := range specs {
 		if t.IsMissing(s.Name) {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -31,6 +32,10 @@ type Topics struct {
 	declared []string             // topics that the topology names
 	logs     map[string]Changelog // changelogs of stores, by topic
 	shapes   *shapesTopic         // set by CompareShapes if a store has JSON types
+
+	watched []string                             // inputs whose growth ends the instance
+	growth  atomic.Pointer[changelog.TopicError] // set once a broker has confirmed it
+	checks  atomic.Int64                         // counts the checks for it
 
 	// Only a read-only Cluster sets these two.
 	isImpatient bool // a missing topic is not waited for

@@ -17,7 +17,7 @@ const (
 
 // WatchTopics returns an error when a topic that the topology names was deleted, and nil when the
 // context ends. No request fails in this case: a fetch from a deleted topic returns neither records
-// nor an error, and a write waits for the topic.
+// nor an error, and a write waits for the topic. It also returns the error of CheckGrowth.
 func (c *Cluster) WatchTopics(ctx context.Context) error {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
@@ -27,6 +27,9 @@ func (c *Cluster) WatchTopics(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+		}
+		if err := c.CheckGrowth(ctx); err != nil {
+			return err
 		}
 		found, err := c.Admin.ListTopics(ctx, c.Topics.declared...)
 		if err != nil {

@@ -73,6 +73,7 @@ type sourceState struct {
 	quietSince, movedAt, seenTime int64
 	endedAt                       int64 // when it was last at its end
 
+	guard     keycheck.Guard
 	advances  advances
 	otherTime int64 // the largest time taken with hasOtherClock; else -1
 }
@@ -267,6 +268,9 @@ func (t *Task) decodeHead(input int) {
 		t.rec = t.record(input, r)
 		t.doing.set(&t.rec)
 		t.context().SetNode(t.Sub.Inputs[input].Node)
+		if q.guard.Trips(r.Key) {
+			t.stopIfGrown(input)
+		}
 		t.isDecoding, q.hasOtherClock = true, false
 		at, ok := q.reader.Decode(r)
 		t.isDecoding = false

@@ -23,6 +23,8 @@ type Env struct {
 	// Partitions returns the number of partitions of a topic; 0 if the topic does not exist, and -1
 	// if nobody can say at the moment.
 	Partitions func(topic string) int32
+	// CheckGrowth returns an error if an input has more partitions than Partitions says; may be nil.
+	CheckGrowth func(topic string) error
 	// Disk and Memory are the backends of the task's stores: Memory for stores declared InMemory,
 	// Disk for all others. Disk may be nil if there are no others.
 	Disk, Memory state.Backend
@@ -273,6 +275,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 		t.closeGlobals()
 		return nil, err
 	}
+	t.guardInputs()
 	t.expireByCommittedTime()
 	return t, nil
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
@@ -263,10 +262,7 @@ func (in *Instance) Fail(err error) {
 		if cluster.Pinned(in.env.Context, grown.Topic) > 0 {
 			return
 		}
-		err = &changelog.TopicError{Topic: grown.Topic,
-			Problem: fmt.Sprintf("it has more partitions now than the %d that it had at the start: "+
-				"keys lie elsewhere than their state", grown.Partitions),
-			Remedy: "start the application again: if state depends on the number, that start is refused and says how to go on"}
+		err = in.env.Cluster.GrowthError(grown.Topic, 0)
 	}
 	attrs := []any{"error", err}
 	if stack := engine.StackOf(err); stack != "" {

@@ -2,7 +2,6 @@ package graph
 
 import (
 	"hash/crc32"
-	"hash/fnv"
 
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -61,9 +60,11 @@ func (h KeyHash) Partition(key []byte, n int32) int32 {
 	case Librdkafka:
 		return int32(crc32.ChecksumIEEE(key) % uint32(n))
 	case Sarama:
-		sum := fnv.New32a()
-		sum.Write(key)
-		p := int32(sum.Sum32()) % n
+		sum := uint32(2166136261) // FNV-1a; hash/fnv allocates unless it is inlined
+		for _, c := range key {
+			sum = (sum ^ uint32(c)) * 16777619
+		}
+		p := int32(sum) % n
 		return max(p, -p)
 	}
 	return Partition(key, n)

@@ -29,6 +29,10 @@ type PartitionFault struct{ Topic, Problem, Remedy string }
 // A topic that is missing in count is a PartitionFault only if the count of a repartition topic
 // depends on it. The caller must check for all others.
 func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]int32, []PartitionFault) {
+	return partitionCounts(g, app, count, nil)
+}
+
+func partitionCounts(g *Graph, app string, count, kept map[string]int32) (map[string]int32, []PartitionFault) {
 	l := partitionCounter{app: app, g: g, n: make(map[string]int32), explicit: make(map[string]bool),
 		user: make(map[string]bool)}
 	maps.Copy(l.n, count)
@@ -51,12 +55,13 @@ func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]i
 			l.n[in.Full(app)], l.explicit[in.Full(app)] = in.Partitions, true
 		}
 	}
+	l.keep(internal, kept)
 	for l.countPass(internal, false) || l.countPass(internal, true) {
 	}
 	for _, in := range internal {
 		if l.n[in.Full(app)] == 0 {
 			l.fault(in.Full(app),
-				"its number of partitions follows from nothing: what writes it reads only repartition topics that depend on it",
+				"its partition count cannot be derived: it is in a cycle of repartition topics without another input",
 				"give topology.Partitions to one of them")
 		}
 	}
@@ -160,12 +165,12 @@ func (l *partitionCounter) match() {
 				if c.Node != nil {
 					where = fmt.Sprintf(" at %q (%s)", c.Node.Label(), c.Node.Place)
 				}
-				remedy := "give both the same number, or put Repartition before the join on one side"
+				remedy := "add Repartition to the stream, or Repartitioned to the Topic of a new table (docs/keys.md)"
 				if !l.user[name] {
-					remedy = "leave out topology.Partitions there, or give the same number"
+					remedy = "give both the same topology.Partitions (docs/rescaling.md)"
 				}
 				l.fault(name,
-					fmt.Sprintf("it has %d partitions and %s has %d, but both are brought together by key%s", l.n[name], first,
+					fmt.Sprintf("it has %d partitions and %s has %d, but they must be co-partitioned%s", l.n[name], first,
 						l.n[first], where), remedy)
 			}
 		}

@@ -68,8 +68,7 @@ func Misfit(anchors []*Input, partitions int32) (problem, remedy string) {
 				max(partitions, want), want)
 	case partitions > want:
 		return fmt.Sprintf("it has %d partitions, and the stream has tasks for %d", partitions, want),
-			fmt.Sprintf("give StreamMatching %d partitions; repartition topics downstream must keep their number, "+
-				"so give it to them with topology.Partitions", partitions)
+			fmt.Sprintf("give StreamMatching %d partitions", partitions)
 	}
 	return "", ""
 }

@@ -4,4 +4,6 @@
 // Samples of two topics rarely share a key. So each key is compared with a store's encoding of it,
 // and the topics are compared by that difference. This is a heuristic. It gives notices, and never
 // decides a result.
+//
+// A [Guard] looks at every key, to notice that an input has grown.
 package keycheck

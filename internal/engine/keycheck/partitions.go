@@ -105,9 +105,8 @@ func (p *PartitionCheck) Remedy() string {
 	if !p.HasGrown() {
 		return p.producerRemedy()
 	}
-	return "the topic has probably got more partitions since these records were written; if so, they miss the later " +
-		"records of their keys, and results are wrong: start from a savepoint or after the growth (docs/savepoints.md); " +
-		"if not, " + p.producerRemedy()
+	return "the topic has probably got more partitions since these records were written, so they miss the later " +
+		"records of their keys; read it through a repartition topic (docs/rescaling.md#reprocess-a-grown-input)"
 }
 
 // HasGrown reports whether fewer partitions explain all keys in a wrong one, and no other hash

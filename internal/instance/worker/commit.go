@@ -109,6 +109,11 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		return w.checkMarkers(exactlyonce.Nothing)
 	}
 	began := time.Now()
+	if err := w.checkGrowth(ctx); err != nil {
+		w.abort()
+		w.fail(err)
+		return false
+	}
 	for _, t := range w.tasks {
 		w.calls.task.Store(t)
 		err := t.Prepare()

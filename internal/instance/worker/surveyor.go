@@ -78,7 +78,13 @@ func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
 		return nil, fmt.Errorf("read committed offsets: %w", err)
 	}
 	inputs := m.c.Resolved().Inputs()
+	growth := make(chan error, 1)
+	go func() { growth <- m.c.CheckGrowth(ctx) }()
 	ends, err := m.c.Ends(ctx, inputs)
+	// Watermarks would pass the records in the new partitions. WatchTopics ends the instance.
+	if err := <-growth; err != nil {
+		return nil, err
+	}
 	if errors.Is(err, context.Canceled) {
 		return nil, err
 	}

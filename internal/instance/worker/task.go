@@ -402,6 +402,7 @@ func (t *Task) engineEnv(former meta.Meta) engine.Env {
 	e.Output, e.Wall, e.TransactionalID = t.output(), w.clock.wall, w.transactionalID()
 	e.Globals, e.Trace, e.Yield, e.Wake = t.globals.tables, t.trace(), w.yield, w.wake
 	e.MayBlock, e.HasOtherProducers = w.mayBlock, true
+	e.CheckGrowth = w.checkGrowthOf
 	if t.role.Load().IsLive {
 		e.Writes = t.soleOutputs()
 	}

@@ -542,7 +542,7 @@ func TestAddedPartitions(t *testing.T) {
 			t.Errorf("while running: %v", err)
 		}
 		err = w.Start(counting(), c).Failed()
-		if e, ok := errors.AsType[*kolk.TopicError](err); !ok || e.Topic != "app-counts-changelog" {
+		if e, ok := errors.AsType[*kolk.TopicError](err); !ok || e.Topic != "words" {
 			t.Errorf("at the next start: %v", err)
 		}
 	})

@@ -67,7 +67,7 @@ func TestReadOnlyClientSeesAnApplicationAndChangesNothing(t *testing.T) {
 		_, err = w.Admin.UpdatePartitions(ctx, 4, "words")
 		w.OK(err)
 		c = w.readOnly(countingValues())
-		same("4 2 true", c.Topics.Count("words"), c.Topics.Count(log), c.TopicFaults != nil)
+		same("4 2 false", c.Topics.Count("words"), c.Topics.Count(log), c.TopicFaults != nil)
 
 		owner, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
 			kgo.TransactionalID("app-0123456789abcdef-0"))

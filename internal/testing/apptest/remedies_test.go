@@ -317,7 +317,9 @@ func TestStateOfGrownInputIsKept(t *testing.T) {
 		withIncident(t, before, func(x *incident) {
 			x.growInput()
 			x.send("abcd")
-			x.refused("topology.Partitions(1)")
+			if after == byKey {
+				x.refused("topology.Partitions(1)")
+			}
 			x.b = after
 			x.equalsBatch("aababcd")
 		})
@@ -330,7 +332,6 @@ func TestResetCountsWhatTheInputRetains(t *testing.T) {
 		"moved offsets":     func(x *incident) { x.moveOffset(1, false) },
 		"expired offsets":   (*incident).expireOffsets,
 		"deleted changelog": func(x *incident) { x.deleteTopics("app-counts-changelog") },
-		"grown input":       (*incident).growInput,
 		"rollback":          func(x *incident) { x.version(shouting(), x.c) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -51,6 +51,7 @@ type Plan struct {
 
 	o      RestoreOptions
 	ranges map[string][]changelog.Range // of the topics that exist
+	kept   map[string]int32             // see cluster.Config.Kept
 	stamp  int64
 	inputs []*Position // Positions, also if IsDone
 }
@@ -114,7 +115,7 @@ func (p *Plan) findTopics(context.Context) error {
 	for name, n := range counts {
 		counts[name] = cmp.Or(p.o.Assumed, n)
 	}
-	counts, misfits := graph.PartitionCounts(c.Graph, app, counts)
+	counts, misfits := p.partitionCounts(counts)
 	for _, m := range misfits {
 		faults = append(faults, Refuse("topic %s: %s; %s", m.Topic, m.Problem, m.Remedy))
 	}

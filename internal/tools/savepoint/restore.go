@@ -131,7 +131,7 @@ func (x *restore) deleteTopics(ctx context.Context) error {
 
 func (x *restore) createTopics(ctx context.Context) (err error) {
 	config := x.Client.Config
-	config.IsReadOnly = false
+	config.IsReadOnly, config.Kept = false, x.kept
 	if x.to, err = cluster.Open(ctx, config); err != nil {
 		return err
 	}
