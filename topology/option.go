@@ -263,7 +263,8 @@ type groupOption struct {
 func (groupOption) use_Partitions_Shared_or_HotKeys_here() {}
 
 // Partitions sets the number of partitions of a repartition topic. By default it follows the
-// sources. The option has no effect if no repartition topic is needed.
+// sources at the first start, and stays when they grow: see docs/rescaling.md. The option has no
+// effect if no repartition topic is needed.
 func Partitions(n int) GroupOption { return groupOption{partitions: n} }
 
 // Shared lets all aggregations of one grouping use the same repartition topic, called name. The

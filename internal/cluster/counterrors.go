@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -28,7 +29,11 @@ func (c *Cluster) GrowthError(topic string, now int32) *changelog.TopicError {
 			needsMoreTasks := max(now, g.was+1) > c.Topics.Tasks(s)
 			if !in.IsInternal() && in.Name == topic && s.Stateful() && needsMoreTasks {
 				g.sub, g.in = s, in
-				return &changelog.TopicError{Topic: topic, Problem: g.problem(), Remedy: g.remedy(c.Application)}
+				remedy := "run `plan`, which checks all inputs and prints the next step (docs/rescaling.md)"
+				if now > 0 && len(g.topics()) == 1 { // else the remedy depends on counts that are not known here
+					remedy = g.remedy(c.Application, g.isTable())
+				}
+				return &changelog.TopicError{Topic: topic, Problem: g.problem(), Remedy: remedy}
 			}
 		}
 	}
@@ -40,9 +45,10 @@ func (c *Cluster) growthErrors(grown []grownInput) error {
 	var all []error
 	first := make(map[string]*changelog.TopicError)
 	for _, g := range grown {
-		e := &changelog.TopicError{Topic: g.in.Name, Problem: g.problem(), Remedy: g.remedy(c.Application)}
+		hasTable := slices.ContainsFunc(grown, func(x grownInput) bool { return x.sub == g.sub && x.isTable() })
+		e := &changelog.TopicError{Topic: g.in.Name, Problem: g.problem(), Remedy: g.remedy(c.Application, hasTable)}
 		if same := first[e.Problem+e.Remedy]; same != nil {
-			same.Problem += "; likewise " + e.Topic
+			same.Problem += ", and the same holds for " + e.Topic
 			continue
 		}
 		first[e.Problem+e.Remedy] = e
@@ -62,36 +68,51 @@ func (g grownInput) change() string {
 }
 
 func (g grownInput) problem() string {
-	return fmt.Sprintf("%s, but the state that its keys need has %d", g.change(), g.was)
+	return fmt.Sprintf("%s, but the state downstream has %d", g.change(), g.was)
 }
 
-// remedy returns the cheapest way to resume that loses nothing.
-func (g grownInput) remedy(app string) string {
-	var placing graph.Placing
-	if g.in.Node.Placing != nil {
-		placing = g.in.Node.Placing(app)
-	}
-	isTable := slices.ContainsFunc(g.sub.Nodes, func(n *graph.Node) bool {
+func (g grownInput) isTable() bool {
+	return slices.ContainsFunc(g.sub.Nodes, func(n *graph.Node) bool {
 		return n.NeedsWholeTopic && slices.Contains(n.Parents, g.in.Node)
 	})
-	// In a repartition topic such keys get another schema id, and so another partition.
-	hasSchema := slices.Contains([]string{"avro", "protobuf", "json schema"}, serde.Name(placing.Key))
-	switch {
-	case g.isNew && (isTable || hasSchema):
-		return fmt.Sprintf("add .Repartitioned(topology.Partitions(%d)) to its Topic (docs/keys.md)", g.was)
-	case isTable || hasSchema:
-		return g.savepointRemedy()
-	case g.in.HasPartitioner || placing.Hash != graph.Java:
-		return fmt.Sprintf("add RepartitionBy with the producers' partitioner and topology.Partitions(%d) after its "+
-			"source, and deploy (docs/rescaling.md#a-stream)", g.was)
-	}
-	return fmt.Sprintf("add Repartition with topology.Partitions(%d) after its source, and deploy "+
-		"(docs/rescaling.md#a-stream)", g.was)
 }
 
-func (g grownInput) savepointRemedy() string {
-	multiple := (max(g.now-1, g.was)/g.was + 1) * g.was
-	return fmt.Sprintf("move the state to %d partitions with a savepoint (docs/rescaling.md#a-table)", multiple)
+// topics returns all topics of the user that the sub-topology reads.
+func (g grownInput) topics() (names []string) {
+	for _, in := range g.sub.Inputs {
+		if !in.IsInternal() {
+			names = append(names, in.Name)
+		}
+	}
+	return names
+}
+
+// remedy returns the cheapest way to resume that loses nothing. hasTable is set if a table of the
+// sub-topology is among the inputs that do not fit.
+func (g grownInput) remedy(app string, hasTable bool) string {
+	const forStream, forTable = " (docs/rescaling.md#a-stream)", " (docs/rescaling.md#a-table)"
+	placing := g.in.Node.Placing(app)
+	isForeign := g.in.HasPartitioner || placing.Hash != graph.Java
+	// In a repartition topic such keys get another schema id, and so another partition.
+	hasSchema := slices.Contains([]string{"avro", "protobuf", "json schema"}, serde.Name(placing.Key))
+	isPlainStream := !hasTable && !hasSchema
+	onlyLooksUp := !hasTable && len(g.in.Stores) == 0
+	multiple := (g.now + g.was - 1) / g.was * g.was
+	switch {
+	case isPlainStream && !isForeign:
+		return fmt.Sprintf("add Repartition with topology.Partitions(%d) after the source, and deploy", g.was) + forStream
+	case onlyLooksUp || g.isNew && !isPlainStream:
+		return fmt.Sprintf("add .Repartitioned(topology.Partitions(%d)) to the Topic, and deploy", g.was) + forStream
+	case isPlainStream:
+		return fmt.Sprintf("add RepartitionBy with the producers' partitioner and topology.Partitions(%d) after the "+
+			"source, and deploy", g.was) + forStream
+	case multiple == g.now && !isChangelog(g.sub, g.in):
+		return "run `savepoint catch-up`, and move the state with a savepoint" + forTable
+	case isForeign || hasSchema:
+		return fmt.Sprintf("move the state to %d partitions with a savepoint", multiple) + forTable
+	}
+	return fmt.Sprintf("create a savepoint, and restore it with .Repartitioned(topology.Partitions(%d)) on the Topic "+
+		"of %s", multiple, strings.Join(g.topics(), " and ")) + forTable
 }
 
 // repartitionError refuses a deploy that gives a repartition topic another count than its state.

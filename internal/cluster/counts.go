@@ -125,11 +125,13 @@ func (p *pastCounts) check(counts map[string]int32, hasKept bool) error {
 				was = read
 			}
 			hasOtherTasks := was > 0 && now != was && now == s.Tasks(p.c.Application, counts)
-			switch has := p.internal[topic].Partitions; {
+			// A topic whose own count was changed says nothing about where the rows are.
+			isIntact := p.internal[topic].Partitions == 0 || read == was
+			switch {
 			case !hasOtherTasks:
 			case !in.IsInternal() && now > was:
 				grown = append(grown, grownInput{sub: s, in: in, was: was, now: now, isNew: read == 0 || read > was})
-			case in.Repartition && in.Follows == nil && (has == 0 || has == was):
+			case in.Repartition && in.Follows == nil && isIntact:
 				others = append(others, repartitionError(topic, was, now))
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -198,7 +199,7 @@ func TestOtherCountsOfARepartitionTopicAreRefused(t *testing.T) {
 	inWorld(t, 4, func(w *world) {
 		w.Create(topic, 1)
 		w.ends(w.start("app", regrouped), "--delete --topic "+topic)
-		_, err := w.Admin.DeleteTopic(t.Context(), topic)
+		_, err := w.Admin.DeleteTopic(w.T.Context(), topic)
 		w.OK(err)
 		r := w.start("app", regrouped).Ready()
 		w.rounds(1)
@@ -210,7 +211,9 @@ func TestOtherCountsOfARepartitionTopicAreRefused(t *testing.T) {
 
 func TestStateWidensWithoutAStop(t *testing.T) {
 	with := func(partitions int) job {
-		return func(b *topology.Builder) { countWindows(b.Stream(in).Repartition("keys", topology.Partitions(partitions))) }
+		return func(b *topology.Builder) {
+			countWindows(b.Stream(in).Repartition("keys", topology.Partitions(partitions)))
+		}
 	}
 	inBothModes(t, "windows", 4, func(w *world) {
 		w.start("app", with(4)).Ready()
@@ -224,5 +227,53 @@ func TestStateWidensWithoutAStop(t *testing.T) {
 		w.rounds(4)
 		w.expect(2, 2, 2, 2)
 		w.hasPartitions("app-dualrun-wide-windows-changelog", 8)
+	})
+}
+
+func TestOneBrokerIsEnoughToConfirmTheGrowth(t *testing.T) {
+	declare := func(b *topology.Builder) { countWindows(b.Stream(in).Repartition("keys")) }
+	inWorld(t, 4, func(w *world) {
+		r := w.start("app", declare).Ready()
+		w.rounds(3)
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: new("in")}}
+		stale, err := req.RequestWith(w.T.Context(), w.Client)
+		w.OK(err)
+		w.grow(8, "in")
+		var hasLearned atomic.Bool
+		w.Fake.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			topics := r.(*kmsg.MetadataRequest).Topics
+			asksForInput := len(topics) == 1 && topics[0].Topic != nil && *topics[0].Topic == "in"
+			return stale, nil, asksForInput && w.Fake.CurrentNode() == 1 && !hasLearned.Load()
+		})
+		w.SendN(4, func(p int) *kgo.Record { // these alone would close all windows
+			return &kgo.Record{Topic: "in", Partition: int32(p), Key: fmt.Append(nil, "other", p), Value: []byte{},
+				Timestamp: w.now.Add(10 * time.Minute)}
+		})
+		w.ends(r, "from 4 to 8")
+		hasLearned.Store(true)
+		w.expect(2)
+	}, kfake.NumBrokers(2), kfake.Ports(9092, 9093))
+}
+
+func TestMatchOfAPatternStopsAtAMisplacedKey(t *testing.T) {
+	inWorld(t, 4, func(w *world) {
+		direct := func(b *topology.Builder) { count(b.StreamMatching(in, 4)) }
+		r := w.start("app", direct).Ready()
+		w.rounds(2)
+		w.grow(6, "in")
+		w.rounds(1)
+		w.ends(r, "from 4 to 6")
+		r = w.start("app", direct).Ready()
+		w.saysOnce(fmt.Sprint(r.App.Health().Notices), "give StreamMatching 6 partitions, and follow it by Repartition")
+		w.OK(r.Stop())
+		r = w.start("app", func(b *topology.Builder) { count(b.StreamMatching(in, 6).Repartition("keys", four)) }).Ready()
+		w.expect(1, 2, 3)
+		w.OK(r.Stop())
+		w.grow(7, "in")
+		w.rounds(1)
+		w.start("app", func(b *topology.Builder) { count(b.StreamMatching(in, 7).Repartition("keys")) }).Ready()
+		w.expect(1, 2, 3, 4)
 	})
 }

@@ -42,8 +42,8 @@ func count(s stream) { s.GroupByKey().Count("counts", few).To(out) }
 
 // countWindows sends a final count for each key and every two rounds.
 func countWindows(s stream) {
-	s.GroupByKey().Windowed(window.Tumbling(2 * time.Minute)).Count("windows").Final().ToStream().
-		SelectKey(func(k window.Key[string], _ int64) string { return k.Key }).To(out)
+	s.GroupByKey().Windowed(window.Tumbling(2 * time.Minute)).Count("windows").Final().
+		ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(out)
 }
 
 func ordered(declare job) job {

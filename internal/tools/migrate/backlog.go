@@ -69,9 +69,8 @@ func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in
 			case err != nil || rec.Key == nil && !in.Input.HasPartitioner: // it will fail, or has no state
 				return nil
 			case needsPlace(in) && old != r.Partition && (p != r.Partition || old != p%in.Was):
-				return savepoint.Refuse("the unread record %s@%d would miss its state with %d partitions, and with %d; declare "+
-					"the producer's partitioner with PartitionedAs, or copy the unread records by key to a new topic of this "+
-					"name", r, rec.Offset, in.Was, in.Partitions)
+				return savepoint.Refuse("the unread record %s@%d would miss its state with %d partitions, and with %d; "+
+					"another partitioner or partition count has placed it (docs/rescaling.md#a-table)", r, rec.Offset, in.Was, in.Partitions)
 			case p == r.Partition || r.Partition >= in.Was:
 				return nil
 			}
@@ -97,8 +96,8 @@ func (m *migration) checkInputs() error {
 			continue
 		}
 		if len(in.Input.Stores) > 0 && in.Partitions%in.Was != 0 {
-			faults = append(faults, savepoint.Refuse("%s had %d partitions and has %d; a new partition takes its clocks from "+
-				"one old partition, so it needs a multiple, such as %d", in.Topic, in.Was, in.Partitions,
+			faults = append(faults, savepoint.Refuse("%s had %d partitions and has %d; its state needs a multiple, "+
+				"such as %d (docs/rescaling.md#a-table)", in.Topic, in.Was, in.Partitions,
 				(in.Partitions/in.Was+1)*in.Was))
 			continue
 		}

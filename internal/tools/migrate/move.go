@@ -22,7 +22,9 @@ const everywhere = -1
 const placeRemedy = "say where its rows go with cli.PlaceByKey or cli.PlaceRows, or declare the partitioner of " +
 	"the input with PartitionedAs"
 
-func hasChanged(in *savepoint.Position) bool { return in.Was > 0 && in.Was != in.Partitions }
+func hasChanged(in *savepoint.Position) bool {
+	return in.Was > 0 && (in.Was != in.Partitions || in.IsRerouted)
+}
 
 // move sends the rows of a store to the partitions that their keys have now.
 func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
@@ -77,6 +79,9 @@ func (m *migration) placer(f *savepoint.Fill, store *text.Store) (*savepoint.Pos
 			return nil, nil, savepoint.Refuse("store %s has the inputs %s and %s, which are not co-partitioned; they need "+
 				"equal partition counts before and after", d.Name, in.Topic, other.Topic)
 		}
+	}
+	if i := slices.IndexFunc(inputs, func(x *savepoint.Position) bool { return x.IsRerouted && x.Was > 0 }); i >= 0 {
+		in = inputs[i] // the router of another input would not check the rows
 	}
 	router := m.router(in, d.Layout.Key, f.Topic)
 	switch given := m.funcOf(d.Name); {

@@ -63,7 +63,7 @@ func (r *router) route(key []byte, old int32) (int32, error) {
 }
 
 func (r *router) trivial(old int32) (int32, bool) {
-	return max(old, 0), r.in.Partitions == 1 || old >= 0 && r.in.Was == r.in.Partitions
+	return max(old, 0), r.in.Partitions == 1 || old >= 0 && r.in.Was == r.in.Partitions && !r.in.IsRerouted
 }
 
 func (r *router) hash(key []byte) int {

@@ -80,7 +80,7 @@ func (p *Plan) compareStore(f *Fill) error {
 			case c.Behind(part):
 				return Refuse("store %s lacks the records of %s/%d from offset %d on; %s", d.Name, x.Saved.Name, partition,
 					part.Left, sameBuild)
-			case !meta.SameFormat(part.Format, meta.FormatHash(format)):
+			case !meta.SameFormat(part.Format, meta.FormatHash(format)) && !p.isOnlyRerouted(f, part.Format):
 				return Refuse("store %s has another format: %s; %s", d.Name, meta.FormatDiff("", part.Format, format), remedy)
 			default:
 				isListed = true

@@ -11,7 +11,7 @@ func (p *Plan) partitionCounts(users map[string]int32) (map[string]int32, []grap
 	p.kept = make(map[string]int32)
 	for _, sub := range g.Subs {
 		for _, in := range sub.Inputs {
-			_, was := p.Savepoint.Source(sub, in)
+			_, was := p.source(sub, in)
 			topic := in.Full(p.Application)
 			switch {
 			case !in.Repartition || was == 0:

@@ -125,15 +125,20 @@ func (p *Plan) findTopics(context.Context) error {
 		for _, in := range sub.Inputs {
 			x := &Position{Topic: in.Full(app), Partitions: counts[in.Full(app)], Sub: sub, Input: in,
 				lacksRows: !slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return s.Log(d) != nil })}
-			x.Saved, x.Was = s.Source(sub, in)
+			x.Saved, x.Was = p.source(sub, in)
+			x.IsRerouted = in.Repartition && p.isRerouted(sub)
 			for old, now := range p.o.Renamed {
 				if now == x.Topic {
 					x.Saved, x.Was = s.Source(sub, &graph.Input{Topic: graph.Topic{Name: old}})
 				}
 			}
 			if p.Positions = append(p.Positions, x); in.IsInternal() {
-				p.Fills = append(p.Fills, &Fill{Topic: x.Topic, Was: x.Was, Partitions: x.Partitions, Saved: x.Saved, Sub: sub,
-					Input: x, Rows: s.Unread(x.Saved, in)})
+				unread := x.Saved
+				if x.IsRerouted { // the records of a former input stay there
+					unread, _ = s.Source(sub, in)
+				}
+				p.Fills = append(p.Fills, &Fill{Topic: x.Topic, Was: x.Was, Partitions: x.Partitions, Saved: unread, Sub: sub,
+					Input: x, Rows: s.Unread(unread, in)})
 			}
 		}
 		for _, d := range sub.Stores {
@@ -174,7 +179,7 @@ func (p *Plan) withoutMarks(f *Fill) Rows {
 	none, s := []byte{0}, p.Savepoint
 	committed := make([][]meta.Committed, f.Was)
 	for partition := range f.Was {
-		committed[partition] = s.Committed(f.Sub, partition)
+		committed[partition] = p.committed(f.Sub, partition)
 	}
 	return f.Rows.Through(func(partition int32, r *engine.Record, emit Emit) error {
 		if input, n := binary.Uvarint(r.Value); s.AtLeastOnce && n > 0 && input-1 < uint64(len(f.Sub.Inputs)) {
@@ -275,7 +280,8 @@ func (p *Plan) migrate(ctx context.Context) error {
 		return p.o.Migrate(ctx, p)
 	}
 	for _, f := range p.Fills {
-		if f.Saved != nil && (f.Was != f.Partitions || f.Saved.Role == Input && !f.isUsers) {
+		mayMove := f.Was != f.Partitions || f.Sub != nil && p.isRerouted(f.Sub)
+		if f.Saved != nil && (mayMove || f.Saved.Role == Input && !f.isUsers) {
 			return Refuse("the rows of %s must move to other partitions or topics; use `savepoint restore`", f.Saved.Name)
 		}
 	}

@@ -67,6 +67,8 @@ type Position struct {
 	Saved *Topic       `json:"-"` // may be nil
 	Sub   *graph.Sub   `json:"-"`
 	Input *graph.Input `json:"-"`
+	// IsRerouted is set if keys may get other partitions than before. Migrate must check each row.
+	IsRerouted bool `json:"-"`
 
 	lacksRows bool // of its sub-topology; so a saved partition without an offset needs no clocks
 }

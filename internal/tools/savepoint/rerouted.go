@@ -1,0 +1,62 @@
+package savepoint
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// If an input grows from 4 to 6 partitions under traffic, its unread records fit neither 4 nor any
+// multiple. Only a repartition topic takes them to their state. A start must refuse a new
+// Topic.Repartitioned, which may send keys away from their rows. A restore reads every row, so it
+// can prove that this does not happen.
+
+// formerInput returns the saved topic that a sub-topology has read directly, and now reads through
+// in, with the partition count of its state. It returns nil for all other inputs.
+func (p *Plan) formerInput(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
+	if own, _ := p.Savepoint.Source(sub, in); own != nil || !in.Repartition {
+		return nil, 0
+	}
+	for _, out := range p.Client.Graph.Outputs() {
+		if serdes := out.Node.Serdes; out.Topic == in.Topic && serdes != nil && serdes.Origin != "" {
+			return p.Savepoint.Source(sub, &graph.Input{Topic: graph.Topic{Name: serdes.Origin}})
+		}
+	}
+	return nil, 0
+}
+
+// isRerouted reports whether the build has added Repartitioned between a grown input and state.
+func (p *Plan) isRerouted(sub *graph.Sub) bool {
+	return sub.Stateful() && slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool {
+		former, was := p.formerInput(sub, in)
+		return was > 0 && p.Client.Topics.Count(former.Name) > was
+	})
+}
+
+// source is Manifest.Source, but a rerouted input has the count and clocks of its former input.
+func (p *Plan) source(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
+	if former, was := p.formerInput(sub, in); was > 0 && p.isRerouted(sub) {
+		return former, was
+	}
+	return p.Savepoint.Source(sub, in)
+}
+
+// committed returns the saved offsets of a task, by input.
+func (p *Plan) committed(sub *graph.Sub, partition int32) []meta.Committed {
+	all := p.Savepoint.Committed(sub, partition)
+	for _, x := range p.Positions {
+		if x.Sub == sub && x.IsRerouted {
+			all[slices.Index(sub.Inputs, x.Input)] = x.Committed(partition)
+		}
+	}
+	return all
+}
+
+// isOnlyRerouted reports whether Repartitioned is all that has changed the saved format of a store.
+func (p *Plan) isOnlyRerouted(f *Fill, saved uint64) bool {
+	before := *f.Reader
+	before.Placement = ""
+	return slices.ContainsFunc(p.Feeders(f), func(x *Position) bool { return x.IsRerouted }) &&
+		meta.SameFormat(saved, meta.FormatHash(meta.StoreFormat(&before)))
+}
