@@ -259,7 +259,7 @@ func TestOneBrokerIsEnoughToConfirmTheGrowth(t *testing.T) {
 
 func TestMatchOfAPatternStopsAtAMisplacedKey(t *testing.T) {
 	inWorld(t, 4, func(w *world) {
-		direct := func(b *topology.Builder) { count(b.StreamMatching(in, 4)) }
+		direct := func(b *topology.Builder) { count(b.StreamMatching(in, "in", 4)) }
 		r := w.start("app", direct).Ready()
 		w.rounds(2)
 		w.grow(6, "in")
@@ -268,12 +268,16 @@ func TestMatchOfAPatternStopsAtAMisplacedKey(t *testing.T) {
 		r = w.start("app", direct).Ready()
 		w.saysOnce(fmt.Sprint(r.App.Health().Notices), "give StreamMatching 6 partitions, and follow it by Repartition")
 		w.OK(r.Stop())
-		r = w.start("app", func(b *topology.Builder) { count(b.StreamMatching(in, 6).Repartition("keys", four)) }).Ready()
+		r = w.start("app", func(b *topology.Builder) {
+			count(b.StreamMatching(in, "in", 6).Repartition("keys", four))
+		}).Ready()
 		w.expect(1, 2, 3)
 		w.OK(r.Stop())
 		w.grow(7, "in")
 		w.rounds(1)
-		w.start("app", func(b *topology.Builder) { count(b.StreamMatching(in, 7).Repartition("keys")) }).Ready()
+		w.start("app", func(b *topology.Builder) {
+			count(b.StreamMatching(in, "in", 7).Repartition("keys"))
+		}).Ready()
 		w.expect(1, 2, 3, 4)
 	})
 }

@@ -70,7 +70,8 @@ func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in
 				return nil
 			case needsPlace(in) && old != r.Partition && (p != r.Partition || old != p%in.Was):
 				return savepoint.Refuse("the unread record %s@%d would miss its state with %d partitions, and with %d; "+
-					"another partitioner or partition count has placed it (docs/rescaling.md#a-table)", r, rec.Offset, in.Was, in.Partitions)
+					"another partitioner or partition count has placed it (docs/rescaling.md#a-table)",
+					r, rec.Offset, in.Was, in.Partitions)
 			case p == r.Partition || r.Partition >= in.Was:
 				return nil
 			}
