@@ -78,7 +78,7 @@ func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Expla
 		j.isRowByRow = true
 		x.job, x.target = j, j.allTargets()[slices.Index(j.catalog.Stores(), s)]
 		if s.Decl.Layout.IsInternal || len(x.target.upstream) == 0 {
-			return misuse("%s is a global table, or an operator's own; explain a store downstream", x.target.name)
+			return misuse("%s is a global table, or an internal store; explain a store downstream", x.target.name)
 		}
 		if s.Element != nil {
 			return misuse("%s has many rows for each key; explain a store downstream, or use `state get`", x.target.name)
