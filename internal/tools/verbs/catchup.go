@@ -32,8 +32,8 @@ func catchUpCommand(e *Env) *cobra.Command {
 						table.Row(b.Topic, b.Partition, b.Records, b.First, b.Last)
 					}
 					table.End()
-					e.Out.Say("Run an instance of %s here with the old partition counts, until the records that were placed by "+
-						"them and those of the repartition topics are processed.", c.Application)
+					e.Out.Say("Run an instance of %s here with the old partition counts, to drain the repartition topics "+
+						"and the input that was written before the change.", c.Application)
 				}, func() error { return e.catchUp(ctx, t, c, plan) })
 			}))
 		},
