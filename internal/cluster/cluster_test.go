@@ -273,7 +273,7 @@ func TestMovedOffsetsAreFound(t *testing.T) {
 		if err != nil || errors.Is(fault, upgrade.ErrMovedOffsets) != want {
 			t.Errorf("moved: %v, %v; want %v", fault, err, want)
 		}
-		if want && !strings.Contains(fault.Error(), `store "counts" has state`) {
+		if want && !strings.Contains(fault.Error(), `there is state in store "counts"`) {
 			t.Errorf("the error does not name the store: %v", fault)
 		}
 	}
