@@ -138,6 +138,7 @@ func (a *App) run(ctx context.Context) (err error) {
 		serve.Route{Pattern: "/stores/", Handler: a.queries.Handler()},
 		serve.Route{Pattern: "/livez", Handler: a.Live(), Open: true},
 		serve.Route{Pattern: "/readyz", Handler: a.Ready(), Open: true},
+		serve.Route{Pattern: "/activez", Handler: a.Active(), Open: true, Added: true},
 		serve.Route{Pattern: "/startupz", Handler: a.Started(), Open: true})...)
 	if err != nil {
 		return fmt.Errorf("kolk: start the HTTP server: %w", err)

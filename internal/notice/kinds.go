@@ -188,6 +188,11 @@ var (
 	// Subject: `state from orders: <gap>`
 	// See: recovery.md
 	AcceptedGap = define("accepted-gap", Warning)
+	// A table may keep deleted rows, because its task was behind for longer than the input keeps
+	// tombstones. The notice stays for seven days.
+	// Subject: `deletes of plans/3`
+	// See: sources.md#missed-tombstones
+	MissedDeletes = define("missed-deletes", Info)
 	// An aggregation of a grouped table uses the TTL of the rows, which is longer than its own.
 	// Subject: `TTL of store totals`
 	// See: rankings.md#a-grouped-table-with-a-ttl

@@ -139,6 +139,10 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		last := p.Records[len(p.Records)-1]
 		r.task.epochs[r.input], r.task.activeAt = last.LeaderEpoch, w.clock.uptime()
 		r.task.keys.inputs[r.input].Read(recs)
+		if x := r.task.tombstones[r.input]; x != nil {
+			x.fetched(r.task.Position(r.input), p.Records, w.clock.wall())
+			r.task.checkTombstones(x)
+		}
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs

@@ -105,6 +105,7 @@ func (o *opener) open() error {
 	if err := o.acceptGaps(); err != nil {
 		return err
 	}
+	o.watchTombstones()
 	if err := o.reportTimes(); err != nil {
 		return err
 	}

@@ -70,6 +70,8 @@ type Task struct {
 
 	lastCommits []lastCommit // in the order of inputs
 
+	tombstones []*tombstoneWatch // by input; nil for one that fills no table
+
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
 	retryAt    time.Time
 	retryAfter time.Duration
@@ -365,6 +367,7 @@ func (t *Task) report() report.Task {
 	t.reportWaits(&r, time.Now())
 	t.reportHeld(&r, time.Now())
 	t.reportDelayed(&r, time.Now())
+	r.Notices = append(r.Notices, t.reportTombstones()...)
 	if invariants.Enabled && !t.Unfinished() {
 		r.Clocks, _ = t.ClockTable() // the next record finds the task failed
 	}

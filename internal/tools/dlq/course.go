@@ -193,6 +193,7 @@ func (f *forecast) place(l *Letter, isBeforeReset, byKey bool) (isRisky bool) {
 		for n := l.partition + 1; n < in.partitions; n++ {
 			if wasAt(n) {
 				warn("may miss the state of its key if %s has grown; then give --by-key", l.topic)
+				l.needsByKey = true
 				return true
 			}
 		}

@@ -40,6 +40,10 @@ type Listing struct {
 	Warnings map[string]int `json:"warnings"`        // of the selected letters
 	States   map[string]int `json:"states"`          // also of the letters that are left out for their state
 	Spared   int            `json:"spared,omitzero"` // see Options.IsDismissal
+	// Risks has the warnings of the risky letters that are not selected.
+	Risks map[string]int `json:"risks,omitempty"`
+	// NeedsByKey is set if a risky letter, selected or not, may need Options.ByKey.
+	NeedsByKey bool `json:"-"`
 
 	scanner *scanner
 }
@@ -59,12 +63,15 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 		return nil, err
 	}
 	out := &Listing{Letters: []Letter{}, Sources: map[string]int{}, Warnings: map[string]int{}, States: map[string]int{},
-		scanner: s}
+		Risks: map[string]int{}, scanner: s}
 	missing := setOf(slices.Concat(o.IDs, o.Except))
 	s.passed = func(id string) { delete(missing, id) }
 	err = s.scan(ctx, entries, func(l *Letter) error {
 		if o.spares(l) {
 			out.Spared++
+		}
+		if l.State == Risky {
+			out.noteRisks(l, o.selects(l))
 		}
 		if out.States[l.State]++; !o.selects(l) {
 			return nil
@@ -83,6 +90,16 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 			c.DeadLetters, slices.Sorted(maps.Keys(missing)))
 	}
 	return out, err
+}
+
+func (x *Listing) noteRisks(l *Letter, isSelected bool) {
+	x.NeedsByKey = x.NeedsByKey || l.needsByKey
+	if isSelected {
+		return
+	}
+	for _, w := range l.Warnings {
+		x.Risks[w]++
+	}
 }
 
 func (o *Options) selects(l *Letter) bool {

@@ -28,6 +28,7 @@ import (
 
 // CompareOptions are the options of Compare.
 type CompareOptions struct {
+	StoreOptions
 	// Streams are tables of which every record counts, and not only the last one of each key.
 	Streams []string
 	// Tables names the outputs to compare by the last value of each key.
@@ -55,6 +56,11 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	if err := r.catchUp(ctx, both); err != nil {
 		return nil, err
 	}
+	stores, err := r.openStores(ctx, o)
+	defer stores.close()
+	if err != nil {
+		return nil, err
+	}
 	dir, err := os.MkdirTemp("", "kolk-dualrun-")
 	if err != nil {
 		return nil, fmt.Errorf("create a directory for sorting: %w; set TMPDIR to one that can be written", err)
@@ -67,7 +73,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	if err == nil {
 		err = r.skipEarlierRun(ctx, outputs)
 	}
-	if err != nil || len(outputs) == 0 {
+	if err != nil || len(outputs)+len(stores.all) == 0 {
 		return nil, err
 	}
 	read := func(ctx context.Context, end cluster.Bound) error {
@@ -79,7 +85,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 		return nil
 	}
 	for range 3 {
-		if err := read(ctx, cluster.Stable); err != nil {
+		if err := errors.Join(read(ctx, cluster.Stable), stores.read(ctx, cluster.Stable)); err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +97,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 		if at.Own, err = r.New.Offsets(ctx, false); err == nil {
 			at.Theirs, err = r.Old.Offsets(ctx, false)
 		}
-		return errors.Join(err, read(ctx, cluster.Written), c.check(ctx))
+		return errors.Join(err, read(ctx, cluster.Written), stores.readAt(ctx, c), c.check(ctx))
 	}); err != nil {
 		return nil, err
 	}
@@ -112,13 +118,20 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 		}
 		reports = append(reports, x.report)
 	}
+	ofStores, err := stores.compare(ctx)
+	doubtEmpty(reports, "neither version has written a result since the start; wait for input")
+	doubtEmpty(ofStores, "no store has a row in either version; wait for input")
+	return slices.Concat(reports, r.onlyOld(ctx, acks, names), ofStores), err
+}
+
+// doubtEmpty keeps a comparison of nothing from counting as equal.
+func doubtEmpty(reports []diff.Report, why string) {
 	hasRows := slices.ContainsFunc(reports, func(r diff.Report) bool { return r.Equal > 0 })
 	if !hasRows && diff.Overall(reports) == diff.Equal {
 		for i := range reports {
-			reports[i].Doubt("neither version has written a result since the start; wait for input")
+			reports[i].Doubt("%s", why)
 		}
 	}
-	return append(reports, r.onlyOld(ctx, acks, names)...), nil
 }
 
 // leeway returns a function that recomputes some outputs at its first call, or their last values.
@@ -137,7 +150,7 @@ func (r *Run) leeway(ctx context.Context, o CompareOptions, at reconcile.Cut, na
 // oldestGap returns the gap before an output that begins first. Its time is engine.Never if there
 // is none. Where the new graph does not tell, a gap concerns all outputs.
 func (r *Run) oldestGap(open gaps, topic string) gap {
-	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads|graph.SharedStores, r.config.Graph.Subs...)
+	flow := wholeFlow(r.config.Graph)
 	writes := func(n *graph.Node) bool { return flow.Output[n] != nil && flow.Output[n].Name == topic }
 	first := gap{oldest: engine.Never}
 	for _, g := range open.all {

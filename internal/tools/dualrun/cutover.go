@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
 // Cutover moves the real outputs from one version to the other:
@@ -37,9 +38,16 @@ type Cutover struct {
 	// Unchecked lists the stores of 0.3.0 that 0.4.0 could not compare, if that release has decided
 	// the cut-over.
 	Unchecked []string `json:"unchecked,omitempty"`
+	Notes     []string `json:"notes,omitempty"`
+	// Compare chooses the stores that must be equal at the cut, and Stores has the result.
+	Compare CompareOptions `json:"-"`
+	Stores  []diff.Report  `json:"stores,omitempty"`
+	// Cleanup is the command that deletes the internal topics of From.
+	Cleanup string `json:"cleanup,omitempty"`
 
 	r        *Run
 	from, to *Version
+	stores   *storeSet
 	verb     string   // that completes it after an interruption
 	between  []string // for Role.Between, if no instance of the giver tells
 	// atRest, unless it is nil, may refuse a handover without a cut once the giver has stopped.
@@ -224,9 +232,18 @@ func (p *Cutover) attempt(ctx context.Context) error {
 	if err := p.begin(ctx); err != nil {
 		return err
 	}
+	stores, err := p.r.openStores(ctx, p.Compare)
+	defer stores.close()
+	if err != nil {
+		return err
+	}
+	p.stores = stores
 	for tries := 1; ; tries++ {
 		both := pair{p.from, p.to}
 		err := p.r.catchUp(ctx, both)
+		if err == nil {
+			err = stores.readAhead(ctx)
+		}
 		if err == nil {
 			err = p.r.atCut(ctx, both, p.hand)
 		}
@@ -274,6 +291,9 @@ func (v *Version) fence(ctx context.Context) error {
 func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	if c != nil {
 		if err := c.closeGaps(ctx); err != nil {
+			return err
+		}
+		if err := p.checkStores(ctx, c); err != nil {
 			return err
 		}
 		if _, _, err := p.stop(ctx, p.to); err != nil {

@@ -104,16 +104,17 @@ func (e *Env) showLetters(x *dlq.Listing) {
 }
 
 var letterStates = map[string]string{
-	dlq.Waiting:     "`dlq replay` sends them",
-	dlq.Risky:       "a replay can make right results wrong; to send them, add --state risky",
-	dlq.Dropped:     "a replay would be dropped now, and `dlq list` says why; --state dropped sends them anyway",
-	dlq.Dismissed:   "they are never sent",
-	dlq.Unnamed:     "they name no application; if no other one uses the topic, replay with --state unnamed",
-	dlq.BeforeReset: "their records are read again since the reset",
-	dlq.Replayed:    "they are not sent again",
-	dlq.Twin:        "another letter has the same input record",
-	dlq.NoSource:    "they belong to no topic that is read now, so they cannot be replayed",
-	dlq.Foreign:     "they belong to other applications",
+	dlq.Waiting:   "`dlq replay` sends them",
+	dlq.Risky:     "a replay can make right results wrong; to send them, add --state risky",
+	dlq.Dropped:   "a replay would be dropped now, and `dlq list` says why; --state dropped sends them anyway",
+	dlq.Dismissed: "they are never sent",
+	dlq.Unnamed:   "they name no application; if no other one uses the topic, replay with --state unnamed",
+	dlq.BeforeReset: "their records are read again, unless a restore or --from has skipped them; " +
+		"then replay with --state before-reset",
+	dlq.Replayed: "they are not sent again",
+	dlq.Twin:     "another letter has the same input record",
+	dlq.NoSource: "they belong to no topic that is read now, so they cannot be replayed",
+	dlq.Foreign:  "they belong to other applications",
 }
 
 // showLetterCounts gives no advice for the states in plain.
@@ -127,9 +128,24 @@ func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
 	for _, state := range dlq.States {
 		if n := x.States[state]; n > 0 && slices.Contains(plain, state) {
 			e.Out.Say("%d %s", n, state)
+		} else if n > 0 && state == dlq.Risky {
+			e.showRisks(x)
 		} else if n > 0 {
 			e.Out.Say("%d %s: %s", n, state, letterStates[state])
 		}
+	}
+}
+
+// showRisks says why letters are held back. For a letter of a grown topic, --state risky alone
+// would split the state of its key.
+func (e *Env) showRisks(x *dlq.Listing) {
+	advice := letterStates[dlq.Risky]
+	if x.NeedsByKey {
+		advice = "a replay can split the state of a key; if the topic has grown, replay with --by-key"
+	}
+	e.Out.Say("%d %s: %s", x.States[dlq.Risky], dlq.Risky, advice)
+	for _, warning := range slices.Sorted(maps.Keys(x.Risks)) {
+		e.Out.Say("  %d of them: %s", x.Risks[warning], warning)
 	}
 }
 

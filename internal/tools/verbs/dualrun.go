@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dualrun"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
+	"github.com/kolkstreams/kolk/internal/tools/output"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -224,6 +225,7 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Streams, "stream", nil, "compare every update in this `topic` of a table, and not the last")
 	tableFlag(cmd, &o.Tables)
+	storeFlags(cmd, &o.StoreOptions, "also compare the stores that can be queried")
 	f.Int64Var(&most, "max-records", 10_000_000,
 		"if results differ, recompute at most this `number` of input records to see whether timing is the cause")
 	showFlag(cmd, &o.Show, 20, "differences of each output")
@@ -233,15 +235,24 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 
 func cutoverCommand(e *Env) *cobra.Command {
 	var back, resend bool
+	var o dualrun.CompareOptions
 	cmd := e.dualrunVerb("cutover", "Let the new version write the real outputs, or the old one again", true,
-		func(ctx context.Context, _ *Target, r *dualrun.Run) error {
+		func(ctx context.Context, t *Target, r *dualrun.Run) error {
 			if resend && !back {
 				return exit(Usage, "--resend is a way back; give --back too")
 			}
+			if resend && o.HasStores() {
+				return exit(Usage, "with --resend the versions are at different offsets, so their stores cannot be compared; "+
+					"leave out --resend")
+			}
 			p, err := r.PlanCutover(ctx, back, resend)
+			if err == nil {
+				err = planStores(t, r, p, o)
+			}
 			if err != nil {
 				return err
 			}
+			p.Cleanup = e.cleanupCommand(p.From)
 			return e.Apply(p, func() {
 				switch {
 				case p.IsDecided:
@@ -253,8 +264,11 @@ func cutoverCommand(e *Env) *cobra.Command {
 						p.To, p.From)
 				}
 				if !p.IsDecided && !back {
-					e.Out.Say("A cut-over does not compare the results, and goes on if they differ. " +
+					e.Out.Say("A cut-over does not compare the output topics, and goes on if they differ. " +
 						"`dualrun compare` checks them.")
+				}
+				for _, note := range p.Notes {
+					e.Out.Say("%s", note)
 				}
 				for _, c := range p.Undone {
 					e.Out.Say("%s may lack the %s in store %q of %s. Repeat it there.", p.To, c.Op, c.Store,
@@ -264,18 +278,26 @@ func cutoverCommand(e *Env) *cobra.Command {
 				if !p.IsDecided && !resend {
 					e.Out.Note("Waiting up to %v for both versions to catch up.", r.Wait)
 				}
-				if err := p.Execute(ctx); err != nil {
+				err := p.Execute(ctx)
+				if e.Out.Format == output.Text {
+					showReports(&e.Out, p.Stores)
+				}
+				if err != nil {
 					return err
 				}
 				if e.Out.Say("%s writes the real outputs.", p.To); p.PausedSeconds > 0 {
 					e.Out.Say("The application paused for %.2f s.", p.PausedSeconds)
 				}
 				sayUnchecked(e, p, back)
+				e.Out.Say("Once you will not return to %s, stop it and delete its internal topics: %s", p.From, p.Cleanup)
 				return nil
 			})
 		})
 	cmd.Flags().BoolVar(&back, "back", false, "go back to the old version, without repeating a result")
 	cmd.Flags().BoolVar(&resend, "resend", false, "with --back: repeat the results since the cut-over")
+	storeFlags(cmd, &o.StoreOptions, "refuse unless the stores that can be queried are equal in both versions")
+	showFlag(cmd, &o.Show, 20, "differences of each store")
+	toleranceFlag(cmd, &o.Tolerance)
 	return e.writes(cmd)
 }
 

@@ -36,6 +36,7 @@ func resetCommand(e *Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				noteAnswersOfReset(cmd.Context(), c, p)
 				return e.Apply(p, func() { e.showReset(t, c, p) }, func() error {
 					err := p.Execute(cmd.Context())
 					if err == nil && !p.IsEmpty() {

@@ -46,6 +46,7 @@ func restoreCommand(e *Env) *cobra.Command {
 				}
 				plan.Notes = append(plan.Notes, notes...)
 				noteLetters(ctx, plan)
+				noteAnswersOfRestore(plan)
 				defer retire.close()
 				if err := retire.plan(ctx, t, plan); err != nil {
 					return err

@@ -1,0 +1,45 @@
+package answers
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func TestReplayAfterGrowthAdvisesByKey(t *testing.T) {
+	var isFixed atomic.Bool
+	sums := func(b *topology.Builder) table {
+		return b.Stream(in).Filter(func(_, v string) bool {
+			if v == "1" && !isFixed.Load() {
+				panic("too small")
+			}
+			return true
+		}).GroupByKey().Reduce("sums", many, sum).Store()
+	}
+	inWorld(t, map[string]int32{"in": 1, "letters": 1}, sums, func(w *world) {
+		w.tune = func(c *kolk.Config) { c.OnProcessError = topology.DeadLetter("letters") }
+		r, dir, keys := w.start("app"), t.TempDir(), []string{"a", "b", "c", "d"}
+		for _, key := range keys {
+			w.call(r, key, "50")
+			w.call(r, key, "1")
+		}
+		w.OK(r.Stop())
+		w.run(0, "savepoint create --execute", dir)
+		_, err := w.Admin.UpdatePartitions(w.T.Context(), 4, "in")
+		w.OK(err)
+		w.run(0, "reset --execute")
+		w.run(0, "savepoint restore --execute", dir)
+		isFixed.Store(true)
+		r = w.start("app")
+		w.run(0, "dlq replay").says("unless a restore", "--state before-reset")
+		w.run(0, "dlq replay --state before-reset --execute").says("--by-key", "may miss the state").lacks("--state risky")
+		w.run(0, "dlq replay --state before-reset --by-key --execute")
+		w.Wait(5 * time.Second)
+		for _, key := range keys {
+			w.expect(r, key, "51")
+		}
+	})
+}
