@@ -114,12 +114,15 @@ func (c *Coverage) String() string {
 	}
 	b.WriteString("histories with each move:\n")
 	for _, name := range slices.Sorted(maps.Keys(c.moves)) {
-		fmt.Fprintf(&b, "%6d %s\n", c.moves[name], name)
+		if !strings.HasPrefix(name, doubted) {
+			fmt.Fprintf(&b, "%6d %s\n", c.moves[name], name)
+		}
 	}
 	b.WriteString("histories in which each command has succeeded, and each fault of the network has hit:\n")
 	for _, name := range slices.Sorted(maps.Keys(c.tried)) {
 		fmt.Fprintf(&b, "%6d of %d %s\n", c.worked[name], c.tried[name], name)
 	}
+	b.WriteString(c.doubts())
 	possible := len(catalog.PossiblePairs())
 	fmt.Fprintf(&b, "%d of %d possible pairs of neighbours have occurred\n", possible-len(c.Missing()), possible)
 	return b.String()

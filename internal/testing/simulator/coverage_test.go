@@ -2,6 +2,7 @@ package simulator_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/testing/simulator"
@@ -48,5 +49,13 @@ func TestFloorOfFoundFlawsAllowsForChance(t *testing.T) {
 				t.Errorf("%d of %d flaws are found: %v", found, c.all, err)
 			}
 		}
+	}
+}
+
+func TestKindsOfDoubtAreCountedByHistory(t *testing.T) {
+	var c simulator.Coverage
+	c.Add(simulator.Draw(1), simulator.Result{Commands: []string{"doubt restored", "doubt restored"}})
+	if got := c.String(); !strings.Contains(got, " 1 restored\n") || !strings.Contains(got, " 0 corrected\n") {
+		t.Error(got)
 	}
 }

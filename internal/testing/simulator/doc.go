@@ -34,7 +34,7 @@
 //	corrections.go           verbs that change a key, after the verdict
 //	callers.go, watchers.go  Send, reads with tokens and Watch, after the verdict
 //	untilend.go              run --until-end, after the verdict
-//	judgements.go            what reconcile and dualrun compare may say; planted flaws
+//	judgements.go, doubts.go what reconcile and dualrun compare may say; planted flaws
 //	order.go, timetable.go   moves and notices of Ordered; by when results must come
 //	versions.go              what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed

@@ -118,6 +118,7 @@ func (s *run) execute(c *call) *call {
 		s.note(fmt.Sprintf("%s exits with %d", c.verb, c.code))
 	}
 	if c.judges() && s.ctx.Err() == nil {
+		s.noteDoubts(c)
 		s.check(s.judgeVerdict(c))
 	}
 	return c

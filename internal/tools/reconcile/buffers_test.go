@@ -19,9 +19,9 @@ func TestJoinWithAThrottledTableIsDoubted(t *testing.T) {
 		}
 		b.Stream(words).JoinTable(rows, func(_, v string) string { return v }).GroupByKey().Count("counts", few)
 		w := witnessOf(t, b)
-		w.doubtOperators(w.v)
+		w.doubtOperators()
 		up := w.upstream(w.Writers["counts"]...)
-		if got := slices.ContainsFunc(w.v.doubts, func(d *doubt) bool { return up[d.node] }); got != isThrottled {
+		if got := slices.ContainsFunc(w.doubts, func(d *doubt) bool { return up[d.node] }); got != isThrottled {
 			t.Errorf("throttled: %v, doubted: %v", isThrottled, got)
 		}
 	}

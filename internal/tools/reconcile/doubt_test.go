@@ -35,19 +35,14 @@ func witnessOf(t *testing.T, b *topology.Builder) *witness {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := graph.GraphOf(top)
-	j := &job{flow: newFlow(g), graph: g, catalog: text.New(t.Context(), g, "app"), source: new(recompute.Job),
-		inputs: map[string]*graph.Input{}}
-	for _, in := range j.Input {
-		j.inputs[in.Full("app")] = in
-	}
-	return &witness{job: j, v: new(view), failed: map[string]int{}, keys: map[*doubt]map[string][]int64{}, room: 10}
+	o := Options{Env: engine.Env{App: "app"}, Memory: 1 << 20, Show: -1}
+	return newFacts(t.Context(), graph.GraphOf(top), o, allKeys).newView().newWitness()
 }
 
 // excuses reports whether a doubt about the key "a" of the input concerns a row of a store.
 func (w *witness) excuses(store, key string) bool {
-	w.doubtKey(w.v.doubts.add(w.inputs["words"].Node, "skipped"), "words", []byte("a"), -1)
-	all := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers[store]...)})
+	w.doubtKey(w.raise(replayedInput, w.inputs["words"].Node, "words"), "words", []byte("a"), -1)
+	all := w.doubtsOf(&target{upstream: w.upstream(w.Writers[store]...)})
 	return slices.ContainsFunc(all, func(d doubt) bool { return d.concerns(diff.Row{Key: []byte(key)}) })
 }
 
@@ -126,12 +121,12 @@ func TestCorrectionOfAProcessorsStoreConcernsAllKeys(t *testing.T) {
 	in.ProcessValues("p", func() idle { return idle{} }, rates).GroupByKey().Count("priced", few)
 	in.GroupByKey().Count("counts", few)
 	w := witnessOf(t, b)
-	for _, corrected := range []string{"rates", "counts"} {
-		d := w.v.doubts.add(w.Writers[corrected][0], "corrected")
+	for _, name := range []string{"rates", "counts"} {
+		d := w.raise(corrected, w.Writers[name][0], "set", name, "noon")
 		d.concerns = func(r diff.Row) bool { return string(r.Key) == `"a"` }
 	}
 	for name, want := range map[string]bool{"rates": true, "priced": true, "counts": false} {
-		d := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers[name]...)})[0]
+		d := w.doubtsOf(&target{upstream: w.upstream(w.Writers[name]...)})[0]
 		if got := d.concerns(diff.Row{Key: []byte(`"b"`)}); got != want {
 			t.Errorf("the correction concerns another key of %s: %v, want %v", name, got, want)
 		}
@@ -148,7 +143,7 @@ func TestFailureAtACombiningSinkIsDoubtedIfEitherPolicyStops(t *testing.T) {
 		w := witnessOf(t, b)
 		w.Env.OnProcess, w.Env.OnProduce = kinds[0], kinds[1]
 		w.dropped(engine.Drop{Reason: "skipped", Node: w.graph.Outputs()[0].Node.Name, Topic: "words"}, local.Origin{})
-		if isDoubted := len(w.v.doubts) > 0; isDoubted != slices.ContainsFunc(kinds[:], recompute.Stops) {
+		if isDoubted := len(w.doubts) > 0; isDoubted != slices.ContainsFunc(kinds[:], recompute.Stops) {
 			t.Errorf("policies for processing and producing %v: the record is doubted: %v", kinds, isDoubted)
 		}
 	}
@@ -163,7 +158,7 @@ func TestFailureAtARepartitionTopicGoesByThePolicyForProducing(t *testing.T) {
 			w.Env.OnProcess, w.Env.OnProduce = w.Env.OnProduce, w.Env.OnProcess
 		}
 		w.dropped(engine.Drop{Reason: "skipped", Node: "again-repartition-sink", Topic: "words"}, local.Origin{})
-		if isDoubted := len(w.v.doubts) > 0; isDoubted == skipsProduce {
+		if isDoubted := len(w.doubts) > 0; isDoubted == skipsProduce {
 			t.Errorf("the policy for producing skips: %v; the record is doubted: %v", skipsProduce, isDoubted)
 		}
 	}
@@ -189,13 +184,15 @@ func TestWallTimerConcernsAllWhoShareItsStoreAndNoOthers(t *testing.T) {
 			Partitions: func(string) int32 { return 1 }, Wall: func() int64 { return 1 << 40 }},
 		Disk: func() (state.Backend, error) { return memstore.New(), nil }})
 	if err == nil {
-		err = errors.Join(w.doubtTasks(&recompute.Run{Replay: r}), r.Close())
+		w.tasks, err = tasksOf(r, nil)
+		err = errors.Join(err, r.Close())
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	w.doubtTasks()
 	for name, want := range map[string]int{"ticking": 1, "sharing": 1, "apart": 0} {
-		if got := w.doubtsOf(w.v, &target{upstream: w.upstream(w.named(name))}); len(got) != want {
+		if got := w.doubtsOf(&target{upstream: w.upstream(w.named(name))}); len(got) != want {
 			t.Errorf("%s has %d doubts, want %d", name, len(got), want)
 		}
 	}
@@ -206,11 +203,12 @@ func TestVersionsMayHaveSeenOtherRowsOfACompactedTable(t *testing.T) {
 	rows := b.Table("rows", topology.NewTopic("rows", serde.String(), serde.String()), few)
 	b.Stream(words).JoinTable(rows, func(_, row string) string { return row }).GroupByKey().Count("counts", few)
 	w, p := witnessOf(t, b), local.Partition{Topic: "rows"}
-	w.hasRival, w.tables = true, w.tableInputs()
-	w.v.Ranges = map[local.Partition]local.Range{p: {End: 2}}
+	w.mode, w.tables = withVersion, w.tableInputs()
+	w.Ranges = map[local.Partition]local.Range{p: {End: 2}}
 	for _, read := range []int64{2, 1} {
-		w.doubtInputs(map[local.Partition]recompute.Gap{p: {MayBeThinned: read < 2}})
-		if got := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers["counts"]...)}); len(got) != int(2-read) {
+		w.gaps = map[local.Partition]recompute.Gap{p: {MayBeThinned: read < 2}}
+		w.doubtInputs()
+		if got := w.doubtsOf(&target{upstream: w.upstream(w.Writers["counts"]...)}); len(got) != int(2-read) {
 			t.Errorf("%d of 2 records are left, and there are %d doubts", read, len(got))
 		}
 	}
@@ -234,7 +232,7 @@ func TestWindowsExpireByTheClockOfTheirStore(t *testing.T) {
 	v := &view{after: recompute.Position{{Topic: "words"}: {Meta: m}}}
 	for start, want := range map[int64]bool{4000: true, 5000: false} {
 		row := diff.Row{Start: text.Time(start), End: text.Time(start + 1000)}
-		if got := w.hasExpired(v, &target{store: s}, row); got != want {
+		if got := v.hasExpired(&target{store: s}, row); got != want {
 			t.Errorf("the window at %d has expired: %v, want %v", start, got, want)
 		}
 	}

@@ -67,7 +67,7 @@ type explainer struct {
 // Explain recomputes one key of the only store in o.Stores. key is as on a command line.
 func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Explanation, error) {
 	x := &explainer{rows: make(map[place][]byte), isKeyed: make(map[string]bool)}
-	err := withJob(ctx, c, o, func(j *job) error {
+	err := withJob(ctx, c, o, oneKey, func(j *job) error {
 		s, err := j.catalog.Store(o.Stores[0])
 		if err != nil {
 			return MisuseError{err}
@@ -75,7 +75,6 @@ func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Expla
 		if err := j.readRole(); err != nil {
 			return err
 		}
-		j.isRowByRow = true
 		x.job, x.target = j, j.allTargets()[slices.Index(j.catalog.Stores(), s)]
 		if s.Decl.Layout.IsInternal || len(x.target.upstream) == 0 {
 			return misuse("%s is a global table, or an internal store; explain a store downstream", x.target.name)
@@ -151,7 +150,7 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 		x.rows[p] = nil
 	}
 	maps.Copy(x.rows, saved)
-	w := x.newWitness(v)
+	w := v.newWitness()
 	if err := x.replay(v, o, w.watch(local.Hooks{Step: x.step, Dropped: x.dropped}), w, func(r *recompute.Run) error {
 		if err := r.Approach(v.before, x.catalog); err != nil {
 			return err
@@ -160,18 +159,18 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 		if err := r.Advance(x.lastGoal(v)); err != nil {
 			return err
 		}
-		return w.finish(r)
+		return x.finish(w, r)
 	}); err != nil || !x.IsCompared {
 		return err
 	}
-	t := x.newTally(v, x.target, "recomputed")
+	t := v.newTally(x.target, "recomputed")
 	t.options = &Options{Tolerance: x.Tolerance, Show: -1}
 	for p, value := range x.rows {
 		row := t.row([]byte(p.id))
 		row.Partition, row.Want, row.Got = &p.partition, t.json(value), t.json(theirs[p])
 		if x.moved[p] {
 			x.IsCompared = false
-		} else if !t.same(value, theirs[p]) && !(v.mayBeDeleted(x.target, row) && x.hasExpired(v, x.target, row)) {
+		} else if !t.same(value, theirs[p]) && !(v.mayBeDeleted(x.target, row) && v.hasExpired(x.target, row)) {
 			t.count(row, t.excuse(row))
 		}
 	}

@@ -10,16 +10,13 @@ import (
 	"hash/maphash"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/sheet"
@@ -57,8 +54,7 @@ func WithFile(ctx context.Context, c *admin.Client, o Options, file File) (out R
 	if len(s.Sample) == 0 {
 		return out, recompute.CannotTell("%s has no rows", file.Name)
 	}
-	err = withJob(ctx, c, o, func(j *job) (err error) {
-		j.hasFile, j.isRowByRow = true, true
+	err = withJob(ctx, c, o, withFile, func(j *job) (err error) {
 		if err := j.readRole(); err != nil {
 			return err
 		}
@@ -137,7 +133,7 @@ func (f *fileJob) findFields() (all fields, _ error) {
 			}
 		})
 	}
-	switch err := f.readTarget(&view{incomplete: map[*target]string{}}, f.t, func(side) visitor { return visit }); {
+	switch err := f.readTarget(f.newView(), f.t, func(side) visitor { return visit }); {
 	case err != nil && !errors.Is(err, enough):
 		return nil, err
 	case rows == 0:
@@ -294,43 +290,8 @@ func (f *fileJob) isBehind(v *view) (bool, error) {
 	if err == nil {
 		ranges, err = f.unread(ranges)
 	}
-	return len(ranges) > 0 || f.hasMoved(v, nil), err
+	return len(ranges) > 0 || v.hasMoved(nil), err
 }
-
-// closed returns a function that tells whether all tasks have closed the window of a row, given its
-// start and its cells on both sides. It returns nil for rows without windows, and for sessions
-// without a column for their ends.
-func (f *fileJob) closed(v *view) func(start int64, sides ...[]byte) bool {
-	column := slices.IndexFunc(f.values, func(x *field) bool { return x.path == "end" })
-	i := slices.IndexFunc(f.Nodes, func(n *graph.Node) bool {
-		d := f.StoreOf(n)
-		return f.t.upstream[n] && (d.Ends != nil || d.Layout.Form == state.BySession && column >= 0) &&
-			!d.Layout.IsByID && !n.IsProcessor
-	})
-	if i < 0 || f.clock == nil {
-		return nil
-	}
-	d, grace := f.StoreOf(f.Nodes[i]), int64(0)
-	for _, n := range f.Writers[d.Name] {
-		grace = max(grace, n.Grace)
-	}
-	earliest, _ := v.before.Clocks(d, nil)
-	return func(start int64, sides ...[]byte) bool {
-		if d.WindowEnds != nil {
-			return d.WindowEnds(max(start, 0))+grace < earliest
-		}
-		if d.Ends != nil {
-			return d.Ends(max(start, 0))+grace < earliest
-		}
-		return !slices.ContainsFunc(sides, func(cells []byte) bool {
-			var end time.Time
-			return cells != nil && end.UnmarshalJSON([]byte(strings.Split(string(cells), "\n")[column])) == nil &&
-				end.UnixMilli()+grace >= earliest
-		})
-	}
-}
-
-var totalRow = regexp.MustCompile(`(?i)^"(grand |sub)?(totals?|sum|summe|gesamt|all):?"$|^null$`)
 
 func (f *fileJob) compare() (*tally, error) {
 	v, err := f.look(func(v *view) error { return f.readTarget(v, f.t, f.into) })
@@ -338,77 +299,13 @@ func (f *fileJob) compare() (*tally, error) {
 		return nil, err
 	}
 	isBehind, err := f.isBehind(v)
-	if err = cmp.Or(err, f.doubtCorrections(v)); err != nil {
+	err = cmp.Or(err, f.readJournal(v))
+	if err != nil {
 		return nil, err
 	}
-	t, isClosed, hasFinals := f.newTally(v, f.t, "file"), f.closed(v), f.t.upstream.has(isFinal)
-	err = f.ledger.groups(f.ctx, func(g *group) error {
-		equal, rest := g.match(false, f.same)
-		if t.Equal += equal; f.t.HasEvents {
-			var found int64
-			found, rest = g.standIn(rest, f.same)
-			t.Equal += found
-		}
-		for _, p := range rest {
-			at := int64(binary.BigEndian.Uint64(g.id()))
-			row := diff.Row{Key: f.ids.show(g.id()[8:]), Want: f.values.show(p.want.value), Got: f.values.show(p.got.value)}
-			if f.clock != nil {
-				row.Start = text.Time(at)
-			}
-			if row.Want != nil {
-				row.Note = fmt.Sprint("line ", p.want.place)
-			}
-			switch isAbsent := row.Got == nil; {
-			case at < f.first && f.Since.IsZero() || at > f.last && f.Until.IsZero():
-				t.ignored["they are earlier or later than all rows of the file; give --since and --until to compare them"]++
-			case row.Want == nil && g.isEarlier && f.t.HasEvents && (len(rest) > 1 || equal > 0):
-				t.ignored[beforeReset]++
-			case isAbsent && len(f.values) > 0 && isNull(string(p.want.value)):
-				t.ignored["the file has only NULL for them, and the application no row"]++
-			case isClosed != nil && !isClosed(at, p.want.value, p.got.value) &&
-				(hasFinals && isAbsent || !hasFinals && isBehind):
-				if f.Until.IsZero() && row.Want == nil {
-					t.ignored["their windows are still open in some task, and the file lacks them"]++
-				} else {
-					t.count(row, "windows of the period are still open in some task; wait, or give an earlier --until")
-				}
-			case isClosed == nil && isBehind:
-				t.count(row, "the application is not at rest at the end of its input; "+
-					"give --end a savepoint, and let the batch job stop at its offsets")
-			case isClosed == nil && hasFinals && isAbsent:
-				t.count(row, "results that are absent may be of windows or sessions that are still open")
-			default:
-				t.count(row, cmp.Or(f.excuse(v, g, row), t.excuse(row)))
-			}
-		}
-		return nil
-	})
-	switch {
-	case t.Verdict() == diff.Different && f.sheet.AssumedUTC:
-		t.Distrust("the times of the file have no zone, and were taken as UTC; give --zone UTC, or their zone")
-	case t.Equal+t.Different == 0 && t.Missing > 0 && t.Extra > 0:
-		t.Distrust("no row of the file has the key and the window of a row of the application; check the columns")
-	}
+	v.doubtCorrections()
+	t := v.newTally(f.t, "file")
+	err = f.ledger.groups(f.ctx, f.judge(v, t, isBehind))
+	f.doubtColumns(t)
 	return t, err
-}
-
-func (f *fileJob) excuse(v *view, g *group, row diff.Row) string {
-	row.End = row.Start
-	switch {
-	case len(g.cells[want]) > 1 && (!f.t.HasEvents || f.t.hasWindows()):
-		return "the file has several rows for one key and window; keep one of each"
-	case f.t.store == nil && !f.t.HasEvents && g.places[got] > 1 && !f.t.hasSessions: // sessions share their starts
-		return scattered
-	case row.Want == nil && g.isEarlier:
-		return stale
-	case row.Want == nil:
-		return f.t.otherRuns
-	case !v.mayBeDeleted(f.t, row):
-		return ""
-	case totalRow.Match(row.Key):
-		return "a row of the file has no key, or seems to be a total; remove it"
-	case f.hasExpired(v, f.t, row):
-		return "windows of the file have expired in the store; give --topic with the final results, or a later --since"
-	}
-	return v.incomplete[f.t]
 }

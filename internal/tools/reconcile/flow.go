@@ -145,8 +145,8 @@ func (f *flow) followsOthers(n *graph.Node) bool {
 	return n.IsProcessor && (len(f.Sub[n].Inputs) > 1 || f.isRacy(f.upstream(n)))
 }
 
-func (j *job) readsGlobal(n *graph.Node, topic string) bool {
-	return slices.ContainsFunc(j.graph.Globals, func(g *graph.GlobalTable) bool {
+func (f *facts) readsGlobal(n *graph.Node, topic string) bool {
+	return slices.ContainsFunc(f.graph.Globals, func(g *graph.GlobalTable) bool {
 		return g.Topic == topic && slices.Contains(n.Globals, g.Store.Name)
 	})
 }

@@ -168,10 +168,7 @@ func (w *witness) splitBefore(t *target) string {
 		}
 		codecs, _ := w.catalog.Topic(topic)
 		key, _ := codecs.Key.JSON(in.split)
-		return fmt.Sprintf("%s has the key %s in the partitions %d and %d, perhaps because partitions were added; "+
-			"%q sees each part alone, and so does the recomputation; compare with --file, "+
-			"or give --start a savepoint from after the change",
-			topic, key, in.partitions[0], in.partitions[1], in.users[i].Label())
+		return splitKey.say(topic, key, in.partitions[0], in.partitions[1], in.users[i].Label())
 	}
 	return ""
 }

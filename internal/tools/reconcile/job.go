@@ -9,6 +9,15 @@
 //
 // A comparison is equal only if no result was left out. A dual run is judged in the same way: see
 // shape.go and versions.go.
+//
+// A command has three parts:
+//
+//  1. A job reads Kafka, and has package recompute run the topology. It gathers plain values
+//     (facts.go) and the rows of both sides (ledger.go). A witness sees the records, which are too
+//     many to keep.
+//  2. The doubt methods of view and witness derive doubts from these. Each doubt has a kind in
+//     kinds.go.
+//  3. The verdict is a function of rows, facts and doubts: see verdict.go and fileverdict.go.
 package reconcile
 
 import (
@@ -18,11 +27,8 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -61,32 +67,17 @@ func misuse(format string, args ...any) error { return MisuseError{fmt.Errorf(fo
 // ErrCannotTell is wrapped by the errors that say why nothing can be compared.
 var ErrCannotTell = recompute.ErrCannotTell
 
-// job is one call of the package.
+// job is one call of the package. It reads Kafka, and gathers the facts.
 type job struct {
-	Options
-	*flow
+	*facts
 	ctx     context.Context
 	c       *admin.Client
-	graph   *graph.Graph
-	catalog *text.Catalog
 	source  *recompute.Job
 	dir     string
-	inputs  map[string]*graph.Input // by topic
-	targets []*target
-	leftOut []*target
 	written map[string]bool // the users' topics that a recomputation has written or chosen
-	reset   *control.Reset  // may be nil
-	heir    string          // who has got the outputs from it
-
-	hasFile    bool // the other side is no recomputation
-	isRowByRow bool // rows are taken as the log has them: for a file, or for one key
-	hasRival   bool // it is compared with another version
-	isTrial    bool // the application is a dual run before its cut-over
-	wasDual    bool // it has taken part in a dual run
-	wasResent  bool // its outputs may have changed hands without a cut
 }
 
-func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) error {
+func withJob(ctx context.Context, c *admin.Client, o Options, m mode, f func(*job) error) error {
 	source, err := recompute.Open(ctx, c, recompute.Options{Env: o.Env, Memory: o.Memory, Start: o.Start,
 		Progress: o.Progress})
 	if err != nil {
@@ -96,11 +87,16 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 	if err := source.CheckSavepoint(o.End); err != nil {
 		return err
 	}
-	g := source.Graph
-	j := &job{Options: o, flow: newFlow(g), ctx: ctx, c: c, graph: g, catalog: text.New(ctx, g, c.Application),
-		source: source, dir: source.Dir, inputs: source.Inputs, written: make(map[string]bool)}
+	o.Env = source.Env
+	j := &job{facts: newFacts(ctx, source.Graph, o, m), ctx: ctx, c: c, source: source, dir: source.Dir,
+		written: make(map[string]bool)}
 	source.Env.Partitions = j.partitions
-	j.Env = source.Env
+	for topic := range j.inputs {
+		j.counts[topic], j.compacted[topic] = c.Topics.Count(topic), source.MayBeCompacted(topic)
+		for n := range j.counts[topic] {
+			j.atStart[local.Partition{Topic: topic, Number: n}] = source.Saved(o.Start, topic).Committed(n)
+		}
+	}
 	return f(j)
 }
 

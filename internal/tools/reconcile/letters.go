@@ -38,7 +38,7 @@ func (w *witness) countLetter(key []byte, headers []engine.Header, by int) {
 	}
 }
 
-func (w *witness) doubtLetter(l letter, format string) {
+func (w *witness) doubtLetter(l letter, k *kind) {
 	n, key := w.named(l.node), []byte(nil)
 	if in := w.inputs[l.topic]; in != nil {
 		n = in.Node // a replay reaches all nodes
@@ -47,46 +47,59 @@ func (w *witness) doubtLetter(l letter, format string) {
 		key = []byte(l.key)
 	}
 	if n != nil {
-		w.doubtKey(w.v.doubts.add(n, format, l.node), l.topic, key, -1)
+		w.doubtKey(w.raise(k, n, l.node), l.topic, key, -1)
 	}
 }
 
-func (j *job) letterTopics() []string {
-	all := append([]string{"", j.Env.OnDecode.Topic, j.Env.OnProcess.Topic, j.Env.OnProduce.Topic},
-		j.graph.DeadLetters...)
+func (f *facts) letterTopics() []string {
+	all := append([]string{"", f.Env.OnDecode.Topic, f.Env.OnProcess.Topic, f.Env.OnProduce.Topic},
+		f.graph.DeadLetters...)
 	slices.Sort(all)
 	return slices.Compact(all)[1:]
 }
 
-// doubtLetters compares the dead letters of both sides.
-func (w *witness) doubtLetters() error {
-	ranges, err := w.c.Ranges(w.ctx, cluster.Written, w.letterTopics()...)
+// readLetters shows the application's dead letters to a witness.
+func (j *job) readLetters(w *witness) error {
+	ranges, err := j.c.Ranges(j.ctx, cluster.Written, j.letterTopics()...)
 	if err != nil || len(ranges) == 0 {
 		return err
 	}
-	_, err = w.c.Ranges(w.ctx, cluster.Written, admin.ReplayedTopic(w.Env.App))
+	_, err = j.c.Ranges(j.ctx, cluster.Written, admin.ReplayedTopic(j.Env.App))
 	hasReplayed := !cluster.IsGone(err)
 	for _, r := range ranges {
 		period := r
-		w.between(&period)
-		if err := w.c.Read(w.ctx, r, func(rec changelog.Record) error {
+		j.between(&period)
+		err := j.c.Read(j.ctx, r, func(rec changelog.Record) error {
 			headers := recompute.HeadersOf(&rec)
 			if period.From <= rec.Offset && rec.Offset < period.End {
 				w.countLetter(rec.Key, headers, -1)
 			}
-			l, ok := w.letterOf(rec.Key, headers)
-			if in := w.inputs[l.topic]; ok && hasReplayed && in != nil && in.Repartition {
-				w.doubtLetter(l, "dead letters of %q may have been replayed, which the input does not show; see `dlq list`")
+			if hasReplayed {
+				w.doubtReplayOf(rec.Key, headers)
 			}
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			return recompute.UnlessDeleted(err)
 		}
 	}
+	return nil
+}
+
+// doubtReplayOf sees a dead letter that may have been replayed. In a user's topic, doubtReplays
+// would find the copy.
+func (w *witness) doubtReplayOf(key []byte, headers []engine.Header) {
+	l, ok := w.letterOf(key, headers)
+	if in := w.inputs[l.topic]; ok && in != nil && in.Repartition {
+		w.doubtLetter(l, replayedInside)
+	}
+}
+
+// doubtLetters compares the dead letters of both sides.
+func (w *witness) doubtLetters() {
 	for l, more := range w.letters {
 		if more != 0 {
-			w.doubtLetter(l, "the application has sent other dead letters at %q than the recomputation; see `dlq list`")
+			w.doubtLetter(l, otherLetters)
 		}
 	}
-	return nil
 }

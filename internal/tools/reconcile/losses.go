@@ -34,25 +34,22 @@ func totalOf(l engine.Loss, since int64, of ...meta.Meta) (n int64) {
 
 // doubtLosses finds the tasks that had lost more records at a position than those of a
 // recomputation that has come there. A total names no keys, so the doubt concerns all.
-func (w *witness) doubtLosses(r *recompute.Run, at recompute.Position) {
-	committed, who, remedy := w.source.Goal(at).Clocks, "the application", "; "+useSavepoint
-	if w.hasRival {
-		who, remedy = "one version", ""
-	}
+func (w *witness) doubtLosses(lost []taskLosses, at recompute.Position) {
+	committed := w.byTask(at)
 	parted := w.Copied.UnixMilli() - meta.ClockSkew // both versions have the drops before that
-	for t := range r.Tasks {
-		own := meta.Meta{Remarks: t.Remarks()}
-		for _, l := range t.Losses() {
+	for _, t := range lost {
+		own := meta.Meta{Remarks: t.totals}
+		for _, l := range t.losses {
 			if !slices.Contains(timedLosses, processor.Reason(l.Reason)) ||
-				totalOf(l, parted, committed[t.ID]...) <= totalOf(l, 0, own) || !w.mayLag(l.Node) {
+				totalOf(l, parted, committed[t.id]...) <= totalOf(l, 0, own) || !w.mayLag(l.Node) {
 				continue
 			}
 			how := "dropped more records as " + l.Reason
 			if l.Forwarded {
 				how = "sent more records on without a row"
 			}
-			w.v.doubts.add(l.Node, "in the tasks of %q, %s has %s than the recomputation; "+
-				"a producer or a global table may have lagged%s", l.Node.Label(), who, how, remedy)
+			w.raise(moreLosses, l.Node, l.Node.Label(), how)
+			w.raise(moreLossesInOne, l.Node, l.Node.Label(), how)
 		}
 	}
 }
@@ -61,8 +58,8 @@ func (w *witness) doubtLosses(r *recompute.Run, at recompute.Position) {
 // the application's totals count.
 func (w *witness) mayLag(n *graph.Node) bool {
 	up := w.upstream(n)
-	for p, r := range w.v.Ranges {
-		if in := w.inputs[p.Topic]; in != nil && up[in.Node] && r.From > w.source.StartOf(p) {
+	for p, gap := range w.gaps {
+		if in := w.inputs[p.Topic]; in != nil && up[in.Node] && gap.IsTruncated {
 			return false
 		}
 	}

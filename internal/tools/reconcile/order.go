@@ -30,8 +30,8 @@ func (j *job) eager() local.Order {
 }
 
 // backlog is the order of one that has the tables first, and whose watermarks lag.
-func (j *job) backlog() local.Order {
-	tables := j.tableInputs()
+func (f *facts) backlog() local.Order {
+	tables := f.tableInputs()
 	return local.Order{Stage: func(p local.Partition) int {
 		if tables[p.Topic] != nil {
 			return -1
@@ -44,17 +44,17 @@ const mostRotations = 8
 
 // rotations returns orders that read one partition after the other. If there are few partitions,
 // each is the first once, and the last once. Any two are read in both orders.
-func (j *job) rotations(v *view) (all []local.Order) {
-	tables := j.tableInputs()
+func (v *view) rotations() (all []local.Order) {
+	tables := v.tableInputs()
 	maps.DeleteFunc(tables, func(_ string, t *tableInput) bool { // the order may matter to a computed table itself
-		return !slices.ContainsFunc(t.joins, func(n *graph.Node) bool { return !j.tableOf(n).has(isComputed) })
+		return !slices.ContainsFunc(t.joins, func(n *graph.Node) bool { return !v.tableOf(n).has(isComputed) })
 	})
 	streams := slices.DeleteFunc(slices.SortedFunc(maps.Keys(v.Ranges), byName), func(p local.Partition) bool {
 		return tables[p.Topic] != nil || v.Ranges[p].From == v.Ranges[p].End
 	})
 	n := max(2, len(streams))
-	for topic := range j.inputs {
-		n = max(n, int(j.c.Topics.Count(topic)))
+	for topic := range v.inputs {
+		n = max(n, int(v.counts[topic]))
 	}
 	for i := range min(n, mostRotations) {
 		turn := func(at, of int) int { return (at + i*n/min(n, mostRotations)) % of }
@@ -70,7 +70,7 @@ func (j *job) rotations(v *view) (all []local.Order) {
 			},
 			Rank: func(p local.Partition) int {
 				topic := int(crc32.ChecksumIEEE([]byte(p.Topic))>>18) * (1 - i%2*2)
-				return topic<<16 + turn(int(p.Number), int(j.c.Topics.Count(p.Topic)))
+				return topic<<16 + turn(int(p.Number), int(v.counts[p.Topic]))
 			},
 		})
 	}
@@ -79,8 +79,8 @@ func (j *job) rotations(v *view) (all []local.Order) {
 
 // hasOpenOrder reports whether the order of the partitions may change the rows of a target. The
 // last event of a key may come from any task.
-func (j *job) hasOpenOrder(t *target) bool {
-	return t.isAsked || j.isRacy(t.upstream) || t.upstream.has(j.followsOthers)
+func (f *facts) hasOpenOrder(t *target) bool {
+	return t.isAsked || f.isRacy(t.upstream) || t.upstream.has(f.followsOthers)
 }
 
 // stability is what recomputations in several orders have shown of a target.
@@ -94,12 +94,12 @@ type stability struct {
 	room    int // for hashes; with more, all rows are in doubt
 }
 
-func (j *job) newStability(v *view, t *target) *stability {
-	return &stability{changed: make(map[uint64]bool), room: int(j.Memory/128) / max(1, len(j.targets)),
+func (v *view) newStability(t *target) *stability {
+	return &stability{changed: make(map[uint64]bool), room: int(v.Memory/128) / max(1, len(v.targets)),
 		isInOrder: v.isInOrder(t),
-		hasRaces:  t.upstream.has(func(n *graph.Node) bool { return v.hasTimers[n] && j.isRacy(j.upstream(n)) }),
+		hasRaces:  t.upstream.has(func(n *graph.Node) bool { return v.hasTimers[n] && v.isRacy(v.upstream(n)) }),
 		hasFixedWindows: t.hasWindows() && !t.upstream.has(func(n *graph.Node) bool {
-			return n.IsProcessor || j.StoreOf(n).Layout.Form == state.BySession
+			return n.IsProcessor || v.StoreOf(n).Layout.Form == state.BySession
 		})}
 }
 
@@ -126,9 +126,6 @@ func (s *stability) note(r diff.Row, o local.Order) {
 	}
 }
 
-const unstable = "two recomputations disagree: the rows depend on the order in which partitions are read, " +
-	"on the moments of commits, or on more than the input"
-
 // whyUnstable returns the excuse for a row that differs, or nothing. isForAll is set if then no
 // difference in the target counts.
 func (s *stability) whyUnstable(r diff.Row) (why string, isForAll bool) {
@@ -136,14 +133,13 @@ func (s *stability) whyUnstable(r diff.Row) (why string, isForAll bool) {
 	_, hasChanged := s.changed[key]
 	switch {
 	case len(s.changed) > s.room:
-		return "too many keys depend on the order in which partitions are read to keep them apart; raise --memory", false
+		return tooManyKeys.say(), false
 	case s.changed[row]:
-		return unstable, true
+		return unstable.say(), true
 	case hasChanged && s.hasRaces:
-		return "records of some keys came after the time of a timer, and the log does not say whether that had fired; " +
-			"InOrder before the processor decides it", false
+		return timerRace.say(), false
 	case hasChanged:
-		return "other windows of some keys depend on the order in which partitions are read", false
+		return unstableWindows.say(), false
 	}
 	return "", false
 }
@@ -156,7 +152,7 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 	// Even without a race, a second run finds functions that read a clock or draw lots.
 	orders := []local.Order{j.source.Live(), j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return j.hasOpenOrder(t.target) }) {
-		orders = append(orders, j.rotations(v)...)
+		orders = append(orders, v.rotations()...)
 	}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.upstream.has(isOnCommit) }) {
 		each := j.source.Live()

@@ -39,7 +39,8 @@ func TestChangedRowExcusesAllOthersOnlyIfItDiffers(t *testing.T) {
 func TestEventsWithoutTimesAreNotInMemoryTogether(t *testing.T) {
 	topic := &target{Shape: Shape{HasEvents: true}, isByValue: true}
 	for others, isCut := range map[int]bool{3: false, 5000: true} {
-		j := &job{Options: Options{Memory: 1 << 19}, ctx: t.Context(), dir: t.TempDir(), targets: []*target{topic}}
+		j := &job{facts: &facts{Options: Options{Memory: 1 << 19}, targets: []*target{topic}}, ctx: t.Context(),
+			dir: t.TempDir()}
 		l, err := j.newLedger()
 		for i := 0; i < 10_000 && err == nil; i++ {
 			value := fmt.Append(nil, i/2)

@@ -13,37 +13,37 @@ import (
 // difference. That holds unless a task upstream has committed that it has deviated from the log.
 
 // findOrdered sets view.inOrder.
-func (j *job) findOrdered(v *view) {
-	if !j.graph.IsOrdered || j.Env.KeepsAborted {
+func (v *view) findOrdered() {
+	if !v.graph.IsOrdered || v.Env.KeepsAborted {
 		return
 	}
 	ends := make(nodes)
-	for _, x := range j.graph.OrderExceptions() {
+	for _, x := range v.graph.OrderExceptions() {
 		ends[x.Node] = true
 	}
 	for p, c := range v.after {
-		in := j.inputs[p.Topic]
+		in := v.inputs[p.Topic]
 		if in.Pattern != nil {
 			continue
 		}
-		isKept := in.Delay == graph.NoDelay && j.hasKeptOrder(c.Meta)
-		if j.hasRival {
+		isKept := in.Delay == graph.NoDelay && v.hasKeptOrder(c.Meta)
+		if v.is(withVersion) {
 			theirs := v.rival[p].Meta
-			isKept = isKept && j.hasKeptOrder(theirs) && recompute.LoadOf(theirs) == recompute.LoadOf(c.Meta)
+			isKept = isKept && v.hasKeptOrder(theirs) && recompute.LoadOf(theirs) == recompute.LoadOf(c.Meta)
 		}
 		ends[in.Node] = ends[in.Node] || !isKept
 	}
 	v.inOrder = make(nodes)
-	for _, n := range j.Nodes {
-		v.inOrder[n] = !j.upstream(n).has(func(m *graph.Node) bool { return ends[m] })
+	for _, n := range v.Nodes {
+		v.inOrder[n] = !v.upstream(n).has(func(m *graph.Node) bool { return ends[m] })
 	}
 }
 
 // hasKeptOrder reports whether a task has gone by the log since the start of the comparison.
-func (j *job) hasKeptOrder(m meta.Meta) bool {
-	since := j.Copied
-	if j.Start != nil {
-		since = j.Start.Created
+func (f *facts) hasKeptOrder(m meta.Meta) bool {
+	since := f.Copied
+	if f.Start != nil {
+		since = f.Start.Created
 	}
 	at, hasDeviated := m.Marks.Time(meta.DisorderMark)
 	isRecent := hasDeviated && at >= since.UnixMilli()-meta.ClockSkew
@@ -69,14 +69,14 @@ func isOneSided(r diff.Row) bool { return r.Want == nil || r.Got == nil }
 
 // doubtDisorder is for the timers and TTLs of an Ordered task that reads one source. Other
 // partitions nudge them, and no recomputation shows which records came after that.
-func (j *job) doubtDisorder(v *view) {
+func (v *view) doubtDisorder() {
 	for p, c := range v.after {
-		if !c.Meta.IsOrdered() || j.hasKeptOrder(c.Meta) {
+		if !c.Meta.IsOrdered() || v.hasKeptOrder(c.Meta) {
 			continue
 		}
-		for _, n := range j.Sub[j.inputs[p.Topic].Node].Nodes {
-			if j.hasClock(n) && !j.isRacy(j.upstream(n)) {
-				v.doubts.add(n, "not all records have reached %q in the order of the log; %s", n.Label(), useSavepoint)
+		for _, n := range v.Sub[v.inputs[p.Topic].Node].Nodes {
+			if v.hasClock(n) && !v.isRacy(v.upstream(n)) {
+				v.raise(outOfOrder, n, n.Label())
 			}
 		}
 	}

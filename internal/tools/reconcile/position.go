@@ -27,21 +27,6 @@ import (
 // The rows have all that follows from the first offsets, and nothing beyond the second. So a row
 // that the records between them do not write has one right value. All other rows are left out.
 
-// view is what is known of the application's rows.
-type view struct {
-	recompute.Span
-	before, after recompute.Position
-	isRunning     bool
-	records       int64 // in the ranges
-	hasTimers     nodes // the processors that may have timers of stream time
-	doubts        doubts
-	incomplete    map[*target]string // why rows may be absent from its log
-	overtaken     []*target          // stores whose expired windows were deleted during the read
-	thinned       []*graph.Node      // sources that may have lost records to compaction
-	rival         recompute.Position // of the other version of a dual run
-	inOrder       nodes              // those whose records came in the order of the log
-}
-
 func (j *job) position(stable bool) (recompute.Position, error) {
 	at := func(topic string, n int32) meta.Committed { return j.source.Saved(j.End, topic).Committed(n) }
 	if j.End == nil {
@@ -56,7 +41,7 @@ func (j *job) position(stable bool) (recompute.Position, error) {
 
 // look calls read between two positions.
 func (j *job) look(read func(*view) error) (v *view, err error) {
-	v = &view{incomplete: make(map[*target]string)}
+	v = j.newView()
 	if j.End == nil {
 		g, err := j.c.Group(j.ctx)
 		if err != nil {
@@ -64,7 +49,7 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 		}
 		v.isRunning = len(g.Members) > 0
 	}
-	if j.isAhead(v) {
+	if v.isAhead() {
 		if err := j.awaitCommit(); err != nil {
 			return nil, err
 		}
@@ -81,15 +66,7 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 	if v.after, err = j.position(true); err != nil {
 		return nil, err
 	}
-	for p, before := range v.before {
-		after := v.after[p]
-		if before.Meta.IsUnfinished() || after.Meta.IsUnfinished() {
-			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s was in the middle of what is due; try again", p.Topic)
-		}
-		if before.Meta.HasCalls() || after.Meta.HasCalls() {
-			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s had calls under way; try again", p.Topic)
-		}
-	}
+	v.doubtInFlight()
 	return v, nil
 }
 
@@ -120,13 +97,10 @@ func (j *job) awaitRepartitions(v *view) error {
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(j.inputs)), func(topic string) bool {
 		return !j.inputs[topic].Repartition || j.c.Topics.IsMissing(topic)
 	})
-	doubt := func(topic string) {
-		v.doubts.add(j.inputs[topic].Node, "the application has not read %s to its end; let it run", topic)
-	}
 	for _, topic := range topics { // no path has more hops
 		if j.End != nil {
 			if j.source.Saved(j.End, topic).Records() > 0 {
-				doubt(topic)
+				v.backlogs = append(v.backlogs, topic)
 			}
 			continue
 		}
@@ -144,7 +118,7 @@ func (j *job) awaitRepartitions(v *view) error {
 			}
 		}
 		for _, r := range left {
-			doubt(r.Topic)
+			v.backlogs = append(v.backlogs, r.Topic)
 		}
 		if err != nil || len(left) > 0 && v.isRunning {
 			return err
@@ -212,13 +186,13 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 		return err
 	}
 	if t.store == nil && j.source.MayBeCompacted(t.log) && (t.HasEvents && t.tail == 0 || j.End != nil) {
-		v.incomplete[t] = "compaction may have removed records of " + t.log
+		v.incomplete[t] = compactedOutput.say(t.log)
 	}
 	for _, r := range ranges {
 		if t.store != nil {
 			r.From = changelog.FromStart
 		} else if !j.between(&r) {
-			v.incomplete[t] = "retention has removed records of " + t.log + "; give a later --since or --start"
+			v.incomplete[t] = truncatedOutput.say(t.log)
 		}
 		begin := j.reset.End(r.Topic, r.ID, r.Partition)
 		take := func(rec changelog.Record) error {
@@ -246,7 +220,7 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 // records from before it: those were still in a repartition topic.
 func (w *witness) mayMeetEarlier(p local.Partition, offset int64) bool {
 	isInternal := func(n *graph.Node) bool { return w.Input[n] != nil && w.Input[n].IsInternal() }
-	return offset >= w.v.before[p].Next && slices.ContainsFunc(w.tables[p.Topic].joins, func(n *graph.Node) bool {
+	return offset >= w.before[p].Next && slices.ContainsFunc(w.tables[p.Topic].joins, func(n *graph.Node) bool {
 		return w.upstream(n.Parents...).has(isInternal)
 	})
 }

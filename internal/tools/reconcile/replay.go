@@ -1,26 +1,29 @@
 package reconcile
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // isAhead reports whether the application's rows may have records that it has not committed.
-func (j *job) isAhead(v *view) bool { return j.Env.KeepsAborted && v.isRunning }
+func (v *view) isAhead() bool { return v.Env.KeepsAborted && v.isRunning }
 
 // findRanges sets what a recomputation reads.
 func (j *job) findRanges(v *view) (err error) {
-	j.findOrdered(v)
+	v.findOrdered()
 	for _, p := range slices.SortedFunc(maps.Keys(v.before), byName) {
 		start, end := j.source.StartOf(p), v.before[p].Next
 		if j.Start != nil && !j.inputs[p.Topic].IsInternal() && start > max(0, end) {
 			return misuse("the start is later than the end: %s is at offset %d there, and at %d at the end", p, start, end)
 		}
 	}
-	v.Span, err = j.source.Span(v.after, j.isAhead(v))
+	v.Span, err = j.source.Span(v.after, v.isAhead())
 	return err
 }
 
@@ -30,7 +33,7 @@ func (j *job) lastGoal(v *view) local.Goal {
 	for p, r := range v.Ranges {
 		g.Offsets[p] = r.End
 	}
-	if j.isAhead(v) {
+	if v.isAhead() {
 		g.Clocks = nil
 	}
 	return g
@@ -42,5 +45,54 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 	if w != nil {
 		pass.Fetched = w.fetched
 	}
-	return j.source.Replay(pass, run)
+	return j.source.Replay(pass, func(r *recompute.Run) error {
+		if w != nil {
+			w.gaps = r.Gaps() // doubtLosses needs to know of retention before the end
+		}
+		return run(r)
+	})
+}
+
+// finish gathers the facts at the end of a recomputation, and lets the witness conclude.
+func (j *job) finish(w *witness, r *recompute.Run) (err error) {
+	w.gaps = r.Gaps()
+	w.tasks, err = tasksOf(r.Replay, j.byTask(w.after))
+	if err == nil && j.is(withLog) {
+		err = cmp.Or(j.readJournal(w.view), j.readLetters(w))
+	}
+	if err == nil {
+		w.conclude(lossesOf(r))
+	}
+	return err
+}
+
+func (j *job) readJournal(v *view) (err error) {
+	v.journal, err = correction.Journal(j.ctx, j.c.Cluster)
+	return err
+}
+
+func tasksOf(r *local.Replay, committed map[string][]meta.Meta) (all []taskFacts, _ error) {
+	for t := range r.Tasks {
+		agenda, err := t.Agenda()
+		if err != nil {
+			return nil, err
+		}
+		x := taskFacts{sub: t.Sub, partition: t.Partition, agenda: agenda, newest: t.StreamTime(), reached: t.StreamTime()}
+		for _, i := range t.Inputs { // the goal may keep the stream time behind the records
+			x.newest = max(x.newest, t.PartitionTime(i))
+			x.inputs = append(x.inputs, inputFacts{t.Sub.Inputs[i], t.PartitionTime(i), r.Disorder(t.Sub.Inputs[i].Name)})
+		}
+		for _, at := range t.ClocksIn(committed[t.ID]) { // a hold may keep it behind these clocks
+			x.reached = max(x.reached, at)
+		}
+		all = append(all, x)
+	}
+	return all, nil
+}
+
+func lossesOf(r *recompute.Run) (all []taskLosses) {
+	for t := range r.Tasks {
+		all = append(all, taskLosses{t.ID, t.Losses(), t.Remarks()})
+	}
+	return all
 }

@@ -10,13 +10,10 @@ import (
 // after the restore of a savepoint, and for a file.
 
 // Repeated is the excuse for records that a reset may have left in an output.
-const Repeated = "the topic may have results from before a reset, and it is not known which they are"
+var Repeated = earlierRun.say()
 
 // beforeReset is the reason for which such records are left out.
 const beforeReset = "they are from before the reset"
-
-// stale is the excuse for the row of a table that is left from then.
-const stale = "the topic has rows from before the reset that the application has not sent again"
 
 // match is group.match for a recomputation.
 func (t *tally) match(v *view, g *group) (equal int64, rest []pair) {

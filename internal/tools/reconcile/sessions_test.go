@@ -23,10 +23,10 @@ func TestOnlySessionsShareTheirStarts(t *testing.T) {
 	visits.To(to("json-visits", window.JSONKeySerde[string]()))
 	w, g := witnessOf(t, b), new(group)
 	g.places[got] = 2
-	excuses := map[string]string{"hours": scattered, "json-hours": scattered, "visits": "", "json-visits": ""}
+	excuses := map[string]string{"hours": scattered.say(), "json-hours": scattered.say(), "visits": "", "json-visits": ""}
 	for topic, excuse := range excuses {
-		f := fileJob{job: w.job, t: &target{Shape: ShapeOf(w.graph, topic)}}
-		if found := f.excuse(w.v, g, diff.Row{Want: []byte("1"), Got: []byte("2")}); found != excuse {
+		f := fileJob{job: &job{facts: w.facts}, t: &target{Shape: ShapeOf(w.graph, topic)}}
+		if found := f.excuse(w.view, g, diff.Row{Want: []byte("1"), Got: []byte("2")}); found != excuse {
 			t.Errorf("%s: the excuse is %q, want %q", topic, found, excuse)
 		}
 	}

@@ -34,9 +34,9 @@ type tally struct {
 	isUnstable  bool // one of them shows that the target depends on the order
 }
 
-func (j *job) newTally(v *view, t *target, wanted string) *tally {
-	return &tally{Report: diff.Report{Name: t.name, Want: wanted, Got: "application"}, target: t, options: &j.Options,
-		doubts: j.doubtsOf(v, t), ignored: make(map[string]int64), stability: j.newStability(v, t)}
+func (v *view) newTally(t *target, wanted string) *tally {
+	return &tally{Report: diff.Report{Name: t.name, Want: wanted, Got: "application"}, target: t, options: &v.Options,
+		doubts: v.doubtsOf(t), ignored: make(map[string]int64), stability: v.newStability(t)}
 }
 
 // json decodes a value. It returns nil for an absent one.
@@ -54,8 +54,6 @@ func (t *tally) same(a, b []byte) bool {
 	return diff.EqualJSON(t.json(a), t.json(b), t.options.Tolerance)
 }
 
-const repeated = "under at-least-once, a crash makes records count twice"
-
 // excuse returns why a row may differ without a fault, or nothing.
 func (t *tally) excuse(row diff.Row) string {
 	for _, d := range t.doubts {
@@ -65,6 +63,9 @@ func (t *tally) excuse(row diff.Row) string {
 	}
 	return ""
 }
+
+// leaveOut says that some results were not compared.
+func (t *tally) leaveOut(k *kind, args ...any) { t.Doubt("%s", k.say(args...)) }
 
 // count adds a row that differs.
 func (t *tally) count(row diff.Row, excuse string) {
@@ -104,11 +105,10 @@ func (t *tally) report() diff.Report {
 		t.Notes = append(t.Notes, t.Limits()...)
 	}
 	if t.moved > 0 {
-		t.Doubt("%d rows are left out: the application changed them meanwhile; to compare them too, pause it, "+
-			"or give --end a savepoint", t.moved)
+		t.leaveOut(movedRows, t.moved)
 	}
 	if t.isEmpty() {
-		t.Doubt("no row could be compared")
+		t.leaveOut(noRows)
 	}
 	slices.SortStableFunc(t.Rows, func(a, b diff.Row) int {
 		if (a.Kind == "unknown") != (b.Kind == "unknown") {

@@ -107,7 +107,7 @@ func (j *job) allTargets() (all []*target) {
 			t.unfit = "it is an internal store, which is checked through the results downstream"
 		case s.Decl.Source != "":
 			t.unfit = "its input is its changelog"
-		case !j.isRowByRow:
+		case !j.is(rowByRow):
 			t.isByTime, t.HasSlots = t.hasVersions(), j.hasLooseSlots(writers...)
 		case s.Element != nil:
 			t.unfit = "it has many rows for each key"
@@ -127,7 +127,7 @@ func (j *job) allTargets() (all []*target) {
 }
 
 // Shared is the excuse for records that only a topic of SharedOutputs has.
-const Shared = "SharedOutputs says that other applications write the topic too"
+var Shared = sharedOutput.say()
 
 func (j *job) topicTarget(name string) *target {
 	sinks := sinksOf(j.graph, name)
@@ -137,17 +137,17 @@ func (j *job) topicTarget(name string) *target {
 	}
 	t := &target{Shape: j.shapeOf(sinks), name: "topic " + name, log: name, key: topic.Key, value: topic.Value,
 		upstream: j.upstream(sinks...)}
-	if slices.Contains(j.Tables, name) || j.isRowByRow && t.followsRows {
+	if slices.Contains(j.Tables, name) || j.is(rowByRow) && t.followsRows {
 		t.Shape = t.AsTable()
 		t.isMixed = t.isMixed && (!t.followsRows || j.IsSecondLook) // else the user takes the last event for the row
 	}
-	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.isRowByRow
+	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.is(rowByRow)
 	if t.isShared = slices.Contains(j.SharedOutputs, name); t.isShared {
 		t.otherWriters = Shared
 	} else if j.heir != "" {
-		t.otherWriters, t.isShared = j.heir+" has taken the topic over, and may have written it", true
+		t.otherWriters, t.isShared = takenOver.say(j.heir), true
 	} else if !isKnown {
-		t.otherWriters = "records choose the topic, so it is not known whether others write it too"
+		t.otherWriters = chosenOutput.say()
 	}
 	if j.reset != nil && j.reset.Ends[name].Offsets == nil && j.Start == nil {
 		t.otherRuns = Repeated
@@ -155,12 +155,12 @@ func (j *job) topicTarget(name string) *target {
 	switch {
 	case j.isTrial:
 		t.unfit, t.isGap = "a dual run does not write it before the cut-over; use `dualrun compare`", true
-	case t.isMixed && j.isRowByRow:
+	case t.isMixed && j.is(rowByRow):
 		t.unfit = "it has updates of a table under other keys, or among other records"
 	case !isKnown && (j.Start != nil || j.End != nil):
 		t.unfit, t.isGap = "records choose it, so no savepoint says where it ended", true
 	case t.isByTime && j.source.Setting(name, "message.timestamp.type") == "LogAppendTime":
-		if t.isByTime, t.isByValue = false, true; j.hasPeriod() || j.isRowByRow {
+		if t.isByTime, t.isByValue = false, true; j.hasPeriod() || j.is(rowByRow) {
 			t.unfit, t.isGap = "the brokers replace the times of its records", true
 		}
 	}
@@ -182,7 +182,7 @@ func (j *job) choose() error {
 	for _, name := range j.Topics {
 		asked = append(asked, "topic "+name)
 		if !slices.ContainsFunc(all, func(t *target) bool { return t.name == "topic "+name }) &&
-			sinksOf(j.graph, name) != nil && !j.isRowByRow {
+			sinksOf(j.graph, name) != nil && !j.is(rowByRow) {
 			j.source.Describe(name)
 			all = append(all, j.topicTarget(name))
 		}
@@ -218,7 +218,7 @@ func (j *job) add(t *target) {
 	t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
 	// Compaction explains no other last value, and equal events in another order leave other rows.
 	why := t.WhyLast(Compaction(j.source.Setting(t.log, "cleanup.policy")))
-	if why != "" && t.HasEvents && !j.isRowByRow && (t.hasWindows() || !j.hasPeriod()) {
+	if why != "" && t.HasEvents && !j.is(rowByRow) && (t.hasWindows() || !j.hasPeriod()) {
 		last := *t
 		last.Shape, last.isByTime, last.isByValue, last.compaction = t.AsTable(), false, false, why
 		last.isShared = t.otherWriters != ""
@@ -227,8 +227,8 @@ func (j *job) add(t *target) {
 }
 
 // choosesTopics reports whether topics are to be compared that only a recomputation can name.
-func (j *job) choosesTopics() bool {
-	return len(j.Stores)+len(j.Topics) == 0 && slices.ContainsFunc(j.graph.Outputs(), isDynamic)
+func (f *facts) choosesTopics() bool {
+	return len(f.Stores)+len(f.Topics) == 0 && slices.ContainsFunc(f.graph.Outputs(), isDynamic)
 }
 
 // TopicsByHash returns the names of the topics that may be described, by meta.NameHash.
@@ -280,10 +280,10 @@ const chooseOthers = "choose the others with --store and --topic"
 
 // chosenIn returns the hashes of the chosen topics in some offsets and before them, and why they
 // may not be all.
-func (j *job) chosenIn(at recompute.Position, earlier *meta.Chosen) (hashes []uint32, lack string) {
+func (f *facts) chosenIn(at recompute.Position, earlier *meta.Chosen) (hashes []uint32, lack string) {
 	var since, from int64
-	if j.reset != nil && !at.IsRestored() { // the results from before it do not count
-		from = j.reset.Time.Unix()
+	if f.reset != nil && !at.IsRestored() { // the results from before it do not count
+		from = f.reset.Time.Unix()
 	}
 	if earlier != nil {
 		for hash, last := range earlier.Last {
@@ -297,7 +297,7 @@ func (j *job) chosenIn(at recompute.Position, earlier *meta.Chosen) (hashes []ui
 	}
 	hasList := make(map[string]bool) // by task; only one of its offsets has the list
 	for p, c := range at {
-		sub := j.Sub[j.inputs[p.Topic].Node]
+		sub := f.Sub[f.inputs[p.Topic].Node]
 		if list := c.Meta.Chosen; list != nil {
 			hashes, since = slices.AppendSeq(hashes, maps.Keys(list.Last)), max(since, list.Since)
 			hasList[sub.TaskID(p.Number)] = true
@@ -310,7 +310,7 @@ func (j *job) chosenIn(at recompute.Position, earlier *meta.Chosen) (hashes []ui
 		lack = "the offsets of some tasks have no list of them"
 	} else if since > 0 {
 		lack = "their list is complete only from " + time.Unix(since, 0).UTC().Format(time.RFC3339) + " on"
-	} else if earlier == nil && (at.IsRestored() || j.wasResent && j.heir == "") && !j.isTrial {
+	} else if earlier == nil && (at.IsRestored() || f.wasResent && f.heir == "") && !f.isTrial {
 		lack = "no reset or handover has noted those of the run before"
 	}
 	slices.Sort(hashes)

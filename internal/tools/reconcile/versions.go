@@ -32,8 +32,7 @@ type Cut struct {
 // FindLeeway recomputes some outputs of the version c, if timing can have a say in them.
 func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics []string) (*Leeway, error) {
 	l := &Leeway{tallies: make(map[string]*tally), isLoose: make(map[string]bool)}
-	err := withJob(ctx, c, o, func(j *job) (err error) {
-		j.hasRival = true
+	err := withJob(ctx, c, o, withVersion, func(j *job) (err error) {
 		j.source.Describe(topics...)
 		for _, name := range topics {
 			t := j.topicTarget(name)
@@ -42,7 +41,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 			}
 			t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
 		}
-		v := &view{}
+		v := j.newView()
 		if v.after, err = j.source.PositionAt(at.Own.At); err != nil {
 			return err
 		}
@@ -51,12 +50,12 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 		if err := j.doubtTiming(v, theirs); err != nil {
 			return err
 		}
-		j.doubtIdleClocks(v, v.after)
-		j.doubtIdleClocks(v, theirs)
-		j.doubtCopies(v)
+		v.doubtIdleClocks(v.after)
+		v.doubtIdleClocks(theirs)
+		v.doubtCopies()
 		var open []*tally
 		for _, t := range j.targets {
-			if l.tallies[t.log] = j.newTally(v, t, ""); j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
+			if l.tallies[t.log] = v.newTally(t, ""); j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
 				open = append(open, l.tallies[t.log])
 			}
 			l.isLoose[t.log] = j.hasOpenOrder(t) || t.upstream.has(isOnCommit) || j.Env.KeepsAborted ||
@@ -65,7 +64,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 		return j.findUnstable(v, open)
 	})
 	if err != nil && ctx.Err() == nil { // the differences are worth showing all the same
-		l.unknown, err = "it is not known whether results depend on timing: "+err.Error(), nil
+		l.unknown, err = unknownTiming.say(err), nil
 	}
 	return l, err
 }
@@ -92,7 +91,7 @@ func (j *job) doubtTiming(v *view, rival recompute.Position) error {
 		j.c.Log.Warn("it is not known whether compaction has removed input, so single updates do not count", "error", err)
 	}
 	v.thinned = thinned
-	j.doubtOperators(v)
+	v.doubtOperators()
 	return context.Cause(j.ctx)
 }
 
@@ -104,28 +103,28 @@ func (j *job) witnessAll(v *view, rival recompute.Position) error {
 	if err := j.Admit(v.Size()); err != nil {
 		return err
 	}
-	w := j.newWitness(v)
+	w := v.newWitness()
 	return j.replay(v, j.source.Live(), w.watch(local.Hooks{}), w, func(r *recompute.Run) error {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
 		}
-		w.doubtLosses(r, rival)
-		return w.finish(r)
+		w.doubtLosses(lossesOf(r), rival)
+		return j.finish(w, r)
 	})
 }
 
 // positionOfRival returns the offsets of the other version, under the names of this one's inputs.
-func (j *job) positionOfRival(cut Cut) recompute.Position {
+func (f *facts) positionOfRival(cut Cut) recompute.Position {
 	at := make(recompute.Position)
-	for topic := range j.inputs {
+	for topic := range f.inputs {
 		name := topic
-		if rest, isOwn := strings.CutPrefix(name, j.Env.App+"-"); isOwn {
+		if rest, isOwn := strings.CutPrefix(name, f.Env.App+"-"); isOwn {
 			name = cut.Rival + "-" + rest
 		}
-		for n := range j.c.Topics.Count(topic) {
+		for n := range f.counts[topic] {
 			c := cut.Theirs.At(name, n)
 			if !c.Known {
-				c = cut.Theirs.At(graph.RealTopic(j.Env.App, topic), n)
+				c = cut.Theirs.At(graph.RealTopic(f.Env.App, topic), n)
 			}
 			at[local.Partition{Topic: topic, Number: n}] = c
 		}
@@ -134,24 +133,24 @@ func (j *job) positionOfRival(cut Cut) recompute.Position {
 }
 
 // doubtIdleClocks finds the clocks of one version that have moved without a record.
-func (j *job) doubtIdleClocks(v *view, at recompute.Position) {
+func (v *view) doubtIdleClocks(at recompute.Position) {
 	for _, p := range slices.SortedFunc(maps.Keys(at), byName) {
 		if c := at[p]; c.Meta.IdleTime() >= 0 {
-			j.doubtNudges(v, j.Sub[j.inputs[p.Topic].Node], &c.Meta)
+			v.doubtNudges(v.Sub[v.inputs[p.Topic].Node], &c.Meta)
 		}
 	}
 }
 
 // mayBeThinned reports whether only the old version may have read all records of an input, which
 // may be nil.
-func (j *job) mayBeThinned(in *graph.Input) bool {
-	return in != nil && !in.IsInternal() && j.Copied.IsZero() && j.source.MayBeCompacted(in.Name)
+func (f *facts) mayBeThinned(in *graph.Input) bool {
+	return in != nil && !in.IsInternal() && f.Copied.IsZero() && f.compacted[in.Name]
 }
 
 // mindCompaction returns the nodes whose results differ if an input is thinned. The rows of its
 // table end equal in both versions.
-func (j *job) mindCompaction(in *graph.Input) []*graph.Node {
-	return slices.DeleteFunc(j.Downstream(nil, in.Node), func(n *graph.Node) bool {
+func (f *facts) mindCompaction(in *graph.Input) []*graph.Node {
+	return slices.DeleteFunc(f.Downstream(nil, in.Node), func(n *graph.Node) bool {
 		isStream := slices.Contains(n.Parents, in.Node) && !n.ReplacesRows
 		return !isStream && !n.ShowsChanges && !n.DropsDeletes && !n.KeepsEmptyGroups && n.Order != graph.ClockOrder
 	})
@@ -159,27 +158,27 @@ func (j *job) mindCompaction(in *graph.Input) []*graph.Node {
 
 // doubtCopies is for the topics that the topology writes and reads again. Each version has its own
 // copy, and the recomputation reads only one.
-func (j *job) doubtCopies(v *view) {
-	for _, n := range j.Nodes {
-		in := j.Input[n]
-		if in == nil || in.IsInternal() || len(j.withLinks.Before[n]) == 0 {
+func (v *view) doubtCopies() {
+	for _, n := range v.Nodes {
+		in := v.Input[n]
+		if in == nil || in.IsInternal() || len(v.withLinks.Before[n]) == 0 {
 			continue
 		}
-		name, before := graph.RealTopic(j.Env.App, in.Name), make(nodes)
-		for _, m := range j.withLinks.Upstream(nil, j.withLinks.Before[n]...) {
+		name, before := graph.RealTopic(v.Env.App, in.Name), make(nodes)
+		for _, m := range v.withLinks.Upstream(nil, v.withLinks.Before[n]...) {
 			before[m] = true
 		}
-		if j.isRacy(before) || before.has(j.followsOthers) || before.has(isOnCommit) ||
+		if v.isRacy(before) || before.has(v.followsOthers) || before.has(isOnCommit) ||
 			slices.ContainsFunc(v.doubts, func(d *doubt) bool { return before[d.node] }) {
-			v.doubts.add(n, "each version reads its own copy of %s, whose records may depend on timing", name)
+			v.raise(copyByTiming, n, name)
 			continue
 		}
 		hasWriters := before.has(func(m *graph.Node) bool {
-			return j.Input[m] != nil && j.c.Topics.Count(j.Input[m].Full(j.Env.App)) > 1
+			return v.Input[m] != nil && v.counts[v.Input[m].Full(v.Env.App)] > 1
 		})
-		for _, m := range j.withStores.Downstream(nil, n) {
+		for _, m := range v.withStores.Downstream(nil, n) {
 			if hasWriters && m.Order != graph.AnyOrder {
-				v.doubts.add(m, "each version reads its own copy of %s, whose order may matter to %q", name, m.Label())
+				v.raise(copyByOrder, m, name, m.Label())
 			}
 		}
 	}

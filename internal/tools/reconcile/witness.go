@@ -19,8 +19,7 @@ import (
 
 // witness watches a recomputation for input that the application may have treated otherwise.
 type witness struct {
-	*job
-	v       *view
+	*view
 	timed   map[*graph.Input][]timedNode  // downstream of each repartition topic, in its sub-topology
 	tables  map[string]*tableInput        // by topic
 	read    map[local.Partition]int64     // number of records
@@ -58,18 +57,18 @@ func byName(a, b local.Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 }
 
-func (j *job) newWitness(v *view) *witness {
-	w := &witness{job: j, v: v, timed: map[*graph.Input][]timedNode{}, tables: j.tableInputs(),
+func (v *view) newWitness() *witness {
+	w := &witness{view: v, timed: map[*graph.Input][]timedNode{}, tables: v.tableInputs(),
 		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
-		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
-	for _, in := range j.inputs {
-		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool {
+		room: v.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
+	for _, in := range v.inputs {
+		w.keepsLag[in] = v.Start == nil && !v.upstream(in.Node).has(func(n *graph.Node) bool {
 			return n.IsProcessor || n.SetsTime
 		})
-		for _, n := range j.Sub[in.Node].Nodes {
-			if _, ok := recompute.GraceOf(j.Flow, n); ok && in.Repartition && j.upstream(n)[in.Node] {
-				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.StoreOf(n), isLate: j.lateness(n)})
+		for _, n := range v.Sub[in.Node].Nodes {
+			if _, ok := recompute.GraceOf(v.Flow, n); ok && in.Repartition && v.upstream(n)[in.Node] {
+				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: v.StoreOf(n), isLate: v.lateness(n)})
 			}
 		}
 	}
@@ -77,8 +76,8 @@ func (j *job) newWitness(v *view) *witness {
 }
 
 // lateness returns the test for late records of a node's operator.
-func (j *job) lateness(n *graph.Node) func(at, streamTime int64) bool {
-	for _, d := range j.Sub[n].Stores {
+func (f *facts) lateness(n *graph.Node) func(at, streamTime int64) bool {
+	for _, d := range f.Sub[n].Stores {
 		if d.IsLate != nil && slices.Contains(n.Together, d.Name) {
 			return d.IsLate
 		}
@@ -86,13 +85,13 @@ func (j *job) lateness(n *graph.Node) func(at, streamTime int64) bool {
 	return func(at, streamTime int64) bool { return at < span.Sub(streamTime, n.Grace) }
 }
 
-func (j *job) tableInputs() map[string]*tableInput {
+func (f *facts) tableInputs() map[string]*tableInput {
 	all := make(map[string]*tableInput)
-	for _, topic := range recompute.UserInputs(j.graph) {
+	for _, topic := range recompute.UserInputs(f.graph) {
 		t := &tableInput{values: make(map[uint64]uint64)}
-		for _, n := range j.Nodes {
-			if in := j.inputs[topic]; in == nil && j.readsGlobal(n, topic) ||
-				in != nil && j.tableOf(n)[in.Node] && !j.upstream(n.Parents...)[in.Node] {
+		for _, n := range f.Nodes {
+			if in := f.inputs[topic]; in == nil && f.readsGlobal(n, topic) ||
+				in != nil && f.tableOf(n)[in.Node] && !f.upstream(n.Parents...)[in.Node] {
 				t.joins, all[topic] = append(t.joins, n), t
 			}
 		}
@@ -104,7 +103,8 @@ func (j *job) tableInputs() map[string]*tableInput {
 // around that time. If there are too many keys, it concerns all.
 func (w *witness) doubtKey(d *doubt, topic string, key []byte, at int64) {
 	times, isKnown := w.keys[d]
-	if isKnown && d.concerns == nil {
+	concernsAll := isKnown && d.concerns == nil
+	if concernsAll || !w.is(d.kind.in) {
 		return
 	}
 	if !isKnown {
@@ -161,12 +161,12 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 		old, had := t.values[key]
 		if t.values[key] = value; int64(len(t.values)) > w.Memory/256/int64(len(w.tables)) {
 			t.values = nil
-			for _, n := range w.v.outOfOrder(t.joins) {
-				w.v.doubts.add(n, "%s has too many rows to see which have changed; raise --memory", p.Topic)
+			for _, n := range w.outOfOrder(t.joins) {
+				w.raise(tooManyRows, n, p.Topic)
 			}
 		} else if had && old != value || w.inputs[p.Topic] != nil && (w.Start != nil || w.mayMeetEarlier(p, r.Offset)) {
-			for _, n := range w.v.outOfOrder(t.joins) {
-				d := w.v.doubts.add(n, "rows of %s have changed, and the log does not say when %q saw that", p.Topic, n.Label())
+			for _, n := range w.outOfOrder(t.joins) {
+				d := w.raise(changedRows, n, p.Topic, n.Label())
 				w.doubtKey(d, p.Topic, r.Key, -1)
 			}
 		}
@@ -190,9 +190,9 @@ func (w *witness) changed(d *state.Decl, key, value []byte, at int64) {
 // doubtReplays finds the copies that `dlq replay` has sent. The settings may no longer name the
 // topic of their letters.
 func (w *witness) doubtReplays(topic string, recs []engine.Record) {
-	for i, in := 0, w.inputs[topic]; in != nil && !w.hasRival && i < len(recs); i++ {
+	for i, in := 0, w.inputs[topic]; in != nil && i < len(recs); i++ {
 		if slices.ContainsFunc(recs[i].Headers, func(h engine.Header) bool { return h.Key == "kolk.replay" }) {
-			d := w.v.doubts.add(in.Node, "%s has replayed dead letters, whose originals may pass now; %s", topic, useSavepoint)
+			d := w.raise(replayedInput, in.Node, topic)
 			w.doubtKey(d, topic, recs[i].Key, -1)
 		}
 	}
@@ -213,8 +213,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 			continue
 		}
 		if n.late == nil {
-			n.late = w.v.doubts.add(n.Node, "records came later than the grace of %q; "+
-				"whether they count depends on the speed of other partitions", n.Label())
+			n.late = w.raise(pastGrace, n.Node, n.Label())
 		}
 		key, at := r.Key, int64(-1)
 		if n.store.Layout.IsByID {
@@ -231,7 +230,7 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 	if w.homes != nil {
 		w.homes.forget(d)
 	}
-	if d.Reason != "skipped" || w.isOver || w.hasRival {
+	if d.Reason != "skipped" || w.isOver {
 		return
 	}
 	n, in := w.named(d.Node), w.inputs[d.Topic]
@@ -256,107 +255,97 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 	if w.failed[d.Topic]++; w.failed[d.Topic] <= 3 && from.Partition != nil {
 		name = engine.RecordName(from.Topic, from.Number, from.Offset)
 	}
-	w.doubtKey(w.v.doubts.add(n, "%s fails at %q: the application has skipped it, or was another build then",
+	w.doubtKey(w.raise(skippedFailure, n,
 		name, w.named(d.Node).Label()), d.Topic, d.Key, -1)
 }
 
 // doubtInputs finds input that is gone, or that the application has not taken.
-func (w *witness) doubtInputs(gaps map[local.Partition]recompute.Gap) {
-	for _, p := range slices.SortedFunc(maps.Keys(w.v.Ranges), byName) {
-		r, in, t := w.v.Ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
-		isThinned := gaps[p].MayBeThinned
-		if w.hasRival && isThinned && w.mayBeThinned(in) {
-			w.v.thinned = append(w.v.thinned, in.Node)
+func (w *witness) doubtInputs() {
+	for _, p := range slices.SortedFunc(maps.Keys(w.Ranges), byName) {
+		r, in, t := w.Ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
+		isThinned := w.gaps[p].MayBeThinned
+		if isThinned && w.mayBeThinned(in) {
+			w.thinned = append(w.thinned, in.Node)
 			for _, n := range w.mindCompaction(in) {
-				w.v.doubts.add(n, "compaction may have removed records of %s that only one version has read", p.Topic)
+				w.raise(thinnedForOne, n, p.Topic)
 			}
 		}
 		for _, n := range w.Nodes {
 			// A processor counts no missing rows, and a task that reads the topic too races with the table.
 			if w.readsGlobal(n, p.Topic) &&
 				(n.IsProcessor || in != nil || isThinned || r.From > 0 || w.hadRecords(n, t.newest)) {
-				w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Label(), p.Topic)
+				w.raise(globalTable, n, n.Label(), p.Topic)
+			}
+		}
+		if in == nil {
+			continue
+		}
+		if t != nil && isThinned {
+			for _, n := range t.joins {
+				w.raise(thinnedRowsForOne, n, p.Topic, n.Label())
 			}
 		}
 		switch {
-		case in == nil:
-		case w.hasRival && t != nil && isThinned:
-			for _, n := range t.joins {
-				w.v.doubts.add(n, "compaction may have removed rows of %s that only one version has seen at %q", p.Topic, n.Label())
-			}
-		case w.hasRival:
 		case isThinned:
-			w.v.doubts.add(in.Node, "compaction may have removed records of %s; %s", p.Topic, useSavepoint)
-		case gaps[p].IsTruncated:
-			d := w.v.doubts.add(in.Node, "retention has removed records of %s; %s", p.Topic, useSavepoint)
+			w.raise(compactedInput, in.Node, p.Topic)
+		case w.gaps[p].IsTruncated:
+			d := w.raise(truncatedInput, in.Node, p.Topic)
 			if d.before = max(d.before, w.first[p.Topic]); w.read[p] == 0 {
-				d.before = max(d.before, w.v.after[p].Meta.PartitionTime)
+				d.before = max(d.before, w.after[p].Meta.PartitionTime)
 			}
 		}
 	}
 	for _, name := range w.Env.SkipRecords {
 		topic, _, _, _ := engine.ParseRecordName(name)
-		if in := w.inputs[topic]; in != nil && in.Repartition && !w.hasRival {
+		if in := w.inputs[topic]; in != nil && in.Repartition {
 			if w.failed[topic]--; w.failed[topic] < 0 {
-				w.v.doubts.add(in.Node, "the application skips %s, which the input does not show", name)
+				w.raise(skippedInside, in.Node, name)
 			}
 		}
 	}
 }
 
 // doubtTasks looks at the clocks after a recomputation.
-func (w *witness) doubtTasks(r *recompute.Run) (err error) {
-	clocks := w.source.Goal(w.v.after).Clocks
-	w.v.hasTimers = make(nodes)
-	for t := range r.Tasks {
-		newest := t.StreamTime() // the goal may keep it behind the records
-		for _, i := range t.Inputs {
-			newest = max(newest, t.PartitionTime(i))
-		}
-		if !w.hasRival && slices.ContainsFunc(clocks[t.ID], func(m meta.Meta) bool {
-			return max(newest, m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
+func (w *witness) doubtTasks() {
+	clocks := w.byTask(w.after)
+	w.hasTimers = make(nodes)
+	for _, t := range w.tasks {
+		if slices.ContainsFunc(clocks[t.sub.TaskID(t.partition)], func(m meta.Meta) bool {
+			return max(t.newest, m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
 		}) {
-			w.doubtClocks(w.v, t.Sub.Nodes, "the application's stream time at %q is later than the input explains")
+			w.doubtClocks(t.sub.Nodes, laterStreamTime)
 		}
-		agenda, agendaErr := t.Agenda()
-		err = cmp.Or(err, agendaErr)
-		for _, p := range agenda {
+		for _, p := range t.agenda {
 			switch {
 			case p.Kind.IsOnWall():
-				w.v.doubts.add(p.Node, "%q may have a timer of the wall clock", p.Node.Label())
+				w.raise(wallTimer, p.Node, p.Node.Label())
 			case p.Kind == engine.PeriodicTimers && w.followsOthers(p.Node):
-				w.v.doubts.add(p.Node, "%q depends on the order in which partitions are read", p.Node.Label())
+				w.raise(partitionOrder, p.Node, p.Node.Label())
 				fallthrough
 			case p.Kind == engine.PeriodicTimers || p.Kind == engine.KeyedTimers:
-				w.v.hasTimers[p.Node] = true
+				w.hasTimers[p.Node] = true
 			}
 		}
-		isRacy := len(t.Sub.Inputs) > 1 || t.Sub.Inputs[0].HasUpstream()
-		reached := t.StreamTime() // a hold may keep it behind the application's clocks
-		for _, at := range t.ClocksIn(clocks[t.ID]) {
-			reached = max(reached, at)
-		}
-		for _, n := range t.Sub.Nodes {
+		isRacy := len(t.sub.Inputs) > 1 || t.sub.Inputs[0].HasUpstream()
+		for _, n := range t.sub.Nodes {
 			switch ttl := w.StoreOf(n).TTL; {
-			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, reached-ttl):
-			case w.v.inOrder[n]: // nudges decide when expired rows are deleted
-				w.v.doubts.add(n, "the log does not say when %q deleted its expired rows", n.Label()).concerns = isOneSided
+			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, t.reached-ttl):
+			case w.inOrder[n]: // nudges decide when expired rows are deleted
+				w.raise(expiryByNudge, n, n.Label()).concerns = isOneSided
 			case isRacy:
-				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Label())
+				w.raise(expiryByOrder, n, n.Label())
 			case w.upstream(n).has(isOnCommit):
-				w.v.doubts.add(n, "when rows of %q expire depends on the moments of commits", n.Label())
+				w.raise(expiryByCommit, n, n.Label())
 			}
 		}
-		for _, i := range t.Inputs {
-			in := t.Sub.Inputs[i]
-			own := w.v.after[local.Partition{Topic: in.Name, Number: t.Partition}].Meta.PartitionTime
+		for _, in := range t.inputs {
+			own := w.after[local.Partition{Topic: in.Name, Number: t.partition}].Meta.PartitionTime
 			if most := w.Env.MaxAhead; most > 0 && !in.IsInternal() &&
-				(r.Disorder(in.Name) > most/2 || t.PartitionTime(i) > own) {
-				w.v.doubts.add(in.Node, "records of %s with future timestamps may have been dropped by MaxAhead", in.Name)
+				(in.disorder > most/2 || in.time > own) {
+				w.raise(droppedAhead, in.Node, in.Name)
 			}
 		}
 	}
-	return err
 }
 
 // hadRecords reports whether a node may have had records up to an event time.
@@ -372,21 +361,21 @@ func (w *witness) hadRecords(n *graph.Node, until int64) bool {
 	return false
 }
 
-// finish adds all doubts to the view.
-func (w *witness) finish(r *recompute.Run) error {
-	w.doubtInputs(r.Gaps())
-	err := w.doubtTasks(r)
-	if !w.hasRival { // both versions have the same past
-		w.doubtHistory(w.v)
-		err = cmp.Or(err, w.doubtCorrections(w.v), w.doubtLetters())
+// conclude adds the doubts that follow from a whole recomputation.
+func (w *witness) conclude(lost []taskLosses) {
+	w.doubtInputs()
+	w.doubtTasks()
+	if w.is(withLog) { // two versions have the same past
+		w.doubtHistory()
+		w.doubtCorrections()
+		w.doubtLetters()
 	}
-	w.doubtLosses(r, w.v.after)
-	w.doubtOperators(w.v)
+	w.doubtLosses(lost, w.after)
+	w.doubtOperators()
 	for _, n := range w.read {
-		w.v.records += n
+		w.records += n
 	}
 	w.isOver = true
-	return err
 }
 
 // watch adds the witness to hooks.

@@ -1,0 +1,404 @@
+package reconcile
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+type kindCase struct {
+	kind     *kind
+	declare  func(*topology.Builder)
+	fact     func(*scene) // the evidence; nil if the topology or the row has it
+	row      probe        // the kind explains it
+	beside   probe        // it stays different; by default, a row of the store "apart"
+	isForAll bool         // the fact concerns all rows, so beside is judged without it
+}
+
+var kindCases = []kindCase{
+	{kind: truncatedInput, declare: hourly, beside: probe{hour: 100}, fact: func(s *scene) {
+		s.gaps[firstWords], s.first["words"] = recompute.Gap{IsTruncated: true}, 1
+	}},
+	{kind: compactedInput, declare: counted, fact: func(s *scene) {
+		s.gaps[firstWords] = recompute.Gap{MayBeThinned: true}
+	}},
+	{kind: laterStart, declare: counted, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.Sent[meta.FirstCountEntry] = 2 })
+	}},
+	{kind: movedOffsets, declare: counted, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.Sent[meta.OffsetEntry] = 7 })
+	}},
+	{kind: resetSinceStart, declare: counted, isForAll: true, fact: func(s *scene) {
+		s.Start = new(savepoint.Savepoint)
+		s.reset = &control.Reset{Time: time.Unix(1, 0)}
+	}},
+	{kind: restored, declare: counted, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.Clocks[meta.RestoredClock] = 1 })
+	}},
+	{kind: addedStore, declare: counted, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.PartitionTime = 0 })
+	}},
+	{kind: addedRepartition, declare: regrouped, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.PartitionTime = 0 })
+	}},
+	{kind: otherFormat, declare: counted, fact: func(s *scene) {
+		s.advance(0)
+		s.commit(func(m *meta.Meta) { m.Parts[0].Format++ })
+	}},
+	{kind: corrected, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.journal = []correction.Entry{{Store: "r", KeyHash: fmt.Sprintf("%.16x", sha256.Sum256([]byte("a")))}}
+	}},
+	{kind: skippedFailure, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.dropped(engine.Drop{Reason: "skipped", Node: s.node().Name, Topic: "words", Key: keyA}, local.Origin{})
+	}},
+	{kind: skippedInside, declare: regrouped, fact: func(s *scene) {
+		s.Env.SkipRecords = []string{again + "/0@1"}
+	}},
+	{kind: replayedInput, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.fetched(firstWords, []engine.Record{{Key: keyA, Headers: []engine.Header{{Key: "kolk.replay"}}}})
+	}},
+	{kind: replayedInside, declare: regrouped, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.doubtReplayOf(keyA, letterFrom(again))
+	}},
+	{kind: otherLetters, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.countLetter(keyA, letterFrom("words"), -1)
+	}},
+	{kind: moreLosses, declare: joined, fact: loseRecord},
+	{kind: laterStreamTime, declare: hourly, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.Clocks[meta.StreamClock] = 9 })
+	}},
+	{kind: earlyRows, declare: func(b *topology.Builder) {
+		counts(b.Stream(words)).Throttle("slow", time.Second).To(out)
+	}, row: probe{of: "topic out"}, fact: func(s *scene) {
+		s.wasDual = true
+	}},
+	{kind: repeated, declare: counted, beside: probe{edit: missing}, fact: func(s *scene) {
+		s.Env.KeepsAborted = true
+	}},
+	{kind: partitionOrder, declare: func(b *topology.Builder) {
+		counts(shuffled(b)).Throttle("slow", time.Second).To(out)
+	}, row: probe{of: "topic out"}, beside: probe{key: "a"}},
+	{kind: updatesByOrder, declare: func(b *topology.Builder) {
+		latest(shuffled(b)).Stream().GroupByKey().Count("r", few)
+	}, beside: probe{of: "store latest"}},
+	{kind: rowByOrder, declare: joined, fact: func(s *scene) {
+		s.Env.MaxIdle = -1
+	}},
+	{kind: expiryByOrder, declare: expiring, fact: outliveTTL},
+	{kind: changedRows, declare: joined, beside: probe{key: "b"}, fact: changeRow},
+	{kind: tooManyRows, declare: joined, fact: func(s *scene) {
+		s.Memory = 1
+		changeRow(s)
+	}},
+	{kind: pastGrace, declare: hourlyAgain, beside: probe{hour: 5}, fact: sendLate},
+	{kind: lateBySpeed, declare: func(b *topology.Builder) {
+		b.Stream(words).To(topic("via"))
+		hours(b.Stream(topic("via")))
+	}},
+	{kind: outOfOrder, declare: ordered(hourly), fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.Marks.Set(meta.DisorderMark, 1) })
+	}},
+	{kind: mixedUpdates, declare: func(b *topology.Builder) {
+		counts(shuffled(b)).Stream().Filter(func(string, int64) bool { return true }).To(out)
+	}, row: probe{of: "topic out"}, beside: probe{key: "a"}},
+	{kind: emptyGroups, declare: groupedRows,
+		row: probe{edit: func(g *group) { extra(g); clear(g.cells[got][0].value) }}, beside: probe{edit: extra}},
+	{kind: changedBack, declare: func(b *topology.Builder) {
+		counts(shuffled(b)).Filter(func(string, int64) bool { return true }).To(out)
+	}, row: probe{of: "topic out", edit: extra}, beside: probe{of: "topic out"}, fact: func(s *scene) {
+		s.Start = new(savepoint.Savepoint)
+	}},
+	{kind: unstable, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.onTally = changeWithOrder
+	}},
+	{kind: unstableWindows, declare: hourly, row: probe{hour: 1}, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.onTally = changeWithOrder
+	}},
+	{kind: timerRace, declare: regrouped, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.task().agenda = []engine.Pending{{Kind: engine.KeyedTimers, Node: s.node()}}
+		s.onTally = changeWithOrder
+	}},
+	{kind: tooManyKeys, declare: counted, row: probe{key: "b"}, fact: func(s *scene) {
+		s.Memory, s.onTally = 1, changeWithOrder
+	}},
+	{kind: updatesByCommit, declare: func(b *topology.Builder) {
+		latest(b.Stream(words)).OnCommit().Stream().GroupByKey().Count("r", few)
+	}, beside: probe{of: "store latest"}},
+	{kind: rowByCommit, declare: func(b *topology.Builder) {
+		in := b.Stream(words)
+		counts(in.JoinTable(latest(in).OnCommit().Stream().ToTable("kept", few), second))
+	}},
+	{kind: expiryByCommit, declare: func(b *topology.Builder) {
+		latest(b.Stream(words)).OnCommit().Stream().GroupByKey().Count("r", store.TTL(time.Hour))
+	}, fact: outliveTTL},
+	{kind: expiryByNudge, declare: ordered(expiring), row: probe{edit: extra}, beside: probe{key: "a"},
+		fact: outliveTTL},
+	{kind: globalTable, declare: func(b *topology.Builder) {
+		rows := b.GlobalTable("rows", topic("rows"), few)
+		counts(b.Stream(words).JoinGlobal(rows, func(k, _ string) (string, bool) { return k, true }, second))
+	}, fact: func(s *scene) {
+		s.fetched(firstWords, []engine.Record{{Time: 1}})
+		s.fetched(firstRows, []engine.Record{{Time: 2}})
+	}},
+	{kind: wallTimer, declare: counted, fact: func(s *scene) {
+		s.task().agenda = []engine.Pending{{Kind: engine.PeriodicWallTimers, Node: s.node()}}
+	}},
+	{kind: droppedAhead, declare: counted, fact: func(s *scene) {
+		s.Env.MaxAhead, s.task().inputs = 1, []inputFacts{{Input: s.inputs["words"], time: 9}}
+	}},
+	{kind: closedIdle, declare: hourly, fact: func(s *scene) {
+		s.Env.CloseIdle = 1
+		nudge(s)
+	}},
+	{kind: pastAllInput, declare: hourly, fact: nudge},
+	{kind: nudgedClock, declare: func(b *topology.Builder) {
+		hours(b.Stream(words).InOrder("sorted", time.Minute))
+	}, fact: func(s *scene) {
+		nudge(s)
+		s.commit(func(m *meta.Meta) { m.PartitionTime = 9 })
+	}},
+	{kind: truncatedOutput, declare: counted, row: probe{of: "topic out", edit: missing},
+		beside: probe{of: "topic out"}, fact: func(s *scene) {
+			s.onTally = func(t *tally) { s.incomplete[t.target] = truncatedOutput.say("out") }
+		}},
+	{kind: compactedOutput, declare: counted, row: probe{of: "topic out", edit: missing},
+		beside: probe{of: "topic out", edit: extra}, fact: func(s *scene) {
+			s.onTally = func(t *tally) { s.incomplete[t.target] = compactedOutput.say("out") }
+		}},
+	{kind: scattered, declare: counted, row: probe{of: "topic out", edit: func(g *group) { g.isScattered = true }},
+		beside: probe{of: "topic out"}},
+	{kind: stale, declare: counted, row: probe{of: "topic out", edit: func(g *group) { extra(g); g.isEarlier = true }},
+		beside: probe{of: "topic out", edit: extra}},
+	{kind: earlierRun, declare: counted, row: probe{of: "topic out", edit: extra}, beside: probe{of: "topic out"},
+		fact: func(s *scene) {
+			s.reset = new(control.Reset)
+		}},
+	{kind: resent, declare: func(b *topology.Builder) {
+		b.Stream(words).To(topic("out"))
+	}, row: probe{of: "topic out", edit: func(g *group) { g.cells[got] = slices.Repeat(g.cells[want], 2) }},
+		beside: probe{of: "topic out", edit: extra}, fact: func(s *scene) {
+			s.wasResent = true
+		}},
+	{kind: takenOver, declare: counted, row: probe{of: "topic out"}, beside: probe{of: "topic out", edit: missing},
+		fact: func(s *scene) {
+			s.heir = "next"
+		}},
+	{kind: sharedOutput, declare: counted, row: probe{of: "topic out"}, beside: probe{of: "topic out", edit: missing},
+		fact: func(s *scene) {
+			s.SharedOutputs = []string{"out"}
+		}},
+	{kind: chosenOutput, declare: func(b *topology.Builder) {
+		b.Stream(words).ToEach(topic("each"), second)
+	}, row: probe{of: "topic chosen", edit: extra}, beside: probe{of: "topic chosen"}},
+	{kind: backlogInside, declare: regrouped, fact: func(s *scene) {
+		s.backlogs = []string{again}
+	}},
+	{kind: midStep, declare: counted, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.Clocks[meta.StepDone], m.Clocks[meta.StreamClock] = 0, 0 })
+	}},
+	{kind: callsInFlight, declare: counted, fact: func(s *scene) {
+		s.commit(func(m *meta.Meta) { m.Marks.HasCalls = true })
+	}},
+	{kind: ranksInFlight, declare: func(b *topology.Builder) {
+		topology.Last(shuffled(b).GroupByKey(), "last", few, 3).Slots().Stream().
+			SelectKey(func(k topology.Slot[string], _ string) string { return k.Key }).To(topic("out"))
+	}, row: probe{of: "topic out"}, fact: func(s *scene) {
+		s.Ranges[firstWords] = local.Range{End: 1}
+	}},
+	{kind: movedRows, declare: counted, row: probe{edit: func(g *group) { g.places[later] = 1 }},
+		beside: probe{key: "b"}},
+	{kind: unreadPeriod, declare: hourly, row: probe{edit: agreed}, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.isBehind = true
+	}},
+	{kind: splitKey, declare: counted, row: probe{edit: agreed}, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.homes.inputs = map[string]*keyedInput{"words": {source: s.inputs["words"], users: s.Writers["r"], split: keyA}}
+	}},
+	{kind: tooManyEvents, declare: counted, row: probe{edit: func(g *group) { g.isCut = true }},
+		beside: probe{key: "b"}},
+	{kind: unfitTarget, declare: counted, row: probe{edit: agreed}, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.leftOut = []*target{{isGap: true}}
+	}},
+	{kind: noRows, declare: counted, row: probe{edit: func(g *group) { extra(g); missing(g) }},
+		beside: probe{key: "b"}, fact: func(s *scene) {
+			s.Stores = []string{"r"}
+		}},
+	{kind: openWindows, declare: hourly, row: probe{hour: 5}, beside: probe{hour: 3}, fact: func(s *scene) {
+		s.isBehind = true
+		s.advance(5)
+	}},
+	{kind: notAtRest, declare: counted, isForAll: true, fact: func(s *scene) {
+		s.isBehind = true
+	}},
+	{kind: absentFinals, declare: func(b *topology.Builder) {
+		hours(b.Stream(words)).Final().ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(out)
+	}, row: probe{of: "topic out", edit: missing}, beside: probe{of: "topic out"}},
+	{kind: expiredWindows, declare: hourly, row: probe{edit: missing}, beside: probe{hour: 100, edit: missing},
+		fact: func(s *scene) {
+			s.advance(100)
+		}},
+	{kind: duplicateLines, declare: counted,
+		row: probe{edit: func(g *group) { g.cells[want] = slices.Repeat(g.cells[want], 2) }}, beside: probe{key: "b"}},
+	{kind: totalLine, declare: counted, row: probe{key: "Total", edit: missing}, beside: probe{edit: missing}},
+	{kind: noZone, declare: hourly, isForAll: true, fact: func(s *scene) {
+		s.sheet.AssumedUTC = true
+	}},
+	{kind: noCommonRow, declare: counted, row: probe{edit: missing}, beside: probe{key: "b"}, fact: func(s *scene) {
+		s.onTally = func(t *tally) { t.Extra++ }
+	}},
+	{kind: thinnedForOne, declare: counted, fact: func(s *scene) {
+		s.compacted["words"] = true
+		s.gaps[firstWords] = recompute.Gap{MayBeThinned: true}
+	}},
+	{kind: thinnedRowsForOne, declare: joined, fact: func(s *scene) {
+		s.gaps[firstRows] = recompute.Gap{MayBeThinned: true}
+	}},
+	{kind: moreLossesInOne, declare: joined, fact: loseRecord},
+	{kind: copyByTiming, declare: func(b *topology.Builder) {
+		shuffled(b).To(topic("via"))
+		counts(b.Stream(topic("via")))
+	}},
+	{kind: copyByOrder, declare: func(b *topology.Builder) {
+		b.Stream(words).To(topic("via"))
+		latest(b.Stream(topic("via")))
+	}, row: probe{of: "store latest"}},
+	{kind: unknownTiming, declare: counted, isForAll: true, fact: func(s *scene) {
+		s.leeway.unknown = unknownTiming.say("too much input")
+	}},
+}
+
+func TestEachKindExplainsOneRowAndNotAnother(t *testing.T) {
+	for _, k := range kinds {
+		t.Run(k.name, func(t *testing.T) {
+			i := slices.IndexFunc(kindCases, func(c kindCase) bool { return c.kind == k })
+			if i < 0 {
+				t.Fatal("the kind has no case")
+			}
+			kindCases[i].check(t)
+		})
+	}
+}
+
+func (c kindCase) check(t *testing.T) {
+	firstMode := c.kind.in & -c.kind.in
+	s, without := newScene(t, firstMode, c.declare), newScene(t, firstMode, c.declare).derive()
+	if c.fact != nil {
+		c.fact(s)
+		if _, names := without.verdict(c.row); slices.Contains(names, c.kind.name) {
+			t.Error("the doubt needs no evidence")
+		}
+	}
+	s.derive()
+	if v, names := s.verdict(c.row); v != diff.CannotTell || !slices.Contains(names, c.kind.name) {
+		t.Errorf("the row: %v, with the doubts %q", v, names)
+	}
+	if c.isForAll {
+		s = without
+	} else if reflect.ValueOf(c.beside).IsZero() {
+		c.beside.of = "store apart"
+	}
+	if v, names := s.verdict(c.beside); v != diff.Different {
+		t.Errorf("the row beside it: %v, with the doubts %q", v, names)
+	}
+}
+
+func TestKindAppliesOnlyToItsComparisons(t *testing.T) {
+	for m, want := range map[mode]diff.Verdict{allKeys: diff.CannotTell, withFile: diff.Different,
+		withVersion: diff.Different} {
+		s := newScene(t, m, counted)
+		s.gaps[firstWords] = recompute.Gap{IsTruncated: true}
+		if v, _ := s.derive().verdict(probe{}); v != want {
+			t.Errorf("mode %04b: %v, want %v", m, v, want)
+		}
+	}
+}
+
+// The topologies.
+
+type stream = topology.Stream[string, string]
+
+const again = "app-again-repartition"
+
+var (
+	out       = topology.NewTopic("out", serde.String(), serde.Int64())
+	keyA      = []byte("a")
+	firstRows = local.Partition{Topic: "rows"}
+)
+
+func topic(name string) topology.Topic[string, string] {
+	return topology.NewTopic(name, serde.String(), serde.String())
+}
+
+func second(_, v string) string                     { return v }
+func shuffled(b *topology.Builder) stream           { return b.Stream(words).Repartition("again") }
+func counts(s stream) topology.Table[string, int64] { return s.GroupByKey().Count("r", few) }
+func latest(s stream) topology.Table[string, string] {
+	return s.GroupByKey().Reduce("latest", few, second)
+}
+
+func hours(s stream) topology.WindowTable[string, int64] {
+	return s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("r")
+}
+
+func counted(b *topology.Builder)     { counts(b.Stream(words)).To(out) }
+func regrouped(b *topology.Builder)   { counts(shuffled(b)) }
+func hourly(b *topology.Builder)      { hours(b.Stream(words)) }
+func hourlyAgain(b *topology.Builder) { hours(shuffled(b)) }
+func expiring(b *topology.Builder)    { shuffled(b).GroupByKey().Count("r", store.TTL(time.Hour)) }
+
+func joined(b *topology.Builder) {
+	counts(b.Stream(words).JoinTable(b.Table("rows", topic("rows"), few), second))
+}
+
+func groupedRows(b *topology.Builder) {
+	latest(shuffled(b)).GroupBy(func(k, v string) (string, string) { return v, k }).Count("r", few)
+}
+
+func ordered(declare func(*topology.Builder)) func(*topology.Builder) {
+	return func(b *topology.Builder) {
+		b.Ordered()
+		declare(b)
+	}
+}
+
+// The facts.
+
+func nudge(s *scene)      { s.commit(func(m *meta.Meta) { m.Marks.Set(meta.NudgedMark, 9) }) }
+func outliveTTL(s *scene) { s.oldest["words"], s.task().reached = 0, 9*hourMs }
+func sendLate(s *scene) {
+	s.sent(s.inputs[again], engine.Record{Key: keyA}, local.Origin{Due: 9 * hourMs})
+}
+
+func changeWithOrder(t *tally) {
+	t.note(diff.Row{Key: []byte(`"a"`), Start: text.Time(0)}, local.Order{})
+}
+
+func changeRow(s *scene) {
+	s.fetched(firstRows, []engine.Record{{Key: keyA, Value: []byte("1")}, {Key: keyA, Value: []byte("2")}})
+}
+
+func loseRecord(s *scene) {
+	join := s.tables["rows"].joins[0]
+	s.lost = []taskLosses{{id: s.Sub[join].TaskID(0), losses: []engine.Loss{{Node: join, Reason: "no_row"}}}}
+	s.commit(func(m *meta.Meta) { m.Lost = map[string]meta.Lost{"no_row": {Records: 1}} })
+}
+
+func letterFrom(topic string) []engine.Header {
+	return []engine.Header{{Key: "kolk.node", Value: []byte("r")}, {Key: "__streams.errors.topic", Value: []byte(topic)}}
+}
