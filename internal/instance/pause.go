@@ -22,7 +22,8 @@ func (in *Instance) newAgent(isDual bool) *pause.Agent {
 				w.Wake()
 			}
 		},
-		Leads: in.leads,
+		Leads:      in.leads,
+		Backfilled: in.endBackfilledNotices,
 	})
 }
 

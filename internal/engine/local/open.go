@@ -62,6 +62,9 @@ type Order struct {
 	IsEager bool
 	// IsLazy does not bring them up to date on the way, as if a partition lagged far behind.
 	IsLazy bool
+	// FreesNewClocks lets a clock follow its watermark if the goal has no time for it. The operator
+	// then closes the windows of the past, although it has got no record in the application.
+	FreesNewClocks bool
 	// Rows and Streams are users' topics. A record of Rows goes first, whatever its event time, if its
 	// timestamp says that it was written before the next records of all Streams.
 	Rows, Streams []string
@@ -75,6 +78,8 @@ type Hooks struct {
 	Output  func(topic string, r engine.Record) error
 	Sent    func(to *graph.Input, r engine.Record, from Origin)
 	Dropped func(engine.Drop, Origin)
+	// Produced is Output with the partition, which is -1 if any will do.
+	Produced func(topic string, partition int32, r engine.Record) error
 	// Step is called after each record. With it, operators hold nothing back until a commit.
 	Step func(*Task, *engine.Rec, Origin) error
 }

@@ -109,12 +109,20 @@ func (t *running) Emit(topic string, partition int32, key, value []byte, at int6
 			partition = t.Partition % int32(len(to))
 		}
 		r.send(to[partition], rec, t.origin())
-	} else if r.Output != nil {
-		if err := r.Output(topic, rec); err != nil {
-			t.Fatal(err) // no policy may skip the record for this
-		}
+	} else if err := r.output(topic, partition, rec); err != nil {
+		t.Fatal(err) // no policy may skip the record for this
 	}
 	return nil
+}
+
+func (h *Hooks) output(topic string, partition int32, rec engine.Record) (err error) {
+	if h.Output != nil {
+		err = h.Output(topic, rec)
+	}
+	if h.Produced != nil && err == nil {
+		err = h.Produced(topic, partition, rec)
+	}
+	return err
 }
 
 func (r *Replay) send(to *queue, rec engine.Record, from Origin) {

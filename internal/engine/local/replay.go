@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"context"
+	"maps"
 	"math"
 	"slices"
 
@@ -82,6 +83,9 @@ func (r *Replay) pursue(isEnding bool) {
 		var goals map[string]int64
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
 			goals = t.ClocksIn(committed)
+		}
+		if r.Order.FreesNewClocks {
+			maps.DeleteFunc(goals, func(_ string, at int64) bool { return at < 0 })
 		}
 		t.Cap(goals)
 		if t.Pursue(nil); isEnding {

@@ -109,6 +109,9 @@ func (x groupedTables) period(n *graph.Node) (since, now int64) {
 			}
 		}
 	}
+	if meta.IsBackfilled(d, x.all) {
+		return since, now
+	}
 	for _, in := range s.Inputs {
 		if at, isAdded := x.added[in.Full(x.app)]; isAdded && in.Feeds(slot) {
 			since = max(since, x.sinceBeforeRenaming(d, in, at))

@@ -68,6 +68,5 @@ func StoreSubject(d *state.Decl) string { return fmt.Sprintf("store %q", d.Name)
 // Backfill is the remedy for a store that is new or replaced. It also repairs the stores
 // downstream.
 func Backfill(store string) string {
-	return "to backfill " + store + ", run this build with `dualrun start --from earliest` " +
-		"(docs/changing.md#backfill-a-store)"
+	return "once all instances run this build, run `backfill " + store + "` (docs/backfill.md)"
 }

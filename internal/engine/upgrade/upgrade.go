@@ -138,7 +138,7 @@ func Compare(
 		n := notice.Notice{Kind: notice.NewState, Subject: f.subject(),
 			Problem: fmt.Sprintf("it starts empty, and lacks the records up to %s",
 				time.UnixMilli(f.time).UTC().Format(time.RFC3339)),
-			Remedy: Backfill("the stores downstream")}
+			Remedy: "for the stores downstream: " + Backfill("STORE")}
 		if f.store != nil {
 			n.Store, n.Remedy = f.store.Name, Backfill(f.store.Name)
 		}

@@ -28,6 +28,8 @@ type Host struct {
 	IsDual bool // see the function
 	// Changed is called when there is another order.
 	Changed func()
+	// Backfilled is called with the stamps of backfills whose pauses have ended.
+	Backfilled func(stamps []int64)
 	// Leads reports whether the instance has the first task.
 	Leads func() bool
 	// Survey returns a survey that was asked for after the call.
@@ -136,6 +138,7 @@ func (a *Agent) refresh() (expired map[string]any) {
 	}))
 	before := a.Order()
 	if a.leases = leases; o.Epoch != before.Epoch {
+		o.Backfills = before.backfillsBy(o)
 		a.order.Store(o)
 		a.ends.Store(nil)
 		a.since = time.Now()
@@ -149,6 +152,9 @@ func (a *Agent) refresh() (expired map[string]any) {
 	}
 	if o.Epoch != before.Epoch {
 		a.host.Changed()
+	}
+	if len(o.Backfills) > len(before.Backfills) {
+		a.host.Backfilled(o.Backfills[len(before.Backfills):])
 	}
 	return expired
 }

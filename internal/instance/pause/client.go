@@ -259,7 +259,7 @@ func (c *Client) held(ctx context.Context, p Pause) (h Held, err error) {
 	if _, err := c.Members(ctx); err != nil {
 		return h, err
 	}
-	h.Offsets, err = c.Committed(ctx, true)
+	h.Offsets, err = c.Committed(ctx, !p.holdsOffsets())
 	return h, err
 }
 

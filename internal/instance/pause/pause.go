@@ -68,6 +68,8 @@ type Request struct {
 	// StopsNone lets the sources run that At lacks.
 	StopsNone bool `json:",omitzero"`
 	End       *End `json:",omitzero"` // set if the input ends at the offsets
+	// Backfill is the stamp of a backfill that may replace stores during the pause: see backfill.go.
+	Backfill int64 `json:",omitzero"`
 	// Within, unless it is 0, is how long a lease without offsets may take to hold.
 	Within time.Duration `json:"-"`
 
@@ -193,6 +195,8 @@ type Order struct {
 	// calls.
 	WantsResults bool
 	WantsAcks    bool
+	// Backfills has the stamps of the backfills whose pauses this process has seen end.
+	Backfills []int64
 }
 
 func orderOf(role Role, pauses []Pause) *Order {
@@ -269,6 +273,9 @@ type Ack struct {
 	Chosen *meta.Chosen `json:",omitzero"`
 	// Remains is set if such a task has stopped for a request with End. 0.4.0 never sets it.
 	Remains *progress.Remains `json:",omitzero"`
+	// Reopens is set if such a task has stopped for a backfill, and runs exactly-once. 0.4.0 never
+	// sets it.
+	Reopens bool `json:",omitzero"`
 }
 
 func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {

@@ -53,7 +53,7 @@
 //	survey.go, surveyor.go               requests to the brokers that let event time move
 //	gate.go, answer.go, watchers.go      queries, and watches of keys
 //	callers.go, trail.go, catchup.go     waiting until records are processed and committed
-//	pause.go, trial.go                   pauses, and the sinks of a dual run
+//	pause.go, trial.go, backfill.go      pauses; the sinks of a dual run; replaced stores
 //	waits.go, held.go, hang.go           reports of what a task, clock or worker waits for
 //	growth.go, hotkeys.go, large.go      reports of sizes and keys
 //	trace.go                             tracing of records

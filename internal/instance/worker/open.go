@@ -42,6 +42,9 @@ func (t *Task) Open() {
 				return // it is being closed
 			}
 			w.start(t)
+			if t.isReleased {
+				return
+			}
 			w.hurryFetch(t)
 			w.callHooks(func() { w.env.Observer.TaskState(t.id(), w.index, report.TaskRunning) })
 		})
@@ -89,6 +92,7 @@ func (o *opener) open() error {
 		return err
 	}
 	o.role.Store(role)
+	o.backfills = len(o.env.Pauses.Order().Backfills)
 	if err := o.awaitGlobals(); err != nil {
 		return err
 	}

@@ -55,6 +55,7 @@ func (w *Worker) followOrder() {
 	if o == p.order && stopsLoops == p.stopsLoops {
 		return
 	}
+	w.reopenBackfilled(o)
 	if o.Stage >= pause.Stopping && w.state == processing && w.hasWork() {
 		w.commit() // if it fails, the tasks stop at the commit before
 	}
@@ -207,6 +208,7 @@ func (t *Task) acknowledge() (err error) {
 		}
 		ack.Between, ack.Outputs = w.env.Graph.Between(), w.env.Graph.OutputsBehind(t.sub.Nodes...)
 		ack.Chosen = t.Chosen()
+		ack.Reopens = w.pausing.order.HasBackfill() && !t.Env().KeepsAborted
 		if ack.Clocks, err = t.StoreClocks(compared); err != nil {
 			return err
 		}

@@ -47,7 +47,8 @@ func (t *Task) isOutdated() bool {
 
 // Replaces tells a task which one it is opened in place of.
 func (t *Task) Replaces(old *Task) {
-	t.continues = old.IsRunning() && old.isOutdated() && !old.isDamaged()
+	isPlanned := old.isOutdated() || old.predatesBackfill(t.worker.env.Pauses.Order())
+	t.continues = old.IsRunning() && isPlanned && !old.isDamaged()
 }
 
 // IsRunning reports whether the task is open, or only pauses to take up other matches. The group

@@ -92,6 +92,7 @@ type lifetime struct {
 	// worker.
 	isReleased bool
 	continues  bool // see IsRunning
+	backfills  int  // how many had ended before it read its offsets
 	// awaitDisk is set if the task has found the disk full. It waits until standbys have made room.
 	awaitDisk atomic.Pointer[func()]
 }
@@ -387,8 +388,9 @@ func (t *Task) report() report.Task {
 // since returns the event time from which on a store has all records; zero if no record is missing.
 func (t *Task) since(slot int) (at time.Time) {
 	since := t.Since(slot)
+	isBackfilled := meta.IsBackfilled(t.sub.Stores[slot], t.Env().Committed)
 	for i, in := range t.sub.Inputs {
-		if later, ok := t.worker.env.Since[t.topic(i)]; ok && in.Feeds(slot) {
+		if later, ok := t.worker.env.Since[t.topic(i)]; ok && in.Feeds(slot) && !isBackfilled {
 			since = max(since, later)
 		}
 	}

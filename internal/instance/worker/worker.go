@@ -269,6 +269,10 @@ func (w *Worker) endSerdeWait(t *Task) {
 // start takes over a task that was opened.
 func (w *Worker) start(t *Task) {
 	w.followOrder()
+	if t.predatesBackfill(w.pausing.order) {
+		w.reopenAfterBackfill(t)
+		return
+	}
 	t.followOrder()
 	w.tasks = append(w.tasks, t)
 	t.answers.isOpen, t.nudgedTo = true, t.NudgedTo()

@@ -33,6 +33,7 @@ func all() []verb {
 		{reading, planCommand},
 		{changing, doctorCommand},
 		{changing, dlqCommand},
+		{changing, backfillCommand},
 		{changing, resetCommand},
 		{changing, savepointCommand},
 	}

@@ -1,0 +1,35 @@
+// Package backfill replaces stores of a running application by a recomputation from its inputs.
+//
+// # Protocol
+//
+//  1. Prepare finds the stores downstream, and refuses what cannot be replaced (scope.go), or lacks
+//     history (history.go).
+//  2. The recomputation follows the committed offsets until it is close. Its rows and results go
+//     to disk, and so do those of the application (ledger.go).
+//  3. A leased pause drains the application, and a savepoint keeps the old rows. The recomputation
+//     advances to the paused offsets and clocks, and repeats erasures (erased.go).
+//  4. A transaction takes the group's offsets: the same positions, with new clocks (offsets.go).
+//     Brokers accept those from a producer that is no member, but only in a transaction.
+//  5. All tasks acknowledge the pause again, and no offset may have changed since step 3.
+//  6. The transaction gets the rows and results that differ (replace.go), and commits.
+//  7. When the pause ends, for whatever reason, all tasks reopen without a commit. They read the
+//     offsets and the tails of the changelogs, as after a migration.
+//
+// # Invariants
+//
+//   - Rows, results and clocks change in one transaction. So no store is ever half replaced, and
+//     a command that dies leaves nothing to repair: its lease expires.
+//   - No task runs between step 5 and the end of the transaction. One that was open has stopped,
+//     and must reopen. One that opens waits for stable offsets, also in 0.4.0. So a zombie commits
+//     to the state that it has seen, or not at all, whatever has become of its lease.
+//   - The transactional id looks like that of an instance which has left the group. So any task
+//     that opens aborts the transaction. A command that is alive then returns to step 2.
+//   - All backfills of an application share that id, and each changes the metadata of offsets. So
+//     of two commands, one is fenced or fails step 5.
+//   - Changelogs only get ordinary records. Standbys, old disks and older releases need no rule.
+//   - Nothing is in flight to a replaced store, and the tables upstream have the recomputed rows.
+//     Otherwise a record would count twice, or a row be subtracted that was never added.
+//   - No clock goes back, so the application sends no final result again. No window that it has
+//     open is closed without its result (settled.go).
+//   - Only differences are written, so a second run writes no row and no result.
+package backfill

@@ -1,0 +1,279 @@
+package backfill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+const (
+	holder = "backfill"
+	// attempts is how often a pause is tried. Any task that opens aborts the transaction.
+	attempts = 3
+	// tasksWithin is how long the command waits for tasks that restore.
+	tasksWithin = 10 * time.Minute
+)
+
+// execution is a running Execute.
+type execution struct {
+	*Plan
+	ledger  *ledger
+	run     *recompute.Run
+	pauses  *pause.Client
+	isSaved bool
+
+	// These belong to one attempt.
+	stamp    int64
+	lease    *pause.Lease
+	pausedAt time.Time
+}
+
+// Execute replaces the stores. After an error, all of them are replaced or none is, and the
+// application resumes.
+func (p *Plan) Execute(ctx context.Context) error {
+	x := &execution{Plan: p, ledger: newLedger(p), pauses: pause.NewClient(p.c.Cluster)}
+	defer x.ledger.close()
+	defer x.pauses.Close()
+	if p.o.Save != "" {
+		err := os.MkdirAll(p.o.Save, 0o700)
+		if err != nil {
+			return fmt.Errorf("create a directory for the old state: %w; give --save another one", err)
+		}
+		defer os.Remove(p.o.Save) // if it has stayed empty
+	}
+	// This aborts the transaction of a killed command, and finds a missing ACL early.
+	txn, err := openTransaction(ctx, p.c, p.o)
+	if err != nil {
+		return err
+	}
+	txn.close(ctx)
+	err = cmp.Or(x.pauses.Prepare(ctx), x.ledger.readStart(ctx))
+	if err != nil {
+		return err
+	}
+	pass := recompute.Pass{Span: p.span, Order: p.job.Live(), Hooks: x.ledger.hooks(), Fetched: p.inputWatch()}
+	pass.Order.FreesNewClocks, pass.Hooks.Dropped = true, p.dropWatch()
+	return p.job.Replay(pass, func(run *recompute.Run) error {
+		x.run = run
+		return x.execute(ctx)
+	})
+}
+
+func (x *execution) execute(ctx context.Context) error {
+	err := x.catchUp(ctx)
+	if err == nil {
+		err = together(x.ledger.want.compact, x.ledger.got.compact)
+	}
+	if err == nil {
+		err = x.findCorrectedKeys()
+	}
+	if err != nil {
+		return err
+	}
+	for n := 1; ; n++ {
+		err := x.attempt(ctx)
+		_, mayPass := errors.AsType[passing](err)
+		if !mayPass || n == attempts || ctx.Err() != nil {
+			return err
+		}
+		x.o.Note("Attempt %d of %d has failed: %v.", n, attempts, err)
+		// Two commands would otherwise keep fencing each other.
+		retry.Sleep(ctx, time.Second+rand.N(4*time.Second))
+	}
+}
+
+// passing is an error that another pause may not have. The recomputation is still intact.
+type passing struct{ error }
+
+func (e passing) Unwrap() error { return e.error }
+
+func together(a, b func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- b() }()
+	return cmp.Or(a(), <-done)
+}
+
+// catchUp brings both sides to the present offsets of the running application.
+func (x *execution) catchUp(ctx context.Context) error {
+	at, span, err := x.position(ctx)
+	if err != nil {
+		return err
+	}
+	ends := make(map[local.Partition]int64)
+	for partition, r := range span.Ranges {
+		ends[partition] = r.End
+	}
+	x.run.Extend(ends)
+	err = together(func() error { return x.run.Approach(at, x.catalog) },
+		func() error { return x.ledger.follow(ctx, cluster.Stable) })
+	return cmp.Or(err, x.refuseMissing())
+}
+
+// approach returns when all tasks run, and the rest is soon recomputed or gets no smaller.
+func (x *execution) approach(ctx context.Context) error {
+	if err := x.awaitTasks(ctx); err != nil {
+		return err
+	}
+	for last := time.Duration(math.MaxInt64); ; {
+		began := time.Now()
+		err := x.catchUp(ctx)
+		took := time.Since(began)
+		if err != nil || took < time.Second || took > last/4*3 {
+			return err
+		}
+		last = took
+	}
+}
+
+func (x *execution) awaitTasks(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, tasksWithin)
+	defer cancel()
+	return x.pauses.AwaitTasks(ctx, holder, func(why string) { x.o.Note("Waiting: %s.", why) })
+}
+
+// attempt pauses the application, replaces the stores, and resumes.
+func (x *execution) attempt(ctx context.Context) error {
+	x.lease = nil
+	err := x.pauseAndSave(ctx)
+	if x.lease == nil {
+		return err
+	}
+	if err == nil {
+		err = x.replaceInTime(ctx)
+	}
+	_, resumeErr := x.lease.Release(ctx)
+	if err != nil {
+		return err
+	}
+	if resumeErr == nil {
+		resumeErr = x.awaitTasks(ctx)
+	}
+	if resumeErr != nil {
+		x.o.Note("The stores are replaced, but not all tasks were seen to reopen; check `status`: %v.", resumeErr)
+	}
+	x.PausedMs = time.Since(x.pausedAt).Milliseconds()
+	return nil
+}
+
+func (x *execution) pauseAndSave(ctx context.Context) error {
+	if x.o.Save != "" && !x.isSaved {
+		x.o.Note("Saving the old state.")
+		_, err := savepoint.Create(ctx, x.c, x.o.Save, savepoint.CreateOptions{MinFreeDisk: x.o.MinFreeDisk,
+			Await: x.approach,
+			Pause: func(context.Context) (func() error, error) { return func() error { return nil }, x.pause(ctx) }})
+		x.isSaved = err == nil
+		if err != nil || x.lease != nil { // without instances, a savepoint does not pause
+			return err
+		}
+	}
+	if err := x.approach(ctx); err != nil {
+		return err
+	}
+	return x.pause(ctx)
+}
+
+func (x *execution) pause(ctx context.Context) (err error) {
+	x.o.Note("Pausing %s.", x.c.Application)
+	x.pausedAt = time.Now()
+	x.stamp = x.pausedAt.UnixMilli()
+	x.lease, err = x.pauses.Take(ctx, pause.Request{Holder: holder, Backfill: x.stamp, Within: x.o.MaxPause,
+		Reason: "it replaces " + strings.Join(x.o.Stores, ", ")})
+	if errors.Is(err, pause.ErrEnded) {
+		return passing{err}
+	}
+	return err
+}
+
+// replaceInTime ends the pause after MaxPause, also in a step that does not look at its context.
+func (x *execution) replaceInTime(ctx context.Context) error {
+	within, cancel := context.WithDeadline(ctx, x.pausedAt.Add(x.o.MaxPause))
+	defer cancel()
+	lease := x.lease
+	defer context.AfterFunc(within, func() { lease.Release(ctx) })()
+	err := x.replace(within)
+	if err != nil && within.Err() != nil && ctx.Err() == nil {
+		return fmt.Errorf("the pause has taken longer than --max-pause %v; raise it: %v", x.o.MaxPause, err)
+	}
+	return err
+}
+
+// replace does all that needs the pause.
+func (x *execution) replace(ctx context.Context) error {
+	at, err := x.job.PositionAt(func(topic string, n int32) meta.Committed { return x.lease.Offsets.At(topic, n).Committed })
+	if err != nil {
+		return err
+	}
+	_, err = x.liveRole(ctx)
+	if err := cmp.Or(err, x.checkTasks(), x.checkDeployed(at), x.checkDrained(ctx, at)); err != nil {
+		return err
+	}
+	goal := x.job.Goal(at)
+	x.run.Extend(goal.Offsets)
+	err = together(func() error { return x.run.Advance(goal) },
+		func() error { return x.ledger.follow(ctx, cluster.Written) })
+	if err != nil {
+		return err
+	}
+	x.checkDrops(at)
+	if err := cmp.Or(x.refuseMissing(), x.checkClocks(at)); err != nil {
+		return err
+	}
+	err = x.repeatCorrections(ctx)
+	if err != nil {
+		return err
+	}
+	horizons, err := x.findHorizons(ctx)
+	if err != nil {
+		return err
+	}
+	offsets, err := x.newOffsets(at)
+	if err := cmp.Or(err, x.checkUpstream(horizons)); err != nil {
+		return err
+	}
+	err = x.commit(ctx, offsets, horizons)
+	if err != nil {
+		return passing{err}
+	}
+	return nil
+}
+
+// commit runs the transaction. The package comment explains the order.
+func (x *execution) commit(ctx context.Context, offsets []cluster.Offset, h horizons) error {
+	txn, err := openTransaction(ctx, x.c, x.o)
+	if err != nil {
+		return err
+	}
+	defer txn.close(ctx)
+	for _, step := range []func(context.Context) error{
+		func(ctx context.Context) error { return txn.begin(ctx, offsets) },
+		x.lease.Reconfirm,
+		func(context.Context) error { return x.checkTasks() },
+		func(ctx context.Context) error { return x.writeDifferences(ctx, txn, h) },
+		txn.flush,
+		x.lease.Check,
+	} {
+		if err := step(ctx); err != nil {
+			return fmt.Errorf("no store was replaced: %w", err)
+		}
+	}
+	err = txn.end(ctx, true)
+	if err != nil {
+		return fmt.Errorf("the commit was not confirmed, so all stores are replaced or none is; "+
+			"run the command again: %w", err)
+	}
+	return nil
+}

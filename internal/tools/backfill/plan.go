@@ -1,0 +1,251 @@
+package backfill
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/reconcile"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// Options say what is backfilled, and how.
+type Options struct {
+	recompute.Options
+	Stores []string
+	// SendPast names the outputs that get the events and final results of the past.
+	SendPast      []string
+	SharedOutputs []string
+	// AllowsMissingHistory accepts what Plan.MissingHistory lists.
+	AllowsMissingHistory bool
+	// Save is the directory for a savepoint of the old state. If it is empty, none is written.
+	Save        string
+	MinFreeDisk int64
+	MaxPause    time.Duration
+	// Note gets a sentence for each step.
+	Note func(format string, args ...any)
+}
+
+// Plan is a backfill that has written nothing yet. Execute fills in the numbers.
+type Plan struct {
+	Offsets        int64          `json:"offsets"` // of the inputs, to be read
+	Stores         []*StoreReport `json:"stores"`
+	Topics         []*TopicReport `json:"topics"`
+	MissingHistory []string       `json:"missing_history,omitempty"`
+	Corrections    []*Correction  `json:"corrections,omitempty"`
+	// Dropped counts the records that the recomputation has dropped, by operator and reason.
+	Dropped   map[string]map[string]int64 `json:"dropped,omitempty"`
+	Savepoint string                      `json:"savepoint,omitempty"`
+	PausedMs  int64                       `json:"paused_ms"`
+
+	o       Options
+	c       *admin.Client
+	job     *recompute.Job
+	scope   *scope
+	catalog *text.Catalog
+	span    recompute.Span
+	outputs []*output
+	// since is the event time from which on the recomputation has all records; -1 if none is missing.
+	since int64
+}
+
+// StoreReport counts the rows of a replaced store.
+type StoreReport struct {
+	Name      string `json:"name"`
+	Added     int64  `json:"added"`
+	Changed   int64  `json:"changed"`
+	Deleted   int64  `json:"deleted"`
+	Unchanged int64  `json:"unchanged"`
+}
+
+// TopicReport says what an output downstream gets.
+type TopicReport struct {
+	Name string `json:"name"`
+	Gets string `json:"gets"`
+	Sent int64  `json:"sent"`
+	// Unmatched counts the records that stay in the topic, although the recomputation lacks them.
+	Unmatched int64 `json:"unmatched"`
+}
+
+// output is a topic that gets results.
+type output struct {
+	*TopicReport
+	reconcile.Shape
+	sinks []*graph.Node
+}
+
+// Prepare plans a backfill, and only reads. Refusals wrap savepoint.ErrRefused. ctx must last until
+// Close.
+func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err error) {
+	if o.Env.KeepsAborted {
+		return nil, savepoint.Refuse("under at-least-once, no transaction can replace a store; " +
+			"run the application exactly-once for the backfill")
+	}
+	p := &Plan{o: o, c: c, since: -1, Savepoint: o.Save, catalog: text.New(ctx, c.Resolved(), c.Application),
+		Dropped: make(map[string]map[string]int64)}
+	p.scope, err = newScope(c.Resolved(), o.Stores)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range p.scope.replaced() {
+		if c.Topics.IsMissing(graph.LogTopic(c.Application, s.Decl)) {
+			return nil, notDeployed(s.Name)
+		}
+		p.Stores = append(p.Stores, &StoreReport{Name: s.Name})
+	}
+	p.job, err = recompute.Open(ctx, c, o.Options)
+	if err != nil {
+		return nil, err
+	}
+	err = p.prepare(ctx)
+	if err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// Close removes the scratch files.
+func (p *Plan) Close() { p.job.Close() }
+
+func (p *Plan) prepare(ctx context.Context) error {
+	role, err := p.liveRole(ctx)
+	if err != nil {
+		return err
+	}
+	p.job.Reset, err = recompute.LastReset(ctx, p.c, role)
+	if err != nil {
+		return err
+	}
+	// The journal comes first, so that the position has the records of all its keys.
+	err = cmp.Or(p.findOutputs(), p.readJournal(ctx))
+	if err != nil {
+		return err
+	}
+	at, span, err := p.position(ctx)
+	if err != nil {
+		return err
+	}
+	p.span, p.Offsets = span, span.Size()
+	if err := p.checkDeployed(at); err != nil {
+		return err
+	}
+	if p.o.Save != "" {
+		if err := savepoint.CheckDir(p.o.Save); err != nil {
+			return err
+		}
+	}
+	return p.checkHistory(ctx, at)
+}
+
+func (p *Plan) liveRole(ctx context.Context) (pause.Role, error) {
+	role, err := pause.RoleIn(ctx, p.c.Cluster)
+	if err == nil && !role.IsLive {
+		err = savepoint.Refuse("%s does not write the real outputs; backfill the live version of the dual run",
+			p.c.Application)
+	}
+	return role, err
+}
+
+// position returns the committed offsets, and the input that a recomputation needs to get there.
+func (p *Plan) position(ctx context.Context) (recompute.Position, recompute.Span, error) {
+	offsets, err := p.c.Offsets(ctx, false)
+	if err != nil {
+		return nil, recompute.Span{}, err
+	}
+	at, err := p.job.PositionAt(offsets.At)
+	if err != nil {
+		return nil, recompute.Span{}, err
+	}
+	span, err := p.job.Span(at, p.job.Graph.IsOrdered) // see recompute.Run.Approach
+	return at, span, err
+}
+
+func notDeployed(store string) error {
+	return savepoint.Refuse("the application and this build differ in store %q; deploy this build first", store)
+}
+
+// checkDeployed refuses offsets that were not committed with the stores of this build.
+func (p *Plan) checkDeployed(at recompute.Position) error {
+	for partition, c := range at {
+		if verb := cluster.LockOf(&c.Meta); verb != "" {
+			return savepoint.Refuse("`%s` has not finished; run that again first", verb)
+		}
+		for _, s := range p.scope.stores {
+			if !s.isFedBy(p.job.Inputs[partition.Topic]) {
+				continue
+			}
+			part := partOf(&c.Meta, s.Decl)
+			if part == nil || c.Behind(part) || c.Moved() || !hasFormat(part, s.Decl) {
+				return notDeployed(s.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *store) slot() int { return slices.Index(s.sub.Stores, s.Decl) }
+
+func (s *store) isFedBy(in *graph.Input) bool {
+	return slices.Contains(s.sub.Inputs, in) && in.Feeds(s.slot())
+}
+
+func partOf(m *meta.Meta, d *state.Decl) *meta.Part { return m.Part(meta.NameHash(d.Full())) }
+
+func hasFormat(p *meta.Part, d *state.Decl) bool {
+	return meta.SameFormat(p.Format, meta.FormatHash(meta.StoreFormat(d)))
+}
+
+func (p *Plan) findOutputs() error {
+	s := p.scope
+	for _, sink := range s.sinks() {
+		to := s.Output[sink]
+		if slices.ContainsFunc(p.Topics, func(t *TopicReport) bool { return t.Name == to.Name }) {
+			continue
+		}
+		out := &output{TopicReport: &TopicReport{Name: to.Name}, Shape: reconcile.ShapeOf(p.job.Graph, to.Name)}
+		out.sinks = filter(s.Nodes, func(n *graph.Node) bool { return s.Output[n] != nil && s.Output[n].Topic == to.Topic })
+		p.Topics = append(p.Topics, out.TopicReport)
+		isElsewhere := func(n *graph.Node) bool { return !slices.Contains(s.downstream, n) }
+		switch {
+		case to.Dynamic:
+			out.Gets = "nothing: records choose their topics"
+		case slices.ContainsFunc(out.sinks, isElsewhere):
+			out.Gets = "nothing: other operators write it too"
+		case !out.HasEvents:
+			out.Gets = "the values that change"
+			p.outputs = append(p.outputs, out)
+		case p.job.Setting(to.Name, "message.timestamp.type") == "LogAppendTime":
+			out.Gets = "nothing: with LogAppendTime, its events cannot be matched"
+		case slices.Contains(p.o.SendPast, to.Name):
+			out.Gets = "the past results that it lacks"
+			p.outputs = append(p.outputs, out)
+		default:
+			out.Gets = "no past results without --send-past"
+		}
+	}
+	for _, topic := range p.o.SendPast {
+		if !p.sendsTo(topic) {
+			return savepoint.Refuse("topic %q cannot get past results; the plan without --send-past lists the outputs", topic)
+		}
+	}
+	// What an output gets must be as complete as the stores, also the other side of a join.
+	ends := slices.Clone(s.writers)
+	for _, out := range p.outputs {
+		ends = append(ends, out.sinks...)
+	}
+	return s.extendUpstream(p.job.Graph, ends)
+}
+
+func (p *Plan) sendsTo(topic string) bool {
+	return slices.ContainsFunc(p.outputs, func(o *output) bool { return o.Name == topic })
+}

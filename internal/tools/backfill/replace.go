@@ -1,0 +1,163 @@
+package backfill
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// horizons has, by store and partition, the earliest time whose windows have not expired.
+type horizons map[*store]map[int32]int64
+
+// hasExpired reports whether a row has left its store. No tombstone tells the changelog of that.
+func (h horizons) hasExpired(s *store, r row) bool {
+	horizon, ok := h[s][r.partition]
+	if !ok {
+		return false
+	}
+	_, start, end, err := s.Split(r.Key)
+	return err == nil && s.Layout.Form.ExpiresBy(start, end) < horizon
+}
+
+// findHorizons also keeps the brokers from deleting the new rows for their age.
+func (x *execution) findHorizons(ctx context.Context) (horizons, error) {
+	h, keeper := make(horizons), retention.New(x.c.Cluster)
+	for i, s := range x.scope.stores {
+		h[s] = make(map[int32]int64)
+		for t := range x.run.Tasks {
+			if t.Sub != s.sub || s.Layout.Form.Tail() == 0 {
+				continue
+			}
+			at, hasRows, err := t.Observed(s.slot())
+			if err == nil && hasRows {
+				h[s][t.Partition] = t.Horizon(s.slot(), at.Latest)
+				err = x.c.Retry(ctx, "retention", func() error { return keeper.Protect(ctx, x.ledger.topics[i], s.Decl, at.Stream) })
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return h, nil
+}
+
+// writeDifferences sends what turns the application's rows and results into the recomputed ones.
+func (x *execution) writeDifferences(ctx context.Context, txn *transaction, h horizons) error {
+	x.o.Note("Writing the differences.")
+	l := x.ledger
+	var writers []func(want, got []row) error
+	for i, topic := range l.topics {
+		send := func(r row) error { return txn.send(ctx, topic, r) }
+		if stores := x.scope.stores; i < len(stores) {
+			writers = append(writers, x.storeWriter(stores[i], h, send))
+		} else {
+			writers = append(writers, x.outputWriter(x.outputs[i-len(stores)], send))
+		}
+	}
+	return walk(l.want, l.got, len(writers), func(i int, want, got []row) error { return writers[i](want, got) })
+}
+
+func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func(want, got []row) error {
+	if !s.isReplaced {
+		return func(_, _ []row) error { return nil }
+	}
+	report := x.Stores[slices.Index(x.scope.replaced(), s)]
+	*report = StoreReport{Name: s.Name}
+	return func(wants, gots []row) error {
+		want, got := lastOr(wants, gots), lastOr(gots, wants)
+		switch {
+		case want.Value == nil && got.Value == nil, h.hasExpired(s, want):
+			return nil
+		case want.Value == nil:
+			report.Deleted++
+		case got.Value == nil:
+			report.Added++
+		case !sameValue(want, got):
+			report.Changed++
+		default:
+			report.Unchanged++
+			if want.Time == got.Time { // else the time is written, since TTLs and results depend on it
+				return nil
+			}
+		}
+		want.Headers = engine.LogHeaders(s.Decl, want.Value)
+		return send(want)
+	}
+}
+
+func (x *execution) outputWriter(out *output, send func(row) error) func(want, got []row) error {
+	out.Sent, out.Unmatched = 0, 0
+	isErased, knowsAllKeys := x.erasedIn(out), x.knowsAllKeys(out)
+	hasValue := func(r row) bool { return r.Value != nil }
+	return func(want, got []row) error {
+		var missing []row
+		switch {
+		case len(want) == 0 && !knowsAllKeys:
+			out.Unmatched += int64(len(filter(got, hasValue)))
+		case out.HasEvents:
+			missing = missingEvents(want, got)
+		default:
+			missing = missingUpdates(want, got)
+		}
+		for _, r := range missing {
+			if hasValue(r) && isErased(r) {
+				continue
+			}
+			out.Sent++
+			if err := send(r); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// knowsAllKeys reports whether a key that the recomputation has not sent must be deleted.
+func (x *execution) knowsAllKeys(out *output) bool {
+	if out.HasEvents || x.ledger.lacksStart[out.Name] || slices.Contains(x.o.SharedOutputs, out.Name) {
+		return false
+	}
+	lacksPast := len(x.MissingHistory) > 0 || x.job.Reset != nil
+	return !slices.ContainsFunc(x.scope.records.Upstream(nil, out.sinks...), func(n *graph.Node) bool {
+		// The topic may be the only copy of windows that are older than the input.
+		keepsOldWindows := lacksPast && sendsUpdates(n) && x.scope.StoreOf(n).Layout.Form.Tail() > 0
+		return keepsOldWindows || n.DropsDeletes
+	})
+}
+
+// missingUpdates returns the records that give a key of a table's topic the wanted value. After the
+// topic has grown, the key may be in several partitions.
+func missingUpdates(want, got []row) (missing []row) {
+	last := lastOr(want, got)
+	if last.Value != nil {
+		if slices.ContainsFunc(got, func(r row) bool { return r.partition == last.partition && sameValue(r, last) }) {
+			return nil
+		}
+		return append(want[:0], last)
+	}
+	for _, r := range got {
+		if r.Value != nil {
+			last.partition = r.partition
+			missing = append(missing, last)
+		}
+	}
+	return missing
+}
+
+// missingEvents returns those with one key and time that a topic lacks.
+func missingEvents(want, got []row) []row {
+	if len(want) == 1 && len(got) > 1 { // a reader that upserts has only the last one
+		got = got[len(got)-1:]
+	}
+	sent := make(map[string]int)
+	for _, r := range got {
+		sent[string(r.Value)]++
+	}
+	return slices.DeleteFunc(want, func(r row) bool {
+		sent[string(r.Value)]--
+		return sent[string(r.Value)] >= 0
+	})
+}

@@ -1,0 +1,169 @@
+package backfill
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// This file checks that the paused application can continue from the recomputed state.
+
+// checkTasks refuses tasks that would not read the new rows, or that run another topology.
+func (x *execution) checkTasks() error {
+	for _, ack := range x.lease.Acks {
+		if !ack.Reopens {
+			return savepoint.Refuse("instance %s runs kolk 0.4.0 or at-least-once; deploy this build, exactly-once, first",
+				ack.Process)
+		}
+		for name := range ack.Clocks {
+			isProcessor := strings.HasPrefix(name, "/")
+			isKnown := slices.ContainsFunc(x.job.Graph.Stores(), func(d *state.Decl) bool { return d.Name == name })
+			if !isProcessor && !isKnown {
+				return notDeployed(name)
+			}
+		}
+	}
+	return nil
+}
+
+// checkDrained refuses records in flight, which the recomputation has counted already.
+func (x *execution) checkDrained(ctx context.Context, at recompute.Position) error {
+	var topics []string
+	for topic, in := range x.job.Inputs {
+		if slices.Contains(x.scope.upstream, in.Node) {
+			topics = append(topics, topic)
+		}
+	}
+	ranges, err := x.c.Ranges(ctx, cluster.Written, topics...)
+	for i := 0; i < len(ranges) && err == nil; i++ {
+		r := ranges[i]
+		c, isKnown := at[local.Partition{Topic: r.Topic, Number: r.Partition}]
+		inFlight := passing{savepoint.Refuse("records of %s are still in flight; let the application run, "+
+			"without another pause", r)}
+		r.From = max(r.From, c.Next)
+		switch {
+		case !isKnown || r.ID != x.c.Topics.ID(r.Topic):
+			err = savepoint.Refuse("topic %s has grown or was created again meanwhile; run the command again", r.Topic)
+		case c.Meta.IsUnfinished():
+			err = inFlight
+		case x.job.Inputs[r.Topic].Repartition && r.From < r.End:
+			err = x.c.Read(ctx, r, func(changelog.Record) error { return inFlight })
+		}
+	}
+	return err
+}
+
+// clocks are those of a store's operator, as in meta.Part.
+type clocks [len(meta.ClockSuffixes)]int64
+
+func (c clocks) sent() int64 { return c[0] }
+func (c clocks) now() int64  { return max(c[meta.TimeClock], c[meta.DelayClock]) }
+
+// clocksIn returns the latest clocks that the offsets of a task have for a store.
+func clocksIn(offsets []meta.Meta, d *state.Decl) (latest clocks) {
+	for i := range latest {
+		latest[i] = -1
+		for n := range offsets {
+			if part := partOf(&offsets[n], d); part != nil {
+				latest[i] = max(latest[i], part.Clocks[i])
+			}
+		}
+	}
+	return latest
+}
+
+// metadataOf returns what a task of the recomputation would commit, by input.
+func metadataOf(t *local.Task) (all []meta.Meta, _ error) {
+	for _, o := range t.Offsets() {
+		m, err := meta.DecodeMeta(o.Metadata)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, m)
+	}
+	return all, nil
+}
+
+// checkClocks refuses if an operator has released other results in the recomputation than in the
+// application. They would be lost, or come twice.
+func (x *execution) checkClocks(at recompute.Position) error {
+	committed := x.job.Goal(at).Clocks
+	for t := range x.run.Tasks {
+		recomputed, err := metadataOf(t)
+		if err != nil {
+			return err
+		}
+		held, err := t.StoreClocks(nil)
+		if err != nil {
+			return err
+		}
+		for _, n := range t.Sub.Nodes {
+			if n.WrittenStore == "" || !slices.Contains(x.scope.upstream, n) {
+				continue
+			}
+			d := x.scope.StoreOf(n)
+			live, own, h := clocksIn(committed[t.ID], d), clocksIn(recomputed, d), held[d.Name]
+			var differs bool
+			switch {
+			case n.Sorts():
+				since := x.sinceOf(n, at)
+				lacksRecords := since >= 0 && h.Due != engine.Never && h.Oldest <= since
+				differs = lacksRecords || own.now() != live.now()
+			case h.SendsWindows:
+				hasRun := slices.Max(live[:]) >= 0
+				isAhead := hasRun && own.sent() > max(live.sent(), live.now()-h.Delay)
+				isBehind := h.Due <= live.now() && own.now() < live.now()
+				differs = isBehind || isAhead && !x.sendsAllOf(n)
+			}
+			if differs {
+				return passing{savepoint.Refuse("operator %q is at another event time in task %s than in the "+
+					"recomputation, so results would be lost or repeated; run the command again after newer records",
+					n.Label(), t.ID)}
+			}
+		}
+	}
+	return nil
+}
+
+// sendsAllOf reports whether the backfill itself delivers all that a node has sent.
+func (x *execution) sendsAllOf(n *graph.Node) bool {
+	s := x.scope
+	unserved := filter(s.sinks(), func(sink *graph.Node) bool { return !x.sendsTo(s.Output[sink].Name) })
+	return slices.Contains(s.writers, n) && !overlap(s.Downstream(nil, n), unserved)
+}
+
+// checkUpstream refuses a table upstream that does not have the recomputed rows.
+func (x *execution) checkUpstream(h horizons) error {
+	if len(x.scope.stores) == len(x.Stores) {
+		return nil
+	}
+	return x.ledger.walkStores(func(s *store, want, got row) error {
+		if s.isReplaced || sameValue(want, got) || h.hasExpired(s, want) || x.decodesAlike(s, want, got) {
+			return nil
+		}
+		return savepoint.Refuse("store %q upstream has other rows than the recomputation, so its next updates "+
+			"would not fit; name it in the command too", s.Name)
+	})
+}
+
+// decodesAlike is for rows that another build has written, for example without a new field.
+func (x *execution) decodesAlike(s *store, a, b row) bool {
+	codecs, err := x.catalog.Store(s.Name)
+	if err != nil || a.Value == nil || b.Value == nil {
+		return false
+	}
+	first, firstErr := codecs.Value.Decode(a.Value)
+	second, secondErr := codecs.Value.Decode(b.Value)
+	return firstErr == nil && secondErr == nil && reflect.DeepEqual(first, second)
+}

@@ -1,0 +1,158 @@
+package verbs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/tools/backfill"
+	"github.com/kolkstreams/kolk/internal/tools/output"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+type backfillVerb struct {
+	*Env
+	o      backfill.Options
+	start  string
+	noSave bool
+}
+
+func backfillCommand(e *Env) *cobra.Command {
+	v := &backfillVerb{Env: e}
+	cmd := e.writes(&cobra.Command{
+		Use: "backfill STORE...", Short: "Recompute a store from the history of its inputs, and replace it",
+		Long: "Recomputes stores beside the running application. Then it pauses the application, and replaces them " +
+			"and the stores downstream in one transaction.\nDeploy this build first.",
+		Args: cobra.MinimumNArgs(1), Annotations: needsTopology,
+		RunE: func(cmd *cobra.Command, stores []string) error {
+			v.o.Stores = stores
+			err := v.backfill(cmd.Context())
+			if errors.Is(err, recompute.ErrCannotTell) {
+				return exitError{err, Negative}
+			}
+			return savepointExit(err)
+		},
+	})
+	f := cmd.Flags()
+	f.StringVar(&v.start, "start", "", "recompute from the savepoint in this `directory`, and not from the first records")
+	f.BoolVar(&v.o.AllowsMissingHistory, "allow-missing-history", false, "replace the stores even if history is missing")
+	f.StringSliceVar(&v.o.SendPast, "send-past", nil, "send this `topic` the past events and final results that it lacks")
+	f.StringVar(&v.o.Save, "save", "", "write a savepoint of the old state below this `directory` (default .)")
+	f.BoolVar(&v.noSave, "no-save", false, "write no savepoint of the old state")
+	f.DurationVar(&v.o.MaxPause, "max-pause", 2*time.Minute, "give up, and resume, if the pause takes longer")
+	return cmd
+}
+
+func (v *backfillVerb) backfill(ctx context.Context) error {
+	switch {
+	case v.noSave && v.o.Save != "":
+		return exit(Usage, "give --save or --no-save, not both")
+	case v.o.MaxPause < time.Second:
+		return exit(Usage, "--max-pause must be at least 1s")
+	}
+	err := v.mayRepeat("backfill")
+	if err == nil && v.start != "" {
+		v.o.Start, err = savepoint.Open(v.start)
+	}
+	if err != nil {
+		return err
+	}
+	return v.withAdmin(ctx, func(t *Target, c *admin.Client) error {
+		o := v.o
+		o.Memory, o.Env, o.SharedOutputs, o.MinFreeDisk = t.Fit.Command(), replayEnv(t), t.SharedOutputs, t.MinFreeDisk
+		defer v.limitMemory(o.Memory)()
+		err := c.LimitFetches(o.Memory)
+		if err != nil {
+			return err
+		}
+		if !v.noSave { // each run has its own, so that the same command can be repeated
+			o.Save = filepath.Join(o.Save, c.Application+"-before-backfill-"+time.Now().UTC().Format("20060102T150405.000"))
+		}
+		bar := v.Out.Progress("recomputing")
+		o.Progress = bar.Set
+		o.Note = func(format string, args ...any) {
+			bar.End()
+			v.Out.Note(format, args...)
+		}
+		plan, err := backfill.Prepare(ctx, c, o)
+		if err != nil {
+			return err
+		}
+		defer plan.Close()
+		return v.Apply(plan, func() { v.showPlan(plan) }, func() error {
+			known := len(plan.MissingHistory)
+			err := plan.Execute(ctx)
+			bar.End()
+			if err == nil && v.Out.Format != output.JSON {
+				v.showMissing(plan.MissingHistory[known:])
+				v.showResult(plan)
+			}
+			return err
+		})
+	})
+}
+
+func (v *backfillVerb) showPlan(p *backfill.Plan) {
+	var names []string
+	for _, s := range p.Stores {
+		names = append(names, s.Name)
+	}
+	v.Out.Say("Recompute %d offsets of the inputs, pause, and replace: %s.", p.Offsets, strings.Join(names, ", "))
+	for _, t := range p.Topics {
+		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
+	}
+	v.showMissing(p.MissingHistory)
+	if n := len(p.Corrections); n > 0 {
+		v.Out.Say("Corrections in the journal: %d. Erasures are repeated where their keys are found; "+
+			"values of `state set` are recomputed.", n)
+	}
+	if p.Savepoint != "" {
+		v.Out.Say("The old state goes to the savepoint %s.", p.Savepoint)
+	}
+}
+
+func (v *backfillVerb) showMissing(reasons []string) {
+	for _, why := range reasons {
+		v.Out.Say("Accepted: %s.", why)
+	}
+}
+
+func (v *backfillVerb) showResult(p *backfill.Plan) {
+	table := v.Out.Table("Store", "Added", "Changed", "Deleted", "Unchanged")
+	for _, s := range p.Stores {
+		table.Row(s.Name, s.Added, s.Changed, s.Deleted, s.Unchanged)
+	}
+	table.End()
+	for _, t := range p.Topics {
+		v.Out.Say("Records sent to %s: %d.", t.Name, t.Sent)
+		if t.Unmatched > 0 {
+			v.Out.Say("Records that stay in %s, although the recomputation lacks them: %d.", t.Name, t.Unmatched)
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(p.Dropped)) {
+		for _, reason := range slices.Sorted(maps.Keys(p.Dropped[node])) {
+			v.Out.Say("Records dropped as %s at %s: %d.", reason, node, p.Dropped[node][reason])
+		}
+	}
+	for _, c := range p.Corrections {
+		var outcomes []string
+		for _, store := range slices.Sorted(maps.Keys(c.Outcomes)) {
+			outcomes = append(outcomes, c.Outcomes[store]+" in "+store)
+		}
+		v.Out.Say("The key of `state %s %s` at %s, reason %q, %s.", c.Op, c.Store, c.Time.UTC().Format(time.RFC3339),
+			c.Reason, cmp.Or(strings.Join(outcomes, ", and "), "was not found, so the correction was not repeated"))
+	}
+	if len(p.Corrections) > 0 {
+		v.Out.Say("Results under other keys may include records of erased keys (docs/backfill.md#erased-keys).")
+	}
+	v.Out.Say("The stores are replaced. The pause took %v.", time.Duration(p.PausedMs)*time.Millisecond)
+}
