@@ -36,7 +36,7 @@ type Service struct {
 	Setup func(ctx context.Context, app *kolk.App) error
 
 	// NoSideEffects declares that the functions of the topology change nothing outside kolk: they send
-	// no mail, for example. The commands reconcile, explain and dualrun need it, because they call
+	// no mail, for example. reconcile, explain, backfill and dualrun need it, because they call
 	// the functions again for the same records.
 	NoSideEffects bool
 

@@ -215,7 +215,7 @@ var (
 	// Subject: `rows of store totals`
 	// See: changing.md#aggregates-of-a-table
 	MissingRows = define("missing-rows", Info)
-	// The count of a grouped table has gone below zero. The notice stays until the next start.
+	// The count of a grouped table has gone below zero. A backfill or a restart ends the notice.
 	// Subject: `counts of store totals`
 	// See: changing.md#aggregates-of-a-table
 	NegativeCount = define("negative-count", Warning)

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -201,9 +202,13 @@ func (x *execution) pause(ctx context.Context) (err error) {
 // replaceInTime ends the pause after MaxPause, also in a step that does not look at its context.
 func (x *execution) replaceInTime(ctx context.Context) error {
 	within, cancel := context.WithDeadline(ctx, x.pausedAt.Add(x.o.MaxPause))
+	var releasing sync.WaitGroup
+	defer releasing.Wait()
 	defer cancel()
-	lease := x.lease
-	defer context.AfterFunc(within, func() { lease.Release(ctx) })()
+	releasing.Go(func() {
+		<-within.Done()
+		x.lease.Release(ctx) // attempt gets the error
+	})
 	err := x.replace(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("the pause has taken longer than --max-pause %v; raise it: %v", x.o.MaxPause, err)

@@ -121,10 +121,14 @@ func (x *execution) checkClocks(at recompute.Position) error {
 				lacksRecords := since >= 0 && h.Due != engine.Never && h.Oldest <= since
 				differs = lacksRecords || own.now() != live.now()
 			case h.SendsWindows:
-				hasRun := slices.Max(live[:]) >= 0
+				hasRun := slices.Max(live[meta.TimeClock:]) >= 0 // sent may be 0 before the first record
 				isAhead := hasRun && own.sent() > max(live.sent(), live.now()-h.Delay)
 				isBehind := h.Due <= live.now() && own.now() < live.now()
 				differs = isBehind || isAhead && !x.sendsAllOf(n)
+			}
+			// The results of windows that the backfill opens upstream would be late here.
+			if own.now() < live.now() && x.followsReplacedWindows(n) {
+				differs = true
 			}
 			if differs {
 				return passing{savepoint.Refuse("operator %q is at another event time in task %s than in the "+
@@ -134,6 +138,12 @@ func (x *execution) checkClocks(at recompute.Position) error {
 		}
 	}
 	return nil
+}
+
+// followsReplacedWindows reports whether a node gets final results of a replaced store.
+func (x *execution) followsReplacedWindows(n *graph.Node) bool {
+	finals := filter(x.scope.downstream, func(m *graph.Node) bool { return m.Sends == graph.Finals })
+	return overlap(x.scope.records.Upstream(nil, n), finals)
 }
 
 // sendsAllOf reports whether the backfill itself delivers all that a node has sent.
