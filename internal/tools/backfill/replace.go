@@ -34,7 +34,9 @@ func (x *execution) findHorizons(ctx context.Context) (horizons, error) {
 			at, hasRows, err := t.Observed(s.slot())
 			if err == nil && hasRows {
 				h[s][t.Partition] = t.Horizon(s.slot(), at.Latest)
-				err = x.c.Retry(ctx, "retention", func() error { return keeper.Protect(ctx, x.ledger.topics[i], s.Decl, at.Stream) })
+				err = x.c.Retry(ctx, "retention", func() error {
+					return keeper.Protect(ctx, x.ledger.topics[i], s.Decl, at.Stream)
+				})
 			}
 			if err != nil {
 				return nil, err

@@ -85,7 +85,7 @@ func (t *transaction) explain(what string, err error) error {
 	return fmt.Errorf("transaction %s: %s: %w%s", t.id, what, err, hint)
 }
 
-// begin puts offsets into the transaction. From then on, their tasks cannot open until it has ended.
+// begin puts offsets into the transaction. Their tasks then cannot open until it has ended.
 func (t *transaction) begin(ctx context.Context, offsets []cluster.Offset) error {
 	err := t.client.BeginTransaction()
 	if err != nil {
