@@ -50,6 +50,8 @@ type Topic struct {
 type Burst struct {
 	Pause   time.Duration // on the wall clock, before the burst
 	Records []Record
+
+	followsGrowth bool // see Growth
 }
 
 // Record is a record of a topic. A nil Value is null.
@@ -72,6 +74,14 @@ type Hooks struct {
 	Change Change
 	// WithoutOrder leaves Builder.Ordered out.
 	WithoutOrder bool
+	// Extras are declared beside the nodes of the case.
+	Extras []Extra
+	// DeclaresNew says that their stores continue no store that was removed.
+	DeclaresNew bool
+	// Repartitions puts a Repartition with the old partition count after a stream that grows.
+	Repartitions bool
+	// Reroutes, unless it is 0, gives the topics that grow Repartitioned with so many partitions.
+	Reroutes int
 	// More, if set, declares operators that the oracle does not know.
 	More func(*topology.Builder)
 }

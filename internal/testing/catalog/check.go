@@ -206,7 +206,7 @@ func (j *judge) dueTest(n *node) func(key string, t int64) bool {
 	observed := slices.Repeat([]int64{always}, mostPartitions)
 	partition := map[string]int{}
 	for _, key := range keys {
-		partition[key] = j.taskOf(n, key)
+		partition[key] = place(key, j.finestCount(), n.isForeign)
 	}
 	holder, isKeyed := n.holder(), true
 	for i, p := range holder.leaders() {
@@ -223,7 +223,7 @@ func (j *judge) dueTest(n *node) func(key string, t int64) bool {
 			return true
 		}
 		if isKeyed {
-			return t <= j.clock(holder, partition[key], observed[partition[key]])
+			return t <= j.clock(holder, partition[key]%j.partitions, observed[partition[key]])
 		}
 		for p := range j.partitions {
 			if t > j.clock(holder, p, always) {
@@ -273,6 +273,7 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 	}
 	mustCome := func(w want) bool { return !w.isOptional && isDue(w.options[0].key, w.due) }
 	m, _ = match(due.events, results, j.AtLeastOnce, mustCome)
+	hasOrder := n.has(keepsOrder) && !n.parents[0].isRekeyed && !j.AtLeastOnce && !n.mayBeReordered()
 	resultOf, last := m.resultOf, map[name]int{}
 	for i, w := range due.events {
 		name := w.options[0].name
@@ -280,7 +281,7 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 		case !mustCome(w):
 		case resultOf[i] < 0:
 			return fmt.Errorf("%w: %v", ErrMissing, w)
-		case n.has(keepsOrder) && !n.parents[0].isRekeyed && !j.AtLeastOnce && resultOf[i] < last[name]:
+		case hasOrder && resultOf[i] < last[name]:
 			return fmt.Errorf("%v has overtaken %v", results[resultOf[i]], results[last[name]])
 		default:
 			last[name] = resultOf[i]

@@ -29,6 +29,7 @@
 //	log.go, reference.go the merged log, and its results
 //	ordered.go, exact.go the guarantee of Ordered; the models that know the order
 //	likeness.go          what that comparison excuses
+//	extras.go, growth.go what a deploy adds or removes; inputs that get more partitions
 //	check.go             the verdict
 //	shrink.go, story.go  for the report of a failure
 package catalog

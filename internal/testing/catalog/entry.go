@@ -184,14 +184,19 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	}
 	for i, n := range c.nodes {
 		s.node = n
-		if s.made[i] = n.declare(s); n.isTapped {
+		s.made[i] = n.declare(s)
+		if n.grows() && hooks.Repartitions {
+			s.made[i] = s.toOldPartitions(s.made[i].(stream))
+		}
+		if n.isTapped {
 			s.tap(s.made[i])
 		}
+		s.made[i] = s.withExtras(s.made[i])
 	}
 	isEvents := func(n *node) bool { return len(n.parents) == 0 && n.out == aStream }
 	if i := slices.IndexFunc(c.nodes, isEvents); i >= 0 && hooks.Change != 0 {
 		s.made[i].(stream).Filter(func(key string, _ int64) bool { return key != "" && hooks.Change == CountsAll }).
-			GroupByKey().Count("added", few)
+			GroupByKey().Count("added", few, store.Renamed(""))
 	}
 	if hooks.More != nil {
 		hooks.More(s.b)

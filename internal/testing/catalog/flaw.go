@@ -57,7 +57,7 @@ func (c *Case) Flaws(outputs []Record) (all []Flaw) {
 // given other results or other state. It goes by the models alone.
 func (c *Case) DependsOnOrder(o Observed) bool {
 	j := c.newJudge(o)
-	return o.AtLeastOnce || slices.ContainsFunc(c.nodes, func(n *node) bool {
+	return o.AtLeastOnce || c.Grows() || slices.ContainsFunc(c.nodes, func(n *node) bool {
 		_ = j.judgeNode(n) // Check has the verdict
 		e := j.facts[n.index].expected[whole]
 		isRacy := slices.ContainsFunc(n.upstream(), func(m *node) bool { return m.hasWriters || len(m.parents) > 1 })

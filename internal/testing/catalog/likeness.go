@@ -29,6 +29,9 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 	// If keys have changed, several tasks write each, so their topic has no order.
 	case n.isRekeyed, n.uses("wall timers"), n.follows((*node).mixesDelays):
 		return sameResults
+	// A key that a growth has moved has two writers, until a repartition topic sorts its records.
+	case n.mayBeReordered() && !n.out.isTable() && !n.isRemote:
+		return sameResults
 	}
 	return sameSequence
 }

@@ -22,6 +22,7 @@ type choice struct {
 	expires bool
 	// isReckless puts the node under an exception: its topic is cut, or no grace allows for its shift.
 	isReckless bool
+	growsTo    int // the partitions of a source's topic after a growth, or 0
 	variant
 }
 
@@ -194,6 +195,9 @@ func (n *node) meetsOthers() bool {
 func (c *Case) followKeys(n *node) {
 	if n.isSource() && !n.has(viaTopic) {
 		n.root, n.isForeign = n, n.uses("written by librdkafka")
+	}
+	if n.grows() { // a deploy may repartition it
+		n.root = nil
 	}
 	if n.width = c.partitions; n.uses("Repartitioned") || n.out == aGlobal { // they need not be co-partitioned
 		n.width = int(n.pick("width", 1, 2, usualPartitions))

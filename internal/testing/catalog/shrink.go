@@ -153,7 +153,7 @@ func (c *Case) fewerRecords(yield func(draft) bool) {
 
 // simpler takes away partitions, settings and options.
 func (c *Case) simpler(yield func(draft) bool) {
-	for n := 1; n < c.partitions && !c.isLive; n++ {
+	for n := 1; n < c.partitions && !c.isLive && !c.Grows(); n++ {
 		d := c.draft()
 		d.partitions = n
 		d.link(d.choices)

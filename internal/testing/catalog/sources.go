@@ -67,6 +67,9 @@ func (s site) source() topology.Topic[string, int64] {
 	if s.uses("Repartitioned") {
 		return t.Repartitioned(topology.Partitions(s.partitions))
 	}
+	if s.grows() && s.hooks.Reroutes > 0 {
+		return t.Repartitioned(topology.Partitions(s.hooks.Reroutes))
+	}
 	if s.uses("PartitionedAs") {
 		return t.PartitionedAs(topology.Librdkafka)
 	}

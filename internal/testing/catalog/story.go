@@ -58,6 +58,9 @@ func (n *node) String() string {
 	if n.isSource() {
 		s += fmt.Sprint(", lag ", ms(n.lagIn), ", partitions ", n.width)
 	}
+	if n.grows() {
+		s += fmt.Sprint(", later ", n.growsTo)
+	}
 	if n.isReckless {
 		s += ", under an exception"
 	}

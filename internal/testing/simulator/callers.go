@@ -38,7 +38,7 @@ func (s *run) declareAttempts(b *topology.Builder) {
 	}
 	b.Stream(topology.NewTopic(callsTopic, serde.String(), serde.Int64())).Repartition("called").
 		MapValues(func(int64) int64 { return s.attempts.Add(1) }).GroupByKey().
-		Reduce("attempts", store.FiniteKeys(1), func(_, v int64) int64 { return v })
+		Reduce("attempts", store.FiniteKeys(1), func(_, v int64) int64 { return v }, store.Renamed(""))
 }
 
 // call begins when all instances have stopped.
@@ -53,8 +53,8 @@ func (s *run) call(r *rand.Rand) {
 	}
 	g := graph.GraphOf(top)
 	var from []catalog.Record
-	for _, b := range s.Case.Bursts {
-		from = append(from, b.Records...)
+	for i := range s.Case.Bursts {
+		from = append(from, s.placedAsNow(i)...)
 	}
 	from = slices.DeleteFunc(from, func(x catalog.Record) bool {
 		return x.Key == nil || x.Value != nil && len(x.Value) != 8 || slices.Contains(g.Between(), x.Topic)

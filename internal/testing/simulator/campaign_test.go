@@ -24,6 +24,7 @@ var (
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
 	only       = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
 	withMove   = flag.String("move", "", "run only those of -histories that have one of these moves, with commas between them")
+	forced     = flag.String("force", "", "add this move to each of -histories")
 	failures   = flag.Int("failures", 1, "stop after so many failed histories; 0 means never")
 	shrinkFor  = flag.Duration("shrink", time.Minute, "how long to shrink each failure; 0 means not at all")
 	processes  = flag.Int("processes", runtime.GOMAXPROCS(0), "how many run histories; 0 means this one, for profiles")
@@ -55,6 +56,7 @@ func TestSimulation(t *testing.T) {
 	if *histories > 0 && *only == "" {
 		fmt.Print(c.coverage.String())
 	}
+	fmt.Print(c.coverage.Refusals())
 	fmt.Printf("%d histories, %d failed; %v of virtual time, %v of CPU time\n", n, len(c.failed), c.took.Round(time.Second),
 		c.cpu.Round(time.Second))
 	compared, stateful := c.coverage.Compared, c.coverage.Stateful
@@ -71,7 +73,7 @@ func TestSimulation(t *testing.T) {
 	if err := c.coverage.Undecided(); err != nil {
 		t.Error(err)
 	}
-	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only == "" && *withMove == "" {
+	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only == "" && *withMove+*forced == "" {
 		t.Errorf("these verbs write, and no move has run them with success: %q; add them to moves.go", unused)
 	}
 	if n < 5000 || *withMove != "" { // too few for all pairs, and finding the possible ones takes seconds
@@ -90,6 +92,9 @@ func chosen() []string {
 	case *histories > 0:
 		names := simulator.Seeds(*firstSeed, *histories)
 		fmt.Printf("seeds %s to %s\n", names[0], names[len(names)-1])
+		for i := 0; *forced != "" && i < len(names); i++ {
+			names[i] += "+" + *forced
+		}
 		return slices.DeleteFunc(names, func(name string) bool { return *withMove != "" && !hasMove(name) })
 	}
 	return simulator.Seeds(1, tier.Pick(shortSet, fixedSet))

@@ -28,6 +28,8 @@
 //	moves.go                 the table of moves, and the faults
 //	verbs.go, stalls.go      how a verb runs: twice, killed or cut off; how long it may pause tasks
 //	commands.go, restores.go moves that are verbs; those that stop the application
+//	changes.go               which histories change the service; refusals by cause
+//	deploys.go, growth.go    deploys of another topology; inputs that get more partitions
 //	rewrites.go              restores that convert rows, or load them from files
 //	sink.go, database.go     a SQL sink, and what it writes to
 //	letters.go               records that fail, and their replay

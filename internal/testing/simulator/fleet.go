@@ -32,6 +32,8 @@ type process struct {
 	*apptest.Instance
 	name, application, dir string
 	isEnding, isKilled     atomic.Bool
+	release                *release
+	followsGrowth          bool // it has started after an input has grown
 }
 
 // mostInstances limits the instances of an application that run at a time.
@@ -72,14 +74,14 @@ func (s *run) build(application string) (*topology.Topology, error) {
 	if graph.IsDual(application) {
 		nextCall = &s.nextTrialCall
 	}
-	top, err := s.Case.Build(catalog.Hooks{Flaw: s.flawOf(application), Change: s.changeOf(application),
-		More: s.declareAttempts, WithoutOrder: s.isUnordered.Load(),
-		Work: func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) },
-		Call: func(ctx context.Context, _ string) error {
-			sleep(ctx.Done(), s.cost(s.Settings.Call, nextCall))
-			return ctx.Err()
-		},
-	})
+	hooks := s.hooks(application)
+	hooks.Flaw, hooks.More = s.flawOf(application), s.declareAttempts
+	hooks.Work = func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) }
+	hooks.Call = func(ctx context.Context, _ string) error {
+		sleep(ctx.Done(), s.cost(s.Settings.Call, nextCall))
+		return ctx.Err()
+	}
+	top, err := s.Case.Build(hooks)
 	if err == nil && !s.Settings.OnDisk {
 		g := graph.GraphOf(top)
 		for _, d := range g.Stores() {
@@ -131,16 +133,17 @@ func (s *run) wasHindered(since time.Time) bool {
 
 // start starts an instance. It gets an empty disk if dir is empty, or in use.
 func (s *run) start(application, dir string) {
+	s.starting <- struct{}{}
+	defer func() { <-s.starting }()
 	top, err := s.build(application)
 	if !s.check(err) {
 		return
 	}
-	s.starting <- struct{}{}
-	defer func() { <-s.starting }()
 	if len(s.running(application)) >= mostInstances || s.ctx.Err() != nil || s.isRetired(application) {
 		return
 	}
 	in := &process{name: fmt.Sprint("host", len(s.processes())), application: application}
+	in.release, in.followsGrowth = s.release.Load(), !sleep(s.growth.isDone, 0)
 	c := s.config(application, in.name)
 	c.Memory = cmp.Or(s.Settings.Memory, c.Memory) // instances only: commands need more
 	if dir != "" && !s.isInUse(dir) {
@@ -180,8 +183,8 @@ func (s *run) observe(c *kolk.Config, in *process) {
 	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, in.application}, &s.times))
 }
 
-// supervise fails the history if an instance ends by itself, or with an error. Two errors are
-// documented: that no broker answers at the start, and that a fault has outlasted the stop.
+// supervise fails the history if an instance ends by itself, or with an error. Three errors are
+// documented: no broker answers at the start, a fault has outlasted the stop, an input has grown.
 func (s *run) supervise(in *process) {
 	began := time.Now()
 	<-in.Ended()
@@ -194,6 +197,8 @@ func (s *run) supervise(in *process) {
 		if s.tell("%s found no broker", in.name); !wasEnding && s.sleep(time.Second) {
 			s.start(in.application, in.dir)
 		}
+	case s.growth.explains(err):
+		s.restartAfterGrowth(in, err, wasEnding)
 	default:
 		if stack := engine.StackOf(err); stack != "" {
 			s.tell("%s has panicked in %s", in.name, stack)

@@ -15,7 +15,8 @@ import (
 
 // History is a case of the catalogue, the application that runs it, and what happens meanwhile.
 type History struct {
-	// Name is the seed. For each step that has shrunk it, a dot and an index into smaller follow.
+	// Name is the seed, and maybe a plus sign and a move that is forced into the history. For each
+	// step that has shrunk it, a dot and an index into smaller follow.
 	Name     string
 	Seed     uint64
 	Case     *catalog.Case
@@ -52,6 +53,7 @@ type Move struct {
 	Burst int
 	After time.Duration
 	Seed  uint64 // decides whom it hits, and for how long
+	Edit  Edit   // of a deploy
 }
 
 const ms = time.Millisecond
@@ -60,7 +62,9 @@ const ms = time.Millisecond
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 // Draw returns the history of a seed.
-func Draw(seed uint64) *History {
+func Draw(seed uint64) *History { return drawWith(seed, "") }
+
+func drawWith(seed uint64, forced string) *History {
 	r := rand.New(rand.NewPCG(seed, 2))
 	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: catalog.Draw(seed)}
 	s := &h.Settings
@@ -96,6 +100,7 @@ func Draw(seed uint64) *History {
 	}
 	s.Callers = r.IntN(5) == 0
 	h.drawOrder(r)
+	h.drawChanges(forced)
 	return h
 }
 
@@ -127,11 +132,16 @@ func Seeds(first uint64, n int) (names []string) {
 // Named returns the history with a name.
 func Named(name string) (*History, error) {
 	steps := strings.Split(name, ".")
-	seed, err := strconv.ParseUint(steps[0], 10, 64)
+	number, forced, isForced := strings.Cut(steps[0], "+")
+	seed, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
 		return nil, fmt.Errorf("history %q does not begin with a seed: %w", name, err)
 	}
-	h := Draw(seed)
+	if isForced && !slices.ContainsFunc(kinds, func(k kind) bool { return k.name == forced }) {
+		return nil, fmt.Errorf("there is no move %q; moves.go lists them", forced)
+	}
+	h := drawWith(seed, forced)
+	h.Name = steps[0]
 	for _, step := range steps[1:] {
 		want := h.Name + "." + step
 		for s := range h.smaller() {
@@ -155,6 +165,9 @@ func (h *History) smaller() iter.Seq[*History] {
 			s := *h
 			s.Name, s.Moves = fmt.Sprint(h.Name, ".", n), slices.Clone(h.Moves)
 			change(&s)
+			if !s.isConsistent() {
+				return
+			}
 			n, goesOn = n+1, goesOn && yield(&s)
 		}
 		if len(h.Moves) > 1 {

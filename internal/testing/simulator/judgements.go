@@ -45,6 +45,9 @@ const show = "--show=3"
 
 // judgeWith runs a verb with a build that has a flaw, or none.
 func (s *run) judgeWith(flaw catalog.Flaw, application, name string, args ...string) *call {
+	if name == "reconcile" {
+		args = append(args, s.onlyOfCase())
+	}
 	c := s.newCall(application, name, append(args, show)...)
 	c.flaw = flaw
 	return s.execute(c)

@@ -37,6 +37,8 @@ var kinds = []kind{
 	{"dual run", 2, alone((*run).dualRun)},
 	{downtimeMove, 0, alone((*run).downtime)}, // see drawOrder
 	{switchMove, 0, alone((*run).switchOrder)},
+	{deployMove, 0, nil}, // see drawChanges, and begin
+	{growMove, 0, (*run).grow},
 	{"doctor", 1, (*run).doctor},
 	{"restore", 2, alone((*run).restore)},
 	{"reset", 1, alone((*run).reset)},

@@ -62,7 +62,7 @@ func (s *run) downtime(r *rand.Rand) {
 	}
 	name := s.shutDown()
 	until := s.times.bursts() + 1 + r.IntN(len(s.Case.Bursts))
-	for s.times.bursts() < until && sleep(s.isFed, time.Second) {
+	for s.times.bursts() < until && !s.growth.holdsProducer() && sleep(s.isFed, time.Second) {
 	}
 	s.startUp(r, name)
 }
@@ -89,6 +89,9 @@ func (s *run) switchOrder(r *rand.Rand) {
 // backlog returns the last burst that is written before the first start.
 func (s *run) backlog() int {
 	last := len(s.Case.Bursts) - 1
+	if s.Case.Grows() {
+		last = s.growth.Burst - 1
+	}
 	// The moments of a live case are long past on a real broker, and do not wait for a load.
 	if s.Case.IsLive() && (!s.IsVirtual || s.Case.LoadedTopics() != nil) {
 		return last

@@ -46,7 +46,7 @@ func (s *run) restore(r *rand.Rand) {
 		return // if it has changed anything, the start fails
 	}
 	flags, check := s.rewrite(r, name, dir)
-	err := s.insist(r, name, "savepoint restore", append(flags, dir, retire)...)
+	err := s.insist(r, name, "savepoint restore", append(flags, dir, retire, s.confirmKeys(name, dir))...)
 	if s.ctx.Err() == nil && s.check(err) && check != "" {
 		s.reached(check)
 	}

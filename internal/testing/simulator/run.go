@@ -70,6 +70,8 @@ type run struct {
 	took       time.Duration // until the last burst was written
 	isFed      chan struct{} // is closed then
 	times      timetable
+	release    atomic.Pointer[release]
+	growth     growth
 	ordering
 
 	moving, background sync.WaitGroup
@@ -103,6 +105,8 @@ func Run(h *History, c Cluster, dir string) Result {
 	s.net.latency, s.net.keepAlive, s.isFed = h.Settings.Latency, c.keepAlive, make(chan struct{})
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.isUnordered.Store(h.Settings.StartsUnordered)
+	s.release.Store(h.firstRelease())
+	s.growth = growth{Growth: h.Case.Growth(), isDue: make(chan struct{}), isDone: make(chan struct{})}
 	s.check(s.run())
 	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
 	r.Compared, r.Stateful = s.compared, s.stateful
@@ -191,10 +195,12 @@ func (s *run) feed() {
 	}
 	for i, b := range bursts {
 		if s.Case.IsLive() {
+			s.awaitGrowth(i)
 			s.sleep(time.Until(s.momentOf(i)))
 		} else if i > backlog {
 			due = due.Add(b.Pause)
 			s.awaitTurn(due, b.Pause)
+			due = due.Add(s.awaitGrowth(i))
 		}
 		if i >= backlog && s.Settings.Ragged > 0 {
 			s.fray(rand.New(rand.NewPCG(s.Seed, uint64(5+i))))
@@ -246,6 +252,9 @@ func (s *run) holdProducer() (release func()) {
 
 func (s *run) begin(m Move) {
 	k := kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == m.Kind })]
+	if m.Kind == deployMove {
+		k.do = alone(func(s *run, r *rand.Rand) { s.deploy(r, m.Edit) })
+	}
 	s.moving.Go(func() {
 		if s.sleep(m.After) {
 			began := time.Now()

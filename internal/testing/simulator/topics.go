@@ -23,7 +23,11 @@ func (s *run) client(opts ...kgo.Opt) (*kgo.Client, error) {
 // createTopics creates the topics of the user, and returns when they have leaders.
 func (s *run) createTopics() error {
 	r := rand.New(rand.NewPCG(s.Seed, 3))
-	for _, t := range s.Case.Topics {
+	all := slices.Clone(s.Case.Topics)
+	for _, x := range s.extras() {
+		all = append(all, s.Case.TopicsOf(x)...)
+	}
+	for _, t := range all {
 		configs := map[string]*string{"retention.ms": new("-1")}
 		if t.IsCompact { // a century's lag keeps all records for the oracle
 			configs["cleanup.policy"], configs["min.compaction.lag.ms"] = new("compact"), new("3155760000000")

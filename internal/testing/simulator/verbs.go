@@ -86,8 +86,9 @@ func (s *run) execute(c *call) *call {
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true, Setup: s.setUpUntilEnd(c),
 		Topology: func(*registry.Registry) (*topology.Topology, error) {
 			if c.judges() { // its functions cost no time
-				return s.Case.Build(catalog.Hooks{Flaw: c.flaw, Change: s.changeOf(c.version()),
-					WithoutOrder: s.isUnordered.Load()})
+				hooks := s.hooks(c.version())
+				hooks.Flaw = c.flaw
+				return s.Case.Build(hooks)
 			}
 			return s.build(c.version())
 		}}}

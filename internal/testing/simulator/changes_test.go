@@ -1,0 +1,38 @@
+package simulator
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestForcedMoveIsInTheHistory(t *testing.T) {
+	for _, move := range []string{deployMove, growMove, "dual run"} {
+		for _, seed := range Seeds(1, 3) {
+			name := seed + "+" + move
+			h, err := Named(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if h.Name != name || !h.has(move) || !h.isConsistent() {
+				t.Errorf("%s gives the history %s:\n%v", name, h.Name, h)
+			}
+		}
+	}
+	if _, err := Named("1+deplyo"); err == nil {
+		t.Error("an unknown move is accepted")
+	}
+}
+
+func TestRefusalsAreCountedByCause(t *testing.T) {
+	var c Coverage
+	for _, message := range []string{`topic in-n01 has grown to 4; do this`, `topic in-n07 has grown to 5; do that`,
+		`store "a" is new`} {
+		s := new(run)
+		s.refused(growMove, message)
+		c.Add(Draw(1), Result{Commands: s.commands})
+	}
+	const want = "\n     1 store _ is new\n     2 topic _ has grown to _\n"
+	if got := c.Refusals(); !strings.HasSuffix(got, want) {
+		t.Errorf("the refusals are:\n%s", got)
+	}
+}
