@@ -48,7 +48,11 @@ func (c *Cluster) growthErrors(grown []grownInput) error {
 		hasTable := slices.ContainsFunc(grown, func(x grownInput) bool { return x.sub == g.sub && x.isTable() })
 		e := &changelog.TopicError{Topic: g.in.Name, Problem: g.problem(), Remedy: g.remedy(c.Application, hasTable)}
 		if same := first[e.Problem+e.Remedy]; same != nil {
-			same.Problem += ", and the same holds for " + e.Topic
+			joint := ", and the same holds for "
+			if strings.Contains(same.Problem, joint) {
+				joint = " and "
+			}
+			same.Problem += joint + e.Topic
 			continue
 		}
 		first[e.Problem+e.Remedy] = e

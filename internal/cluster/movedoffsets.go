@@ -120,6 +120,13 @@ func (o *Offsets) moved(ctx context.Context) (out []suspect, err error) {
 			if !used {
 				continue // the topic is new
 			}
+			isInserted, err := o.isInserted(ctx, s)
+			if err != nil {
+				return nil, err
+			}
+			if isInserted {
+				continue
+			}
 		}
 		if s.isAbsent && !s.isInternal {
 			s, err = o.withoutNewPartitions(ctx, s)

@@ -102,3 +102,29 @@ func (o *Offsets) replacesInputs(ctx context.Context, s suspect) (replaces bool,
 	}
 	return replaces, nil
 }
+
+// isInserted reports whether a deploy has put a repartition topic upstream of operators that ran in
+// the task of its writer before, and no task has read it yet. The writer commits while the readers
+// still restore, so the state downstream is not from this topic.
+func (o *Offsets) isInserted(ctx context.Context, s suspect) (bool, error) {
+	if o.read[s.sub] != nil {
+		return false, nil
+	}
+	ends, err := o.internalEnds(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, partition := range s.partitions {
+		if start, _ := ends.start.At(s.topic, partition); start > 0 { // only records that were read are deleted
+			return false, nil
+		}
+	}
+	all, err := o.c.Committed(ctx, false)
+	wasWrittenElsewhere := func(out *graph.Output) bool {
+		return out.Repartition && slices.ContainsFunc(all, func(c Offset) bool {
+			part := c.Meta.Part(meta.NameHash(out.Full("")))
+			return part != nil && c.Behind(part)
+		})
+	}
+	return slices.ContainsFunc(s.sub.Outputs, wasWrittenElsewhere), err
+}

@@ -16,6 +16,9 @@ func (t *Task) guardInputs() {
 	if t.env.CheckGrowth == nil {
 		return
 	}
+	for i, in := range t.Sub.Inputs {
+		t.queues[i].feedsTime = t.env.Plan.FeedsEventTime(in)
+	}
 	for i, check := range t.partitionChecks {
 		if check != nil {
 			t.queues[i].guard = keycheck.NewGuard(check, t.Partition, t.env.Partitions(check.Topic))
@@ -31,15 +34,15 @@ func (t *Task) stopIfGrown(input int) {
 }
 
 // MayMissGrowth reports whether the task's changes can be wrong if an input of the application has
-// grown: it cannot check its keys, or it has a clock that moves without surveys.
+// grown: it cannot check its keys, or it advances event time, here or downstream.
+//
+// Surveys alone do not protect a clock. The limit after a topic with one writer moves without them,
+// and savepoint catch-up drains repartition topics before it reads the new partitions.
 func (t *Task) MayMissGrowth() bool {
 	for i := range t.queues {
-		if t.queues[i].guard.IsBlind() {
+		if t.queues[i].guard.IsBlind() || t.queues[i].feedsTime {
 			return true
 		}
 	}
-	return slices.ContainsFunc(t.limits.gates, func(g *gate) bool {
-		waitsForSurveys := g.HasLimit && g.followsTopic
-		return g.time != nil && !waitsForSurveys
-	})
+	return slices.ContainsFunc(t.limits.gates, func(g *gate) bool { return g.time != nil })
 }

@@ -74,6 +74,7 @@ type sourceState struct {
 	endedAt                       int64 // when it was last at its end
 
 	guard     keycheck.Guard
+	feedsTime bool // see progress.Plan.FeedsEventTime
 	advances  advances
 	otherTime int64 // the largest time taken with hasOtherClock; else -1
 }

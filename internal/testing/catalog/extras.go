@@ -33,6 +33,7 @@ const (
 // extraValue is in all records of the inputs of extras, and in no other.
 const extraValue = -2
 
+// String describes the extra for the story of a history.
 func (x Extra) String() string { return fmt.Sprintf("%s, %s after %s", x.Name, x.Kind, x.At) }
 
 // Input returns the topic that the extra reads if HasInput is true.
