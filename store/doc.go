@@ -55,10 +55,10 @@
 // from the store: the store does not change, even if the function fails half-way.
 //
 // For processors and tables, numbers and structs of numbers are the cheapest values, because a
-// transaction encodes each of them only once. So a serde of your own must give them back unchanged.
-// Other values are encoded at each write, and so are those with a marshaler or a field that
-// serde.JSON skips. The aggregates of operators stay decoded until the commit where that changes no
-// result, or with KeepDecoded: see docs/large-aggregates.md.
+// transaction encodes each of them only once. So your own serde or marshaler must give them back
+// unchanged. Other values are encoded at each write, and so are those with a field that serde.JSON
+// skips. The aggregates of operators stay decoded until the commit where that changes no result,
+// or with KeepDecoded: see docs/large-aggregates.md.
 //
 // An entry must fit into one record of the changelog. For a value that keeps growing, use NewMap or
 // NewList, which have a row for each element. NewTimers declares a store of timers by key.

@@ -1,20 +1,23 @@
 package jsonplan
 
-import "slices"
+import "reflect"
 
-// MayLoseFields reports whether the type has a field that is not written, or a part whose trip is
-// not known, such as one with a marshaler. It is false for a nil plan.
-func (p *Plan) MayLoseFields() bool {
-	if p == nil {
-		return false
-	}
-	t := p.NewTrip()
-	return t == nil || t.root.losesFields()
-}
+// MayLoseFields reports whether a type without pointers has a field that JSON skips. Marshalers are
+// trusted, like a user's serde. It is false for a nil plan.
+func (p *Plan) MayLoseFields() bool { return p != nil && skipsFields(p.typ) }
 
-func (s *step) losesFields() bool {
-	if s.elem != nil {
-		return s.elem.losesFields()
+func skipsFields(t reflect.Type) bool {
+	switch {
+	case implements(t, marshalers...):
+	case t.Kind() == reflect.Array:
+		return skipsFields(t.Elem())
+	case t.Kind() == reflect.Struct:
+		for f := range t.Fields() {
+			isHidden := !f.IsExported() && !f.Anonymous
+			if isHidden || f.Tag.Get("json") == "-" || skipsFields(f.Type) {
+				return true
+			}
+		}
 	}
-	return slices.ContainsFunc(s.parts, func(p part) bool { return p.step == nil || p.step.losesFields() })
+	return false
 }
