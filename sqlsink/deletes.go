@@ -4,15 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -100,20 +99,10 @@ func (p *partition) mayMissDeletes(ctx context.Context, cl *kgo.Client) bool {
 // deleteRetention returns delete.retention.ms, and whether the topic is compacted. If the brokers
 // do not tell, it may be, with Kafka's default.
 func (p *partition) deleteRetention(ctx context.Context, cl *kgo.Client) (retention int64, mayCompact bool) {
-	retention, mayCompact = (24 * time.Hour).Milliseconds(), true
 	ctx, cancel := context.WithTimeout(ctx, checkEvery)
 	defer cancel()
-	topics, _ := kadm.NewClient(cl).DescribeTopicConfigs(ctx, p.topic)
-	for _, t := range topics {
-		for _, c := range t.Configs {
-			if ms, err := strconv.ParseInt(c.MaybeValue(), 10, 64); err == nil && c.Key == "delete.retention.ms" {
-				retention = ms
-			} else if c.Key == "cleanup.policy" && c.Value != nil {
-				mayCompact = strings.Contains(*c.Value, "compact")
-			}
-		}
-	}
-	return retention, mayCompact
+	retention, _ = cluster.DeleteRetention(ctx, cl, p.topic)
+	return retention, retention != cluster.NotCompacted
 }
 
 // isCompacted reports whether compaction has removed an offset that the client has passed over. The
@@ -132,30 +121,20 @@ func (p *partition) isCompacted(ctx context.Context, cl *kgo.Client, offset int6
 	if i < 0 {
 		return false, 0, kerr.LeaderNotAvailable
 	}
-	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.index, offset, 1 // the first batch comes whole
-	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: p.topic, TopicID: topic.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	resp, err := req.RequestWith(ctx, cl.Broker(int(topic.Partitions[i].Leader)))
+	from := changelog.Range{Topic: p.topic, ID: topic.TopicID, Partition: p.index, From: offset}
+	got, err := cluster.FetchBatches(ctx, cl.Broker(int(topic.Partitions[i].Leader)), from, 1)
 	if err != nil {
 		return false, 0, err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return false, 0, fmt.Errorf("the leader has left partition %d out, with error code %d", p.index, resp.ErrorCode)
-	}
-	got := resp.Topics[0].Partitions[0]
-	var b kmsg.RecordBatch
-	switch {
-	case got.ErrorCode != 0:
-		return false, 0, kerr.ErrorForCode(got.ErrorCode)
-	case len(got.RecordBatches) == 0:
+	if len(got.RecordBatches) == 0 {
 		return got.HighWatermark > offset, got.HighWatermark, nil
 	}
+	var b kmsg.RecordBatch
 	if err := b.ReadFrom(got.RecordBatches); err != nil || b.Magic < 2 { // older formats have no counts
 		return true, offset, nil
 	}
 	if until = max(offset, b.FirstOffset); b.NumRecords == 0 {
 		until = b.FirstOffset + int64(b.LastOffsetDelta) + 1
 	}
-	return b.FirstOffset > offset || b.NumRecords <= b.LastOffsetDelta, until, nil
+	return cluster.LacksRecords(&b, offset), until, nil
 }

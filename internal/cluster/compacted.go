@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -19,17 +21,17 @@ import (
 const NotCompacted = math.MaxInt64
 
 // DeleteRetention returns for how many ms compaction keeps the tombstones of a topic. Without the
-// ACL to ask, it assumes a compacted topic with Kafka's default.
-func (c *Cluster) DeleteRetention(ctx context.Context, topic string) (int64, error) {
-	all, err := c.Admin.DescribeTopicConfigs(ctx, topic)
+// ACL to ask, and with an error, it returns Kafka's default for a compacted topic.
+func DeleteRetention(ctx context.Context, cl *kgo.Client, topic string) (int64, error) {
+	all, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, topic)
 	described, absent := all.On(topic, nil)
 	err = cmp.Or(err, absent, described.Err)
-	if err != nil && !IsDenied(err) {
-		return 0, err
-	}
 	retention := (24 * time.Hour).Milliseconds()
+	if err != nil && !IsDenied(err) {
+		return retention, err
+	}
 	for _, kv := range described.Configs {
-		if kv.Key == "cleanup.policy" && !strings.Contains(kv.MaybeValue(), "compact") {
+		if kv.Key == "cleanup.policy" && kv.Value != nil && !strings.Contains(*kv.Value, "compact") {
 			return NotCompacted, nil
 		}
 		if ms, err := strconv.ParseInt(kv.MaybeValue(), 10, 64); err == nil && kv.Key == "delete.retention.ms" {
@@ -52,7 +54,7 @@ func (c *Cluster) WasCompacted(ctx context.Context, r changelog.Range) (bool, er
 	}
 	r.ID = topics[r.Topic].ID
 	for r.From < r.End {
-		got, err := c.fetchBatches(ctx, partition.Leader, r)
+		got, err := FetchBatches(ctx, c.Client.Broker(int(partition.Leader)), r, 256<<10)
 		if err != nil {
 			return false, err
 		}
@@ -77,7 +79,7 @@ func skipWholeBatches(raw []byte, next, end int64) (_ int64, hasHole bool) {
 		if err != nil || b.Magic < 2 { // the last batch of a response may be cut off
 			break
 		}
-		if b.FirstOffset > next || b.NumRecords <= b.LastOffsetDelta {
+		if LacksRecords(&b, next) {
 			return next, true
 		}
 		next = max(next, b.FirstOffset+int64(b.LastOffsetDelta)+1)
@@ -86,13 +88,20 @@ func skipWholeBatches(raw []byte, next, end int64) (_ int64, hasHole bool) {
 	return next, false
 }
 
-func (c *Cluster) fetchBatches(ctx context.Context, leader int32, r changelog.Range) (
+// LacksRecords reports whether compaction has removed records from the batch that a broker has
+// returned for an offset, or before it.
+func LacksRecords(b *kmsg.RecordBatch, offset int64) bool {
+	return b.FirstOffset > offset || b.NumRecords <= b.LastOffsetDelta
+}
+
+// FetchBatches returns raw batches from r.From on. The first is whole, even if it exceeds maxBytes.
+func FetchBatches(ctx context.Context, leader *kgo.Broker, r changelog.Range, maxBytes int32) (
 	*kmsg.FetchResponseTopicPartition, error) {
 	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = r.Partition, r.From, 256<<10
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = r.Partition, r.From, maxBytes
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: r.Topic, TopicID: r.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	resp, err := req.RequestWith(ctx, c.Client.Broker(int(leader)))
+	resp, err := req.RequestWith(ctx, leader)
 	if err != nil {
 		return nil, err
 	}

@@ -182,7 +182,7 @@ const (
 // inspect may be called from any goroutine.
 func (t *Task) inspect(ctx context.Context, topic string, s suspect) (compaction, error) {
 	c := t.worker.env.Cluster
-	retention, err := c.DeleteRetention(ctx, topic)
+	retention, err := cluster.DeleteRetention(ctx, c.Client, topic)
 	if err != nil || retention == cluster.NotCompacted {
 		return nothingRemoved, err
 	}
