@@ -247,7 +247,7 @@ func TestCutoverNamesTheCleanup(t *testing.T) {
 				w.T.Fatal("no command is named")
 			}
 			w.OK(live.Stop())
-			w.run(0, cleanup)
+			w.run(0, cleanup).says("deletes only").lacks("give --application")
 			w.OK(next.Stop())
 			name = "app-dualrun-" + label
 			live = w.start(name)
@@ -309,14 +309,13 @@ func TestOnlyUnexpiredRowsAreCompared(t *testing.T) {
 		w.declare = build("13")
 		w.run(0, "dualrun start v2 --execute")
 		w.start(shadow)
-		const compare = "dualrun compare v2 --stores --execute"
 		send("a", "13", 99*time.Hour)
-		w.run(3, compare).says("store windows different", "store versions different", "store recent different")
+		w.run(3, compareStores).says("store windows different", "store versions different", "store recent different")
 		send("b", "2", 98*time.Hour)
 		send("b", "2", 50*time.Hour) // the last version of a key never expires
-		w.run(3, compare).says("store windows equal 1 ", "store versions different", "store recent equal 1 ")
+		w.run(3, compareStores).says("store windows equal 1 ", "store versions different", "store recent equal 1 ")
 		send("a", "3", 49*time.Hour)
 		send("b", "4", 0)
-		w.run(0, compare)
+		w.run(0, compareStores)
 	})
 }

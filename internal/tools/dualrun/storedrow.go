@@ -49,6 +49,7 @@ type rowJudge struct {
 	sides     [2]*text.Store
 	tolerance float64
 	horizons  [2]map[int32]int64 // by partition: what is older has expired
+	lives     [2]int64           // for how many ms each version keeps a row
 
 	key []byte // whose versions are being compared
 	// hasOldest is set after the version that holds at the horizon. Older ones have expired.
@@ -65,6 +66,7 @@ func newRowJudge(sides [2]*text.Store, offsets [2]cluster.GroupOffsets, toleranc
 			}
 			// The old build may keep rows for longer than this one declares.
 			if life := cmp.Or(part.Retention, s.Decl.Life()); life > 0 {
+				j.lives[side] = life
 				j.horizons[side][o.Partition] = max(j.horizons[side][o.Partition], o.Meta.StoreTime(s.Decl)-life)
 			}
 		}
@@ -97,19 +99,21 @@ func (j *rowJudge) take(id []byte, r storedRow) (isLive bool) {
 
 func (j *rowJudge) judge(id, want, got []byte) (diff.Verdict, error) {
 	var values [2][]byte
-	isLive := false
+	var isLive [2]bool
 	for side, b := range [...][]byte{want, got} {
 		if b != nil {
 			r := decodeStoredRow(b)
 			values[side] = r.value
-			isLive = j.take(id, r) || isLive
+			isLive[side] = j.take(id, r)
 		}
 	}
 	isSameKind := want != nil && got != nil && (values[0] == nil) == (values[1] == nil)
+	// With equal retentions, one clock is only ahead of the other for the moment.
+	expiresEarlier := isLive[0] != isLive[1] && j.lives[0] != j.lives[1]
 	switch {
-	case !isLive:
+	case !isLive[0] && !isLive[1]:
 		return diff.Ignored, nil
-	case !isSameKind:
+	case !isSameKind, expiresEarlier:
 		return diff.Different, nil
 	case bytes.Equal(values[0], values[1]), diff.EqualJSON(j.json(0, values[0]), j.json(1, values[1]), j.tolerance):
 		return diff.Equal, nil
@@ -136,5 +140,10 @@ func (j *rowJudge) show(_, want, got []byte) (row diff.Row) {
 		values[side] = j.json(side, r.value)
 	}
 	row.Want, row.Got = values[0], values[1]
+	if bytes.Equal(row.Want, row.Got) {
+		row.Note = "it has expired in one version"
+	} else if row.Element != nil { // the table of differences has no column for it
+		row.Note = "element " + string(row.Element)
+	}
 	return row
 }

@@ -55,6 +55,15 @@ func (e *Env) cleanupCommand(app string) string {
 	return e.Command("reset", "--application", app, "--execute")
 }
 
+// noteResetOfRetired replaces the hint of withAdmin, which would aim the reset at the live version.
+func (e *Env) noteResetOfRetired(ctx context.Context, c *admin.Client) {
+	heir, _ := pause.FindHeir(ctx, c.Cluster, 3*time.Second)
+	if heir.Name != "" {
+		e.Out.Note("%s was cut over to %s. This reset deletes only the state of %[1]s, which a rollback would need.",
+			c.Application, heir.Name)
+	}
+}
+
 // noteAnswersOfRestore warns if the restored application has input to process again.
 func noteAnswersOfRestore(p *savepoint.Plan) {
 	if slices.ContainsFunc(p.Positions, func(in *savepoint.Position) bool { return in.Unread > 0 }) {

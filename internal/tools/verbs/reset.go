@@ -26,7 +26,8 @@ func resetCommand(e *Env) *cobra.Command {
 				}
 				o.IsAtEnd[topic] = position == "latest"
 			}
-			err := e.withAdmin(cmd.Context(), func(t *Target, c *admin.Client) error {
+			err := e.withQuietAdmin(cmd.Context(), func(t *Target, c *admin.Client) error {
+				e.noteResetOfRetired(cmd.Context(), c)
 				c = admin.Of(c.Cluster, append(letters, c.DeadLetters...)...)
 				o.Patience = t.SessionTimeout + 5*time.Second
 				o.Waits = func(members string) {
