@@ -31,7 +31,7 @@ func (o *Offsets) movedError(all []suspect) error {
 	if !slices.ContainsFunc(all, func(s suspect) bool { return !s.wasRemoved }) {
 		return &upgrade.Refusal{Err: upgrade.ErrMovedOffsets, Subject: subject,
 			Cause: cause + ", so records would count twice",
-			Step:  "give the stream a start position at that time",
+			Step:  "at the cost of the records that were unread then, give the stream a start position at that time",
 			Page:  "docs/changing.md#adding-and-removing-inputs"}
 	}
 	if slices.ContainsFunc(all, func(s suspect) bool { return s.isAbsent }) {

@@ -24,26 +24,24 @@ func (o *Offsets) withoutNewPartitions(ctx context.Context, s suspect) (suspect,
 		return s, err
 	}
 	var lost []int32
+	removedAt, isListed := o.removedAt(s), false
 	for _, partition := range s.partitions {
 		// Tasks commit a new input one by one, so the offsets of the same task decide.
-		hasRun, wasRead, removedAt := false, false, int64(0)
+		hasRun, wasRead := false, false
 		for _, c := range o.Task(s.sub, partition) {
 			hasRun = hasRun || len(c.Meta.Inputs) > 0
 			wasRead = wasRead || slices.Contains(c.Meta.Inputs, name)
-			removedAt = max(removedAt, c.Meta.Clocks[string(meta.RemovedInput(name))])
 		}
-		switch {
-		case !hasRun:
+		if !hasRun {
 			wasRead = o.read[s.sub][name]
-		case !wasRead && removedAt > 0:
+		}
+		isListed = isListed || wasRead
+		if hasRun && !wasRead && removedAt > 0 {
 			var err error
 			wasRead, err = o.wouldRepeat(ctx, s, partition, removedAt)
 			if err != nil {
 				return s, err
 			}
-			s.wasRemoved = true
-			s.why = "there are no committed offsets since it was removed at " +
-				time.UnixMilli(removedAt).UTC().Format(time.RFC3339)
 		}
 		if wasRead {
 			lost = append(lost, partition)
@@ -52,15 +50,51 @@ func (o *Offsets) withoutNewPartitions(ctx context.Context, s suspect) (suspect,
 	if len(lost) > 0 {
 		o.read[s.sub][name] = true // no offset lists an input that comes back
 	}
-	s.partitions = lost
+	s.partitions, s.wasRemoved = lost, !isListed
+	if s.wasRemoved {
+		// A start position in whole seconds would be before the removal, and be refused again.
+		s.why = "there are no committed offsets since it was removed at " +
+			time.UnixMilli(removedAt).UTC().Format(time.RFC3339Nano)
+	}
 	return s, nil
 }
 
-// wouldRepeat reports whether an input that comes back would begin with records from before its
-// removal. A table may: its rows replace themselves.
+// removedAt returns when the first task ran without an input, or 0. That time holds for all
+// partitions, because only one version has tasks at a time.
+func (o *Offsets) removedAt(s suspect) int64 {
+	name := meta.NameHash(s.topic)
+	var times []int64
+	for _, partition := range s.partitions {
+		for _, c := range o.Task(s.sub, partition) {
+			if at, ok := c.Meta.Clocks[string(meta.RemovedInput(name))]; ok {
+				times = append(times, at)
+			}
+		}
+	}
+	if len(times) == 0 {
+		return 0
+	}
+	return slices.Min(times)
+}
+
+// accumulates reports whether a store would count the records of an input twice. A table would not,
+// because its rows replace themselves.
+func (o *Offsets) accumulates(in *graph.Input) bool {
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions, o.c.Resolved().Subs...)
+	replaces := func(n *graph.Node) bool {
+		// After a merge, old records would overwrite the newer rows of another input.
+		isMerged := slices.ContainsFunc(flow.Upstream(nil, n), func(x *graph.Node) bool { return len(flow.Before[x]) > 1 })
+		return n.ReplacesRows && !isMerged
+	}
+	reached := flow.Downstream(replaces, in.Node)
+	return slices.ContainsFunc(reached, func(n *graph.Node) bool { return n.WrittenStore != "" && !replaces(n) })
+}
+
+// wouldRepeat reports whether an input that comes back would count records from before its removal
+// again.
 func (o *Offsets) wouldRepeat(ctx context.Context, s suspect, partition int32, removedAt int64) (bool, error) {
 	i := slices.IndexFunc(s.sub.Inputs, func(in *graph.Input) bool { return in.Full(o.c.Application) == s.topic })
-	if o.c.IsTable(s.topic) || s.sub.Inputs[i].IsInternal() {
+	if o.c.IsTable(s.topic) || s.sub.Inputs[i].IsInternal() || !o.accumulates(s.sub.Inputs[i]) {
 		return false, nil
 	}
 	unread, err := o.c.Beginning(ctx, s.topic, partition, graph.Start{At: removedAt})

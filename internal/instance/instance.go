@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/globals"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -225,6 +226,10 @@ func (in *Instance) checkState(ctx context.Context) error {
 		return errors.Join(found.Faults...)
 	}
 	env.Moved, env.Since, in.isFirst = found.Moved, found.Since, found.IsFirst
+	env.Older = found.Older
+	if env.Guarantee == exactlyonce.AtLeastOnce {
+		found.Notices = append(found.Notices, upgrade.AtLeastOnceNotices(env.Graph)...)
+	}
 	for _, n := range found.Notices {
 		env.Observer.Notice(n)
 	}

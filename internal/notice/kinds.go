@@ -193,6 +193,11 @@ var (
 	// Subject: `deletes of plans/3`
 	// See: sources.md#missed-tombstones
 	MissedDeletes = define("missed-deletes", Info)
+	// Under at-least-once, a crash can leave a row of a joined or aggregated table in its former
+	// group. Every start has the notice.
+	// Subject: `groups of store totals`
+	// See: guarantees.md#at-least-once
+	StaleGroups = define("stale-groups", Info)
 	// An aggregation of a grouped table uses the TTL of the rows, which is longer than its own.
 	// Subject: `TTL of store totals`
 	// See: rankings.md#a-grouped-table-with-a-ttl
@@ -218,7 +223,7 @@ var (
 	// The count of a grouped table has gone below zero. A backfill or a restart ends the notice.
 	// Subject: `counts of store totals`
 	// See: changing.md#aggregates-of-a-table
-	NegativeCount = define("negative-count", Warning)
+	NegativeCount = define("negative-count", Info)
 	// The topology no longer has a store whose changelog exists.
 	// Subject: `store totals`
 	// See: changing.md

@@ -22,7 +22,7 @@ func negativeCountNotice(t *engine.Context, n *graph.Node) func() {
 		usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.NegativeCount, Store: n.WrittenStore,
 			Subject: "counts of store " + n.WrittenStore, Remedy: upgrade.Backfill(n.WrittenStore),
 			Problem: "a count is below zero: it has subtracted rows that it never added, " +
-				"as after a deploy that changes a function between the table and the count"})
+				"as after a deploy that changes a function upstream, or a crash under at-least-once"})
 	})
 }
 

@@ -27,6 +27,12 @@ const (
 // RemovedInput returns the gap that begins when a task first runs without an input, by NameHash.
 func RemovedInput(name uint32) Gap { return Gap(fmt.Sprintf("/removed/%08x", name)) }
 
+// OlderClock names the clock of a store that is older than its repartition topic. It has the
+// store's Part.Since in the offsets of the former input, plus 1: a clock of -1 is not committed.
+func OlderClock(store, topic string) string {
+	return fmt.Sprintf("/older/%08x", NameHash(store+"/"+topic))
+}
+
 // Entries of Meta.Sent: see OffsetEntry.
 const (
 	AnchorEntry = "/anchor" // the offset is of an anchor, so it never moves

@@ -17,7 +17,7 @@ func (r *comparison) findRemovedPlacement(f *finding) {
 	}
 	diff := meta.FormatDiff("", was, meta.StoreFormat(f.store))
 	if strings.Contains(diff, meta.Placements) {
-		f.kind, f.diff = formatChanged, diff
+		f.diff = diff
 	}
 }
 
@@ -33,6 +33,8 @@ func (f *finding) err(allow bool) error {
 		return f.formatError(subject)
 	case f.kind == isNew || allow:
 		return nil
+	case f.diff != "": // see findRemovedPlacement
+		return f.placementError(ErrMovedOffsets, subject)
 	case f.kind == isUnread:
 		return &Refusal{Err: ErrMovedOffsets, Subject: subject,
 			Cause: "unprocessed records are left, which this build would not read",
@@ -67,13 +69,17 @@ func (f *finding) err(allow bool) error {
 		Page:  "docs/changing.md#after-a-rollback"}
 }
 
+func (f *finding) placementError(kind error, subject string) error {
+	return &Refusal{Err: kind, Subject: subject,
+		Cause: f.diff + ", so keys would no longer reach their rows",
+		Step:  "rebuild the state beside the running version, with `dualrun start --from earliest`",
+		Page:  "docs/keys.md#an-application-that-has-state"}
+}
+
 func (f *finding) formatError(subject string) error {
 	switch {
 	case strings.Contains(f.diff, meta.Placements):
-		return &Refusal{Err: ErrIncompatible, Subject: subject,
-			Cause: f.diff + ", so keys would no longer reach their rows",
-			Step:  "rebuild the state beside the running version, with `dualrun start --from earliest`",
-			Page:  "docs/keys.md#an-application-that-has-state"}
+		return f.placementError(ErrIncompatible, subject)
 	case f.store.Derived: // its operator takes no options for the store
 		return &Refusal{Err: ErrIncompatible, Subject: subject, Cause: f.diff,
 			Step: "at the cost of the stored rows, give the operator another name",

@@ -21,12 +21,14 @@ type groupedTables struct {
 	*comparison
 	flow   *graph.Flow
 	counts map[string]int32
-	all    []meta.Committed // of the group
+	all    []meta.Committed            // of the group
+	older  map[string]map[string]int64 // Result.Older
 }
 
 // noteMissingRows adds a notice for each aggregate that is younger than its table.
 func (r *comparison) noteMissingRows(out *Result, counts map[string]int32, all []meta.Committed) {
-	x := groupedTables{r, graph.NewFlow(graph.Parents|graph.Repartitions, r.graph.Subs...), counts, all}
+	out.Older = make(map[string]map[string]int64)
+	x := groupedTables{r, graph.NewFlow(graph.Parents|graph.Repartitions, r.graph.Subs...), counts, all, out.Older}
 	isStream := func(n *graph.Node) bool { return n.Sends == graph.Events }
 	for _, group := range x.flow.Nodes {
 		if !group.GroupsRows {
@@ -124,8 +126,12 @@ func (x groupedTables) period(n *graph.Node) (since, now int64) {
 // store is older if that topic has replaced another one, as when Shared is added or removed.
 func (x groupedTables) sinceBeforeRenaming(d *state.Decl, in *graph.Input, added int64) int64 {
 	own := graph.Topic{Name: cmp.Or(d.OldName, d.Name), Version: d.Version, Repartition: true}
+	clock := meta.OlderClock(d.Full(), in.Full(""))
 	var earlier []int64
 	for _, c := range x.all {
+		if at, ok := c.Meta.Clocks[clock]; ok {
+			earlier = append(earlier, at-1)
+		}
 		isOtherInput := !slices.Contains(c.Meta.Inputs, meta.NameHash(in.Full(x.app)))
 		if p := c.Meta.Part(meta.NameHash(d.Full())); p != nil && isOtherInput {
 			earlier = append(earlier, p.Since)
@@ -138,5 +144,10 @@ func (x groupedTables) sinceBeforeRenaming(d *state.Decl, in *graph.Input, added
 	if len(earlier) == 0 {
 		return added
 	}
-	return slices.Max(earlier)
+	since := slices.Max(earlier)
+	if x.older[d.Name] == nil {
+		x.older[d.Name] = make(map[string]int64)
+	}
+	x.older[d.Name][clock] = since + 1
+	return since
 }

@@ -62,6 +62,8 @@ type Result struct {
 	// Since lists the repartition topics that were added to a running application. It maps the name
 	// of a topic to the event time in ms from which on the topic is complete.
 	Since map[string]int64
+	// Older has the clocks that tasks must commit, by the name of a store: see meta.OlderClock.
+	Older map[string]map[string]int64
 }
 
 // comparison is a comparison of the state with a topology.

@@ -110,6 +110,7 @@ func (o *opener) open() error {
 		return err
 	}
 	o.watchTombstones()
+	o.keepOlderStores()
 	if err := o.reportTimes(); err != nil {
 		return err
 	}

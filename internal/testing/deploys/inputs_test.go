@@ -2,9 +2,12 @@ package deploys
 
 import (
 	"errors"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/topology"
@@ -43,11 +46,13 @@ func (w *world) deleteOffsets(topic string, partitions ...int32) {
 	w.OK(err)
 }
 
-func (w *world) expectRefusal(declare job) {
+func (w *world) expectRefusal(declare job) error {
 	w.T.Helper()
-	if err := w.Start(builder(declare), w.Config("app")).Started(); !errors.Is(err, kolk.ErrMovedOffsets) {
+	err := w.Start(builder(declare), w.Config("app")).Started()
+	if !errors.Is(err, kolk.ErrMovedOffsets) {
 		w.T.Fatalf("the start returns %v, want ErrMovedOffsets", err)
 	}
+	return err
 }
 
 func TestInputIsAddedRemovedAndAddedAgain(t *testing.T) {
@@ -134,5 +139,76 @@ func TestInputComesBackAfterItsOffsetsHaveExpired(t *testing.T) {
 		w.deploy(count("in", "other"))
 		w.send("other", "d=d")
 		w.expect(counts{"a": 4, "d": 3})
+	})
+}
+
+func TestInputComesBackAtTheTimeThatTheRefusalNames(t *testing.T) {
+	both := func(from topology.Offset) job {
+		return func(b *topology.Builder) {
+			b.Stream(topic("in")).Merge(b.Stream(topic("other"), topology.From(from))).GroupByKey().Count("counts", few).To(out)
+		}
+	}
+	inWorld(t, "busy input", func(w *world) {
+		w.deploy(both(topology.Earliest))
+		// The last record and the removal are in the same second.
+		w.Wait(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+		w.OK(w.Client.ProduceSync(w.T.Context(), &kgo.Record{Topic: "other", Key: []byte("a"), Value: []byte("a")}).FirstErr())
+		w.Wait(200 * time.Millisecond)
+		w.deploy(func(b *topology.Builder) { b.Stream(topic("in")).GroupByKey().Count("counts", few).To(out) })
+		w.send("other", "a=a", "d=d")
+		w.deleteOffsets("other", 0, 1)
+		named := regexp.MustCompile(`\d{4}-\S+Z`).FindString(w.expectRefusal(both(topology.Earliest)).Error())
+		at, err := time.Parse(time.RFC3339, named)
+		w.OK(err)
+		w.deploy(both(topology.At(at)))
+		w.expect(counts{"a": 2, "d": 1})
+	})
+}
+
+func TestInputThatCountsNowhereComesBack(t *testing.T) {
+	count := func(b *topology.Builder) topology.Table[string, int64] {
+		return b.Stream(topic("in")).GroupByKey().Count("counts", few)
+	}
+	joined := func(b *topology.Builder) {
+		b.Stream(topic("other")).JoinTable(count(b), func(_ string, n int64) int64 { return n }).To(out)
+	}
+	inWorld(t, "JoinTable", func(w *world) {
+		w.deploy(joined)
+		w.send("in", "a=a")
+		w.send("other", "a=a")
+		w.deploy(func(b *topology.Builder) { count(b) })
+		w.send("in", "a=a")
+		w.deleteOffsets("other", 0, 1)
+		w.deploy(joined)
+		w.expect(counts{"a": 2})
+	})
+}
+
+// Release 0.4.0 returns ErrMovedOffsets here, and programs may test for it.
+func TestRemovedRepartitionedIsRefusedAsMovedOffsets(t *testing.T) {
+	inWorld(t, "table", func(w *world) {
+		w.deploy(func(b *topology.Builder) { b.Table("tickets", topic("in").Repartitioned(), few).Store() })
+		w.send("in", "a=a", "d=d")
+		w.stop()
+		w.expectText(w.expectRefusal(func(b *topology.Builder) { tickets(b).Store() }), "was removed", true)
+	})
+}
+
+func TestInputOfToTableComesBackUnlessItIsMerged(t *testing.T) {
+	merged := func(b *topology.Builder) {
+		b.Stream(topic("in")).Merge(b.Stream(topic("other"))).ToTable("rows", few).Store()
+	}
+	inWorld(t, "ToTable", func(w *world) {
+		w.deploy(merged)
+		w.send("other", "a=old")
+		w.deploy(func(b *topology.Builder) { b.Stream(topic("in")).ToTable("rows", few).Store() })
+		w.send("in", "a=new")
+		w.deleteOffsets("other", 0, 1)
+		w.expectRefusal(merged)
+		w.deploy(func(b *topology.Builder) {
+			b.Stream(topic("in")).ToTable("rows", few).Join(b.Stream(topic("other")).ToTable("others", few), byValue).
+				MapValues(func(string) int64 { return 1 }).To(out)
+		})
+		w.expect(counts{"a": 1})
 	})
 }

@@ -150,3 +150,22 @@ func TestLastRowLeavesAMean(t *testing.T) {
 		})
 	}
 }
+
+func TestNoMissingRowsOnceTheOffsetsOfASharedTopicHaveExpired(t *testing.T) {
+	shared := func(name string) job {
+		return func(b *topology.Builder) { tickets(b).GroupBy(byStatus, topology.Shared(name)).Count("by-status", few) }
+	}
+	for name, after := range map[string]job{
+		"renamed": shared("states"),
+		"removed": func(b *topology.Builder) { tickets(b).GroupBy(byStatus).Count("by-status", few) },
+	} {
+		inWorld(t, name, func(w *world) {
+			w.deploy(shared("statuses"))
+			w.send("in", "a=open", "d=open")
+			w.deploy(after)
+			w.deleteOffsets("app-statuses-repartition", 0, 1)
+			w.deploy(after)
+			w.expectText(w.notices(), missingRows, false)
+		})
+	}
+}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/tools/plan"
 )
@@ -23,6 +25,11 @@ func planCommand(e *Env) *cobra.Command {
 			p, err := plan.Make(cmd.Context(), t.Admin(), t.AllowMovedOffsets, t.SharedOutputs...)
 			if err != nil {
 				return err
+			}
+			if t.Guarantee == exactlyonce.AtLeastOnce {
+				for _, n := range upgrade.AtLeastOnceNotices(t.Graph) {
+					p.Notices = append(p.Notices, plan.Notice{Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy})
+				}
 			}
 			if sinks {
 				e.checkSinks(cmd.Context(), t, p)
