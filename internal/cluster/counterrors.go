@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,12 +19,19 @@ type grownInput struct {
 	in       *graph.Input
 	was, now int32 // now is 0 if it is not known
 	isNew    bool  // the cause is a deploy, which has connected it to the state
+
+	isUndeclared bool // a sample shows another partitioner than Java's
 }
 
 // GrowthError returns the error that ends an instance whose input has grown. now is the new
 // partition count, or 0 if it is not known.
-func (c *Cluster) GrowthError(topic string, now int32) *changelog.TopicError {
+func (c *Cluster) GrowthError(ctx context.Context, topic string, now int32) *changelog.TopicError {
 	g := grownInput{was: c.Topics.Count(topic), now: now}
+	if anchors := c.Graph.Matching(c.Application, topic); len(anchors) > 0 && now > 0 {
+		if _, remedy := graph.Misfit(anchors, now); remedy != "" { // a restart would leave it unread
+			return &changelog.TopicError{Topic: topic, Problem: g.problem(), Remedy: remedy + " (docs/sources.md)"}
+		}
+	}
 	for _, s := range c.Graph.Subs {
 		for _, in := range s.Inputs {
 			needsMoreTasks := max(now, g.was+1) > c.Topics.Tasks(s)
@@ -31,7 +39,7 @@ func (c *Cluster) GrowthError(topic string, now int32) *changelog.TopicError {
 				g.sub, g.in = s, in
 				remedy := "run `plan`, which checks all inputs and prints the next step (docs/rescaling.md)"
 				if now > 0 && len(g.topics()) == 1 { // else the remedy depends on counts that are not known here
-					remedy = g.remedy(c.Application, g.isTable())
+					remedy = c.remedyFor(ctx, g, g.isTable())
 				}
 				return &changelog.TopicError{Topic: topic, Problem: g.problem(), Remedy: remedy}
 			}
@@ -41,12 +49,12 @@ func (c *Cluster) GrowthError(topic string, now int32) *changelog.TopicError {
 }
 
 // growthErrors has one error for all inputs with the same problem and remedy.
-func (c *Cluster) growthErrors(grown []grownInput) error {
+func (c *Cluster) growthErrors(ctx context.Context, grown []grownInput) error {
 	var all []error
 	first := make(map[string]*changelog.TopicError)
 	for _, g := range grown {
 		hasTable := slices.ContainsFunc(grown, func(x grownInput) bool { return x.sub == g.sub && x.isTable() })
-		e := &changelog.TopicError{Topic: g.in.Name, Problem: g.problem(), Remedy: g.remedy(c.Application, hasTable)}
+		e := &changelog.TopicError{Topic: g.in.Name, Problem: g.problem(), Remedy: c.remedyFor(ctx, g, hasTable)}
 		if same := first[e.Problem+e.Remedy]; same != nil {
 			joint := ", and the same holds for "
 			if strings.Contains(same.Problem, joint) {
@@ -81,6 +89,11 @@ func (g grownInput) isTable() bool {
 	})
 }
 
+// isForeign reports whether the producers are known to use another partitioner than Java's.
+func (g grownInput) isForeign(app string) bool {
+	return g.isUndeclared || g.in.HasPartitioner || g.in.Node.Placing(app).Hash != graph.Java
+}
+
 // topics returns all topics of the user that the sub-topology reads.
 func (g grownInput) topics() (names []string) {
 	for _, in := range g.sub.Inputs {
@@ -96,7 +109,7 @@ func (g grownInput) topics() (names []string) {
 func (g grownInput) remedy(app string, hasTable bool) string {
 	const forStream, forTable = " (docs/rescaling.md#a-stream)", " (docs/rescaling.md#a-table)"
 	placing := g.in.Node.Placing(app)
-	isForeign := g.in.HasPartitioner || placing.Hash != graph.Java
+	isForeign := g.isForeign(app)
 	// In a repartition topic such keys get another schema id, and so another partition.
 	hasSchema := slices.Contains([]string{"avro", "protobuf", "json schema"}, serde.Name(placing.Key))
 	isPlainStream := !hasTable && !hasSchema

@@ -24,8 +24,14 @@ func (c *Cluster) partitionCounts(ctx context.Context, users map[string]int32) (
 	counts = fresh
 	if past != nil && c.Kept == nil {
 		counts, misfits = graph.KeptPartitionCounts(c.Graph, c.Application, users, past.kept(fresh))
-		if refusal := past.check(counts, !maps.Equal(counts, fresh)); refusal != nil {
+		if refusal := past.check(ctx, counts, !maps.Equal(counts, fresh)); refusal != nil {
 			return counts, refusal, nil
+		}
+	}
+	if c.Kept == nil {
+		grown, err := c.grownSourceTables(ctx, counts)
+		if err != nil || len(grown) > 0 {
+			return counts, c.growthErrors(ctx, grown), err
 		}
 	}
 	var faults []error
@@ -112,7 +118,7 @@ func (p *pastCounts) stateCount(s *graph.Sub) int32 {
 
 // check refuses inputs that do not fit the state that they feed. It names them, and not each
 // changelog. hasKept is set if a repartition topic keeps a count that a first start would not give.
-func (p *pastCounts) check(counts map[string]int32, hasKept bool) error {
+func (p *pastCounts) check(ctx context.Context, counts map[string]int32, hasKept bool) error {
 	var grown []grownInput
 	var others []error
 	for _, s := range p.c.Graph.Subs {
@@ -137,7 +143,7 @@ func (p *pastCounts) check(counts map[string]int32, hasKept bool) error {
 		}
 	}
 	if len(grown) > 0 { // co-partitioned repartition topics only follow them
-		return p.c.growthErrors(grown)
+		return p.c.growthErrors(ctx, grown)
 	}
 	return errors.Join(others...)
 }

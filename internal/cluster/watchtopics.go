@@ -17,7 +17,7 @@ const (
 
 // WatchTopics returns an error when a topic that the topology names was deleted, and nil when the
 // context ends. No request fails in this case: a fetch from a deleted topic returns neither records
-// nor an error, and a write waits for the topic. It also returns the error of CheckGrowth.
+// nor an error, and a write waits for the topic. It also returns when an input has grown.
 func (c *Cluster) WatchTopics(ctx context.Context) error {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
@@ -28,7 +28,7 @@ func (c *Cluster) WatchTopics(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		if err := c.CheckGrowth(ctx); err != nil {
+		if err := c.CheckGrowth(ctx, nil); err != nil && !errors.Is(err, ErrUnconfirmed) {
 			return err
 		}
 		found, err := c.Admin.ListTopics(ctx, c.Topics.declared...)

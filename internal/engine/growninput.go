@@ -29,6 +29,7 @@ func (t *Task) guardInputs() {
 // stopIfGrown is called before the first misplaced record of an input.
 func (t *Task) stopIfGrown(input int) {
 	if err := t.env.CheckGrowth(t.inputs[input]); err != nil {
+		t.queues[input].guard.Rearm() // the record comes again after a rollback
 		t.Fatal(err)
 	}
 }

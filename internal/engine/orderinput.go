@@ -253,6 +253,12 @@ func recordOf(offset int64, payload []byte) Record {
 	return r
 }
 
+// keyOf returns the key of a payload. recordOf would allocate the headers.
+func keyOf(payload []byte) []byte {
+	key, _ := cutField(payload[8:])
+	return key
+}
+
 // appendField writes the length plus 1, or 0 for a null.
 func appendField(b, field []byte) []byte {
 	if field == nil {

@@ -360,7 +360,7 @@ func (p presentQueue) Key(n int) ([]byte, bool) {
 		if !ok {
 			return nil, false
 		}
-		return recordOf(0, payload).Key, true
+		return keyOf(payload), true
 	}
 	if n >= q.len() {
 		return nil, false

@@ -23,7 +23,7 @@ type Env struct {
 	// Partitions returns the number of partitions of a topic; 0 if the topic does not exist, and -1
 	// if nobody can say at the moment.
 	Partitions func(topic string) int32
-	// CheckGrowth returns an error if an input has more partitions than Partitions says; may be nil.
+	// CheckGrowth returns an error unless brokers confirm what Partitions says; may be nil.
 	CheckGrowth func(topic string) error
 	// Disk and Memory are the backends of the task's stores: Memory for stores declared InMemory,
 	// Disk for all others. Disk may be nil if there are no others.

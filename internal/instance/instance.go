@@ -267,7 +267,7 @@ func (in *Instance) Fail(err error) {
 		if cluster.Pinned(in.env.Context, grown.Topic) > 0 {
 			return
 		}
-		err = in.env.Cluster.GrowthError(grown.Topic, 0)
+		err = in.env.Cluster.GrowthError(in.env.Context, grown.Topic, 0)
 	}
 	attrs := []any{"error", err}
 	if stack := engine.StackOf(err); stack != "" {

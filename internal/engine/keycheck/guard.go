@@ -28,5 +28,8 @@ func (g *Guard) Trips(key []byte) bool {
 	return !g.isChecking
 }
 
+// Rearm undoes a trip.
+func (g *Guard) Rearm() { g.isChecking = true }
+
 // IsBlind reports whether misplaced keys would pass unnoticed.
 func (g *Guard) IsBlind() bool { return g.partitions > 0 && !g.isChecking }

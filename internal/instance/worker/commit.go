@@ -30,6 +30,7 @@ type commits struct {
 	dirty               int64 // the sum of Task.dirty
 	// addsPartitions is set if the transaction has begun under transaction.version 2.
 	addsPartitions bool
+	growthCheck    <-chan error // see beginGrowthCheck; nil if the commit has none to wait for
 
 	failures       int   // commits in a row that failed
 	encodeFailures int   // of these: because a store could not encode a value
@@ -109,11 +110,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		return w.checkMarkers(exactlyonce.Nothing)
 	}
 	began := time.Now()
-	if err := w.checkGrowth(ctx); err != nil {
-		w.abort()
-		w.fail(err)
-		return false
-	}
+	w.beginGrowthCheck(ctx)
 	for _, t := range w.tasks {
 		w.calls.task.Store(t)
 		err := t.Prepare()
@@ -164,8 +161,15 @@ func (w *Worker) protectChangelogs() (*Task, error) {
 
 // Stage implements exactlyonce.Participant.
 func (w *Worker) Stage(round int, produce func(*kgo.Record)) (more bool, err error) {
+	if w.env.Guarantee == exactlyonce.AtLeastOnce { // no abort takes changelog records back
+		err = w.awaitGrowthCheck()
+		if err != nil {
+			return false, err
+		}
+	}
 	if more, err = w.stage(round, produce); !more && err == nil {
 		w.repeatMarkers()
+		err = w.awaitGrowthCheck()
 	}
 	return more, err
 }

@@ -114,12 +114,17 @@ func (w *Worker) handleAborted(out exactlyonce.Outcome, isCommit bool) bool {
 	if out.TimedOut && w.countTimeout() {
 		return false
 	}
-	if errors.Is(out.Err, exactlyonce.ErrStage) && w.countEncodeFailure() {
+	if err := growthOf(out); err != nil {
+		w.fail(err)
+		return false
+	}
+	cannotEncode := errors.Is(out.Err, exactlyonce.ErrStage) && !errors.Is(out.Err, cluster.ErrUnconfirmed)
+	if cannotEncode && w.countEncodeFailure() {
 		w.fail(out.Err)
 		return false
 	}
 	if isCommit {
-		w.env.Patterns.Wake() // a match may have been deleted
+		w.env.Patterns.Wake() // a match may have grown, or been deleted
 		if w.backOff(); !(out.TimedOut && w.reportSlowTimer()) && w.failures >= 5 {
 			w.env.Observer.Notice(notice.Notice{Kind: notice.Commits, Subject: w.subject(),
 				Problem: fmt.Sprintf("%d commits in a row failed, the last with: %v", w.failures, out.Err),

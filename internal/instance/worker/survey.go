@@ -1,10 +1,12 @@
 package worker
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -166,6 +168,9 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 			s, err = w.env.Surveyor.Survey(w.env.Context)
 		} else {
 			s, err = w.env.Cluster.SurveyEnds(w.env.Context, sources)
+		}
+		if errors.Is(err, cluster.ErrUnconfirmed) {
+			w.env.Patterns.Wake() // a match may have grown
 		}
 		wasAway := s == nil || err == nil && time.Since(now) >= outageAfter
 		w.post(func() {

@@ -79,10 +79,12 @@ func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
 	}
 	inputs := m.c.Resolved().Inputs()
 	growth := make(chan error, 1)
-	go func() { growth <- m.c.CheckGrowth(ctx) }()
+	go func() { growth <- m.c.CheckGrowth(ctx, inputs) }()
 	ends, err := m.c.Ends(ctx, inputs)
-	// Watermarks would pass the records in the new partitions. WatchTopics ends the instance.
+	// Watermarks would pass the records in the new partitions. WatchTopics ends the instance, or the
+	// pattern adds them.
 	if err := <-growth; err != nil {
+		m.order = nil
 		return nil, err
 	}
 	if errors.Is(err, context.Canceled) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -212,6 +213,10 @@ func (env *Env) TransactionalID(worker int) string {
 func (w *Worker) failed(t *Task, err error) {
 	if t.unlessDamaged(err) == nil {
 		w.abort()
+		return
+	}
+	if errors.Is(err, cluster.ErrUnconfirmed) {
+		w.postponeMisplaced(t, err)
 		return
 	}
 	if engine.IsOutage(err) && !isBroken(err) {

@@ -3,7 +3,6 @@ package rescaling
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -113,7 +112,6 @@ func TestOrderedKeepsTheOrderOfABacklogAcrossTheGrowth(t *testing.T) {
 }
 
 func TestOtherPartitionersRunUntilTheInputGrows(t *testing.T) {
-	crc := func(key, _ string, n int) int { return int(graph.Librdkafka.Partition([]byte(key), int32(n))) }
 	for name, topic := range map[string]topology.Topic[string, string]{
 		"undeclared": in, "declared client": in.PartitionedAs(topology.Librdkafka), "declared function": in.PartitionedBy(crc),
 	} {
@@ -126,9 +124,8 @@ func TestOtherPartitionersRunUntilTheInputGrows(t *testing.T) {
 				w.grow(6, "in")
 				w.rounds(1)
 				w.ends(r, "from 4 to 6")
-				if strings.HasPrefix(name, "declared") {
-					w.ends(r, "RepartitionBy")
-				}
+				w.ends(r, "RepartitionBy")
+				w.ends(w.start("app", func(b *topology.Builder) { count(b.Stream(topic)) }), "RepartitionBy")
 				w.start("app", func(b *topology.Builder) { count(b.Stream(topic).RepartitionBy("keys", crc, four)) }).Ready()
 				w.expect(1, 2, 3)
 			})
@@ -264,7 +261,7 @@ func TestMatchOfAPatternStopsAtAMisplacedKey(t *testing.T) {
 		w.rounds(2)
 		w.grow(6, "in")
 		w.rounds(1)
-		w.ends(r, "from 4 to 6")
+		w.ends(r, "from 4 to 6", "give StreamMatching 6 partitions")
 		r = w.start("app", direct).Ready()
 		w.saysOnce(fmt.Sprint(r.App.Health().Notices), "give StreamMatching 6 partitions, and follow it by Repartition")
 		w.OK(r.Stop())

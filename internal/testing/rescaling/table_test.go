@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
@@ -44,9 +46,7 @@ func (w *world) expectChangedRows(app string) {
 func TestTableMovesToTheNextMultiple(t *testing.T) {
 	for name, opts := range map[string][]topology.TableOption{"changelog": nil, "source": {topology.SourceIsChangelog()}} {
 		inBothModes(t, name, 4, func(w *world) {
-			_, err := w.Admin.DeleteTopic(w.T.Context(), "rows")
-			w.OK(err)
-			w.Create("rows", 4, "cleanup.policy", "compact")
+			w.compactRows()
 			before, after := grouping(rows, opts...), grouping(rows.Repartitioned(topology.Partitions(8)))
 			r := w.start("app", before).Ready()
 			w.setRows("old")
@@ -124,9 +124,70 @@ func TestRestoreRefusesToSendKeysAwayFromTheirRows(t *testing.T) {
 		r := w.start("app", grouping(rows)).Ready()
 		w.setRows("old")
 		w.grow(6, "rows")
-		w.ends(r)
+		w.ends(r, "declare the producers' partitioner")
 		printed := w.command(verbs.Negative, grouping(rows.Repartitioned()), "savepoint restore --application copy",
 			w.save(grouping(rows)))
 		w.saysOnce(printed, "store rows cannot move to 4 partitions")
 	})
+}
+
+func TestTableWithoutAChangelogIsRefusedAfterAGrowth(t *testing.T) {
+	eight := topology.Partitions(8)
+	before := joining(in, rows, topology.SourceIsChangelog())
+	for name, resume := range map[string]func(w *world){
+		"savepoint": func(w *world) {
+			after := joining(in.Repartitioned(eight), rows.Repartitioned(eight))
+			w.command(0, after, "savepoint restore --execute --application copy", w.save(before))
+			w.start("copy", after).Ready()
+		},
+		"rows written again": func(w *world) {
+			w.setRows("new")
+			w.start("app", before).Ready()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 4, func(w *world) {
+				w.compactRows()
+				r := w.start("app", before).Ready()
+				w.setRows("old")
+				w.rounds(1)
+				w.grow(6, "in", "rows")
+				w.ends(r, "run `plan`")
+				const remedy = "restore it with .Repartitioned(topology.Partitions(8))"
+				w.saysOnce(w.command(verbs.Negative, before, "plan"), remedy)
+				w.ends(w.start("app", before), remedy)
+				resume(w)
+				w.rounds(1)
+				w.expect(3, 3)
+			})
+		})
+	}
+}
+
+// The last tasks of a first start may not have committed when the next instance starts.
+func TestTasksWithoutACommitAreNoGrowth(t *testing.T) {
+	for _, hash := range []graph.KeyHash{graph.Java, graph.Sarama} {
+		for _, committed := range []int32{1, 2} {
+			inWorld(t, 4, func(w *world) {
+				w.hash = hash
+				w.compactRows()
+				w.setRows("old")
+				declare := joining(in, rows, topology.SourceIsChangelog())
+				r := w.start("other", declare).Ready()
+				w.Settled("other", "rows")
+				w.OK(r.Stop())
+				all, err := w.Admin.FetchOffsets(w.T.Context(), "other")
+				w.OK(err)
+				all.KeepFunc(func(o kadm.OffsetResponse) bool { return o.Partition < committed })
+				w.OK(w.Admin.CommitAllOffsets(w.T.Context(), "app", all.Offsets()))
+				w.start("app", declare).Ready()
+			})
+		}
+	}
+}
+
+func (w *world) compactRows() {
+	_, err := w.Admin.DeleteTopic(w.T.Context(), "rows")
+	w.OK(err)
+	w.Create("rows", 4, "cleanup.policy", "compact")
 }

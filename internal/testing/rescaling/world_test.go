@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,6 +68,9 @@ type world struct {
 	hash   graph.KeyHash
 	now    time.Time // event time
 	isLog  bool      // all topologies are Ordered
+
+	guarantee kolk.Guarantee
+	isSending atomic.Bool // the next request for metadata is the producer's
 }
 
 func inWorld(t *testing.T, partitions int32, body func(w *world), opts ...kfake.Opt) {
@@ -97,7 +101,9 @@ func (w *world) builder(declare job) *topology.Builder {
 }
 
 func (w *world) start(app string, declare job) *apptest.Instance {
-	return w.Start(w.builder(declare), w.Config(app))
+	c := w.Config(app)
+	c.Guarantee, c.CommitEvery = w.guarantee, 100*time.Millisecond
+	return w.Start(w.builder(declare), c)
 }
 
 func (w *world) grow(partitions int32, topics ...string) {
@@ -110,11 +116,13 @@ func (w *world) grow(partitions int32, topics ...string) {
 
 // send gives each key a record, a minute of event time after the last. A nil value deletes.
 func (w *world) send(topic string, value func(key int) []byte) {
+	w.isSending.Store(true)
 	w.SendN(keys, func(i int) *kgo.Record {
 		key := fmt.Append(nil, "k", i)
 		return &kgo.Record{Topic: topic, Partition: w.hash.Partition(key, w.counts[topic]), Key: key, Value: value(i),
 			Timestamp: w.now}
 	})
+	w.isSending.Store(false)
 	w.now = w.now.Add(time.Minute)
 	w.Wait(500 * time.Millisecond)
 }
