@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -255,5 +256,25 @@ func TestRefusals(t *testing.T) {
 		w.stop()
 		w.Send("app-groups-repartition", "1=unread")
 		w.exits(verbs.Negative, execute+"s", "still in flight")
+	})
+}
+
+func TestMaxAhead(t *testing.T) {
+	for _, isOrdered := range []bool{false, true} {
+		inWorld(t, fmt.Sprint("records of a long recomputation, ordered=", isOrdered), metering, func(w *world) {
+			w.isOrdered, w.maxAhead, w.now = isOrdered, time.Minute, time.Now().Add(-5*time.Hour)
+			w.history()
+			h := w.holdAt(kmsg.AddOffsetsToTxn, true, "hours periods --max-pause 10m")
+			w.Wait(4 * time.Minute)
+			w.traffic(1)
+			w.succeeds(h)
+			w.equalsTwin(".table")
+		})
+	}
+	inWorld(t, "a record that is no longer ahead", totals, func(w *world) {
+		w.maxAhead, w.now = time.Second, time.Now().Add(-5*time.Minute+15*time.Second)
+		w.begin(false)
+		w.traffic(1)
+		w.exits(verbs.Negative, execute+"s", "MaxAhead")
 	})
 }

@@ -39,6 +39,7 @@ type world struct {
 	*apptest.World
 	job       job
 	isOrdered bool
+	maxAhead  time.Duration
 	running   []*apptest.Instance // of app
 	random    *rand.Rand
 	now       time.Time // event time
@@ -69,7 +70,7 @@ func (w *world) builder(app string, isOld bool) *topology.Builder {
 
 func (w *world) config() kolk.Config {
 	c := w.Config("app")
-	c.Standbys, c.HTTP.WriteToken = 1, "writes"
+	c.Standbys, c.HTTP.WriteToken, c.MaxAhead = 1, "writes", w.maxAhead
 	return c
 }
 

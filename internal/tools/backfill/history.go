@@ -185,11 +185,18 @@ func (p *Plan) dropWatch() func(engine.Drop, local.Origin) {
 	}
 }
 
-// checkDrops looks for records that the application has processed, and the recomputation has not.
+// checkDrops looks for records that only the application or only the recomputation has dropped.
 // The log does not show that a row was there before an older record arrived.
 func (p *Plan) checkDrops(at recompute.Position) {
 	lost := make(map[string]int64)
-	for _, c := range at {
+	var ahead int64 // dropped by the application since the start, and not by the recomputation
+	for partition, c := range at {
+		sub := p.scope.Sub[p.job.Inputs[partition.Topic].Node]
+		if !overlap(sub.Nodes, p.scope.upstream) {
+			continue
+		}
+		ahead -= p.job.Saved(p.o.Start, partition.Topic).Committed(partition.Number).Meta.Lost["ahead"].Records
+		ahead += c.Meta.Lost["ahead"].Records
 		for reason, total := range c.Meta.Lost {
 			lost[reason] += total.Records
 		}
@@ -197,6 +204,7 @@ func (p *Plan) checkDrops(at recompute.Position) {
 	hasHistory := func(n *graph.Node) bool { return n.WrittenStore != "" && p.sinceOf(n, at) < 0 }
 	for _, n := range p.scope.upstream {
 		dropped := p.Dropped[n.Label()]
+		ahead -= dropped["ahead"]
 		if dropped["skipped"] > lost["skipped"] && recompute.Stops(cmp.Or(n.OnError, p.o.Env.OnProcess)) {
 			p.noteMissing("operator %q fails for past records", n.Label())
 		}
@@ -204,5 +212,8 @@ func (p *Plan) checkDrops(at recompute.Position) {
 		if dropped["no_row"] > lost["no_row"] && slices.ContainsFunc(p.scope.Downstream(nil, n), hasHistory) {
 			p.noteMissing("operator %q finds fewer rows than it did in the application", n.Label())
 		}
+	}
+	if ahead > 0 {
+		p.noteMissing("records that MaxAhead has dropped are no longer ahead, and could make others late")
 	}
 }
