@@ -33,7 +33,8 @@ func TestPlanWarnsOfStoresDownstreamOfAReplacedOne(t *testing.T) {
 		w.plan(0, build("months", v1, v1)).lacks("Notice")
 		w.run(build("months", v1, v1), "a=1")
 		w.plan(0, build("months", v2, v1)).lacks("store beside", "wait there").saysOnce(
-			"store customers: the rows are kept, but store months upstream starts empty", "run `backfill months`")
+			"store customers: the rows are kept, but store months upstream starts empty",
+			"twice\nRemedy: once all instances run this build, run `backfill months`")
 		w.plan(0, build("years", store.Renamed(""), v1)).saysOnce("but store years upstream starts empty")
 		w.plan(0, build("months", v2, v2)).lacks("upstream")
 		w.plan(0, build("months", v1, v2)).lacks("upstream")
