@@ -122,6 +122,9 @@ type Observed struct {
 	WasUnordered bool
 	// WasUnsteady says that a burst of a live case has missed its moment, so records may be late.
 	WasUnsteady bool
+	// WasPausedAtEnd says that a command has asked for all written records to be processed. The next
+	// ones of a slow producer then come after later ones.
+	WasPausedAtEnd bool
 	// Timing is nil if results may take any time.
 	Timing *Timing
 }

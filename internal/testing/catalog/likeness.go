@@ -18,6 +18,8 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 	switch {
 	case !n.isTapped:
 		return unlike
+	case n.follows(j.mayFlush): // a cut-over sends throttled rows early
+		return unlike
 	case !isDecided && !n.out.isTable() && j.ignoresOrder(n, ref):
 		return sameResults
 	case !isDecided:

@@ -32,7 +32,11 @@ func maybeAlone(do func(*run, *rand.Rand)) func(*run, *rand.Rand) {
 
 func (s *run) pause(r *rand.Rand) {
 	app := s.application()
-	<-s.risk(r, app, "pause", pick(r, "", "--no-drain", "--at end"), "--wait 1m").ended
+	how := pick(r, "", "--no-drain", "--at end")
+	if how == "--at end" {
+		s.wasPausedAtEnd.Store(true)
+	}
+	<-s.risk(r, app, "pause", how, "--wait 1m").ended
 	s.sleep(upTo(r, time.Second, 20*time.Second))
 	// Any other name would take the outputs back from a version that is being reset.
 	if app == s.application() && s.risk(r, app, "resume").err() == nil {

@@ -23,6 +23,7 @@ const (
 type ordering struct {
 	isUnordered        atomic.Bool // new builds leave Ordered out
 	wasUnsteady        bool        // see catalog.Observed
+	wasPausedAtEnd     atomic.Bool // likewise
 	noticed            sync.Map    // the notices of order, by node
 	stateful, compared int         // see Result
 }
