@@ -54,6 +54,7 @@ func (g GroupedWindowTable[K, V]) CountDistinct[M comparable](
 	o := gather(g.g.at.b, opts)
 	rows := declareWindows[K, int64](g.g.at.b, name, g.g.spans, o)
 	x := addTally[K, M](g.g, rows.storeRef, state.Decl{}, o)
+	x.second.findsMembers(rank.IsTallyRow)
 	t := windowsBehind(x.second, opTableDistinct, g.g.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
 	t.info.regroups = true
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.NamedRow[V]] {

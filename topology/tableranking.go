@@ -63,6 +63,7 @@ func WindowTableTop[K comparable, V any, S cmp.Ordered](
 	o := gather(g.g.at.b, opts)
 	rows := declareWindows[Slot[K], V](g.g.at.b, name, g.g.spans, o)
 	x := addBoard(g.g, rows.storeRef, state.Decl{}, n, score, o)
+	x.second.findsMembers(rank.IsBoardRow)
 	t := windowsBehind(x.second, opTableTop, x.slot, g.g.value, rows, score != nil)
 	t.info.regroups = true
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.NamedRow[V]] {
@@ -74,6 +75,15 @@ func WindowTableTop[K comparable, V any, S cmp.Ordered](
 		return operator.TableTop(w.task, t.at.run, top, score, slotOf[K], operator.RowResultsByWindow(windows, t.at.run))
 	})
 	return windowRankingOf(t, x.slots)
+}
+
+// findsMembers declares state.Erasure.IsMember.
+func (x *second) findsMembers(isMember func(name, key []byte) bool) {
+	complete := x.complete
+	x.complete = func() {
+		complete()
+		x.decl.Layout.Erasure.IsMember = isMember
+	}
 }
 
 // board is the second store of a table's ranking, with its node.

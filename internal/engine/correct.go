@@ -27,8 +27,14 @@ func (t *Context) EraseWith(store string, f func(name []byte)) {
 // first. A table sends each change downstream as an update. Call Correct between two records, and
 // not between two steps. After an error the task must be rolled back.
 func (t *Task) Correct(slot int, entries []state.Found, value []byte) error {
+	return t.correctWith(func() error { return t.edit(slot, entries, value) })
+}
+
+func (t *Task) correctWith(change func() error) error {
+	t.context().SetCorrecting(true)
+	defer t.context().SetCorrecting(false)
 	before := t.Dropped()["skipped"]
-	err := t.edit(slot, entries, value)
+	err := t.inOneStep(change)
 	if err == nil {
 		err = t.Prepare()
 	}
@@ -38,13 +44,17 @@ func (t *Task) Correct(slot int, entries []state.Found, value []byte) error {
 	return err
 }
 
-func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
+func (t *Task) inOneStep(change func() error) (err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	t.beginStep()
 	t.hasUncommitted, t.steps.finishing = true, true // all is done in one transaction
 	defer func() { t.steps.finishing = false }()
 	t.limits.hasOldHolds = t.limits.followsHolds // the rows may be what an operator holds
+	return change()
+}
+
+func (t *Task) edit(slot int, entries []state.Found, value []byte) error {
 	d := t.Sub.Stores[slot]
 	table, isTable := t.Sub.Tables[d.Name]
 	if value == nil && !isTable && d.Layout.Form != state.ByVersion {

@@ -186,6 +186,7 @@ type operators struct {
 	edited       func(store string, e state.Edit)
 	erasers      map[string]func(name []byte) // by store
 	erased       []func()
+	corrections  corrections
 }
 
 // counts has what is counted and measured, by node.

@@ -44,6 +44,8 @@ type NamedRow[V any] struct {
 	Start int64  // of its window, if the group has the same windows
 	Value V
 	Has   bool // the row is in the group
+	// IsCorrection is set if the row has a window, and `state set` or `state erase` has changed it.
+	IsCorrection bool
 }
 
 // NameRows returns the function that turns changes into NamedRows. keepsWindows is set if the rows
@@ -62,6 +64,7 @@ func NameRows[K comparable, V any](
 		x := NamedRow[V]{Key: key, Value: c.New, Has: c.HasNew}
 		if end := len(key) - row.tail; keepsWindows {
 			x.Key, x.Start = key[:end], int64(binary.BigEndian.Uint64(key[end:]))
+			x.IsCorrection = t.IsCorrecting()
 		}
 		next(r, k, x)
 	}
@@ -106,7 +109,8 @@ func LeaveSkippedGroups[K comparable, V any, K2 comparable, V2 any](
 }
 
 // An encoded NamedRow begins with one of these. Then come the start and the length of the key as
-// uvarints, the key, and the value.
+// uvarints, the key, and the value. In a correction, the start is padded with a zero byte. Release
+// 0.4.0 reads that as the same number, whereas a third kind would stop it.
 const (
 	rowLeaves = iota
 	rowHasValue
@@ -123,6 +127,10 @@ func (s *namedRows[V]) String() string { return "row(" + serde.Name(s.value) + "
 func (s *namedRows[V]) Encode(dst []byte, x NamedRow[V]) ([]byte, error) {
 	flag := len(dst)
 	dst = binary.AppendUvarint(append(dst, rowLeaves), uint64(x.Start))
+	if x.IsCorrection {
+		dst[len(dst)-1] |= 0x80
+		dst = append(dst, 0)
+	}
 	if dst = append(binary.AppendUvarint(dst, uint64(len(x.Key))), x.Key...); !x.Has {
 		return dst, nil
 	}
@@ -139,6 +147,10 @@ func (s *namedRows[V]) Decode(src []byte) (x NamedRow[V], err error) {
 	if x.Key, x.Start, value, err = splitNamedRow(src); value != nil {
 		x.Value, err = s.value.Decode(value)
 		x.Has = err == nil
+	}
+	if err == nil {
+		_, n := binary.Uvarint(src[1:])
+		x.IsCorrection = n > 1 && src[n] == 0
 	}
 	return x, err
 }
@@ -167,8 +179,9 @@ func splitNamedRow(src []byte) (key []byte, start int64, value []byte, err error
 
 // rowOperator is what differs between the operators that take NamedRows.
 type rowOperator[K comparable, V any] struct {
-	key  serde.Serde[K]
-	rows rank.Rows // the second store
+	store string // name of rows
+	key   serde.Serde[K]
+	rows  rank.Rows // the second store
 	// seek selects a key and a window. It returns the time of a row, or 0, and whether the store can
 	// have the row.
 	seek func(key []byte, start int64, id []byte) (at int64, fits bool)
@@ -198,7 +211,12 @@ func takeRows[K comparable, V any](
 	})
 	prepare := guarded(t, n, func() { has = x.prepare(id, row.Value) })
 	noKeys, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Expired))
+	onMemberErased(t, n, x)
 	return func(r *engine.Rec, k K, in NamedRow[V]) {
+		if in.IsCorrection && !t.IsCorrecting() { // it also passes the closed windows further downstream
+			t.SetCorrecting(true)
+			defer t.SetCorrecting(false)
+		}
 		if r.NullKey {
 			t.Drop(noKeys, r)
 			return
@@ -223,7 +241,8 @@ func refuseRow(rows rank.Rows, id []byte) {
 // RowResults is Results for an operator that takes NamedRows.
 type RowResults[K comparable, A any] struct {
 	Results[K, A]
-	// admits reports whether the window of a record is open. Otherwise it drops the record.
+	// admits reports whether the window of a record is open, or for a correction, retained.
+	// Otherwise it drops the record.
 	admits func(r *engine.Rec, start int64) bool
 }
 
@@ -238,7 +257,7 @@ func RowResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.
 	late, expired := t.Counter(n, string(processor.Late)), t.Counter(n, string(processor.Expired))
 	return RowResults[K, A]{ResultsByWindow(w, n), func(r *engine.Rec, start int64) bool {
 		switch closed := w.observe(r); {
-		case w.Spec.End(start) <= closed:
+		case w.Spec.End(start) <= closed && !t.IsCorrecting():
 			t.Drop(late, r)
 		case !rows.Admits(start):
 			t.Drop(expired, r)

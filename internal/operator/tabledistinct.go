@@ -41,7 +41,7 @@ func CountTableDistinct[K, M comparable, V any](
 	}
 	onMemberExpired(t, n, x.Store, x.Key, func(r *engine.Rec, k K, name []byte) { settle(r, k, 0, tally.Expire(name)) })
 	return takeRows(t, n, rowOperator[K, V]{
-		key: x.Key, rows: tally.Rows,
+		store: x.Store, key: x.Key, rows: tally.Rows,
 		seek: func(key []byte, start int64, id []byte) (at int64, fits bool) {
 			if tally.Seek(key, start); !tally.Takes(id, nil) {
 				return 0, false

@@ -68,7 +68,7 @@ func TableTop[K, S comparable, V any, O cmp.Ordered](
 		}
 	})
 	return takeRows(t, n, rowOperator[K, V]{
-		key: x.Key, rows: board.Index,
+		store: x.Store, key: x.Key, rows: board.Index,
 		seek: func(key []byte, start int64, id []byte) (at int64, fits bool) {
 			if board.Seek(key, start); !board.Takes(id, nil) {
 				return 0, false

@@ -21,6 +21,9 @@ type Erasure struct {
 	Tail int
 	// Like is set if the keys have the bytes that they have in another store.
 	Like *Decl
+	// IsMember is set if the store has the rows of a windowed table, in groups. It reports whether a
+	// name, without its window, is that of the row with an encoded key in that table.
+	IsMember func(name, key []byte) bool
 }
 
 // Scan visits the rows with from <= name < to in order, until visit returns false. A nil bound is
@@ -39,6 +42,8 @@ type Eraser interface {
 type Selection struct {
 	Key   []byte // encoded, without the Tail of Erasure
 	Start int64  // of the only window or session; -1 selects all
+	// AsMember selects by Erasure.IsMember, in all groups and windows.
+	AsMember bool
 	// Done ends the search with ErrUnfinished when it is closed. It may be nil.
 	Done <-chan struct{}
 }
@@ -85,6 +90,13 @@ func (d *Decl) RowsOf(live Live, s Selection, streamTime int64, visit func(Found
 			})
 		}
 		switch prefix := element.Prefix(nil, s.Key); {
+		case s.AsMember:
+			scan(nil, element.End(), func(f Found) bool {
+				if goesOn && d.Layout.Erasure.IsMember(f.Key, s.Key) {
+					goesOn = visit(f)
+				}
+				return goesOn
+			})
 		case d.Layout.Margins != nil: // the rows are in the order of times
 			scan(nil, nil, filter)
 		case d.Elements != nil:

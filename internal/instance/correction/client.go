@@ -44,6 +44,8 @@ type Request struct {
 	WasEmpty  bool `json:",omitzero"` // the plan has found nothing in the partition
 	IsWide    bool `json:",omitzero"` // the other stores of a processor lose the key too
 	HasNoRows bool `json:",omitzero"` // the user says that no row upstream is in the group any more
+
+	Sweep *Sweep `json:",omitzero"` // set if the key is erased from all stores
 }
 
 // Plan is the response to a Request.
@@ -64,6 +66,8 @@ type Plan struct {
 	IsWritten  bool           `json:"written"`
 	// Conflict says why the correction needs to be confirmed with Digest.
 	Conflict string `json:"conflict,omitzero"`
+	// Refusal says why a Sweep passes over the store, whatever rows it has.
+	Refusal string `json:"refusal,omitzero"`
 }
 
 // ErrUnsupported means that an instance has no route for corrections.
@@ -106,6 +110,7 @@ func Send(ctx context.Context, c *serve.Client, instances func() ([]string, erro
 			}
 			status, ok := errors.AsType[*serve.StatusError](err)
 			isRefused := ok && status.Status < http.StatusBadGateway
+			isRefused = isRefused || errors.Is(err, ErrNoSweep)
 			if err == nil || isRefused || errors.Is(err, ErrUnsupported) || errors.Is(err, cluster.ErrOldMember) {
 				if err != nil && temporary != nil {
 					err = fmt.Errorf("%w: %w", ErrUnconfirmed, err)
@@ -135,6 +140,9 @@ func post(ctx context.Context, c *serve.Client, url string, body []byte) (p Plan
 			err = json.UnmarshalRead(resp.Body, &p)
 			return p, err
 		}
+	}
+	if lacksSweep(err) {
+		return p, fmt.Errorf("the instance at %s %w", url, ErrNoSweep)
 	}
 	if isFromOldMember(err) {
 		return p, fmt.Errorf("the instance at %s runs %w", url, cluster.ErrOldMember)

@@ -32,6 +32,8 @@ type correction struct {
 	partition   int32
 	value       []byte // encoded
 	plan        Plan
+	// upstreamTime is the least event time of the source partitions: see readUpstreamTime.
+	upstreamTime int64
 }
 
 type visitor = func(state.Found) bool
@@ -59,8 +61,8 @@ func (x *correction) parse(ctx context.Context) (err error) {
 		}
 	}
 	if x.sub == nil || d.Source != "" {
-		return fmt.Errorf("store %q is restored from topic %s, which would undo the correction; "+
-			"produce the row, or a tombstone, to that topic", d.Name, named.Changelog)
+		return unfit{fmt.Errorf("store %q is restored from topic %s, which would undo the correction; "+
+			"produce the row, or a tombstone, to that topic", d.Name, named.Changelog)}
 	}
 	switch err := x.choose(ctx, catalog); {
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -114,20 +115,55 @@ func (x *correction) changes(d *state.Decl) bool {
 }
 
 // remains lists all that may have the data. Keys change along a topology, so nothing is left out.
-func (x *correction) remains() (all []Remainder) {
+func (x *correction) remains() (all remainders) {
 	c := x.in.Cluster()
-	add := func(what string, names []string, until string) {
-		if slices.Sort(names); len(names) > 0 {
-			all = append(all, Remainder{what + " " + strings.Join(slices.Compact(names), ", "), until})
-		}
-	}
-	var stores, inputs, outputs, internal []string
+	var stores, own, changelogs, windowed []string
 	for _, sub := range c.Resolved().Subs {
 		for _, d := range sub.Stores {
 			if !x.changes(d) {
 				stores = append(stores, d.Name)
 			}
 		}
+	}
+	for _, g := range c.Graph.Globals {
+		stores = append(stores, g.Store.Name)
+	}
+	for _, t := range x.targets {
+		own = append(own, t.Decl.Name)
+		if changelogs = append(changelogs, t.Changelog); t.IsWindowed() {
+			windowed = append(windowed, t.Changelog)
+		}
+	}
+	all.add("other stores:", stores, "the key is erased there too, or expires")
+	all.addTopics(c)
+	all.add("values and members of other keys in:", own, "those change, as when the row upstream is erased")
+	all.add("changelogs:", changelogs, untilCompacted)
+	all.add("windows that have expired:", windowed, "their retention ends, and their segments on disk are dropped")
+	all.addCopies(c)
+	return all
+}
+
+// OutsideStores lists what may have the data of a key that no store has any more.
+func OutsideStores(c *cluster.Cluster) []Remainder {
+	all := remainders{{"earlier records of the changelogs", untilCompacted}}
+	all.addTopics(c)
+	all.addCopies(c)
+	return all
+}
+
+const untilCompacted = "they are compacted; max.compaction.lag.ms bounds that while records come"
+
+type remainders []Remainder
+
+func (all *remainders) add(what string, names []string, until string) {
+	if slices.Sort(names); len(names) > 0 {
+		*all = append(*all, Remainder{what + " " + strings.Join(slices.Compact(names), ", "), until})
+	}
+}
+
+func (all *remainders) addTopics(c *cluster.Cluster) {
+	var inputs, outputs, internal []string
+	for _, sub := range c.Resolved().Subs {
 		for _, in := range sub.Inputs {
 			if in.Repartition {
 				internal = append(internal, in.Full(c.Application))
@@ -142,24 +178,16 @@ func (x *correction) remains() (all []Remainder) {
 		}
 	}
 	for _, g := range c.Graph.Globals {
-		stores, inputs = append(stores, g.Store.Name), append(inputs, g.Topic)
+		inputs = append(inputs, g.Topic)
 	}
-	add("other stores:", stores, "the key is erased there too, or expires")
-	add("inputs:", inputs, "their retention ends; new records, or a reset, bring the key back")
-	add("outputs and their readers:", outputs, "their retention ends, or a tombstone is compacted")
-	add("repartition topics:", internal, "kolk deletes the processed records")
-	var own, changelogs, windowed []string
-	for _, t := range x.targets {
-		own = append(own, t.Decl.Name)
-		if changelogs = append(changelogs, t.Changelog); t.IsWindowed() {
-			windowed = append(windowed, t.Changelog)
-		}
-	}
-	add("values and members of other keys in:", own, "those change, as when the row upstream is erased")
-	add("changelogs:", changelogs, "they are compacted; max.compaction.lag.ms bounds that while records come")
-	add("windows that have expired:", windowed, "their retention ends, and their segments on disk are dropped")
-	add("a hash of the key:", []string{control.Topic(c.Application)}, "the topic is deleted")
-	return append(all,
+	all.add("inputs:", inputs, "their retention ends; new records, or a reset, bring the key back")
+	all.add("outputs and their readers:", outputs, "their retention ends, or a tombstone is compacted")
+	all.add("repartition topics:", internal, "kolk deletes the processed records")
+}
+
+func (all *remainders) addCopies(c *cluster.Cluster) {
+	all.add("a hash of the key:", []string{control.Topic(c.Application)}, "the topic is deleted")
+	*all = append(*all,
 		Remainder{"state directories, also of standbys", "their files are compacted, or you delete them"},
 		Remainder{"dead letters, savepoints, dual runs, errors in logs and in the failures topic", "you delete them"})
 }

@@ -44,7 +44,7 @@ func (e *Erasure) Plan() (Plan, error) {
 	}
 	for partition := first; partition != end; partition++ {
 		p, err := e.Send(e.request(partition))
-		if err != nil {
+		if err != nil || p.Refusal != "" {
 			return p, err
 		}
 		if e.partitions, e.plans = append(e.partitions, partition), append(e.plans, p); e.Request.Partition == nil {

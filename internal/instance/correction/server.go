@@ -72,7 +72,10 @@ func (x *correction) run(ctx context.Context) error {
 		return state.ErrRestoring
 	}
 	if err := x.parse(ctx); err != nil {
-		return err
+		return x.passOver(err)
+	}
+	if x.isNote() {
+		return x.note(ctx)
 	}
 	if err := x.locate(ctx); err != nil {
 		return err
@@ -90,6 +93,9 @@ func (x *correction) run(ctx context.Context) error {
 		}
 		return nil
 	}
+	if err := x.readUpstreamTime(ctx); err != nil {
+		return err
+	}
 	// Once the task answers, no earlier owner can add to the journal.
 	var err error
 	switch {
@@ -97,7 +103,8 @@ func (x *correction) run(ctx context.Context) error {
 		x.main.found, err = x.look(func(q *state.Question, visit visitor) error {
 			return task.Ask(ctx, x.main.slot, q, visit)
 		})
-		if err == nil && x.decider() != nil {
+		needsClocks := x.decider() != nil || x.main.Decl.TTL > 0
+		if err == nil && needsClocks {
 			err = task.Look(ctx, func() error { return x.mayBeSet(task) })
 		}
 	case x.Execute && x.WasEmpty: // the commit shows whether it still is; then the journal is not needed
@@ -130,10 +137,7 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 	}
 	journal, err := openJournal(ctx, x.in.Cluster())
 	if err != nil {
-		if cluster.IsDenied(err) || errors.As(err, new(*changelog.TopicError)) {
-			return err
-		}
-		return fmt.Errorf("%w: %w", worker.ErrTryAgain, err)
+		return journalError(err)
 	}
 	e := Entry{ID: x.ID, Time: time.Now().UTC(), Op: x.Op, Store: x.main.Decl.Name, Partition: x.partition,
 		KeyHash: keyHash(x.ID, x.main.key), Tail: x.main.Decl.Layout.Erasure.Tail, Window: x.Window, Reason: x.Reason}
@@ -169,9 +173,12 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 // change returns what the task is to do with the rows that were found.
 func (x *correction) change(task *worker.Task) (c worker.Correction, err error) {
 	if x.Op == Set {
-		entry, err := x.entry(max(0, task.StreamTime()))
+		entry, err := x.entry(max(0, task.TimeOfNewRow(x.main.slot)))
 		return worker.Correction{Slots: []int{x.main.slot}, Value: x.value,
 			Entries: func(int) ([]state.Found, error) { return entry, nil }}, err
+	}
+	if x.isMember() {
+		c.Member = x.main.key
 	}
 	targets := make(map[int]*target)
 	for _, t := range x.targets {
@@ -207,19 +214,32 @@ func (x *correction) mayWrite(earlier Entry, offsets map[string]int64) bool {
 	return false
 }
 
+// journalError makes the client try again, unless the brokers have refused.
+func journalError(err error) error {
+	if err == nil || cluster.IsDenied(err) || errors.As(err, new(*changelog.TopicError)) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", worker.ErrTryAgain, err)
+}
+
 // openJournal reads the journal, and makes sure that it can be written: a record that the brokers
 // refuse in a transaction would end the instance.
 func openJournal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
-	if _, err := control.Create(ctx, c); err != nil {
+	if err := putInJournal(ctx, c, "", nil); err != nil {
 		return nil, err
+	}
+	return Journal(ctx, c)
+}
+
+// putInJournal writes an entry outside of any transaction.
+func putInJournal(ctx context.Context, c *cluster.Cluster, id string, entry any) error {
+	if _, err := control.Create(ctx, c); err != nil {
+		return err
 	}
 	log := control.NewLog(c)
 	defer log.Close()
 	if err := log.Retry(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	if err := log.Put(ctx, map[string]any{journalPrefix: nil}); err != nil {
-		return nil, err
-	}
-	return Journal(ctx, c)
+	return log.Put(ctx, map[string]any{journalPrefix + id: entry})
 }

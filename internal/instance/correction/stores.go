@@ -16,7 +16,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // target is a store that a correction changes.
@@ -60,7 +59,13 @@ func (x *correction) together(store string) (names []string, isProcessor bool) {
 
 // choose finds the stores that the request changes, and refuses it if that cannot be right.
 func (x *correction) choose(ctx context.Context, catalog *text.Catalog) error {
+	if x.isNote() || x.isMember() {
+		return x.chooseNamed(ctx, catalog)
+	}
 	names, isProcessor := x.together(x.Store)
+	if x.Sweep != nil && !isProcessor {
+		x.IsWide = false
+	}
 	if x.isProcessor = isProcessor; x.IsWide && !isProcessor {
 		return invalid{fmt.Errorf("store %q is not that of a processor; leave --all-stores out", x.Store)}
 	} else if x.IsWide && !x.Window.IsZero() {
@@ -83,7 +88,7 @@ func (x *correction) choose(ctx context.Context, catalog *text.Catalog) error {
 			continue
 		}
 		if x.Op == Erase && d.Layout.Erasure.Refusal != "" {
-			return fmt.Errorf("no key can be erased from store %q: %s", name, d.Layout.Erasure.Refusal)
+			return unfit{fmt.Errorf("no key can be erased from store %q: %s", name, d.Layout.Erasure.Refusal)}
 		}
 		x.targets = append(x.targets, t)
 	}
@@ -103,10 +108,8 @@ func (x *correction) choose(ctx context.Context, catalog *text.Catalog) error {
 }
 
 func (x *correction) targetOf(ctx context.Context, s *text.Store) *target {
-	l := s.Decl.Layout
-	at := serde.Target{Topic: graph.Changelog(x.in.Cluster().Application, cmp.Or(l.Erasure.Like, s.Decl)), Key: true,
-		Use: serde.Owns}
-	return &target{Store: s, slot: slices.Index(x.sub.Stores, s.Decl), keys: text.NewCodec(ctx, s.Decl.OwnerSerde(), at)}
+	keys := keysOf(ctx, x.in.Cluster().Application, s.Decl)
+	return &target{Store: s, slot: slices.Index(x.sub.Stores, s.Decl), keys: keys}
 }
 
 // refusal returns why the stores cannot be corrected as requested, or nil.
@@ -115,7 +118,7 @@ func (x *correction) refusal() error {
 	_, isTable := x.sub.Tables[d.Name]
 	switch isOwn := d.Layout.IsInternal || d.Derived || d.Read == nil; {
 	case x.Op == Erase && d.Derived && isTable && len(x.targets) == 1:
-		return fmt.Errorf("store %q follows the table upstream; erase the key there", d.Name)
+		return unfit{fmt.Errorf("store %q follows the table upstream; erase the key there", d.Name)}
 	case x.Op == Erase && !(x.IsPart && x.Partition != nil) && (isOwn || d.IsIndexed):
 		return fmt.Errorf("an erase in store %q needs the command of the instance's release; use that", d.Name)
 	case x.Op == Erase && !x.Window.IsZero() && d.Layout.IsByID:
@@ -151,9 +154,12 @@ func (x *correction) followsDecider() error {
 		"change; `state erase` deletes a key from both", x.main.Decl.Name, x.decider().Name)
 }
 
-// mayBeSet refuses a value that follows from a second store, unless its window has closed. Only the
-// task's goroutine may call it.
+// mayBeSet refuses a value that follows from a second store, unless its window has closed, and a
+// new row that would expire at once. Only the task's goroutine may call it.
 func (x *correction) mayBeSet(task *worker.Task) error {
+	if err := x.mayBeAdded(task); err != nil {
+		return err
+	}
 	if x.decider() == nil {
 		return nil
 	}
@@ -223,7 +229,7 @@ const longestSearch = 25 * time.Second
 
 // rows returns the rows that an erase takes from a store. Only the task's goroutine may call it.
 func (x *correction) rows(ctx context.Context, task *worker.Task, t *target, n *size) (found []state.Found, err error) {
-	s := state.Selection{Key: t.key, Start: -1, Done: ctx.Done()}
+	s := state.Selection{Key: t.key, Start: -1, AsMember: x.isMember(), Done: ctx.Done()}
 	if !x.Window.IsZero() && t.IsWindowed() {
 		s.Start = x.Window.UnixMilli()
 	}

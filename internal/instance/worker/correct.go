@@ -17,6 +17,8 @@ type Correction struct {
 	// Entries returns those of a store when its turn has come: it may have followed an earlier one.
 	Entries func(slot int) ([]state.Found, error)
 	Value   []byte // nil deletes them
+	// Member, if not nil, is the key of a row upstream. The entries are that row in its groups.
+	Member []byte
 	// JournalKey and JournalValue go to the control topic. At-least-once, they arrive before the
 	// changelog records.
 	JournalKey, JournalValue []byte
@@ -73,7 +75,10 @@ func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Corre
 	w.calls.task.Store(t)
 	for i := 0; i < len(c.Slots) && err == nil; i++ {
 		var entries []state.Found
-		if entries, err = c.Entries(c.Slots[i]); err == nil {
+		entries, err = c.Entries(c.Slots[i])
+		if err == nil && c.Member != nil {
+			err = t.EraseMember(c.Slots[i], entries, c.Member)
+		} else if err == nil {
 			err = t.Task.Correct(c.Slots[i], entries, c.Value)
 		}
 	}

@@ -35,6 +35,14 @@ func (s *run) correct(r *rand.Rand) {
 	if !s.check(err) || !s.check(s.produce(s.secrets(r))) || !s.sleep(staysRight) || !s.check(s.awaitInput()) {
 		return
 	}
+	if r.IntN(2) == 0 {
+		s.check(s.eraseEverywhere(r, app, graph.GraphOf(top)))
+		s.moving.Wait()
+		// The key returns, for the commands that name a store.
+		if !s.check(s.produce(s.secrets(r))) || !s.sleep(staysRight) || !s.check(s.awaitInput()) {
+			return
+		}
+	}
 	for _, sub := range graph.GraphOf(top).UpstreamFirst() { // a correction goes downstream
 		for _, n := range sub.Nodes {
 			i := slices.IndexFunc(sub.Stores, func(d *state.Decl) bool { return d.Name == n.WrittenStore })

@@ -1,7 +1,6 @@
 package verbs
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -26,8 +25,8 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 	cmd := &cobra.Command{Use: "set STORE KEY VALUE", Args: cobra.ExactArgs(3),
 		Short: "Replace the value of a key, and send the update downstream"}
 	if op == correction.Erase {
-		cmd = &cobra.Command{Use: "erase STORE KEY", Args: cobra.ExactArgs(2),
-			Short: "Delete a key from all stores of an operator, and list where its data remains"}
+		cmd = &cobra.Command{Use: "erase STORE KEY", Args: eraseArgs,
+			Short: "Delete a key from the stores of an operator, or from all, and list where its data remains"}
 	}
 	at, f, r := instanceFlag(cmd), cmd.Flags(), correction.Request{Op: op}
 	window := f.String("window", "", "only the window or session that starts at this `time`")
@@ -36,10 +35,15 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 	f.StringVar(&r.Expect, "expect", "", "write only if the key has the `digest` that the plan printed; or \"any\"")
 	f.StringVar(&r.Reason, "reason", "", "`text` for the journal and the log")
 	if op == correction.Erase {
-		f.BoolVar(&r.IsWide, "all-stores", false, "also erase in the processor's other stores with keys of this type")
+		f.BoolVar(&r.IsWide, "all-stores", false,
+			"without STORE: erase in all stores; with it: also in the processor's others with keys of this type")
+		f.StringSlice("except", nil, "with --all-stores and no STORE: leave out these `stores`")
 		f.BoolVar(&r.HasNoRows, "rows-gone", false, "the grouped table upstream has no row of this group any more")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := checkEraseFlags(cmd, len(args) > 1); err != nil {
+			return err
+		}
 		config, _, err := e.Settings()
 		if err != nil {
 			return err
@@ -47,7 +51,7 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 		if config.HTTP.WriteToken == "" {
 			return exit(Usage, "corrections need a write token; set KOLK_HTTP_WRITE_TOKEN, here and in the instances")
 		}
-		r.ID, r.Application, r.Store, r.Key = rand.Text(), config.Application, args[0], []byte(args[1])
+		r.ID, r.Application = rand.Text(), config.Application
 		if op == correction.Set {
 			r.Value = []byte(args[2])
 		}
@@ -61,12 +65,16 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 		}
 		client := serve.NewClient(serve.Config(config.HTTP))
 		defer client.Close()
+		ask := e.correctionSender(cmd.Context(), client, at, *wait)
 		send := func(r correction.Request) (correction.Plan, error) {
-			ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
-			defer cancel()
-			p, err := correction.Send(ctx, client, func() ([]string, error) { return at.urls(ctx, e) }, r)
+			p, err := ask(r)
 			return p, correctionError(err, r.Execute)
 		}
+		if len(args) == 1 {
+			r.Key = []byte(args[0])
+			return e.eraseEverywhere(cmd, r, *wait, ask)
+		}
+		r.Store, r.Key = args[0], []byte(args[1])
 		erasure := correction.Erasure{Request: r, Send: send}
 		return e.correct(cmd, args, func(execute bool) (p correction.Plan, committed []string, err error) {
 			switch r.Execute = execute; {
@@ -91,7 +99,8 @@ func correctionError(err error, execute bool) error {
 		return exit(Usage, "%s", s.Text)
 	case ok && s.Status == http.StatusConflict:
 		return exit(Negative, "%s", s.Text)
-	case errors.Is(err, correction.ErrUnsupported), errors.Is(err, cluster.ErrOldMember):
+	case errors.Is(err, correction.ErrUnsupported), errors.Is(err, cluster.ErrOldMember),
+		errors.Is(err, correction.ErrNoSweep):
 		return exitError{err, Negative}
 	}
 	return err
@@ -194,10 +203,14 @@ func showCorrection(out *output.Printer, p *correction.Plan) {
 	for _, w := range p.Warnings {
 		out.Say("Warning: %s.", w)
 	}
-	if len(p.Remains) > 0 {
+	showRemains(out, p.Remains)
+}
+
+func showRemains(out *output.Printer, all []correction.Remainder) {
+	if len(all) > 0 {
 		out.Say("The data may remain in:")
 	}
-	for _, r := range p.Remains {
+	for _, r := range all {
 		out.Say("  - %s (until %s)", r.Place, r.Until)
 	}
 }
@@ -213,7 +226,11 @@ func stateJournalCommand(e *Env) *cobra.Command {
 				return e.Out.Result(all, func() {
 					t := e.Out.Table("time", "op", "store", "partition", "window", "entries", "reason")
 					for _, j := range all {
-						t.Row(j.Time, j.Op, j.Store, j.Partition, j.Window, j.Rows, j.Reason)
+						var partition any
+						if !j.FoundNothing() {
+							partition = j.Partition
+						}
+						t.Row(j.Time, j.Op, j.Store, partition, j.Window, j.Rows, j.Reason)
 					}
 					if t.End(); len(all) == 0 {
 						e.Out.Say("No corrections.")

@@ -1,0 +1,45 @@
+package engine
+
+import "github.com/kolkstreams/kolk/internal/state"
+
+// corrections lets a correction reach the groups of closed windows.
+type corrections struct {
+	isActive bool
+	members  map[string]func(row state.Found, key []byte) // by store
+}
+
+// IsCorrecting reports whether the present update follows from a correction, and not from a record.
+func (t *Context) IsCorrecting() bool { return t.corrections.isActive }
+
+// SetCorrecting is for an operator that gets a correction through a repartition topic.
+func (t *Context) SetCorrecting(is bool) { t.corrections.isActive = is }
+
+// OnMemberErased registers the function that EraseMember calls for each row of a store.
+func (t *Context) OnMemberErased(store string, f func(row state.Found, key []byte)) {
+	if t.corrections.members == nil {
+		t.corrections.members = make(map[string]func(state.Found, []byte))
+	}
+	t.corrections.members[store] = f
+}
+
+// EraseMember is like Correct. It takes a key of the table upstream out of its groups. rows are
+// those that state.Selection.AsMember has found.
+func (t *Task) EraseMember(slot int, rows []state.Found, key []byte) error {
+	leave := t.corrections.members[t.Sub.Stores[slot].Name]
+	return t.correctWith(func() error {
+		for _, row := range rows {
+			t.setTimerRec(max(row.At, 0))
+			leave(row, key)
+		}
+		return nil
+	})
+}
+
+// TimeOfNewRow returns the event time of a row that a correction adds; -1 if the task has none.
+func (t *Task) TimeOfNewRow(slot int) int64 {
+	// Nudges move the clock of a TTL past stream time. A row with that time could be expired already.
+	if c := t.storeClocks[slot]; c != nil {
+		return max(t.streamTime, *c.now)
+	}
+	return t.streamTime
+}

@@ -1,0 +1,134 @@
+package erasing
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+var (
+	in    = topology.NewTopic("in", serde.String(), serde.String())
+	other = topology.NewTopic("other", serde.String(), serde.String())
+	many  = store.FiniteKeys(1000)
+	start = time.Date(1999, 12, 1, 0, 0, 0, 0, time.UTC)
+)
+
+// world is a broker in virtual time, with one instance of the application "app".
+type world struct {
+	*apptest.World
+	declare  func(*topology.Builder)
+	instance *apptest.Instance
+	// tamper, if set, may change the body of a command's request, or lose the request.
+	tamper func(body string) (string, error)
+}
+
+func inWorld(t *testing.T, partitions int32, declare func(*topology.Builder), body func(*world)) {
+	t.Helper()
+	apptest.Run(t, map[string]int32{"in": partitions, "other": partitions, "out": 1}, func(base *apptest.World) {
+		w := &world{World: base, declare: declare}
+		w.start()
+		body(w)
+	})
+}
+
+func (w *world) builder() *topology.Builder {
+	b := topology.New()
+	b.DefaultJSON()
+	w.declare(b)
+	return b
+}
+
+func (w *world) config() kolk.Config {
+	c := w.Config("app")
+	c.HTTP = kolk.HTTP{URL: "http://a", Token: "read", WriteToken: "write", Transport: w}
+	return c
+}
+
+func (w *world) start() { w.instance = w.Start(w.builder(), w.config()).Ready() }
+
+func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
+	if w.tamper != nil {
+		body, _ := io.ReadAll(r.Body)
+		changed, err := w.tamper(string(body))
+		if err != nil {
+			return nil, err
+		}
+		r.Body = io.NopCloser(strings.NewReader(changed))
+	}
+	out := httptest.NewRecorder()
+	w.instance.App.Handler().ServeHTTP(out, r)
+	return out.Result(), nil
+}
+
+// send writes records such as "key" or "key=value" in an hour, and lets them be processed.
+func (w *world) send(hour time.Duration, records string) {
+	var all []*kgo.Record
+	for record := range strings.FieldsSeq(records) {
+		k, v, _ := strings.Cut(record, "=")
+		all = append(all, &kgo.Record{Topic: "in", Key: []byte(k), Value: []byte(v), Timestamp: start.Add(hour * time.Hour)})
+	}
+	w.SendAtOnce(all...)
+	w.Wait(5 * time.Second)
+}
+
+// printed is a text with single spaces between its words.
+type printed struct {
+	t    testing.TB
+	text string
+}
+
+func (p printed) says(parts ...string) printed {
+	p.t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(p.text, part) {
+			p.t.Errorf("%q is missing in: %s", part, p.text)
+		}
+	}
+	return p
+}
+
+func (p printed) lacks(part string) printed {
+	p.t.Helper()
+	if strings.Contains(p.text, part) {
+		p.t.Errorf("%q is in: %s", part, p.text)
+	}
+	return p
+}
+
+// run runs a command, and checks its exit code.
+func (w *world) run(code int, line string, args ...string) printed {
+	w.T.Helper()
+	config := w.config()
+	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
+		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder().Build() }}}
+	var text bytes.Buffer
+	from, to := io.Pipe() // several goroutines print
+	root, exited := e.Root("app"), make(chan int, 1)
+	root.SetOut(to)
+	root.SetErr(to)
+	go func() {
+		exited <- e.Execute(w.T.Context(), root, append(strings.Fields(line), args...))
+		to.Close()
+	}()
+	text.ReadFrom(from)
+	w.T.Logf("%s\n%s", line, &text)
+	if got := <-exited; got != code {
+		w.T.Fatalf("%s exits with %d, want %d", line, got, code)
+	}
+	return printed{w.T, strings.Join(strings.Fields(text.String()), " ")}
+}
