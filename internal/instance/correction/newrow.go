@@ -9,7 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/worker"
 )
 
-// readUpstreamTime sets upstreamTime, if a row with a TTL is set downstream of another task. An idle
+// readUpstreamTime sets upstreamTime, for a row with a TTL downstream of another task. An idle
 // task learns that time only once it has a row to expire.
 func (x *correction) readUpstreamTime(ctx context.Context) error {
 	if x.Op != Set || x.main.Decl.TTL == 0 || !slices.ContainsFunc(x.sub.Inputs, (*graph.Input).HasUpstream) {

@@ -84,7 +84,7 @@ func isSecretRow(d *state.Decl, name string) bool {
 func (s *run) insistOnErase(r *rand.Rand, app string) (erase.Report, error) {
 	const verb, args = "state erase", "--all-stores -o json " + secret
 	c := s.newCall(app, verb, args)
-	// The command writes through HTTP, so the faults of risk, which wait for a write to Kafka, miss it.
+	// The command writes by HTTP, so the faults of risk, which wait for a write to Kafka, miss it.
 	if first, after := c, upTo(r, 100*ms, 2*time.Second); r.IntN(2) == 0 {
 		s.moving.Go(func() {
 			if sleep(first.ended, after) {

@@ -327,6 +327,9 @@ func (v *view) doubtClocks(nodes []*graph.Node, k *kind) {
 // doubtCorrections finds the rows that `state set` and `state erase` have changed.
 func (v *view) doubtCorrections() {
 	for _, e := range v.journal {
+		if e.FoundNothing() {
+			continue
+		}
 		s, unknown := v.catalog.Store(e.Store)
 		if unknown != nil || v.Start != nil && e.Time.Before(v.Start.Created) {
 			continue
@@ -337,7 +340,8 @@ func (v *view) doubtCorrections() {
 					e.Time.UTC().Format(time.RFC3339)),
 				concerns: func(r diff.Row) bool {
 					key, err := s.Key.Parse(r.Key)
-					return err != nil || e.Concerns(e.Store, key)
+					isOfMember := s.Decl.Layout.Erasure.IsMember != nil // the entry does not name its groups
+					return err != nil || isOfMember || e.Concerns(e.Store, key)
 				}})
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// eraseArgs takes a key alone only with --all-stores. Otherwise, if the key were forgotten, the name
+// eraseArgs takes a key alone only with --all-stores. Otherwise, if the key is missing, the name
 // of the store would be erased everywhere.
 func eraseArgs(cmd *cobra.Command, args []string) error {
 	if isAll, _ := cmd.Flags().GetBool("all-stores"); isAll && len(args) == 1 {
