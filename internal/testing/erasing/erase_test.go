@@ -211,3 +211,18 @@ func TestNewRowWithATTLIsReadableOrRefused(t *testing.T) {
 		w.run(0, "state get rows d")
 	})
 }
+
+func TestBackfillKeepsOutAKeyThatHadNoRow(t *testing.T) {
+	isFixed := false
+	inWorld(t, 2, func(b *topology.Builder) {
+		b.Stream(in).Filter(func(k, _ string) bool { return isFixed || k == "cy" }).GroupByKey().Count("totals", many)
+	}, func(w *world) {
+		w.send(0, "ann bob cy")
+		w.run(0, eraseAnn).says("Found no row")
+		w.OK(w.instance.Stop())
+		isFixed = true
+		w.start()
+		w.run(0, "backfill totals --execute --save", t.TempDir()+"/old")
+		w.run(0, "state scan totals --changelog").says("bob").lacks("ann")
+	})
+}

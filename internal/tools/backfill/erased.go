@@ -83,7 +83,7 @@ func (x *execution) findCorrectedKeys() error {
 			return nil
 		}
 		for _, c := range open {
-			isElsewhere := c.Store == s.Name && c.Partition != want.partition
+			isElsewhere := c.Store == s.Name && !c.FoundNothing() && c.Partition != want.partition
 			if c.key != nil || isElsewhere || !slices.Contains(c.stores, s) {
 				continue
 			}
