@@ -33,6 +33,8 @@ type inputParts struct {
 	hasNewRecords bool  // a record was taken since the last commit
 	forgot        bool  // Meta.Forgot of the committed offset
 	firstCount    int32 // see FirstCount
+
+	began *int64 // see meta.BeganEntry; nil if it is not known
 }
 
 // listParts fills parts and inputParts. Call it when the stores are open and before the operators
@@ -256,7 +258,13 @@ func (t *Task) addSource(input int, m *meta.Meta) {
 	if n := t.inputParts[input].firstCount; n > 0 {
 		m.Sent[meta.FirstCountEntry] = int64(n)
 	}
+	if began := t.inputParts[input].began; began != nil {
+		m.Sent[meta.BeganEntry] = *began
+	}
 }
+
+// SetBegan makes the task commit a meta.BeganEntry with the offsets of an input.
+func (t *Task) SetBegan(input int, offset int64) { t.inputParts[input].began = &offset }
 
 // SetFirstCount makes the task commit a result of FirstCount with the offsets of an input.
 func (t *Task) SetFirstCount(input int, n int32) { t.inputParts[input].firstCount = n }

@@ -43,8 +43,7 @@ type queue struct {
 	input int
 	rank  int // see Order
 
-	limit    int64 // of a source: how far it is read now
-	disorder int64 // of a source: see Replay.Disorder
+	limit int64 // of a source: how far it is read now
 
 	timestamps []int64 // of a source: those of its last fetch
 

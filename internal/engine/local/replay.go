@@ -176,7 +176,7 @@ func (r *Replay) take(q *queue) error {
 		return r.drain()
 	}
 	behind := t.PartitionTime(q.input) - t.head
-	q.disorder, r.lag = max(q.disorder, behind), max(r.lag, behind)
+	r.lag = max(r.lag, behind)
 	// Input that is all out of order must not cause a commit for each record.
 	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
 	isDue, err := r.isDue()
@@ -412,16 +412,4 @@ func (r *Replay) Tasks(visit func(*Task) bool) {
 			return
 		}
 	}
-}
-
-// Disorder returns by how many ms a record of a user's topic was at most behind its partition.
-func (r *Replay) Disorder(topic string) (most int64) {
-	for _, t := range r.tasks {
-		for _, q := range t.sources {
-			if q.Topic == topic {
-				most = max(most, q.disorder)
-			}
-		}
-	}
-	return most
 }

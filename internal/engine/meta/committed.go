@@ -70,6 +70,9 @@ func (c *Committed) Rebased(app string, s *graph.Sub, in *graph.Input, next int6
 		}
 	}
 	maps.Copy(m.Sent, c.Meta.Sent)
+	if next != c.Next { // the offsets may be those of another topic
+		delete(m.Sent, BeganEntry)
+	}
 	maps.Copy(m.Clocks, c.Meta.Clocks)
 	if m.Sent[OffsetEntry] = next; in.IsMatch() {
 		m.Sent[TopicEntry] = ShortID(in.Match.ID)

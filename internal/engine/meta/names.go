@@ -66,3 +66,7 @@ const RestoredClock = "/restored"
 // commit one by one, so the offsets of other partitions alone do not show that a partition is new.
 // Without the entry it counts as new, which loses no record.
 const FirstCountEntry = "/first"
+
+// BeganEntry is the entry of Meta.Sent with the offset at which the application began to read the
+// partition, if its input had a start position then. Recomputations begin there too.
+const BeganEntry = "/began"

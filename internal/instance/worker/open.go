@@ -219,6 +219,7 @@ func (o *opener) startInputs() error {
 			return err
 		}
 		o.Start(i, next, end, c.Meta)
+		o.noteBeginning(i, next)
 		if c.Next < 0 || !o.Listed(i, c.Meta) || o.namesFormerOutput(c.Meta.Writes) {
 			o.CommitFirst()
 		}

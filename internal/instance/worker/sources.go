@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -34,6 +35,19 @@ func (o *opener) beginning(input int, isFirst map[*graph.Input]bool) (int64, err
 		start = in.Start
 	}
 	return c.Beginning(o.ctx, o.topic(input), p, start)
+}
+
+// noteBeginning keeps the offset to which a start position has led. The topic does not show it.
+func (o *opener) noteBeginning(input int, next int64) {
+	in, c := o.sub.Inputs[input], o.committed[input]
+	hasStart := in.Pattern == nil && cmp.Or(in.Match.Anchor, in).Start != graph.Start{}
+	began, isKnown := c.Meta.Sent[meta.BeganEntry]
+	switch {
+	case c.Next < 0 && hasStart:
+		o.SetBegan(input, next)
+	case c.Next >= 0 && isKnown && !c.Moved():
+		o.SetBegan(input, began)
+	}
 }
 
 // The inputs of an open task never change. When a pattern matches other topics, its tasks commit,

@@ -2,8 +2,10 @@ package simulator
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
@@ -25,4 +27,14 @@ func (c *Coverage) doubts() string {
 		fmt.Fprintf(&b, "%6d %s\n", c.moves[doubted+name], name)
 	}
 	return b.String()
+}
+
+// lacksCopiedPast reports whether reconcile has missed the past of a topic that the topology writes
+// and reads again. A dual run from a savepoint reads its own copy, which begins empty.
+func (s *run) lacksCopiedPast(c *call) bool {
+	if !graph.IsDual(c.application) || !slices.Contains(reconcile.KindsIn(c.text), "restored") {
+		return false
+	}
+	top, err := s.build(c.application)
+	return s.check(err) && len(graph.GraphOf(top).Between()) > 0
 }

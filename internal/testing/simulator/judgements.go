@@ -100,7 +100,7 @@ func (s *run) judgeAtRest() {
 	if code != 0 && code != verbs.CannotTell {
 		s.check(fmt.Errorf("reconcile exits with %d:\n%s", code, text))
 	}
-	if isCertain {
+	if isCertain && !s.lacksCopiedPast(right) {
 		if s.note(reconciled); code == 0 {
 			s.note(decided)
 		} else {

@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -55,7 +56,8 @@ func UnlessDeleted(err error) error {
 	return err
 }
 
-// Job has what all recomputations of one command share. Its wall clock stands still.
+// Job has what all recomputations of one command share. Its wall clock moves only in Span and
+// Run.Extend.
 type Job struct {
 	Options
 	Graph  *graph.Graph
@@ -69,6 +71,8 @@ type Job struct {
 	flow    *graph.Flow
 	reader  *changelog.Reader // of the inputs
 	configs kadm.ResourceConfigs
+	spanned Position // of the last Span
+	wall    atomic.Int64
 }
 
 // Open checks that the topics and the savepoint fit the build.
@@ -79,10 +83,10 @@ func Open(ctx context.Context, c *admin.Client, o Options) (_ *Job, err error) {
 	g := c.Resolved()
 	j := &Job{Options: o, Graph: g, Inputs: make(map[string]*graph.Input), ctx: ctx, c: c,
 		flow: graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)}
-	wall := time.Now().UnixMilli()
+	j.readClock()
 	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
 	j.Env.Partitions = func(topic string) int32 { return c.Topics.Partitions(topic) }
-	j.Env.Wall = func() int64 { return wall }
+	j.Env.Wall = j.wall.Load
 	j.Env.SkipRecords = skipsOf(c, o.Env.SkipRecords)
 	for _, in := range g.Inputs() {
 		j.Inputs[in.Full(c.Application)] = in
@@ -104,6 +108,10 @@ func Open(ctx context.Context, c *admin.Client, o Options) (_ *Job, err error) {
 	}
 	return j, nil
 }
+
+// readClock must follow each look at the application. With an earlier wall clock than the
+// application's, MaxAhead would drop records that it has taken.
+func (j *Job) readClock() { j.wall.Store(time.Now().UnixMilli()) }
 
 // Close removes the job's files, and closes its connections.
 func (j *Job) Close() {

@@ -28,6 +28,13 @@ func (j *Job) PositionAt(at func(topic string, n int32) meta.Committed) (Positio
 	return p, nil
 }
 
+// Began returns the offset at which a start position has let the application begin a partition.
+// It is not known if the input had none, or if 0.4.0 has committed since.
+func (at Position) Began(p local.Partition) (offset int64, isKnown bool) {
+	offset, isKnown = at[p].Meta.Sent[meta.BeganEntry]
+	return offset, isKnown
+}
+
 // IsRestored reports whether a restore or the start of a dual run has set the offsets.
 func (at Position) IsRestored() bool {
 	for _, c := range at {
@@ -76,6 +83,8 @@ type Span struct {
 // Span returns the retained input from the start up to a position. With isToEnd, it also has the
 // records beyond that.
 func (j *Job) Span(at Position, isToEnd bool) (Span, error) {
+	j.spanned = at
+	j.readClock()
 	if j.Reset != nil && at.IsRestored() {
 		j.Reset.AtEnd = nil // the restore has set all offsets again
 	}

@@ -94,6 +94,7 @@ func (r *Run) Approach(at Position, catalog *text.Catalog) error {
 // Extend lengthens the run's span to later offsets, so that it can advance to them. It reports
 // whether any is later. Global tables keep the rows with which the run was opened.
 func (r *Run) Extend(ends map[local.Partition]int64) (isLonger bool) {
+	r.job.readClock()
 	for p, x := range r.Ranges {
 		if r.job.Inputs[p.Topic] != nil && ends[p] > x.End {
 			r.Ranges[p] = local.Range{From: x.From, End: ends[p]}

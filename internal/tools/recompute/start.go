@@ -61,12 +61,17 @@ func (j *Job) ReadSaved(s *savepoint.Savepoint, topic string,
 	return err
 }
 
-// StartOf returns the offset of an input at the start.
+// StartOf returns the offset of an input at the start. After Span, it also allows for
+// topology.From.
 func (j *Job) StartOf(p local.Partition) int64 {
+	began, _ := j.spanned.Began(p)
 	if j.Start == nil {
-		return j.resetStart(p)
+		return max(began, j.resetStart(p))
 	}
-	return max(0, j.Saved(j.Start, p.Topic).Committed(p.Number).Next)
+	if next := j.Saved(j.Start, p.Topic).Committed(p.Number).Next; next >= 0 {
+		return next
+	}
+	return began
 }
 
 // resetStart returns the offset at which a reset has let an input begin.

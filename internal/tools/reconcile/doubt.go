@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -59,7 +60,9 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			continue
 		}
 		x := doubt{kind: d.kind, why: d.why, concerns: all}
-		if d.concerns != nil && v.keepsKeys(d.node, t.upstream) && (t.HasSlots || !v.endsInSlots(t.upstream)) {
+		if d.kind == closedIdle && v.keepsValues(d.node, t) {
+			x.concerns = isOneSided
+		} else if d.concerns != nil && v.keepsKeys(d.node, t.upstream) && (t.HasSlots || !v.endsInSlots(t.upstream)) {
 			x.concerns = d.concerns
 		} else if reach, ok := v.reach(d.node, t); ok && d.before > 0 {
 			sure := time.UnixMilli(d.before + reach).UTC()
@@ -87,7 +90,11 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			return !keepsRows || !isLost
 		}})
 	}
-	return slices.DeleteFunc(own, func(d doubt) bool { return !v.is(d.kind.in) })
+	isDecided := v.isDecided(t)
+	return slices.DeleteFunc(own, func(d doubt) bool {
+		isRuledOut := d.kind.needsDisorder && isDecided
+		return isRuledOut || !v.is(d.kind.in)
+	})
 }
 
 // isWhole reports whether all rows of a target are read. From a savepoint on, a topic lacks the
@@ -241,7 +248,7 @@ func (v *view) doubtHistory() {
 		if c.Moved() || c.Meta.Foreign {
 			v.raise(movedOffsets, in.Node, p.Topic)
 		}
-		if v.Start == nil && (in.Start != graph.Start{} || meta.FirstCount(0, []meta.Committed{c}, nil) > 0) {
+		if v.Start == nil && v.hasUnknownStart(p) {
 			v.raise(laterStart, in.Node, p.Topic)
 		}
 		if c.Meta.Clocks[meta.RestoredClock] != start.Meta.Clocks[meta.RestoredClock] {
@@ -274,6 +281,18 @@ func (v *view) doubtHistory() {
 	}
 }
 
+// hasUnknownStart reports whether a start position may have skipped records of a partition, and the
+// offsets do not say which.
+func (v *view) hasUnknownStart(p local.Partition) bool {
+	in := v.inputs[p.Topic]
+	if _, isKnown := v.after.Began(p); isKnown || in.Pattern != nil {
+		return false
+	}
+	declared := cmp.Or(in.Match.Anchor, in)
+	c := v.after[local.Partition{Topic: declared.Full(v.Env.App), Number: p.Number}]
+	return declared.Start != graph.Start{} || meta.FirstCount(0, []meta.Committed{c}, nil) > 0
+}
+
 // doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes
 // no further than the watermark, and witness.sent sees the records that are behind that. Only
 // CloseIdle goes past all records.
@@ -296,7 +315,7 @@ func (v *view) doubtNudges(sub *graph.Sub, m *meta.Meta) {
 	plan, nudged := progress.New(v.graph, nil), make(nodes)
 	for _, n := range sub.Nodes {
 		behind := v.withLinks.Downstream(nil, n)
-		holds := n.Holds == graph.UntilEventTime || v.hasTimers[n] || v.StoreOf(n).TTL > 0
+		holds := n.Holds == graph.UntilEventTime || v.hasTimers[n] || v.ttlOf(n) > 0
 		isAwaited := slices.ContainsFunc(behind[1:], func(m *graph.Node) bool { return v.hasClock(m) || isFinal(m) })
 		for _, m := range behind {
 			if holds && isAwaited && v.Sub[m] == sub && !plan.OfOperator(n).FollowsTopic() {
@@ -312,7 +331,7 @@ func (v *view) doubtNudges(sub *graph.Sub, m *meta.Meta) {
 // hasClock reports whether a node may go by event time.
 func (f *facts) hasClock(n *graph.Node) bool {
 	_, isTimed := recompute.GraceOf(f.Flow, n)
-	return isTimed || n.IsProcessor || f.StoreOf(n).TTL > 0
+	return isTimed || n.IsProcessor || f.ttlOf(n) > 0
 }
 
 // doubtClocks doubts those of some nodes that go by event time.

@@ -27,7 +27,25 @@ type Explanation struct {
 	// Differences are the rows that the application has otherwise, and Doubts the possible reasons.
 	Differences []diff.Row `json:"differences"`
 	Doubts      []string   `json:"doubts"`
-	IsCompared  bool       `json:"compared"` // the key was at rest, and its store has a changelog
+	IsCompared  bool       `json:"compared"` // with the store or with Sent, and no row was left out
+	// NotCompared says why rows were left out.
+	NotCompared []string `json:"not_compared"`
+	// Expired counts the windows that have left the store. Sent compares their results in the output
+	// topics, and Unsent counts those that have none there.
+	Expired int           `json:"expired"`
+	Sent    []diff.Report `json:"sent"`
+	Unsent  int           `json:"unsent"`
+	// Unlisted counts the drops of the recomputation that the application's totals do not confirm.
+	Unlisted int64 `json:"unlisted"`
+}
+
+func (x *Explanation) hasDifferences() bool {
+	return len(x.Differences) > 0 || slices.ContainsFunc(x.Sent, func(r diff.Report) bool { return len(r.Rows) > 0 })
+}
+
+// IsConfirmed reports whether the application has the recomputed values, or has sent their results.
+func (x *Explanation) IsConfirmed() bool {
+	return x.IsCompared && !x.hasDifferences() && len(x.Doubts) == 0
 }
 
 // Step is a change of a row, or a record that was dropped.
@@ -45,6 +63,8 @@ type Step struct {
 	Dropped    string         `json:"dropped,omitzero"` // the reason
 	Node       string         `json:"node,omitzero"`    // that has dropped it
 	Label      string         `json:"-"`                // of Node
+
+	loss taskLoss
 }
 
 // place names a row of the key.
@@ -56,12 +76,15 @@ type place struct {
 type explainer struct {
 	*job
 	Explanation
-	target  *target
-	key     []byte
-	plain   string
-	rows    map[place][]byte
-	moved   map[place]bool  // nil until the recomputation is at the first position
-	isKeyed map[string]bool // by topic: its records have the keys of the store
+	target     *target
+	key        []byte
+	plain      string
+	rows       map[place][]byte
+	moved      map[place]bool  // nil until the recomputation is at the first position
+	isKeyed    map[string]bool // by topic: its records have the keys of the store
+	times      map[place]int64 // the event time of each row
+	drops      map[taskLoss]int64
+	isRuledOut bool // the recomputation has lost more records than the application
 }
 
 // Explain recomputes one key of the only store in o.Stores. key is as on a command line.
@@ -128,17 +151,30 @@ func (x *explainer) run() error {
 	}
 	saved := x.rows
 	err = x.try(v, x.source.Live(), saved, theirs)
-	if err != nil || len(x.Differences) == 0 || !x.isRacy(x.target.upstream) {
+	fits := !x.hasDifferences() && !x.isRuledOut
+	if err != nil || fits || !x.isRacy(x.target.upstream) || v.isInOrder(x.target) {
 		return err
 	}
-	if v.isInOrder(x.target) {
-		return nil
-	}
-	first := x.Explanation
-	if err = x.try(v, x.backlog(), saved, theirs); len(x.Differences) > 0 {
+	first, firstFit := x.Explanation, x.fit()
+	err = x.try(v, x.backlog(), saved, theirs)
+	if x.fit() <= firstFit {
 		x.Explanation = first
 	}
 	return err
+}
+
+// fit rates how well the last order explains the application: by its values, then by its drops.
+func (x *explainer) fit() (score int) {
+	if x.IsConfirmed() && x.Changes > 0 {
+		score += 4
+	}
+	if !x.isRuledOut {
+		score += 2
+	}
+	if !x.hasDifferences() {
+		score++
+	}
+	return score
 }
 
 // try recomputes the key in one order.
@@ -146,6 +182,7 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 	x.Explanation = Explanation{Store: x.Store, Key: x.Key, IsCompared: x.target.unfit == "",
 		Steps: []Step{}, Differences: []diff.Row{}, Doubts: []string{}}
 	x.rows, x.moved = make(map[place][]byte), nil
+	x.times, x.drops = make(map[place]int64), make(map[taskLoss]int64)
 	for p := range theirs {
 		x.rows[p] = nil
 	}
@@ -160,23 +197,60 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 			return err
 		}
 		return x.finish(w, r)
-	}); err != nil || !x.IsCompared {
+	}); err != nil {
 		return err
 	}
+	if x.target.unfit != "" {
+		x.skip(x.target.name + ": " + x.target.unfit)
+	} else if err := x.compareSent(v, o, x.compareRows(v, theirs)); err != nil {
+		return err
+	}
+	x.unlistDrops(v)
+	return nil
+}
+
+// skip says why rows are not compared.
+func (x *explainer) skip(why string) {
+	x.IsCompared = false
+	if !slices.Contains(x.NotCompared, why) {
+		x.NotCompared = append(x.NotCompared, why)
+	}
+}
+
+// compareRows compares the key with the store, and returns the windows that have left it.
+func (x *explainer) compareRows(v *view, theirs map[place][]byte) (gone []expiredWindow) {
 	t := v.newTally(x.target, "recomputed")
 	t.options = &Options{Tolerance: x.Tolerance, Show: -1}
 	for p, value := range x.rows {
 		row := t.row([]byte(p.id))
 		row.Partition, row.Want, row.Got = &p.partition, t.json(value), t.json(theirs[p])
-		if x.moved[p] {
-			x.IsCompared = false
-		} else if !t.same(value, theirs[p]) && !(v.mayBeDeleted(x.target, row) && v.hasExpired(x.target, row)) {
+		at, isRecomputed := x.times[p] // else it is from before the start
+		switch {
+		case x.moved[p]:
+			x.skip("rows that the application changed meanwhile; pause it, or give --end a savepoint")
+		case t.same(value, theirs[p]):
+		case !v.mayBeDeleted(x.target, row) || !v.hasExpired(x.target, row):
 			t.count(row, t.excuse(row))
+		case isRecomputed:
+			gone = append(gone, expiredWindow{start: row.Start, end: row.End, last: text.Time(at)})
 		}
 	}
 	x.Doubts = append(x.Doubts, t.Doubts...)
 	x.Differences = append(x.Differences, t.report().Rows...)
-	return nil
+	return gone
+}
+
+// unlistDrops removes the drops that may not have happened. If the application has dropped some
+// records like that, but fewer, only an equal value shows that this key's were among them.
+func (x *explainer) unlistDrops(v *view) {
+	excess := v.excessLosses(x.target.upstream)
+	x.isRuledOut = len(excess) > 0
+	for loss, total := range excess {
+		if total == 0 || !x.IsConfirmed() {
+			x.Drops, x.Unlisted = x.Drops-x.drops[loss], x.Unlisted+x.drops[loss]
+			x.Steps = slices.DeleteFunc(x.Steps, func(s Step) bool { return s.loss == loss })
+		}
+	}
 }
 
 // add keeps a step, with the value of its record. value is nil without one.
@@ -197,14 +271,15 @@ func (x *explainer) step(t *local.Task, rec *engine.Rec, from local.Origin) erro
 		return nil
 	}
 	var steps []Step
-	err := t.Flush(func(d *state.Decl, id, value []byte, _ int64) error {
+	err := t.Flush(func(d *state.Decl, id, value []byte, at int64) error {
 		if d != x.target.store.Decl || !x.isOwn(id) {
 			return nil
 		}
 		p, row := place{string(id), t.Partition}, x.target.row(id)
 		s := Step{Time: text.Time(rec.Time), Start: row.Start, End: row.End, Old: x.target.json(x.rows[p]),
 			New: x.target.json(value)}
-		if x.rows[p] = bytes.Clone(value); x.moved != nil {
+		x.rows[p], x.times[p] = bytes.Clone(value), at
+		if x.moved != nil {
 			x.moved[p] = true
 		}
 		if x.target.hasWindows() || x.inPeriod(rec.Time) {
@@ -249,9 +324,11 @@ func (x *explainer) dropped(d engine.Drop, from local.Origin) {
 		return
 	}
 	if x.hasKey(d.Topic, d.Key, d.Headers) || !x.isKeyed[d.Topic] && x.mentionsKey(d) {
+		loss := taskLoss{d.Task, d.Reason}
 		x.Drops++
-		x.add(Step{Time: text.Time(max(d.Time, 0)), Dropped: d.Reason, Node: d.Node, Label: x.named(d.Node).Label()},
-			from, d.Topic, d.Value, d.Headers)
+		x.drops[loss]++
+		x.add(Step{Time: text.Time(max(d.Time, 0)), Dropped: d.Reason, Node: d.Node, Label: x.named(d.Node).Label(),
+			loss: loss}, from, d.Topic, d.Value, d.Headers)
 	}
 }
 

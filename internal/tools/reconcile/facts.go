@@ -67,6 +67,7 @@ type view struct {
 	// Found by the recomputation.
 	gaps    map[local.Partition]recompute.Gap
 	tasks   []taskFacts
+	lost    []taskLosses
 	records int64 // in the span
 
 	// Derived.
@@ -90,12 +91,13 @@ type taskFacts struct {
 
 type inputFacts struct {
 	*graph.Input
-	time, disorder int64
+	time int64 // the largest event time
 }
 
 // taskLosses has what a task of a recomputation has lost so far.
 type taskLosses struct {
 	id     string
+	sub    *graph.Sub
 	losses []engine.Loss
 	totals meta.Remarks
 }

@@ -75,6 +75,8 @@ type job struct {
 	source  *recompute.Job
 	dir     string
 	written map[string]bool // the users' topics that a recomputation has written or chosen
+
+	hadTablesFirst bool // see retryWithRows
 }
 
 func withJob(ctx context.Context, c *admin.Client, o Options, m mode, f func(*job) error) error {

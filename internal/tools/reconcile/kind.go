@@ -26,6 +26,8 @@ type kind struct {
 	text   string // with a <placeholder> for each argument; a <node> is quoted
 	remedy string // is printed after the text
 	help   string // is only in the manual
+	// needsDisorder is set if the kind explains nothing where Ordered holds: see view.isDecided.
+	needsDisorder bool
 
 	format string // of text and remedy
 }

@@ -59,7 +59,7 @@ var (
 	otherLetters = define(kind{name: "other_letters", in: withLog,
 		text:   "the application has sent other dead letters at <node> than the recomputation",
 		remedy: "see `dlq list`"})
-	moreLosses = define(kind{name: "more_losses", in: withLog,
+	moreLosses = define(kind{name: "more_losses", in: withLog, needsDisorder: true,
 		text: "in the tasks of <node>, the application has <lost more> than the recomputation; a producer or a " +
 			"global table may have lagged",
 		remedy: useSavepoint})
@@ -94,7 +94,7 @@ var (
 	tooManyRows = define(kind{name: "too_many_rows", in: withLog | withVersion,
 		text:   "<topic> has too many rows to see which have changed",
 		remedy: "raise --memory"})
-	pastGrace = define(kind{name: "past_grace", in: withLog | withVersion,
+	pastGrace = define(kind{name: "past_grace", in: withLog | withVersion, needsDisorder: true,
 		text: "records came later than the grace of <node>; whether they count depends on the speed of other partitions",
 		help: useOrdered})
 	lateBySpeed = define(kind{name: "late_by_speed", in: withLog | withVersion,
@@ -104,13 +104,13 @@ var (
 		text:   "not all records have reached <node> in the order of the log",
 		remedy: useSavepoint,
 		help:   "it must be from at least a minute later"})
-	mixedUpdates = define(kind{name: "mixed_updates", in: allKeys | withVersion,
+	mixedUpdates = define(kind{name: "mixed_updates", in: allKeys | withVersion, needsDisorder: true,
 		text: "which updates of a table it gets depends on timing",
 		help: "`--table`, unless last values depend on `Change.Old`"})
-	emptyGroups = define(kind{name: "empty_groups", in: withLog | withVersion,
+	emptyGroups = define(kind{name: "empty_groups", in: withLog | withVersion, needsDisorder: true,
 		text: "<node> keeps the groups that have become empty, and timing decides which there are",
 		help: useBatch})
-	changedBack = define(kind{name: "changed_back", in: allKeys | withVersion,
+	changedBack = define(kind{name: "changed_back", in: withLog | withVersion, needsDisorder: true,
 		text: "timing decides which rows change for a moment, so one may have gone back to the value from before " +
 			"the start",
 		help: "`--store`"})
@@ -152,42 +152,42 @@ var (
 		help: useBatch})
 	droppedAhead = define(kind{name: "dropped_ahead", in: withLog | withVersion,
 		text: "records of <topic> with future timestamps may have been dropped by MaxAhead",
-		help: useBatch})
+		help: useStart})
 	closedIdle = define(kind{name: "closed_idle", in: withLog | withVersion,
 		text: "CloseIdle has moved the time of <node> by the wall clock",
 		help: useBatch})
 	pastAllInput = define(kind{name: "past_all_input", in: withLog | withVersion,
 		text: "the clock of <node> may have gone past all input, perhaps by CloseIdle in an earlier run",
 		help: useBatch})
-	nudgedClock = define(kind{name: "nudged_clock", in: withLog | withVersion,
+	nudgedClock = define(kind{name: "nudged_clock", in: withLog | withVersion, needsDisorder: true,
 		text: "the clock of <node> may have gone on without a record, and the log does not say when",
 		help: useOrdered})
 )
 
 // An output topic has more or fewer records than this run has sent.
 var (
-	truncatedOutput = define(kind{name: "truncated_output", in: allKeys | withFile,
+	truncatedOutput = define(kind{name: "truncated_output", in: withLog | withFile,
 		text:   "retention has removed records of <topic>",
 		remedy: "give a later --since or --start"})
-	compactedOutput = define(kind{name: "compacted_output", in: allKeys | withFile,
+	compactedOutput = define(kind{name: "compacted_output", in: withLog | withFile,
 		text: "compaction may have removed records of <topic>",
 		help: "`--store`"})
-	scattered = define(kind{name: "scattered", in: allKeys | withFile,
+	scattered = define(kind{name: "scattered", in: withLog | withFile,
 		text: "keys are in several partitions of the topic, so their last record is not known",
 		help: "`--store`"})
-	stale = define(kind{name: "stale", in: allKeys | withFile,
+	stale = define(kind{name: "stale", in: withLog | withFile,
 		text: "the topic has rows from before the reset that the application has not sent again",
 		help: useStart})
-	earlierRun = define(kind{name: "earlier_run", in: allKeys | withFile | withVersion,
+	earlierRun = define(kind{name: "earlier_run", in: withLog | withFile | withVersion,
 		text: "the topic may have results from before a reset, and it is not known which they are",
 		help: useStart})
-	resent = define(kind{name: "resent", in: allKeys,
+	resent = define(kind{name: "resent", in: withLog,
 		text: "results are repeated, perhaps by `dualrun cutover --resend` or by `resume` of a retired name",
 		help: useStart})
-	takenOver = define(kind{name: "taken_over", in: allKeys,
+	takenOver = define(kind{name: "taken_over", in: withLog,
 		text: "<application> has taken the topic over, and may have written it",
 		help: "`--application` with that name"})
-	sharedOutput = define(kind{name: "shared_output", in: allKeys | withVersion,
+	sharedOutput = define(kind{name: "shared_output", in: withLog | withVersion,
 		text: "SharedOutputs says that other applications write the topic too",
 		help: "`--store`"})
 	chosenOutput = define(kind{name: "chosen_output", in: allKeys,
@@ -206,24 +206,24 @@ var (
 	callsInFlight = define(kind{name: "calls_in_flight", in: withLog | withFile,
 		text:   "a task of <topic> had calls under way",
 		remedy: "try again"})
-	ranksInFlight = define(kind{name: "ranks_in_flight", in: withLog,
+	ranksInFlight = define(kind{name: "ranks_in_flight", in: withLog, needsDisorder: true,
 		text:   "records that were on their way to <node> may have written other ranks",
 		remedy: "pause the application, or give --end a savepoint"})
 )
 
 // Results were not compared.
 var (
-	movedRows = define(kind{name: "moved_rows", in: allKeys,
+	movedRows = define(kind{name: "moved_rows", in: withLog,
 		text:   "<number> rows are left out: the application changed them meanwhile",
 		remedy: "to compare them too, pause it, or give --end a savepoint"})
 	unreadPeriod = define(kind{name: "unread_period", in: allKeys,
 		text:   "the application has not read all input of the period",
 		remedy: "<let it run>, or give an earlier --until"})
-	splitKey = define(kind{name: "split_key", in: allKeys,
+	splitKey = define(kind{name: "split_key", in: withLog,
 		text: "<topic> has the key <key> in the partitions <number> and <number>, perhaps because partitions were " +
 			"added; <node> sees each part alone, and so does the recomputation",
 		remedy: "compare with --file, or give --start a savepoint from after the change"})
-	tooManyEvents = define(kind{name: "too_many_events", in: allKeys,
+	tooManyEvents = define(kind{name: "too_many_events", in: withLog,
 		text:   "events are left out: those of one key and time do not fit into memory",
 		remedy: "raise --memory"})
 	unfitTarget = define(kind{name: "unfit_target", in: allKeys,
@@ -270,7 +270,7 @@ var (
 	thinnedRowsForOne = define(kind{name: "thinned_rows_for_one", in: withVersion,
 		text: "compaction may have removed rows of <topic> that only one version has seen at <node>",
 		help: "a dual run from a savepoint"})
-	moreLossesInOne = define(kind{name: "more_losses_in_one", in: withVersion,
+	moreLossesInOne = define(kind{name: "more_losses_in_one", in: withVersion, needsDisorder: true,
 		text: "in the tasks of <node>, one version has <lost more> than the recomputation; a producer or a global " +
 			"table may have lagged",
 		help: "a dual run from a savepoint"})

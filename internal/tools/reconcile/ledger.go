@@ -97,6 +97,9 @@ func (l *ledger) take(t *target, s side, partition int32, key, value []byte, at 
 	if keeps != nil && !keeps(t.time(id)) {
 		return nil
 	}
+	if t.selects != nil && !t.selects(t.row(id)) {
+		return nil
+	}
 	return l.put(t, s, id, place, value)
 }
 

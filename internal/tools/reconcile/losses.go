@@ -5,7 +5,9 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -64,4 +66,123 @@ func (w *witness) mayLag(n *graph.Node) bool {
 		}
 	}
 	return w.isRacy(up) || joinsTable(n)
+}
+
+var ahead = engine.Loss{Reason: string(processor.Ahead)}
+
+func hasDroppedAhead(at recompute.Position) bool {
+	for _, c := range at {
+		if totalOf(ahead, 0, c.Meta) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// doubtAhead finds the tasks in which MaxAhead has dropped records whose time has come since.
+func (v *view) doubtAhead(at recompute.Position) {
+	committed, parted := v.byTask(at), v.Copied.UnixMilli()-meta.ClockSkew
+	for _, t := range v.lost {
+		if totalOf(ahead, parted, committed[t.id]...) <= t.totals.Lost[ahead.Reason].Records {
+			continue
+		}
+		for _, in := range t.sub.Inputs {
+			if in.Pattern == nil {
+				v.raise(droppedAhead, in.Node, in.Name)
+			}
+		}
+	}
+}
+
+// doubtUncountedAhead is for a task whose totals may be incomplete. The only other trace of a drop
+// is that the recomputation has taken a later record than the application.
+func (v *view) doubtUncountedAhead(t taskFacts, committed []meta.Meta) {
+	// Long metadata leaves all remarks out.
+	hasRemarks := slices.ContainsFunc(committed, func(m meta.Meta) bool { return len(m.Writes)+len(m.Lost) > 0 })
+	isCounted := hasRemarks && hasTotals(committed)
+	if v.Env.MaxAhead <= 0 || isCounted || v.isAhead() {
+		return
+	}
+	for _, in := range t.inputs {
+		own := v.after[local.Partition{Topic: in.Name, Number: t.partition}].Meta.PartitionTime
+		if !in.IsInternal() && in.time > own {
+			v.raise(droppedAhead, in.Node, in.Name)
+		}
+	}
+}
+
+// hasTotals reports whether the totals of a task go back to its first record, as far as its offsets
+// tell. A restore begins them again, and 0.3.0 and Kafka Streams have none.
+func hasTotals(committed []meta.Meta) bool {
+	return !slices.ContainsFunc(committed, func(m meta.Meta) bool {
+		return m.Predates || m.Foreign || m.Clocks[meta.RestoredClock] > 0
+	})
+}
+
+// taskLoss names the losses of a task for one reason.
+type taskLoss struct{ task, reason string }
+
+// excessLosses returns the losses at some nodes that are more frequent in the recomputation than in
+// the application, with the application's totals. Some of them did not happen.
+func (v *view) excessLosses(at nodes) map[taskLoss]int64 {
+	if v.isAhead() && v.hasMoved(at) { // the totals lack the last records
+		return nil
+	}
+	excess, committed := make(map[taskLoss]int64), v.byTask(v.after)
+	for _, t := range v.lost {
+		for _, l := range t.losses {
+			theirs := totalOf(l, 0, committed[t.id]...)
+			isMore := l.Lost > 0 && totalOf(l, 0, meta.Meta{Remarks: t.totals}) > theirs
+			if at[l.Node] && isMore && hasTotals(committed[t.id]) {
+				excess[taskLoss{t.id, l.Reason}] = theirs
+			}
+		}
+	}
+	return excess
+}
+
+// mayHaveHadRows reports whether the application has found more rows than the recomputation, and
+// reading the tables first changes nothing else for a target. That is so if they were written
+// before a stream with older timestamps.
+func (v *view) mayHaveHadRows(t *target) bool {
+	if v.graph.IsOrdered || t.upstream.has(v.followsOthers) {
+		return false
+	}
+	joins := make(nodes)
+	mindsOrder := func(n *graph.Node) bool { return t.upstream[n] && (isComputed(n) || len(v.Before[n]) > 1) }
+	for topic, table := range v.tableInputs() {
+		if in := v.inputs[topic]; in != nil && slices.ContainsFunc(v.Downstream(nil, in.Node), mindsOrder) {
+			return false
+		}
+		for _, n := range table.joins {
+			joins[n] = t.upstream[n]
+		}
+	}
+	return len(v.excessLosses(joins)) > 0
+}
+
+// keepsValues reports whether an early clock at a node cannot have changed the values of a target.
+// That holds for fixed windows that have dropped no record, if no other state follows them.
+func (v *view) keepsValues(n *graph.Node, t *target) bool {
+	d := v.StoreOf(n)
+	hasFixedWindows := d.IsLate != nil && d.Layout.Form == state.ByWindow && !d.Layout.IsByID && d.WindowEnds == nil
+	feedsState := t.upstream.has(func(m *graph.Node) bool {
+		return m != n && v.upstream(m)[n] && !isFinal(m) && (keepsState(m) || m.Order != graph.AnyOrder)
+	})
+	if !hasFixedWindows || feedsState || t.isAsked || !v.is(withLog) || v.isAhead() {
+		return false
+	}
+	isCounted, committed := false, v.byTask(v.after)
+	for _, task := range v.lost {
+		for _, l := range task.losses {
+			if l.Node != n || l.Reason != string(processor.Late) {
+				continue
+			}
+			if !hasTotals(committed[task.id]) || totalOf(l, 0, committed[task.id]...) > 0 {
+				return false
+			}
+			isCounted = true
+		}
+	}
+	return isCounted
 }

@@ -22,9 +22,18 @@ import (
 // due earlier. There is a first and a last moment for each timer, and an order for each. So only
 // the keys that differ between these two are in doubt.
 
+// live is the order of an application that keeps up with its producers.
+func (j *job) live() local.Order {
+	o := j.source.Live()
+	if j.hadTablesFirst {
+		o.Stage = j.backlog().Stage
+	}
+	return o
+}
+
 // eager is live, with the watermarks as early as possible.
 func (j *job) eager() local.Order {
-	o := j.source.Live()
+	o := j.live()
 	o.Disorder, o.IsEager = 0, true
 	return o
 }
@@ -150,12 +159,12 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 		return nil
 	}
 	// Even without a race, a second run finds functions that read a clock or draw lots.
-	orders := []local.Order{j.source.Live(), j.backlog()}
+	orders := []local.Order{j.live(), j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return j.hasOpenOrder(t.target) }) {
 		orders = append(orders, v.rotations()...)
 	}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.upstream.has(isOnCommit) }) {
-		each := j.source.Live()
+		each := j.live()
 		each.MergesNothing = true
 		orders = append(orders, each)
 	}
@@ -164,7 +173,7 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 		for i := range orders {
 			orders[i].IsLazy = true
 		}
-		orders = append(orders, j.source.Live(), j.eager())
+		orders = append(orders, j.live(), j.eager())
 	}
 	if !slices.ContainsFunc(tallies, func(t *tally) bool { return !t.isInOrder }) {
 		orders = slices.DeleteFunc(orders, func(o local.Order) bool { return o.RanksPartitions() })

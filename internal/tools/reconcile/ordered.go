@@ -3,6 +3,7 @@ package reconcile
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -56,6 +57,21 @@ func (v *view) isInOrder(t *target) bool {
 	return v.inOrder != nil && !t.isAsked && !t.upstream.has(func(n *graph.Node) bool { return !v.inOrder[n] })
 }
 
+// isDecided reports whether the log also decides which records are late on the way to a target, and
+// which updates are sent. The limits of Ordered leave that open for some nodes.
+func (v *view) isDecided(t *target) bool {
+	return v.isInOrder(t) && !t.upstream.has(func(n *graph.Node) bool {
+		mergesUpdates := n.Holds == graph.UntilCommit || n.Holds != graph.HoldsNothing && n.Sends == graph.Updates
+		shiftsTimes := n.SetsTime && t.upstream.has(v.hasClock)
+		return mergesUpdates || shiftsTimes || len(n.Globals) > 0 || v.hasPeriodicTimers(n)
+	})
+}
+
+func (v *view) hasPeriodicTimers(n *graph.Node) bool {
+	isPeriodic := func(p engine.Pending) bool { return p.Node == n && p.Kind == engine.PeriodicTimers }
+	return slices.ContainsFunc(v.tasks, func(t taskFacts) bool { return slices.ContainsFunc(t.agenda, isPeriodic) })
+}
+
 // outOfOrder returns those of some nodes that are not in inOrder.
 func (v *view) outOfOrder(all []*graph.Node) []*graph.Node {
 	if v.inOrder == nil {
@@ -78,6 +94,19 @@ func (v *view) doubtDisorder() {
 			if v.hasClock(n) && !v.isRacy(v.upstream(n)) {
 				v.raise(outOfOrder, n, n.Label())
 			}
+		}
+	}
+}
+
+// doubtExpiry is for a TTL whose records came in order. A delete only takes a row away, but state
+// that is computed from such rows, as a distinct count is, gets another value.
+func (v *view) doubtExpiry(n *graph.Node) {
+	v.raise(expiryByNudge, n, n.Label()).concerns = isOneSided
+	for _, m := range v.Downstream(nil, v.After[n]...) {
+		isOwn := slices.Contains(n.Together, m.WrittenStore)
+		isException := !v.inOrder[m] && m.Order != graph.AnyOrder
+		if isOwn || isException {
+			v.doubts = append(v.doubts, &doubt{kind: expiryByNudge, node: m, why: expiryByNudge.say(n.Label())})
 		}
 	}
 }

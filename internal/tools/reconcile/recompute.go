@@ -34,13 +34,13 @@ func Recompute(ctx context.Context, c *admin.Client, o Options) (out Result, err
 
 // tally compares all targets, and tells out about the inputs.
 func (j *job) tally(out *Result) (tallies []*tally, err error) {
-	c, err := j.compare(j.source.Live())
+	c, err := j.compare(j.live())
 	if err == nil {
 		err = j.noteChosen(c.after)
 	}
 	if err == nil && j.addChosen() {
 		c.rows.Discard()
-		c, err = j.compare(j.source.Live())
+		c, err = j.compare(j.live())
 	}
 	if err == nil {
 		tallies, err = c.confirmed()
@@ -73,7 +73,28 @@ func (j *job) tally(out *Result) (tallies []*tally, err error) {
 		}
 	}
 	out.Records, out.Notes = c.records, j.noteGrown(c.view)
-	return tallies, nil
+	return tallies, j.retryWithRows(tallies, func(t *tally) bool { return isOpen(t) && c.mayHaveHadRows(t.target) })
+}
+
+// retryWithRows replaces some tallies with those of a recomputation that has the tables first, if
+// that fits the application's totals. An order that the totals rule out is no excuse.
+func (j *job) retryWithRows(tallies []*tally, isRuledOut func(*tally) bool) error {
+	if !slices.ContainsFunc(tallies, isRuledOut) {
+		return nil
+	}
+	j.hadTablesFirst = true
+	c, err := j.compare(j.live())
+	if err != nil {
+		return err
+	}
+	defer c.rows.Discard()
+	others, err := c.confirmed()
+	for n, other := range others {
+		if isRuledOut(tallies[n]) && !c.mayHaveHadRows(other.target) {
+			tallies[n] = other
+		}
+	}
+	return err
 }
 
 // recomputed returns the hooks that pass the rows of targets to put. It first passes those of the

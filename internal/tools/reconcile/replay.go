@@ -55,13 +55,13 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 
 // finish gathers the facts at the end of a recomputation, and lets the witness conclude.
 func (j *job) finish(w *witness, r *recompute.Run) (err error) {
-	w.gaps = r.Gaps()
+	w.gaps, w.lost = r.Gaps(), lossesOf(r)
 	w.tasks, err = tasksOf(r.Replay, j.byTask(w.after))
 	if err == nil && j.is(withLog) {
 		err = cmp.Or(j.readJournal(w.view), j.readLetters(w))
 	}
 	if err == nil {
-		w.conclude(lossesOf(r))
+		w.conclude()
 	}
 	return err
 }
@@ -80,7 +80,7 @@ func tasksOf(r *local.Replay, committed map[string][]meta.Meta) (all []taskFacts
 		x := taskFacts{sub: t.Sub, partition: t.Partition, agenda: agenda, newest: t.StreamTime(), reached: t.StreamTime()}
 		for _, i := range t.Inputs { // the goal may keep the stream time behind the records
 			x.newest = max(x.newest, t.PartitionTime(i))
-			x.inputs = append(x.inputs, inputFacts{t.Sub.Inputs[i], t.PartitionTime(i), r.Disorder(t.Sub.Inputs[i].Name)})
+			x.inputs = append(x.inputs, inputFacts{t.Sub.Inputs[i], t.PartitionTime(i)})
 		}
 		for _, at := range t.ClocksIn(committed[t.ID]) { // a hold may keep it behind these clocks
 			x.reached = max(x.reached, at)
@@ -92,7 +92,7 @@ func tasksOf(r *local.Replay, committed map[string][]meta.Meta) (all []taskFacts
 
 func lossesOf(r *recompute.Run) (all []taskLosses) {
 	for t := range r.Tasks {
-		all = append(all, taskLosses{t.ID, t.Losses(), t.Remarks()})
+		all = append(all, taskLosses{t.ID, t.Sub, t.Losses(), t.Remarks()})
 	}
 	return all
 }

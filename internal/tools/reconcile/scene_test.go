@@ -23,7 +23,6 @@ import (
 type scene struct {
 	*witness
 	t        *testing.T
-	lost     []taskLosses
 	isBehind bool
 	sheet    sheet.Sheet
 	leeway   Leeway
@@ -98,7 +97,7 @@ func (s *scene) task() *taskFacts {
 func (s *scene) derive() *scene {
 	s.findOrdered()
 	s.doubtInFlight()
-	s.conclude(s.lost)
+	s.conclude()
 	s.doubtCopies()
 	return s
 }

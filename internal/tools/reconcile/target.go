@@ -37,6 +37,8 @@ type target struct {
 	isGap      bool   // unfit leaves results unchecked
 	compaction string // why it has the last values of the target before it; else empty
 
+	selects func(diff.Row) bool // the rows that are compared; nil for all
+
 	otherWriters string // why the topic may have records of others
 	isShared     bool   // they may replace the rows of a table
 	otherRuns    string // why it may have records of a run before a reset

@@ -189,7 +189,7 @@ func (f *facts) addHints(t *tally) {
 				"the application may have been right", n.Label()))
 		}
 	}
-	if f.isRacy(t.upstream) && (t.hasTimes() || t.upstream.has(joinsTable)) {
+	if !t.isInOrder && f.isRacy(t.upstream) && (t.hasTimes() || t.upstream.has(joinsTable)) {
 		t.Notes = append(t.Notes, "if a producer was slow, the application may have dropped records as late, "+
 			"or for want of a row; its totals do not always show that")
 	}

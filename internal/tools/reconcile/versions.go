@@ -58,7 +58,8 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 			if l.tallies[t.log] = v.newTally(t, ""); j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
 				open = append(open, l.tallies[t.log])
 			}
-			l.isLoose[t.log] = j.hasOpenOrder(t) || t.upstream.has(isOnCommit) || j.Env.KeepsAborted ||
+			isRacy := j.hasOpenOrder(t) && !v.isDecided(t)
+			l.isLoose[t.log] = isRacy || t.upstream.has(isOnCommit) || j.Env.KeepsAborted ||
 				slices.ContainsFunc(v.thinned, func(n *graph.Node) bool { return t.upstream[n] })
 		}
 		return j.findUnstable(v, open)
@@ -79,7 +80,7 @@ func (j *job) doubtTiming(v *view, rival recompute.Position) error {
 			slices.Contains(thinned, n) && len(j.mindCompaction(j.Input[n])) > 0
 	}
 	isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
-	if slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {
+	if slices.ContainsFunc(j.targets, isOpen) || hasDroppedAhead(v.after) || hasDroppedAhead(rival) {
 		return j.witnessAll(v, rival)
 	}
 	// The input only says whether single updates count. The rows can be judged without it.
@@ -104,7 +105,7 @@ func (j *job) witnessAll(v *view, rival recompute.Position) error {
 		return err
 	}
 	w := v.newWitness()
-	return j.replay(v, j.source.Live(), w.watch(local.Hooks{}), w, func(r *recompute.Run) error {
+	return j.replay(v, j.live(), w.watch(local.Hooks{}), w, func(r *recompute.Run) error {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
 		}

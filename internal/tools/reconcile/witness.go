@@ -328,23 +328,17 @@ func (w *witness) doubtTasks() {
 		}
 		isRacy := len(t.sub.Inputs) > 1 || t.sub.Inputs[0].HasUpstream()
 		for _, n := range t.sub.Nodes {
-			switch ttl := w.StoreOf(n).TTL; {
+			switch ttl := w.ttlOf(n); {
 			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, t.reached-ttl):
 			case w.inOrder[n]: // nudges decide when expired rows are deleted
-				w.raise(expiryByNudge, n, n.Label()).concerns = isOneSided
+				w.doubtExpiry(n)
 			case isRacy:
 				w.raise(expiryByOrder, n, n.Label())
 			case w.upstream(n).has(isOnCommit):
 				w.raise(expiryByCommit, n, n.Label())
 			}
 		}
-		for _, in := range t.inputs {
-			own := w.after[local.Partition{Topic: in.Name, Number: t.partition}].Meta.PartitionTime
-			if most := w.Env.MaxAhead; most > 0 && !in.IsInternal() &&
-				(in.disorder > most/2 || in.time > own) {
-				w.raise(droppedAhead, in.Node, in.Name)
-			}
-		}
+		w.doubtUncountedAhead(t, clocks[t.sub.TaskID(t.partition)])
 	}
 }
 
@@ -362,7 +356,7 @@ func (w *witness) hadRecords(n *graph.Node, until int64) bool {
 }
 
 // conclude adds the doubts that follow from a whole recomputation.
-func (w *witness) conclude(lost []taskLosses) {
+func (w *witness) conclude() {
 	w.doubtInputs()
 	w.doubtTasks()
 	if w.is(withLog) { // two versions have the same past
@@ -370,7 +364,9 @@ func (w *witness) conclude(lost []taskLosses) {
 		w.doubtCorrections()
 		w.doubtLetters()
 	}
-	w.doubtLosses(lost, w.after)
+	w.doubtLosses(w.lost, w.after)
+	w.doubtAhead(w.after)
+	w.doubtAhead(w.rival)
 	w.doubtOperators()
 	for _, n := range w.read {
 		w.records += n

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
@@ -33,11 +34,20 @@ func explainCommand(e *Env) *cobra.Command {
 			switch {
 			case err != nil:
 				return err
+			case diff.Overall(x.Sent) == diff.Different:
+				return exit(Negative, "the application has sent another result; to see whether the order of records is "+
+					"the cause, run: %s", e.Command("reconcile"))
 			case len(x.Doubts) > 0:
 				return exit(CannotTell, "the input does not explain the application's value")
 			case len(x.Differences) > 0:
 				return exit(Negative, "the application has another value; to see whether the order of records is the "+
 					"cause, run: %s", e.Command("reconcile", "--store", x.Store))
+			case x.Unsent > 0:
+				return exit(CannotTell, "expired windows were not compared; give a later --since, or compare the outputs: %s",
+					e.Command("reconcile"))
+			case x.Changes+x.Drops == 0 && x.Unlisted > 0:
+				return exit(CannotTell, "the recomputation drops records that the application has not dropped; "+
+					"use the build that it runs")
 			case x.Changes+x.Drops == 0:
 				return exit(Negative, "no record has changed the key %s of %s, and none was dropped", x.Key, x.Store)
 			}
@@ -71,6 +81,11 @@ func showExplanation(e *Env, x reconcile.Explanation) {
 	if hidden := x.Changes + x.Drops - int64(len(x.Steps)); hidden > 0 {
 		e.Out.Say("The first %d are not shown: give --show 0, or --until.", hidden)
 	}
+	if x.Unlisted > 0 {
+		e.Out.Say("Not listed: %d records that the recomputation drops. The application has counted fewer such drops.",
+			x.Unlisted)
+	}
+	showSent(e, x)
 	for _, r := range x.Differences {
 		window := ""
 		if !r.Start.IsZero() {
@@ -82,7 +97,23 @@ func showExplanation(e *Env, x reconcile.Explanation) {
 	for _, why := range x.Doubts {
 		e.Out.Say("A possible reason: %s", why)
 	}
-	if x.IsCompared && len(x.Differences) == 0 && x.Changes > 0 {
+	for _, why := range x.NotCompared {
+		e.Out.Say("Not compared: %s.", why)
+	}
+	if x.IsConfirmed() && x.Changes > 0 && x.Expired == 0 {
 		e.Out.Say("The application has the same value.")
+	}
+}
+
+// showSent prints what the output topics have for expired windows.
+func showSent(e *Env, x reconcile.Explanation) {
+	for _, report := range x.Sent {
+		if report.Verdict() == diff.Equal {
+			e.Out.Say("For expired windows, %s has the same results: %d compared.", report.Name, report.Equal)
+		}
+		for _, r := range report.Rows {
+			e.Out.Say("In %s at %s: the application sent %s, and the recomputation %s.", report.Name,
+				r.Start.Format("2006-01-02T15:04:05.999Z"), cmp.Or(string(r.Got), "nothing"), cmp.Or(string(r.Want), "nothing"))
+		}
 	}
 }
