@@ -106,6 +106,18 @@ func (r *Replay) reach(p order.Place) {
 	}
 }
 
+// readRest takes the records that wait for a later source record, when there is none. One that has
+// passed a cycle goes after all sources of its time, and its task may have left read by then.
+func (r *Replay) readRest() error {
+	for before := int64(-1); r.isOrdered() && !r.isCutShort && r.steps > before; {
+		before = r.steps
+		if err := r.read(0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // drainInOrder is drain for an Ordered topology.
 func (r *Replay) drainInOrder() error {
 	for {

@@ -69,6 +69,9 @@ func (r *Replay) Advance(to Goal) error {
 			return err
 		}
 	}
+	if err := r.readRest(); err != nil {
+		return err
+	}
 	if err := r.settle(); err != nil || r.isCutShort {
 		return err
 	}

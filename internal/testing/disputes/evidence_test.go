@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -81,5 +82,23 @@ func TestLateRecordsAreNoExcuseWithOrdered(t *testing.T) {
 		w.run(withGrace(0))
 		w.command(0, withGrace(0), "reconcile")
 		w.command(verbs.Negative, withGrace(2*time.Hour), "reconcile --topic invoices")
+	})
+}
+
+// The last record goes through a cycle, to tasks that have read all their sources by then.
+func TestOrderedRecomputationLeavesNothingInFlight(t *testing.T) {
+	wide := topology.NewTopic("wide", serde.String(), serde.Int64())
+	declare := func(b *topology.Builder) {
+		b.Ordered()
+		in := b.Stream(wide)
+		moved := in.SelectKey(func(string, int64) string { return "a" }).Repartition("moved")
+		in.Merge(moved).To(invoices)
+	}
+	inWorld(t, func(w *world) {
+		for _, key := range []string{"b", "c", "d", "e"} {
+			w.send(wide, key, 1, 0)
+			w.run(declare)
+			w.command(0, declare, "reconcile")
+		}
 	})
 }

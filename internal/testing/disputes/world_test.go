@@ -47,7 +47,7 @@ type world struct {
 }
 
 func inWorld(t *testing.T, body func(w *world)) {
-	apptest.Run(t, map[string]int32{"usage": 1, "prices": 1, "invoices": 1}, func(w *apptest.World) {
+	apptest.Run(t, map[string]int32{"usage": 1, "prices": 1, "invoices": 1, "wide": 3}, func(w *apptest.World) {
 		body(&world{World: w})
 	})
 }
