@@ -191,9 +191,9 @@ reconcile: ## reconcile finds planted faults in 3 million records, and a wrong f
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v -skip Costs ./reconcile -records 3000000 $(ARGS)
 	go test -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/tools/verbs -topologies 200
 
-statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys
+statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys; time, pause and memory of a backfill of 10 million records
 	@.ci/tools java javac mvn
-	@cd integration && go test -vet=off -count 1 -timeout 2h -v -run Costs ./reconcile -keys 1000000,10000000 $(ARGS)
+	@cd integration && go test -vet=off -count 1 -timeout 2h -v -run Costs ./reconcile -keys 1000000,10000000 -backfill-keys 1000000 $(ARGS)
 
 damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
 	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500

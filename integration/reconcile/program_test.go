@@ -47,6 +47,9 @@ func TestMain(m *testing.M) {
 			return b.Build()
 		}
 	}
+	if price, ok := prices[kind]; ok {
+		s.Topology = func() (*topology.Topology, error) { return billing(prefix, price) }
+	}
 	s.Setup = func(_ context.Context, app *kolk.App) error {
 		go func() { // prints how long the restore took, without the time to join
 			until(func() bool { return len(app.Health().Tasks) > 0 })
