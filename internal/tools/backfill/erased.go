@@ -5,13 +5,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -30,6 +34,8 @@ type Correction struct {
 	isSearched bool
 	key        []byte // nil until it is found
 	keyJSON    string
+	// keptWindows has the starts of the windows in which the key has got records since.
+	keptWindows map[*store][]int64
 }
 
 // The outcomes.
@@ -50,7 +56,7 @@ func (p *Plan) readJournal(ctx context.Context) error {
 		}
 		nodes := p.scope.operatorOf(e.Store)
 		erasesKey := e.Op == correction.Erase && e.Window.IsZero()
-		c := &Correction{Entry: e, Outcomes: make(map[string]string)}
+		c := &Correction{Entry: e, Outcomes: make(map[string]string), keptWindows: make(map[*store][]int64)}
 		c.stores = filter(p.scope.stores, func(s *store) bool {
 			// A store that was added after the erasure has no entry of its own.
 			isSibling := erasesKey && s.isReplaced && !s.followsTable() && p.scope.shareKeys(nodes, s.nodes)
@@ -112,7 +118,7 @@ type owner struct {
 }
 
 // repeatCorrections makes the recomputation agree with the application about corrected keys.
-func (x *execution) repeatCorrections(ctx context.Context) error {
+func (x *execution) repeatCorrections(ctx context.Context, at recompute.Position) error {
 	err := cmp.Or(x.readJournal(ctx), x.findCorrectedKeys())
 	found := filter(x.Corrections, func(c *Correction) bool { return c.key != nil })
 	if err != nil || len(found) == 0 {
@@ -141,7 +147,7 @@ func (x *execution) repeatCorrections(ctx context.Context) error {
 	for _, o := range owners {
 		for _, c := range found {
 			if err == nil && string(c.key) == o.key && slices.Contains(c.stores, o.store) {
-				c.Outcomes[o.Name], err = x.repeat(c, o, present[o])
+				c.Outcomes[o.Name], err = x.repeat(c, o, present[o], at)
 			}
 		}
 	}
@@ -149,7 +155,7 @@ func (x *execution) repeatCorrections(ctx context.Context) error {
 }
 
 // repeat applies a correction to one store of a task, and returns the outcome.
-func (x *execution) repeat(c *Correction, o owner, present map[string][]byte) (outcome string, err error) {
+func (x *execution) repeat(c *Correction, o owner, present map[string][]byte, at recompute.Position) (string, error) {
 	if c.Op == correction.Set && o.isReplaced {
 		return isRecomputed, nil
 	}
@@ -159,24 +165,50 @@ func (x *execution) repeat(c *Correction, o owner, present map[string][]byte) (o
 			task = t
 		}
 	}
-	rows, err := c.rowsIn(task, o.Decl)
+	rows, err := c.rowsIn(task, o.Decl, false)
 	if err != nil {
 		return "", err
 	}
 	valueOf := func(f state.Found) []byte { return present[string(o.Join(f.Key, f.Lo, f.Hi))] }
 	together := filter(o.sub.Stores, func(d *state.Decl) bool { return slices.Contains(o.nodes[0].Together, d.Name) })
 	if !slices.ContainsFunc(rows, func(f state.Found) bool { return valueOf(f) != nil }) {
-		return staysErased, x.erase(c, task, together)
+		return staysErased, cmp.Or(x.erase(c, task, together), x.eraseMember(c, o.store))
+	}
+	hasOnlyLastRecord := o.isReplaced && !slices.ContainsFunc(o.nodes, takesEvents)
+	if hasOnlyLastRecord || o.followsTable() || x.hasKeptHistory(c, o.store, at) {
+		return isRecomputed, nil
 	}
 	// The key has got records since. The log does not say which, so only its present rows are right.
 	_, isTable := o.sub.Tables[o.Name]
-	if c.Store != o.Name || len(together) > 1 || !isTable || o.followsTable() || o.Layout.Form == state.BySession {
-		return isRecomputed, nil
+	if len(together) > 1 || !isTable || o.Layout.Form == state.BySession {
+		if x.o.AllowsErasedHistory || !o.isReplaced { // checkUpstream judges the latter
+			return isRecomputed, nil
+		}
+		return "", savepoint.Refuse("key %s was erased and has rows in store %q, so its erased records would count "+
+			"again; erase it there, or accept that with --allow-erased-history", c.keyJSON, o.Name)
 	}
 	for i := 0; i < len(rows) && err == nil; i++ {
-		err = x.run.Correct(task, o.slot(), rows[i:i+1], valueOf(rows[i]))
+		value := valueOf(rows[i])
+		if value != nil && o.Layout.Form.Tail() > 0 {
+			c.keptWindows[o.store] = append(c.keptWindows[o.store], rows[i].Lo)
+		}
+		err = x.run.Correct(task, o.slot(), rows[i:i+1], value)
+	}
+	if err == nil && c.Op == correction.Erase {
+		err = x.eraseMember(c, o.store)
 	}
 	return keepsRows, err
+}
+
+// hasKeptHistory reports whether a store has all records of a key that was erased elsewhere: it was
+// there from the start, and the erase has left it out.
+func (x *execution) hasKeptHistory(c *Correction, s *store, at recompute.Position) bool {
+	isCorrected := c.Store == s.Name || slices.ContainsFunc(x.Corrections, func(other *Correction) bool {
+		return other.Op == correction.Erase && other.Store == s.Name && bytes.Equal(other.key, c.key)
+	})
+	isNew := slices.ContainsFunc(s.nodes, func(n *graph.Node) bool { return x.sinceOf(n, at) >= 0 })
+	// After a backfill, the offsets no longer show that the store was new.
+	return !isCorrected && !isNew && !meta.IsBackfilled(s.Decl, slices.Collect(maps.Values(at)))
 }
 
 // erase takes a key from the stores of an operator, as `state erase` does: the internal ones first.
@@ -187,7 +219,7 @@ func (x *execution) erase(c *Correction, task *local.Task, stores []*state.Decl)
 		if why := d.Layout.Erasure.Refusal; why != "" {
 			return savepoint.Refuse("an erased key would return to store %q, which cannot erase it: %s", d.Name, why)
 		}
-		rows, err := c.rowsIn(task, d)
+		rows, err := c.rowsIn(task, d, false)
 		if err == nil && len(rows) > 0 {
 			err = x.run.Correct(task, slices.Index(task.Sub.Stores, d), rows, nil)
 		}
@@ -199,8 +231,8 @@ func (x *execution) erase(c *Correction, task *local.Task, stores []*state.Decl)
 }
 
 // rowsIn returns the recomputed rows of the key, without windows that began after the correction.
-func (c *Correction) rowsIn(t *local.Task, d *state.Decl) (rows []state.Found, _ error) {
-	selection, hasWindows := state.Selection{Key: c.key, Start: -1}, d.Layout.Form.Tail() > 0
+func (c *Correction) rowsIn(t *local.Task, d *state.Decl, asMember bool) (rows []state.Found, _ error) {
+	selection, hasWindows := state.Selection{Key: c.key, Start: -1, AsMember: asMember}, d.Layout.Form.Tail() > 0
 	if hasWindows && !c.Window.IsZero() {
 		selection.Start = c.Window.UnixMilli()
 	}
@@ -214,28 +246,37 @@ func (c *Correction) rowsIn(t *local.Task, d *state.Decl) (rows []state.Found, _
 	return rows, err
 }
 
-// erasedIn returns the function that recognizes past results of erased keys in an output. No store
-// has those any more, so no erasure takes them back.
-func (x *execution) erasedIn(out *output) func(row) bool {
-	erased := make(map[string][]*Correction)
-	for _, c := range x.Corrections {
-		for _, s := range c.stores {
-			isRepeated := c.Outcomes[s.Name] == staysErased || c.Outcomes[s.Name] == keepsRows
-			if c.Op == correction.Erase && isRepeated && overlap(s.nodes, x.scope.Upstream(nil, out.sinks...)) {
-				erased[c.keyJSON] = append(erased[c.keyJSON], c)
+// eraseMember takes a key out of the rankings and distinct counts of a windowed table. They may
+// retain a window that has expired in the table, which then sends no delete.
+func (x *execution) eraseMember(c *Correction, table *store) error {
+	for _, s := range x.scope.replaced() {
+		if s.Layout.Erasure.IsMember == nil || x.scope.tableBefore(s) != table.Name {
+			continue
+		}
+		for t := range x.run.Tasks {
+			if t.Sub != s.sub {
+				continue
+			}
+			rows, err := c.rowsIn(t, s.Decl, true)
+			rows = filter(rows, func(f state.Found) bool { return erasure{c, table}.covers(f.At, time.UnixMilli(f.Lo)) })
+			if err == nil && len(rows) > 0 {
+				err = x.run.EraseMember(t, s.slot(), rows, c.key)
+			}
+			if err != nil {
+				return fmt.Errorf("erase a key from store %q again: %w", s.Name, err)
 			}
 		}
 	}
-	if len(erased) == 0 {
-		return func(row) bool { return false }
+	return nil
+}
+
+// tableBefore returns the name of the table whose rows a store has in its groups.
+func (s *scope) tableBefore(groups *store) string {
+	for _, n := range s.records.Upstream(nil, groups.nodes...) { // the nearest first
+		d := s.StoreOf(n)
+		if d.Name != "" && !d.Layout.IsInternal && !d.Derived && !slices.Contains(groups.nodes, n) {
+			return d.Name
+		}
 	}
-	topic, _ := x.catalog.Topic(out.Name)
-	return func(r row) bool {
-		key, _ := topic.Key.JSON(r.Key)
-		plain := out.Plain(key)
-		isPast := out.HasEvents || !plain.Start.IsZero()
-		return isPast && slices.ContainsFunc(erased[string(plain.Key)], func(c *Correction) bool {
-			return r.Time <= c.Time.UnixMilli() && (c.Window.IsZero() || c.Window.Equal(plain.Start))
-		})
-	}
+	return ""
 }

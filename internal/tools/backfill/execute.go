@@ -10,7 +10,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -37,9 +36,6 @@ type execution struct {
 	run     *recompute.Run
 	pauses  *pause.Client
 	isSaved bool
-	// wall is the wall clock of the recomputation, in ms. If it stood still, MaxAhead would drop the
-	// records that have arrived since the command began.
-	wall atomic.Int64
 
 	// These belong to one attempt.
 	stamp    int64
@@ -70,8 +66,6 @@ func (p *Plan) Execute(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	x.wall.Store(time.Now().UnixMilli())
-	p.job.Env.Wall = x.wall.Load
 	pass := recompute.Pass{Span: p.span, Order: p.job.Live(), Hooks: x.ledger.hooks(), Fetched: p.inputWatch()}
 	pass.Order.FreesNewClocks, pass.Hooks.Dropped = true, p.dropWatch()
 	return p.job.Replay(pass, func(run *recompute.Run) error {
@@ -124,15 +118,10 @@ func (x *execution) catchUp(ctx context.Context) error {
 	for partition, r := range span.Ranges {
 		ends[partition] = r.End
 	}
-	x.extend(ends)
+	x.run.Extend(ends)
 	err = together(func() error { return x.run.Approach(at, x.catalog) },
 		func() error { return x.ledger.follow(ctx, cluster.Stable) })
 	return cmp.Or(err, x.refuseMissing())
-}
-
-func (x *execution) extend(ends map[local.Partition]int64) {
-	x.wall.Store(time.Now().UnixMilli())
-	x.run.Extend(ends)
 }
 
 // approach returns when all tasks run, and the rest is soon recomputed or gets no smaller.
@@ -240,7 +229,7 @@ func (x *execution) replace(ctx context.Context) error {
 		return err
 	}
 	goal := x.job.Goal(at)
-	x.extend(goal.Offsets)
+	x.run.Extend(goal.Offsets)
 	err = together(func() error { return x.run.Advance(goal) },
 		func() error { return x.ledger.follow(ctx, cluster.Written) })
 	if err != nil {
@@ -250,7 +239,7 @@ func (x *execution) replace(ctx context.Context) error {
 	if err := cmp.Or(x.refuseMissing(), x.checkClocks(at)); err != nil {
 		return err
 	}
-	err = x.repeatCorrections(ctx)
+	err = x.repeatCorrections(ctx, at)
 	if err != nil {
 		return err
 	}

@@ -56,9 +56,6 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) error {
 }
 
 func (p *Plan) checkInput(ctx context.Context, in *graph.Input, at recompute.Position) error {
-	if p.o.Start == nil && in.Start != (graph.Start{}) {
-		p.noteMissing("the application may not have begun at the first record of %s", in.Name)
-	}
 	var ranges []changelog.Range
 	for n := range p.c.Topics.Count(in.Name) {
 		partition := local.Partition{Topic: in.Name, Number: n}
@@ -66,6 +63,10 @@ func (p *Plan) checkInput(ctx context.Context, in *graph.Input, at recompute.Pos
 		r := changelog.Range{Topic: in.Name, Partition: n, ID: p.c.Topics.ID(in.Name), From: read.From, End: read.End}
 		ranges = append(ranges, r)
 		now, saved := at[partition], p.job.Saved(p.o.Start, in.Name).Committed(n)
+		_, knowsStart := at.Began(partition)
+		if p.o.Start == nil && in.Start != (graph.Start{}) && !knowsStart {
+			p.noteMissing("the application may not have begun at the first record of %s", in.Name)
+		}
 		if start > max(now.Next, 0) {
 			return savepoint.Refuse("the start is ahead of the application in %s; give --start an earlier savepoint", partition)
 		}

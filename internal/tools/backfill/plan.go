@@ -27,6 +27,8 @@ type Options struct {
 	SharedOutputs []string
 	// AllowsMissingHistory accepts what Plan.MissingHistory lists.
 	AllowsMissingHistory bool
+	// AllowsErasedHistory lets erased records count again where the rows of their key cannot be kept.
+	AllowsErasedHistory bool
 	// Save is the directory for a savepoint of the old state. If it is empty, none is written.
 	Save        string
 	MinFreeDisk int64
@@ -74,6 +76,8 @@ type TopicReport struct {
 	Sent int64  `json:"sent"`
 	// Unmatched counts the records that stay in the topic, although the recomputation lacks them.
 	Unmatched int64 `json:"unmatched"`
+	// Withheld counts the past results that would bring an erased key back.
+	Withheld int64 `json:"withheld"`
 }
 
 // output is a topic that gets results.

@@ -49,6 +49,10 @@ func (x *execution) findHorizons(ctx context.Context) (horizons, error) {
 // writeDifferences sends what turns the application's rows and results into the recomputed ones.
 func (x *execution) writeDifferences(ctx context.Context, txn *transaction, h horizons) error {
 	x.o.Note("Writing the differences.")
+	filters, err := x.erasedFilters()
+	if err != nil {
+		return err
+	}
 	l := x.ledger
 	var writers []func(want, got []row) error
 	for i, topic := range l.topics {
@@ -56,7 +60,7 @@ func (x *execution) writeDifferences(ctx context.Context, txn *transaction, h ho
 		if stores := x.scope.stores; i < len(stores) {
 			writers = append(writers, x.storeWriter(stores[i], h, send))
 		} else {
-			writers = append(writers, x.outputWriter(x.outputs[i-len(stores)], send))
+			writers = append(writers, x.outputWriter(x.outputs[i-len(stores)], filters[i-len(stores)], send))
 		}
 	}
 	return walk(l.want, l.got, len(writers), func(i int, want, got []row) error { return writers[i](want, got) })
@@ -90,9 +94,9 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 	}
 }
 
-func (x *execution) outputWriter(out *output, send func(row) error) func(want, got []row) error {
-	out.Sent, out.Unmatched = 0, 0
-	isErased, knowsAllKeys := x.erasedIn(out), x.knowsAllKeys(out)
+func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(row) error) func(want, got []row) error {
+	out.Sent, out.Unmatched, out.Withheld = 0, 0, 0
+	knowsAllKeys := x.knowsAllKeys(out)
 	hasValue := func(r row) bool { return r.Value != nil }
 	return func(want, got []row) error {
 		var missing []row
@@ -105,7 +109,8 @@ func (x *execution) outputWriter(out *output, send func(row) error) func(want, g
 			missing = missingUpdates(want, got)
 		}
 		for _, r := range missing {
-			if hasValue(r) && isErased(r) {
+			if erased.withholds(r, got) {
+				out.Withheld++
 				continue
 			}
 			out.Sent++

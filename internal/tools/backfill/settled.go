@@ -21,17 +21,25 @@ import (
 
 // checkTasks refuses tasks that would not read the new rows, or that run another topology.
 func (x *execution) checkTasks() error {
+	isRunning := make(map[string]bool)
 	for _, ack := range x.lease.Acks {
 		if !ack.Reopens {
 			return savepoint.Refuse("instance %s runs kolk 0.4.0 or at-least-once; deploy this build, exactly-once, first",
 				ack.Process)
 		}
 		for name := range ack.Clocks {
+			isRunning[name] = true
 			isProcessor := strings.HasPrefix(name, "/")
 			isKnown := slices.ContainsFunc(x.job.Graph.Stores(), func(d *state.Decl) bool { return d.Name == name })
 			if !isProcessor && !isKnown {
 				return notDeployed(name)
 			}
+		}
+	}
+	// After a rollback, the offsets list a removed store as complete until the next record.
+	for _, s := range x.scope.replaced() {
+		if len(x.lease.Acks) > 0 && !isRunning[s.Name] && !s.MayLag {
+			return notDeployed(s.Name)
 		}
 	}
 	return nil

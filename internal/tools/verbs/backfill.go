@@ -45,6 +45,8 @@ func backfillCommand(e *Env) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&v.start, "start", "", "recompute from the savepoint in this `directory`, and not from the first records")
 	f.BoolVar(&v.o.AllowsMissingHistory, "allow-missing-history", false, "replace the stores even if history is missing")
+	f.BoolVar(&v.o.AllowsErasedHistory, "allow-erased-history", false,
+		"let the erased records of a key count again where its newer rows cannot be kept")
 	f.StringSliceVar(&v.o.SendPast, "send-past", nil, "send this `topic` the past events and final results that it lacks")
 	f.StringVar(&v.o.Save, "save", "", "write a savepoint of the old state below this `directory` (default .)")
 	f.BoolVar(&v.noSave, "no-save", false, "write no savepoint of the old state")
@@ -134,6 +136,9 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 	table.End()
 	for _, t := range p.Topics {
 		v.Out.Say("Records sent to %s: %d.", t.Name, t.Sent)
+		if t.Withheld > 0 {
+			v.Out.Say("Records withheld from %s, because of erased keys: %d.", t.Name, t.Withheld)
+		}
 		if t.Unmatched > 0 {
 			v.Out.Say("Records that stay in %s, although the recomputation lacks them: %d.", t.Name, t.Unmatched)
 		}
