@@ -106,7 +106,9 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 		}
 		p.Stores = append(p.Stores, &StoreReport{Name: s.Name})
 	}
-	p.job, err = recompute.Open(ctx, c, o.Options)
+	replay := o.Options
+	replay.Memory /= 2 // the spools, the savepoint and the transaction run beside it
+	p.job, err = recompute.Open(ctx, c, replay)
 	if err != nil {
 		return nil, err
 	}
