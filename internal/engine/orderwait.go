@@ -242,9 +242,12 @@ func (t *Task) isSpent(p *order.Permit) bool {
 	return true
 }
 
+// TouchesSorted reports whether the task reads or writes a sorted topic.
+func (t *Task) TouchesSorted() bool { return t.order != nil && t.order.touchesSorted }
+
 // levels reports whether stopped sources still go on to the common place.
 func (t *Task) levels() bool {
-	return t.halt.Levels && t.halt.isStrict && t.order != nil && t.order.touchesSorted
+	return t.halt.Levels && t.halt.isStrict && t.TouchesSorted()
 }
 
 // isBeforeCommonPlace reports whether a stopped source may have a record that it must still take.

@@ -257,10 +257,11 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 			max(processed, loss.ResetTo), cluster.LossRemedy)})
 }
 
-// counted returns the number of records that counts against pauseAbove. For a sorted input only
-// bytes count: its queue must hold some commits of each writer, and each pause discards a fetch.
+// counted returns the number of records that counts against pauseAbove. With Ordered, only bytes
+// count: all queues of a task may wait for some commits of other tasks, and each pause discards a
+// fetch.
 func (t *Task) counted(input int) int {
-	if t.sub.Inputs[input].IsSorted {
+	if t.TouchesSorted() {
 		return 0
 	}
 	return t.Buffered(input)
