@@ -168,3 +168,13 @@ func (t *Task) keepsOwnTime(c ledClock) bool {
 func (t *Task) keepsTimes(x *Item) bool {
 	return t.order != nil && x.runs < exactSteps && !t.isSilent(x) && t.pendingAt(x) != Never
 }
+
+// HorizonOfLog returns the earliest time whose entries a late record may find in a store, if its
+// operator's clock shows now. A store expires by its own entries, which depend on the other keys of
+// the task. Without Ordered, a record finds all that the store still has.
+func (t *Context) HorizonOfLog(store string, now int64) int64 {
+	if t.order == nil {
+		return order.Beginning
+	}
+	return t.task().Horizon(t.byName[store], now)
+}

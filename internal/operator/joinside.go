@@ -193,6 +193,15 @@ func (h *joinHalf) partners(key []byte, at int64) []rows.Partner {
 	return h.other.Find(key, span.Sub(at, h.before), span.Add(at, h.after))
 }
 
+// partnersOfNew is partners for a record that has just come.
+func (h *joinHalf) partnersOfNew(key []byte, at int64) []rows.Partner {
+	j, from := h.join, span.Sub(at, h.before)
+	if now := j.time.Now(); at < span.Sub(now, j.spec.Grace()) {
+		from = max(from, j.task.HorizonOfLog(h.other.Name(), now))
+	}
+	return h.other.Find(key, from, span.Add(at, h.after))
+}
+
 // observe moves stream time to that of a record, and sends what has waited long enough.
 func (h *joinHalf) observe(r *engine.Rec) {
 	j := h.join

@@ -154,7 +154,7 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 	h, at := s.half, r.Time
 	clear(s.results)
 	s.results = s.results[:0]
-	for _, p := range h.partners(key, at) {
+	for _, p := range h.partnersOfNew(key, at) {
 		partner, err := s.other.decode(p.Number, p.Value)
 		if err != nil {
 			h.failDecoding(h.other.Name(), key, "value", err)

@@ -75,5 +75,7 @@ func (f *Flow) disorderOf(n *Node) (Disorder, []*Node) {
 	if delay == MaybeTimers {
 		return PeriodicTimers, reached
 	}
-	return HeldResults, reached
+	// A lookup finds an update only once it has left the buffer.
+	readers := slices.DeleteFunc(slices.Clone(f.Nodes), func(m *Node) bool { return !slices.Contains(m.Buffers, n) })
+	return HeldResults, append(reached, f.Downstream(nil, readers...)...)
 }

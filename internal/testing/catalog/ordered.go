@@ -188,9 +188,9 @@ func (c *Case) Strictness(o Observed) (compared, all int) {
 }
 
 // CheckNotice returns an error if the notice "order" has named a node of the topology although
-// order has changed none of its results.
-func (c *Case) CheckNotice(o Observed, named string) error {
-	top, err := c.Build(Hooks{})
+// order has changed none of its results. The hooks are those of the build that has the notice.
+func (c *Case) CheckNotice(o Observed, hooks Hooks, named string) error {
+	top, err := c.Build(hooks)
 	if err != nil {
 		return err
 	}

@@ -139,10 +139,10 @@ func TestNoticeNeedsAResultThatOrderHasChanged(t *testing.T) {
 	_, g := build(t, c)
 	nodes := graph.NewFlow(graph.Parents, g.Subs...).Nodes
 	join := nodes[slices.IndexFunc(nodes, func(n *graph.Node) bool { return n.LooksUpRows })].Name
-	if err := c.CheckNotice(withLastPrice(o), join); err != nil {
+	if err := c.CheckNotice(withLastPrice(o), Hooks{}, join); err != nil {
 		t.Errorf("for the later row: %v", err)
 	}
-	if c.CheckNotice(o, join) == nil {
+	if c.CheckNotice(o, Hooks{}, join) == nil {
 		t.Error("the right row may have a notice")
 	}
 }

@@ -39,6 +39,9 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 			kinds := b.Stream(in).GroupByKey().CountDistinct("kinds", store.TTL(hour), func(e event) string { return e.Kind })
 			kinds.GroupBy(func(_ string, n int64) (string, int64) { return text(n), n }).Count("keys", few)
 		}), []string{"cover keys: timing decides when the held results of kinds ("}},
+		"throttled rows": {ordered(func(b *topology.Builder) {
+			numbers(b.Stream(in).JoinTable(table(b).Throttle("slow", second), mix, topology.Named("rate")))
+		}), []string{"cover rate: timing decides when the held results of slow ("}},
 		"MapRecord": {ordered(func(b *topology.Builder) {
 			same := func(r processor.Record[string, event]) processor.Record[string, event] { return r }
 			endCounts(b.Stream(in).MapRecord(same), hour)

@@ -61,3 +61,22 @@ func TestSuppressedUpdateIsSentBeforeItsRowExpires(t *testing.T) {
 		w.expect(quiet + "=1")
 	})
 }
+
+// The store of payments has a newer one only if both keys share a partition.
+func TestLateRecordFindsNoPartnerThatTheLogHasExpired(t *testing.T) {
+	top := build(t, ordered(func(b *topology.Builder) {
+		pair := func(order, _ event) string { return order.Kind }
+		b.Stream(in).Join("paid", b.Stream(other), window.Within(5*second).Grace(second), pair).To(out)
+	}))
+	for _, partitions := range []int{1, 2} {
+		d := topologytest.New(t, top, topologytest.Partitions(partitions))
+		ann, bob := keyIn("ann", 0, 2), keyIn("bob", 1, 2)
+		d.Input(other).Send(ann, event{At: d.At(-hour)})
+		d.Input(other).Send(bob, event{At: d.At(minute - hour)})
+		d.Input(in).Send(ann, event{At: d.At(minute - hour)})
+		d.Input(in).Send(ann, event{At: d.At(-hour), Kind: "late"})
+		if got := d.Output(out).Take(); len(got) > 0 {
+			t.Errorf("%d partitions give %v", partitions, got)
+		}
+	}
+}

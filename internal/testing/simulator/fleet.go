@@ -33,6 +33,7 @@ type process struct {
 	name, application, dir string
 	isEnding, isKilled     atomic.Bool
 	release                *release
+	hooks                  catalog.Hooks
 	followsGrowth          bool // it has started after an input has grown
 }
 
@@ -144,6 +145,7 @@ func (s *run) start(application, dir string) {
 	}
 	in := &process{name: fmt.Sprint("host", len(s.processes())), application: application}
 	in.release, in.followsGrowth = s.release.Load(), !sleep(s.growth.isDone, 0)
+	in.hooks = s.hooks(application)
 	c := s.config(application, in.name)
 	c.Memory = cmp.Or(s.Settings.Memory, c.Memory) // instances only: commands need more
 	if dir != "" && !s.isInUse(dir) {

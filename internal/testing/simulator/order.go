@@ -144,12 +144,18 @@ func (s *run) awaitLoad() error {
 	return nil
 }
 
+// buildNotice is a notice with the build that has given it. A deploy can renumber the nodes.
+type buildNotice struct {
+	notice.Notice
+	hooks catalog.Hooks
+}
+
 // collectNotices keeps the notices of order that an instance has.
 func (s *run) collectNotices(in *process) {
 	status := host.Of(in.App).Snapshot()
 	for _, n := range slices.Concat(status.Notices, status.Infos) {
 		if n.Kind == notice.Order && in.application == s.application() {
-			s.noticed.Store(n.Node, n)
+			s.noticed.Store(n.Node, buildNotice{n, in.hooks})
 		}
 	}
 }
@@ -163,8 +169,8 @@ func (s *run) judgeNotices() error {
 		s.collectNotices(in)
 	}
 	for _, stored := range s.noticed.Range {
-		n := stored.(notice.Notice)
-		if err := s.Case.CheckNotice(s.observed(), n.Node); err != nil {
+		n := stored.(buildNotice)
+		if err := s.Case.CheckNotice(s.observed(), n.hooks, n.Node); err != nil {
 			return fmt.Errorf("%w: %s", err, n.Problem)
 		}
 		s.reached(orderNotice)
