@@ -30,6 +30,7 @@
 //	ordered.go, exact.go the guarantee of Ordered; the models that know the order
 //	likeness.go          what that comparison excuses
 //	extras.go, growth.go what a deploy adds or removes; inputs that get more partitions
+//	backfills.go         extras that get their history; what a recomputation must repeat
 //	check.go             the verdict
 //	shrink.go, story.go  for the report of a failure
 package catalog

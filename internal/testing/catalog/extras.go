@@ -70,6 +70,9 @@ func (c *Case) DrawExtra(r *rand.Rand, others []Extra, kinds ...ExtraKind) Extra
 
 // admits reports whether the results of the case stay the same with an extra after a node.
 func (c *Case) admits(n *node, kind ExtraKind) bool {
+	if x := (Extra{Kind: kind}); x.NeedsBackfill() {
+		return c.admitsBackfilled(n, x)
+	}
 	switch kind {
 	case Operator:
 		return n.out == aStream || n.out == aTable
@@ -94,6 +97,10 @@ func (c *Case) Admits(x Extra) bool {
 func (s site) withExtras(results any) any {
 	for _, x := range s.hooks.Extras {
 		if x.At != s.id {
+			continue
+		}
+		if x.NeedsBackfill() {
+			s.declareBackfilled(x, results)
 			continue
 		}
 		switch r := results.(type) {

@@ -57,23 +57,26 @@ func (c *Case) Flaws(outputs []Record) (all []Flaw) {
 // given other results or other state. It goes by the models alone.
 func (c *Case) DependsOnOrder(o Observed) bool {
 	j := c.newJudge(o)
-	return o.AtLeastOnce || c.Grows() || slices.ContainsFunc(c.nodes, func(n *node) bool {
-		_ = j.judgeNode(n) // Check has the verdict
-		e := j.facts[n.index].expected[whole]
-		isRacy := slices.ContainsFunc(n.upstream(), func(m *node) bool { return m.hasWriters || len(m.parents) > 1 })
-		isTimed := isRacy || slices.ContainsFunc(n.upstream(), func(m *node) bool {
-			return m.has(delays) && m.name != "Stream.LookUpAsync" || o.WasCutOver && j.mayFlush(m)
-		})
-		takesUpdates := len(n.parents) > 0 && (n.out == aStream || n.out == aWindowStream) && !n.has(closes) &&
-			!slices.Contains([]kind{aStream, aWindowStream, aSplit}, n.parents[0].out)
-		switch {
-		case n.uses("wall timers"):
-			return true
-		case j.excepts(n) && (n.has(hasClock|looksUp) || n.ttl > 0), isTimed && takesUpdates, isRacy && e.usesOrder:
-			return true
-		case n.out.isTable():
-			return e.anyRows && isTimed || !areCertain(e.rows)
-		}
-		return n.out.isWritable() && !takesUpdates && (e.anyEvents || !areCertain(e.events))
+	return o.AtLeastOnce || c.Grows() || slices.ContainsFunc(c.nodes, j.dependsOnOrder)
+}
+
+// dependsOnOrder judges one node. Those upstream must have been judged.
+func (j *judge) dependsOnOrder(n *node) bool {
+	_ = j.judgeNode(n) // Check has the verdict
+	e := j.facts[n.index].expected[whole]
+	isRacy := n.isRacy()
+	isTimed := isRacy || slices.ContainsFunc(n.upstream(), func(m *node) bool {
+		return m.has(delays) && m.name != "Stream.LookUpAsync" || j.WasCutOver && j.mayFlush(m)
 	})
+	takesUpdates := len(n.parents) > 0 && (n.out == aStream || n.out == aWindowStream) && !n.has(closes) &&
+		!slices.Contains([]kind{aStream, aWindowStream, aSplit}, n.parents[0].out)
+	switch {
+	case n.uses("wall timers"):
+		return true
+	case j.excepts(n) && (n.has(hasClock|looksUp) || n.ttl > 0), isTimed && takesUpdates, isRacy && e.usesOrder:
+		return true
+	case n.out.isTable():
+		return e.anyRows && isTimed || !areCertain(e.rows)
+	}
+	return n.out.isWritable() && !takesUpdates && (e.anyEvents || !areCertain(e.events))
 }

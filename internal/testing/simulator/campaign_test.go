@@ -73,6 +73,9 @@ func TestSimulation(t *testing.T) {
 	if err := c.coverage.Undecided(); err != nil {
 		t.Error(err)
 	}
+	if err := c.coverage.Unfilled(); err != nil && *only == "" {
+		t.Error(err)
+	}
 	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only == "" && *withMove+*forced == "" {
 		t.Errorf("these verbs write, and no move has run them with success: %q; add them to moves.go", unused)
 	}

@@ -16,8 +16,8 @@ import (
 // empty. Each has its own random numbers, so a history without them does not depend on them.
 func (h *History) drawChanges(forced string) {
 	stream := func(n uint64) *rand.Rand { return rand.New(rand.NewPCG(h.Seed, 1<<34+n)) }
-	other, growth, deploys := stream(0), stream(1), stream(2)
-	isOther := forced != "" && forced != growMove && forced != deployMove
+	other, growth, deploys, backfills := stream(0), stream(1), stream(2), stream(3)
+	isOther := forced != "" && forced != growMove && forced != deployMove && forced != backfillMove
 	if isOther && !h.has(forced) {
 		h.Moves = append(h.Moves, h.drawMove(other, forced))
 	}
@@ -28,6 +28,13 @@ func (h *History) drawChanges(forced string) {
 	deploysByChance := deploys.IntN(8) == 0 && !isOther
 	if deploysByChance || forced == deployMove {
 		h.drawDeploys(deploys)
+	}
+	backfillsByChance := backfills.IntN(8) == 0 && !isOther && !h.Settings.AtLeastOnce
+	if forced == backfillMove && backfills.IntN(8) > 0 { // at-least-once is refused
+		h.Settings.AtLeastOnce = false
+	}
+	if backfillsByChance || forced == backfillMove {
+		h.drawBackfill(backfills)
 	}
 	if h.Settings.AtLeastOnce && !h.canReadAgain() { // such a dual run cannot start from a savepoint
 		h.leaveOut("dual run")
@@ -66,10 +73,10 @@ func (s *run) refused(move, message string) {
 	s.note(fmt.Sprintf("%s%s%s", move, refusedFor, particulars.ReplaceAllString(cause, "_")))
 }
 
-// Refusals says in how many histories a deploy or the start after a growth was refused, by cause.
+// Refusals says in how many histories each move that changes the service was refused, by cause.
 func (c *Coverage) Refusals() string {
 	var b strings.Builder
-	for _, move := range []string{deployMove, growMove} {
+	for _, move := range []string{backfillMove, deployMove, growMove} {
 		var causes string
 		for _, note := range slices.Sorted(maps.Keys(c.moves)) {
 			if cause, ok := strings.CutPrefix(note, move+refusedFor); ok {

@@ -6,7 +6,7 @@ import (
 )
 
 func TestForcedMoveIsInTheHistory(t *testing.T) {
-	for _, move := range []string{deployMove, growMove, "dual run"} {
+	for _, move := range []string{backfillMove, deployMove, growMove, "dual run"} {
 		for _, seed := range Seeds(1, 3) {
 			name := seed + "+" + move
 			h, err := Named(name)
@@ -34,5 +34,14 @@ func TestRefusalsAreCountedByCause(t *testing.T) {
 	const want = "\n     1 store _ is new\n     2 topic _ has grown to _\n"
 	if got := c.Refusals(); !strings.HasSuffix(got, want) {
 		t.Errorf("the refusals are:\n%s", got)
+	}
+}
+
+func TestCampaignFailsIfFewBackfillsSucceed(t *testing.T) {
+	for judged, passes := range map[int]bool{9: false, 10: true} {
+		c := Coverage{moves: counts{backfillMove: 30}, worked: counts{filledNew: judged - 1, filledRight: 1}}
+		if err := c.Unfilled(); (err == nil) != passes {
+			t.Errorf("%d of 30 backfills: the verdict is %v", judged, err)
+		}
 	}
 }

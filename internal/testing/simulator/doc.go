@@ -30,6 +30,7 @@
 //	commands.go, restores.go moves that are verbs; those that stop the application
 //	changes.go               which histories change the service; refusals by cause
 //	deploys.go, growth.go    deploys of another topology; inputs that get more partitions
+//	backfills.go             backfills of a new store, or of a right one
 //	rewrites.go              restores that convert rows, or load them from files
 //	sink.go, database.go     a SQL sink, and what it writes to
 //	letters.go               records that fail, and their replay

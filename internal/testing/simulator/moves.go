@@ -38,6 +38,7 @@ var kinds = []kind{
 	{downtimeMove, 0, alone((*run).downtime)}, // see drawOrder
 	{switchMove, 0, alone((*run).switchOrder)},
 	{deployMove, 0, nil}, // see drawChanges, and begin
+	{backfillMove, 0, nil},
 	{growMove, 0, (*run).grow},
 	{"doctor", 1, (*run).doctor},
 	{"restore", 2, alone((*run).restore)},

@@ -252,7 +252,10 @@ func (s *run) holdProducer() (release func()) {
 
 func (s *run) begin(m Move) {
 	k := kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == m.Kind })]
-	if m.Kind == deployMove {
+	switch m.Kind {
+	case backfillMove:
+		k.do = alone(func(s *run, r *rand.Rand) { s.backfill(r, m.Edit) })
+	case deployMove:
 		k.do = alone(func(s *run, r *rand.Rand) { s.deploy(r, m.Edit) })
 	}
 	s.moving.Go(func() {
