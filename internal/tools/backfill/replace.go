@@ -75,8 +75,15 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 	return func(wants, gots []row) error {
 		want, got := lastOr(wants, gots), lastOr(gots, wants)
 		switch {
-		case want.Value == nil && got.Value == nil, h.hasExpired(s, want):
+		case want.Value == nil && got.Value == nil:
 			return nil
+		case h.hasExpired(s, want):
+			if got.Value == nil || sameValue(want, got) {
+				return nil
+			}
+			// Readers of the changelog, such as reconcile, would still find the wrong row. The right
+			// one could have records of an erased key.
+			want.Value = nil
 		case want.Value == nil:
 			report.Deleted++
 		case got.Value == nil:
