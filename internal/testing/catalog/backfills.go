@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -41,11 +42,17 @@ func (c *Case) DrawBackfilled(r *rand.Rand, others []Extra) (x Extra) {
 	kinds := append([]ExtraKind{CountByKey, CountEvents, CountRows}, backfilledKinds...)
 	for range 3 {
 		x = c.DrawExtra(r, others, kinds...)
-		if c.IsRepeatable(x, c.beforeRun()) {
+		if !c.nodeBefore(x).follows((*node).barsBackfill) && c.IsRepeatable(x, c.beforeRun()) {
 			break
 		}
 	}
 	return x
+}
+
+// barsBackfill is true for the most frequent causes of a refusal. It only guides the draw.
+func (n *node) barsBackfill() bool {
+	isNamed := func(part string) bool { return strings.Contains(n.name, part) }
+	return slices.ContainsFunc([]string{"Matching", "Process", "Async", "Within", "Throttle", "Suppress"}, isNamed)
 }
 
 // beforeRun stands for a run that is not over, and so may yet outlast CloseIdle.
@@ -57,7 +64,7 @@ func (c *Case) admitsBackfilled(n *node, x Extra) bool {
 	case c.Grows(), x.hasWindows() && mayBeLate, x.Kind == LastEvents && n.isRacy():
 		return false
 	case x.Kind == RankRows:
-		return n.out == aTable
+		return c.admits(n, CountRows)
 	case x.Kind == RankEvents:
 		return n.out == aStream
 	}

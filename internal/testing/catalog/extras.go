@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -77,7 +78,7 @@ func (c *Case) admits(n *node, kind ExtraKind) bool {
 	case Operator:
 		return n.out == aStream || n.out == aTable
 	case CountRows:
-		return n.out == aTable
+		return n.out == aTable && !c.comparesFilteredDeletes(n)
 	case CountEvents:
 		return n.out == aStream
 	}
@@ -86,6 +87,16 @@ func (c *Case) admits(n *node, kind ExtraKind) bool {
 	hasFuture := !n.isRemote && n.follows(func(m *node) bool { return m.uses("filtered future") })
 	needsTopic := n.isRekeyed && kind != MergedInput
 	return n.out == aStream && !c.Grows() && !hasFuture && !n.isForeign && !needsTopic
+}
+
+// comparesFilteredDeletes reports whether a filter of a table shares a source with a node, under
+// Ordered. An aggregate makes the tables upstream send old values. The filter then leaves out
+// deletes of absent rows, which the reference has.
+func (c *Case) comparesFilteredDeletes(n *node) bool {
+	isShared := func(m *node) bool { return m.out.isTable() && slices.Contains(n.upstream(), m) }
+	return c.IsOrdered && slices.ContainsFunc(c.nodes, func(m *node) bool {
+		return strings.HasPrefix(m.name, "Table.Filter") && m.follows(isShared)
+	})
 }
 
 // Admits reports whether an extra of a larger case fits this one.

@@ -30,12 +30,9 @@ var (
 	lastingRefusal = regexp.MustCompile(`under at-least-once|rebuild all state with|backfill the stores downstream|` +
 		`--allow-missing-history|after the last rescaling`)
 	// The simulator keeps all input, so these gaps are none.
-	harmlessGaps = regexp.MustCompile(`^((a restore or a dual run has set|compaction may have)[^;]*; )+right totals`)
-)
-
-const (
-	needsRecords    = "another event time"
-	upstreamDiffers = "upstream has other rows"
+	harmlessGaps    = regexp.MustCompile(`^((a restore or a dual run has set|compaction may have)[^;]*; )+right totals`)
+	needsRecords    = regexp.MustCompile(`another event time`)
+	upstreamDiffers = regexp.MustCompile(`store "(.+)" upstream has other rows`)
 )
 
 var sentRecords = regexp.MustCompile(`Records sent to (\S+): [1-9]`)
@@ -53,19 +50,22 @@ func (h *History) drawBackfill(r *rand.Rand) {
 	h.Moves = append(h.Moves, m)
 }
 
-// repeatableStores returns those of the case whose backfill must change no result.
-func (h *History) repeatableStores() (names []string) {
+// stores returns those that the case has without extras.
+func (h *History) stores() (names []string) {
 	top, err := h.Case.Build(catalog.Hooks{})
 	if err != nil {
 		return nil // the first start reports it
 	}
-	repeatable := h.Case.Repeatable()
 	for _, d := range graph.GraphOf(top).Stores() {
-		if slices.Contains(repeatable, d.Name) {
-			names = append(names, d.Name)
-		}
+		names = append(names, d.Name)
 	}
 	return names
+}
+
+// repeatableStores returns those of the case whose backfill must change no result.
+func (h *History) repeatableStores() []string {
+	nodes := h.Case.Repeatable()
+	return slices.DeleteFunc(h.stores(), func(name string) bool { return !slices.Contains(nodes, name) })
 }
 
 // backfill is a move under way.
@@ -181,11 +181,33 @@ func (b *backfill) review() {
 			b.check(fmt.Errorf("backfill has changed right results in %s:\n%s", match[1], b.last.text))
 		}
 	}
-	const allow = "--allow-missing-history"
-	if harmlessGaps.MatchString(b.cause()) && !slices.Contains(b.args, allow) {
-		b.args = append(slices.Clone(b.args), allow)
+	if arg := b.remedy(); arg != "" && !slices.Contains(b.args, arg) {
+		b.args = append(slices.Clone(b.args), arg)
 		b.again()
 	}
+}
+
+// remedy returns the argument that a refusal asks for, if the results must be right with it.
+func (b *backfill) remedy() string {
+	if harmlessGaps.MatchString(b.cause()) {
+		return "--allow-missing-history"
+	}
+	store := b.newStoreUpstream()
+	node, _, _ := strings.Cut(store, "-")
+	if !slices.Contains(b.Case.Repeatable(), node) {
+		return ""
+	}
+	return store
+}
+
+// newStoreUpstream returns the store that the last call has found to differ, if the case lacks it.
+// An aggregate of rows may give a table upstream a store, which then starts empty too.
+func (b *backfill) newStoreUpstream() string {
+	match := upstreamDiffers.FindStringSubmatch(b.cause())
+	if match == nil || slices.Contains(b.stores(), match[1]) {
+		return ""
+	}
+	return match[1]
 }
 
 func (b *backfill) cause() string {
@@ -211,9 +233,10 @@ func (b *backfill) judge() error {
 	}
 	x := b.edit.Extra
 	isRepeatable := !b.edit.Adds || b.Case.IsRepeatable(x, b.observed())
+	mayDiffer := !isRepeatable || b.newStoreUpstream() != ""
 	switch {
 	case !b.isPending():
-	case strings.Contains(b.cause(), needsRecords), strings.Contains(b.cause(), upstreamDiffers) && !isRepeatable:
+	case needsRecords.MatchString(b.cause()), upstreamDiffers.MatchString(b.cause()) && mayDiffer:
 		b.refused(backfillMove, "also at the end, "+b.cause())
 	default:
 		return fmt.Errorf("after all faults, %w", b.last.err())
