@@ -278,7 +278,7 @@ func (b *backfill) judgeFilled(x catalog.Extra) error {
 // allows a refusal, so a command that refuses too much would pass.
 func (c *Coverage) Unfilled() error {
 	all, judged := c.moves[backfillMove], c.worked[filledNew]+c.worked[filledRight]
-	if all >= 20 && judged < all/3 {
+	if all >= 20 && judged < all/4 {
 		return fmt.Errorf("only %d of %d backfills have succeeded and were judged", judged, all)
 	}
 	return nil

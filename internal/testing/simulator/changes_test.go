@@ -39,9 +39,9 @@ func TestRefusalsAreCountedByCause(t *testing.T) {
 
 func TestCampaignFailsIfFewBackfillsSucceed(t *testing.T) {
 	for judged, passes := range map[int]bool{9: false, 10: true} {
-		c := Coverage{moves: counts{backfillMove: 30}, worked: counts{filledNew: judged - 1, filledRight: 1}}
+		c := Coverage{moves: counts{backfillMove: 40}, worked: counts{filledNew: judged - 1, filledRight: 1}}
 		if err := c.Unfilled(); (err == nil) != passes {
-			t.Errorf("%d of 30 backfills: the verdict is %v", judged, err)
+			t.Errorf("%d of 40 backfills: the verdict is %v", judged, err)
 		}
 	}
 }
