@@ -1,6 +1,19 @@
 package catalog
 
-import "testing"
+import (
+	"math/rand/v2"
+	"testing"
+)
+
+// DrawExtra passes over a kind that Build rejects, so no history would fail for that.
+func TestEachBackfilledKindCanBeDrawn(t *testing.T) {
+	c := example("Builder.Stream Stream.ToTable", "0/a@1")
+	for _, kind := range backfilledKinds {
+		if x := c.DrawExtra(rand.New(rand.NewPCG(1, 2)), nil, kind); x.Kind != kind {
+			t.Errorf("%s is never drawn", kind)
+		}
+	}
+}
 
 func TestBackfilledFinalsMustBeCompleteAndComeOnce(t *testing.T) {
 	input := []rec{{name: name{key: "a"}, time: extraWindow}, {name: name{key: "a"}, time: extraWindow + 1}}
