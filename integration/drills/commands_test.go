@@ -31,16 +31,22 @@ var roles = []admin.Role{admin.Runs, admin.Reads, admin.Writes}
 func (t task) user(role admin.Role) string { return t.id + "_" + string(role) }
 
 // grant gives each role the ACLs that "shop topics" prints for an application. Those of
-// the sink are from docs/sql-sink.md.
+// sinks are from docs/sql-sink.md, and those of Send from docs/security.md.
 func (d *drill) grant(app string) {
 	var printed struct{ ACLs map[admin.Role][]admin.ACL }
 	p := d.spawn(admin.Reads, "shop topics --output json --application "+app)
 	d.exits(p, 0)
 	d.ok(json.Unmarshal([]byte(p.output()), &printed))
 	for _, role := range []admin.Role{admin.Runs, admin.Writes} { // "savepoint catch-up" runs an instance
-		printed.ACLs[role] = append(printed.ACLs[role],
-			admin.ACL{Resource: "topic", Name: d.topic("hourly"), Operations: []string{"READ"}},
-			admin.ACL{Resource: "group", Name: app + "-sqlsink-hourly", Operations: []string{"READ"}})
+		for _, sink := range d.sinks {
+			printed.ACLs[role] = append(printed.ACLs[role],
+				admin.ACL{Resource: "topic", Name: d.topic(sink), Operations: []string{"READ"}},
+				admin.ACL{Resource: "group", Name: app + "-sqlsink-" + sink, Operations: []string{"READ"}})
+		}
+	}
+	for _, topic := range d.sends {
+		printed.ACLs[admin.Runs] = append(printed.ACLs[admin.Runs],
+			admin.ACL{Resource: "topic", Name: d.topic(topic), Operations: []string{"WRITE"}})
 	}
 	req := kmsg.NewPtrCreateACLsRequest()
 	var last kmsg.CreateACLsRequestCreation
@@ -90,7 +96,7 @@ func (d *drill) nextCase() { d.taken = 0 }
 // of an argument and its replacement.
 func (d *drill) take(line string, values ...string) string {
 	d.Helper()
-	if !slices.Contains(d.lines, "    "+line) {
+	if !slices.Contains(d.lines, "    "+line) && !slices.Contains(d.lines, "    $ "+line) {
 		d.Fatalf("%s lacks the command: %s", d.section, line)
 	}
 	if d.taken++; d.taken > d.commands {
@@ -179,9 +185,12 @@ func (p *process) output() string {
 // spawn gives a line to a shell that finds no other program than the present build of shop. Each
 // process gets an empty disk.
 func (d *drill) spawn(role admin.Role, line string) *process {
-	shop := shell.Command(d.program, "--prefix="+d.prefix, "--database="+d.database(), "--risks="+d.service.url,
-		fmt.Sprint("--refunds=", d.build.hasRefunds), fmt.Sprint("--cap=", d.build.cap),
-		fmt.Sprint("--accounts=", d.build.hasAccounts))
+	words := append([]string{d.programs[d.serviceDir()], "--prefix=" + d.prefix, "--database=" + d.database()}, d.flags...)
+	if d.id != storyID {
+		words = append(words, "--risks="+d.service.url, fmt.Sprint("--refunds=", d.build.hasRefunds),
+			fmt.Sprint("--cap=", d.build.cap), fmt.Sprint("--accounts=", d.build.hasAccounts))
+	}
+	shop := shell.Command(words...)
 	log, err := os.CreateTemp(d.dir, "log")
 	d.ok(err)
 	defer log.Close()
@@ -191,7 +200,7 @@ func (d *drill) spawn(role admin.Role, line string) *process {
 		"KOLK_BROKERS=" + d.cluster.Nodes()[0].SASLAddr, "KOLK_SECURITY_PROTOCOL=SASL_PLAINTEXT",
 		"KOLK_SASL_MECHANISM=PLAIN", "KOLK_SASL_USERNAME=" + d.user(role), "KOLK_SASL_PASSWORD=" + d.user(role),
 		"KOLK_STATE_DIR=" + log.Name() + "-state", "KOLK_MEMORY=128MiB", "KOLK_WORKERS=2", "KOLK_COMMIT_EVERY=250ms",
-		"KOLK_HTTP_LISTEN=127.0.0.1:0", "KOLK_HTTP_TOKEN=to-read-" + d.app}, d.settings...)
+		"KOLK_HTTP_LISTEN=127.0.0.1:0", "KOLK_HTTP_TOKEN=" + d.readToken()}, d.settings...)
 	if role != admin.Reads {
 		cmd.Env = append(cmd.Env, "KOLK_HTTP_WRITE_TOKEN=to-write-"+d.app)
 	}

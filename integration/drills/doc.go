@@ -1,4 +1,5 @@
 // Package drills does the tasks of an operator with the commands of docs/, on a real broker with
-// ACLs, and compares the results with a batch. The service is in the directory shop. It and the
-// tests have the build tag "drills", and only "make drills" and "make examples" run them.
+// ACLs, and compares the results with a batch. The service is in the directory shop, and that of
+// the long story in meter. They and the tests have the build tag "drills", and only "make drills"
+// and "make examples" run them.
 package drills

@@ -36,9 +36,11 @@ type drill struct {
 	adm              *kadm.Client
 	db               *sql.DB
 	service          *riskService
+	sinks, sends     []string // the topics that the service copies to tables, and writes with Send
 
 	// For the next process:
-	build    build
+	build    build    // of the shop
+	flags    []string // stand for a build of the meter
 	settings []string
 
 	instances []*process
@@ -65,8 +67,7 @@ type build struct {
 func (s *site) newDrill(t *testing.T, task task, prefix, app string) *drill {
 	d := &drill{T: t, site: s, task: task, app: app, prefix: prefix, dir: t.TempDir(), service: new(riskService),
 		plans: make(map[string]string), counts: make(map[string]int), positions: make(map[string]int64)}
-	d.ok(s.cluster.CreateTopics(t.Context(), 4, append(d.outputs(), d.topic("events"), d.topic("plans"))...))
-	d.client = s.cluster.Client(t, kgo.ConsumeTopics(d.outputs()...), kgo.ProducerLinger(0),
+	d.client = s.cluster.Client(t, kgo.ProducerLinger(0),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.DisableIdempotentWrite(),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordPartitioner(librdkafka))
 	d.adm = kadm.NewClient(d.client)
@@ -75,21 +76,30 @@ func (s *site) newDrill(t *testing.T, task task, prefix, app string) *drill {
 		d.ok(err)
 	})
 
-	server := httptest.NewServer(d.service)
-	t.Cleanup(server.Close)
-	d.service.url = server.URL
 	var err error
 	d.db, err = sql.Open("sqlite3", d.database())
 	d.ok(err)
 	t.Cleanup(func() { d.ok(d.db.Close()) })
-	d.sql(schema)
+	return d
+}
 
-	d.grant(app)
+// openShop creates what the shop needs, and its first customers.
+func (d *drill) openShop() {
+	d.ok(d.cluster.CreateTopics(d.Context(), 4, append(d.outputs(), d.topic("events"), d.topic("plans"))...))
+	d.client.AddConsumeTopics(d.outputs()...)
+	server := httptest.NewServer(d.service)
+	d.Cleanup(server.Close)
+	d.service.url = server.URL
+	d.sql(schema)
+	d.sinks = []string{"hourly"}
+
+	d.grant(d.app)
 	for i := range customers {
 		d.subscribe(fmt.Sprint("c", i), []string{"gold", "basic", "basic"}[i%3])
 	}
-	return d
 }
+
+func (d *drill) readToken() string { return "to-read-" + d.app }
 
 func (d *drill) topic(name string) string { return d.prefix + name }
 

@@ -47,6 +47,7 @@ var tasks = []task{
 	{"m", "start at the end", 3, startAtEnd},
 	{"n", "dual run and cut over", 5, dualRun},
 	{"reset", "reset beside a neighbour", 3, reset},
+	{storyID, "change a service under traffic", 6, longStory},
 }
 
 // writingTasks together have all verbs that write.
@@ -54,18 +55,14 @@ const writingTasks = "c,g,h,j,l,n,reset"
 
 // site is what all drills share.
 type site struct {
-	cluster *kafka.Cluster
-	program string
-	slots   chan struct{}
+	cluster  *kafka.Cluster
+	programs map[string]string // the binaries, by service
+	slots    chan struct{}
 }
 
 func TestDrills(t *testing.T) {
 	chosen := choose(t)
-	s := &site{program: filepath.Join(t.TempDir(), "shop"), slots: make(chan struct{}, max(1, *atOnce))}
-	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "drills", "-o", s.program, "./shop")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build shop: %v\n%s", err, out)
-	}
+	s := &site{programs: buildServices(t, chosen), slots: make(chan struct{}, max(1, *atOnce))}
 	s.cluster = launch(t)
 	var all sync.WaitGroup
 	for _, task := range chosen {
@@ -78,6 +75,31 @@ func TestDrills(t *testing.T) {
 	all.Wait()
 }
 
+// serviceDir is the directory of the task's service.
+func (t task) serviceDir() string {
+	if t.id == storyID {
+		return "meter"
+	}
+	return "shop"
+}
+
+// buildServices calls each binary shop, as docs/ does.
+func buildServices(t *testing.T, chosen []task) map[string]string {
+	programs := make(map[string]string)
+	for _, task := range chosen {
+		dir := task.serviceDir()
+		if programs[dir] != "" {
+			continue
+		}
+		programs[dir] = filepath.Join(t.TempDir(), "shop")
+		build := exec.CommandContext(t.Context(), "go", "build", "-tags", "drills", "-o", programs[dir], "./"+dir)
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("build %s: %v\n%s", dir, err, out)
+		}
+	}
+	return programs
+}
+
 func choose(t *testing.T) (chosen []task) {
 	if *only == "" && *kills == 0 {
 		return tasks
@@ -86,7 +108,7 @@ func choose(t *testing.T) (chosen []task) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		i := slices.IndexFunc(tasks, func(t task) bool { return t.id == id })
 		if i < 0 {
-			t.Fatalf("there is no drill %q; give letters from a to n, or reset", id)
+			t.Fatalf("there is no drill %q; give letters from a to n, reset or story", id)
 		}
 		chosen = append(chosen, tasks[i])
 	}
@@ -107,6 +129,11 @@ func (s *site) repeat(t *testing.T, task task, k *killer) bool {
 					t.Cleanup(func() { passed[i] = !t.Failed() })
 					d := s.newDrill(t, task, name+"-", name+"-shop")
 					d.killer, d.random = k, rand.New(rand.NewPCG(*seed, uint64(first+i)))
+					if task.id == storyID { // has its own input and batch
+						task.run(d)
+						return
+					}
+					d.openShop()
 					task.run(d)
 					d.finish()
 				})

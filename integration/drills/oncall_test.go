@@ -155,6 +155,7 @@ func startAtEnd(d *drill) {
 func reset(d *drill) {
 	// The neighbour has the same users, so no ACL protects it.
 	eu := d.newDrill(d.T, d.task, d.app+"-eu-", d.app+"-eu")
+	eu.openShop()
 	eu.running(1)
 	topics := d.topicIDs(eu.app)
 	d.build.cap = 300 // the mistake
