@@ -54,6 +54,7 @@ func (b *Builder) Build() (*Topology, error) {
 	}
 	b.groupStores()
 	g.LinkTopics()
+	g.ListFills()
 	b.awaitRows(g)
 	g.PlanOrder()
 	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates())

@@ -16,7 +16,7 @@ type part struct {
 	// Since and Clocks of Part are not used here: see inputParts.since and clocks.
 	meta.Part
 	store     string                          // name of the store; empty for a topic
-	topic     *graph.Topic                    // nil for a store
+	topic     *graph.Output                   // nil for a store
 	clocks    [len(meta.ClockSuffixes)]*int64 // by suffix; nil if the store's operator has no such clock
 	retention int64                           // as declared, in ms; see also state.Keep.Retention
 }
@@ -56,7 +56,7 @@ func (t *Task) listParts() {
 	for i, o := range t.Sub.Outputs {
 		if o.Repartition {
 			topics[i] = len(t.parts)
-			t.parts = append(t.parts, part{Part: meta.Part{Name: meta.NameHash(o.Full(""))}, topic: &o.Topic})
+			t.parts = append(t.parts, part{Part: meta.Part{Name: meta.NameHash(o.Full(""))}, topic: o})
 		}
 	}
 	t.inputParts = make([]inputParts, len(t.Sub.Inputs))
@@ -99,7 +99,7 @@ func (t *Task) applyMeta(input int, next int64, m meta.Meta) {
 	for k, i := range f.parts {
 		p := &t.parts[i]
 		if p.topic != nil {
-			f.since[k] = committed.TopicSince(*p.topic)
+			f.since[k] = committed.TopicSince(p.topic)
 		} else {
 			f.since[k] = committed.Since(p.Name, t.Sub.Stores[i].Own)
 		}

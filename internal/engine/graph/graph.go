@@ -142,6 +142,9 @@ type Output struct {
 	KeepsOrder bool
 	// Linked is as in Input.
 	Linked bool
+	// Fills is set for a repartition topic. It has the stores and repartition topics that the topic's
+	// reader writes with its records, by the names under which committed offsets list them.
+	Fills []string
 }
 
 // Node is a source, an operator or a sink of the graph.

@@ -96,6 +96,9 @@ func (c *Committed) Rebased(app string, s *graph.Sub, in *graph.Input, next int6
 	for i, o := range s.Outputs {
 		if o.Repartition && (in.Outputs == nil || slices.Contains(in.Outputs, i)) {
 			keep(o.Full(""), 0, 0)
+			if since, isInserted := c.insertedSince(o); isInserted {
+				m.Parts[len(m.Parts)-1].Since = since
+			}
 		}
 	}
 	return m
@@ -122,11 +125,31 @@ func FirstCount(count int32, own, matches []Committed) (n int32) {
 
 // TopicSince is Since for a repartition topic. A topic that replaces a variant lacks no more
 // records than that one.
-func (c *Committed) TopicSince(t graph.Topic) int64 {
-	for _, each := range append([]graph.Topic{t}, t.Variants()...) {
+func (c *Committed) TopicSince(t *graph.Output) int64 {
+	for _, each := range append([]graph.Topic{t.Topic}, t.Variants()...) {
 		if p := c.Meta.Part(NameHash(each.Full(""))); p != nil && !c.Behind(p) {
 			return p.Since
 		}
 	}
+	if since, isInserted := c.insertedSince(t); isInserted {
+		return since
+	}
 	return c.Since(NameHash(t.Full("")), false)
+}
+
+// insertedSince reports whether a new repartition topic feeds only parts that the input has fed
+// directly so far. The topic then lacks no more records than they do.
+func (c *Committed) insertedSince(t *graph.Output) (since int64, isInserted bool) {
+	if len(t.Fills) == 0 || c.Meta.Part(NameHash(t.Full(""))) != nil {
+		return 0, false
+	}
+	since = -1
+	for _, name := range t.Fills {
+		p := c.Meta.Part(NameHash(name))
+		if p == nil || c.Behind(p) {
+			return 0, false
+		}
+		since = max(since, p.Since)
+	}
+	return since, true
 }

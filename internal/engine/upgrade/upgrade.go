@@ -134,6 +134,9 @@ func Compare(
 		if f.kind != isNew || f.time < 0 {
 			continue
 		}
+		if f.output != nil && !r.lacksRecords(f.output) {
+			continue
+		}
 		if err := r.renamed(f, lost); err != nil {
 			out.Faults = append(out.Faults, err)
 		}
@@ -154,6 +157,12 @@ func Compare(
 	}
 	out.Faults = Merge(out.Faults)
 	return out, nil
+}
+
+// lacksRecords is false for a new repartition topic that takes over from another path to its state.
+func (r *comparison) lacksRecords(o *graph.Output) bool {
+	_, lacks := r.added[o.Full(r.app)]
+	return lacks
 }
 
 func (r *comparison) removedNotice(name string, format uint64) notice.Notice {
@@ -290,7 +299,7 @@ func (r *comparison) sinceOf(s *graph.Sub, in *graph.Input, c meta.Committed, ou
 		if !o.Repartition || !c.Known || in.Outputs != nil && !slices.Contains(in.Outputs, i) {
 			continue
 		}
-		since := c.TopicSince(o.Topic)
+		since := c.TopicSince(o)
 		if at, ok := out[in.Full(r.app)]; ok {
 			since = max(since, at)
 		}

@@ -137,7 +137,7 @@ func (p *Plan) sinceOf(n *graph.Node, at recompute.Position) int64 {
 		}
 		for _, sink := range sinks {
 			if slices.Contains(sink.Upstream(), in.Node) {
-				since = max(since, c.TopicSince(s.Output[sink].Topic))
+				since = max(since, c.TopicSince(s.Output[sink]))
 			}
 		}
 	}
