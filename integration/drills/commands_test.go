@@ -96,7 +96,11 @@ func (d *drill) nextCase() { d.taken = 0 }
 // of an argument and its replacement.
 func (d *drill) take(line string, values ...string) string {
 	d.Helper()
-	if !slices.Contains(d.lines, "    "+line) && !slices.Contains(d.lines, "    $ "+line) {
+	shows := func(text string) bool {
+		command, _, _ := strings.Cut(text, " # ")
+		return strings.Trim(command, " $") == line
+	}
+	if !slices.ContainsFunc(d.lines, shows) {
 		d.Fatalf("%s lacks the command: %s", d.section, line)
 	}
 	if d.taken++; d.taken > d.commands {

@@ -8,31 +8,38 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // This batch says what the story's database must have. It uses no code of kolk or of the service.
 
 // storyTables are filled by sinks, from the topics of these names.
-var storyTables = []string{"accounts", "hourly", "invoices", "best"}
+var storyTables = []string{"accounts", "hourly", "invoices", "best", "totals"}
 
-// The trigger spoils an invoice that is sent twice, which an upsert would hide.
+// The trigger spoils an invoice that is sent twice with the same value, which an upsert would hide.
 const storySchema = `
 	CREATE TABLE accounts (customer TEXT PRIMARY KEY, readings INTEGER, cents INTEGER);
-	CREATE TABLE hourly (customer TEXT, window_start TEXT, value INTEGER, PRIMARY KEY (customer, window_start));
+	CREATE TABLE hourly (customer TEXT, window_start TEXT, window_end TEXT, value INTEGER,
+		PRIMARY KEY (customer, window_start, window_end));
 	CREATE TABLE invoices (customer TEXT, window_start TEXT, value INTEGER, PRIMARY KEY (customer, window_start));
 	CREATE TABLE best (board TEXT, window_start TEXT, slot INTEGER, customer TEXT, cents INTEGER,
 		PRIMARY KEY (board, window_start, slot));
-	CREATE TRIGGER twice AFTER UPDATE ON invoices BEGIN
+	CREATE TABLE totals (customer TEXT PRIMARY KEY, value INTEGER);
+	CREATE TRIGGER twice AFTER UPDATE ON invoices WHEN old.value = new.value BEGIN
 		UPDATE invoices SET value = 'sent twice' WHERE rowid = new.rowid;
 	END`
 
 // storyRows selects each row as a name and a value.
 const storyRows = `
 	SELECT 'account of ' || customer, readings || ' ' || cents FROM accounts UNION ALL
+	SELECT 'units of ' || customer, value FROM totals UNION ALL
 	SELECT 'hour of ' || customer || ' at ' || datetime(window_start), value FROM hourly UNION ALL
 	SELECT 'invoice of ' || customer || ' at ' || datetime(window_start), value FROM invoices UNION ALL
 	SELECT 'rank ' || slot || ' of ' || board || ' at ' || datetime(window_start), customer || ' ' || cents FROM best`
+
+// A reading of so many units should cost a hundredth of the price.
+const bulk = 1000
 
 type (
 	reading struct {
@@ -53,6 +60,9 @@ type (
 
 // books has the input without its duplicates, in the order of time.
 type books struct {
+	isRepaired atomic.Bool // bulk usage has got its discount
+	erased     string      // a customer; only the test's goroutine uses it
+
 	mu       sync.Mutex
 	readings []reading
 	prices   []price
@@ -78,22 +88,25 @@ func (b *books) addPrice(p price) {
 }
 
 // cost needs the lock.
-func (b *books) cost(r reading) (cents int64) {
+func (b *books) cost(r reading, hasDiscount bool) (cents int64) {
 	for _, p := range b.prices {
 		if p.customer == r.customer && !p.since.After(r.at) {
 			cents = r.units * p.cents
 		}
 	}
+	if hasDiscount && r.units >= bulk {
+		return cents / 100
+	}
 	return cents
 }
 
 // account sums the first n readings of a customer.
-func (b *books) account(customer string, n int) (a account) {
+func (b *books) account(customer string, n int, hasDiscount bool) (a account) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, r := range b.readings {
 		if r.customer == customer && a.Readings < n {
-			a = account{a.Readings + 1, a.Cents + b.cost(r)}
+			a = account{a.Readings + 1, a.Cents + b.cost(r, hasDiscount)}
 		}
 	}
 	return a
@@ -104,16 +117,28 @@ func (b *books) rows(flags []string) map[string]string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	rows, accounts, hourly := make(map[string]string), make(map[string]account), make(map[hour]int64)
+	invoices, units := make(map[hour]int64), make(map[string]int64)
 	now := b.readings[len(b.readings)-1].at
 	for _, r := range b.readings {
-		a, h := accounts[r.customer], hour{r.customer, r.at.Truncate(time.Hour)}
-		a = account{a.Readings + 1, a.Cents + b.cost(r)}
+		// An erased customer keeps only the invoices, as they were sent.
+		isErased := r.customer == b.erased
+		cents := b.cost(r, b.isRepaired.Load() && !isErased)
+		h := hour{r.customer, r.at.Truncate(time.Hour)}
+		if now.Sub(h.start) >= time.Hour+grace {
+			invoices[h] += cents
+			rows["invoice of "+h.String()] = fmt.Sprint(invoices[h])
+		}
+		if isErased {
+			continue
+		}
+		a := account{accounts[r.customer].Readings + 1, accounts[r.customer].Cents + cents}
 		accounts[r.customer] = a
-		hourly[h] += b.cost(r)
+		hourly[h] += cents
+		units[r.customer] += r.units
 		rows["account of "+r.customer] = fmt.Sprint(a.Readings, a.Cents)
 		rows["hour of "+h.String()] = fmt.Sprint(hourly[h])
-		if now.Sub(h.start) >= time.Hour+grace {
-			rows["invoice of "+h.String()] = fmt.Sprint(hourly[h])
+		if slices.Contains(flags, "--totals") {
+			rows["units of "+r.customer] = fmt.Sprint(units[r.customer])
 		}
 		if slices.Contains(flags, "--latest") {
 			rows["latest of "+r.customer] = r.id

@@ -89,6 +89,8 @@ type callers struct {
 	books    *books
 	balancer *balancer
 
+	isRepairing atomic.Bool // set when the backfill of the accounts begins
+
 	waiting, served, retries atomic.Int64
 	firstFailure, lastRetry  atomic.Pointer[error]
 }
@@ -118,6 +120,7 @@ func (c *callers) send(ctx context.Context, r reading, nth int) bool {
 // readBack wants an account that includes the nth reading, and is right for the readings it has.
 func (c *callers) readBack(ctx context.Context, customer, token string, nth int) error {
 	var got account
+	wasRepaired := c.books.isRepaired.Load()
 	path := "/accounts/" + customer + "?after=" + url.QueryEscape(token)
 	err := wait.For{What: path, Every: 500 * time.Millisecond}.Until(ctx, func() error {
 		err := c.balancer.route(ctx, http.MethodGet, path, nil, &got)
@@ -131,7 +134,10 @@ func (c *callers) readBack(ctx context.Context, customer, token string, nth int)
 	if err != nil {
 		return err
 	}
-	want := c.books.account(customer, max(nth, got.Readings))
+	want := c.books.account(customer, max(nth, got.Readings), wasRepaired)
+	if got != want && c.isRepairing.Load() { // the backfill may have committed before the read
+		want = c.books.account(customer, max(nth, got.Readings), true)
+	}
 	return unless(got == want, "after reading %d of %s, a caller got %+v, want %+v", nth, customer, got, want)
 }
 

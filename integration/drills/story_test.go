@@ -36,6 +36,9 @@ func longStory(d *drill) {
 		{"a rollback", s.rollBack},
 		{"forward again", s.rollForward},
 		{"from 4 to 6 partitions", s.growInput},
+		{"an erased customer", s.eraseCustomer},
+		{"a new aggregate with its history", s.addAggregate},
+		{"a disputed invoice, and the fix of its bug", s.fixBug},
 	} {
 		began := time.Now()
 		s.Log("chapter:", chapter.name)
@@ -117,16 +120,16 @@ func (s *story) growInput() {
 	s.signal(syscall.SIGCONT)
 	s.traffic.start(s.Context())
 
-	const advice = `grown from 4 to 6 partitions.*\s.*Repartition with topology.Partitions\(4\)`
+	const advice = `Repartition with topology.Partitions\(4\)`
 	for _, p := range s.instances {
-		s.exits(p, 1).says(advice)
+		s.exits(p, 1).says(`usage: it has grown`, "run `plan`")
 	}
 	s.instances = nil
 	s.exits(s.spawn(admin.Runs, "shop run"), 1).says(advice)
 	s.open("changing.md", "Before a deploy")
-	s.do(negative, "shop plan").says(advice)
+	s.do(negative, "shop plan").says(`grown from 4 to 6 partitions`, advice)
 
-	s.plan("--repartition").lists(`^(\S+) +(?:new|removed)`)
+	s.plan("--repartition").lists(`^(\S+) +(?:new|removed)`).lists(`^Notice: .*`)
 	s.addInstance("shop run")
 	s.addInstance("shop run")
 }

@@ -5,6 +5,7 @@ package drills
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,10 @@ import (
 
 // subscribers take turns, with one reading for each minute of event time.
 const subscribers = 19
+
+// bulkMinutes have the readings that the bug overcharges: two of c5, and one of c7. All are in the
+// history, because the batch could not tell which build has billed one during a deploy.
+var bulkMinutes = []int{5, 5 + 4*subscribers, 7 + 4*subscribers}
 
 func minute(n int) time.Time { return time.Date(2023, 11, 14, 0, n, 0, 0, time.UTC) }
 
@@ -26,9 +31,10 @@ type traffic struct {
 	producer *kgo.Client
 
 	hasPartner    atomic.Bool
-	next          int     // the minute of the next reading
-	repeated      reading // will be sent again
-	lastPartition int32   // the highest that the producer has written to
+	departed      string    // a customer who sends no more
+	next          int       // the minute of the next reading
+	sent          []reading // to the topic usage
+	lastPartition int32     // the highest that the producer has written to
 
 	running  sync.WaitGroup
 	stopping atomic.Bool
@@ -87,11 +93,21 @@ func (t *traffic) steps(ctx context.Context, n int) error {
 // step sends the next reading. Now and then a duplicate or a new price comes first.
 func (t *traffic) step(ctx context.Context) error {
 	n := t.next
-	r := reading{id: fmt.Sprint("r", n), customer: fmt.Sprint("c", n%subscribers), units: int64(1 + n*37%90), at: minute(n)}
+	r := reading{id: fmt.Sprint("r", n), customer: fmt.Sprint("c", n%subscribers),
+		units: int64(1 + n*37%90), at: minute(n)}
+	if r.customer == t.departed {
+		t.next++
+		return nil
+	}
+	if slices.Contains(bulkMinutes, n) {
+		r.units = 2 * bulk
+	}
 	var err error
 	switch n % 7 {
 	case 3:
-		err = t.produce(ctx, "usage", t.repeated.customer, t.repeated.encode())
+		retry := t.sent[max(0, len(t.sent)-40)] // so old that some span a deploy
+		retry.at = r.at.Add(-time.Second)
+		err = t.produce(ctx, "usage", retry.customer, retry.encode())
 	case 6:
 		err = t.setPrice(ctx, r.customer, int64(5+n%11))
 	}
@@ -103,7 +119,7 @@ func (t *traffic) step(ctx context.Context) error {
 	if t.hasPartner.Load() && n%5 == 0 {
 		return t.produce(ctx, "partner", r.customer, r.encode())
 	}
-	t.repeated = r
+	t.sent = append(t.sent, r)
 	if n%3 == 0 && t.callers.send(ctx, r, nth) {
 		return nil
 	}

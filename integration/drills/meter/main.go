@@ -33,6 +33,8 @@ var (
 	hasLatest      = flag.Bool("latest", false, "keep the id of the latest reading in each account")
 	hasPartner     = flag.Bool("partner", false, "also bill the usage that a partner reports")
 	hasRepartition = flag.Bool("repartition", false, "read the usage through a repartition topic")
+	hasTotals      = flag.Bool("totals", false, "sum the units of each customer")
+	hasDiscount    = flag.Bool("discount", false, "fix the bug that bulk usage pays the full price")
 )
 
 type (
@@ -98,6 +100,10 @@ func meter() (*topology.Topology, error) {
 		// Downstream of Deduplicate, which would hide it if a deploy read this topic twice.
 		usage = usage.Merge(b.Stream(readings("partner")))
 	}
+	if *hasTotals {
+		addUnits := func(_ string, r reading, units int64) int64 { return units + r.Units }
+		usage.GroupByKey().Aggregate("totals", serde.Int64(), customers, addUnits).To(topic[int64]("totals"))
+	}
 	prices := topic[price]("prices").TimedBy(func(_ string, p price) time.Time { return p.Since })
 	charges := usage.JoinTable(b.Table("prices", prices, customers), bill).GroupByKey()
 
@@ -124,6 +130,9 @@ func meter() (*topology.Topology, error) {
 }
 
 func bill(r reading, p price) charge {
+	if *hasDiscount && r.Units >= 1000 {
+		return charge{r.ID, r.Units * p.Cents / 100}
+	}
 	return charge{r.ID, r.Units * p.Cents}
 }
 
@@ -181,9 +190,12 @@ func setup(_ context.Context, app *kolk.App) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(
+	if *hasTotals {
+		err = copyTo(app, db, topic[int64]("totals"), "totals", "customer")
+	}
+	return errors.Join(err,
 		serveAccounts(app, db),
-		copyTo(app, db, byHour[string, int64]("hourly"), "hourly", "customer", "window_start"),
+		copyTo(app, db, byHour[string, int64]("hourly"), "hourly", "customer", "window_start", "window_end"),
 		copyTo(app, db, byHour[string, int64]("invoices"), "invoices", "customer", "window_start"),
 		copyTo(app, db, byHour[topology.Slot[string], spender]("best"), "best", "board", "window_start", "slot"))
 }
