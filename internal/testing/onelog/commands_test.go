@@ -378,3 +378,37 @@ func TestStateMovesToMorePartitionsAfterAStopInABacklog(t *testing.T) {
 		w.expect(want...)
 	})
 }
+
+func TestUnreadRecordsOfARemovedBranchBlockNoRestore(t *testing.T) {
+	plain := func(b *topology.Builder) { kinds(b.Stream(in)) }
+	counted := func(topic string) job {
+		return func(b *topology.Builder) { b.Stream(in).Repartition(topic).GroupByKey().Count("n", few) }
+	}
+	const restore = "savepoint restore --application copy"
+	for name, c := range map[string]struct {
+		before, after job
+		code          int // until the new build has processed a record
+	}{
+		"stateless":     {passedOrders, plain, verbs.Negative},
+		"removed store": {counted("by-ref"), plain, 0},
+		"kept store":    {counted("by-ref"), counted("another"), verbs.Negative},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				process := func(declare job) {
+					w.send(in, event{ID: "o", Ref: "tea"})
+					w.start(kolk.Config{}, declare)
+					w.Wait(second)
+					w.OK(w.last.Stop())
+				}
+				process(c.before)
+				w.produce(record(timed("app-by-ref-repartition"), event{ID: "unread"}))
+				w.verb(c.code, c.after, restore, w.saveTo(c.before))
+				process(plain)
+				if got := w.verb(0, plain, restore, w.saveTo(plain)); !strings.Contains(got, "branch was removed") {
+					w.T.Errorf("got %s", got)
+				}
+			})
+		})
+	}
+}

@@ -32,6 +32,8 @@ func (p *Plan) compare(context.Context) error {
 	for _, t := range p.Savepoint.Topics {
 		switch {
 		case used[t] || t.Records() == 0:
+		case t.Role == Internal && p.Savepoint.isOfRemovedBranch(t, used):
+			p.Note("The %d unread records of %s are left out, since its branch was removed.", t.Records(), t.Name)
 		case t.Role == Internal:
 			faults = append(faults, Refuse("%s has %d unread records, and the topology does not read it; %s", t.Name,
 				t.Records(), sameBuild))
