@@ -166,7 +166,20 @@ func (x *copier) cut(ctx context.Context) (err error) {
 	if !maps.Equal(namesIn(seen[1]), x.names) {
 		return changed("the set of inputs and stores")
 	}
-	return nil
+	return x.checkStillStopped(ctx)
+}
+
+// checkStillStopped finds an instance that has started during the copy. Its open transaction shows
+// in no offset, but the saved ends of the outputs would include its results.
+func (x *copier) checkStillStopped(ctx context.Context) error {
+	if x.WasRunning {
+		return nil
+	}
+	group, err := x.c.Group(ctx)
+	if err == nil && len(group.Members) > 0 {
+		return changed("the set of instances")
+	}
+	return err
 }
 
 // namesIn returns the topics that have offsets, and the stores that these list.
