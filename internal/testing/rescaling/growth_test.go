@@ -31,7 +31,7 @@ func TestStreamResumesThroughARepartitionTopic(t *testing.T) {
 		w.rounds(1)
 		w.ends(r, says...)
 		w.ends(w.start("app", onInput), says...)
-		w.saysOnce(w.command(verbs.Negative, onInput, "plan"), says...)
+		w.saysOnce(w.command(verbs.Negative, onInput, "plan"), append(says, "topic in:")...)
 		w.start("app", func(b *topology.Builder) { count(b.Stream(in).Repartition("keys", four)) }).Ready()
 		w.rounds(1)
 		w.expect(1, 2, 3, 4, 5)

@@ -177,7 +177,8 @@ func (p *Plan) position(ctx context.Context) (recompute.Position, recompute.Span
 }
 
 func notDeployed(store string) error {
-	return savepoint.Refuse("the application and this build differ in store %q; deploy this build first", store)
+	return savepoint.Refuse("the application and this build differ in store %q; "+
+		"deploy this build first, and wait until all its tasks have committed", store)
 }
 
 // checkDeployed refuses offsets that were not committed with the stores of this build.

@@ -126,8 +126,17 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	found, _, lookErr := writers.Find(ctx, p.c.Cluster, shared)
 	p.warn("other writers of the outputs", found, lookErr)
 	found, _, lookErr = keysample.Notices(ctx, p.c.Cluster)
-	p.warn("partitions of keys", found, lookErr)
+	p.warn("partitions of keys", slices.DeleteFunc(found, p.isRefusedTopic), lookErr)
 	return &p.Plan, cmp.Or(err, context.Cause(ctx))
+}
+
+// isRefusedTopic reports whether a notice is about a topic that has a refusal. After a growth, its
+// misplaced keys would state the cause again, with another remedy.
+func (p *planner) isRefusedTopic(n notice.Notice) bool {
+	return slices.ContainsFunc(p.faults, func(err error) bool {
+		e, ok := errors.AsType[*changelog.TopicError](err)
+		return ok && n.Subject == "topic "+e.Topic
+	})
 }
 
 // checkRole finds a retirement. No start depends on it, so a role that cannot be read is no error.

@@ -153,8 +153,12 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 		for _, store := range slices.Sorted(maps.Keys(c.Outcomes)) {
 			outcomes = append(outcomes, c.Outcomes[store]+" in "+store)
 		}
+		notFound := "was not found; that store stays as it is"
+		if slices.ContainsFunc(p.Stores, func(s *backfill.StoreReport) bool { return s.Name == c.Store }) {
+			notFound = "was not found, so the correction was not repeated"
+		}
 		v.Out.Say("The key of `state %s %s` at %s, reason %q, %s.", c.Op, c.Store, c.Time.UTC().Format(time.RFC3339),
-			c.Reason, cmp.Or(strings.Join(outcomes, ", and "), "was not found, so the correction was not repeated"))
+			c.Reason, cmp.Or(strings.Join(outcomes, ", and "), notFound))
 	}
 	if len(p.Corrections) > 0 {
 		v.Out.Say("Results under other keys may include records of erased keys (docs/backfill.md#erased-keys).")
