@@ -49,7 +49,7 @@ func (a *App) pause(ctx context.Context, r pause.Request) error {
 		if err != nil {
 			return err
 		}
-		p, err := c.Store(ctx, r)
+		p, err := c.StoreInOrder(ctx, a.graph, r)
 		if err == nil {
 			_, err = c.Confirm(ctx, p)
 		}

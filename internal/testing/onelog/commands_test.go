@@ -7,15 +7,18 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
@@ -23,13 +26,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+func (w *world) env(declare job) *verbs.Env {
+	config := w.Config("app")
+	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+	return &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
+		Topology: func(*registry.Registry) (*topology.Topology, error) { return builder(declare).Build() }}}
+}
+
 // verb runs a command of the application "app", checks its exit code, and returns its output.
 func (w *world) verb(code int, declare job, line string, args ...string) string {
 	w.T.Helper()
-	config := w.Config("app")
-	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
-	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
-		Topology: func(*registry.Registry) (*topology.Topology, error) { return builder(declare).Build() }}}
+	e := w.env(declare)
 	var printed bytes.Buffer
 	from, to := io.Pipe() // several goroutines print
 	root, exited := e.Root("app"), make(chan int, 1)
@@ -411,4 +418,50 @@ func TestUnreadRecordsOfARemovedBranchBlockNoRestore(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The command takes some seconds to create the control topic. One task passes the ends meanwhile.
+func TestPauseAtTheEndKeepsTheOrderUnderTraffic(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		declare := ordered(func(b *topology.Builder) {
+			slowly := b.Stream(in).Peek(func(_ string, e event) { <-time.After(time.Duration(e.N) * ms) })
+			repartitionedByRef(slowly).MapValues(func(e event) string { return e.Kind }).To(out)
+		})
+		w.start(kolk.Config{Workers: 4}, declare)
+		var want []string
+		var records []*kgo.Record
+		for i := range 60 {
+			e := event{ID: keyIn("k", i%2, 2), Ref: "all", Kind: fmt.Sprint(i), N: int64(i % 2 * 150),
+				At: w.at(time.Duration(i)*ms - hour)}
+			want, records = append(want, "all="+e.Kind), append(records, record(in, e))
+		}
+		time.AfterFunc(second, func() { w.SendAtOnce(records...) })
+		w.verb(0, declare, "pause --at end --execute")
+		w.verb(0, declare, "resume --execute")
+		w.Wait(10 * second)
+		if got := w.lines(); !slices.Equal(got, want) {
+			w.T.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestSavepointNoticesAnInstanceThatStartsDuringTheCopy(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		declare := func(b *topology.Builder) { b.Stream(rows).GroupByKey().Count("n", few) }
+		w.send(rows, event{ID: "tea"})
+		w.start(kolk.Config{}, declare)
+		w.Wait(second)
+		w.OK(w.last.Stop())
+		target, err := w.env(declare).Target()
+		w.OK(err)
+		c, err := admin.Open(w.T.Context(), target.Admin())
+		w.OK(err)
+		defer c.Close()
+		start := sync.OnceFunc(func() { w.start(kolk.Config{}, declare) })
+		o := savepoint.CreateOptions{Progress: func(_, _ int64) { start() }}
+		_, err = savepoint.Create(w.T.Context(), c, w.T.TempDir(), o)
+		if err == nil || !strings.Contains(err.Error(), "instances has changed") {
+			w.T.Errorf("got %v", err)
+		}
+	})
 }

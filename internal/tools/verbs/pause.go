@@ -106,7 +106,7 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		e.Out.Say("Pause all instances of %s before these offsets:", t.Application)
 		e.printOffsets(r.At, r.Others)
 	}, func() error {
-		p, err := c.Store(ctx, r)
+		p, err := c.StoreInOrder(ctx, t.Graph, r)
 		if err != nil {
 			return err
 		}
