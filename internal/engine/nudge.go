@@ -97,6 +97,9 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			if limit != Never {
 				limit = min(limit, g.ceiling)
 			}
+			if due > limit && t.holdsBehindLog(x, limit) {
+				due = limit
+			}
 			if due > limit || due >= at || limit == Never || !t.mayNudge(x, limit) {
 				continue
 			}

@@ -156,6 +156,16 @@ func (t *Task) leadAfterNudges() {
 	}
 }
 
+// holdsBehindLog reports whether an operator keeps clocks downstream back only because its own clock
+// is behind a watermark. The hold of sessions moves with their clock, even if none is due.
+func (t *Task) holdsBehindLog(x *Item, watermark int64) bool {
+	// CloseIdle reaches the next due time anyway, and its watermark is ahead of the log.
+	if t.order == nil || t.env.CloseIdle > 0 || !x.hasClockBehind || x.holder.Earliest == nil {
+		return false
+	}
+	return watermark > x.Time.Now() && x.Hold() < x.holder.Earliest(watermark)
+}
+
 // keepsOwnTime reports whether a clock goes only by its own records, since user code may give them
 // earlier times than their places. In the same task, the first record must show whether it does.
 func (t *Task) keepsOwnTime(c ledClock) bool {

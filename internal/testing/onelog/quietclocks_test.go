@@ -80,3 +80,20 @@ func TestLateRecordFindsNoPartnerThatTheLogHasExpired(t *testing.T) {
 		}
 	}
 }
+
+// Only the record of the other task closes the window, and it makes no session due.
+func TestOpenSessionDelaysNoWindowThatTheLogHasClosed(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		quiet, busy := keyIn("quiet", 0, 2), keyIn("busy", 1, 2)
+		first := event{ID: "a", Ref: quiet, At: w.at(-hour)}
+		w.send(in, first, event{ID: "a", Ref: quiet, At: w.at(15*second - hour)},
+			event{ID: "a", Ref: busy, At: w.at(20*second - hour)})
+		w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
+			visits := b.Stream(in).GroupBy(byRef).Sessions(window.Sessions(4 * second).Grace(4 * second)).Count("visits")
+			lengths := visits.Final().ByKey(func(_ window.Key[string], n int64) int64 { return n })
+			finals(lengths.GroupByKey().Windowed(window.Tumbling(10 * second)).Count("n"))
+		}))
+		w.Wait(30 * second)
+		w.expect(batchFinals([]event{first}, 10*second)...)
+	})
+}
