@@ -50,6 +50,17 @@ func TestErasedKeyWithNewerRecords(t *testing.T) {
 		w.exits(0, execute+"s")
 		w.equalsTwin(".table")
 	})
+	inWorld(t, "a session that continues", func(b build) {
+		b.priced().GroupByKey().Sessions(window.Sessions(time.Hour)).Count("s")
+	}, func(w *world) {
+		w.begin(false)
+		w.use("ann", 1000)
+		w.exits(0, eraseAnn)
+		w.now = w.now.Add(time.Minute)
+		w.use("ann", 7)
+		defer w.keeps("app-s-changelog")()
+		w.exits(verbs.Negative, execute+"s", `key "ann"`, "--allow-erased-history")
+	})
 	inWorld(t, "rows that cannot be kept", added(operators["ranking"]), func(w *world) {
 		w.history()
 		w.use("ann", 1000)

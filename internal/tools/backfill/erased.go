@@ -171,7 +171,8 @@ func (x *execution) repeat(c *Correction, o owner, present map[string][]byte, at
 	}
 	valueOf := func(f state.Found) []byte { return present[string(o.Join(f.Key, f.Lo, f.Hi))] }
 	together := filter(o.sub.Stores, func(d *state.Decl) bool { return slices.Contains(o.nodes[0].Together, d.Name) })
-	if !slices.ContainsFunc(rows, func(f state.Found) bool { return valueOf(f) != nil }) {
+	isPresent := func(f state.Found) bool { return valueOf(f) != nil || o.hasPartOfSession(f, present) }
+	if !slices.ContainsFunc(rows, isPresent) {
 		return staysErased, cmp.Or(x.erase(c, task, together), x.eraseMember(c, o.store))
 	}
 	hasOnlyLastRecord := o.isReplaced && !slices.ContainsFunc(o.nodes, takesEvents)
@@ -198,6 +199,21 @@ func (x *execution) repeat(c *Correction, o owner, present map[string][]byte, at
 		err = x.eraseMember(c, o.store)
 	}
 	return keepsRows, err
+}
+
+// hasPartOfSession reports whether some rows have a session within a recomputed one. That begins
+// earlier if it has erased records, and erasing it again would delete the newer ones too.
+func (s *store) hasPartOfSession(f state.Found, rows map[string][]byte) bool {
+	if s.Layout.Form != state.BySession {
+		return false
+	}
+	for name := range rows {
+		_, start, end, err := s.Split([]byte(name))
+		if err == nil && start <= f.Hi && end >= f.Lo {
+			return true
+		}
+	}
+	return false
 }
 
 // hasKeptHistory reports whether a store has all records of a key that was erased elsewhere: it was

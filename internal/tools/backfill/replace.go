@@ -84,6 +84,7 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 			// Readers of the changelog, such as reconcile, would still find the wrong row. The right
 			// one could have records of an erased key.
 			want.Value = nil
+			report.Deleted++
 		case want.Value == nil:
 			report.Deleted++
 		case got.Value == nil:
