@@ -49,7 +49,7 @@ func (a *App) pause(ctx context.Context, r pause.Request) error {
 		if err != nil {
 			return err
 		}
-		p, err := c.StoreInOrder(ctx, a.graph, r)
+		p, err := c.StoreInOrder(ctx, a.graph, r, 0)
 		if err == nil {
 			_, err = c.Confirm(ctx, p)
 		}

@@ -269,7 +269,8 @@ func (t *Task) decodeHead(input int) {
 		t.rec = t.record(input, r)
 		t.doing.set(&t.rec)
 		t.context().SetNode(t.Sub.Inputs[input].Node)
-		if q.guard.Trips(r.Key) {
+		isMisplaced := q.guard.Trips(r.Key)
+		if isMisplaced {
 			t.stopIfGrown(input)
 		}
 		t.isDecoding, q.hasOtherClock = true, false

@@ -119,7 +119,8 @@ func (w *Worker) handleAborted(out exactlyonce.Outcome, isCommit bool) bool {
 		return false
 	}
 	cannotEncode := errors.Is(out.Err, exactlyonce.ErrStage) && !errors.Is(out.Err, cluster.ErrUnconfirmed)
-	if cannotEncode && w.countEncodeFailure() {
+	mustGiveUp := cannotEncode && w.countEncodeFailure()
+	if mustGiveUp {
 		w.fail(out.Err)
 		return false
 	}

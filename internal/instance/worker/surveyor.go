@@ -83,9 +83,10 @@ func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
 	ends, err := m.c.Ends(ctx, inputs)
 	// Watermarks would pass the records in the new partitions. WatchTopics ends the instance, or the
 	// pattern adds them.
-	if err := <-growth; err != nil {
+	grown := <-growth
+	if grown != nil {
 		m.order = nil
-		return nil, err
+		return nil, grown
 	}
 	if errors.Is(err, context.Canceled) {
 		return nil, err

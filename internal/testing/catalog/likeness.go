@@ -29,7 +29,7 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 	case n.follows((*node).sendsAtCommits):
 		return unlike
 	// If keys have changed, several tasks write each, so their topic has no order.
-	case n.isRekeyed, n.uses("wall timers"), n.follows((*node).mixesDelays):
+	case n.isRekeyed, n.uses("wall timers"), n.follows((*node).mixesDelays), n.follows((*node).mergesGrown):
 		return sameResults
 	// A key that a growth has moved has two writers, until a repartition topic sorts its records.
 	case n.mayBeReordered() && !n.out.isTable() && !n.isRemote:
@@ -62,6 +62,10 @@ func (n *node) mixesDelays() bool {
 	meets := len(n.leaders()) > 1 || len(n.parents) > 0 && n.crosses(0)
 	return n.has(rereads) || meets && !n.out.isTable() && n.isDelayed()
 }
+
+// mergesGrown reports whether a merge has a grown input. Unless state needs equal counts, a key is
+// then in several tasks.
+func (n *node) mergesGrown() bool { return n.name == "Stream.Merge" && n.follows((*node).grows) }
 
 // ignoresOrder reports whether a node gets the records of the reference, and has the same events or
 // final results in whatever order they come. So windows downstream of held results are compared.

@@ -388,8 +388,10 @@ func TestStateMovesToMorePartitionsAfterAStopInABacklog(t *testing.T) {
 
 func TestUnreadRecordsOfARemovedBranchBlockNoRestore(t *testing.T) {
 	plain := func(b *topology.Builder) { kinds(b.Stream(in)) }
-	counted := func(topic string) job {
-		return func(b *topology.Builder) { b.Stream(in).Repartition(topic).GroupByKey().Count("n", few) }
+	counted := func(topic, output string) job {
+		return func(b *topology.Builder) {
+			b.Stream(in).Repartition(topic).GroupByKey().Count("n", few).To(topology.JSONTopic[int64](output))
+		}
 	}
 	const restore = "savepoint restore --application copy"
 	for name, c := range map[string]struct {
@@ -397,8 +399,9 @@ func TestUnreadRecordsOfARemovedBranchBlockNoRestore(t *testing.T) {
 		code          int // until the new build has processed a record
 	}{
 		"stateless":     {passedOrders, plain, verbs.Negative},
-		"removed store": {counted("by-ref"), plain, 0},
-		"kept store":    {counted("by-ref"), counted("another"), verbs.Negative},
+		"removed store": {counted("by-ref", "other"), plain, 0},
+		"kept output":   {counted("by-ref", "out"), plain, verbs.Negative},
+		"kept store":    {counted("by-ref", "other"), counted("another", "out"), verbs.Negative},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {

@@ -39,7 +39,8 @@ func (s *run) correct(r *rand.Rand) {
 		s.check(s.eraseEverywhere(r, app, graph.GraphOf(top)))
 		s.moving.Wait()
 		// The key returns, for the commands that name a store.
-		if !s.check(s.produce(s.secrets(r))) || !s.sleep(staysRight) || !s.check(s.awaitInput()) {
+		isBack := s.check(s.produce(s.secrets(r))) && s.sleep(staysRight) && s.check(s.awaitInput())
+		if !isBack {
 			return
 		}
 	}

@@ -125,7 +125,8 @@ func (s *run) addPartitions() error {
 	defer func() { <-s.starting }()
 	defer close(g.isDone)
 	grown, err := s.admin.UpdatePartitions(s.ctx, g.To, g.Topics...)
-	if err = errors.Join(err, grown.Error()); err != nil {
+	err = errors.Join(err, grown.Error())
+	if err != nil {
 		return fmt.Errorf("add partitions: %w", err)
 	}
 	s.producer.ForceMetadataRefresh()

@@ -124,7 +124,8 @@ func skipsOf(c *admin.Client, names []string) (valid []string) {
 	for _, name := range names {
 		var e engine.RecordError
 		e.Topic, e.Partition, e.Offset, _ = engine.ParseRecordName(name)
-		if e.TopicID = c.Topics.ID(e.Topic); !strings.Contains(name, ":") || name == e.SkipName() {
+		e.TopicID = c.Topics.ID(e.Topic)
+		if !strings.Contains(name, ":") || name == e.SkipName() {
 			valid = append(valid, engine.RecordName(e.Topic, e.Partition, e.Offset))
 		}
 	}

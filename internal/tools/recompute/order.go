@@ -39,7 +39,8 @@ func IsRacy(f *graph.Flow, upstream iter.Seq[*graph.Node]) bool {
 	sources := 0
 	for n := range upstream {
 		if in := f.Input[n]; in != nil {
-			if sources++; in.IsMatch() {
+			sources++
+			if in.IsMatch() {
 				return true
 			}
 		}

@@ -20,7 +20,8 @@ func (f *fileJob) judge(v *view, t *tally, isBehind bool) func(*group) error {
 	isClosed, hasFinals := f.closed(v), f.t.upstream.has(isFinal)
 	return func(g *group) error {
 		equal, rest := g.match(false, f.same)
-		if t.Equal += equal; f.t.HasEvents {
+		t.Equal += equal
+		if f.t.HasEvents {
 			var found int64
 			found, rest = g.standIn(rest, f.same)
 			t.Equal += found

@@ -123,7 +123,7 @@ var (
 		help: useOrdered})
 	timerRace = define(kind{name: "timer_race", in: allKeys | withVersion,
 		text:   "records of some keys came after the time of a timer, and the log does not say whether that had fired",
-		remedy: "InOrder before the processor decides it",
+		remedy: "put InOrder before the processor",
 		help:   "so does `b.Ordered()`"})
 	tooManyKeys = define(kind{name: "too_many_keys", in: allKeys | withVersion,
 		text:   "too many keys depend on the order in which partitions are read to keep them apart",

@@ -77,7 +77,8 @@ func (v *view) judge(t *tally, g *group) {
 		case t.store != nil && (len(rest) > 1 || equal > 0):
 			row.Note = "the key is in another partition too, or instead"
 		case equal > 0 && row.Want == nil:
-			if row.Note = "another record has the same key and time"; v.Env.KeepsAborted {
+			row.Note = "another record has the same key and time"
+			if v.Env.KeepsAborted {
 				excuse = cmp.Or(excuse, repeated.say())
 			} else if v.wasResent {
 				excuse = cmp.Or(excuse, resent.say())

@@ -29,10 +29,11 @@ func (p *Plan) compare(context.Context) error {
 			p.Note("Store %s is not in the savepoint, and starts empty.", f.Decl.Name)
 		}
 	}
+	_, outputs := p.Client.Graph.UserTopics()
 	for _, t := range p.Savepoint.Topics {
 		switch {
 		case used[t] || t.Records() == 0:
-		case t.Role == Internal && p.Savepoint.isOfRemovedBranch(t, used):
+		case t.Role == Internal && p.Savepoint.isOfRemovedBranch(t, used, outputs):
 			p.Note("The %d unread records of %s are left out, since its branch was removed.", t.Records(), t.Name)
 		case t.Role == Internal:
 			faults = append(faults, Refuse("%s has %d unread records, and the topology does not read it; %s", t.Name,

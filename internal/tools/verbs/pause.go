@@ -106,10 +106,11 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		e.Out.Say("Pause all instances of %s before these offsets:", t.Application)
 		e.printOffsets(r.At, r.Others)
 	}, func() error {
-		p, err := c.StoreInOrder(ctx, t.Graph, r)
+		p, err := c.StoreInOrder(ctx, t.Graph, r, wait)
 		if err != nil {
 			return err
 		}
+		plan.Others = p.Others
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		h, err := c.Confirm(ctx, p)
