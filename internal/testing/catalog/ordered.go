@@ -164,8 +164,9 @@ func (j *judge) orderedClock(n *node) int64 {
 			newest = max(newest, r.Time)
 		}
 	})
-	if n.waitsForReader { // rows stay for a held record until its own input makes it due
-		newest = min(newest, j.end)
+	// Rows stay for a held record until its own input makes it due.
+	if n.waitsForReader && slices.Contains(n.isFree[:j.partitions], false) {
+		return always
 	}
 	if n.isBehind || n.waitsForReader || n.isJoined {
 		return newest - j.slack
