@@ -23,7 +23,12 @@ func (c *Cluster) partitionCounts(ctx context.Context, users map[string]int32) (
 	}
 	counts = fresh
 	if past != nil && c.Kept == nil {
-		counts, misfits = graph.KeptPartitionCounts(c.Graph, c.Application, users, past.kept(fresh))
+		kept, err := past.keptUnopened(ctx, fresh)
+		if err != nil {
+			return fresh, nil, err
+		}
+		maps.Copy(kept, past.kept(fresh))
+		counts, misfits = graph.KeptPartitionCounts(c.Graph, c.Application, users, kept)
 		if refusal := past.check(ctx, counts, !maps.Equal(counts, fresh)); refusal != nil {
 			return counts, refusal, nil
 		}

@@ -127,6 +127,13 @@ func (o *Offsets) moved(ctx context.Context) (out []suspect, err error) {
 			if isInserted {
 				continue
 			}
+			s.partitions, err = o.withoutUnopened(ctx, s)
+			if err != nil {
+				return nil, err
+			}
+			if len(s.partitions) == 0 {
+				continue
+			}
 		}
 		if s.isAbsent && !s.isInternal {
 			s, err = o.withoutNewPartitions(ctx, s)

@@ -25,7 +25,7 @@ func (l *partitionCounter) keep(internal []*Input, kept map[string]int32) {
 			l.n[name] = kept[name]
 		}
 	}
-	if len(kept) > 0 { // a new topic may be co-partitioned with a kept one only through a third
+	if kept != nil { // a topic may be co-partitioned with one that has a count only through a third
 		l.spread()
 	}
 }

@@ -29,9 +29,21 @@ type PartitionFault struct{ Topic, Problem, Remedy string }
 // A topic that is missing in count is a PartitionFault only if the count of a repartition topic
 // depends on it. The caller must check for all others.
 func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]int32, []PartitionFault) {
-	return partitionCounts(g, app, count, nil)
+	counts, faults := partitionCounts(g, app, count, nil)
+	if len(faults) == 0 {
+		return counts, nil
+	}
+	// A topic may have followed its writer although a later join demands another count. Demands come
+	// first only in this second attempt, so that the counts of existing applications stay.
+	demanded, left := partitionCounts(g, app, count, map[string]int32{})
+	if len(left) == 0 {
+		return demanded, nil
+	}
+	return counts, faults
 }
 
+// partitionCounts makes one attempt. Unless kept is nil, co-partitioning decides before any topic
+// follows its writer.
 func partitionCounts(g *Graph, app string, count, kept map[string]int32) (map[string]int32, []PartitionFault) {
 	l := partitionCounter{app: app, g: g, n: make(map[string]int32), explicit: make(map[string]bool),
 		user: make(map[string]bool)}
