@@ -156,8 +156,8 @@ func (t *Task) leadAfterNudges() {
 	}
 }
 
-// holdsBehindLog reports whether an operator keeps clocks downstream back only because its own clock
-// is behind a watermark. The hold of sessions moves with their clock, even if none is due.
+// holdsBehindLog reports whether an operator keeps clocks downstream back only because its own
+// clock is behind a watermark. The hold of sessions moves with their clock, even if none is due.
 func (t *Task) holdsBehindLog(x *Item, watermark int64) bool {
 	// CloseIdle reaches the next due time anyway, and its watermark is ahead of the log.
 	if t.order == nil || t.env.CloseIdle > 0 || !x.hasClockBehind || x.holder.Earliest == nil {
