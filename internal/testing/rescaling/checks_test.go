@@ -113,6 +113,7 @@ func TestAtLeastOnceKeepsMisplacedKeysOutOfTheState(t *testing.T) {
 	}
 }
 
+// The stop commits nothing, so the records since the last commit may count twice.
 func TestAtLeastOnceWindowsWaitForNewPartitions(t *testing.T) {
 	inBothModes(t, "windows", 4, func(w *world) {
 		w.guarantee = kolk.AtLeastOnce
@@ -122,7 +123,7 @@ func TestAtLeastOnceWindowsWaitForNewPartitions(t *testing.T) {
 		w.rounds(4)
 		w.ends(r, "restart")
 		w.start("app", windowsOfFour).Ready()
-		w.expect(2, 2, 2)
+		w.expectBy(func(got, want int64) bool { return got >= want && got <= 2*want }, 2, 2, 2)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -136,6 +137,11 @@ func (w *world) rounds(n int) {
 // expect checks all results of each key, in their order.
 func (w *world) expect(want ...int64) {
 	w.T.Helper()
+	w.expectBy(func(got, want int64) bool { return got == want }, want...)
+}
+
+func (w *world) expectBy(fits func(got, want int64) bool, want ...int64) {
+	w.T.Helper()
 	w.Wait(15 * time.Second)
 	got := make(map[string][]int64)
 	for _, r := range w.Read("out") {
@@ -144,7 +150,7 @@ func (w *world) expect(want ...int64) {
 		got[string(r.Key)] = append(got[string(r.Key)], n)
 	}
 	for i := range keys {
-		if key := fmt.Sprint("k", i); fmt.Sprint(got[key]) != fmt.Sprint(want) {
+		if key := fmt.Sprint("k", i); !slices.EqualFunc(got[key], want, fits) {
 			w.T.Fatalf("%s has the results %v, want %v", key, got[key], want)
 		}
 	}
