@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
+	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
 
@@ -101,7 +103,8 @@ func (s *run) judgeAtRest() {
 		s.check(fmt.Errorf("reconcile exits with %d:\n%s", code, text))
 	}
 	if isCertain && !s.lacksCopiedPast(right) {
-		if s.note(reconciled); code == 0 {
+		s.note(reconciled)
+		if code == 0 || s.doubtsOnlyEmptyTopics(right) {
 			s.note(decided)
 		} else {
 			s.tell("  no result depends on order, but:\n%s", text)
@@ -130,6 +133,13 @@ func (s *run) judgeAtRest() {
 			s.judgeWith(s.flaw, app, "dualrun compare", flawedLabel)
 		}
 	}
+}
+
+// doubtsOnlyEmptyTopics reports whether reconcile would have said "equal" without onlyOfCase. It
+// leaves out a topic that is empty on both sides, unless --topic names it.
+func (s *run) doubtsOnlyEmptyTopics(c *call) bool {
+	kinds := slices.Compact(reconcile.KindsIn(c.text))
+	return s.onlyOfCase() != "" && slices.Equal(kinds, []string{"no_rows"})
 }
 
 // Undecided returns an error if reconcile has said "equal" too rarely, or a verb has found no
