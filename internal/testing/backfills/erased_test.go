@@ -139,6 +139,23 @@ func TestErasedKeyStaysOutOfRankings(t *testing.T) {
 		w.exits(0, execute+"hours")
 		w.lacks("ann", "app-top-changelog", "app-top-index-changelog", "app.table")
 	})
+	inWorld(t, "a newer record has expired only upstream", ranked, func(w *world) {
+		w.begin(false)
+		w.use("ann", 1000)
+		w.exits(0, eraseAnn)
+		w.use("ann", 700)
+		w.traffic(40)
+		w.now = w.now.Add(30 * time.Hour)
+		w.use("ann", 0)
+		untouched := w.keeps("app-top-changelog", "app.table")
+		w.exits(verbs.Negative, execute+"hours", `key "ann"`, `store "top"`, "--allow-erased-history")
+		untouched()
+		w.exits(0, execute+"hours --allow-erased-history", "is recomputed from all its records in top")
+		w.equalsTwin(".table")
+		w.exits(0, eraseAnn)
+		w.exits(0, execute+"hours")
+		w.lacks("ann", "app-top-changelog", "app-top-index-changelog", "app.table")
+	})
 	inWorld(t, "past results under other keys", func(b build) {
 		if b.isOld {
 			b.priced().GroupByKey().Windowed(hourly.Retain(10*time.Hour)).Reduce("hours", sum)

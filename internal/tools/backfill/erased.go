@@ -36,6 +36,9 @@ type Correction struct {
 	keyJSON    string
 	// keptWindows has the starts of the windows in which the key has got records since.
 	keptWindows map[*store][]int64
+	// memberOf has the starts of the windows in which the application's rankings and distinct
+	// counts have the key.
+	memberOf map[*store][]int64
 }
 
 // The outcomes.
@@ -127,10 +130,12 @@ func (x *execution) repeatCorrections(ctx context.Context, at recompute.Position
 	keys := make(map[string]bool)
 	for _, c := range found {
 		keys[string(c.key)] = true
+		c.memberOf = make(map[*store][]int64)
 	}
 	present := make(map[owner]map[string][]byte) // the application's rows, by name
 	var owners []owner                           // upstream first
 	err = x.ledger.walkStores(func(s *store, _, got row) error {
+		noteMember(found, s, got)
 		key, err := s.Owner(got.Key)
 		if err != nil || !keys[string(key)] {
 			return nil
@@ -152,6 +157,24 @@ func (x *execution) repeatCorrections(ctx context.Context, at recompute.Position
 		}
 	}
 	return err
+}
+
+// noteMember adds a row of the application to memberOf, for the corrections of its key.
+func noteMember(corrections []*Correction, s *store, r row) {
+	isMember := s.Layout.Erasure.IsMember
+	if isMember == nil || r.Value == nil {
+		return
+	}
+	_, start, _, err := s.Split(r.Key) // its key is only the group
+	if err != nil {
+		return
+	}
+	name := r.Key[:len(r.Key)-s.Layout.Form.Tail()]
+	for _, c := range corrections {
+		if isMember(name, c.key) {
+			c.memberOf[s] = append(c.memberOf[s], start)
+		}
+	}
 }
 
 // repeat applies a correction to one store of a task, and returns the outcome.
@@ -274,8 +297,14 @@ func (x *execution) eraseMember(c *Correction, table *store) error {
 				continue
 			}
 			rows, err := c.rowsIn(t, s.Decl, true)
-			rows = filter(rows, func(f state.Found) bool { return erasure{c, table}.covers(f.At, time.UnixMilli(f.Lo)) })
-			if err == nil && len(rows) > 0 {
+			if err != nil {
+				return fmt.Errorf("find an erased key in store %q: %w", s.Name, err)
+			}
+			rows, err = x.erasedMembers(erasure{c, table}, s, rows)
+			if err != nil {
+				return err
+			}
+			if len(rows) > 0 {
 				err = x.run.EraseMember(t, s.slot(), rows, c.key)
 			}
 			if err != nil {
@@ -284,6 +313,28 @@ func (x *execution) eraseMember(c *Correction, table *store) error {
 		}
 	}
 	return nil
+}
+
+// erasedMembers selects the recomputed rows of a ranking or distinct count that must be erased. If
+// the application has the key in such a window, it may have got records since. The table no longer
+// has their value, so the row can be neither erased nor corrected.
+func (x *execution) erasedMembers(e erasure, s *store, rows []state.Found) (erased []state.Found, _ error) {
+	name := cmp.Or(s.Layout.Erasure.Like, s.Decl).Name
+	for _, f := range rows {
+		switch {
+		case !e.covers(f.At, time.UnixMilli(f.Lo)):
+		case !slices.Contains(e.memberOf[s], f.Lo):
+			erased = append(erased, f)
+		case x.o.AllowsErasedHistory:
+			e.keptWindows[e.in] = append(e.keptWindows[e.in], f.Lo)
+			e.Outcomes[name] = isRecomputed
+		default:
+			return nil, savepoint.Refuse("key %s was erased and is in a window of store %q that has expired in %q, "+
+				"so its erased records would count again; erase it with --all-stores, or accept that with "+
+				"--allow-erased-history", e.keyJSON, name, e.in.Name)
+		}
+	}
+	return erased, nil
 }
 
 // tableBefore returns the name of the table whose rows a store has in its groups.

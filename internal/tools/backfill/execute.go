@@ -14,7 +14,6 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
@@ -114,11 +113,9 @@ func (x *execution) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ends := make(map[local.Partition]int64)
-	for partition, r := range span.Ranges {
-		ends[partition] = r.End
-	}
-	x.run.Extend(ends)
+	// A partition with a backlog must not count as read to its end. It would not hold the watermark
+	// back, so a new operator would close the windows that the backlog belongs to.
+	x.run.Extend(span.Ends)
 	err = together(func() error { return x.run.Approach(at, x.catalog) },
 		func() error { return x.ledger.follow(ctx, cluster.Stable) })
 	return cmp.Or(err, x.refuseMissing())
@@ -228,8 +225,12 @@ func (x *execution) replace(ctx context.Context) error {
 	if err := cmp.Or(err, x.checkTasks(), x.checkDeployed(at), x.checkDrained(ctx, at)); err != nil {
 		return err
 	}
+	span, err := x.job.Span(at, true)
+	if err != nil {
+		return err
+	}
+	x.run.Extend(span.Ends) // see catchUp
 	goal := x.job.Goal(at)
-	x.run.Extend(goal.Offsets)
 	err = together(func() error { return x.run.Advance(goal) },
 		func() error { return x.ledger.follow(ctx, cluster.Written) })
 	if err != nil {

@@ -1,0 +1,43 @@
+package backfills
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func TestBacklogKeepsTheWindowsOfANewStoreOpen(t *testing.T) {
+	hours := added(func(b build, in topology.Stream[string, int64]) {
+		all := in.GroupBy(func(string, int64) string { return "all" })
+		all.Windowed(hourly).Reduce("s", sum).Final().To(windowed[int64](b, ".finals"))
+	})
+	inWorld(t, "one partition is behind", hours, func(w *world) {
+		w.deploy(true)
+		for i := range 6 {
+			w.use(fmt.Sprint("c", i), 1)
+		}
+		var customerIn [2]string // by partition
+		for _, r := range w.Read("usage") {
+			customerIn[r.Partition] = string(r.Key)
+		}
+		early, late := w.now, w.now.Add(5*time.Hour)
+		w.now = late
+		w.use(customerIn[0], 1)
+		w.deploy(false)
+		w.stop()
+		w.now = early
+		w.use(customerIn[1], 100)
+		w.exits(0, execute+"s --send-past app.finals")
+		w.deploy(false)
+		w.now = late
+		w.traffic(1)
+		got := slices.Collect(maps.Values(w.rows("app.finals")))
+		if !slices.Equal(got, []string{"106"}) {
+			w.T.Errorf("the first hour has %v, want 106", got)
+		}
+	})
+}
