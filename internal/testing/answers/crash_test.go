@@ -56,10 +56,10 @@ func TestRowLeavesTheGroupThatADeadTaskSentItTo(t *testing.T) {
 				t.Errorf("%v: notice: %t; results: %v", guarantee, got, w.Counts("out"))
 			}
 			if guarantee == kolk.AtLeastOnce {
-				w.run(0, "plan").says(subject, "ExactlyOnce")
+				w.run(0, "plan").Says(subject, "ExactlyOnce")
 				return
 			}
-			w.run(0, "plan").lacks(subject)
+			w.run(0, "plan").Lacks(subject)
 			w.Same("output", w.Counts("out"), map[string]int64{"Assen": 1})
 		})
 	}

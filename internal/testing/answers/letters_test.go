@@ -34,8 +34,8 @@ func TestReplayAfterGrowthAdvisesByKey(t *testing.T) {
 		w.run(0, "savepoint restore --execute", dir)
 		isFixed.Store(true)
 		r = w.start("app")
-		w.run(0, "dlq replay").says("unless a restore", "--state before-reset")
-		w.run(0, "dlq replay --state before-reset --execute").says("--by-key", "may miss the state").lacks("--state risky")
+		w.run(0, "dlq replay").Says("unless a restore", "--state before-reset")
+		w.run(0, "dlq replay --state before-reset --execute").Says("--by-key", "may miss the state").Lacks("--state risky")
 		w.run(0, "dlq replay --state before-reset --by-key --execute")
 		w.Wait(5 * time.Second)
 		for _, key := range keys {

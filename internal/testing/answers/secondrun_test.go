@@ -122,16 +122,16 @@ func TestCutoverKeepsAnswersOrIsRefused(t *testing.T) {
 				w.pay(old)
 				next := w.start(shadow)
 				if c.advice == "" {
-					w.run(0, "dualrun cutover v2").lacks(warning)
-					w.run(0, "dualrun compare v2 --stores --execute").says("store receipts equal 7 ")
+					w.run(0, "dualrun cutover v2").Lacks(warning)
+					w.run(0, "dualrun compare v2 --stores --execute").Says("store receipts equal 7 ")
 					w.run(0, "dualrun cutover v2 --stores --execute")
 					w.Wait(5 * time.Second)
 					w.expect(next, "id1", "accepted")
 					return
 				}
-				w.run(0, "dualrun cutover v2").says(warning, "receipts", "--stores", c.advice)
-				w.run(3, "dualrun compare v2 --stores --execute").says("store receipts different", "refused")
-				w.run(3, "dualrun cutover v2 --stores --execute").says("store receipts", "app still writes").lacks(warning)
+				w.run(0, "dualrun cutover v2").Says(warning, "receipts", "--stores", c.advice)
+				w.run(3, "dualrun compare v2 --stores --execute").Says("store receipts different", "refused")
+				w.run(3, "dualrun cutover v2 --stores --execute").Says("store receipts", "app still writes").Lacks(warning)
 				w.expect(old, "id1", "accepted")
 				if got := w.call(old, "last", "u0 bo 1"); got != "accepted" {
 					t.Errorf("after the refusal, a transfer is %q", got)
@@ -148,13 +148,13 @@ func TestRestoreAndResetWarnOfAnswers(t *testing.T) {
 		w.run(0, "savepoint create --execute", early)
 		w.pay(old)
 		w.OK(old.Stop())
-		w.run(0, "reset").says(warning, "receipts")
-		w.run(0, "savepoint restore --application app2 --output json", early).says(warning, "receipts")
+		w.run(0, "reset").Says(warning, "receipts")
+		w.run(0, "savepoint restore --application app2 --output json", early).Says(warning, "receipts")
 
 		w.run(0, "savepoint create --execute", late)
-		w.run(0, "savepoint restore --application app2 --retire --execute", late).lacks(warning)
+		w.run(0, "savepoint restore --application app2 --retire --execute", late).Lacks(warning)
 		w.expect(w.start("app2"), "id1", "accepted")
-		w.run(0, "reset").lacks(warning)
+		w.run(0, "reset").Lacks(warning)
 	})
 }
 
@@ -178,11 +178,11 @@ func TestProbeFollowsTheLiveVersion(t *testing.T) {
 		w.run(0, "dualrun start v2 --execute")
 		next := w.start(shadow)
 		w.expectActive(old, next)
-		w.run(0, "dualrun cutover v2 --execute").lacks(warning)
+		w.run(0, "dualrun cutover v2 --execute").Lacks(warning)
 		w.expectActive(next, old)
-		w.run(0, "dualrun cutover v2 --stores --execute").says("not compared")
+		w.run(0, "dualrun cutover v2 --stores --execute").Says("not compared")
 		w.run(2, "dualrun cutover v2 --back --resend --stores")
-		w.run(0, "dualrun cutover v2 --back --stores --execute").says("store rows equal 2 ", "reset --application "+shadow)
+		w.run(0, "dualrun cutover v2 --back --stores --execute").Says("store rows equal 2 ", "reset --application "+shadow)
 		w.expectActive(old, next)
 	})
 }
@@ -242,12 +242,12 @@ func TestCutoverNamesTheCleanup(t *testing.T) {
 		for _, label := range []string{"v2", "v3"} {
 			w.run(0, "dualrun start --execute --application", name, label)
 			next := w.start("app-dualrun-" + label)
-			_, cleanup, _ := strings.Cut(w.run(0, "dualrun cutover --execute --application", name, label).text, "topics: app ")
+			_, cleanup, _ := strings.Cut(w.run(0, "dualrun cutover --execute --application", name, label).Text, "topics: app ")
 			if cleanup == "" {
 				w.T.Fatal("no command is named")
 			}
 			w.OK(live.Stop())
-			w.run(0, cleanup).says("deletes only").lacks("give --application")
+			w.run(0, cleanup).Says("deletes only").Lacks("give --application")
 			w.OK(next.Stop())
 			name = "app-dualrun-" + label
 			live = w.start(name)
@@ -274,9 +274,9 @@ func TestStoreThatIsNotComparedIsNotEqual(t *testing.T) {
 		}
 		w.run(0, "dualrun start v2 --execute")
 		w.start(shadow)
-		w.run(4, "dualrun compare v2 --stores --execute").says("app lacks the store")
-		w.run(3, "dualrun cutover v2 --stores --execute").says("store added", "--store")
-		w.run(3, "dualrun cutover v2 --store typo").says("typo", "rows")
+		w.run(4, "dualrun compare v2 --stores --execute").Says("app lacks the store")
+		w.run(3, "dualrun cutover v2 --stores --execute").Says("store added", "--store")
+		w.run(3, "dualrun cutover v2 --store typo").Says("typo", "rows")
 		w.run(0, "dualrun cutover v2 --store rows --execute")
 	})
 }
@@ -310,10 +310,10 @@ func TestOnlyUnexpiredRowsAreCompared(t *testing.T) {
 		w.run(0, "dualrun start v2 --execute")
 		w.start(shadow)
 		send("a", "13", 99*time.Hour)
-		w.run(3, compareStores).says("store windows different", "store versions different", "store recent different")
+		w.run(3, compareStores).Says("store windows different", "store versions different", "store recent different")
 		send("b", "2", 98*time.Hour)
 		send("b", "2", 50*time.Hour) // the last version of a key never expires
-		w.run(3, compareStores).says("store windows equal 1 ", "store versions different", "store recent equal 1 ")
+		w.run(3, compareStores).Says("store windows equal 1 ", "store versions different", "store recent equal 1 ")
 		send("a", "3", 49*time.Hour)
 		send("b", "4", 0)
 		w.run(0, compareStores)

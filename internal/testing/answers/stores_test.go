@@ -53,11 +53,11 @@ func TestEachKindOfStoreIsCompared(t *testing.T) {
 		w.start(shadow)
 		send("a", "2", "3")
 		send("d", "4")
-		w.run(0, compareStores).says("store sets equal 4 ", "store lists equal 5 ", "store sessions equal 2 ",
+		w.run(0, compareStores).Says("store sets equal 4 ", "store lists equal 5 ", "store sessions equal 2 ",
 			"store distinct equal 2 ", "store top equal 3 ", "store best equal 2 ")
 		send("a", "13", "5")
 		send("d", "13")
-		w.run(3, compareStores).says("store sets different", "store lists different", "store sessions different",
+		w.run(3, compareStores).Says("store sets different", "store lists different", "store sessions different",
 			"store distinct different", "store top cannot tell", "store best cannot tell", `element "13"`)
 	})
 }
@@ -79,6 +79,6 @@ func TestWindowThatOnlyOneVersionRetainsIsNotEqual(t *testing.T) {
 		w.run(0, compareStores)
 		w.sendAged("in", "a", "2", 0)
 		w.Wait(time.Second)
-		w.run(3, compareStores).says("store windows different", "expired in one version")
+		w.run(3, compareStores).Says("store windows different", "expired in one version")
 	})
 }

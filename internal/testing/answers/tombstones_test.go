@@ -85,7 +85,7 @@ func TestMissedTombstoneHasANoticeAndARemedy(t *testing.T) {
 				}
 				r = w.start("app")
 				peer.Handler = r.App.Handler()
-				w.run(4, "reconcile --store rows --show 0").says("ann").lacks("free")
+				w.run(4, "reconcile --store rows --show 0").Says("ann").Lacks("free")
 				w.run(0, "state erase rows ann --execute")
 				w.Wait(5 * time.Second)
 				w.expect(r, "ann", "")

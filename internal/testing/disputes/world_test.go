@@ -2,9 +2,6 @@ package disputes
 
 import (
 	"errors"
-	"io"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -80,20 +78,7 @@ func (w *world) command(code int, declare job, line string, texts ...string) {
 	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return builder(declare).Build() }}}
-	from, to := io.Pipe() // several goroutines print
-	root, exited := e.Root("app"), make(chan int, 1)
-	root.SetOut(to)
-	root.SetErr(to)
-	go func() {
-		exited <- e.Execute(w.T.Context(), root, strings.Fields(line))
-		to.Close()
-	}()
-	printed, _ := io.ReadAll(from)
-	words := strings.Join(strings.Fields(string(printed)), " ")
-	isAbsent := func(text string) bool { return !strings.Contains(words, text) }
-	if got := <-exited; got != code || slices.ContainsFunc(texts, isAbsent) {
-		w.T.Errorf("%s exits with %d, want %d and %q:\n%s", line, got, code, texts, printed)
-	}
+	commandtest.Words(w.T, commandtest.Run(w.T, e, code, line)).Says(texts...)
 }
 
 // truncate deletes the records of a topic before an offset; -1 stands for its end.

@@ -43,14 +43,14 @@ func billing(b *topology.Builder) {
 func (w *world) closeAnHour() {
 	w.send(0, "ann ann ann anna anna cy")
 	w.send(2, "ann a b c d e f")
-	w.run(0, "state scan best").says(`"ann","Units":3`)
+	w.run(0, "state scan best").Says(`"ann","Units":3`)
 }
 
 func (w *world) expectAnnUnranked() {
 	w.T.Helper()
-	w.run(0, "state scan top").lacks(`"ann"`).says(`"anna","Units":2`, `"cy","Units":1`)
-	w.run(0, "state scan best").lacks(`"ann"`).says(`"anna","Units":2`)
-	w.run(0, "state get active all").says("T01:00:00Z 2 ")
+	w.run(0, "state scan top").Lacks(`"ann"`).Says(`"anna","Units":2`, `"cy","Units":1`)
+	w.run(0, "state scan best").Lacks(`"ann"`).Says(`"anna","Units":2`)
+	w.run(0, "state get active all").Says("T01:00:00Z 2 ")
 }
 
 func TestCorrectionsReachClosedWindows(t *testing.T) {
@@ -61,7 +61,7 @@ func TestCorrectionsReachClosedWindows(t *testing.T) {
 		w.expectAnnUnranked()
 		w.run(0, "state set hours cy 9 --execute --window", start.Format(time.RFC3339))
 		w.send(4, "a b c d e f")
-		w.run(0, "state scan best").says(`"cy","Units":9`)
+		w.run(0, "state scan best").Says(`"cy","Units":9`)
 		if n := len(w.Read("out")); n != 2 {
 			t.Errorf("%d final results of 2 windows", n)
 		}
@@ -77,17 +77,17 @@ func TestOneCommandErasesEverywhere(t *testing.T) {
 			billing(b)
 		}, func(w *world) {
 			w.closeAnHour()
-			w.run(0, "state erase --all-stores ann").says("totals 1", "hours 2", "top-index 2", "Nothing was changed")
-			w.run(0, "state journal").says("No corrections")
-			out := w.run(0, eraseAnn).says("Committed").lacks("expired")
-			if n := strings.Count(out.text, "inputs: in"); n != 1 {
+			w.run(0, "state erase --all-stores ann").Says("totals 1", "hours 2", "top-index 2", "Nothing was changed")
+			w.run(0, "state journal").Says("No corrections")
+			out := w.run(0, eraseAnn).Says("Committed").Lacks("expired")
+			if n := strings.Count(out.Text, "inputs: in"); n != 1 {
 				t.Errorf("the inputs are listed %d times", n)
 			}
 			w.expectAnnUnranked()
 			w.run(3, "state get totals ann --changelog")
 			w.run(3, "state get hours ann --changelog")
 			w.run(0, "state get totals anna")
-			w.run(0, eraseAnn).says("Found no row")
+			w.run(0, eraseAnn).Says("Found no row")
 		})
 	}
 }
@@ -109,10 +109,10 @@ func TestRankingLosesARowThatHasExpiredUpstream(t *testing.T) {
 		w.send(30, "test")
 		w.run(3, "state get hours ann")
 		w.run(3, eraseAnn+" --except hours")
-		w.run(0, "state scan top").says(`"ann"`)
-		w.run(0, eraseAnn).says("Committed", "1 in app-hours-changelog").lacks("app-top-index-changelog")
-		w.run(0, "state scan top --changelog").lacks(`"ann"`).says(`"anna"`, `"cy"`)
-		w.run(0, "state get active 1").says("T01:00:00Z 2 ")
+		w.run(0, "state scan top").Says(`"ann"`)
+		w.run(0, eraseAnn).Says("Committed", "1 in app-hours-changelog").Lacks("app-top-index-changelog")
+		w.run(0, "state scan top --changelog").Lacks(`"ann"`).Says(`"anna"`, `"cy"`)
+		w.run(0, "state get active 1").Says("T01:00:00Z 2 ")
 	})
 }
 
@@ -120,10 +120,10 @@ func TestExpiredWindowsAreListedAndJournaled(t *testing.T) {
 	inWorld(t, 1, billing, func(w *world) {
 		w.closeAnHour()
 		w.send(30, "cy")
-		w.run(0, "state erase hours ann --execute").says("windows that have expired: app-hours-changelog")
-		w.run(0, eraseAnn).says("2 in app-hours-changelog", "2 in app-top-index-changelog")
+		w.run(0, "state erase hours ann --execute").Says("windows that have expired: app-hours-changelog")
+		w.run(0, eraseAnn).Says("2 in app-hours-changelog", "2 in app-top-index-changelog")
 		var journal []correction.Entry
-		w.OK(json.Unmarshal([]byte(w.run(0, "state journal -o json").text), &journal))
+		w.OK(json.Unmarshal([]byte(w.run(0, "state journal -o json").Text), &journal))
 		for _, name := range []string{"totals", "hours", "top", "active"} {
 			i := slices.IndexFunc(journal, func(e correction.Entry) bool { return e.Concerns(name, []byte("ann")) })
 			if i < 0 || journal[i].FoundNothing() != (name != "totals") {
@@ -144,7 +144,7 @@ func TestInterruptedEraseIsFinishedByTheNext(t *testing.T) {
 				writes -= strings.Count(body, `"Execute":true`)
 				return body, nil
 			}
-			w.run(1, eraseAnn+" --wait 3s").says("unfinished").lacks("Committed")
+			w.run(1, eraseAnn+" --wait 3s").Says("unfinished").Lacks("Committed")
 			w.tamper = nil
 			w.OK(w.instance.Stop())
 			w.start()
@@ -163,12 +163,12 @@ func TestStoresThatKeepTheKeyAreNamed(t *testing.T) {
 		rows.Stream().GroupByKey().Count("updates", many)
 	}, func(w *world) {
 		w.send(0, "ann=ann bob=bob cy=bob")
-		w.run(0, eraseAnn+" --except updates").says("global: store", "updates: left out").lacks("Refused")
+		w.run(0, eraseAnn+" --except updates").Says("global: store", "updates: left out").Lacks("Refused")
 		w.run(3, "state get paid ann") // its group was empty once the delete had arrived
 		w.run(0, "state get updates ann")
-		w.run(3, "state erase --all-stores bob --execute").says("paid: the group is not empty", "refused in paid")
+		w.run(3, "state erase --all-stores bob --execute").Says("paid: the group is not empty", "refused in paid")
 		w.run(3, "state get updates bob")
-		w.run(0, "state get paid bob").says("bob 1")
+		w.run(0, "state get paid bob").Says("bob 1")
 	})
 }
 
@@ -176,16 +176,16 @@ func TestMistakesEraseNothing(t *testing.T) {
 	inWorld(t, 1, billing, func(w *world) {
 		w.send(0, "ann")
 		w.run(2, "state erase ann --execute")
-		w.run(2, "state erase totals ann --except hours --execute").says("--except needs")
-		w.run(2, eraseAnn+" --except huors").says("huors")
-		w.run(2, eraseAnn+" --partition 0").says("about one store")
-		w.run(3, eraseAnn+" --except totals,hours,active,top,best").says("no store can")
+		w.run(2, "state erase totals ann --except hours --execute").Says("--except needs")
+		w.run(2, eraseAnn+" --except huors").Says("huors")
+		w.run(2, eraseAnn+" --partition 0").Says("about one store")
+		w.run(3, eraseAnn+" --except totals,hours,active,top,best").Says("no store can")
 		w.tamper = func(body string) (string, error) { // for the error of a release without this member
 			return strings.Replace(body, `"Sweep":{}`, `"Sweep":{"Sweep":1}`, 1), nil
 		}
-		w.run(3, eraseAnn).says("finish the upgrade")
+		w.run(3, eraseAnn).Says("finish the upgrade")
 		w.tamper = nil
-		w.run(0, "state journal").says("No corrections")
+		w.run(0, "state journal").Says("No corrections")
 	})
 }
 
@@ -198,14 +198,14 @@ func TestNewRowWithATTLIsReadableOrRefused(t *testing.T) {
 	}, func(w *world) {
 		everywhere := func(key string) string { return fmt.Sprintf("a=%s b=%[1]s c=%[1]s d=%[1]s e=%[1]s", key) }
 		w.send(0, everywhere("a")) // d is in the other partition
-		w.run(3, "state set rows d x --execute").says("expire at once")
+		w.run(3, "state set rows d x --execute").Says("expire at once")
 		w.send(0, "a=d")
 		w.send(30, everywhere("a"))
 		w.Wait(time.Minute)
 		w.send(60, everywhere("a"))
-		w.run(3, "state set rows d x --execute").says("expire at once") // its task is idle
+		w.run(3, "state set rows d x --execute").Says("expire at once") // its task is idle
 		w.send(60, "a=d")
-		w.run(0, "state erase rows d --execute").says("Committed")
+		w.run(0, "state erase rows d --execute").Says("Committed")
 		w.run(0, "state set rows d x --execute")
 		w.Wait(time.Minute)
 		w.run(0, "state get rows d")
@@ -218,11 +218,11 @@ func TestBackfillKeepsOutAKeyThatHadNoRow(t *testing.T) {
 		b.Stream(in).Filter(func(k, _ string) bool { return isFixed || k == "cy" }).GroupByKey().Count("totals", many)
 	}, func(w *world) {
 		w.send(0, "ann bob cy")
-		w.run(0, eraseAnn).says("Found no row")
+		w.run(0, eraseAnn).Says("Found no row")
 		w.OK(w.instance.Stop())
 		isFixed = true
 		w.start()
 		w.run(0, "backfill totals --execute --save", t.TempDir()+"/old")
-		w.run(0, "state scan totals --changelog").says("bob").lacks("ann")
+		w.run(0, "state scan totals --changelog").Says("bob").Lacks("ann")
 	})
 }

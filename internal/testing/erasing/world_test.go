@@ -1,7 +1,6 @@
 package erasing
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -85,50 +85,12 @@ func (w *world) send(hour time.Duration, records string) {
 	w.Wait(5 * time.Second)
 }
 
-// printed is a text with single spaces between its words.
-type printed struct {
-	t    testing.TB
-	text string
-}
-
-func (p printed) says(parts ...string) printed {
-	p.t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(p.text, part) {
-			p.t.Errorf("%q is missing in: %s", part, p.text)
-		}
-	}
-	return p
-}
-
-func (p printed) lacks(part string) printed {
-	p.t.Helper()
-	if strings.Contains(p.text, part) {
-		p.t.Errorf("%q is in: %s", part, p.text)
-	}
-	return p
-}
-
 // run runs a command, and checks its exit code.
-func (w *world) run(code int, line string, args ...string) printed {
+func (w *world) run(code int, line string, args ...string) commandtest.Printed {
 	w.T.Helper()
 	config := w.config()
 	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder().Build() }}}
-	var text bytes.Buffer
-	from, to := io.Pipe() // several goroutines print
-	root, exited := e.Root("app"), make(chan int, 1)
-	root.SetOut(to)
-	root.SetErr(to)
-	go func() {
-		exited <- e.Execute(w.T.Context(), root, append(strings.Fields(line), args...))
-		to.Close()
-	}()
-	text.ReadFrom(from)
-	w.T.Logf("%s\n%s", line, &text)
-	if got := <-exited; got != code {
-		w.T.Fatalf("%s exits with %d, want %d", line, got, code)
-	}
-	return printed{w.T, strings.Join(strings.Fields(text.String()), " ")}
+	return commandtest.Words(w.T, commandtest.Run(w.T, e, code, line, args...))
 }

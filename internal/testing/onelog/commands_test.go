@@ -1,10 +1,8 @@
 package onelog
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -37,20 +36,7 @@ func (w *world) env(declare job) *verbs.Env {
 func (w *world) verb(code int, declare job, line string, args ...string) string {
 	w.T.Helper()
 	e := w.env(declare)
-	var printed bytes.Buffer
-	from, to := io.Pipe() // several goroutines print
-	root, exited := e.Root("app"), make(chan int, 1)
-	root.SetOut(to)
-	root.SetErr(to)
-	go func() {
-		exited <- e.Execute(context.Background(), root, append(strings.Fields(line), args...))
-		to.Close()
-	}()
-	printed.ReadFrom(from)
-	if got := <-exited; got != code {
-		w.T.Fatalf("%s exits with %d, want %d:\n%s", line, got, code, &printed)
-	}
-	return printed.String()
+	return commandtest.Run(w.T, e, code, line, args...)
 }
 
 func (w *world) saveTo(declare job) (dir string) {

@@ -1,10 +1,8 @@
 package rescaling
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -182,20 +181,7 @@ func (w *world) command(code int, declare job, line string, args ...string) stri
 	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder(declare).Build() }}}
-	var printed bytes.Buffer
-	from, to := io.Pipe() // several goroutines print
-	root, exited := e.Root("app"), make(chan int, 1)
-	root.SetOut(to)
-	root.SetErr(to)
-	go func() {
-		exited <- e.Execute(w.T.Context(), root, append(strings.Fields(line), args...))
-		to.Close()
-	}()
-	printed.ReadFrom(from)
-	if got := <-exited; got != code {
-		w.T.Fatalf("%s exits with %d, want %d:\n%s", line, got, code, &printed)
-	}
-	return printed.String()
+	return commandtest.Run(w.T, e, code, line, args...)
 }
 
 func (w *world) save(declare job) (dir string) {
