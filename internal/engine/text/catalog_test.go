@@ -1,4 +1,4 @@
-package text
+package text_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/debezium"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -23,7 +24,7 @@ func TestEveryTopicAndStoreOfARelease(t *testing.T) {
 	if err := json.Unmarshal(file, &recording); err != nil {
 		t.Fatal(err)
 	}
-	c := New(t.Context(), graph.GraphOf(top), "app")
+	c := text.New(t.Context(), graph.GraphOf(top), "app")
 	kinds := map[string]bool{}
 	for _, s := range c.Stores() {
 		for _, p := range recording.Topics[s.Changelog].Partitions {
@@ -63,13 +64,14 @@ func TestEveryTopicAndStoreOfARelease(t *testing.T) {
 }
 
 func TestDebeziumTopicWithAPartitioner(t *testing.T) {
+	type order struct{ ID, Price int64 }
 	b := topology.New()
 	b.Stream(debezium.JSON[int64, order]("orders").PartitionedByKey(func(id int64, _ int) int { return int(id) }))
 	top, err := b.Build()
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic, _ := New(t.Context(), graph.GraphOf(top), "app").Topic("orders")
+	topic, _ := text.New(t.Context(), graph.GraphOf(top), "app").Topic("orders")
 	const change = `{"op":"c","before":null,"after":{"ID":2,"Price":3},"time":"1970-01-01T00:00:01Z"}`
 	for k, v := range map[string]string{`2`: change,
 		`{"id":2}`: `{"op":"c","before":null,"after":{"id":2,"price":3},"source":{"ts_ms":1000},"ts_ms":1000}`} {
