@@ -95,6 +95,10 @@ func (p *placement) hasStrandedRows(ctx context.Context) (bool, error) {
 		if err != nil {
 			return false, err
 		}
+		// All rows are in place. Another hash could explain a few of them by chance, as moved.
+		if moved != nil && len(moved) == 0 {
+			return false, nil
+		}
 		isMissing, err := p.lacksAny(ctx, hash, moved)
 		if isMissing || err != nil {
 			return isMissing, err
@@ -104,7 +108,7 @@ func (p *placement) hasStrandedRows(ctx context.Context) (bool, error) {
 }
 
 // movedKeys returns the new partitions of some rows that have moved; nil if the topic does not use
-// the hash, or has not grown.
+// the hash.
 func (p *placement) movedKeys(ctx context.Context, hash graph.KeyHash) (map[string]int32, error) {
 	moved, fits, stayed := make(map[string]int32), true, 0
 	for _, r := range p.ranges[:p.was] {
@@ -185,7 +189,9 @@ func (c *Cluster) grownSourceTables(ctx context.Context, counts map[string]int32
 	}
 	for _, g := range tables {
 		g.was = past.read(g.in.Name)
-		if g.was == 0 || g.was >= g.now {
+		// 0.1.0 and Kafka Streams commit no offsets for empty partitions.
+		last := past.offsets.At(g.in.Name, g.was-1).Meta
+		if g.was == 0 || g.was >= g.now || last.V1 || last.Foreign {
 			continue
 		}
 		isStranded, err := c.withPlacement(ctx, g, (*placement).hasStrandedRows)

@@ -165,6 +165,7 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	if m.Encode() != stored {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
+	delete(m.Sent, meta.BeganEntry) // new since the release, which ignores it
 	for reason, lost := range m.Lost {
 		m.Lost[reason] = meta.Lost{Records: lost.Records}
 	}
