@@ -107,7 +107,7 @@ func correct(d *drill) {
 	before, closed := d.sums(), d.batch().hourly
 	d.open("state.md", "Correct a key")
 	d.do(0, `shop state set totals c7 '{"events": 3, "cents": 1200}' --execute`)
-	d.open("state.md", "Erase a key")
+	d.open("state.md", "From one store")
 	d.do(0, "shop state erase totals c7 --execute", "c7", "c8").says(`may remain in`, d.topic("events"), `hourly`)
 	d.do(0, "shop state erase hourly c7 --execute", "c7", "c8")
 
