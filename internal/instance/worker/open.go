@@ -42,7 +42,7 @@ func (t *Task) Open() {
 				return // it is being closed
 			}
 			w.start(t)
-			if t.isReleased {
+			if t.isReleased { // a backfill has ended meanwhile, so the task opens again
 				return
 			}
 			w.hurryFetch(t)

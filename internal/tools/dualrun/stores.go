@@ -56,7 +56,7 @@ func (r *Run) ChooseStores(o StoreOptions) (names []string, err error) {
 }
 
 // storeSet compares stores by their changelogs. As with outputs, only the tails are read in the
-// pause. Timing excuses no difference, because callers would get another answer all the same.
+// pause. A difference counts even if timing caused it, because it still changes what callers read.
 type storeSet struct {
 	r       *Run
 	options CompareOptions

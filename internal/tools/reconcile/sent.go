@@ -71,7 +71,7 @@ func (x *explainer) compareSent(v *view, o local.Order, gone []expiredWindow) er
 		r.End = cmp.Or(r.End, r.Start)
 		return x.inPeriod(r.Start.UnixMilli()) && v.hasExpired(x.target, r)
 	})
-	if errors.Is(err, ErrCannotTell) || cluster.IsDenied(err) { // the steps are worth showing all the same
+	if errors.Is(err, ErrCannotTell) || cluster.IsDenied(err) { // show the steps even without a comparison
 		x.skip("the output topics: " + err.Error())
 	} else if err != nil {
 		return err

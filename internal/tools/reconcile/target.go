@@ -162,7 +162,8 @@ func (j *job) topicTarget(name string) *target {
 	case !isKnown && (j.Start != nil || j.End != nil):
 		t.unfit, t.isGap = "records choose it, so no savepoint says where it ended", true
 	case t.isByTime && j.source.Setting(name, "message.timestamp.type") == "LogAppendTime":
-		if t.isByTime, t.isByValue = false, true; j.hasPeriod() || j.is(rowByRow) {
+		t.isByTime, t.isByValue = false, true
+		if j.hasPeriod() || j.is(rowByRow) {
 			t.unfit, t.isGap = "the brokers replace the times of its records", true
 		}
 	}

@@ -55,7 +55,8 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 		v.doubtCopies()
 		var open []*tally
 		for _, t := range j.targets {
-			if l.tallies[t.log] = v.newTally(t, ""); j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
+			l.tallies[t.log] = v.newTally(t, "")
+			if j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
 				open = append(open, l.tallies[t.log])
 			}
 			isRacy := j.hasOpenOrder(t) && !v.isDecided(t)
