@@ -25,6 +25,8 @@ func (s *Store) Apply(batches []state.Batch, data []byte) error {
 func (s *Store) ApplySegments(
 	batches []state.Batch, segments []state.SegmentBatch, drop []state.Segment, data []byte,
 ) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	if s.failed != nil {
 		return fmt.Errorf("apply a checkpoint in %s: %w", s.dir, s.failed)
 	}
@@ -41,6 +43,7 @@ func (s *Store) ApplySegments(
 		s.failed = fmt.Errorf("an earlier write failed, the store must be opened again: %w", err)
 		return fmt.Errorf("apply a checkpoint in %s: %w", s.dir, err)
 	}
+	s.images.applied()
 	return nil
 }
 

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
@@ -21,11 +23,17 @@ const endsName = "ENDS"
 
 // ends is the content of the file ENDS: how far the logs of a database went after the last write.
 // Badger takes damage in a log for the place where the process died, and drops the rest in silence.
+//
+// The logs are not synced, but ENDS is, after each write. So if a volume loses any part of a
+// finished write, the next open finds out, whatever the boot id says.
 type ends struct {
 	ManifestHead [16]byte // changes when Badger rewrites the manifest
 	Manifest     int64    // size in bytes
 	ValueLog     uint32   // number of the newest file
-	Logs         [8]logEnd
+	Logs         [7]logEnd
+	// Flushed is the newest write-ahead log that is in tables. Its End is 0, so releases that take it
+	// for an eighth log skip it.
+	Flushed logEnd
 }
 
 // logEnd is how far the write-ahead log of a memtable goes. The first of ends.Logs was being
@@ -71,6 +79,8 @@ type endsFile struct {
 	dir  string
 	mu   sync.Mutex
 	last ends // what the file has
+
+	syncedLog uint32 // the newest write-ahead log that written has synced
 }
 
 // record writes the end of the manifest and what change sets, in one call that the death of the
@@ -101,7 +111,7 @@ func (w *endsFile) record(sync bool, change func(*ends) error) error {
 		return err
 	}
 	if _, err = f.Write(binary.BigEndian.AppendUint32(b, checksum(b))); err == nil && sync {
-		err = f.Sync()
+		err = syncFile(f)
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		w.last = e
@@ -109,19 +119,47 @@ func (w *endsFile) record(sync bool, change func(*ends) error) error {
 	return err
 }
 
-// written records the ends after a write.
+// written records the ends after a write, and syncs them.
 func (w *endsFile) written(logs []logEnd, valueLog uint32) error {
-	return w.record(false, func(e *ends) error {
+	// The syncs do not hold the lock: a flush waits for it, and reads wait for the flush.
+	if err := w.syncNewLogs(logs); err != nil {
+		return err
+	}
+	err := w.record(false, func(e *ends) error {
 		clear(e.Logs[copy(e.Logs[:], logs):])
+		e.Flushed.File = max(e.Flushed.File, logs[len(logs)-1].File-1)
 		e.ValueLog = valueLog
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return syncPath(filepath.Join(w.dir, endsName))
+}
+
+// syncNewLogs syncs each write-ahead log once. If a crash left it missing or empty, check would
+// assume that it was flushed.
+func (w *endsFile) syncNewLogs(logs []logEnd) error {
+	if logs[0].File == w.syncedLog {
+		return nil
+	}
+	for _, l := range logs {
+		if l.File <= w.syncedLog {
+			break
+		}
+		if err := syncPath(logPath(w.dir, l.File)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	w.syncedLog = logs[0].File
+	return syncDir(w.dir)
 }
 
 // flushed records that the write-ahead logs up to a file are in tables. Once they are
 // removed, only the newest entries of the manifest lead to their rows.
 func (w *endsFile) flushed(file uint32) error {
 	return w.record(false, func(e *ends) error {
+		e.Flushed.File = max(e.Flushed.File, file)
 		for i, l := range e.Logs {
 			if l.File <= file {
 				e.Logs[i] = logEnd{}
@@ -135,6 +173,7 @@ func (w *endsFile) flushed(file uint32) error {
 func (w *endsFile) closed() error {
 	return w.record(true, func(e *ends) (err error) {
 		clear(e.Logs[:])
+		e.Flushed = logEnd{}
 		e.ValueLog, err = newestValueLog(w.dir)
 		return err
 	})
@@ -145,22 +184,57 @@ func (w *endsFile) check() (err error) {
 	if w.last, err = readEnds(w.dir); err != nil {
 		return err
 	}
-	return w.record(false, func(e *ends) (err error) {
+	logs, err := filesOf(w.dir, ".mem")
+	if err != nil {
+		return err
+	}
+	wasOpen := len(logs) > 0 || w.last.Flushed.File > 0
+	return w.record(wasOpen, func(e *ends) (err error) {
+		var flushed uint32
+		if e.Flushed.End == 0 {
+			flushed = e.Flushed.File
+		}
+		e.Flushed = logEnd{}
 		hasNewTables := e.ManifestHead != w.last.ManifestHead || e.Manifest > w.last.Manifest
 		for i, l := range e.Logs {
+			if l.File <= flushed {
+				e.Logs[i] = logEnd{}
+				continue
+			}
 			if l.End <= valueLogHeader {
 				continue
 			}
 			err := checkLog(logPath(w.dir, l.File), l.End)
 			if errors.Is(err, fs.ErrNotExist) && (i > 0 || hasNewTables) {
 				e.Logs[i] = logEnd{} // it was flushed, and Badger may use its number again
+				flushed = l.File
 			} else if err != nil {
+				return err
+			}
+		}
+		if wasOpen {
+			if err := w.settleLogs(logs, flushed); err != nil {
 				return err
 			}
 		}
 		e.ValueLog, err = newestValueLog(w.dir)
 		return err
 	})
+}
+
+// settleLogs prepares the write-ahead logs of a process that has died. It removes the flushed ones,
+// whose rows would come back above later deletes. It syncs the others: Badger replays them beyond
+// their recorded ends, and later checkpoints build on that.
+func (w *endsFile) settleLogs(paths []string, flushed uint32) (err error) {
+	for _, path := range paths {
+		file, _ := strconv.ParseUint(strings.TrimSuffix(filepath.Base(path), ".mem"), 10, 32)
+		if uint32(file) <= flushed {
+			err = errors.Join(err, os.Remove(path))
+		} else {
+			err = errors.Join(err, syncPath(path))
+		}
+	}
+	return errors.Join(err, syncDir(w.dir))
 }
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, y.CastagnoliCrcTable) }

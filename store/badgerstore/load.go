@@ -104,6 +104,8 @@ func (l *loader) Abort() error {
 }
 
 func (l *loader) Finish(data []byte) error {
+	l.store.writing.Lock()
+	defer l.store.writing.Unlock()
 	err := l.usable()
 	if err == nil {
 		err = l.finish(data)
@@ -112,6 +114,7 @@ func (l *loader) Finish(data []byte) error {
 		return l.fail(err)
 	}
 	l.ended = true
+	l.store.images.applied()
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -33,7 +34,7 @@ func appendChanges(dst []byte, changes []*pb.ManifestChange) ([]byte, error) {
 }
 
 // change adds and removes tables at once. An error other than ErrCorrupt changes nothing.
-// It does not sync: after a crash of the machine, only a store that was closed is trusted.
+// It does not sync: ENDS shows if the change is lost, and an image needs no manifest.
 func (m manifest) change(creations []*pb.ManifestChange, removed []*table.Table) error {
 	changes := slices.Clone(creations)
 	for _, t := range removed {
@@ -66,8 +67,15 @@ func (m manifest) change(creations []*pb.ManifestChange, removed []*table.Table)
 	return nil
 }
 
+// tables returns the current tables by id.
+func (m manifest) tables() map[uint64]badger.TableManifest {
+	m.Lock()
+	defer m.Unlock()
+	return maps.Clone(m.content.Tables)
+}
+
 func (m manifest) sync() error {
 	m.Lock()
 	defer m.Unlock()
-	return (*m.file).Sync()
+	return syncFile(*m.file)
 }

@@ -16,8 +16,11 @@ type mark struct {
 	State    string `json:"state"`
 	Boot     string `json:"boot,omitempty"` // id of the machine's boot, while the store is open
 	Memtable int64  `json:"memtable"`       // size in bytes
-	// Sum is the checksum of the other fields. Releases that keep no ENDS ignore it, and write none.
+	// Sum is the checksum of the fields above. Releases that keep no ENDS ignore it, and write none.
 	Sum uint32 `json:"sum,omitempty"`
+	// Lineage is a random id. IMAGE is valid only if it has the same one. A release that does not
+	// pin the tables of IMAGE drops the id, and Open changes it after a kill.
+	Lineage string `json:"lineage,omitempty"`
 }
 
 func (m mark) sum() uint32 {
@@ -104,7 +107,7 @@ func writeFile(path string, content []byte) error {
 	}
 	_, err = f.Write(content)
 	if err == nil {
-		err = f.Sync()
+		err = syncFile(f)
 	}
 	return errors.Join(err, f.Close())
 }

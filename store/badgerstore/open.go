@@ -1,6 +1,8 @@
 package badgerstore
 
 import (
+	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +13,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/diskimage"
 )
 
 const (
@@ -35,11 +38,15 @@ type Opened struct {
 // be called from the goroutines that state.Backend allows.
 type Store struct {
 	prefetchHook
+	imageHook
 	dir    string
 	cfg    Config
 	opened Opened
 	lock   *os.File
 	segs   *segments
+	images images
+
+	writing sync.Mutex // held during each write, because other goroutines take images
 
 	last     uint64 // highest number that a checkpoint ever had, finished or not
 	failed   error  // why no write is possible until the store is opened again; nil if writes are possible
@@ -57,8 +64,8 @@ type Store struct {
 var _ state.SegmentedBackend = (*Store)(nil)
 
 // Open opens the store in dir, and creates dir if needed. If the last checkpoint is unfinished,
-// Open reverts its rows. If the rows cannot be trusted after a crash of the machine, Open empties
-// the store; call Opened to find out.
+// Open reverts its rows. After a crash of the machine, a store of 64 MiB or more returns to a
+// checkpoint of its last minute. Open empties a smaller one; call Opened to find out.
 //
 // Open returns ErrLocked if the store is already open, and ErrDiskFull if there is too little free
 // space. It returns ErrCorrupt if files are damaged: then call Wipe, and Open again.
@@ -75,7 +82,11 @@ func Open(dir string, cfg Config) (*Store, error) {
 	cfg.verdict = &verdict{dir: dir}
 	s := &Store{dir: dir, cfg: cfg, lock: lock, segs: newSegments(dir, cfg)}
 	s.views.pins, s.prefetchHook = make(map[uint64]int), state.PrefetchWith(&prefetcher{s: s})
+	s.images.s, s.imageHook = s, diskimage.With(&s.images)
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	if err := cfg.verdict.note(s.open()); err != nil {
+		s.images.releaseAll()
 		if s.db != nil {
 			err = errors.Join(err, s.segs.close(), closeDB(s.db))
 		}
@@ -149,7 +160,7 @@ func wipe(dir, keep string) error {
 			return err
 		}
 	}
-	return nil
+	return syncDir(dir) // else a crash could bring old databases back beside the next mark
 }
 
 func (s *Store) open() error {
@@ -157,7 +168,11 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
-	if reason := m.distrust(s.cfg.BootID()); reason != "" {
+	reason, err := s.fallBack(m)
+	if err != nil {
+		return err
+	}
+	if reason != "" {
 		used, err := exists(filepath.Join(s.dir, rowsName))
 		if err != nil {
 			return err
@@ -196,11 +211,10 @@ func (s *Store) open() error {
 	if err := s.segs.sweep(s.rec.segments); err != nil {
 		return fmt.Errorf("%s: %w", s.dir, err)
 	}
-	discard(s.db, s.rec.number)
-	s.segs.setDiscard(s.rec.number)
 	if err := s.undoTorn(m == nil || m.State == running); err != nil {
 		return writeError(err)
 	}
+	s.images.renew() // before compactions begin, and delete the tables of the previous image
 	discard(s.db, s.rec.number)
 	s.segs.setDiscard(s.rec.number)
 	s.views.current.Store(newView(s.db, s.rec))
@@ -227,6 +241,8 @@ func (s *Store) start(m *mark) (err error) {
 		return err
 	}
 	inUse := mark{Format: markFormat, State: running, Boot: s.cfg.BootID(), Memtable: max(memtable, roomyMemtable)}
+	s.images.lineage = cmp.Or(s.images.lineage, rand.Text())
+	inUse.Lineage = s.images.lineage
 	if err := inUse.write(s.dir); err != nil {
 		return err
 	}
@@ -235,6 +251,11 @@ func (s *Store) start(m *mark) (err error) {
 		return damage(s.rowsDir(), "open the database", err)
 	}
 	s.db = db
+	if m == nil { // a crash must not lose the new directory
+		if err := syncDir(s.dir); err != nil {
+			return err
+		}
+	}
 	s.goneRows.next = nil
 	if s.goneRows.listed, err = lists(db); err != nil {
 		return damage(s.rowsDir(), "look for deletes", err)
@@ -280,6 +301,8 @@ func (s *Store) reset(reason string) error {
 
 // empty closes the databases and removes them. It keeps the directory entry named keep.
 func (s *Store) empty(keep string) error {
+	s.images.forget()
+	s.images.releaseAll()
 	if err := errors.Join(s.segs.close(), closeDB(s.db)); err != nil {
 		return fmt.Errorf("close the database to empty it: %w", err)
 	}
@@ -320,6 +343,7 @@ func (s *Store) undoTorn(unclean bool) error {
 	if s.last == s.rec.number {
 		return nil
 	}
+	s.images.forget() // nothing pins its tables yet
 	return s.undo(torn)
 }
 
@@ -335,16 +359,19 @@ func (s *Store) Close(clean bool) error {
 	if isSecond {
 		return nil
 	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	s.background.Wait()
 	s.views.current.Store(&view{rec: &record{}, err: ErrClosed})
 	err := s.segs.close()
 	if s.db != nil {
 		err = errors.Join(err, closeDB(s.db))
 	}
+	s.images.closed(err == nil && s.db != nil)
 	if err == nil && clean && s.failed == nil && s.Damage() == nil {
 		err = s.cfg.fault("mark")
 		if err == nil {
-			err = (mark{Format: markFormat, State: "CLEAN", Memtable: s.cfg.memtable}).write(s.dir)
+			err = (mark{Format: markFormat, State: "CLEAN", Memtable: s.cfg.memtable, Lineage: s.images.lineage}).write(s.dir)
 		}
 	}
 	err = errors.Join(err, unlockDir(s.lock))
@@ -356,7 +383,14 @@ func (s *Store) Close(clean bool) error {
 }
 
 // room returns ErrDiskFull if the write of so many bytes would leave less than Config.MinFree.
-func (s *Store) room(bytes int64) error { return s.cfg.room(s.dir, bytes) }
+// Images give up their space earlier, while there is still room for standbys and for a compaction.
+func (s *Store) room(bytes int64) error {
+	if s.cfg.room(s.dir, bytes+s.cfg.MinFree+largestTable) == nil {
+		return nil
+	}
+	diskimage.FreeSpace(s.dir)
+	return s.cfg.room(s.dir, bytes)
+}
 
 func (c *Config) room(dir string, bytes int64) error {
 	if c.MinFree < 0 {

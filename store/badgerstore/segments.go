@@ -1,6 +1,7 @@
 package badgerstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,10 +47,13 @@ type segments struct {
 	clock    int64
 	discard  uint64
 	unsynced error // of a database that makeRoom could not close
+	holds    map[segmentID][]*hold
+	dropped  map[segmentID]bool // the end of their last hold removes them
 }
 
 func newSegments(dir string, cfg Config) *segments {
-	return &segments{dir: filepath.Join(dir, segmentsName), cfg: cfg, open: map[segmentID]*segmentDB{}}
+	return &segments{dir: filepath.Join(dir, segmentsName), cfg: cfg, open: map[segmentID]*segmentDB{},
+		holds: map[segmentID][]*hold{}, dropped: map[segmentID]bool{}}
 }
 
 func (s *segments) path(id segmentID) string { return filepath.Join(s.dir, id.String()) }
@@ -67,6 +71,7 @@ func (s *segments) sweep(listed []segmentInfo) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	hasRemoved := len(entries) > len(want)
 	for _, e := range entries {
 		if want[e.Name()] {
 			delete(want, e.Name())
@@ -77,6 +82,11 @@ func (s *segments) sweep(listed []segmentInfo) error {
 		}
 		if err := os.RemoveAll(filepath.Join(s.dir, e.Name())); err != nil {
 			return fmt.Errorf("remove a segment that no checkpoint has: %w", err)
+		}
+	}
+	if hasRemoved { // a later checkpoint may get the same number, and so create the same directory
+		if err := syncDir(s.dir); err != nil {
+			return err
 		}
 	}
 	for name := range want {
@@ -97,7 +107,7 @@ func (s *segments) acquire(id segmentID, create bool) (*segmentDB, error) {
 		}
 		path := s.path(id)
 		if create {
-			if err := os.MkdirAll(path, 0o777); err != nil {
+			if err := cmp.Or(os.MkdirAll(path, 0o777), syncDir(s.dir), syncDir(filepath.Dir(s.dir))); err != nil {
 				return nil, fmt.Errorf("make a segment: %w", err)
 			}
 		} else if _, err := os.Stat(filepath.Join(path, badger.ManifestFilename)); err != nil {
@@ -106,6 +116,9 @@ func (s *segments) acquire(id segmentID, create bool) (*segmentDB, error) {
 		db, err := openDB(s.cfg.segmentOptions(path))
 		if err != nil {
 			return nil, damage(path, "open a segment", err)
+		}
+		for _, h := range s.holds[id] {
+			h.pin(guardOf(db))
 		}
 		discard(db, s.discard)
 		d = &segmentDB{id: id, db: db}
@@ -131,7 +144,7 @@ func (s *segments) makeRoom() error {
 	for len(s.open) >= s.cfg.OpenSegments {
 		var oldest *segmentDB
 		for _, d := range s.open {
-			if d.users == 0 && (oldest == nil || d.lastUsed < oldest.lastUsed) {
+			if d.users == 0 && (oldest == nil || d.lastUsed < oldest.lastUsed) && !s.mustStayOpen(d) {
 				oldest = d
 			}
 		}
@@ -139,7 +152,11 @@ func (s *segments) makeRoom() error {
 			return nil
 		}
 		delete(s.open, oldest.id)
-		if err := closeDB(oldest.db); err != nil {
+		err := closeDB(oldest.db)
+		for _, h := range s.holds[oldest.id] {
+			h.unpin()
+		}
+		if err != nil {
 			s.unsynced = damage(s.path(oldest.id), "close a segment", err)
 			return s.unsynced
 		}
@@ -162,6 +179,10 @@ func (s *segments) setDiscard(at uint64) {
 func (s *segments) remove(id segmentID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.holds[id]) > 0 {
+		s.dropped[id] = true
+		return
+	}
 	d := s.open[id]
 	if d == nil {
 		s.destroy(id, nil)

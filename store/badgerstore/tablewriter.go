@@ -76,7 +76,7 @@ func (t *tableWriter) endTable() error {
 	}
 	f, done := t.file, make(chan error, 1)
 	t.file, t.done = nil, done
-	go func() { done <- errors.Join(f.Sync(), f.Close()) }()
+	go func() { done <- errors.Join(syncFile(f), f.Close()) }()
 	return nil
 }
 
