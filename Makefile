@@ -233,5 +233,6 @@ takeover: ## seconds from kill -9 to the first record processed elsewhere, commi
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/takeover
 
-soak: ## a minute at an hour of event time a second, with ever new keys: prints what is kept, and fails if that grows (ARGS=-h: more)
+soak: ## ever new keys for a minute at an hour of event time a second (ARGS=-h: more), then a virtual week of checkpoints: fails if state, disk or CPU time grow
 	@cd integration && go run ./cmd/soak -seed $(SEED) $(ARGS)
+	go test -count=1 -timeout 60m -v -run TestOldStoreCosts ./store/badgerstore -hours 168

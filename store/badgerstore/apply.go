@@ -36,7 +36,7 @@ func (s *Store) ApplySegments(
 	}
 	if err == nil {
 		s.shedIndexes()
-		err = s.collect()
+		err = s.reclaim()
 	}
 	if err = s.cfg.verdict.note(err); err != nil {
 		err = writeError(err)
@@ -75,7 +75,7 @@ func (s *Store) apply(batches []state.Batch, segments []state.SegmentBatch, drop
 		all = all.plus(amountOf(b.Rows...))
 	}
 	// Each row may be written three times: to the log, to a table, and to the next level.
-	if err := s.room(3 * all.size); err != nil {
+	if err := s.makeRoom(3 * all.size); err != nil {
 		return err
 	}
 	if err := s.cfg.fault("plan"); err != nil {
@@ -87,17 +87,14 @@ func (s *Store) apply(batches []state.Batch, segments []state.SegmentBatch, drop
 		return err
 	}
 	record := p.rec.encode()
-	o, ofRecord := s.db.Opts(), amountOf(state.Row{Value: record})
-	s.values = s.values ||
-		o.MemTableSize >= roomyMemtable && (ofRecord.size >= o.ValueThreshold || p.hasValueOf(o.ValueThreshold))
-	atOnce := p.small(all.size+ofRecord.size, all.longest, o.MemTableSize)
+	all = all.plus(amountOf(state.Row{Value: record}))
+	atOnce := p.small(all.size, all.longest, s.db.Opts().MemTableSize) && !skipsMemtable(s.db, all)
 	if atOnce {
 		err := s.writeAtomically(p, record)
 		if err != nil && !errors.Is(err, badger.ErrTxnTooBig) {
 			return err
 		}
-		// The transaction may still be too big: small does not foresee purged rows with long keys,
-		// nor gone rows.
+		// The transaction may still be too big: small does not foresee purged rows with long keys.
 		atOnce = err == nil
 	}
 	if !atOnce {
@@ -120,14 +117,6 @@ func (s *Store) finished(rec *record, gone []segmentID) {
 	}
 }
 
-// hasValueOf reports whether the task's database gets a value of at least this length.
-func (p plan) hasValueOf(length int64) bool {
-	isLong := func(r state.Row) bool { return int64(len(r.Value)) >= length }
-	return slices.ContainsFunc(p.parts, func(pt part) bool {
-		return pt.own.born == 0 && slices.ContainsFunc(pt.rows, isLong)
-	})
-}
-
 // inTask returns what the checkpoint writes to the task's database.
 func (p plan) inTask() (a amount) {
 	for _, pt := range p.parts {
@@ -135,10 +124,18 @@ func (p plan) inTask() (a amount) {
 			a = a.plus(amountOf(pt.rows...))
 		}
 		if pt.purge {
-			a = a.plus(amount{size: pt.purged * rowOverhead}).plus(unknownRows)
+			a = a.plus(amount{size: pt.purged * rowOverhead}).plus(unknownKeys)
 		}
 	}
 	return a
+}
+
+// inOwn returns what the checkpoint writes to the segment's own database.
+func (pt part) inOwn() amount {
+	if pt.move {
+		return amountOf(pt.rows...).plus(unknownRows)
+	}
+	return amountOf(pt.rows...)
 }
 
 // plan looks up the rows that the checkpoint replaces, updates the counts, and decides which
@@ -271,9 +268,6 @@ func (s *Store) writeAtomically(p plan, record []byte) error {
 	txn := s.db.NewTransactionAt(p.rec.number, true)
 	defer txn.Discard()
 	set := func(key, value []byte) error {
-		if value == nil && s.lingers(key) {
-			return errors.Join(txn.Set(goneKey(key), nil), txn.SetEntry(badger.NewEntry(key, nil).WithMeta(gone[0])))
-		}
 		if value == nil {
 			return txn.Delete(key)
 		}
@@ -299,7 +293,7 @@ func (s *Store) writeInParts(p plan, record []byte) error {
 	if err := s.cfg.fault("rows"); err != nil {
 		return err
 	}
-	err := s.write(s.db, p.rec.number, p.inTask(), s.lingers, func(task sink) error {
+	err := s.write(s.db, p.rec.number, p.inTask(), func(task sink) error {
 		for _, pt := range p.parts {
 			if pt.own.born == 0 {
 				if err := s.emit(pt, task, nil); err != nil {
@@ -316,7 +310,8 @@ func (s *Store) writeInParts(p plan, record []byte) error {
 			if err != nil {
 				return err
 			}
-			err = s.write(d.db, p.rec.number, amountOf(pt.rows...), nil, func(own sink) error { return s.emit(pt, own, task) })
+			delete(s.reclaimed.lean, pt.own)
+			err = s.write(d.db, p.rec.number, pt.inOwn(), func(own sink) error { return s.emit(pt, own, task) })
 			s.segs.release(d)
 			if err != nil {
 				return err

@@ -3,7 +3,6 @@ package badgerstore
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"os"
 	"slices"
@@ -16,9 +15,8 @@ import (
 // before the inputs are removed, Badger removes the files that the manifest lacks.
 func (g *guard) compact(c *compaction) error {
 	w := newTableWriter(g.options, g.cfg.tableSize(sizeOf(c.all.flat())), g.nextTable,
-		func(size int64) error { return cmp.Or(g.cfg.compacting("table"), g.cfg.room(g.options.Dir, size)) })
-	garbage := make(map[uint32]int64)
-	if err := g.copyRows(c, w, garbage); err != nil {
+		func(size int64) error { return cmp.Or(g.cfg.compacting("table"), g.roomForTable(size)) })
+	if err := g.copyRows(c, w); err != nil {
 		w.cancel()
 		return err
 	}
@@ -31,11 +29,6 @@ func (g *guard) compact(c *compaction) error {
 	_ = g.cfg.compacting("between the levels")
 	g.levels[c.from].replace(c.inputs[c.from], nil)
 	c.inputs.release()
-	for file, size := range garbage {
-		if err := guarded(func() error { g.discards.Update(file, size); return nil }); err != nil {
-			return damage(g.options.Dir, "count the garbage of a compaction", err)
-		}
-	}
 	for _, t := range outputs { // while the page cache has their indexes; also for nextCleaning
 		if _, err := g.of(t); err != nil {
 			return damage(g.options.Dir, "read the index of a new table", err)
@@ -64,9 +57,8 @@ func (g *guard) install(w *tableWriter, level int, old []*table.Table, fault fun
 	return tables, nil
 }
 
-// copyRows writes the rows that a read may still need. It counts the bytes that the others have in
-// each file of the value log.
-func (g *guard) copyRows(c *compaction, w *tableWriter, garbage map[uint32]int64) error {
+// copyRows writes the rows that a read may still need.
+func (g *guard) copyRows(c *compaction, w *tableWriter) error {
 	for _, t := range c.inputs.flat() {
 		t.IncrRef()
 	}
@@ -83,9 +75,7 @@ func (g *guard) copyRows(c *compaction, w *tableWriter, garbage map[uint32]int64
 		case g.isStopped():
 			return ErrClosed
 		case !isFirst && (before <= oldestRead || before == r.Version):
-			if r.Meta&inValueLog != 0 && before != r.Version { // else it was moved, and its file is gone
-				garbage[binary.NativeEndian.Uint32(r.Value)] += int64(binary.NativeEndian.Uint32(r.Value[4:]))
-			}
+			// Every read sees the row before.
 		case isRow(r.ValueStruct) || r.Version > oldestRead || c.mayBeBelow(r.Key):
 			if err := w.add(r, isFirst); err != nil {
 				return err

@@ -12,6 +12,9 @@ import (
 type compactor struct {
 	oldestRead atomic.Uint64 // version; see discard
 	detours    atomic.Int64  // how often scans have looked into a table of the first level
+	sweeps     sweeps
+	waste      waste
+	isUrgent   atomic.Bool // a write waits for disk space
 	stop       chan struct{}
 
 	progress           sync.Cond // its lock guards the rest
@@ -71,6 +74,7 @@ func (g *guard) compactAll() {
 }
 
 func (g *guard) compactNext() (wasDue bool, _ error) {
+	g.sweeps.look()
 	all := g.pin(nil, nil, nil)
 	defer all.release()
 	g.forgetOthers(all)
@@ -114,6 +118,16 @@ func (g *guard) awaitRoom() error {
 		g.progress.Wait()
 	}
 	return nil
+}
+
+// awaitCompactions runs the compactions that are due, until none is left or one fails.
+func (g *guard) awaitCompactions() {
+	g.wake()
+	g.progress.L.Lock()
+	defer g.progress.L.Unlock()
+	for g.isRunning {
+		g.progress.Wait()
+	}
 }
 
 // stopCompactions breaks off the one that is under way.

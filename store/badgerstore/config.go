@@ -55,6 +55,7 @@ type Config struct {
 	segmentRows     int64                   // tests: replaces the constant segmentRows
 	segmentBytes    int64                   // tests: replaces the constant segmentBytes
 	valueLog        int64                   // tests: size of a value log file
+	slack           int64                   // tests: replaces taskSlack
 	baseLevel       int64                   // tests: replaces the constant baseLevel
 	compacting      func(step string) error // tests: like fault, for compactions
 	otherBadger     any                     // tests: replaces the database in the search for its private fields
@@ -63,8 +64,8 @@ type Config struct {
 
 const (
 	minMemtable     = 64 << 10
-	roomyMemtable   = 512 << 10 // takes the longest key; a smaller one has no value log
-	longValue       = 1 << 20   // is in the value log, however large the memtable is
+	roomyMemtable   = 512 << 10 // takes the longest key
+	longValue       = 1 << 20   // skips the memtable, however large that is
 	maxMemtable     = 64 << 20
 	defaultMemory   = 56 << 20
 	defaultMinFree  = 128 << 20
@@ -106,6 +107,7 @@ func (c Config) withDefaults() Config {
 	def(&c.segmentMemtable, defaultSegmentMemtable)
 	def(&c.segmentRows, segmentRows)
 	def(&c.segmentBytes, segmentBytes)
+	def(&c.slack, taskSlack)
 	def(&c.valueLog, 64<<20)
 	c.tables = &sst.Shared{Budget: cmp.Or(c.Budget, state.NewBudget(c.Memory))}
 	if c.BeforeWipe == nil {
@@ -166,9 +168,8 @@ func withMemtable(o badger.Options, size int64) badger.Options {
 // guardedOptions leaves compactions to the guard. Each flush allocates twice the size of a table.
 func guardedOptions(o badger.Options) badger.Options {
 	// While flushes fail, Badger waits for ever once its queue is full. The guard holds its own writes
-	// back, so the queue only needs room for Close, and for the cleaning of one value log file. That
-	// fills much memory only if its values go into the tables, after the memtables have grown.
-	spare := 1 + int(2*o.ValueLogFileSize/max(o.MemTableSize, roomyMemtable))
+	// back, so the queue only needs room for Close and for a flush that is asked for.
+	const spare = 2
 	return o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32).
 		WithNumMemtables(o.NumMemtables + spare).
 		WithBaseTableSize(min(baseTable, o.MemTableSize/2))

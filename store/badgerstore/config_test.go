@@ -58,13 +58,6 @@ func TestStoreWithoutMemoryOfItsOwnTakesLittle(t *testing.T) {
 	}
 }
 
-// The length of a value in the value log is only an estimate, a few bytes too long or too short.
-func TestShortValuesAreNeverInTheValueLog(t *testing.T) {
-	if o := testConfig().badgerOptions("", roomyMemtable); o.ValueThreshold < inlineAtMost+100 {
-		t.Errorf("values of %d bytes are in the value log", o.ValueThreshold)
-	}
-}
-
 func liveHeap() int64 {
 	runtime.GC()
 	var m runtime.MemStats

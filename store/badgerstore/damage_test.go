@@ -100,8 +100,8 @@ func (m model) write(s *Store, r *rand.Rand) error {
 		}
 		delete(m, string(row.Key))
 		if n := r.IntN(100); n > 10 {
-			if n == 99 {
-				n = 1000 // for the value log
+			if n == 99 && gap == 3 {
+				n = 1000 // too long for the memtable
 			}
 			row.Value = bytes.Repeat(fmt.Appendf(nil, "%020d", r.Uint64()), n)
 			m[string(row.Key)] = row.Value
@@ -315,25 +315,6 @@ func TestDamagedRunFailsTheLoad(t *testing.T) {
 			t.Errorf("finish: %v", err)
 		}
 		closeStore(t, s, true)
-	}
-}
-
-// If the number of a lost file were used again, an old row would find the value of another key.
-func TestLostValueLogIsNotReplaced(t *testing.T) {
-	for _, lose := range []func(string) error{os.Remove, func(p string) error { return os.Truncate(p, 0) }} {
-		s := open(t, t.TempDir(), smallFiles())
-		apply(t, s, "1", numbered(0, 1, strings.Repeat("a", 20_000)))
-		closeStore(t, s, true)
-		must(t, lose(oldest(t, s.rowsDir(), ".vlog")))
-		s, err := Open(s.dir, smallFiles())
-		if err == nil {
-			apply(t, s, "2", numbered(1, 1, strings.Repeat("b", 20_000)))
-			_, _, err = s.Get(1, []byte("key000000"), nil)
-			closeStore(t, s, true)
-		}
-		if !errors.Is(err, ErrCorrupt) {
-			t.Errorf("the error is %v", err)
-		}
 	}
 }
 

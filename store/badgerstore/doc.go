@@ -25,7 +25,7 @@
 // by itself. The record holds the number of rows in each store, the list of segments,
 // and the caller's data. The checkpoint is valid once its record is written. A checkpoint of up to
 // 1000 rows is a single transaction, record included. One that would fill half a memtable is
-// written as a table at once, unless the store has a value log.
+// written as a table at once, and so is one with a value that is too long for the memtable.
 //
 // Until Switch is called, reads see the previous checkpoint. Only after Switch may compactions drop
 // the rows that were replaced.
@@ -35,9 +35,21 @@
 //
 // # Reads and compactions
 //
-// Badger keeps the memtables, their logs and the value log, and all files have its format. This
+// Badger keeps the memtables and their logs, and all files have its format. This
 // package reads and compacts the tables, with pread and a few blocks in memory. So a cold row costs
 // one small read, and an idle store has no compactor. Tables grow with the store, up to 64 MiB.
+//
+// # Dead rows
+//
+// Ordinary compactions wait for new tables, so they would leave replaced and deleted rows in a
+// small or quiet store. After each checkpoint, the store therefore compares each database with its
+// live bytes. Beyond three times those, plus 32 MiB for a task or 256 KiB for a segment, it flushes
+// the memtable and compacts all levels, table by table. The code calls that a sweep. A range of
+// keys gets one too, once scans have spent as much on its dead rows as the sweep costs. A write
+// that lacks disk space waits for a sweep before it returns ErrDiskFull.
+//
+// Releases up to 0.4.0 wrote long values to Badger's value log. Open moves them into tables and
+// removes the log, beginning with the files that have only garbage.
 //
 // # Crashes
 //
@@ -76,9 +88,9 @@
 //
 //   - Rows have no time to live. The stores delete expired rows, by stream time.
 //   - Only segments with a database of their own are compressed.
-//   - Values over 1 MiB may be in Badger's value log; with little memory, smaller ones too. Their
-//     space is freed some checkpoints after they were replaced. If such a value is deleted, its key
-//     takes up a row until a compaction has dropped the value.
+//   - Compactions copy long values like any others.
+//   - With a Badger that lacks the private fields there are no sweeps, and long values go to the
+//     value log. Their space is freed only by an Open with the tested version.
 //   - On systems other than Linux and macOS, only a store that was closed cleanly is trusted.
 //   - On systems other than these and Windows, the only lock is Badger's own, and the free space is
 //     not checked.

@@ -125,32 +125,6 @@ func TestFlushThatKeepsFailingBlocksNeitherWritesNorClose(t *testing.T) {
 	})
 }
 
-func TestFlushThatKeepsFailingDoesNotBlockTheCleaningOfTheValueLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cfg, value := smallFiles(), strings.Repeat("v", 20_000)
-		cfg.valueLog = 16 << 20
-		s := open(t, t.TempDir(), cfg)
-		for first := 0; first < 400; first += 10 {
-			apply(t, s, "1", numbered(first, 10, value))
-		}
-		closeStore(t, s, true)
-		cfg.memtable = 1 << 20 // takes these values, so the cleaning fills several
-		s = open(t, s.dir, cfg)
-		g := guardOf(s.db)
-		for id := range uint64(20) {
-			must(t, os.WriteFile(table.NewFilename(g.nextTable.Load()+id, s.rowsDir()), nil, 0o666))
-		}
-		g.discards.Update(1, cfg.valueLog)
-		must(t, s.cleanValueLog())
-		if n, _ := g.fullMemtables(); n < 6 || s.Close(true) == nil {
-			t.Errorf("%d memtables are full: the cleaning has waited until flushes worked again", n)
-		}
-		s = open(t, s.dir, cfg)
-		defer closeStore(t, s, true)
-		wantValues(t, s, map[string]int{value: 400})
-	})
-}
-
 func TestKillDuringAScanBringsNoDeletedRowBack(t *testing.T) {
 	for _, atOnce := range []int{100, 25} { // straight into tables, and through the memtable
 		synctest.Test(t, func(t *testing.T) {

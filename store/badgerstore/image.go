@@ -171,7 +171,7 @@ func (s *Store) flushCheckpoint(db *badger.DB) error {
 	}
 	err := writeTo(db, func() error {
 		g.endMemtable()
-		return insert(db, 1, nil, func(to sink) error { return to(unusedKey, nil) })
+		return insert(db, 1, func(to sink) error { return to(unusedKey, nil) })
 	})
 	if err != nil {
 		// Badger may be left without a memtable. It would terminate the process at the next write.

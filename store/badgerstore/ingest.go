@@ -44,11 +44,22 @@ func (g *guard) ingest(db *badger.DB, version uint64, fill func(sink) error) err
 // later level has its key, so an older row must not stay above it. The record is never deleted.
 func (g *guard) flushRows(db *badger.DB) error {
 	if g.hasRowsInMemtable() {
-		g.endMemtable()
-		if err := insert(db, 1, nil, func(to sink) error { return to(unusedKey, nil) }); err != nil {
-			return err
-		}
+		return g.flushMemtable(db)
 	}
+	return g.finishFlushes()
+}
+
+// flushMemtable writes the current memtable as a table, and waits for that.
+func (g *guard) flushMemtable(db *badger.DB) error {
+	g.endMemtable()
+	if err := insert(db, 1, func(to sink) error { return to(unusedKey, nil) }); err != nil {
+		return err
+	}
+	return g.finishFlushes()
+}
+
+// finishFlushes waits until the full memtables are in tables, and removes their logs.
+func (g *guard) finishFlushes() error {
 	if err := g.awaitFlushes(0); err != nil {
 		return err
 	}

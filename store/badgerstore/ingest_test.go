@@ -63,8 +63,8 @@ func TestSmallestMemtableTakesLongRowsAndSurvivesAKill(t *testing.T) {
 	s = open(t, killed(t, s), cfg)
 	defer closeStore(t, s, true)
 	wantValues(t, s, map[string]int{string(long): 1, "short": 5})
-	if size := s.db.Opts().MemTableSize; size != minMemtable || s.values || !bytes.Equal(s.Data(), long) {
-		t.Errorf("memtable of %d bytes, value log %t, data of %d bytes", size, s.values, len(s.Data()))
+	if size := s.db.Opts().MemTableSize; size != minMemtable || !bytes.Equal(s.Data(), long) {
+		t.Errorf("memtable of %d bytes, data of %d bytes", size, len(s.Data()))
 	}
 }
 

@@ -44,7 +44,6 @@ type level struct {
 type discardStats interface {
 	sync.Locker
 	Iterate(func(file, garbage uint64))
-	Update(file uint32, garbage int64) int64
 }
 
 // field returns the field at the end of a path of names. It panics if there is none.

@@ -167,7 +167,7 @@ func (h *killHistory) change(at state.Segment, n int) []state.Row {
 			changes[key] = fmt.Sprintf("%s in turn %d", key, h.turn)
 		}
 		if h.rng.IntN(1000) == 0 {
-			changes[key] = string(bytes.Repeat([]byte{byte(h.turn)}, 100_000)) // large enough for the value log
+			changes[key] = string(bytes.Repeat([]byte{byte(h.turn)}, 100_000)) // too long for the memtable
 		}
 	}
 	var rows []state.Row

@@ -62,16 +62,25 @@ func (g *guard) weigh(all pinned) (map[*table.Table]int64, error) {
 	return weights, nil
 }
 
-// nextCompaction returns the one that is needed most, or nil. The first level is full with its
-// number of tables, or once scans have spent as much on detours through it as its compaction costs.
-func nextCompaction(all pinned, weights map[*table.Table]int64, o *badger.Options, detours int64) *compaction {
-	last, runs := len(all)-1, o.NumLevelZeroTables
-	base, fullest, most, mostBySize := last, 0, 0.0, 0.0
-	for i, limit := last-1, sizeOf(all[last]); i > 0; i-- {
+// baseOf returns the level into which the first one is merged.
+func baseOf(all pinned, o *badger.Options) int {
+	base := len(all) - 1
+	for i, limit := base-1, sizeOf(all[base]); i > 0; i-- {
 		// The first level passes no table, and a level of up to four times its size is cheap enough.
 		if len(all[i]) > 0 || limit > max(o.BaseLevelSize, 4*sizeOf(all[0])) {
 			base = i
 		}
+		limit /= levelRatio
+	}
+	return base
+}
+
+// nextCompaction returns the one that is needed most, or nil. The first level is full with its
+// number of tables, or once scans have spent as much on detours through it as its compaction costs.
+func nextCompaction(all pinned, weights map[*table.Table]int64, o *badger.Options, detours int64) *compaction {
+	last, runs := len(all)-1, o.NumLevelZeroTables
+	base, fullest, most, mostBySize := baseOf(all, o), 0, 0.0, 0.0
+	for i, limit := last-1, sizeOf(all[last]); i > 0; i-- {
 		limit /= levelRatio
 		mostBySize = max(mostBySize, float64(sizeOf(all[i]))/float64(limit+1))
 		var weight int64
@@ -109,12 +118,18 @@ func (g *guard) nextCleaning(all pinned) (*compaction, error) {
 			return nil, err
 		}
 		if file.Deletes > file.Rows/4 {
-			c := &compaction{all: all, from: last - 1, to: last, inputs: make(pinned, len(all))}
-			c.inputs[last] = []*table.Table{t}
-			return c, nil
+			return newCleaning(all, t), nil
 		}
 	}
 	return nil, nil
+}
+
+// newCleaning returns the compaction that rewrites a table of the last level.
+func newCleaning(all pinned, t *table.Table) *compaction {
+	last := len(all) - 1
+	c := &compaction{all: all, from: last - 1, to: last, inputs: make(pinned, len(all))}
+	c.inputs[last] = []*table.Table{t}
+	return c
 }
 
 // choose returns the next compaction, or nil.
@@ -124,6 +139,9 @@ func (g *guard) choose(all pinned) (*compaction, error) {
 		return nil, err
 	}
 	if c := nextCompaction(all, weights, &g.options, g.detours.Load()); c != nil {
+		return c, nil
+	}
+	if c := g.sweeps.next(all, baseOf(all, &g.options), g.oldestRead.Load()); c != nil {
 		return c, nil
 	}
 	return g.nextCleaning(all)

@@ -7,7 +7,6 @@ import (
 	"sort"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/skl"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
@@ -19,7 +18,6 @@ type keyRange struct {
 	low, high []byte // a nil high means no end, unless isReverse
 	isReverse bool
 	after     uint64 // rows up to this version are left out
-	isKey     bool   // it has only the key low, and all of its versions are visited
 }
 
 func (r *keyRange) has(key []byte) bool {
@@ -48,14 +46,10 @@ func (x *readTxn) sources(r *keyRange) (all []source) {
 		return []source{&badgerSource{keyRange: r, it: x.db.NewTransactionAt(x.version, false).NewIterator(o)}}
 	}
 	for _, list := range x.g.memtables(nil) {
-		it := list.NewUniIterator(r.isReverse)
+		all = append(all, newListSource(list, r, x.version))
 		list.DecrRef()
-		it.Seek(r.start())
-		all = append(all, &listSource{keyRange: r, it: it})
 	}
-	tables := x.g.pin(r.low, r.high, func(t *table.Table) bool {
-		return t.MaxVersion() > r.after && (!r.isKey || x.g.mayHave(t, y.Hash(r.low)))
-	})
+	tables := x.g.pin(r.low, r.high, func(t *table.Table) bool { return t.MaxVersion() > r.after })
 	x.g.noteDetours(len(tables[0]))
 	return x.g.appendSources(all, tables, r)
 }
@@ -147,8 +141,17 @@ func (x *readTxn) each(r keyRange, visit func(*sst.Row) bool) error {
 		return err
 	}
 	newest, value := new(sst.Row), []byte{}
+	var passed, live int64 // see costOf
+	defer func() {
+		if x.g != nil {
+			x.g.waste.note(&r, newest.Key, passed-live, live)
+		}
+	}()
 	for from := 0; m.row() != nil; {
 		h := m.heads[len(m.heads)-1]
+		if h.Version <= x.version {
+			passed += costOf(h.Row)
+		}
 		isNewer := h.Version > newest.Version || h.Version == newest.Version && h.source < from
 		if isNewer && r.after < h.Version && h.Version <= x.version {
 			newest.Key, value = append(newest.Key[:0], h.Key...), append(value[:0], h.Value...)
@@ -158,7 +161,10 @@ func (x *readTxn) each(r keyRange, visit func(*sst.Row) bool) error {
 		if err := m.advance(); err != nil {
 			return err
 		}
-		if newest.Version > 0 && (r.isKey || m.row() == nil || !bytes.Equal(m.row().Key, newest.Key)) {
+		if newest.Version > 0 && (m.row() == nil || !bytes.Equal(m.row().Key, newest.Key)) {
+			if isRow(newest.ValueStruct) {
+				live += costOf(newest)
+			}
 			if err := x.damage(); err != nil || !visit(newest) {
 				return err
 			}
@@ -167,25 +173,6 @@ func (x *readTxn) each(r keyRange, visit func(*sst.Row) bool) error {
 	}
 	return x.damage()
 }
-
-// listSource reads a memtable.
-type listSource struct {
-	*keyRange
-	it  *skl.UniIterator
-	row sst.Row
-}
-
-func (s *listSource) next() (*sst.Row, error) {
-	if !s.it.Valid() || !s.has(y.ParseKey(s.it.Key())) {
-		return nil, nil
-	}
-	s.row = sst.Row{Key: y.ParseKey(s.it.Key()), ValueStruct: s.it.Value()}
-	s.row.Version = y.ParseTs(s.it.Key())
-	s.it.Next()
-	return &s.row, nil
-}
-
-func (s *listSource) release() { _ = s.it.Close() }
 
 // tableSource reads pinned tables that do not overlap.
 type tableSource struct {
@@ -200,9 +187,6 @@ func (s *tableSource) next() (*sst.Row, error) {
 	for ; len(s.tables) > 0; s.tables, s.isInside = s.tables[1:], false {
 		if !s.isInside {
 			file, err := s.g.of(s.tables[0])
-			if err == nil && s.isKey {
-				err = file.KeepFilter(sst.Rare)
-			}
 			if err == nil {
 				err = s.cursor.Seek(file, s.low, s.high, s.isReverse)
 			}

@@ -48,10 +48,9 @@ type Store struct {
 
 	writing sync.Mutex // held during each write, because other goroutines take images
 
-	last     uint64 // highest number that a checkpoint ever had, finished or not
-	failed   error  // why no write is possible until the store is opened again; nil if writes are possible
-	values   bool   // the task's database may have values in the value log
-	goneRows goneRows
+	last      uint64 // highest number that a checkpoint ever had, finished or not
+	failed    error  // why no write is possible until the store is opened again; nil if writes are possible
+	reclaimed reclaimed
 
 	mu  sync.Mutex // guards db, rec, views.dropped and views.pins against Switch
 	db  *badger.DB
@@ -70,6 +69,17 @@ var _ state.SegmentedBackend = (*Store)(nil)
 // Open returns ErrLocked if the store is already open, and ErrDiskFull if there is too little free
 // space. It returns ErrCorrupt if files are damaged: then call Wipe, and Open again.
 func Open(dir string, cfg Config) (*Store, error) {
+	s, err := lockAndOpen(dir, cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.cfg.verdict.note(s.reclaimAtOpen()); err != nil {
+		return nil, fmt.Errorf("open store: %w", errors.Join(writeError(err), s.Close(true)))
+	}
+	return s, nil
+}
+
+func lockAndOpen(dir string, cfg Config) (*Store, error) {
 	cfg = cfg.withDefaults()
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -224,17 +234,11 @@ func (s *Store) open() error {
 // start marks the directory as in use and opens the task's database. m is the mark that was found
 // in the directory, or nil.
 func (s *Store) start(m *mark) (err error) {
-	if s.values, err = hasValues(s.rowsDir()); err != nil {
-		return err
-	}
 	memtable := s.cfg.memtable
-	if s.values {
-		memtable = max(memtable, roomyMemtable)
-	}
 	if m != nil && m.State == running {
 		memtable = memtableFor(s.rowsDir(), memtable, m.Memtable)
 	}
-	if err := s.room(0); err != nil {
+	if err := s.cfg.roomInReserve(s.dir, 0); err != nil {
 		return err
 	}
 	if err := s.cfg.fault("mark"); err != nil {
@@ -246,6 +250,9 @@ func (s *Store) start(m *mark) (err error) {
 	if err := inUse.write(s.dir); err != nil {
 		return err
 	}
+	if err := s.drainValueLogs(memtable); err != nil {
+		return err
+	}
 	db, err := openDB(s.cfg.badgerOptions(s.rowsDir(), memtable))
 	if err != nil {
 		return damage(s.rowsDir(), "open the database", err)
@@ -255,10 +262,6 @@ func (s *Store) start(m *mark) (err error) {
 		if err := syncDir(s.dir); err != nil {
 			return err
 		}
-	}
-	s.goneRows.next = nil
-	if s.goneRows.listed, err = lists(db); err != nil {
-		return damage(s.rowsDir(), "look for deletes", err)
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package badgerstore
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -213,44 +212,6 @@ func TestMemtableShrinks(t *testing.T) {
 		t.Errorf("memtable of %d bytes after a clean close", got)
 	}
 	wantValues(t, s, map[string]int{"one": 50_000})
-	closeStore(t, s, true)
-}
-
-// Large values are replaced so often that the old ones would fill many files.
-func TestValueLogIsCleaned(t *testing.T) {
-	dir := t.TempDir()
-	cfg := testConfig()
-	cfg.valueLog = 1 << 20
-	s := open(t, dir, cfg)
-	value := func(key, turn int) []byte { return bytes.Repeat([]byte{byte(key), byte(turn)}, 50_000) }
-	const turns = 60
-	for turn := range turns {
-		rows := numbered(turn*1000, 1000, "filler")
-		for k := range 8 {
-			rows = append(rows, state.Row{Key: fmt.Appendf(nil, "large%d", k), Value: value(k, turn)})
-		}
-		apply(t, s, "1", rows)
-		if err := flatten(s.db); err != nil {
-			t.Fatal(err)
-		}
-		for k := range 8 {
-			if v, ok, err := s.Get(1, fmt.Appendf(nil, "large%d", k), nil); err != nil || !ok || !bytes.Equal(v, value(k, turn)) {
-				t.Fatalf("turn %d: key %d: %d bytes, %v, %v", turn, k, len(v), ok, err)
-			}
-		}
-	}
-	s.background.Wait()
-	names, err := filepath.Glob(filepath.Join(dir, rowsName, "*.vlog"))
-	if err != nil || len(names) > turns*3/4 {
-		t.Errorf("%d value log files after %d turns of 0.8 MB each (%v)", len(names), turns, err)
-	}
-	closeStore(t, s, true)
-	s = open(t, dir, cfg)
-	for k := range 8 {
-		if v, ok, err := s.Get(1, fmt.Appendf(nil, "large%d", k), nil); err != nil || !ok || !bytes.Equal(v, value(k, turns-1)) {
-			t.Fatalf("key %d after a reopen: %d bytes, %v, %v", k, len(v), ok, err)
-		}
-	}
 	closeStore(t, s, true)
 }
 

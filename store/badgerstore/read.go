@@ -38,21 +38,15 @@ func newView(db *badger.DB, rec *record) *view {
 
 // get appends the value of a key to dst. ok is false if there is no row with this key.
 func get(txn *readTxn, key, dst []byte) (_ []byte, ok bool, err error) {
-	// Badger may move a value in the value log between the two steps. The next try then finds it at
-	// its new place.
-	for tries := 1; ; tries++ {
-		v, err := txn.newest(key, dst)
-		if err != nil || !isRow(v) || isGone(v) {
-			return dst, false, err
-		}
-		if v.Meta&inValueLog == 0 {
-			return v.Value, true, nil
-		}
-		value, err := txn.appendLogged(dst, key, v.Value[len(dst):])
-		if tries == 3 || !errors.Is(err, errLost) {
-			return value, err == nil, err
-		}
+	v, err := txn.newest(key, dst)
+	if err != nil || !isRow(v) || isGone(v) {
+		return dst, false, err
 	}
+	if v.Meta&inValueLog == 0 {
+		return v.Value, true, nil
+	}
+	value, err := txn.appendLogged(dst, key, v.Value[len(dst):])
+	return value, err == nil, err
 }
 
 // reader reads the rows of a view.

@@ -2,7 +2,6 @@ package badgerstore
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
@@ -98,22 +97,6 @@ func (g *guard) forgetOthers(all pinned) {
 			file.(*sst.Table).Close()
 		}
 	}
-}
-
-// checkHeads must come before Badger reads tables: it exits if an index has no entries.
-func (g *guard) checkHeads() error {
-	all := g.pin(nil, nil, nil)
-	defer all.release()
-	return guarded(func() error {
-		for _, t := range all.flat() {
-			if file, err := g.of(t); err != nil {
-				return err
-			} else if !file.HasHead(t.Data) {
-				return fmt.Errorf("the index of table %s has changed", t.Filename())
-			}
-		}
-		return nil
-	})
 }
 
 // shedIndexes lets the tables of all open databases give memory back.

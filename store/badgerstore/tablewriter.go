@@ -121,8 +121,7 @@ func (t *tableWriter) cancel() {
 }
 
 // newDatabase writes rows as the last level of a database that is not open. The rows must come in
-// ascending order of key, each key once. All values are in the tables, even those that a checkpoint
-// would write to the value log.
+// ascending order of key, each key once.
 //
 // Badger's own StreamWriter does the same in an open database. But it encodes and decodes each row
 // on the way, so a load takes more than twice the processor time.

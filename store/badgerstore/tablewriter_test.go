@@ -34,8 +34,7 @@ func loadNumbered(t *testing.T, s *Store, n int, value []byte) error {
 	return l.Finish([]byte("loaded"))
 }
 
-// Checkpoints write values of this length to the value log, a load writes them to the tables. Both
-// must be readable, and a deleted value must not reappear.
+// Long values of a load and of checkpoints must be readable, and a deleted one must not reappear.
 func TestLoadOfLongValues(t *testing.T) {
 	const rows = 40
 	dir := t.TempDir()

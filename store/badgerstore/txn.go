@@ -18,7 +18,8 @@ import (
 // reads them itself: see package sst for why. Rows move only from memtables to the first level, and
 // on to later ones. So a read that looks at them in this order misses none.
 //
-// If a key has two rows of one version, the first one counts: its value was moved in the value log.
+// If a key has two rows of one version, the first one counts: its value was moved in or out of
+// the value log.
 type readTxn struct {
 	db      *badger.DB
 	g       *guard // if it is nil, Badger reads

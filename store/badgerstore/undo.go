@@ -17,7 +17,7 @@ import (
 func (s *Store) undo(torn []segmentInfo) error {
 	upto := s.last
 	s.last++
-	n, err := s.undoRows(s.db, s.rec.number, upto, s.last, s.lingers)
+	n, err := s.undoRows(s.db, s.rec.number, upto, s.last)
 	if err != nil {
 		return fmt.Errorf("undo an unfinished checkpoint in %s: %w", s.dir, err)
 	}
@@ -27,7 +27,7 @@ func (s *Store) undo(torn []segmentInfo) error {
 		if err != nil {
 			return err
 		}
-		n, err = s.undoRows(d.db, s.rec.number, upto, s.last, nil)
+		n, err = s.undoRows(d.db, s.rec.number, upto, s.last)
 		s.segs.release(d)
 		if err != nil {
 			return fmt.Errorf("undo an unfinished checkpoint in %s: %w", s.segs.path(info.id()), err)
@@ -42,17 +42,16 @@ func (s *Store) undo(torn []segmentInfo) error {
 		return fmt.Errorf("undo an unfinished checkpoint in %s: %w", s.dir, err)
 	}
 	s.rec = rec
-	s.values, err = hasValues(s.rowsDir()) // a long value of a table may be there now
-	return err
+	return nil
 }
 
 // undoRows finds the keys that have a row with a version in (at, upto]. For each of these keys, it
 // writes the value that the key had at version at, under the version to. It returns how many keys
 // there were.
-func (s *Store) undoRows(db *badger.DB, at, upto, to uint64, lingers func(key []byte) bool) (n int64, err error) {
+func (s *Store) undoRows(db *badger.DB, at, upto, to uint64) (n int64, err error) {
 	then := readAt(db, at)
 	torn := keyRange{low: recordKey, after: at}
-	err = s.write(db, to, unknownRows, lingers, func(write sink) error {
+	err = s.write(db, to, unknownRows, func(write sink) error {
 		if err := s.cfg.fault("undo"); err != nil {
 			return err
 		}
@@ -62,11 +61,6 @@ func (s *Store) undoRows(db *badger.DB, at, upto, to uint64, lingers func(key []
 				return damage(db.Opts().Dir, "read a row to put it back", err)
 			}
 			n++
-			if !ok && bytes.HasPrefix(key, gonePrefix) {
-				// Keep this entry in the list of gone rows. The delete of its key, which is written
-				// here as well, may have to be stored as a gone row.
-				return nil
-			}
 			if !ok {
 				value = nil
 			}

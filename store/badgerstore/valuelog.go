@@ -19,6 +19,8 @@ import (
 // a length and an offset.
 const inValueLog = 2
 
+const placeSize = 12
+
 // errLost means that a value is not where its row says.
 var errLost = errors.New("a value in the value log cannot be read, or has a wrong checksum")
 
@@ -28,12 +30,12 @@ func valueLogPath(dir string, file uint32) string {
 
 // appendLogged appends the value of a key from a place in the value log.
 func (x *readTxn) appendLogged(dst, key, place []byte) ([]byte, error) {
-	if len(place) != 12 {
+	if len(place) != placeSize {
 		return dst, errLost
 	}
 	size, at := int(binary.NativeEndian.Uint32(place[4:])), int64(binary.NativeEndian.Uint32(place[8:]))
 	f, err := os.Open(valueLogPath(x.g.options.Dir, binary.NativeEndian.Uint32(place)))
-	if err != nil { // each system has its own error for a file that is being removed
+	if err != nil {
 		return dst, fmt.Errorf("%w: %w", errLost, err)
 	}
 	defer f.Close()
@@ -55,11 +57,35 @@ func (x *readTxn) valueOf(r *sst.Row) ([]byte, error) {
 	if r.Meta&inValueLog == 0 {
 		return r.Value, nil
 	}
-	value, err := x.appendLogged(nil, r.Key, r.Value)
-	if errors.Is(err, errLost) { // Badger may have moved it since
-		if value, ok, err := get(x, r.Key, nil); ok || err != nil {
-			return value, err
+	return x.appendLogged(nil, r.Key, r.Value)
+}
+
+// valueLogHeader is the size of the header of a value log file, in bytes.
+const valueLogHeader = 20
+
+// hasValues reports whether the value log in dir has any values. A value log file without values
+// ends after its header, or has only zeros there.
+func hasValues(dir string) (bool, error) {
+	files, err := filesOf(dir, ".vlog")
+	if err != nil {
+		return false, fmt.Errorf("look for values: %w", err)
+	}
+	for _, name := range files {
+		f, err := os.Open(name)
+		if err != nil {
+			return false, fmt.Errorf("look for values: %w", err)
+		}
+		var first [32]byte
+		_, err = f.ReadAt(first[:], valueLogHeader)
+		if errors.Is(err, io.EOF) {
+			err = nil
+		}
+		if err = errors.Join(err, f.Close()); err != nil {
+			return false, fmt.Errorf("look for values in %s: %w", name, err)
+		}
+		if first != [32]byte{} {
+			return true, nil
 		}
 	}
-	return value, err
+	return false, nil
 }

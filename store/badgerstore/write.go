@@ -14,28 +14,33 @@ const stepRows = 500
 var deleted = []byte{sst.Deleted} // Badger's metadata of a delete marker
 
 // amount is what is known of a write beforehand, in bytes with Badger's overhead.
-type amount struct{ size, longest int64 }
+type amount struct{ size, longest, longestValue int64 }
 
 // rowOverhead is the most that Badger and a prefix add to a row in a write request.
 const rowOverhead = 40
 
-// unknownRows is the amount of rows that come from the database.
-var unknownRows = amount{longest: state.MaxKey}
+// The amounts of deletes and of rows that come from the database.
+var (
+	unknownKeys = amount{longest: state.MaxKey}
+	unknownRows = amount{longest: state.MaxKey + state.MaxValue, longestValue: state.MaxValue}
+)
 
-func (a amount) plus(b amount) amount { return amount{a.size + b.size, max(a.longest, b.longest)} }
+func (a amount) plus(b amount) amount {
+	return amount{a.size + b.size, max(a.longest, b.longest), max(a.longestValue, b.longestValue)}
+}
 
 func amountOf(rows ...state.Row) (a amount) {
 	for _, r := range rows {
 		n := int64(len(r.Key)+len(r.Value)) + rowOverhead
-		a = a.plus(amount{n, n})
+		a = a.plus(amount{n, n, int64(len(r.Value))})
 	}
 	return a
 }
 
 // skipsMemtable reports whether a write goes straight into tables: if it is large, or has a row
-// that is too long for a small memtable. Only the memtable leads to the value log, which keeps long
-// values out of compactions.
-func (s *Store) skipsMemtable(db *badger.DB, a amount) bool {
+// that is too long for the memtable. Badger would put a long value into its value log, where
+// nothing frees it.
+func skipsMemtable(db *badger.DB, a amount) bool {
 	o := db.Opts()
 	isLarge := a.size >= o.MemTableSize/2
 	switch {
@@ -43,19 +48,16 @@ func (s *Store) skipsMemtable(db *badger.DB, a amount) bool {
 		return false
 	case o.MemTableSize < roomyMemtable:
 		return isLarge || a.longest >= o.ValueThreshold
-	case db == s.db:
-		return isLarge && !s.values
 	}
-	return (isLarge || a.longest >= o.ValueThreshold) && a.longest < longValue
+	return isLarge || a.longestValue >= o.ValueThreshold
 }
 
 // write calls fill with a sink, and writes the rows that the sink gets to the database, under the
-// given version. It returns when all of them are written. lingers reports which deletes must be
-// stored as gone rows, see Store.lingers; nil means none.
+// given version. It returns when all of them are written.
 //
 // If the process dies meanwhile, the first rows may be in the database without the others. Nothing
 // in the database shows that rows are missing.
-func (s *Store) write(db *badger.DB, version uint64, a amount, lingers func([]byte) bool, fill func(sink) error) error {
+func (s *Store) write(db *badger.DB, version uint64, a amount, fill func(sink) error) error {
 	inSteps := func(to sink) error {
 		n := 0
 		return fill(func(key, value []byte) error {
@@ -68,16 +70,16 @@ func (s *Store) write(db *badger.DB, version uint64, a amount, lingers func([]by
 		})
 	}
 	return writeTo(db, func() error {
-		if s.skipsMemtable(db, a) {
+		if skipsMemtable(db, a) {
 			return guardOf(db).ingest(db, version, inSteps)
 		}
-		return insert(db, version, lingers, inSteps)
+		return insert(db, version, inSteps)
 	})
 }
 
 // insert writes rows into the memtable, one request at a time: Badger terminates the process if a
 // request follows one for which it could not create a memtable.
-func insert(db *badger.DB, version uint64, lingers func(key []byte) bool, fill func(sink) error) error {
+func insert(db *badger.DB, version uint64, fill func(sink) error) error {
 	loader := db.NewKVLoader(1)
 	var kv pb.KV
 	var rows, size int64 // of the request
@@ -97,12 +99,7 @@ func insert(db *badger.DB, version uint64, lingers func(key []byte) bool, fill f
 	}
 	write := func(key, value []byte) error {
 		kv = pb.KV{Key: key, Value: value, Version: version}
-		if value == nil && lingers != nil && lingers(key) {
-			if err := set(&pb.KV{Key: goneKey(key), Version: version}); err != nil {
-				return err
-			}
-			kv.UserMeta = gone
-		} else if value == nil {
+		if value == nil {
 			kv.Meta = deleted
 		}
 		return set(&kv)
@@ -116,5 +113,5 @@ func insert(db *badger.DB, version uint64, lingers func(key []byte) bool, fill f
 // writeRecord writes the record of a checkpoint, which must follow all its rows.
 func (s *Store) writeRecord(number uint64, record []byte) error {
 	a := amountOf(state.Row{Value: record})
-	return s.write(s.db, number, a, nil, func(to sink) error { return to(recordKey, record) })
+	return s.write(s.db, number, a, func(to sink) error { return to(recordKey, record) })
 }

@@ -234,14 +234,6 @@ func (t *Table) CheckEnd() error {
 	return c.enter(t.blocks - 1)
 }
 
-// HasHead reports whether the index in a mapping of the file still has its blocks and its filter.
-// It may panic if not.
-func (t *Table) HasHead(mapped []byte) bool {
-	index := fb.GetRootAsTableIndex(mapped[t.index.at:][:t.index.size], 0)
-	index.StaleDataSize() // Badger reads it too
-	return index.OffsetsLength() == t.blocks && index.BloomFilterLength() == int(t.bloom.size)
-}
-
 // Check checks all blocks.
 func (t *Table) Check() (err error) {
 	c := NewCursor()

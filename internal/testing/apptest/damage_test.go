@@ -79,21 +79,21 @@ func (w *World) startBalances(c kolk.Config, memory int64) (*Instance, store.Key
 
 func TestFlippedBitChangesNoResult(t *testing.T) {
 	t.Parallel()
-	for files, memory := range map[string]int64{".sst": 1 << 20, ".vlog": 8 << 20} { // less has no value log
-		t.Run(files, func(t *testing.T) {
+	for when, memory := range map[string]int64{"running": 1 << 20, "stopped": 8 << 20} {
+		t.Run(when, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 				c := w.Config("app")
 				r, _ := w.startBalances(c, memory)
 				w.sendFillers("words", "b")
-				w.Send("words", "alice=balance=1000"+strings.Repeat(" ", map[string]int{".vlog": 30_000}[files]))
+				w.Send("words", "alice=balance=1000"+strings.Repeat(" ", map[string]int{"stopped": 30_000}[when]))
 				w.sendFillers("words", "c")
 				w.sendFillers("words", "d")
-				if files == ".vlog" {
+				if when == "stopped" {
 					w.OK(r.Stop())
-					w.flipBalance(c.StateDir, files)
+					w.flipBalance(c.StateDir, ".sst")
 					r, _ = w.startBalances(c, memory)
 				} else {
-					w.flipBalance(c.StateDir, files)
+					w.flipBalance(c.StateDir, ".sst")
 				}
 				w.Send("words", "alice=;")
 				w.wantBalances("balance=1000", "balance=1000;")
