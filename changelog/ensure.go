@@ -66,6 +66,9 @@ const (
 // broker forbids are left out if that loses no state. Several instances may call Ensure at the same
 // time.
 //
+// A new compacted topic gets a segment.bytes of 100 MiB, unless its Spec has one, the broker's is
+// smaller or unknown, its max.message.bytes is larger, or the broker refuses.
+//
 // The error joins one [*TopicError] for each problem, in the order of the topics' names. Ensure
 // returns another error if the cluster cannot be reached, if ctx ends, or if the topics are not
 // ready within a minute.
@@ -216,6 +219,10 @@ func (e *ensurer) create(ctx context.Context, missing []string) error {
 		replicas := w.Replicas
 		if replicas == 0 {
 			replicas = -1
+		}
+		shapes[shape] = e.createSmall(ctx, w, replicas, shapes[shape])
+		if len(shapes[shape]) == 0 {
+			continue
 		}
 		config := map[string]*string{}
 		for k, v := range w.initial {

@@ -1,0 +1,51 @@
+package changelog
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// smallSegment is the segment.bytes of new compacted topics. Brokers never compact the newest
+// segment, so with their default a tiny, busy store would replay up to 1 GiB. It is not part of
+// Spec.Config, because an existing topic with other segments is as it should be.
+const smallSegment = 100 << 20
+
+const maxMessageBytes = "max.message.bytes"
+
+// createSmall tries to create topics of one configuration with small segments, and returns those
+// that are left. Any failure leaves them to the attempt without this setting.
+func (e *ensurer) createSmall(ctx context.Context, w wanted, replicas int16, names []string) (left []string) {
+	if !strings.Contains(w.config[cleanupPolicy], compact) || w.config[segmentBytes] != "" {
+		return names
+	}
+	config := map[string]*string{}
+	for key, value := range w.initial {
+		config[key] = &value
+	}
+	// A dry run tells what the topics would inherit, without an ACL on the cluster.
+	dry, err := e.adm.ValidateCreateTopics(ctx, w.Partitions, replicas, config, names[0])
+	if err != nil || !suitsSmallSegments(dry[names[0]].Configs) {
+		return names
+	}
+	config[segmentBytes] = new(strconv.Itoa(smallSegment))
+	created, _ := e.adm.CreateTopics(ctx, w.Partitions, replicas, config, names...)
+	for _, name := range names {
+		if c, ok := created[name]; !ok || c.Err != nil {
+			left = append(left, name)
+		}
+	}
+	return left
+}
+
+// suitsSmallSegments reports whether smallSegment lowers the size, and has room for every batch.
+// Brokers refuse a batch that is larger than a segment. If they report no settings, theirs stay.
+func suitsSmallSegments(settings map[string]kadm.Config) bool {
+	value := func(key string) int64 {
+		c := settings[key]
+		return number(c.MaybeValue())
+	}
+	return value(segmentBytes) > smallSegment && value(maxMessageBytes) <= smallSegment
+}
