@@ -75,6 +75,9 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		a.routes = append(a.routes, correction.Server{Instance: current, View: a.queries.View,
 			IsAtLeastOnce: c.Guarantee == AtLeastOnce, Log: c.Logger}.Route())
 	}
+	if c.HTTP.CopyStores {
+		a.routes = append(a.routes, copyRoute(a))
+	}
 	host.Set(&a.hosted, &host.Inside{
 		Settings: a.settings,
 		Instance: current,
@@ -205,7 +208,7 @@ func (a *App) settings() instance.Config {
 			SharedOutputs: slices.Clone(c.SharedOutputs), AllowDroppedFields: c.AllowDroppedFields,
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
-		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys,
+		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys, HTTP: serve.Config(c.HTTP),
 		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.status, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}
 }

@@ -286,6 +286,11 @@ type HTTP struct {
 	// package cli. Empty or "auto" means callers whom Authorize would also let read every store.
 	// "always" means all who have the credentials of a query, and "never" turns the view off.
 	ShowRecords string
+	// CopyStores lets a task, standby or warm-up with an empty disk copy its files from another
+	// instance, and read only the tails of its changelogs. Both instances need CopyStores and Token,
+	// and the sender needs an address. After any failure, the changelogs are replayed. False means
+	// that they always are. See docs/scaling.md.
+	CopyStores bool
 }
 
 // fill sets the defaults, and returns how they fit the container.

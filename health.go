@@ -78,6 +78,8 @@ type Health struct {
 	PlannedMoves []PlannedMove
 	// Pauses has the pauses of the application. They change neither State nor Ready.
 	Pauses []PauseHealth
+	// Copies has the latest copy from a peer for each task, standby and warm-up that has tried one.
+	Copies []CopyProgress
 }
 
 // Degraded reports whether there are notices. The App works, but somebody should look at it.

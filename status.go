@@ -58,6 +58,9 @@ func healthOf(s report.Snapshot) Health {
 		h.Standbys = append(h.Standbys,
 			StandbyHealth{Task: r.Task, WarmUp: r.IsWarmUp, State: StandbyState(r.State), Lag: r.Lag, Age: r.Age()})
 	}
+	for _, c := range s.Copies {
+		h.Copies = append(h.Copies, CopyProgress(c))
+	}
 	for _, m := range s.PlannedMoves {
 		h.PlannedMoves = append(h.PlannedMoves, PlannedMove(m))
 	}

@@ -19,6 +19,7 @@
 //
 //	worker      the goroutine that runs tasks: fetch, process, commit
 //	standby     replicas of tasks that run elsewhere
+//	peercopy    fills an empty replica with the files of another instance
 //	globals     replicas of global tables
 //	statedir    the directory on the local disk
 //	pause       pauses, and the roles in a dual run

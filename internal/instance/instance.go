@@ -23,6 +23,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/sender"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -43,6 +44,7 @@ type Config struct {
 	Standbys     int
 	CloseTimeout time.Duration
 	URL          string // at which other instances ask this one about its state; empty if they cannot
+	HTTP         serve.Config
 	Observer     *report.Status
 	Log          *slog.Logger
 	KafkaLog     *slog.Logger
@@ -123,6 +125,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	}
 	env.Pauses = in.newAgent(isDual)
 	env.Surveyor.Pauses = env.Pauses
+	env.Copier = in.newCopier()
 	in.logLimits()
 	in.shareMemory()
 	steps.begin(step{})
@@ -344,6 +347,7 @@ func (in *Instance) close() {
 		w.Close()
 	}
 	in.globals.Close()
+	in.env.Copier.Close()
 	if in.env.Cluster != nil {
 		in.sender.Close()
 		in.env.Cluster.Close()

@@ -20,7 +20,7 @@
 // # Restores and checkpoints
 //
 // A restore reads each changelog from the position in the last checkpoint. An empty disk is filled
-// by an external sort and one bulk load.
+// by an external sort and one bulk load. Or it takes the files of a peer: see copy.go.
 //
 // A checkpoint freezes the committed rows, and writes them in the background. Its
 // meta.CheckpointData says how far the rows go, and when they were last complete. It also says

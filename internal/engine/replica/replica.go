@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/diskimage"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 
@@ -58,6 +59,9 @@ type Replica struct {
 	lastLease atomic.Pointer[Lease]
 	reach     atomic.Int64
 	formats   map[string]string // by store
+
+	shared   atomic.Pointer[diskimage.Store] // see Shared
+	copiedAt time.Time                       // see EndCopy
 
 	log          Log
 	Resolved     *graph.Sub          // see OpenFor
@@ -224,6 +228,7 @@ func (r *Replica) Close() {
 }
 
 func (r *Replica) closeBackends(isClean bool) {
+	r.shared.Store(nil)
 	for _, b := range []state.Backend{r.disk, r.memory} {
 		if b != nil {
 			if err := b.Close(isClean); err != nil {

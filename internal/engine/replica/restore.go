@@ -118,6 +118,7 @@ func (r *Replica) CatchUp(ranges []Range, asOf time.Time) error {
 	if r.currentAt = asOf; !r.isFilled {
 		r.isFilled = true
 		r.saveLabel()
+		r.share()
 	}
 	return nil
 }

@@ -29,6 +29,7 @@ type Snapshot struct {
 
 	Tasks    map[string]TaskStatus // by id; also while they are restored
 	Replicas map[string]Replica    // by task
+	Copies   []Copy
 	Globals  []GlobalState
 	Sinks    []SinkState
 	Workers  map[int]Busy
@@ -86,6 +87,7 @@ func (s *Status) Snapshot() Snapshot {
 	out.Changed, out.IsReady, out.RestoreLeft = s.changed, s.isReady(), s.summary().Left
 	out.Tasks, out.Replicas = maps.Clone(out.Tasks), maps.Clone(out.Replicas)
 	out.Workers, out.Rebalances = maps.Clone(out.Workers), maps.Clone(out.Rebalances)
+	out.Copies = s.sortedCopies()
 	if out.State > Stopping {
 		out.Replicas = nil
 	}

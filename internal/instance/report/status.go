@@ -26,6 +26,7 @@ type Status struct {
 	notices    map[string]notice.Notice // by subject
 	isLogged   map[string]bool          // topics and subjects whose misplaced keys are in the log
 	losses     *Losses
+	copies     map[string]Copy // by task
 	readiness
 }
 
@@ -42,7 +43,7 @@ type Hooks struct {
 func NewStatus(hooks Hooks, log *slog.Logger) *Status {
 	return &Status{
 		hooks: hooks, log: log, changed: make(chan struct{}), restored: make(chan struct{}, 1), losses: NewLosses(),
-		notices: make(map[string]notice.Notice), isLogged: make(map[string]bool),
+		notices: make(map[string]notice.Notice), isLogged: make(map[string]bool), copies: make(map[string]Copy),
 		now: Snapshot{Started: time.Now(), Since: time.Now(), Tasks: make(map[string]TaskStatus),
 			Replicas: make(map[string]Replica), Workers: make(map[int]Busy), Rebalances: make(map[string]int64)},
 	}
@@ -92,6 +93,7 @@ func (s *Status) TaskState(id string, worker int, to TaskState) {
 		if s.now.Tasks[id] = t; to != TaskClosed {
 			return nil
 		}
+		s.pruneCopy(id)
 		if delete(s.now.Tasks, id); s.now.State >= Stopping {
 			return nil // the notices stay, for those who look after the end
 		}
@@ -125,6 +127,7 @@ func (s *Status) Replica(r Replica) {
 	defer s.mu.Unlock()
 	if s.now.Replicas[r.Task] = r; r.State == ReplicaClosed {
 		delete(s.now.Replicas, r.Task)
+		s.pruneCopy(r.Task)
 	}
 }
 

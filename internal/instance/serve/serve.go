@@ -31,6 +31,7 @@ type Config struct {
 
 	MetricsToken, WriteToken string
 	ShowRecords              string
+	CopyStores               bool
 }
 
 // Validate returns what is wrong with the configuration. The error begins with the name of the
@@ -42,6 +43,10 @@ func (c Config) Validate() error {
 	}
 	if err := c.validateTokens(); err != nil {
 		return err
+	}
+	if c.CopyStores && c.Token == "" {
+		return errors.New("CopyStores serves the files of all stores, but HTTP has no Token; " +
+			"set HTTP.Token or KOLK_HTTP_TOKEN in all instances")
 	}
 	if !slices.Contains([]string{"", showAuto, showAlways, showNever}, c.ShowRecords) {
 		return fmt.Errorf("ShowRecords is %q; give auto, always or never", c.ShowRecords)

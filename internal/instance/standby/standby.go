@@ -136,10 +136,15 @@ func (b *standby) follow(ctx context.Context) error {
 			continue
 		}
 		if hasState {
-			if err := b.gate.write(func() (*engine.Task, time.Time, error) {
+			err := b.gate.write(func() (*engine.Task, time.Time, error) {
 				err := b.round(logs, offsets, ends, &age, mark{p.began, p.Marks(b.lease.Sub, b.id.Partition)})
 				return b.task, age.completeAt, err
-			}); err != nil {
+			})
+			if errors.Is(err, errReopen) {
+				pause = 0
+				continue
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -192,6 +197,9 @@ func (b *standby) checkpointIfDue() error {
 func (b *standby) open(logs *worker.Changelogs, offsets *cluster.Offsets,
 	committed []meta.Committed) ([]replica.Range, error) {
 	if err := b.lease.Open(unreported{logs}, committed); err != nil {
+		return nil, err
+	}
+	if err := b.copyFromPeer(logs.Context); err != nil {
 		return nil, err
 	}
 	former, err := logs.Compare(offsets)

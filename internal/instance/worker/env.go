@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/instance/peercopy"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -71,6 +72,7 @@ type Env struct {
 	Budget    *state.Budget
 	Limits    Limits
 	Loads     *Loads
+	Copier    *peercopy.Client
 	Globals   Globals
 	// Moved has the inputs whose offsets AllowMovedOffsets has accepted at the start.
 	Moved map[exactlyonce.TopicPartition]meta.Gap

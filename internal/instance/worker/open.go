@@ -128,6 +128,9 @@ func (o *opener) restore() error {
 	if err := o.replica.OpenFor(o.sub, o.logs, o.committed); err != nil {
 		return err
 	}
+	if err := o.copyFromPeer(); err != nil {
+		return err
+	}
 	former, err := o.logs.Compare(o.offsets)
 	if err != nil {
 		return err

@@ -176,9 +176,11 @@ func (f *facts) tasks() (out []Task) {
 			counts[id.Sub]++
 		}
 	}
+	copies := f.copies()
 	for _, id := range slices.SortedFunc(maps.Keys(all), rebalance.TaskID.Compare) {
 		t := all[id]
 		t.ID, t.Sub, t.Partition, t.Standbys = id.String(), id.Sub, id.Partition, standbys[id]
+		t.Copies = copies[t.ID]
 		if counts[id.Sub] > 1 && rates[id.Sub] > 0 {
 			t.Skew = t.Rate * counts[id.Sub] / rates[id.Sub]
 		}

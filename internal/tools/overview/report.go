@@ -32,6 +32,7 @@ type instanceReport struct {
 	Slipping        []string             `json:"slipping"`     // tasks whose lag grows, in records or in time
 	DeadLetters     []string             `json:"dead_letters"` // topics
 	Gone            []Instance           `json:"gone"`
+	Copies          map[string]Copy      `json:"copies,omitempty"` // by task
 }
 
 // Marshal returns the JSON of a type of this package. Keys may have any bytes.
@@ -46,6 +47,7 @@ func reportOf(h kolk.Health) instanceReport {
 		Instance: Instance{URL: h.URL, State: h.State.String(), Reason: h.Reason, Since: h.Since, Detail: "health",
 			RestoreLeftSeconds: h.RestoreLeft.Seconds()},
 		Standbys: make(map[string]Standby), MissingStandbys: h.MissingStandbys, Pause: pauseOf(h.Pauses),
+		Copies: copiesOf(h),
 	}
 	for _, t := range h.Tasks {
 		r.Tasks = append(r.Tasks, taskOf(t))

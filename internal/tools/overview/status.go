@@ -102,6 +102,7 @@ type Task struct {
 	RestoreSpeedMeasured   bool       `json:"restore_speed_measured,omitzero"`
 
 	Pending []Pending `json:"pending,omitzero"` // if its owner sees no lag; earlier releases lack it
+	Copies  []Copy    `json:"copies,omitzero"`  // to its owner, standbys and warm-ups
 }
 
 // Lost is a total of dropped records.

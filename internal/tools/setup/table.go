@@ -73,6 +73,7 @@ var configRows = []Setting{
 	field("HTTP.Token", "http.token", "token of the built-in server").secret(),
 	field("HTTP.MetricsToken", "http.metrics.token", "token that reads only /metrics").secret(),
 	field("HTTP.WriteToken", "http.write.token", "token that allows changes of state over HTTP").secret(),
+	field("HTTP.CopyStores", "http.copy.stores", "true lets new replicas copy their stores from other instances"),
 	field("HTTP.LogKeys", "http.log.keys", "true logs the keys of queries"),
 	field("HTTP.ShowRecords", "http.show.records", "who sees records on the page: auto, always or never"),
 }

@@ -174,6 +174,7 @@ func (v *statusVerb) show(s *overview.Status) error {
 			v.Out.Say("")
 		}
 		v.showTasks(s)
+		v.showCopies(s)
 		v.showSinks(s)
 		v.showHeld(s)
 		v.showPending(s)

@@ -112,6 +112,7 @@ export interface Task {
   restore_forecast_seconds?: number;
   restore_speed_measured?: boolean;
   pending?: Array<Pending>;
+  copies?: Array<Copy>;
 }
 
 export interface Store {
@@ -257,4 +258,13 @@ export interface LargeKey {
   key: string;
   rows: number;
   bytes: number;
+}
+
+export interface Copy {
+  instance: string;
+  from: string;
+  state: string;
+  bytes: number;
+  total: number;
+  failure?: string;
 }

@@ -6,6 +6,7 @@ import { Attention } from "./Attention";
 import { incomplete, runs, type ViewProps } from "./common";
 import { Instances } from "./Instances";
 import { LagPlot, RatePlot } from "./Plots";
+import { Copies } from "./Copies";
 import { Restores } from "./Restores";
 
 export const Overview = ({ status, history }: ViewProps) => (
@@ -13,6 +14,7 @@ export const Overview = ({ status, history }: ViewProps) => (
     <Attention status={status} />
     <Tiles status={status} />
     <Restores status={status} tasks={status.tasks} />
+    <Copies status={status} tasks={status.tasks} />
     {history.data && (
       <div class="pair">
         <RatePlot history={history.data} />

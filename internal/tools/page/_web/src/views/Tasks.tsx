@@ -5,6 +5,7 @@ import { Card, Facts, matcher, Search } from "../ui/parts";
 import { Table } from "../ui/Table";
 import { instanceName, NodeLink, runs, State, taskColumns, TaskLink, type ViewProps } from "./common";
 import { Instances } from "./Instances";
+import { Copies } from "./Copies";
 import { Restores } from "./Restores";
 
 type Props = { status: Status; tasks: Task[] };
@@ -30,6 +31,7 @@ export function Tasks({ status }: ViewProps) {
     <>
       <Instances status={status} />
       <Restores status={status} tasks={owned} />
+      <Copies status={status} tasks={owned} />
       <Card
         title={instance ? `Tasks of ${instanceName(status, instance)}` : "Tasks"}
         tools={
@@ -165,6 +167,7 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
       </div>
     </Card>
     <Restores status={status} tasks={[task]} />
+    <Copies status={status} tasks={[task]} />
     <HeldClocks status={status} tasks={[task]} />
     <div class="pair">
       <Card title="Inputs">
