@@ -108,7 +108,7 @@ bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
 
-scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka Streams: TRIALS=restore,updates,zipf,latency,window,join,dedup,sizes,limits,nexmark,tasks PRODUCTS=kolk,streams KEYS=12000000 RUNS=3 (BASE=commit: also kolk at that commit; PROFILES=dir; ARGS=-h: more)
+scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka Streams: TRIALS=restore,updates,zipf,latency,window,join,dedup,sizes,limits,nexmark,tasks,peer PRODUCTS=kolk,streams KEYS=12000000 RUNS=3 (BASE=commit: also kolk at that commit; PROFILES=dir; ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/scale $(if $(TRIALS),-trials '$(TRIALS)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(KEYS),-keys $(KEYS)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
 

@@ -9,7 +9,8 @@
 //	go run ./cmd/chaos -backlog                                  # see Backlog
 //
 // The instances have too little memory for their rows, some less than others. So they read many
-// rows from disk, and write checkpoints early.
+// rows from disk, and write checkpoints early. If the faults include copies that break off, new
+// replicas copy their stores from peers.
 //
 // Jobs that count must update every row to 1, 2, ... n under exactly-once. Each number must come
 // once, and in this order, in the committed output. The changelog must end at n and never go back.

@@ -32,10 +32,14 @@ const (
 	Damage      Kind = "damage"       // a file of its state is damaged while it runs
 	KillDamage  Kind = "kill-damage"  // killed, and started again with a damaged file
 	Slow        Kind = "slow"         // its functions are slow for some seconds
+
+	KillSender   Kind = "kill-sender"   // started without its disk; the peer is killed that it copies from
+	KillReceiver Kind = "kill-receiver" // started without its disk, and killed during a copy
 )
 
 var kinds = []Kind{Kill, Kill, Kill, KillBlank, KillRestore, KillStatic, Restart, Add, Remove, Zombie, Zombie, Pause,
-	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow, Replace, KillDrain}
+	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow, Replace, KillDrain,
+	KillSender, KillReceiver}
 
 // Kinds returns the faults that a cluster of so many nodes survives. A single broker must not be
 // stopped in good order. While Kafka 4.3.1 stops, it marks transactions as complete although their
@@ -186,6 +190,8 @@ func (r *run) member(k Kind, m *member) (string, error) {
 		f.after(m, wait, func() error { return errors.Join(m.Kill(), f.restart(m, false)) })
 		return fmt.Sprintf("starts again, without its disk: %v, and is killed again in %v", blank,
 			wait.Round(time.Millisecond)), nil
+	case KillSender, KillReceiver:
+		return r.breakCopy(k, m)
 	case Damage:
 		return damage(r.random, m.dir)
 	case KillDamage:

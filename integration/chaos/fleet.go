@@ -43,6 +43,7 @@ func (f *fleet) spec(m *member) Spec {
 	if f.run.Guarantee == AtLeastOnce {
 		s.Commit = 5 * f.run.Commit // with the default of 30 s, few faults would meet a commit
 	}
+	s.CopyStores = slices.Contains(f.run.Kinds, KillSender) || slices.Contains(f.run.Kinds, KillReceiver)
 	if m.name == staticName {
 		s.InstanceID = m.name
 	}

@@ -35,6 +35,7 @@ type Spec struct {
 	InstanceID  string // of a static member; empty for a dynamic one
 	Workers     int
 	Standbys    int
+	CopyStores  bool
 	Session     time.Duration
 	Commit      time.Duration
 	Checkpoint  time.Duration
@@ -44,7 +45,7 @@ type Spec struct {
 
 // Event is a message from an instance. The instance prints each one as a line of JSON.
 type Event struct {
-	Event    string // ready, first, task, checkpoint, commits, failed; of a broker: listening
+	Event    string // ready, first, task, checkpoint, commits, copying, failed; of a broker: listening
 	At       time.Time
 	Task     string           `json:",omitempty"`
 	State    string           `json:",omitempty"` // state of the task
@@ -138,7 +139,7 @@ func (r *reporter) latency() Event {
 
 // ready returns the event of an application that has restored its tasks.
 func ready(h kolk.Health) Event {
-	e := Event{Event: "ready", Restored: make(map[string]int64), Entries: make(map[string]int64)}
+	e := Event{Event: "ready", Address: h.URL, Restored: make(map[string]int64), Entries: make(map[string]int64)}
 	for _, t := range h.Tasks {
 		for _, p := range t.Restores {
 			e.Restored[t.Task+" "+p.Store] += p.Records
@@ -175,6 +176,9 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 	}
 	if s.Guarantee == AtLeastOnce {
 		c.Guarantee = kolk.AtLeastOnce
+	}
+	if s.CopyStores {
+		r.copyStores(&c)
 	}
 	app, err := kolk.New(t, c)
 	if err != nil {

@@ -99,6 +99,10 @@ const (
 	ExactlyOnce = "exactly_once"
 )
 
+// PeerVariable is the environment variable that lets kolk copy stores, as Sender or Receiver. The
+// first event of a receiver is "current", when it has caught up with all tasks.
+const PeerVariable, Sender, Receiver = "CONTENDER_PEER", "sender", "receiver"
+
 // Commit intervals of the two guarantees.
 const (
 	ExactlyOnceCommit = 100 * time.Millisecond

@@ -19,6 +19,9 @@
 //     result is read.
 //   - zipf: a backlog with Zipf's skew, exponent 1.1. This partly measures that kolk logs a hot key
 //     once a commit.
+//   - peer: a second instance of kolk copies the same state from the first, which is idle. The time
+//     runs from its start until all its replicas are warm. Before it, the driver copies the same
+//     tables over HTTP, and syncs each. Both read from a cold cache, and need room for the state.
 //   - window: half as many rows, in one open window of an hour.
 //   - join: half as many records in the two buffers of a join within an hour. Each record of the
 //     backlog has one old partner.
@@ -35,7 +38,7 @@
 // # Method
 //
 // A turn is one process with new topics and an empty directory. The driver writes the state
-// straight into the changelogs, and the broker does not compact them. The first four trials share
+// straight into the changelogs, and the broker does not compact them. The first five trials share
 // a turn.
 //
 // The page cache is imitated, except in nexmark and tasks. Whenever read_bytes and write_bytes of

@@ -175,6 +175,9 @@ func (r *Report) ratios(row func(...string)) {
 			compare(h[0], h[1], r.Options.Base, r.median(h[0], bench.Base, h[1]))
 		}
 	}
+	compare(peerTrial, seconds, "restore of "+bench.Streams, r.median("restore", bench.Streams, seconds))
+	withItself(peerTrial, seconds, "restore")
+	withItself(peerTrial, seconds, plainCopy)
 	for i, mib := range r.Options.Sizes {
 		if i > 0 {
 			withItself(sized("size", mib), cpuEach, sized("size", r.Options.Sizes[0]))

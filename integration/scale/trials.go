@@ -9,7 +9,7 @@ import (
 
 // Trials has the names of all trials.
 var Trials = []string{"restore", "updates", "zipf", "latency", "window", "join", "dedup", "sizes", "limits", "nexmark",
-	"tasks"}
+	"tasks", peerTrial}
 
 const (
 	workers    = 2
@@ -26,7 +26,7 @@ func (o Options) plans() (all []plan) {
 			all = append(all, p)
 		}
 	}
-	if slices.ContainsFunc([]string{"restore", "updates", "zipf", "latency"}, o.has) {
+	if slices.ContainsFunc([]string{"restore", "updates", "zipf", "latency", peerTrial}, o.has) {
 		p := o.backlogPlan("aggregate", tally, o.Keys)
 		p.first, p.then = "restore", (*turn).aggregate
 		all = append(all, p)
@@ -77,6 +77,9 @@ func (t *turn) aggregate() {
 	if t.has("zipf") {
 		t.load.isSkewed = true
 		t.backlog("zipf")
+	}
+	if t.hasPeer() {
+		t.peer()
 	}
 }
 

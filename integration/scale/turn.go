@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/integration/bench"
+	"github.com/kolkstreams/kolk/integration/contract"
 	"github.com/kolkstreams/kolk/integration/wait"
 )
 
@@ -41,6 +42,7 @@ type turn struct {
 	ctx        context.Context
 	fail       context.CancelCauseFunc
 	product    string
+	contender  bench.Contender // for a second process
 	run        int
 	job        *bench.Job
 	process    *bench.Process
@@ -110,6 +112,9 @@ func (t *turn) configure(c bench.Contender) bench.Contender {
 	env, err := t.containerEnv(t.container)
 	t.check(err)
 	c = c.With(env, "--memory-mib", fmt.Sprint(t.goLimit))
+	if t.hasPeer() {
+		t.contender, c = c, asPeer(c, contract.Sender)
+	}
 	if t.Profiles != "" {
 		c = c.With(nil, "--profiles", t.scratch)
 	}

@@ -21,6 +21,12 @@ import (
 // also builds this file with commits of kolk that know no containers.
 var fitContainer = func() {}
 
+// These are variables for the same reason: see peer.go.
+var (
+	adjust      = func(*kolk.Config) {}
+	beforeReady = func(context.Context, contract.Flags, contract.Reporter, *kolk.App) error { return nil }
+)
+
 func main() {
 	set := flag.NewFlagSet("contender", flag.ExitOnError)
 	limit := set.Int64("memory-mib", 512, "Go's memory limit, which leads to kolk's budget too; 0: as with cli.Main")
@@ -55,6 +61,7 @@ func config(f contract.Flags) kolk.Config {
 	if f.Guarantee == contract.AtLeastOnce {
 		c.Guarantee, c.CommitEvery = kolk.AtLeastOnce, contract.AtLeastOnceCommit
 	}
+	adjust(&c)
 	return c
 }
 
@@ -76,7 +83,10 @@ func run(ctx context.Context, f contract.Flags, report contract.Reporter) error 
 	if f.Session > 0 {
 		go tellCurrent(ctx, report, app)
 	}
-	err = app.WaitReady(ctx)
+	err = beforeReady(ctx, f, report, app)
+	if err == nil {
+		err = app.WaitReady(ctx)
+	}
 	if err == nil {
 		err = tell(report, app.Health(), time.Since(started))
 	}
@@ -90,22 +100,25 @@ func run(ctx context.Context, f contract.Flags, report contract.Reporter) error 
 // tellCurrent reports the tasks and standbys that have caught up, until ctx ends.
 func tellCurrent(ctx context.Context, report contract.Reporter, app *kolk.App) {
 	for range time.Tick(500 * time.Millisecond) {
-		var n int64
-		h := app.Health()
-		for _, t := range h.Tasks {
-			if t.State == kolk.TaskRunning {
-				n++
-			}
-		}
-		for _, s := range h.Standbys {
-			if s.State == kolk.StandbyWarm {
-				n++
-			}
-		}
-		if ctx.Err() != nil || report.Current(n) != nil {
+		if ctx.Err() != nil || report.Current(caughtUp(app.Health())) != nil {
 			return
 		}
 	}
+}
+
+// caughtUp counts the tasks that run, and the standbys that are warm.
+func caughtUp(h kolk.Health) (n int64) {
+	for _, t := range h.Tasks {
+		if t.State == kolk.TaskRunning {
+			n++
+		}
+	}
+	for _, s := range h.Standbys {
+		if s.State == kolk.StandbyWarm {
+			n++
+		}
+	}
+	return n
 }
 
 // tell reports what was restored, if anything was, and that the application runs.

@@ -21,6 +21,7 @@ func (h *History) drawChanges(forced string) {
 	if isOther && !h.has(forced) {
 		h.Moves = append(h.Moves, h.drawMove(other, forced))
 	}
+	h.drawCopies(forced)
 	growsByChance := growth.IntN(12) == 0 && !isOther // growth rules some moves out
 	if growsByChance || forced == growMove {
 		h.drawGrowth(growth)

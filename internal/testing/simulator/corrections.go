@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/peercopy"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
@@ -211,6 +212,9 @@ type transport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
+	if q.URL.Path == peercopy.Path {
+		return t.streamCopy(q)
+	}
 	all := t.processes()
 	i := slices.IndexFunc(all, func(in *process) bool { return in.name == q.URL.Host })
 	isUp := func() bool { return i >= 0 && !all[i].isKilled.Load() && sleep(all[i].Ended(), 0) }

@@ -31,6 +31,7 @@
 //	changes.go               which histories change the service; refusals by cause
 //	deploys.go, growth.go    deploys of another topology; inputs that get more partitions
 //	backfills.go             backfills of a new store, or of a right one
+//	copies.go                copies of stores from a peer, which break off at either end
 //	rewrites.go              restores that convert rows, or load them from files
 //	sink.go, database.go     a SQL sink, and what it writes to
 //	letters.go               records that fail, and their replay

@@ -60,9 +60,10 @@ func (s *run) config(application, name string) kolk.Config {
 	if s.has(lettersMove) {
 		c.OnDecodeError = topology.DeadLetter(lettersTopic)
 	}
-	if s.has(correctionMove) || set.Callers {
+	if s.has(correctionMove) || set.Callers || s.has(copyMove) {
 		c.HTTP = kolk.HTTP{URL: "http://" + name, Token: "read", WriteToken: "write", Transport: transport{s, name}}
 	}
+	c.HTTP.CopyStores = s.has(copyMove)
 	if os.Getenv("KOLK_LOG") != "" {
 		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", name)
 	}

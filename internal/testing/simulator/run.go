@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/state/diskimage"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 	"github.com/kolkstreams/kolk/processor"
@@ -76,11 +77,12 @@ type run struct {
 
 	moving, background sync.WaitGroup
 	// These are locks that are held while time passes. Virtual time would stop at a mutex.
-	starting, commanding              chan struct{}
+	starting, commanding, breaking    chan struct{}
 	nextWork, nextCall, nextTrialCall atomic.Int64              // durations
 	holds                             atomic.Int32              // of the producer
 	calls, openCalls                  atomic.Int32              // of verbs: so far, and under way
 	correction                        atomic.Pointer[rand.Rand] // of the move that comes after the verdict
+	copyFault                         atomic.Pointer[copyFault]
 
 	mu            sync.Mutex
 	failure       error
@@ -107,6 +109,10 @@ func Run(h *History, c Cluster, dir string) Result {
 	s.isUnordered.Store(h.Settings.StartsUnordered)
 	s.release.Store(h.firstRelease())
 	s.growth = growth{Growth: h.Case.Growth(), isDue: make(chan struct{}), isDone: make(chan struct{})}
+	if h.has(copyMove) {
+		s.breaking = make(chan struct{}, 1)
+		defer diskimage.SetMinSize(1)()
+	}
 	s.check(s.run())
 	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
 	r.Compared, r.Stateful = s.compared, s.stateful
