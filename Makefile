@@ -229,9 +229,9 @@ pause: ## the pauses of a join, a stop, a replacement and a kill, beside Kafka S
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/takeover -pauses '$(PAUSES)' $(if $(RUNS),-times $(RUNS)) $(ARGS)
 
-takeover: ## seconds from kill -9 to the first record processed elsewhere, commit latency, what a restart reads
+takeover: ## seconds from kill -9 to the first record processed elsewhere, commit latency, what a restart reads (ARGS=-only-kills: only the pauses with a restart and a standby)
 	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/takeover
+	@cd integration && go run ./cmd/takeover $(if $(RUNS),-times $(RUNS)) $(ARGS)
 
 soak: ## ever new keys for a minute at an hour of event time a second (ARGS=-h: more), then a virtual week of checkpoints: fails if state, disk or CPU time grow
 	@cd integration && go run ./cmd/soak -seed $(SEED) $(ARGS)

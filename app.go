@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -82,6 +83,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		Settings: a.settings,
 		Instance: current,
 		Snapshot: a.snapshot,
+		Listen:   net.Listen,
 		Mount:    func(r ...serve.Route) { a.routes = append(a.routes, r...) },
 	})
 	return a, nil
@@ -135,7 +137,9 @@ func (a *App) Run(ctx context.Context) error {
 
 func (a *App) run(ctx context.Context) (err error) {
 	a.config.Logger.Info("starting", "version", Version, "build", buildinfo.Describe())
-	server, err := serve.Listen(serve.Config(a.config.HTTP), a.config.Logger, append(a.routes,
+	failover, routes, stopFailover := failoverOf(&a.config)
+	routes = append(routes, a.routes...)
+	server, err := serve.ListenWith(host.Of(a).Listen, serve.Config(a.config.HTTP), a.config.Logger, append(routes,
 		serve.Route{Pattern: "/health", Handler: a.healthHandler()},
 		serve.Route{Pattern: "/stores", Handler: a.queries.Handler()},
 		serve.Route{Pattern: "/stores/", Handler: a.queries.Handler()},
@@ -147,6 +151,7 @@ func (a *App) run(ctx context.Context) (err error) {
 		return fmt.Errorf("kolk: start the HTTP server: %w", err)
 	}
 	defer server.Close()
+	defer stopFailover()
 	defer a.queries.Stop()
 	defer host.Of(a).StartBeside(ctx)()
 	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*graph.Sub).Stateful) {
@@ -162,6 +167,7 @@ func (a *App) run(ctx context.Context) (err error) {
 	a.status.Set(report.Joining, "connecting to the brokers")
 	settings := host.Of(a).Settings()
 	settings.URL = server.URL()
+	settings.Failover = failover
 	ctx, drain := a.withDrain(ctx)
 	in, err := instance.Start(ctx, settings)
 	if err != nil {

@@ -84,6 +84,7 @@ type Config struct {
 
 	// SessionTimeout is how long the group waits for an instance that is silent. Then it gives the
 	// tasks of the instance to others. Zero means 15 s, or 45 s with an InstanceID.
+	// A restart or a standby can end the wait for a killed process sooner: see docs/scaling.md.
 	SessionTimeout time.Duration
 
 	// TransactionTimeout is how long a transaction may stay open before the broker aborts it. It

@@ -38,6 +38,6 @@
 //   - [*RecordError]: a record has failed, and the policy is topology.Stop.
 //   - [*TopicError]: a topic is missing or wrong.
 //
-// Brokers that go away do not end Run, except at the start. If no broker answers within a minute,
+// Brokers that go away do not end Run, once one has answered. If none answers in the first minute,
 // or the brokers refuse the login, Run returns [ErrUnreachable].
 package kolk

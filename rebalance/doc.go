@@ -139,6 +139,11 @@
 // A repeated assignment also has an outdated "settled". So a static member with grades joins once
 // more after each start.
 //
+// # Dead members
+//
+// The group waits for a silent member until its session times out. A caller that knows of a death
+// can end that wait, with [MembershipConfig.Predecessor] or [Membership.Remove].
+//
 // # When a rebalance happens
 //
 // The client builds the subscription when it joins. So positions may change at any time without a

@@ -84,6 +84,11 @@ type MembershipConfig struct {
 	Client         []kgo.Opt                // brokers and credentials
 	Partitions     func(topic string) int32 // how many a topic had at the start
 	Listener       Listener
+	// Predecessor is the member id of an earlier process that has certainly ended, or empty. A
+	// dynamic member removes it when it joins, so that the group does not wait for its session.
+	Predecessor string
+	// OnMemberID is called with each new member id, and not after Close. It may be nil.
+	OnMemberID func(id string)
 }
 
 // Membership is the membership of a process in a consumer group. It has a client of its own, which
@@ -93,7 +98,9 @@ type Membership struct {
 	log       *slog.Logger
 	balancer  *Balancer
 	heartbeat *heartbeat
-	news      chan struct{} // wakes watchNews
+	news      chan struct{}  // wakes watchNews
+	joins     joinSignal     // wakes watchMemberID
+	watching  sync.WaitGroup // of watchMemberID
 	// open ends with Close, and drained when a drain has nothing to wait for.
 	open, drained context.Context
 	end, endDrain context.CancelFunc
@@ -120,6 +127,7 @@ func NewMembership(cfg MembershipConfig) (*Membership, error) {
 		cfg: cfg, log: b.log, balancer: b, cause: Start, partitions: make(map[string]map[int32]bool),
 		heartbeat: &heartbeat{session: cfg.SessionTimeout, resumed: cfg.Listener.Resumed},
 		news:      make(chan struct{}, 1),
+		joins:     make(joinSignal, 1),
 	}
 	m.open, m.end = context.WithCancel(context.Background())
 	m.drained, m.endDrain = context.WithCancel(m.open)
@@ -131,6 +139,9 @@ func (m *Membership) Join() error {
 	m.mu.Lock() // a callback must not run before client is set
 	defer m.mu.Unlock()
 	err := m.connect()
+	if err == nil {
+		m.watching.Go(m.watchMemberID)
+	}
 	if err == nil && m.cfg.Grades != nil {
 		go m.watchNews()
 	}
@@ -147,7 +158,7 @@ func (m *Membership) connect() (err error) {
 	// Members learn of a rebalance from their heartbeats. So other members take over the tasks of a
 	// dead instance after the session timeout and one heartbeat interval, at most.
 	opts := append([]kgo.Opt{kgo.WithContext(m.open)}, cfg.Client...)
-	opts = append(opts, kgo.WithHooks(m.heartbeat),
+	opts = append(opts, kgo.WithHooks(m.heartbeat, m.joins),
 		kgo.ConsumerGroup(cfg.Group), kgo.ConsumeTopics(topics...), kgo.DisableAutoCommit(), kgo.Balancers(m.balancer),
 		kgo.SessionTimeout(cfg.SessionTimeout), kgo.RebalanceTimeout(rebalanceTimeout),
 		kgo.HeartbeatInterval(min(500*time.Millisecond, cfg.SessionTimeout/24)),
@@ -169,6 +180,7 @@ func (m *Membership) Close() {
 	client := m.client
 	m.isClosed = true
 	m.mu.Unlock()
+	defer m.watching.Wait()
 	defer m.end()
 	if client != nil {
 		defer time.AfterFunc(closePatience, func() { m.abandonJoin(client) }).Stop()

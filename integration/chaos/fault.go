@@ -26,6 +26,7 @@ const (
 	KillDrain   Kind = "kill-drain"   // asked to stop, killed while it drains, and started again
 	Zombie      Kind = "zombie"       // frozen for longer than the session timeout
 	Pause       Kind = "pause"        // frozen for less
+	Evict       Kind = "evict"        // removed from the group while it runs
 	BrokerKill  Kind = "broker-kill"  // a broker is killed and started again
 	BrokerStop  Kind = "broker-stop"  // a broker is stopped in good order and started again
 	Leaderless  Kind = "leaderless"   // the same, and it has the only replica of some partitions
@@ -39,7 +40,7 @@ const (
 
 var kinds = []Kind{Kill, Kill, Kill, KillBlank, KillRestore, KillStatic, Restart, Add, Remove, Zombie, Zombie, Pause,
 	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow, Replace, KillDrain,
-	KillSender, KillReceiver}
+	KillSender, KillReceiver, Evict}
 
 // Kinds returns the faults that a cluster of so many nodes survives. A single broker must not be
 // stopped in good order. While Kafka 4.3.1 stops, it marks transactions as complete although their
@@ -156,6 +157,8 @@ func (r *run) do(k Kind) (string, error) {
 			return "", err
 		}
 		return m.name, nil
+	case Evict:
+		return r.removeFromGroup(), nil
 	case BrokerKill, BrokerStop, Leaderless:
 		return r.broker(k)
 	}

@@ -44,6 +44,7 @@ func (f *fleet) spec(m *member) Spec {
 		s.Commit = 5 * f.run.Commit // with the default of 30 s, few faults would meet a commit
 	}
 	s.CopyStores = slices.Contains(f.run.Kinds, KillSender) || slices.Contains(f.run.Kinds, KillReceiver)
+	s.IsWatched = f.starts%3 != 0 // so that some kills still end in a session timeout
 	if m.name == staticName {
 		s.InstanceID = m.name
 	}

@@ -33,6 +33,7 @@ type Spec struct {
 	StateDir    string
 	Guarantee   string
 	InstanceID  string // of a static member; empty for a dynamic one
+	IsWatched   bool   // standbys notice its death before the session timeout
 	Workers     int
 	Standbys    int
 	CopyStores  bool
@@ -174,6 +175,7 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 		InternalTopics: kolk.InternalTopics{Config: map[string]string{"retention.ms": "-1"}},
 		Logger:         slog.New(slog.NewTextHandler(os.Stderr, nil)), Hooks: r.hooks(),
 	}
+	c.HTTP = httpConfig(s.IsWatched)
 	if s.Guarantee == AtLeastOnce {
 		c.Guarantee = kolk.AtLeastOnce
 	}

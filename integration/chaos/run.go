@@ -74,8 +74,8 @@ func (o *Options) fill() {
 		if o.Guarantee == AtLeastOnce {
 			// A process that was frozen in the middle of a commit goes on to write its changelog
 			// when it is thawed. Without transactions, this overwrites the changes of the new
-			// owner.
-			o.Kinds = slices.DeleteFunc(slices.Clone(o.Kinds), func(k Kind) bool { return k == Zombie })
+			// owner. So does a member that is removed while it runs.
+			o.Kinds = slices.DeleteFunc(slices.Clone(o.Kinds), func(k Kind) bool { return k == Zombie || k == Evict })
 		}
 	}
 }

@@ -68,10 +68,15 @@ type trial struct {
 }
 
 // Run returns the values of each figure, one for each round. It fails if a result is wrong.
-func (o Trial) Run(ctx context.Context, c *kafka.Cluster, app, dir string) (_ map[string][]time.Duration, err error) {
+func (o Trial) Run(ctx context.Context, c *kafka.Cluster, app, dir string) (map[string][]time.Duration, error) {
+	return o.run(ctx, c, app, dir, Session, (*trial).round)
+}
+
+func (o Trial) run(ctx context.Context, c *kafka.Cluster, app, dir string, session time.Duration,
+	round func(*trial)) (_ map[string][]time.Duration, err error) {
 	t := &trial{Trial: o, traffic: newTraffic(o.Keys), results: make(map[string][]time.Duration),
 		flags: contract.Flags{Brokers: c.Seeds(), Scenario: "tally", Guarantee: contract.ExactlyOnce, Threads: 1, AppID: app,
-			StateDir: dir, In: []string{app + "-in"}, Out: app + "-out", Partitions: partitions, Session: Session,
+			StateDir: dir, In: []string{app + "-in"}, Out: app + "-out", Partitions: partitions, Session: session,
 			Standbys: o.Standbys}}
 	if err := c.CreateTopics(ctx, partitions, t.flags.In[0], t.flags.Out); err != nil {
 		return nil, err
@@ -97,7 +102,7 @@ func (o Trial) Run(ctx context.Context, c *kafka.Cluster, app, dir string) (_ ma
 	stop := make(chan struct{})
 	feeding.Go(func() { t.feed(t.ctx, stop) })
 	for range o.Rounds {
-		t.round()
+		round(t)
 	}
 	close(stop)
 	feeding.Wait()

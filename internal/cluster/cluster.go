@@ -40,6 +40,8 @@ type Config struct {
 	KafkaLog                        *slog.Logger // for the messages of clients; nil for warnings in Log
 	// IsReadOnly makes a Cluster that creates and alters no topic, and has no Fencer.
 	IsReadOnly bool
+	// IsStarting makes Retry wait out an outage of any length, until EndStart.
+	IsStarting bool
 	// AllowDroppedFields is that of kolk.Config.
 	AllowDroppedFields bool
 	// Kept is set by a restore. It replaces the partition counts of existing repartition topics.
@@ -71,6 +73,8 @@ type Cluster struct {
 	contact  contact
 	blocked  atomic.Pointer[blockedInputs]
 	resolved atomic.Pointer[graph.Graph]
+
+	isStarting atomic.Bool // see EndStart
 }
 
 // connectWithin is how long the first answer of a broker may take.
@@ -83,6 +87,8 @@ const loginAttempts = 10
 // New returns a Cluster that has sent no request yet. It knows no topics, and has no Changelogs.
 func New(cfg Config) (_ *Cluster, err error) {
 	c := &Cluster{Config: cfg, Members: func() []string { return nil }}
+	c.isStarting.Store(cfg.IsStarting)
+	c.IsStarting = false // a Cluster that is made from a copy of this Config would never get EndStart
 	if c.Client, err = kgo.NewClient(c.Options("admin")...); err != nil {
 		return nil, fmt.Errorf("kolk: make a Kafka client: %w; check Config.Kafka", err)
 	}
@@ -203,20 +209,21 @@ func (c *Cluster) connect(ctx context.Context) error {
 }
 
 // Retry calls f again for up to a minute while f fails with a temporary error. Brokers restart, and
-// a new cluster needs some time before it has a group coordinator.
+// a new cluster needs some time before it has a group coordinator. See also Config.IsStarting.
 func (c *Cluster) Retry(ctx context.Context, what string, f func() error) error {
 	return c.Retries(what).Do(ctx, f)
 }
 
 // Retries returns the policy of Retry.
 func (c *Cluster) Retries(what string) retry.Policy {
-	return retry.Policy{Pause: 100 * time.Millisecond, Within: connectWithin, If: func(err error) bool {
+	policy := retry.Policy{Pause: 100 * time.Millisecond, Within: connectWithin, If: func(err error) bool {
 		mayPass := IsTemporary(err)
 		if mayPass {
 			c.Log.Debug("request failed for now; trying again", "what", what, "error", err)
 		}
 		return mayPass
 	}}
+	return c.untilStarted(what, policy)
 }
 
 // stalled is called while a restore makes no progress. The transaction of an instance that died may

@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/failover"
 	"github.com/kolkstreams/kolk/internal/instance/globals"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -48,6 +49,7 @@ type Config struct {
 	Observer     *report.Status
 	Log          *slog.Logger
 	KafkaLog     *slog.Logger
+	Failover     *Failover // nil if standbys wait for the session timeout
 }
 
 // Cluster returns the settings for the connection of a process to the brokers.
@@ -71,6 +73,7 @@ type Instance struct {
 	workers []*worker.Worker
 	group   atomic.Pointer[rebalance.Membership] // nil while the instance is out of the group
 	member  rebalance.MembershipConfig
+	owners  *failover.Monitor // nil without Config.Failover
 	background
 	tasks tasks
 	agent sync.WaitGroup // of env.Pauses, and of watchWriters
@@ -83,7 +86,7 @@ type Instance struct {
 // Start connects to the brokers, and compares state and offsets with the topology. Join follows.
 func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	steps := watchStart(ctx, cfg.Observer)
-	isDual, err := pause.IsDual(ctx, cfg.Cluster("role"))
+	isDual, err := pause.IsDual(ctx, cfg.startingCluster("role"))
 	if err != nil {
 		return nil, err
 	} else if !isDual && graph.IsDual(cfg.Application) {
@@ -103,7 +106,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if env.Dir, err = statedir.Open(cfg.StateDir, cfg.Application, cfg.Graph); err != nil {
 		return nil, err
 	}
-	if env.Cluster, err = cluster.Open(env.Context, cfg.Cluster(env.Dir.Process())); err != nil {
+	if env.Cluster, err = cluster.Open(env.Context, cfg.startingCluster(env.Dir.Process())); err != nil {
 		return nil, err
 	}
 	env.Graph = env.Cluster.Graph // without the stores that have no changelog
@@ -153,6 +156,8 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	}
 	steps.begin(withGroup("waiting for the group to assign tasks"))
 	in.prepareMember()
+	in.prepareFailover()
+	env.Cluster.EndStart()
 	return in, nil
 }
 

@@ -19,6 +19,7 @@ func (in *Instance) logLimits() {
 		in.cfg.Log.Info("the container has limits", "memory_limit", fit.Memory, "cpu_limit", fit.CPUs,
 			"memory", in.cfg.Memory, "workers", in.cfg.Workers)
 	}
+	in.env.Observer.Notice(fit.GoLimitNotice())
 }
 
 // checkMemory sets a notice while the container is too small for an assignment. Call it before the

@@ -19,6 +19,7 @@ func (in *Instance) assignment() (a rebalance.Assignment) {
 // have their leases, so that the stores of a promoted standby stay open.
 func (in *Instance) keepReplicas(assigned []rebalance.TaskID) {
 	a := in.assignment()
+	in.watchOwners(a)
 	in.tasks.mu.Lock()
 	defer in.tasks.mu.Unlock()
 	in.tasks.standbys.Retain(a.Replicas, assigned)

@@ -21,6 +21,13 @@ const (
 	stepPatience = 45 * time.Second
 )
 
+// startingCluster returns the settings of a connection that waits out outages during the start.
+func (cfg *Config) startingCluster(process string) cluster.Config {
+	c := cfg.Cluster(process)
+	c.IsStarting = true
+	return c
+}
+
 // step is a part of the start. Most repeat their requests for ever.
 type step struct {
 	doing string // empty if the step reports its own progress

@@ -281,10 +281,18 @@ var (
 	// Subject: `standby of task 0_3`
 	// See: scaling.md
 	Standby = define("standby", Warning)
+	// This instance has taken a living one for dead. Its standbys now wait for the session timeout.
+	// Subject: `failover`
+	// See: scaling.md#failover
+	FalseFailover = define("false-failover", Info)
 	// The memory limit of the container is too small for the tasks, or for `Config.Memory`.
 	// Subject: `memory of the container`
 	// See: containers.md#a-limit-that-is-too-small
 	MemoryLimit = define("memory-limit", Warning)
+	// GOMEMLIMIT raises the default of `Memory` or `Workers` above its share of the container.
+	// Subject: `GOMEMLIMIT`
+	// See: containers.md#your-own-settings
+	RaisedDefaults = define("raised-defaults", Info)
 	// The process uses 80 % of the open files, memory mappings or disk space that it can have.
 	// Subject: `open files`, `memory mappings`, `disk space`
 	// See: growth.md#limits-of-the-system

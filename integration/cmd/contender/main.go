@@ -58,6 +58,9 @@ func config(f contract.Flags) kolk.Config {
 		Kafka:          []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())},
 	}
 	c.AllowMovedOffsets = f.IsSeeded
+	if f.Standbys > 0 { // standbys watch their owners through the built-in server
+		c.HTTP.Listen = "127.0.0.1:0"
+	}
 	if f.Guarantee == contract.AtLeastOnce {
 		c.Guarantee, c.CommitEvery = kolk.AtLeastOnce, contract.AtLeastOnceCommit
 	}

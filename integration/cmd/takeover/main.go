@@ -29,6 +29,7 @@ func main() {
 	flag.IntVar(&o.times, "times", 3, "take-overs of each kind")
 	flag.StringVar(&o.columns, "pauses", "", "`columns` of the table of pauses, each as contender:standbys:keys")
 	flag.BoolVar(&o.onlyPauses, "only-pauses", false, "measure nothing else")
+	flag.BoolVar(&o.onlyKills, "only-kills", false, "measure only kill -9 with a restart, and with a standby")
 	flag.Func("with", "another contender, as `name=command` (repeatable)", func(s string) error {
 		o.with = append(o.with, s)
 		return nil
@@ -45,6 +46,7 @@ type options struct {
 	columns    string
 	with       []string
 	onlyPauses bool
+	onlyKills  bool
 }
 
 // bench makes beds on a cluster.
@@ -66,13 +68,16 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	if o.onlyKills {
+		return on(ctx, 1, dir, func(b *bench) error { return kills(ctx, b, o.times) })
+	}
 	if o.columns != "" {
 		if err := pauses(ctx, dir, strings.Split(o.columns, ","), o.with, o.times); err != nil || o.onlyPauses {
 			return err
 		}
 	}
 	if err := on(ctx, 1, dir, func(b *bench) error {
-		return errors.Join(killed(ctx, b, o.times), commits(ctx, b), restarts(ctx, b))
+		return errors.Join(kills(ctx, b, o.times), killed(ctx, b, o.times), commits(ctx, b), restarts(ctx, b))
 	}); err != nil {
 		return err
 	}

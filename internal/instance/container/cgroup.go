@@ -33,7 +33,7 @@ func Detect() (Limits, error) { return read(cmp.Or(os.Getenv(RootEnv), "/")) }
 type reader struct {
 	root   string
 	groups []procfs.Cgroup
-	mounts []*procfs.MountInfo
+	mounts []mount
 	err    error
 }
 
@@ -68,9 +68,12 @@ func (r *reader) open() error {
 	if err != nil {
 		return err
 	}
-	if r.groups, err = self.Cgroups(); err == nil {
-		r.mounts, err = proc.GetMounts()
+	r.groups, err = self.Cgroups()
+	if err != nil {
+		return err
 	}
+	mountinfo, err := os.ReadFile(filepath.Join(r.root, "proc", "self", "mountinfo"))
+	r.mounts = cgroupMounts(string(mountinfo))
 	return err
 }
 
@@ -81,16 +84,16 @@ var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\13
 // has is missing in version 2.
 func (r *reader) dirs(controller string) (dirs []string) {
 	for _, m := range r.mounts {
-		_, has := m.SuperOptions[controller]
+		has := slices.Contains(m.options, controller)
 		for _, g := range r.groups {
-			isMounted := m.FSType == "cgroup2" && g.HierarchyID == 0 ||
-				m.FSType == "cgroup" && has && slices.Contains(g.Controllers, controller)
-			below, ok := strings.CutPrefix(g.Path+"/", strings.TrimSuffix(unescape(m.Root), "/")+"/")
+			isMounted := m.fsType == "cgroup2" && g.HierarchyID == 0 ||
+				m.fsType == "cgroup" && has && slices.Contains(g.Controllers, controller)
+			below, ok := strings.CutPrefix(g.Path+"/", strings.TrimSuffix(m.root, "/")+"/")
 			if !isMounted || !ok || strings.HasPrefix(below, "../") {
 				continue
 			}
 			for below = path.Clean("/" + below); ; below = path.Dir(below) {
-				if dirs = append(dirs, filepath.Join(r.root, unescape(m.MountPoint), below)); below == "/" {
+				if dirs = append(dirs, filepath.Join(r.root, m.point, below)); below == "/" {
 					break
 				}
 			}

@@ -45,6 +45,8 @@ type Fit struct {
 	memory  int64 // that the program has chosen; 0 if it has not
 	workers int   // the same
 	procs   int64 // the most workers of the default
+
+	isFromGoLimit bool // memory is half of Go's memory limit
 }
 
 // New returns the Fit of this process for the Memory and Workers of a Config, which may be zero.
@@ -52,7 +54,7 @@ func New(memory int64, workers int) Fit {
 	f := Fit{memory: memory, workers: workers, procs: int64(runtime.GOMAXPROCS(0))}
 	f.Limits, f.Err = Detect()
 	if limit := debug.SetMemoryLimit(-1); memory == 0 && limit < math.MaxInt64 && limit != ownLimit.Load() {
-		f.memory = limit / 2
+		f.memory, f.isFromGoLimit = limit/2, true
 	}
 	if workers == 0 && os.Getenv("GOMAXPROCS") != "" {
 		f.workers = int(f.procs)
@@ -69,7 +71,12 @@ func (f Fit) Stores() int64 {
 	case f.Memory == 0:
 		return defaultMemory
 	}
-	return max(leastMemory, min(defaultMemory, f.Memory/4, (f.Memory-processNeed-diskNeed)/3))
+	return min(defaultMemory, f.storesShare())
+}
+
+// storesShare returns how much of the container's limit the stores can safely take.
+func (f Fit) storesShare() int64 {
+	return max(leastMemory, min(f.Memory/4, (f.Memory-processNeed-diskNeed)/3))
 }
 
 // Workers returns Config.Workers.

@@ -216,7 +216,7 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader, l *lates
 	partition := plan.Partition
 	logRange := changelog.Range{Topic: topic, Partition: partition, ID: env.Cluster.Topics.ID(topic), From: plan.From,
 		End: plan.End}
-	next, err := env.Cluster.Changelogs.Restore(env.Context, logRange, func(recs []changelog.Record) error {
+	apply := func(recs []changelog.Record) error {
 		for i := range recs {
 			r := engine.Record{Key: recs[i].Key, Value: recs[i].Value, Time: recs[i].Timestamp, Offset: recs[i].Offset}
 			if ok, err := t.check(partition, &r, l.records == nil); err != nil {
@@ -236,7 +236,13 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader, l *lates
 		}
 		t.settled = slices.Clone(t.next)
 		return t.save()
-	}, progress)
+	}
+	next, err := env.Cluster.Changelogs.Restore(env.Context, logRange, apply, progress)
+	for errors.Is(err, changelog.ErrStalled) { // an outage must not end the instance
+		env.Log.Warn("the copy of a global table stands still; trying again", "table", t.Table.Store.Name, "error", err)
+		logRange.From = next
+		next, err = env.Cluster.Changelogs.Restore(env.Context, logRange, apply, progress)
+	}
 	if err != nil {
 		return fmt.Errorf("copy its topic: %w", err)
 	}

@@ -20,6 +20,8 @@ type Inside struct {
 	Snapshot func() report.Snapshot
 	// Mount adds routes to the built-in server and to App.Handler, before either is made.
 	Mount func(...serve.Route)
+	// Listen opens the port of the built-in server. Tests in virtual time replace it before Run.
+	Listen serve.ListenFunc
 	// Beside has functions that run as long as Run does, a drain included.
 	Beside []func(context.Context)
 	// SinkChecks has a function for each attached sink, for `plan`. It returns nil if the table fits.

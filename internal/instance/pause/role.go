@@ -190,7 +190,11 @@ func IsDual(ctx context.Context, cfg cluster.Config) (bool, error) {
 	if err != nil || len(all) == 0 && ReservesNames || slices.ContainsFunc(all, isRestored) {
 		return true, err
 	}
-	r, err := RoleIn(ctx, c)
+	var r Role
+	err = c.Retry(ctx, "role", func() (err error) {
+		r, err = RoleIn(ctx, c)
+		return err
+	})
 	if errors.Is(err, control.ErrHidden) {
 		err = nil
 	}

@@ -182,6 +182,14 @@ const strangerWithin = 30 * time.Second
 
 // Listen starts a server with the routes, if the configuration wants one.
 func Listen(c Config, log *slog.Logger, routes ...Route) (*Server, error) {
+	return ListenWith(net.Listen, c, log, routes...)
+}
+
+// ListenFunc is the type of net.Listen.
+type ListenFunc = func(network, address string) (net.Listener, error)
+
+// ListenWith is Listen on any network.
+func ListenWith(listen ListenFunc, c Config, log *slog.Logger, routes ...Route) (*Server, error) {
 	if c.Listen == "" {
 		return &Server{url: c.URL}, nil
 	}
@@ -189,7 +197,7 @@ func Listen(c Config, log *slog.Logger, routes ...Route) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("add a handler: %w", err)
 	}
-	l, err := net.Listen("tcp", c.Listen)
+	l, err := listen("tcp", c.Listen)
 	if err != nil {
 		return nil, err
 	}

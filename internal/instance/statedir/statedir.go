@@ -2,6 +2,7 @@
 //
 //	<StateDir>/<application>/LOCK
 //	<StateDir>/<application>/process                           an id of this instance, not the pid
+//	<StateDir>/<application>/member                            its last member id in the group
 //	<StateDir>/<application>/tasks/<folder>_<partition>/       the stores of a task
 //	<StateDir>/<application>/tasks/<folder>_<partition>.reach  how complete they are, and their names
 //	<StateDir>/<application>/globals/<store>/                  a global table
@@ -34,6 +35,7 @@ var Err = errors.New("kolk: state directory")
 type Dir struct {
 	path    string // empty without a state directory
 	lock    io.Closer
+	lockID  lockID
 	process string
 	folders map[taskKey]string // names of the folders that tasks had at the start
 	damages damages
@@ -65,6 +67,7 @@ func Open(root, application string, g *graph.Graph) (*Dir, error) {
 		d.Close()
 		return nil, err
 	}
+	d.lockID = identifyLock(filepath.Join(d.path, "LOCK"))
 	d.findFolders(g)
 	return d, nil
 }

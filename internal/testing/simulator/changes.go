@@ -37,6 +37,7 @@ func (h *History) drawChanges(forced string) {
 	if backfillsByChance || forced == backfillMove {
 		h.drawBackfill(backfills)
 	}
+	h.drawRemovals(forced)
 	if h.Settings.AtLeastOnce && !h.canReadAgain() { // such a dual run cannot start from a savepoint
 		h.leaveOut("dual run")
 	}

@@ -21,6 +21,7 @@ var kinds = []kind{
 	{"drain", 3, (*run).drain},
 	{"kill", 4, (*run).kill},
 	{"cut", 2, (*run).cut},
+	{removalMove, 0, (*run).removeLiving},
 	{"outage", 4, (*run).outage},
 	{"abort", 3, (*run).abort},
 	{"lost response", 3, (*run).loseResponse},

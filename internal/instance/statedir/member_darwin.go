@@ -1,0 +1,8 @@
+package statedir
+
+import "syscall"
+
+func bootID() string {
+	id, _ := syscall.Sysctl("kern.bootsessionuuid") // empty means unknown
+	return id
+}
