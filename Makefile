@@ -195,8 +195,8 @@ statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -count 1 -timeout 2h -v -run Costs ./reconcile -keys 1000000,10000000 -backfill-keys 1000000 $(ARGS)
 
-damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
-	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500
+damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed; 1,000 power losses
+	go test -count=1 -timeout 30m -run 'TestRandomDamage|TestPowerLoss' ./store/badgerstore -damage 500 -crashes 1000
 
 verify: ## time and memory of "state verify" for 5 million rows, beside an instance and after its kill (Linux)
 	@.ci/tools java javac mvn

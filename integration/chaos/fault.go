@@ -18,6 +18,7 @@ const (
 	Kill        Kind = "kill"         // kill -9; started again a little later
 	KillBlank   Kind = "kill-blank"   // the same, and its disk is lost
 	KillRestore Kind = "kill-restore" // killed, and killed again while it starts
+	LostWrites  Kind = "lost-writes"  // killed, and its disk loses what was not synced
 	KillStatic  Kind = "kill-static"  // the static member is killed and started at once
 	Restart     Kind = "restart"      // stopped in good order and started again
 	Add         Kind = "add"          // one instance more
@@ -40,7 +41,7 @@ const (
 
 var kinds = []Kind{Kill, Kill, Kill, KillBlank, KillRestore, KillStatic, Restart, Add, Remove, Zombie, Zombie, Pause,
 	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow, Replace, KillDrain,
-	KillSender, KillReceiver, Evict}
+	KillSender, KillReceiver, Evict, LostWrites}
 
 // Kinds returns the faults that a cluster of so many nodes survives. A single broker must not be
 // stopped in good order. While Kafka 4.3.1 stops, it marks transactions as complete although their
@@ -195,6 +196,8 @@ func (r *run) member(k Kind, m *member) (string, error) {
 			wait.Round(time.Millisecond)), nil
 	case KillSender, KillReceiver:
 		return r.breakCopy(k, m)
+	case LostWrites:
+		return r.loseWrites(m)
 	case Damage:
 		return damage(r.random, m.dir)
 	case KillDamage:

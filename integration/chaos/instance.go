@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/state/diskimage"
 )
 
 // Guarantees has the guarantees by their names in Kafka.
@@ -37,6 +38,7 @@ type Spec struct {
 	Workers     int
 	Standbys    int
 	CopyStores  bool
+	AllImages   bool // stores of any size have images
 	Session     time.Duration
 	Commit      time.Duration
 	Checkpoint  time.Duration
@@ -154,6 +156,9 @@ func ready(h kolk.Health) Event {
 
 // RunInstance runs a job, or another program, until ctx ends, and reports to out.
 func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
+	if s.AllImages {
+		diskimage.SetMinSize(1)
+	}
 	p, err := newProgram(s.Job, s.Application)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@
 //
 //	LOCK         locked by the process that has the store open; holds its process id
 //	STATE        CLEAN, or RUNNING with the id of the machine's boot
+//	IMAGE        the tables of a recent checkpoint, to which the store reverts after a power loss
 //	rows/        the task's database: the rows of all its stores, and the checkpoint record
 //	segments/    one database for each large segment, named slot_number_checkpoint
 //	runs/        sorted temporary files of a bulk load
@@ -60,9 +61,13 @@
 // only has to read the changelog from the last checkpoint on.
 //
 // If the machine dies, any page that was not synced may be lost, and Badger does not notice every
-// such loss. So a store that was not closed cleanly is trusted only until the machine restarts.
-// After a restart, Open empties the store and reports this in Opened. Syncing every checkpoint
-// would not be enough to avoid this.
+// such loss. So a store that was not closed cleanly is trusted only until the machine restarts. A
+// volume can also lose writes without a restart. Each write therefore syncs the small file ENDS,
+// which tells Open how far the logs must go.
+//
+// A store of 64 MiB or more saves an image every 50 seconds: it flushes its memtables, lists its
+// tables in IMAGE, and keeps them until the next image. If writes may be lost, Open calls
+// Config.BeforeWipe and reverts the store to that image. A store without an image is emptied.
 //
 // Badger writes through memory maps, so a full disk would kill the process with a signal. Each
 // write therefore checks the free space first, and returns ErrDiskFull while there is still some

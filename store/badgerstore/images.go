@@ -46,13 +46,14 @@ func (m *images) applied() {
 }
 
 // Renew implements diskimage.Store.
-func (m *images) Renew() {
+func (m *images) Renew() bool {
 	m.s.writing.Lock()
 	defer m.s.writing.Unlock()
 	m.isUrgent = true
 	if m.timer != nil {
 		m.timer.Reset(0)
 	}
+	return m.timer != nil
 }
 
 func (m *images) tick() {

@@ -119,6 +119,7 @@ func (r *Replica) CatchUp(ranges []Range, asOf time.Time) error {
 		r.isFilled = true
 		r.saveLabel()
 		r.share()
+		r.renewImage()
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/diskfree"
+	"github.com/kolkstreams/kolk/internal/state/diskimage"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
 
@@ -39,13 +40,21 @@ func (b *standby) usesDisk() bool {
 
 // checkDisk ends the attempt of a standby if the disk is nearly full.
 func (b *standby) checkDisk() {
-	if free, err := diskfree.Bytes(filepath.Dir(b.dir())); err == nil && free/2 < b.env.MinFreeDisk {
+	if b.isDiskLow() {
+		diskimage.FreeSpace(b.dir()) // an image is cheaper to replace than a standby
+	}
+	if b.isDiskLow() {
 		b.update(func() {
 			if b.usesDisk() && !b.IsWarmUp {
 				b.disk.abort(errLowDisk)
 			}
 		})
 	}
+}
+
+func (b *standby) isDiskLow() bool {
+	free, err := diskfree.Bytes(filepath.Dir(b.dir()))
+	return err == nil && free/2 < b.env.MinFreeDisk
 }
 
 // giveWay deletes the closed stores.

@@ -23,8 +23,8 @@ type Store interface {
 	// must be opened again.
 	Install(d *Description, r io.Reader) error
 	// Renew makes the last checkpoint and the next one survive a power loss without the usual
-	// delay. It does not wait for the disk.
-	Renew()
+	// delay. It does not wait for the disk. It reports whether the store is large enough for images.
+	Renew() bool
 }
 
 // Image is a checkpoint whose tables stay on disk until Release.

@@ -182,6 +182,7 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 // storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,
 // checksums and memory sizes.
 func (w *releaseWorld) storedOnDisk(dir string) map[string]string {
+	lineage := regexp.MustCompile(`,"lineage":"\w+"`) // random, and ignored by 0.4.0
 	varying := regexp.MustCompile(`(^|"(?:at|next|memtable|sum)":)\d+`)
 	out := make(map[string]string)
 	files, err := filepath.Glob(filepath.Join(dir, w.driver.App, "tasks/*_[01].reach"))
@@ -190,7 +191,7 @@ func (w *releaseWorld) storedOnDisk(dir string) map[string]string {
 	}
 	for _, reach := range files {
 		task := strings.TrimSuffix(reach, ".reach")
-		mark := w.file(task, "STATE")
+		mark := lineage.ReplaceAll(w.file(task, "STATE"), nil)
 		s, err := badgerstore.OpenOrWipe(task, badgerstore.Config{MinFree: 1})
 		w.OK(err)
 		out[filepath.Base(task)] = string(varying.ReplaceAll(slices.Concat(w.file(reach), mark, s.Data()), []byte("${1}0")))

@@ -100,6 +100,7 @@ func drawWith(seed uint64, forced string) *History {
 	}
 	s.Callers = r.IntN(5) == 0
 	h.drawOrder(r)
+	h.drawLostWrites(forced)
 	h.drawChanges(forced)
 	return h
 }

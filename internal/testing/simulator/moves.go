@@ -20,6 +20,7 @@ var kinds = []kind{
 	{"join", 3, (*run).join},
 	{"drain", 3, (*run).drain},
 	{"kill", 4, (*run).kill},
+	{lostWritesMove, 0, (*run).loseWrites},
 	{"cut", 2, (*run).cut},
 	{removalMove, 0, (*run).removeLiving},
 	{"outage", 4, (*run).outage},

@@ -99,6 +99,9 @@ type run struct {
 
 // Run runs a history, with the instances' disks in dir.
 func Run(h *History, c Cluster, dir string) Result {
+	if h.has(lostWritesMove) {
+		defer diskimage.SetMinSize(1)()
+	}
 	if c.Prefix != "" {
 		c.Dial = prefixed(c.Dial, c.Prefix)
 	}

@@ -87,8 +87,14 @@ func openCopy(ctx context.Context, from, to string) (*badgerstore.Store, error) 
 	} else if err != nil {
 		return nil, fmt.Errorf("copy it: %w; it must be readable, and TMPDIR must have room for it", err)
 	}
-	return badgerstore.Open(filepath.Join(to, "copy"), badgerstore.Config{Memory: 4 << 20, OpenSegments: 1, Verify: true,
-		Logger: quiet, BeforeWipe: func(why string) error { return doubt("a start would not use it: " + why) }})
+	// After a power loss, Open reverts the copy to its image, as a start would.
+	s, err := badgerstore.Open(filepath.Join(to, "copy"),
+		badgerstore.Config{Memory: 4 << 20, OpenSegments: 1, Verify: true, Logger: quiet})
+	if err == nil && s.Opened().Wiped {
+		_ = s.Close(false) // the copy is deleted
+		return nil, doubt("a start would not use it: " + s.Opened().Reason)
+	}
+	return s, err
 }
 
 func (c *Changelogs) verifyLocal(ctx context.Context, l local, reports map[*text.Store]*diff.Report, show int) error {
