@@ -388,10 +388,7 @@ func (s *Store) Close(clean bool) error {
 // room returns ErrDiskFull if the write of so many bytes would leave less than Config.MinFree.
 // Images give up their space earlier, while there is still room for standbys and for a compaction.
 func (s *Store) room(bytes int64) error {
-	if s.cfg.room(s.dir, bytes+s.cfg.MinFree+largestTable) == nil {
-		return nil
-	}
-	diskimage.FreeSpace(s.dir)
+	diskimage.FreeSpace(s.dir, func() bool { return s.cfg.room(s.dir, bytes+s.cfg.MinFree+largestTable) != nil })
 	return s.cfg.room(s.dir, bytes)
 }
 

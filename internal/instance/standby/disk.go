@@ -40,9 +40,7 @@ func (b *standby) usesDisk() bool {
 
 // checkDisk ends the attempt of a standby if the disk is nearly full.
 func (b *standby) checkDisk() {
-	if b.isDiskLow() {
-		diskimage.FreeSpace(b.dir()) // an image is cheaper to replace than a standby
-	}
+	diskimage.FreeSpace(b.dir(), b.isDiskLow) // an image is cheaper to replace than a standby
 	if b.isDiskLow() {
 		b.update(func() {
 			if b.usesDisk() && !b.IsWarmUp {
