@@ -73,7 +73,8 @@ func (c *Config) roomInReserve(dir string, bytes int64) error {
 	if c.room(dir, bytes) == nil {
 		return nil
 	}
-	diskimage.FreeSpace(c.verdict.dir) // an image would keep the tables that a sweep replaces
+	// An image would keep the tables that a sweep replaces.
+	diskimage.FreeSpace(c.verdict.dir, func() bool { return c.room(dir, bytes) != nil })
 	if c.room(dir, bytes-c.MinFree/8*7) == nil {
 		return nil
 	}

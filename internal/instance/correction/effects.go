@@ -189,6 +189,6 @@ func (all *remainders) addCopies(c *cluster.Cluster) {
 	all.add("a hash of the key:", []string{control.Topic(c.Application)}, "the topic is deleted")
 	*all = append(*all,
 		Remainder{"state directories, also of standbys, and the copies that new instances take of them",
-			"their files are compacted, or you delete them"},
+			"a minute after their files are compacted, or you delete them"},
 		Remainder{"dead letters, savepoints, dual runs, errors in logs and in the failures topic", "you delete them"})
 }
