@@ -170,21 +170,44 @@ func (in *Instance) Join() {
 	in.watch()
 }
 
-// openWorkers also ends what a former process with this state directory left open.
+// openWorkers also ends what a former process with this state directory left open. That takes
+// a dozen requests for each worker, so they open concurrently.
 func (in *Instance) openWorkers(steps *startup) error {
 	env := in.env
-	for i := range in.cfg.Workers {
+	results := make([]func() (*worker.Worker, error), in.cfg.Workers)
+	for i := range results {
+		results[i] = openWorker(env, i)
+	}
+	var firstErr error
+	for i, await := range results {
 		steps.begin(step{doing: fmt.Sprint("opening the producer of worker ", i), cluster: env.Cluster,
 			needs: cluster.OfTransactions, key: env.TransactionalID(i)})
-		w, err := worker.New(env, i)
-		if err != nil {
-			return err
+		w, err := await()
+		if err == nil {
+			in.workers = append(in.workers, w) // also after an error, so that close finds it
+		} else if firstErr == nil {
+			firstErr = err
+			in.cancel() // the others may wait for their coordinators for ever
 		}
-		in.workers = append(in.workers, w)
+	}
+	if firstErr != nil {
+		return firstErr
 	}
 	steps.begin(step{doing: "ending the transactions of former workers"})
 	in.endSurplus()
 	return nil
+}
+
+// openWorker opens a worker in the background.
+func openWorker(env *worker.Env, index int) (await func() (*worker.Worker, error)) {
+	var w *worker.Worker
+	var err error
+	var opening sync.WaitGroup
+	opening.Go(func() { w, err = worker.New(env, index) })
+	return func() (*worker.Worker, error) {
+		opening.Wait()
+		return w, err
+	}
 }
 
 // watch starts the goroutines that run beside the tasks.

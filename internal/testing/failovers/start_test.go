@@ -76,3 +76,18 @@ func TestStartWaitsForACoordinator(t *testing.T) {
 		w.OK(in.App.WaitReady(w.T.Context()))
 	})
 }
+
+// After a kill, a broker answers InitProducerID only when it has aborted the open transaction.
+func TestManyWorkersStartInASecond(t *testing.T) {
+	run(t, func(w *world) {
+		w.Fake.ControlKey(int16(kmsg.InitProducerID), func(kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			w.Fake.SleepControl(func() { <-time.After(100 * time.Millisecond) })
+			return nil, nil, false
+		})
+		c := w.config()
+		c.Workers = 16
+		w.start(c)
+		w.resumesInASecond()
+	})
+}
