@@ -16,11 +16,12 @@ import (
 
 var soakHours = flag.Int("hours", 0, "virtual hours of TestOldStoreCostsWhatANewOneDoes, which then also judges CPU time")
 
-// The slots of a soak. modelSegment has the next one.
+// The slots of a soak. modelSegment has slot 4.
 const (
-	hotSlot   = 1 // ten rows that change at each checkpoint
-	queueSlot = 2 // ever new keys, which are deleted a checkpoint later
-	mixedSlot = 3 // values of 10 bytes to 500 kB, cold rows, and mass deletes
+	hotSlot     = 1 // ten rows that change at each checkpoint
+	queueSlot   = 2 // ever new keys, which are deleted a checkpoint later
+	mixedSlot   = 3 // values of 10 bytes to 500 kB, cold rows, and mass deletes
+	ballastSlot = 5
 )
 
 // soakCosts are the sums of an hour. Updates include their compactions.
@@ -75,9 +76,9 @@ func (k *soak) hour() (c soakCosts) {
 	firstTable := g.nextTable.Load()
 	for i := range 360 {
 		var mixed []state.Row
-		if i%10 == 0 {
+		if i%15 == 0 {
 			k.checkDisk()
-			mixed = k.document(i / 10)
+			mixed = k.document(i / 15)
 		}
 		hot, cold := numbered(0, 5, ""), numbered(100+i, 5, "")
 		c.update += cpuOf(func() { k.checkpoint(mixed) })
@@ -120,7 +121,7 @@ func (k *soak) scan(slot uint16, want int) {
 	}
 }
 
-// massDelete writes 100 MB and deletes them. A minute passes after that.
+// massDelete writes 100 MB and deletes them. Then a minute passes, in which an image lets them go.
 func (k *soak) massDelete() {
 	for _, value := range []string{k.noise[:5000], ""} {
 		for i := range 5 {
@@ -140,17 +141,24 @@ func (k *soak) restart(cfg Config, isClean bool) {
 
 // "make soak" runs this for a week. Each day has a mass delete, and every other day a restart.
 func TestOldStoreCostsWhatANewOneDoes(t *testing.T) {
-	for _, memory := range []int64{2 << 20, 32 << 20} {
-		t.Run(fmt.Sprint(memory>>20, " MiB"), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runSoak(t, memory, max(3, *soakHours)) })
+	type size struct{ memory, ballast, hours int } // the first two in MiB
+	sizes := []size{{2, 0, *soakHours}, {256, 0, min(*soakHours, 24)}}
+	if *soakHours > 0 {
+		sizes = append(sizes, size{16, 70, *soakHours}) // is large enough to keep an image
+	}
+	for _, c := range sizes {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { runSoak(t, int64(c.memory)<<20, c.ballast<<20, max(3, c.hours)) })
 		})
 	}
 }
 
-func runSoak(t *testing.T, memory int64, hours int) {
+// runSoak begins with ballast bytes of rows that never change.
+func runSoak(t *testing.T, memory int64, ballast, hours int) {
 	cfg := Config{Memory: memory, Logger: quiet, segmentRows: 600, BootID: testConfig().BootID}
 	k := &soak{T: t, s: open(t, t.TempDir(), cfg), noise: noise(500_000)}
 	defer func() { closeStore(t, k.s, true) }()
+	must(t, k.s.Apply([]state.Batch{{Slot: ballastSlot, Rows: numbered(0, ballast/1000, k.noise[:1000])}}, nil))
 	k.checkpoint(numbered(100, 2000, k.noise[:100]))
 	for i := range 12 {
 		k.checkpoint(k.document(i))
