@@ -21,7 +21,7 @@ CHECKS ?= vulncheck lint test race campaign
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog
 
 ##@ Daily work
 
@@ -167,6 +167,10 @@ examples: ## the example programs of a count, a window, a join, a deduplication 
 brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 3h ./versions -versions '$(VERSIONS)' -leaderless '$(LEADERLESS)' -rounds $(ROUNDS)
+
+oldoffsets: ## stalls a real broker until it answers with old offsets; no record may count twice (ARGS='-kafka 4.4.0')
+	@.ci/tools java javac mvn
+	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 1h ./oldoffsets $(ARGS)
 
 upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
 	@.ci/tools java javac mvn

@@ -202,7 +202,7 @@ type Config struct {
 	//
 	//   - Offsets were moved forward, or a version without the store has read on: the state lacks the
 	//     records in between. So it does if records are left in a former repartition topic.
-	//   - Offsets were moved back, were deleted, or have expired: records count twice.
+	//   - Offsets were moved back, deleted or lost, or have expired: records count twice.
 	//   - A changelog was deleted: its store starts empty. The local store is set aside.
 	//
 	// Health then has a notice, and StoreHealth.Since says from when on each store is right. To step

@@ -44,6 +44,8 @@ type Record struct {
 	Timestamp  int64  // in ms since 1970
 	Offset     int64
 	Headers    []kgo.RecordHeader
+	// IsTransactional is set if a transaction wrote the record.
+	IsTransactional bool
 }
 
 // Range describes which part of a changelog to restore.

@@ -163,7 +163,7 @@ func (s *restore) take(got fetched, apply func([]Record) error) error {
 		}
 		bytes += int64(len(rec.Key) + len(rec.Value))
 		s.batch = append(s.batch, Record{Key: rec.Key, Value: rec.Value, Timestamp: rec.Timestamp.UnixMilli(),
-			Offset: rec.Offset, Headers: rec.Headers})
+			Offset: rec.Offset, Headers: rec.Headers, IsTransactional: rec.Attrs.IsTransactional()})
 	}
 	if len(s.batch) > 0 {
 		if err := apply(s.batch); err != nil {

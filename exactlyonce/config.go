@@ -1,6 +1,7 @@
 package exactlyonce
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -68,6 +69,15 @@ type Config struct {
 	MayVanish func(topic string) bool
 
 	Logger *slog.Logger // nil: nothing is logged
+
+	// Amend gets the result of Participant.Offsets when all records of a commit are acknowledged, and
+	// returns the offsets to commit. So their metadata can say where the records were written. It is
+	// called at most once in a cycle, and may be nil.
+	Amend func([]Offset) []Offset
+	// WasCommitted is called if EndTxn has failed and the group's offsets do not show the commit. A
+	// coordinator can answer with old offsets, so it may look for other proof, such as a record of
+	// the transaction that can be read as committed. Nil means that the offsets decide.
+	WasCommitted func(context.Context) bool
 }
 
 func (c *Config) validate() error {

@@ -88,7 +88,8 @@
 // [SplitMetadata]):
 //
 //   - If one partition has the offset and the stamp that were sent, the transaction was committed.
-//   - If all partitions have answered and none has them, the transaction was aborted.
+//   - If all partitions have answered and none has them, the transaction was aborted, unless
+//     [Config.WasCommitted] proves that the answer is old.
 //   - If partitions have not answered, the driver asks again until the caller's context ends. Then
 //     it returns Abandoned, because the outcome is still unknown.
 //

@@ -36,6 +36,7 @@ type Driver struct {
 	offsets  []Offset // the offsets of this cycle
 	stamp    uint64   // number of the last transaction with offsets; starts at a random number
 	stamped  bool     // offsets has the stamp in its metadata
+	amended  bool     // offsets is the result of Config.Amend
 }
 
 // producer identifies the producer of the open transaction.
@@ -202,6 +203,7 @@ func (d *Driver) Waited() time.Duration { return d.beginWait }
 // ctx ends later, or during a commit without a transaction, the outcome may be Abandoned.
 func (d *Driver) Commit(ctx context.Context) Outcome {
 	d.offsets, d.stamped = append([]Offset(nil), d.p.Offsets()...), false
+	d.amended = false
 	return d.cycle(ctx, event{kind: evCommit, offsets: len(d.offsets)})
 }
 

@@ -57,8 +57,10 @@ func (d *Driver) perform(ctx context.Context, a action) event {
 	case actAddOffsets:
 		err = d.addOffsets(ctx)
 	case actTxnOffsetCommit:
+		d.amendOffsets()
 		err = d.commitTxnOffsets(ctx)
 	case actOffsetCommit:
+		d.amendOffsets()
 		err = d.commitOffsets(ctx)
 	case actEndCommit:
 		return d.end(ctx, reqEndCommit, kgo.TryCommit)

@@ -40,6 +40,13 @@ func SplitMetadata(metadata string) string {
 	return metadata
 }
 
+// amendOffsets calls Config.Amend, unless the offsets are being sent again.
+func (d *Driver) amendOffsets() {
+	if d.cfg.Amend != nil && !d.amended {
+		d.offsets, d.amended = d.cfg.Amend(d.offsets), true
+	}
+}
+
 // stampOffsets appends a new stamp to all offsets of this cycle. If the offsets are sent again,
 // they keep their stamp.
 func (d *Driver) stampOffsets() {
@@ -56,8 +63,8 @@ func (d *Driver) stampOffsets() {
 
 // isCommitted reports whether the transaction with the offsets of this cycle was committed. One
 // partition with its offset and stamp proves the commit, because a transaction commits all offsets
-// or none. If no partition has them, isCommitted returns false, or an error if some partitions did
-// not answer.
+// or none. If no partition has them, Config.WasCommitted decides. isCommitted returns an error if
+// some partitions did not answer.
 func (d *Driver) isCommitted(ctx context.Context) (bool, error) {
 	want := make(map[TopicPartition]*Offset, len(d.offsets))
 	parts := make([]TopicPartition, 0, len(d.offsets))
@@ -74,6 +81,9 @@ func (d *Driver) isCommitted(ctx context.Context) (bool, error) {
 		if o := want[tp]; o != nil && c.Offset == o.Next && c.Metadata == o.Metadata {
 			return true, nil
 		}
+	}
+	if err == nil && d.cfg.WasCommitted != nil {
+		return d.cfg.WasCommitted(ctx), ctx.Err()
 	}
 	return false, err
 }

@@ -34,6 +34,7 @@ const (
 	Damage      Kind = "damage"       // a file of its state is damaged while it runs
 	KillDamage  Kind = "kill-damage"  // killed, and started again with a damaged file
 	Slow        Kind = "slow"         // its functions are slow for some seconds
+	OldOffsets  Kind = "old-offsets"  // all instances restart, and get old offsets for some seconds
 
 	KillSender   Kind = "kill-sender"   // started without its disk; the peer is killed that it copies from
 	KillReceiver Kind = "kill-receiver" // started without its disk, and killed during a copy
@@ -41,7 +42,7 @@ const (
 
 var kinds = []Kind{Kill, Kill, Kill, KillBlank, KillRestore, KillStatic, Restart, Add, Remove, Zombie, Zombie, Pause,
 	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow, Replace, KillDrain,
-	KillSender, KillReceiver, Evict, LostWrites}
+	KillSender, KillReceiver, Evict, LostWrites, OldOffsets}
 
 // Kinds returns the faults that a cluster of so many nodes survives. A single broker must not be
 // stopped in good order. While Kafka 4.3.1 stops, it marks transactions as complete although their
@@ -160,6 +161,8 @@ func (r *run) do(k Kind) (string, error) {
 		return m.name, nil
 	case Evict:
 		return r.removeFromGroup(), nil
+	case OldOffsets:
+		return r.oldOffsets()
 	case BrokerKill, BrokerStop, Leaderless:
 		return r.broker(k)
 	}

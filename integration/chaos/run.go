@@ -71,6 +71,9 @@ func (o *Options) fill() {
 		if o.Calm {
 			o.Kinds = CalmKinds
 		}
+		if o.Guarantee == AtLeastOnce || o.Other != "" { // these instances may not check their offsets
+			o.Kinds = slices.DeleteFunc(slices.Clone(o.Kinds), func(k Kind) bool { return k == OldOffsets })
+		}
 		if o.Guarantee == AtLeastOnce {
 			// A process that was frozen in the middle of a commit goes on to write its changelog
 			// when it is thawed. Without transactions, this overwrites the changes of the new

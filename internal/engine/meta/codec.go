@@ -112,7 +112,11 @@ func (m Meta) encode(without int) []byte {
 		field := m.Cursor.Append(nil)
 		b = append(binary.AppendUvarint(append(b, cursorTag), uint64(len(field))), field...)
 	}
-	b = m.Remarks.append(b)
+	return pad(m.Remarks.append(b))
+}
+
+// pad appends zeros until base64 needs no padding of its own.
+func pad(b []byte) []byte {
 	for len(b)%3 != 0 {
 		b = append(b, 0)
 	}
@@ -211,9 +215,15 @@ func compareGroups(a, b Part) int {
 // ErrMeta. This includes the empty text, which other tools commit. It returns ErrNewer for metadata
 // that only a later release can read.
 func DecodeMeta(text string) (Meta, error) {
+	m, _, err := decodeUnpadded(text)
+	return m, err
+}
+
+// decodeUnpadded also returns the bytes up to the end of the last field.
+func decodeUnpadded(text string) (Meta, []byte, error) {
 	b, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(b) < 9 || b[0] != 1 && b[0] != streamsVersion && b[0] != metaVersion {
-		return Meta{}, fmt.Errorf("%w: %.40q", ErrMeta, text)
+		return Meta{}, nil, fmt.Errorf("%w: %.40q", ErrMeta, text)
 	}
 	d := wire.Reader{Rest: b[1:]}
 	m := Meta{PartitionTime: d.Int64(), Foreign: b[0] != metaVersion}
@@ -234,18 +244,18 @@ func DecodeMeta(text string) (Meta, error) {
 		m.Foreign = false
 		version := d.Byte()
 		if version > metaVersion && version <= lastMetaVersion {
-			return Meta{}, Newer("metadata layout", uint64(version))
+			return Meta{}, nil, Newer("metadata layout", uint64(version))
 		}
 		d.Require(version == metaVersion)
 		m.decode(&d)
 		if err := m.decodeExtensions(&d); err != nil {
-			return Meta{}, err
+			return Meta{}, nil, err
 		}
 	}
 	if d.IsBad || len(d.Rest) > 2 {
-		return Meta{}, fmt.Errorf("%w: damaged: %.40q", ErrMeta, text)
+		return Meta{}, nil, fmt.Errorf("%w: damaged: %.40q", ErrMeta, text)
 	}
-	return m, nil
+	return m, b[:len(b)-len(d.Rest)], nil
 }
 
 // decode reads the fields that follow those of Kafka Streams.

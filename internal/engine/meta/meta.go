@@ -38,6 +38,9 @@ type Meta struct {
 	Marks *Marks
 	// Cursor is set for a sorted input. It is never left out, and 0.4.0 refuses it.
 	Cursor *order.Cursor
+	// Positions are those of the task's changelogs, after an exactly-once commit. Encode leaves them
+	// out, since they no longer hold when a command rewrites state and offsets: see WithPositions.
+	Positions []Position
 	Remarks
 }
 

@@ -41,6 +41,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			cursor, ok := order.ParseCursor(field)
 			m.Cursor = &cursor
 			d.Require(ok)
+		case tag == positionsTag:
+			m.Positions = decodePositions(field)
 		case tag == writesTag:
 			m.Writes = decodeWrites(field)
 		case tag == lostTag:

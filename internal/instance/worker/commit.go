@@ -35,6 +35,7 @@ type commits struct {
 	failures       int   // commits in a row that failed
 	encodeFailures int   // of these: because a store could not encode a value
 	rollbackErr    error // a task failed while it ended a commit or a rollback
+	isInDoubt      bool  // see wasCommitted
 
 	refusedAt    time.Time    // when the group refused a commit, or was last asked to assign again
 	commitDueAt  atomic.Int64 // uptime at which the timer fired; 0 before
@@ -135,7 +136,9 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	w.sink.ctx = w.ctx
 	w.gate.close()
 	w.callers.lastCommit = time.Since(began) + 2*out.Begin // the next interval has such a wait too
-	return w.handleOutcome(out, true)
+	mayContinue := w.handleOutcome(out, true)
+	hasReopened := w.reopenInDoubt()
+	return mayContinue && !hasReopened
 }
 
 // abort ends the transaction without effect.

@@ -45,6 +45,7 @@
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
 //	inputs.go, refetch.go, pace.go       fetching
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
+//	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets
 //	sink.go, sizes.go, newpartitions.go  producing; oversized records; outputs that grow
 //	commit.go, partitions.go, drain.go   the commit, and the partitions of its transaction
 //	outcome.go, markers.go, suspend.go   what follows a commit or an abort

@@ -87,7 +87,8 @@ type Env struct {
 	Log      *slog.Logger
 
 	sent        sent
-	lastCommits sync.Map // *atomic.Int64 by inputKey
+	lastCommits sync.Map // *confirmedCommit by inputKey
+	atStart     offsetsAtStart
 }
 
 // taskCount returns the number of tasks of a graph, on all instances.

@@ -10,6 +10,7 @@ import (
 // openDriver opens the worker's client, after the markers of a former process are confirmed.
 func (w *Worker) openDriver(cfg exactlyonce.Config) (_ *exactlyonce.Driver, err error) {
 	if env := w.env; env.Guarantee == exactlyonce.ExactlyOnce {
+		cfg.Amend, cfg.WasCommitted = w.addPositions, w.wasCommitted
 		file := env.Dir.MarkersFile(w.index)
 		if w.sink.markers, err = markers.Open(env.Context, env.Cluster.Markers(), cfg.TransactionalID, file); err != nil {
 			return nil, err

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -20,18 +21,18 @@ import (
 // The order of the steps matters. The committed offsets of the inputs come first, and Open waits
 // for open transactions of a former owner. Then Open reads where the changelogs end: there they
 // hold at least everything that belongs to the offsets. Then it restores the stores up to these
-// ends.
+// ends. At last it confirms that the stores are not ahead of the offsets.
 func (t *Task) Open() {
 	w := t.worker
 	isOpening := w.env.Host.Go(func() {
-		isOpen := t.tryOpen()
+		isOpen, hasNewOffsets := t.tryOpen()
 		t.isOpen.Store(isOpen)
 		isCancelled := t.settled.Swap(true)
 		close(t.opened)
 		if isCancelled {
 			t.Close()
 		}
-		if !isOpen && !isCancelled && (t.isDamaged() || t.isOutdated()) {
+		if !isOpen && !isCancelled && (hasNewOffsets || t.isDamaged() || t.isOutdated()) {
 			t.reopen()
 		}
 		if !isOpen || isCancelled {
@@ -56,21 +57,22 @@ func (t *Task) Open() {
 }
 
 // tryOpen reports whether the task was opened, and nothing has ended its context.
-func (t *Task) tryOpen() bool {
+func (t *Task) tryOpen() (isOpen, hasNewOffsets bool) {
 	w, began := t.worker, time.Now()
 	stop := context.AfterFunc(w.env.Context, t.cancel) // the worker closes a running task after the last commit
 	o := opener{Task: t, env: w.env}
 	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Owner: TaskOwner(o.id())}
 	if err := o.open(); err != nil {
-		if !t.becomesOutdated(err) && t.ctx.Err() == nil && t.unlessDamaged(err) != nil {
+		hasNewOffsets = errors.Is(err, errOffsetsChanged)
+		if !hasNewOffsets && !t.becomesOutdated(err) && t.ctx.Err() == nil && t.unlessDamaged(err) != nil {
 			w.env.Host.Fail(fmt.Errorf("task %s: open: %w", t.id(), statedir.OpenError(err)))
 		}
 		stop()
-		return false
+		return false, hasNewOffsets
 	}
 	w.env.Log.Info("task opened", "task", t.id(), "worker", w.index, "restored", o.logs.records,
 		"took", time.Since(began).Round(time.Millisecond))
-	return stop()
+	return stop(), false
 }
 
 // opener opens a task.
@@ -80,6 +82,9 @@ type opener struct {
 	offsets   *cluster.Offsets
 	committed []meta.Committed // by input
 	logs      *Changelogs
+
+	startedOld bool // offsetsAtStart.areOld, before the offsets were read
+	acceptsOld bool // see acceptOldOffsets
 }
 
 func (o *opener) open() error {
@@ -103,9 +108,15 @@ func (o *opener) open() error {
 	if err := o.restore(); err != nil {
 		return err
 	}
+	err = o.confirmOffsets()
+	if err != nil {
+		return err
+	}
+	o.noteRewinds()
 	if err := o.startInputs(); err != nil {
 		return err
 	}
+	o.acceptOldOffsets()
 	if err := o.acceptGaps(); err != nil {
 		return err
 	}
@@ -160,16 +171,22 @@ func (o *opener) readOffsets() (err error) {
 	if err := o.wait("matches", func() error { return o.env.Cluster.Confirm(o.ctx, o.sub) }); err != nil {
 		return err
 	}
+	o.startedOld = o.env.atStart.areOld.Load()
+	o.offsets, err = o.stableOffsets()
+	if err != nil {
+		return err
+	}
+	o.committed = o.offsets.Task(o.sub, o.taskID.Partition)
+	o.recallCommits()
+	return nil
+}
+
+func (o *opener) stableOffsets() (*cluster.Offsets, error) {
 	var inputs []exactlyonce.TopicPartition
 	for _, i := range o.inputs {
 		inputs = append(inputs, exactlyonce.TopicPartition{Topic: o.topic(i), Partition: o.taskID.Partition})
 	}
-	if o.offsets, err = o.env.Cluster.StableOffsets(o.ctx, o.id(), inputs, o.changelogs()); err != nil {
-		return err
-	}
-	o.committed = o.offsets.Task(o.sub, o.taskID.Partition)
-	o.noteRewinds()
-	return nil
+	return o.env.Cluster.StableOffsets(o.ctx, o.id(), inputs, o.changelogs())
 }
 
 // openShapes compares and records the JSON types of the stores, before the task can write a row.

@@ -69,6 +69,7 @@ type Task struct {
 	delayedSince map[delay]time.Time
 
 	lastCommits []lastCommit // in the order of inputs
+	positions   positions
 
 	tombstones []*tombstoneWatch // by input; nil for one that fills no table
 

@@ -249,7 +249,7 @@ func TestLostCommitsHaveANotice(t *testing.T) {
 			}
 			r.Cable.Plug()
 			w.Wait(time.Minute)
-			got := strings.Join(r.notices("commit of words/0"), "\n")
+			got := strings.Join(r.notices("offsets of task 0_0"), "\n")
 			if found == "" && got != "" || found != "" && !strings.Contains(got, "offset 3, but found "+found) {
 				t.Errorf("%q: notices %q; counts %v", found, got, w.Counts("totals"))
 			}

@@ -38,6 +38,7 @@ func (h *History) drawChanges(forced string) {
 		h.drawBackfill(backfills)
 	}
 	h.drawRemovals(forced)
+	h.drawOldOffsets(forced)
 	if h.Settings.AtLeastOnce && !h.canReadAgain() { // such a dual run cannot start from a savepoint
 		h.leaveOut("dual run")
 	}

@@ -182,6 +182,7 @@ func (s *run) start(application, dir string) {
 
 // observe gives the settings of an instance the hooks of the simulator.
 func (s *run) observe(c *kolk.Config, in *process) {
+	s.watchOldOffsets(c, in)
 	c.Hooks = &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
 	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, in.application}, &s.times))
 }

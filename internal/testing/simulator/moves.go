@@ -42,7 +42,8 @@ var kinds = []kind{
 	{deployMove, 0, nil}, // see drawChanges, and begin
 	{backfillMove, 0, nil},
 	{growMove, 0, (*run).grow},
-	{copyMove, 0, (*run).copyStores}, // see drawCopies
+	{copyMove, 0, (*run).copyStores},              // see drawCopies
+	{oldOffsetsMove, 0, alone((*run).oldOffsets)}, // see drawOldOffsets
 	{"doctor", 1, (*run).doctor},
 	{"restore", 2, alone((*run).restore)},
 	{"reset", 1, alone((*run).reset)},

@@ -65,6 +65,7 @@ type run struct {
 	endedAt    int64 // see catalog.Observed
 	wasCutOver atomic.Bool
 	wasReset   atomic.Bool
+	oldUntil   atomic.Int64  // until when a notice of old offsets is right, in ms
 	attempts   atomic.Int64  // 0 before the callers: see declareAttempts
 	flaw       catalog.Flaw  // see flawOf
 	changes    sync.Map      // see changeOf

@@ -215,6 +215,9 @@ func (x *execution) replaceInTime(ctx context.Context) error {
 
 // replace does all that needs the pause.
 func (x *execution) replace(ctx context.Context) error {
+	if err := x.checkPositions(ctx); err != nil {
+		return err
+	}
 	at, err := x.job.PositionAt(func(topic string, n int32) meta.Committed {
 		return x.lease.Offsets.At(topic, n).Committed
 	})

@@ -63,6 +63,11 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 	if err := read(v); err != nil {
 		return nil, err
 	}
+	if j.End == nil { // with old offsets, right rows would seem to differ
+		if _, err := j.c.FindOldOffsets(j.ctx); err != nil {
+			return nil, err
+		}
+	}
 	if v.after, err = j.position(true); err != nil {
 		return nil, err
 	}

@@ -166,6 +166,9 @@ func (x *copier) cut(ctx context.Context) (err error) {
 	if !maps.Equal(namesIn(seen[1]), x.names) {
 		return changed("the set of inputs and stores")
 	}
+	if err := x.c.CheckPositions(ctx, seen[1], x.copiedLogs()...); err != nil {
+		return err
+	}
 	return x.checkStillStopped(ctx)
 }
 
@@ -194,13 +197,18 @@ func namesIn(offsets []cluster.Offset) map[uint32]bool {
 	return names
 }
 
-func (x *copier) saveShapes(ctx context.Context) error {
-	var logs []changelog.Range
+// copiedLogs returns the partitions with copied records, up to the last of these.
+func (x *copier) copiedLogs() (logs []changelog.Range) {
 	for _, l := range x.logs {
 		if l.Records > 0 {
 			logs = append(logs, changelog.Range{Topic: l.topic.Name, ID: l.topic.id(), Partition: l.number, End: l.offset + 1})
 		}
 	}
+	return logs
+}
+
+func (x *copier) saveShapes(ctx context.Context) error {
+	logs := x.copiedLogs()
 	return x.c.Retry(ctx, "JSON types", func() error {
 		shapes, err := x.c.WrittenShapes(ctx, logs)
 		for _, t := range x.Topics {

@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// A group coordinator can answer with old offsets. The changelogs reveal that: each exactly-once
+// commit stores their positions, and each transaction that writes them also commits offsets.
+
+// OldOffsetsRemedy is the next step after an OldOffsetsError.
+const OldOffsetsRemedy = "if this lasts, restart the broker that coordinates the group; " +
+	"see docs/requirements.md#old-offsets"
+
+// OldOffsetsError says that the brokers have answered with offsets from before the last commit.
+type OldOffsetsError struct{ Evidence string }
+
+// Error returns the cause and the next step.
+func (e *OldOffsetsError) Error() string {
+	return "the brokers answer with old offsets: " + e.Evidence + "; " + OldOffsetsRemedy
+}
+
+// IsOldOffsets reports whether err is an OldOffsetsError.
+func IsOldOffsets(err error) bool {
+	_, is := errors.AsType[*OldOffsetsError](err)
+	return is
+}
+
+// storeOf returns the name that the store of a changelog has in meta.Part.
+func (c *Cluster) storeOf(log changelog.Range) uint32 {
+	return meta.NameHash(strings.TrimSuffix(strings.TrimPrefix(log.Topic, c.Application+"-"), "-changelog"))
+}
+
+// IsListed reports whether an offset of a changelog's partition lists its store.
+func (c *Cluster) IsListed(offsets []Offset, log changelog.Range) bool {
+	store := c.storeOf(log)
+	return slices.ContainsFunc(offsets, func(o Offset) bool {
+		return o.Partition == log.Partition && o.Meta.Part(store) != nil
+	})
+}
+
+// PositionOf returns how far a changelog goes according to offsets. Another version of the topology
+// may have written it with other inputs, so the offsets of all topics count. ok is false if the
+// last writer may have stored no position.
+func (c *Cluster) PositionOf(offsets []Offset, log changelog.Range) (position int64, ok bool) {
+	store, key := c.storeOf(log), meta.PositionKey(log.Topic, log.ID)
+	var inputs, foreign []uint32
+	for i := range offsets {
+		o := &offsets[i]
+		if o.Partition != log.Partition {
+			continue
+		}
+		next, hasPosition := o.Meta.Position(key)
+		_, isMatch := o.Meta.Sent[meta.TopicEntry]
+		switch {
+		case hasPosition:
+			position, ok = max(position, next), true
+			inputs = append(inputs, o.Meta.Inputs...)
+		case isMatch: // its anchor is in the same commits
+		case o.Err != nil || o.Meta.Part(store) != nil:
+			return 0, false
+		case o.Meta.Foreign:
+			foreign = append(foreign, meta.NameHash(o.Topic))
+		}
+	}
+	// Kafka Streams commits only the inputs that had records, so the others keep stale positions.
+	hasForeignInput := slices.ContainsFunc(foreign, func(topic uint32) bool { return slices.Contains(inputs, topic) })
+	return position, ok && !hasForeignInput
+}
+
+// CheckPositions returns an OldOffsetsError if a changelog, up to its End, is ahead of offsets.
+// These must have been stable after the ends were read, or else a new commit looks the same.
+func (c *Cluster) CheckPositions(ctx context.Context, offsets []Offset, logs ...changelog.Range) error {
+	for _, log := range logs {
+		position, ok := c.PositionOf(offsets, log)
+		if !ok {
+			continue
+		}
+		log.From = position
+		if err := c.CheckNoCommit(ctx, log); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckNoCommit returns an OldOffsetsError if a transaction has committed a record in a range.
+// Other records prove nothing: under at-least-once, a crash leaves them without offsets.
+func (c *Cluster) CheckNoCommit(ctx context.Context, log changelog.Range) error {
+	if log.From >= log.End {
+		return nil
+	}
+	visit := func(r changelog.Record) error {
+		if !r.IsTransactional {
+			return nil
+		}
+		return &OldOffsetsError{fmt.Sprintf("%s has a change at offset %d from a later commit", log, r.Offset)}
+	}
+	err := c.Read(ctx, log, visit)
+	for errors.Is(err, changelog.ErrTruncated) { // expired records were deleted
+		log.From = changelog.FromStart
+		err = c.Read(ctx, log, visit)
+	}
+	return err
+}
+
+// ChangelogTopics returns the changelogs that the tasks write.
+func (c *Cluster) ChangelogTopics() (topics []string) {
+	for _, s := range c.Graph.Subs {
+		for _, d := range s.Stores {
+			topic := graph.LogTopic(c.Application, d)
+			if d.Source == "" && !c.Topics.IsMissing(topic) {
+				topics = append(topics, topic)
+			}
+		}
+	}
+	return topics
+}
+
+// FindOldOffsets is CheckPositions for a whole application, which may be running. It waits for no
+// transaction, and skips partitions whose end or offsets are not available. It also returns the
+// changelogs that are not empty although no offset lists them.
+func (c *Cluster) FindOldOffsets(ctx context.Context) (unlisted []changelog.Range, _ error) {
+	topics := c.ChangelogTopics()
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	var logs []changelog.Range
+	ends := List(ctx, c.Client, Stable, topics...)
+	for _, topic := range topics {
+		for _, p := range ends.Partitions(topic) {
+			if end, err := ends.At(topic, p); err == nil && end > 0 {
+				// The last record is a marker, or belongs to no transaction. Most logs then need no fetch.
+				logs = append(logs, changelog.Range{Topic: topic, Partition: p, ID: c.Topics.ID(topic), End: end - 1})
+			}
+		}
+	}
+	if len(logs) == 0 {
+		return nil, nil
+	}
+	offsets, err := c.groupOffsets(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	for _, log := range logs {
+		if !c.IsListed(offsets, log) {
+			unlisted = append(unlisted, log)
+		}
+	}
+	err = c.CheckPositions(ctx, offsets, logs...)
+	if IsDenied(err) { // a command that compares only outputs needs no ACL for changelogs
+		return unlisted, nil
+	}
+	return unlisted, err
+}

@@ -1,0 +1,208 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+const (
+	// evidenceWithin limits a read of changelogs that holds up other tasks than their own.
+	evidenceWithin = 5 * time.Second
+	// askAgainAfter is the pause of a task that has old offsets.
+	askAgainAfter = 2 * time.Second
+)
+
+var errOffsetsChanged = errors.New("the committed offsets have changed while the task opened")
+
+// offsetsAtStart is what the start of the instance has found in all changelogs.
+type offsetsAtStart struct {
+	// unlisted is state without offsets that the start has accepted, as from a deleted input.
+	unlisted []changelog.Range
+	areOld   atomic.Bool // until a task finds them right
+}
+
+// LookForOldOffsets is called once, before any task opens. A failure does not end the start,
+// because each task checks its own changelogs.
+func (env *Env) LookForOldOffsets(ctx context.Context) {
+	if env.Guarantee != exactlyonce.ExactlyOnce {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, evidenceWithin)
+	defer cancel()
+	unlisted, err := env.Cluster.FindOldOffsets(ctx)
+	env.atStart.unlisted = unlisted
+	env.atStart.areOld.Store(cluster.IsOldOffsets(err))
+	if err != nil {
+		env.Log.Info("the offsets were not confirmed at the start; each task checks its own", "error", err)
+	}
+}
+
+// confirmOffsets is called when the stores are filled, from whatever source. It waits while the
+// offsets are old. It returns errOffsetsChanged if the brokers answer with other ones: stores and
+// clocks were opened for the first answer, so the task must open again.
+func (o *opener) confirmOffsets() error {
+	if o.env.Guarantee != exactlyonce.ExactlyOnce {
+		return nil
+	}
+	subject := "offsets of " + o.subject()
+	defer o.env.Observer.Notice(notice.End(subject))
+	logs := o.restoredLogs()
+	mayChange := len(logs) > 0 || o.startedOld
+	for {
+		old, err := o.findEvidence(logs)
+		if err != nil {
+			return err
+		}
+		mayChange = mayChange || old != nil
+		if mayChange { // after the evidence, which may be from a commit during the restore
+			if err := o.checkUnchanged(); err != nil {
+				return err
+			}
+		}
+		if old == nil || o.env.AllowMovedOffsets {
+			o.acceptsOld = old != nil
+			return o.openPositions()
+		}
+		o.env.Observer.Notice(notice.Notice{Kind: notice.OldOffsets, Task: o.id(), Subject: subject,
+			Problem: "the task waits, because the brokers answer with old offsets: " + old.Evidence,
+			Remedy:  "it resumes by itself when they are right; " + cluster.OldOffsetsRemedy})
+		if !retry.Sleep(o.ctx, askAgainAfter) {
+			return o.ctx.Err()
+		}
+	}
+}
+
+// restoredLogs returns the changelogs that are not empty, as far as the stores have them.
+func (o *opener) restoredLogs() (logs []changelog.Range) {
+	for slot, d := range o.sub.Stores {
+		log := o.logOf(d)
+		log.End = o.replica.Position(slot)
+		if d.Source == "" && log.End > 0 {
+			logs = append(logs, log)
+		}
+	}
+	return logs
+}
+
+// findEvidence returns nil if nothing shows that the task's offsets are old.
+func (o *opener) findEvidence(logs []changelog.Range) (old *cluster.OldOffsetsError, err error) {
+	for _, check := range []func() error{o.checkRewinds, func() error { return o.checkLogs(logs) }, o.checkOthers} {
+		for old == nil {
+			err = o.wait("check of the offsets", func() error {
+				err := check()
+				if errors.As(err, &old) {
+					return nil
+				}
+				return err
+			})
+			if !errors.Is(err, changelog.ErrStalled) {
+				break
+			}
+			o.logs.reportWait(err)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return old, nil
+}
+
+func (o *opener) checkUnchanged() error {
+	if o.isOutdated() {
+		return errOutdated
+	}
+	now, err := o.stableOffsets()
+	if err != nil {
+		return err
+	}
+	// The metadata counts too: timers and Ordered change state while an offset stands still.
+	if !reflect.DeepEqual(now.Task(o.sub, o.taskID.Partition), o.committed) {
+		return errOffsetsChanged
+	}
+	return nil
+}
+
+func (o *opener) ownOffsets() (own []cluster.Offset) {
+	for _, i := range o.inputs {
+		own = append(own, cluster.Offset{Topic: o.topic(i), Partition: o.taskID.Partition, Committed: o.committed[i]})
+	}
+	return own
+}
+
+// checkLogs returns a cluster.OldOffsetsError if the stores are ahead of the offsets.
+func (o *opener) checkLogs(logs []changelog.Range) error {
+	c, own := o.env.Cluster, o.ownOffsets()
+	hasOffset := slices.ContainsFunc(own, func(x cluster.Offset) bool { return x.Next >= 0 })
+	if hasOffset || len(logs) == 0 {
+		if err := c.CheckPositions(o.ctx, own, logs...); !cluster.IsOldOffsets(err) {
+			return err
+		}
+	}
+	// The inputs of another version of the topology may account for the changes.
+	others, err := c.Committed(o.ctx, false)
+	if err != nil {
+		return err
+	}
+	others = slices.DeleteFunc(others, func(x cluster.Offset) bool {
+		return slices.ContainsFunc(own, func(y cluster.Offset) bool { return x.Topic == y.Topic })
+	})
+	for _, log := range logs {
+		if hasOffset || c.IsListed(others, log) {
+			continue
+		}
+		// A task commits offsets before its first change, so "no offset" is an old answer too.
+		log.From = o.env.atStart.acceptedEnd(log)
+		if err := c.CheckNoCommit(o.ctx, log); err != nil {
+			return err
+		}
+	}
+	return c.CheckPositions(o.ctx, append(own, others...), logs...)
+}
+
+// acceptedEnd returns how much of a changelog needs no offsets.
+func (s *offsetsAtStart) acceptedEnd(log changelog.Range) int64 {
+	for _, was := range s.unlisted {
+		if was.Topic == log.Topic && was.Partition == log.Partition {
+			return was.End
+		}
+	}
+	return 0
+}
+
+// checkOthers holds back a task that writes a repartition topic, while the old offsets last that
+// the start has found. It may have no changelog, but what it sends again counts twice downstream.
+func (o *opener) checkOthers() error {
+	repartitions := slices.ContainsFunc(o.sub.Outputs, func(out *graph.Output) bool { return out.Repartition })
+	if !repartitions || !o.env.atStart.areOld.Load() {
+		return nil
+	}
+	_, err := o.env.Cluster.FindOldOffsets(o.ctx)
+	if err == nil {
+		o.env.atStart.areOld.Store(false)
+	}
+	return err
+}
+
+// acceptOldOffsets records what AllowMovedOffsets has overridden. Call it after startInputs.
+func (o *opener) acceptOldOffsets() {
+	if !o.acceptsOld {
+		return
+	}
+	now := time.Now().UnixMilli()
+	o.Accept(meta.GapMoved, now)
+	for _, i := range o.inputs {
+		o.DoubtInput(i, now)
+	}
+}
