@@ -42,7 +42,7 @@ func (r *run) oldOffsets() (string, error) {
 	for _, m := range members {
 		err = errors.Join(err, r.fleet.restart(m, r.random.IntN(2) == 0))
 	}
-	d := r.between(r.Session, 2*r.Session)
+	d := r.between(2*r.Session, 4*r.Session)
 	time.Sleep(d)
 	what := fmt.Sprintf("%d offsets were old for %v, and %d tasks ran", len(old), d.Round(time.Second), r.fleet.tasks())
 	return what, errors.Join(err, r.swapOffsets(old, right))

@@ -20,7 +20,10 @@ const OldOffsetsRemedy = "if this lasts, restart the broker that coordinates the
 	"see docs/requirements.md#old-offsets"
 
 // OldOffsetsError says that the brokers have answered with offsets from before the last commit.
-type OldOffsetsError struct{ Evidence string }
+type OldOffsetsError struct {
+	Evidence string
+	log      changelog.Range // has the evidence, if a changelog does
+}
 
 // Error returns the cause and the next step.
 func (e *OldOffsetsError) Error() string {
@@ -101,7 +104,8 @@ func (c *Cluster) CheckNoCommit(ctx context.Context, log changelog.Range) error 
 		if !r.IsTransactional {
 			return nil
 		}
-		return &OldOffsetsError{fmt.Sprintf("%s has a change at offset %d from a later commit", log, r.Offset)}
+		evidence := fmt.Sprintf("%s has a change at offset %d from a later commit", log, r.Offset)
+		return &OldOffsetsError{Evidence: evidence, log: log}
 	}
 	err := c.Read(ctx, log, visit)
 	for errors.Is(err, changelog.ErrTruncated) { // expired records were deleted
@@ -143,7 +147,7 @@ func (c *Cluster) FindOldOffsets(ctx context.Context) (unlisted []changelog.Rang
 		}
 	}
 	if len(logs) == 0 {
-		return nil, nil
+		return nil, ctx.Err()
 	}
 	offsets, err := c.groupOffsets(ctx, true)
 	if err != nil {
@@ -159,4 +163,21 @@ func (c *Cluster) FindOldOffsets(ctx context.Context) (unlisted []changelog.Rang
 		return unlisted, nil
 	}
 	return unlisted, err
+}
+
+// CheckAgain returns nil if the offsets are right after an error of FindOldOffsets. That function
+// alone could skip the partition with the evidence, as while its broker restarts.
+func (c *Cluster) CheckAgain(ctx context.Context, old *OldOffsetsError) error {
+	offsets, err := c.Committed(ctx, false)
+	if err != nil {
+		return err
+	}
+	if !c.IsListed(offsets, old.log) { // an even older answer
+		return old
+	}
+	if err := c.CheckPositions(ctx, offsets, old.log); err != nil {
+		return err
+	}
+	_, err = c.FindOldOffsets(ctx)
+	return err
 }

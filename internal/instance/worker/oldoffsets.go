@@ -30,7 +30,7 @@ var errOffsetsChanged = errors.New("the committed offsets have changed while the
 type offsetsAtStart struct {
 	// unlisted is state without offsets that the start has accepted, as from a deleted input.
 	unlisted []changelog.Range
-	areOld   atomic.Bool // until a task finds them right
+	old      atomic.Pointer[cluster.OldOffsetsError] // until a task finds the offsets right
 }
 
 // LookForOldOffsets is called once, before any task opens. A failure does not end the start,
@@ -43,7 +43,8 @@ func (env *Env) LookForOldOffsets(ctx context.Context) {
 	defer cancel()
 	unlisted, err := env.Cluster.FindOldOffsets(ctx)
 	env.atStart.unlisted = unlisted
-	env.atStart.areOld.Store(cluster.IsOldOffsets(err))
+	old, _ := errors.AsType[*cluster.OldOffsetsError](err)
+	env.atStart.old.Store(old)
 	if err != nil {
 		env.Log.Info("the offsets were not confirmed at the start; each task checks its own", "error", err)
 	}
@@ -58,6 +59,8 @@ func (o *opener) confirmOffsets() error {
 	}
 	subject := "offsets of " + o.subject()
 	defer o.env.Observer.Notice(notice.End(subject))
+	o.isConfirming.Store(true)
+	defer o.isConfirming.Store(false)
 	logs := o.restoredLogs()
 	mayChange := len(logs) > 0 || o.startedOld
 	for {
@@ -185,12 +188,13 @@ func (s *offsetsAtStart) acceptedEnd(log changelog.Range) int64 {
 // the start has found. It may have no changelog, but what it sends again counts twice downstream.
 func (o *opener) checkOthers() error {
 	repartitions := slices.ContainsFunc(o.sub.Outputs, func(out *graph.Output) bool { return out.Repartition })
-	if !repartitions || !o.env.atStart.areOld.Load() {
+	old := o.env.atStart.old.Load()
+	if !repartitions || old == nil {
 		return nil
 	}
-	_, err := o.env.Cluster.FindOldOffsets(o.ctx)
+	err := o.env.Cluster.CheckAgain(o.ctx, old)
 	if err == nil {
-		o.env.atStart.areOld.Store(false)
+		o.env.atStart.old.Store(nil)
 	}
 	return err
 }

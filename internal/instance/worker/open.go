@@ -83,7 +83,7 @@ type opener struct {
 	committed []meta.Committed // by input
 	logs      *Changelogs
 
-	startedOld bool // offsetsAtStart.areOld, before the offsets were read
+	startedOld bool // offsetsAtStart.old was set before the offsets were read
 	acceptsOld bool // see acceptOldOffsets
 }
 
@@ -171,7 +171,7 @@ func (o *opener) readOffsets() (err error) {
 	if err := o.wait("matches", func() error { return o.env.Cluster.Confirm(o.ctx, o.sub) }); err != nil {
 		return err
 	}
-	o.startedOld = o.env.atStart.areOld.Load()
+	o.startedOld = o.env.atStart.old.Load() != nil
 	o.offsets, err = o.stableOffsets()
 	if err != nil {
 		return err

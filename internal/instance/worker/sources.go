@@ -65,9 +65,9 @@ func (t *Task) Replaces(old *Task) {
 	t.continues = old.IsRunning() && isPlanned && !old.isDamaged()
 }
 
-// IsRunning reports whether the task is open, or only pauses to take up other matches. The group
-// must not move it to a standby for that.
-func (t *Task) IsRunning() bool { return t.IsOpen() || t.continues }
+// IsRunning reports whether the task is open, or only pauses to take up other matches or to
+// confirm its offsets. The group must not move it to a standby for that.
+func (t *Task) IsRunning() bool { return t.IsOpen() || t.continues || t.isConfirming.Load() }
 
 // wait calls f until the brokers answer, or until the topic that f asks for may be gone.
 func (o *opener) wait(what string, f func() error) error {

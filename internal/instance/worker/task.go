@@ -89,6 +89,8 @@ type lifetime struct {
 	closing atomic.Bool
 	isLost  atomic.Bool // other members may run the task: nothing may be committed with it
 	settled atomic.Bool // opening has ended or was cancelled, whichever came first
+	// isConfirming is set during confirmOffsets.
+	isConfirming atomic.Bool
 	// isReleased is set when the worker has let go of the task. Like answers, it belongs to the
 	// worker.
 	isReleased bool

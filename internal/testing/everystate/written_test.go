@@ -162,10 +162,11 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	}
 	m, err := meta.DecodeMeta(stored)
 	w.OK(err)
-	if m.Encode() != stored {
+	if meta.WithPositions(m.Encode(), m.Positions) != stored {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
 	delete(m.Sent, meta.BeganEntry) // new since the release, which ignores it
+	m.Positions = nil               // likewise
 	for reason, lost := range m.Lost {
 		m.Lost[reason] = meta.Lost{Records: lost.Records}
 	}

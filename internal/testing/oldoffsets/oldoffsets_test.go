@@ -154,6 +154,24 @@ func TestTakeoverWaitsForTheRightOffsets(t *testing.T) {
 	}
 }
 
+func TestUpstreamKeepsWaitingWithoutTheEndsOfChangelogs(t *testing.T) {
+	run(t, job{repartitions: true}, func(w *world) {
+		old, right := w.past()
+		w.commit(old)
+		w.start()
+		w.expect("a ab", waits)
+		until := time.Now().Add(10 * time.Second)
+		w.Fake.ControlKey(int16(kmsg.ListOffsets), func(q kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			return q.ResponseKind(), nil, time.Now().Before(until)
+		})
+		w.Wait(30 * time.Second)
+		w.commit(right)
+		w.add("c")
+		w.expect("a ab abc", "")
+	})
+}
+
 // failCommit lets the next transaction commit. But its producer gets an error, and then old offsets.
 func (w *world) failCommit(old []kadm.OffsetResponse) {
 	var hasFailed atomic.Bool
