@@ -70,15 +70,13 @@ func (s *Store) makeRoom(bytes int64) error {
 
 // roomInReserve is like room, for work that frees space. That may use most of Config.MinFree.
 func (c *Config) roomInReserve(dir string, bytes int64) error {
-	if c.room(dir, bytes) == nil {
-		return nil
-	}
 	// An image would keep the tables that a sweep replaces.
 	diskimage.FreeSpace(c.verdict.dir, func() bool { return c.room(dir, bytes) != nil })
-	if c.room(dir, bytes-c.MinFree/8*7) == nil {
+	full := c.room(dir, bytes-c.MinFree/8*7)
+	if full == nil {
 		return nil
 	}
-	return c.room(dir, bytes) // its error names the space that the store needs to run
+	return cmp.Or(c.room(dir, bytes), full) // the first error names the space that the store needs to run
 }
 
 func (g *guard) roomForTable(size int64) error {
