@@ -29,12 +29,19 @@ func holdOpen(id segmentID, g *guard) *hold {
 	// A compaction changes the manifest at once, and then the levels one by one.
 	for ; ; nap() {
 		h := &hold{id: id, tables: g.manifest.tables()}
+		wasIdle := !g.isBusy()
 		h.pin(g)
 		found := make(map[uint64]bool)
 		for _, t := range h.pins.flat() {
 			found[t.ID()] = true
 		}
 		if len(found) == len(h.tables) {
+			return h
+		}
+		// After a flush has failed to write the manifest, Badger's copy in memory lists a table that
+		// no level will ever get. Its rows were flushed again, into another table.
+		if wasIdle && maps.Equal(h.tables, g.manifest.tables()) {
+			maps.DeleteFunc(h.tables, func(id uint64, _ badger.TableManifest) bool { return !found[id] })
 			return h
 		}
 		h.unpin()

@@ -15,6 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/diskimage"
 )
@@ -321,5 +323,19 @@ func TestInstallRejectsBadCopies(t *testing.T) {
 		if install(to, stream) == nil {
 			t.Error("a copy has replaced a store with rows")
 		}
+	})
+}
+
+// If Badger cannot append a flushed table to the manifest, it deletes the table and flushes again.
+// Its manifest in memory keeps the deleted table.
+func TestImageIsTakenAfterAFailedWriteOfTheManifest(t *testing.T) {
+	withImages(t, imageConfig("boot"), func(t *testing.T, s *Store) {
+		g := guardOf(s.db)
+		g.manifest.Lock()
+		g.manifest.content.Tables[g.nextTable.Add(1)-1] = badger.TableManifest{}
+		g.manifest.Unlock()
+		checkpoints{}.write(t, s, 1)
+		awaitImage()
+		wantAfterReboot(t, copyOf(t, s), 4)
 	})
 }
