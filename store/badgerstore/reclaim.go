@@ -29,7 +29,11 @@ func (c count) limit(slack int64, isDiskShort bool) int64 {
 	if isDiskShort {
 		return c.tightLimit() + segmentSlack
 	}
-	return max(spaceFactor*c.bytes, c.tightLimit()) + slack
+	// Rows this short may exceed the factor even without dead rows, so sweeps would never end.
+	if c.bytes+c.rows*tableOverhead > spaceFactor*c.bytes {
+		return c.tightLimit() + slack
+	}
+	return spaceFactor*c.bytes + slack
 }
 
 // reclaimed is what the last call of reclaim has found.

@@ -189,3 +189,23 @@ func TestManifestIsRewrittenWithoutRowsInTheMemtable(t *testing.T) {
 		}
 	})
 }
+
+func TestValuesOfTenBytesTakeAtMostThreeTimesTheirSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := smallFiles()
+		cfg.memtable, cfg.slack = minMemtable, 1
+		s := open(t, t.TempDir(), cfg)
+		defer closeStore(t, s, true)
+		rows := make([]state.Row, 10_000)
+		for i := range rows {
+			rows[i] = state.Row{Key: fmt.Appendf(nil, "%04d", i), Value: []byte("0123456789")}
+		}
+		settle(t, s, rows)
+		for i := range 8 {
+			settle(t, s, rows[i*1000:][:1000])
+			if _, live := s.Count(1); bytesOfTables(s) > 3*live {
+				t.Fatalf("checkpoint %d: %d bytes take %d", i, live, bytesOfTables(s))
+			}
+		}
+	})
+}
