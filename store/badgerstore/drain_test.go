@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -129,4 +130,21 @@ func TestDamagedValueLogIsNotMoved(t *testing.T) {
 	if _, err := Open(dir, smallFiles()); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("the error is %v", err)
 	}
+}
+
+func TestValueLogOfAnotherBadgerIsAnnouncedAndLaterFreed(t *testing.T) {
+	var log bytes.Buffer
+	other, value := smallFiles(), noise(200_000)
+	other.otherBadger, other.Logger = new(struct{}), slog.New(slog.NewTextHandler(&log, nil))
+	s := open(t, t.TempDir(), other)
+	apply(t, s, "1", numbered(0, 3, value))
+	apply(t, s, "2", numbered(0, 1, ""))
+	closeStore(t, s, true)
+	if has, _ := hasValues(s.rowsDir()); !has || !bytes.Contains(log.Bytes(), []byte("keep their disk space")) {
+		t.Errorf("has a value log: %t; warnings: %s", has, &log)
+	}
+	s = open(t, s.dir, smallFiles())
+	defer closeStore(t, s, true)
+	wantNoValueLog(t, s.dir)
+	wantValues(t, s, map[string]int{value: 2})
 }

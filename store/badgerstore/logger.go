@@ -64,8 +64,9 @@ func openDB(o badger.Options) (db *badger.DB, err error) {
 	}
 	in, err := internalsOf(cmp.Or[any](l.cfg.otherBadger, db))
 	if err != nil {
-		l.to.Warn("with this version of Badger, tables are checked only when a store is opened; "+
-			"use the version in kolk's go.mod", "dir", o.Dir, "error", err)
+		l.to.Warn("with this version of Badger, tables are checked only when a store is opened, "+
+			"and replaced long values keep their disk space; use the version in kolk's go.mod",
+			"dir", o.Dir, "error", err)
 		if err = closeDB(db); err == nil {
 			l.isClosing.Store(false)
 			err = open(withMemtable(o, max(o.MemTableSize, roomyMemtable)), true) // Badger does all
