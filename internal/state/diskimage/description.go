@@ -1,6 +1,7 @@
 package diskimage
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -14,7 +15,8 @@ const (
 	// Format is the version of a description.
 	Format = 1
 
-	maxLength = 32 << 20 // of a description; enough for half a million tables
+	maxLength = 32 << 20 // of a description
+	maxValues = 1 << 20  // in its JSON; enough for 250,000 tables
 	levels    = 7        // of a Badger database
 )
 
@@ -87,6 +89,10 @@ func (d *Description) read(r io.Reader) error {
 	if crc32.ChecksumIEEE(text) != binary.BigEndian.Uint32(head[4:]) {
 		return errors.New("it has a wrong checksum")
 	}
+	// A list element of two bytes decodes to a whole struct, so maxLength alone allows gigabytes.
+	if n := bytes.Count(text, []byte(",")); n > maxValues {
+		return fmt.Errorf("it has %d values, and the limit is %d", n, maxValues)
+	}
 	if err := json.Unmarshal(text, d); err != nil {
 		return err
 	}
@@ -102,6 +108,9 @@ func (d *Description) check() error {
 		return errors.New("it lacks the task's database")
 	}
 	for _, db := range d.Databases {
+		if len(db.Tables) == 0 {
+			return errors.New("it has a database without tables")
+		}
 		var last uint64
 		for _, t := range db.Tables {
 			isValidID := last < t.ID && t.ID < math.MaxUint32

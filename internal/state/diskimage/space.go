@@ -14,14 +14,14 @@ func Register(dir string, free func()) { holders.Store(dir, free) }
 // Unregister reverts Register.
 func Unregister(dir string) { holders.Delete(dir) }
 
-// FreeSpace releases the images that take extra disk space, in the store in dir and its siblings,
-// until isLow returns false.
+// FreeSpace releases the images that take extra disk space, in the store in dir and the other
+// stores of its application, until isLow returns false.
 func FreeSpace(dir string, isLow func() bool) {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
 	}
 	for other, free := range holders.Range {
-		if filepath.Dir(other.(string)) != filepath.Dir(dir) {
+		if applicationDir(other.(string)) != applicationDir(dir) {
 			continue
 		}
 		if !isLow() {
@@ -30,3 +30,6 @@ func FreeSpace(dir string, isLow func() bool) {
 		free.(func())()
 	}
 }
+
+// applicationDir returns the directory above tasks/ and globals/, given that of a store.
+func applicationDir(store string) string { return filepath.Dir(filepath.Dir(store)) }
