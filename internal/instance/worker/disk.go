@@ -125,6 +125,11 @@ func (env *Env) memtables(sub *graph.Sub) int64 {
 // its stores was deleted, it sets the directory aside.
 func (env *Env) RemoveUnused(dir string) error {
 	data := replica.Labelled(statedir.Label(dir))
+	// A task saves its label before it processes a record, so the label usually settles the matter.
+	// An open may migrate or compact the store, with disk space that running tasks need.
+	if len(data.Stores) > 0 && !env.isAnyLogGone(data) {
+		return os.RemoveAll(dir)
+	}
 	s, err := badgerstore.Open(dir, badgerstore.Config{Memory: 1 << 20, MinFree: 1, Logger: env.Log,
 		BeforeWipe: errors.New})
 	if err == nil {
@@ -134,13 +139,16 @@ func (env *Env) RemoveUnused(dir string) error {
 			env.Log.Warn("store did not close", "dir", dir, "error", err)
 		}
 	}
-	isLast := slices.ContainsFunc(env.Graph.Stores(), func(d *state.Decl) bool {
-		return data.IsLogGone(env.Cluster.Topics, env.Application, d)
-	})
-	if isLast {
+	if env.isAnyLogGone(data) {
 		return env.Dir.SetAside(dir)
 	}
 	return os.RemoveAll(dir)
+}
+
+func (env *Env) isAnyLogGone(data replica.Contents) bool {
+	return slices.ContainsFunc(env.Graph.Stores(), func(d *state.Decl) bool {
+		return data.IsLogGone(env.Cluster.Topics, env.Application, d)
+	})
 }
 
 // ReportAside sets a notice as long as stores are set aside.
