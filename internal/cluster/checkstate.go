@@ -19,6 +19,8 @@ type StateCheck struct {
 	Moved map[exactlyonce.TopicPartition]meta.Gap // see Offsets.Accept
 	// IsFirst is set if the group has no state: see HasState.
 	IsFirst bool
+	// Committed has all offsets of the group, also those of former inputs.
+	Committed GroupOffsets
 }
 
 // CheckState finds state that does not fit the topology, and offsets that do not fit the state.
@@ -35,11 +37,14 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 	if out, err = c.checkState(ctx, allowMoved, false); err != nil || len(out.Faults)+len(out.Moved) == 0 {
 		hasState, unknown := c.HasState(ctx, all) // a notice must not fail the start
 		out.IsFirst = !hasState && unknown == nil
+		out.Committed = all
 		return out, err
 	}
 	// The second look waits for open transactions: another instance may have committed for the first
 	// time just now.
-	return c.checkState(ctx, allowMoved, true)
+	out, err = c.checkState(ctx, allowMoved, true)
+	out.Committed = all
+	return out, err
 }
 
 func (c *Cluster) checkState(ctx context.Context, allowMoved, stable bool) (out StateCheck, err error) {

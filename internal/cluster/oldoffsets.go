@@ -81,27 +81,54 @@ func (c *Cluster) PositionOf(offsets []Offset, log changelog.Range) (position in
 // CheckPositions returns an OldOffsetsError if a changelog, up to its End, is ahead of offsets.
 // These must have been stable after the ends were read, or else a new commit looks the same.
 func (c *Cluster) CheckPositions(ctx context.Context, offsets []Offset, logs ...changelog.Range) error {
+	return c.checkPositions(ctx, offsets, logs, c.isEvidence())
+}
+
+// IsAhead is like CheckPositions, but counts the changes from any inputs.
+func (c *Cluster) IsAhead(ctx context.Context, offsets []Offset, logs ...changelog.Range) (bool, error) {
+	err := c.checkPositions(ctx, offsets, logs, func(r changelog.Record) bool { return r.IsTransactional })
+	if IsOldOffsets(err) {
+		return true, nil
+	}
+	return false, err
+}
+
+// recordFilter selects changelog records.
+type recordFilter func(changelog.Record) bool
+
+// isEvidence selects the records that were committed together with offsets of the present inputs.
+// Under at-least-once, a crash leaves records without offsets.
+func (c *Cluster) isEvidence() recordFilter {
+	inputs := c.inputHashes(c.Graph.Inputs())
+	return func(r changelog.Record) bool { return r.IsTransactional && !isFromOtherInputs(r, inputs) }
+}
+
+func (c *Cluster) checkPositions(ctx context.Context, offsets []Offset, logs []changelog.Range,
+	counts recordFilter) error {
 	for _, log := range logs {
 		position, ok := c.PositionOf(offsets, log)
 		if !ok {
 			continue
 		}
 		log.From = position
-		if err := c.CheckNoCommit(ctx, log); err != nil {
+		if err := c.checkNoCommit(ctx, log, counts); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// CheckNoCommit returns an OldOffsetsError if a transaction has committed a record in a range.
-// Other records prove nothing: under at-least-once, a crash leaves them without offsets.
+// CheckNoCommit returns an OldOffsetsError if a record in a range was committed with offsets.
 func (c *Cluster) CheckNoCommit(ctx context.Context, log changelog.Range) error {
+	return c.checkNoCommit(ctx, log, c.isEvidence())
+}
+
+func (c *Cluster) checkNoCommit(ctx context.Context, log changelog.Range, counts recordFilter) error {
 	if log.From >= log.End {
 		return nil
 	}
 	visit := func(r changelog.Record) error {
-		if !r.IsTransactional {
+		if !counts(r) {
 			return nil
 		}
 		evidence := fmt.Sprintf("%s has a change at offset %d from a later commit", log, r.Offset)
@@ -129,12 +156,11 @@ func (c *Cluster) ChangelogTopics() (topics []string) {
 }
 
 // FindOldOffsets is CheckPositions for a whole application, which may be running. It waits for no
-// transaction, and skips partitions whose end or offsets are not available. It also returns the
-// changelogs that are not empty although no offset lists them.
-func (c *Cluster) FindOldOffsets(ctx context.Context) (unlisted []changelog.Range, _ error) {
+// transaction, and skips partitions whose end or offsets are not available.
+func (c *Cluster) FindOldOffsets(ctx context.Context) error {
 	topics := c.ChangelogTopics()
 	if len(topics) == 0 {
-		return nil, nil
+		return nil
 	}
 	var logs []changelog.Range
 	ends := List(ctx, c.Client, Stable, topics...)
@@ -147,22 +173,17 @@ func (c *Cluster) FindOldOffsets(ctx context.Context) (unlisted []changelog.Rang
 		}
 	}
 	if len(logs) == 0 {
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 	offsets, err := c.groupOffsets(ctx, true)
 	if err != nil {
-		return nil, err
-	}
-	for _, log := range logs {
-		if !c.IsListed(offsets, log) {
-			unlisted = append(unlisted, log)
-		}
+		return err
 	}
 	err = c.CheckPositions(ctx, offsets, logs...)
 	if IsDenied(err) { // a command that compares only outputs needs no ACL for changelogs
-		return unlisted, nil
+		return nil
 	}
-	return unlisted, err
+	return err
 }
 
 // CheckAgain returns nil if the offsets are right after an error of FindOldOffsets. That function
@@ -178,6 +199,5 @@ func (c *Cluster) CheckAgain(ctx context.Context, old *OldOffsetsError) error {
 	if err := c.CheckPositions(ctx, offsets, old.log); err != nil {
 		return err
 	}
-	_, err = c.FindOldOffsets(ctx)
-	return err
+	return c.FindOldOffsets(ctx)
 }

@@ -258,7 +258,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 	}
 	env.Moved, env.Since, in.isFirst = found.Moved, found.Since, found.IsFirst
 	env.Older = found.Older
-	env.LookForOldOffsets(ctx)
+	env.LookForOldOffsets(ctx, found.Committed)
 	if env.Guarantee == exactlyonce.AtLeastOnce {
 		found.Notices = append(found.Notices, upgrade.AtLeastOnceNotices(env.Graph)...)
 	}

@@ -50,7 +50,8 @@ func (t *Task) tooLarge(slot int, e *exactlyonce.ProduceError) error {
 	const header = 2 // engine.LogHeaders
 	d, entry := t.sub.Stores[slot], "an entry"
 	for _, large := range t.largest(slot) {
-		if rest := int64(e.RecordSize) - large.Bytes; rest == 0 || rest == header && d.Format != 0 {
+		rest := int64(e.RecordSize) - large.Bytes - t.positions.headerSize()
+		if rest == 0 || rest == header && d.Format != 0 {
 			entry = "the entry of key " + large.Key
 			break
 		}

@@ -28,21 +28,22 @@ var errOffsetsChanged = errors.New("the committed offsets have changed while the
 
 // offsetsAtStart is what the start of the instance has found in all changelogs.
 type offsetsAtStart struct {
-	// unlisted is state without offsets that the start has accepted, as from a deleted input.
-	unlisted []changelog.Range
-	old      atomic.Pointer[cluster.OldOffsetsError] // until a task finds the offsets right
+	committed cluster.GroupOffsets                    // that the start has compared with the topology
+	ends      cluster.Listing                         // of the changelogs; any may be missing
+	old       atomic.Pointer[cluster.OldOffsetsError] // until a task finds the offsets right
 }
 
 // LookForOldOffsets is called once, before any task opens. A failure does not end the start,
 // because each task checks its own changelogs.
-func (env *Env) LookForOldOffsets(ctx context.Context) {
+func (env *Env) LookForOldOffsets(ctx context.Context, committed cluster.GroupOffsets) {
 	if env.Guarantee != exactlyonce.ExactlyOnce {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, evidenceWithin)
 	defer cancel()
-	unlisted, err := env.Cluster.FindOldOffsets(ctx)
-	env.atStart.unlisted = unlisted
+	env.atStart.committed = committed
+	env.atStart.ends = cluster.List(ctx, env.Cluster.Client, cluster.Written, env.Cluster.ChangelogTopics()...)
+	err := env.Cluster.FindOldOffsets(ctx)
 	old, _ := errors.AsType[*cluster.OldOffsetsError](err)
 	env.atStart.old.Store(old)
 	if err != nil {
@@ -64,7 +65,7 @@ func (o *opener) confirmOffsets() error {
 	logs := o.restoredLogs()
 	mayChange := len(logs) > 0 || o.startedOld
 	for {
-		old, err := o.findEvidence(logs)
+		old, err := o.findEvidence(o.checkRewinds, func() error { return o.checkLogs(logs) }, o.checkOthers)
 		if err != nil {
 			return err
 		}
@@ -74,8 +75,15 @@ func (o *opener) confirmOffsets() error {
 				return err
 			}
 		}
-		if old == nil || o.env.AllowMovedOffsets {
-			o.acceptsOld = old != nil
+		if old != nil && o.env.AllowMovedOffsets {
+			// The process may run for months after the one start that the setting was meant for.
+			old, err = o.findEvidence(o.checkRewinds, func() error { return o.checkNoCommitSinceStart(logs) })
+			if err != nil {
+				return err
+			}
+			o.acceptsOld = old == nil
+		}
+		if old == nil {
 			return o.openPositions()
 		}
 		o.env.Observer.Notice(notice.Notice{Kind: notice.OldOffsets, Task: o.id(), Subject: subject,
@@ -99,9 +107,9 @@ func (o *opener) restoredLogs() (logs []changelog.Range) {
 	return logs
 }
 
-// findEvidence returns nil if nothing shows that the task's offsets are old.
-func (o *opener) findEvidence(logs []changelog.Range) (old *cluster.OldOffsetsError, err error) {
-	for _, check := range []func() error{o.checkRewinds, func() error { return o.checkLogs(logs) }, o.checkOthers} {
+// findEvidence returns nil if no check shows that the task's offsets are old.
+func (o *opener) findEvidence(checks ...func() error) (old *cluster.OldOffsetsError, err error) {
+	for _, check := range checks {
 		for old == nil {
 			err = o.wait("check of the offsets", func() error {
 				err := check()
@@ -149,9 +157,12 @@ func (o *opener) checkLogs(logs []changelog.Range) error {
 	c, own := o.env.Cluster, o.ownOffsets()
 	hasOffset := slices.ContainsFunc(own, func(x cluster.Offset) bool { return x.Next >= 0 })
 	if hasOffset || len(logs) == 0 {
-		if err := c.CheckPositions(o.ctx, own, logs...); !cluster.IsOldOffsets(err) {
+		isAhead, err := c.IsAhead(o.ctx, own, logs...)
+		if !isAhead {
 			return err
 		}
+		// Without new positions, an idle task would look old once the offsets of other inputs expire.
+		o.CommitFirst()
 	}
 	// The inputs of another version of the topology may account for the changes.
 	others, err := c.Committed(o.ctx, false)
@@ -166,7 +177,10 @@ func (o *opener) checkLogs(logs []changelog.Range) error {
 			continue
 		}
 		// A task commits offsets before its first change, so "no offset" is an old answer too.
-		log.From = o.env.atStart.acceptedEnd(log)
+		// But the start may have accepted state without offsets, as from a deleted input.
+		if !c.IsListed(o.env.atStart.committed, log) {
+			log = o.env.atStart.since(log)
+		}
 		if err := c.CheckNoCommit(o.ctx, log); err != nil {
 			return err
 		}
@@ -174,14 +188,23 @@ func (o *opener) checkLogs(logs []changelog.Range) error {
 	return c.CheckPositions(o.ctx, append(own, others...), logs...)
 }
 
-// acceptedEnd returns how much of a changelog needs no offsets.
-func (s *offsetsAtStart) acceptedEnd(log changelog.Range) int64 {
-	for _, was := range s.unlisted {
-		if was.Topic == log.Topic && was.Partition == log.Partition {
-			return was.End
+// since returns the part of a changelog that is known to be newer than the start.
+func (s *offsetsAtStart) since(log changelog.Range) changelog.Range {
+	end, err := s.ends.At(log.Topic, log.Partition)
+	if err != nil {
+		end = log.End
+	}
+	log.From = end
+	return log
+}
+
+func (o *opener) checkNoCommitSinceStart(logs []changelog.Range) error {
+	for _, log := range logs {
+		if err := o.env.Cluster.CheckNoCommit(o.ctx, o.env.atStart.since(log)); err != nil {
+			return err
 		}
 	}
-	return 0
+	return nil
 }
 
 // checkOthers holds back a task that writes a repartition topic, while the old offsets last that

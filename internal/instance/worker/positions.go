@@ -9,6 +9,8 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -19,6 +21,24 @@ type positions struct {
 	// former is for stores that the inputs once fed, and that another sub-topology has now. Without
 	// it, their task could not tell whether these inputs have written them last.
 	former []meta.Position
+	// header is empty, or the cluster.InputsHeader of the task's changelog records.
+	header []engine.Header
+}
+
+// withHeader completes the headers of a changelog record.
+func (p *positions) withHeader(headers []engine.Header) []engine.Header {
+	if len(headers) == 0 {
+		return p.header
+	}
+	return append(headers, p.header...)
+}
+
+// headerSize returns how many bytes withHeader adds.
+func (p *positions) headerSize() (size int64) {
+	for _, h := range p.header {
+		size += int64(len(h.Key) + len(h.Value))
+	}
+	return size
 }
 
 // logOf returns the task's partition of a store's changelog, without bounds.
@@ -31,6 +51,10 @@ func (o *opener) openPositions() error {
 	for _, d := range o.sub.Stores {
 		log := o.logOf(d)
 		o.positions.keys = append(o.positions.keys, meta.PositionKey(log.Topic, log.ID))
+		inputs := o.env.Cluster.InputsHeaderFor(o.sub, log, o.env.atStart.committed)
+		if inputs != nil {
+			o.positions.header = []engine.Header{{Key: cluster.InputsHeader, Value: inputs}}
+		}
 	}
 	for _, sub := range o.env.Graph.Subs {
 		for _, d := range sub.Stores {

@@ -194,7 +194,7 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 			return nil // the source topic has the records already
 		}
 		s := t.worker.sink
-		r := s.record(topic, t.taskID.Partition, key, value, at, engine.LogHeaders(d, value))
+		r := s.record(topic, t.taskID.Partition, key, value, at, t.positions.withHeader(engine.LogHeaders(d, value)))
 		t.staged[slot] = r
 		if s.limits != nil {
 			s.prepare(r, s.isTooLarge(r))

@@ -283,3 +283,27 @@ func TestStoreThatChangesItsInputsIsNoAlarm(t *testing.T) {
 		})
 	}
 }
+
+func TestAllowMovedOffsetsAcceptsNoLossAfterTheStart(t *testing.T) {
+	run(t, job{}, func(w *world) {
+		first := w.Start(w.job.builder(), w.Config("app")).Ready()
+		w.config.AllowMovedOffsets = true
+		w.start()
+		old, right := w.add("a"), w.add("b")
+		first.Cable.Unplug()
+		w.commit(old)
+		w.add("c")
+		w.expect("a ab", waits)
+		w.commit(right)
+		w.expect("a ab abc", "")
+	})
+	run(t, job{isStateless: true}, func(w *world) {
+		w.config.AllowMovedOffsets = true
+		w.start()
+		old := w.add("a")
+		w.add("b")
+		w.failCommit(old)
+		w.add("c")
+		w.expect("a b c", waits)
+	})
+}

@@ -160,7 +160,7 @@ func (s *storeSet) readAt(ctx context.Context, c *cut) error {
 	}
 	s.open = c.gaps
 	err := pair{s.r.Old, s.r.New}.each(func(side int, v *Version) (err error) {
-		if _, err := v.FindOldOffsets(ctx); err != nil {
+		if err := v.FindOldOffsets(ctx); err != nil {
 			return err
 		}
 		s.offsets[side], err = v.Pauses.Committed(ctx, true)

@@ -64,7 +64,7 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 		return nil, err
 	}
 	if j.End == nil { // with old offsets, right rows would seem to differ
-		if _, err := j.c.FindOldOffsets(j.ctx); err != nil {
+		if err := j.c.FindOldOffsets(j.ctx); err != nil {
 			return nil, err
 		}
 	}
