@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/buildinfo"
@@ -38,6 +39,7 @@ type App struct {
 	config   Config
 	fit      container.Fit
 	status   *report.Status
+	hooks    *guardedHooks
 	ran      atomic.Bool
 	instance atomic.Value // see instanceOf
 	queries  *query.Service
@@ -65,8 +67,9 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		return nil, err
 	}
 	c.Logger = c.Logger.With("application", c.Application)
+	hooks := guardHooks(c.Hooks, c.Logger)
 	a := &App{graph: g, declared: graph.GraphOf(t), config: c, fit: fit,
-		status: report.NewStatus(c.Hooks.forStatus(), c.Logger)}
+		hooks: hooks, status: report.NewStatus(hooks.forStatus(), c.Logger)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
 		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
@@ -125,14 +128,14 @@ func (a *App) Run(ctx context.Context) error {
 	if !a.ran.CompareAndSwap(false, true) {
 		return ErrClosed
 	}
-	err := a.run(ctx)
+	err := a.hooks.untilPanic(ctx, a.run)
 	if err != nil {
 		err = public(err)
 		a.status.Fail(err)
 		return err
 	}
 	a.status.Set(report.Stopped, "the context of Run ended")
-	return nil
+	return a.hooks.err() // OnState may have panicked just now
 }
 
 func (a *App) run(ctx context.Context) (err error) {
@@ -173,6 +176,9 @@ func (a *App) run(ctx context.Context) (err error) {
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil // ctx ended during the start
+		}
+		if stack := engine.StackOf(err); stack != "" {
+			a.config.Logger.Error("stopping after an error", "error", err, "stack", stack)
 		}
 		return err
 	}

@@ -215,7 +215,8 @@ type Config struct {
 	// changed types and changed keys are still refused. See docs/changing.md.
 	AllowDroppedFields bool
 
-	// Logger receives a line for each change of state, each problem, and each query from outside.
+	// Logger receives a line for each change of the App's state, each problem, and each query from
+	// outside. The states of tasks, and queries between instances, have the level debug.
 	// Only errors about a key, and HTTP.LogKeys, bring keys into the log. Nil means slog.Default.
 	Logger *slog.Logger
 	// KafkaLogger receives the messages of the Kafka clients, at its own level. Nil means Logger, and
@@ -358,6 +359,7 @@ func (c *Config) validate(g *graph.Graph) error {
 		f.add("Guarantee is %d; use ExactlyOnce or AtLeastOnce", c.Guarantee)
 	}
 	c.validateTimes(&f)
+	c.validateBudgets(&f)
 	for _, name := range c.SkipRecords {
 		if topic, _, _, ok := engine.ParseRecordName(name); !ok {
 			f.add("SkipRecords has %q; give topic/partition@offset, as a RecordError prints it", name)
@@ -431,4 +433,15 @@ func onDisk(g *graph.Graph) string {
 		}
 	}
 	return ""
+}
+
+func (c *Config) validateBudgets(f *faults) {
+	check := func(name string, p topology.Policy) {
+		if problem, remedy := graph.PolicyOf(p).BudgetFault(); problem != "" {
+			f.add("%s: %s; %s", name, problem, remedy)
+		}
+	}
+	check("OnDecodeError", c.OnDecodeError)
+	check("OnProcessError", c.OnProcessError)
+	check("OnProduceError", c.OnProduceError)
 }

@@ -12,7 +12,7 @@ import (
 
 // Hooks are functions that an App calls when something happens. Any of them may be nil. The App
 // waits for a function to return, so it must be quick. Several goroutines may call a function at
-// the same time.
+// the same time. A panic in a function ends Run with an error: see docs/errors.md.
 type Hooks struct {
 	// OnState is called when the App changes its state.
 	OnState func(from, to State)
@@ -50,30 +50,34 @@ type Drop struct {
 }
 
 // forStatus returns the hooks that the status of the instance calls.
-func (h *Hooks) forStatus() report.Hooks {
+func (h *guardedHooks) forStatus() report.Hooks {
 	return report.Hooks{State: h.state, Task: h.task, Commit: h.commit, Checkpoint: h.checkpoint, Restoring: h.restoring}
 }
 
-func (h *Hooks) state(from, to report.State) {
+func (h *guardedHooks) state(from, to report.State) {
 	if h.OnState != nil {
+		defer h.catch("OnState")
 		h.OnState(State(from), State(to))
 	}
 }
 
-func (h *Hooks) task(task string, from, to report.TaskState) {
+func (h *guardedHooks) task(task string, from, to report.TaskState) {
 	if h.OnTask != nil {
+		defer h.catch("OnTask")
 		h.OnTask(task, TaskState(from), TaskState(to))
 	}
 }
 
-func (h *Hooks) commit(worker int, took time.Duration, err error) {
+func (h *guardedHooks) commit(worker int, took time.Duration, err error) {
 	if h.OnCommit != nil {
+		defer h.catch("OnCommit")
 		h.OnCommit(worker, took, err)
 	}
 }
 
-func (h *Hooks) checkpoint(task string, rows int, took time.Duration, err error) {
+func (h *guardedHooks) checkpoint(task string, rows int, took time.Duration, err error) {
 	if h.OnCheckpoint != nil {
+		defer h.catch("OnCheckpoint")
 		h.OnCheckpoint(task, rows, took, err)
 	}
 }

@@ -23,13 +23,14 @@ func progressOf(task string, all []report.RestoreState) (out []RestoreProgress) 
 
 // restoring calls OnRestore for each restore about once a second, until the caller calls done. A
 // restore that is done is reported once.
-func (h *Hooks) restoring(ctx context.Context, task string, all []report.Restore) (done func()) {
+func (h *guardedHooks) restoring(ctx context.Context, task string, all []report.Restore) (done func()) {
 	hook := h.OnRestore
 	if hook == nil {
 		return func() {}
 	}
 	isDone := make([]bool, len(all))
 	call := func() {
+		defer h.catch("OnRestore")
 		for i, p := range progressOf(task, report.States(all)) {
 			if !isDone[i] {
 				hook(p)

@@ -36,7 +36,8 @@ func (a *App) Send[K comparable, V any](
 func (a *App) SendRecords[K comparable, V any](
 	ctx context.Context, topic topology.Topic[K, V], records ...processor.Record[K, V],
 ) (store.Token, error) {
-	t, err := a.send(ctx, topic.Name(), func(partitions int32) (all []*kgo.Record, _ error) {
+	t, err := a.send(ctx, topic.Name(), func(partitions int32) (all []*kgo.Record, err error) {
+		defer engine.Catch(&err)
 		for _, r := range records {
 			e, err := engine.Encode(engine.TopicCodecsOf(topic), r.Key, r.NullKey, r.Value, partitions)
 			if err != nil {

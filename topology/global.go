@@ -22,13 +22,17 @@ type GlobalTable[K comparable, V any] struct{ g *globalTable[K, V] }
 type globalTable[K comparable, V any] struct {
 	b      *Builder
 	handle store.KeyValueHandle[K, V]
+	global *global
+	topic  *topicSpec
+	hooks  []func(K, *V)
 }
 
 // global is a GlobalTable in the graph.
 type global struct {
-	source *node
-	decl   *state.Decl
-	check  func(context.Context) (graph.RowCheck, error)
+	source   *node
+	decl     *state.Decl
+	check    func(context.Context) (graph.RowCheck, error)
+	onChange func(context.Context) (graph.RowHook, error)
 }
 
 // GlobalTable copies a whole topic to every instance. Before the first record is processed, the
@@ -42,6 +46,8 @@ type global struct {
 // A row has the timestamp of its record, even if the topic is TimedBy a function. Records with a
 // null key are dropped and counted. A record that cannot be decoded stops the application; with
 // OnError(Skip) it is left out.
+//
+// A topology may consist of global tables alone: see docs/global-tables.md.
 func (b *Builder) GlobalTable[K comparable, V any](
 	name string, t Topic[K, V], bound store.Bound, opts ...TableOption,
 ) GlobalTable[K, V] {
@@ -55,6 +61,10 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	if o.onError.Kind == graph.DeadLetter {
 		out.node.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
 			"use OnError(Skip), or leave OnError out")
+	}
+	if o.onError.Budget.IsSet {
+		out.node.fault("a global table has no failure budget: each new instance meets all bad records at once",
+			"leave AtMost out")
 	}
 	if o.sourceChangelog {
 		out.node.fault("a global table is restored from its topic in any case", "leave SourceIsChangelog out")
@@ -71,8 +81,9 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	check := func(ctx context.Context) (graph.RowCheck, error) {
 		return checkRows[K, V](ctx, spec)
 	}
-	b.globals = append(b.globals, &global{source: in.node, decl: d, check: check})
-	return GlobalTable[K, V]{&globalTable[K, V]{b, h}}
+	g := &global{source: in.node, decl: d, check: check}
+	b.globals = append(b.globals, g)
+	return GlobalTable[K, V]{&globalTable[K, V]{b: b, handle: h, global: g, topic: spec}}
 }
 
 // checkRows implements graph.GlobalTable.Check.
@@ -190,6 +201,6 @@ func (b *Builder) globalOf(p subTopology) *global {
 func (g *global) run(p subTopology) *graph.GlobalTable {
 	return &graph.GlobalTable{
 		Topic: g.source.topic.Name, Node: p.nodes[len(p.nodes)-1].run, Store: p.stores[0], Check: g.check,
-		Respells: !hasOneSpelling(g.decl.Key),
+		Respells: !hasOneSpelling(g.decl.Key), OnChange: g.onChange,
 	}
 }

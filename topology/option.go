@@ -325,6 +325,9 @@ func (b *Builder) gather(options any) settings {
 	s := settings{place: caller()}
 	wrong := func(node, problem, remedy string) { b.faults.add(len(b.nodes), node, problem, remedy, s.place) }
 	policy := func(p graph.Policy) {
+		if problem, remedy := p.BudgetFault(); problem != "" {
+			wrong("AtMost", problem, remedy)
+		}
 		if p.Kind == graph.DeadLetter {
 			if problem := badTopic(p.Topic); problem != "" {
 				wrong(p.Topic, "dead letter topic: "+problem, "name an existing topic")

@@ -175,6 +175,7 @@ func (t *Task) Committed() (err error) {
 	}
 	t.commitKeptCalls()
 	t.commitLost()
+	t.budgets.commit()
 	t.reviewSamples()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
 	for i := range t.inputParts {
@@ -267,6 +268,7 @@ func (t *Task) Rollback() (err error) {
 		c.sent = -1
 		c.open = meta.Lost{} // its records are read again
 	}
+	t.budgets.rollback()
 	t.hasUncommitted, t.commitRequested, t.openUnjoined = false, false, 0
 	if err := t.build(); err != nil {
 		return err

@@ -114,6 +114,9 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 	if t.env.Dropped != nil {
 		t.env.Dropped(t.event(c.Node, c.Reason, r))
 	}
+	if c.policy.Budget.IsSet {
+		t.spendBudget("process", budgetKey{c.Node, c.policy, true}, fmt.Errorf("dropped: %s", c.Reason))
+	}
 	switch c.policy.Kind {
 	case graph.Stop:
 		t.Fatal(t.task().recordError("process", c.Node, fmt.Errorf("dropped: %s", c.Reason)))

@@ -21,6 +21,7 @@ import (
 type Global struct {
 	Table   *graph.GlobalTable
 	check   graph.RowCheck
+	hook    graph.RowHook // nil without Table.OnChange
 	drain   EndDrain
 	version atomic.Int64 // number of the last complete batch
 	applied atomic.Int64 // number of the last batch that queries see
@@ -116,7 +117,8 @@ type change struct {
 
 // OpenGlobal opens a global table. env needs only the location of the rows and the memory budget.
 // Serdes that must know their topic may ask a server until ctx ends.
-func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (*Global, error) {
+func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (_ *Global, err error) {
+	defer Catch(&err) // of a serde's Bind
 	env.Now = func() int64 { return 0 }
 	env.StreamTime = func() int64 { return -1 }
 	env.Drop = func(string) {}
@@ -124,13 +126,20 @@ func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (*
 	if err != nil {
 		return nil, err
 	}
+	var hook graph.RowHook
+	if table.OnChange != nil {
+		hook, err = table.OnChange(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
 	live, err := table.Store.OpenAt(ctx, table.Topic, env)
 	if err != nil {
 		return nil, err
 	}
 	return &Global{
 		Table: table, check: check, live: live.(state.Shared), backend: env.Backend, pending: make(map[string][]change),
-		drain: DrainOf(ctx),
+		drain: DrainOf(ctx), hook: hook,
 	}, nil
 }
 
@@ -141,7 +150,7 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 	if r.Key == nil {
 		return "null_key", nil
 	}
-	key, value, err := g.check(r.Key, r.Value)
+	key, value, err := g.checkRow(r.Key, r.Value)
 	if err == nil {
 		err = state.CheckRow(key, value)
 	}
@@ -155,6 +164,11 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 	return "", nil
 }
 
+func (g *Global) checkRow(key, value []byte) (rowKey, rowValue []byte, err error) {
+	defer Catch(&err)
+	return g.check(key, value)
+}
+
 // HasOtherKeys reports whether a row is stored under other bytes than lookups encode for its key.
 func (g *Global) HasOtherKeys() (has bool, err error) {
 	if !g.Table.Respells {
@@ -166,7 +180,7 @@ func (g *Global) HasOtherKeys() (has bool, err error) {
 	}
 	defer rows.Release()
 	err = rows.Visit(func(f state.Found) bool {
-		key, _, err := g.check(f.Key, nil)
+		key, _, err := g.checkRow(f.Key, nil)
 		has = err == nil && !bytes.Equal(key, f.Key)
 		return !has
 	})

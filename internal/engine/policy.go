@@ -46,6 +46,7 @@ func (t *Context) Fail(stage string, n *graph.Node, r *Rec, err error) {
 	if p.Kind != graph.Skip && p.Kind != graph.DeadLetter {
 		t.Fatal(t.task().recordError(stage, n, err))
 	}
+	t.spendBudget(stage, budgetKey{node: n, policy: p}, err)
 	if !r.hasLetter() {
 		p.Kind = graph.Skip
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // openStore opens the store of a slot. All earlier slots must be open.
-func (t *Task) openStore(slot int, d *state.Decl) error {
+func (t *Task) openStore(slot int, d *state.Decl) (err error) {
+	defer Catch(&err) // of a serde's Bind
 	keep := &state.Keep{Floor: -1, Cell: d.Cell}
 	t.eachPart(slot, func(previous *meta.Part) {
 		if previous.Retention > d.Retention+d.Beyond {

@@ -198,6 +198,7 @@ type counts struct {
 	lost     map[string]meta.Lost // as committed; it is replaced, never changed
 	strays   []*graph.Node
 	choices  choices
+	budgets  failureBudgets
 
 	unjoined, openUnjoined int64 // meta.Remarks.Unjoined as committed, and since then
 }
@@ -247,7 +248,8 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[string]*clock), trust: newTrust(sub, env.App),
 			steps: steps{stepMark: stepMark{input: -1}}, slack: findSlack(sub), formerHold: Never},
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
-			nodes: make(map[*graph.Node]*nodeCounters), timing: timing{left: timedEvery - 1}},
+			nodes: make(map[*graph.Node]*nodeCounters), timing: timing{left: timedEvery - 1},
+			budgets: make(failureBudgets)},
 	}
 	for slot, d := range sub.Stores {
 		if err := t.openStore(slot, d); err != nil {

@@ -9,16 +9,26 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-// CatchUp is Worker.CatchUp for an instance that is alone, and has one worker.
+// CatchUp is Worker.CatchUp for an instance that is alone, and has at most one worker.
 func (in *Instance) CatchUp(ctx context.Context) ([]engine.Pending, bool) {
+	if len(in.workers) == 0 {
+		return nil, true
+	}
 	return in.workers[0].CatchUp(ctx)
 }
 
 // SetRound is Worker.SetRound for such an instance.
-func (in *Instance) SetRound(ctx context.Context, r *progress.Round) { in.workers[0].SetRound(ctx, r) }
+func (in *Instance) SetRound(ctx context.Context, r *progress.Round) {
+	for _, w := range in.workers {
+		w.SetRound(ctx, r)
+	}
+}
 
 // Remains is Worker.Remains for such an instance.
 func (in *Instance) Remains(ctx context.Context) ([]progress.Remains, bool) {
+	if len(in.workers) == 0 {
+		return nil, true
+	}
 	return in.workers[0].Remains(ctx)
 }
 

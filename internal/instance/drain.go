@@ -9,6 +9,9 @@ import (
 
 // CanDrain reports whether other instances may take the tasks before this one stops.
 func (in *Instance) CanDrain() bool {
+	if in.env.Graph.HasOnlyGlobals() {
+		return false
+	}
 	return len(in.assignment().Peers) != 1 && (in.cfg.InstanceID == "" || in.cfg.Standbys > 0)
 }
 

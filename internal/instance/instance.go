@@ -174,6 +174,9 @@ func (in *Instance) Join() {
 // a dozen requests for each worker, so they open concurrently.
 func (in *Instance) openWorkers(steps *startup) error {
 	env := in.env
+	if env.Graph.HasOnlyGlobals() {
+		return nil
+	}
 	results := make([]func() (*worker.Worker, error), in.cfg.Workers)
 	for i := range results {
 		results[i] = openWorker(env, i)
@@ -279,12 +282,17 @@ func (in *Instance) bindSerdes() error {
 	return env.Retry(env.Context, worker.Owner{Name: "the topology"}, func() error {
 		var errs []error
 		waiting = slices.DeleteFunc(waiting, func(bind func(context.Context, string) error) bool {
-			err := bind(env.ForSerdes(env.Context), env.Application)
+			err := in.bindSerde(bind)
 			errs = append(errs, err)
 			return err == nil
 		})
 		return errors.Join(errs...)
 	})
+}
+
+func (in *Instance) bindSerde(bind func(context.Context, string) error) (err error) {
+	defer engine.Catch(&err)
+	return bind(in.env.ForSerdes(in.env.Context), in.env.Application)
 }
 
 // Err returns a channel with the first error that ends the instance.

@@ -99,6 +99,10 @@ func (in *Instance) prepareMember() {
 
 // joinGroup joins the group as a new member.
 func (in *Instance) joinGroup() error {
+	if in.env.Graph.HasOnlyGlobals() { // they are filled, so the instance is ready
+		in.env.Observer.Assigned(true)
+		return nil
+	}
 	group, err := rebalance.NewMembership(in.member)
 	if err != nil {
 		return err

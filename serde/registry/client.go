@@ -124,6 +124,13 @@ func (c *client) request(id schemaID, l *lookup) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	defer close(l.done)
+	defer func() {
+		p := recover() // of the user's HTTP transport or request hook, so the record is not at fault
+		if p != nil {
+			l.err = noSchema{&serde.Outage{Err: fmt.Errorf("schema registry: schema %v: panic: %v", id, p)}}
+			l.failedAt = time.Now()
+		}
+	}()
 	began, waits := time.Now(), c.waitsForMissing()
 	err := c.fetch(ctx, id, l)
 	for waits && isMissing(err) {

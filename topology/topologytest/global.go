@@ -13,10 +13,13 @@ import (
 type global struct {
 	*engine.Global
 	next []int64
+	// notified is next for the hooks. It outlasts restores and aborts, which read the topic again.
+	notified map[int]int64
 }
 
 // openGlobals opens all global tables again, without rows. Tasks must be opened again afterwards.
 func (d *Driver) openGlobals() {
+	old := d.globals
 	d.globals = nil
 	for _, table := range d.graph.Globals {
 		g, err := engine.OpenGlobal(context.Background(), table, state.Env{Backend: memstore.New()})
@@ -24,7 +27,11 @@ func (d *Driver) openGlobals() {
 			d.fail("topologytest: global table %q: %v", table.Store.Name, err)
 			return
 		}
-		d.globals = append(d.globals, &global{g, make([]int64, d.partitions(table.Topic))})
+		notified := make(map[int]int64)
+		if i := slices.IndexFunc(old, func(o *global) bool { return o.Table == table }); i >= 0 {
+			notified = old[i].notified
+		}
+		d.globals = append(d.globals, &global{g, make([]int64, d.partitions(table.Topic)), notified})
 	}
 }
 
@@ -84,10 +91,25 @@ func (d *Driver) feedGlobals() bool {
 					d.drops = append(d.drops, Dropped{Raw: e.raw(), Task: "global", Node: g.Table.Node.Name, Reason: reason(why)})
 				}
 			}
-			if !d.check(g.Apply(batch)) {
+			if !d.check(g.Apply(batch)) || !d.check(g.notify(p, batch)) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// notify passes the new records of a partition to the table's hooks.
+func (g *global) notify(partition int, batch []engine.Record) error {
+	for _, r := range batch {
+		if r.Offset < g.notified[partition] {
+			continue
+		}
+		g.notified[partition] = r.Offset + 1
+		err := g.Notify(r.Key, r.Value)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -294,7 +294,7 @@ func (w *Watcher) check(ctx context.Context, t *topic, room int32) (problem, rem
 			"delete topics that are no longer needed, or divide the topics among several applications", nil
 	}
 	if _, isDoubted := w.doubted.LoadAndDelete(t.Name); isDoubted || !t.isBound {
-		err = t.anchors[0].Pattern.Bind(ctx, t.Name)
+		err = bindSerdes(ctx, t.anchors[0].Pattern, t.Name)
 	}
 	if t.isBound = err == nil; err != nil {
 		return err.Error(), "the topic is read as soon as its serdes accept it; if it is not meant, change the pattern", err
@@ -322,4 +322,9 @@ func (w *Watcher) byPattern(topics []string) map[string][]string {
 				"expression for the whole name, so any text is `.*`, not `*`"})
 	}
 	return out
+}
+
+func bindSerdes(ctx context.Context, p *graph.Pattern, topic string) (err error) {
+	defer engine.Catch(&err)
+	return p.Bind(ctx, topic)
 }

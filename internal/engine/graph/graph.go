@@ -297,7 +297,16 @@ type GlobalTable struct {
 	Check func(ctx context.Context) (RowCheck, error)
 	// Respells is set if the key that a RowCheck returns may differ from the record's.
 	Respells bool
+	// OnChange binds the serdes for the table's hooks, as Check does. It is nil without hooks.
+	OnChange func(ctx context.Context) (RowHook, error)
 }
+
+// RowHook decodes a row, and returns the call of the hooks. A nil value is a delete.
+type RowHook func(key, value []byte) (call func(), err error)
+
+// HasOnlyGlobals reports whether the graph has global tables and no tasks. Its instances have
+// nothing to share, so they join no group.
+func (g *Graph) HasOnlyGlobals() bool { return len(g.Subs) == 0 && len(g.Globals) > 0 }
 
 // Feeds reports whether the records of the input change the store of a slot.
 func (in *Input) Feeds(slot int) bool { return in.Stores == nil || slices.Contains(in.Stores, slot) }

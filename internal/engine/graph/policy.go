@@ -1,9 +1,35 @@
 package graph
 
+import (
+	"fmt"
+	"time"
+)
+
 // Policy says what to do with a record that failed or is dropped.
 type Policy struct {
-	Kind  PolicyKind
-	Topic string // for DeadLetter
+	Kind   PolicyKind
+	Topic  string // for DeadLetter
+	Budget FailureBudget
+}
+
+// FailureBudget has the arguments of topology.Policy.AtMost.
+type FailureBudget struct {
+	IsSet    bool
+	Failures int
+	Within   time.Duration
+}
+
+// BudgetFault says what is wrong with the policy's budget, if anything.
+func (p Policy) BudgetFault() (problem, remedy string) {
+	switch b := p.Budget; {
+	case !b.IsSet:
+	case p.Kind != Skip && p.Kind != DeadLetter:
+		return "Stop has no failure budget", "call AtMost on Skip or DeadLetter"
+	case b.Failures < 1 || b.Within < time.Millisecond:
+		return fmt.Sprintf("the failure budget is %d within %v", b.Failures, b.Within),
+			"give AtMost at least 1 failure and 1ms"
+	}
+	return "", ""
 }
 
 // PolicyKind is the kind of a Policy.

@@ -43,6 +43,9 @@ type table struct {
 	hasLostRows bool
 	visible     atomic.Pointer[[]int64] // next, as far as tasks see the records; nil before the first fetch
 	queried     *queried
+
+	changes       changes
+	hasListedRows bool // see notifyOfRows
 }
 
 // open opens the table and fills it. A store on disk that does not fit the topic is removed.
@@ -56,15 +59,16 @@ func (t *table) open(decl *graph.GlobalTable) error {
 	}
 	for {
 		err := t.fill(decl)
+		if err == nil && !t.isDamaged() {
+			env.Globals.Set(t.Global, t.disk)
+			t.publish()
+			err = t.notifyOfFill()
+		}
 		if t.isDamaged() {
 			if err := t.dropDamaged(); err != nil {
 				return err
 			}
 			continue
-		}
-		if err == nil {
-			env.Globals.Set(t.Global, t.disk)
-			t.publish()
 		}
 		stale, ok := errors.AsType[*replica.StaleError](err)
 		if !ok || t.dir == nil {
@@ -224,6 +228,7 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader, l *lates
 			} else if !ok || !l.takes(partition, recs[i].Key, &r) {
 				continue
 			}
+			t.changes.addIfNew(partition, &r)
 			if err := t.Load(loader, &r); err != nil {
 				return err
 			}
@@ -267,8 +272,12 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 	env.Log.Warn("dropped a record of a global table", "table", t.Table.Store.Name, "topic", t.Table.Topic,
 		"partition", partition, "offset", r.Offset, "reason", why)
 	if env.Dropped != nil {
-		env.Dropped(engine.Drop{Task: "global", Node: t.Table.Node.Name, Reason: why, Time: r.Time, Topic: t.Table.Topic,
-			Partition: partition, Offset: r.Offset, Key: r.Key, Value: r.Value})
+		drop := engine.Drop{Task: "global", Node: t.Table.Node.Name, Reason: why, Time: r.Time, Topic: t.Table.Topic,
+			Partition: partition, Offset: r.Offset, Key: r.Key, Value: r.Value}
+		err = engine.Try(func() { env.Dropped(drop) })
+		if err != nil {
+			return false, fmt.Errorf("Hooks.OnDrop: %w", err)
+		}
 	}
 	return false, nil
 }
@@ -313,6 +322,7 @@ func (t *table) save() error {
 // take applies the records of the table's topic as one batch.
 func (t *table) take(fetches kgo.Fetches) (err error) {
 	var batch []engine.Record
+	last, _ := t.Versions()
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		if f.Topic != t.Table.Topic {
 			return
@@ -328,6 +338,7 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 			var ok bool
 			if ok, err = t.check(rec.Partition, &r, true); ok {
 				batch = append(batch, r)
+				t.changes.add(rec.Partition, &r, last+1)
 			}
 		}
 	})
@@ -339,6 +350,11 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 	} else {
 		err = t.ApplyPending()
 	}
+	if err != nil {
+		return err
+	}
+	_, applied := t.Versions()
+	err = t.notifyUpTo(t.g.ctx, applied)
 	if err != nil {
 		return err
 	}

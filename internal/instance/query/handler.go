@@ -74,8 +74,7 @@ type reply struct {
 	control *http.ResponseController
 	entries int
 	bytes   int64
-	status  int // 0 before the first byte
-	level   slog.Level
+	status  int         // 0 before the first byte
 	seen    *state.Seen // of a watcher
 }
 
@@ -139,7 +138,11 @@ func (s *Service) answer(w http.ResponseWriter, r *http.Request, answer answerer
 	if err != nil && a.status != http.StatusNotFound {
 		attrs = append(attrs, "error", s.loggable(err))
 	}
-	s.cfg.Log.Log(r.Context(), a.level, "query", attrs...)
+	level := slog.LevelInfo
+	if r.Method == http.MethodPost && r.Header.Get(hopHeader) != "" { // from another instance
+		level = slog.LevelDebug
+	}
+	s.cfg.Log.Log(r.Context(), level, "query", attrs...)
 }
 
 // absent is the reason of an error about a store or an entry that does not exist.
@@ -233,9 +236,6 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 			return err
 		}
 		defer end()
-	}
-	if q.Op.Awaits() || q.Seen != nil && q.Seen.Position >= 0 { // the query itself has its line
-		a.level = slog.LevelDebug
 	}
 	a.seen = q.Seen
 	a.w.Header().Set("Content-Type", bytesType)

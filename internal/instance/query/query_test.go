@@ -484,3 +484,14 @@ func FuzzHandler(f *testing.F) {
 		}
 	})
 }
+
+func TestQueryOfAnotherInstanceLogsNothingAtLevelInfo(t *testing.T) {
+	w := newBed(t)
+	r := httptest.NewRequest(http.MethodPost, "/stores/counts/0", nil)
+	r.Header.Set(hopHeader, "b")
+	w.askA.Handler().ServeHTTP(httptest.NewRecorder(), r)
+	_, _, err := w.readA.Get(t.Context(), w.there)
+	if text := w.log.String(); err != nil || text != "" {
+		t.Errorf("%v, with the log %q", err, text)
+	}
+}

@@ -100,7 +100,7 @@ func (s *Status) TaskState(id string, worker int, to TaskState) {
 		return s.setNotices(s.losses.Close(id), ends(t.Notices, nil))
 	})
 	if from != to {
-		s.log.Info("task state changed", "task", id, "from", from.String(), "to", to.String())
+		s.log.Debug("task state changed", "task", id, "from", from.String(), "to", to.String())
 		s.hooks.Task(id, from, to)
 	}
 	s.change(s.stateOfTasks)

@@ -70,7 +70,7 @@ func (t *Task) tryOpen() (isOpen, hasNewOffsets bool) {
 		stop()
 		return false, hasNewOffsets
 	}
-	w.env.Log.Info("task opened", "task", t.id(), "worker", w.index, "restored", o.logs.records,
+	w.env.Log.Debug("task opened", "task", t.id(), "worker", w.index, "restored", o.logs.records,
 		"took", time.Since(began).Round(time.Millisecond))
 	return stop(), false
 }

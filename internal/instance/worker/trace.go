@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -30,7 +31,14 @@ func (t *Task) trace() func(*engine.Rec) func(error) {
 		sink.trace = ctx
 		return func(err error) {
 			sink.trace = nil
-			done(err)
+			if done == nil {
+				return
+			}
+			// The engine calls this after it has recovered the panics of the record.
+			panicked := engine.Try(func() { done(err) })
+			if panicked != nil {
+				t.worker.fail(fmt.Errorf("kolk: the done function of Hooks.OnProcess: %w", panicked))
+			}
 		}
 	}
 }

@@ -145,6 +145,10 @@ func (t *triage) checkGroup() {
 			Problem: "it is retired, and has given the real outputs to " + t.heir.Name,
 			Remedy: "for the present state, give --application " + t.heir.Name + "; this one needs instances only for " +
 				"the way back (docs/dual-run.md)"})
+	case t.hasNoGroup:
+		t.add("no group", Attention{Severity: notice.Info, Kind: "instance", Subject: app,
+			Problem: "it has only global tables, so its instances join no group, and Kafka cannot list them",
+			Remedy:  "ask each instance with status --instance URL"})
 	case len(t.members) == 0 && t.offsetsErr == nil && !slices.ContainsFunc(t.s.Tasks, hasCommitted):
 		t.add("", Attention{Severity: notice.Critical, Kind: "down", Subject: app,
 			Problem: "no instance runs, and the group has no committed offsets",

@@ -83,6 +83,7 @@ func (r *Reader) finish(ctx context.Context, f *facts, c *admin.Client) *Status 
 	defer cancel()
 	if f.chooseSubs(c); c != nil {
 		f.aliases = c.Graph.Aliases()
+		f.hasNoGroup = c.Graph.HasOnlyGlobals()
 	}
 	var all sync.WaitGroup
 	for i := range f.members {

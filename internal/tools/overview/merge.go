@@ -21,6 +21,7 @@ type facts struct {
 	application   string
 	members       []member
 	isRebalancing bool
+	hasNoGroup    bool                      // see graph.Graph.HasOnlyGlobals
 	kafkaErr      error                     // why the group is not known
 	offsetsErr    error                     // why offsets are missing
 	subs          []rebalance.SubTopology   // of the build that runs; nil if none is known
@@ -84,7 +85,7 @@ func (f *facts) state(s *Status) string {
 			slices.ContainsFunc(s.Instances, func(in Instance) bool { return in.State == state })
 	}
 	switch {
-	case len(f.members) == 0 && f.kafkaErr != nil:
+	case len(f.members) == 0 && f.kafkaErr != nil, len(f.members) == 0 && f.hasNoGroup:
 		return "unknown"
 	case len(f.members) == 0 && !f.heir.IsFinal() && f.heir.Doubt == nil:
 		return "down"

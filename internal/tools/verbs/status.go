@@ -129,8 +129,11 @@ func (v *statusVerb) run(ctx context.Context, app string, c serve.Config, read f
 }
 
 func statusVerdict(s *overview.Status) error {
+	isUnknown := s.State == "unknown" && len(s.Instances) == 0
 	switch {
-	case s.State == "unknown" && len(s.Instances) == 0:
+	case isUnknown && !slices.ContainsFunc(s.Attention, func(a overview.Attention) bool { return a.Kind == "brokers" }):
+		return exit(CannotTell, "the instances are not known")
+	case isUnknown:
 		return exit(CannotTell, "the brokers cannot be asked")
 	case len(s.Attention) > 0 && s.Attention[0].Severity != notice.Info:
 		return exit(Negative, "the application needs attention")

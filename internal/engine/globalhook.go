@@ -1,0 +1,30 @@
+package engine
+
+import (
+	"fmt"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// Notify passes a row to the table's OnChange hooks, if it has any. A nil value is a delete.
+func (g *Global) Notify(key, value []byte) error {
+	if g.hook == nil {
+		return nil
+	}
+	call, err := g.decodeForHook(key, value)
+	switch {
+	case err == nil:
+		err = Try(call)
+	case g.Table.Node.OnError.Kind == graph.Skip && !IsOutage(err):
+		return nil // an earlier build, with another serde, has stored the row
+	}
+	if err != nil {
+		return fmt.Errorf("OnChange: %w", err)
+	}
+	return nil
+}
+
+func (g *Global) decodeForHook(key, value []byte) (call func(), err error) {
+	defer Catch(&err)
+	return g.hook(key, value)
+}

@@ -1,0 +1,3 @@
+// Package hosting checks what a service that embeds kolk relies on: recovered panics, a quiet log,
+// failure budgets, and global tables on their own. It has only tests.
+package hosting
