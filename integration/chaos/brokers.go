@@ -46,6 +46,11 @@ func (r *run) broker(k Kind) (string, error) {
 		if k == Leaderless {
 			return r.leaderless(n, r.random.Int32N(r.Partitions), 2*down)
 		}
+		if len(r.Nodes) == 1 {
+			// Without the lock, a run that starts meanwhile fails to create its topics.
+			r.Outages.leaders.Lock()
+			defer r.Outages.leaders.Unlock()
+		}
 		return r.outage(k, n, down)
 	})
 	return what.(string), err
