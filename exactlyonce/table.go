@@ -150,6 +150,7 @@ var table = [...][]row{
 		{err: kerr.UnknownTopicID, do: reject, why: "the topic was deleted, or created again"},
 		{err: kerr.TopicAuthorizationFailed, do: reject, why: "no right to write to the topic"},
 		{err: kerr.UnsupportedForMessageFormat, do: reject, why: "the topic's message format is too old"},
+		{err: kerr.UnsupportedCompressionType, do: reject, why: "the broker does not take the batch's codec"},
 		{err: kerr.ClusterAuthorizationFailed, do: fail, why: "no right to produce idempotently"},
 		{err: kerr.UnknownProducerID, do: reopen, why: "the log does not know the producer"},
 		{err: kerr.OutOfOrderSequenceNumber, do: reopen, why: "the broker lacks records that it has acknowledged"},

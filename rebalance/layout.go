@@ -14,6 +14,10 @@ const (
 	levelDirectory = 6 << 20 // at most
 	levelOpen      = 10 << 20
 	levelWarm      = 14 << 20
+	// levelWarming is for a replica that loads while the owner runs the task. It counts as less than
+	// warm only after the spread of sub-topologies. Otherwise a new member would get all tasks of the
+	// small sub-topologies, whose replicas are warm first, and none of the large ones.
+	levelWarming = levelWarm - 1
 	// levelBonus is added where a task without an owner can begin at once. Otherwise the second phase
 	// could find another move as good as the one that has begun, and so on for ever.
 	levelBonus = 2 << 20
@@ -109,9 +113,13 @@ func (l *layout) useLevels(t *placement) {
 	for i, position := range t.local {
 		t.local[i] = int64(levelDirectory * (float64(position) / float64(most)))
 	}
+	canWait := t.owner != nobody && l.canRunNow(t, t.owner)
 	for i, grade := range t.grades {
 		if t.local[i] = levelOpen; grade.isWarm() {
 			t.local[i] = levelWarm
+		}
+		if canWait && l.loads(t, i) {
+			t.local[i] = levelWarming
 		}
 	}
 	for _, i := range l.candidates {

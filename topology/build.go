@@ -57,7 +57,7 @@ func (b *Builder) Build() (*Topology, error) {
 	g.ListFills()
 	b.awaitRows(g)
 	g.PlanOrder()
-	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates())
+	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates(), b.updatesAsEvents())
 	graph.SetGraph(&t.built, g)
 	b.built = t
 	return t, nil

@@ -141,7 +141,8 @@ func aggregateTable[K comparable, V, A any](
 	return Table[K, A]{t}
 }
 
-// Count counts the rows of each key.
+// Count counts the rows of each key. As in Kafka Streams, a group that has become empty keeps a row
+// of 0. A Filter on the result turns it into a delete downstream; only a TTL frees it in the store.
 func (g GroupedTable[K, V]) Count[B bounds](name string, bound B, opts ...StateOption) Table[K, int64] {
 	if g.g == nil {
 		return Table[K, int64]{}

@@ -18,6 +18,7 @@ type tableInfo struct {
 	skipsDeletes   bool       // uses old values to avoid needless deletes, if they need no new store
 	onlyDelays     bool       // only delays the rows of its parent
 	untilClosed    bool       // sends each window once, when it closes
+	isWindowLists  bool       // see WindowRanking.Lists
 	// A left or outer join of windowed tables cannot compute old values: the window may already
 	// have expired on the other side.
 	noOldValues bool
@@ -328,7 +329,7 @@ func (t *tableInfo) isDelayed() bool {
 // holds them back.
 func (t *tableInfo) isHeldBack() bool {
 	for ; t != nil && !t.untilClosed; t = t.parent {
-		if t.onlyDelays || slices.ContainsFunc(t.sides, (*tableInfo).isHeldBack) {
+		if t.onlyDelays || t.isWindowLists || slices.ContainsFunc(t.sides, (*tableInfo).isHeldBack) {
 			return true
 		}
 	}

@@ -96,6 +96,7 @@ var (
 	opTop          = &op{"KSTREAM-TOP-", traits{Sends: graph.Updates, Keys: graph.SlotKeys, Order: graph.RecordOrder}}
 	opLists        = &op{"KTABLE-ONCOMMIT-",
 		traits{Sends: graph.Updates, Holds: graph.UntilCommit, Keys: graph.ListKeys, Order: graph.RecordOrder}}
+	opListRows   = &op{"KTABLE-LISTS-", traits{Sends: graph.Updates, IsRowByRow: true, OnlyMaps: true}}
 	opFinalLists = &op{"KSTREAM-MAPVALUES-",
 		traits{Sends: graph.Events, Keys: graph.ListKeys, IsRowByRow: true, IsPlumbing: true}}
 )

@@ -89,6 +89,7 @@ func (r Ranking[K, V]) Lists() Table[K, []V] {
 type WindowRanking[K comparable, V any] struct {
 	slots *windowTable[Slot[K], V]
 	final func(settings) *windowStream[K, []V]
+	lists *windowLists[K, V]
 }
 
 // WindowTop is Top for each key and window. Build rejects sliding windows.
@@ -144,6 +145,7 @@ type slots[K comparable, V any] struct {
 	key    codec[K]
 	slot   codec[Slot[K]]
 	sorted func(*wiring, *graph.Node) sorter[K, V]
+	byRank bool // the index of a slot is its rank
 }
 
 // sorter reads a list: see operator.Sorted.
@@ -271,12 +273,7 @@ func addLists[K comparable, V any](from *table[Slot[K], V], x slots[K, V], o, pl
 	rows, value := declare[K, []V](b, first.decl.Name+"-lists", store.FiniteKeys(1), plain), codec[[]V]{from: out.node}
 	rows.setOwner(out.node, x.key, value)
 	rows.bounds = []*storeRef{first}
-	complete := rows.complete
-	rows.complete = func() {
-		if complete(); first.decl.OldName != "" {
-			rows.decl.OldName = first.decl.Before(rows.decl.Name)
-		}
-	}
+	rows.renameWith(first)
 	t := sourceTable(out, x.key, value, rows)
 	t.info.regroups = true
 	from.at.attach(out.node, func(w *wiring) engine.Receive[Slot[K], operator.Change[V]] {
@@ -338,5 +335,5 @@ func windowRankingOf[K comparable, V any](t *windowTable[Slot[K], V], x slots[K,
 			}
 		})
 		return &windowStream[K, []V]{at: out, key: x.key, value: codec[[]V]{from: out.node}, spans: t.spans}
-	}}
+	}, &windowLists[K, V]{of: x}}
 }

@@ -19,7 +19,7 @@ import (
 // results for it. So it has no grace of its own. A quiet partition whose task has the window open
 // holds the window back, with a notice: see kolk.Config.CloseIdle.
 //
-// Only Filter, MapValues and MapWithKey may come between Final and Regroup. Build rejects sliding
+// Build rejects Merge and MapRecordValues between Final and Regroup. It also rejects sliding
 // windows and sessions, because each key has other ones.
 func (s WindowStream[K, V]) Regroup[K2 comparable, V2 any](
 	f func(window.Key[K], V) (K2, V2), opts ...GroupOption,
@@ -53,7 +53,7 @@ func (s WindowStream[K, V]) Regroup[K2 comparable, V2 any](
 // regrouped completes the node of a Regroup, and returns the windows behind it; nil after a fault.
 func regrouped(n *node, from *spans) *spans {
 	final := n.parents[0]
-	for final.run.IsRowByRow {
+	for final.run.Sends == graph.Events && !final.run.OnlyForwards && !final.run.SetsTime {
 		final = final.parents[0]
 	}
 	switch {
@@ -62,6 +62,10 @@ func regrouped(n *node, from *spans) *spans {
 	case from.session || from.w.Kind() == span.Sliding:
 		n.fault(fmt.Sprintf("Regroup needs windows that all keys share, but these are %s", from),
 			"use tumbling, hopping or calendar windows; or call Map, and group the results into new windows")
+		return nil
+	case final.run.Sends == graph.Events:
+		n.fault("Regroup follows Merge or MapRecordValues, so it cannot tell when a window is complete",
+			"call it on the result of Final; or call Map, and group the results into new windows")
 		return nil
 	case final.run.Sends != graph.Finals:
 		n.fault("Regroup gets updates, so it would count a window several times", "call it on the result of Final")

@@ -209,7 +209,8 @@ func suppressWindows[K comparable, V any](
 		out.run.Earliest, out.run.Waits = from.spans.earliest, 0
 		if from.info.isHeldBack() {
 			out.node.fault("UntilWindowCloses is behind an operator that holds updates back, so a window could be sent "+
-				"again after it has closed", "declare this Suppress before Throttle, OnCommit or the other Suppress")
+				"again after it has closed", "declare this Suppress before Throttle, OnCommit or the other Suppress; "+
+				"in place of Lists, use Final of the ranking")
 		}
 	}
 	s := suppressionOf(out.node, storeName, windowCodec(out.node, from.key, from.spans), from.value, u, o)

@@ -196,7 +196,8 @@ func mapTable[K comparable, V, V2 any](from *table[K, V], f func(K, V) V2, o set
 	return to
 }
 
-// Stream returns the updates as a stream of events, without the deletes.
+// Stream returns the updates as a stream of events, without the deletes. So a ToTable downstream
+// keeps deleted rows: to give a table another key, use GroupBy.
 func (t Table[K, V]) Stream() Stream[K, V] {
 	if t.t == nil {
 		return Stream[K, V]{}

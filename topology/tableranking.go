@@ -121,6 +121,7 @@ func addBoard[K comparable, V any, S cmp.Ordered](
 			Board: &rank.Board{Slots: rank.RowsOf(w.task.StoreNamed(first.decl.Name)), Index: index.rows(w), N: n},
 			Value: bind(w, vs, first, false)}
 	}
+	x.byRank = true
 	x.sorted = func(w *wiring, n *graph.Node) sorter[K, V] { return operator.Listed(w.task, n, x.open(w)) }
 	return x
 }

@@ -32,6 +32,8 @@ func (t WindowTable[K, V]) Final() WindowStream[K, V] {
 		if t.t.info.joins() {
 			t.t.at.node.fault("Final was called on a join of tables, whose sides close their windows each at its own time",
 				"use Suppress with UntilWindowCloses")
+		} else if t.t.info.origin().isWindowLists {
+			t.t.at.node.fault("Final was called on Lists, whose updates wait for a commit", "call Final on the ranking")
 		} else {
 			t.t.at.node.fault("Final was called on a table whose updates are held back",
 				"call Final on the table before Suppress or Throttle")
@@ -64,8 +66,9 @@ func (t WindowTable[K, V]) Changes[R any](f func(window.Key[K], Change[V]) R) Wi
 	}}
 }
 
-// WindowStream is a stream whose keys have a window. Map and ByKey return a plain stream. The zero
-// WindowStream is not part of any topology.
+// WindowStream is a stream whose keys have a window. It has the methods of Stream that take one
+// record at a time. For joins, processors, Split and operators with state, get a plain stream from
+// ByKey, Map or [WindowKeyed]. The zero WindowStream is not part of any topology.
 type WindowStream[K comparable, V any] struct{ s *windowStream[K, V] }
 
 type windowStream[K comparable, V any] struct {
@@ -87,38 +90,20 @@ func (s WindowStream[K, V]) Filter(keep func(window.Key[K], V) bool, opts ...Nod
 
 // MapValues changes the value of each record.
 func (s WindowStream[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) WindowStream[K, V2] {
-	if s.s == nil {
-		return WindowStream[K, V2]{}
-	}
-	at := addOperator(s.s.at, opMapValues, gather(s.s.at.b, opts), f != nil, f, operator.MapValues)
-	return WindowStream[K, V2]{&windowStream[K, V2]{
-		at: at, key: s.s.key, value: inherit[V, V2](s.s.value, at.node), spans: s.s.spans,
-	}}
+	return inSameWindows(s, opMapValues, opts, f != nil, f, operator.MapValues)
 }
 
 // MapWithKey changes the value of each record; f also gets the key and its window, which stay as
 // they are.
 func (s WindowStream[K, V]) MapWithKey[V2 any](f func(window.Key[K], V) V2, opts ...NodeOption) WindowStream[K, V2] {
-	if s.s == nil {
-		return WindowStream[K, V2]{}
-	}
-	at := addOperator(s.s.at, opMapValues, gather(s.s.at.b, opts), f != nil, f, operator.MapWithKey)
-	return WindowStream[K, V2]{&windowStream[K, V2]{
-		at: at, key: s.s.key, value: inherit[V, V2](s.s.value, at.node), spans: s.s.spans,
-	}}
+	return inSameWindows(s, opMapValues, opts, f != nil, f, operator.MapWithKey)
 }
 
 // Map returns a plain stream with the keys and values that f returns.
 func (s WindowStream[K, V]) Map[K2 comparable, V2 any](
 	f func(window.Key[K], V) (K2, V2), opts ...NodeOption,
 ) Stream[K2, V2] {
-	if s.s == nil {
-		return Stream[K2, V2]{}
-	}
-	at := addOperator(s.s.at, opMap, gather(s.s.at.b, opts), f != nil, f, operator.Map)
-	return Stream[K2, V2]{&stream[K2, V2]{
-		at: at, key: inherit[K, K2](s.s.key, at.node), value: inherit[V, V2](s.s.value, at.node), rekeyedBy: at.node,
-	}}
+	return withoutWindows(s, opMap, opts, f != nil, f, operator.Map)
 }
 
 // ByKey returns a plain stream whose keys are the keys without their windows. f returns the values,

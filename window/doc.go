@@ -5,6 +5,7 @@
 //	window.Tumbling(5 * time.Minute).Grace(time.Minute)          // 10:00-10:05, 10:05-10:10, ...
 //	window.Hopping(time.Hour, 5 * time.Minute)                   // an hour, one every 5 minutes
 //	window.Daily(berlin)                                         // calendar days
+//	window.Daily(berlin).Offset(18 * time.Hour)                  // days from 18:00 to 18:00
 //	window.Sliding(10 * time.Minute)                             // records at most 10 min apart
 //	window.Sessions(30 * time.Minute).MaxLength(24 * time.Hour)  // until a pause above 30 min
 //	window.Within(10 * time.Minute)                              // for joins
@@ -14,7 +15,8 @@
 // in milliseconds.
 //
 // No window starts before 1970. A hopping window that would start earlier is left out. The first
-// calendar window starts on 1 January 1970 at midnight UTC.
+// calendar window starts on 1 January 1970 at midnight UTC. With an offset, the time from then to
+// the first regular start is a window of its own.
 //
 // # Late records
 //

@@ -176,3 +176,10 @@ func ExampleJSONKeySerde() {
 	fmt.Printf("%s %s\n", r.Key, r.Value)
 	// Output: {"key":"bridge","start":"2001-02-03T04:00:00.000Z","end":"2001-02-03T05:00:00.000Z"} 1
 }
+
+func ExampleSpec_Offset() {
+	count(window.Daily(time.UTC).Offset(18*time.Hour), 0, 359, 360)
+	// Output:
+	// Wed 18:00 to Thu 18:00: 2
+	// Thu 18:00 to Fri 18:00: 1
+}

@@ -60,6 +60,16 @@ func Quarterly(loc *time.Location) Spec { return spec(span.NewDated(span.Quarter
 // Yearly returns windows of a calendar year in loc.
 func Yearly(loc *time.Location) Spec { return spec(span.NewDated(span.Year, loc, 0)) }
 
+// Offset moves the start and end of every window by d, which may be negative. With an offset of 15
+// minutes, hours begin at a quarter past. Build rejects an offset for sliding windows.
+//
+// For calendar windows, d is local time: Daily(loc).Offset(18*time.Hour) runs from 18:00 to 18:00,
+// also when the clocks change. If they skip that time, the window starts when they jump; if they
+// repeat it, at the first occurrence. Give whole seconds, and less than the shortest window.
+//
+// The offset is part of a store's format, so another offset needs another store.Version.
+func (s Spec) Offset(d time.Duration) Spec { return spec(span.Of(s).WithOffset(d)) }
+
 // Grace sets how long a window stays open for late records: it closes when stream time passes its
 // end by d. The default is zero. Records for a closed window are dropped and counted as "late".
 func (s Spec) Grace(d time.Duration) Spec { return spec(span.Of(s).WithGrace(d)) }

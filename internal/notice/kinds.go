@@ -123,6 +123,9 @@ var (
 	// Subject: `event time of orders/3`
 	// See: event-time.md
 	FutureTime = define("future-time", Warning)
+	// The event time of an input is in January 1970, as if seconds were taken for milliseconds.
+	// Subject: `unit of event time of orders/3`
+	TimeUnit = define("time-unit", Info)
 	// Without `Ordered`, a record has got another row of a table than that of its time, has found an
 	// entry after its TTL, or has canceled a timer that was due. kolk checks a sample of the keys.
 	// The notice stays until the next start.
@@ -153,6 +156,20 @@ var (
 	// Subject: `operator best (main.go:31)`
 	// See: rankings.md#rows-that-change
 	RankedUpdates = define("ranked-updates", Warning)
+	// An aggregation gets each update of another aggregate, so a sum adds up the intermediate
+	// results. Every start has the notice.
+	// Subject: `updates at operator total (main.go:31)`
+	// See: windows.md#when-results-are-sent
+	AggregatedUpdates = define("aggregated-updates", Info)
+	// `ToTable` gets the `Stream` of a table, which leaves out deletes. Every start has the notice.
+	// Subject: `deletes at operator by-mail (main.go:31)`
+	// See: recipes.md#another-key-for-a-table
+	LostDeletes = define("lost-deletes", Info)
+	// A JSON record has Debezium's placeholder for an unchanged large column. The notice stays until
+	// the next start.
+	// Subject: `values of topic orders: placeholder`
+	// See: cdc.md#set-up-the-connector
+	Placeholder = define("placeholder", Info)
 	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
 	// stays until the next start.
 	// Subject: `Init of processor track (main.go:31)`
@@ -273,6 +290,11 @@ var (
 	// An output topic has got more partitions, so a key may be in two.
 	// Subject: `output totals`
 	GrownOutput = define("grown-output", Warning)
+	// A result was older than the retention of its topic when it was written. The notice stays until
+	// the next start.
+	// Subject: `retention of output totals`
+	// See: operations.md#old-records
+	ExpiredOutput = define("expired-output", Info)
 	// No topic matches a pattern, or a matching topic is not read.
 	// Subject: `pattern <name>`, `input orders-eu`
 	// See: sources.md

@@ -15,9 +15,14 @@ const Flat = "flat"
 var (
 	errNoEvent = errors.New(`it is no change event of a table, with "op" and the columns in "after", and no flat row: ` +
 		"read the topic with topology.NewTopic and serde.JSON or avro.For, or skip this record")
+	errCloudEvent = errors.New("it is an event of Debezium's CloudEventsConverter, which this package does not read: " +
+		"let the connector write to a new topic with the JSON or Avro converter")
 	errMongoDB = errors.New("it is an event of MongoDB, whose documents this package does not read: " +
 		"let the connector's transformation ExtractNewDocumentState write flat rows to a new topic")
 )
+
+// cloudEventData has the member that a type reads if it is meant for a whole CloudEvent.
+var cloudEventData = value(`{"data":null}`)
 
 // event has the members of a value that say what happened.
 type event struct {
@@ -25,6 +30,7 @@ type event struct {
 	database                database
 	isFlat                  bool
 	marksDeletes            bool // a flat row has __deleted
+	isCloudEvent            bool
 }
 
 // eventOf tells an envelope from a flat row, which may have columns such as op and after.
@@ -43,6 +49,9 @@ func eventOf(raw value) (event, error) {
 		case "source":
 			source = x
 		case "ts_ms", "ts_us", "ts_ns", "transaction":
+		case "iodebeziumop", "iodebeziumconnector":
+			flat.isCloudEvent = true
+			others++
 		case "__op":
 			flat.op = x
 		case "__deleted":
@@ -97,6 +106,8 @@ func (r *Reader) checkRow(e *event, raw value) error {
 		return errMongoDB
 	case e.after.Kind() != '{':
 		return errNoEvent
+	case e.isCloudEvent && len(l.fields) > 0 && !l.readsAny(cloudEventData):
+		return errCloudEvent
 	case e.isFlat && !e.marksDeletes && len(l.fields) > 0 && !l.readsAny(raw):
 		return fmt.Errorf("%v has no field for any of the members %s: name the columns in json tags, or else %w",
 			r.row, names(raw), errNoEvent)

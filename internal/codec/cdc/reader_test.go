@@ -95,6 +95,7 @@ func TestFlatRows(t *testing.T) {
 	type row struct{ C *string }
 	type audit struct{ Op, After string }
 	type soft = change[struct{ Deleted bool }]
+	const cloudEvent = `{"id":"lsn:7","source":"/debezium/postgresql/shop","iodebeziumop":"c","data":"x"}`
 	const decimal = `"type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}`
 	expectParts(t, map[string][2]string{
 		"a decimal":            {decoded[change[row]](withSchema(decimal, `{"c":"MDk="}`)), `{"Op":"flat","Before":null,"After":{"C":"123.45"}`},
@@ -111,6 +112,8 @@ func TestFlatRows(t *testing.T) {
 		"a change of a schema": {decoded[change[row]](`{"source":{"connector":"mysql"},"c":"x"}`), "no change event"},
 		"an outbox":            {decoded[change[row]](`"{\"c\":\"x\"}"`), "serde.JSON"},
 		"a placeholder":        {decoded[change[row]](`{"c":"__debezium_unavailable_value"}`), "unavailable"},
+		"a CloudEvent":         {decoded[change[struct{ ID string }]](cloudEvent), "CloudEventsConverter"},
+		"a whole CloudEvent":   {decoded[change[struct{ Data string }]](cloudEvent), `"After":{"Data":"x"}`},
 		"an empty array":       {decoded[change[struct{ C []int }]](`{"c":null}`), "TOAST"},
 	})
 }

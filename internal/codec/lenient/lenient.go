@@ -46,9 +46,10 @@ type Reader struct {
 	zero    string         // the memory of the zero value; empty unless the type is a struct
 	names   *nameIndex
 
-	foldsHidden bool // folding would take _id for ID
-	schemas     seenSchemas
-	hadMark     atomic.Bool // of deletes
+	foldsHidden    bool // folding would take _id for ID
+	schemas        seenSchemas
+	hadMark        atomic.Bool // of deletes
+	hadPlaceholder atomic.Bool
 
 	records, zeros atomic.Uint64
 	isExact        atomic.Bool // no record has had an unknown member, so none needs a scan of its names
@@ -96,6 +97,7 @@ func NewReader(t reflect.Type, topic *usertopic.Topic, repairs *usertopic.Repair
 
 // Decode decodes src into the zero value that out points to.
 func (r *Reader) Decode(src []byte, out any) error {
+	r.checkPlaceholder(src)
 	v, opts, isDone := reflect.ValueOf(out), r.folding, false
 	if opts == nil || r.repairs.IsWanted() || r.foldsHidden && mayHaveHidden(src) {
 		if r.isExact.Load() {

@@ -66,6 +66,11 @@ func (t *Topic) Attach(ctx context.Context) {
 // Notice sets a notice until the application stops. about is a word or two for its subject, as in
 // "values of topic orders: names". Only the first notice of a subject counts. A nil Topic drops it.
 func (t *Topic) Notice(about, problem, remedy string) {
+	t.NoticeOf(notice.Serde, about, problem, remedy)
+}
+
+// NoticeOf is Notice with another kind.
+func (t *Topic) NoticeOf(kind notice.Kind, about, problem, remedy string) {
 	if t == nil {
 		return
 	}
@@ -78,7 +83,7 @@ func (t *Topic) Notice(about, problem, remedy string) {
 	if t.Key {
 		what = "keys"
 	}
-	n := notice.Notice{Kind: notice.Serde, Subject: what + " of topic " + t.Name + ": " + about, Problem: problem,
+	n := notice.Notice{Kind: kind, Subject: what + " of topic " + t.Name + ": " + about, Problem: problem,
 		Remedy: remedy + "; this notice stays until the next start"}
 	t.notices, t.abouts = append(t.notices, n), append(t.abouts, about)
 	for _, l := range t.listeners {

@@ -71,7 +71,7 @@ func FormatDiff(oldFormat string, oldHash uint64, newFormat string, others ...st
 			continue
 		}
 		value := field(oldFormat, name)
-		for _, x := range slices.Concat(others, common, otherSizes(newFormat)) {
+		for _, x := range slices.Concat(others, common, otherSizes(newFormat), withoutOffset(newFormat)) {
 			if v := field(x, name); value == "" && v != "" && uint16(FormatHash(name+"="+v)>>shift) == old {
 				value = v
 			}
@@ -109,6 +109,15 @@ func otherSizes(format string) (out []string) {
 		out = append(out, fmt.Sprintf("key=%s,%v)", key[:at], size))
 	}
 	return out
+}
+
+// withoutOffset returns the key of a window store's format without its offset, if it has one.
+func withoutOffset(format string) []string {
+	first, rest, _ := strings.Cut(field(format, "key"), ")")
+	if !strings.HasPrefix(first, "offset(") {
+		return nil
+	}
+	return []string{"key=" + rest}
 }
 
 // shortFormat shortens a FormatHash to 16 bits. The last bit is set, so that only a topic has the

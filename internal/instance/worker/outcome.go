@@ -213,7 +213,7 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 	switch {
 	case exactlyonce.IsTooLarge(e):
 		r.Err = fmt.Errorf("%w: the topic does not take the record: %s%s", e, largerTopic, w.sink.otherLimits(e.Topic))
-	case errors.Is(e, kerr.UnsupportedForMessageFormat):
+	case errors.Is(e, kerr.UnsupportedForMessageFormat), errors.Is(e, kerr.UnsupportedCompressionType):
 		r.Err = fmt.Errorf("%w: perhaps the brokers take no compressed batches: try compression.type=none, "+
 			"or kgo.ProducerBatchCompression(kgo.NoCompression()) in Config.Kafka", e)
 	case errors.Is(e, kerr.InvalidTimestamp):

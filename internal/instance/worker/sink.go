@@ -28,6 +28,7 @@ type sink struct {
 	turn    int32              // spreads records without a key
 	trace   context.Context    // of the record that is being processed; nil if it is not traced
 	trail   trail
+	ages    *outputAges
 	sizes
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
@@ -81,6 +82,7 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 	if s.markers != nil {
 		s.markers.Add(r)
 	}
+	s.ages.note(topic, at)
 	s.trail.add(r)
 	s.driver.Produce(s.ctx, r)
 	return nil

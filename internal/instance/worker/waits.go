@@ -45,6 +45,9 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 		if t.IsMisled(i) {
 			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.PartitionTime(i)))
 		}
+		if looksLikeSeconds(t.PartitionTime(i)) && !t.sub.Inputs[i].IsInternal() {
+			r.Notices = append(r.Notices, timeUnitNotice(t.partitionName(i), t.PartitionTime(i)))
+		}
 		b, ok := t.worker.env.Cluster.Blocked(t.topic(i), t.taskID.Partition)
 		if !ok || b.Err == nil && t.Position(i) > b.Stable { // the transaction has ended since
 			continue

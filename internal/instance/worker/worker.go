@@ -151,6 +151,7 @@ func New(env *Env, index int) (*Worker, error) {
 		w.interrupt.Store(true)
 	})
 	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), mostUnsent: env.Fit.Unsent(),
+		ages:  newOutputAges(env.Cluster.Topics.OutputRetention, env.Observer.Notice),
 		sizes: sizes{batches: env.Cluster.Batches()}}
 	w.sink.trail.init(env)
 	driver, err := w.openDriver(exactlyonce.Config{

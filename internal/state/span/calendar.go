@@ -46,8 +46,9 @@ type Calendar struct {
 	unit    Unit
 	loc     *time.Location // UTC if none was given
 	first   time.Weekday
-	missing bool   // no time zone was given
-	fixed   string // the zone's offset as text, if it has never changed
+	shift   time.Duration // what the clocks show at a start, counted from midnight of the first date
+	missing bool          // no time zone was given
+	fixed   string        // the zone's offset as text, if it has never changed
 	longest int64
 	step    int64 // length of the steps in which windows are cached; at most two windows overlap a step
 	cache   [cacheSize]atomic.Pointer[stretch]
@@ -66,12 +67,12 @@ var calendars struct {
 	byName map[string][]*Calendar
 }
 
-func calendarOf(unit Unit, loc *time.Location, first time.Weekday) *Calendar {
+func calendarOf(unit Unit, loc *time.Location, first time.Weekday, shift time.Duration) *Calendar {
 	missing := loc == nil
 	if missing {
 		loc = time.UTC
 	}
-	name := fmt.Sprintf("%d %d %t %s", unit, first, missing, loc)
+	name := fmt.Sprintf("%d %d %d %t %s", unit, first, shift, missing, loc)
 	calendars.Lock()
 	defer calendars.Unlock()
 	for _, c := range calendars.byName[name] {
@@ -81,7 +82,7 @@ func calendarOf(unit Unit, loc *time.Location, first time.Weekday) *Calendar {
 	}
 	u := units[unit]
 	c := &Calendar{
-		unit: unit, loc: loc, first: first, missing: missing,
+		unit: unit, loc: loc, first: first, shift: shift, missing: missing,
 		longest: u.longest*day + setBack(loc),
 		step:    u.shortest*day - 4*hour, // a window is shorter when clocks are put forward, but seldom by more
 	}
@@ -243,7 +244,9 @@ func (c *Calendar) stretch(n int64) *stretch {
 
 // find is like Window, but does not use the cache.
 func (c *Calendar) find(t int64) (start, end int64) {
-	local := time.UnixMilli(t).In(c.loc)
+	_, ahead := time.UnixMilli(t).In(c.loc).Zone()
+	// UTC stands in for the zone, so that a change of the clocks does not count in the shift.
+	local := time.UnixMilli(t).UTC().Add(time.Duration(ahead)*time.Second - c.shift)
 	y, m, d := local.Date()
 	switch c.unit {
 	case Week:
@@ -283,9 +286,9 @@ func (c *Calendar) next(y int, m time.Month, d int) (int, time.Month, int) {
 	return y, m, d
 }
 
-// begin returns the time at which the clocks first show a date or a later one.
+// begin returns the time at which the clocks first show a date plus the shift, or a later time.
 func (c *Calendar) begin(y int, m time.Month, d int) int64 {
-	midnight := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Unix()
+	midnight := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(c.shift).Unix()
 	// No zone is ahead of UTC by a day and a half.
 	from := midnight - 36*3600
 	for {

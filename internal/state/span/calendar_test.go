@@ -68,7 +68,7 @@ func TestDays(t *testing.T) {
 		{"Europe/Berlin", "1970-01-01T00:00:00Z", "1970-01-01T00:00:00Z", "1970-01-01T23:00:00Z"},
 		{"America/New_York", "1970-01-01T04:59:59Z", "1970-01-01T00:00:00Z", "1970-01-01T05:00:00Z"},
 	} {
-		start, end := calendarOf(Day, zone(t, c.zone), 0).Window(at(t, c.at))
+		start, end := calendarOf(Day, zone(t, c.zone), 0, 0).Window(at(t, c.at))
 		if start != at(t, c.start) || end != at(t, c.end) {
 			t.Errorf("%s in %s is in %v to %v, want %s to %s", c.at, c.zone, time.UnixMilli(start).UTC(), time.UnixMilli(end).UTC(), c.start, c.end)
 		}
@@ -90,7 +90,7 @@ func TestLongerWindows(t *testing.T) {
 		{Quarter, 0, "2024-12-01T12:00:00Z", "2024-09-30T22:00:00Z", "2024-12-31T23:00:00Z"},
 		{Year, 0, "2024-12-31T22:59:59Z", "2023-12-31T23:00:00Z", "2024-12-31T23:00:00Z"},
 	} {
-		start, end := calendarOf(c.unit, zone(t, "Europe/Berlin"), c.first).Window(at(t, c.at))
+		start, end := calendarOf(c.unit, zone(t, "Europe/Berlin"), c.first, 0).Window(at(t, c.at))
 		if start != at(t, c.start) || end != at(t, c.end) {
 			t.Errorf("%s, %s: %v to %v, want %s to %s", units[c.unit].name, c.at, time.UnixMilli(start).UTC(), time.UnixMilli(end).UTC(), c.start, c.end)
 		}
@@ -121,7 +121,7 @@ func TestCalendarAgainstClocks(t *testing.T) {
 	for _, name := range zones {
 		loc := zone(t, name)
 		for unit := range units {
-			c := calendarOf(Unit(unit), loc, time.Wednesday)
+			c := calendarOf(Unit(unit), loc, time.Wednesday, 0)
 			rapid.Check(t, func(rt *rapid.T) {
 				when := rapid.Int64Range(0, 4_000_000_000_000).Draw(rt, "t")
 				if rapid.Bool().Draw(rt, "near a change") {
@@ -164,7 +164,7 @@ func TestCalendarAgainstClocks(t *testing.T) {
 }
 
 func TestFarFuture(t *testing.T) {
-	c := calendarOf(Day, zone(t, "Europe/Berlin"), 0)
+	c := calendarOf(Day, zone(t, "Europe/Berlin"), 0, 0)
 	for _, v := range []int64{last - 1, last, last + 1, math.MaxInt64 - 1} {
 		if start, end := c.Window(v); v < start || v >= end {
 			t.Errorf("%d is in [%d, %d)", v, start, end)
@@ -174,19 +174,19 @@ func TestFarFuture(t *testing.T) {
 
 func TestOneCalendarForOneZone(t *testing.T) {
 	berlin := zone(t, "Europe/Berlin")
-	if calendarOf(Day, berlin, 0) != calendarOf(Day, zone(t, "Europe/Berlin"), 0) {
+	if calendarOf(Day, berlin, 0, 0) != calendarOf(Day, zone(t, "Europe/Berlin"), 0, 0) {
 		t.Error("a zone that was loaded twice has two calendars")
 	}
-	if calendarOf(Day, berlin, 0) == calendarOf(Month, berlin, 0) {
+	if calendarOf(Day, berlin, 0, 0) == calendarOf(Month, berlin, 0, 0) {
 		t.Error("days are months")
 	}
-	if calendarOf(Week, berlin, time.Monday) == calendarOf(Week, berlin, time.Sunday) {
+	if calendarOf(Week, berlin, time.Monday, 0) == calendarOf(Week, berlin, time.Sunday, 0) {
 		t.Error("weeks from Monday are weeks from Sunday")
 	}
-	if calendarOf(Day, time.FixedZone("X", 3600), 0) == calendarOf(Day, time.FixedZone("X", 7200), 0) {
+	if calendarOf(Day, time.FixedZone("X", 3600), 0, 0) == calendarOf(Day, time.FixedZone("X", 7200), 0, 0) {
 		t.Error("two zones of one name have one calendar")
 	}
-	if calendarOf(Day, nil, 0) == calendarOf(Day, time.UTC, 0) {
+	if calendarOf(Day, nil, 0, 0) == calendarOf(Day, time.UTC, 0, 0) {
 		t.Error("no zone is UTC")
 	}
 }
@@ -199,7 +199,7 @@ func TestCalendarNames(t *testing.T) {
 		"daily(X+01:00)": time.FixedZone("X", 3600), "daily(X-01:00)": time.FixedZone("X", -3600), "daily(UTC+02:00)": time.FixedZone("UTC", 7200),
 		"daily(a_zone+00:00:01)": time.FixedZone("a zone", 1), "daily(X)": time.FixedZone("X", 0),
 	} {
-		if got := calendarOf(Day, loc, 0).String(); got != want {
+		if got := calendarOf(Day, loc, 0, 0).String(); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
@@ -207,7 +207,7 @@ func TestCalendarNames(t *testing.T) {
 
 func TestLongest(t *testing.T) {
 	for name, want := range map[string]int64{"UTC": 24, "Europe/Berlin": 25, "Antarctica/Troll": 26, "Antarctica/Casey": 27} {
-		if got := calendarOf(Day, zone(t, name), 0).Longest() / hour; got != want {
+		if got := calendarOf(Day, zone(t, name), 0, 0).Longest() / hour; got != want {
 			t.Errorf("%s has days of %d hours, want %d", name, got, want)
 		}
 	}
@@ -215,10 +215,10 @@ func TestLongest(t *testing.T) {
 
 func TestCalendarFaults(t *testing.T) {
 	for want, c := range map[string]*Calendar{
-		"no time zone": calendarOf(Day, nil, 0),
-		"time.Local":   calendarOf(Day, time.Local, 0),
-		"weekday 7":    calendarOf(Week, time.UTC, 7),
-		"weekday -1":   calendarOf(Week, time.UTC, -1),
+		"no time zone": calendarOf(Day, nil, 0, 0),
+		"time.Local":   calendarOf(Day, time.Local, 0, 0),
+		"weekday 7":    calendarOf(Week, time.UTC, 7, 0),
+		"weekday -1":   calendarOf(Week, time.UTC, -1, 0),
 	} {
 		f := c.faults()
 		if len(f) != 1 || !strings.Contains(f[0].Problem, want) || f[0].Remedy == "" {
@@ -228,13 +228,13 @@ func TestCalendarFaults(t *testing.T) {
 			t.Errorf("%s: [%d, %d)", c, start, end)
 		}
 	}
-	if f := calendarOf(Week, time.UTC, time.Sunday).faults(); f != nil {
+	if f := calendarOf(Week, time.UTC, time.Sunday, 0).faults(); f != nil {
 		t.Error(f)
 	}
 }
 
 func TestCalendarManyGoroutines(t *testing.T) {
-	c := calendarOf(Day, zone(t, "Europe/Berlin"), 0)
+	c := calendarOf(Day, zone(t, "Europe/Berlin"), 0, 0)
 	var group sync.WaitGroup
 	for i := range uint64(4) {
 		group.Go(func() {
@@ -251,7 +251,7 @@ func TestCalendarManyGoroutines(t *testing.T) {
 }
 
 func BenchmarkCalendar(b *testing.B) {
-	c := calendarOf(Day, zone(b, "Europe/Berlin"), 0)
+	c := calendarOf(Day, zone(b, "Europe/Berlin"), 0, 0)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		c.Window(1_700_000_000_000 + int64(i)*1000)

@@ -14,7 +14,7 @@ type Kind uint8
 const (
 	Undeclared Kind = iota
 	// Aligned windows are tumbling or hopping. They have one size and start at multiples of the
-	// advance. Their ends are exclusive.
+	// advance, plus the offset. Their ends are exclusive.
 	Aligned
 	// Sliding windows exist for each combination of records that are close enough together. Their
 	// ends are inclusive.
@@ -41,6 +41,7 @@ type Windows struct {
 	calendar *Calendar
 	size     time.Duration
 	advance  time.Duration
+	offset   time.Duration // see WithOffset
 	grace    time.Duration
 	retain   time.Duration
 }
@@ -55,7 +56,7 @@ func NewSliding(difference time.Duration) Windows { return Windows{kind: Sliding
 
 // NewDated returns calendar windows. loc may be nil, but Faults then reports it.
 func NewDated(unit Unit, loc *time.Location, first time.Weekday) Windows {
-	return Windows{kind: Dated, calendar: calendarOf(unit, loc, first)}
+	return Windows{kind: Dated, calendar: calendarOf(unit, loc, first, 0)}
 }
 
 // WithGrace returns a copy with another grace.
@@ -142,10 +143,14 @@ func (w Windows) Starts(t int64) (first, step int64, n int) {
 		panic(unhandled(w.kind))
 	}
 	size, advance := w.size.Milliseconds(), w.advance.Milliseconds()
-	if size == advance {
-		return t - t%size, advance, 1
+	offset := w.offset.Milliseconds()
+	if t < offset {
+		return 0, advance, 1
 	}
-	first = max(0, t-size+advance) / advance * advance
+	if size == advance {
+		return t - (t-offset)%size, advance, 1
+	}
+	first = max(0, t-offset-size+advance)/advance*advance + offset
 	if w.isAgain {
 		return first, advance, 1
 	}
@@ -156,6 +161,9 @@ func (w Windows) Starts(t int64) (first, step int64, n int) {
 func (w Windows) End(start int64) int64 {
 	switch w.kind {
 	case Undeclared, Aligned, Sliding:
+		if w.isBeforeOffset(start) {
+			return w.offset.Milliseconds()
+		}
 		return Add(start, w.size.Milliseconds())
 	case Dated:
 		_, end := w.calendar.Window(start)
@@ -187,7 +195,11 @@ func (w Windows) Closed(at int64) int64 {
 	case Sliding:
 		return Sub(Sub(at, w.size.Milliseconds()), 1) // the end belongs to the window
 	case Undeclared, Aligned:
-		return Sub(at, w.size.Milliseconds())
+		start := Sub(at, w.size.Milliseconds())
+		if w.offset > 0 && at >= w.offset.Milliseconds() {
+			return max(start, 0) // the first window is shorter
+		}
+		return start
 	}
 	panic(unhandled(w.kind))
 }
@@ -217,6 +229,7 @@ func (w Windows) Faults() []state.Fault {
 	default:
 		panic(unhandled(w.kind))
 	}
+	w.checkOffset(&f)
 	f.duration("the windows' grace", w.grace, 0)
 	f.sum("the windows' size and grace", w.least())
 	if w.retains {
@@ -233,6 +246,13 @@ func (w Windows) Faults() []state.Fault {
 // retention are left out, because they may change from one deployment to the next. The text has no
 // spaces, so that it can be part of a StoreFormat.
 func (w Windows) Shape() string {
+	if w.offset == 0 {
+		return w.shapeWithoutOffset()
+	}
+	return w.shapeWithoutOffset() + "." + w.OffsetFormat()
+}
+
+func (w Windows) shapeWithoutOffset() string {
 	switch w.kind {
 	case Aligned:
 		if w.size == w.advance {

@@ -261,6 +261,9 @@ func TestWrongResultsAreFound(t *testing.T) {
 			// A row may enter several slots, and a record those of several windows.
 			entersTwice := n.windows.shape == hopping || !n.isSource() && n.parents[0].name == "WindowTableTop"
 			isSlots := n.name == "Ranking.Slots" || n.name == "WindowRanking.Slots" && entersTwice
+			if n.name == "WindowStream.Merge" { // one copy of a window's last update may be its final result
+				o.Outputs = append(o.Outputs, r)
+			}
 			if o.Outputs = append(o.Outputs, r); !n.out.isTable() && c.Check(o) == nil && !isSlots {
 				t.Errorf("%s: %v may come twice\n%v", e.name, decode(r), c)
 			}

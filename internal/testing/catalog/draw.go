@@ -149,8 +149,9 @@ func (d *drawing) newChoice(e *entry) choice {
 		c.span = oneOf[int64](d.Rand, 0, 0, 1, 2, 6) * grid
 	}
 	if e.is&makesWindow != 0 {
+		c.offset = [...]int64{0, 0, 0, 0, 2 * grid, -14 * grid}[hash("offset", c.salt)%6]
 		if c.shape = d.shapeOf(e); d.like != nil {
-			c.span, c.spare = d.like.span, d.like.spare
+			c.span, c.spare, c.offset = d.like.span, d.like.spare, d.like.offset
 			if (c.shape == session) == (d.like.shape == session) {
 				c.shape = d.like.shape
 			}
@@ -169,9 +170,10 @@ func (d *drawing) add(e *entry, parent, depth int) int {
 	like := d.like
 	for i, k := range e.in {
 		if c.from[i] = parent; i != slot {
-			if k == aWindowTable && parent >= 0 {
+			hasWindows := k == aWindowTable || k == aWindowStream
+			if hasWindows && parent >= 0 {
 				d.like = d.windowsOf(parent)
-			} else if k == aWindowTable && i > 0 {
+			} else if hasWindows && i > 0 {
 				d.like = d.windowsOf(c.from[0])
 			}
 			c.from[i] = d.find(k, depth)

@@ -28,7 +28,7 @@ func TestSeedsInARowHaveEveryPairThatBuildAccepts(t *testing.T) {
 	}
 	// Draw takes back what Build refuses, so a mistake could hide an option.
 	for option := range strings.FieldsSeq(`TTL Repartitioned SourceIsChangelog PartitionedBy HotKeys Shared timers Every
-		MaxRecords WaitFor Stored ThenNot Overlap UntilWindowCloses UnmatchedLate MaxLength calendar`) {
+		MaxRecords WaitFor Stored ThenNot Overlap UntilWindowCloses UnmatchedLate MaxLength calendar Offset`) {
 		if !options[option] {
 			t.Errorf("no seed has %s", option)
 		}
@@ -60,6 +60,8 @@ var refusedPairs = strings.Fields(`
 	WindowTable.Join>WindowTable.Final WindowTable.LeftJoin>WindowTable.Final WindowTable.OuterJoin>WindowTable.Final
 	WindowTable.Throttle>WindowTable.Final WindowTable.Suppress>WindowTable.Final
 	WindowTable.Stream>WindowStream.Regroup WindowTable.Changes>WindowStream.Regroup
+	WindowStream.Merge>WindowStream.Regroup WindowStream.MapRecordValues>WindowStream.Regroup
+	WindowRanking.Lists>WindowTable.Final
 	Sessions.Count>WindowTable.Regroup Sessions.Reduce>WindowTable.Regroup Sessions.Aggregate>WindowTable.Regroup
 	SessionCogroup.Aggregate>WindowTable.Regroup`)
 

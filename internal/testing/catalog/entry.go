@@ -23,7 +23,7 @@ type entry struct {
 }
 
 var entries = slices.Concat(sourceEntries, streamEntries, orderEntries, joinEntries, aggregateEntries, windowEntries,
-	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries, tableRankingEntries)
+	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries, tableRankingEntries, windowRecordEntries)
 
 func entryNamed(name string) *entry {
 	return &entries[slices.IndexFunc(entries, func(e entry) bool { return e.name == name })]

@@ -1,6 +1,9 @@
 package catalog
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // A likeness says how the results of a node must agree with the reference.
 type likeness int
@@ -65,7 +68,9 @@ func (n *node) mixesDelays() bool {
 
 // mergesGrown reports whether a merge has a grown input. Unless state needs equal counts, a key is
 // then in several tasks.
-func (n *node) mergesGrown() bool { return n.name == "Stream.Merge" && n.follows((*node).grows) }
+func (n *node) mergesGrown() bool {
+	return strings.HasSuffix(n.name, ".Merge") && n.follows((*node).grows)
+}
 
 // ignoresOrder reports whether a node gets the records of the reference, and has the same events or
 // final results in whatever order they come. So windows downstream of held results are compared.

@@ -18,6 +18,7 @@ type choice struct {
 	salt    uint64 // decides its options and its functions
 	span    int64  // of its window or its wait; for a source, the largest lag
 	shape   shape
+	offset  int64 // of its windows, if their shape takes one
 	spare   int64 // grace beyond the least
 	expires bool
 	// isReckless puts the node under an exception: its topic is cut, or no grace allows for its shift.
@@ -143,6 +144,7 @@ func (n *node) chooseOptions(isOrdered bool) {
 		}
 	}
 	offer("TTL", n.expires && n.has(bounded), hasClock|holds|byTask)
+	offer("Offset", n.has(makesWindow) && n.offset != 0 && n.shape < sliding, 0)
 	switch n.name {
 	case "Builder.Stream", "Builder.Table":
 		offer("Repartitioned", n.chance("Repartitioned", 5), viaTopic)
@@ -307,6 +309,9 @@ func (n *node) followWindows() {
 		} else if n.uses("MaxLength") {
 			n.windows.longest = n.span * int64(n.pick("longest", 1, 2))
 		}
+		if n.uses("Offset") {
+			n.windows.offset = n.offset
+		}
 		n.delay += 2*n.windows.size + n.grace
 	case n.ttl > 0:
 		n.delay += 2 * n.ttl
@@ -337,8 +342,9 @@ func (c *Case) derive() {
 			c.Topics = append(c.Topics, Topic{Name: n.input(), Partitions: int32(n.width), IsInput: true,
 				IsStream: n.out == aStream && !n.has(viaTopic), IsCompact: n.uses("SourceIsChangelog")})
 		}
-		if strings.HasSuffix(n.name, ".To") || n.name == "Stream.ToEach" {
-			add(n.via(), n.name == "Stream.ToEach")
+		isToEach := strings.HasSuffix(n.name, ".ToEach")
+		if strings.HasSuffix(n.name, ".To") || isToEach {
+			add(n.via(), isToEach)
 		}
 		if n.isTapped {
 			add(n.output(), true)
@@ -356,6 +362,13 @@ func (c *Case) derive() {
 	}
 	if c.CloseIdle > 0 {
 		c.Patience += c.CloseIdle + ms(c.slack)
+		// In a pause, a periodic timer takes its clock ahead of the next records. It then fires again
+		// only after as much idle time.
+		if !c.closesAll && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("Every") }) {
+			for _, b := range c.Bursts {
+				c.Patience += b.Pause
+			}
+		}
 		if slices.ContainsFunc(c.nodes, func(n *node) bool { return n.has(looksUp) && n.has(holds) }) {
 			c.Patience += ms(c.newest - epoch) // a record may wait from the time of the newest row on
 		}

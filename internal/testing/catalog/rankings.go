@@ -34,6 +34,9 @@ var rankingEntries = []entry{
 		return s.arg[windowRanking](0).Slots().Stream().
 			Map(func(k window.Key[slot], v int64) (string, int64) { return k.Key.Key, v })
 	}, entrants},
+	{"WindowRanking.Lists", kinds{aWindowRanking}, aWindowTable, delays, func(s site) any {
+		return s.arg[windowRanking](0).Lists().MapValues(foldList)
+	}, lists},
 	{"WindowRanking.Final", kinds{aWindowRanking}, aWindowStream, isFinal, func(s site) any {
 		return s.arg[windowRanking](0).Final().MapValues(foldList)
 	}, final},

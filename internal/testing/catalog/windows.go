@@ -100,6 +100,7 @@ const (
 type windows struct {
 	shape       shape
 	size, grace int64 // the size of sessions is their gap, and that of months 31 days
+	offset      int64
 	longest     int64 // of sessions; 0 if they have no MaxLength
 	isRegrouped bool  // records bring their windows
 }
@@ -122,7 +123,7 @@ var berlin, _ = time.LoadLocation("Europe/Berlin") // of time/tzdata
 
 // around returns the bounds of the calendar window that has a time.
 func (w windows) around(t int64) (start, end int64) {
-	at := time.UnixMilli(t).In(berlin)
+	at := time.UnixMilli(t - w.offset).In(berlin) // the clocks do not change so near midnight
 	y, m, d := at.Date()
 	months, days := 0, int(w.size/day)
 	switch w.size {
@@ -132,7 +133,7 @@ func (w windows) around(t int64) (start, end int64) {
 		d, months, days = 1, 1, 0
 	}
 	first := time.Date(y, m, d, 0, 0, 0, 0, berlin)
-	return first.UnixMilli(), first.AddDate(0, months, days).UnixMilli()
+	return first.UnixMilli() + w.offset, first.AddDate(0, months, days).UnixMilli() + w.offset
 }
 
 // end returns that of a window which is no session.
@@ -155,7 +156,7 @@ func (w windows) spec() window.Spec {
 	case w.size == month:
 		spec = window.Monthly(berlin)
 	}
-	return spec.Grace(ms(w.grace))
+	return spec.Offset(ms(w.offset)).Grace(ms(w.grace))
 }
 
 func (w windows) sessions() window.SessionSpec {
@@ -211,7 +212,7 @@ func (w windows) assign(records []rec) [][]rec {
 					}
 				}
 			default:
-				for start := r.time - r.time%w.advance(); start > r.time-w.size; start -= w.advance() {
+				for start := r.time - (r.time-w.offset)%w.advance(); start > r.time-w.size; start -= w.advance() {
 					put(group[i:i+1], start, start+w.size)
 				}
 			}

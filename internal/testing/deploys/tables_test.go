@@ -24,12 +24,17 @@ func byStatus(id, status string) (string, string) { return status, id }
 
 func (w *world) plan(declare job) []plan.Notice {
 	w.T.Helper()
+	return w.wholePlan(declare).Notices
+}
+
+func (w *world) wholePlan(declare job) *plan.Plan {
+	w.T.Helper()
 	top, err := builder(declare).Build()
 	w.OK(err)
 	p, err := plan.Make(w.T.Context(), admin.Config{Config: cluster.Config{Application: "app", Graph: graph.GraphOf(top),
 		Brokers: w.Fake.ListenAddrs(), Kafka: []kgo.Opt{kgo.Dialer(w.Net.DialContext)}}}, false)
 	w.OK(err)
-	return p.Notices
+	return p
 }
 
 const missingRows = "rows of store by-status"

@@ -45,6 +45,10 @@ var shared = map[string]map[string]string{
 		"Topic_TimedBy":          "FillTime From Ago",
 		"Topology_Mermaid":       "Topology_Describe Topology_DOT",
 
+		"WindowStream_FilterValues": "WindowStream_FilterRecord WindowStream_FlatMap WindowStream_FlatMapValues " +
+			"WindowStream_MapRecord WindowStream_MapRecordValues WindowStream_Merge WindowStream_Peek " +
+			"WindowStream_SelectKey WindowStream_ToEach WindowStream_TryMapValues",
+
 		"Grouped_Sliced":   "Sliced_Count Sliced_Reduce SlicedTable_Final",
 		"Sliced_Aggregate": "SlicedTable_Store",
 

@@ -187,6 +187,20 @@ func TestNamesThatOnlyLookLikeSecurityDoNotStopTheStart(t *testing.T) {
 	expect(t, "misspelt", load(t, kolk.Config{}, "ssl.truststore.loaction=x").err, "no security setting")
 }
 
+func TestOAuthSettingsPassOnlyIfTheyAskForWhatKolkDoes(t *testing.T) {
+	for name, values := range map[string][2]string{
+		"enable.sasl.oauthbearer.unsecure.jwt":   {"false", "true"},
+		ofOAuth + "metadata.authentication.type": {"none", "other"},
+		ofOAuth + "grant.type":                   {"client_credentials", "urn:ietf:params:oauth:grant-type:jwt-bearer"},
+		ofOAuth + "assertion.file":               {"", "jwt"},
+	} {
+		if err := load(t, kolk.Config{}, name+"="+values[0]).err; err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		expect(t, name, load(t, kolk.Config{}, name+"="+values[1]).err, "no security setting")
+	}
+}
+
 func TestLongListOfExtensionsIsNotCopiedForEachElement(t *testing.T) {
 	l, value := newLoader(nil), value{text: "a=b" + strings.Repeat(",c", 50_000), order: 1}
 	l.values[ofOAuth+"extensions"] = value

@@ -36,6 +36,11 @@ var (
 		`jwks\.endpoint\.(refresh|retry\.backoff(\.max)?)\.ms|(fallback\.)?username\.(claim|prefix)|` +
 		`access\.token\.is\.jwt|(max\.token\.expiry|(connect|read)\.timeout)\.seconds|` +
 		`http\.(retries|retry\.pause\.millis)|include\.accept\.header|enable\.metrics|config\.id))$`)
+	// usualOAuth matches name=value for librdkafka's OAuth settings that ask for what kolk does.
+	usualOAuth = regexp.MustCompile(`(?i)^(enable\.sasl\.oauthbearer\.unsecure\.jwt=(false|f|0)|sasl\.oauthbearer\.(` +
+		`metadata\.authentication\.type=none|grant\.type=client_credentials|config=|` +
+		// Only another grant type has an assertion.
+		`assertion\.(algorithm=RS256|claim\.((exp|nbf)\.seconds=\d+|jti\.include=false)|[a-z.]+=)))$`)
 	// usualManager matches the algorithms of Java that read the stores. Others bring CAs or keys.
 	usualManager = regexp.MustCompile(`(?i)^"?(PKIX|(New)?SunX509|)"?$`)
 	// ofService matches the ends of the variables that Kubernetes makes for a Service.
@@ -161,7 +166,7 @@ func (l *loader) add(v value) {
 		l.count++
 		v.order = l.count
 		l.set(s.Name, v)
-	case harmless.MatchString(name):
+	case harmless.MatchString(name), usualOAuth.MatchString(name + "=" + v.text):
 	case tuning.MatchString(name) && strings.HasSuffix(name, "manager.algorithm") && !usualManager.MatchString(v.text):
 		l.fail(v, "must be PKIX, SunX509 or NewSunX509; give the CAs and the key in files, as docs/settings.md says")
 	case tuning.MatchString(name):

@@ -1,0 +1,75 @@
+package topology
+
+import (
+	"fmt"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// updatesAsEvents returns a notice for each table that is built from the Stream of another table,
+// and probably differs from what was meant. rankedUpdates covers rankings and distinct counts.
+func (b *Builder) updatesAsEvents() (all []notice.Notice) {
+	for _, n := range b.nodes {
+		if n.run.Sends != graph.Updates || n.forRows != "" || n.run.Keys == graph.SlotKeys {
+			continue
+		}
+		matters, describe := (*tableInfo).isAggregate, aggregatedUpdates
+		if n.run.ReplacesRows {
+			matters, describe = (*tableInfo).deletesRows, lostDeletes
+		}
+		for _, from := range graph.Walk(eventSenders, n.parents...) {
+			if from.updatesOf != nil && !from.updatesOf.isFinal() && matters(from.updatesOf) {
+				all = append(all, describe(n.run, from.run))
+				break
+			}
+		}
+	}
+	return all
+}
+
+func lostDeletes(n, stream *graph.Node) notice.Notice {
+	return notice.Notice{Kind: notice.LostDeletes, Node: n.Name,
+		Subject: fmt.Sprintf("deletes at operator %s (%s)", n.Name, n.Place),
+		Problem: fmt.Sprintf("it gets the updates of a table from the Stream at %s, which leaves out deletes, "+
+			"so deleted rows stay", stream.Place),
+		Remedy: "to give a table another key, use Table.GroupBy, as in docs/recipes.md#another-key-for-a-table; " +
+			"if the rows are meant to stay, nothing needs to change"}
+}
+
+func aggregatedUpdates(n, stream *graph.Node) notice.Notice {
+	return notice.Notice{Kind: notice.AggregatedUpdates, Node: n.Name,
+		Subject: fmt.Sprintf("updates at operator %s (%s)", n.Name, n.Place),
+		Problem: fmt.Sprintf("it gets each update of an aggregate from the Stream at %s, so intermediate results "+
+			"count too: a count of 3 arrives as 1, 2 and 3", stream.Place),
+		Remedy: "use the table's GroupBy, or Final for windows, and aggregate under a new name; " +
+			"if each update is meant to count, use Changes in place of Stream"}
+}
+
+// origin returns the source, aggregate or join from which the rows of t are computed.
+func (t *tableInfo) origin() *tableInfo {
+	for t.parent != nil {
+		t = t.parent
+	}
+	return t
+}
+
+// isAggregate reports whether the rows of t come from an aggregation, not from a source or a join.
+func (t *tableInfo) isAggregate() bool {
+	from := t.origin()
+	return !from.node.run.ReplacesRows && from.sides == nil && from.boundedBy == nil
+}
+
+// deletesRows reports whether deletes are part of the normal work of t.
+func (t *tableInfo) deletesRows() bool {
+	if t.rows != nil && t.rows.decl.TTL > 0 {
+		return true
+	}
+	if t.parent != nil {
+		isFilter := t.skipsDeletes && !t.onlyDelays
+		return isFilter || t.parent.deletesRows()
+	}
+	dropsEmptyGroups := t.regroups && !t.node.run.KeepsEmptyGroups
+	mergesSessions := t.lag.deletes > 0
+	return !t.isAggregate() || dropsEmptyGroups || mergesSessions
+}
