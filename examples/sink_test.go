@@ -22,7 +22,7 @@ func attachSink(_ context.Context, app *kolk.App) error {
 	if err != nil {
 		return err
 	}
-	sink, err := sqlsink.Upsert(db, spent, "totals", "customer")
+	sink, err := sqlsink.UpsertWith(db, spent, sqlsink.UpsertConfig{Table: "totals", Key: []string{"customer"}})
 	if err == nil {
 		sink.Attach(app)
 	}

@@ -27,6 +27,9 @@ type batch struct {
 	isBare   bool  // a rollback may not take its offset back
 	done     int   // records that have not failed
 	rows     int64 // statements among them
+
+	endsInDelete bool         // the last statement is the delete of an upsert
+	isJSON       map[int]bool // by column; see unquote
 }
 
 // after returns the position after the first n records.
@@ -35,13 +38,16 @@ func (b *batch) after(n int) position { return position{b.at.topicID, b.records[
 // write commits records, as a rule in one transaction.
 func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
-		b := batch{partition: p, records: records}
+		b := batch{partition: p, records: records, isJSON: make(map[int]bool)}
 		b.isBare = p.dialect() == mysql && !p.isTableChecked.Load() || p.unnoted == b.after(1)
 		if err := b.inTurn(ctx, p.conflicts.areRecent(), b.run); err != nil {
 			return b.failed(err)
 		}
 		p.at, p.limit, records = b.after(b.done), min(p.limit+p.limit/4+1, maxBatch), records[b.done:]
 		p.progress.move(p.at.next, b.rows)
+		if b.rows > 0 {
+			p.contents.MayBeEmpty = b.endsInDelete
+		}
 		p.unnoted = position{}
 		clear(p.expected)
 		clear(p.unsure)
@@ -257,6 +263,14 @@ func (b *batch) execute(ctx context.Context, tx session, r *kgo.Record) (isLast 
 		return false, badData{err}
 	case args == nil:
 		return false, nil
+	}
+	if b.upsert != nil {
+		err = b.unquote(ctx, tx, args)
+		if err != nil {
+			return false, err
+		}
+		b.reportMerge(r, args)
+		b.endsInDelete = query == b.upsert.deletes[d]
 	}
 	result, err := tx.ExecContext(ctx, query, args...)
 	if err != nil {

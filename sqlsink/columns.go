@@ -23,6 +23,7 @@ import (
 type column struct {
 	name    string // empty for a key or value without fields
 	isOfKey bool
+	isPlain bool                     // it keeps the form of 0.4.0, or existing rows would not be found
 	path    []int                    // of fields
 	bound   func(windowed) time.Time // set for the start and the end of a window
 }
@@ -45,7 +46,7 @@ func columnsOf(t reflect.Type, path []int, outer ...reflect.Type) (all []column)
 			column{name: "window_end", path: path, bound: windowed.End})
 	case isSameGeneric(t, reflect.TypeFor[topology.Slot[int]]()):
 		return append(columnsOf(t.Field(0).Type, at(0), outer...), column{name: "slot", path: at(1)})
-	case !hasColumns(t):
+	case !hasColumns(t), isOpaque(t):
 		return []column{{path: path}}
 	}
 	for i := range t.NumField() {
@@ -54,7 +55,9 @@ func columnsOf(t reflect.Type, path []int, outer ...reflect.Type) (all []column)
 		switch {
 		case name == "-":
 		case f.Anonymous && (name == "" || !f.IsExported()) && hasColumns(pointee(f.Type)):
-			all = append(all, columnsOf(f.Type, at(i), append(outer, t)...)...)
+			if !isOpaque(pointee(f.Type)) { // it has no fields to promote
+				all = append(all, columnsOf(f.Type, at(i), append(outer, t)...)...)
+			}
 		case f.IsExported():
 			all = append(all, column{name: cmp.Or(name, snakeCase(f.Name)), path: at(i)})
 		}
@@ -88,6 +91,9 @@ func omittedField(t reflect.Type, path []int, all []column) string {
 
 func mayHaveFields(t reflect.Type) bool {
 	t = pointee(t)
+	if isOpaque(t) {
+		return false
+	}
 	return hasColumns(t) || t.Kind() == reflect.Interface || t.Kind() == reflect.Array && mayHaveFields(t.Elem())
 }
 
@@ -133,8 +139,10 @@ func (c column) argument(key, value any) (any, error) {
 			v, path = v.Field(path[0]), path[1:]
 		case c.bound != nil:
 			return c.bound(v.Interface().(windowed)), nil
-		default:
+		case c.isPlain:
 			return plain(v)
+		default:
+			return exact(v)
 		}
 	}
 	return nil, nil

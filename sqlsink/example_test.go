@@ -37,7 +37,7 @@ func Example() {
 }
 
 // The table has the columns customer, orders and cents. The record's key fills the first.
-func ExampleUpsert() {
+func ExampleUpsertWith() {
 	type total struct{ Orders, Cents int64 }
 	totals := topology.JSONTopic[total]("totals")
 
@@ -46,7 +46,7 @@ func ExampleUpsert() {
 		if err != nil {
 			return err
 		}
-		sink, err := sqlsink.Upsert(db, totals, "totals", "customer")
+		sink, err := sqlsink.UpsertWith(db, totals, sqlsink.UpsertConfig{Table: "totals", Key: []string{"customer"}})
 		if err == nil {
 			sink.Attach(app)
 		}

@@ -77,6 +77,7 @@ func (m *member) run(ctx context.Context) {
 		m.cfg.Log.Warn("a SQL sink does not run under dev", "sink", m.name)
 		return
 	}
+	m.reportTombstones()
 	for ; ctx.Err() == nil; retry.Sleep(ctx, time.Second) {
 		if m.mayWrite() {
 			m.report(ofGroup, m.serve(ctx))
@@ -113,7 +114,9 @@ func (m *member) serve(ctx context.Context) error {
 	group.PauseFetchTopics(m.topic) // each partition has a client, so that it can wait alone
 	defer m.end(concern{ofGroup, "databases"})
 	defer m.end(concern{ofGroup, "conflicts"})
-	defer repeat(ctx, group, m.measure, m.reportConflicts, (&comparison{member: m}).run)()
+	defer m.end(ofStatements)
+	defer m.end(ofTables)
+	defer repeat(ctx, group, m.measure, m.reportConflicts, (&comparison{member: m}).run, m.compareStatements())()
 	var first kadm.TopicID
 	for groupErr := error(nil); ctx.Err() == nil && m.mayWrite(); {
 		topic, err := m.describe(ctx, group)

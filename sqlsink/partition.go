@@ -42,6 +42,9 @@ type partition struct {
 	moves                   int               // by rivals
 	movedAt, foreignMovedAt time.Time
 
+	contents contents
+	recent   recentRows
+
 	gap         gap
 	emptyUntil  int64 // compaction has left no record between the position and this offset
 	retention   int64 // delete.retention.ms
@@ -141,9 +144,11 @@ func (p *partition) follow(ctx context.Context) error {
 				err = errAgain
 			} else if err == nil {
 				p.checkTail(ctx, cl, end)
+				p.checkEmptied(ctx, cl)
 			}
 		} else if err == nil {
 			if err = p.checkGaps(ctx, cl, records); err == nil {
+				p.checkEmptied(ctx, cl)
 				err = p.write(ctx, records)
 			}
 		}
@@ -202,12 +207,15 @@ func (p *partition) locate(ctx context.Context, cl *kgo.Client) error {
 	switch {
 	case isNew || r.next == 0: // no row is written yet that a tombstone could delete
 		p.emptyUntil, p.gap = 0, gap{}
+		p.contents = contents{MayBeEmpty: true}
 		p.progress.reset(r.next, time.Now())
 	case before.topicID != r.topicID || before.next > r.next:
 		p.emptyUntil = 0
+		p.contents = contents{}
 		p.progress.reset(r.next, p.inherit(ctx))
 	case before.next < r.next:
 		p.progress.move(r.next, p.unsure[p.at])
+		p.contents.MayBeEmpty = true // the last of these records may be a tombstone
 		clear(p.unsure)
 		p.countMove(ctx, cl, before)
 	}

@@ -166,6 +166,9 @@ type note struct {
 	At       int64 `json:"at"`
 	CaughtUp int64 `json:"caught_up,omitempty"`
 	Gap      gap   `json:"gap,omitzero"`
+
+	Contents contents  `json:"contents,omitzero"`
+	Writes   signature `json:"writes,omitzero"`
 }
 
 const noteVersion = 1
@@ -185,6 +188,10 @@ func (p *partition) inherit(ctx context.Context) (caughtUp time.Time) {
 	if json.Unmarshal([]byte(o.Stamped), &n) != nil || n.Version != noteVersion || o.Next > p.at.next {
 		return time.Time{}
 	}
+	p.contents = n.Contents
+	if o.Next < p.at.next { // the note does not know the last records
+		p.contents.MayBeEmpty = false
+	}
 	if p.gap = n.Gap; n.CaughtUp == 0 {
 		return time.Time{}
 	}
@@ -197,7 +204,7 @@ func (p *partition) publish(ctx context.Context, cl *kgo.Client) (isMember bool)
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	p.publishedAt = time.Now()
-	n := note{Version: noteVersion, At: p.publishedAt.UnixMilli(), Gap: p.gap}
+	n := note{Version: noteVersion, At: p.publishedAt.UnixMilli(), Gap: p.gap, Contents: p.contents, Writes: p.signature}
 	if at := p.progress.lastCaughtUp(); !at.IsZero() {
 		n.CaughtUp = at.UnixMilli()
 	}

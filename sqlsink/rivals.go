@@ -22,7 +22,7 @@ const (
 	// rivalLasts is how long the notice stays after the last move.
 	rivalLasts = time.Hour
 	// ownNames must not say to empty a table, nor to write to the old one, which would double rows.
-	ownNames = "give each its own Config.Name and a new table, and keep the old one: " +
+	ownNames = "give each its own Config.Name or UpsertConfig.Name and a new table, and keep the old one: " +
 		"a new name writes all that the topic still has, and no more"
 	rivalRemedy = "the sink has not checked for missing rows, so compare your table with the topic; " +
 		"if both write the same rows to the same table, one sink is enough; otherwise " + ownNames

@@ -1,5 +1,5 @@
-// Package sqlsink writes a topic to a database of database/sql, exactly once. Upsert derives the
-// statements from the topic's types, and New takes your own.
+// Package sqlsink writes a topic to a database of database/sql, exactly once. UpsertWith derives
+// the statements from the topic's types, and New takes your own.
 //
 // Rows and offsets are written in one transaction of the database. It moves the offset only from
 // the value that its writer has read, which fences zombies. Records of aborted Kafka transactions
@@ -64,6 +64,7 @@ type Sink struct {
 	statement          func(dialect, *kgo.Record) (query string, args []any, err error)
 	upsert             *upsert  // nil if the statements are the user's
 	queries            []string // Config.Statement and Config.Delete
+	signature          signature
 }
 
 var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
@@ -103,6 +104,7 @@ func (s *Sink) complete(faults ...error) (*Sink, error) {
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
+	s.signature = s.sign()
 	return s, nil
 }
 

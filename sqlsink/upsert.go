@@ -13,54 +13,32 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
 
-// Upsert returns a sink that inserts or updates a row for each record, in PostgreSQL, MariaDB or
-// SQLite. It checks names and types, and does no I/O. The table must exist, with a primary or
-// unique key of exactly keyColumns. It may be given as schema.table. All names are quoted.
+// Upsert is like UpsertWith with KeyFromValue: a key column takes the value's field of its name
+// rather than the record's key. Prefer UpsertWith, which continues at the same offsets.
 //
-// Each exported field of V is a column, also those of embedded structs. Its name is that of its
-// db tag, or of its json tag, or else its own in snake case. The name "-" leaves it out. A V that
-// is no struct is the column "value". Nil pointers are NULL. Nested structs, slices and maps are
-// JSON.
+// A tombstone is a failed record if a key column comes from the value, or if the key may be a
+// session and keyColumns lack one of its bounds. A notice says so at the start.
 //
-// A key column takes the first of these:
-//
-//   - the part of K with its name: a field, "window_start" or "window_end" of a window.Key, or
-//     "slot" of a topology.Slot
-//   - the field of V with its name
-//   - the record's key without window and slot, if that is no struct
-//
-// If all key columns come from K, they must cover it, and a tombstone deletes its row. Otherwise a
-// tombstone is a failed record. With window.SessionKeySerde or JSONKeySerde it needs both bounds,
-// since two sessions may share one. A V that is a nil pointer counts as a tombstone.
-//
-// The sink is named after the table, and has the defaults of Config.
+// In key columns, Upsert widens a float32 bit by bit, keeps the quotes of a string from
+// MarshalJSON, and writes a struct that embeds time.Time as text with its zone. UpsertWith does
+// not, so it needs a new table for such keys.
 func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table string,
 	keyColumns ...string) (*Sink, error) {
-	u, err := newUpsert(reflect.TypeFor[K](), reflect.TypeFor[V](), table, keyColumns)
+	s, err := upsertSink(db, t, UpsertConfig{Table: table, Key: keyColumns, KeyFromValue: true})
 	if err != nil {
-		return nil, fmt.Errorf("sqlsink: upsert of topic %s into table %q: %w", t.Name(), table, err)
+		return nil, err
 	}
-	for _, bound := range []string{"window_start", "window_end"} {
-		if mayBeSession(reflect.TypeFor[K](), engine.TopicCodecsOf(t).Tail) && !slices.Contains(keyColumns, bound) {
-			u.missingBound = bound
-		}
+	s.upsert.isInferred = true
+	for i := range keyColumns {
+		s.upsert.columns[i].isPlain = true
 	}
-	s := &Sink{db: db, name: nameFor(table), topic: t.Name(), upsert: u, takesTombstones: u.keyOfValue == ""}
-	s.statement = func(d dialect, r *kgo.Record) (string, []any, error) {
-		key, value, err := t.Decode(r)
-		if err != nil && !errors.Is(err, topology.ErrNullValue) {
-			return "", nil, err
-		}
-		return u.statement(d, r, &key, &value)
-	}
-	return s.complete()
+	return s, nil
 }
 
 // mayBeSession takes the type of a key, and the bytes that its serde needs for the window.
@@ -85,10 +63,12 @@ type upsert struct {
 	keys             []string
 	keyOfValue       string // a key column that a tombstone lacks, if there is one
 	missingBound     string // of a key that may be a session
+	isInferred       bool   // it comes from Upsert; see rowkeys.go
 	inserts, deletes [sqlite + 1]string
 }
 
-func newUpsert(key, value reflect.Type, table string, keys []string) (*upsert, error) {
+func newUpsert(key, value reflect.Type, c UpsertConfig) (*upsert, error) {
+	table, keys := c.Table, c.Key
 	ofValue := columnsOf(value, nil)
 	for i := range ofValue {
 		ofValue[i].name = cmp.Or(ofValue[i].name, "value")
@@ -107,7 +87,7 @@ func newUpsert(key, value reflect.Type, table string, keys []string) (*upsert, e
 	}
 	u, ofKey := &upsert{table: table, keys: slices.Clone(keys)}, columnsOf(key, nil)
 	if err := cmp.Or(distinct(keys), distinct(namesOf(ofKey)), distinct(namesOf(ofValue)),
-		u.choose(ofKey, ofValue), distinct(namesOf(u.columns))); err != nil {
+		u.choose(ofKey, ofValue, c.KeyFromValue), distinct(namesOf(u.columns))); err != nil {
 		return nil, err
 	}
 	if name := omittedField(key, nil, ofKey); name != "" && u.keyOfValue == "" {
@@ -143,7 +123,7 @@ func hasName(names []string, name string) bool {
 }
 
 // choose finds the source of each key column. The rest of the value are the other columns.
-func (u *upsert) choose(ofKey, ofValue []column) error {
+func (u *upsert) choose(ofKey, ofValue []column, keyFromValue bool) error {
 	known := slices.DeleteFunc(namesOf(slices.Concat(ofKey, ofValue)), func(n string) bool { return n == "" })
 	take := func(from *[]column, name string) (c column, ok bool) {
 		i := slices.Index(namesOf(*from), name)
@@ -157,8 +137,11 @@ func (u *upsert) choose(ofKey, ofValue []column) error {
 		c, isOfKey := take(&ofKey, name)
 		switch field, isField := take(&ofValue, name); {
 		case isOfKey:
-		case isField:
+		case isField && keyFromValue:
 			c, u.keyOfValue = field, name
+		case isField && !slices.Contains(namesOf(ofKey), ""):
+			return fmt.Errorf("no part of the record's key is left for key column %q; "+
+				"set KeyFromValue to take the value's field", name)
 		default:
 			if c, isOfKey = take(&ofKey, ""); !isOfKey {
 				return fmt.Errorf("no part of the record is left for key column %q; choose from %q, "+
@@ -185,11 +168,11 @@ func (u *upsert) statement(d dialect, r *kgo.Record, key, value any) (string, []
 	if v := reflect.ValueOf(value).Elem(); r.Value == nil || v.Kind() == reflect.Pointer && v.IsNil() {
 		if u.keyOfValue != "" {
 			return "", nil, fmt.Errorf("it is a tombstone, but key column %q comes from the value; "+
-				`if the record's key has the same content, tag that field with db:"-"`, u.keyOfValue)
+				"if the record's key has the same content, use sqlsink.UpsertWith without KeyFromValue", u.keyOfValue)
 		}
 		if u.missingBound != "" {
 			return "", nil, fmt.Errorf("it is the tombstone of a window, and that of a session could delete the row of "+
-				"its successor; add %s to the table's key and to the key columns", u.missingBound)
+				"its successor; %s", u.boundRemedy())
 		}
 		query, used = u.deletes[d], used[:len(u.keys)]
 	}

@@ -19,7 +19,7 @@ import (
 
 // rowOf returns the columns that a record fills, or the error.
 func rowOf(r *kgo.Record, key, value any, keys ...string) string {
-	u, err := newUpsert(reflect.TypeOf(key), reflect.TypeOf(value), "t", keys)
+	u, err := newUpsert(reflect.TypeOf(key), reflect.TypeOf(value), UpsertConfig{Table: "t", Key: keys, KeyFromValue: true})
 	if err != nil {
 		return err.Error()
 	}
@@ -120,7 +120,7 @@ func TestUpsertRefusesWhatWouldGiveWrongRows(t *testing.T) {
 
 // Only "make sink" runs the statements on MariaDB and SQLite.
 func TestUpsertQuotesNames(t *testing.T) {
-	u, err := newUpsert(reflect.TypeFor[int](), reflect.TypeFor[int](), "a.b`\"", []string{"k"})
+	u, err := newUpsert(reflect.TypeFor[int](), reflect.TypeFor[int](), UpsertConfig{Table: "a.b`\"", Key: []string{"k"}})
 	if err != nil {
 		t.Fatal(err)
 	}

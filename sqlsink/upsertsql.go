@@ -72,7 +72,7 @@ func (u *upsert) needs() string {
 func (u *upsert) check(ctx context.Context, d dialect, tx session) error {
 	if d == unknown {
 		return problem{errors.New("the database is not known to be PostgreSQL, MariaDB or SQLite"),
-			"use sqlsink.New with a statement of your own, in place of sqlsink.Upsert"}
+			"use sqlsink.New with a statement of your own, in place of an upsert"}
 	}
 	if d != mysql {
 		return nil

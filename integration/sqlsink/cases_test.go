@@ -33,7 +33,10 @@ func TestSink(t *testing.T) {
 			"upsert of every kind": upsertOfEveryKind, "upsert of windows": upsertOfWindows,
 			"a plan":               planOfMissingColumn,
 			"upsert of keys alone": upsertOfKeysAlone, "upsert without a unique key": upsertWithoutUniqueKey,
-			"upsert with a second key": upsertWithSecondKey,
+			"upsert with a second key": upsertWithSecondKey, "upsert by key": upsertByKey,
+			"upsert that merges keys": upsertThatMergesKeys, "upsert of an erased window": upsertOfErasedWindow,
+			"upsert keeps values": upsertKeepsValues, "upsert into a new table": upsertIntoNewTable,
+			"upsert into two databases": upsertIntoTwoDatabases, "two statements": twoStatements,
 		}
 		maps.Copy(all, s.cases)
 		var cases sync.WaitGroup // they mostly wait, so all run at once

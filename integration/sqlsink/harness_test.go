@@ -21,6 +21,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/wait"
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/sqlsink"
@@ -260,11 +261,20 @@ func (w *world) measures(app *kolk.App, name, want string) {
 	w.await(want, func() string { return metric(app, name) })
 }
 
+// allNotices includes those of severity info.
+func allNotices(app *kolk.App) []kolk.Notice {
+	all := app.Health().Notices
+	for _, n := range host.Of(app).Snapshot().Infos {
+		all = append(all, kolk.Notice{Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy})
+	}
+	return all
+}
+
 // awaitNotice waits for a notice with these words.
 func (w *world) awaitNotice(app *kolk.App, words string) (found kolk.Notice) {
 	w.Helper()
 	w.await(words, func() string {
-		notices := app.Health().Notices
+		notices := allNotices(app)
 		for _, found = range notices {
 			if strings.Contains(found.Subject+": "+found.Problem, words) {
 				return words
@@ -285,7 +295,7 @@ func (w *world) notice(app *kolk.App, words string) (statement string) {
 // isQuiet fails if a notice has these words in its subject now.
 func (w *world) isQuiet(app *kolk.App, words string) {
 	w.Helper()
-	for _, n := range app.Health().Notices {
+	for _, n := range allNotices(app) {
 		if strings.Contains(n.Subject, words) {
 			w.Errorf("there is the notice %q", n)
 		}
@@ -295,7 +305,7 @@ func (w *world) isQuiet(app *kolk.App, words string) {
 func (w *world) recovers(app *kolk.App) {
 	w.Helper()
 	w.await("", func() string {
-		for _, n := range app.Health().Notices {
+		for _, n := range allNotices(app) {
 			if strings.HasPrefix(n.Subject, "sink") {
 				return n.Problem
 			}

@@ -103,7 +103,8 @@ func upsertOfKeysAlone(w *world) {
 // startTotals runs the first program of docs/sql-sink.md on its records.
 func (w *world) startTotals() *kolk.App {
 	w.send(0, `ann={"Orders": 1, "Cents": 250}`, `bo={"Orders": 1, "Cents": 70}`, `ann={"Orders": 2, "Cents": 400}`)
-	return w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[total](w.out), "totals", "customer"))
+	return w.attach(sqlsink.UpsertWith(w.db, topology.JSONTopic[total](w.out),
+		sqlsink.UpsertConfig{Table: "totals", Key: []string{"customer"}}))
 }
 
 func upsertWithoutUniqueKey(w *world) {

@@ -341,7 +341,14 @@ var (
 	Sink = define("sink", Warning)
 	// The table of a SQL sink may lack rows, have some twice, or keep deleted ones.
 	// Subject: `sink <name>: rival`, `sink <name>: databases`, `sink <name>: attached twice`,
-	// `sink <name>: transactions`, `sink <name>: journal`, `sink <name>: deletes of totals/3`
+	// `sink <name>: transactions`, `sink <name>: journal`, `sink <name>: deletes of totals/3`,
+	// `sink <name>: tables`
 	// See: sql-sink.md#when-rows-may-be-wrong
 	SinkRows = define("sink-rows", Critical)
+	// A SQL sink merges keys, could not take a tombstone, has found its table empty, or shares its
+	// name with another statement.
+	// Subject: `sink <name>: merged keys`, `sink <name>: tombstones`, `sink <name>: emptied`,
+	// `sink <name>: statements`
+	// See: sql-sink.md#what-to-check
+	SinkTable = define("sink-table", Info)
 )

@@ -171,7 +171,7 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func copyTo[K comparable, V any](app *kolk.App, db *sql.DB, t topology.Topic[K, V], table string, key ...string) error {
-	sink, err := sqlsink.Upsert(db, t, table, key...)
+	sink, err := sqlsink.UpsertWith(db, t, sqlsink.UpsertConfig{Table: table, Key: key, NoSessions: true})
 	if err == nil {
 		sink.Attach(app)
 	}

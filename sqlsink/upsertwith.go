@@ -1,0 +1,100 @@
+package sqlsink
+
+import (
+	"cmp"
+	"database/sql"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state/span"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// UpsertConfig describes the table of UpsertWith.
+type UpsertConfig struct {
+	// Table is required, and must exist. It may be given as schema.table. All names are quoted.
+	Table string
+	// Key lists the columns of the table's primary or unique key. It is required. A column takes the
+	// part of the record's key with its name: a field, "window_start" or "window_end" of a window.Key,
+	// or "slot" of a topology.Slot. One other name takes the key itself, if that has no fields. The
+	// columns must cover the key. A field of the value with the name of a key column is not written.
+	Key []string
+
+	// KeyFromValue lets a key column take the value's field of its name, unless the record's key has
+	// such a part. Use it for events that carry their own id. A tombstone is then a failed record.
+	KeyFromValue bool
+	// NoSessions declares that the keys of window.JSONKeySerde are not sessions, so Key needs only one
+	// of "window_start" and "window_end". Two sessions of a key may share either bound.
+	NoSessions bool
+
+	// Name is as in Config. Empty means that the sink is named after the table.
+	Name string
+	// OffsetsTable is as in Config.
+	OffsetsTable string
+	// Timeout is as in Config.
+	Timeout time.Duration
+}
+
+// UpsertWith returns a sink that keeps a row for each key of a topic, in PostgreSQL, MariaDB or
+// SQLite. A record inserts or updates its row. A tombstone or a nil pointer deletes it. UpsertWith
+// checks names and types, and does no I/O.
+//
+// Each exported field of V is a column, also those of embedded structs. Its name is that of its
+// db tag, or of its json tag, or else its own in snake case. The name "-" leaves it out. A V that
+// is no struct is the column "value". Nil pointers are NULL. Nested structs, slices and maps are
+// JSON.
+func UpsertWith[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c UpsertConfig) (*Sink, error) {
+	s, err := upsertSink(db, t, c)
+	if err != nil {
+		return nil, err
+	}
+	if u := s.upsert; u.missingBound != "" && u.keyOfValue == "" {
+		return nil, fmt.Errorf("sqlsink: upsert of topic %s into table %q: two sessions could share a row; %s",
+			t.Name(), c.Table, u.boundRemedy())
+	}
+	return s, nil
+}
+
+func upsertSink[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c UpsertConfig) (*Sink, error) {
+	u, err := newUpsert(reflect.TypeFor[K](), reflect.TypeFor[V](), c)
+	if err != nil {
+		return nil, fmt.Errorf("sqlsink: upsert of topic %s into table %q: %w", t.Name(), c.Table, err)
+	}
+	u.missingBound = c.missingBound(reflect.TypeFor[K](), engine.TopicCodecsOf(t).Tail)
+	s := &Sink{db: db, name: cmp.Or(c.Name, nameFor(c.Table)), topic: t.Name(), table: c.OffsetsTable,
+		timeout: c.Timeout, upsert: u, takesTombstones: u.keyOfValue == ""}
+	s.statement = func(d dialect, r *kgo.Record) (string, []any, error) {
+		key, value, err := t.Decode(r)
+		if err != nil && !errors.Is(err, topology.ErrNullValue) {
+			return "", nil, err
+		}
+		return u.statement(d, r, &key, &value)
+	}
+	return s.complete()
+}
+
+// missingBound returns a column that the tombstone of a session would need, or "". Its parameters
+// are those of mayBeSession.
+func (c UpsertConfig) missingBound(key reflect.Type, tail int) string {
+	isDeclared := c.NoSessions && tail != span.TailOf(span.SessionTail{})
+	if isDeclared || !mayBeSession(key, tail) {
+		return ""
+	}
+	for _, bound := range []string{"window_end", "window_start"} {
+		if !slices.Contains(c.Key, bound) {
+			return bound
+		}
+	}
+	return ""
+}
+
+func (u *upsert) boundRemedy() string {
+	return "for sessions, add " + u.missingBound + " to the table's key and to the key columns; " +
+		"for other windows, use sqlsink.UpsertWith with NoSessions"
+}
