@@ -22,7 +22,7 @@
 // The packages below this one have serdes for a schema registry:
 //
 //   - serde/avro for Avro records, also without a registry
-//   - serde/protobuf for Protobuf messages
+//   - serde/protobuf for Protobuf messages, also without a registry
 //   - serde/jsonschema for JSON values with a JSON Schema
 //   - serde/registry for the registry itself, and for formats of your own
 //

@@ -216,6 +216,9 @@ func encodesAlike(declared, bound any) bool {
 // without encoding again. bound is c after it was bound to the topic. If binding has changed the
 // serde, it may write other bytes for this topic, as serdes of a schema registry do.
 func (b *Builder) copiesBytes(u *anyCodec, c anyCodec, bound any) bool {
+	if shape.Normalizes(c.s) {
+		return false
+	}
 	return u != nil && c.s != nil && serde.Same(c.s, bound) && serde.Same(anyCodec{s: u.s, typ: c.typ}.find(b), c.s)
 }
 

@@ -3,6 +3,7 @@ package topology
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
@@ -44,7 +45,7 @@ func checkKeys(w *wiring, n *node, reader *operator.Source, partition func(k, v 
 // joinsByBytes reports whether a join of streams may store the keys of a source with the bytes of
 // their producer. Then their spelling matters even within a partition.
 func (n *node) joinsByBytes() bool {
-	return !hasSchema(n.keyName()) &&
+	return !hasSchema(n.keyName()) && !shape.Normalizes(n.keys()) &&
 		!slices.ContainsFunc(n.peers, func(p *node) bool { return p.leader != nil || p.keyName() != n.keyName() }) &&
 		slices.ContainsFunc(n.b.stores, func(s *storeRef) bool { return s.decl.Kind == buffer.JoinKind && s.node.isAfter(n) })
 }

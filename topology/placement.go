@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -55,7 +56,8 @@ func hasSchema(name string) bool {
 // copiesKeys reports whether a repartition topic may be partitioned by bytes that another program
 // has chosen for its keys.
 func (n *node) copiesKeys() bool {
-	return n.keepsKeys && n.leader == nil && !hasOneSpelling(n.keyName()) && !hasSchema(n.keyName())
+	return n.keepsKeys && n.leader == nil && !hasOneSpelling(n.keyName()) && !hasSchema(n.keyName()) &&
+		!shape.Normalizes(n.keys())
 }
 
 // placeKeys sets the peers and leaders of all sources.
@@ -107,7 +109,7 @@ func (b *Builder) placeKeys() {
 // user may well write the bytes of another one.
 func (n *node) neverMeets(o *node) bool {
 	isKnown := func(name string) bool {
-		return hasOneSpelling(name) || hasSchema(name) || name == "json" || name == "uuid"
+		return hasOneSpelling(name) || hasSchema(name) || name == "json" || name == "uuid" || name == "protobuf-key"
 	}
 	return n.keyName() != o.keyName() && isKnown(n.keyName()) && isKnown(o.keyName())
 }

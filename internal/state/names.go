@@ -34,6 +34,9 @@ func BadKeyType(t reflect.Type) (problem, remedy string) {
 	case reflect.Pointer, reflect.UnsafePointer:
 		problem, remedy = "pointers are equal only if they point to the same variable",
 			"use the value itself; a null key needs no pointer"
+		if _, isMessage := t.MethodByName("ProtoReflect"); isMessage {
+			remedy = "use a protobuf.Key, from protobuf.KeySerde or protobuf.KeyOf"
+		}
 	case reflect.Interface:
 		problem, remedy = "values of an interface may not be comparable", "use a struct or a string"
 	case reflect.Chan:

@@ -1,6 +1,7 @@
 package protobuf_test
 
 import (
+	"context"
 	"fmt"
 	"log"
 
@@ -8,7 +9,9 @@ import (
 	"github.com/kolkstreams/kolk/serde/protobuf"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
 // A program without a topology can use the same Topic to encode and decode records.
@@ -26,4 +29,19 @@ func Example() {
 	}
 	fmt.Println(key, order.GetCents())
 	// Output: o1 995
+}
+
+func ExampleKey() {
+	orders := topology.NewTopic("orders", protobuf.KeySerde[*Customer](), protobuf.Plain[*Order]())
+	b := topology.New()
+	counts := b.Stream(orders).GroupByKey().Count("counts", store.FiniteKeys(1000)).Store()
+
+	d := topologytest.Must(b.Build())
+	ann := protobuf.KeyOf(&Customer{Name: "ann"})
+	d.Input(orders).Send(ann, &Order{Cents: 995})
+	fmt.Println(ann, ann.Message().GetName())
+	fmt.Println(d.Store(counts).Get(context.Background(), ann))
+	// Output:
+	// {"name":"ann"} ann
+	// 1 true <nil>
 }

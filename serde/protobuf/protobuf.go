@@ -1,5 +1,9 @@
-// Package protobuf has serdes for Protobuf messages whose schemas are in a schema registry. The
-// records are compatible with Confluent's Protobuf serializers.
+// Package protobuf has serdes for Protobuf messages. Plain and KeySerde need no schema registry:
+//
+//	orders := topology.NewTopic("orders",
+//		protobuf.KeySerde[*shop.Customer](), protobuf.Plain[*shop.Order]())
+//
+// For uses a registry. Its records are compatible with Confluent's Protobuf serializers.
 //
 //	reg, err := registry.New("http://localhost:8081")
 //	orders := topology.NewTopic("orders", serde.String(), protobuf.For[*shop.Order](reg))
@@ -23,7 +27,7 @@
 //   - between string and bytes
 //   - from a single value to a repeated one
 //
-// Other changes of a type are an error that names the field.
+// With a registry, other changes of a type are an error that names the field.
 //
 // # Null
 //

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -79,7 +80,7 @@ func (out *Output[K, V]) expect(key K, value V, deleted bool) {
 	case out.d.failed:
 	case !ok:
 		out.d.fail("topic %s: there is no further record, want %s", out.topic, show(key, value, deleted))
-	case g.NullKey || !reflect.DeepEqual(g.Key, key) || g.Deleted != deleted || !reflect.DeepEqual(g.Value, value):
+	case g.NullKey || !reflect.DeepEqual(g.Key, key) || g.Deleted != deleted || !text.Equal(g.Value, value):
 		out.d.fail("topic %s: the next record is %s, want %s", out.topic, g, show(key, value, deleted))
 	}
 }
@@ -133,11 +134,14 @@ func (g Got[K, V]) String() string {
 	return fmt.Sprintf("%s at %s", show(key, g.Value, g.Deleted), g.Time.Format("2006-01-02T15:04:05.000Z"))
 }
 
+// isMessage finds a Protobuf message, which prints itself without its hidden fields.
+func isMessage(v reflect.Value) bool { return v.MethodByName("ProtoReflect").IsValid() }
+
 func show(key, value any, deleted bool) string {
 	if deleted {
 		return fmt.Sprintf("%v deleted", key)
 	}
-	if v := reflect.ValueOf(value); v.Kind() == reflect.Pointer && !v.IsNil() {
+	if v := reflect.ValueOf(value); v.Kind() == reflect.Pointer && !v.IsNil() && !isMessage(v) {
 		return fmt.Sprintf("%v=&%+v", key, v.Elem())
 	}
 	return fmt.Sprintf("%v=%+v", key, value)

@@ -86,7 +86,7 @@ func (m *millis) UnmarshalJSON(src []byte) error {
 
 // These match the names of the serdes that store only exported fields.
 var (
-	ofJSON = regexp.MustCompile(`(^|\()(json|json schema|protobuf|debezium)($|[,)])`)
+	ofJSON = regexp.MustCompile(`(^|\()(json|json schema|protobuf|plain-protobuf|debezium)($|[,)])`)
 	ofAvro = regexp.MustCompile(`(^|\()avro[\w-]*($|[,)])`)
 )
 
@@ -123,11 +123,7 @@ func (d *dialect) options() json.Options {
 // marshal gets a pointer to each value.
 func (d *dialect) marshal(enc *jsontext.Encoder, p any) error {
 	if m, ok := p.(proto.Message); ok {
-		out, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)
-		if err != nil {
-			return err
-		}
-		return enc.WriteValue(out)
+		return marshalMessage(enc, m)
 	}
 	v := reflect.ValueOf(p).Elem()
 	if v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)) {

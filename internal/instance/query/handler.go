@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
 	"github.com/kolkstreams/kolk/internal/state/token"
@@ -331,7 +332,7 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 			_, err := a.WriteString(more + "\n")
 			return err
 		}
-		if err := json.MarshalWrite(a, e, anyText); err != nil {
+		if err := json.MarshalWrite(a, e, anyText, text.QueryOptions(at.decl.Value)); err != nil {
 			return err
 		}
 		if err := a.WriteByte('\n'); err != nil {

@@ -3,11 +3,11 @@ package migrate
 import (
 	"fmt"
 	"hash/maphash"
-	"reflect"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -132,7 +132,7 @@ func (m *migration) checkSame(x conversion, o *savepoint.Fill) error {
 		if err == nil {
 			copied, err = call(other, copied)
 		}
-		return !reflect.DeepEqual(copied, v) && fmt.Sprintf("%#v", copied) != fmt.Sprintf("%#v", v), err // for NaN
+		return !text.Equal(copied, v) && fmt.Sprintf("%#v", copied) != fmt.Sprintf("%#v", v), err // for NaN
 	})
 	if err == nil && differs {
 		return savepoint.Refuse("row %q of store %s would get another value than its copy in store %s; declare the same "+
@@ -160,7 +160,7 @@ func (m *migration) checkUnchanged(x conversion, o *savepoint.Fill) error {
 	}
 	name, isChanged, err := m.lastFault(x, func(_ rowID, b []byte, v any) (bool, error) {
 		was, err := x.from.Decode(b) // again, because the function may have changed it
-		return !reflect.DeepEqual(was, v), err
+		return !text.Equal(was, v), err
 	})
 	if err == nil && isChanged {
 		return savepoint.Refuse("row %q of store %s would get another value, and no longer agree with store %s, which "+

@@ -38,8 +38,9 @@ func (m *migration) router(in *savepoint.Position, key any, topic string) *route
 		}
 		r.tail, key = r.tail+span.TailOf(key), key.(shape.Wrapper).WrappedSerde()
 	}
+	hasSpellings := len(shape.In(key)) > 0 || shape.Normalizes(key)
 	r.isSame = serde.Same(key, r.Key) && r.ByKey == nil && !reflect.ValueOf(key).MethodByName("Bind").IsValid() &&
-		!(in.Input.Repartition && len(shape.In(key)) > 0) // Repartitioned keeps the spelling of the producer
+		!(in.Input.Repartition && hasSpellings) // Repartitioned keeps the spelling of the producer
 	return r
 }
 

@@ -1,0 +1,3 @@
+package protobuf_test
+
+import _ "github.com/kolkstreams/kolk/internal/testing/tier" // turns on the checks of the engine
