@@ -44,6 +44,8 @@ type App struct {
 	instance atomic.Value // see instanceOf
 	queries  *query.Service
 	routes   []serve.Route // what Handle has added
+
+	refusesSend atomic.Bool // the App is about to stop
 }
 
 type hosted = host.Field
@@ -301,7 +303,7 @@ func (a *App) running() (query.Instance, error) {
 		return in, nil
 	}
 	if a.status.Snapshot().State >= report.Stopping {
-		return nil, ErrClosed
+		return nil, stoppedError{}
 	}
 	return nil, fmt.Errorf("%w: the application has not joined its group yet", store.ErrRestoring)
 }

@@ -98,7 +98,7 @@ type Config struct {
 	// leaves the group. The next start does what was not finished. Zero means 30 s.
 	//
 	// For up to two thirds of this time the instance drains: its tasks run until other instances have
-	// warmed up for them. A lone instance does not wait.
+	// warmed up for them. A lone instance waits only for Send and reads with a token.
 	CloseTimeout time.Duration
 
 	// InternalTopics says how changelogs and repartition topics are created.

@@ -13,7 +13,7 @@ import (
 func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() error) {
 	drains := sync.OnceValue(func() bool {
 		in := instanceOf(a)
-		return in != nil && in.CanDrain()
+		return in != nil && (in.CanDrain() || a.queries.Callers.AreWaiting())
 	})
 	draining, cancel := context.WithCancelCause(context.Background())
 	end := func(cause error) bool {
@@ -28,10 +28,19 @@ func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() er
 		return true
 	}
 	return engine.WithDrain(ctx, end), func() error {
-		if !drains() {
+		in := instanceOf(a)
+		if drains() && in.CanDrain() {
+			a.status.Set(report.Stopping, "draining: tasks run here until other instances can take them")
+			err := in.Drain(draining)
+			if err != nil {
+				return err
+			}
+		}
+		a.refusesSend.Store(true) // a steady flow of requests would never end
+		if !drains() || !a.queries.Callers.AreWaiting() {
 			return nil
 		}
-		a.status.Set(report.Stopping, "draining: tasks run here until other instances can take them")
-		return instanceOf(a).Drain(draining)
+		a.status.Set(report.Stopping, "answering the callers that wait")
+		return in.AnswerCallers(draining, a.queries.Callers.AreWaiting)
 	}
 }

@@ -4,24 +4,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/sender"
 	"github.com/kolkstreams/kolk/internal/state/token"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// Send writes a record to an input of the application, with the topic's serdes and partitioner, and
-// the trace of ctx. A nil pointer is a tombstone. Send returns when the brokers have the record. To
-// read its effects, pass the token to store.After.
+// Send writes a record to an input of the application, with the topic's serdes and the trace of
+// ctx. A nil pointer is a tombstone. Send returns when the brokers have the record. To read its
+// effects, pass the token to store.After.
+//
+// A partitioner that the topology declares for the topic applies here too. Send refuses a record
+// that would stop the application because its source cannot decode it, or its key is too long.
 //
 // Send waits up to 30 seconds for the brokers. After a timeout the record may still be written, so
-// a retry can write it twice: see docs/requests.md. The error is store.ErrRestoring while the App
-// starts, ErrClosed after it has stopped, and store.ErrBusy if too much is unsent.
+// a retry can write it twice: see docs/requests.md. A minute after Send has returned, kolk no
+// longer transmits the record. The error is store.ErrRestoring while the App starts, ErrClosed at
+// the end of a stop, and store.ErrBusy if too much is unsent.
 // The first use of a serde may wait as long for a schema registry, even if ctx ends.
 //
 // The record is part of no transaction. So call Send in handlers, and not in a topology.
@@ -36,17 +42,11 @@ func (a *App) Send[K comparable, V any](
 func (a *App) SendRecords[K comparable, V any](
 	ctx context.Context, topic topology.Topic[K, V], records ...processor.Record[K, V],
 ) (store.Token, error) {
-	t, err := a.send(ctx, topic.Name(), func(partitions int32) (all []*kgo.Record, err error) {
+	t, err := a.send(ctx, topic.Name(), len(records), func(i int, partitions int32) (_ outgoing, err error) {
 		defer engine.Catch(&err)
-		for _, r := range records {
-			e, err := engine.Encode(engine.TopicCodecsOf(topic), r.Key, r.NullKey, r.Value, partitions)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, &kgo.Record{Topic: topic.Name(), Partition: e.Partition, Key: e.Key, Value: e.Value,
-				Timestamp: r.Time, Headers: copyHeaders(r.Headers)})
-		}
-		return all, nil
+		r := &records[i]
+		e, err := engine.Encode(engine.TopicCodecsOf(topic), r.Key, r.NullKey, r.Value, partitions)
+		return outgoing{e, r.Time, r.Headers}, err
 	})
 	if err != nil {
 		return "", fmt.Errorf("kolk: send to topic %q: %w", topic.Name(), err)
@@ -54,7 +54,30 @@ func (a *App) SendRecords[K comparable, V any](
 	return t, nil
 }
 
-func (a *App) send(ctx context.Context, topic string, encode func(int32) ([]*kgo.Record, error)) (store.Token, error) {
+// outgoing is a record of SendRecords without its types.
+type outgoing struct {
+	engine.Encoded
+	time    time.Time
+	headers processor.Headers
+}
+
+// stoppedError is ErrClosed with the advice for a request.
+type stoppedError struct{}
+
+func (stoppedError) Error() string {
+	return "this instance is stopping or has stopped; retry on another instance"
+}
+func (stoppedError) Unwrap() error { return ErrClosed }
+
+func (a *App) send(ctx context.Context, topic string, count int,
+	encode func(i int, partitions int32) (outgoing, error)) (store.Token, error) {
+	if a.refusesSend.Load() {
+		return "", stoppedError{}
+	}
+	a.queries.Callers.Begin()
+	defer a.queries.Callers.End()
+	ctx, cancel := context.WithTimeout(ctx, sender.LongestSend)
+	defer cancel()
 	in, err := a.running()
 	if err != nil {
 		return "", err
@@ -67,13 +90,21 @@ func (a *App) send(ctx context.Context, topic string, encode func(int32) ([]*kgo
 	if err != nil {
 		return "", err
 	}
-	records, err := encode(partitions)
-	if err != nil {
-		return "", err
+	records := make([]*kgo.Record, count)
+	for i := range records {
+		r, err := encode(i, partitions)
+		if err == nil {
+			err = s.Fit(ctx, topic, partitions, &r.Encoded, r.headers)
+		}
+		if err != nil {
+			return "", err
+		}
+		records[i] = &kgo.Record{Topic: topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
+			Timestamp: r.time, Headers: copyHeaders(r.headers)}
 	}
 	marks, err := s.Send(ctx, records)
 	if errors.Is(err, kgo.ErrClientClosed) {
-		err = fmt.Errorf("%w: %w", ErrClosed, err)
+		err = fmt.Errorf("%w: %w", stoppedError{}, err)
 	}
 	return store.Token(token.Format(marks)), err
 }

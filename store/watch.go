@@ -21,7 +21,8 @@ type Watched[V any] struct {
 // value, and holds nobody up. It never gets an earlier commit after a later one.
 //
 // The loop goes on when the key's task moves or restarts. It ends with an error when ctx ends or
-// this instance stops, and after five minutes without a first value or with an unreachable owner.
+// this instance stops, and after five minutes without a first value or without contact with the
+// key's owner. For a global table, that is contact with the brokers.
 // An instance takes 4,096 watchers, and refuses more with ErrBusy. With [After], the first value
 // has the token's effects.
 func Watch[K, V any](
@@ -81,7 +82,8 @@ func watch(ctx context.Context, get func(context.Context) error, show func() boo
 				continue
 			}
 		}
-		if shown != nil && !errors.Is(err, ErrUnreachable) {
+		// An instance that is cut off from its group knows no owner, and so gets ErrMoved.
+		if shown != nil && !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrMoved) {
 			reached = time.Now()
 		}
 		isCrowded := shown != nil && errors.Is(err, ErrBusy) // the owner has no room to wait in

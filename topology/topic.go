@@ -169,7 +169,7 @@ func (t *topicSpec) partitionOf() func(k, v any, n int) int {
 // forTools describes the records of the topic.
 func (t *topicSpec) forTools() *graph.Serdes {
 	return &graph.Serdes{Key: t.key.typ.PointerTo(t.key.s), Value: t.value.typ.PointerTo(t.value.s),
-		Partition: t.partitionFunc, Hash: t.hash, TimeOf: t.timeOf()}
+		Partition: t.partitionFunc, Hash: t.hash, TimeOf: t.timeOf(), Reading: t.reading()}
 }
 
 // topicUse is the description of a topic at its first use.

@@ -12,7 +12,10 @@ import (
 )
 
 // contact is a hook of all clients. It notes whether any of them has had a response.
-type contact struct{ hasResponse atomic.Bool }
+type contact struct{ hasResponse, isLost atomic.Bool }
+
+// IsCutOff reports whether WatchBrokers has its notice up.
+func (c *Cluster) IsCutOff() bool { return c.contact.isLost.Load() }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
 func (c *contact) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
@@ -53,5 +56,6 @@ func (c *Cluster) WatchBrokers(ctx context.Context) {
 				Problem: fmt.Sprintf("no broker answers: %v", err),
 				Remedy:  "check the brokers, the network to them, and the credentials for TLS and SASL; kolk keeps trying"})
 		}
+		c.contact.isLost.Store(silent >= lookUps)
 	}
 }

@@ -4,12 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Encoded is a record that a caller sends to an input.
 type Encoded struct {
 	Key, Value []byte
 	Partition  int32 // -1 if any will do
+	// IsPlaced is set if a declared partitioner has chosen Partition, and IsByFunction if that is a
+	// function of the user.
+	IsPlaced, IsByFunction bool
 }
 
 // Encode encodes a record as a sink would, for a topic with n partitions.
@@ -27,6 +32,8 @@ func Encode[K comparable, V any](c TopicCodecs[K, V], key K, isNullKey bool, val
 			return e, fmt.Errorf("encode the value: %w", err)
 		}
 	}
+	e.IsByFunction = c.Partition != nil
+	e.IsPlaced = e.IsByFunction || c.hash != graph.Java
 	switch {
 	case c.Partition != nil:
 		p := c.Partition(key, value, int(n))

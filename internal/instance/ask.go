@@ -32,6 +32,9 @@ func (in *Instance) Ask(ctx context.Context, sub *graph.Sub, partition int32, sl
 	if t == nil {
 		return false, nil
 	}
+	if err := in.checkWatcher(q); err != nil {
+		return true, err
+	}
 	if _, isBounded := stale.MaxAge(ctx); isBounded {
 		if _, holds := in.Identity(); !holds { // another owner may have been committing for any time
 			return true, fmt.Errorf("%w: instance %s has lost contact with its group", state.ErrMoved, in.Process())
@@ -57,7 +60,19 @@ func (in *Instance) AskStandby(ctx context.Context, sub *graph.Sub, partition in
 // AskGlobal asks a global table.
 func (in *Instance) AskGlobal(ctx context.Context, store string, q *state.Question,
 	visit func(state.Found) bool) error {
+	if err := in.checkWatcher(q); err != nil {
+		return err
+	}
 	return in.globals.Ask(ctx, store, q, visit)
+}
+
+// checkWatcher fails a watcher that has a value while the instance can learn of no change.
+func (in *Instance) checkWatcher(q *state.Question) error {
+	hasValue := q.Seen != nil && (q.HasWaited || q.Seen.Position >= 0)
+	if hasValue && in.env.Cluster.IsCutOff() {
+		return fmt.Errorf("%w: instance %s has lost contact with the brokers", state.ErrUnreachable, in.Process())
+	}
+	return nil
 }
 
 // Owner returns the instance to which the group has assigned a task. ok is false while the task is

@@ -37,7 +37,7 @@ func (in *Instance) Await(ctx context.Context, q *state.Question) (found []state
 			w.Unblock(q.Unblock)
 		}
 	}
-	tasks, err := in.awaitTasks(ctx, q.After)
+	tasks, err := in.awaitTasks(ctx, q)
 	switch {
 	case err != nil:
 		return nil, err
@@ -45,7 +45,7 @@ func (in *Instance) Await(ctx context.Context, q *state.Question) (found []state
 		return in.chosenEnds(ctx, tasks, q.Next)
 	case q.Op == state.OpSettle:
 		for i, m := range q.After {
-			e, err := tasks[i].Settle(ctx, m, state.NextOf(q.Since, m.Partition))
+			e, err := tasks[i].Settle(ctx, m, state.NextOf(q.Since, m.Partition), q.OtherCalls)
 			if found = append(found, e); err != nil {
 				return nil, err
 			}
@@ -70,15 +70,15 @@ func errOnlyLive(topic string) error {
 	return fmt.Errorf("%w: in a dual run only the live version writes %s; ask that version", state.ErrQuestion, topic)
 }
 
-// awaitTasks returns the task of each mark, when all have committed.
-func (in *Instance) awaitTasks(ctx context.Context, marks []state.Mark) (tasks []*worker.Task, err error) {
+// awaitTasks returns the task of each mark of q.After, when all have committed.
+func (in *Instance) awaitTasks(ctx context.Context, q *state.Question) (tasks []*worker.Task, err error) {
 	var results []chan error
-	for _, m := range marks {
+	for _, m := range q.After {
 		t := in.readerOf(m)
 		if t == nil {
 			return nil, fmt.Errorf("%w: no task of instance %s reads %s/%d", state.ErrMoved, in.Process(), m.Topic, m.Partition)
 		}
-		result, err := t.Await(ctx, m)
+		result, err := t.Await(ctx, m, q.OtherCalls)
 		if tasks = append(tasks, t); err != nil {
 			return nil, err
 		} else if result != nil {

@@ -110,7 +110,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	env.Graph = env.Cluster.Graph // without the stores that have no changelog
-	in.sender = sender.New(env.Cluster, func(topic string) int32 { return in.globals.Partitions(topic) })
+	in.sender = in.newSender()
 	go env.Cluster.WatchBrokers(env.Context)
 	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)
 	withGroup := func(doing string) step {

@@ -26,6 +26,9 @@ type Question struct {
 	Seen    *Seen    // nil unless a watcher asks
 	// HasWaited is set if Seen has the effects of the context's token already.
 	HasWaited bool
+	// OtherCalls names the nodes whose calls cannot change the store, so that After does not wait for
+	// them. The instance that answers sets it from its own topology.
+	OtherCalls []string
 }
 
 // Op is what a Question asks for.

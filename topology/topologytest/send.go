@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/intake"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -35,9 +36,13 @@ func (d *Driver) SendRecords[K comparable, V any](
 	defer d.change()()
 	name, encoded := topic.Name(), make([]engine.Encoded, len(records))
 	err := d.maySend(ctx, name)
+	input := intake.Config{Graph: d.graph, Application: Application, ForSerdes: context.Background}.Topic(name)
 	for i := 0; i < len(records) && err == nil; i++ {
 		r := records[i]
 		encoded[i], err = engine.Encode(engine.TopicCodecsOf(topic), r.Key, r.NullKey, r.Value, d.partitions(name))
+		if err == nil {
+			err = input.Fit(&encoded[i], r.Headers, d.partitions(name))
+		}
 		if !r.Time.IsZero() && r.Time.UnixMilli() < 0 {
 			err = fmt.Errorf("a record has the time %v; Kafka has no times before 1970", r.Time.UTC())
 		}
@@ -101,7 +106,23 @@ func (d *Driver) await(w *token.Wait, store string) error {
 		d.commit(true)
 		d.changed.Raise()
 	}
+	if refusal := route.RefusalIfChosen(w.Marks); refusal != nil && d.hasChosenHop(route) {
+		return refusal
+	}
 	return d.checkCommitted(route, w.Marks)
+}
+
+// hasChosenHop reports whether a ToEach has written a topic of a route.
+func (d *Driver) hasChosenHop(route *progress.Route) bool {
+	for _, t := range d.tasks {
+		chosen := t.Chosen()
+		for _, h := range route.Hops {
+			if chosen != nil && slices.ContainsFunc(h.Choices, chosen.MayHave) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkCommitted returns an error if a task of a route has yet to commit a record before a mark, or

@@ -211,6 +211,8 @@ type Serdes struct {
 	Origin     string // the user's topic whose bytes the records have; else empty
 	// TimeOf is the function of TimedBy, or nil. It takes pointers.
 	TimeOf func(key, value any) time.Time
+	// Reading is set for the sources of users' topics, and for global tables.
+	Reading *Reading
 }
 
 // Inputs returns the inputs of all sub-topologies.

@@ -16,6 +16,8 @@ type Route struct {
 	Hops []*Hop
 	// Choosers counts the sinks whose records may choose the topic of a hop, and enter again there.
 	Choosers int
+	// OtherCalls names the nodes whose calls are not on the route.
+	OtherCalls []string
 
 	graph *graph.Graph
 	app   string
@@ -31,7 +33,8 @@ type Hop struct {
 	Asks    *Hop         // for the answers of a foreign-key join: its subscriptions
 	IsLast  bool         // its records also reach the store without another topic
 
-	refusal error
+	refusal         error
+	refusalIfChosen error // for what is on the route only if a ToEach chooses one of its topics
 }
 
 // NewRoute returns the route to a store.
@@ -75,6 +78,11 @@ func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
 	direct := f.Upstream(nil, ends...)
 	choices, way := r.choices(f, direct, global)
 	r.Choosers = len(choices)
+	for _, n := range f.Nodes {
+		if n.Holds == graph.UntilAnswer && !slices.Contains(way, n) {
+			r.OtherCalls = append(r.OtherCalls, n.Name)
+		}
+	}
 	onWay := func(all []*graph.Node) []*graph.Node {
 		return slices.DeleteFunc(all, func(n *graph.Node) bool { return !slices.Contains(way, n) })
 	}
@@ -94,6 +102,10 @@ func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
 			err := r.refusalAt(f, n)
 			if err != nil && !slices.Contains(direct, n) {
 				err = ThroughChoice(err)
+				if n.Holds == graph.UntilEventTime {
+					h.refusalIfChosen = cmp.Or(h.refusalIfChosen, err)
+					continue
+				}
 			}
 			h.refusal = cmp.Or(h.refusal, err)
 		}
@@ -188,4 +200,18 @@ func (r *Route) Entry(topic string) (entry string, err error) {
 		}
 	}
 	return entry, nil
+}
+
+// RefusalIfChosen returns why no query can wait for some marks once a ToEach has written a topic of
+// the route, or nil. Most such sinks only ever write outputs.
+func (r *Route) RefusalIfChosen(marks []state.Mark) error {
+	for _, m := range marks {
+		entry, _ := r.Entry(m.Topic)
+		for _, h := range r.Hops {
+			if h.Topic == entry && h.refusalIfChosen != nil {
+				return fmt.Errorf("%w: it cannot wait for topic %s: %w", state.ErrQuestion, m.Topic, h.refusalIfChosen)
+			}
+		}
+	}
+	return nil
 }

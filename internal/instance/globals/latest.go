@@ -12,12 +12,14 @@ import (
 // latest finds the latest record of each key while partitions are copied one after the other. A key
 // with several spellings has records in several partitions. To compare their times takes memory for
 // each key, so only a topic that turns out to mix spellings is read again for this. If only
-// escapes differ, only the keys that have them are compared.
+// escapes differ, only the keys that have them are compared. So are the keys that two
+// partitioners have placed.
 type latest struct {
 	spelling keycheck.Spelling
 	seed     maphash.Seed
-	escaped  map[uint64]bool    // hashes of the keys with other escapes
+	escaped  map[uint64]bool    // hashes of the keys with other escapes, and of strays
 	records  map[uint64]written // by hash of the key; nil in the first pass
+	strays   strays
 }
 
 type written struct {
@@ -28,12 +30,14 @@ type written struct {
 // loadAll copies partitions as planned.
 func (t *table) loadAll(copies []report.Restore, loader state.Loader) error {
 	l := latest{seed: maphash.MakeSeed(), escaped: make(map[uint64]bool)}
+	l.strays.partitions = int32(len(t.next))
 	for {
 		for _, c := range copies {
 			if err := t.load(c.Progress, loader, &l); err != nil {
 				return err
 			}
 		}
+		l.strays.addTo(l.escaped)
 		if l.records != nil || len(copies) < 2 || !l.spelling.IsMixed() && len(l.escaped) == 0 {
 			return nil
 		}
@@ -45,6 +49,9 @@ func (t *table) loadAll(copies []report.Restore, loader state.Loader) error {
 func (l *latest) takes(partition int32, spelled []byte, r *engine.Record) bool {
 	if l.records == nil {
 		l.spelling.Count(spelled, r.Key)
+		if l.strays.partitions > 1 {
+			l.strays.add(spelled, maphash.Bytes(l.seed, r.Key), partition)
+		}
 		if l.spelling.Escaped != "" && keycheck.HasOtherEscapes(spelled, r.Key) {
 			l.escaped[maphash.Bytes(l.seed, r.Key)] = true
 		}

@@ -47,6 +47,8 @@ func (v view) askAfter(ctx context.Context, in Instance, w *token.Wait, partitio
 		return err
 	}
 	defer end()
+	v.s.Callers.Begin()
+	defer v.s.Callers.End()
 	waiting, cancel := context.WithTimeout(ctx, longestWait)
 	defer cancel()
 	f := &follower{view: v, in: in}
@@ -83,6 +85,7 @@ func (f *follower) follow(ctx context.Context, from []state.Mark) (all []arrival
 			}
 			marks[entry] = append(marks[entry], m)
 		}
+		refusal := f.at.route.RefusalIfChosen(from)
 		from = nil
 		var reached []string
 		for _, h := range f.at.route.Hops {
@@ -101,6 +104,9 @@ func (f *follower) follow(ctx context.Context, from []state.Mark) (all []arrival
 			sent, chosen, err := f.pass(ctx, h, own)
 			if err != nil {
 				return nil, err
+			}
+			if len(chosen) > 0 && refusal != nil {
+				return nil, refusal
 			}
 			for _, m := range sent {
 				marks[m.Topic] = append(marks[m.Topic], m)
@@ -253,6 +259,7 @@ func (f *follower) unblock(h *progress.Hop, marks []state.Mark, asked map[state.
 
 func (f *follower) awaitAt(ctx context.Context, o state.Owner, q *state.Question) (found []state.Found, err error) {
 	if o.IsHere {
+		q.OtherCalls = f.route().OtherCalls
 		return f.in.Await(ctx, q)
 	}
 	err = f.s.askThere(ctx, f.in.Process(), o, f.at, 0, q, func(e state.Found) bool {
@@ -289,6 +296,9 @@ func (f *follower) retry(ctx context.Context, whom string, try func(context.Cont
 			return err
 		}
 		if !retry.Sleep(ctx, pause) {
+			if reasons := f.in.PauseReasons(); len(reasons) > 0 {
+				why += fmt.Sprintf(" while the application is paused %q", reasons)
+			}
 			return fmt.Errorf("wait for %s%s: %w; the records of the token may still take effect, so read again with it",
 				whom, why, context.Cause(ctx))
 		}

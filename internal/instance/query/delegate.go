@@ -103,9 +103,11 @@ func (f *follower) answerDelegated(ctx context.Context, marks []state.Mark, part
 	return nil
 }
 
-func (f *follower) route() *progress.Route {
-	f.at.routing.Do(func() { f.at.route = progress.NewRoute(f.in.Graph(), f.App(), f.at.decl.Name) })
-	return f.at.route
+func (f *follower) route() *progress.Route { return f.s.routeTo(f.at, f.in) }
+
+func (s *Service) routeTo(at *place, in Instance) *progress.Route {
+	at.routing.Do(func() { at.route = progress.NewRoute(in.Graph(), s.cfg.Application, at.decl.Name) })
+	return at.route
 }
 
 // check returns an error unless this instance's topology can wait for some marks.

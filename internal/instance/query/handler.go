@@ -232,7 +232,7 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 		return err
 	}
 	if q.Op != state.OpGet {
-		end, err := s.limitOf(ctx, q.Op).take()
+		end, err := s.admit(ctx, &q)
 		if err != nil {
 			return err
 		}

@@ -1,11 +1,13 @@
 package query
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"sync/atomic"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/element"
 	"github.com/kolkstreams/kolk/internal/state/token"
 )
 
@@ -42,6 +44,33 @@ func (s *Service) limitOf(ctx context.Context, op state.Op) *limit {
 		return &s.lateRanges
 	}
 	return &s.ranges
+}
+
+// mostFetching bounds the memory for responses about one key or prefix. Further queries queue.
+const mostFetching = 256
+
+// admit applies the limits to a query of another instance. Handlers read the windows or elements of
+// one key as often as single rows, so those queries do not share the limit of scans.
+func (s *Service) admit(ctx context.Context, q *state.Question) (end func(), err error) {
+	isPrefix := q.Op == state.OpRange && len(q.From) > 0 && bytes.Equal(q.To, element.After(q.From))
+	isOfOneKey := q.Op == state.OpFetch || q.Op == state.OpPeriod && len(q.Key) > 0
+	if !isPrefix && !isOfOneKey {
+		return s.limitOf(ctx, q.Op).take()
+	}
+	leave, err := s.fetches.take()
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case s.fetching <- struct{}{}:
+		return func() {
+			<-s.fetching
+			leave()
+		}, nil
+	case <-ctx.Done():
+		leave()
+		return nil, context.Cause(ctx)
+	}
 }
 
 // BeginWatch implements state.Watchable.

@@ -44,6 +44,8 @@ type Instance interface {
 	HasTasks() bool
 	// GroupReadsOtherRepartitions reports whether a member reads a repartition topic that Graph lacks.
 	GroupReadsOtherRepartitions() bool
+	// PauseReasons describes the pauses that keep records from being processed.
+	PauseReasons() []string
 	// CheckMark returns an error unless the record of a mark exists, or has existed.
 	CheckMark(ctx context.Context, m state.Mark) error
 	// Await answers a question whose operation Awaits.
@@ -75,7 +77,12 @@ type Service struct {
 	Stop    context.CancelFunc
 	stopped context.Context
 
-	ranges, lateRanges, waiters, watchers, awaits, polls limit
+	// Callers are those whom a planned stop waits for.
+	Callers Callers
+
+	ranges, lateRanges, fetches, waiters, watchers, awaits, polls limit
+
+	fetching chan struct{} // has an element for each of the fetches that is being answered
 
 	noAddress atomic.Pointer[failure] // the last question for an instance without an address
 }
@@ -114,6 +121,8 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, stores: make(map[string]*place),
 		ranges:     limit{most: mostRanges, what: "queries of ranges"},
 		lateRanges: limit{most: mostRanges, what: "queries of ranges with a token"},
+		fetches:    limit{most: mostWaiters, what: "queries of one key or prefix"},
+		fetching:   make(chan struct{}, mostFetching),
 		waiters:    limit{most: mostWaiters, what: "queries with a token"},
 		watchers:   limit{most: mostWatchers, what: "watchers"},
 		polls:      limit{most: mostPolls, what: "watchers of other instances"},
@@ -246,6 +255,9 @@ func (v view) Owner(partition int32) (state.Owner, error) {
 // askHere asks the task in this process, if there is one.
 func (s *Service) askHere(ctx context.Context, in Instance, at *place, partition int32,
 	q *state.Question, visit func(state.Found) bool) (isHere bool, err error) {
+	if len(q.After) > 0 {
+		q.OtherCalls = s.routeTo(at, in).OtherCalls
+	}
 	if q.Op == state.OpAwait && len(q.Since) > 0 {
 		f := &follower{view: view{s: s, at: at}, in: in}
 		return true, f.answerDelegated(ctx, q.Since, partition, visit)

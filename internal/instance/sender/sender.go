@@ -18,20 +18,29 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/intake"
 	"github.com/kolkstreams/kolk/internal/instance/group"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
+// LongestSend is how long a caller waits for the brokers.
+const LongestSend = 30 * time.Second
+
 const (
-	longestSend = 30 * time.Second
-	mostUnsent  = 16 << 20 // bytes
-	recordCost  = 256      // about what a record takes in the client, beside its bytes
+	// A client with a record that is unacknowledged after giveUpAfter is closed lastChance later.
+	// The sum is below the minute that App.Send promises.
+	giveUpAfter = 50 * time.Second
+	lastChance  = 5 * time.Second
+
+	mostUnsent = 16 << 20 // bytes
+	recordCost = 256      // about what a record takes in the client, beside its bytes
 )
 
 // Sender is safe for concurrent use.
 type Sender struct {
 	c      *cluster.Cluster
 	grown  func(topic string) int32
+	intake intake.Config
 	unsent atomic.Int64
 
 	hasBegun atomic.Bool   // see awaitStart
@@ -43,6 +52,7 @@ type Sender struct {
 
 	mu     sync.Mutex
 	client *kgo.Client
+	inputs map[string]*input
 	shapes map[string]shape     // of the topics that client has written
 	ends   map[state.Mark]int64 // offsets that partitions have reached; the keys have no Next
 }
@@ -54,10 +64,10 @@ type shape struct {
 
 // New returns a Sender without a connection. grown returns how many partitions of a topic global
 // tables read, which follow its growth.
-func New(c *cluster.Cluster, grown func(topic string) int32) *Sender {
+func New(c *cluster.Cluster, app intake.Config, grown func(topic string) int32) *Sender {
 	open, end := context.WithCancel(context.Background())
 	return &Sender{c: c, grown: grown, shapes: make(map[string]shape), ends: make(map[state.Mark]int64),
-		asking: make(chan struct{}, 1), open: open, end: end}
+		asking: make(chan struct{}, 1), intake: app, inputs: make(map[string]*input), open: open, end: end}
 }
 
 func (s *Sender) count(topic string) int32 { return max(s.c.Topics.Count(topic), s.grown(topic)) }
@@ -82,9 +92,7 @@ func (s *Sender) producer(topic string) (_ *kgo.Client, err error) {
 	}
 	now := shape{s.c.Topics.ID(topic), s.count(topic)}
 	if was, ok := s.shapes[topic]; ok && was != now && s.client != nil { // a client never adopts a new topic id
-		s.retire(s.client)
-		s.client = nil
-		clear(s.shapes)
+		s.retire()
 	}
 	if s.shapes[topic] = now; s.client == nil {
 		s.client, err = kgo.NewClient(s.c.Batches().Options(append(s.c.Options("send"), kgo.ProducerLinger(0),
@@ -94,13 +102,29 @@ func (s *Sender) producer(topic string) (_ *kgo.Client, err error) {
 	return s.client, err
 }
 
-// retire closes a client when its callers have gone.
-func (s *Sender) retire(client *kgo.Client) {
+// retire closes the present client, after time for its records to healthy partitions. s.mu must be
+// held.
+func (s *Sender) retire() {
+	client := s.client
+	s.client = nil
+	clear(s.shapes)
 	s.retiring.Go(func() {
-		retry.Sleep(s.open, longestSend)
+		retry.Sleep(s.open, lastChance)
 		client.Close()
 	})
 }
+
+// giveUp drops the records of a client. An idempotent producer would retry a batch for ever, and
+// could overwrite what its caller has long since written through another instance.
+func (s *Sender) giveUp(client *kgo.Client) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.client == client && s.open.Err() == nil {
+		s.retire()
+	}
+}
+
+var errGivenUp = fmt.Errorf("%w: the brokers have not acknowledged the producer's records", context.DeadlineExceeded)
 
 // Partitions returns the number of partitions of an input.
 func (s *Sender) Partitions(topic string) (int32, error) {
@@ -119,13 +143,12 @@ func (s *Sender) Partitions(topic string) (int32, error) {
 }
 
 // Send returns when the brokers have the records, which are of one topic. A negative partition
-// stands for any. Nothing is written if a record is refused beforehand.
+// stands for any. Nothing is written if a record is refused beforehand. ctx must end within
+// LongestSend.
 func (s *Sender) Send(ctx context.Context, records []*kgo.Record) ([]state.Mark, error) {
 	if len(records) == 0 || ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	ctx, stop := context.WithTimeout(ctx, longestSend) // the client never gives up a record that was sent
-	defer stop()
 	client, err := s.producer(records[0].Topic)
 	if err != nil {
 		return nil, err
@@ -139,11 +162,16 @@ func (s *Sender) Send(ctx context.Context, records []*kgo.Record) ([]state.Mark,
 		return nil, fmt.Errorf("wait for the tasks to commit where they begin: %w; nothing was written, so try again", err)
 	}
 	// The end of a record's context fails all records of its partition, also those of other callers.
-	sending, cancel := context.WithTimeout(group.Sending(context.WithoutCancel(ctx)), longestSend)
+	sending, cancel := context.WithTimeout(group.Sending(context.WithoutCancel(ctx)), LongestSend)
 	result := make(chan error, 1)
 	go func() {
 		defer cancel()
+		overdue := time.AfterFunc(giveUpAfter, func() { s.giveUp(client) })
 		err := client.ProduceSync(sending, records...).FirstErr()
+		overdue.Stop()
+		if errors.Is(err, kgo.ErrClientClosed) && s.open.Err() == nil {
+			err = errGivenUp
+		}
 		s.unsent.Add(-bytes)
 		result <- err
 	}()
@@ -159,7 +187,7 @@ func (s *Sender) Send(ctx context.Context, records []*kgo.Record) ([]state.Mark,
 	if cluster.IsDenied(err) {
 		return nil, fmt.Errorf("%w; grant WRITE on the topic", err)
 	} else if err != nil {
-		return nil, fmt.Errorf("%w; the records may still be written", err)
+		return nil, fmt.Errorf("%w; the records may still be written within a minute", err)
 	}
 	return marks, nil
 }

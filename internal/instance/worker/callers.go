@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -23,22 +24,34 @@ type caller struct {
 	input  int
 	next   int64
 	result chan error
+
+	otherCalls []string // see state.Question
 }
 
 func (c *caller) isTaken() bool { return c.task.HasUncommitted() && c.task.Next(c.input) >= c.next }
 
 // anyReady reports whether a commit would have the records of a caller.
 func (all *callers) anyReady() bool {
-	finished := make(map[route]int64) // each answer looks at all calls under way
+	type line struct {
+		route
+		upTo *graph.Node
+	}
+	finished := make(map[line]int64) // each answer looks at all calls under way
 	for _, c := range all.waiting {
 		if !c.isTaken() || c.ctx.Err() != nil {
 			continue
 		}
-		at := route{c.task, c.input}
-		if _, ok := finished[at]; !ok {
-			finished[at] = c.task.Finished(c.input)
+		isBehind := func(l finishLine) bool {
+			if !l.counts(c.otherCalls) {
+				return false
+			}
+			at := line{route{c.task, c.input}, l.upTo}
+			if _, ok := finished[at]; !ok {
+				finished[at] = c.task.Finished(c.input, l.upTo)
+			}
+			return finished[at] < c.next
 		}
-		if finished[at] >= c.next {
+		if !slices.ContainsFunc(c.task.finished, isBehind) {
 			return true
 		}
 	}
@@ -56,25 +69,25 @@ func (t *Task) inputOf(m state.Mark) int {
 }
 
 // lacks reports whether the last commit may lack what follows from the records before a mark.
-func (t *Task) lacks(m state.Mark) bool {
+func (t *Task) lacks(m state.Mark, otherCalls []string) bool {
 	i := t.inputOf(m)
-	return i < 0 || t.finished[i].Load() < m.Next
+	return i < 0 || t.finished.next(i, otherCalls) < m.Next
 }
 
 // Await makes the task commit as soon as it has finished the records before a mark, unless ctx has
 // ended by then. The channel gets the result. It is nil if there is nothing to wait for.
-func (t *Task) Await(ctx context.Context, m state.Mark) (result chan error, err error) {
-	if !t.lacks(m) {
+func (t *Task) Await(ctx context.Context, m state.Mark, otherCalls []string) (result chan error, err error) {
+	if !t.lacks(m, otherCalls) {
 		return nil, nil
 	}
-	w, c := t.worker, &caller{ctx, t, t.inputOf(m), m.Next, make(chan error, 1)}
+	w, c := t.worker, &caller{ctx, t, t.inputOf(m), m.Next, make(chan error, 1), otherCalls}
 	return c.result, passing(w.gate.look(ctx, func() {
 		switch {
 		case !t.answers.isOpen:
 			c.result <- t.whyClosed()
 		case c.input < 0:
 			c.result <- fmt.Errorf("%w: task %s does not read topic %s yet", state.ErrMoved, t.id(), m.Topic)
-		case !t.lacks(m):
+		case !t.lacks(m, otherCalls):
 			c.result <- nil
 		default:
 			if len(w.callers.waiting) == cap(w.callers.waiting) { // in an outage nothing else drops those who gave up
@@ -88,14 +101,14 @@ func (t *Task) Await(ctx context.Context, m state.Mark) (result chan error, err 
 }
 
 // Settle answers state.OpSettle for a mark that the task has committed.
-func (t *Task) Settle(ctx context.Context, m state.Mark, since int64) (e state.Found, err error) {
+func (t *Task) Settle(ctx context.Context, m state.Mark, since int64, otherCalls []string) (e state.Found, err error) {
 	stuck := t.worker.gate.look(ctx, func() {
 		if !t.answers.isOpen {
 			err = t.whyClosed()
 			return
 		}
 		i := t.inputOf(m)
-		m.Next = t.finished[i].Load()
+		m.Next = t.finished.next(i, otherCalls)
 		e = m.Entry()
 		if e.At = t.Settled(i, m.Next, since); e.At < m.Next {
 			e.Hi = max(e.Hi, t.Next(i)) // the next round begins after all that was noted
@@ -150,7 +163,9 @@ func (w *Worker) untilAwaited() time.Duration {
 func (t *Task) noteFinished() {
 	t.chosen.Store(t.Chosen())
 	for _, i := range t.inputs {
-		t.finished[i].Store(min(t.Next(i), max(t.Finished(i), t.finished[i].Load())))
+		for _, l := range t.finished {
+			l.next[i].Store(min(t.Next(i), max(t.Finished(i, l.upTo), l.next[i].Load())))
+		}
 	}
 }
 
@@ -158,7 +173,7 @@ func (t *Task) noteFinished() {
 func (w *Worker) answerCallers() {
 	w.callers.waiting = slices.DeleteFunc(w.callers.waiting, func(c *caller) bool {
 		switch {
-		case c.task.finished[c.input].Load() >= c.next:
+		case c.task.finished.next(c.input, c.otherCalls) >= c.next:
 			c.result <- nil
 		case !c.task.answers.isOpen:
 			c.result <- state.ErrMoved

@@ -243,7 +243,7 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 	processed := t.Next(input)
 	t.Truncate(input, loss.ResetTo)
-	t.finished[input].Store(min(t.finished[input].Load(), loss.ResetTo))
+	t.finished.truncate(input, loss.ResetTo)
 	w.env.sent.noteGap()
 	problem := fmt.Sprintf("the broker lost the records from offset %d on, and other records take their offsets",
 		loss.ResetTo)

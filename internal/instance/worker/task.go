@@ -47,7 +47,7 @@ type Task struct {
 	growth     growth
 	answers    answers
 	watchers   watchers
-	finished   []atomic.Int64 // by input: engine.Task.Finished, as far as it is committed
+	finished   finishLines
 	chosen     atomic.Pointer[meta.Chosen]
 	held       map[*graph.Node]heldClock
 	wait       wait
@@ -111,7 +111,7 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 			zones: make([]keycheck.Zones, len(sub.Stores))},
 		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
-		streaks: make([]uint8, len(sub.Stores)), finished: make([]atomic.Int64, len(sub.Inputs)),
+		streaks: make([]uint8, len(sub.Stores)), finished: newFinishLines(sub),
 	}
 	for i, in := range sub.Inputs {
 		if id.Partition < w.env.Cluster.Topics.Count(in.Full(w.env.Application)) {

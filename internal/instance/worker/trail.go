@@ -96,8 +96,10 @@ type sent struct {
 	listed map[string]int     // gaps at the last request for a topic's ends
 	// Samples of earlier answers, by topic. Else an old token would chase the present end, which a
 	// task that lags never reaches.
-	samples  map[string][]sentSample
-	finished map[state.Mark]int64 // what callers have awaited since the last gap; the keys have no Next
+	samples map[string][]sentSample
+	// finished is what callers have awaited since the last gap; the marks have no Next. It is by topic,
+	// because a record may be finished for one topic, and still be in a call upstream of another.
+	finished map[string]map[state.Mark]int64
 }
 
 // sentSample has marks past all that follows from some finished records.
@@ -121,7 +123,7 @@ func partitionOf(m state.Mark) state.Mark {
 // next one if that is due.
 func (s *sent) recall(topic string, after []state.Mark) (_ sentSample, isOld bool) {
 	if s.samples == nil {
-		s.samples, s.finished = make(map[string][]sentSample), make(map[state.Mark]int64)
+		s.samples, s.finished = make(map[string][]sentSample), make(map[string]map[state.Mark]int64)
 	}
 	all := s.samples[topic]
 	if i := sort.Search(len(all), func(i int) bool {
@@ -129,13 +131,17 @@ func (s *sent) recall(topic string, after []state.Mark) (_ sentSample, isOld boo
 	}); i < len(all) {
 		return all[i], true
 	}
+	if s.finished[topic] == nil {
+		s.finished[topic] = make(map[state.Mark]int64)
+	}
+	finished := s.finished[topic]
 	for _, m := range after {
-		s.finished[partitionOf(m)] = max(s.finished[partitionOf(m)], m.Next)
+		finished[partitionOf(m)] = max(finished[partitionOf(m)], m.Next)
 	}
 	if !s.isSampleDue(topic) {
 		return sentSample{}, false
 	}
-	return sentSample{at: time.Now(), finished: maps.Clone(s.finished)}, false
+	return sentSample{at: time.Now(), finished: maps.Clone(finished)}, false
 }
 
 func (s *sent) isSampleDue(topic string) bool {

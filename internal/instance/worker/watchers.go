@@ -78,7 +78,7 @@ func (all *watchers) wakeAll() {
 func (t *Task) checkRecent(slot int, q *state.Question) error {
 	isBehind := q.Seen != nil && t.replica.Position(slot) < q.Seen.Position
 	for _, m := range q.After {
-		isBehind = isBehind || t.lacks(m)
+		isBehind = isBehind || t.lacks(m, q.OtherCalls)
 	}
 	if isBehind {
 		return fmt.Errorf("%w: task %s is behind what the reader has seen: it has moved, or a topic has lost records",

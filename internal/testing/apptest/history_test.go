@@ -136,7 +136,7 @@ func (h *readings) disturb(slot int, random *rand.Rand) {
 		c.SessionTimeout, c.TransactionTimeout, c.CloseTimeout = 6*time.Second, 5*time.Second, 10*time.Second
 		c.Standbys = h.standbys
 		counts := table.Store()
-		r = h.w.reached(b, c, 8001+slot)
+		r = h.w.Reached(b, c, 8001+slot)
 		h.mu.Lock()
 		h.counts, h.slots[slot] = counts, r
 		h.mu.Unlock()

@@ -20,7 +20,7 @@ func TestMatchesAreCountedOnceThroughAFailoverAndADeploy(t *testing.T) {
 			table := b.StreamMatching(words, expr, 2, topology.From(topology.Latest)).GroupByKey().Count("counts", store.FiniteKeys(9))
 			table.To(totals)
 			c.Standbys, c.SessionTimeout, c.CloseTimeout = 1, 15*time.Second, 3*time.Second
-			r := w.reached(b, c, 8001+len(handles)).Ready()
+			r := w.Reached(b, c, 8001+len(handles)).Ready()
 			handles[r] = table.Store()
 			return r
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -20,28 +19,6 @@ import (
 	"github.com/kolkstreams/kolk/window"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// reached starts an instance whose state others can read, under a port of the virtual network.
-func (w *World) reached(b *topology.Builder, c kolk.Config, port int) *Instance {
-	w.T.Helper()
-	transport := &http.Transport{DialContext: w.Net.DialContext}
-	c.HTTP = kolk.HTTP{URL: fmt.Sprintf("http://localhost:%d/kolk", port), Transport: transport}
-	r := w.Start(b, c)
-	l, err := w.Net.Listen("tcp", fmt.Sprintf("localhost:%d", port))
-	if err != nil {
-		w.T.Fatal(err)
-	}
-	server := &http.Server{Handler: http.StripPrefix("/kolk", r.App.Handler())}
-	go server.Serve(l)
-	stop := r.Stop
-	r.Stop = func() error {
-		err := stop()
-		server.Close()
-		transport.CloseIdleConnections()
-		return err
-	}
-	return r
-}
 
 // all reads all entries of a store.
 func all[K comparable, V any](t *testing.T, r store.KeyValueReader[K, V]) map[K]V {
@@ -68,8 +45,8 @@ func TestInstancesAnswerForEachOther(t *testing.T) {
 			counts = table.Store()
 			return b
 		}
-		a := w.reached(build(), w.Config("app"), 8001)
-		b := w.reached(build(), w.Config("app"), 8002)
+		a := w.Reached(build(), w.Config("app"), 8001)
+		b := w.Reached(build(), w.Config("app"), 8002)
 		a.Ready()
 		b.Ready()
 		w.Wait(30 * time.Second)
@@ -225,7 +202,7 @@ func TestEveryKindOfStoreIsReadWhereverItIs(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "values": 2, "names": 1, "totals": 1}, func(w *World) {
 		b, k := everyKind()
-		first := w.reached(b, w.Config("app"), 8001).Ready()
+		first := w.Reached(b, w.Config("app"), 8001).Ready()
 		if _, err := k.read(w.T.Context(), first.App, "a"); err != nil {
 			w.T.Errorf("an empty store: %v", err)
 		}
@@ -242,7 +219,7 @@ func TestEveryKindOfStoreIsReadWhereverItIs(t *testing.T) {
 			}
 		}}
 		b, _ = everyKind()
-		second := w.reached(b, c, 8002)
+		second := w.Reached(b, c, 8002)
 		w.Wait(30 * time.Second)
 		restoring := 0
 		for _, key := range kindKeys {
@@ -274,7 +251,7 @@ func TestEveryKindOfStoreIsReadWhereverItIs(t *testing.T) {
 			w.T.Error(err)
 		}
 		b, k = everyKind()
-		k.check(w, "after the disk was lost", w.reached(b, w.Config("app"), 8003).Ready())
+		k.check(w, "after the disk was lost", w.Reached(b, w.Config("app"), 8003).Ready())
 	})
 }
 
@@ -397,8 +374,8 @@ func TestStalledReaderIsCutOff(t *testing.T) {
 			rows = table.Store()
 			return b
 		}
-		a := w.reached(build(), w.Config("app"), 8001).Ready()
-		b := w.reached(build(), w.Config("app"), 8002).Ready()
+		a := w.Reached(build(), w.Config("app"), 8001).Ready()
+		b := w.Reached(build(), w.Config("app"), 8002).Ready()
 		for i := range 2000 {
 			r := &kgo.Record{Topic: "values", Key: fmt.Appendf(nil, "%06d", i), Value: make([]byte, 100)}
 			w.Client.Produce(w.T.Context(), r, nil)

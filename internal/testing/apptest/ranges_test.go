@@ -37,9 +37,9 @@ func TestRangesInReverseOfKeysAndOfVersions(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 1, "values": 2, "names": 1}, func(w *World) {
 		b, k := everyKind()
-		a := w.reached(b, w.Config("app"), 8001).Ready().App
+		a := w.Reached(b, w.Config("app"), 8001).Ready().App
 		b, _ = everyKind()
-		w.reached(b, w.Config("app"), 8002).Ready()
+		w.Reached(b, w.Config("app"), 8002).Ready()
 		r, ctx, start := rand.New(rand.NewPCG(1, 2)), w.T.Context(), time.Now().Add(-24*time.Hour).Truncate(time.Hour)
 		keys := []string{"", "\x00", "a", "a\x00", "a\x00\x00", "aa", "ab", "b", "\x7f"}
 		at := func(minute int) time.Time { return start.Add(time.Duration(minute) * time.Minute) }

@@ -40,7 +40,7 @@ func (w *World) serving(port int) (*Instance, store.KeyValueReader[string, int64
 	b, counts := threeHops()
 	c := w.Config("app")
 	c.CommitEvery, c.Workers = 3*time.Second, 2
-	r := w.reached(b, c, port).Ready()
+	r := w.Reached(b, c, port).Ready()
 	return r, r.App.Store(counts)
 }
 
@@ -518,7 +518,7 @@ func TestWatchFindsANewKeyInAnyPartition(t *testing.T) {
 		for port := range 2 {
 			b := topology.New()
 			b.Stream(words).Process("p", func() lastWords { return lastWords{h} }, h)
-			a = w.reached(b, w.Config("app"), 8001+port).Ready()
+			a = w.Reached(b, w.Config("app"), 8001+port).Ready()
 		}
 		w.Wait(time.Minute)
 		for i := range 20 {

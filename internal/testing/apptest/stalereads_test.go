@@ -16,7 +16,7 @@ import (
 func (w *World) reachedWithStandby(b *topology.Builder, port int) *Instance {
 	c := w.Config("app")
 	c.Standbys, c.SessionTimeout, c.CloseTimeout = 1, 15*time.Second, 3*time.Second
-	return w.reached(b, c, port).Ready()
+	return w.Reached(b, c, port).Ready()
 }
 
 func TestEveryKindOfStoreIsReadThroughoutAFailover(t *testing.T) {

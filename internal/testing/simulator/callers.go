@@ -66,7 +66,9 @@ func (s *run) call(r *rand.Rand) {
 	defer s.watchAll(r, g, string(first.Key))()
 	names := s.timeless(g)
 	before := s.readStores(r, names, "")
+	backlogs := rand.New(rand.NewPCG(s.Seed, 1<<32+1))
 	for range 2 {
+		backlog := s.pileUp(backlogs, from)
 		for range 1 + r.IntN(2) {
 			kind := pick(r, "kill", "drain", "join", "abort", "abort", "lost response", "cut", "pause", "slow partition")
 			if !s.Settings.AtLeastOnce { // else records may count again after the read
@@ -77,6 +79,7 @@ func (s *run) call(r *rand.Rand) {
 		for range r.IntN(6) {
 			all = all.And(s.send(r, pick(r, from...)))
 		}
+		all = all.And(backlog)
 		got := s.readStores(r, names, all)
 		if s.moving.Wait(); len(s.running(s.application())) == 0 {
 			s.start(s.application(), "")
@@ -90,6 +93,9 @@ func (s *run) call(r *rand.Rand) {
 				s.check(fmt.Errorf("store %s has shown with the token %s:\n%s\nand at rest:\n%s", name, all, rows, want[name]))
 			} else if rows != before[name] {
 				s.reached(readWrites)
+				if backlog != "" {
+					s.reached(readInBacklog)
+				}
 			}
 		}
 		before = want

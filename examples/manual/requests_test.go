@@ -1,0 +1,62 @@
+package manual
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
+)
+
+func Example_rowBeforeRecord() {
+	type Order struct {
+		ID, Product string
+		Cents       int64
+	}
+	products, orders := topology.JSONTopic[int64]("products"), topology.JSONTopic[Order]("orders")
+	b := topology.New()
+	b.DefaultJSON()
+	prices := b.Table("prices", products, store.FiniteKeys(10_000))
+	totals := b.Stream(orders).SelectKey(func(_ string, o Order) string { return o.Product }).Repartition("by-product").
+		JoinTable(prices, func(o Order, cents int64) Order { o.Cents = cents; return o }).
+		SelectKey(func(_ string, o Order) string { return o.ID }).ToTable("totals", store.TTL(time.Hour)).Store()
+	priceList := prices.Store()
+
+	app, ctx := topologytest.Must(b.Build()), context.Background()
+	added, _ := app.Send(ctx, products, "tea", 350)
+	fmt.Println(app.Store(priceList).Get(store.After(ctx, added), "tea"))
+	ordered, _ := app.Send(ctx, orders, "o1", Order{ID: "o1", Product: "tea"})
+	fmt.Println(app.Store(totals).Get(store.After(ctx, ordered), "o1"))
+	// Output:
+	// 350 true <nil>
+	// {o1 tea 350} true <nil>
+}
+
+func Example_receipts() {
+	type Usage struct {
+		ID    string
+		Units int64
+		At    time.Time
+	}
+	usage := topology.JSONTopic[Usage]("usage").TimedBy(func(_ string, u Usage) time.Time { return u.At })
+	b := topology.New()
+	b.DefaultJSON()
+	hourly := b.Stream(usage).GroupByKey().Windowed(window.Tumbling(time.Hour)).
+		Reduce("hourly", func(sum, u Usage) Usage { return Usage{ID: u.ID, Units: sum.Units + u.Units} })
+	receipts := hourly.Stream().Map(func(_ window.Key[string], sum Usage) (string, int64) { return sum.ID, sum.Units }).
+		ToTable("receipts", store.TTL(24*time.Hour)).Store()
+
+	app, ctx := topologytest.Must(b.Build()), context.Background()
+	for _, u := range []Usage{{"u1", 5, app.At(2 * time.Hour)}, {"u2", 7, app.At(0)}, {"u3", 1, app.At(2 * time.Hour)}} {
+		token, _ := app.Send(ctx, usage, "ann", u)
+		_, isCounted, err := app.Store(receipts).Get(store.After(ctx, token), u.ID)
+		fmt.Println(u.ID, isCounted, err)
+	}
+	// Output:
+	// u1 true <nil>
+	// u2 false <nil>
+	// u3 true <nil>
+}

@@ -1,0 +1,174 @@
+// Package intake fits the records of Send to the sources that read them. It applies the topology's
+// partitioner, and refuses records that would stop the application. It works on bytes, so callers
+// may use other Go types and serdes than the topology.
+package intake
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Config describes an application.
+type Config struct {
+	Graph       *graph.Graph
+	Application string
+	OnDecode    graph.Policy
+	// ForSerdes returns the context with which serdes are bound.
+	ForSerdes func() context.Context
+}
+
+// Topic is an input. It is safe for concurrent use.
+type Topic struct {
+	// Serdes is the same for all readers of the topic, as Build has checked.
+	Serdes *graph.Serdes
+
+	name        string
+	forSerdes   func() context.Context
+	decoder     atomic.Pointer[graph.Decoder]
+	hasTasks    bool // else only global tables read it
+	mustDecode  bool // a record that cannot be decoded stops the application
+	longestKey  int
+	storeOfKeys string // has that limit
+}
+
+// stops reports whether a failure at a node stops the application. Under other policies a program
+// may send bad records on purpose, to find them in its dead letter topic.
+func stops(n *graph.Node, otherwise graph.Policy) bool {
+	return cmp.Or(n.OnError.Kind, otherwise.Kind, graph.Stop) == graph.Stop
+}
+
+// Topic returns an input for which Graph.Takes holds.
+func (c Config) Topic(name string) *Topic {
+	t := &Topic{name: name, forSerdes: c.ForSerdes, longestKey: math.MaxInt}
+	for _, g := range c.Graph.Globals {
+		if g.Topic != name {
+			continue
+		}
+		t.Serdes = g.Node.Serdes
+		if stops(g.Node, graph.Policy{}) {
+			t.mustDecode = true
+			t.limitKeys(g.Store)
+		}
+	}
+	inputs := slices.DeleteFunc(c.Graph.Inputs(), func(in *graph.Input) bool { return in.IsInternal() || in.Name != name })
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, c.Graph.Subs...)
+	for _, in := range append(inputs, c.Graph.Matching(c.Application, name)...) {
+		t.Serdes, t.hasTasks = in.Node.Serdes, true
+		t.mustDecode = t.mustDecode || stops(in.Node, c.OnDecode)
+		for _, n := range flow.Downstream(mayDropOrRekey, in.Node) {
+			if storesKeys(n) { // no policy applies to the error of a store
+				t.limitKeys(flow.StoreOf(n))
+			}
+		}
+	}
+	return t
+}
+
+// mayDropOrRekey reports whether the user's code can keep a long key from the nodes downstream.
+func mayDropOrRekey(n *graph.Node) bool {
+	isJoin := n.LooksUpRows || len(n.Globals) > 0
+	return n.Keys == graph.OtherKeys || n.Filters || n.Splits || n.SendsSeveral || isJoin
+}
+
+// storesKeys reports whether the rows of a node's store are named by the keys of its records.
+func storesKeys(n *graph.Node) bool {
+	isQueue := n.Sorts() || n.Holds == graph.UntilAnswer
+	return n.WrittenStore != "" && !n.IsProcessor && !n.LooksUpRows && !isQueue
+}
+
+// timeBytes is the most that a store adds to a key for windows, versions or a TTL.
+const timeBytes = 32
+
+func (t *Topic) limitKeys(d *state.Decl) {
+	limit := state.MaxKey
+	if d.Kind != "keyvalue" || d.TTL > 0 {
+		limit -= timeBytes
+	}
+	if limit < t.longestKey {
+		t.longestKey, t.storeOfKeys = limit, d.Name
+	}
+}
+
+// TakesAnyPartitioner reports whether the topology leaves the partitioner to the producers.
+func (t *Topic) TakesAnyPartitioner() bool {
+	return !t.hasTasks && t.Serdes.Hash == graph.Java && t.Serdes.Partition == nil
+}
+
+// Fit checks a record, and moves it to the partition, out of n, where the topology expects it. If
+// the topology declares no partitioner, the caller's choice stays.
+func (t *Topic) Fit(e *engine.Encoded, headers processor.Headers, n int32) error {
+	if len(e.Key) > t.longestKey {
+		return fmt.Errorf("a key has %d bytes, and store %q takes at most %d; use a shorter key",
+			len(e.Key), t.storeOfKeys, t.longestKey)
+	}
+	reading := t.Serdes.Reading
+	if t.Serdes.Hash != graph.Java && e.Key != nil {
+		e.Partition = t.Serdes.Hash.Partition(reading.Hashed(e.Key), n)
+	}
+	// The caller's function has seen the original value, which may have fields that are not encoded.
+	callerKnowsMore := reading.IsByValue && e.IsByFunction
+	needsPartition := reading.Partition != nil && !callerKnowsMore
+	if !needsPartition && !t.mustDecode {
+		return nil
+	}
+	key, value, err := t.decode(e, headers)
+	switch {
+	case err == nil && needsPartition:
+		e.Partition, err = t.partition(key, value, n)
+		return err
+	case engine.IsOutage(err) && needsPartition && !e.IsByFunction:
+		return fmt.Errorf("decode the record for the topology's partitioner: %w; nothing was written, so try again", err)
+	case err != nil && !engine.IsOutage(err) && t.mustDecode: // the source waits out an outage
+		return fmt.Errorf("the topology cannot read the record: %w; send with the Topic that the topology reads", err)
+	}
+	return nil
+}
+
+func (t *Topic) decode(e *engine.Encoded, headers processor.Headers) (key, value any, err error) {
+	defer catch(&err)
+	if t.decoder.Load() == nil {
+		use := serde.Copies
+		if t.hasTasks {
+			use = serde.Reads
+		}
+		decoder, err := t.Serdes.Reading.Bind(t.forSerdes(), t.name, use)
+		if err != nil {
+			return nil, nil, &serde.Outage{Err: err} // it says nothing about the record
+		}
+		t.decoder.Store(&decoder)
+	}
+	var header func(string) []byte
+	if t.hasTasks && len(engine.HeadersOf(&headers)) > 0 {
+		header = func(name string) []byte {
+			v, _ := headers.Get(name)
+			return v
+		}
+	}
+	return (*t.decoder.Load())(e.Key, e.Value, header)
+}
+
+func (t *Topic) partition(key, value any, n int32) (_ int32, err error) {
+	defer catch(&err)
+	p := t.Serdes.Reading.Partition(key, value, int(n))
+	if p < 0 || p >= int(n) {
+		return 0, fmt.Errorf("the topology's partitioner chose partition %d; the topic has partitions 0 to %d", p, n-1)
+	}
+	return int32(p), nil
+}
+
+// catch turns a panic of a serde or partitioner into an error.
+func catch(err *error) {
+	if p := recover(); p != nil {
+		*err = &engine.PanicError{Value: p}
+	}
+}

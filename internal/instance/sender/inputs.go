@@ -1,0 +1,125 @@
+package sender
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/intake"
+	"github.com/kolkstreams/kolk/processor"
+)
+
+const (
+	sampledOffsets    = 100 // at each end of a partition
+	sampledPartitions = 8
+	enoughKeys        = 32 // to tell partitioners apart; a smaller sample is repeated
+	resampleAfter     = 10 * time.Second
+)
+
+// input is a topic that callers have written.
+type input struct {
+	*intake.Topic
+	turn   chan struct{} // is full while a caller uses sample
+	sample sample
+}
+
+// sample says how the producers of a topic place its keys.
+type sample struct {
+	of   shape
+	at   time.Time
+	keys int
+	fit  graph.HashFit
+}
+
+func (s *Sender) input(topic string) *input {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.inputs[topic] == nil {
+		s.inputs[topic] = &input{Topic: s.intake.Topic(topic), turn: make(chan struct{}, 1)}
+	}
+	return s.inputs[topic]
+}
+
+// Fit checks a record, and chooses its partition. n is the result of Partitions.
+func (s *Sender) Fit(ctx context.Context, topic string, n int32, e *engine.Encoded, headers processor.Headers) error {
+	in := s.input(topic)
+	err := in.Fit(e, headers, n)
+	if err != nil || !in.TakesAnyPartitioner() || e.IsPlaced || e.Key == nil || n == 1 {
+		return err
+	}
+	// In another partition than the old row, the record would have no order with it, and a tombstone
+	// would never remove it from the topic.
+	hash, err := s.producersHash(ctx, topic, in, n)
+	if err != nil {
+		return fmt.Errorf("find the partitioner of the topic: %w; nothing was written, so try again", err)
+	}
+	if hash != graph.Java {
+		e.Partition = hash.Partition(in.Serdes.Reading.Hashed(e.Key), n)
+	}
+	return nil
+}
+
+func (s *Sender) producersHash(ctx context.Context, topic string, in *input, n int32) (graph.KeyHash, error) {
+	select {
+	case in.turn <- struct{}{}:
+		defer func() { <-in.turn }()
+	case <-ctx.Done():
+		return 0, context.Cause(ctx)
+	}
+	now := shape{s.c.Topics.ID(topic), n}
+	isWeak := in.sample.keys < enoughKeys && time.Since(in.sample.at) >= resampleAfter
+	if in.sample.of != now || isWeak {
+		next, err := s.readSample(ctx, topic, in.Serdes.Reading, now)
+		// A partition without a leader must not fail the records for the others.
+		if err != nil && in.sample.of != now {
+			return 0, err
+		}
+		if err == nil {
+			in.sample = next
+		}
+		in.sample.at = time.Now()
+	}
+	hash, _ := in.sample.fit.Hash()
+	return hash, nil
+}
+
+func (s *Sender) readSample(ctx context.Context, topic string, reading *graph.Reading, of shape) (sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, LongestSend/3)
+	defer cancel()
+	ranges, err := s.c.Ranges(ctx, cluster.Stable, topic)
+	if err != nil {
+		return sample{}, err
+	}
+	found, keys, partitions := sample{of: of}, make(map[string]bool), 0
+	for _, r := range ranges {
+		if r.From >= r.End || partitions == sampledPartitions {
+			continue
+		}
+		partitions++
+		first, last := r, r
+		last.From = max(r.From, r.End-sampledOffsets)
+		first.End = min(r.From+sampledOffsets, last.From)
+		for _, part := range []changelog.Range{first, last} {
+			if part.From >= part.End {
+				continue
+			}
+			err := s.c.Read(ctx, part, func(record changelog.Record) error {
+				if record.Key != nil {
+					keys[string(record.Key)] = true
+					found.fit.Add(reading.Hashed(record.Key), r.Partition, of.partitions)
+				}
+				return nil
+			})
+			if err != nil && !errors.Is(err, changelog.ErrTruncated) { // retention was faster
+				return sample{}, err
+			}
+		}
+	}
+	found.keys = len(keys)
+	return found, nil
+}
