@@ -97,7 +97,7 @@ type sent struct {
 	// Samples of earlier answers, by topic. Else an old token would chase the present end, which a
 	// task that lags never reaches.
 	samples map[string][]sentSample
-	// finished is what callers have awaited since the last gap; the marks have no Next. It is by topic,
+	// finished is what callers have awaited since the last gap; the marks lack Next. It is by topic,
 	// because a record may be finished for one topic, and still be in a call upstream of another.
 	finished map[string]map[state.Mark]int64
 }
