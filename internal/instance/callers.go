@@ -12,7 +12,7 @@ import (
 
 func (in *Instance) newSender() *sender.Sender {
 	env := in.env
-	app := intake.Config{Graph: env.Graph, Application: env.Application, OnDecode: env.OnDecode,
+	app := intake.Config{Graph: env.Graph, Application: env.Application, OnDecode: env.OnDecode, OnProcess: env.OnProcess,
 		ForSerdes: func() context.Context { return env.ForSerdes(env.Context) }}
 	return sender.New(env.Cluster, app, func(topic string) int32 { return in.globals.Partitions(topic) })
 }

@@ -211,7 +211,7 @@ type Serdes struct {
 	Origin     string // the user's topic whose bytes the records have; else empty
 	// TimeOf is the function of TimedBy, or nil. It takes pointers.
 	TimeOf func(key, value any) time.Time
-	// Reading is set for the sources of users' topics, and for global tables.
+	// Reading is set for users' topics.
 	Reading *Reading
 }
 

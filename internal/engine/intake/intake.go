@@ -20,9 +20,9 @@ import (
 
 // Config describes an application.
 type Config struct {
-	Graph       *graph.Graph
-	Application string
-	OnDecode    graph.Policy
+	Graph               *graph.Graph
+	Application         string
+	OnDecode, OnProcess graph.Policy
 	// ForSerdes returns the context with which serdes are bound.
 	ForSerdes func() context.Context
 }
@@ -65,13 +65,21 @@ func (c Config) Topic(name string) *Topic {
 	for _, in := range append(inputs, c.Graph.Matching(c.Application, name)...) {
 		t.Serdes, t.hasTasks = in.Node.Serdes, true
 		t.mustDecode = t.mustDecode || stops(in.Node, c.OnDecode)
-		for _, n := range flow.Downstream(mayDropOrRekey, in.Node) {
-			if storesKeys(n) { // no policy applies to the error of a store
+		mayLoseKey := func(n *graph.Node) bool { return mayDropOrRekey(n) || c.survivesLongKey(n) }
+		for _, n := range flow.Downstream(mayLoseKey, in.Node) {
+			if storesKeys(n) && !c.survivesLongKey(n) {
 				t.limitKeys(flow.StoreOf(n))
 			}
 		}
 	}
 	return t
+}
+
+// survivesLongKey reports whether a policy handles a key that a node's store refuses. None applies
+// to the write of a plain table.
+func (c Config) survivesLongKey(n *graph.Node) bool {
+	isAggregation := storesKeys(n) && n.Sends == graph.Updates && !n.ReplacesRows
+	return isAggregation && !stops(n, c.OnProcess)
 }
 
 // mayDropOrRekey reports whether the user's code can keep a long key from the nodes downstream.

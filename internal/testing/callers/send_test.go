@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func byLastByte(key string, n int) int { return int(key[len(key)-1]) % n }
@@ -84,6 +85,12 @@ func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 		b.Table("other", topic("other"), many)
 		return b.GlobalTable("rows", texts, many).Store()
 	}
+	aggregated := func(b *topology.Builder) table {
+		groups := b.Stream(texts).GroupByKey()
+		groups.Count("counts", many)
+		groups.Windowed(window.Tumbling(time.Hour)).Count("hourly")
+		return groups.Reduce("rows", many, both).Store()
+	}
 	matching := func(b *topology.Builder) table { return b.StreamMatching(texts, "i.", 1).ToTable("rows", many).Store() }
 	for name, c := range map[string]struct {
 		declare             func(*topology.Builder) table
@@ -98,6 +105,8 @@ func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 		"longest key":    {plain, long[:64_000], `"x"`, "", false},
 		"key with a TTL": {expiring, long[:64_000], `"x"`, "shorter key", false},
 		"key under Skip": {plain, long, `"x"`, "shorter key", true},
+		"aggregated key": {aggregated, long, `"x"`, "shorter key", false},
+		"skipped key":    {aggregated, long, `"x"`, "", true},
 		"filtered key":   {filtered, long, `"x"`, "", false},
 		"global key":     {global, long, `"x"`, "shorter key", false},
 	} {
