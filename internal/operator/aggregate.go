@@ -40,13 +40,23 @@ func Count[K comparable, V any](
 		}
 		return c.New, at, true
 	}
+	var key K
+	isGuarded, modify := t.Guarded(n), func() { rows.Modify(key, step) }
 	return func(r *engine.Rec, k K, v V) {
 		if in.reject(r, v) {
 			return
 		}
 		ts = r.Time
 		t.SetNode(n)
-		rows.Modify(k, step)
+		if isGuarded { // the store may refuse the key
+			key = k
+			isDone := t.Guard(n, r, modify)
+			if !isDone {
+				return
+			}
+		} else {
+			rows.Modify(k, step)
+		}
 		r.Time = at
 		next(r, k, c)
 		r.Time = ts

@@ -143,7 +143,7 @@ func (t *Topic) Fit(e *engine.Encoded, headers processor.Headers, n int32) error
 }
 
 func (t *Topic) decode(e *engine.Encoded, headers processor.Headers) (key, value any, err error) {
-	defer catch(&err)
+	defer engine.Catch(&err)
 	if t.decoder.Load() == nil {
 		use := serde.Copies
 		if t.hasTasks {
@@ -166,17 +166,10 @@ func (t *Topic) decode(e *engine.Encoded, headers processor.Headers) (key, value
 }
 
 func (t *Topic) partition(key, value any, n int32) (_ int32, err error) {
-	defer catch(&err)
+	defer engine.Catch(&err)
 	p := t.Serdes.Reading.Partition(key, value, int(n))
 	if p < 0 || p >= int(n) {
 		return 0, fmt.Errorf("the topology's partitioner chose partition %d; the topic has partitions 0 to %d", p, n-1)
 	}
 	return int32(p), nil
-}
-
-// catch turns a panic of a serde or partitioner into an error.
-func catch(err *error) {
-	if p := recover(); p != nil {
-		*err = &engine.PanicError{Value: p}
-	}
 }

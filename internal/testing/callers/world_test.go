@@ -30,7 +30,6 @@ func both(a, b string) string { return a + "+" + b }
 func oneTable(b *topology.Builder) table { return b.Table("rows", in, many).Store() }
 
 func oneGlobalTable(b *topology.Builder) table {
-	b.Table("other", topic("other"), many)
 	return b.GlobalTable("rows", in, many).Store()
 }
 
