@@ -90,6 +90,8 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		Snapshot: a.snapshot,
 		Listen:   net.Listen,
 		Mount:    func(r ...serve.Route) { a.routes = append(a.routes, r...) },
+
+		RewordWith: func(f func(string) string) { a.status.Reword = f },
 	})
 	return a, nil
 }
@@ -132,8 +134,11 @@ func (a *App) Run(ctx context.Context) error {
 	}
 	err := a.hooks.untilPanic(ctx, a.run)
 	if err != nil {
-		err = public(err)
+		err = reworded(public(err), a.status.Reword)
 		a.status.Fail(err)
+		if failed := host.Of(a).Failed; failed != nil {
+			failed(ctx, err)
+		}
 		return err
 	}
 	a.status.Set(report.Stopped, "the context of Run ended")
@@ -285,7 +290,8 @@ func (a *App) Handle(pattern string, h http.Handler) {
 // Handler returns the handler with which other instances read the state of this one, and people
 // with curl: the stores at /stores, and Health at /health. Mount it in a server of yours if
 // Config.HTTP.Listen is empty, and set Config.HTTP.URL. It answers everybody whom Token and
-// Authorize of Config.HTTP let pass.
+// Authorize of Config.HTTP let pass. For an App of cli.New, it also serves the web page, metrics
+// and probes. It works under any prefix, with http.StripPrefix: see docs/embedding.md.
 func (a *App) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/health", a.healthHandler())

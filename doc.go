@@ -19,12 +19,27 @@
 // Losing a StateDir costs a restore, never data. Two processes cannot share one: the second process
 // is refused.
 //
+// # Which packages a service needs
+//
+//   - [github.com/kolkstreams/kolk/topology] declares topics, streams, tables and their operators.
+//   - [github.com/kolkstreams/kolk/serde] encodes keys and values.
+//   - [github.com/kolkstreams/kolk/store] bounds and reads state.
+//   - [github.com/kolkstreams/kolk/window] defines windows, if you use any.
+//   - [github.com/kolkstreams/kolk/cli] adds settings from the environment, the web page and the
+//     commands for operators. Call cli.Main, or cli.New and cli.RunCommand in your own main.
+//   - [github.com/kolkstreams/kolk/topology/topologytest] tests a topology without a broker.
+//
+// Add processor for operators of your own, sqlsink or debezium for a database, the packages below
+// serde for Avro and Protobuf, and metrics or tracing for your own monitoring. Applications do not
+// import changelog, exactlyonce, rebalance or the packages below store.
+//
 // # While an App runs
 //
 //   - [App.Health] says how each task is, and lists problems with their remedies.
 //   - [App.Live], [App.Ready] and [App.Started] answer the probes of an orchestrator.
 //   - [App.Metrics] returns figures for Prometheus and OpenTelemetry.
 //   - [App.Store] reads state, in this instance and in others.
+//   - [App.Send] writes a record to an input, and returns a token to read its result.
 //
 // # What ends Run
 //

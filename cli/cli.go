@@ -1,6 +1,21 @@
-// Package cli is the main function of a service. It reads the settings, handles signals, logs with
-// zerolog, and serves probes, metrics and the web page. It also gives the binary the commands that
-// operators need, such as status, plan and reset. docs/cli.md lists them.
+// Package cli adds what a topology needs in production: settings from the environment, probes,
+// metrics, the web page, and the commands for operators, such as status, plan and reset.
+// docs/cli.md lists the commands.
+//
+// Describe the application in a [Service]. A new program leaves its main function to [Main], which
+// also handles signals and logs with zerolog:
+//
+//	cli.Main(service)
+//
+// A program with its own main function, server and log calls [RunCommand] and [New] instead.
+// docs/embedding.md has a whole service, and the order of its shutdown.
+//
+//	cli.RunCommand(service) // exits if the arguments have a command
+//	app, err := cli.New(ctx, service)
+//	mux.Handle("/streams/", http.StripPrefix("/streams", app.Handler()))
+//	err = app.Run(ctx)
+//
+// A program that already uses cobra takes [Commands] in place of RunCommand.
 package cli
 
 import (
@@ -12,7 +27,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
@@ -30,8 +44,8 @@ type Service struct {
 	// settings.
 	TopologyWithRegistry func(*registry.Registry) (*topology.Topology, error)
 
-	// Setup is called before an instance runs, as to add handlers. Only the commands run, dev and
-	// savepoint catch-up call it, and `plan --sinks`, which never runs the App. ctx ends when the
+	// Setup is called before an instance runs, as to add handlers. Only New and the commands run, dev
+	// and savepoint catch-up call it, and `plan --sinks`, which never runs the App. ctx ends when the
 	// instance is told to stop. Setup may be nil.
 	Setup func(ctx context.Context, app *kolk.App) error
 
@@ -42,6 +56,11 @@ type Service struct {
 
 	// Migrations are the functions that `savepoint restore` may need.
 	Migrations []Migration
+
+	// Subcommand is the word before kolk's commands in a program that calls New: "streams" for
+	// `shop streams status`. Set it if the program has commands or arguments of its own. RunCommand
+	// then leaves those alone, and suggested commands include the word. Main ignores it.
+	Subcommand string
 }
 
 // Main runs the command that the arguments name, or else an instance. If that fails, Main ends the
@@ -53,24 +72,35 @@ type Service struct {
 // In a container with a memory limit, Main sets Go's memory limit to four fifths of it, unless
 // GOMEMLIMIT or the program has set one.
 func Main(s Service) {
-	container.LimitGo()
 	e := envOf(s)
-	root := e.Root(verbs.ProgramName())
-	verbs.AddGoFlags(root, flag.CommandLine)
-	if code := e.Execute(context.Background(), root, os.Args[1:]); code != 0 {
+	code, _ := e.RunCommand(context.Background(), rootOf(e), "", os.Args[1:])
+	if code != 0 {
 		os.Exit(code)
 	}
 }
 
-// Commands returns the commands, to be added to a cobra command of yours.
-func Commands(s Service) []*cobra.Command { return envOf(s).Commands() }
+// Commands returns the commands, to be added to a cobra command of yours. If the program starts its
+// instances with New, set Service.Subcommand to the name of that cobra command.
+func Commands(s Service) []*cobra.Command {
+	if s.Subcommand != "" {
+		return embeddedEnv(s).Commands()
+	}
+	return envOf(s).Commands()
+}
+
+// rootOf returns the command line, with the flags that the program has declared.
+func rootOf(e *verbs.Env) *cobra.Command {
+	root := e.Root(verbs.ProgramName())
+	verbs.AddGoFlags(root, flag.CommandLine)
+	return root
+}
 
 // ExitCode returns the documented exit code for the error of one of Commands. It is 0 for nil.
 func ExitCode(err error) int { return verbs.ExitCode(err) }
 
 // envOf is no method, or each user's package would compile the generic types that an Env reaches.
 func envOf(s Service) *verbs.Env {
-	return &verbs.Env{Signals: true, Service: verbs.Service{
+	return &verbs.Env{Signals: true, NamesProgram: true, Service: verbs.Service{
 		Config:        s.Config,
 		Topology:      s.build,
 		Setup:         s.Setup,

@@ -220,6 +220,7 @@ func (b *Builder) addOutlet(t types, l label, o settings, parents ...*node) *out
 	name := l.name
 	n := &node{b: b, id: len(b.nodes), parents: parents,
 		run: &graph.Node{Name: name, Traits: l.op.traits, Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
+	n.run.Operator = l.op.kind()
 	n.run.OnlyMaps = n.run.OnlyMaps && t.value.Elem().Kind() != reflect.Pointer // nil is null
 	if b.built != nil {
 		b.faults.add(n.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)

@@ -122,7 +122,7 @@ func (s *story) growInput() {
 
 	const advice = `Repartition with topology.Partitions\(4\)`
 	for _, p := range s.instances {
-		s.exits(p, 1).says(`usage: it has grown`, "run `plan`")
+		s.exits(p, 1).says(`usage: it has grown`, "run `[^`]+ plan`")
 	}
 	s.instances = nil
 	s.exits(s.spawn(admin.Runs, "shop run"), 1).says(advice)

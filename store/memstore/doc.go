@@ -1,5 +1,5 @@
-// Package memstore keeps the rows of a task in memory. It is the backend of stores that are
-// declared in memory, and of tests.
+// Package memstore is kolk's own backend in memory, which applications do not use directly. It
+// keeps the rows of stores that are declared with store.InMemory, and those of tests.
 //
 // A checkpoint is a new root of copy-on-write trees. So the time to apply a checkpoint depends only
 // on the number of its rows. Meanwhile, reads of the previous checkpoint go on. Nothing is written

@@ -1,4 +1,6 @@
-// Package storetest has the tests that every store and every backend of kolk must pass.
+// Package storetest tests kolk's own stores and backends, and applications do not use it. Its
+// functions take internal types, so the code below compiles only inside kolk. To test a topology,
+// use package topologytest.
 //
 // Backend compares a backend with a model. The model takes random checkpoints, scans, segments and
 // loads. A write can fail at every step. Afterwards the backend must have the whole checkpoint or

@@ -152,6 +152,8 @@ type Node struct {
 	Name  string
 	Alias string // for people, if Name is only a number: see Label
 	Place string // file:line of the declaration
+	// Operator is the kind of the node for people, such as "left join". Tools go by Traits.
+	Operator string
 	Traits
 	// Grace is how long after its end a window or session of the node's store closes, in ms. For a
 	// node that buffers records, it is how far they may be behind.

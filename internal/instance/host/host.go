@@ -22,6 +22,10 @@ type Inside struct {
 	Mount func(...serve.Route)
 	// Listen opens the port of the built-in server. Tests in virtual time replace it before Run.
 	Listen serve.ListenFunc
+	// RewordWith sets, before Run, what adapts the commands in remedies and errors to the program.
+	RewordWith func(func(text string) string)
+	// Failed gets the error that Run is about to return. It may be nil.
+	Failed func(context.Context, error)
 	// Beside has functions that run as long as Run does, a drain included.
 	Beside []func(context.Context)
 	// SinkChecks has a function for each attached sink, for `plan`. It returns nil if the table fits.

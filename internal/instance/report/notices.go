@@ -30,7 +30,8 @@ func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
 			if n.Kind.Severity() == notice.Info {
 				log = s.log.Info
 			}
-			logs = append(logs, func() { log("notice", "subject", n.Subject, "problem", n.Problem, "remedy", n.Remedy) })
+			remedy := s.Reword(n.Remedy)
+			logs = append(logs, func() { log("notice", "subject", n.Subject, "problem", n.Problem, "remedy", remedy) })
 		}
 	}
 	return logs
@@ -57,7 +58,7 @@ func (s *Status) keyLogs(r Task) (logs []func()) {
 	for _, p := range r.PartitionChecks {
 		if e := p.Example; p.Misplaced > 0 {
 			once(p.Topic, "keys are in wrong partitions", "topic", p.Topic,
-				"partition", e.Partition, "offset", e.Offset, "wanted", e.Expected, "remedy", p.Remedy())
+				"partition", e.Partition, "offset", e.Offset, "wanted", e.Expected, "remedy", s.Reword(p.Remedy()))
 		}
 	}
 	for _, n := range keycheck.SpellingNotices(r.PartitionChecks) {

@@ -111,6 +111,7 @@ func (s *Status) Snapshot() Snapshot {
 		out.Sinks = append(out.Sinks, state())
 	}
 	for _, n := range append(out.findNotices(), set...) {
+		n.Remedy = s.Reword(n.Remedy)
 		if n.Kind.Severity() == notice.Info {
 			out.Infos = append(out.Infos, n)
 		} else {

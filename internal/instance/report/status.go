@@ -13,6 +13,9 @@ import (
 
 // Status takes the reports of an instance. Its methods may be called from several goroutines.
 type Status struct {
+	// Reword adapts the commands in a remedy to the program. It may be replaced before the start.
+	Reword func(remedy string) string
+
 	hooks Hooks
 	log   *slog.Logger
 
@@ -42,6 +45,8 @@ type Hooks struct {
 // NewStatus returns the Status of an instance that is Created.
 func NewStatus(hooks Hooks, log *slog.Logger) *Status {
 	return &Status{
+		Reword: func(remedy string) string { return remedy },
+
 		hooks: hooks, log: log, changed: make(chan struct{}), restored: make(chan struct{}, 1), losses: NewLosses(),
 		notices: make(map[string]notice.Notice), isLogged: make(map[string]bool), copies: make(map[string]Copy),
 		now: Snapshot{Started: time.Now(), Since: time.Now(), Tasks: make(map[string]TaskStatus),

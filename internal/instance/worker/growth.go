@@ -34,6 +34,9 @@ type storeGrowth struct {
 func (t *Task) openGrowth(ranges []replica.Range) {
 	env, p := t.worker.env, t.taskID.Partition
 	t.growth = growth{folder: env.Dir.TaskName(env.Dir.Folder(t.sub, p), p), stores: make([]storeGrowth, len(ranges))}
+	if !t.sub.Stateful() {
+		t.growth.folder = "" // it is named after an input, and a store of another task may have that name
+	}
 	for slot, d := range t.sub.Stores {
 		s, kind := &t.growth.stores[slot], cluster.KindOf(d)
 		s.start, s.log.IsCompacted = ranges[slot].Start, kind != changelog.JoinBuffer

@@ -154,7 +154,7 @@ func (p *Cutover) checkStill(ctx context.Context) error {
 	stands, err := p.to.standsStill(ctx)
 	if err == nil && (!stands || p.to.Role.Heir != p.From) {
 		return refuse("%s has gone on without the real outputs, so --resend would lose results; "+
-			"let %s run, with --skip for a record that fails, and leave --resend out", p.To, p.From)
+			"let %s run, with --skip or KOLK_SKIP_RECORDS for a record that fails, and leave --resend out", p.To, p.From)
 	}
 	return err
 }

@@ -45,6 +45,8 @@ func (f *Format) Set(s string) error {
 type Printer struct {
 	Format         Format
 	Stdout, Stderr io.Writer
+	// Reword changes the formats of Say and Note, but not their arguments. It may be nil.
+	Reword func(format string) string
 
 	err error
 }
@@ -101,7 +103,7 @@ func (p *Printer) encode(v any, indent string) {
 // Say prints a sentence of the result. With JSON and CSV it goes to standard error.
 func (p *Printer) Say(format string, args ...any) {
 	if p.Format == Text {
-		p.Raw(shell.Lines(fmt.Sprintf(format, args...)) + "\n")
+		p.Raw(p.sentence(format, args...) + "\n")
 	} else {
 		p.Note(format, args...)
 	}
@@ -109,7 +111,14 @@ func (p *Printer) Say(format string, args ...any) {
 
 // Note prints a sentence to standard error.
 func (p *Printer) Note(format string, args ...any) {
-	fmt.Fprintln(p.Stderr, shell.Lines(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(p.Stderr, p.sentence(format, args...))
+}
+
+func (p *Printer) sentence(format string, args ...any) string {
+	if p.Reword != nil {
+		return shell.Lines(fmt.Sprintf(p.Reword(format), args...))
+	}
+	return shell.Lines(fmt.Sprintf(format, args...))
 }
 
 // IsTerminal reports whether a reader or writer is a terminal.

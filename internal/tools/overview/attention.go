@@ -216,7 +216,8 @@ func (t *triage) checkInstances() {
 			a.Remedy = "unless it was stopped on purpose, read its log and start it again"
 		case in.State == "unknown":
 			a.Problem = "its state and notices are not known: " + in.Reason
-			a.Remedy = "give each instance --listen, a --url of its own, and the same token"
+			a.Remedy = "give each instance --listen, a --url of its own, and the same token; " +
+				"on a server of your own, mount App.Handler and set KOLK_HTTP_URL to its URL, with the prefix"
 			if t.isRebalancing && in.URL == "" {
 				a.Remedy = "try again in a moment, or use status --instance URL"
 			}
@@ -241,7 +242,7 @@ func (t *triage) checkTasks() {
 		if m.report.MissingStandbys > 0 {
 			t.add("", Attention{Severity: notice.Warning, Kind: "standbys", Subject: "standbys", Instances: []string{m.id()},
 				Problem: "tasks have fewer standbys than configured, so a failover may need a restore",
-				Remedy:  "start another instance, or lower --standbys"})
+				Remedy:  "start another instance, or lower the setting standbys"})
 		}
 	}
 	mostLagFirst := func(a, b Task) int { return cmp.Compare(b.Lag, a.Lag) }

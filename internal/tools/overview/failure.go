@@ -137,7 +137,7 @@ func (t *triage) checkFailures() {
 			a.Remedy = "no input record can be skipped for it; correct the cause, or set an error policy"
 		} else {
 			a.Problem, a.Command = "record "+f.Skip+" "+a.Problem, t.command(skip...)
-			a.Remedy = "correct the cause, or lose the record: start all instances with --skip; do not move the offsets"
+			a.Remedy = "correct the cause, or lose the record: start all instances with this command; do not move the offsets"
 		}
 		t.add(f.Task, a)
 	}

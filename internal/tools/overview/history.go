@@ -10,6 +10,7 @@ type sample struct {
 	Time       int64            `json:"time"`
 	Rate       float64          `json:"rate,omitzero"`
 	DropRate   float64          `json:"drop_rate,omitzero"`
+	LossRate   float64          `json:"loss_rate,omitzero"`
 	Lag        float64          `json:"lag,omitzero"`
 	LagUnknown bool             `json:"lag_unknown,omitzero"`
 	LagSeconds float64          `json:"lag_seconds,omitzero"`
@@ -32,7 +33,7 @@ func historyOf(instances map[string][]sample, now time.Time) History {
 	}
 	column := func() []*float64 { return make([]*float64, (last-first)/step+1) }
 	h := History{Rate: column(), DropRate: column(), Lag: column(), LagSeconds: column(), CheckpointSeconds: column(),
-		CommitSeconds: column(), Entries: make(map[string][]*float64)}
+		CommitSeconds: column(), LossRate: column(), Entries: make(map[string][]*float64)}
 	for at := first; at <= last; at += step {
 		h.Times = append(h.Times, at)
 	}
@@ -55,6 +56,7 @@ func historyOf(instances map[string][]sample, now time.Time) History {
 			row := (s.Time - first) / step
 			fold(&h.Rate[row], &s.Rate, sum)
 			fold(&h.DropRate[row], &s.DropRate, sum)
+			fold(&h.LossRate[row], &s.LossRate, sum)
 			if !s.LagUnknown {
 				fold(&h.Lag[row], &s.Lag, sum)
 				fold(&h.LagSeconds[row], &s.LagSeconds, math.Max)

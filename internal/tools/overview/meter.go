@@ -40,8 +40,8 @@ type period struct {
 }
 
 type nodeWork struct {
-	records, dropped, failed int64
-	busy                     time.Duration
+	records, dropped, lost, failed int64
+	busy                           time.Duration
 }
 
 // level is a task at a sample.
@@ -72,8 +72,11 @@ func recordsOf(t report.TaskStatus) (n int64) {
 
 func workOf(n engine.NodeStats) nodeWork {
 	w := nodeWork{records: n.Records, busy: n.Busy, failed: n.Dropped[string(processor.Skipped)]}
-	for _, count := range n.Dropped {
+	for reason, count := range n.Dropped {
 		w.dropped += count
+		if report.IsLoss(reason) {
+			w.lost += count
+		}
 	}
 	return w
 }
@@ -101,6 +104,7 @@ func (m *meter) since(w report.Snapshot) period {
 			from, to, sum := before[n.Node], workOf(n), p.nodes[n.Node.Name]
 			sum.records += increase(from.records, to.records)
 			sum.dropped += increase(from.dropped, to.dropped)
+			sum.lost += increase(from.lost, to.lost)
 			sum.busy += max(0, to.busy-from.busy) // an estimate, which may also shrink
 			p.nodes[n.Node.Name] = sum
 			if failed := increase(from.failed, to.failed); failed > 0 {
@@ -137,6 +141,7 @@ func (m *meter) sample(snapshot func() report.Snapshot) {
 	}
 	for _, n := range p.nodes {
 		s.DropRate += perSecond(n.dropped, p.seconds)
+		s.LossRate += perSecond(n.lost, p.seconds)
 	}
 	for _, g := range w.Globals {
 		if !slices.ContainsFunc(g.Copies, func(r report.RestoreState) bool { return !r.Done }) {

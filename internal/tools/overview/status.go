@@ -216,6 +216,7 @@ type History struct {
 	Times             []int64               `json:"times"` // Unix seconds
 	Rate              []*float64            `json:"rate"`
 	DropRate          []*float64            `json:"drop_rate"`
+	LossRate          []*float64            `json:"loss_rate"` // the drops that results lack: no duplicates
 	Lag               []*float64            `json:"lag"`
 	LagSeconds        []*float64            `json:"lag_seconds"`
 	CheckpointSeconds []*float64            `json:"checkpoint_seconds"`
@@ -242,6 +243,7 @@ type Node struct {
 	Queryable        bool    `json:"queryable,omitzero"`
 	RetentionSeconds float64 `json:"retention_seconds,omitzero"`
 
+	Operator string `json:"operator,omitzero"` // its kind, such as "left join"
 	Alias    string `json:"alias,omitzero"`    // the name in notices and logs, if that is not Name
 	Short    string `json:"short,omitzero"`    // the declared name of a repartition topic
 	Plumbing bool   `json:"plumbing,omitzero"` // it only connects two other nodes

@@ -81,7 +81,7 @@ func (d *drawing) edge(from, to string) {
 func (d *drawing) node(n *graph.Node, kind string, s *graph.Sub) string {
 	_, place := filepath.Split(n.Place)
 	return d.add("node:", Node{Name: n.Name, Kind: kind, Sub: &s.ID, Place: place, Alias: n.Alias,
-		Plumbing: n.IsPlumbing})
+		Operator: n.Operator, Plumbing: n.IsPlumbing})
 }
 
 func (d *drawing) topic(t graph.Topic) string {

@@ -99,7 +99,7 @@ func (e *Env) showFindings(r *doctor.Report) {
 			lines = append(lines, "where: "+strings.Join(subjects, ", "))
 		}
 		if f.Remedy != "" {
-			lines = append(lines, "remedy: "+f.Remedy)
+			lines = append(lines, "remedy: "+e.hint(f.Remedy))
 		}
 		if e.Out.Format == output.CSV {
 			lines = []string{strings.Join(lines, "; ")}

@@ -164,7 +164,7 @@ func (x *dualrunStart) show(p *dualrun.Start, old string) {
 // sayNotes prints the notes that have not been printed yet.
 func (x *dualrunStart) sayNotes(p *dualrun.Start) {
 	for ; x.notesSaid < len(p.Notes); x.notesSaid++ {
-		x.Out.Say("%s", p.Notes[x.notesSaid])
+		x.Out.Say("%s", x.hint(p.Notes[x.notesSaid]))
 	}
 }
 
@@ -268,7 +268,7 @@ func cutoverCommand(e *Env) *cobra.Command {
 						"`dualrun compare` checks them.")
 				}
 				for _, note := range p.Notes {
-					e.Out.Say("%s", note)
+					e.Out.Say("%s", e.hint(note))
 				}
 				for _, c := range p.Undone {
 					e.Out.Say("%s may lack the %s in store %q of %s. Repeat it there.", p.To, c.Op, c.Store,

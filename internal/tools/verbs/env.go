@@ -35,6 +35,11 @@ type Env struct {
 	Service
 	// Signals says that SIGINT and SIGTERM end the context of a verb. Tests in virtual time have none.
 	Signals bool
+	// NamesProgram puts the program before the commands that messages mention. cmd/kolk does not,
+	// because it lacks many of them.
+	NamesProgram bool
+	// OwnMain is the command line that starts an instance, if that is not the command run.
+	OwnMain string
 
 	Out     output.Printer
 	In      io.Reader
@@ -121,6 +126,9 @@ func newApp(top *topology.Topology, c kolk.Config) (*kolk.App, error) {
 // Command returns a command of this program that the user can paste. It reaches the same
 // application.
 func (e *Env) Command(words ...string) string {
+	if e.isOwnStart(words) {
+		return e.ownStart(words[1:])
+	}
 	var same []string
 	for _, file := range e.properties {
 		same = append(same, "--properties", file)

@@ -47,7 +47,8 @@ func (at *instanceURL) urls(ctx context.Context, e *Env) (all []string, err erro
 		case g.State != "Stable":
 			return fmt.Errorf("%w; try again, or give --instance URL", correction.ErrRebalance)
 		}
-		return errors.New("no instance has a URL; start them with --listen and --url, or give --instance URL")
+		return errors.New("no instance has a URL; start them with --listen and --url, or with KOLK_HTTP_URL for " +
+			"a server of your own, or give --instance URL")
 	})
 	return all, err
 }

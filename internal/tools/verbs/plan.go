@@ -85,11 +85,11 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 	}
 	for _, n := range p.Notices {
 		if e.Out.Say("\nNotice: %s: %s", n.Subject, n.Problem); n.Remedy != "" {
-			e.Out.Say("Remedy: %s", n.Remedy)
+			e.Out.Say("Remedy: %s", e.hint(n.Remedy))
 		}
 	}
 	for _, why := range p.Explain() {
-		e.Out.Say("\nRefused: %s", why)
+		e.Out.Say("\nRefused: %s", e.hint(why))
 	}
 	switch {
 	case len(p.Refusals) > 0 || p.Doubt != "":

@@ -183,7 +183,7 @@ func (v *reconcileVerb) reconcile(ctx context.Context, e *Env) error {
 		e.Out.Note("not compared: %s", why)
 	}
 	for _, note := range result.Notes {
-		e.Out.Note("%s", note)
+		e.Out.Note("%s", e.hint(note))
 	}
 	if err == nil {
 		var rows int64

@@ -92,7 +92,7 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 			topic)
 	}
 	for _, note := range p.Notes {
-		e.Out.Say("%s", note)
+		e.Out.Say("%s", e.hint(note))
 	}
 	if len(p.Undecided) > 0 {
 		e.Out.Say("After this reset, no instance starts until `savepoint restore`, or a reset with --from for %s. "+

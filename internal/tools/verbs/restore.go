@@ -160,7 +160,8 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 	}
 	if len(doubled) > 0 {
 		p.Note("The inputs have %d records from after the savepoint, and their copies from `dlq replay`. Unless they "+
-			"still fail, they count twice. To leave them out, run with --skip %s", len(doubled), strings.Join(doubled, ","))
+			"still fail, they count twice. To leave them out, start with `run --skip %s`", len(doubled),
+			strings.Join(doubled, ","))
 	}
 	if len(later) > 0 {
 		p.Note("%s has %d dead letters from after the savepoint, such as %s. %s reads their records itself, so a replay "+
@@ -199,6 +200,6 @@ func (e *Env) showRestore(p *savepoint.Plan) {
 		e.Out.Say("An earlier restore has not finished. Its changelogs are deleted first.")
 	}
 	for _, note := range p.Notes {
-		e.Out.Say("%s", note)
+		e.Out.Say("%s", e.hint(note))
 	}
 }

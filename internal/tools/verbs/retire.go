@@ -130,7 +130,7 @@ func (e *Env) giveBack(ctx context.Context, t *Target, heir string) error {
 				"all input that it reads again.", h.To)
 		}
 		for _, note := range h.Notes {
-			e.Out.Say("%s", note)
+			e.Out.Say("%s", e.hint(note))
 		}
 	}, func() error {
 		err := h.Execute(ctx)

@@ -47,7 +47,9 @@ func (e *Env) Commands() (commands []*cobra.Command) {
 // Root returns the command line of a program. Without a verb it runs the service, if there is one.
 func (e *Env) Root(name string) *cobra.Command {
 	root := &cobra.Command{Long: "Inspects and repairs kolk applications. Their own binaries have more commands."}
-	if e.Topology != nil {
+	if e.OwnMain != "" {
+		root.Long = "Inspects and repairs the kolk application of " + e.OwnMain + "."
+	} else if e.Topology != nil {
 		root = runCommand(e)
 		root.Args, root.Example = nil, ""
 		root.Long = "Without a command, " + name + " runs an instance of its application."
@@ -105,7 +107,7 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	case e.logsJSON:
 		e.Log.Error("the instance has ended", "error", err)
 	default:
-		fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", shell.Lines(strings.TrimPrefix(err.Error(), "kolk: ")))
+		fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", shell.Lines(strings.TrimPrefix(e.message(err), "kolk: ")))
 	}
 	return ExitCode(err)
 }
@@ -163,6 +165,7 @@ func (e *Env) prepare(top, cmd *cobra.Command) {
 // terminal shows the log.
 func (e *Env) begin(cmd *cobra.Command) error {
 	e.In, e.Out.Stdout, e.Out.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	e.Out.Reword = e.hintFormat
 	isInstance, usual := cmd.Name() == "run" || !cmd.HasParent(), "warn"
 	if isInstance {
 		usual = "info"

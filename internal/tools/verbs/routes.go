@@ -19,6 +19,7 @@ import (
 
 // mount adds the page, its JSON and the metrics to an App.
 func (e *Env) mount(app *kolk.App, top *topology.Topology, access kolk.HTTP) {
+	host.Of(app).RewordWith(e.hint)
 	overview.Mount(app, top, access, e.Command)
 	own := prometheus.NewRegistry()
 	own.MustRegister(promcollector.New(app))
@@ -32,12 +33,22 @@ func (e *Env) mount(app *kolk.App, top *topology.Topology, access kolk.HTTP) {
 		serve.Route{Pattern: "GET /{$}", Handler: serve.Redirect("kolk/"), Added: true, Open: true})
 }
 
-// recorded returns the error of Run, after it has left a failed record in Kafka for status.
-func (e *Env) recorded(ctx context.Context, t *Target, err error) error {
-	if failure, ok := errors.AsType[*kolk.RecordError](err); ok {
-		if err := overview.RecordFailure(ctx, t.Admin(), failure); err != nil {
+// newInstance returns an App that leaves a failed record in Kafka for status.
+func (e *Env) newInstance(ctx context.Context, t *Target) (*kolk.App, error) {
+	app, err := e.instance(ctx, t.Topology, t.Given)
+	if err != nil {
+		return nil, err
+	}
+	host.Of(app).Failed = func(ctx context.Context, err error) {
+		failure, ok := errors.AsType[*kolk.RecordError](err)
+		if !ok {
+			return
+		}
+		// The program may end ctx as soon as a hook or WaitReady tells it of the failure.
+		err = overview.RecordFailure(context.WithoutCancel(ctx), t.Admin(), failure)
+		if err != nil {
 			e.Log.Warn("the command status will not show this failure", "error", err)
 		}
 	}
-	return err
+	return app, nil
 }

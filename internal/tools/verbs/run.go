@@ -21,6 +21,10 @@ func runCommand(e *Env) *cobra.Command {
 			if allowsFuture && !untilEnd {
 				return exit(Usage, "--allow-future applies only to --until-end; give both, or neither")
 			}
+			if e.OwnMain != "" && !untilEnd { // peers would query a server that nobody has started
+				return exit(Usage, "run needs --until-end here, because the program has its own main; "+
+					"start an instance with: %s", e.Command("run"))
+			}
 			t, err := e.Target()
 			if err != nil {
 				return err
@@ -36,11 +40,11 @@ func runCommand(e *Env) *cobra.Command {
 			if untilEnd {
 				return e.runUntilEnd(ctx, t, allowsFuture)
 			}
-			app, err := e.instance(ctx, t.Topology, t.Given)
+			app, err := e.newInstance(ctx, t)
 			if err != nil {
 				return err
 			}
-			return e.recorded(ctx, t, app.Run(ctx))
+			return app.Run(ctx)
 		},
 	}
 	f := cmd.Flags()
@@ -66,7 +70,7 @@ func (e *Env) instance(ctx context.Context, top *topology.Topology, c kolk.Confi
 	e.mount(app, top, c.HTTP)
 	if e.Setup != nil {
 		if err := e.Setup(ctx, app); err != nil {
-			return nil, fmt.Errorf("set the service up: %w", err)
+			return nil, fmt.Errorf("%w: %w", errSetup, err)
 		}
 	}
 	return app, nil

@@ -154,8 +154,8 @@ func (v *statusVerb) show(s *overview.Status) error {
 		v.Out.Raw("\x1b[H\x1b[2J") // clears the screen
 	}
 	return v.Out.Result(json.RawMessage(raw), func() {
-		v.Out.Say("%s: %s at %s, %.0f records/s, lag %v\n", shell.Line(cmp.Or(s.Application, "application")), s.State,
-			s.At.Format(time.RFC3339), s.Rate, v.lag(s.Lag, s.LagUnknown))
+		v.Out.Say("%s: %s at %s, %s, lag %v\n", shell.Line(cmp.Or(s.Application, "application")), s.State,
+			s.At.Format(time.RFC3339), totalRate(s), v.lag(s.Lag, s.LagUnknown))
 		for _, a := range s.Attention {
 			text := fmt.Sprintf("%-8s  %s\n          To do: %s\n", strings.ToUpper(a.Severity),
 				shell.Line(a.Subject+": "+a.Problem), shell.Line(a.Remedy))
@@ -193,6 +193,14 @@ func (v *statusVerb) lag(n int64, isUnknown bool) any {
 		return "unknown"
 	}
 	return fmt.Sprintf(">=%d", n)
+}
+
+// totalRate does not count an instance without package cli as idle.
+func totalRate(s *overview.Status) string {
+	if slices.ContainsFunc(s.Instances, func(in overview.Instance) bool { return in.Detail == "health" }) {
+		return "rate unknown without cli.New or cli.Main"
+	}
+	return fmt.Sprintf("%.0f records/s", s.Rate)
 }
 
 // statusRate leaves out a rate that the instance has not told.
@@ -322,6 +330,6 @@ func (v *statusVerb) showPending(s *overview.Status) {
 		v.Out.Say("A clock that is held back also waits for what holds it, even if such a record has come.")
 	}
 	if slices.ContainsFunc(s.Pending, overview.Pending.EndsWithInput) {
-		v.Out.Say("If no more input will come, run --until-end sends the last windows and time-outs.")
+		v.Out.Say("If no more input will come, `run --until-end` sends the last windows and time-outs.")
 	}
 }

@@ -14,9 +14,11 @@ import (
 
 // runUntilEnd runs an instance as a batch job.
 func (e *Env) runUntilEnd(ctx context.Context, t *Target, allowsFuture bool) error {
-	config := t.Given
-	drops := countDrops(&config)
-	app, err := e.instance(ctx, t.Topology, config)
+	drops := countDrops(&t.Given)
+	if e.OwnMain != "" && t.Given.HTTP.Listen == "" {
+		t.Given.HTTP.URL = "" // the program's server does not run during a command
+	}
+	app, err := e.newInstance(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -25,7 +27,7 @@ func (e *Env) runUntilEnd(ctx context.Context, t *Target, allowsFuture bool) err
 	for _, line := range drops.lines(graph.GraphOf(t.Topology).Aliases()) {
 		e.Out.Note("%s", line)
 	}
-	return e.recorded(ctx, t, err)
+	return err
 }
 
 func (e *Env) runBatch(ctx context.Context, app *kolk.App, allowsFuture bool) error {

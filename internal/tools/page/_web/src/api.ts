@@ -23,6 +23,7 @@ export interface History {
   times: Array<number>;
   rate: Array<number | null>;
   drop_rate: Array<number | null>;
+  loss_rate: Array<number | null>;
   lag: Array<number | null>;
   lag_seconds: Array<number | null>;
   checkpoint_seconds: Array<number | null>;
@@ -160,6 +161,7 @@ export interface Node {
   store_kind?: string;
   queryable?: boolean;
   retention_seconds?: number;
+  operator?: string;
   alias?: string;
   short?: string;
   plumbing?: boolean;

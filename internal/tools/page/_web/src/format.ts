@@ -41,6 +41,12 @@ export const duration = known((seconds) =>
       ]),
 );
 
+/** The distances between the ticks of an axis that a format does not round, as it would 0.25 to 0.3. */
+export function axisSteps(format: (n: number) => string) {
+  const all = Array.from({ length: 24 }, (_, i) => [1, 2, 5].map((digit) => Number(`${digit}e${i - 4}`))).flat();
+  return all.filter((step) => new Set([0, 1, 2, 3, 4].map((i) => format(i * step))).size === 5);
+}
+
 /** The time of day in the browser's zone. */
 export const clock = (time: number | string) => new Date(time).toLocaleTimeString("en-GB");
 

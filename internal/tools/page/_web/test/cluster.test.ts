@@ -124,8 +124,8 @@ long("topology, stores and plots have live numbers", async () => {
   await show(page, "Topology");
   await says(
     card(page, "Topology"),
-    /price [1-9][\d.K]*\/s · \S+ total 1 failed/,
-    /plans \S+ · \d+ total 152 entries/,
+    /price join [1-9][\d.K]*\/s · \S+ total 1 failed/,
+    /plans table \S+ · \d+ total 152 entries/,
     "to sub-topology",
   );
   await show(page, "Stores");

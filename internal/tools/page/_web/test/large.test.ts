@@ -99,6 +99,7 @@ function application(topology: Topology, tasks: number) {
     times: times(tasks && 120, (i) => 1_800_000_000 + 5 * i),
     rate: wave(5e5),
     drop_rate: wave(0),
+    loss_rate: wave(0),
     lag: wave(1e8),
     lag_seconds: wave(499),
     checkpoint_seconds: wave(1),
@@ -188,7 +189,12 @@ test("a loop through topics and a global table are drawn", async () => {
   });
   const edges = paths.flatMap((path) => path.slice(1).map((to, i) => ({ from: path[i]!, to })));
   routes = application({ id: "loop", nodes, edges }, 500);
-  await says(card(page, "Topology"), "a from sub-topology 1", "a to sub-topology 0", "Global tables g topic g store");
+  await says(
+    card(page, "Topology"),
+    "a topic from sub-topology 1",
+    "a topic to sub-topology 0",
+    "Global tables g topic g store",
+  );
 });
 
 test("sums say that a task is missing, and a store that it exceeds its bound", async () => {

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { members, parts, readResult } from "../src/entries";
-import { atLeast, bytes, duration, percent, rate, visible } from "../src/format";
+import { atLeast, axisSteps, bytes, duration, percent, rate, visible } from "../src/format";
 import { fold } from "../src/graph/fold";
+
+test("the ticks of an axis are not rounded", () => {
+  assert.deepEqual(axisSteps(rate).slice(0, 5), [0.1, 0.2, 0.5, 1, 2]);
+});
 
 test("the members of random JSON objects keep their text", () => {
   let seed = 1;

@@ -19,7 +19,12 @@ const marks = (nodes: string, ...want: string[]) => eventually(async () => asser
 const choose = (name: string) => page.locator(".name").getByText(name, { exact: true }).click();
 
 test("the folded topology fits one screen, with totals and watermarks", async () => {
-  await says(picture, /best \S+ · [1-9]\S* total watermark \d/, /events [1-9]\S* · [1-9]\S* total/, "150 entries");
+  await says(
+    picture,
+    /best ranking \S+ · [1-9]\S* total watermark \d/,
+    /events topic [1-9]\S* · [1-9]\S* total/,
+    "150 entries",
+  );
   await page.locator("header.top:not(.warning, .bad)").waitFor();
   const { y, height } = (await picture.boundingBox())!;
   await audit(page, "Folded");
@@ -27,7 +32,7 @@ test("the folded topology fits one screen, with totals and watermarks", async ()
   assert.ok(await picture.locator(".scroll").evaluateAll((all) => all.every((e) => e.scrollWidth <= e.clientWidth)));
   assert.doesNotMatch((await names(".node")).join(" "), /-(source|sink|filter|stream)\b|KSTREAM/);
   await press(picture, "Show all nodes");
-  await says(picture, "events-source", "by-customer-repartition-filter", "plans store · 150 entries");
+  await says(picture, "events-source", "by-customer-repartition-filter", "plans store 150 entries");
   await press(picture, "Fold");
 });
 
@@ -59,7 +64,7 @@ test("a join that drops is marked, and has one name in picture, notice and log",
     clip: { x: 0, y: 0, ...desktop, height: y + height + 12 },
   });
   await choose("join-plans");
-  await says(card(page, "join-plans"), "found no row", "no_row: 900", /In metrics KSTREAM-JOIN-\d+/);
+  await says(card(page, "join-plans"), "found no row", "Kind join", "no_row: 900", /In metrics KSTREAM-JOIN-\d+/);
   await audit(page, "Dropping node");
   await show(page, "Overview");
   await says(page.locator("main"), "operator join-plans (main.go:", "Failed or dropped 900");

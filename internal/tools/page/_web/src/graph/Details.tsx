@@ -4,7 +4,7 @@ import { link, route, setParam } from "../route";
 import { Card, Facts, matcher } from "../ui/parts";
 import { Table } from "../ui/Table";
 import { State } from "../views/common";
-import { label } from "./layout";
+import { kindOf, label } from "./layout";
 
 type Props = { status: Status; topology: Topology };
 
@@ -36,7 +36,7 @@ export function troubleOf(status: Status, node: Node): { tone?: "bad" | "warning
   return worst && { tone: "warning", text: "warning" };
 }
 
-export const matches = (node: Node) => matcher()(node.name, label(node), node.kind);
+export const matches = (node: Node) => matcher()(node.name, label(node), node.kind, kindOf(node));
 
 export const nodeLink = (node: Node) => link("topology", { ...route().params, node: node.id });
 
@@ -79,7 +79,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
         ))}
         <Facts
           facts={{
-            Kind: `${node.internal ? "internal" : (node.store_kind ?? "")} ${node.kind}`,
+            Kind: `${node.store_kind ?? ""} ${kindOf(node)}`,
             "Declared at": node.place && <code>{node.place}</code>,
             "In metrics": node.alias && <code>{node.name}</code>,
             Rate: stats && rate(stats.rate),
@@ -136,7 +136,7 @@ export function NodeList({ status, topology }: Props) {
             title: "Node",
             cell: (node) => (
               <>
-                <a href={nodeLink(node)}>{label(node)}</a> {searching && <span class="muted">{node.kind}</span>}
+                <a href={nodeLink(node)}>{label(node)}</a> {searching && <span class="muted">{kindOf(node)}</span>}
               </>
             ),
             wrap: true,

@@ -2,7 +2,7 @@ import type { Status } from "../api";
 import { atLeast, compact, plural, rate, sum } from "../format";
 import { route } from "../route";
 import { heldOf, matches, nodeLink, statsOf, storeOf, troubleOf } from "./Details";
-import { label, nodeHeight, type Layout, type Placed } from "./layout";
+import { kindOf, label, nodeHeight, type Layout, type Placed } from "./layout";
 
 export function Picture({ status, layout, zoom }: { status: Status; layout: Layout; zoom: number }) {
   const { sub, width, height } = layout;
@@ -54,8 +54,8 @@ function Box({ status, placed }: { status: Status; placed: Placed }) {
     parts.some(({ kind }) => kind === "store") && "stateful",
     ![node, ...parts].some(matches) && "faded",
   ];
-  const lines = [flow(status, placed), caption(status, placed)].filter(Boolean);
-  const top = 32 - 7 * lines.length;
+  const lines = [kindOf(node), flow(status, placed), caption(status, placed)].filter(Boolean);
+  const top = nodeHeight / 2 + 3 - 6.5 * lines.length;
   const arc = (down: number) => `a7 ${nodeHeight / 2} 0 0 1 0 ${down * nodeHeight}`;
   return (
     <a
@@ -76,7 +76,7 @@ function Box({ status, placed }: { status: Status; placed: Placed }) {
         {lines.map((line, i) => (
           <>
             {" "}
-            <text x={middle} y={top + 15 + 14 * i} class="caption">
+            <text x={middle} y={top + 14 + 13 * i} class="caption">
               {line}
             </text>
           </>
@@ -100,14 +100,14 @@ function flow(status: Status, { node, parts }: Placed) {
 }
 
 function caption(status: Status, { node, parts, writers, readers }: Placed) {
-  if (node.kind === "store") return `store · ${compact(storeOf(status, node)?.entries)} entries`;
+  if (node.kind === "store") return `${compact(storeOf(status, node)?.entries)} entries`;
   if (node.kind === "topic") {
     const [way, subs] = writers.length ? ["from", writers] : ["to", readers];
-    if (!subs.length) return "topic";
+    if (!subs.length) return false;
     return `${way} ${subs.length > 1 ? `${subs.length} sub-topologies` : `sub-topology ${subs[0]}`}`;
   }
   const stats = statsOf(status, node);
-  if (!stats) return node.kind;
+  if (!stats) return false;
   if (node.kind === "database")
     return `lag ${atLeast(stats.lag ?? 0, stats.lag_unknown || status.lag_unknown, compact)}`;
   if (stats.watermark) {

@@ -4,12 +4,18 @@ import { graphlib, layout as dagre } from "@dagrejs/dagre";
 import type { Node, Topology } from "../api";
 import { fold, type Folded } from "./fold";
 
-export const nodeHeight = 58;
+export const nodeHeight = 66;
 
 /** Shortens long names, which often differ at their ends. */
 export function label(node: Node) {
   const name = node.alias ?? node.short ?? node.name;
   return name.length > 44 ? `${name.slice(0, 20)}…${name.slice(-22)}` : name;
+}
+
+/** Tells apart a topic, an operator and a store of the same name. */
+export function kindOf(node: Node) {
+  if (node.kind === "topic" && node.internal) return "repartition topic";
+  return node.kind === "operator" ? (node.operator ?? node.kind) : node.kind;
 }
 
 const ruler = document.createElement("canvas").getContext("2d")!;
@@ -72,7 +78,7 @@ function upstreamFirst(layouts: Layout[]) {
 
 function layOutSub(sub: number | undefined, { edges: all, hosts }: Folded, byID: Map<string, Node>): Layout {
   const edges = all.filter((edge) => edge.sub === sub);
-  const g = new graphlib.Graph().setGraph({ nodesep: 10, ranksep: 36, edgesep: 10, marginx: 8, marginy: 14 });
+  const g = new graphlib.Graph().setGraph({ nodesep: 10, ranksep: 26, edgesep: 10, marginx: 8, marginy: 14 });
   for (const edge of edges) {
     g.setNode(edge.from.id, size(edge.from)).setNode(edge.to.id, size(edge.to));
     g.setEdge(edge.from.id, edge.to.id, { weight: edge.store ? 1 : 3 });

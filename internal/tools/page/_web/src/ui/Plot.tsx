@@ -1,6 +1,6 @@
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import { clock } from "../format";
+import { axisSteps, clock } from "../format";
 import { Card, Empty } from "./parts";
 import { Theme } from "./theme";
 
@@ -92,6 +92,7 @@ function options(element: HTMLElement, lines: Line[], format: Props["format"]): 
     element.style.color = `var(--${name})`;
     return style.color;
   };
+  const incrs = axisSteps(format);
   const axis = { stroke: colour("muted"), font: `11px ${style.fontFamily}`, ticks: { show: false } };
   return {
     width: element.clientWidth,
@@ -100,11 +101,17 @@ function options(element: HTMLElement, lines: Line[], format: Props["format"]): 
     cursor: { y: false, drag: { x: false } },
     scales: {
       x: { range: timeRange },
-      y: { range: (_, low, high) => [Math.min(0, low), Math.max(0, high * 1.1) || 4] },
+      y: { range: (_, low, high) => [Math.min(0, low), high > 0 ? Math.max(high * 1.1, incrs[0]!) : 4] },
     },
     axes: [
       { ...axis, size: 26, space: 90, grid: { show: false }, values: (_, all) => all.map((t) => clock(t * 1000)) },
-      { ...axis, size: 60, grid: { stroke: colour("rule"), width: 1 }, values: (_, all) => all.map((v) => format(v)) },
+      {
+        ...axis,
+        size: 60,
+        incrs,
+        grid: { stroke: colour("rule"), width: 1 },
+        values: (_, all) => all.map((v) => format(v)),
+      },
     ],
     series: [
       {},

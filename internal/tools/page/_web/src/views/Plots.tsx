@@ -52,7 +52,10 @@ export function Plots({ history }: ViewProps) {
           note="per second"
           times={h.times}
           format={rate}
-          lines={[{ name: "all reasons", values: h.drop_rate }]}
+          lines={[
+            { name: "missing in results", values: h.loss_rate },
+            { name: "all, with duplicates", values: h.drop_rate },
+          ]}
         />
       </div>
     </>

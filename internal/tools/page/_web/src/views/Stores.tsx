@@ -17,7 +17,13 @@ export function Stores({ status, topology, history: { data: history } }: ViewPro
     .map((store) => ({ ...store, node: topology.data?.nodes.find(({ id }) => id === `store:${store.name}`) }));
   return (
     <>
-      <Card title="Stores" note={incomplete(status) ?? "summed over all tasks"} tools={<Search label="Find store" />}>
+      <Card
+        title="Stores"
+        note={
+          incomplete(status) ?? "summed over all tasks; growth is the mean of ten minutes, and each window is an entry"
+        }
+        tools={<Search label="Find store" />}
+      >
         <Table<Row>
           name="stores"
           rows={rows}
