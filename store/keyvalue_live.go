@@ -64,6 +64,7 @@ func (s *keyValue[K, V]) put(key K, value V, at int64) {
 	name := s.keys.encode(key)
 	isWatched := s.rows.Announce(name, false)
 	b := s.values.prepare(name, value)
+	s.rows.NoteWrite()
 	s.rows.Blind(&e, name)
 	s.values.put(&e, value, b, at)
 	if isWatched {
@@ -75,6 +76,7 @@ func (s *keyValue[K, V]) put(key K, value V, at int64) {
 func (s *keyValue[K, V]) Delete(key K) {
 	name := s.keys.encode(key)
 	isWatched := s.rows.Announce(name, false)
+	s.rows.NoteWrite()
 	s.rows.Set(name, nil, s.rows.Env().Now())
 	if isWatched {
 		s.rows.Watcher.Wrote(name)
@@ -89,8 +91,10 @@ func (s *keyValue[K, V]) Update(key K, f func(old V, ok bool) (V, bool)) {
 	value, cell, at, ok := s.rows.Open(&e, name)
 	ok = ok && !s.rows.Gone(at)
 	if v, keep := f(s.values.get(e.Name(), value, cell, ok), ok); keep {
+		s.rows.NoteWrite()
 		s.values.put(&e, v, s.values.prepare(e.Name(), v), s.rows.Env().Now())
 	} else if _, _, _, has := s.rows.Read(&e); has {
+		s.rows.NoteWrite()
 		s.rows.Write(&e, nil, s.rows.Env().Now())
 	}
 	if isWatched {

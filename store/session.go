@@ -97,12 +97,14 @@ func (v *sessionView[K, V]) Get(k window.Key[K]) (V, bool) {
 
 // Put sets the value.
 func (v *sessionView[K, V]) Put(k window.Key[K], value V) {
+	v.rows.NoteWrite()
 	countExpired(v.rows, (*sessions[K, V])(v).Put(k.Key, k.Start().UnixMilli(), k.End().UnixMilli(), value))
 }
 
 // Delete removes the session.
 func (v *sessionView[K, V]) Delete(k window.Key[K]) {
 	p := rows.Place{At: k.End().UnixMilli(), From: k.Start().UnixMilli()}
+	v.rows.NoteWrite()
 	countExpired(v.rows, unset(v.rows, v.keys.encode(k.Key), p))
 }
 

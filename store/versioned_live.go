@@ -56,11 +56,13 @@ func (s *versioned[K, V]) AsOf(key K, t time.Time) (v VersionedValue[V], ok bool
 // Put sets the value that is valid from at on.
 func (s *versioned[K, V]) Put(key K, value V, at time.Time) bool {
 	name := s.keys.encode(key)
+	s.rows.NoteWrite()
 	return s.rows.Put(name, s.values.encode(name, value), at.UnixMilli())
 }
 
 // Delete sets that there is no value from at on.
 func (s *versioned[K, V]) Delete(key K, at time.Time) {
+	s.rows.NoteWrite()
 	s.rows.Put(s.keys.encode(key), nil, at.UnixMilli())
 }
 

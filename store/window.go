@@ -97,11 +97,13 @@ func (v *windowView[K, V]) Get(key K, start time.Time) (V, bool) {
 
 // Put sets the value.
 func (v *windowView[K, V]) Put(key K, start time.Time, value V) {
+	v.rows.NoteWrite()
 	countExpired(v.rows, (*timed[K, V])(v).set(key, startsAt(start), value))
 }
 
 // Delete removes the value.
 func (v *windowView[K, V]) Delete(key K, start time.Time) {
+	v.rows.NoteWrite()
 	countExpired(v.rows, unset(v.rows, v.keys.encode(key), startsAt(start)))
 }
 

@@ -31,7 +31,7 @@ const maxHorizon = 100 * 365 * 24 * time.Hour
 // Records with the same id must also have the same key. Otherwise different tasks may get them. If
 // the id is not the key, call SelectKey with the id first. A stream whose keys were changed goes
 // through a repartition topic named after the store. Records with a null key are dropped and
-// counted as "null_key".
+// counted as "null_key". A sampled duplicate with another key gives the notice split-state.
 //
 // The store is called name. It has one small entry for each id that was kept in the last two to
 // three horizons. Older entries are deleted together, on disk and in the changelog. A new horizon

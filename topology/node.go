@@ -39,6 +39,8 @@ type node struct {
 	copartitioned [][]*node         // groups whose topics must be co-partitioned
 	nullKeys      bool              // records with a null key must reach the node
 	passNulls     bool              // this filter must not drop null keys; set by Build
+	onlyReads     bool              // see valueReaders
+	hasKeyedState bool              // it is a processor with stores, and without PerTask
 	mergesUpdates bool              // which updates of a row it skips depends on timing
 	outputs       map[string]output // of a processor, by name
 	formats       formats           // see sendsOwn; nil for most nodes
@@ -222,6 +224,7 @@ func (b *Builder) addOutlet(t types, l label, o settings, parents ...*node) *out
 		run: &graph.Node{Name: name, Traits: l.op.traits, Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
 	n.run.Operator = l.op.kind()
 	n.run.OnlyMaps = n.run.OnlyMaps && t.value.Elem().Kind() != reflect.Pointer // nil is null
+	n.onlyReads = slices.Contains(valueReaders, l.op)
 	if b.built != nil {
 		b.faults.add(n.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
 	}
@@ -282,7 +285,7 @@ func (p *outlet) receive(w *wiring) any {
 		}
 	}
 	port := p.types.newPort()
-	r := port.FanOut(children)
+	r := p.fanOut(w, port, children)
 	if p.around != nil {
 		r = p.around(w, r)
 	}

@@ -313,6 +313,7 @@ type settings struct {
 	maxBytes        int64
 	stopFull        bool
 	unmatchedLate   bool
+	isPerTask       bool
 	store           []store.Option
 	handles         []store.Any
 }
@@ -367,6 +368,8 @@ func (b *Builder) gather(options any) settings {
 			default:
 				s.shared = o.shared
 			}
+		case perTaskOption:
+			s.isPerTask = true
 		case hotOption:
 			s.hotKeys = true
 		case lateOption:

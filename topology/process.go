@@ -20,6 +20,9 @@ import (
 // an aborted transaction. opts are the handles of the stores that the processor opens, and options
 // such as OnError. See processor.Processor for what stays after a failed record.
 //
+// Each task has its own part of a store, and Process does not repartition its input. So after
+// SelectKey or Map, call Repartition first, or declare PerTask.
+//
 // A processor may change keys. So if its output is grouped or joined by key, it goes through a
 // repartition topic. ProcessValues avoids this.
 func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable, V2 any](
@@ -28,9 +31,10 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 	if s.s == nil {
 		return Processed[K2, V2]{}
 	}
-	out := stage[K2, V2](s.s.at.node, opProcess.named(name), newProcessor != nil, gather(s.s.at.b, opts))
+	out := stage[K2, V2](s.s.at.node, s.s.rekeyedBy, opProcess.named(name), newProcessor != nil, gather(s.s.at.b, opts))
 	out.node.checkInit(reflect.TypeFor[P](), reflect.TypeFor[*processor.Context[K2, V2]]())
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
+		out.node.watchStores(w)
 		return operator.Process(w.task, out.run, newProcessor, out.receive(w), out.node.named(w))
 	})
 	return Processed[K2, V2]{Stream[K2, V2]{sendingOwn(withNewKeys(s.s, out))}}
@@ -43,9 +47,11 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 	if s.s == nil {
 		return Processed[K, V2]{}
 	}
-	out := stage[K, V2](s.s.at.node, opProcessValues.named(name), newProcessor != nil, gather(s.s.at.b, opts))
+	out := stage[K, V2](s.s.at.node, s.s.rekeyedBy, opProcessValues.named(name), newProcessor != nil,
+		gather(s.s.at.b, opts))
 	out.node.checkInit(reflect.TypeFor[P](), reflect.TypeFor[*processor.FixedKeyContext[K, V2]]())
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
+		out.node.watchStores(w)
 		return operator.ProcessValues(w.task, out.run, newProcessor, check(w, out.run, s.s), out.receive(w),
 			out.node.named(w))
 	})
@@ -55,7 +61,7 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 }
 
 // stage adds the node of a user's processor.
-func stage[K comparable, V any](from *node, l label, given bool, o settings) *typedNode[K, V] {
+func stage[K comparable, V any](from, rekeyedBy *node, l label, given bool, o settings) *typedNode[K, V] {
 	b := from.b
 	b.count++
 	out := add[K, V](b, l, o, from)
@@ -79,6 +85,7 @@ func stage[K comparable, V any](from *node, l label, given bool, o settings) *ty
 			b.later = append(b.later, func() { b.checkDeclared(d, out.id) })
 		}
 	}
+	out.node.checkKeys(rekeyedBy, o)
 	return out
 }
 

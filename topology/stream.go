@@ -159,7 +159,7 @@ func selectKey[K comparable, V any, K2 comparable](s *stream[K, V], key func(K, 
 }
 
 // Peek calls f for each record and passes the record on unchanged. After a failure f may be called
-// again for the same record.
+// again for the same record. f must not change the value: use MapValues for that.
 //
 //go:noinline
 func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {

@@ -301,7 +301,7 @@ func (t Table[K, V]) Stored(name string, opts ...StateOption) Table[K, V] {
 
 // Store returns the handle to query the rows, or to open the store in a processor. Build reports a
 // fault if the table has no store; see Stored. For a table that is read from a topic, calling Store
-// is enough to have it stored.
+// is enough to have it stored. The table does not send a processor's writes downstream.
 func (t Table[K, V]) Store() store.KeyValueHandle[K, V] {
 	if t.t == nil {
 		return store.KeyValueHandle[K, V]{}

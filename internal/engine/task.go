@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -59,6 +60,9 @@ type Env struct {
 	HasOldEnds bool
 	// IgnoresDelays turns the delays of producers off again.
 	IgnoresDelays bool
+	// Advise gets the notices about likely mistakes in the user's code. It also turns on the checks
+	// that cost too much in production, where it is nil.
+	Advise func(notice.Notice)
 	// IsReplay is set if the driver itself gives the tasks their records in the order of the log.
 	IsReplay bool
 	// Leeway is by how many ms event times may be past the wall clock, and still count for places.

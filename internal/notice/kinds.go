@@ -175,6 +175,25 @@ var (
 	// Subject: `Init of processor track (main.go:31)`
 	// See: processors.md#life-cycle
 	UncalledMethod = define("uncalled-method", Warning)
+	// The state of one key may be split over tasks: a processor with stores gets changed keys or
+	// inputs that are not co-partitioned, or `Deduplicate` gets one id with different keys.
+	// Subject: `keys of processor track (main.go:31)`, `inputs of processor track (main.go:31)`, `ids
+	// of operator seen (main.go:31)`
+	// See: processors.md#state-and-partitions
+	SplitState = define("split-state", Info)
+	// Several tasks use the same processor, which has stores or an `Init`.
+	// Subject: `tasks of processor track (main.go:31)`
+	// See: processors.md#life-cycle
+	SharedProcessor = define("shared-processor", Info)
+	// A processor has written to the store of a table, which does not send such changes downstream.
+	// Subject: `writes to store users`
+	// See: processors.md#the-store-of-a-table
+	TableWrite = define("table-write", Info)
+	// A function has changed a shared value in place. Only `dev` and topologytest check this.
+	// Subject: `branch at operator mask (main.go:31)`, `argument of operator log (main.go:31)`,
+	// `results of operator items (main.go:31)`
+	// See: values.md
+	ChangedValue = define("changed-value", Info)
 )
 
 // Stores.

@@ -39,6 +39,7 @@ func Deduplicate[K comparable, V any, ID comparable](
 	noKeys, late, duplicates := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),
 		t.Counter(n, string(processor.Duplicate))
 	call, recordsIn := call2(t, n, id), t.OwnRecordsIn(n)
+	sample, isExact := new(idSample), IsExact[K]()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if r.NullKey {
@@ -59,7 +60,11 @@ func Deduplicate[K comparable, V any, ID comparable](
 		if !done {
 			return
 		}
-		if d.isDuplicate(x, r.Time, mark) {
+		isDuplicate := d.isDuplicate(x, r.Time, mark)
+		if sample.takesNext() {
+			sample.add(t, n, rows.scratch, hashOfKey(k, isExact), isDuplicate)
+		}
+		if isDuplicate {
 			t.Drop(duplicates, r)
 			return
 		}

@@ -13,6 +13,7 @@ import (
 type CommitBuffer[K comparable, V any] struct {
 	task   *engine.Context
 	key    serde.Serde[K]
+	walker *deep.Walker   // copies a held value for functions that get it before it is sent
 	byKey  map[K]int      // index of rows, if key is nil
 	byName map[string]int // index of rows, otherwise
 	rows   []bufferedRow[K, V]
@@ -38,7 +39,7 @@ type bufferedRow[K comparable, V any] struct {
 // each update is then sent. skipsAbsent requires that updates have their old values.
 func NewCommitBuffer[K comparable, V any](t *engine.Context, key serde.Serde[K], skipsAbsent bool) *CommitBuffer[K, V] {
 	return &CommitBuffer[K, V]{task: t, key: key, byKey: make(map[K]int), byName: make(map[string]int),
-		skipsAbsent: skipsAbsent, oldest: never}
+		skipsAbsent: skipsAbsent, oldest: never, walker: deep.NewWalker(reflect.TypeFor[V]())}
 }
 
 // Hold is for engine.Context.Hold.
@@ -86,7 +87,7 @@ func (h *CommitBuffer[K, V]) LookupSent(from Lookup[K, V]) Lookup[K, V] {
 		}
 		if held {
 			c := &h.rows[i].change
-			return c.Old, -1, c.HasOld, true // the time of the old value is unknown
+			return cloned(h.walker, c.Old), -1, c.HasOld, true // the time of the old value is unknown
 		}
 		return from(r, k)
 	}
@@ -112,7 +113,8 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 	row := &h.rows[i]
 	for _, skip := range h.Skips {
 		if old := row.change; old.HasNew {
-			skip(r, k, old.New, Row[V]{old.Old, old.HasOld}, Row[V]{c.New, c.HasNew})
+			sent, next := Row[V]{cloned(h.walker, old.Old), old.HasOld}, Row[V]{cloned(h.walker, c.New), c.HasNew}
+			skip(r, k, cloned(h.walker, old.New), sent, next)
 		}
 	}
 	row.change.New, row.change.HasNew, row.time = c.New, c.HasNew, r.Time

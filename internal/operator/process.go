@@ -59,6 +59,7 @@ func makeProcessor(t *engine.Context, n *graph.Node, begin func() (p any, err er
 		if err != nil {
 			return fmt.Errorf("processor %q (%s) could not begin: %w", n.Name, n.Place, err)
 		}
+		noticeShared(t, n, p)
 		if c, ok := p.(processor.Closer); ok {
 			t.OnClose(func() error {
 				t.SetNode(n)

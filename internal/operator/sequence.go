@@ -3,9 +3,11 @@ package operator
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/rows"
@@ -34,6 +36,7 @@ func Sequence[K comparable, V, R any](
 		overflow: t.Counter(n, string(processor.Overflow)), last: len(p.Steps) - 1,
 	}
 	s.f, s.receiver = f, next
+	s.walker = deep.NewWalker(reflect.TypeFor[V]())
 	s.serde, s.width = value, len(p.Steps)
 	s.null, _ = value.(serde.Nullable[V])
 	s.broken = func(err error) { fatalUnreadable(t, name, fmt.Sprint(s.key), err) }
@@ -102,6 +105,7 @@ type sequenceOutput[K comparable, V, R any] struct {
 	sendDueMatch func(*engine.Rec) bool // calls f in a guard, for the partial match with the index dueMatch
 	dueMatch     int
 	results      []R
+	walker       *deep.Walker // a record may be in several matches
 }
 
 func (s *sequence[K, V, R]) receive(r *engine.Rec, k K, v V) {
@@ -325,7 +329,7 @@ func (s *sequence[K, V, R]) match(part int) Match[V] {
 	m := Match[V]{steps: s.Steps, values: make([]V, s.width), taken: make([]bool, s.width), first: p.first, last: p.last}
 	for i := range s.width {
 		if s.ref(part, i) >= 0 {
-			m.values[i], m.taken[i] = s.partials.at(part, i), true
+			m.values[i], m.taken[i] = cloned(s.walker, s.partials.at(part, i)), true
 		}
 	}
 	return m

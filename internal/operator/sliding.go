@@ -70,6 +70,7 @@ func (s *slider[K, V, A]) receive(r *engine.Rec, k K, v V) {
 		return
 	}
 	w.task.SetNode(u.node)
+	u.argument.begin(true)
 	clear(s.windows)
 	s.windows = s.windows[:0]
 	if t < s.length {
@@ -141,8 +142,9 @@ loop:
 	case before >= 0 && before+1 == t-s.length:
 		// This left window is also the right window of the previous record, and createRightOf has
 		// already added the record. Kafka Streams sends this update twice, which does no harm.
+		s.u.c.New = s.reread(s.u.c.New)
 		if s.u.old {
-			s.u.c.Old, s.u.c.HasOld, s.u.c.OldIsInitial = s.u.c.New, s.u.c.HasNew, false
+			s.u.c.Old, s.u.c.HasOld, s.u.c.OldIsInitial = s.reread(s.u.c.New), s.u.c.HasNew, false
 		}
 		s.u.send(r, s.u.at)
 	default:
@@ -156,6 +158,17 @@ loop:
 	if !hasRight && right != nil && right.at > t {
 		s.createRight(r, k, v, right)
 	}
+}
+
+// reread returns the aggregate that was last sent, without the changes of operators downstream.
+func (s *slider[K, V, A]) reread(sent A) A {
+	if !s.u.isMutable {
+		return sent
+	}
+	if stored, _, ok := s.u.w.Rows.Lookup(s.u.key, s.u.windowStart); ok {
+		return stored
+	}
+	return sent
 }
 
 // addEarlyRecord adds a record before time d. The windows are in ascending order.

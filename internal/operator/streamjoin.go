@@ -2,7 +2,9 @@ package operator
 
 import (
 	"fmt"
+	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
@@ -52,6 +54,8 @@ type sideJoin[K comparable, V, V2, R any] struct {
 	own              JoinSide[V]
 	other            partnerValues[V2]
 	isNull           func(V) bool
+	walker           *deep.Walker
+	isSelfJoin       bool
 	join             func(*engine.Rec, V, V2) (R, bool)
 	unmatched        func(*engine.Rec, V) (R, bool) // nil if unmatched records are not sent
 	results          []joinResult[R]
@@ -71,6 +75,7 @@ func JoinStreams[K comparable, V, V2, R any](
 	t, h := j.waits.task, j.waits.open(own.Side, n, own.Records, other.Records, own.SendsUnmatched)
 	s := &sideJoin[K, V, V2, R]{
 		StreamJoin: j, half: h, own: own, other: newPartnerValues(other.Value), isNull: IsNull[V](), join: call2(t, n, join),
+		walker: deep.NewWalker(reflect.TypeFor[V]()), isSelfJoin: isSelfJoin(t, n),
 	}
 	if own.RawKey || own.RawValue {
 		repairsOf(t).Wanted.Store(true)
@@ -154,12 +159,17 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 	h, at := s.half, r.Time
 	clear(s.results)
 	s.results = s.results[:0]
-	for _, p := range h.partnersOfNew(key, at) {
+	partners := h.partnersOfNew(key, at)
+	for i, p := range partners {
 		partner, err := s.other.decode(p.Number, p.Value)
 		if err != nil {
 			h.failDecoding(h.other.Name(), key, "value", err)
 		}
-		result, done := s.join(r, v, partner)
+		own, isUsedAgain := v, i < len(partners)-1 || s.isSelfJoin
+		if s.walker != nil && isUsedAgain {
+			own = cloned(s.walker, v)
+		}
+		result, done := s.join(r, own, partner)
 		if !done {
 			return false
 		}
@@ -181,6 +191,9 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 
 // sendUnmatched sends a record without a partner. It returns false if the record has failed.
 func (s *sideJoin[K, V, V2, R]) sendUnmatched(r *engine.Rec, k K, v V) bool {
+	if s.isSelfJoin {
+		v = cloned(s.walker, v)
+	}
 	result, done := s.unmatched(r, v)
 	if done {
 		s.Next(r, k, result)

@@ -1,6 +1,9 @@
 package operator
 
 import (
+	"reflect"
+
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
@@ -102,6 +105,11 @@ func joinUpdates[K comparable, V, V2, R any](
 		}
 		return v, false, true
 	}
+	isMutable := !deep.IsShareable(reflect.TypeFor[V2]())
+	var walker *deep.Walker
+	if isSelfJoin(t, n) {
+		walker = deep.NewWalker(reflect.TypeFor[V]())
+	}
 	return OnlyNewest(t, n, func(r *engine.Rec, k K, c Change[V]) {
 		var partner Row[V2]
 		t.SetNode(n)
@@ -116,9 +124,18 @@ func joinUpdates[K comparable, V, V2, R any](
 		if !ok && !(keep && (c.HasOld || c.HasNew)) && !((side.SendsDeletes || !done) && !c.HasNew) {
 			return
 		}
+		if walker != nil {
+			c.Old, c.New = cloned(walker, c.Old), cloned(walker, c.New)
+		}
 		var out Change[R]
 		out.New, out.HasNew, done = row(r, Row[V]{c.New, c.HasNew}, partner)
 		if side.Old {
+			isPartnerUsedTwice := ok && (keepOther || c.HasOld && c.HasNew)
+			if isMutable && isPartnerUsedTwice {
+				// The function may have changed the partner, or made it a part of the new row.
+				t.SetNode(n)
+				partner.Value, _, partner.Exists, _ = other(nil, k)
+			}
 			out.Old, out.HasOld, _ = row(nil, Row[V]{c.Old, c.HasOld}, partner)
 		}
 		if !done && !out.HasOld && !side.HasSentRows {

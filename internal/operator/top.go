@@ -3,8 +3,10 @@ package operator
 import (
 	"bytes"
 	"cmp"
+	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
@@ -55,6 +57,10 @@ func Top[K, S comparable, V any](
 	)
 	top, nulls := x.Top, t.Counter(n, string(processor.NullValue))
 	t.OnErased(top.Forget)
+	var walker *deep.Walker
+	if to.overlaps {
+		walker = deep.NewWalker(reflect.TypeFor[V]())
+	}
 	// All that can fail comes before the first write, also with several windows.
 	run := guarded(t, n, func() {
 		if taken = -1; !isKnown {
@@ -94,6 +100,7 @@ func Top[K, S comparable, V any](
 		if isNull {
 			t.Drop(nulls, r)
 		} else if taken >= 0 {
+			c.New = cloned(walker, c.New)
 			to.send(r, slot(key, taken), window, c)
 		}
 		return !isNull

@@ -93,6 +93,7 @@ type windowStep[K comparable, V, A any] struct {
 	old       bool
 	isMutable bool // aggregates can be changed in place, so old values are read separately
 	isNull    func(A) bool
+	argument  *reusedArgument // for value; may be nil
 
 	key   K
 	value V
@@ -128,6 +129,9 @@ func (s *windowStep[K, V, A]) setRecord(k K, v V, at int64) {
 }
 
 func (s *windowStep[K, V, A]) update(previous A, previousAt int64, ok bool) (A, int64, bool) {
+	if s.argument != nil {
+		s.argument.prepare()
+	}
 	s.at = s.time
 	switch {
 	case ok:
@@ -173,6 +177,7 @@ func AggregateWindows[K comparable, V, A any](
 		}
 		closed := w.observe(r)
 		start, advance, count := w.Spec.Starts(r.Time)
+		u.argument.begin(count > 1)
 		if u.continues {
 			u.clearPlans() // a record that has failed may have left some
 		}
@@ -258,6 +263,11 @@ func newWindowUpdate[K comparable, V, A any](
 	modify := u.windowStep.update
 	if u.continues = t.Guarded(n); u.continues {
 		modify = u.applyPlanned
+	}
+	if !fold.IgnoresValues && w.Spec.Overlaps() {
+		isStoredAsIs := kept != nil && kept.IsUnchecked()
+		keepsResults := fold.First != nil || u.continues || isStoredAsIs || isHeldDownstream(t, n)
+		u.argument = newReusedArgument(&u.value, u.isMutable && keepsResults)
 	}
 	u.tryStep = guarded(t, n, func() { u.windowStep.update(w.Rows.Lookup(u.key, u.windowStart)) })
 	u.run = guarded(t, n, func() { u.admitted = w.Rows.Modify(u.key, u.windowStart, modify) })

@@ -6,6 +6,21 @@ package state
 type Fronts struct {
 	Processor any // the store's public interface
 	Operator  any // a Table, Windows, Sessions or Versions
+
+	onWrite func()
+}
+
+// OnProcessorWrite has f called once, at the next write through the public interface of a store.
+func OnProcessorWrite(l Live, f func()) { l.(interface{ fronts() *Fronts }).fronts().onWrite = f }
+
+func (f *Fronts) fronts() *Fronts { return f }
+
+// NoteWrite is called by the methods of Processor that write, if a table can have such a store.
+func (f *Fronts) NoteWrite() {
+	if f.onWrite != nil {
+		f.onWrite()
+		f.onWrite = nil
+	}
 }
 
 // Opened implements Opener.

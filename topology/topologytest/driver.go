@@ -19,7 +19,8 @@ import (
 // `app-<store>-changelog`.
 const Application = "app"
 
-// TB has the methods of *testing.T that New needs.
+// TB has the methods of *testing.T that New needs. If it has Logf, the driver logs notices about
+// likely mistakes, such as a change of a value that another branch sees.
 type TB interface {
 	Helper()
 	Fatalf(format string, args ...any)
@@ -45,6 +46,7 @@ type Driver struct {
 	speeds  *speeds  // nil without RandomSpeeds
 	delayed []func() // end the calls that are under way: see DelayCalls
 	ending  ending
+	advised map[string]bool // the subjects of the notices that were logged
 	closing bool
 	failed  bool
 }
@@ -87,6 +89,10 @@ func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 		return d
 	}
 	d.graph = graph.GraphOf(top)
+	d.advised = make(map[string]bool)
+	for _, n := range d.graph.Notices {
+		d.advise(n)
+	}
 	if d.opts.delaysCalls && !d.opts.random {
 		d.opts.fault = "DelayCalls needs the seed of RandomSpeeds: give both, and call CatchUp after sending"
 	}
@@ -193,7 +199,7 @@ func (d *Driver) env() engine.Env {
 	env := engine.Env{App: Application, Context: context.Background(), Log: slog.New(slog.DiscardHandler),
 		Output: (*sink)(d), Partitions: d.partitions,
 		Wall: func() int64 { return d.wall }, MaxIdle: d.opts.maxIdle, MaxAhead: d.opts.maxAhead,
-		CloseIdle: d.opts.closeIdle, Leeway: leeway.Milliseconds(),
+		CloseIdle: d.opts.closeIdle, Leeway: leeway.Milliseconds(), Advise: d.advise,
 		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped, Wake: d.opts.wake}
 	if d.opts.delaysCalls {
 		env.Delay = d.delay

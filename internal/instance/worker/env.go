@@ -48,6 +48,7 @@ type Config struct {
 	// IgnoresDelays lets a partition be idle as soon as it is read: see progress.MostAtEnd. Only dev
 	// sets it, where no record is on its way.
 	IgnoresDelays bool
+	Advise        func(notice.Notice) // see engine.Env
 
 	OnDecode, OnProcess, OnProduce graph.Policy
 	SkipRecords, SharedOutputs     []string

@@ -447,6 +447,7 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		TopicID:      env.Cluster.Topics.ID, Former: former, ScratchDir: env.Dir.Scratch(),
 		Globals: env.Globals.load().tables, Plan: env.Surveyor.Plan, HasOldEnds: true,
 		IgnoresDelays: env.IgnoresDelays,
+		Advise:        env.Advise,
 		WatchesOrder:  !env.Cluster.Graph.IsOrdered,
 		AheadRecords:  env.Surveyor.aheadOf(sub, env.CommitEvery),
 		Dropped:       env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,

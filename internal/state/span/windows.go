@@ -77,6 +77,12 @@ func (w Windows) IsRegrouped() bool { return w.isAgain }
 // Kind returns the way in which the windows lie in time.
 func (w Windows) Kind() Kind { return w.kind }
 
+// Overlaps reports whether a record may be in several windows.
+func (w Windows) Overlaps() bool {
+	isHopping := w.kind == Aligned && w.advance < w.size
+	return isHopping || w.kind == Sliding
+}
+
 // Inclusive reports whether a window's end belongs to the window.
 func (w Windows) Inclusive() bool {
 	switch w.kind {

@@ -25,6 +25,7 @@
 //	places.go            the guarantee: which partitions meet, and which clocks must move
 //	batch.go, want.go    what a model gets, and what it expects
 //	variants.go          options of drawn cases: TimedBy, many keys, the smallest durations
+//	mutable.go           pointers and maps as values, and functions that change them
 //	wire.go, live.go     records that must change nothing; producers near the wall clock
 //	log.go, reference.go the merged log, and its results
 //	ordered.go, exact.go the guarantee of Ordered; the models that know the order

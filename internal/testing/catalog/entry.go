@@ -184,7 +184,7 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	}
 	for i, n := range c.nodes {
 		s.node = n
-		s.made[i] = n.declare(s)
+		s.made[i] = s.declareNode()
 		if n.grows() && hooks.Repartitions {
 			s.made[i] = s.toOldPartitions(s.made[i].(stream))
 		}

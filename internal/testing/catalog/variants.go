@@ -105,6 +105,7 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 	if !n.isVaried {
 		return
 	}
+	offer(inPlace, inPlaceEntries[n.name] != nil && n.chance(inPlace, 2), 0)
 	switch n.name {
 	case "Builder.Stream":
 		offer("nulls", n.chance("nulls", 3), 0)

@@ -111,7 +111,7 @@ var foreign = map[string]rule{
 	"golang.org/x/sys":              {production: "internal/state/diskfree internal/state/sst store/badgerstore"},
 	"github.com/tidwall/btree":      {production: "internal/state/rows store/memstore"},
 	"github.com/linkedin/goavro":    {production: "serde/avro"},
-	"google.golang.org/protobuf":    {production: "serde/protobuf internal/engine/text store/badgerstore", tests: "internal/testing/plainproto"},
+	"google.golang.org/protobuf":    {production: "serde/protobuf internal/engine/text store/badgerstore", tests: "internal/testing/plainproto internal/testing/usercode"},
 	// Badger's manifest
 	"github.com/google/jsonschema-go":  {production: "serde/jsonschema"},
 	"github.com/santhosh-tekuri":       {production: "serde/jsonschema"}, // validates

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -35,8 +36,9 @@ type Config struct {
 
 	Started func(broker, url string, inputs []string)
 	Results func([]Record, []Drop) error
-	BadLine func(error) error // an error ends the input
-	Ended   func(Summary)     // all input is processed
+	BadLine func(error) error   // an error ends the input
+	Notice  func(notice.Notice) // about a likely mistake in the topology
+	Ended   func(Summary)       // all input is processed
 
 	// With Ordered, OlderLine gets the first line processed after a newer one of another topic.
 	OlderLine func(number int)
@@ -58,6 +60,7 @@ type session struct {
 	instance *instance.Instance
 	lineage  lineage
 	summary  Summary
+	advice   advice
 
 	batch    []*kgo.Record // not sent yet; all of one topic, except in a backlog
 	lastTime time.Time     // of the last line that had one
@@ -106,6 +109,7 @@ func (s *session) run(outer context.Context) error {
 		return err
 	}
 	ignoreDelays(host.Of(app))
+	s.advice.watch(host.Of(app), s.graph)
 	if s.readsBacklog() {
 		err = s.writeBacklog(ctx)
 	} else if s.graph.IsOrdered {
@@ -167,6 +171,7 @@ func (s *session) feed(ctx context.Context, app *kolk.App) error {
 			}
 			err = s.finish(ctx)
 			if err == nil {
+				s.advice.showNew(s.Notice)
 				if s.Ended(s.summary); !s.Serve {
 					return nil
 				}
@@ -208,6 +213,7 @@ func (s *session) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.advice.showNew(s.Notice)
 	defer s.lineage.forget()
 	return s.show(ctx)
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/tools/dev"
 	"github.com/kolkstreams/kolk/internal/tools/output"
 	"github.com/kolkstreams/kolk/internal/tools/overview"
@@ -105,6 +106,7 @@ func (d *devRun) run(ctx context.Context) (err error) {
 	d.csv, d.drops = e.Out.Table("topic", "key", "value", "time"), make(map[string]int)
 	d.NewApp, d.Started, d.Results, d.BadLine, d.Ended = d.newApp, d.started, d.results, d.badLine, d.ended
 	d.IsTyped, d.OlderLine = output.IsTerminal(d.Input), d.olderLine
+	d.Notice = func(n notice.Notice) { e.Out.Note("Notice: %s: %s; %s.", n.Subject, n.Problem, n.Remedy) }
 	return dev.Run(ctx, d.Config)
 }
 

@@ -1,0 +1,194 @@
+package deep
+
+import (
+	"hash/maphash"
+	"reflect"
+	"unsafe"
+)
+
+// Walker copies the values of one type, and detects changes in place. Unlike a Plan, it takes any
+// type, also interfaces, cycles and Protobuf messages. But a copy shares what is not data with the
+// original: errors, functions, channels, structs with a lock, and the targets of private pointers.
+//
+// Its methods take a pointer to the value. Only one goroutine may use it.
+type Walker struct {
+	root    *layout
+	layouts map[reflect.Type]*layout
+	seen    map[target]reflect.Value // for Copy, with the copies
+	sum     uint64                   // of the hashes of seen
+}
+
+// target identifies what a pointer, slice or map refers to.
+type target struct {
+	address unsafe.Pointer
+	length  int
+	layout  *layout
+}
+
+func targetOf(l *layout, v reflect.Value) target {
+	if v.Kind() == reflect.Slice {
+		return target{v.UnsafePointer(), v.Len(), l}
+	}
+	return target{v.UnsafePointer(), 0, l}
+}
+
+// NewWalker returns nil if an assignment is a full copy of such a value.
+func NewWalker(t reflect.Type) *Walker {
+	if IsShareable(t) {
+		return nil
+	}
+	w := &Walker{layouts: make(map[reflect.Type]*layout), seen: make(map[target]reflect.Value)}
+	w.root = w.layoutOf(t)
+	return w
+}
+
+// forget ends a walk. Clearing a map that has once been large would slow all later walks.
+func (w *Walker) forget() {
+	if len(w.seen) > 256 {
+		w.seen = make(map[target]reflect.Value)
+	}
+	clear(w.seen)
+	w.sum = 0
+}
+
+// Copy replaces each reference in *p by one to a copy.
+func (w *Walker) Copy(p any) {
+	defer w.forget()
+	w.copy(w.root, reflect.ValueOf(p).Elem())
+}
+
+func (w *Walker) copy(l *layout, v reflect.Value) {
+	switch kind := v.Kind(); {
+	case !l.hasRefs:
+	case kind == reflect.Struct:
+		for _, f := range l.fields {
+			if f.hasRefs {
+				w.copy(f.layout, f.in(v))
+			}
+		}
+	case kind == reflect.Array:
+		w.copyElements(l.elem, v)
+	case v.IsNil():
+	case kind == reflect.Interface:
+		if dynamic := w.layoutOf(v.Elem().Type()); dynamic.hasRefs {
+			content := addressable(v.Elem())
+			w.copy(dynamic, content)
+			v.Set(content)
+		}
+	default:
+		v.Set(w.copyTarget(l, v))
+	}
+}
+
+func (w *Walker) copyElements(l *layout, v reflect.Value) {
+	for i := 0; l.hasRefs && i < v.Len(); i++ {
+		w.copy(l, v.Index(i))
+	}
+}
+
+// copyTarget notes each copy before it fills it, because the target may refer to itself.
+func (w *Walker) copyTarget(l *layout, v reflect.Value) reflect.Value {
+	from := targetOf(l, v)
+	to, isCopied := w.seen[from]
+	switch {
+	case isCopied:
+	case v.Kind() == reflect.Pointer:
+		to = reflect.New(l.elem.typ)
+		w.seen[from] = to
+		to.Elem().Set(v.Elem())
+		w.copy(l.elem, to.Elem())
+	case v.Kind() == reflect.Slice:
+		to = reflect.MakeSlice(l.typ, v.Len(), v.Len())
+		w.seen[from] = to
+		reflect.Copy(to, v)
+		w.copyElements(l.elem, to)
+	default:
+		to = reflect.MakeMapWithSize(l.typ, v.Len())
+		w.seen[from] = to
+		eachEntry(l, v, func(key, elem reflect.Value) {
+			w.copy(l.elem, elem)
+			to.SetMapIndex(key, elem)
+		})
+	}
+	return to
+}
+
+func addressable(v reflect.Value) reflect.Value {
+	variable := reflect.New(v.Type()).Elem()
+	variable.Set(v)
+	return variable
+}
+
+func eachEntry(l *layout, v reflect.Value, visit func(key, elem reflect.Value)) {
+	key, elem := reflect.New(l.key.typ).Elem(), reflect.New(l.elem.typ).Elem()
+	for it := v.MapRange(); it.Next(); {
+		key.SetIterKey(it)
+		elem.SetIterValue(it)
+		visit(key, elem)
+	}
+}
+
+// Fingerprint returns a hash that changes if *p is changed in place. It includes addresses, so the
+// result of Copy has another one.
+func (w *Walker) Fingerprint(p any) uint64 {
+	defer w.forget()
+	h := w.hash(w.root, reflect.ValueOf(p).Elem())
+	return h + w.sum
+}
+
+var seed = maphash.MakeSeed()
+
+func mix(a, b uint64) uint64 { return maphash.Comparable(seed, [2]uint64{a, b}) }
+
+// hash takes a reference for its address, and adds its target to w.sum once. So the order in which
+// a map leads to its targets does not matter.
+func (w *Walker) hash(l *layout, v reflect.Value) (h uint64) {
+	switch kind := v.Kind(); {
+	case kind == reflect.String:
+		return maphash.String(seed, v.String())
+	case kind == reflect.Struct:
+		for _, f := range l.fields {
+			h = mix(h, w.hash(f.layout, f.in(v)))
+		}
+	case kind == reflect.Array:
+		return w.hashElements(l.elem, v)
+	case l.isRaw:
+		return hashMemory(v.Addr().UnsafePointer(), l.typ.Size())
+	case v.IsNil():
+	case kind == reflect.Interface:
+		return mix(1, w.hash(w.layoutOf(v.Elem().Type()), addressable(v.Elem())))
+	default:
+		at := targetOf(l, v)
+		h = mix(uint64(uintptr(at.address)), uint64(at.length))
+		if _, isSeen := w.seen[at]; l.hasRefs && !isSeen {
+			w.seen[at] = reflect.Value{}
+			content := w.hashTarget(l, v)
+			w.sum += mix(h, content)
+		}
+	}
+	return h
+}
+
+func (w *Walker) hashTarget(l *layout, v reflect.Value) (h uint64) {
+	switch {
+	case v.Kind() == reflect.Pointer:
+		return w.hash(l.elem, v.Elem())
+	case v.Kind() == reflect.Map:
+		eachEntry(l, v, func(key, elem reflect.Value) { h += mix(w.hash(l.key, key), w.hash(l.elem, elem)) })
+		return h
+	case l.elem.isRaw:
+		return hashMemory(v.UnsafePointer(), uintptr(v.Len())*l.elem.typ.Size())
+	}
+	return w.hashElements(l.elem, v)
+}
+
+func (w *Walker) hashElements(l *layout, v reflect.Value) (h uint64) {
+	for i := range v.Len() {
+		h = mix(h, w.hash(l, v.Index(i)))
+	}
+	return h
+}
+
+func hashMemory(p unsafe.Pointer, size uintptr) uint64 {
+	return maphash.Bytes(seed, unsafe.Slice((*byte)(p), size))
+}
