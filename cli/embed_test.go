@@ -123,6 +123,11 @@ func shown(w *apptest.World, hasOwnMain bool) map[string]string {
 		w.OK(errors.Join(err, resp.Body.Close()))
 		seen["/"+path] = string(body)
 	}
+	w.Wait(10 * time.Second)
+	w.SendAtOnce(at(0))
+	w.Wait(5 * time.Second)
+	commandtest.Words(w.T, commandtest.Run(w.T, cli.EnvOf(s, hasOwnMain), 0, "status")).Lacks(" 0 records/s")
+
 	w.Send("in", "k=poison")
 	w.Wait(time.Minute)
 	if len(ended) == 0 {
@@ -166,8 +171,8 @@ func TestOwnMainShowsWhatMainShows(t *testing.T) {
 	commandtest.Words(t, own["status"]).Says(" 2 records/s", "kolk "+kolk.Version, "SQL SINK LAG rows 7",
 		"Node sorted (1 task)", "`app run --until-end`")
 	for _, name := range []string{"error", "down"} {
-		commandtest.Words(t, main[name]).Says("no row with `status`", "app run --skip ", "in/0@8")
-		commandtest.Words(t, own[name]).Says("no row with `status`", "KOLK_SKIP_RECORDS=", "in/0@8").Lacks("--skip")
+		commandtest.Words(t, main[name]).Says("no row with `status`", "app run --skip ", "in/0@9")
+		commandtest.Words(t, own[name]).Says("no row with `status`", "KOLK_SKIP_RECORDS=", "in/0@9").Lacks("--skip")
 	}
 
 	t.Run("nodes have kinds", func(t *testing.T) {

@@ -13,7 +13,7 @@ var kindsOfOps = map[*op]string{
 	opForeign: "foreign-key join", opResolve: "foreign-key join",
 
 	opCogroup: "cogroup", opCogroupMerge: "cogroup", opPartials: "partial aggregate", opFinal: "final results",
-	opMembers: "group members", opExtreme: "min or max",
+	opMembers: "index", opExtreme: "min or max",
 	opTop: "ranking", opTableTop: "ranking", opContenders: "ranking filter",
 	opLists: "ranking lists", opFinalLists: "ranking lists",
 

@@ -200,6 +200,9 @@ func totalRate(s *overview.Status) string {
 	if slices.ContainsFunc(s.Instances, func(in overview.Instance) bool { return in.Detail == "health" }) {
 		return "rate unknown without cli.New or cli.Main"
 	}
+	if s.Rate > 0 && s.Rate < 1 { // light traffic must not look like none
+		return fmt.Sprintf("%.1f records/s", s.Rate)
+	}
 	return fmt.Sprintf("%.0f records/s", s.Rate)
 }
 
