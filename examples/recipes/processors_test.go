@@ -38,8 +38,8 @@ func Example_commandToAllTasks() {
 	const partitions = 4 // of scans and of resets
 	resets := topology.JSONTopic[int]("resets").PartitionedBy(func(_ string, partition, _ int) int { return partition })
 	cleared := topology.JSONTopic[int64]("cleared")
-	b.Stream(scans).Process("tally", func() tally { return tally{} }, seen)
-	b.Stream(resets).Process("reset", func() reset { return reset{} }, seen).To(cleared)
+	b.Stream(scans).Process("tally", func() tally { return tally{} }, seen, topology.PerTask())
+	b.Stream(resets).Process("reset", func() reset { return reset{} }, seen, topology.PerTask()).To(cleared)
 	top, err := b.Build()
 	d := topologytest.Must(top, err, topologytest.Partitions(partitions))
 	for i := range 200 {
