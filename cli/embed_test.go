@@ -33,7 +33,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/overview"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -51,8 +50,7 @@ func sorting() (*topology.Topology, error) {
 		}, topology.Named("check")).
 		Repartition("again").
 		InOrder("sorted", time.Hour).
-		Deduplicate("seen", time.Hour, func(_, v string) string { return v }).
-		ToTable("in", store.FiniteKeys(10)).
+		Deduplicate("in", time.Hour, func(_, v string) string { return v }).
 		To(topology.NewTopic("out", serde.String(), serde.String()))
 	return b.Build()
 }
@@ -180,7 +178,7 @@ func TestOwnMainShowsWhatMainShows(t *testing.T) {
 		for _, n := range decoded[overview.Topology](t, own["/api/v1/topology"]).Nodes {
 			kinds[n.ID] = n.Operator
 		}
-		for node, want := range map[string]string{"check": "map values", "sorted": "in order", "seen": "deduplicate"} {
+		for node, want := range map[string]string{"check": "map values", "sorted": "in order", "in": "deduplicate"} {
 			if kinds["node:"+node] != want {
 				t.Errorf("%s is not %q in %v", node, want, kinds)
 			}
