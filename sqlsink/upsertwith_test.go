@@ -63,7 +63,7 @@ func TestUpsertKeepsValues(t *testing.T) {
 		{new(float32(math.MaxFloat32)), math.MaxFloat32},
 		{&sql.Null[float32]{V: 19.99, Valid: true}, 19.99},
 		{new(sql.Null[float32]), nil},
-		{&struct{ time.Time }{midnight}, midnight.UTC()},
+		{&struct{ time.Time }{midnight}, embeddedTime(midnight)},
 		{&date{midnight}, "2026-03-01"},
 		{&opaque{`"a"`}, jsonString(`"a"`)},
 		{new(`"a"`), `"a"`},

@@ -2,13 +2,11 @@ package sqlsink
 
 import (
 	"bytes"
-	"context"
 	"database/sql"
 	"database/sql/driver"
 	"encoding"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
-	"fmt"
 	"math"
 	"reflect"
 	"slices"
@@ -31,7 +29,7 @@ func exact(v reflect.Value) (any, error) {
 	case driver.Valuer, *jsontext.Value:
 	case encoding.TextMarshaler:
 		if at, ok := p.(wrappedTime); ok && isOnlyTime(at, out) {
-			return at.UTC(), nil
+			return embeddedTime(at.UTC().In(at.Location())), nil
 		}
 	default:
 		if v.Kind() == reflect.Float32 {
@@ -78,51 +76,4 @@ func marshalsJSON(t reflect.Type) bool {
 func isOpaque(t reflect.Type) bool {
 	return hasColumns(t) && t.NumField() > 0 && marshalsJSON(t) &&
 		!slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
-}
-
-// jsonString is a string from MarshalJSON, with its quotes. Only a JSON column needs them.
-type jsonString string
-
-// unquote replaces each jsonString among the arguments of an upsert by what its column takes.
-func (b *batch) unquote(ctx context.Context, tx session, args []any) error {
-	for i, arg := range args {
-		quoted, ok := arg.(jsonString)
-		if !ok {
-			continue
-		}
-		if _, isKnown := b.isJSON[i]; !isKnown {
-			name := b.upsert.columns[i].name
-			is, err := b.upsert.isJSONColumn(ctx, b.dialect(), tx, name)
-			if err != nil {
-				return fmt.Errorf("read the type of column %q: %w", name, err)
-			}
-			b.isJSON[i] = is
-		}
-		args[i] = string(quoted)
-		if !b.isJSON[i] {
-			text, _ := jsontext.AppendUnquote(nil, quoted) // Marshal has validated it
-			args[i] = string(text)
-		}
-	}
-	return nil
-}
-
-func (u *upsert) isJSONColumn(ctx context.Context, d dialect, tx session, name string) (bool, error) {
-	if d == mysql { // in MariaDB, JSON is text with a constraint
-		var definition string
-		err := tx.QueryRowContext(ctx, "SHOW CREATE TABLE "+u.quotedTable(d)).Scan(new(string), &definition)
-		definition = strings.ToLower(strings.ReplaceAll(definition, `"`, "`")) // for ANSI_QUOTES
-		quoted := strings.ToLower(d.quote("", name))
-		return strings.Contains(definition, "json_valid("+quoted+")") || strings.Contains(definition, quoted+" json"), err
-	}
-	rows, err := tx.QueryContext(ctx, "SELECT "+d.quote("", name)+" FROM "+u.quotedTable(d)+" WHERE 1 = 0")
-	if err != nil {
-		return false, err
-	}
-	defer rows.Close()
-	types, err := rows.ColumnTypes()
-	if err != nil {
-		return false, err
-	}
-	return hasName([]string{"json", "jsonb"}, types[0].DatabaseTypeName()), nil
 }

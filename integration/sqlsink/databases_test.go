@@ -52,7 +52,8 @@ var postgreSQL = database{
 	cases: map[string]func(*world){"unknown commits": unknownCommits, "compaction": compaction, "no serial": noSerial,
 		"repeatable read": deadlocksUnderRepeatableRead, "a serialization failure": besideBusyInstance("40001", "1"),
 		"a deadlock under repeatable read": besideBusyInstance("40P01", "2"), "a lagging replica": laggingReplica,
-		"attached twice": attachedTwice, "an empty registry": emptyRegistry},
+		"attached twice": attachedTwice, "an empty registry": emptyRegistry,
+		"upsert of a time as date": upsertOfTimeAsDate},
 }
 
 // onEach runs a test on one database after the other.

@@ -73,6 +73,8 @@ var mariaDB = database{
 		"no engine of MyISAM and no RELEASE_LOCK":       withoutLock("MyISAM", "DO RELEASE_LOCK"),
 		"no engine and an interrupted GET_LOCK":         lockRecovers,
 		"names in other case":                           namesInOtherCase, "a table that ignores case": tableIgnoresCase,
+		"upsert with column grants": upsertWithColumnGrants, "upsert of checked JSON": upsertOfCheckedJSON,
+		"upsert of a time as date": upsertOfTimeAsDate,
 	},
 }
 
@@ -89,7 +91,8 @@ var sqLite = database{
 	mend: "DROP TRIGGER good",
 	lock: []string{"BEGIN", "SELECT count(*) FROM copies"}, unlock: []string{"ROLLBACK"}, // a reader stops commits
 	deferred: postgreSQL.deferred, upsert: postgreSQL.upsert,
-	cases: map[string]func(*world){"no journal": noJournal, "compaction by Kafka": compactionByKafka},
+	cases: map[string]func(*world){"no journal": noJournal, "compaction by Kafka": compactionByKafka,
+		"upsert of checked JSON": upsertOfCheckedJSON},
 }
 
 const unprepared = "&default_query_exec_mode=exec"

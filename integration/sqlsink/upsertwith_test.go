@@ -149,3 +149,20 @@ func twoStatements(w *world) {
 	app, _ := w.start(c)
 	w.notice(app, "sink rows: statements: another member")
 }
+
+// 0.4.0 wrote such a time as RFC 3339, so tables have text columns for it.
+func upsertOfTimeAsText(w *world) {
+	type stamp struct{ time.Time }
+	w.table("bills (id varchar(20) PRIMARY KEY, paid text, sent varchar(40))")
+	w.send(0, `a={"Paid": "2026-03-01T10:00:00.5Z", "Sent": "2026-03-01T10:00:00+02:00"}`)
+	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[struct{ Paid, Sent stamp }](w.out), "bills", "id"))
+	w.selects("2026-03-01T10:00:00.5Z 2026-03-01T08:00:00Z", "SELECT paid, sent FROM bills")
+}
+
+func upsertOfTimeAsDate(w *world) {
+	type stamp struct{ time.Time }
+	w.table("bills (id varchar(20) PRIMARY KEY, due date)")
+	w.send(0, `a={"Due": "2026-03-01T00:00:00+02:00"}`)
+	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[struct{ Due stamp }](w.out), "bills", "id"))
+	w.selects("2026-03-01", "SELECT CAST(due AS char(10)) FROM bills")
+}
