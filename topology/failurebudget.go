@@ -13,7 +13,7 @@ import (
 //
 // Each operator of each task has its own count, which uses the wall clock and starts at zero when
 // the task opens. Failures of an aborted transaction do not count. In OnDrop, the budget counts
-// drops. See docs/errors.md.
+// dropped records. See docs/errors.md.
 func (p Policy) AtMost(n int, within time.Duration) Policy {
 	limited := graph.PolicyOf(p)
 	limited.Budget = graph.FailureBudget{IsSet: true, Failures: n, Within: within}

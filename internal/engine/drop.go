@@ -97,7 +97,8 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 		return
 	}
 	c.n.Add(1)
-	if c.recordsIn == nil || r.Kept || r.Input < 0 || *c.recordsIn != c.last {
+	isNewRecord := c.recordsIn == nil || r.Kept || r.Input < 0 || *c.recordsIn != c.last
+	if isNewRecord {
 		c.records++
 		if c.open.Records++; t.env.Wall != nil {
 			c.open.Last = t.env.Wall()
@@ -114,7 +115,7 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 	if t.env.Dropped != nil {
 		t.env.Dropped(t.event(c.Node, c.Reason, r))
 	}
-	if c.policy.Budget.IsSet {
+	if c.policy.Budget.IsSet && isNewRecord { // or one record with many windows would use it up
 		t.spendBudget("process", budgetKey{c.Node, c.policy, true}, fmt.Errorf("dropped: %s", c.Reason))
 	}
 	switch c.policy.Kind {

@@ -25,6 +25,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -50,6 +51,8 @@ type Keeper struct {
 	// spare is how far behind the clock event time may be, in ms, by changelog with a limit of age.
 	spare map[string]int64
 	logs  map[logPart]*storeTime
+
+	hasLoggedLift atomic.Bool
 }
 
 // noLimit is the value of Keeper.spare if the broker has no limit at present.
@@ -228,7 +231,13 @@ func (k *Keeper) lift(ctx context.Context, topic string, d *state.Decl, at int64
 	k.spare[topic] = max(k.spare[topic], spare)
 	k.mu.Unlock()
 	if isShort {
-		k.log.Warn("event time is far behind the clock; the changelog keeps records for longer, so that the broker "+
+		// This is normal for history, and happens for each window store.
+		level := slog.LevelInfo
+		isRepeat := k.hasLoggedLift.Swap(true)
+		if isRepeat {
+			level = slog.LevelDebug
+		}
+		k.log.Log(ctx, level, "event time is far behind the clock; changelogs keep records for longer, so that the broker "+
 			"removes none that is still needed", "topic", topic, "store", d.Name, "event_time", old.At)
 	}
 	return nil

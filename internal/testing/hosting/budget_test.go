@@ -6,12 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // failure keeps the message with which a driver fails.
@@ -93,4 +96,38 @@ func TestWrongBudgetIsRefused(t *testing.T) {
 		_, err = kolk.New(build(t, b), kolk.Config{OnProduceError: p})
 		commandtest.Words(t, fmt.Sprint(err)).Says(want, "OnProduceError")
 	}
+}
+
+func TestBudgetCountsALateRecordOnceForAllItsWindows(t *testing.T) {
+	b, f := topology.New(), &failure{T: t}
+	b.Stream(in).GroupByKey().Windowed(window.Hopping(time.Hour, time.Minute)).
+		Count("counts", topology.OnDrop(topology.Skip.AtMost(2, time.Minute)))
+	input := topologytest.New(f, build(t, b), topologytest.Partitions(1)).Input(in)
+	late := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+	input.SendAt(late.Add(3*time.Hour), "k", "new")
+	for i := range 3 {
+		if f.text != "" {
+			t.Fatalf("after %d late records: %s", i, f.text)
+		}
+		input.SendAt(late, "k", "late")
+	}
+	commandtest.Words(t, f.text).Says("the failure budget of 2 within 1m0s is used up")
+}
+
+func TestRecomputationIgnoresTheBudget(t *testing.T) {
+	apptest.Run(t, topics, func(w *apptest.World) {
+		b, c := topology.New(), w.Config("app")
+		b.Stream(in, topology.OnError(topology.Skip.AtMost(1, time.Second))).
+			GroupByKey().Count("counts", few, store.InMemory())
+		r := w.Start(b, c).Ready()
+		for range 3 {
+			w.Send("in", "k=bad", "k=good")
+			w.Wait(2 * time.Second)
+		}
+		w.OK(r.Stop())
+		c.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+		e := (&view{Builder: b}).env(c)
+		e.Service.NoSideEffects = true
+		commandtest.Run(w.T, e, 0, "reconcile")
+	})
 }
