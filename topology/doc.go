@@ -28,9 +28,9 @@
 // partitions at once. If a function panics, its record counts as failed; see OnError. To call a
 // slow service, use Stream.LookUpAsync.
 //
-// A function that returns a value may change its argument and return it: other calls of the same
-// join, window or pattern do not see the change. But the branches of a stream or table share the
-// pointers, maps and slices in a value. See docs/values.md.
+// The function of a join may change its argument and return it: other calls of the same join do not
+// see the change. But branches and overlapping windows share the pointers, maps and slices in a
+// value. See docs/values.md.
 //
 // # Words
 //

@@ -179,6 +179,7 @@ func joinStreams[K comparable, V, V2, R any](
 		if j.keepLeft {
 			unmatched = f.left()
 		}
+		own.IsSelfJoin = j.left.from.at == j.right.from.at
 		return operator.JoinStreams(running, j.left.node.run, own, other, f.pair(), unmatched)
 	})
 	j.right.from.at.attach(j.right.node, func(w *wiring) any {
@@ -192,6 +193,7 @@ func joinStreams[K comparable, V, V2, R any](
 			unmatched = f.right()
 		}
 		swapped := func(r V2, l V) R { return pair(l, r) }
+		own.IsSelfJoin = j.left.from.at == j.right.from.at
 		return operator.JoinStreams(running, j.right.node.run, own, other, swapped, unmatched)
 	})
 	return streamOf[K, R](&flow{at: j.out, key: j.left.from.key, value: anyCodec(inherit[V, R](left.value, j.out.node)),

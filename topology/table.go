@@ -262,6 +262,7 @@ func onCommit[K comparable, V any](
 			return h.(*operator.CommitBuffer[K, V])
 		}
 		h := operator.NewCommitBuffer[K, V](w.task, keys(w), info.parent.sendsOld && !info.sendsAllDeletes(w))
+		h.ProtectHeld(out.run, info.parent.hasStoredValues())
 		w.built[out.node] = h
 		return h
 	}

@@ -101,6 +101,7 @@ func (m *tableJoin[K, V, V2, R]) lookup(w *wiring) operator.Lookup[K, R] {
 func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operator.DerivedTable[K, R]) {
 	side := func(w *wiring, sendsDeletes bool) operator.TableSide {
 		return operator.TableSide{Old: info.computesOld(), HasSentRows: info.keepsSentRows(),
+			CopiesRows:   m.left.info == m.right.info && m.left.info.hasStoredValues(),
 			SendsDeletes: sendsDeletes || info.keepsSentRows() || info.mayForgetRows(w)}
 	}
 	m.left.at.attach(m.leftNode.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {

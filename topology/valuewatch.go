@@ -29,7 +29,7 @@ func (p *outlet) fanOut(w *wiring, port *operator.Port, children []operator.Chil
 	}
 	all := port.FanOut(children)
 	switch {
-	case p.run.SendsSeveral:
+	case p.run.SendsSeveral, p.run.Holds != graph.HoldsNothing:
 		return watch.Repeats(all)
 	case p.onlyReads:
 		return watch.Leave(p.run, w.fingerprintAt(p.node), all)
@@ -37,6 +37,12 @@ func (p *outlet) fanOut(w *wiring, port *operator.Port, children []operator.Chil
 		return watch.Leave(p.parents[0].run, w.fingerprintAt(p.parents[0]), all)
 	}
 	return all
+}
+
+// hasStoredValues reports whether the values of t are those of a store, and not computed from them.
+func (t *tableInfo) hasStoredValues() bool {
+	keepsValues := t.skipsDeletes // it filters or delays
+	return t.stored() || keepsValues && t.parent.hasStoredValues()
 }
 
 // fingerprintAt returns the variable for the fingerprint of the value that has entered a node.

@@ -69,8 +69,7 @@ func fixed[K comparable, V, A any](f operator.Fold[K, V, A]) folds[K, V, A] {
 }
 
 func counting[K comparable, V any](records *int64) operator.Fold[K, V, int64] {
-	return operator.Fold[K, V, int64]{IgnoresValues: true,
-		Add: func(_ K, _ V, n int64) int64 { return operator.Increase(n, *records) }}
+	return operator.Fold[K, V, int64]{Add: func(_ K, _ V, n int64) int64 { return operator.Increase(n, *records) }}
 }
 
 func reducing[K comparable, V any](f func(sum, v V) V) folds[K, V, V] {

@@ -68,8 +68,6 @@ type Fold[K comparable, V, A any] struct {
 	Start func() A  // returns the initial aggregate; if nil, that is the zero A
 	First func(V) A // if not nil, returns the aggregate of the first value; Start and Add are not called for it
 	Add   func(K, V, A) A
-
-	IgnoresValues bool // as a count does
 }
 
 // Aggregate returns the function that aggregates the values of each key. old reports whether

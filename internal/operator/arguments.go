@@ -7,13 +7,15 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/serde"
 )
 
-// A user's function may change its argument, and so may the operators that get its result. So an
-// operator that passes one value to several calls keeps them apart. Its deep.Walker is nil if the
-// values have no references.
+// A user's function may change its argument, and so may the operators that get its result. So a
+// join copies a stored value that it passes to several calls. Other values may refer to a large
+// catalogue, or have pointers that the program compares, so a copy would break pure functions. They
+// are shared, and checkReuse reports a change.
 
-// cloned returns a copy of v that may be changed in place.
+// cloned returns a copy of v that may be changed in place, or v itself if w is nil.
 func cloned[V any](w *deep.Walker, v V) V {
 	if w == nil {
 		return v
@@ -23,51 +25,54 @@ func cloned[V any](w *deep.Walker, v V) V {
 	return *own
 }
 
-// reusedArgument keeps the value of a record intact for each of its windows. As long as nothing
-// changes the value, all get the original, which is cheaper and keeps its pointers comparable.
-type reusedArgument struct {
-	walker       *deep.Walker
-	variable     any // points to the argument of the next call
-	alwaysCopies bool
-
-	backup      reflect.Value
-	fingerprint uint64
-	isReused    bool // the record may have several windows
-	hasBackup   bool
+// recordCopier copies the parts of a value that its serde stores: see deep.Walker.CopyOwned.
+type recordCopier[V any] struct {
+	walker       *deep.Walker // nil if the values have no references
+	serde        serde.Serde[V]
+	encoded      []byte // nil once it is decoded
+	decoded, own V
+	err          error
 }
 
-// newReusedArgument returns nil if the variable has no references. Set alwaysCopies if a result may
-// contain the argument, and is still in use during the next call.
-func newReusedArgument(variable any, alwaysCopies bool) *reusedArgument {
-	typ := reflect.TypeOf(variable).Elem()
-	w := deep.NewWalker(typ)
-	if w == nil {
-		return nil
+// begin takes the encoded value of the next record.
+func (c *recordCopier[V]) begin(encoded []byte) { c.encoded = encoded }
+
+func (c *recordCopier[V]) copyOf(v V) V {
+	if c.walker == nil {
+		return v
 	}
-	return &reusedArgument{walker: w, variable: variable, alwaysCopies: alwaysCopies, backup: reflect.New(typ)}
+	if c.encoded != nil {
+		// A serde may return a part of its input, which v would then seem to share with other records.
+		c.decoded, c.err = c.serde.Decode(slices.Clone(c.encoded))
+		c.encoded = nil
+	}
+	if c.err != nil {
+		return cloned(c.walker, v) // the join reports the error if the record becomes a partner
+	}
+	c.own = v
+	c.walker.CopyOwned(&c.own, &c.decoded)
+	return c.own
 }
 
-// begin starts a record. a may be nil.
-func (a *reusedArgument) begin(isReused bool) {
-	if a != nil {
-		a.isReused, a.hasBackup = isReused, false
+// newReuseWatch returns the watch for checkReuse, which is nil in production.
+func newReuseWatch[V any](t *engine.Context, n *graph.Node) *ValueWatch {
+	return NewValueWatch(t, n, reflect.TypeFor[V](), nil)
+}
+
+// checkReuse is called before each use of a shared value, and reports a change since the last one.
+// *fingerprint must be 0 at the first use. w may be nil.
+func checkReuse[V any](w *ValueWatch, fingerprint *uint64, v V) {
+	if w != nil {
+		w.checkReuse(fingerprint, new(v))
 	}
 }
 
-// prepare is called before each call, when the variable has been set to the record's value.
-func (a *reusedArgument) prepare() {
-	switch {
-	case !a.isReused:
-	case a.alwaysCopies:
-		a.walker.Copy(a.variable)
-	case !a.hasBackup:
-		a.backup.Elem().Set(pointee(a.variable))
-		a.walker.Copy(a.backup.Interface())
-		a.fingerprint, a.hasBackup = a.walker.Fingerprint(a.variable), true
-	case a.walker.Fingerprint(a.variable) != a.fingerprint:
-		pointee(a.variable).Set(a.backup.Elem())
-		a.walker.Copy(a.variable)
+func (w *ValueWatch) checkReuse(fingerprint *uint64, value any) {
+	now := w.walker.Fingerprint(value)
+	if *fingerprint != 0 && now != *fingerprint {
+		w.report("argument of", w.node, "it uses a value again that a function has changed in place", copyFirst)
 	}
+	*fingerprint = now
 }
 
 // isHeldDownstream reports whether n, or a node downstream, keeps decoded values until the commit.
@@ -79,15 +84,3 @@ func isHeldDownstream(t *engine.Context, n *graph.Node) bool {
 }
 
 func parentsOf(n *graph.Node) []*graph.Node { return n.Parents }
-
-// isSelfJoin reports whether the value that one side of a join gets may also reach the other side.
-func isSelfJoin(t *engine.Context, side *graph.Node) bool {
-	upstream := graph.Walk(parentsOf, side)
-	isUpstream := func(n *graph.Node) bool { return slices.Contains(upstream, n) }
-	for _, merge := range t.Sub.Nodes {
-		if i := slices.Index(merge.Parents, side); i >= 0 && len(merge.Parents) == 2 {
-			return slices.ContainsFunc(graph.Walk(parentsOf, merge.Parents[1-i]), isUpstream)
-		}
-	}
-	return false
-}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -13,7 +14,8 @@ import (
 type CommitBuffer[K comparable, V any] struct {
 	task   *engine.Context
 	key    serde.Serde[K]
-	walker *deep.Walker   // copies a held value for functions that get it before it is sent
+	walker *deep.Walker // see ProtectHeld
+	watch  *ValueWatch
 	byKey  map[K]int      // index of rows, if key is nil
 	byName map[string]int // index of rows, otherwise
 	rows   []bufferedRow[K, V]
@@ -32,6 +34,8 @@ type bufferedRow[K comparable, V any] struct {
 	name   string // the encoded key, if the CommitBuffer has a serde
 	change Change[V]
 	time   int64
+
+	fingerprint uint64 // of change.Old, for checkReuse
 }
 
 // NewCommitBuffer returns a CommitBuffer whose Next is not set yet. key is the serde by whose bytes
@@ -39,7 +43,17 @@ type bufferedRow[K comparable, V any] struct {
 // each update is then sent. skipsAbsent requires that updates have their old values.
 func NewCommitBuffer[K comparable, V any](t *engine.Context, key serde.Serde[K], skipsAbsent bool) *CommitBuffer[K, V] {
 	return &CommitBuffer[K, V]{task: t, key: key, byKey: make(map[K]int), byName: make(map[string]int),
-		skipsAbsent: skipsAbsent, oldest: never, walker: deep.NewWalker(reflect.TypeFor[V]())}
+		skipsAbsent: skipsAbsent, oldest: never}
+}
+
+// ProtectHeld is for joins downstream of n, which get held values before they are sent. They get
+// copies of stored values. Other values are only watched: see arguments.go.
+func (h *CommitBuffer[K, V]) ProtectHeld(n *graph.Node, isStored bool) {
+	if isStored {
+		h.walker = deep.NewWalker(reflect.TypeFor[V]())
+	} else {
+		h.watch = newReuseWatch[V](h.task, n)
+	}
 }
 
 // Hold is for engine.Context.Hold.
@@ -87,6 +101,7 @@ func (h *CommitBuffer[K, V]) LookupSent(from Lookup[K, V]) Lookup[K, V] {
 		}
 		if held {
 			c := &h.rows[i].change
+			checkReuse(h.watch, &h.rows[i].fingerprint, c.Old)
 			return cloned(h.walker, c.Old), -1, c.HasOld, true // the time of the old value is unknown
 		}
 		return from(r, k)
@@ -107,14 +122,17 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 		case err == nil:
 			h.byName[name] = len(h.rows)
 		}
-		h.rows = append(h.rows, bufferedRow[K, V]{k, name, c, r.Time})
+		h.rows = append(h.rows, bufferedRow[K, V]{k, name, c, r.Time, 0})
 		return
 	}
 	row := &h.rows[i]
 	for _, skip := range h.Skips {
 		if old := row.change; old.HasNew {
 			sent, next := Row[V]{cloned(h.walker, old.Old), old.HasOld}, Row[V]{cloned(h.walker, c.New), c.HasNew}
+			var fingerprint uint64
+			checkReuse(h.watch, &fingerprint, c.New)
 			skip(r, k, cloned(h.walker, old.New), sent, next)
+			checkReuse(h.watch, &fingerprint, c.New)
 		}
 	}
 	row.change.New, row.change.HasNew, row.time = c.New, c.HasNew, r.Time
@@ -137,6 +155,7 @@ func (h *CommitBuffer[K, V]) Flush() {
 			continue
 		}
 		r.Time, r.NullKey, r.Headers = row.time, false, nil
+		checkReuse(h.watch, &row.fingerprint, row.change.Old)
 		h.Next(r, row.key, row.change)
 		*r = previous
 	}

@@ -21,8 +21,6 @@ type Results[K comparable, A any] struct {
 	modify func(k K, start int64, f func(old A, at int64, ok bool) (A, int64, bool))
 	send   func(r *engine.Rec, k K, start int64, c Change[A])
 	old    bool // updates need old values
-
-	overlaps bool // a record may have several windows
 }
 
 // ResultsByKey returns a table without windows. A record is dropped if the store members would let
@@ -72,7 +70,7 @@ func ResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.Nod
 			w.windowUpdated(end)
 			w.Next(r, InWindow(k, start, end), c)
 		},
-		old: w.Old, overlaps: w.Spec.Overlaps(),
+		old: w.Old,
 	}
 }
 

@@ -36,7 +36,10 @@ func Sequence[K comparable, V, R any](
 		overflow: t.Counter(n, string(processor.Overflow)), last: len(p.Steps) - 1,
 	}
 	s.f, s.receiver = f, next
-	s.walker = deep.NewWalker(reflect.TypeFor[V]())
+	s.isMutable = !deep.IsShareable(reflect.TypeFor[V]())
+	if p.Overlap {
+		s.watch = newReuseWatch[V](t, n)
+	}
 	s.serde, s.width = value, len(p.Steps)
 	s.null, _ = value.(serde.Nullable[V])
 	s.broken = func(err error) { fatalUnreadable(t, name, fmt.Sprint(s.key), err) }
@@ -105,7 +108,8 @@ type sequenceOutput[K comparable, V, R any] struct {
 	sendDueMatch func(*engine.Rec) bool // calls f in a guard, for the partial match with the index dueMatch
 	dueMatch     int
 	results      []R
-	walker       *deep.Walker // a record may be in several matches
+	isMutable    bool
+	watch        *ValueWatch // overlapping matches share the current record; may be nil
 }
 
 func (s *sequence[K, V, R]) receive(r *engine.Rec, k K, v V) {
@@ -209,7 +213,10 @@ func (s *sequence[K, V, R]) processRecord() {
 			return
 		}
 		p.dead = true
+		var fingerprint uint64
+		checkReuse(s.watch, &fingerprint, s.recs[place].value)
 		s.results = append(s.results, s.f(s.key, s.match(i)))
+		checkReuse(s.watch, &fingerprint, s.recs[place].value)
 		if ended = !s.Overlap; ended {
 			for j := range s.parts {
 				s.parts[j].dead = s.parts[j].dead || s.isInReach(&s.parts[j])
@@ -329,7 +336,10 @@ func (s *sequence[K, V, R]) match(part int) Match[V] {
 	m := Match[V]{steps: s.Steps, values: make([]V, s.width), taken: make([]bool, s.width), first: p.first, last: p.last}
 	for i := range s.width {
 		if s.ref(part, i) >= 0 {
-			m.values[i], m.taken[i] = cloned(s.walker, s.partials.at(part, i)), true
+			m.values[i], m.taken[i] = s.partials.at(part, i), true
+			if r := &s.recs[s.ref(part, i)]; s.isMutable && r.raw != nil {
+				r.decoded = false // the function may change the value, so another match decodes its own
+			}
 		}
 	}
 	return m

@@ -70,7 +70,7 @@ func (s *slider[K, V, A]) receive(r *engine.Rec, k K, v V) {
 		return
 	}
 	w.task.SetNode(u.node)
-	u.argument.begin(true)
+	u.fingerprint = 0
 	clear(s.windows)
 	s.windows = s.windows[:0]
 	if t < s.length {

@@ -45,6 +45,8 @@ type JoinSide[V any] struct {
 	RawKey, RawValue bool
 	// SendsUnmatched reports whether unmatched records of this side are sent.
 	SendsUnmatched bool
+	// IsSelfJoin reports whether both sides are the same stream.
+	IsSelfJoin bool
 }
 
 // sideJoin joins the records of one side with those of the other.
@@ -54,8 +56,8 @@ type sideJoin[K comparable, V, V2, R any] struct {
 	own              JoinSide[V]
 	other            partnerValues[V2]
 	isNull           func(V) bool
-	walker           *deep.Walker
-	isSelfJoin       bool
+	copier           recordCopier[V]
+	watch            *ValueWatch // for the parts that copies share; may be nil
 	join             func(*engine.Rec, V, V2) (R, bool)
 	unmatched        func(*engine.Rec, V) (R, bool) // nil if unmatched records are not sent
 	results          []joinResult[R]
@@ -75,7 +77,8 @@ func JoinStreams[K comparable, V, V2, R any](
 	t, h := j.waits.task, j.waits.open(own.Side, n, own.Records, other.Records, own.SendsUnmatched)
 	s := &sideJoin[K, V, V2, R]{
 		StreamJoin: j, half: h, own: own, other: newPartnerValues(other.Value), isNull: IsNull[V](), join: call2(t, n, join),
-		walker: deep.NewWalker(reflect.TypeFor[V]()), isSelfJoin: isSelfJoin(t, n),
+		copier: recordCopier[V]{walker: deep.NewWalker(reflect.TypeFor[V]()), serde: own.Value},
+		watch:  newReuseWatch[V](t, n),
 	}
 	if own.RawKey || own.RawValue {
 		repairsOf(t).Wanted.Store(true)
@@ -133,6 +136,7 @@ func (s *sideJoin[K, V, V2, R]) receive(r *engine.Rec, k K, v V) {
 		}
 		value = s.valueBuf
 	}
+	s.copier.begin(value)
 	if !h.admit(r, key, value, isNull) || !s.sendPairs(r, k, v, key) {
 		return
 	}
@@ -141,6 +145,9 @@ func (s *sideJoin[K, V, V2, R]) receive(r *engine.Rec, k K, v V) {
 	switch {
 	case !isAlone || !s.own.SendsUnmatched:
 	case isClosed:
+		if s.own.IsSelfJoin {
+			v = s.copier.copyOf(v)
+		}
 		s.waits.work.Finish()
 		if t.Miss(h.closed, r); !s.sendUnmatched(r, k, v) {
 			return
@@ -159,15 +166,16 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 	h, at := s.half, r.Time
 	clear(s.results)
 	s.results = s.results[:0]
-	partners := h.partnersOfNew(key, at)
+	partners, fingerprint := h.partnersOfNew(key, at), uint64(0)
 	for i, p := range partners {
 		partner, err := s.other.decode(p.Number, p.Value)
 		if err != nil {
 			h.failDecoding(h.other.Name(), key, "value", err)
 		}
-		own, isUsedAgain := v, i < len(partners)-1 || s.isSelfJoin
-		if s.walker != nil && isUsedAgain {
-			own = cloned(s.walker, v)
+		checkReuse(s.watch, &fingerprint, v)
+		own, isUsedAgain := v, i < len(partners)-1 || s.own.IsSelfJoin
+		if s.copier.walker != nil && isUsedAgain {
+			own = s.copier.copyOf(v)
 		}
 		result, done := s.join(r, own, partner)
 		if !done {
@@ -191,9 +199,6 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 
 // sendUnmatched sends a record without a partner. It returns false if the record has failed.
 func (s *sideJoin[K, V, V2, R]) sendUnmatched(r *engine.Rec, k K, v V) bool {
-	if s.isSelfJoin {
-		v = cloned(s.walker, v)
-	}
 	result, done := s.unmatched(r, v)
 	if done {
 		s.Next(r, k, result)

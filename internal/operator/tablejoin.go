@@ -67,6 +67,8 @@ type TableSide struct {
 	// the rows of both sides. Or the partner was joined, and is now held until the commit. Or a
 	// task that has died may have sent the row.
 	SendsDeletes bool
+	// CopiesRows reports that both sides get the same stored rows, so the function gets copies.
+	CopiesRows bool
 }
 
 // JoinLeft returns the function that handles updates of the left table of a join.
@@ -107,7 +109,7 @@ func joinUpdates[K comparable, V, V2, R any](
 	}
 	isMutable := !deep.IsShareable(reflect.TypeFor[V2]())
 	var walker *deep.Walker
-	if isSelfJoin(t, n) {
+	if side.CopiesRows {
 		walker = deep.NewWalker(reflect.TypeFor[V]())
 	}
 	return OnlyNewest(t, n, func(r *engine.Rec, k K, c Change[V]) {

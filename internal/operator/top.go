@@ -3,10 +3,8 @@ package operator
 import (
 	"bytes"
 	"cmp"
-	"reflect"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
@@ -57,10 +55,7 @@ func Top[K, S comparable, V any](
 	)
 	top, nulls := x.Top, t.Counter(n, string(processor.NullValue))
 	t.OnErased(top.Forget)
-	var walker *deep.Walker
-	if to.overlaps {
-		walker = deep.NewWalker(reflect.TypeFor[V]())
-	}
+	watch, fingerprint := newReuseWatch[V](t, n), uint64(0) // all windows of a record share its value
 	// All that can fail comes before the first write, also with several windows.
 	run := guarded(t, n, func() {
 		if taken = -1; !isKnown {
@@ -100,7 +95,7 @@ func Top[K, S comparable, V any](
 		if isNull {
 			t.Drop(nulls, r)
 		} else if taken >= 0 {
-			c.New = cloned(walker, c.New)
+			checkReuse(watch, &fingerprint, value)
 			to.send(r, slot(key, taken), window, c)
 		}
 		return !isNull
@@ -109,6 +104,7 @@ func Top[K, S comparable, V any](
 	return func(r *engine.Rec, k K, v V) {
 		if !in.reject(r, v) {
 			key, value, at, isKnown, isEncoded, isNull = k, v, r.Time, false, false, false
+			fingerprint = 0
 			to.each(r, visit)
 		}
 	}

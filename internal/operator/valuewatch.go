@@ -63,7 +63,7 @@ func (w *ValueWatch) Branch(children []*graph.Node, i int, next any) any {
 	return next
 }
 
-// Repeats watches a node whose function may send the same value several times.
+// Repeats watches a node that may send the same value several times.
 func (w *ValueWatch) Repeats(next any) any {
 	p := w.newPort()
 	send := p.To(next)

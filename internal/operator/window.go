@@ -93,7 +93,9 @@ type windowStep[K comparable, V, A any] struct {
 	old       bool
 	isMutable bool // aggregates can be changed in place, so old values are read separately
 	isNull    func(A) bool
-	argument  *reusedArgument // for value; may be nil
+
+	watch       *ValueWatch // all windows of a record share its value; may be nil
+	fingerprint uint64
 
 	key   K
 	value V
@@ -129,8 +131,8 @@ func (s *windowStep[K, V, A]) setRecord(k K, v V, at int64) {
 }
 
 func (s *windowStep[K, V, A]) update(previous A, previousAt int64, ok bool) (A, int64, bool) {
-	if s.argument != nil {
-		s.argument.prepare()
+	if s.watch != nil {
+		s.watch.checkReuse(&s.fingerprint, &s.value)
 	}
 	s.at = s.time
 	switch {
@@ -177,7 +179,7 @@ func AggregateWindows[K comparable, V, A any](
 		}
 		closed := w.observe(r)
 		start, advance, count := w.Spec.Starts(r.Time)
-		u.argument.begin(count > 1)
+		u.fingerprint = 0
 		if u.continues {
 			u.clearPlans() // a record that has failed may have left some
 		}
@@ -264,10 +266,8 @@ func newWindowUpdate[K comparable, V, A any](
 	if u.continues = t.Guarded(n); u.continues {
 		modify = u.applyPlanned
 	}
-	if !fold.IgnoresValues && w.Spec.Overlaps() {
-		isStoredAsIs := kept != nil && kept.IsUnchecked()
-		keepsResults := fold.First != nil || u.continues || isStoredAsIs || isHeldDownstream(t, n)
-		u.argument = newReusedArgument(&u.value, u.isMutable && keepsResults)
+	if w.Spec.Overlaps() {
+		u.watch = newReuseWatch[V](t, n)
 	}
 	u.tryStep = guarded(t, n, func() { u.windowStep.update(w.Rows.Lookup(u.key, u.windowStart)) })
 	u.run = guarded(t, n, func() { u.admitted = w.Rows.Modify(u.key, u.windowStart, modify) })

@@ -54,40 +54,71 @@ func (w *Walker) forget() {
 // Copy replaces each reference in *p by one to a copy.
 func (w *Walker) Copy(p any) {
 	defer w.forget()
-	w.copy(w.root, reflect.ValueOf(p).Elem())
+	w.copy(w.root, reflect.ValueOf(p).Elem(), reflect.Value{})
 }
 
-func (w *Walker) copy(l *layout, v reflect.Value) {
+// CopyOwned is Copy for the parts that belong to a record. decoded points to the same value after a
+// round trip through its serde. A reference that is nil there, or has the same address, leads to
+// data outside the record, such as a catalogue. Its target is neither copied nor read.
+func (w *Walker) CopyOwned(p, decoded any) {
+	defer w.forget()
+	w.copy(w.root, reflect.ValueOf(p).Elem(), reflect.ValueOf(decoded).Elem())
+}
+
+// copy takes the part of the decoded value that corresponds to v, or the zero Value.
+func (w *Walker) copy(l *layout, v, decoded reflect.Value) {
+	var part reflect.Value
 	switch kind := v.Kind(); {
 	case !l.hasRefs:
 	case kind == reflect.Struct:
 		for _, f := range l.fields {
-			if f.hasRefs {
-				w.copy(f.layout, f.in(v))
+			if !f.hasRefs {
+				continue
 			}
+			if decoded.IsValid() {
+				part = f.in(decoded)
+			}
+			w.copy(f.layout, f.in(v), part)
 		}
 	case kind == reflect.Array:
-		w.copyElements(l.elem, v)
-	case v.IsNil():
+		w.copyElements(l.elem, v, decoded)
+	case v.IsNil(), decoded.IsValid() && isOutsideRecord(v, decoded):
 	case kind == reflect.Interface:
 		if dynamic := w.layoutOf(v.Elem().Type()); dynamic.hasRefs {
+			if decoded.IsValid() && decoded.Elem().Type() == dynamic.typ {
+				part = addressable(decoded.Elem())
+			}
 			content := addressable(v.Elem())
-			w.copy(dynamic, content)
+			w.copy(dynamic, content, part)
 			v.Set(content)
 		}
 	default:
-		v.Set(w.copyTarget(l, v))
+		v.Set(w.copyTarget(l, v, decoded))
 	}
 }
 
-func (w *Walker) copyElements(l *layout, v reflect.Value) {
+func isOutsideRecord(v, decoded reflect.Value) bool {
+	switch {
+	case v.Kind() == reflect.Interface:
+		return decoded.IsNil()
+	case v.Kind() != reflect.Pointer && v.Len() == 0:
+		return false // serdes omit empty maps and slices, which a function may then fill
+	}
+	return decoded.IsNil() || decoded.UnsafePointer() == v.UnsafePointer()
+}
+
+func (w *Walker) copyElements(l *layout, v, decoded reflect.Value) {
 	for i := 0; l.hasRefs && i < v.Len(); i++ {
-		w.copy(l, v.Index(i))
+		var part reflect.Value
+		if decoded.IsValid() && decoded.Len() == v.Len() {
+			part = decoded.Index(i)
+		}
+		w.copy(l, v.Index(i), part)
 	}
 }
 
 // copyTarget notes each copy before it fills it, because the target may refer to itself.
-func (w *Walker) copyTarget(l *layout, v reflect.Value) reflect.Value {
+func (w *Walker) copyTarget(l *layout, v, decoded reflect.Value) reflect.Value {
 	from := targetOf(l, v)
 	to, isCopied := w.seen[from]
 	switch {
@@ -96,21 +127,33 @@ func (w *Walker) copyTarget(l *layout, v reflect.Value) reflect.Value {
 		to = reflect.New(l.elem.typ)
 		w.seen[from] = to
 		to.Elem().Set(v.Elem())
-		w.copy(l.elem, to.Elem())
+		w.copy(l.elem, to.Elem(), reflect.Indirect(decoded))
 	case v.Kind() == reflect.Slice:
 		to = reflect.MakeSlice(l.typ, v.Len(), v.Len())
 		w.seen[from] = to
 		reflect.Copy(to, v)
-		w.copyElements(l.elem, to)
+		w.copyElements(l.elem, to, decoded)
 	default:
 		to = reflect.MakeMapWithSize(l.typ, v.Len())
 		w.seen[from] = to
 		eachEntry(l, v, func(key, elem reflect.Value) {
-			w.copy(l.elem, elem)
+			if l.elem.hasRefs {
+				w.copy(l.elem, elem, entryOf(decoded, key))
+			}
 			to.SetMapIndex(key, elem)
 		})
 	}
 	return to
+}
+
+// entryOf returns the zero Value if m is that, or lacks the key.
+func entryOf(m, key reflect.Value) reflect.Value {
+	if m.IsValid() {
+		if elem := m.MapIndex(key); elem.IsValid() {
+			return addressable(elem)
+		}
+	}
+	return reflect.Value{}
 }
 
 func addressable(v reflect.Value) reflect.Value {
@@ -169,10 +212,16 @@ func (w *Walker) hash(l *layout, v reflect.Value) (h uint64) {
 	return h
 }
 
+// mostHashed limits the length of the maps and slices whose content is hashed. Longer ones are
+// usually shared data, and reading them for each record would make tests very slow.
+const mostHashed = 1000
+
 func (w *Walker) hashTarget(l *layout, v reflect.Value) (h uint64) {
 	switch {
 	case v.Kind() == reflect.Pointer:
 		return w.hash(l.elem, v.Elem())
+	case v.Len() > mostHashed:
+		return uint64(v.Len())
 	case v.Kind() == reflect.Map:
 		eachEntry(l, v, func(key, elem reflect.Value) { h += mix(w.hash(l.key, key), w.hash(l.elem, elem)) })
 		return h

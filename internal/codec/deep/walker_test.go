@@ -73,3 +73,34 @@ func TestCopySharesWhatIsNotData(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyOwnedSharesWhatIsOutsideTheRecord(t *testing.T) {
+	type record struct {
+		Own, Omitted *int
+		Empty        map[string]int
+		Nested       map[string]any
+	}
+	interned := new(1)
+	nested := func() map[string]any { return map[string]any{"list": []*int{interned, new(2)}} }
+	list := func(r *record) []*int { return r.Nested["list"].([]*int) }
+	original, decoded := &record{new(3), new(4), map[string]int{}, nested()}, &record{Own: new(3), Nested: nested()}
+	copied := original
+	NewWalker(reflect.TypeOf(original)).CopyOwned(&copied, &decoded)
+	if !reflect.DeepEqual(copied, original) || copied.Omitted != original.Omitted || list(copied)[0] != interned {
+		t.Errorf("the copy is %+v, of %+v", copied, original)
+	}
+	copied.Empty["a"] = 1
+	if copied.Own == original.Own || list(copied)[1] == list(original)[1] || len(original.Empty) > 0 {
+		t.Error("the copy shares a part of the record")
+	}
+}
+
+func TestFingerprintDoesNotReadALargeCatalogue(t *testing.T) {
+	catalogue := make([]any, mostHashed+1)
+	w := NewWalker(reflect.TypeOf(catalogue))
+	before := w.Fingerprint(&catalogue)
+	catalogue[0] = 1
+	if w.Fingerprint(&catalogue) != before {
+		t.Error("the elements were read")
+	}
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 type (
@@ -66,6 +67,16 @@ func TestStateThatIsSplitOrSharedIsReported(t *testing.T) {
 	}
 }
 
+func TestInputsWithDifferentPartitionersAreReported(t *testing.T) {
+	merged := func(other topology.Topic[string, doc]) *driver {
+		return drive(t, "", func(b builder) {
+			b.Stream(left.PartitionedAs(topology.Sarama)).Merge(b.Stream(other)).Process("p", idle, own)
+		}, topologytest.Partitions(2))
+	}
+	merged(right).wantsNotice("different partitioners")
+	merged(right.PartitionedAs(topology.Sarama)).wantsNotice("")
+}
+
 func TestDuplicateWithAnotherKeyIsReported(t *testing.T) {
 	d := drive(t, "aab", func(b builder) { b.Stream(left).Deduplicate("seen", time.Hour, byValue) })
 	d.wantsNotice("")
@@ -98,6 +109,53 @@ func TestWriteToTheStoreOfATableIsReported(t *testing.T) {
 					Process("p", does(func(ctx task) { c.use(ctx.Store(h)) }), h)
 			}).wantsNotice(c.want)
 		})
+	}
+}
+
+func TestWriteToWindowsSessionsOrVersionsOfATableIsReported(t *testing.T) {
+	type uses = map[string]func(task)
+	last := func(_, v doc) doc { return v }
+	for kind, declare := range map[string]func(builder) (topology.ProcessOption, uses){
+		"windows": func(b builder) (topology.ProcessOption, uses) {
+			rows := b.Stream(right).GroupByKey().Windowed(hopping).Reduce("r", last)
+			rows.Stream()
+			h := rows.Store()
+			return h, uses{
+				"Get":    func(ctx task) { ctx.Store(h).Get("k", ctx.StreamTime()) },
+				"Put":    func(ctx task) { ctx.Store(h).Put("k", ctx.StreamTime(), doc{}) },
+				"Delete": func(ctx task) { ctx.Store(h).Delete("k", ctx.StreamTime()) },
+			}
+		},
+		"sessions": func(b builder) (topology.ProcessOption, uses) {
+			rows := b.Stream(right).GroupByKey().Sessions(window.Sessions(time.Hour)).Reduce("r", last)
+			rows.Stream()
+			h := rows.SessionStore()
+			key := func(ctx task) window.Key[string] { return window.Of("k", ctx.StreamTime(), ctx.StreamTime()) }
+			return h, uses{
+				"Get":    func(ctx task) { ctx.Store(h).Get(key(ctx)) },
+				"Put":    func(ctx task) { ctx.Store(h).Put(key(ctx), doc{}) },
+				"Delete": func(ctx task) { ctx.Store(h).Delete(key(ctx)) },
+			}
+		},
+		"versions": func(b builder) (topology.ProcessOption, uses) {
+			rows := b.VersionedTable("r", right, few, time.Hour)
+			rows.To(out)
+			h := rows.Store()
+			return h, uses{
+				"Get":    func(ctx task) { ctx.Store(h).Get("k") },
+				"Put":    func(ctx task) { ctx.Store(h).Put("k", doc{}, ctx.StreamTime()) },
+				"Delete": func(ctx task) { ctx.Store(h).Delete("k", ctx.StreamTime()) },
+			}
+		},
+	} {
+		for method, want := range map[string]string{"Get": "", "Put": "table-write", "Delete": "table-write"} {
+			t.Run(kind+"/"+method, func(t *testing.T) {
+				drive(t, "1a2", func(b builder) {
+					h, use := declare(b)
+					b.Stream(left).Process("p", does(use[method]), h)
+				}).wantsNotice(want)
+			})
+		}
 	}
 }
 

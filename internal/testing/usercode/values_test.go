@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
-	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -114,12 +113,6 @@ func TestChangeOfAnArgumentReachesNoOtherCall(t *testing.T) {
 	changes := func(rows table) {
 		rows.Changes(func(_ string, c topology.Change[doc]) doc { return note(doc{"v": fmt.Sprint(c.Old, c.New)}) })
 	}
-	windowed := func(b builder, w window.Spec) topology.Windowed[string, doc] {
-		return b.Stream(left).GroupByKey().Windowed(w)
-	}
-	sums := func(b builder, w window.Spec) topology.WindowTable[string, doc] {
-		return windowed(b, w).Aggregate("w", serde.JSON[doc](), f.add)
-	}
 	hour, always := window.Within(time.Hour), func(doc) bool { return true }
 	for name, c := range map[string]struct {
 		input   string
@@ -145,16 +138,15 @@ func TestChangeOfAnArgumentReachesNoOtherCall(t *testing.T) {
 		"waiting records": {"ab1cd", func(b builder) {
 			b.Stream(left).JoinTableWithin("j", b.Table("r", right, few), time.Hour, f.join).MapValues(note)
 		}},
-		"hopping":      {"abc", func(b builder) { sums(b, hopping).MapValues(note) }},
-		"held windows": {"abc", func(b builder) { sums(b, hopping).OnCommit().MapValues(note) }},
-		"sliding":      {"abc..d", func(b builder) { sums(b, window.Sliding(2*time.Millisecond)).MapValues(note) }},
-		"reduce":       {"abc", func(b builder) { windowed(b, hopping).Reduce("w", f.join).MapValues(note) }},
-		"ranking":      {"ab", func(b builder) { topology.WindowLast(windowed(b, hopping), "w", 1).Slots().MapValues(note) }},
-		"pattern": {"abc", func(b builder) {
-			p := topology.First("a", always).Then("b", always).Within(time.Hour).Overlap()
-			b.Stream(left).MapValues(f.mark).Sequence("s", p, func(_ string, m topology.Match[doc]) doc {
+		"stored records of a pattern": {"abcd", func(b builder) {
+			p := topology.First("a", always).Then("b", always).Then("c", always).Within(time.Hour).Overlap()
+			b.Stream(left).Sequence("s", p, func(_ string, m topology.Match[doc]) doc {
 				return f.join(m.At("a"), m.At("b"))
 			}).MapValues(note)
+		}},
+		"results of sliding windows": {"abc..d", func(b builder) {
+			b.Stream(left).GroupByKey().Windowed(window.Sliding(2*time.Millisecond)).
+				Aggregate("w", serde.JSON[doc](), functions{maps.Clone[doc]}.add).MapValues(note)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -171,21 +163,43 @@ func TestChangeOfAnArgumentReachesNoOtherCall(t *testing.T) {
 	}
 }
 
-// Under Skip, all windows of a record are computed before the first is stored.
-func TestWindowsUnderSkipGetTheUnchangedRecord(t *testing.T) {
-	apptest.Run(t, map[string]int32{"left": 1}, func(w *apptest.World) {
-		b, c, results := topology.New(), w.Config("app"), make(chan string, 10)
-		add := functions{func(v doc) doc { return v }}.add
-		b.Stream(left).GroupByKey().Windowed(hopping).Aggregate("w", serde.JSON[doc](), add).
-			MapValues(func(v doc) doc { results <- v["v"]; return mark(v) })
-		c.OnProcessError = topology.Skip
-		w.Start(b, c).Ready()
-		w.Send("left", `k={"v":"a"}`)
-		w.Settled("app", "left")
-		if len(results) != 3 || <-results+<-results+<-results != "a+a+a+" {
-			w.T.Error("the three windows do not all have a+")
-		}
-	})
+func TestChangeOfAValueThatIsUsedAgainIsReported(t *testing.T) {
+	var f functions
+	windowed := func(b builder, w window.Spec) topology.Windowed[string, doc] {
+		return b.Stream(left).GroupByKey().Windowed(w)
+	}
+	sums := func(b builder, w window.Spec) topology.WindowTable[string, doc] {
+		return windowed(b, w).Aggregate("w", serde.JSON[doc](), f.add)
+	}
+	always := func(doc) bool { return true }
+	for name, c := range map[string]struct {
+		input   string
+		declare func(builder)
+	}{
+		"hopping":      {"abc", func(b builder) { sums(b, hopping).MapValues(f.mark) }},
+		"held windows": {"abc", func(b builder) { sums(b, hopping).OnCommit().MapValues(f.mark) }},
+		"sliding":      {"abc..d", func(b builder) { sums(b, window.Sliding(2*time.Millisecond)).MapValues(f.mark) }},
+		"reduce":       {"abc", func(b builder) { windowed(b, hopping).Reduce("w", f.join).MapValues(f.mark) }},
+		"ranking":      {"ab", func(b builder) { topology.WindowLast(windowed(b, hopping), "w", 1).Slots().MapValues(f.mark) }},
+		"pattern": {"abc", func(b builder) {
+			p := topology.First("a", always).Then("b", always).Within(time.Hour).Overlap()
+			b.Stream(left).MapValues(f.mark).Sequence("s", p, func(_ string, m topology.Match[doc]) doc {
+				return f.join(m.At("a"), m.At("b"))
+			}).MapValues(f.mark)
+		}},
+		"held first values": {"a", func(b builder) { windowed(b, hopping).Reduce("w", f.join).OnCommit().MapValues(f.mark) }},
+		"computed row":      {"a.b1", func(b builder) { l, r := tables(b); l.MapValues(maps.Clone[doc]).OnCommit().Join(r, f.join) }},
+		"two branches":      {"a", func(b builder) { l, _ := tables(b); l.MapValues(func(v doc) doc { return v }).Join(l, f.join) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f = functions{maps.Clone[doc]}
+			drive(t, c.input, c.declare).wantsNotice("")
+			f = functions{func(v doc) doc { return v }}
+			if got := drive(t, c.input, c.declare).notices; !strings.Contains(strings.Join(got, ""), "changed-value") {
+				t.Errorf("got the notices %q", got)
+			}
+		})
+	}
 }
 
 func TestProtobufMessageIsCopiedAndEncodingIsNoChange(t *testing.T) {
