@@ -1,7 +1,13 @@
 package kolk
 
+import (
+	"errors"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
 // reworded returns a result of public whose suggested commands have passed reword. The cause of a
-// RecordError is the user's text, and stays as it is.
+// RecordError and the value of a panic are the user's text, and stay as they are.
 func reworded(err error, reword func(string) string) error {
 	switch e := err.(type) {
 	case *RecordError:
@@ -9,8 +15,9 @@ func reworded(err error, reword func(string) string) error {
 	case *TopicError:
 		e.Remedy = reword(e.Remedy)
 	default:
+		_, isPanic := errors.AsType[*engine.PanicError](err)
 		text := reword(err.Error())
-		if text != err.Error() {
+		if !isPanic && text != err.Error() {
 			return &mergedError{text, []error{err}}
 		}
 	}

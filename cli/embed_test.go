@@ -370,3 +370,24 @@ func TestRunCommandLeavesTheProgramsArgumentsAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsOfTheProgramKeepTheirText(t *testing.T) {
+	const text = "no column with `status`"
+	for name, fail := range map[string]func(*cli.Service){
+		"Topology": func(s *cli.Service) {
+			s.Topology = func() (*topology.Topology, error) { return nil, errors.New(text) }
+		},
+		"Setup": func(s *cli.Service) {
+			s.Setup = func(context.Context, *kolk.App) error { return errors.New(text) }
+		},
+		"hook": func(s *cli.Service) { s.Config.Hooks = &kolk.Hooks{OnState: func(_, _ kolk.State) { panic(text) }} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			apptest.Run(t, topics, func(w *apptest.World) {
+				s := serviceIn(w)
+				fail(&s)
+				commandtest.Words(w.T, commandtest.Run(w.T, cli.EnvOf(s, false), verbs.Failed, "run")).Says(text)
+			})
+		})
+	}
+}

@@ -69,7 +69,11 @@ func (e *Env) Build(reg *registry.Registry) (*topology.Topology, error) {
 	if e.Topology == nil {
 		return nil, nil
 	}
-	return e.Topology(reg)
+	top, err := e.Topology(reg)
+	if err != nil {
+		return nil, serviceError{err}
+	}
+	return top, nil
 }
 
 // Target is the application that a verb works on.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/tools/shell"
 )
 
@@ -47,12 +48,17 @@ func (e *Env) rewrite(text string, escape func(string) string) string {
 	})
 }
 
-var errSetup = errors.New("set the service up")
+// serviceError marks an error of Service.Topology or Service.Setup.
+type serviceError struct{ error }
+
+func (e serviceError) Unwrap() error { return e.error }
 
 // message returns the text of a command's error. Errors of the user's functions stay as they are.
 func (e *Env) message(err error) string {
 	_, isOfRecord := errors.AsType[*kolk.RecordError](err)
-	if isOfRecord || errors.Is(err, errSetup) {
+	_, isOfService := errors.AsType[serviceError](err)
+	_, isPanic := errors.AsType[*engine.PanicError](err)
+	if isOfRecord || isOfService || isPanic {
 		return err.Error()
 	}
 	return e.hint(err.Error())

@@ -70,7 +70,7 @@ func (e *Env) instance(ctx context.Context, top *topology.Topology, c kolk.Confi
 	e.mount(app, top, c.HTTP)
 	if e.Setup != nil {
 		if err := e.Setup(ctx, app); err != nil {
-			return nil, fmt.Errorf("%w: %w", errSetup, err)
+			return nil, fmt.Errorf("set the service up: %w", serviceError{err})
 		}
 	}
 	return app, nil
