@@ -30,7 +30,7 @@ type written struct {
 // loadAll copies partitions as planned.
 func (t *table) loadAll(copies []report.Restore, loader state.Loader) error {
 	l := latest{seed: maphash.MakeSeed(), escaped: make(map[uint64]bool)}
-	l.strays.partitions = int32(len(t.next))
+	l.strays = strays{partitions: int32(len(t.next)), most: mostNoted}
 	for {
 		for _, c := range copies {
 			if err := t.load(c.Progress, loader, &l); err != nil {

@@ -13,6 +13,7 @@ const mostNoted = 1 << 20
 // partition, and some producer to another.
 type strays struct {
 	partitions int32
+	most       int // hashes in each list
 	fit        graph.HashFit
 	// Hashes of the keys of records in Java's partition, and in others.
 	home, away []uint64
@@ -24,7 +25,7 @@ func (s *strays) add(key []byte, hash uint64, partition int32) {
 	if graph.Partition(key, s.partitions) == partition {
 		list = &s.home
 	}
-	if len(*list) < mostNoted {
+	if len(*list) < s.most {
 		*list = append(*list, hash)
 	}
 }
@@ -40,8 +41,16 @@ func (s *strays) addTo(keys map[uint64]bool) {
 		short, long = long, short
 	}
 	slices.Sort(long)
+	isInBoth := func(hash uint64) bool {
+		_, found := slices.BinarySearch(long, hash)
+		return found
+	}
+	// Without this, every large topic with one custom partitioner would be read twice.
+	if len(short) == s.most && !slices.ContainsFunc(short, isInBoth) {
+		return
+	}
 	for _, hash := range short {
-		if _, isInBoth := slices.BinarySearch(long, hash); isInBoth || len(long) == mostNoted {
+		if len(long) == s.most || isInBoth(hash) {
 			keys[hash] = true
 		}
 	}
