@@ -15,7 +15,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Config describes an application.
@@ -34,7 +33,7 @@ type Topic struct {
 
 	name        string
 	forSerdes   func() context.Context
-	decoder     atomic.Pointer[graph.Decoder]
+	binding     atomic.Pointer[binding]
 	hasTasks    bool // else only global tables read it
 	mustDecode  bool // a record that cannot be decoded stops the application
 	longestKey  int
@@ -65,9 +64,9 @@ func (c Config) Topic(name string) *Topic {
 	for _, in := range append(inputs, c.Graph.Matching(c.Application, name)...) {
 		t.Serdes, t.hasTasks = in.Node.Serdes, true
 		t.mustDecode = t.mustDecode || stops(in.Node, c.OnDecode)
-		mayLoseKey := func(n *graph.Node) bool { return mayDropOrRekey(n) || c.survivesLongKey(n) }
+		mayLoseKey := func(n *graph.Node) bool { return mayDropOrRekey(n) || c.survivesLongKey(flow, n) }
 		for _, n := range flow.Downstream(mayLoseKey, in.Node) {
-			if storesKeys(n) && !c.survivesLongKey(n) {
+			if storesKeys(flow, n) && !c.survivesLongKey(flow, n) {
 				t.limitKeys(flow.StoreOf(n))
 			}
 		}
@@ -75,11 +74,14 @@ func (c Config) Topic(name string) *Topic {
 	return t
 }
 
-// survivesLongKey reports whether a policy handles a key that a node's store refuses. None applies
-// to the write of a plain table.
-func (c Config) survivesLongKey(n *graph.Node) bool {
-	isAggregation := storesKeys(n) && n.Sends == graph.Updates && !n.ReplacesRows
-	return isAggregation && !stops(n, c.OnProcess)
+// survivesLongKey reports whether a policy handles a record that a node's store or function
+// refuses. None applies to the write of a plain table.
+func (c Config) survivesLongKey(flow *graph.Flow, n *graph.Node) bool {
+	isAggregation := storesKeys(flow, n) && n.Sends == graph.Updates && !n.ReplacesRows
+	onlyConnects := flow.Input[n] != nil || flow.Output[n] != nil || n.IsPlumbing || n.OnlyForwards
+	isStreamOperator := n.Sends == graph.Events && !onlyConnects
+	mayRefuse := isAggregation || isStreamOperator
+	return mayRefuse && !stops(n, c.OnProcess)
 }
 
 // mayDropOrRekey reports whether the user's code can keep a long key from the nodes downstream.
@@ -89,9 +91,10 @@ func mayDropOrRekey(n *graph.Node) bool {
 }
 
 // storesKeys reports whether the rows of a node's store are named by the keys of its records.
-func storesKeys(n *graph.Node) bool {
+func storesKeys(flow *graph.Flow, n *graph.Node) bool {
 	isQueue := n.Sorts() || n.Holds == graph.UntilAnswer
-	return n.WrittenStore != "" && !n.IsProcessor && !n.LooksUpRows && !isQueue
+	storesIDs := n.Sends == graph.Events && flow.StoreOf(n).Kind == "window" // as Deduplicate does
+	return n.WrittenStore != "" && !n.IsProcessor && !n.LooksUpRows && !isQueue && !storesIDs
 }
 
 // timeBytes is the most that a store adds to a key for windows, versions or a TTL.
@@ -144,16 +147,9 @@ func (t *Topic) Fit(e *engine.Encoded, headers processor.Headers, n int32) error
 
 func (t *Topic) decode(e *engine.Encoded, headers processor.Headers) (key, value any, err error) {
 	defer engine.Catch(&err)
-	if t.decoder.Load() == nil {
-		use := serde.Copies
-		if t.hasTasks {
-			use = serde.Reads
-		}
-		decoder, err := t.Serdes.Reading.Bind(t.forSerdes(), t.name, use)
-		if err != nil {
-			return nil, nil, &serde.Outage{Err: err} // it says nothing about the record
-		}
-		t.decoder.Store(&decoder)
+	decoder, err := t.decoder()
+	if err != nil {
+		return nil, nil, err
 	}
 	var header func(string) []byte
 	if t.hasTasks && len(engine.HeadersOf(&headers)) > 0 {
@@ -162,7 +158,7 @@ func (t *Topic) decode(e *engine.Encoded, headers processor.Headers) (key, value
 			return v
 		}
 	}
-	return (*t.decoder.Load())(e.Key, e.Value, header)
+	return decoder(e.Key, e.Value, header)
 }
 
 func (t *Topic) partition(key, value any, n int32) (_ int32, err error) {

@@ -1,9 +1,11 @@
 package sender
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -17,7 +19,6 @@ import (
 const (
 	sampledOffsets    = 100 // at each end of a partition
 	sampledPartitions = 8
-	enoughKeys        = 32 // to tell partitioners apart; a smaller sample is repeated
 	resampleAfter     = 10 * time.Second
 )
 
@@ -30,10 +31,11 @@ type input struct {
 
 // sample says how the producers of a topic place its keys.
 type sample struct {
-	of   shape
-	at   time.Time
-	keys int
-	fit  graph.HashFit
+	of  shape
+	at  time.Time
+	fit graph.HashFit
+	// isAmbiguous is set if several hashes fit. Only such a sample is repeated: callers wait for it.
+	isAmbiguous bool
 }
 
 func (s *Sender) input(topic string) *input {
@@ -72,7 +74,7 @@ func (s *Sender) producersHash(ctx context.Context, topic string, in *input, n i
 		return 0, context.Cause(ctx)
 	}
 	now := shape{s.c.Topics.ID(topic), n}
-	isWeak := in.sample.keys < enoughKeys && time.Since(in.sample.at) >= resampleAfter
+	isWeak := in.sample.isAmbiguous && time.Since(in.sample.at) >= resampleAfter
 	if in.sample.of != now || isWeak {
 		next, err := s.readSample(ctx, topic, in.Serdes.Reading, now)
 		// A partition without a leader must not fail the records for the others.
@@ -95,7 +97,8 @@ func (s *Sender) readSample(ctx context.Context, topic string, reading *graph.Re
 	if err != nil {
 		return sample{}, err
 	}
-	found, keys, partitions := sample{of: of}, make(map[string]bool), 0
+	found, partitions := sample{of: of}, 0
+	var keys [][]byte
 	for _, r := range ranges {
 		if r.From >= r.End || partitions == sampledPartitions {
 			continue
@@ -110,8 +113,9 @@ func (s *Sender) readSample(ctx context.Context, topic string, reading *graph.Re
 			}
 			err := s.c.Read(ctx, part, func(record changelog.Record) error {
 				if record.Key != nil {
-					keys[string(record.Key)] = true
-					found.fit.Add(reading.Hashed(record.Key), r.Partition, of.partitions)
+					key := bytes.Clone(reading.Hashed(record.Key))
+					keys = append(keys, key)
+					found.fit.Add(key, r.Partition, of.partitions)
 				}
 				return nil
 			})
@@ -120,6 +124,18 @@ func (s *Sender) readSample(ctx context.Context, topic string, reading *graph.Re
 			}
 		}
 	}
-	found.keys = len(keys)
+	hash, fits := found.fit.Hash()
+	found.isAmbiguous = fits && laterHashAgrees(hash, keys, of.partitions)
 	return found, nil
+}
+
+// laterHashAgrees reports whether a hash after first places each key as first does.
+func laterHashAgrees(first graph.KeyHash, keys [][]byte, n int32) bool {
+	for other := first + 1; other <= graph.Sarama; other++ {
+		differs := func(key []byte) bool { return other.Partition(key, n) != first.Partition(key, n) }
+		if !slices.ContainsFunc(keys, differs) {
+			return true
+		}
+	}
+	return false
 }

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -74,6 +77,21 @@ func TestSendToAGlobalTableLasts(t *testing.T) {
 	}
 }
 
+func TestSendStopsSamplingOnceItKnowsThePartitioner(t *testing.T) {
+	inWorld(t, topics{"in": 4}, oneGlobalTable, func(w *world) {
+		a := w.start()
+		for i := range 6 {
+			w.send(a, in, fmt.Sprint("k", i), "v")
+			w.Wait(11 * time.Second)
+		}
+		w.Slow(kmsg.ListOffsets, 3*time.Second)
+		ctx, cancel := context.WithTimeout(w.T.Context(), time.Second)
+		defer cancel()
+		_, err := a.App.Send(ctx, in, "k", "v")
+		w.OK(err)
+	})
+}
+
 func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 	texts, long := topology.JSONTopic[string]("in"), strings.Repeat("k", 70_000)
 	plain := func(b *topology.Builder) table { return b.Stream(texts).Repartition("r").ToTable("rows", many).Store() }
@@ -90,6 +108,22 @@ func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 		groups.Count("counts", many)
 		groups.Windowed(window.Tumbling(time.Hour)).Count("hourly")
 		return groups.Reduce("rows", many, both).Store()
+	}
+	deduplicated := func(b *topology.Builder) table {
+		return b.Stream(texts).Deduplicate("seen", time.Hour, func(_, v string) string { return v }).
+			Filter(func(k, _ string) bool { return len(k) < 9 }).ToTable("rows", many).Store()
+	}
+	joined := func(b *topology.Builder) table {
+		b.Stream(texts).Join("pairs", b.Stream(topic("other")), window.Within(time.Hour), both).To(topic("out"))
+		return filtered(b)
+	}
+	validated := func(b *topology.Builder) table {
+		return b.Stream(texts).TryMapValues(func(v string) (string, error) {
+			if v == "x" {
+				return "", errors.New("invalid")
+			}
+			return v, nil
+		}, topology.OnError(topology.Skip)).ToTable("rows", many).Store()
 	}
 	matching := func(b *topology.Builder) table { return b.StreamMatching(texts, "i.", 1).ToTable("rows", many).Store() }
 	for name, c := range map[string]struct {
@@ -108,10 +142,14 @@ func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 		"aggregated key": {aggregated, long, `"x"`, "shorter key", false},
 		"skipped key":    {aggregated, long, `"x"`, "", true},
 		"filtered key":   {filtered, long, `"x"`, "", false},
+		"key beside id":  {deduplicated, long, `"x"`, "", false},
+		"joined key":     {joined, long, `"x"`, "shorter key", false},
+		"skipped join":   {joined, long, `"x"`, "", true},
+		"invalid record": {validated, long, `"x"`, "", false},
 		"global key":     {global, long, `"x"`, "shorter key", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, topics{"in": 1, "other": 1}, c.declare, func(w *world) {
+			inWorld(t, topics{"in": 1, "other": 1, "out": 1}, c.declare, func(w *world) {
 				if c.skips {
 					w.tune = func(c *kolk.Config) { c.OnDecodeError, c.OnProcessError = topology.Skip, topology.Skip }
 				}
@@ -123,6 +161,12 @@ func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 					w.T.Fatalf("got %v, want %q before the write", err, c.refusal)
 				}
 				w.expect(a, w.send(a, in, "next", `"JSON"`), "next", "JSON")
+				if c.refusal != "" { // from another producer, the record does stop the application
+					w.Send("in", c.key+"="+c.value)
+					if a.Failed() == nil {
+						w.T.Error("Run has ended without an error")
+					}
+				}
 			})
 		})
 	}
@@ -144,5 +188,47 @@ func TestFailedSendIsNotWrittenAfterAMinute(t *testing.T) {
 		other.Cable.Plug()
 		w.Wait(30 * time.Second)
 		w.expect(owner, w.send(other, in, "other", "v"), "k", "last")
+	})
+}
+
+// registered is a serde with a registry that can stop responding to readers.
+type registered struct {
+	serde.Serde[string]
+	isDown     atomic.Bool
+	unanswered atomic.Int32
+}
+
+func (s *registered) Bind(ctx context.Context, at serde.Target) (serde.Serde[string], error) {
+	if at.Use != serde.Reads || !s.isDown.Load() {
+		return s.Serde, nil
+	}
+	s.unanswered.Add(1)
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Minute):
+	}
+	return nil, &serde.Outage{Err: errors.New("no response")}
+}
+
+func TestSendWorksWhileTheReadersRegistryIsDown(t *testing.T) {
+	values := &registered{Serde: serde.JSON[string]()}
+	declare := func(b *topology.Builder) table {
+		return b.Table("rows", topology.NewTopic[string, string]("in", serde.String(), values), many).Store()
+	}
+	inWorld(t, topics{"in": 1}, declare, func(w *world) {
+		a := w.start()
+		values.isDown.Store(true)
+		for range 3 {
+			w.expect(a, w.send(a, in, "k", `"v"`), "k", "v")
+		}
+		if n := values.unanswered.Load(); n != 1 {
+			w.T.Errorf("%d calls have waited for the registry, want 1", n)
+		}
+		values.isDown.Store(false)
+		w.Wait(time.Minute)
+		_, err := a.App.Send(w.T.Context(), in, "k", "no JSON")
+		if !says(err, "cannot read") {
+			w.T.Errorf("after the outage: %v", err)
+		}
 	})
 }
