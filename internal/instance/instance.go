@@ -106,7 +106,8 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if env.Dir, err = statedir.Open(cfg.StateDir, cfg.Application, cfg.Graph); err != nil {
 		return nil, err
 	}
-	if env.Cluster, err = cluster.Open(env.Context, cfg.startingCluster(env.Dir.Process())); err != nil {
+	env.Cluster, err = cluster.Open(env.Context, cfg.startingCluster(env.Dir.Process()))
+	if err != nil {
 		return nil, err
 	}
 	env.Graph = env.Cluster.Graph // without the stores that have no changelog

@@ -79,7 +79,7 @@ func whileOpen(o badger.Options, do func(*badger.DB) error) error {
 	return errors.Join(err, closeDB(db))
 }
 
-// drain empties the value log of a database in rounds, each of which makes room for the next.
+// drain empties the value log of a database in rounds. Each round makes room for the next.
 // Badger maps the files, so their space is free only once it has closed them.
 func (s *Store) drain(dir string, options func(dir string) badger.Options, version uint64) error {
 	draining.Lock()

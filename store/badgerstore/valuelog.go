@@ -80,7 +80,8 @@ func hasValues(dir string) (bool, error) {
 		if errors.Is(err, io.EOF) {
 			err = nil
 		}
-		if err = errors.Join(err, f.Close()); err != nil {
+		err = errors.Join(err, f.Close())
+		if err != nil {
 			return false, fmt.Errorf("look for values in %s: %w", name, err)
 		}
 		if first != [32]byte{} {

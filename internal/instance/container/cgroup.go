@@ -93,7 +93,8 @@ func (r *reader) dirs(controller string) (dirs []string) {
 				continue
 			}
 			for below = path.Clean("/" + below); ; below = path.Dir(below) {
-				if dirs = append(dirs, filepath.Join(r.root, m.point, below)); below == "/" {
+				dirs = append(dirs, filepath.Join(r.root, m.point, below))
+				if below == "/" {
 					break
 				}
 			}
