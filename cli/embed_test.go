@@ -346,7 +346,10 @@ func TestRunCommandLeavesTheProgramsArgumentsAlone(t *testing.T) {
 		{"", "describe", 0, "sorted"},
 		{"", "-mode fast --brokers=b:1 -o table describe", 0, "sorted"},
 		{"", "help", 0, "savepoint"},
-		{"", "stauts", verbs.Usage, `there is "status"`},
+		{"", "stauts", verbs.Usage, `there is "status"; see app help`},
+		{"", "status --wrong", verbs.Usage, "see app status --help"},
+		{"", "help", 0, "Run a batch job, with --until-end"},
+		{"", "run", verbs.Usage, "app: run needs --until-end"},
 		{"", "run --skip in/0@3", verbs.Usage, "with: KOLK_SKIP_RECORDS=in/0@3 app"},
 		{"streams", "status", returns, ""},
 		{"streams", "-mode streams", returns, ""},
@@ -357,6 +360,7 @@ func TestRunCommandLeavesTheProgramsArgumentsAlone(t *testing.T) {
 		var out strings.Builder
 		e, flags := cli.EnvOf(idle(t, kolk.HTTP{}), true), flag.NewFlagSet("", flag.ContinueOnError)
 		flags.String("mode", "", "")
+		e.Config.Logger = nil // as in RunCommand
 		root := e.Root("app")
 		verbs.AddGoFlags(root, flags)
 		root.SetOut(&out)

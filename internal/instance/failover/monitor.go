@@ -117,7 +117,8 @@ func (m *Monitor) run(ctx context.Context, owner Owner, assigned <-chan struct{}
 			// Only a restart changes that answer, and an assignment follows each restart.
 			retry, suspect = nil, identity{}
 			m.cfg.Log.Info("cannot watch an instance; if it dies, its standbys wait for the session timeout",
-				"process", owner.Process, "error", err)
+				"process", owner.Process, "error", err,
+				"remedy", "point its HTTP.URL at its built-in server, HTTP.Listen; see docs/scaling.md#failover")
 		}
 		select {
 		case <-ctx.Done():

@@ -151,7 +151,7 @@ func (x *examiner) brokers(ctx context.Context) error {
 		if v, _ := b.KeyMaxVersion(kmsg.Metadata.Int16()); v < metadataWithIDs {
 			x.add(Problem, name, "older than Kafka 2.8, so a recreated topic goes unnoticed", "upgrade the broker")
 		} else {
-			x.add(OK, name, "version by its requests: "+b.VersionGuess(), "")
+			x.add(OK, name, "version by its requests: "+plausibleVersion(b.VersionGuess()), "")
 		}
 		for _, key := range needs {
 			if _, ok := b.KeyMaxVersion(key.Int16()); !ok {

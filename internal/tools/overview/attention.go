@@ -216,8 +216,8 @@ func (t *triage) checkInstances() {
 			a.Remedy = "unless it was stopped on purpose, read its log and start it again"
 		case in.State == "unknown":
 			a.Problem = "its state and notices are not known: " + in.Reason
-			a.Remedy = "give each instance --listen, a --url of its own, and the same token; " +
-				"on a server of your own, mount App.Handler and set KOLK_HTTP_URL to its URL, with the prefix"
+			a.Remedy = "use the same KOLK_HTTP_TOKEN everywhere, and give each instance its own KOLK_HTTP_URL: " +
+				"the address of KOLK_HTTP_LISTEN (--listen), or of App.Handler in your server, with the prefix"
 			if t.isRebalancing && in.URL == "" {
 				a.Remedy = "try again in a moment, or use status --instance URL"
 			}

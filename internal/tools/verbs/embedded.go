@@ -87,6 +87,8 @@ func (e *Env) RunCommand(ctx context.Context, root *cobra.Command, subcommand st
 		}
 		args = slices.Concat(args[:at], args[end:])
 		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: e.programWith(subcommand)}
+		// Without a command, --help goes to the program's own parser, which lists no commands.
+		root.Annotations[helpArgument] = "help"
 		// The script would call the program without the subcommand, and so start the service.
 		root.CompletionOptions.DisableDefaultCmd = len(words) > 0
 	}

@@ -203,9 +203,12 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	return usage(cmd, err)
 }
 
+// helpArgument is the annotation with the argument that prints a command's help, if not --help.
+const helpArgument = "kolk.help"
+
 func usage(cmd *cobra.Command, err error) error {
 	if err == nil {
 		return nil
 	}
-	return exit(Usage, "%w; see %s --help", err, cmd.CommandPath())
+	return exit(Usage, "%w; see %s %s", err, cmd.CommandPath(), cmp.Or(cmd.Annotations[helpArgument], "--help"))
 }

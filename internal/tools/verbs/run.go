@@ -22,6 +22,7 @@ func runCommand(e *Env) *cobra.Command {
 				return exit(Usage, "--allow-future applies only to --until-end; give both, or neither")
 			}
 			if e.OwnMain != "" && !untilEnd { // peers would query a server that nobody has started
+				e.logsJSON = false // or the refusal is logged as the end of an instance
 				return exit(Usage, "run needs --until-end here, because the program has its own main; "+
 					"start an instance with: %s", e.Command("run"))
 			}
@@ -46,6 +47,9 @@ func runCommand(e *Env) *cobra.Command {
 			}
 			return app.Run(ctx)
 		},
+	}
+	if e.OwnMain != "" {
+		cmd.Short = "Run a batch job, with --until-end"
 	}
 	f := cmd.Flags()
 	f.Var(setting{e, "http-listen"}, "listen", "serve the page, probes, metrics and queries at this `address`")
