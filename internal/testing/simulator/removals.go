@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,6 +48,23 @@ func (s *run) removeLiving(r *rand.Rand) {
 	resp, err := req.RequestWith(s.ctx, s.producer)
 	if err == nil && len(resp.Members) == 1 && resp.Members[0].ErrorCode == 0 {
 		s.reached(removalMove)
+		s.net.endWait(id.Member)
 	}
 	s.sleep(late)
+}
+
+// endWait breaks the connection on which a removed member waits for its group, so that it asks
+// again. Kafka fails such a request at once, but kfake never responds to it.
+func (n *network) endWait(member string) {
+	last, ok := n.lastAsked.Load(member)
+	if !ok {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if slices.Contains(c.asked, last.(request)) {
+			c.Conn.Close()
+		}
+	}
 }
