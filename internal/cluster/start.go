@@ -19,6 +19,15 @@ func (c *Cluster) FirstCount(ctx context.Context, s *graph.Sub, in *graph.Input)
 	return meta.FirstCount(c.Topics.Count(topic), o.ofTopic(topic), o.ofMatches(s, in)), nil
 }
 
+// LoadedCount returns how many partitions of a table's topic are loaded first.
+func (c *Cluster) LoadedCount(ctx context.Context, topic string) (int32, error) {
+	o, err := c.Offsets(ctx, false)
+	if err != nil {
+		return 0, err
+	}
+	return meta.LoadedCount(o.ofTopic(topic)), nil
+}
+
 func (o *Offsets) ofTopic(topic string) (out []meta.Committed) {
 	for p := range o.c.Topics.Count(topic) {
 		out = append(out, o.At(topic, p))

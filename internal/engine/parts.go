@@ -33,6 +33,7 @@ type inputParts struct {
 	hasNewRecords bool  // a record was taken since the last commit
 	forgot        bool  // Meta.Forgot of the committed offset
 	firstCount    int32 // see FirstCount
+	loadedCount   int32 // see SetLoadedCount; 0 if it is not known
 
 	began *int64 // see meta.BeganEntry; nil if it is not known
 }
@@ -257,6 +258,9 @@ func (t *Task) addSource(input int, m *meta.Meta) {
 	}
 	if n := t.inputParts[input].firstCount; n > 0 {
 		m.Sent[meta.FirstCountEntry] = int64(n)
+	}
+	if n := t.inputParts[input].loadedCount; n > 0 {
+		m.Sent[meta.LoadedCountEntry] = int64(n)
 	}
 	if began := t.inputParts[input].began; began != nil {
 		m.Sent[meta.BeganEntry] = *began

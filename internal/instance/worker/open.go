@@ -238,6 +238,10 @@ func (o *opener) startInputs() error {
 		if err != nil {
 			return err
 		}
+		err = o.findLoadedCount(i)
+		if err != nil {
+			return err
+		}
 		o.Start(i, next, end, c.Meta)
 		o.noteBeginning(i, next)
 		if c.Next < 0 || !o.Listed(i, c.Meta) || o.namesFormerOutput(c.Meta.Writes) {

@@ -37,6 +37,22 @@ func (o *opener) beginning(input int, isFirst map[*graph.Input]bool) (int64, err
 	return c.Beginning(o.ctx, o.topic(input), p, start)
 }
 
+// findLoadedCount tells the task how many partitions of an input are loaded first.
+func (o *opener) findLoadedCount(input int) error {
+	if o.sub.Inputs[input].Load == graph.LoadsNothing {
+		return nil
+	}
+	if n, ok := o.committed[input].Meta.Sent[meta.LoadedCountEntry]; ok {
+		o.SetLoadedCount(input, int32(n))
+		return nil
+	}
+	return o.wait("offsets of a table", func() error {
+		n, err := o.env.Cluster.LoadedCount(o.ctx, o.topic(input))
+		o.SetLoadedCount(input, n)
+		return err
+	})
+}
+
 // noteBeginning keeps the offset to which a start position has led. The topic does not show it.
 func (o *opener) noteBeginning(input int, next int64) {
 	in, c := o.sub.Inputs[input], o.committed[input]
