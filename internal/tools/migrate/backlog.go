@@ -185,6 +185,10 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 				out.Until[in.Topic][int32(p)] = in.Offsets[p]
 			}
 		}
+		err := out.finishLoad(ctx, c.Cluster, in)
+		if err != nil {
+			return nil, err
+		}
 		found, err := findBacklog(ctx, c, catalog, in)
 		if err != nil {
 			return nil, err
@@ -195,7 +199,8 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 	}
 	newest := int64(-1)
 	for _, b := range out.Backlog {
-		out.Until[b.Topic][b.Partition], newest = b.Last+1, max(newest, b.newest)
+		limits := out.Until[b.Topic]
+		limits[b.Partition], newest = max(limits[b.Partition], b.Last+1), max(newest, b.newest)
 	}
 	levelled, err := out.level(ctx, places.Reader{Cluster: c.Cluster, Catalog: catalog}, inputsOf(c.Graph, m))
 	if err != nil {
@@ -284,7 +289,8 @@ func CheckCaughtUp(ctx context.Context, c *admin.Client) error {
 	return nil
 }
 
-// inputsOf returns the user's topics that have offsets, also matches that no longer fit a pattern.
+// inputsOf returns the sources, and the user's other topics that have offsets, also matches that no
+// longer fit a pattern.
 func inputsOf(g *graph.Graph, m *savepoint.Manifest) (all []*savepoint.Position) {
 	var matches []graph.Match
 	for _, t := range m.Topics {
@@ -294,7 +300,12 @@ func inputsOf(g *graph.Graph, m *savepoint.Manifest) (all []*savepoint.Position)
 	}
 	for _, s := range g.Resolve(matches).Subs {
 		for _, in := range s.Inputs {
-			if t, was := m.Source(s, in); was > 0 && !in.IsInternal() {
+			t, was := m.Source(s, in)
+			// Its tasks have never committed, but records that need its rows may be in flight to them.
+			if was == 0 && t != nil && t.Role == savepoint.Input && g.IsSource(in) {
+				was = t.Count()
+			}
+			if was > 0 && !in.IsInternal() {
 				all = append(all, &savepoint.Position{Topic: t.Name, Was: was, Partitions: t.Count(), Saved: t, Sub: s,
 					Input: in})
 			}

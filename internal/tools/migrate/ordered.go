@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -33,11 +32,11 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, inputs []*savepoin
 				continue
 			}
 			levelled[in.Topic] = true
-			for p := range in.Was {
-				saved := in.Saved.Partitions[p]
-				group = append(group, places.Unread{Input: in.Input, Marks: in.Saved.Committed(p).Meta.Marks,
-					Range: changelog.Range{Topic: in.Topic, Partition: p, From: max(saved.Next, saved.Start), End: saved.End}})
+			unread, err := unreadOf(ctx, r.Cluster, in)
+			if err != nil {
+				return nil, err
 			}
+			group = append(group, unread...)
 		}
 		if err := x.levelGroup(ctx, r, group); err != nil {
 			return nil, err

@@ -1,0 +1,93 @@
+package onelog
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// These tests are about partitions that have no committed offset, while others have.
+
+func rowOf(_, row event) event { return row }
+
+func TestRestartLoadsOnlyThePartitionsOfTheFirstStart(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) {
+		numbers(rekeyed(b).JoinTable(b.Table("rows", rows.LoadFirst().Repartitioned(), few), rowOf))
+	})
+	inWorld(t, 2, func(w *world) {
+		old, moved := keyIn("old", 1, 4), keyIn("moved", 2, 4)
+		w.send(rows, event{ID: moved, N: 1})
+		r := w.start(kolk.Config{}, declare)
+		w.Wait(2 * second)
+		w.OK(r.Stop())
+		// As if the task of this partition had not reached its first commit.
+		_, err := w.Admin.DeleteOffsets(w.T.Context(), "app", kadm.TopicsSet{"rows": {1: {}}})
+		w.OK(err)
+		w.growTopics(4, "rows")
+		for _, key := range []string{old, moved} {
+			w.SendAtOnce(record(in, event{ID: "o", Ref: key, At: w.at(second)}),
+				record(rows, event{ID: key, N: 2, At: w.at(2 * second)}))
+		}
+		w.start(kolk.Config{}, declare)
+		w.Wait(2 * second)
+		w.expect(old+"=2", moved+"=1")
+	})
+}
+
+// slowInit delays the first commit of its task.
+type slowInit struct{ takes time.Duration }
+
+func (p slowInit) Init(*processor.Context[string, event]) error {
+	<-time.After(p.takes)
+	return nil
+}
+
+func (slowInit) Process(*processor.Context[string, event], processor.Record[string, event]) error {
+	return nil
+}
+
+func TestCatchUpReadsATableWhoseTasksHaveNeverCommitted(t *testing.T) {
+	for name, c := range map[string]struct {
+		prices    topic
+		isOrdered bool
+		want      string
+	}{
+		"Ordered":           {rows, true, "tea=1"},
+		"LoadFirst":         {rows.LoadFirst(), false, "tea=2"},
+		"loaded by Ordered": {topology.JSONTopic[event]("rows"), true, "tea=2"},
+	} {
+		opensIn := func(d time.Duration) job {
+			return func(b *topology.Builder) {
+				if c.isOrdered {
+					b.Ordered()
+				}
+				priced := rekeyed(b).JoinTable(b.Table("rows", c.prices, few), rowOf)
+				priced.Process("slow", func() slowInit { return slowInit{d} })
+				numbers(priced)
+			}
+		}
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.send(rows, event{ID: "tea", N: 1, At: w.at(-3 * hour)}, event{ID: "tea", N: 2, At: w.at(-hour)})
+				w.send(in, event{ID: "o", Ref: "tea", At: w.at(-2 * hour)})
+				r := w.Start(builder(opensIn(5*second)), w.Config("app"))
+				w.Wait(3 * second)
+				w.OK(r.Stop())
+				w.eachOffset("app", func(o kadm.Offset, _ meta.Meta) {
+					if o.Topic != "in" || o.At != 1 {
+						w.T.Fatalf("%s is committed at %d; want only the order", o.Topic, o.At)
+					}
+				})
+				w.verb(0, opensIn(0), "savepoint catch-up --execute")
+				w.start(kolk.Config{}, opensIn(0))
+				w.Wait(2 * second)
+				w.expect(c.want)
+			})
+		})
+	}
+}
