@@ -44,6 +44,7 @@ func (t *Task) openOrder() {
 		o.awaitsFrontier = o.awaitsFrontier || in.IsSorted && !t.env.IsReplay
 	}
 	o.behind, o.disorderedAt = make([]int64, len(t.Sub.Inputs)), t.mark(meta.DisorderMark)
+	o.mostBehind = make([]int64, len(t.Sub.Inputs))
 	o.touchesSorted, o.commonPlace = plan.TouchesSorted(t.Sub), order.Beginning
 	if !t.env.IsReplay {
 		t.env.MaxIdle = max(t.env.MaxIdle, 0) // without waiting for fetches there is no order

@@ -13,6 +13,7 @@ import (
 type disorder struct {
 	furthest     order.Place // of all records that were taken
 	behind       []int64     // by input: see OutOfOrder
+	mostBehind   []int64     // by input: see MostOutOfOrder
 	disorderedAt *int64      // see meta.DisorderMark
 }
 
@@ -54,6 +55,7 @@ func (t *Task) noteDisorder(input int, s *order.Stamp) {
 	}
 	if s.Time < o.latest {
 		o.behind[input]++
+		o.mostBehind[input] = max(o.mostBehind[input], o.latest-s.Time)
 	}
 	// Once its time has come, a replay gives a record of the future a later place.
 	isUntrusted := !in.Repartition && !q.hasOtherClock && q.time > s.Time
@@ -69,6 +71,14 @@ func (t *Task) OutOfOrder(input int) int64 {
 		return 0
 	}
 	return t.order.behind[input]
+}
+
+// MostOutOfOrder returns how far the records of OutOfOrder were behind at most, in milliseconds.
+func (t *Task) MostOutOfOrder(input int) int64 {
+	if t.order == nil {
+		return 0
+	}
+	return t.order.mostBehind[input]
 }
 
 // HeadPlace returns the place of an input's next record. Unless the input is sorted, NextTime must

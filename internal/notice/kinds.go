@@ -132,6 +132,11 @@ var (
 	// Subject: `order at operator price (main.go:31)`
 	// See: event-time.md#the-notice-order
 	Order = define("order", Info)
+	// With `Ordered`, records have reached Kafka after a task with state had processed ones that are
+	// at least a minute later. The notice stays until the task reopens.
+	// Subject: `order of input orders/3`
+	// See: event-time.md#importing-old-records
+	OutOfOrder = define("out-of-order", Info)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track
 	// (main.go:31), task 0_3`

@@ -372,6 +372,7 @@ func (t *Task) report() report.Task {
 	t.reportHeld(&r, time.Now())
 	t.reportDelayed(&r, time.Now())
 	r.Notices = append(r.Notices, t.reportTombstones()...)
+	r.Notices = append(r.Notices, t.outOfOrderNotices()...)
 	if invariants.Enabled && !t.Unfinished() {
 		r.Clocks, _ = t.ClockTable() // the next record finds the task failed
 	}

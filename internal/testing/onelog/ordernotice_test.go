@@ -16,13 +16,15 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// orderNotices reads them from the health page, which has their kinds and nodes.
-func (w *world) orderNotices() []notice.Notice {
+func (w *world) orderNotices() []notice.Notice { return w.infosOf(notice.Order) }
+
+// infosOf reads notices from the health page, which has their kinds and nodes.
+func (w *world) infosOf(kind notice.Kind) []notice.Notice {
 	var health struct{ Infos []notice.Notice }
 	page := httptest.NewRecorder()
 	w.last.App.Handler().ServeHTTP(page, httptest.NewRequest("GET", "http://localhost/health", nil))
 	w.OK(json.Unmarshal(page.Body.Bytes(), &health))
-	return slices.DeleteFunc(health.Infos, func(n notice.Notice) bool { return n.Kind != notice.Order })
+	return slices.DeleteFunc(health.Infos, func(n notice.Notice) bool { return n.Kind != kind })
 }
 
 func (w *world) expectWithoutOrderNotice(want ...string) {
@@ -171,6 +173,24 @@ func TestDisorderWithoutAGapHasNoOrderNotice(t *testing.T) {
 				w.start(kolk.Config{}, c.declare)
 				w.expectWithoutOrderNotice(c.want...)
 			})
+		})
+	}
+}
+
+func TestImportIntoARunningApplicationHasANotice(t *testing.T) {
+	for behind, want := range map[time.Duration]int{10 * second: 0, time.Hour: 1} {
+		inWorld(t, 1, func(w *world) {
+			w.start(kolk.Config{}, ordered(pricedOrders))
+			now := time.Now()
+			w.send(rows, event{ID: "tea", N: 7, At: now})
+			w.Wait(3 * second)
+			w.send(in, event{ID: "old", Ref: "tea", At: now.Add(-behind)})
+			w.Wait(3 * second)
+			w.expect("tea=old at 7")
+			got := w.infosOf(notice.OutOfOrder)
+			if len(got) != want || want > 0 && !strings.Contains(got[0].Problem, "up to 1h0m0s behind") {
+				w.T.Errorf("%v behind: got %v, want %d notices", behind, got, want)
+			}
 		})
 	}
 }
