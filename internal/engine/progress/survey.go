@@ -167,6 +167,11 @@ func (s *Survey) findHold(sink *Sink) {
 	hold := Mark{At: Never}
 	for _, n := range sink.Inputs {
 		for _, p := range s.byInput[n] {
+			// A deploy that adds a Repartition moves operators to new tasks, with the records that they
+			// hold. Until such a task has committed, its empty input would let windows close over those.
+			if sink.Name != "" && p.Meta == nil && p.Input.Repartition {
+				hold.lower(-1, Cause{TopicPartition: p.TopicPartition})
+			}
 			if sink.Name == "" || p.Meta == nil || p.Input.IsMatch() { // the anchor has the holds
 				continue
 			}

@@ -1,6 +1,7 @@
 package onelog
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
@@ -90,4 +92,39 @@ func TestCatchUpReadsATableWhoseTasksHaveNeverCommitted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The first build stops with a call in flight. In the second, another task has that call.
+func TestWindowWaitsForACallThatADeployHasMoved(t *testing.T) {
+	counting := func(isFirst bool) job {
+		call := func(ctx context.Context, _ string, e event) (event, error) {
+			if isFirst && e.Kind == "slow" {
+				<-ctx.Done()
+			}
+			return e, ctx.Err()
+		}
+		return func(b *topology.Builder) {
+			s := b.Stream(in)
+			if !isFirst {
+				s = s.Repartition("moved")
+			}
+			s.Process("slow", func() slowInit { return slowInit{5 * second} })
+			s = s.LookUpAsync("call", topology.Calls{AtOnce: 1, Timeout: minute}, call)
+			finals(s.SelectKey(byRef).Repartition("by-ref").GroupByKey().Windowed(window.Tumbling(minute)).Count("n"))
+		}
+	}
+	inWorld(t, 2, func(w *world) {
+		events := []event{
+			{ID: keyIn("k", 0, 2), Ref: "tea", At: w.at(-hour), Kind: "slow"},
+			{ID: keyIn("k", 1, 2), Ref: "tea", At: w.at(-hour)},
+			{ID: keyIn("k", 1, 2), Ref: "tea", At: w.at(-hour / 2)},
+		}
+		w.send(in, events...)
+		r := w.start(kolk.Config{}, counting(true))
+		w.Wait(2 * second)
+		w.OK(r.Stop())
+		w.start(kolk.Config{}, counting(false))
+		w.Wait(5 * second)
+		w.expect(batchFinals(events[:2], minute)...)
+	})
 }
