@@ -136,6 +136,8 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	for _, o := range t.times {
 		*o.received = max(*o.received, *o.now)
 	}
+	t.keepClocksToInherit()
+	t.inheritClocks(input)
 	t.readMarks(input, &m)
 	t.startPlaces(input, &m)
 	t.readSteps(input, &m)

@@ -3,8 +3,10 @@ package topologytest
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -85,6 +87,11 @@ func removeFormer(old []*task, sub *graph.Sub, partition int32) *task {
 func (d *Driver) open(t *task, sub *graph.Sub, partition int32) (err error) {
 	env := d.env()
 	if env.Former, err = upgrade.Former(env.Context, Application, sub, partition, (*past)(d)); err != nil {
+		return err
+	}
+	offsetsOf := func(s *graph.Sub) ([]meta.Committed, error) { return d.group.Committed(s, partition) }
+	env.Former.Clocks, err = engine.InheritedClocks(d.graph, sub, (*past)(d).Task(sub, partition), offsetsOf)
+	if err != nil {
 		return err
 	}
 	if d.group.Surveyor.Plan.Waits(sub) {

@@ -143,6 +143,9 @@ func (o *opener) restore() error {
 		return err
 	}
 	former, err := o.logs.Compare(o.offsets)
+	if err == nil {
+		former.Clocks, err = o.inheritedClocks()
+	}
 	if err != nil {
 		return err
 	}

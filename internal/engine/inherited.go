@@ -1,0 +1,82 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// A deploy that adds a Repartition moves processors to a task without offsets. They inherit their
+// clocks from the upstream task of the same partition, or their punctuators would start over. That
+// task may commit before the new one opens, so it keeps the times in a meta.InheritedClock.
+
+// InheritedClocks returns the Clocks of Env.Former for a task of s, whose offsets are own.
+// offsetsOf reads those of another sub-topology's task on the same partition.
+func InheritedClocks(g *graph.Graph, s *graph.Sub, own []meta.Committed,
+	offsetsOf func(*graph.Sub) ([]meta.Committed, error)) (map[string]int64, error) {
+	if slices.ContainsFunc(own, func(c meta.Committed) bool { return c.Next >= 0 }) {
+		return nil, nil
+	}
+	clocks := make(map[string]int64)
+	for _, upstream := range g.Subs {
+		for _, o := range upstream.Outputs {
+			reads := func(in *graph.Input) bool { return in.Full("") == o.Full("") }
+			if len(o.Processors) == 0 || !slices.ContainsFunc(s.Inputs, reads) {
+				continue
+			}
+			committed, err := offsetsOf(upstream)
+			if err != nil {
+				return nil, err
+			}
+			maps.Copy(clocks, clocksToInherit(o, committed))
+		}
+	}
+	return clocks, nil
+}
+
+// clocksToInherit returns the clocks that a task's offsets have for the processors of an output.
+func clocksToInherit(o *graph.Output, committed []meta.Committed) map[string]int64 {
+	clocks := make(map[string]int64)
+	isInserted := meta.IsInserted(o, committed)
+	for _, processor := range o.Processors {
+		name := meta.InheritedClock(processor, o.Topic)
+		for _, c := range committed {
+			at, ok := c.Meta.Clocks[name]
+			if isInserted {
+				at, ok = punctuatedUpTo(&c.Meta, processor), true
+			}
+			if ok && at >= 0 {
+				clocks[name] = max(clocks[name], at)
+			}
+		}
+	}
+	return clocks
+}
+
+// punctuatedUpTo is taskClock.lastDone for a processor's clock in an offset.
+func punctuatedUpTo(m *meta.Meta, processor string) int64 {
+	if due, ok := m.Marks.Time(meta.DueOf + "/" + processor); ok {
+		return due - 1
+	}
+	return committedClock(m, meta.ClockOf+"/"+processor)
+}
+
+// keepClocksToInherit makes the task commit the clocks of processors that have moved downstream.
+func (t *Task) keepClocksToInherit() {
+	for _, o := range t.Sub.Outputs {
+		for name, at := range clocksToInherit(o, t.env.Committed) {
+			*t.context().Clock(name) = at
+		}
+	}
+}
+
+// inheritClocks sets the clocks of processors that have moved here.
+func (t *Task) inheritClocks(input int) {
+	for n, c := range t.processors {
+		if at, ok := t.env.Former.Clocks[meta.InheritedClock(n.Name, t.Sub.Inputs[input].Topic)]; ok {
+			*c.now = max(*c.now, at)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package onelog
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+)
+
+type minuteTicker struct{ slowInit }
+
+func (minuteTicker) Init(ctx *processor.Context[string, event]) error {
+	ctx.Every(minute, processor.StreamTime, func(now time.Time) error {
+		ctx.Forward(processor.Record[string, event]{Key: "tick", Value: event{Kind: now.UTC().Format("04:05")}, Time: now})
+		return nil
+	})
+	return nil
+}
+
+func minuteTicks(repartitions bool) job {
+	return ordered(func(b *topology.Builder) {
+		s := b.Stream(in)
+		if repartitions {
+			s = s.Repartition("moved")
+		}
+		kinds(s.Process("tick", func() minuteTicker { return minuteTicker{} }).Stream)
+	})
+}
+
+func TestPunctuatorKeepsItsScheduleWhenADeployAddsARepartition(t *testing.T) {
+	for name, restarts := range map[string]bool{"at once": false, "after a restart": true} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				run := func(j job) {
+					r := w.start(kolk.Config{}, j)
+					w.Wait(2 * second)
+					w.OK(r.Stop())
+				}
+				w.send(in, event{ID: "a", At: w.at(10*second - hour)})
+				run(minuteTicks(false))
+				if restarts {
+					run(minuteTicks(true))
+				}
+				w.send(in, event{ID: "a", At: w.at(90*second - hour)})
+				w.start(kolk.Config{}, minuteTicks(true))
+				w.Wait(2 * second)
+				w.expect("tick=00:10", "tick=01:00")
+			})
+		})
+	}
+}
+
+// The driver commits the upstream task before it opens the new one.
+func TestProcessorInheritsItsClockFromATaskThatHasCommittedSince(t *testing.T) {
+	d := topologytest.New(t, build(t, minuteTicks(false)), topologytest.Partitions(1))
+	start := d.At(-hour).Truncate(hour)
+	d.Input(in).Send("a", event{At: start.Add(10 * second)})
+	ticks := d.Output(out)
+	ticks.Next("tick", "00:10")
+	err := d.Upgrade(build(t, minuteTicks(true)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Input(in).Send("a", event{At: start.Add(90 * second)})
+	ticks.Next("tick", "01:00")
+	ticks.None()
+}
