@@ -59,7 +59,7 @@ func parse(t *testing.T, path string) *ast.File {
 
 // noOperators are the generic types, methods and functions of package topology that add no node.
 var noOperators = strings.Fields("Topic Pattern Match Sets Store SessionStore WithKey WithValue Default NewTopic First " +
-	"JSONTopic")
+	"JSONTopic OnChange")
 
 // exportedOperators returns all other exported functions that are generic, or methods of a generic
 // type.
