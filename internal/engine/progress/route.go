@@ -102,7 +102,10 @@ func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
 			err := r.refusalAt(f, n)
 			if err != nil && !slices.Contains(direct, n) {
 				err = ThroughChoice(err)
-				if n.Holds == graph.UntilEventTime {
+				// If the ToEach is the only way to the store, the caller must be waiting for the held
+				// record. A read would then miss its write.
+				hasOtherWay := slices.Contains(direct, source)
+				if n.Holds == graph.UntilEventTime && hasOtherWay {
 					h.refusalIfChosen = cmp.Or(h.refusalIfChosen, err)
 					continue
 				}
