@@ -230,9 +230,17 @@ func TestChangelogThatLostItsBeginning(t *testing.T) {
 
 func TestLostCommitsHaveANotice(t *testing.T) {
 	t.Parallel()
+	loseCommits(t, kolk.ExactlyOnce, "offsets of task 0_0")
+	loseCommits(t, kolk.AtLeastOnce, "commit of words/0")
+}
+
+// loseCommits expects a notice with a subject only if the offset went back or is gone.
+func loseCommits(t *testing.T, guarantee kolk.Guarantee, subject string) {
 	for _, found := range []string{"offset 1", "no offset", ""} {
 		Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
-			r := w.Start(counting(), w.Config("app")).Ready()
+			c := w.Config("app")
+			c.Guarantee = guarantee
+			r := w.Start(counting(), c).Ready()
 			w.Send("words", "a=")
 			w.Settled("app", "words")
 			old, err := w.Admin.FetchOffsets(w.T.Context(), "app")
@@ -249,9 +257,9 @@ func TestLostCommitsHaveANotice(t *testing.T) {
 			}
 			r.Cable.Plug()
 			w.Wait(time.Minute)
-			got := strings.Join(r.notices("offsets of task 0_0"), "\n")
+			got := strings.Join(r.notices(subject), "\n")
 			if found == "" && got != "" || found != "" && !strings.Contains(got, "offset 3, but found "+found) {
-				t.Errorf("%q: notices %q; counts %v", found, got, w.Counts("totals"))
+				t.Errorf("%v, %q: notices %q; counts %v", guarantee, found, got, w.Counts("totals"))
 			}
 		})
 	}
