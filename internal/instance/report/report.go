@@ -55,6 +55,8 @@ type Task struct {
 	Waiting            string          // why the task takes no records; empty if nothing keeps it from that
 	Notices            []notice.Notice // they hold until the next report of the task
 
+	Busy time.Duration // how long workers have worked for the task since it was opened
+
 	Order []notice.Notice // they name keys too, and stay when the task leaves
 
 	Pending []engine.Pending  // what waits for event time; empty while the task has lag

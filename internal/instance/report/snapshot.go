@@ -35,6 +35,8 @@ type Snapshot struct {
 	Workers  map[int]Busy
 	Disk     Disk
 
+	BusyTimes map[int]time.Duration // by worker: how long it has worked for tasks
+
 	Commits, Records             int64
 	CommitTimes, CheckpointTimes Outcomes
 	Latencies                    Durations
@@ -87,6 +89,7 @@ func (s *Status) Snapshot() Snapshot {
 	out.Changed, out.IsReady, out.RestoreLeft = s.changed, s.isReady(), s.summary().Left
 	out.Tasks, out.Replicas = maps.Clone(out.Tasks), maps.Clone(out.Replicas)
 	out.Workers, out.Rebalances = maps.Clone(out.Workers), maps.Clone(out.Rebalances)
+	out.BusyTimes = maps.Clone(out.BusyTimes)
 	out.Copies = s.sortedCopies()
 	if out.State > Stopping {
 		out.Replicas = nil

@@ -50,7 +50,8 @@ func NewStatus(hooks Hooks, log *slog.Logger) *Status {
 		hooks: hooks, log: log, changed: make(chan struct{}), restored: make(chan struct{}, 1), losses: NewLosses(),
 		notices: make(map[string]notice.Notice), isLogged: make(map[string]bool), copies: make(map[string]Copy),
 		now: Snapshot{Started: time.Now(), Since: time.Now(), Tasks: make(map[string]TaskStatus),
-			Replicas: make(map[string]Replica), Workers: make(map[int]Busy), Rebalances: make(map[string]int64)},
+			Replicas: make(map[string]Replica), Workers: make(map[int]Busy), Rebalances: make(map[string]int64),
+			BusyTimes: make(map[int]time.Duration)},
 	}
 }
 
@@ -76,6 +77,7 @@ func (s *Status) Worker(index int, busy Busy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now.Workers[index] = busy
+	s.now.BusyTimes[index] = 0
 }
 
 // Rebalanced is called each time the group has assigned tasks, before Assigned.

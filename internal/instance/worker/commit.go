@@ -114,7 +114,9 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	w.beginGrowthCheck(ctx)
 	for _, t := range w.tasks {
 		w.calls.task.Store(t)
+		w.beginBusy(t)
 		err := t.Prepare()
+		w.endBusy()
 		w.calls.task.Store(nil)
 		if err != nil {
 			w.failed(t, err)
@@ -143,6 +145,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 
 // abort ends the transaction without effect.
 func (w *Worker) abort() bool {
+	w.endBusy() // a task may have failed in its turn
 	w.gate.open()
 	out := w.driver.Abort(w.ctx)
 	w.gate.close()
@@ -180,7 +183,9 @@ func (w *Worker) Stage(round int, produce func(*kgo.Record)) (more bool, err err
 func (w *Worker) stage(round int, produce func(*kgo.Record)) (more bool, err error) {
 	defer w.gate.use()()
 	for _, t := range w.tasks {
+		w.beginBusy(t)
 		hasMore, err := t.stage(round, produce)
+		w.endBusy()
 		if err != nil {
 			return false, err
 		}
@@ -265,7 +270,10 @@ func (w *Worker) checkpoints() {
 		isCrowded := over > 0 && held > w.env.Limits.Held
 		if pending > 4*w.env.Limits.Pending || isCrowded && over > w.env.Budget.Limit()/8 {
 			// The disk is slower than the commits. Waiting for the disk keeps memory bounded.
-			if err := t.endCheckpoint(true); err != nil {
+			w.beginBusy(t)
+			err := t.endCheckpoint(true)
+			w.endBusy()
+			if err != nil {
 				w.failDisk(t, err)
 				return
 			}

@@ -29,6 +29,7 @@ type sink struct {
 	trace   context.Context    // of the record that is being processed; nil if it is not traced
 	trail   trail
 	ages    *outputAges
+	stalls  stalls
 	sizes
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
@@ -84,13 +85,14 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 	}
 	s.ages.note(topic, at)
 	s.trail.add(r)
-	s.driver.Produce(s.ctx, r)
+	s.send(r, func(r *kgo.Record) { s.driver.Produce(s.ctx, r) })
 	return nil
 }
 
 func (s *sink) record(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) *kgo.Record {
 	if len(s.slab) == 0 {
 		s.makeRoom()
+		s.foreseeStalls()
 		s.slab = make([]kgo.Record, slabSize)
 		s.headers = nil // rare headers would keep old chunks alive
 		s.turn = (s.turn + 1) & 0x7fffffff

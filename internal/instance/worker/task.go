@@ -66,6 +66,8 @@ type Task struct {
 	isOwedCommit bool
 	isOutOfRange bool // see Worker.outOfRange
 
+	busy atomic.Int64 // see Busy
+
 	delayedSince map[delay]time.Time
 
 	lastCommits []lastCommit // in the order of inputs
@@ -204,7 +206,7 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		if s.markers != nil {
 			s.markers.Add(r)
 		}
-		produce(r)
+		s.send(r, produce)
 		return nil
 	})
 }
@@ -365,6 +367,7 @@ func (t *Task) report() report.Task {
 		}
 	}
 	t.expired = r.Expired
+	r.Busy = t.Busy()
 	r.Order = t.orderNotices()
 	t.reportKeys(&r, time.Now())
 	t.reportGrowth(&r, time.Now())

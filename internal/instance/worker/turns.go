@@ -22,7 +22,9 @@ func (w *Worker) punctuate() {
 			continue
 		}
 		w.calls.task.Store(t)
+		w.beginBusy(t)
 		err := t.Punctuate(now)
+		w.endBusy()
 		w.calls.task.Store(nil)
 		if err != nil {
 			w.failed(t, err)
@@ -62,6 +64,8 @@ func (w *Worker) process() {
 func (w *Worker) takeTurn(t *Task) bool {
 	w.calls.task.Store(t)
 	defer w.calls.task.Store(nil)
+	w.beginBusy(t)
+	defer w.endBusy()
 	t.isOwedTurn = t.isOwedTurn && t.Unfinished()
 	began := w.clock.uptime()
 	for now := began; ; {

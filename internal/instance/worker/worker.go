@@ -32,6 +32,7 @@ type Worker struct {
 	state  workerState
 	tasks  []*Task
 	turns  turns
+	busy   busyTime
 	calls  calls
 	inputs inputs
 	commits
@@ -165,6 +166,7 @@ func New(env *Env, index int) (*Worker, error) {
 		return nil, fmt.Errorf("worker %d: %w", index, err)
 	}
 	w.driver, w.sink.driver = driver, driver
+	w.sink.stalls = stalls{start: now, capacity: driver.Client().OptValue(kgo.MaxBufferedRecords).(int64)}
 	w.overdueTimer = time.AfterFunc(env.CommitEvery+overdueAfter, w.reportOverdue)
 	env.Observer.Worker(index, w.busyFor)
 	go w.run()
@@ -326,6 +328,7 @@ func (w *Worker) report(now bool) {
 			t.reportedAt = at
 		}
 	}
+	w.reportBusy()
 	w.env.Observer.Count(0, w.reports.records)
 	w.reports = reports{last: time.Now()}
 }
