@@ -95,7 +95,7 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 	}
 	var late *waiter
 	for progress := state.Partial; progress == state.Partial; {
-		looked := t.worker.gate.look(ctx, func() {
+		looked := t.look(ctx, func() {
 			progress = state.Complete
 			if !t.answers.isOpen {
 				err = t.whyClosed()
@@ -108,7 +108,7 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 			if a, progress, err = state.Continue(a, mostLooks, live, q, now, room); progress == state.Changed {
 				a, progress, err = state.Continue(nil, math.MaxInt, live, q, now, room)
 			}
-			if err == nil && progress == state.TooLarge && t.worker.gate.isInHook {
+			if err == nil && progress == state.TooLarge && t.Worker().gate.isInHook {
 				a, err = nil, state.ErrRestoring // a hook that waited for a checkpoint would wait for itself
 			}
 			if err == nil && progress == state.TooLarge {
@@ -123,7 +123,7 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 	if late == nil {
 		return a, err
 	}
-	t.worker.wake()
+	t.wake()
 	select {
 	case a = <-late.result:
 	case <-ctx.Done():
@@ -191,7 +191,7 @@ func (t *Task) endAnswers() {
 func (t *Task) refuseAnswers() {
 	t.answers.isOpen = false
 	t.watchers.wakeAll()
-	t.worker.answerCallers()
+	t.Worker().answerCallers()
 	for _, x := range append(t.answers.waiting, t.answers.begun...) {
 		x.result <- nil
 	}

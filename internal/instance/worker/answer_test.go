@@ -22,7 +22,7 @@ func counted(t *testing.T) (*Worker, *Task) {
 	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(10), store.InMemory())
 	w := clocked(t, b, engine.Env{Memory: memstore.New()})
 	task0 := w.tasks[0]
-	task0.worker, task0.opened, task0.answers.isOpen = w, make(chan struct{}), true
+	task0.opened, task0.answers.isOpen = make(chan struct{}), true
 	close(task0.opened)
 	w.gate.open()
 	return w, task0

@@ -49,7 +49,11 @@ type stalls struct {
 // workClock returns a time that stands still while the sink waits for brokers. Only the difference
 // of two times within one transaction has a meaning.
 func (s *sink) workClock() time.Duration {
-	return time.Since(s.stalls.start) - s.driver.Waited() - s.flushed - s.stalls.total
+	waited := s.flushed + s.stalls.total
+	if s.driver != nil {
+		waited += s.driver.Waited()
+	}
+	return time.Since(s.stalls.start) - waited
 }
 
 // foreseeStalls is called for each slab, so that records are timed only if they may have to wait.

@@ -80,8 +80,9 @@ func (t *Task) Await(ctx context.Context, m state.Mark, otherCalls []string) (re
 	if !t.lacks(m, otherCalls) {
 		return nil, nil
 	}
-	w, c := t.worker, &caller{ctx, t, t.inputOf(m), m.Next, make(chan error, 1), otherCalls}
-	return c.result, passing(w.gate.look(ctx, func() {
+	c := &caller{ctx, t, t.inputOf(m), m.Next, make(chan error, 1), otherCalls}
+	return c.result, passing(t.look(ctx, func() {
+		w := t.Worker()
 		switch {
 		case !t.answers.isOpen:
 			c.result <- t.whyClosed()
@@ -102,7 +103,7 @@ func (t *Task) Await(ctx context.Context, m state.Mark, otherCalls []string) (re
 
 // Settle answers state.OpSettle for a mark that the task has committed.
 func (t *Task) Settle(ctx context.Context, m state.Mark, since int64, otherCalls []string) (e state.Found, err error) {
-	stuck := t.worker.gate.look(ctx, func() {
+	stuck := t.look(ctx, func() {
 		if !t.answers.isOpen {
 			err = t.whyClosed()
 			return

@@ -31,7 +31,7 @@ var ErrTryAgain = errors.New("the task cannot commit at the moment")
 // calls decide right after a commit, with the next offsets of the inputs. decide may read the task.
 func (t *Task) Correct(ctx context.Context, decide func(offsets map[string]int64) (Correction, error)) error {
 	err := state.ErrMoved
-	t.worker.do(context.WithoutCancel(ctx), func() { err = t.correct(ctx, decide) })
+	t.do(func() { err = t.correct(ctx, decide) })
 	return err
 }
 
@@ -39,8 +39,8 @@ func (t *Task) Correct(ctx context.Context, decide func(offsets map[string]int64
 // take long, so the worker commits before if it can.
 func (t *Task) Look(ctx context.Context, f func() error) error {
 	err := state.ErrMoved
-	t.worker.do(context.WithoutCancel(ctx), func() {
-		w := t.worker
+	t.do(func() {
+		w := t.Worker()
 		isReady := func() bool { return ctx.Err() == nil && slices.Contains(w.tasks, t) && !t.Failed() }
 		if isReady() && w.state == processing && !w.isResting() && !t.Unfinished() {
 			w.commit()
@@ -53,7 +53,7 @@ func (t *Task) Look(ctx context.Context, f func() error) error {
 }
 
 func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Correction, error)) error {
-	w := t.worker
+	w := t.Worker()
 	isReady := func() bool {
 		return ctx.Err() == nil && w.state == processing && slices.Contains(w.tasks, t) && !t.Unfinished() && !t.Failed()
 	}

@@ -111,7 +111,7 @@ func (t *Task) unlessDamaged(err error) error {
 		}
 	}
 	if err != nil && t.isDamaged() {
-		t.worker.wake()
+		t.wake()
 		return nil
 	}
 	return err

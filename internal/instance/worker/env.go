@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -88,7 +89,8 @@ type Env struct {
 	Log      *slog.Logger
 
 	sent        sent
-	lastCommits sync.Map // *confirmedCommit by inputKey
+	lastCommits sync.Map                  // *confirmedCommit by inputKey
+	started     atomic.Pointer[time.Time] // see uptimeStart
 	atStart     offsetsAtStart
 }
 

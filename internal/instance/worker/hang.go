@@ -61,8 +61,8 @@ func (w *Worker) Hang() (since time.Duration, where string) {
 
 // watchInit calls begin, which calls the Init of processors, so that Health and Hang know of it.
 func (o *opener) watchInit(begin func() error) error {
-	o.worker.calls.inits.Store(o.Task, time.Now())
-	defer o.worker.calls.inits.Delete(o.Task)
+	o.Worker().calls.inits.Store(o.Task, time.Now())
+	defer o.Worker().calls.inits.Delete(o.Task)
 	reported := make(chan struct{})
 	late := time.AfterFunc(time.Minute, func() {
 		defer close(reported)

@@ -52,7 +52,7 @@ func (t *Task) reportHeld(r *report.Task, now time.Time) {
 		if _, has := t.held[c.Node]; has || isWatermark && !t.Env().Plan.HadWatermark(t.sub) {
 			continue
 		}
-		from := source{TopicPartition: c.By.TopicPartition, isPaused: t.worker.isResting()}
+		from := source{TopicPartition: c.By.TopicPartition, isPaused: t.Worker().isResting()}
 		from.time, from.isQuiet = t.Standing(from.TopicPartition)
 		h := before[c.Node].next(c, from, now)
 		t.held[c.Node] = h

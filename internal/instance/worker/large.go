@@ -57,7 +57,7 @@ func (t *Task) tooLarge(slot int, e *exactlyonce.ProduceError) error {
 		}
 	}
 	return fmt.Errorf("%s is too large for the changelog of store %s: %w; nothing is lost: %s%s", entry, d.Name, e,
-		t.largeRemedy(d, int64(e.RecordSize)), t.worker.sink.otherLimits(e.Topic))
+		t.largeRemedy(d, int64(e.RecordSize)), t.Worker().sink.otherLimits(e.Topic))
 }
 
 // largeRemedy returns what to do about an entry that outgrows a size. Clients read the limit of a

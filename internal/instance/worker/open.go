@@ -23,7 +23,7 @@ import (
 // hold at least everything that belongs to the offsets. Then it restores the stores up to these
 // ends. At last it confirms that the stores are not ahead of the offsets.
 func (t *Task) Open() {
-	w := t.worker
+	w := t.Worker()
 	isOpening := w.env.Host.Go(func() {
 		isOpen, hasNewOffsets := t.tryOpen()
 		t.isOpen.Store(isOpen)
@@ -58,7 +58,7 @@ func (t *Task) Open() {
 
 // tryOpen reports whether the task was opened, and nothing has ended its context.
 func (t *Task) tryOpen() (isOpen, hasNewOffsets bool) {
-	w, began := t.worker, time.Now()
+	w, began := t.Worker(), time.Now()
 	stop := context.AfterFunc(w.env.Context, t.cancel) // the worker closes a running task after the last commit
 	o := opener{Task: t, env: w.env}
 	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Owner: TaskOwner(o.id())}

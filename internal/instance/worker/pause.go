@@ -86,7 +86,7 @@ func (w *Worker) haltTasks() {
 
 // followOrder reports whether the inputs must be fetched again.
 func (t *Task) followOrder() (mustFetch bool) {
-	w := t.worker
+	w := t.Worker()
 	p := &w.pausing
 	h := engine.Halt{Rests: w.isResting() || w.isCatchingUp || w.isAdvancing(), IsFrozen: w.isFrozen()}
 	h.CutsLog = p.order.CutsLog()
@@ -135,7 +135,7 @@ func (w *Worker) acknowledge() {
 
 // isBusy reports whether a resting task can go on.
 func (t *Task) isBusy() bool {
-	w, a := t.worker, &t.acked
+	w, a := t.Worker(), &t.acked
 	reason := t.waitsFor(w.clock.uptime()).Reason
 	if reason == engine.Paused || reason != engine.Outage && t.Processed() != a.processed {
 		a.processed, a.moved = t.Processed(), time.Now()
@@ -156,19 +156,19 @@ func (t *Task) isBusy() bool {
 // settles reports whether a pause waits until a survey moves no clock of the task. One without
 // offsets must hold soon, also if surveys fail.
 func (t *Task) settles() bool {
-	p := &t.worker.pausing
-	hasGivenUp := !t.retryAt.IsZero() && t.worker.round() == nil
+	p := &t.Worker().pausing
+	hasGivenUp := !t.retryAt.IsZero() && t.Worker().round() == nil
 	if p.stage != pause.Draining || p.order.IsNow && time.Since(p.since) >= blockedAfter || hasGivenUp {
 		return false
 	}
-	needs, _ := t.Needs(t.worker.clock.uptime()) // askSurveys reports the error
+	needs, _ := t.Needs(t.Worker().clock.uptime()) // askSurveys reports the error
 	return needs.Survey.Exists() || needs.Ends.Exists()
 }
 
 // noteSurvey is called when the task has got a whole survey. One that lacks an end may hold a clock
 // back, which the next one moves.
 func (t *Task) noteSurvey(s *progress.Survey, isNew bool) {
-	w := t.worker
+	w := t.Worker()
 	t.acked.survey = 0
 	if w.pausing.stage == pause.Draining && !isNew && !s.LacksEnds() && !t.HasUncommitted() &&
 		t.Wait(w.clock.uptime()).Reason != engine.DueFirst {
@@ -177,7 +177,7 @@ func (t *Task) noteSurvey(s *progress.Survey, isNew bool) {
 }
 
 func (t *Task) acknowledge() (err error) {
-	w, a := t.worker, &t.acked
+	w, a := t.Worker(), &t.acked
 	ack := pause.Ack{Epoch: w.pausing.order.Epoch, Partition: t.taskID.Partition, Next: make(map[string]int64),
 		IsBlocked: w.isFrozen() || !t.retryAt.IsZero()}
 	for _, i := range t.inputs {
@@ -226,7 +226,7 @@ func (t *Task) acknowledge() (err error) {
 
 // lagInPause returns the lag of an input, which a pause may keep from being fetched.
 func (t *Task) lagInPause(i int) int64 {
-	if t.worker.pausing.stage == pause.None {
+	if t.Worker().pausing.stage == pause.None {
 		return t.Lag(i)
 	}
 	return max(t.Lag(i), t.worker.env.Pauses.End(t.topic(i), t.taskID.Partition)-t.Next(i))

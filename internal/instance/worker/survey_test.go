@@ -69,7 +69,7 @@ func TestSurveyThatLacksAnEndDoesNotSettleAPause(t *testing.T) {
 	b.Stream(words).Process("tick", func() ticker { return ticker{new(int)} }).To(words)
 	w := clocked(t, b, engine.Env{})
 	task0 := w.tasks[0]
-	task0.worker, w.pausing.stage = w, pause.Draining
+	w.pausing.stage = pause.Draining
 	task0.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	surveyor := progress.Surveyor{Plan: progress.New(&graph.Graph{Subs: []*graph.Sub{task0.Sub}}, nil)}
 	for _, end := range []int64{0, -1, 0} {

@@ -31,7 +31,7 @@ type Task struct {
 	*engine.Task
 	taskID rebalance.TaskID
 	sub    *graph.Sub
-	worker *Worker
+	worker binding
 	inputs []int   // the inputs that have this partition
 	epochs []int32 // by input: the leader epoch of the last fetched record; -1 if it is not known
 	lifetime
@@ -108,13 +108,14 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 	sub := w.env.Cluster.Resolved().Sub(r.Sub.ID)
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &Task{
-		taskID: id, sub: sub, worker: w, epochs: slices.Repeat([]int32{-1}, len(sub.Inputs)),
+		taskID: id, sub: sub, epochs: slices.Repeat([]int32{-1}, len(sub.Inputs)),
 		keys: keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores)),
 			zones: make([]keycheck.Zones, len(sub.Stores))},
 		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
 		streaks: make([]uint8, len(sub.Stores)), finished: newFinishLines(sub),
 	}
+	t.worker.bind(w)
 	for i, in := range sub.Inputs {
 		if id.Partition < w.env.Cluster.Topics.Count(in.Full(w.env.Application)) {
 			t.inputs = append(t.inputs, i)
@@ -125,9 +126,6 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 
 // TaskID returns the id under which the group knows the task.
 func (t *Task) TaskID() rebalance.TaskID { return t.taskID }
-
-// Worker returns the worker of the task.
-func (t *Task) Worker() *Worker { return t.worker }
 
 // IsOpen reports whether the task has restored its stores.
 func (t *Task) IsOpen() bool { return t.isOpen.Load() }
@@ -195,7 +193,7 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		if d.Source != "" {
 			return nil // the source topic has the records already
 		}
-		s := t.worker.sink
+		s := t.Worker().sink
 		r := s.record(topic, t.taskID.Partition, key, value, at, t.positions.withHeader(engine.LogHeaders(d, value)))
 		t.staged[slot] = r
 		if s.limits != nil {
@@ -310,7 +308,7 @@ func (t *Task) reportWritten() {
 	}
 }
 
-func (t *Task) beginCheckpoint() error { return t.replica.BeginCheckpoint(t.worker.wake) }
+func (t *Task) beginCheckpoint() error { return t.replica.BeginCheckpoint(t.wake) }
 
 // endCheckpoint ends a checkpoint that has reached the disk. With wait it waits for one that is
 // under way. After an error, the answers that wait for it are refused when the task is closed.
@@ -345,7 +343,7 @@ func (t *Task) Close() {
 // report returns the state of the task for Health.
 func (t *Task) report() report.Task {
 	r := report.Task{
-		ID: t.id(), Partition: t.taskID.Partition, Worker: t.worker.index, Nodes: t.NodeStats(),
+		ID: t.id(), Partition: t.taskID.Partition, Worker: t.Worker().index, Nodes: t.NodeStats(),
 		Dropped: t.Dropped(), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
 	for _, i := range t.inputs {
 		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.lagInPause(i), OutOfOrder: t.OutOfOrder(i)}
@@ -409,12 +407,11 @@ func (t *Task) since(slot int) (at time.Time) {
 
 // engineEnv returns the environment of the engine task.
 func (t *Task) engineEnv(former meta.Meta) engine.Env {
-	w := t.worker
+	w := t.Worker()
 	e := w.env.Engine(t.ctx, t.sub, former)
-	e.Output, e.Wall, e.TransactionalID = t.output(), w.clock.wall, w.transactionalID()
-	e.Globals, e.Trace, e.Yield, e.Wake = t.globals.tables, t.trace(), w.yield, w.wake
-	e.MayBlock, e.HasOtherProducers = w.mayBlock, true
-	e.CheckGrowth = w.checkGrowthOf
+	e.Output, e.TransactionalID = t.output(), w.transactionalID()
+	e.Globals, e.Trace, e.HasOtherProducers = t.globals.tables, t.trace(), true
+	t.followWorker(&e)
 	if t.role.Load().IsLive {
 		e.Writes = t.soleOutputs()
 	}

@@ -156,7 +156,7 @@ func (t *Task) checkTombstones(x *tombstoneWatch) {
 	if x.unchecked.isEmpty() || x.isBusy || time.Since(x.checkedAt) < tombstoneRetry {
 		return
 	}
-	w, s := t.worker, x.begin()
+	w, s := t.Worker(), x.begin()
 	w.env.Host.Go(func() {
 		ctx, cancel := context.WithCancel(t.ctx)
 		defer cancel()

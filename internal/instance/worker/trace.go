@@ -14,7 +14,7 @@ import (
 // traced. What the record causes is sent with the context of the trace. Changelog records are sent
 // at a commit, so they have none.
 func (t *Task) trace() func(*engine.Rec) func(error) {
-	begin, sink := t.worker.env.Trace, t.worker.sink
+	begin := t.worker.env.Trace
 	if begin == nil {
 		return nil
 	}
@@ -28,6 +28,7 @@ func (t *Task) trace() func(*engine.Rec) func(error) {
 			in.Headers = append(in.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
 		}
 		ctx, done := begin(in, t.sub.Stateful())
+		sink := t.Worker().sink
 		sink.trace = ctx
 		return func(err error) {
 			sink.trace = nil
@@ -37,7 +38,7 @@ func (t *Task) trace() func(*engine.Rec) func(error) {
 			// The engine calls this after it has recovered the panics of the record.
 			panicked := engine.Try(func() { done(err) })
 			if panicked != nil {
-				t.worker.fail(fmt.Errorf("kolk: the done function of Hooks.OnProcess: %w", panicked))
+				t.Worker().fail(fmt.Errorf("kolk: the done function of Hooks.OnProcess: %w", panicked))
 			}
 		}
 	}

@@ -43,7 +43,7 @@ func (t *Task) hasOtherRole() bool {
 
 // output returns the sink of the task.
 func (t *Task) output() engine.Sink {
-	w, isLive := t.worker, t.role.Load().IsLive
+	w, isLive := t.Worker(), t.role.Load().IsLive
 	if isLive && !(graph.IsDual(w.env.Application) && len(w.env.Graph.Between()) > 0) {
 		return w.sink
 	}
@@ -66,7 +66,7 @@ type detour struct {
 
 // Emit implements engine.Sink.
 func (r *redirect) Emit(topic string, partition int32, key, value []byte, at int64, h []engine.Header) (err error) {
-	s := r.task.worker.sink
+	s := r.task.Worker().sink
 	d, ok := r.detours[topic]
 	if !ok {
 		if d, err = r.find(topic); err != nil {

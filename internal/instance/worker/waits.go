@@ -29,7 +29,7 @@ type wait struct {
 
 // reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
 func (t *Task) reportWaits(r *report.Task, now time.Time) {
-	reason, remedy := t.explain(t.waitsFor(t.worker.clock.uptime()))
+	reason, remedy := t.explain(t.waitsFor(t.Worker().clock.uptime()))
 	t.wait.isNew = reason != t.wait.reason
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
 		x.reason, x.since, x.processed = reason, now, t.Processed()
@@ -69,7 +69,7 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 
 // waitsFor is engine.Task.Wait, with the reasons that only the worker knows.
 func (t *Task) waitsFor(now int64) engine.Wait {
-	if t.worker.state == waitingForGroup {
+	if t.Worker().state == waitingForGroup {
 		return engine.Wait{Reason: engine.CommitRefused, Until: engine.Never}
 	}
 	w := t.Wait(now)

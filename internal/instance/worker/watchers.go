@@ -27,7 +27,7 @@ type watched struct {
 func (t *Task) awaitChange(ctx context.Context, slot int, q *state.Question) error {
 	all, key := &t.watchers, watchedKey{slot, string(q.Key)}
 	var x *watched
-	err := t.worker.gate.look(ctx, func() {
+	err := t.look(ctx, func() {
 		if all.keys == nil {
 			all.keys, all.written = make(map[watchedKey]*watched), make(map[*watched]bool)
 		}
@@ -40,7 +40,7 @@ func (t *Task) awaitChange(ctx context.Context, slot int, q *state.Question) err
 	if err != nil {
 		return passing(err)
 	}
-	defer t.worker.gate.soon(func() {
+	defer t.soon(func() {
 		if x.count--; x.count == 0 {
 			delete(all.keys, key)
 			delete(all.written, x)

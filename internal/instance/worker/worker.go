@@ -142,7 +142,8 @@ const (
 // New starts a worker without tasks. It ends what a former process with the same id left open.
 func New(env *Env, index int) (*Worker, error) {
 	now := time.Now()
-	w := &Worker{env: env, index: index, mailbox: mailbox{done: make(chan struct{})}, clock: clock{start: now}}
+	w := &Worker{env: env, index: index, mailbox: mailbox{done: make(chan struct{})}}
+	w.clock.start = env.uptimeStart()
 	w.inputs.init()
 	w.commits.intervalStart, w.maxRecords = now, env.CommitAfter
 	w.clock.read()

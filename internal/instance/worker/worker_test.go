@@ -47,6 +47,7 @@ func clocked(t *testing.T, b *topology.Builder, env engine.Env) *Worker {
 		t.Fatal(err)
 	}
 	w.tasks = []*Task{{Task: task0}}
+	w.tasks[0].worker.bind(w)
 	return w
 }
 
