@@ -220,7 +220,7 @@ func dualRun(d *drill) {
 	d.hours(1)
 	d.settle()
 
-	d.open("dual-run.md", "The way back")
+	d.open("dual-run.md", "Roll back")
 	d.underLoad(func() { d.do(0, "shop dualrun cutover v2 --back --execute") })
 	d.build.cap, d.announced = 0, nil
 	d.hours(1)
