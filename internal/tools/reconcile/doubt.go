@@ -84,6 +84,8 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		}
 	}
 	if v.Env.KeepsAborted && t.upstream.has(keepsState) {
+		// A replay cannot explain a missing row if only aggregations by the same key, MapValues and
+		// Final follow the first store. Sessions, pointers, ToEach and skipped failures can remove one.
 		keepsRows := v.keepsRows(t)
 		own = append(own, doubt{kind: repeated, why: repeated.say(), concerns: func(r diff.Row) bool {
 			isLost := r.Got == nil && r.Want != nil || v.is(withVersion) && r.Want == nil && r.Got != nil
@@ -142,9 +144,13 @@ func (f *facts) doubtEmptyGroups(t *target) (own []doubt) {
 		if !isTimed {
 			continue
 		}
+		// State downstream has absorbed the extra row, so any of its rows may differ. Elsewhere an
+		// emptied group explains only a row that one side lacks.
 		changesOthers := t.upstream.has(func(m *graph.Node) bool {
 			return m != n && f.upstream(m)[n] && isComputed(m) && !sendsUpdates(m) && !isOnCommit(m)
 		})
+		// For a plain Count that row must be 0, or a lost count would be excused. A topic that is read
+		// from a savepoint on is exempt: its row may have returned to an earlier value.
 		showsZero := n.EmptiesToZero && f.isWhole(t) && !t.upstream.has(func(m *graph.Node) bool {
 			passes := m.OnlyForwards || sendsUpdates(m) || isOnCommit(m) || f.Input[m] != nil || f.Output[m] != nil
 			return m != n && f.upstream(m)[n] && !passes

@@ -74,7 +74,7 @@ var (
 		help: "exactly-once"})
 )
 
-// The order of records is open.
+// The order of records is not known.
 var (
 	partitionOrder = define(kind{name: "partition_order", in: withLog | withVersion,
 		text: "<node> depends on the order in which partitions are read",
@@ -124,7 +124,7 @@ var (
 	timerRace = define(kind{name: "timer_race", in: allKeys | withVersion,
 		text:   "records of some keys came after the time of a timer, and the log does not say whether that had fired",
 		remedy: "put InOrder before the processor",
-		help:   "so does `b.Ordered()`"})
+		help:   "or add `b.Ordered()`"})
 	tooManyKeys = define(kind{name: "too_many_keys", in: allKeys | withVersion,
 		text:   "too many keys depend on the order in which partitions are read to keep them apart",
 		remedy: "raise --memory"})
@@ -201,10 +201,10 @@ var (
 		text:   "the application has not read <topic> to its end",
 		remedy: "let it run"})
 	midStep = define(kind{name: "mid_step", in: withLog | withFile,
-		text:   "a task of <topic> was in the middle of what is due",
+		text:   "a task of <topic> was still firing due windows or timers",
 		remedy: "try again"})
 	callsInFlight = define(kind{name: "calls_in_flight", in: withLog | withFile,
-		text:   "a task of <topic> had calls under way",
+		text:   "a task of <topic> had calls in flight",
 		remedy: "try again"})
 	ranksInFlight = define(kind{name: "ranks_in_flight", in: withLog, needsDisorder: true,
 		text:   "records that were on their way to <node> may have written other ranks",

@@ -147,7 +147,7 @@ func (s *stability) whyUnstable(r diff.Row) (why string, isForAll bool) {
 		return unstable.say(), true
 	case hasChanged && s.hasRaces:
 		return timerRace.say(), false
-	case hasChanged:
+	case hasChanged: // only another window of the key has changed, so other keys still count
 		return unstableWindows.say(), false
 	}
 	return "", false

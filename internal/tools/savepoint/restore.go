@@ -298,7 +298,9 @@ func (x *restore) produce(ctx context.Context, producer *kgo.Client, batches *cl
 }
 
 // chosenSince returns from when on the saved lists of ToEach are complete: 0 if a reset has noted
-// the topics that were chosen after the savepoint, or if a handover will.
+// the topics that were chosen after the savepoint, or if a handover will. So they stay complete
+// with --retire, for a dual run, and under the savepoint's own name after a later reset or a later
+// cut-over to that name. After any other restore, reconcile could overlook a topic.
 func (x *restore) chosenSince(ctx context.Context) int64 {
 	if x.o.IsHeir || x.startsDualRun() {
 		return 0

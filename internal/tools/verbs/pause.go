@@ -42,7 +42,7 @@ func pauseCommand(e *Env) *cobra.Command {
 		wait time.Duration
 	)
 	cmd := &cobra.Command{
-		Use: "pause", Short: "Pause all instances, now or at offsets; queries go on",
+		Use: "pause", Short: "Pause all instances, now or at offsets; queries still work",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if r.At, err = pauseOffsets(at); err != nil {
 				return err

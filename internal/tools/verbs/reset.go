@@ -59,7 +59,7 @@ func resetCommand(e *Env) *cobra.Command {
 	cmd.Flags().StringSliceVar(&o.Delete, "delete", nil, "delete this `topic`, whose owner the offsets do not tell")
 	cmd.Flags().StringSliceVar(&o.Keep, "keep", nil, "keep this `topic`, whose owner the offsets do not tell")
 	cmd.Flags().StringSliceVar(&from, "from", nil,
-		"`where` a topic that the application writes and reads goes on: TOPIC=earliest or TOPIC=latest")
+		"`where` a topic that the application writes and reads resumes: TOPIC=earliest or TOPIC=latest")
 	cmd.Flags().StringSliceVar(&letters, "dead-letters", nil, "a dead letter `topic` that the settings do not name")
 	return e.writes(cmd)
 }

@@ -75,7 +75,7 @@ func restoreCommand(e *Env) *cobra.Command {
 	})
 	retire.flag(cmd)
 	f := cmd.Flags()
-	f.StringSliceVar(&from, "from", nil, "`where` inputs go on: "+restoreFromForms)
+	f.StringSliceVar(&from, "from", nil, "`where` inputs resume: "+restoreFromForms)
 	f.StringSliceVar(&m.Convert, "convert", nil, "apply cli.ConvertValues to this `store`")
 	f.StringSliceVar(&m.ByKey, "by-key", nil, "this `store` of a processor has the keys of its records")
 	f.StringArrayVar(&rows, "rows", nil, "replace the rows of a store by JSON Lines: `STORE=FILE`")
