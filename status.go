@@ -13,6 +13,7 @@ import (
 // snapshot returns the status of the instance, with the parts that the instance does not report.
 func (a *App) snapshot() report.Snapshot {
 	s := a.status.Snapshot()
+	s.WantedStandbys = a.config.Standbys
 	if id := a.queries.NoAddress(); id != "" {
 		s.Notices = append(s.Notices, notice.Notice{Kind: notice.NoAddress, Subject: "instance " + id,
 			Problem: "queries of its state fail, because the group does not know its address",

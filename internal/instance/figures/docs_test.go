@@ -47,9 +47,18 @@ func TestDashboardsAndAlertsUseMetricsThatExist(t *testing.T) {
 			exists[f.Name+ending] = f.Kind == metrics.Histogram
 		}
 	}
-	expression, name := regexp.MustCompile(`(?m)"?expr"?: (?:>-\n)?.*$`), regexp.MustCompile(`\bkolk_\w+`)
+	rules, err := os.ReadFile("../../../deploy/prometheus/kolk.autoscaling.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, rule := range regexp.MustCompile(`- record: (\S+)`).FindAllStringSubmatch(string(rules), -1) {
+		exists[rule[1]] = true
+	}
+	// An expression may begin with lines that only open brackets. One that begins with * is an alias.
+	expression := regexp.MustCompile(`(?m)"?expr"?: (?:>-\n(?:.*\(\n)*)?[^*].*$`)
+	name := regexp.MustCompile(`\w+:kolk_\w+:\w+|\bkolk_\w+`)
 	files := 0
-	err := filepath.WalkDir("../../../deploy", func(path string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir("../../../deploy", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

@@ -44,6 +44,8 @@ func (v *view) allTasks(visit func(report.TaskStatus)) {
 // label has the number of a sub-topology, or the id of a task, which begins with it. No label has a
 // key.
 var table = []metric{
+	gauge("kolk_brokers_unreachable", "1 while no broker answers this instance, else 0.",
+		(*view).brokersUnreachable),
 	histogram("kolk_checkpoint_duration_seconds", "Time to write the committed changes of a task to its local stores.",
 		func(v *view) { v.distributions(v.CheckpointTimes) }, "result"),
 	histogram("kolk_checkpoint_size_bytes", "Size of the keys and values that a checkpoint of a task has written to disk.",
@@ -164,6 +166,8 @@ var table = []metric{
 		(*view).standbyAge, "kind"),
 	gauge("kolk_standbys", "Standbys and warm-ups on this instance.",
 		(*view).countStandbys, "kind", "state"),
+	gauge("kolk_standbys_configured", "Standbys that each task with state should have: Config.Standbys.",
+		func(v *view) { v.set(float64(v.WantedStandbys)) }),
 	gauge("kolk_standbys_missing", "Standbys of this instance's tasks for which the group has no instance.",
 		func(v *view) { v.set(float64(v.MissingStandbys)) }),
 	gauge("kolk_state", "1 for the state that the application is in, and 0 for all others.",
@@ -187,8 +191,14 @@ var table = []metric{
 	gauge("kolk_store_largest_entry_bytes",
 		"Size of the largest entry that was written in the last ten minutes, or 0 if it has less than a kilobyte.",
 		(*view).largestEntries, "store", "partition"),
+	counter("kolk_task_busy_seconds_total", "Time that workers have worked for a task, named by its first input.",
+		(*view).busyTasks, "topic", "partition"),
 	gauge("kolk_tasks", "Tasks of this instance.",
 		(*view).countTasks, "state"),
+	counter("kolk_worker_busy_seconds_total", "Time that a worker has worked for its tasks, without waits for brokers.",
+		(*view).busyWorkers, "worker"),
+	gauge("kolk_workers", "Workers of this instance.",
+		func(v *view) { v.set(float64(len(v.Workers))) }),
 }
 
 func gauge(name, help string, read func(*view), labels ...string) metric {

@@ -57,6 +57,8 @@ type Task struct {
 
 	Busy time.Duration // how long workers have worked for the task since it was opened
 
+	WaitsFor engine.Reason // at this moment; Waiting has only waits that last
+
 	Order []notice.Notice // they name keys too, and stay when the task leaves
 
 	Pending []engine.Pending  // what waits for event time; empty while the task has lag

@@ -44,6 +44,7 @@ type Snapshot struct {
 	Rebalances                   map[string]int64 // by cause
 
 	// Nobody reports the rest. Package kolk asks the instance for it.
+	WantedStandbys  int
 	MissingStandbys int
 	PlannedMoves    []Move
 	Pauses          []pause.Pause

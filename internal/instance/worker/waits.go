@@ -29,7 +29,9 @@ type wait struct {
 
 // reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
 func (t *Task) reportWaits(r *report.Task, now time.Time) {
-	reason, remedy := t.explain(t.waitsFor(t.Worker().clock.uptime()))
+	wait := t.waitsFor(t.Worker().clock.uptime())
+	r.WaitsFor = wait.Reason
+	reason, remedy := t.explain(wait)
 	t.wait.isNew = reason != t.wait.reason
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
 		x.reason, x.since, x.processed = reason, now, t.Processed()

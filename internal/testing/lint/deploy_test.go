@@ -3,6 +3,7 @@ package lint
 import (
 	"os"
 	"regexp"
+	"strconv"
 	"testing"
 )
 
@@ -24,5 +25,31 @@ func TestManifestsHaveWhatAServiceNeeds(t *testing.T) {
 				t.Errorf("%s lacks %s", name, what)
 			}
 		}
+	}
+}
+
+func TestAutoscalerFitsTheManifestAndTheRules(t *testing.T) {
+	find := func(file, pattern string) []string {
+		t.Helper()
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		match := regexp.MustCompile(pattern).FindStringSubmatch(string(text))
+		if match == nil {
+			t.Fatalf("%s lacks %s", file, pattern)
+		}
+		return match[1:]
+	}
+	const keda, deployment = "deploy/kubernetes/keda.yml", "deploy/kubernetes/deployment.yml"
+	target := find(keda, `scaleTargetRef: \{apiVersion: (\S+), kind: (\w+), name: (\w+)\}`)
+	find(deployment, "apiVersion: "+target[0]+"\nkind: "+target[1]+"\nmetadata:\n  name: "+target[2]+"\n")
+	query := find(keda, `query: (\S+)\{application=("\w+")\}`)
+	find("deploy/prometheus/kolk.autoscaling.yml", "record: "+query[0]+"\n")
+	find("examples/shop/main.go", "Application: "+query[1])
+	standbys, _ := strconv.Atoi(find(deployment, `-standbys=(\d+)`)[0])
+	find(keda, "minReplicaCount: "+strconv.Itoa(standbys+1)+" ")
+	for _, line := range []string{`metricType: AverageValue`, `threshold: "1"`, `ignoreNullValues: "false"`} {
+		find(keda, line)
 	}
 }

@@ -16,7 +16,7 @@ import (
 var (
 	severities = []string{notice.Critical, notice.Warning, notice.Info}
 	kinds      = strings.Fields("failure brokers down retired instance unowned restore pause records hot-key notice " +
-		"lag bound standbys versions")
+		"lag scaling bound standbys versions")
 )
 
 // triage collects what needs attention.
@@ -245,6 +245,7 @@ func (t *triage) checkTasks() {
 				Remedy:  "start another instance, or lower the setting standbys"})
 		}
 	}
+	t.checkBottlenecks(isSlipping)
 	mostLagFirst := func(a, b Task) int { return cmp.Compare(b.Lag, a.Lag) }
 	for _, task := range slices.SortedStableFunc(slices.Values(t.s.Tasks), mostLagFirst) {
 		switch {
@@ -260,6 +261,9 @@ func (t *triage) checkTasks() {
 			a := Attention{Severity: notice.Warning, Kind: "lag",
 				Problem: fmt.Sprintf("it has been falling behind for a minute; records to read: %d", task.Lag),
 				Remedy:  "add instances or workers, or speed up the busiest operator; neither spreads a hot key"}
+			if b := task.Bottleneck; b != nil && !b.Guess {
+				a.Remedy = b.remedy
+			}
 			if task.Waiting != "" {
 				a.Remedy = "see to what it waits for: " + task.Waiting
 			}

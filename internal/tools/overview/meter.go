@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -49,6 +50,7 @@ type level struct {
 	at              time.Time
 	lag, lagSeconds float64
 	entries         []int64 // by store
+	usage
 }
 
 func newMeter() *meter {
@@ -130,7 +132,7 @@ func (m *meter) sample(snapshot func() report.Snapshot) {
 		if !t.HasReport {
 			continue
 		}
-		l := level{at: now, lag: float64(t.Lag), lagSeconds: lagSeconds(t)}
+		l := level{at: now, lag: float64(t.Lag), lagSeconds: lagSeconds(t), usage: usageOf(w, t)}
 		for _, st := range t.Stores {
 			l.entries = append(l.entries, st.Entries)
 			s.Entries[st.Name] += st.Entries
@@ -181,6 +183,7 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 	seconds := previous.seconds + current.seconds
 	r.Instance.Detail, r.Nodes = "full", make(map[string]NodeStats)
 	r.Notices, r.Infos = w.Notices, w.Infos
+	r.Instance.Workers, r.Instance.CPUs = len(w.Workers), runtime.GOMAXPROCS(0)
 	for i := range r.Tasks {
 		t := &r.Tasks[i]
 		t.Rate, t.LagSeconds = perSecond(previous.records[t.ID]+current.records[t.ID], seconds), lagSeconds(w.Tasks[t.ID])
@@ -193,6 +196,7 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 		}
 		t.Pending = PendingOf(w.Tasks[t.ID].Pending)
 		trend := m.trends[t.ID]
+		t.Load = loadOf(trend)
 		for slot := 0; len(trend) > 0 && slot < len(t.Stores); slot++ {
 			t.Stores[slot].Growth = perSecond(t.Stores[slot].Entries-trend[0].entries[slot], time.Since(trend[0].at).Seconds())
 		}

@@ -68,6 +68,10 @@ type Instance struct {
 	Lag                int64     `json:"lag"`
 	LagUnknown         bool      `json:"lag_unknown,omitzero"`
 	RestoreLeftSeconds float64   `json:"restore_left_seconds,omitzero"`
+
+	// Earlier releases do not report these.
+	Workers int `json:"workers,omitzero"`
+	CPUs    int `json:"cpus,omitzero"` // GOMAXPROCS
 }
 
 // Task is a task, as its owner or else Kafka describes it.
@@ -103,6 +107,9 @@ type Task struct {
 
 	Pending []Pending `json:"pending,omitzero"` // if its owner sees no lag; earlier releases lack it
 	Copies  []Copy    `json:"copies,omitzero"`  // to its owner, standbys and warm-ups
+
+	Load       *Load       `json:"load,omitzero"` // if its owner has measured it
+	Bottleneck *Bottleneck `json:"bottleneck,omitzero"`
 }
 
 // Lost is a total of dropped records.
