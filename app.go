@@ -45,7 +45,8 @@ type App struct {
 	queries  *query.Service
 	routes   []serve.Route // what Handle has added
 
-	refusesSend atomic.Bool // the App is about to stop
+	adaptsCommits bool        // config.CommitEvery is the default
+	refusesSend   atomic.Bool // the App is about to stop
 }
 
 type hosted = host.Field
@@ -64,13 +65,14 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		return nil, errors.New("kolk: the topology is nil; check the error of Build")
 	}
 	g := graph.GraphOf(t).For(c.Application)
+	adaptsCommits := c.CommitEvery == 0
 	fit := c.fill()
 	if err := c.validate(g); err != nil {
 		return nil, err
 	}
 	c.Logger = c.Logger.With("application", c.Application)
 	hooks := guardHooks(c.Hooks, c.Logger)
-	a := &App{graph: g, declared: graph.GraphOf(t), config: c, fit: fit,
+	a := &App{graph: g, declared: graph.GraphOf(t), config: c, fit: fit, adaptsCommits: adaptsCommits,
 		hooks: hooks, status: report.NewStatus(hooks.forStatus(), c.Logger)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
@@ -215,7 +217,7 @@ func (a *App) settings() instance.Config {
 	return instance.Config{
 		Config: worker.Config{
 			Application: c.Application, InstanceID: c.InstanceID, Guarantee: exactlyonce.Guarantee(c.Guarantee),
-			CommitEvery: c.CommitEvery, CheckpointEvery: c.CheckpointEvery,
+			CommitEvery: c.CommitEvery, AdaptsCommits: a.adaptsCommits, CheckpointEvery: c.CheckpointEvery,
 			SessionTimeout: c.SessionTimeout, TransactionTimeout: c.TransactionTimeout,
 			MaxIdle: c.MaxIdle, MaxAhead: c.MaxAhead, CloseIdle: c.CloseIdle,
 			Memory: c.Memory, Fit: a.fit, MinFreeDisk: c.MinFreeDisk, AllowMovedOffsets: c.AllowMovedOffsets,

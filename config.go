@@ -43,6 +43,10 @@ type Config struct {
 	// CommitEvery is the time between two commits. Zero means 100 ms under ExactlyOnce, and 30 s
 	// under AtLeastOnce.
 	//
+	// Only with zero does the interval adapt to a backlog: under ExactlyOnce it grows to 1 s at most
+	// while the lag lasts, and sources that only wait for each other commit early. Any other value
+	// stays fixed, also 100 ms. See docs/production.md.
+	//
 	// Under AtLeastOnce, tasks commit at least once a second if several write a repartition topic,
 	// or if an operator behind one waits for a watermark. Watermarks come from these commits.
 	CommitEvery time.Duration

@@ -92,6 +92,9 @@ func (r *run) withinLimit(name string, await func(*Process) error) error {
 	s := Spec{Brokers: r.Seeds, Application: r.Application, Job: r.Job, StateDir: filepath.Join(r.Dir, "state"),
 		Guarantee: r.Guarantee, InstanceID: staticName, Workers: 2, Commit: r.Commit, Memory: backlogMemory,
 		Seen: filepath.Join(r.Dir, name+".seen")}
+	if r.Guarantee == AtLeastOnce {
+		s.Commit = cmp.Or(s.Commit, 100*time.Millisecond)
+	}
 	p, err := StartInstance("", s, filepath.Join(r.Dir, name+".log"))
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -41,8 +42,10 @@ func (f *fleet) spec(m *member) Spec {
 		Session: f.run.Session, Commit: f.run.Commit, Checkpoint: 2 * time.Second, Memory: leastMemory << (f.starts % 3 * 2),
 		Seen: filepath.Join(f.run.Dir, "seen", fmt.Sprintf("%d.seen", f.starts))}
 	if f.run.Guarantee == AtLeastOnce {
-		s.Commit = 5 * f.run.Commit // with the default of 30 s, few faults would meet a commit
+		// With the default of 30 s, few faults would meet a commit.
+		s.Commit = 5 * cmp.Or(f.run.Commit, 100*time.Millisecond)
 	}
+	s.LongIntervals = f.starts%5 == 2
 	s.CopyStores = slices.Contains(f.run.Kinds, KillSender) || slices.Contains(f.run.Kinds, KillReceiver)
 	s.IsWatched = f.starts%3 != 0 // so that some kills still end in a session timeout
 	if m.name == staticName {

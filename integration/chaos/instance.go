@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/state/diskimage"
 )
 
@@ -44,6 +46,8 @@ type Spec struct {
 	Checkpoint  time.Duration
 	Memory      int64  // for stores, in bytes; zero means 128 MiB
 	Seen        string // file for the counters of its meter
+
+	LongIntervals bool // the default commit interval grows as in a backlog
 }
 
 // Event is a message from an instance. The instance prints each one as a line of JSON.
@@ -191,6 +195,9 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	settings := host.Of(app).Settings()
+	settings.FeignsBacklog = s.LongIntervals
+	host.Of(app).Settings = func() instance.Config { return settings }
 	ended := make(chan error, 1)
 	go func() { ended <- app.Run(ctx) }()
 	if err := app.WaitReady(ctx); err == nil {

@@ -33,7 +33,7 @@ type Options struct {
 	Overlap     float64       // share of the faults that do not wait until the group is at rest; zero means a third
 	Rate        int           // records a second; zero means 2000
 	Session     time.Duration // zero means 6 s, the least that brokers accept by default
-	Commit      time.Duration // between two commits; at-least-once, five times as long; zero means 100 ms
+	Commit      time.Duration // between two commits; at-least-once, five times as long; zero is kolk's default
 	Partitions  int32         // partitions of each topic; zero means 4
 	Replicas    int16         // replicas of each topic; zero means the brokers' default
 	Dir         string        // for state, counters and logs
@@ -50,9 +50,6 @@ func (o *Options) fill() {
 	}
 	if o.Session == 0 {
 		o.Session = 6 * time.Second
-	}
-	if o.Commit == 0 {
-		o.Commit = 100 * time.Millisecond
 	}
 	if o.Partitions == 0 {
 		o.Partitions = 4

@@ -45,6 +45,10 @@ func (t *Task) SetAheadLimit(limit int64) bool {
 	return true
 }
 
+// SetAheadRecords changes Env.AheadRecords, but not from or to 0. The values must differ by less
+// than a factor of milestonesKept, or the slowest task could wait for itself.
+func (t *Task) SetAheadRecords(n int64) { t.env.AheadRecords = n }
+
 // needsAheadLimit reports whether the task needs a new limit from SetAheadLimit. It does so before
 // it has to wait for one.
 func (t *Task) needsAheadLimit() bool {

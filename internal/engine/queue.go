@@ -97,7 +97,13 @@ func (t *Task) FreeQueues() {
 }
 
 // size returns the approximate memory of a record, in bytes.
-func (r *Record) size() int { return len(r.Key) + len(r.Value) + 100 }
+func (r *Record) size() int {
+	n := len(r.Key) + len(r.Value) + 100
+	for i := range r.Headers {
+		n += len(r.Headers[i].Key) + len(r.Headers[i].Value) + 40
+	}
+	return n
+}
 
 // Start sets where an input goes on. next is the first offset to read. end is the end of the
 // partition if it is known, else -1. m is the metadata of the committed offset. Call Start for each
@@ -181,10 +187,11 @@ func (t *Task) Add(input int, recs []Record, position, end int64) {
 	}
 	q.recs = append(q.recs, recs...)
 	for i := range recs {
-		q.bytes += recs[i].size()
-		if len(recs[i].Headers) > 0 && t.Sub.Inputs[input].Repartition { // its writer may have had Ordered
-			takeStamp(&q.recs[len(q.recs)-len(recs)+i])
+		r := &q.recs[len(q.recs)-len(recs)+i]
+		if len(r.Headers) > 0 && t.Sub.Inputs[input].Repartition { // its writer may have had Ordered
+			takeStamp(r)
 		}
+		q.bytes += r.size()
 	}
 	q.position, q.end = max(q.position, position), max(q.end, end)
 	switch {
@@ -320,6 +327,7 @@ func (t *Task) popHead(input int) {
 	t.hasUncommitted, t.inputParts[input].hasNewRecords = true, true
 	if q.head == len(q.recs) {
 		q.next = q.position
+		q.bytes = 0 // a function that edits headers in place would leave a remainder
 	}
 }
 

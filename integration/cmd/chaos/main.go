@@ -60,8 +60,8 @@ func run(ctx context.Context, args []string) error {
 	keep := flags.String("keep", "", "`folder` in which logs, state and brokers' data stay; empty: they stay, "+
 		"in a temporary folder, only if results differ")
 	flags.DurationVar(&o.Session, "session", 0, "session timeout; zero: 3 s on brokers of our own, else 6 s")
-	flags.DurationVar(&o.Commit, "commit", 100*time.Millisecond,
-		"time between two commits; at-least-once, five times as long. Many runs side by side need more")
+	flags.DurationVar(&o.Commit, "commit", 0, "fixed time between two commits; zero: 100 ms, and more in a backlog; "+
+		"at-least-once, five times as long. Many runs side by side need more")
 	flags.Func("kinds", "of faults, such as kill,zombie (default all)", func(s string) (err error) {
 		o.Kinds, err = chaos.ParseKinds(s)
 		return err

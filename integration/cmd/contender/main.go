@@ -53,7 +53,6 @@ func config(f contract.Flags) kolk.Config {
 		Workers:        f.Threads,
 		Standbys:       f.Standbys,
 		SessionTimeout: f.Session,
-		CommitEvery:    contract.ExactlyOnceCommit,
 		Logger:         slog.New(slog.DiscardHandler),
 		Kafka:          []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())},
 	}

@@ -18,6 +18,8 @@ type alignment struct {
 	writers map[*graph.Sub][]link
 	// after has, for each sub-topology, itself and all sub-topologies downstream of it.
 	after map[*graph.Sub]map[*graph.Sub]bool
+	// reaches is the same by pairs of ids.
+	reaches map[[2]int]bool
 	// timed has the sub-topologies whose state grows while their watermark stands still.
 	timed map[*graph.Sub]bool
 	// span is by how many ms a source may be ahead of the slowest: the longest retention of a store,
@@ -36,6 +38,7 @@ type link struct {
 func (p *Plan) align(g *graph.Graph) {
 	p.alignment = alignment{writers: map[*graph.Sub][]link{}, after: map[*graph.Sub]map[*graph.Sub]bool{},
 		timed: map[*graph.Sub]bool{}, formerly: map[int]bool{}, limited: map[int]bool{}, wait: map[int]bool{}}
+	p.reaches = make(map[[2]int]bool)
 	var ttl int64
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
@@ -52,6 +55,7 @@ func (p *Plan) align(g *graph.Graph) {
 	for _, to := range g.Subs {
 		for _, from := range p.upstream(to, func(link) bool { return true }) {
 			p.after[from][to] = true
+			p.reaches[[2]int{from.ID, to.ID}] = true
 		}
 	}
 	rereads := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
@@ -113,6 +117,9 @@ func isInCycle(f *graph.Flow, in *graph.Input) bool {
 // Waits reports whether the records of a sub-topology meet those of other tasks in state that is
 // kept by event time. Its tasks then wait for the slowest one: see Survey.Turn.
 func (p *Plan) Waits(s *graph.Sub) bool { return p.wait[s.ID] }
+
+// IsUpstream reports whether the records of a sub-topology reach another one. It takes their ids.
+func (p *Plan) IsUpstream(from, to int) bool { return from != to && p.reaches[[2]int{from, to}] }
 
 // isAwaited reports whether a stream waits for the rows that a sub-topology repartitions.
 func (p *Plan) isAwaited(s *graph.Sub) bool {

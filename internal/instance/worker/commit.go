@@ -21,6 +21,7 @@ type commits struct {
 	timer        *time.Timer // interrupts processing when a commit is due
 	overdueTimer *time.Timer // sets a notice when no commit has ended for long
 
+	interval      interval
 	intervalStart time.Time // the current commit interval began here
 	commitNow     bool      // do not wait for the end of the interval
 	// records counts the records since the last commit, and the results, expired entries and timers
@@ -75,7 +76,7 @@ func (w *Worker) commitDue() bool {
 // the last transaction, the interval stands still. Otherwise each transaction would have a single
 // record whenever the brokers take longer than the interval to end one.
 func (w *Worker) untilCommit() time.Duration {
-	return w.env.CommitEvery + w.driver.Waited() - time.Since(w.intervalStart)
+	return w.interval.length - w.elapsed()
 }
 
 // isFull reports whether the worker has used its share of memory for changes that are not
@@ -96,6 +97,7 @@ func (w *Worker) commit() bool { return w.commitWithin(w.ctx) }
 func (w *Worker) commitWithin(ctx context.Context) bool {
 	defer func() {
 		w.intervalStart, w.commitNow = time.Now(), false
+		w.interval.shorten()
 		w.commitDueAt.Store(0)
 		w.sink.trail.isInTheWay.Store(false)
 		w.timer.Reset(w.env.CommitEvery)
@@ -110,7 +112,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		w.checkpoints()
 		return w.checkMarkers(exactlyonce.Nothing)
 	}
-	began := time.Now()
+	began, elapsed := time.Now(), w.elapsed()
 	w.beginGrowthCheck(ctx)
 	for _, t := range w.tasks {
 		w.calls.task.Store(t)
@@ -138,6 +140,9 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	w.sink.ctx = w.ctx
 	w.gate.close()
 	w.callers.lastCommit = time.Since(began) + 2*out.Begin // the next interval has such a wait too
+	if out.Kind == exactlyonce.Committed {
+		w.planInterval(elapsed, time.Since(began)+out.Begin)
+	}
 	mayContinue := w.handleOutcome(out, true)
 	hasReopened := w.reopenInDoubt()
 	return mayContinue && !hasReopened
@@ -233,6 +238,7 @@ func (w *Worker) Committed() {
 func (w *Worker) Rollback() {
 	defer w.gate.use()()
 	w.sink.trail.clear()
+	w.interval.aborted()
 	for _, t := range w.tasks {
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(w.rollBack(t)))
 		w.forgetDirty(t)

@@ -9,8 +9,8 @@
 // work: a commit that is due, a task that moves, or a query. After each run of up to 256 records it
 // also looks at its memory.
 //
-// A queue with more than 10,000 records, or with more than its share of bytes, stops the fetching
-// of its partition. Fetching goes on below half of both.
+// The worker polls some megabytes ahead of its tasks. A queue with more than its share of bytes
+// stops the fetching of its partition. Fetching resumes below half of that.
 //
 // # Invariants
 //
@@ -29,7 +29,7 @@
 // A worker commits after Env.CommitEvery, when a task is revoked or asks for it, and when the dirty
 // entries have used their share of memory. Package exactlyonce runs the cycle, with the worker as
 // its Participant. A checkpoint of a task begins after Env.CheckpointEvery, when memory is short,
-// or for a large query.
+// or for a large query. In a backlog, the default interval grows to a second at most.
 //
 // # Queries
 //
@@ -44,6 +44,8 @@
 //	env.go, task.go, serdes.go           what workers share; a task; the context of serdes
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
 //	inputs.go, refetch.go, pace.go       fetching
+//	readahead.go                         polling ahead, and the memory of queues
+//	backlog.go, interval.go              the commit interval and alignment in a backlog
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets
 //	sink.go, sizes.go, newpartitions.go  producing; oversized records; outputs that grow

@@ -41,6 +41,10 @@ type Config struct {
 	Fit                 container.Fit
 	AllowMovedOffsets   bool
 	AllowDroppedFields  bool
+	// AdaptsCommits is set if CommitEvery is the default, and not the user's: see backlog.go.
+	AdaptsCommits bool
+	// FeignsBacklog extends the default interval without any lag. Only tests with faults set it.
+	FeignsBacklog bool
 	// CommitAfter ends each transaction after so many records and items of due work, unless it is 0.
 	// Only the simulator sets it.
 	CommitAfter int

@@ -27,6 +27,7 @@ type inputs struct {
 	fetchAll, fetchEach int32
 	gatherUntil         time.Time // see Worker.gather
 	freedAt             int64     // uptime; see Worker.freeQueues
+	lastPoll            lastPoll
 }
 
 // route is the task, and its input, that take the records of a partition.
@@ -37,8 +38,7 @@ type route struct {
 
 const (
 	pollRecords = 5000
-	pauseAbove  = 10000    // records in the queue of an input; fetching goes on below half of it
-	pauseBytes  = 16 << 20 // the same in bytes, if few inputs share the memory
+	pauseBytes  = 16 << 20 // in the queue of an input, if few share the memory; fetching resumes below half
 	leastBytes  = 64 << 10 // the same with many inputs
 )
 
@@ -65,27 +65,36 @@ func (in *inputs) remove(t *Task) {
 
 // fetch polls the client. The poll waits only if there is nothing else to do.
 func (w *Worker) fetch() {
+	defer w.clock.read()
 	wait := w.pollWait()
-	var ctx context.Context
-	if wait > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(w.ctx, wait)
-		w.setPoll(cancel)
-		defer func() {
-			w.setPoll(nil)
-			cancel()
-		}()
+	if wait == 0 {
+		w.pollAhead()
+		return
 	}
-	gathers := wait > 0 && len(w.callers.waiting) == 0
+	ctx, cancel := context.WithTimeout(w.ctx, wait)
+	w.setPoll(cancel)
+	defer func() {
+		w.setPoll(nil)
+		cancel()
+	}()
+	gathers := len(w.callers.waiting) == 0
 	w.gate.open()
 	if rest := time.Until(w.inputs.gatherUntil); gathers && rest > 0 && !retry.Sleep(ctx, rest) {
 		ctx = nil // with one that has ended, the client would keep its records
 	}
 	fetches := w.driver.Client().PollRecords(ctx, pollRecords)
 	w.gate.close()
-	w.gather(fetches)
-	w.takeFetched(fetches)
-	w.clock.read()
+	w.takePolled(fetches)
+	if fetches.NumRecords() == pollRecords {
+		w.pollAhead()
+	}
+}
+
+// takePolled takes the result of a poll between two turns.
+func (w *Worker) takePolled(fs kgo.Fetches) {
+	w.inputs.lastPoll = lastPoll{at: time.Now()}
+	w.gather(fs)
+	w.takeFetched(fs)
 }
 
 // pollWait returns how long a poll may wait; 0 if there are records to process.
@@ -146,8 +155,7 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs
-		isLong := r.task.counted(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most
-		if r.task.AtLimit(r.input) || isLong && !r.task.MustFetch(r.input, w.clock.uptime()) {
+		if r.task.AtLimit(r.input) || w.isLong(r) && !r.task.MustFetch(r.input, w.clock.uptime()) {
 			w.driver.Client().PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
 			w.inputs.paused[r] = true
 		}
@@ -257,20 +265,10 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 			max(processed, loss.ResetTo), cluster.LossRemedy)})
 }
 
-// counted returns the number of records that counts against pauseAbove. With Ordered, only bytes
-// count: all queues of a task may wait for some commits of other tasks, and each pause discards a
-// fetch.
-func (t *Task) counted(input int) int {
-	if t.TouchesSorted() {
-		return 0
-	}
-	return t.Buffered(input)
-}
-
 // resumeFetching fetches again what was paused, once the queue of the task has become short.
 func (w *Worker) resumeFetching(t *Task) {
 	for _, i := range t.inputs {
-		isShort := t.counted(i) < pauseAbove/2 && t.BufferedBytes(i) < w.inputs.most/2
+		isShort := t.queuedBytes(i) < w.inputs.most/2
 		if (isShort || t.MustFetch(i, w.clock.uptime())) && !t.AtLimit(i) {
 			w.unpause(route{t, i})
 		}

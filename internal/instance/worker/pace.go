@@ -16,16 +16,18 @@ const (
 	gatherEach     = 100 * time.Microsecond // for each task
 	restingReports = 5 * time.Second        // after this time at rest, and then this far apart
 	freeEvery      = time.Second
-	longLinger     = 100 * time.Millisecond // a commit does not wait for it
 )
 
 // crowd returns the number of tasks that sets the pace.
 func (w *Worker) crowd() int { return len(w.tasks) + w.env.MoreTasks }
 
-// lingerOptions raises the linger if a worker may get many tasks. Each request that has
-// a partition new to the transaction costs the coordinator a write of all its partitions.
+// longLinger outlasts the default interval, so that the output of a small transaction shares one
+// request with its changelog records. A commit does not wait for it.
+const longLinger = 150 * time.Millisecond
+
+// lingerOptions raises the linger under exactly-once, where records count only after their commit.
 func (env *Env) lingerOptions() []kgo.Opt {
-	if env.Guarantee != exactlyonce.ExactlyOnce || env.taskCount(env.Graph)/env.Fit.Workers()+env.MoreTasks < manyTasks {
+	if env.Guarantee != exactlyonce.ExactlyOnce {
 		return nil
 	}
 	return []kgo.Opt{kgo.ProducerLinger(longLinger)}

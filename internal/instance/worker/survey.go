@@ -113,7 +113,8 @@ func (w *Worker) askSurveys() {
 		if l := &w.lanes[ownEnds]; needs.StopsRecords && !t.lacksEnds && l.err == nil {
 			l.hurry(ownEnds)
 		}
-		awaitsCommits = awaitsCommits || needs.IsPrompt
+		isBackingOff := w.lanes[wholeSurveys].pause > askPrompt
+		awaitsCommits = awaitsCommits || needs.IsPrompt || isBackingOff && t.expectsCommits(uptime)
 		if t.lacksEnds {
 			t.needs[ownEnds], t.needs[missingEnds] = t.needs[missingEnds], needs.Ends
 		}

@@ -68,6 +68,8 @@ type Task struct {
 
 	busy atomic.Int64 // see Busy
 
+	lagStreak lagStreak
+
 	delayedSince map[delay]time.Time
 
 	lastCommits []lastCommit // in the order of inputs

@@ -41,7 +41,8 @@ func (w *Worker) process() {
 	if w.state != processing {
 		return
 	}
-	for idle := 0; idle < len(w.tasks); idle++ {
+	pollAt := w.records + pollRecords // before the queues are empty: see pollAhead
+	for idle := 0; idle < len(w.tasks) && w.records < pollAt; idle++ {
 		if w.turns.next >= len(w.tasks) {
 			w.turns = turns{share: w.turns.longest}
 		}
@@ -70,6 +71,7 @@ func (w *Worker) takeTurn(t *Task) bool {
 	began := w.clock.uptime()
 	for now := began; ; {
 		n, ok := w.takeRun(t, now)
+		w.inputs.lastPoll.records += n
 		w.resumeFetching(t)
 		if n == 0 {
 			return ok

@@ -77,6 +77,7 @@ func (w *Worker) run() {
 			w.commitNow = true // a checkpoint begins after a commit
 		}
 		w.punctuate()
+		w.adaptInterval()
 		if w.commitDue() {
 			w.commit()
 		} else if w.driver.Waited() > 0 {
@@ -145,6 +146,8 @@ func New(env *Env, index int) (*Worker, error) {
 	w := &Worker{env: env, index: index, mailbox: mailbox{done: make(chan struct{})}}
 	w.clock.start = env.uptimeStart()
 	w.inputs.init()
+	mayGrow := env.AdaptsCommits && env.Guarantee == exactlyonce.ExactlyOnce
+	w.interval = newInterval(env.CommitEvery, env.TransactionTimeout, mayGrow)
 	w.commits.intervalStart, w.maxRecords = now, env.CommitAfter
 	w.clock.read()
 	w.ctx, w.cancel = context.WithCancel(context.Background())

@@ -69,18 +69,17 @@ func (l *workerLinger) OnNewClient(c *kgo.Client) {
 	}
 }
 
-func TestOnlyTransactionsOfManyTasksLingerLong(t *testing.T) {
+func TestOnlyTransactionsLingerLong(t *testing.T) {
 	t.Parallel()
 	for i, test := range []struct {
 		edit func(*kolk.Config)
 		ms   time.Duration
 	}{
-		{func(*kolk.Config) {}, 100},
-		{func(c *kolk.Config) { c.Workers = 2 }, 10},
+		{func(*kolk.Config) {}, 150},
 		{func(c *kolk.Config) { c.Guarantee = kolk.AtLeastOnce }, 10},
 		{func(c *kolk.Config) { c.Kafka = append(c.Kafka, kgo.ProducerLinger(time.Millisecond)) }, 1},
 	} {
-		Run(t, map[string]int32{"words": 64, "totals": 1}, func(w *World) {
+		Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 			c, linger := w.Config("app"), new(workerLinger)
 			c.Workers, c.Kafka = 1, append(c.Kafka, kgo.WithHooks(linger))
 			test.edit(&c)

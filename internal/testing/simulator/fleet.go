@@ -164,6 +164,7 @@ func (s *run) start(application, dir string) {
 		}
 		settings := host.Of(a).Settings()
 		settings.CommitAfter, settings.MoreTasks = s.Settings.CommitAfter, s.Settings.MoreTasks
+		settings.FeignsBacklog = s.Settings.LongIntervals
 		host.Of(a).Settings = func() instance.Config { return settings }
 	})
 	if !s.check(err) {

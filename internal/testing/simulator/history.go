@@ -43,6 +43,8 @@ type Settings struct {
 	MoreTasks int   // for the pace of the workers
 	Callers   bool  // and watchers, after the verdict
 
+	LongIntervals bool // the default interval grows as in a backlog, which few cases are large enough for
+
 	StartsUnordered bool // until a move switches Ordered on
 	QueueMemory     int  // so little that the queues of Ordered go to files
 }
@@ -102,6 +104,7 @@ func drawWith(seed uint64, forced string) *History {
 	h.drawOrder(r)
 	h.drawLostWrites(forced)
 	h.drawChanges(forced)
+	s.LongIntervals = s.CommitEvery == 0 && !s.AtLeastOnce && seed%4 == 0
 	return h
 }
 

@@ -121,6 +121,9 @@ func (s *run) timing() *catalog.Timing {
 		return nil
 	}
 	perStage := cmp.Or(s.Settings.CommitEvery, 100*ms) + max(s.Case.MaxIdle, 0)
+	if s.Settings.LongIntervals {
+		perStage += 900 * ms
+	}
 	timing := &catalog.Timing{Deadline: func(burst int, held time.Duration, stages int) time.Time {
 		return s.times.deadline(burst, held+time.Duration(stages)*perStage)
 	}}
