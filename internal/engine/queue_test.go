@@ -12,6 +12,15 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
+func TestHeadersCountAsQueuedMemory(t *testing.T) {
+	w := newWorld(t, 1)
+	headers := []engine.Header{{Key: "trace", Value: make([]byte, 1000)}}
+	w.Add(0, []engine.Record{{Key: []byte("k"), Value: []byte("v"), Headers: headers}}, 1, 1)
+	if n := w.BufferedBytes(0); n < 1100 {
+		t.Errorf("the record counts as %d bytes", n)
+	}
+}
+
 func TestOldestHeadFirst(t *testing.T) {
 	w := newWorld(t, 3, nil)
 	w.add(2, 0, "c=1@5", "c=2@20")

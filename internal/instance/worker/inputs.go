@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,6 +29,7 @@ type inputs struct {
 	gatherUntil         time.Time // see Worker.gather
 	freedAt             int64     // uptime; see Worker.freeQueues
 	lastPoll            lastPoll
+	omitted             omissions
 }
 
 // route is the task, and its input, that take the records of a partition.
@@ -44,6 +46,7 @@ const (
 
 func (in *inputs) init() {
 	in.routes, in.paused = make(map[string]map[int32]route), make(map[route]bool)
+	in.omitted.inputs = make(map[route]bool)
 }
 
 func (in *inputs) add(t *Task) {
@@ -60,6 +63,7 @@ func (in *inputs) add(t *Task) {
 func (in *inputs) remove(t *Task) {
 	for _, i := range t.inputs {
 		delete(in.routes[t.topic(i)], t.taskID.Partition)
+		delete(in.omitted.inputs, route{t, i})
 	}
 }
 
@@ -71,6 +75,7 @@ func (w *Worker) fetch() {
 		w.pollAhead()
 		return
 	}
+	wait = w.fetchOmitted(wait)
 	ctx, cancel := context.WithTimeout(w.ctx, wait)
 	w.setPoll(cancel)
 	defer func() {
@@ -93,6 +98,7 @@ func (w *Worker) fetch() {
 // takePolled takes the result of a poll between two turns.
 func (w *Worker) takePolled(fs kgo.Fetches) {
 	w.inputs.lastPoll = lastPoll{at: time.Now()}
+	maps.Copy(w.inputs.omitted.inputs, w.inputs.paused)
 	w.gather(fs)
 	w.takeFetched(fs)
 }
@@ -136,6 +142,8 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		if !ok || len(p.Records) == 0 {
 			return
 		}
+		delete(w.inputs.omitted.inputs, r)
+		w.inputs.omitted.since = time.Now()
 		recs := w.inputs.buffer[:0]
 		var headers headerSlab
 		for i, k := range p.Records {
@@ -278,6 +286,7 @@ func (w *Worker) resumeFetching(t *Task) {
 func (w *Worker) unpause(r route) {
 	if w.inputs.paused[r] {
 		delete(w.inputs.paused, r)
+		w.inputs.omitted.since = time.Now()
 		w.driver.Client().ResumeFetchPartitions(map[string][]int32{r.task.topic(r.input): {r.task.taskID.Partition}})
 	}
 }

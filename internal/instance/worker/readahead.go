@@ -80,7 +80,7 @@ func (w *Worker) hasRoom() bool {
 		}
 		ahead += t.queuedBytes(i)
 	}
-	return ahead <= min(readAheadBytes, int(w.env.Limits.Queued/2))
+	return ahead <= min(readAheadBytes, int(w.env.Limits.Queued/4))
 }
 
 // scarcestInput returns the input with the shortest queue among those with unfetched records. It

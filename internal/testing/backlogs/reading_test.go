@@ -26,7 +26,7 @@ func TestFetchesRunAhead(t *testing.T) {
 }
 
 func TestPlainBacklogIsFetchedOnce(t *testing.T) {
-	run(t, replicated, 2, ms/10, func(j *job) {
+	run(t, replicated, 1, ms/10, func(j *job) {
 		const n = 120_000
 		j.fill(n, 100)
 		j.discard()
