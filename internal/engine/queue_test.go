@@ -13,7 +13,7 @@ import (
 )
 
 func TestHeadersCountAsQueuedMemory(t *testing.T) {
-	w := newWorld(t, 1)
+	w := newWorld(t, 1, func(*world) {})
 	headers := []engine.Header{{Key: "trace", Value: make([]byte, 1000)}}
 	w.Add(0, []engine.Record{{Key: []byte("k"), Value: []byte("v"), Headers: headers}}, 1, 1)
 	if n := w.BufferedBytes(0); n < 1100 {

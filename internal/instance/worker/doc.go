@@ -44,7 +44,7 @@
 //	env.go, task.go, serdes.go           what workers share; a task; the context of serdes
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
 //	inputs.go, refetch.go, pace.go       fetching
-//	readahead.go                         polling ahead, and the memory of queues
+//	readahead.go, resumed.go             polling ahead, and the memory of queues
 //	backlog.go, interval.go              the commit interval and alignment in a backlog
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets
