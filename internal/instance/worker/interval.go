@@ -59,7 +59,7 @@ func (i *interval) aborted() {
 }
 
 // lagStreak counts the commits in a row at which a task had not even processed the records that it
-// knew of at the commit before. Mere lag would not do: in steady traffic there nearly always is some.
+// knew of at the commit before. Mere lag would not do: steady traffic nearly always has some.
 type lagStreak struct {
 	end     int64 // at the last commit
 	commits int

@@ -99,7 +99,7 @@ func (t *Task) scarcestInput(now int64) int {
 	return scarcest
 }
 
-// isLong reports whether a queue has used up its memory. A fetch fills one queue after the other, so
+// isLong reports whether a queue has used up its memory. A fetch fills one queue at a time, so
 // one that is being processed may borrow from the others. A sorted one would spill to files.
 func (w *Worker) isLong(r route) bool {
 	bytes := r.task.queuedBytes(r.input)
