@@ -21,7 +21,7 @@ CHECKS ?= vulncheck lint test race campaign
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog
 
 ##@ Daily work
 
@@ -108,6 +108,10 @@ bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
 
+network: ## kolk and Kafka Streams through a delaying proxy, 20 minutes for each link: LINKS=2+10 (ms of a round trip + of a write; also 0,2,10,40,2+100) CASES=count,windows,call-0,call-3,live,start-2,start-16 (count@40: at that link) PRODUCTS=kolk,streams,streams-1s RUNS=3 SECONDS=15 NODES=1 (BASE=commit: also kolk at that commit; PROFILES=dir)
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/network -nodes $(NODES) $(if $(LINKS),-links '$(LINKS)') $(if $(CASES),-cases '$(CASES)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(RUNS),-runs $(RUNS)) $(if $(SECONDS),-seconds $(SECONDS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
+
 scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka Streams: TRIALS=restore,updates,zipf,latency,window,join,dedup,sizes,limits,nexmark,tasks,peer PRODUCTS=kolk,streams KEYS=12000000 RUNS=3 (BASE=commit: also kolk at that commit; PROFILES=dir; ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/scale $(if $(TRIALS),-trials '$(TRIALS)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(KEYS),-keys $(KEYS)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
@@ -139,9 +143,9 @@ else
 endif
 simulate: WHICH = $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(HISTORY),-history '$(HISTORY)')
 
-chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=20 SEED=1, JOB=flights for one job, NODES=3 for three brokers (ARGS=-h: more)
+chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=20 SEED=1, JOB=flights for one job, NODES=3 for three brokers, LINK=2+10 through a delaying proxy (ARGS=-h: more)
 	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/chaos -faults $(FAULTS) -seed $(SEED) -nodes $(NODES) $(if $(JOB),-job $(JOB)) $(ARGS)
+	@cd integration && go run ./cmd/chaos -faults $(FAULTS) -seed $(SEED) -nodes $(NODES) $(if $(LINK),-link '$(LINK)') $(if $(JOB),-job $(JOB)) $(ARGS)
 
 backlog: ## an Ordered job on ten times its Memory, with one partition far behind: compares with a batch, and checks the memory (Linux): SEED=1
 	@.ci/tools java javac mvn

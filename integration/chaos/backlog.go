@@ -89,7 +89,7 @@ func (r *run) writeBacklog() error {
 
 // withinLimit runs an instance until await returns, kills it, and checks its memory.
 func (r *run) withinLimit(name string, await func(*Process) error) error {
-	s := Spec{Brokers: r.Seeds, Application: r.Application, Job: r.Job, StateDir: filepath.Join(r.Dir, "state"),
+	s := Spec{Brokers: r.instanceSeeds(), Application: r.Application, Job: r.Job, StateDir: filepath.Join(r.Dir, "state"),
 		Guarantee: r.Guarantee, InstanceID: staticName, Workers: 2, Commit: r.Commit, Memory: backlogMemory,
 		Seen: filepath.Join(r.Dir, name+".seen")}
 	if r.Guarantee == AtLeastOnce {

@@ -139,3 +139,11 @@ func (r *run) reassign(to kadm.AlterPartitionAssignmentsReq) error {
 	}
 	return r.caughtUp(to)
 }
+
+// instanceSeeds returns the addresses at which the instances reach the brokers.
+func (o Options) instanceSeeds() []string {
+	if len(o.Proxies) > 0 {
+		return o.Proxies
+	}
+	return o.Seeds
+}

@@ -37,7 +37,7 @@ const leastMemory = 128 << 10
 // spec returns how a member is run.
 func (f *fleet) spec(m *member) Spec {
 	f.starts++
-	s := Spec{Brokers: f.run.Seeds, Application: f.run.Application, Job: f.run.Job, StateDir: m.dir,
+	s := Spec{Brokers: f.run.instanceSeeds(), Application: f.run.Application, Job: f.run.Job, StateDir: m.dir,
 		Guarantee: f.run.Guarantee, Workers: 2, Standbys: f.run.Standbys, AllImages: f.starts%4 > 0,
 		Session: f.run.Session, Commit: f.run.Commit, Checkpoint: 2 * time.Second, Memory: leastMemory << (f.starts % 3 * 2),
 		Seen: filepath.Join(f.run.Dir, "seen", fmt.Sprintf("%d.seen", f.starts))}

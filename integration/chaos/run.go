@@ -20,6 +20,7 @@ import (
 // Options configure a run.
 type Options struct {
 	Seeds       []string      // brokers
+	Proxies     []string      // if set, the instances use these addresses in place of Seeds
 	Nodes       []*kafka.Node // the brokers that may be killed; none if the cluster belongs to somebody else
 	Outages     *Outages      // of Nodes; runs that share Nodes share it
 	Application string        // a name that no other run has used

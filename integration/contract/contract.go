@@ -77,6 +77,9 @@
 //	ssjoin-hour   ssjoin within an hour, named "join"        key -> left ends, right ends
 //	regroup       count per key; then the key's first byte   new key -> sum of its counts, every update
 //	              moves to its end, and counts are summed
+//
+// Package network sets the commit interval of Kafka Streams with --commit-ms N. For kolk, see
+// NetworkVariable.
 package contract
 
 import (
@@ -190,11 +193,14 @@ func Parse(set *flag.FlagSet, args []string) (Flags, error) {
 
 // Event is one line on standard output.
 type Event struct {
-	Event   string `json:"event"` // "restored", "running" or "current"
+	Event   string `json:"event"` // "restored", "running", "current", "waited" or "called"
 	Tasks   int64  `json:"tasks,omitempty"`
 	Records int64  `json:"records,omitempty"`
 	Bytes   int64  `json:"bytes,omitempty"`
 	Ms      int64  `json:"ms,omitempty"`
+
+	Median time.Duration `json:"median,omitempty"`
+	P99    time.Duration `json:"p99,omitempty"`
 }
 
 // Reporter reports the progress of a contender to the driver.

@@ -57,12 +57,15 @@ type Config struct {
 	Properties map[string]string // added to the broker's properties, or replacing them
 	Version    string            // of Kafka, from 3.3. Empty means that of pom.xml
 	SASL       bool              // adds Node.SASLAddr, whose clients need ACLs
+	// if set, returns the address of a proxy for a listener of a node: see Cluster.ProxiedSeeds
+	Proxy func(listener string) (string, error)
 }
 
 // Cluster is a set of brokers. Its methods may be called from several goroutines.
 type Cluster struct {
 	nodes   []*Node // none if the cluster was already running
 	seeds   []string
+	proxied []string
 	dir     string
 	ownsDir bool
 }
@@ -122,11 +125,16 @@ func LaunchOrConnect(ctx context.Context, cfg Config) (*Cluster, error) {
 
 // launch starts cfg.Nodes nodes side by side.
 func (c *Cluster) launch(ctx context.Context, cfg Config, classpath string) error {
-	ports, err := freePorts(3 * cfg.Nodes)
+	ports, err := freePorts(4 * cfg.Nodes)
 	if err != nil {
 		return err
 	}
 	brokers, controllers, secured := ports[:cfg.Nodes], ports[cfg.Nodes:2*cfg.Nodes], ports[2*cfg.Nodes:]
+	proxied := ports[3*cfg.Nodes:]
+	err = c.startProxies(cfg, proxied)
+	if err != nil {
+		return err
+	}
 	var voters []string
 	for i, port := range controllers {
 		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, port))
@@ -146,6 +154,9 @@ func (c *Cluster) launch(ctx context.Context, cfg Config, classpath string) erro
 		props := properties(n, cfg.Nodes, controllers[i], strings.Join(voters, ","))
 		if cfg.SASL {
 			n.addSASL(props, secured[i])
+		}
+		if cfg.Proxy != nil {
+			addProxied(props, proxied[i], c.proxied[i])
 		}
 		maps.Copy(props, cfg.Properties)
 		c.nodes = append(c.nodes, n)

@@ -5,8 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,17 +13,11 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/store"
-	"github.com/kolkstreams/kolk/topology"
 )
 
 const partitions = 4
 
 var seconds = flag.Int("seconds", 10, "of a measurement of calls; its warm-up takes twice as long")
-
-// call sends a new key, and returns when its committed count is known.
-type call func(ctx context.Context, key string) error
 
 // BenchmarkCalls counts each key in every stage. Kafka Streams answers through its output topic.
 func BenchmarkCalls(b *testing.B) {
@@ -58,69 +50,40 @@ func bounded(b *testing.B) context.Context {
 }
 
 // measure takes each time from when the call was due, and returns the median.
-func measure(b *testing.B, c *kafka.Cluster, rate int, f call) float64 {
-	ctx, warmUp, measured := bounded(b), *seconds*2, *seconds
-	ok(b, f(ctx, "first"))
+func measure(b *testing.B, c *kafka.Cluster, rate int, f Call) float64 {
 	brokersCPU := func() (sum float64) {
 		for _, n := range c.Nodes() {
 			sum += bench.CPUSeconds(n.Pid())
 		}
 		return sum
 	}
-	var all sync.WaitGroup
-	took, began, cpu := make([]time.Duration, (warmUp+measured)*rate), time.Now(), 0.0
-	for i := range took {
-		due := began.Add(time.Duration(i) * time.Second / time.Duration(rate))
-		if <-time.After(time.Until(due)); i == warmUp*rate {
-			cpu = brokersCPU()
-		}
-		all.Go(func() {
-			err := f(ctx, fmt.Sprint(i))
-			if took[i] = time.Since(due); err != nil && !b.Failed() {
-				b.Error(err)
-			}
-		})
+	meter := func() func() {
+		cpu := brokersCPU()
+		return func() { b.ReportMetric(100*(brokersCPU()-cpu)/float64(*seconds), "broker-CPU-%") }
 	}
-	b.ReportMetric(100*(brokersCPU()-cpu)/float64(measured), "broker-CPU-%")
-	all.Wait()
-	took = slices.Sorted(slices.Values(took[warmUp*rate:]))
-	b.ReportMetric(1000*took[len(took)/2].Seconds(), "p50-ms")
-	b.ReportMetric(1000*took[len(took)*99/100].Seconds(), "p99-ms")
+	length := time.Duration(*seconds) * time.Second
+	took, err := Load{Rate: rate, WarmUp: 2 * length, Length: length, Meter: meter}.Measure(bounded(b), f)
+	ok(b, err)
+	b.ReportMetric(1000*took.Median.Seconds(), "p50-ms")
+	b.ReportMetric(1000*took.P99.Seconds(), "p99-ms")
 	b.ReportMetric(0, "ns/op")
-	return took[len(took)/2].Seconds()
+	return took.Median.Seconds()
 }
 
-func withKolk(b *testing.B, c *kafka.Cluster, hops int) call {
-	t, many := topology.New(), store.FiniteKeys(1e6)
-	in := topology.NewTopic(c.Topic(b, c.Name(b), partitions), serde.String(), serde.Int64())
-	counts := t.Stream(in).GroupByKey().Count("counts", many)
-	for i := range hops {
-		counts = counts.Stream().GroupBy(func(k string, _ int64) string { return k + "+" }).Count(fmt.Sprint("hop", i), many)
-	}
-	handle := counts.Store()
-	top, err := t.Build()
+func withKolk(b *testing.B, c *kafka.Cluster, hops int) Call {
+	top, callOf, err := Counts(c.Topic(b, c.Name(b), partitions), hops)
 	ok(b, err)
 	app, err := kolk.New(top, kolk.Config{Application: c.Name(b), Brokers: c.Seeds(), StateDir: b.TempDir(),
 		Logger: slog.New(slog.DiscardHandler)})
 	ok(b, err)
-	ended, reader := make(chan error), app.Store(handle)
+	ended := make(chan error)
 	go func() { ended <- app.Run(b.Context()) }()
 	b.Cleanup(func() { ok(b, <-ended) })
 	ok(b, app.WaitReady(bounded(b)))
-	return func(ctx context.Context, key string) error {
-		token, err := app.Send(ctx, in, key, 0)
-		if err != nil {
-			return err
-		}
-		n, _, err := reader.Get(store.After(ctx, token), key+"+++"[:hops])
-		if err == nil && n != 1 {
-			return fmt.Errorf("key %s has the count %d", key, n)
-		}
-		return err
-	}
+	return callOf(app)
 }
 
-func withStreams(b *testing.B, c *kafka.Cluster, hops int) call {
+func withStreams(b *testing.B, c *kafka.Cluster, hops int) Call {
 	built, err := bench.Build(b.Context(), b.TempDir(), []string{bench.Streams}, nil)
 	ok(b, err)
 	job, err := bench.NewJob(b.Context(), c, built[0], map[int]string{0: "count", 3: "hops"}[hops], partitions, "in")
@@ -134,28 +97,5 @@ func withStreams(b *testing.B, c *kafka.Cluster, hops int) call {
 	})
 	ok(b, p.WaitRunning(bounded(b)))
 	client := c.Client(b, kgo.ConsumeTopics(job.Out), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ProducerLinger(0))
-	var waiting sync.Map
-	go func() {
-		for ctx := b.Context(); ctx.Err() == nil; {
-			for r := range client.PollFetches(ctx).RecordsAll() {
-				if done, ok := waiting.LoadAndDelete(string(r.Key)); ok {
-					close(done.(chan struct{}))
-				}
-			}
-		}
-	}()
-	return func(ctx context.Context, key string) error {
-		done := make(chan struct{})
-		waiting.Store(key+"+++"[:hops], done)
-		r := &kgo.Record{Topic: job.In[0], Key: []byte(key), Value: make([]byte, 8)}
-		if err := client.ProduceSync(ctx, r).FirstErr(); err != nil {
-			return err
-		}
-		select {
-		case <-done:
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return ThroughTopics(b.Context(), client, job.In[0], hops)
 }

@@ -5,6 +5,7 @@
 //
 //	go run ./cmd/chaos -faults 20 -seed 1
 //	go run ./cmd/chaos -faults 60 -nodes 3 -side 4 -rate 30 -commit 2s -session 5s
+//	go run ./cmd/chaos -link 2+10
 //	go run ./cmd/chaos -other /path/to/chaos-of-the-last-release
 //	go run ./cmd/chaos -fake -job count -guarantee exactly_once -kinds kill,zombie
 //
@@ -27,6 +28,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/chaos"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/proxy"
 )
 
 func main() {
@@ -52,6 +54,7 @@ func run(ctx context.Context, args []string) error {
 	jobs := flags.String("job", "count,flights,foreign,pairs,waits,ranks,baskets,ordered", "jobs to run")
 	guarantees := flags.String("guarantee", chaos.ExactlyOnce+","+chaos.AtLeastOnce, "guarantees to run them under")
 	nodes := flags.Int("nodes", 1, "brokers, 1 or 3")
+	link := flags.String("link", "", "delays between instances and brokers, such as 2+10: see package proxy")
 	flags.StringVar(&o.Other, "other", "",
 		"`path` of this command, built from another version; every second instance that starts runs it")
 	side := flags.Int("side", 1, "runs at a time; they share the brokers and their faults")
@@ -86,7 +89,7 @@ func run(ctx context.Context, args []string) error {
 	} else if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	end, err := brokers(ctx, &o, *fake, *nodes, dir)
+	end, err := brokers(ctx, &o, *fake, *nodes, *link, dir)
 	if err != nil {
 		return err
 	}
@@ -120,13 +123,18 @@ func run(ctx context.Context, args []string) error {
 }
 
 // brokers starts, or finds, the brokers of all runs.
-func brokers(ctx context.Context, o *chaos.Options, fake bool, nodes int, dir string) (end func() error, err error) {
+func brokers(ctx context.Context, o *chaos.Options, fake bool, nodes int,
+	link, dir string) (end func() error, err error) {
 	session := 3 * time.Second
 	defer func() {
 		if o.Session == 0 {
 			o.Session = session
 		}
 	}()
+	isLaunched := !fake && os.Getenv("KAFKA") == ""
+	if link != "" && !isLaunched {
+		return nil, errors.New("-link needs brokers that advertise the proxy; run without -fake and KAFKA")
+	}
 	if fake {
 		p, addr, err := chaos.StartFake(filepath.Join(dir, "broker"), filepath.Join(dir, "broker.log"))
 		if err != nil {
@@ -139,15 +147,23 @@ func brokers(ctx context.Context, o *chaos.Options, fake bool, nodes int, dir st
 	if err != nil {
 		return nil, err
 	}
-	c, err := kafka.LaunchOrConnect(ctx, kafka.Config{Nodes: nodes, Heap: "768m", QuickStart: true,
-		DataDir: data, Version: chaos.KafkaVersion, Properties: map[string]string{"group.min.session.timeout.ms": "1000"}})
+	cfg := kafka.Config{Nodes: nodes, Heap: "768m", QuickStart: true,
+		DataDir: data, Version: chaos.KafkaVersion, Properties: map[string]string{"group.min.session.timeout.ms": "1000"}}
+	if link != "" {
+		delays, err := proxy.ParseLink(link)
+		if err != nil {
+			return nil, err
+		}
+		cfg.Proxy = proxy.New(delays).Listen // it ends with the process
+	}
+	c, err := kafka.LaunchOrConnect(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
 	if len(c.Nodes()) == 0 {
 		session = 6 * time.Second
 	}
-	o.Seeds, o.Nodes = c.Seeds(), c.Nodes()
+	o.Seeds, o.Proxies, o.Nodes = c.Seeds(), c.ProxiedSeeds(), c.Nodes()
 	return c.Close, nil
 }
 

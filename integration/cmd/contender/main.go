@@ -21,16 +21,17 @@ import (
 // also builds this file with commits of kolk that know no containers.
 var fitContainer = func() {}
 
-// These are variables for the same reason: see peer.go.
+// These are variables for the same reason: see peer.go and network.go.
 var (
-	adjust      = func(*kolk.Config) {}
-	beforeReady = func(context.Context, contract.Flags, contract.Reporter, *kolk.App) error { return nil }
+	buildTopology = scenario
+	adjust        = func(*kolk.Config) {}
+	beforeReady   = func(context.Context, contract.Flags, contract.Reporter, *kolk.App) error { return nil }
 )
 
 func main() {
 	set := flag.NewFlagSet("contender", flag.ExitOnError)
 	limit := set.Int64("memory-mib", 512, "Go's memory limit, which leads to kolk's budget too; 0: as with cli.Main")
-	profiles := set.String("profiles", "", "directory that gets the profiles cpu and heap at each SIGUSR1")
+	profiles := set.String("profiles", "", "directory that gets the profiles cpu, block and heap at each SIGUSR1")
 	contract.Main(set, func(ctx context.Context, f contract.Flags, report contract.Reporter) error {
 		if *limit > 0 {
 			debug.SetMemoryLimit(*limit << 20)
@@ -69,7 +70,7 @@ func config(f contract.Flags) kolk.Config {
 
 // run processes until ctx ends.
 func run(ctx context.Context, f contract.Flags, report contract.Reporter) error {
-	top, err := scenario(f)
+	top, err := buildTopology(f)
 	if err != nil {
 		return err
 	}

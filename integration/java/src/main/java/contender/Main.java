@@ -30,7 +30,7 @@ public final class Main {
         }
         if (flags.get("guarantee").equals("exactly_once")) {
             config.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
-            config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 100);
+            config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, Integer.parseInt(flags.getOrDefault("commit-ms", "100")));
         } // else at_least_once and 30 s, the defaults
         boolean inGroup = flags.containsKey("session-ms");
         if (inGroup) {

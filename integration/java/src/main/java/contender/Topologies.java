@@ -105,10 +105,11 @@ final class Topologies {
                     .join(prices, Topologies::ids, Joined.with(KEY, VALUE, VALUE))
                     .to(out, Produced.with(KEY, VALUE));
             }
-            case "revenue" -> {
-                Duration size = Duration.ofMinutes(5);
+            case "revenue", "revenue-live" -> {
+                boolean live = scenario.equals("revenue-live");
+                Duration size = live ? Duration.ofSeconds(1) : Duration.ofMinutes(5);
                 input.groupBy((customer, order) -> new String(order, 8, order.length - 8, UTF_8), Grouped.with(KEY, VALUE))
-                    .windowedBy(TimeWindows.ofSizeAndGrace(size, Duration.ofMinutes(1)))
+                    .windowedBy(TimeWindows.ofSizeAndGrace(size, live ? Duration.ZERO : Duration.ofMinutes(1)))
                     .aggregate(() -> new byte[16], Topologies::add,
                         Materialized.<String, byte[], WindowStore<Bytes, byte[]>>as("revenue").withKeySerde(KEY).withValueSerde(VALUE))
                     .suppress(Suppressed.untilWindowCloses(BufferConfig.unbounded()))

@@ -1,0 +1,39 @@
+// Package network measures kolk and Kafka Streams with brokers that are milliseconds away. Package
+// proxy describes the links. It needs Linux.
+//
+// The products are the contenders of package bench, exactly-once, with two workers and four
+// partitions. kolk has its default settings, so unlike in package bench it compresses its output and
+// has no memory limit. Kafka Streams has no cache, so both send every update of a count. The products
+// take turns on one warm cluster. Each run has a new process and a warm-up that is not measured.
+//
+// # Backlogs
+//
+// The case count counts records of 100 bytes by 100,000 keys. The case windows repartitions small
+// orders by 100 regions, and sends their final sums for windows of a second without grace. A window
+// has 4,000 orders, and each input partition is in order.
+//
+// All runs share one input, which is longer than they can process. The rate comes from the committed
+// offsets, from a commit before the measured time to one after it. For windows, these are the offsets
+// of the repartition topic, which also count one transaction marker for each commit.
+//
+// Waiting is the share of time for which the goroutines of kolk's workers are blocked, according to
+// Go's block profile. Waiting for a CPU or in a system call is not included.
+//
+// Afterwards, each output record is compared with a batch computation, and none may be missing up to
+// the committed offsets. Kafka Streams drops orders as late behind the repartition topic. Its wrong
+// windows are counted. Any other wrong result is an error.
+//
+// # Latency
+//
+// A call sends a new key and waits for its committed count, behind no or three repartition topics.
+// kolk answers with Send and a query, Kafka Streams through its output topic. Both callers use the
+// proxy, and make 100 calls a second.
+//
+// In the case live, both products count 1,000 new keys a second and write an output topic. The driver
+// connects directly, so all delayed and counted requests are the product's.
+//
+// # Starts
+//
+// A start lasts from the launch of the process until a new count with 16 partitions runs all its
+// tasks. It must then count a record.
+package network

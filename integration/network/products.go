@@ -1,0 +1,58 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/kolkstreams/kolk/integration/bench"
+	"github.com/kolkstreams/kolk/integration/maven"
+)
+
+// Streams1s is Kafka Streams with a commit interval of 1 s. It runs Count, Windows and Live.
+const Streams1s = "streams-1s"
+
+// Products lists the products that Options can name.
+var Products = []string{bench.Kolk, bench.Streams, Streams1s}
+
+func takesPart(product, name string) bool {
+	return product != Streams1s || name == Count || name == Windows || name == Live
+}
+
+// build compiles the products into dir.
+func (o Options) build(ctx context.Context, dir string) (all []bench.Contender, _ error) {
+	for _, name := range o.Products {
+		program, args := name, []string(nil)
+		if name == Streams1s {
+			program, args = bench.Streams, []string{"--commit-ms", "1000"}
+		}
+		built, err := bench.Build(ctx, dir, []string{program}, nil)
+		if err != nil {
+			return nil, err
+		}
+		built[0].Name = name
+		all = append(all, built[0].With(nil, args...))
+	}
+	if o.Base == "" {
+		return all, nil
+	}
+	base, err := buildBase(ctx, o.Base)
+	return append(all, base), err
+}
+
+// buildBase compiles today's contender with kolk at a commit. It always uses the same directory,
+// because Go's build cache misses for any other. So only one session at a time can have a base.
+func buildBase(ctx context.Context, commit string) (bench.Contender, error) {
+	cache, err := maven.CacheDir()
+	if err != nil {
+		return bench.Contender{}, err
+	}
+	dir := filepath.Join(cache, "network-base")
+	err = errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755))
+	if err != nil {
+		return bench.Contender{}, err
+	}
+	return bench.BuildBase(ctx, ".", commit, dir, "contract/contract.go", "contract/network.go", "requests/calls.go",
+		"cmd/contender/main.go", "cmd/contender/network.go", "cmd/contender/profile.go", "cmd/contender/scenario.go")
+}
