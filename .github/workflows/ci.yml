@@ -58,7 +58,8 @@ jobs:
       matrix:
         include:
           - checks: properties,simulate,simulate-kafka,fuzz,cutovers,plans,damage
-          - checks: upgrade,mixed,chaos,chaos-3,backlog,smoke,soak,bank,brokers
+          - checks: chaos,chaos-3,chaos-link,backlog,smoke,soak,bank
+          - checks: upgrade,mixed,brokers,oldoffsets
           - checks: installs,tutorial,examples,page,measuring,drills,savepoints,reconcile,cdc,sink
     steps:
       - uses: actions/checkout@v4

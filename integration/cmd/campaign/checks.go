@@ -26,6 +26,7 @@ var allChecks = []check{
 	{"fuzz", "fuzz", false},
 	{"chaos", "chaos FAULTS=20 NODES=1", true},
 	{"chaos-3", "chaos FAULTS=20 NODES=3 JOB=count,flights,ordered", true},
+	{"chaos-link", "chaos FAULTS=20 NODES=1 LINK=2+10", true},
 	{"backlog", "backlog", true},
 	{"mixed", "mixed FAULTS=20", true},
 	{"smoke", "smoke", true},
@@ -40,6 +41,7 @@ var allChecks = []check{
 	{"cdc", "cdc", true},
 	{"sink", "sink", true},
 	{"brokers", "brokers", false},
+	{"oldoffsets", "oldoffsets", false},
 }
 
 // command returns the command line of the check.
