@@ -2,7 +2,7 @@
 // docs/ratios.svg and a section of README.md. The text and the choice of figures are in page.tmpl.
 //
 //	make benchpage                        # measures the missing parts, and writes the pages
-//	make benchpage PARTS=bench,tasks      # only measures these
+//	make benchpage PARTS=calls,tasks      # only measures these
 //	make benchpage RENDER=1               # only writes the pages, also at a later commit
 //	make benchpage TINY=1                 # tries the command; writes to integration/measured/tiny
 //

@@ -79,7 +79,8 @@ func TestWrongResultsFailTheirPart(t *testing.T) {
 		f.addBench(&bench.Report{Results: []bench.Result{{Wrong: "a key is lost"}}}),
 		f.addNexmark(&nexmark.Report{Rows: []nexmark.Row{{Kolk: nexmark.Figure{Wrong: nexmark.ErrWrong}}}}),
 		f.addNexmark(&nexmark.Report{Rows: []nexmark.Row{{Flink: &nexmark.Figure{Wrong: nexmark.ErrWrong}}}}),
-		f.addScale(&scale.Report{Wrong: []string{"a turn"}}),
+		f.addPrices([]history.Priced{{Contender: bench.Kolk, IsOrdered: true, Orders: 2, Right: 1, Missing: 1}}),
+		f.addScale("scale/", &scale.Report{Wrong: []string{"a turn"}}),
 		f.addHistory([]history.Result{{Contender: bench.Kolk, Different: 1}}),
 	} {
 		has(t, fmt.Sprint(err), "wrong")

@@ -13,6 +13,7 @@ import (
 	"text/template"
 
 	"github.com/kolkstreams/kolk/integration/bench"
+	"github.com/kolkstreams/kolk/integration/network"
 	"github.com/kolkstreams/kolk/integration/nexmark"
 	"github.com/kolkstreams/kolk/integration/takeover"
 )
@@ -77,8 +78,8 @@ func Render(o Options) error {
 	return nil
 }
 
-// page is the data of the templates. Only Compare prints a ratio, and it notes each for the chart.
-// So no ratio of the tables can be left out there.
+// page is the data of the templates. Only Against prints a ratio to a peer, and it notes each for
+// the chart. So no such ratio can be left out there.
 type page struct {
 	result
 	mayHaveGaps bool
@@ -144,28 +145,59 @@ func (p *page) Value(name, measure, product string) string {
 	return text
 }
 
-// Compare returns three cells: kolk, its peer, and their ratio.
+// Compare returns three cells: kolk, its usual peer, and their ratio.
 func (p *page) Compare(group, label, name, measure string) string {
-	r, peer := ratio{Peer: "Kafka Streams", Group: group, Label: label}, bench.Streams
+	peer := bench.Streams
 	if strings.HasPrefix(name, "nexmark/") {
-		r.Peer, peer = "Flink", flink
+		peer = flink
 	}
-	ours, ourText := p.cell(name, measure, bench.Kolk)
-	theirs, theirText := p.cell(name, measure, peer)
-	cells := ourText + " | " + theirText + " | "
-	if ours == 0 || theirs == 0 {
+	return p.Value(name, measure, bench.Kolk) + " | " + p.Against(peer, group, label, name, measure)
+}
+
+var peerNames = map[string]string{
+	bench.Streams: "Kafka Streams", network.Streams1s: "Streams with 1 s commits", flink: "Flink",
+}
+
+// Against returns two cells: a peer, and the ratio of kolk's cost to the peer's.
+func (p *page) Against(peer, group, label, name, measure string) string {
+	value, text := p.quotient(name, measure, bench.Kolk, peer)
+	if value > 0 {
+		p.ratios = append(p.ratios, ratio{Peer: peerNames[peer], Group: group, Label: label, Value: value})
+	}
+	if value > 1 {
+		text = "**" + text + "**"
+	}
+	return p.Value(name, measure, peer) + " | " + text
+}
+
+// Ratio returns the ratio of two products' costs, without a dot in the chart. It is for a sentence
+// that repeats a table, and for two variants of kolk.
+func (p *page) Ratio(name, measure, product, other string) string {
+	_, text := p.quotient(name, measure, product, other)
+	return text
+}
+
+// quotient returns the ratio of two products' median costs, or 0 if there is none. Its text has the
+// range over all pairs of runs.
+func (p *page) quotient(name, measure, product, other string) (float64, string) {
+	if measure == rate {
+		product, other = other, product
+	}
+	above, _ := p.cell(name, measure, product)
+	below, _ := p.cell(name, measure, other)
+	if above == 0 || below == 0 {
 		p.gaps = append(p.gaps, fmt.Errorf("%s of %s is 0, and has no ratio; measure its part again", measure, name))
 	}
-	if !(ours > 0 && theirs > 0) {
-		return cells + "-"
+	if !(above > 0 && below > 0) {
+		return 0, "-"
 	}
-	if r.Value = ours / theirs; measure == rate {
-		r.Value = theirs / ours
+	a, b := p.Figures[key(name, measure, product)], p.Figures[key(name, measure, other)]
+	median := ratio{Value: above / below}
+	low, high := ratio{Value: slices.Min(a) / slices.Max(b)}, ratio{Value: slices.Max(a) / slices.Min(b)}
+	if low.String() == high.String() {
+		return median.Value, median.String()
 	}
-	if p.ratios = append(p.ratios, r); r.Value > 1 {
-		return cells + "**" + r.String() + "**"
-	}
-	return cells + r.String()
+	return median.Value, fmt.Sprintf("%v (%v to %v)", median, low, high)
 }
 
 // Mean returns the geometric mean of a group's ratios so far.

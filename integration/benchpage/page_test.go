@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/history"
+	"github.com/kolkstreams/kolk/integration/network"
 	"github.com/kolkstreams/kolk/integration/nexmark"
 	"github.com/kolkstreams/kolk/integration/scale"
 	"github.com/kolkstreams/kolk/integration/takeover"
@@ -26,18 +27,18 @@ const staleReadme = "head\n" + beginMark + "stale\n" + endMark + "\ntail\n"
 func whole(t *testing.T) figures {
 	f := figures{}
 	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4} {
-		for _, s := range strings.Fields("count count-cached window join ssjoin") {
+		for _, s := range strings.Fields("count count-cached join ssjoin") {
 			ok(t, f.addBench(&bench.Report{Results: []bench.Result{
 				{Contender: product, Scenario: s, Records: 500_000, CPU: v, WallS: v, PeakRSS: v, OtherCPU: 0.25}}}))
 		}
-		for _, s := range strings.Fields("restore updates latency zipf window join dedup tasks tasks/rest tasks/trickle") {
-			ok(t, f.addScale(&scale.Report{Samples: []scale.Sample{{Trial: s, Product: product, Figures: scale.Figures{
+		for _, s := range strings.Fields("restore updates latency window join dedup tasks tasks/rest tasks/trickle") {
+			ok(t, f.addScale("scale/", &scale.Report{Samples: []scale.Sample{{Trial: s, Product: product, Figures: scale.Figures{
 				rate: 4000 / v, "CPU µs/record": v, "peak anon MiB": v, "read kB/record": v, "p50 ms": v, "p99 ms": v,
 				"s": v, "CPU s": v, "CPU %": v, "broker CPU %": v}}}}))
 		}
-		for i := range 8 {
-			ok(t, f.addCalls(fmt.Sprintf("goos: linux\nBenchmarkCalls/brokers=%d/rate=%d/hops=%d/%s-2  \t   1\t"+
-				"  %.2f broker-CPU-%%\t %v p50-ms\t %v p99-ms\nPASS", 1+i/4*2, 100+i/2%2*900, i%2*3, product, v, 2*v, 3*v)))
+		for _, hops := range []int{0, 3} {
+			ok(t, f.addCalls(fmt.Sprintf("goos: linux\nBenchmarkCalls/brokers=1/rate=100/hops=%d/%s-2  \t   1\t"+
+				"  %.2f broker-CPU-%%\t %v p50-ms\t %v p99-ms\nPASS", hops, product, v, 2*v, 3*v)))
 		}
 		for _, event := range takeover.Figures {
 			f.add("pause/standbys=1", event, product, v)
@@ -51,7 +52,42 @@ func whole(t *testing.T) figures {
 	ok(t, f.addHistory([]history.Result{{Contender: bench.Kolk, Orders: 9, Counted: 9, Windows: 3},
 		{Contender: bench.Streams, Orders: 9, Counted: 5, Late: 4, Windows: 3, Different: 2}}))
 	ok(t, f.addBuilds("program functions CPU seconds  runs\nshop  4057  10.60  10.60\nnotopology  1029  4.60  4.60\nratio 2.30"))
+	ok(t, f.addPrices([]history.Priced{{Contender: bench.Kolk, IsOrdered: true, Orders: 9, Right: 9},
+		{Contender: bench.Kolk, Orders: 9, Right: 6, Wrong: 3}, {Contender: bench.Streams, Orders: 9, Wrong: 8, Missing: 1}}))
+	for _, scenario := range []string{"article-count", "article-price"} {
+		for _, figure := range []string{"CPU µs for an order", "CPU ms a second", "median delay, ms", "99th percentile, ms"} {
+			f.addCosts([]history.Cost{{Scenario: scenario, Figure: figure, Without: []float64{2}, With: []float64{30}}})
+		}
+	}
+	for trial, s := range map[string]float64{"restore": 50, "peer": 20, "peer/plain copy": 21} {
+		ok(t, f.addScale("copy/", &scale.Report{Samples: []scale.Sample{
+			{Trial: trial, Product: bench.Kolk, Figures: scale.Figures{"s": s, "state MiB": 5000}}}}))
+	}
+	f.add("kill/restart", "s", bench.Kolk, 0.75)
+	f.add("kill/standby", "s", bench.Kolk, 0.25)
+	f.addNetwork(networkReport())
 	return f
+}
+
+func networkReport() (r network.Report) {
+	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4, network.Streams1s: 4} {
+		add := func(link, name string, values map[string]float64) {
+			for measure, value := range values {
+				r.Figures = append(r.Figures,
+					network.Figure{Link: link, Case: name, Measure: measure, Product: product, Values: []float64{value}})
+			}
+		}
+		backlog := map[string]float64{network.Rate: 4000 / v, network.Waiting: 0.1, network.OtherCores: 0.25}
+		add("2+10", network.Count, backlog)
+		add("2+100", network.Count, backlog)
+		add("2+10", network.Windows, backlog)
+		add("2+10", network.Windows, map[string]float64{network.WrongWindows: v/2 - 1})
+		add("2+10", network.Live, map[string]float64{network.Produces: v})
+		for _, name := range []string{network.Call0, network.Call3, network.Live} {
+			add("2+10", name, map[string]float64{network.Median: 10 * v, network.P99: 20 * v})
+		}
+	}
+	return r
 }
 
 // measured returns a checkout with the results of all parts.
@@ -80,14 +116,14 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	const worst = "The worst ratio is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
 	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"![", "commit abc1234, on 2 CPUs.", worst+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
-	has(t, page, worst, "in 110 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
+	has(t, page, worst, "in 230 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
 		"One run. Other processes took at most 13 %",
 		"|\n| count | 4 | 8 | 0.50 | 250,000 | 125,000 | 0.50 | 2 | 4 | 0.50 |\n|",
-		"| stream-stream join | 100 (50 to 900) | 1,000 | **10.00** |",
+		"| stream-stream join | 100 (50 to 900) | 1,000 | **10.00 (1.11 to 20.00)** |",
 		"|\n| q6 | 3 | | | 100 | | |\n| q7 | 3 | 600 | 0.005 |", "|\n| geometric mean | | | 0.40 | | | 0.50 |",
-		"|\n| 3 | 1,000 | 0 | 4 | 8 | 0.50 | 6 | 12 | 0.50 | 2 | 4 | 0.50 |\n|",
+		"|\n| 100 calls/s, 0 hops | 4 | 8 | 0.50 | 6 | 12 | 0.50 | 2 | 4 | 0.50 |\n|",
 		"| kill -9 | 2 | 4 | 0.50 | 7 |", "| Kafka Streams | 5 | 4 | 2 of 3 |", "| 4,057 | 10.6 |")
-	for _, m := range regexp.MustCompile(`\]\((.+?)\)`).FindAllStringSubmatch(page, -1) {
+	for _, m := range regexp.MustCompile(`\]\(([^#)]+)`).FindAllStringSubmatch(page, -1) {
 		if _, err := os.Stat(filepath.Join("../../docs", m[1])); err != nil && m[1] != "ratios.svg" {
 			t.Error(err)
 		}
@@ -107,6 +143,30 @@ func TestReadmeHasTheHeadlineRatiosInWords(t *testing.T) {
 	ok(t, Render(o))
 	has(t, read(t, o.Root, readmeFile), "0.25 to 0.50 of the CPU time of Kafka Streams with small state",
 		"0.50 to 0.50 with large state", "0.50 of the CPU time of Flink")
+}
+
+func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
+	f := whole(t)
+	f[key("network/count@2+10", rate, bench.Kolk)] = []float64{4000, 2000, 5000}
+	f[key("network/count@2+10", rate, network.Streams1s)] = []float64{3000, 1000, 1600}
+	f[key("network/call-3@2+10", network.Median, bench.Kolk)] = []float64{30, 20, 44}
+	o := measured(t, f)
+	ok(t, Render(o))
+	has(t, read(t, o.Root, pageFile), "0 for kolk, 1 for Kafka Streams", "at most 25 % of a core during",
+		"| 4,000 (2,000 to 5,000) | 1,000 | 0.25 (0.20 to 0.50) | 1,600 (1,000 to 3,000) | 0.40 (0.20 to 1.50) | 0.10 |")
+	has(t, read(t, o.Root, readmeFile), "request takes 0.50 times", "0.75 (0.50 to 1.10) times through three",
+		"0.25 (0.20 to 0.50) of the time, or 0.40 (0.20 to 1.50) if")
+	has(t, read(t, o.Root, chartFile), "Beside Streams with 1 s commits")
+}
+
+func TestPageShowsOrderedAndRecovery(t *testing.T) {
+	o := measured(t, whole(t))
+	ok(t, Render(o))
+	has(t, read(t, o.Root, pageFile),
+		"`Ordered` | 9 | 0 | 0 |\n| kolk without it | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
+		"|\n| join, live: median delay, ms | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
+		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "same files | 21 |",
+		"| restore from the changelog, s | 2 | 4 |")
 }
 
 func TestPagesStayIfSomethingIsMissing(t *testing.T) {

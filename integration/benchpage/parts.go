@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/contract"
 	"github.com/kolkstreams/kolk/integration/history"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/network"
 	"github.com/kolkstreams/kolk/integration/nexmark"
 	"github.com/kolkstreams/kolk/integration/scale"
 	"github.com/kolkstreams/kolk/integration/takeover"
@@ -24,6 +26,8 @@ const flink = "flink"
 
 // both has kolk first, so that a cold broker never counts against the peer.
 var both = []string{bench.Kolk, bench.Streams}
+
+var onlyKolk = []string{bench.Kolk}
 
 // sizes are kept with the results, so that the page states what was measured.
 type sizes struct {
@@ -35,21 +39,25 @@ type sizes struct {
 	PauseKeys, Rounds        int
 	Orders                   int
 	Builds                   int
+	NetworkSeconds           int
+	NetworkRuns              int
 }
 
 // sizes spends the time on long runs and not on repetitions.
 func (o Options) sizes() sizes {
 	if o.IsTiny {
 		return sizes{Records: 20_000, Keys: 1000, BenchRuns: 1, Events: 20_000, NexmarkRuns: 1, Rows: 2000, Seconds: 1,
-			StateRuns: 1, Tasks: 4, TaskRuns: 1, CallSeconds: 1, PauseKeys: 1000, Rounds: 1, Orders: 20_000, Builds: 1}
+			StateRuns: 1, Tasks: 4, TaskRuns: 1, CallSeconds: 1, PauseKeys: 1000, Rounds: 1, Orders: 20_000, Builds: 1,
+			NetworkSeconds: 1, NetworkRuns: 1}
 	}
 	return sizes{
 		Records: 10_000_000, Keys: 100_000, BenchRuns: 1,
 		Events: 2_000_000, NexmarkRuns: 1,
 		Rows: 12_000_000, Seconds: 20, StateRuns: 1,
-		Tasks: 512, TaskRuns: 2,
+		Tasks: 512, TaskRuns: 1,
 		PauseKeys: 3_000_000, Rounds: 3,
 		CallSeconds: 10, Orders: 1_000_000, Builds: 3,
+		NetworkSeconds: 15, NetworkRuns: 3,
 	}
 }
 
@@ -63,26 +71,38 @@ type driver func(context.Context, figures) error
 
 func (p part) String() string { return p.name }
 
+// parts are sized to take less than 15 minutes each, so that a failure costs little.
 func (o Options) parts() []part {
-	s, half := o.sizes(), len(nexmark.Queries)/2
-	first, second := nexmark.Queries[:half], nexmark.Queries[half:] // a failure costs only one half
-	scenarios := []string{bench.Count, bench.CountCached, bench.Window, bench.Join, bench.StreamJoin}
-	trials, calls := []string{"restore", "updates", "latency", "zipf", "window", "join", "dedup"}, "Calls"
+	s := o.sizes()
+	thirds := slices.Collect(slices.Chunk(nexmark.Queries, (len(nexmark.Queries)+2)/3))
 	if o.IsTiny {
-		first, second, scenarios, trials = first[:1], second[:1], scenarios[:2], trials[:3]
-		calls = "Calls/brokers=1/rate=100$/hops=0"
+		for i := range thirds {
+			thirds[i] = thirds[i][:1]
+		}
 	}
 	return []part{
-		{"state", o.scale(s.StateRuns, trials...)}, // first, since it asks most of the machine
-		{"bench", o.bench(scenarios)},
-		{"nexmark-1", o.nexmark(first)},
-		{"nexmark-2", o.nexmark(second)},
+		{"state", o.scale(s.StateRuns, "restore", "updates", "latency")}, // first, since it asks most of the machine
+		{"state-window-dedup", o.scale(s.StateRuns, "window", "dedup")},
+		{"state-join", o.scale(s.StateRuns, "join")},
+		{"peer", o.peerCopy},
+		{"network-count", o.network("2+10", s.NetworkRuns, network.Products, network.Count)},
+		{"network-windows", o.network("2+10", s.NetworkRuns, network.Products, network.Windows)},
+		{"network-latency", o.network("2+10", s.NetworkRuns, both, network.Call0, network.Call3, network.Live)},
+		{"network-slow", o.network("2+100", 1, network.Products, network.Count)},
+		{"bench-counts", o.bench(bench.Count, bench.CountCached)},
+		{"bench-joins", o.bench(bench.Join, bench.StreamJoin)},
+		{"nexmark-1", o.nexmark(thirds[0])},
+		{"nexmark-2", o.nexmark(thirds[1])},
+		{"nexmark-3", o.nexmark(thirds[2])},
 		{"tasks", o.scale(s.TaskRuns, "tasks")},
-		{"calls", o.calls(calls)},
+		{"calls", o.calls("Calls/brokers=1/(warm-up|rate=100)$")},
 		{"pause-kolk", o.pause(bench.Kolk, 1)},
 		{"pause-streams", o.pause(bench.Streams, 1)},
 		{"pause-no-standby", o.pause(bench.Kolk, 0)},
+		{"kills", o.kills},
 		{"history", o.history},
+		{"prices", o.prices},
+		{"ordered", o.orderedCosts},
 		{"buildtime", o.buildTime},
 	}
 }
@@ -94,7 +114,7 @@ func wrong(runs []string) error {
 	return fmt.Errorf("wrong results: %s", strings.Join(runs, "; "))
 }
 
-func (o Options) bench(scenarios []string) driver {
+func (o Options) bench(scenarios ...string) driver {
 	return func(ctx context.Context, f figures) error {
 		s := o.sizes()
 		// Brokers refuse records of the future.
@@ -143,18 +163,22 @@ func (f figures) addNexmark(report *nexmark.Report) error {
 
 func (o Options) scale(runs int, trials ...string) driver {
 	return func(ctx context.Context, f figures) error {
-		s := o.sizes()
-		length := time.Duration(s.Seconds) * time.Second
-		report, err := scale.Run(ctx, scale.Options{Trials: trials, Products: both, Runs: runs, Keys: s.Rows, Cache: 512,
-			Memory: 768, Heap: 512, Time: length, WarmUp: length / 2, Rate: 1000, Tasks: s.Tasks, Progress: o.Progress})
-		return errors.Join(err, f.addScale(report))
+		report, err := scale.Run(ctx, o.scaleOptions(both, runs, trials...))
+		return errors.Join(err, f.addScale("scale/", report))
 	}
 }
 
-func (f figures) addScale(report *scale.Report) error {
+func (o Options) scaleOptions(products []string, runs int, trials ...string) scale.Options {
+	s := o.sizes()
+	length := time.Duration(s.Seconds) * time.Second
+	return scale.Options{Trials: trials, Products: products, Runs: runs, Keys: s.Rows, Cache: 512, Memory: 768,
+		Heap: 512, Time: length, WarmUp: length / 2, Rate: 1000, Tasks: s.Tasks, Progress: o.Progress}
+}
+
+func (f figures) addScale(prefix string, report *scale.Report) error {
 	for _, s := range report.Samples {
 		for measure, v := range s.Figures {
-			f.add("scale/"+s.Trial, measure, s.Product, v)
+			f.add(prefix+s.Trial, measure, s.Product, v)
 		}
 	}
 	return wrong(report.Wrong)
@@ -220,9 +244,7 @@ func (o Options) pause(product string, standbys int) driver {
 }
 
 func (o Options) history(ctx context.Context, f figures) error {
-	return onBroker(ctx, both, func(c *kafka.Cluster, built []bench.Contender, dir string) error {
-		bed := &history.Bed{Cluster: c, Name: "history", Dir: dir, Contenders: built,
-			Progress: func(format string, args ...any) { fmt.Fprintf(o.Progress, format+"\n", args...) }}
+	return o.onBed(ctx, both, func(bed *history.Bed) error {
 		results, err := bed.Run(ctx, history.TwoHours, o.sizes().Orders)
 		if err != nil {
 			return err
