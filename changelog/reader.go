@@ -158,12 +158,18 @@ func (r *Reader) Close() {
 // the high watermark; the package comment says why. Call End only after the input offset is stable.
 // If the topic does not exist, the error is kerr.UnknownTopicOrPartition.
 func (r *Reader) End(ctx context.Context, topic string, partition int32) (start, end int64, err error) {
-	// Get the start first. If the log is truncated between the two requests, start <= end still
-	// holds.
-	if start, err = r.offset(ctx, topic, partition, earliest); err != nil {
-		return 0, 0, fmt.Errorf("look up the first offset of %s/%d: %w", topic, partition, err)
+	var startErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { start, startErr = r.offset(ctx, topic, partition, earliest) })
+	end, err = r.offset(ctx, topic, partition, latest)
+	asking.Wait()
+	if startErr != nil {
+		return 0, 0, fmt.Errorf("look up the first offset of %s/%d: %w", topic, partition, startErr)
 	}
-	if end, err = r.offset(ctx, topic, partition, latest); err != nil {
+	if err == nil && end < start { // the log grew and was truncated between the two responses
+		end, err = r.offset(ctx, topic, partition, latest)
+	}
+	if err != nil {
 		return 0, 0, fmt.Errorf("look up the end of %s/%d: %w", topic, partition, err)
 	}
 	return start, end, nil

@@ -34,7 +34,12 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 			return out, err
 		}
 	}
-	if out, err = c.checkState(ctx, allowMoved, false); err != nil || len(out.Faults)+len(out.Moved) == 0 {
+	offsets, err := c.inputOffsets(all)
+	if err != nil {
+		return out, err
+	}
+	out, err = c.checkState(ctx, offsets, allowMoved)
+	if err != nil || len(out.Faults)+len(out.Moved) == 0 {
 		hasState, unknown := c.HasState(ctx, all) // a notice must not fail the start
 		out.IsFirst = !hasState && unknown == nil
 		out.Committed = all
@@ -42,16 +47,16 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 	}
 	// The second look waits for open transactions: another instance may have committed for the first
 	// time just now.
-	out, err = c.checkState(ctx, allowMoved, true)
+	offsets, err = c.Offsets(ctx, true)
+	if err != nil {
+		return StateCheck{Committed: all}, err
+	}
+	out, err = c.checkState(ctx, offsets, allowMoved)
 	out.Committed = all
 	return out, err
 }
 
-func (c *Cluster) checkState(ctx context.Context, allowMoved, stable bool) (out StateCheck, err error) {
-	offsets, err := c.Offsets(ctx, stable)
-	if err != nil {
-		return out, err
-	}
+func (c *Cluster) checkState(ctx context.Context, offsets *Offsets, allowMoved bool) (out StateCheck, err error) {
 	for tp, at := range offsets.by { // Offsets does not refuse this on a read-only connection
 		if err := c.resetError(tp.Topic, at); err != nil {
 			return out, err

@@ -44,6 +44,8 @@ type Config struct {
 	IsStarting bool
 	// AllowDroppedFields is that of kolk.Config.
 	AllowDroppedFields bool
+	// RestoreBytes is changelog.Config.FetchBytes for Changelogs.
+	RestoreBytes int
 	// Kept is set by a restore. It replaces the partition counts of existing repartition topics.
 	Kept map[string]int32
 }
@@ -125,7 +127,8 @@ func Open(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if !c.IsReadOnly {
 		c.Fencer = &exactlyonce.Fencer{Client: c.Client, Prefix: cfg.Application + "-", Timeout: cfg.TransactionTimeout}
 	}
-	c.Changelogs, err = changelog.NewReader(changelog.Config{Opts: c.Options("restore"), Stalled: c.stalled})
+	c.Changelogs, err = changelog.NewReader(changelog.Config{Opts: c.Options("restore"), Stalled: c.stalled,
+		FetchBytes: cfg.RestoreBytes})
 	if err != nil {
 		return nil, err
 	}

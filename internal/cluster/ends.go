@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -35,8 +36,14 @@ func (c *Cluster) Ends(ctx context.Context, inputs []*graph.Input) (Ends, error)
 			users = append(users, i.Full(c.Application))
 		}
 	}
+	// Ends need no order among themselves. They only grow, so each is an upper bound for the moment
+	// of the call, and that is all that a comparison with offsets from before the call relies on.
+	var rest Ends
+	var restErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { rest, restErr = c.EndsOf(ctx, Written, internal) })
 	out, err := c.EndsOf(ctx, Stable, users)
-	rest, restErr := c.EndsOf(ctx, Written, internal)
+	asking.Wait()
 	maps.Copy(out, rest)
 	return out, cmp.Or(err, restErr)
 }

@@ -69,6 +69,11 @@ func (c *Cluster) checkGrowth(ctx context.Context, brokers int, topics []string,
 		c.Client.ForceMetadataRefresh() // the brokers may have new addresses
 		found = c.askBrokers(ctx, brokers, topics)
 	}
+	return c.growthIn(ctx, found, matches)
+}
+
+// growthIn is checkGrowth for responses that have arrived.
+func (c *Cluster) growthIn(ctx context.Context, found []kmsg.MetadataResponseTopic, matches map[string]int32) error {
 	for _, t := range found {
 		if t.Topic == nil || t.TopicID != c.Topics.ID(*t.Topic) { // a recreated topic has an error of its own
 			continue

@@ -30,19 +30,9 @@ var _ upgrade.Past = (*Offsets)(nil)
 
 // Offsets reads the committed offsets of all inputs. With stable it waits for open transactions.
 func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
-	var parts []exactlyonce.TopicPartition
-	for _, i := range c.Resolved().Inputs() {
-		topic := i.Full(c.Application)
-		if c.Topics.IsMissing(topic) {
-			continue
-		}
-		for p := range c.Topics.Count(topic) {
-			parts = append(parts, exactlyonce.TopicPartition{Topic: topic, Partition: p})
-		}
-	}
 	if stable {
 		// No transaction is fenced: an open one may belong to another instance that runs.
-		got, err := exactlyonce.StableOffsets(ctx, c.Client, c.Application, parts,
+		got, err := exactlyonce.StableOffsets(ctx, c.Client, c.Application, c.inputPartitions(),
 			exactlyonce.StableOptions{TopicID: c.Topics.ID})
 		if err != nil {
 			return nil, err
@@ -53,6 +43,26 @@ func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.inputOffsets(got)
+}
+
+func (c *Cluster) inputPartitions() []exactlyonce.TopicPartition {
+	var parts []exactlyonce.TopicPartition
+	for _, i := range c.Resolved().Inputs() {
+		topic := i.Full(c.Application)
+		if c.Topics.IsMissing(topic) {
+			continue
+		}
+		for p := range c.Topics.Count(topic) {
+			parts = append(parts, exactlyonce.TopicPartition{Topic: topic, Partition: p})
+		}
+	}
+	return parts
+}
+
+// inputOffsets selects the offsets of the inputs from those of the group.
+func (c *Cluster) inputOffsets(got GroupOffsets) (*Offsets, error) {
+	parts := c.inputPartitions()
 	found := make(map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset, len(parts))
 	for _, tp := range parts {
 		o := got.At(tp.Topic, tp.Partition)

@@ -2,10 +2,11 @@ package cluster
 
 import (
 	"context"
-	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A topic counts as deleted when lookUps answers in a row, lookEvery apart, do not have it. One
@@ -28,21 +29,45 @@ func (c *Cluster) WatchTopics(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		if err := c.CheckGrowth(ctx, nil); err != nil && !errors.Is(err, ErrUnconfirmed) {
+		err := c.checkTopics(ctx, missing)
+		if err != nil {
 			return err
 		}
-		found, err := c.Admin.ListTopics(ctx, c.Topics.declared...)
-		if err != nil {
+	}
+}
+
+// checkTopics looks for grown and deleted topics in the same responses. missing counts, by topic,
+// the checks in a row in which no broker knew it.
+func (c *Cluster) checkTopics(ctx context.Context, missing map[string]int) error {
+	if known := c.Topics.growth.Load(); known != nil {
+		return known
+	}
+	ctx, cancel := context.WithTimeout(ctx, abandonAfter)
+	defer cancel()
+	found := c.askBrokers(ctx, 2, c.Topics.declared)
+	if len(found) == 0 {
+		c.Client.ForceMetadataRefresh() // the brokers may have new addresses
+	}
+	var inputs []kmsg.MetadataResponseTopic
+	exists := make(map[string]bool)
+	for _, t := range found {
+		if t.Topic == nil {
 			continue
 		}
-		for name, d := range found {
-			if !errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
-				delete(missing, name)
-				continue
-			}
-			if missing[name]++; missing[name] == lookUps {
-				return DeletedError(name)
-			}
+		exists[*t.Topic] = exists[*t.Topic] || t.ErrorCode != kerr.UnknownTopicOrPartition.Code
+		if slices.Contains(c.Topics.watched, *t.Topic) {
+			inputs = append(inputs, t)
 		}
 	}
+	for name := range exists {
+		if exists[name] {
+			delete(missing, name)
+			continue
+		}
+		missing[name]++
+		if missing[name] == lookUps {
+			return DeletedError(name)
+		}
+	}
+	return c.growthIn(ctx, inputs, nil)
 }

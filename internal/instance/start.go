@@ -25,6 +25,7 @@ const (
 func (cfg *Config) startingCluster(process string) cluster.Config {
 	c := cfg.Cluster(process)
 	c.IsStarting = true
+	c.RestoreBytes = int(cfg.Fit.Restore())
 	return c
 }
 

@@ -98,6 +98,14 @@ func (f Fit) Unsent() int64 { return f.share(16*f.Workers(), 1<<20, 1<<30) }
 // parsed, small records take ten times as much.
 func (f Fit) Fetch() int64 { return f.share(128*f.Workers(), 128<<10, 1<<30) }
 
+// Restore returns how many bytes all restores together may fetch at once. Larger fetches save round
+// trips, but small records take many times their size once they are parsed.
+func (f Fit) Restore() int64 {
+	const least, most = 8 << 20, 32 << 20
+	n := lowest(f.Stores()/16, f.Memory/64) // a large Config.Memory leaves less of the container
+	return min(max(n, least), most)
+}
+
 // Command returns the memory of a verb, for which Config.Memory limits the whole process.
 func (f Fit) Command() int64 {
 	if f.memory != 0 || f.Memory == 0 {

@@ -28,6 +28,7 @@ type Changelogs struct {
 	BeginLoad func() (done func(), err error)
 
 	progress []*changelog.Progress // by store
+	tails    []emptyTail           // by store
 	records  int64                 // read so far
 }
 
@@ -71,6 +72,7 @@ func (c *Changelogs) Compare(offsets *cluster.Offsets) (former meta.Meta, err er
 // Track must be called before the ranges are read. It returns those that have records.
 func (c *Changelogs) Track(ranges []replica.Range) (all []report.Restore) {
 	c.progress = make([]*changelog.Progress, len(ranges))
+	c.tails = make([]emptyTail, len(ranges))
 	for slot, r := range ranges {
 		if !r.IsEmpty() {
 			c.progress[slot] = &changelog.Progress{}
@@ -102,7 +104,9 @@ func (c *Changelogs) Read(slot int, r replica.Range, take func([]engine.Record) 
 	d := c.Replica.Sub.Stores[slot]
 	var batch []engine.Record
 	var headers []engine.Header
+	afterLast := max(r.From, 0)
 	apply := func(recs []changelog.Record) error {
+		afterLast = recs[len(recs)-1].Offset + 1
 		batch, headers = batch[:0], headers[:0]
 		for i := range recs {
 			rec, first := &recs[i], len(headers)
@@ -129,8 +133,11 @@ func (c *Changelogs) Read(slot int, r replica.Range, take func([]engine.Record) 
 		case errors.Is(err, changelog.ErrStalled):
 			c.reportWait(err)
 			r.From = next
-		default:
+		case err != nil:
 			return next, err
+		default:
+			c.tails[slot] = emptyTail{from: afterLast, end: next}
+			return next, nil
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,8 +43,12 @@ func (env *Env) LookForOldOffsets(ctx context.Context, committed cluster.GroupOf
 	ctx, cancel := context.WithTimeout(ctx, evidenceWithin)
 	defer cancel()
 	env.atStart.committed = committed
-	env.atStart.ends = cluster.List(ctx, env.Cluster.Client, cluster.Written, env.Cluster.ChangelogTopics()...)
+	var listing sync.WaitGroup
+	listing.Go(func() {
+		env.atStart.ends = cluster.List(ctx, env.Cluster.Client, cluster.Written, env.Cluster.ChangelogTopics()...)
+	})
 	err := env.Cluster.FindOldOffsets(ctx)
+	listing.Wait()
 	old, _ := errors.AsType[*cluster.OldOffsetsError](err)
 	env.atStart.old.Store(old)
 	if err != nil {
@@ -101,6 +106,7 @@ func (o *opener) restoredLogs() (logs []changelog.Range) {
 		log := o.logOf(d)
 		log.End = o.replica.Position(slot)
 		if d.Source == "" && log.End > 0 {
+			log.End = o.logs.tails[slot].trim(log.End)
 			logs = append(logs, log)
 		}
 	}

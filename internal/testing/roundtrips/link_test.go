@@ -1,8 +1,6 @@
 package roundtrips
 
 import (
-	"context"
-	"net"
 	"sync"
 	"testing"
 	"time"
@@ -15,14 +13,7 @@ import (
 func TestLinkPipelinesRequestsAndServesThemInTurn(t *testing.T) {
 	apptest.Run(t, nil, func(w *apptest.World) {
 		link := apptest.Link{RoundTrip: 40 * time.Millisecond, Write: 10 * time.Millisecond, Serve: time.Millisecond}
-		client, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...),
-			kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-				conn, err := w.Net.DialContext(ctx, network, addr)
-				if err != nil {
-					return nil, err
-				}
-				return link.Wrap(conn), nil
-			}))
+		client, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), dialOver(w, link))
 		w.OK(err)
 		defer client.Close()
 		threeAtOnce := func(key kmsg.Key) time.Duration {
