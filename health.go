@@ -89,7 +89,7 @@ func (h Health) Degraded() bool { return len(h.Notices) > 0 }
 type TaskHealth struct {
 	Task       string
 	State      TaskState
-	Worker     int
+	Worker     int   // changes when the task moves to a less busy worker
 	Lag        int64 // offsets from the next record to process to the last known ends of the inputs
 	StreamTime time.Time
 	Slowest    *SlowPartition    // the partition that stream time waits for; nil if there is none

@@ -4,7 +4,7 @@
 // # Invariants
 //
 //   - One group client keeps the membership, and does nothing else. Package rebalance decides which
-//     instance runs a task, and which of its workers.
+//     instance runs a task. Package balance moves tasks between its workers (balancer.go).
 //   - Tasks that stay run through a rebalance.
 //   - The instance commits before it gives a task away. Then it keeps the stores as a standby, or
 //     writes them out in the background. A task that is lost is closed without a commit.
@@ -18,6 +18,7 @@
 // # The packages of this layer
 //
 //	worker      the goroutine that runs tasks: fetch, process, commit
+//	balance     plans which tasks move between workers
 //	standby     replicas of tasks that run elsewhere
 //	peercopy    fills an empty replica with the files of another instance
 //	globals     replicas of global tables

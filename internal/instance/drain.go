@@ -19,6 +19,7 @@ func (in *Instance) CanDrain() bool {
 // CloseTimeout. Stop must follow, and has the rest of that time. An error that ends the instance
 // also ends the drain, and is returned.
 func (in *Instance) Drain(ctx context.Context) error {
+	in.tasks.isDraining.Store(true)
 	group := in.group.Load()
 	if since, _ := in.hang(); group == nil || since > in.cfg.CloseTimeout/3 {
 		return nil // a worker that hangs hands nothing over

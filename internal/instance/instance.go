@@ -221,6 +221,7 @@ func (in *Instance) watch() {
 	go in.watchGrowth()
 	go env.Patterns.Run(env.Context, in.Rejoin)
 	go in.watchWorkers()
+	go in.balanceWorkers()
 	in.agent.Go(in.watchWriters)
 	go env.Cluster.WatchInputs(env.Context)
 	go env.Cluster.WatchMarkers(env.Context)

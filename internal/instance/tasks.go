@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -26,6 +27,9 @@ type tasks struct {
 	reporting sync.Mutex
 	standbys  *standby.Set
 
+	assigned   chan struct{} // wakes the balancer
+	isDraining atomic.Bool
+
 	mu       sync.Mutex
 	open     map[rebalance.TaskID]*worker.Task     // also those that are being opened
 	replicas map[rebalance.TaskID]*replica.Replica // also those that are closed
@@ -36,7 +40,7 @@ type tasks struct {
 
 func newTasks() tasks {
 	return tasks{open: make(map[rebalance.TaskID]*worker.Task), replicas: make(map[rebalance.TaskID]*replica.Replica),
-		going: make(map[*worker.Task]bool), closed: make(chan struct{})}
+		going: make(map[*worker.Task]bool), closed: make(chan struct{}), assigned: make(chan struct{}, 1)}
 }
 
 // end makes the instance open no further tasks.
@@ -245,6 +249,7 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 		t.Open()
 	}
 	in.env.Observer.Assigned(true)
+	in.wakeBalancer()
 }
 
 // Reopen implements worker.Host.

@@ -38,10 +38,26 @@
 // all at once. It reads the other rows beside the task, from a snapshot of the backend. If there is
 // too much to copy, a checkpoint begins, and the snapshot after it is the whole result.
 //
+// # Moving a task
+//
+// A task moves to another worker while it stays open. Reopening it would restart punctuators and
+// idle times, repeat calls in flight, drop the fields of processors, and fail queries.
+//
+// The former worker commits, so the task is in no transaction and nobody needs fencing. Then it
+// asks the next worker to stop between two records. If that does not happen soon, the task stays.
+// While both stand still, the task changes its binding, under the instance's lock against
+// revocations and stops. So a task always has exactly one worker, and a crash finds nothing but an
+// ordinary commit. The next worker fetches from the ends of the task's queues. The markers of
+// earlier commits remain the job of the former one.
+//
+// Therefore other goroutines reach a task through Task.look, Task.do and Task.wake. A function that
+// is posted to a worker must check that the worker still has the task.
+//
 // # Where to look
 //
 //	worker.go, turns.go, steps.go        the loop, the turns of the tasks, the end of a step
 //	env.go, task.go, serdes.go           what workers share; a task; the context of serdes
+//	busy.go, move.go, binding.go         busy time; moving a task; requests that follow it
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
 //	inputs.go, refetch.go, pace.go       fetching
 //	readahead.go, resumed.go             polling ahead, and the memory of queues
@@ -59,5 +75,11 @@
 //	pause.go, trial.go, backfill.go      pauses; the sinks of a dual run; replaced stores
 //	waits.go, held.go, hang.go           reports of what a task, clock or worker waits for
 //	growth.go, hotkeys.go, large.go      reports of sizes and keys
+//	copy.go, inherited.go                stores from a peer; clocks from other tasks
+//	olderstores.go, removedinputs.go     what a changed topology leaves behind
+//	growninput.go, tombstones.go         inputs that grow; deletes that compaction has removed
+//	finished.go, ending.go               how far records are finished; the end of the input
+//	delayed.go, oldtimes.go              notices of results that are delayed, or too old
+//	outoforder.go, witnesses.go          notices about the order of records
 //	trace.go                             tracing of records
 package worker

@@ -29,6 +29,7 @@ func (w *Worker) KnowsPartitions(ctx context.Context, topic string, n int32) boo
 // of its topic when it is made.
 func (w *Worker) RebuildOperators() {
 	w.post(func() {
+		w.moves.rebuilds++
 		if w.state != processing || !w.commit() {
 			return
 		}

@@ -51,8 +51,13 @@ func (w *Worker) repeatMarkers() {
 	}
 }
 
-// changelogs yields the changelog partitions of the tasks.
+// changelogs yields the changelog partitions of the tasks, also of those that have moved.
 func (w *Worker) changelogs(yield func(topic string, partition int32) bool) {
+	for log := range w.moves.formerLogs {
+		if !yield(log.Topic, log.Partition) {
+			return
+		}
+	}
 	for _, t := range w.tasks {
 		for _, d := range t.sub.Stores {
 			if d.Source == "" && !yield(t.logTopic(d), t.taskID.Partition) {

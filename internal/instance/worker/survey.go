@@ -44,6 +44,8 @@ type lane struct {
 	// none.
 	unanswered time.Time
 	err        error // of the last request
+
+	questions map[*Task]*engine.Question // of the request in flight
 }
 
 // isOverdue reports whether no request has succeeded for long.
@@ -162,6 +164,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 	if l.isOpen = true; l.unanswered.IsZero() {
 		l.unanswered = now
 	}
+	l.questions = questions
 	w.env.Host.Go(func() {
 		var s *progress.Survey
 		var err error
@@ -175,6 +178,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 		}
 		wasAway := s == nil || err == nil && time.Since(now) >= outageAfter
 		w.post(func() {
+			l.questions = nil
 			if l.isOpen, l.err = false, err; err != nil {
 				w.env.Log.Debug("a survey has failed; trying again", "worker", w.index, "error", err)
 			} else {

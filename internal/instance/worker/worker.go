@@ -40,6 +40,7 @@ type Worker struct {
 	lanes   [lanes]lane
 	reports reports
 	pausing pausing
+	moves   moves
 	// isCatchingUp makes the tasks rest until CatchUp succeeds.
 	isCatchingUp bool
 }
@@ -286,17 +287,23 @@ func (w *Worker) start(t *Task) {
 		return
 	}
 	t.followOrder()
-	w.tasks = append(w.tasks, t)
 	t.answers.isOpen, t.nudgedTo = true, t.NudgedTo()
 	w.env.sent.noteGap()
 	t.noteFinished()
+	w.add(t)
+}
+
+// add makes the worker run a task that is new, or comes from another worker.
+func (w *Worker) add(t *Task) {
+	w.tasks = append(w.tasks, t)
+	w.moves.dropLogs(t)
 	w.inputs.add(t)
 	w.shareQueues()
 	w.consume(t)
 	w.env.Observer.Task(t.report())
 }
 
-// remove undoes start.
+// remove undoes add.
 func (w *Worker) remove(t *Task) {
 	if i := slices.Index(w.tasks, t); i >= 0 {
 		w.tasks = append(w.tasks[:i:i], w.tasks[i+1:]...)

@@ -103,6 +103,7 @@ func drawWith(seed uint64, forced string) *History {
 	s.Callers = r.IntN(5) == 0
 	h.drawOrder(r)
 	h.drawLostWrites(forced)
+	h.drawWorkerMoves(forced)
 	h.drawChanges(forced)
 	s.LongIntervals = s.CommitEvery == 0 && !s.AtLeastOnce && seed%4 == 0
 	return h

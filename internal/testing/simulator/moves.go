@@ -21,6 +21,7 @@ var kinds = []kind{
 	{"drain", 3, (*run).drain},
 	{"kill", 4, (*run).kill},
 	{lostWritesMove, 0, (*run).loseWrites},
+	{workersMove, 0, (*run).moveTasks},
 	{"cut", 2, (*run).cut},
 	{removalMove, 0, (*run).removeLiving},
 	{"outage", 4, (*run).outage},

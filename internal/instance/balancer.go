@@ -1,0 +1,181 @@
+package instance
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/instance/balance"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
+	"github.com/kolkstreams/kolk/rebalance"
+)
+
+const (
+	steadyCheck = time.Second      // between two checks whether tasks may move again
+	moveWithin  = 10 * time.Second // for a worker that hangs
+	moveTries   = 8
+	moveBackOff = 500 * time.Millisecond // at most
+)
+
+// balancer moves tasks between the workers, as package balance plans.
+type balancer struct {
+	in      *Instance
+	planner balance.Planner
+
+	// The measurement under way: when it began, and the busy time of each task then.
+	began time.Time
+	busy  map[*worker.Task]time.Duration
+	// isDisturbed is set if a pause or a restore makes the measurement worthless.
+	isDisturbed bool
+	owesRepair  bool
+}
+
+// balanceWorkers runs until the instance ends.
+func (in *Instance) balanceWorkers() {
+	if len(in.workers) < 2 {
+		return
+	}
+	b := balancer{in: in, planner: balance.Planner{Workers: len(in.workers)}, began: time.Now()}
+	for {
+		wait := b.step()
+		select {
+		case <-in.env.Context.Done():
+			return
+		case <-in.tasks.assigned:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// wakeBalancer is called after each assignment.
+func (in *Instance) wakeBalancer() {
+	select {
+	case in.tasks.assigned <- struct{}{}:
+	default:
+	}
+}
+
+// step makes the moves that are due, and returns the time until the next step.
+func (b *balancer) step() time.Duration {
+	if !b.in.allowsMoves() {
+		b.isDisturbed = true
+		return steadyCheck
+	}
+	tasks, elapsed := b.in.tasks.all(), time.Since(b.began)
+	now := make(balance.Placement)
+	for _, t := range tasks {
+		now[t.TaskID()] = t.Worker().Index()
+	}
+	isMeasured := false
+	switch {
+	case !b.isMeasuring(tasks):
+		b.owesRepair = true
+	case b.isDisturbed:
+	case elapsed < balance.Interval: // an assignment has changed nothing here
+		return balance.Interval - elapsed
+	default:
+		b.measure(elapsed)
+		isMeasured = true
+	}
+	if b.owesRepair {
+		isDone := b.moveAll(b.planner.Repair(now))
+		b.owesRepair = !isDone
+	} else if isMeasured {
+		b.moveAll(b.planner.Relieve(now))
+	}
+	b.beginMeasurement(tasks)
+	return balance.Interval
+}
+
+func (b *balancer) beginMeasurement(tasks []*worker.Task) {
+	b.began, b.busy, b.isDisturbed = time.Now(), make(map[*worker.Task]time.Duration), false
+	for _, t := range tasks {
+		b.busy[t] = t.Busy()
+	}
+}
+
+// isMeasuring reports whether the measurement has begun with the same tasks.
+func (b *balancer) isMeasuring(tasks []*worker.Task) bool {
+	isNew := func(t *worker.Task) bool {
+		_, ok := b.busy[t]
+		return !ok
+	}
+	return len(tasks) == len(b.busy) && !slices.ContainsFunc(tasks, isNew)
+}
+
+func (b *balancer) measure(elapsed time.Duration) {
+	loads := make(balance.Loads)
+	for t, before := range b.busy {
+		loads[t.TaskID()] = min(1, (t.Busy()-before).Seconds()/elapsed.Seconds())
+	}
+	b.planner.Measure(loads)
+}
+
+// moveAll stops at a move that fails, since the others may depend on it. The next plan starts from
+// where the tasks are.
+func (b *balancer) moveAll(moves []balance.Move) (isDone bool) {
+	for _, m := range moves {
+		hasMoved := b.move(m)
+		if !hasMoved {
+			return false
+		}
+	}
+	return true
+}
+
+func (b *balancer) move(m balance.Move) bool {
+	for range moveTries {
+		hasMoved := b.in.MoveTask(m.Task, m.To)
+		if hasMoved || !b.in.allowsMoves() {
+			return hasMoved
+		}
+		// With a fixed pause, each try could find the other worker in a commit.
+		retry.Sleep(b.in.env.Context, rand.N(moveBackOff))
+	}
+	return false
+}
+
+// MoveTask tries once to move a task to another worker, and reports whether it has moved.
+func (in *Instance) MoveTask(id rebalance.TaskID, to int) bool {
+	t := in.TaskAt(in.env.Graph.Sub(id.Sub), id.Partition)
+	if t == nil || !in.allowsMoves() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(in.env.Context, moveWithin)
+	defer cancel()
+	from := t.Worker().Index()
+	hasMoved := t.MoveTo(ctx, in.workers[to], in.tasks.permitMove)
+	if hasMoved {
+		in.cfg.Log.Info("task moved to another worker", "task", id.String(), "from", from, "to", to)
+	}
+	return hasMoved
+}
+
+// allowsMoves reports whether all tasks run, and are meant to continue.
+func (in *Instance) allowsMoves() bool {
+	if len(in.Pauses().Pauses) > 0 || in.env.Context.Err() != nil {
+		return false
+	}
+	in.tasks.mu.Lock()
+	defer in.tasks.mu.Unlock()
+	for _, t := range in.tasks.open {
+		if !t.IsOpen() {
+			return false
+		}
+	}
+	return in.tasks.areStaying()
+}
+
+// areStaying needs the lock.
+func (t *tasks) areStaying() bool { return !t.isEnding && !t.isDraining.Load() && len(t.going) == 0 }
+
+// permitMove is a worker.Permit.
+func (t *tasks) permitMove(task *worker.Task, rebind func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.areStaying() && t.open[task.TaskID()] == task {
+		rebind()
+	}
+}

@@ -1,0 +1,9 @@
+package balancing_test
+
+import (
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
+)
+
+func TestMain(m *testing.M) { tier.Main(m) }
