@@ -78,6 +78,11 @@ type Config struct {
 	// coordinator can answer with old offsets, so it may look for other proof, such as a record of
 	// the transaction that can be read as committed. Nil means that the offsets decide.
 	WasCommitted func(context.Context) bool
+	// BeforeEnd is called once the group has accepted the offsets of a transaction, before EndTxn
+	// commits it. It can wait for a request that Participant.Stage has started, which then overlaps
+	// with TxnOffsetCommit. It must not call the driver. If its context has ended when it returns, the
+	// transaction is aborted. It may be nil.
+	BeforeEnd func(context.Context)
 }
 
 func (c *Config) validate() error {

@@ -25,9 +25,10 @@
 //  1. The first record after a commit begins a transaction. If the cluster has transaction.version
 //     2 or above, the driver adds Participant.Partitions at once; others join with their records.
 //     The broker refuses this request while it still writes the markers of the previous
-//     transaction, so the driver repeats it every 5 ms. Without the request, the broker would
-//     refuse the first batch instead, and the client would only retry the batch after its next
-//     metadata refresh.
+//     transaction, so the driver repeats it every 5 ms. If the participant returns no partitions,
+//     the driver saves this round trip. Then the leader of the first batch retries instead, by
+//     default every 20 ms for 100 ms, and after that the client does with each metadata refresh.
+//     Either way, the coordinator refuses a producer that was fenced.
 //  2. Commit asks the participant for its offsets. If there are none, there is nothing to commit.
 //  3. Check member: [Config.Identity] returns the member id and generation under which the worker
 //     holds its tasks, or false if the worker has lost them.
@@ -40,7 +41,7 @@
 //     without offsets is never committed. The broker may already have a newer generation than the
 //     client. Then the driver waits until the client has it too, and sends the offsets again in the
 //     same transaction.
-//  7. EndTxn commits the transaction.
+//  7. After [Config.BeforeEnd], EndTxn commits the transaction.
 //  8. The driver calls Participant.Committed. The entries that were dirty are committed now.
 //
 // If nothing was produced, the driver commits the offsets with a plain OffsetCommit. The client

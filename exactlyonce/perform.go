@@ -59,6 +59,10 @@ func (d *Driver) perform(ctx context.Context, a action) event {
 	case actTxnOffsetCommit:
 		d.amendOffsets()
 		err = d.commitTxnOffsets(ctx)
+		if err == nil && d.cfg.BeforeEnd != nil {
+			d.cfg.BeforeEnd(ctx)
+			err = ctx.Err()
+		}
 	case actOffsetCommit:
 		d.amendOffsets()
 		err = d.commitOffsets(ctx)

@@ -7,6 +7,13 @@
 // With transaction.version 2 each transaction has its own epoch. So a marker is lost if the
 // coordinator is writing none, and a partition has an open transaction of an earlier epoch. An
 // empty transaction with the same outcome brings the marker.
+//
+// The coordinator remembers only the last outcome. So a commit also includes each changelog whose
+// last marker is unconfirmed. This relies on two orderings. Guard.Confirm asks the leaders after a
+// record of the open transaction is acknowledged, which proves that the previous one is complete,
+// whether the producer or a leader has added the partition. And Guard.Repeat adds the unconfirmed
+// partitions before EndTxn, which fixes who gets a marker. Neither involves TxnOffsetCommit, so
+// that request runs in between.
 package markers
 
 import (

@@ -36,6 +36,7 @@ type Guard struct {
 	// For Repeat: a record of the last commit in each partition, and when to ask leaders again.
 	unconfirmed map[partition]record
 	confirmAt   time.Time
+	asked       *confirmation // in the open transaction; nil if it has no marker to repeat
 
 	// The first record of the open transaction in each partition, by topic.
 	firsts    map[string][]*kgo.Record
@@ -101,6 +102,7 @@ func (g *Guard) Ended(isCommitted bool) {
 			e.AtRisk = true
 		}
 	}
+	g.asked = nil // the answer says nothing about later commits
 	clear(g.firsts)
 	g.lastTopic, g.last = "", nil
 }

@@ -13,15 +13,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// repeat writes to another topic while out/0 is quiet, in a transaction that has some time left.
-func (b *bed) repeat(left time.Duration) error {
+// confirm writes to another topic while out/0 is quiet, in a transaction that has some time left.
+func (b *bed) confirm(left time.Duration) {
 	r := &kgo.Record{Topic: "other"}
 	b.guard.Add(r)
 	b.ok(b.producer.BeginTransaction())
 	b.ok(b.producer.ProduceSync(b.Context(), r).FirstErr())
-	defer b.end(committed)
-	return b.guard.Repeat(b.Context(), time.Now().Add(left), b.producer, maps.All(map[string]int32{"out": 0}),
+	b.guard.Confirm(b.Context(), time.Now().Add(left), b.producer, maps.All(map[string]int32{"out": 0}),
 		func() bool { return true })
+}
+
+// repeat is confirm and a commit.
+func (b *bed) repeat(left time.Duration) error {
+	b.confirm(left)
+	defer b.end(committed)
+	return b.guard.Repeat(b.Context())
 }
 
 func TestRepeat(t *testing.T) {
@@ -61,6 +67,21 @@ func TestRepeat(t *testing.T) {
 		if wantMarkers(b, 3); asked.Hits() != 1 {
 			b.Errorf("asked %d times", asked.Hits())
 		}
+	}, other)
+	run(t, "an answer from before an abort confirms no later commit", func(b *bed) {
+		b.begin(0)
+		b.end(committed)
+		b.confirm(10 * time.Second)
+		synctest.Wait()
+		b.end(aborted)
+		b.lose(committed)
+		b.ok(b.guard.Repeat(b.Context()))
+		b.ok(b.repeat(10 * time.Second))
+		b.locked(func() {
+			if b.open != nil {
+				b.Error("the commit has not brought the lost marker")
+			}
+		})
 	}, other)
 	run(t, "it leaves time for the commit", func(b *bed) {
 		b.lose(committed)

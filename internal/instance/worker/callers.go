@@ -154,10 +154,27 @@ func (w *Worker) untilAwaited() time.Duration {
 		wait := t.waitsFor(now)
 		return wait.Until <= now || wait.Reason == engine.Unfetched
 	}
-	if rest > 0 && slices.ContainsFunc(w.tasks, hasBacklog) {
+	// Records that came during the wait to begin still belong in this transaction.
+	hasMore := w.prefetcher.mayHaveRecords() || slices.ContainsFunc(w.tasks, hasBacklog)
+	if rest > 0 && hasMore {
+		return rest
+	}
+	// The last commit's output is readable only once its markers are written. If this commit did not
+	// wait for it, each hop would take two. The wait is short, as another writer may hide the output.
+	rest -= w.callers.lastCommit / 2
+	if rest > 0 && slices.ContainsFunc(w.tasks, w.hasInputInFlight) {
 		return rest
 	}
 	return 0
+}
+
+// hasInputInFlight reports whether the worker has committed records for one of its own tasks, and
+// is about to fetch them.
+func (w *Worker) hasInputInFlight(t *Task) bool {
+	return slices.ContainsFunc(t.inputs, func(i int) bool {
+		ends, p := w.sink.trail.of(t.topic(i)), int(t.taskID.Partition)
+		return p < len(ends) && ends[p].next.Load() > t.Position(i) && !w.inputs.paused[route{t, i}]
+	})
 }
 
 // noteFinished is called while the task is as its last commit has left it.

@@ -31,6 +31,7 @@ type commits struct {
 	dirty               int64 // the sum of Task.dirty
 	// addsPartitions is set if the transaction has begun under transaction.version 2.
 	addsPartitions bool
+	coordinator    coordinatorPace
 	growthCheck    <-chan error // see beginGrowthCheck; nil if the commit has none to wait for
 
 	failures       int   // commits in a row that failed
@@ -113,6 +114,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		return w.checkMarkers(exactlyonce.Nothing)
 	}
 	began, elapsed := time.Now(), w.elapsed()
+	w.prefetchDuringCommit()
 	w.beginGrowthCheck(ctx)
 	for _, t := range w.tasks {
 		w.calls.task.Store(t)
@@ -179,7 +181,7 @@ func (w *Worker) Stage(round int, produce func(*kgo.Record)) (more bool, err err
 		}
 	}
 	if more, err = w.stage(round, produce); !more && err == nil {
-		w.repeatMarkers()
+		w.confirmMarkers()
 		err = w.awaitGrowthCheck()
 	}
 	return more, err

@@ -31,6 +31,23 @@
 // its Participant. A checkpoint of a task begins after Env.CheckpointEvery, when memory is short,
 // or for a large query. In a backlog, the default interval grows to a second at most.
 //
+// # Round trips
+//
+// Under transaction.version 2 a commit needs three sequential round trips: Produce, TxnOffsetCommit
+// and EndTxn. The check for grown inputs runs during the first, and the confirmation of earlier
+// markers during the second. Both use another client, because a broker serves the requests of a
+// connection one at a time. Fetching continues throughout: see prefetcher.
+//
+// A leader adds its partitions to the transaction when it gets their first batch. The coordinator
+// refuses that while it writes the previous markers or another addition, and the leader then backs
+// off for 20 ms. So the worker first sends AddPartitionsToTxn itself in two cases: right after a
+// commit with a nearby coordinator, and if the changelogs have several leaders, which would
+// collide. It waits for the response, since a background request would collide with them too.
+//
+// That choice affects only latency. The coordinator checks the producer's epoch whoever adds a
+// partition, and the group checks the member in TxnOffsetCommit. Below transaction.version 2 there
+// is no choice: AddPartitionsToTxn and AddOffsetsToTxn are required, which makes five round trips.
+//
 // # Queries
 //
 // A query sees the last commit. It copies the committed rows that only memory has, some thousand at
@@ -62,6 +79,7 @@
 //	inputs.go, refetch.go, pace.go       fetching
 //	readahead.go, resumed.go             polling ahead, and the memory of queues
 //	backlog.go, interval.go              the commit interval and alignment in a backlog
+//	prefetch.go, coordinator.go          fetching during a commit; who adds partitions
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets
 //	sink.go, sizes.go, newpartitions.go  producing; oversized records; outputs that grow

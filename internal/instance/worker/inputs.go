@@ -70,8 +70,9 @@ func (in *inputs) remove(t *Task) {
 // fetch polls the client. The poll waits only if there is nothing else to do.
 func (w *Worker) fetch() {
 	defer w.clock.read()
+	hasFetched := w.prefetcher.drain(w.takePolled)
 	wait := w.pollWait()
-	if wait == 0 {
+	if hasFetched || wait == 0 {
 		w.pollAhead()
 		return
 	}
@@ -323,6 +324,7 @@ func (w *Worker) shareQueues() {
 func (w *Worker) consume(t *Task) {
 	add := make(map[string]map[int32]kgo.Offset)
 	for _, i := range t.inputs {
+		w.prefetcher.forget(t.topic(i), t.taskID.Partition)
 		// With the epoch the client first finds out whether the broker has lost records.
 		add[t.topic(i)] = map[int32]kgo.Offset{t.taskID.Partition: kgo.NewOffset().At(t.Position(i)).WithEpoch(t.epochs[i])}
 	}
@@ -333,6 +335,7 @@ func (w *Worker) consume(t *Task) {
 func (w *Worker) stopFetching(t *Task) {
 	remove := make(map[string][]int32)
 	for _, i := range t.inputs {
+		w.prefetcher.forget(t.topic(i), t.taskID.Partition)
 		remove[t.topic(i)] = append(remove[t.topic(i)], t.taskID.Partition)
 		w.unpause(route{t, i})
 	}

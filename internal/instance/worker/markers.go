@@ -11,6 +11,7 @@ import (
 func (w *Worker) openDriver(cfg exactlyonce.Config) (_ *exactlyonce.Driver, err error) {
 	if env := w.env; env.Guarantee == exactlyonce.ExactlyOnce {
 		cfg.Amend, cfg.WasCommitted = w.addPositions, w.wasCommitted
+		cfg.BeforeEnd = w.repeatMarkers
 		file := env.Dir.MarkersFile(w.index)
 		if w.sink.markers, err = markers.Open(env.Context, env.Cluster.Markers(), cfg.TransactionalID, file); err != nil {
 			return nil, err

@@ -33,6 +33,9 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 		}
 		w.limitNext(out)
 	}
+	if w.addsPartitions {
+		w.coordinator.ended(out.End)
+	}
 	defer func() { w.sink.oversized = "" }()
 	w.records, w.sink.flushed, w.addsPartitions = 0, 0, false
 	if !w.checkMarkers(out.Kind) {

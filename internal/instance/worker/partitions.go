@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -10,13 +11,27 @@ import (
 // busyAfter is how many commits in a row must write a changelog before the next one is expected to.
 const busyAfter = 4
 
-// Partitions implements exactlyonce.Participant. Each partition costs the brokers a marker, so it
-// returns only the changelogs that have changes or are busy. Others join with their first record.
+// Partitions implements exactlyonce.Participant. It returns partitions only if adding them ahead
+// saves time: see "Round trips" in the package comment. Others join with their first record.
 //
 // Fencing needs no more: the group refuses the offsets of a former owner, the coordinator lets no
 // partition join under an old epoch, and a new owner finds a transaction by its records or offsets.
-func (w *Worker) Partitions() (out []exactlyonce.TopicPartitions) {
+func (w *Worker) Partitions() []exactlyonce.TopicPartitions {
 	w.addsPartitions = true
+	expected := w.expectedPartitions()
+	savesTime := w.coordinator.isWorthPolling() || !haveOneLeader(w.driver.Client(), expected)
+	if len(expected) == 0 || !savesTime {
+		return nil
+	}
+	if len(w.callers.waiting) > 0 { // else the transaction stays open for further polls
+		w.prefetch()
+	}
+	return expected
+}
+
+// expectedPartitions returns only the changelogs that have changes or are busy, because each
+// partition costs the brokers a marker.
+func (w *Worker) expectedPartitions() (out []exactlyonce.TopicPartitions) {
 	byTopic, hasChangelogs := make(map[string][]int32), false
 	for _, t := range w.tasks {
 		for slot, d := range t.sub.Stores {
@@ -36,16 +51,21 @@ func (w *Worker) Partitions() (out []exactlyonce.TopicPartitions) {
 	return out
 }
 
-// repeatMarkers makes the commit reach each changelog that may lack the marker of an earlier one.
-func (w *Worker) repeatMarkers() {
+// confirmMarkers asks in the background which changelogs may lack the marker of an earlier commit.
+func (w *Worker) confirmMarkers() {
 	if !w.addsPartitions {
 		return
 	}
 	expiry := w.driver.OpenSince().Add(w.env.TransactionTimeout)
-	err := w.sink.markers.Repeat(w.sink.ctx, expiry, w.driver.Client(), w.changelogs, func() bool {
+	w.sink.markers.Confirm(w.sink.ctx, expiry, w.driver.Client(), w.changelogs, func() bool {
 		w.sink.flush()
 		return w.driver.Err() == nil
 	})
+}
+
+// repeatMarkers is exactlyonce.Config.BeforeEnd. It makes the commit reach those changelogs.
+func (w *Worker) repeatMarkers(ctx context.Context) {
+	err := w.sink.markers.Repeat(ctx)
 	if err != nil { // an abort would do harm if the request has arrived
 		w.env.Log.Debug("cannot repeat markers; the next commit tries again", "worker", w.index, "error", err)
 	}

@@ -43,6 +43,7 @@ type Worker struct {
 	moves   moves
 	// isCatchingUp makes the tasks rest until CatchUp succeeds.
 	isCatchingUp bool
+	prefetcher   prefetcher
 }
 
 // run is the loop of the worker. Each round first does what other goroutines have asked for, and

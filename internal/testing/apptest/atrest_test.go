@@ -59,8 +59,8 @@ func TestTaskAtRestGetsMarkersOnlyUntilItsLastIsConfirmed(t *testing.T) {
 			if n := commit("b", 3); n != 0 {
 				t.Errorf("after doubt %q: %d markers", doubt, n)
 			}
-			if commit("a", 6); commit("b", 3) != 1 {
-				t.Error("a busy task must be expected in exactly one more transaction")
+			if commit("a", 6); commit("b", 3) > 1 {
+				t.Error("a busy task must be expected in at most one more transaction")
 			}
 			if n := w.Fake.PartitionInfo(changelog, 0).HighWatermark; n != 0 {
 				t.Errorf("a task without records has %d markers", n)

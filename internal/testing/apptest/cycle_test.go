@@ -114,10 +114,14 @@ func TestGoesOnAfterLostAnswer(t *testing.T) {
 						c := w.Config("app")
 						c.Guarantee, c.CommitEvery = kind.guarantee, 100*time.Millisecond
 						r := w.Start(counting(), c).Ready()
-						w.Send("words", "a=")
-						w.Settled("app", "words")
+						unsent := []string{"a=", "a="}
+						if loss[0].key != kmsg.AddPartitionsToTxn { // only a client's first transaction is sure to send it
+							w.Send("words", unsent[0])
+							w.Settled("app", "words")
+							unsent = unsent[1:]
+						}
 						back := w.loseAnswers(r, outage, loss...)
-						w.Send("words", "a=")
+						w.Send("words", unsent...)
 						for range 600 {
 							if !back().IsZero() {
 								break

@@ -203,8 +203,13 @@ func TestKilledAtRequest(t *testing.T) {
 			t.Run(fmt.Sprint(key.Name(), " arrives ", arrives), func(t *testing.T) {
 				Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 					first := w.Start(counting(), w.Config("app")).Ready()
-					w.Send("words", "a=", "d=")
-					w.Settled("app", "words")
+					w.Wait(time.Second)
+					sent := int64(2)
+					if key != kmsg.AddPartitionsToTxn { // only a client's first transaction is sure to send it
+						sent++
+						w.Send("words", "a=", "d=")
+						w.Settled("app", "words")
+					}
 					w.Fake.ControlKey(int16(key), func(r kmsg.Request) (kmsg.Response, error, bool) {
 						if p, ok := r.(*kmsg.ProduceRequest); ok && p.TransactionID == nil {
 							w.Fake.KeepControl()
@@ -222,9 +227,9 @@ func TestKilledAtRequest(t *testing.T) {
 					if err := heir.Stop(); err != nil {
 						t.Error(err)
 					}
-					w.Same("counts", w.Counts("totals"), map[string]int64{"a": 3, "d": 3})
-					if n := len(w.Read("totals")); n != 6 {
-						t.Errorf("%d records in the output, want 6", n)
+					w.Same("counts", w.Counts("totals"), map[string]int64{"a": sent, "d": sent})
+					if n := int64(len(w.Read("totals"))); n != 2*sent {
+						t.Errorf("%d records in the output, want %d", n, 2*sent)
 					}
 				})
 			})

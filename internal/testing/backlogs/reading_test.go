@@ -16,9 +16,10 @@ func (j *job) discard() { j.source().Filter(func(_, _ string) bool { return fals
 func TestFetchesRunAhead(t *testing.T) {
 	run(t, apptest.Link{RoundTrip: 80 * ms}, 2, 5*time.Microsecond, func(j *job) {
 		j.config.Guarantee = kolk.AtLeastOnce // no commit is due
-		j.fill(220_000, 100)
+		j.fill(250_000, 100)
 		j.discard()
 		j.start()
+		j.await(30_000) // one task may start before the first commit of the other
 		if share := j.busyShare(time.Second); share < 0.97 {
 			t.Errorf("the worker is busy for %.2f of its time", share)
 		}
