@@ -86,7 +86,7 @@
 //	commit.go, partitions.go, drain.go   the commit, and the partitions of its transaction
 //	outcome.go, markers.go, suspend.go   what follows a commit or an abort
 //	open.go, changelogs.go, loads.go     the restore, and the limit on bulk loads
-//	emptytail.go                         changelog tails that a restore need not read
+//	emptytail.go                         what the check for old offsets need not fetch
 //	disk.go, damage.go                   Badger for replicas; a damaged store
 //	survey.go, surveyor.go               requests to the brokers that let event time move
 //	gate.go, answer.go, watchers.go      queries, and watches of keys
