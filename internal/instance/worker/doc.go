@@ -48,6 +48,9 @@
 // partition, and the group checks the member in TxnOffsetCommit. Below transaction.version 2 there
 // is no choice: AddPartitionsToTxn and AddOffsetsToTxn are required, which makes five round trips.
 //
+// A batch cannot overtake the previous markers either. It has a new epoch, so its leader asks the
+// coordinator even if the previous transaction is still open in the partition.
+//
 // # Queries
 //
 // A query sees the last commit. It copies the committed rows that only memory has, some thousand at

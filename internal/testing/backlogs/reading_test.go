@@ -27,16 +27,19 @@ func TestFetchesRunAhead(t *testing.T) {
 }
 
 func TestPlainBacklogIsFetchedOnce(t *testing.T) {
-	run(t, replicated, 1, ms/10, func(j *job) {
-		const n = 120_000
-		j.fill(n, 100)
-		j.discard()
-		j.start()
-		j.await(n)
-		if j.fetched.Load() != n {
-			t.Errorf("%d records were fetched, want %d", j.fetched.Load(), n)
-		}
-	})
+	for _, partitions := range []int32{1, 2, 8} {
+		run(t, replicated, partitions, ms/10, func(j *job) {
+			const n = 120_000
+			j.discard()
+			j.Start(j.b, j.config).Ready()
+			j.Wait(time.Second) // each task that starts makes the client discard its fetch
+			j.fill(n, 100)
+			j.await(n)
+			if j.fetched.Load() != n {
+				t.Errorf("%d partitions: %d records were fetched, want %d", partitions, j.fetched.Load(), n)
+			}
+		})
+	}
 }
 
 func TestTinyRecordsCountAgainstMemory(t *testing.T) {
