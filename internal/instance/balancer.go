@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+	"weak"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance/balance"
@@ -24,9 +25,10 @@ type balancer struct {
 	in      *Instance
 	planner balance.Planner
 
-	// The measurement under way: when it began, and the busy time of each task then.
+	// The measurement under way: when it began, and the busy time of each task then. It lasts through
+	// a restore or a pause, and must not keep the queues of closed tasks in memory.
 	began time.Time
-	busy  map[*worker.Task]time.Duration
+	busy  map[weak.Pointer[worker.Task]]time.Duration
 	// isDisturbed is set if a pause or a restore makes the measurement worthless.
 	isDisturbed bool
 	owesRepair  bool
@@ -76,7 +78,7 @@ func (b *balancer) step() time.Duration {
 	case elapsed < balance.Interval: // an assignment has changed nothing here
 		return balance.Interval - elapsed
 	default:
-		b.measure(elapsed)
+		b.measure(tasks, elapsed)
 		isMeasured = true
 	}
 	if b.owesRepair {
@@ -90,24 +92,25 @@ func (b *balancer) step() time.Duration {
 }
 
 func (b *balancer) beginMeasurement(tasks []*worker.Task) {
-	b.began, b.busy, b.isDisturbed = time.Now(), make(map[*worker.Task]time.Duration), false
+	b.began, b.busy, b.isDisturbed = time.Now(), make(map[weak.Pointer[worker.Task]]time.Duration), false
 	for _, t := range tasks {
-		b.busy[t] = t.Busy()
+		b.busy[weak.Make(t)] = t.Busy()
 	}
 }
 
 // isMeasuring reports whether the measurement has begun with the same tasks.
 func (b *balancer) isMeasuring(tasks []*worker.Task) bool {
 	isNew := func(t *worker.Task) bool {
-		_, ok := b.busy[t]
+		_, ok := b.busy[weak.Make(t)]
 		return !ok
 	}
 	return len(tasks) == len(b.busy) && !slices.ContainsFunc(tasks, isNew)
 }
 
-func (b *balancer) measure(elapsed time.Duration) {
+func (b *balancer) measure(tasks []*worker.Task, elapsed time.Duration) {
 	loads := make(balance.Loads)
-	for t, before := range b.busy {
+	for _, t := range tasks {
+		before := b.busy[weak.Make(t)]
 		loads[t.TaskID()] = min(1, (t.Busy()-before).Seconds()/elapsed.Seconds())
 	}
 	b.planner.Measure(loads)

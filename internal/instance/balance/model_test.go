@@ -19,7 +19,7 @@ type group struct {
 	shape
 	r         *rand.Rand
 	costs     Loads // relative
-	isStatic  bool // no task moves between workers
+	isStatic  bool  // no task moves between workers
 	instances []*instance
 }
 

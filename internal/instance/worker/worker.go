@@ -307,7 +307,7 @@ func (w *Worker) add(t *Task) {
 // remove undoes add.
 func (w *Worker) remove(t *Task) {
 	if i := slices.Index(w.tasks, t); i >= 0 {
-		w.tasks = append(w.tasks[:i:i], w.tasks[i+1:]...)
+		w.tasks = slices.Concat(w.tasks[:i], w.tasks[i+1:]) // the old array would keep the task in memory
 		w.forgetDirty(t)
 		w.stopFetching(t)
 		w.inputs.remove(t)
