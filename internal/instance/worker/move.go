@@ -13,6 +13,10 @@ import (
 // slow function or commit, the task stays and continues.
 const meetWithin = 75 * time.Millisecond
 
+// slowSurvey is how long a worker may wait for a survey, and still give or take a task. If a move
+// split an outage, neither part might reach outageAfter, and the outage would count as idle time.
+const slowSurvey = outageAfter / 10
+
 // moves is what a worker keeps because tasks can move.
 type moves struct {
 	rebuilds int // calls of RebuildOperators that the worker has seen
@@ -42,11 +46,14 @@ func (t *Task) MoveTo(ctx context.Context, to *Worker, permit Permit) bool {
 	return hasMoved.Load()
 }
 
-// isSteady reports whether the worker commits as usual, and follows no pause or end of the input.
+// isSteady reports whether the worker commits and surveys as usual, and follows no pause or end of
+// the input.
 func (w *Worker) isSteady() bool {
 	order := w.env.Pauses.Order()
 	isHalted := w.pausing.order != order || len(order.Pauses) > 0 || w.isCatchingUp || w.isAdvancing()
-	return w.state == processing && w.failures == 0 && w.ctx.Err() == nil && !isHalted
+	isSlow := func(l lane) bool { return l.isOpen && time.Since(l.unanswered) >= slowSurvey }
+	mayLackBrokers := w.failures > 0 || slices.ContainsFunc(w.lanes[:], isSlow)
+	return w.state == processing && w.ctx.Err() == nil && !mayLackBrokers && !isHalted
 }
 
 // canGive reports whether a task runs on the worker, and is in the middle of nothing.
@@ -109,19 +116,25 @@ func (w *Worker) awaitTask(t *Task, stopped chan<- struct{}, handed <-chan []*ca
 	w.callers.waiting = append(w.callers.waiting, callers...)
 	w.add(t)
 	w.hurryFetch(t)
-	for i := range w.lanes {
-		w.lanes[i].hurry(i) // see dropQuestions
-	}
+	w.joinSurveys(t)
 }
 
 // dropQuestions takes a task out of the surveys in flight. Its next worker asks again.
 func (w *Worker) dropQuestions(t *Task) {
 	for i := range w.lanes {
+		delete(w.lanes[i].questions, t)
+	}
+}
+
+// joinSurveys lets a task that has arrived ask soon. A request in flight has no answer for it, but
+// must tell it of an outage, since the task cannot ask until that request ends.
+func (w *Worker) joinSurveys(t *Task) {
+	for i := range w.lanes {
 		l := &w.lanes[i]
-		if l.questions[t] != nil && time.Since(l.unanswered) >= outageAfter {
-			t.NoteOutage() // else the time without brokers would count as idle
+		l.hurry(i)
+		if l.isOpen && t.needs[i].Exists() {
+			l.questions[t] = nil
 		}
-		delete(l.questions, t)
 	}
 }
 

@@ -45,7 +45,7 @@ type lane struct {
 	unanswered time.Time
 	err        error // of the last request
 
-	questions map[*Task]*engine.Question // of the request in flight
+	questions map[*Task]*engine.Question // of the request in flight; for nil values, see joinSurveys
 }
 
 // isOverdue reports whether no request has succeeded for long.
@@ -176,7 +176,8 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 		if errors.Is(err, cluster.ErrUnconfirmed) {
 			w.env.Patterns.Wake() // a match may have grown
 		}
-		wasAway := s == nil || err == nil && time.Since(now) >= outageAfter
+		wasSlow := time.Since(now) >= outageAfter
+		wasAway := s == nil || err == nil && wasSlow
 		w.post(func() {
 			l.questions = nil
 			if l.isOpen, l.err = false, err; err != nil {
@@ -187,8 +188,9 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 				}
 				l.unanswered = time.Time{}
 			}
-			if wasAway {
-				for t := range questions {
+			for t, q := range questions {
+				// Without a question, a task does not learn from the survey that its ends are missing.
+				if wasAway || wasSlow && q == nil {
 					t.NoteOutage()
 				}
 			}
