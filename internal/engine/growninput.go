@@ -9,7 +9,8 @@ import (
 // A producer may learn of an input's new partitions before the application does. Some keys then
 // arrive in tasks that lack their state, and clocks pass the records in the new partitions. So the
 // driver looks up the partition counts at the first misplaced key, with each survey, and before the
-// commits of the tasks that neither protects.
+// commits of the tasks that neither protects. A periodic check would only narrow the gap. The cost
+// is a hash for each key, and a request in each such commit while it waits for acknowledgements.
 
 // guardInputs begins to check keys. The operators must have been built: they declare the hashes.
 func (t *Task) guardInputs() {

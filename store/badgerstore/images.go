@@ -22,6 +22,10 @@ type imageHook = diskimage.Hook
 
 // images implements diskimage.Store. It also keeps one image synced and listed in the file IMAGE.
 // A timer renews that image, so that it also catches up with a store that has become idle.
+//
+// Tables are immutable and already synced, so a list of them is a durable checkpoint, and no row
+// needs a sync. Each write syncs only the lengths of the logs, which reveals lost writes. In
+// return, replaced tables stay until the next image, and a power loss replays about a minute.
 type images struct {
 	s *Store
 

@@ -1,5 +1,9 @@
 // Package control reads and writes the control topic of an application: a small compacted topic
 // through which operators reach all instances. It exists only once an operator has needed it.
+//
+// Failures have a topic of their own, so that status can name a poison record when all instances
+// and their logs are gone. Its errors may quote records. A crash must not create the control
+// topic, because tasks then depend on it.
 package control
 
 import (

@@ -3,6 +3,10 @@
 // Each instance lists the topics, and checks those that match. It reads a topic that fits once the
 // leader of the group has named it, so all instances begin with the same rebalance. It gives up a
 // deleted topic by itself, because its commits fail until then.
+//
+// Each pattern has an empty anchor topic, and Graph.Resolve adds the matches as inputs. So tasks,
+// builds and standbys do not depend on which topics match, and clocks outlive a deleted topic. In
+// return, users declare the number of tasks, and tasks reopen when the matches change.
 package patterns
 
 import (

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// The end of the input is not an infinite time, which would empty every table with a TTL. Event
+// The end of the input is not an infinite time, which would empty every table with a TTL, and
+// make every later record late. On Kafka, a pause carries the rounds that find a finite one. Event
 // time advances in rounds, and only as far as some result needs it. In each round, all sources take
 // one goal as their watermark. The tasks run until they are at rest, and report what remains.
 //

@@ -10,6 +10,9 @@
 //
 // Only the built-in server has the route, because it outlives the membership. A user's server may
 // close while the App runs, and its middleware and Shutdown expect requests to end.
+//
+// A dead machine still costs the session timeout. A short timeout is no substitute for this
+// package: it would also evict instances that only stall.
 package failover
 
 import (

@@ -4,6 +4,10 @@
 //
 // Queries and entries are encoded keys and values, so they go to other instances as they are. A
 // stale read may also go to a standby. Packages worker and standby say how each reads its stores.
+//
+// A watcher polls with the changelog position that it has seen. So the owner keeps no queue for a
+// slow reader, and an owner that was replaced cannot go back in time. This costs two requests for
+// each change, and every 5 s without one.
 package query
 
 import (

@@ -9,6 +9,15 @@
 //	Scores   key | score        how many rows have the score
 //
 // The types Board, Tally and Tracked, which keep the rows of tables, describe their own layouts.
+//
+// Top leaves the slots of a stream's ranking unsorted, and readers sort them. So a record that
+// enters costs one update and a few point lookups. Ranks would change n rows, and sorted rows
+// would need a scan for each record. Board must find the successor of a row that leaves, so it
+// indexes all rows and keeps its slots sorted. An update changes the slots between two ranks.
+//
+// Tracked exists because neither values nor times tell the rows of an expired aggregate from later
+// ones. It costs a header on each change and a mark for each row, but the topic and the aggregates
+// keep the formats of Kafka Streams.
 package rank
 
 import (

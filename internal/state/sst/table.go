@@ -14,6 +14,9 @@
 //
 // Memory always has a key and 24 bytes for each 64 blocks of an open table. The rest of the index,
 // and the filter, stay there once they were needed, as far as the budget allows.
+//
+// kolk also compacts with this package, since Badger's compactions hold whole tables in memory,
+// and poll when idle. In return, kolk depends on this format and on some private fields of Badger.
 package sst
 
 import (

@@ -1,5 +1,9 @@
 // Package dlq lists the dead letters of an application, and sends each back once to the topic from
 // which it was read, or dismisses it.
+//
+// A topic records what was replayed, in the replay's transaction. It has a key for each dead
+// letter, and outlives a reset. The offsets of a group would expire, and could not leave one dead
+// letter out.
 package dlq
 
 import (
