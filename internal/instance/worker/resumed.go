@@ -32,14 +32,13 @@ func (w *Worker) fetchOmitted(wait time.Duration) time.Duration {
 		if w.inputs.paused[r] || x.Reason != engine.Unfetched || x.Input != r.input {
 			continue
 		}
-		client := w.driver.Client()
 		left := min(max(w.callers.lastCommit/2, leastFetchTime), mostFetchTime) - time.Since(omitted.since)
 		if left > 0 {
 			return min(wait, left)
 		}
-		if client.BufferedFetchRecords() == 0 { // they would be discarded
+		if w.driver.Client().BufferedFetchRecords() == 0 { // they would be discarded
 			clear(omitted.inputs)
-			client.RemoveConsumePartitions(map[string][]int32{r.task.topic(r.input): {-1}}) // as in hurryFetch
+			w.restartFetch(r.task.topic(r.input))
 		}
 		break
 	}
