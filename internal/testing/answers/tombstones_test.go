@@ -98,7 +98,7 @@ func TestMissedTombstoneHasANoticeAndARemedy(t *testing.T) {
 func TestTombstoneMissedInAPause(t *testing.T) {
 	withRows(t, source, func(w *world, r *apptest.Instance) {
 		w.run(0, "pause --execute")
-		w.SendN(11_000, update) // a paused task fetches until its queue is full
+		w.SendN(100_000, update) // a paused task fetches until its queue is full
 		w.Wait(5 * time.Second)
 		w.compactAfter(2 * time.Minute)
 		w.run(0, "resume --execute")

@@ -2,6 +2,7 @@ package apptest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -181,15 +182,18 @@ func TestChangelogThatLostRecords(t *testing.T) {
 		}
 		w.Fake.ControlKey(int16(kmsg.Produce), func(q kmsg.Request) (kmsg.Response, error, bool) {
 			req := q.(*kmsg.ProduceRequest)
-			if req.Topics[0].TopicID != logs["app-counts-changelog"].ID {
+			isLog := func(t kmsg.ProduceRequestTopic) bool { return t.TopicID == logs["app-counts-changelog"].ID }
+			if !slices.ContainsFunc(req.Topics, isLog) {
 				w.Fake.KeepControl()
 				return nil, nil, false
 			}
 			resp := req.ResponseKind().(*kmsg.ProduceResponse)
-			rt := kmsg.NewProduceResponseTopic()
-			rt.TopicID = req.Topics[0].TopicID
-			rt.Partitions = append(rt.Partitions, kmsg.NewProduceResponseTopicPartition()) // at offset 0
-			resp.Topics = append(resp.Topics, rt)
+			for _, topic := range req.Topics { // the output may share the request
+				rt := kmsg.NewProduceResponseTopic()
+				rt.TopicID = topic.TopicID
+				rt.Partitions = append(rt.Partitions, kmsg.NewProduceResponseTopicPartition()) // at offset 0
+				resp.Topics = append(resp.Topics, rt)
+			}
 			return resp, nil, true
 		})
 		w.Send("words", "a=")
