@@ -27,7 +27,8 @@ func TestRestartResumesInASecond(t *testing.T) {
 	for name, change := range map[string]func(int, *kolk.Config){
 		"dynamic": restartable, "static": static, "at-least-once": atLeastOnce,
 	} {
-		for _, n := range []int{1, 3} {
+		// The shares are equal. The store is in memory, so a spare task could rightly go to anybody.
+		for _, n := range []int{1, partitions} {
 			t.Run(fmt.Sprint(name, n), func(t *testing.T) {
 				run(t, func(w *world) {
 					in := w.group(n, func(i int, c *kolk.Config) { restartable(i, c); change(i, c) })
