@@ -282,3 +282,25 @@ tests:
       ]
     promql_expr_test:
       - {expr: *wanted, eval_time: 18m, exp_samples: [{labels: *shop, value: 3}, {labels: 'application:kolk_instances:wanted{application="bank"}', value: 1}]}
+
+  - name: workers that stay behind are full, although commits take much of their time
+    interval: 1m
+    input_series: [
+      *a, *a-worker, *tasks, *no-standby, *forecast,
+      &a-commits {series: 'kolk_worker_busy_seconds_total{application="shop",instance="a",worker="0"}', values: 0+34x60},
+      &falls-behind {series: 'kolk_input_lag_seconds{application="shop",instance="a",topic="in",partition="0"}', values: 0x10 90x49},
+      &main-task {series: 'kolk_task_busy_seconds_total{application="shop",instance="a",topic="in",partition="0"}', values: 0+33x60},
+      &live-task {series: 'kolk_task_busy_seconds_total{application="shop",instance="a",topic="in",partition="1"}', values: 0+1x60},
+      ]
+    promql_expr_test:
+      - {expr: *wanted, eval_time: 12m, exp_samples: [{labels: *shop, value: 1}]}
+      - {expr: *wanted, eval_time: 18m, exp_samples: [{labels: *shop, value: 2}]}
+
+  - name: a backlog beside idle workers gets no further instance
+    interval: 1m
+    input_series: [
+      *a, *tasks, *no-standby, *forecast, *a-commits, *falls-behind, *main-task, *live-task,
+      {series: 'kolk_workers{application="shop",instance="a"}', values: 4x60},
+      ]
+    promql_expr_test:
+      - {expr: *wanted, eval_time: 18m, exp_samples: [{labels: *shop, value: 1}]}

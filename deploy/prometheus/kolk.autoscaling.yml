@@ -25,12 +25,21 @@ groups:
       - record: task:kolk_task_busy_seconds:rate5m
         expr: sum by (application, topic, partition) (rate(kolk_task_busy_seconds_total[5m]))
 
+      # While its instance stays behind, a worker that is over half busy counts as full: the rest goes into commits.
+      - record: worker:kolk_worker_load:rate5m
+        expr: >-
+          (
+            clamp_min(rate(kolk_worker_busy_seconds_total[5m]) > 0.5, 1)
+            and on (application, job, instance) min_over_time(kolk_input_lag_seconds[5m]) > 60
+          )
+          or rate(kolk_worker_busy_seconds_total[5m])
+
       # The instances whose workers would be 70 % busy, but no more than can get tasks.
       - record: application:kolk_instances:for_load
         expr: >-
           ceil(
             (
-              sum by (application) (rate(kolk_worker_busy_seconds_total[5m])) / 0.7
+              sum by (application) (worker:kolk_worker_load:rate5m) / 0.7
               < sum by (application) (kolk_tasks) or sum by (application) (kolk_tasks)
             ) / avg by (application) (kolk_workers > 0)
           )

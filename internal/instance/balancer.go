@@ -25,10 +25,10 @@ type balancer struct {
 	in      *Instance
 	planner balance.Planner
 
-	// The measurement under way: when it began, and the busy time of each task then. It lasts through
+	// The measurement under way: when it began, and the usage of each task then. It lasts through
 	// a restore or a pause, and must not keep the queues of closed tasks in memory.
 	began time.Time
-	busy  map[weak.Pointer[worker.Task]]time.Duration
+	usage map[weak.Pointer[worker.Task]]worker.Usage
 	// isDisturbed is set if a pause or a restore makes the measurement worthless.
 	isDisturbed bool
 	owesRepair  bool
@@ -92,28 +92,34 @@ func (b *balancer) step() time.Duration {
 }
 
 func (b *balancer) beginMeasurement(tasks []*worker.Task) {
-	b.began, b.busy, b.isDisturbed = time.Now(), make(map[weak.Pointer[worker.Task]]time.Duration), false
+	b.began, b.usage, b.isDisturbed = time.Now(), make(map[weak.Pointer[worker.Task]]worker.Usage), false
 	for _, t := range tasks {
-		b.busy[weak.Make(t)] = t.Busy()
+		b.usage[weak.Make(t)] = t.Usage()
 	}
 }
 
 // isMeasuring reports whether the measurement has begun with the same tasks.
 func (b *balancer) isMeasuring(tasks []*worker.Task) bool {
 	isNew := func(t *worker.Task) bool {
-		_, ok := b.busy[weak.Make(t)]
+		_, ok := b.usage[weak.Make(t)]
 		return !ok
 	}
-	return len(tasks) == len(b.busy) && !slices.ContainsFunc(tasks, isNew)
+	return len(tasks) == len(b.usage) && !slices.ContainsFunc(tasks, isNew)
 }
 
 func (b *balancer) measure(tasks []*worker.Task, elapsed time.Duration) {
-	loads := make(balance.Loads)
+	loads, paces := make(balance.Loads), make(balance.Paces)
 	for _, t := range tasks {
-		before := b.busy[weak.Make(t)]
-		loads[t.TaskID()] = min(1, (t.Busy()-before).Seconds()/elapsed.Seconds())
+		before, now := b.usage[weak.Make(t)], t.Usage()
+		loads[t.TaskID()] = min(1, (now.Busy-before.Busy).Seconds()/elapsed.Seconds())
+		switch {
+		case now.Behind-before.Behind > elapsed*3/4:
+			paces[t.TaskID()] = balance.Behind
+		case now.Offsets != before.Offsets:
+			paces[t.TaskID()] = balance.Live
+		}
 	}
-	b.planner.Measure(loads)
+	b.planner.Measure(loads, paces)
 }
 
 // moveAll stops at a move that fails, since the others may depend on it. The next plan starts from

@@ -46,18 +46,19 @@ type Planner struct {
 	Workers int
 
 	loads    Loads
+	paces    Paces
 	settling int // measurements that are left of settleFor
 }
 
-// Measure takes the loads of the last Interval, and forgets all other tasks.
-func (p *Planner) Measure(measured Loads) {
+// Measure takes the loads and paces of the last Interval, and forgets all other tasks.
+func (p *Planner) Measure(measured Loads, paces Paces) {
 	smoothed := maps.Clone(measured)
 	for id, load := range measured {
 		if old, ok := p.loads[id]; ok {
 			smoothed[id] = old + newWeight*(load-old)
 		}
 	}
-	p.loads, p.settling = smoothed, max(0, p.settling-1)
+	p.loads, p.paces, p.settling = smoothed, paces, max(0, p.settling-1)
 }
 
 // Relieve returns the moves that follow a measurement.
@@ -68,6 +69,7 @@ func (p *Planner) Relieve(now Placement) []Move {
 	}
 	l := p.layout(now)
 	l.relieveAll(busyAbove, gain)
+	l.separateLiveTasks()
 	return movesBetween(now, l.placement())
 }
 
@@ -92,9 +94,10 @@ func (p *Planner) layout(now Placement) *layout {
 		if !isKnown {
 			load = p.estimate(id.Sub, measured)
 		}
-		l.tasks = append(l.tasks, task{id, now[id], load})
+		l.tasks = append(l.tasks, task{id, now[id], load, p.paces[id]})
 		l.sums[now[id]] += load
 	}
+	l.fillBacklogs()
 	return l
 }
 

@@ -24,7 +24,7 @@ func (all percents) planner() (*Planner, Placement) {
 			now[next], loads[next] = worker, float64(load)/100
 		}
 	}
-	p.Measure(loads)
+	p.Measure(loads, nil)
 	return p, now
 }
 
@@ -69,7 +69,7 @@ func TestNewTasksCountLikeTheirSubTopology(t *testing.T) {
 func TestOnlyALastingPeakMovesATask(t *testing.T) {
 	p, now := percents{{20, 20}, {}}.planner()
 	for minute, want := range []int{0, 1} {
-		p.Measure(Loads{id(0): 0.5, id(1): 0.5})
+		p.Measure(Loads{id(0): 0.5, id(1): 0.5}, nil)
 		if moves := p.Relieve(now); len(moves) != want {
 			t.Errorf("minute %d: moves %v, want %d", minute, moves, want)
 		}

@@ -20,6 +20,7 @@ type task struct {
 	id     rebalance.TaskID
 	worker int
 	load   float64
+	pace   Pace
 }
 
 // exchange is a move or a swap. give and take are indexes of tasks; take is -1 in a move.

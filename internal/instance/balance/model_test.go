@@ -86,7 +86,7 @@ func (g *group) run(minutes int, rate float64) (moves int) {
 			for _, id := range ids {
 				measured[id] = g.costs[id] * rate * (1 + noise*g.r.NormFloat64())
 			}
-			in.Measure(measured)
+			in.Measure(measured, nil)
 			moves += apply(in.tasks, in.Relieve(in.tasks))
 		}
 	}

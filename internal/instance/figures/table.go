@@ -76,7 +76,7 @@ var table = []metric{
 		"Part of a task's recent records that have the most frequent key of the input, from 0 to 1.",
 		(*view).hottestKeys, "topic", "partition"),
 	gauge("kolk_input_lag_records",
-		"Offsets between the last processed record and the end of the input at the last fetch.",
+		"Offsets from the first unprocessed record to the end of the input at the last fetch.",
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.Lag), in.Topic, p) })
 		}, "topic", "partition"),

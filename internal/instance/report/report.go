@@ -58,6 +58,7 @@ type Task struct {
 	Busy time.Duration // how long workers have worked for the task since it was opened
 
 	WaitsFor engine.Reason // at this moment; Waiting has only waits that last
+	Awaited  string        // the partition whose task it waits for at this moment, as in "orders/3"
 
 	Order []notice.Notice // they name keys too, and stay when the task leaves
 

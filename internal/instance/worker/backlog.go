@@ -52,11 +52,12 @@ func (w *Worker) mayPostponeCommit() bool {
 	var behind []int // ids of sub-topologies
 	now, isBusy := w.clock.uptime(), false
 	for _, t := range w.tasks {
-		if !t.lagStreak.isBacklog() {
+		if !t.recovery.lasts() { // it also lasts throughout a backlog
 			continue
 		}
 		// A task whose leader is down waits for a fetch too, but has nothing to commit.
-		isBusy = isBusy || t.HasUncommitted() && t.needsNoCommit(now)
+		isCatchingUp := t.lagStreak.isBacklog() && t.HasUncommitted() && t.needsNoCommit(now)
+		isBusy = isBusy || isCatchingUp
 		if !slices.Contains(behind, t.sub.ID) {
 			behind = append(behind, t.sub.ID)
 		}
@@ -64,7 +65,7 @@ func (w *Worker) mayPostponeCommit() bool {
 	// A task downstream of the backlog may keep up, but its records are old.
 	isLive := func(t *Task) bool {
 		feedsIt := func(sub int) bool { return w.env.Surveyor.Plan.IsUpstream(sub, t.sub.ID) }
-		return t.HasUncommitted() && !t.lagStreak.isBacklog() && !slices.ContainsFunc(behind, feedsIt)
+		return t.HasUncommitted() && !t.recovery.lasts() && !slices.ContainsFunc(behind, feedsIt)
 	}
 	return isBusy && !slices.ContainsFunc(w.tasks, isLive)
 }
@@ -101,13 +102,6 @@ func (w *Worker) planInterval(elapsed, cost time.Duration) {
 		cost = max(cost, longestInterval/workPerCommit)
 	}
 	w.interval.committed(elapsed, cost)
-	for _, t := range w.tasks {
-		var next, lag int64
-		for _, i := range t.inputs {
-			next, lag = next+t.Next(i), lag+t.Lag(i)
-		}
-		t.lagStreak.committed(next, next+lag)
-	}
 	w.shareAllowance()
 }
 
@@ -142,7 +136,7 @@ func (t *Task) isMoving(now int64) bool { return now-t.activeAt < 2*longestInter
 // expectsCommits reports whether a task with a backlog waits for the next commits of others. If
 // surveys backed off between these, it would learn of each up to half a second late.
 func (t *Task) expectsCommits(now int64) bool {
-	if !t.lagStreak.isBacklog() || !t.isMoving(now) {
+	if !t.worker.env.AdaptsCommits || !t.lagStreak.isBacklog() || !t.isMoving(now) {
 		return false
 	}
 	reason := t.waitsFor(now).Reason

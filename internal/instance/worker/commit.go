@@ -143,6 +143,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	w.gate.close()
 	w.callers.lastCommit = time.Since(began) + 2*out.Begin // the next interval has such a wait too
 	if out.Kind == exactlyonce.Committed {
+		w.noteBacklogs(time.Since(w.intervalStart))
 		w.planInterval(elapsed, time.Since(began)+out.Begin)
 	}
 	mayContinue := w.handleOutcome(out, true)
@@ -224,6 +225,7 @@ func (w *Worker) Committed() {
 		}
 		if isPart {
 			t.activeAt, oldest = w.clock.uptime(), min(oldest, t.OldestTaken())
+			t.recovery.committed(t.OldestTaken())
 		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
 		if w.forgetDirty(t); isPart {

@@ -69,6 +69,8 @@ type Task struct {
 	busy atomic.Int64 // see Busy
 
 	lagStreak lagStreak
+	recovery  recovery
+	usage     usage
 
 	delayedSince map[delay]time.Time
 

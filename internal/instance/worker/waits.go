@@ -30,7 +30,7 @@ type wait struct {
 // reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
 func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	wait := t.waitsFor(t.Worker().clock.uptime())
-	r.WaitsFor = wait.Reason
+	r.WaitsFor, r.Awaited = wait.Reason, t.awaited(wait)
 	reason, remedy := t.explain(wait)
 	t.wait.isNew = reason != t.wait.reason
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {

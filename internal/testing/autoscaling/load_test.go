@@ -103,7 +103,7 @@ func TestStatusSaysWhyMoreInstancesWouldNotHelp(t *testing.T) {
 		"idle":          {declare: working, workers: 2},
 		"shared worker": {declare: working, workers: 1, partitions: 2, keys: 100},
 		"hot partition": {working, 2, 1, 100, "task", "would not help: this task alone", "use more partitions"},
-		"hot key":       {working, 1, 1, 1, "task", "would not help: this task alone", "use topology.HotKeys"},
+		"hot key":       {working, 1, 1, 1, "task", "would not help: this task alone", "let the producers"},
 		"few tasks":     {working, 2, 2, 100, "partitions", "would not help: there are no more tasks (2)", "more partitions"},
 		"slow service":  {calling, 1, 2, 100, "service", "would not help: it mostly waits for the calls", "Calls.AtOnce"},
 		"slow brokers":  {working, 1, 1, 100, "brokers", "may not help (guess): it is behind", "duration of commits"},

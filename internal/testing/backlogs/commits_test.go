@@ -83,15 +83,19 @@ func TestBurstsAreNoBacklog(t *testing.T) {
 
 // startLong returns early in a long interval.
 func (j *job) startLong() *apptest.Instance {
-	j.fill(100_000, 1)
+	j.fill(int(20*time.Second/j.cost), 1)
 	app := j.start()
+	j.awaitLongInterval()
+	return app
+}
+
+func (j *job) awaitLongInterval() {
 	if gap := j.longestGap(2 * time.Second); gap < 2*shortGap {
 		j.T.Errorf("commits are at most %v apart in the backlog", gap)
 	}
 	for commits := 0; commits == 0; {
 		commits, _ = j.during(func() { j.Wait(10 * ms) })
 	}
-	return app
 }
 
 func TestLiveTaskBesideABacklogKeepsItsLatency(t *testing.T) {

@@ -246,8 +246,7 @@ func (t *triage) checkTasks() {
 		}
 	}
 	t.checkBottlenecks(isSlipping)
-	mostLagFirst := func(a, b Task) int { return cmp.Compare(b.Lag, a.Lag) }
-	for _, task := range slices.SortedStableFunc(slices.Values(t.s.Tasks), mostLagFirst) {
+	for _, task := range slices.SortedStableFunc(slices.Values(t.s.Tasks), causesFirst) {
 		switch {
 		case task.State == "unowned" && len(t.members) > 0:
 			t.addOf(task, "", Attention{Severity: notice.Critical, Kind: "unowned", Problem: "no instance runs it",
@@ -258,23 +257,9 @@ func (t *triage) checkTasks() {
 			t.addOf(task, "", Attention{Severity: notice.Info, Kind: "restore", Problem: "it is being restored" + Progress(task),
 				Remedy: "wait; a restart would not be faster"})
 		case isSlipping[task.ID]:
-			a := Attention{Severity: notice.Warning, Kind: "lag",
-				Problem: fmt.Sprintf("it has been falling behind for a minute; records to read: %d", task.Lag),
-				Remedy:  "add instances or workers, or speed up the busiest operator; neither spreads a hot key"}
-			if b := task.Bottleneck; b != nil && !b.Guess {
-				a.Remedy = b.remedy
-			}
-			if task.Waiting != "" {
-				a.Remedy = "see to what it waits for: " + task.Waiting
-			}
-			t.addOf(task, fmt.Sprint(task.Sub), a)
+			t.addLag(task)
 		}
-		// Under load the owner has a notice, which has taken this key already.
-		if k := task.HotKeys; len(k) > 0 && k[0].Share >= 0.5 && task.Skew > 1.5 && task.Rate >= 10 {
-			t.addOf(task, task.ID, Attention{Severity: notice.Info, Kind: "hot-key", Command: t.command("state", "top"),
-				Problem: fmt.Sprintf("%.0f %% of its records have the key %s of topic %s", 100*k[0].Share, k[0].Key, k[0].Topic),
-				Remedy:  "nothing, while the task keeps up; more instances will not help it, but topology.HotKeys may"})
-		}
+		t.checkHotKey(task, isSlipping[task.ID])
 	}
 }
 

@@ -8,17 +8,18 @@ import (
 
 // Bottleneck says why more instances would not help a task that is behind.
 type Bottleneck struct {
-	Cause string `json:"cause"` // task, partitions, service or brokers
+	Cause string `json:"cause"` // task, partitions, service, brokers or waiting
 	Guess bool   `json:"guess"` // the measurements also allow another cause
 
 	problem, remedy string
 }
 
 const (
-	mostly         = 0.5 // of the time
-	ownWorker      = 0.9 // a task with this part of its worker's work gains little from another worker
-	hotTask        = 1.5 // times the mean load of the other tasks of the sub-topology
-	backlogSeconds = 5   // a task with less to read keeps up
+	mostly         = 0.5  // of the time
+	fullWorker     = 0.75 // a less busy worker with a backlog loses much of its time to commits
+	ownWorker      = 0.9  // a task with this part of its worker's work gains little from another worker
+	hotTask        = 1.5  // times the mean load of the other tasks of the sub-topology
+	backlogSeconds = 5    // a task with less to read keeps up
 
 	morePartitions = "use more partitions (docs/rescaling.md), or speed up the busiest operator"
 )
@@ -30,12 +31,17 @@ func (t *triage) checkBottlenecks(isSlipping map[string]bool) {
 	}
 	for i := range t.s.Tasks {
 		task := &t.s.Tasks[i]
-		// A task that stands still has a notice. If a function hangs, its worker would even look idle.
-		if task.Load == nil || task.Rate == 0 {
+		isBehind := isSlipping[task.ID] || task.hasBacklog()
+		if !isBehind {
 			continue
 		}
-		hasBacklog := task.Load.Lagging == 1 && float64(task.Lag) >= backlogSeconds*task.Rate
-		if !hasBacklog && !isSlipping[task.ID] {
+		// It gets no line of its own: whether instances help depends on the other task.
+		task.Bottleneck = t.s.waitOf(task, isSlipping)
+		if task.Bottleneck != nil {
+			continue
+		}
+		// A task that stands still has a notice. If a function hangs, its worker would even look idle.
+		if task.Load == nil || task.Rate == 0 {
 			continue
 		}
 		b := t.s.bottleneckOf(task)
@@ -56,14 +62,14 @@ func (t *triage) checkBottlenecks(isSlipping map[string]bool) {
 func (s *Status) bottleneckOf(task *Task) *Bottleneck {
 	l := task.Load
 	switch {
-	case l.Busy >= mostly && l.Busy >= ownWorker*l.WorkerBusy:
+	case l.WorkerBusy >= fullWorker && l.Busy >= ownWorker*l.WorkerBusy:
 		b := s.fillsWorker(task)
 		b.Guess = s.lacksCPUs(task.Instance)
 		if b.Guess {
 			b.remedy = "check the instance's CPU usage, as it has more busy workers than CPUs; otherwise " + b.remedy
 		}
 		return b
-	case l.WorkerBusy >= mostly:
+	case l.WorkerBusy >= fullWorker, l.WorkerBusy >= mostly && s.sharesWorker(task):
 		return nil
 	case l.Calling > mostly:
 		return &Bottleneck{Cause: "service",
@@ -92,7 +98,7 @@ func (s *Status) fillsWorker(task *Task) *Bottleneck {
 	}
 	switch {
 	case len(task.HotKeys) > 0 && task.HotKeys[0].Share >= mostly:
-		b.remedy = "one key has most of its records: use topology.HotKeys, or another key (docs/hot-keys.md)"
+		b.remedy = "one key has most of its records: " + s.hotKeyRemedy(task.HotKeys[0])
 	case !isHot && len(s.Tasks) <= workers:
 		b.Cause = "partitions"
 		b.problem = fmt.Sprintf("there are no more tasks (%d) than workers, and this one keeps its worker %.0f %% busy",

@@ -40,6 +40,11 @@ func TestBottleneckNeedsEvidence(t *testing.T) {
 		"waits for a task":    {"", func(_ *facts, t *Task) { t.Load = &Load{Lagging: 1} }},
 		"hangs in a function": {"", func(_ *facts, t *Task) { t.Rate, t.Load = 0, &Load{Lagging: 1, Runnable: 1} }},
 		"is paused":           {"", func(f *facts, _ *Task) { f.pause = &Pause{} }},
+		"mostly commits": {"brokers true", func(f *facts, t *Task) {
+			t.Load.Busy, t.Load.WorkerBusy = 0.57, 0.57
+			f.members[0].report.Tasks[1].Load = &Load{Worker: 1}
+		}},
+		"has waited for a task that keeps up": {"task false", func(_ *facts, t *Task) { t.Awaited = "in/1" }},
 		"may lack a CPU": {"task true", func(f *facts, t *Task) {
 			r := &f.members[0].report
 			r.Instance.Workers, r.Instance.CPUs, r.Tasks[1].Load = 2, 1, t.Load
@@ -65,6 +70,21 @@ func TestLagAsksForInstancesOnlyIfTheyMayHelp(t *testing.T) {
 		a := f.status(joined).Attention[0]
 		if a.Kind != "lag" || strings.Contains(a.Remedy, "add instances") != want {
 			t.Errorf("with a load of %v: %+v", busy, a)
+		}
+	}
+}
+
+func TestAwaitedTaskComesFirst(t *testing.T) {
+	for topic, want := range map[string]string{"in": "let the producers", "shop-by-repartition": "topology.HotKeys"} {
+		f := healthy(4)
+		r := &f.members[0].report
+		r.Slipping = []string{"0_0", "0_2"}
+		r.Tasks[0].Lag, r.Tasks[0].Awaited, r.Tasks[0].Load = 2000, "in/2", &Load{WorkerBusy: 0.43, Runnable: 1}
+		r.Tasks[1].Lag, r.Tasks[1].Load = 900, &Load{Busy: 1, WorkerBusy: 1}
+		r.Tasks[1].HotKeys = []HotKey{{Topic: topic, Share: 0.9}}
+		all := f.status(joined).Attention
+		if len(all) != 3 || !strings.Contains(all[0].Remedy, want) || !strings.Contains(all[1].Remedy, "task 0_2") {
+			t.Errorf("%s: %+v", topic, all)
 		}
 	}
 }

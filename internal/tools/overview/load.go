@@ -8,8 +8,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/report"
 )
 
-// Load is how a task has spent the last minute. Its numbers are shares of that time, from 0 to 1.
+// Load is how a task has spent the last minute. Its shares of that time go from 0 to 1.
 type Load struct {
+	Worker     int     `json:"worker"` // its number in the instance
 	Busy       float64 `json:"busy"`
 	WorkerBusy float64 `json:"worker_busy"` // with all tasks of its worker
 	// These come from one sample every 5 s.
@@ -23,10 +24,12 @@ type usage struct {
 	worker           int
 	busy, workerBusy time.Duration
 	waitsFor         engine.Reason
+	awaited          string
 }
 
 func usageOf(w report.Snapshot, t report.TaskStatus) usage {
-	return usage{worker: t.Worker, busy: t.Busy, workerBusy: w.BusyTimes[t.Worker], waitsFor: t.WaitsFor}
+	return usage{worker: t.Worker, busy: t.Busy, workerBusy: w.BusyTimes[t.Worker], waitsFor: t.WaitsFor,
+		awaited: t.Awaited}
 }
 
 // loadOf returns nil unless the task has run on one worker for a minute, without a pause.
@@ -56,7 +59,7 @@ func loadOf(trend []level) *Load {
 	share := func(d time.Duration) float64 { return min(1, d.Seconds()/max(1, last.at.Sub(first.at).Seconds())) }
 	samples := float64(perMinute)
 	return &Load{Busy: share(last.busy - first.busy), WorkerBusy: share(last.workerBusy - first.workerBusy),
-		Lagging: lagging / samples, Runnable: runnable / samples, Calling: calling / samples}
+		Lagging: lagging / samples, Runnable: runnable / samples, Calling: calling / samples, Worker: last.worker}
 }
 
 // busyOf returns the summed load of the measured tasks that match, and their number.

@@ -196,7 +196,7 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 		}
 		t.Pending = PendingOf(w.Tasks[t.ID].Pending)
 		trend := m.trends[t.ID]
-		t.Load = loadOf(trend)
+		t.Load, t.Awaited = loadOf(trend), awaitedIn(trend)
 		for slot := 0; len(trend) > 0 && slot < len(t.Stores); slot++ {
 			t.Stores[slot].Growth = perSecond(t.Stores[slot].Entries-trend[0].entries[slot], time.Since(trend[0].at).Seconds())
 		}

@@ -108,7 +108,8 @@ type Task struct {
 	Pending []Pending `json:"pending,omitzero"` // if its owner sees no lag; earlier releases lack it
 	Copies  []Copy    `json:"copies,omitzero"`  // to its owner, standbys and warm-ups
 
-	Load       *Load       `json:"load,omitzero"` // if its owner has measured it
+	Load       *Load       `json:"load,omitzero"`    // if its owner has measured it
+	Awaited    string      `json:"awaited,omitzero"` // the partition that has held it back lately
 	Bottleneck *Bottleneck `json:"bottleneck,omitzero"`
 }
 
