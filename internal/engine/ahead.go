@@ -25,6 +25,9 @@ type milestone struct{ time, taken int64 }
 // milestonesKept is about how many milestones there are while a task takes records past the limit.
 const milestonesKept = 20
 
+// widestGap is the most records between two milestones, and so the error of ahead.past.
+const widestGap = 2000
+
 // checkAfter says after how many records a task needs a new limit in any case, as a multiple of
 // Env.AheadRecords. A task that had nobody to wait for would otherwise never see that another
 // partition has got old records.
@@ -45,8 +48,8 @@ func (t *Task) SetAheadLimit(limit int64) bool {
 	return true
 }
 
-// SetAheadRecords changes Env.AheadRecords, but not from or to 0. The values must differ by less
-// than a factor of milestonesKept, or the slowest task could wait for itself.
+// SetAheadRecords changes Env.AheadRecords, but not from or to 0. A lower value must exceed
+// widestGap, or the slowest task could wait for itself.
 func (t *Task) SetAheadRecords(n int64) { t.env.AheadRecords = n }
 
 // needsAheadLimit reports whether the task needs a new limit from SetAheadLimit. It does so before
@@ -79,7 +82,7 @@ func (a *ahead) take(at, most int64) {
 	switch n := len(a.milestones); {
 	case a.newest <= a.limit:
 		a.milestones = append(a.milestones[:0], milestone{a.newest, a.taken})
-	case n == 0 || a.taken-a.milestones[n-1].taken >= max(1, most/milestonesKept):
+	case n == 0 || a.taken-a.milestones[n-1].taken >= min(max(1, most/milestonesKept), widestGap):
 		a.milestones = append(a.milestones, milestone{a.newest, a.taken})
 	}
 }

@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -64,5 +65,21 @@ func TestRecordsOfAnAbortedTransactionDoNotCountAsAhead(t *testing.T) {
 		if err := w.Rollback(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestSlowestTaskContinuesAfterItsAllowanceHasShrunk(t *testing.T) {
+	const taken = 15_000
+	w := ahead(t)
+	w.SetAheadRecords(400_000)
+	w.SetAheadLimit(100)
+	w.add(0, 0, slices.Repeat([]string{"k=v@200"}, taken)...)
+	w.run()
+	w.SetAheadRecords(10_000)
+	w.SetAheadLimit(200)
+	w.add(0, taken, "k=v@300")
+	w.run()
+	if w.Next(0) != taken+1 {
+		t.Errorf("the task has taken %d records, want %d", w.Next(0), taken+1)
 	}
 }

@@ -14,7 +14,10 @@ const (
 	// In a backlog, the sources of a worker share an allowance of records past their alignment
 	// limits: one for so many bytes of Limits.Dirty, up to mostAhead. Each may open a window.
 	bytesPerAhead = 64
-	mostAhead     = 400_000
+	mostAhead     = 800_000
+	// intervalsAhead is for how many intervals the allowance must last. A limit comes from the commits
+	// of the slowest source, so it is up to two intervals old. The rest is for fast tasks.
+	intervalsAhead = 4
 )
 
 // elapsed returns for how long the current interval has run: see untilCommit.
@@ -124,7 +127,7 @@ func (w *Worker) shareAllowance() {
 		}
 		allowance := surveyor.aheadOf(t.sub, w.interval.shortest)
 		if t.lagStreak.isBacklog() {
-			allowance = max(allowance, min(share, surveyor.aheadOf(t.sub, w.interval.limit)))
+			allowance = max(allowance, min(share, intervalsAhead*surveyor.aheadOf(t.sub, w.interval.limit)))
 		}
 		t.SetAheadRecords(allowance)
 	}
