@@ -119,7 +119,7 @@ scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka
 buildtime: ## CPU seconds to rebuild examples/shop of 0.2.0 after an edit, against a program without a topology: RUNS=3
 	@.ci/buildtime $(RUNS)
 
-benchpage: ## measure a clean commit for about 100 minutes, and write docs/benchmarks.md, its chart and README's figures; resumes (PARTS=calls,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)
+benchpage: ## measure a clean commit for about two hours, and write docs/benchmarks.md, its chart and README's figures; resumes (PARTS=calls,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)
 	@$(if $(RENDER),,.ci/tools java javac mvn python3 pip)
 	@cd integration && go run ./cmd/benchpage $(if $(PARTS),-parts '$(PARTS)') $(if $(RENDER),-render) $(if $(TINY),-tiny) $(if $(RESULTS),-results '$(abspath $(RESULTS))')
 

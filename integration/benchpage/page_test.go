@@ -27,18 +27,18 @@ const staleReadme = "head\n" + beginMark + "stale\n" + endMark + "\ntail\n"
 func whole(t *testing.T) figures {
 	f := figures{}
 	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4} {
-		for _, s := range strings.Fields("count count-cached join ssjoin") {
+		for _, s := range strings.Fields("count count-cached window join ssjoin") {
 			ok(t, f.addBench(&bench.Report{Results: []bench.Result{
 				{Contender: product, Scenario: s, Records: 500_000, CPU: v, WallS: v, PeakRSS: v, OtherCPU: 0.25}}}))
 		}
-		for _, s := range strings.Fields("restore updates latency window join dedup tasks tasks/rest tasks/trickle") {
+		for _, s := range strings.Fields("restore updates latency zipf window join dedup tasks tasks/rest tasks/trickle") {
 			ok(t, f.addScale("scale/", &scale.Report{Samples: []scale.Sample{{Trial: s, Product: product, Figures: scale.Figures{
 				rate: 4000 / v, "CPU µs/record": v, "peak anon MiB": v, "read kB/record": v, "p50 ms": v, "p99 ms": v,
 				"s": v, "CPU s": v, "CPU %": v, "broker CPU %": v}}}}))
 		}
-		for _, hops := range []int{0, 3} {
-			ok(t, f.addCalls(fmt.Sprintf("goos: linux\nBenchmarkCalls/brokers=1/rate=100/hops=%d/%s-2  \t   1\t"+
-				"  %.2f broker-CPU-%%\t %v p50-ms\t %v p99-ms\nPASS", hops, product, v, 2*v, 3*v)))
+		for _, call := range strings.Fields("100/hops=0 100/hops=3 1000/hops=0 1000/hops=3") {
+			ok(t, f.addCalls(fmt.Sprintf("goos: linux\nBenchmarkCalls/brokers=1/rate=%s/%s-2  \t   1\t"+
+				"  %.2f broker-CPU-%%\t %v p50-ms\t %v p99-ms\nPASS", call, product, v, 2*v, 3*v)))
 		}
 		for _, event := range takeover.Figures {
 			f.add("pause/standbys=1", event, product, v)

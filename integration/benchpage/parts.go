@@ -81,7 +81,7 @@ func (o Options) parts() []part {
 		}
 	}
 	return []part{
-		{"state", o.scale(s.StateRuns, "restore", "updates", "latency")}, // first, since it asks most of the machine
+		{"state", o.scale(s.StateRuns, "restore", "updates", "latency", "zipf")}, // first, since it asks the most
 		{"state-window-dedup", o.scale(s.StateRuns, "window", "dedup")},
 		{"state-join", o.scale(s.StateRuns, "join")},
 		{"peer", o.peerCopy},
@@ -89,13 +89,13 @@ func (o Options) parts() []part {
 		{"network-windows", o.network("2+10", s.NetworkRuns, network.Products, network.Windows)},
 		{"network-latency", o.network("2+10", s.NetworkRuns, both, network.Call0, network.Call3, network.Live)},
 		{"network-slow", o.network("2+100", 1, network.Products, network.Count)},
-		{"bench-counts", o.bench(bench.Count, bench.CountCached)},
+		{"bench-counts", o.bench(bench.Count, bench.CountCached, bench.Window)},
 		{"bench-joins", o.bench(bench.Join, bench.StreamJoin)},
 		{"nexmark-1", o.nexmark(thirds[0])},
 		{"nexmark-2", o.nexmark(thirds[1])},
 		{"nexmark-3", o.nexmark(thirds[2])},
 		{"tasks", o.scale(s.TaskRuns, "tasks")},
-		{"calls", o.calls("Calls/brokers=1/(warm-up|rate=100)$")},
+		{"calls", o.calls("Calls/brokers=1")},
 		{"pause-kolk", o.pause(bench.Kolk, 1)},
 		{"pause-streams", o.pause(bench.Streams, 1)},
 		{"pause-no-standby", o.pause(bench.Kolk, 0)},
