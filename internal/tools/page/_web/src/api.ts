@@ -83,6 +83,8 @@ export interface Instance {
   lag: number;
   lag_unknown?: boolean;
   restore_left_seconds?: number;
+  workers?: number;
+  cpus?: number;
 }
 
 export interface Task {
@@ -114,6 +116,9 @@ export interface Task {
   restore_speed_measured?: boolean;
   pending?: Array<Pending>;
   copies?: Array<Copy>;
+  load?: Load;
+  awaited?: string;
+  bottleneck?: Bottleneck;
 }
 
 export interface Store {
@@ -269,4 +274,18 @@ export interface Copy {
   bytes: number;
   total: number;
   failure?: string;
+}
+
+export interface Load {
+  worker: number;
+  busy: number;
+  worker_busy: number;
+  lagging: number;
+  runnable: number;
+  calling: number;
+}
+
+export interface Bottleneck {
+  cause: string;
+  guess: boolean;
 }
