@@ -74,7 +74,7 @@ func (b *balancer) step() time.Duration {
 	switch {
 	case !b.isMeasuring(tasks):
 		b.owesRepair = true
-	case b.isDisturbed:
+	case b.isDisturbed: // the loads are not typical, so only begin a new measurement
 	case elapsed < balance.Interval: // an assignment has changed nothing here
 		return balance.Interval - elapsed
 	default:

@@ -32,7 +32,7 @@ func (w *Worker) adaptInterval() {
 	switch {
 	case w.onlyAwaitsAlignment():
 		w.commitNow = true
-	case elapsed < w.interval.shortest:
+	case elapsed < w.interval.shortest: // no commit is due yet, so spare the scan of all tasks
 	case elapsed >= w.interval.limit || !w.mayPostponeCommit():
 		w.interval.shorten()
 	case elapsed >= w.interval.length:
