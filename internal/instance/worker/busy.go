@@ -40,10 +40,16 @@ func (t *Task) Busy() time.Duration { return time.Duration(t.busy.Load()) }
 
 // stalls measures how long the producer blocks because its buffer is full.
 type stalls struct {
-	start    time.Time // workClock counts from here
-	total    time.Duration
-	capacity int64 // of the buffer, in records
-	isLikely bool  // the current slab of records may fill the buffer
+	start       time.Time // workClock counts from here
+	total       time.Duration
+	mostRecords int64 // in the buffer
+	mostBytes   int64 // the same; 0 for no limit
+	isLikely    bool  // the current slab or chunk may fill the buffer
+}
+
+func newStalls(start time.Time, client *kgo.Client) stalls {
+	return stalls{start: start, mostRecords: client.OptValue(kgo.MaxBufferedRecords).(int64),
+		mostBytes: client.OptValue(kgo.MaxBufferedBytes).(int64)}
 }
 
 // workClock returns a time that stands still while the sink waits for brokers. Only the difference
@@ -56,11 +62,17 @@ func (s *sink) workClock() time.Duration {
 	return time.Since(s.stalls.start) - waited
 }
 
-// foreseeStalls is called for each slab, so that records are timed only if they may have to wait.
+// foreseeStalls is called for each slab and chunk, so that only records that may wait are timed.
 func (s *sink) foreseeStalls() {
-	if s.stalls.capacity > 0 {
-		s.stalls.isLikely = s.driver.Client().BufferedProduceRecords()+slabSize > s.stalls.capacity
+	if s.stalls.mostRecords == 0 { // the sink has no client
+		return
 	}
+	client := s.driver.Client()
+	hasManyRecords := client.BufferedProduceRecords()+slabSize > s.stalls.mostRecords
+	// Half, because a record also has bytes outside of the chunk, such as the names of headers.
+	bytes := client.BufferedProduceBytes() + int64(cap(s.chunk))
+	hasManyBytes := s.stalls.mostBytes > 0 && bytes > s.stalls.mostBytes/2
+	s.stalls.isLikely = hasManyRecords || hasManyBytes
 }
 
 // send calls produce, and takes a wait for the buffer off workClock.

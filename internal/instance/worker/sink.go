@@ -134,6 +134,7 @@ func (s *sink) keep(b []byte) []byte {
 	if s.chunk == nil || cap(s.chunk)-len(s.chunk) < len(b) {
 		s.makeRoom()
 		s.chunk = make([]byte, 0, max(chunkSize, len(b)))
+		s.foreseeStalls()
 	}
 	at := len(s.chunk)
 	s.chunk = append(s.chunk, b...)

@@ -172,7 +172,7 @@ func New(env *Env, index int) (*Worker, error) {
 		return nil, fmt.Errorf("worker %d: %w", index, err)
 	}
 	w.driver, w.sink.driver = driver, driver
-	w.sink.stalls = stalls{start: now, capacity: driver.Client().OptValue(kgo.MaxBufferedRecords).(int64)}
+	w.sink.stalls = newStalls(now, driver.Client())
 	w.overdueTimer = time.AfterFunc(env.CommitEvery+overdueAfter, w.reportOverdue)
 	env.Observer.Worker(index, w.busyFor)
 	go w.run()
