@@ -155,7 +155,7 @@ func (p *page) Compare(group, label, name, measure string) string {
 }
 
 var peerNames = map[string]string{
-	bench.Streams: "Kafka Streams", network.Streams1s: "Streams with 1 s commits", flink: "Flink",
+	bench.Streams: "Kafka Streams", network.Streams1s: "tuned Kafka Streams", flink: "Flink",
 }
 
 // Against returns two cells: a peer, and the ratio of kolk's cost to the peer's.

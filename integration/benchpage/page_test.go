@@ -55,7 +55,8 @@ func whole(t *testing.T) figures {
 	ok(t, f.addPrices([]history.Priced{{Contender: bench.Kolk, IsOrdered: true, Orders: 9, Right: 9},
 		{Contender: bench.Kolk, Orders: 9, Right: 6, Wrong: 3}, {Contender: bench.Streams, Orders: 9, Wrong: 8, Missing: 1}}))
 	for _, scenario := range []string{"article-count", "article-price"} {
-		for _, figure := range []string{"CPU µs for an order", "CPU ms a second", "median delay, ms", "99th percentile, ms"} {
+		for _, figure := range []string{"CPU µs for an order", "peak MiB", "CPU ms a second", "median delay, ms",
+			"99th percentile, ms"} {
 			f.addCosts([]history.Cost{{Scenario: scenario, Figure: figure, Without: []float64{2}, With: []float64{30}}})
 		}
 	}
@@ -81,7 +82,7 @@ func networkReport() (r network.Report) {
 		add("2+10", network.Count, backlog)
 		add("2+100", network.Count, backlog)
 		add("2+10", network.Windows, backlog)
-		add("2+10", network.Windows, map[string]float64{network.WrongWindows: v/2 - 1})
+		add("2+10", network.Windows, map[string]float64{network.WrongWindows: v/2 - 1, network.InputRate: 5000 / v})
 		add("2+10", network.Live, map[string]float64{network.Produces: v})
 		for _, name := range []string{network.Call0, network.Call3, network.Live} {
 			add("2+10", name, map[string]float64{network.Median: 10 * v, network.P99: 20 * v})
@@ -114,7 +115,8 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	o := measured(t, f)
 	ok(t, Render(o))
 	const worst = "The worst ratio is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
-	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"![", "commit abc1234, on 2 CPUs.", worst+endMark+"\ntail\n")
+	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"![", "commit abc1234, on 2 CPUs.", worst,
+		".\n"+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
 	has(t, page, worst, "in 230 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
 		"One run. Other processes took at most 13 %",
@@ -156,7 +158,7 @@ func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
 		"| 4,000 (2,000 to 5,000) | 1,000 | 0.25 (0.20 to 0.50) | 1,600 (1,000 to 3,000) | 0.40 (0.20 to 1.50) | 0.10 |")
 	has(t, read(t, o.Root, readmeFile), "request takes 0.50 times", "0.75 (0.50 to 1.10) times through three",
 		"0.25 (0.20 to 0.50) of the time, or 0.40 (0.20 to 1.50) if")
-	has(t, read(t, o.Root, chartFile), "Beside Streams with 1 s commits")
+	has(t, read(t, o.Root, chartFile), "Beside tuned Kafka Streams")
 }
 
 func TestPageShowsOrderedAndRecovery(t *testing.T) {
@@ -165,8 +167,10 @@ func TestPageShowsOrderedAndRecovery(t *testing.T) {
 	has(t, read(t, o.Root, pageFile),
 		"`Ordered` | 9 | 0 | 0 |\n| kolk without it | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
 		"|\n| join, live: median delay, ms | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
-		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "same files | 21 |",
-		"| restore from the changelog, s | 2 | 4 |")
+		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "at a time | 21 |",
+		"| restore from the changelog, s | 2 | 4 |", "| count, backlog: peak MiB | 30 | 2 |")
+	has(t, read(t, o.Root, readmeFile), "9 get the price", "6 without it, and 0 with Kafka Streams",
+		"5,000 MiB of state from a peer in 20 s", "changelog in 50 s", "0.25 s with a standby, and for 0.75 s")
 }
 
 func TestPagesStayIfSomethingIsMissing(t *testing.T) {

@@ -13,7 +13,7 @@
 //   - It starts at the earliest offset, and reads only committed records. It does not compress
 //     its output, which is the default of Kafka. It logs nothing.
 //   - It commits every 100 ms under exactly-once, every 30 s under at-least-once, and when it
-//     ends.
+//     ends. Under exactly-once, kolk keeps its default, so its interval grows in a backlog.
 //   - It prints lines of JSON and nothing else. After a restore it prints
 //     {"event":"restored","records":n,"bytes":n,"ms":n}, with 0 for unknown numbers. When all
 //     partitions are assigned and restored, it prints {"event":"running"}.
@@ -78,8 +78,8 @@
 //	regroup       count per key; then the key's first byte   new key -> sum of its counts, every update
 //	              moves to its end, and counts are summed
 //
-// Package network sets the commit interval of Kafka Streams with --commit-ms N. For kolk, see
-// NetworkVariable.
+// Package network sets the commit interval of Kafka Streams with --commit-ms N, and its batch size
+// with --batch-bytes N. For kolk, see NetworkVariable.
 package contract
 
 import (

@@ -55,8 +55,8 @@ func inTurns(runs int, measure func(isOrdered bool) error) error {
 	return nil
 }
 
-// BacklogCosts measures the CPU time that the first contender takes for a history, from the start
-// of its process until all is committed. It needs Linux.
+// BacklogCosts measures the CPU time and the memory that the first contender takes for a history,
+// from the start of its process until all is committed. It needs Linux.
 func (b *Bed) BacklogCosts(ctx context.Context, orders, runs int) (all []Cost, err error) {
 	client, err := b.client()
 	if err != nil {
@@ -69,19 +69,21 @@ func (b *Bed) BacklogCosts(ctx context.Context, orders, runs int) (all []Cost, e
 	}
 	for _, name := range []string{articleCount, priceJoin} {
 		cpu := Cost{Scenario: name, Figure: "CPU µs for an order"}
+		peak := Cost{Scenario: name, Figure: "peak MiB"}
 		err := inTurns(runs, func(isOrdered bool) error {
 			scenario := scenarioOf(name, isOrdered)
 			b.Progress("%s", scenario)
 			return b.alone(ctx, client, b.Contenders[0], scenario, s.topic, shopPartitions, func(a *app) error {
 				err := a.drained(ctx)
 				cpu.add(isOrdered, 1e6*bench.CPUSeconds(a.instances[0].Pid())/float64(orders))
+				peak.add(isOrdered, bench.PeakMB(a.instances[0].Pid()))
 				return err
 			})
 		})
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, cpu)
+		all = append(all, cpu, peak)
 	}
 	return all, nil
 }

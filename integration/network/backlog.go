@@ -55,6 +55,8 @@ func (r *run) windows(ctx context.Context) error {
 		return err
 	case check.seen == 0:
 		return errors.New("the output has no window")
+	case check.invalid > 0:
+		return fmt.Errorf("%d of %d windows are malformed, or exceed their input", check.invalid, check.seen)
 	case check.wrong > 0 && r.isKolk():
 		return fmt.Errorf("%d of %d windows are wrong, repeated or missing", check.wrong, check.seen)
 	}
@@ -183,14 +185,18 @@ func (p position) rateSince(from position) (perSecond float64) {
 	return perSecond
 }
 
-// nextCommits is like committed, but waits up to 2 s for the next commit of each partition. At an
+// commitPatience is long because Kafka Streams processes a whole fetch of one partition before it
+// turns to the next. On a slow link, a partition's offset can stand still for several seconds.
+const commitPatience = 10 * time.Second
+
+// nextCommits is like committed, but waits for the next commit of each partition. At an
 // arbitrary time, the offsets would lag by an unknown part of the commit interval.
 func (r *run) nextCommits(ctx context.Context, in *input) ([]position, error) {
 	before, err := r.committed(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	next, deadline := make([]position, len(before)), time.Now().Add(2*time.Second)
+	next, deadline := make([]position, len(before)), time.Now().Add(commitPatience)
 	for left := len(next) * partitions; left > 0; {
 		err := r.letRun(ctx, 25*time.Millisecond)
 		if err != nil {

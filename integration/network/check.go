@@ -47,6 +47,7 @@ type windowCheck struct {
 	want        [cycleBatches][regionCount]revenue
 	next        [regionCount]int64 // the number of the window that should follow
 	wrong, seen int64              // both include skipped windows
+	invalid     int64              // wrong results that dropping late orders cannot explain
 }
 
 func newWindowCheck(in *input) *windowCheck {
@@ -70,12 +71,18 @@ func (c *windowCheck) take(r *kgo.Record) {
 	region, isKnown := c.regions[string(r.Key[:nameLength])]
 	if !isKnown || len(r.Value) != 16 {
 		c.wrong++
+		c.invalid++
 		return
 	}
 	startMs := int64(binary.BigEndian.Uint64(r.Key[nameLength:])) - c.beginsMs
+	if startMs < 0 || startMs%batchRecords != 0 {
+		c.wrong++
+		c.invalid++
+		return
+	}
 	window := startMs / batchRecords
 	skipped := window - c.next[region]
-	if skipped < 0 || startMs%batchRecords != 0 {
+	if skipped < 0 {
 		c.wrong++
 		return
 	}
@@ -83,8 +90,12 @@ func (c *windowCheck) take(r *kgo.Record) {
 	c.wrong += skipped
 	c.next[region] = window + 1
 	got := revenue{binary.BigEndian.Uint64(r.Value), binary.BigEndian.Uint64(r.Value[8:])}
-	if got != c.want[window%cycleBatches][region] {
+	want := c.want[window%cycleBatches][region]
+	if got != want {
 		c.wrong++
+	}
+	if got.orders > want.orders || got.amount > want.amount {
+		c.invalid++
 	}
 }
 

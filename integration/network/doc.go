@@ -20,8 +20,8 @@
 // Go's block profile. Waiting for a CPU or in a system call is not included.
 //
 // Afterwards, each output record is compared with a batch computation, and none may be missing up to
-// the committed offsets. Kafka Streams drops orders as late behind the repartition topic. Its wrong
-// windows are counted. Any other wrong result is an error.
+// the committed offsets. Kafka Streams drops orders as late behind the repartition topic. Its
+// windows that are too small, skipped or repeated are counted. Any other wrong result is an error.
 //
 // # Latency
 //

@@ -75,6 +75,31 @@ func TestWindowsAreChecked(t *testing.T) {
 	})
 }
 
+func TestLateOrdersExplainOnlySmallerWindows(t *testing.T) {
+	in, put := newInput(Windows), binary.BigEndian.AppendUint64
+	empty := newWindowCheck(in)
+	for name, c := range map[string]struct {
+		region         string
+		startMs        int64
+		orders, amount uint64
+		invalid        int64
+	}{
+		"too few orders":    {regionName(0), 0, 1, 1, 0},
+		"too many orders":   {regionName(0), 0, 4001, 1, 1},
+		"too large a sum":   {regionName(0), 0, 1, 1e9, 1},
+		"an unknown region": {"x", 0, 1, 1, 1},
+		"a shifted window":  {regionName(0), 500, 1, 1, 1},
+		"an earlier window": {regionName(0), -1000, 1, 1, 1},
+	} {
+		check := *empty
+		key := put([]byte(c.region), uint64(in.begins.UnixMilli()+c.startMs))
+		check.take(&kgo.Record{Key: key, Value: put(put(nil, c.orders), c.amount)})
+		if check.wrong != 1 || check.invalid != c.invalid {
+			t.Errorf("%s: %d wrong and %d invalid, want 1 and %d", name, check.wrong, check.invalid, c.invalid)
+		}
+	}
+}
+
 func TestOptions(t *testing.T) {
 	good := Options{Links: []string{"0", "2+10"}, Cases: []string{Live, "count@40", "live@0"}, Products: Products,
 		Runs: 1, Length: time.Second}

@@ -10,7 +10,8 @@ import (
 	"github.com/kolkstreams/kolk/integration/maven"
 )
 
-// Streams1s is Kafka Streams with a commit interval of 1 s. It runs Count, Windows and Live.
+// Streams1s is Kafka Streams with a commit interval of 1 s and batches of 256 KiB. It runs Count,
+// Windows and Live.
 const Streams1s = "streams-1s"
 
 // Products lists the products that Options can name.
@@ -25,7 +26,9 @@ func (o Options) build(ctx context.Context, dir string) (all []bench.Contender, 
 	for _, name := range o.Products {
 		program, args := name, []string(nil)
 		if name == Streams1s {
-			program, args = bench.Streams, []string{"--commit-ms", "1000"}
+			// A request has one batch for each partition. With the default of 16 KiB and writes of 100 ms,
+			// flushing a second's output could outlast the transaction timeout of 10 s.
+			program, args = bench.Streams, []string{"--commit-ms", "1000", "--batch-bytes", "262144"}
 		}
 		built, err := bench.Build(ctx, dir, []string{program}, nil)
 		if err != nil {

@@ -50,7 +50,11 @@ func (r *run) execute(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	commitsBefore := r.proxy.Requests(kmsg.EndTxn)
 	err = r.workload.measure(r, limited)
+	if err == nil && r.proxy.Requests(kmsg.EndTxn) == commitsBefore {
+		err = errors.New("no commit passed the proxy; check the listeners that the brokers advertise")
+	}
 	if r.process != nil {
 		err = errors.Join(err, r.process.Kill())
 	}

@@ -7,6 +7,7 @@ import java.util.Properties;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsConfig;
@@ -32,6 +33,9 @@ public final class Main {
             config.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
             config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, Integer.parseInt(flags.getOrDefault("commit-ms", "100")));
         } // else at_least_once and 30 s, the defaults
+        if (flags.containsKey("batch-bytes")) {
+            config.put(StreamsConfig.producerPrefix(ProducerConfig.BATCH_SIZE_CONFIG), flags.get("batch-bytes"));
+        }
         boolean inGroup = flags.containsKey("session-ms");
         if (inGroup) {
             int session = Integer.parseInt(flags.get("session-ms"));
