@@ -81,7 +81,7 @@
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
 //	inputs.go, refetch.go, pace.go       fetching
 //	readahead.go, resumed.go             polling ahead, and the memory of queues
-//	backlog.go, interval.go              the commit interval and alignment in a backlog
+//	backlog.go, interval.go, behind.go   the commit interval and alignment in a backlog
 //	prefetch.go, coordinator.go          fetching during a commit; who adds partitions
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets

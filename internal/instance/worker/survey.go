@@ -176,7 +176,8 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 		if errors.Is(err, cluster.ErrUnconfirmed) {
 			w.env.Patterns.Wake() // a match may have grown
 		}
-		wasSlow := time.Since(now) >= outageAfter
+		// A task that has just moved may have waited up to slowSurvey on its former worker.
+		wasSlow := time.Since(now) >= outageAfter-slowSurvey
 		wasAway := s == nil || err == nil && wasSlow
 		w.post(func() {
 			l.questions = nil

@@ -34,9 +34,11 @@ func TestOutageDuringAMoveIsNoIdleTime(t *testing.T) {
 	for name, test := range map[string]struct {
 		partitions []int32
 		moveAfter  time.Duration
+		outage     time.Duration
 	}{
-		"each worker would see a part of it":   {[]int32{0}, 3 * time.Second},
-		"the next worker has asked without it": {[]int32{0, 1}, 200 * ms},
+		"each worker would see a part of it":   {[]int32{0}, 3 * time.Second, 7 * time.Second},
+		"the next worker has asked without it": {[]int32{0, 1}, 200 * ms, 7 * time.Second},
+		"the next worker sees less than 5 s":   {[]int32{0}, 450 * ms, 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 2, func(w *world) {
@@ -50,7 +52,7 @@ func TestOutageDuringAMoveIsNoIdleTime(t *testing.T) {
 				})
 				w.send(0, test.partitions...)
 				w.Wait(2 * time.Second)
-				until := w.holdEnds(7 * time.Second)
+				until := w.holdEnds(test.outage)
 				w.Wait(test.moveAfter)
 				in.tryMove(0)
 				w.Wait(time.Until(until) + 3*time.Second)
