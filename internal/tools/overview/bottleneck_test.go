@@ -88,3 +88,30 @@ func TestAwaitedTaskComesFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestTasksThatWaitForEachOtherAreNotBlamed(t *testing.T) {
+	for name, c := range map[string]struct {
+		awaited []string // by partition
+		want    []bool   // its bottleneck is another task
+	}{
+		"chain":          {[]string{"in/1", "in/2", ""}, []bool{true, true, false}},
+		"cycle":          {[]string{"in/1", "in/2", "in/0"}, []bool{false, false, false}},
+		"behind a cycle": {[]string{"in/1", "in/2", "in/1"}, []bool{true, false, false}},
+	} {
+		f := healthy(3)
+		for i := range f.members {
+			r := &f.members[i].report
+			for k := range r.Tasks {
+				task := &r.Tasks[k]
+				task.Lag, task.Awaited = 900, c.awaited[2*k+i]
+				r.Slipping = append(r.Slipping, task.ID)
+			}
+		}
+		tasks := f.status(joined).Tasks
+		for i, want := range c.want {
+			if tasks[i].isWaiting() != want {
+				t.Errorf("%s: task %s has the bottleneck %+v", name, tasks[i].ID, tasks[i].Bottleneck)
+			}
+		}
+	}
+}

@@ -33,6 +33,25 @@ func (t *Task) isWaiting() bool  { return t.Bottleneck != nil && t.Bottleneck.Ca
 
 // waitOf returns nil unless a task waits for another one that is behind.
 func (s *Status) waitOf(task *Task, isSlipping map[string]bool) *Bottleneck {
+	awaited := s.awaitedBy(task, isSlipping)
+	if awaited == nil {
+		return nil
+	}
+	// Aligned sources of equal speed wait for each other in turns. None of them is the cause.
+	next := awaited
+	for seen := make(map[*Task]bool); next != nil && !seen[next]; {
+		seen[next] = true
+		next = s.awaitedBy(next, isSlipping)
+		if next == task {
+			return nil
+		}
+	}
+	return &Bottleneck{Cause: causeWaiting,
+		remedy: fmt.Sprintf("it waits for task %s, so help that task to catch up", awaited.ID)}
+}
+
+// awaitedBy returns the other task that reads task.Awaited, or nil if that one keeps up.
+func (s *Status) awaitedBy(task *Task, isSlipping map[string]bool) *Task {
 	if task.Awaited == "" {
 		return nil
 	}
@@ -41,8 +60,7 @@ func (s *Status) waitOf(task *Task, isSlipping map[string]bool) *Bottleneck {
 		other := &s.Tasks[i]
 		isBehind := isSlipping[other.ID] || other.hasMuchLag()
 		if other != task && isBehind && slices.ContainsFunc(other.Inputs, isAwaited) {
-			return &Bottleneck{Cause: causeWaiting,
-				remedy: fmt.Sprintf("it waits for task %s, so help that task to catch up", other.ID)}
+			return other
 		}
 	}
 	return nil
