@@ -35,7 +35,7 @@ func (r *run) repeats() repeats {
 	return repeatedResults
 }
 
-// diff compares sorted results. Each wanted result needs one of its own in got.
+// diff compares sorted results. As a rule, each wanted result needs one of its own in got.
 func (mode repeats) diff(want, got []string) string {
 	if mode == noRepeats {
 		return cmp.Diff(want, got)
@@ -46,7 +46,14 @@ func (mode repeats) diff(want, got []string) string {
 	var diff strings.Builder
 	surplus := slices.Clone(got)
 	for _, wanted := range want {
-		i := slices.IndexFunc(surplus, func(line string) bool { return accepts(wanted, line) })
+		matches := func(line string) bool { return accepts(wanted, line) }
+		// Min and Max send only changes. A score that was added twice outlives its row, and hides some.
+		isExtreme := strings.HasPrefix(wanted, "min ") || strings.HasPrefix(wanted, "max ")
+		mayBeHidden := isExtreme && mode == repeatedRecords
+		if mayBeHidden && slices.ContainsFunc(got, matches) {
+			continue
+		}
+		i := slices.IndexFunc(surplus, matches)
 		if i < 0 {
 			fmt.Fprintln(&diff, "-", wanted)
 			continue
@@ -103,6 +110,7 @@ func TestRepeatsAreAcceptedAndLossesAreNot(t *testing.T) {
 		{"last-partials a {9 40}", "last-partials a {10 35}", repeatedRecords},
 		{"regrouped all 0-50 xx", "regrouped all 0-50 xxx", repeatedRecords},
 		{"last-grouped A 1", "last-grouped A 0", repeatedRecords},
+		{"max p 1,max p 2", "max p 2", repeatedRecords},
 
 		{"count A 1,count A 2", "count A 2", never},
 		{"count A 1,count A 2", "count A 1,count A 1", never}, // the state is lost
@@ -114,6 +122,7 @@ func TestRepeatsAreAcceptedAndLossesAreNot(t *testing.T) {
 		{"regrouped all 0-50 xx", "regrouped all 0-50 x", never},
 		{"called all 0-50 1,called all 50-100 1", "called all 0-50 2,called all 0-50 2", never},
 		{"last-grouped A 1,last-grouped B 1", "last-grouped A 2", never},
+		{"max p 1,max q 2", "max p 1", never},
 	} {
 		for mode := range never {
 			diff := mode.diff(strings.Split(c.want, ","), strings.Split(c.got, ","))
