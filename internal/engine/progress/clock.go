@@ -179,7 +179,7 @@ func (c *Clock) HasProcessorBehind() bool {
 
 // Lenders returns those whose records reach the clock. withBehind adds those that reach a clock
 // behind it: a quiet partition would hold that one for ever. In one log, it also adds the other
-// partitions of the clock's own sources.
+// partitions of all these sources, or the partition of a key would decide whether its results come.
 func (c *Clock) Lenders(withBehind bool) []Lender {
 	known := &c.lenders[0]
 	if withBehind {
@@ -196,7 +196,7 @@ func (c *Clock) Lenders(withBehind bool) []Lender {
 	if withBehind {
 		for _, x := range c.clocksBehind(true) {
 			for _, n := range inputsOf(x.Node) {
-				from = append(from, Lender{n, x.IsRemote, x.For})
+				from = append(from, Lender{n, x.IsRemote || p.IsOneLog(), x.For})
 			}
 		}
 	}

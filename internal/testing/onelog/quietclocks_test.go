@@ -1,6 +1,7 @@
 package onelog
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -96,4 +97,22 @@ func TestOpenSessionDelaysNoWindowThatTheLogHasClosed(t *testing.T) {
 		w.Wait(30 * second)
 		w.expect(batchFinals([]event{first}, 10*second)...)
 	})
+}
+
+// Only a payment in another partition passes the order's time-out. InOrder gets no payments.
+func TestHeldRecordFollowsAllPartitionsOfAJoinDownstream(t *testing.T) {
+	for _, partitions := range []int32{1, 2} {
+		inWorld(t, partitions, func(w *world) {
+			quiet, busy := keyIn("quiet", 0, 2), keyIn("busy", 1, 2)
+			w.send(in, event{ID: quiet, At: w.at(-hour)})
+			w.send(other, event{ID: busy, At: w.at(minute - hour)})
+			w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
+				isPaid := func(_ event, payment *event) string { return strconv.FormatBool(payment != nil) }
+				orders := b.Stream(in).InOrder("sorted", second)
+				orders.LeftJoin("paid", b.Stream(other), window.Within(5*second), isPaid).To(out)
+			}))
+			w.Wait(30 * second)
+			w.expect(quiet + "=false")
+		})
+	}
 }
