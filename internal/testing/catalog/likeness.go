@@ -75,7 +75,8 @@ func (n *node) mergesGrown() bool {
 // ignoresOrder reports whether a node gets the records of the reference, and has the same events or
 // final results in whatever order they come. So windows downstream of held results are compared.
 func (j *judge) ignoresOrder(n *node, ref *reference) bool {
-	if n.isDecided(ref) {
+	// Exceptions are known by output topic, so an aggregate without one only seems to be decided.
+	if n.isDecided(ref) && !n.isOnlyFinal() {
 		return !n.follows((*node).sendsAtCommits)
 	}
 	if n.isSource() || j.excepts(n) || n.goesByItsTask() {

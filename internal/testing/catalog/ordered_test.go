@@ -168,3 +168,22 @@ func TestLogKeepsTheOrderOfAPartitionAndPutsRowsFirst(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+// The time of a final distinct count depends on the order in which held results arrive.
+func TestExceptionCoversAnAggregateWithoutATopic(t *testing.T) {
+	const operators = "Builder.Stream Stream.GroupByKey Grouped.Windowed Windowed.Reduce WindowTable.Throttle " +
+		"WindowTable.Regroup GroupedWindowTable.CountDistinct WindowTable.Final"
+	c := example(operators, "0/a@1 0/b@2", func(choices []choice) {
+		for hash("untapped", choices[6].salt)%2 != 0 {
+			choices[6].salt++
+		}
+	})
+	count, final := c.nodes[6], c.nodes[7]
+	if count.isTapped {
+		t.Fatalf("%v has a topic", count)
+	}
+	ref := &reference{excepted: map[string]bool{final.output(): true}}
+	if got := c.newJudge(Observed{}).likeness(final, ref); got != unlike {
+		t.Errorf("the likeness is %d, want unlike", got)
+	}
+}
