@@ -113,6 +113,9 @@ func (s *run) backfill(r *rand.Rand, e Edit) {
 func (b *backfill) prepare(r *rand.Rand) bool {
 	for i := 0; i < 60 && !b.hasCommitted() && b.sleep(time.Second); i++ {
 	}
+	if b.wasReset.Load() {
+		b.awaitReprocessing()
+	}
 	x := b.edit.Extra
 	stores := []string{x.Name}
 	if b.edit.Adds {
@@ -130,6 +133,20 @@ func (b *backfill) prepare(r *rand.Rand) bool {
 		b.args = append(b.args, "--send-past", x.Output())
 	}
 	return true
+}
+
+// awaitReprocessing waits until the application has caught up after a reset. Until then, the
+// outputs have later rows of the first run. A backfill rightly replaces those, and the oracle would
+// take its records for results of the application.
+func (b *backfill) awaitReprocessing() {
+	before := int64(-1)
+	for end := time.Now().Add(recovery); time.Now().Before(end) && b.sleep(staysRight); {
+		records, isCaughtUp := b.progress()
+		if isCaughtUp && records == before {
+			return
+		}
+		before = records
+	}
 }
 
 // interrupt is like risk, but aims at the command's transaction. There, a response is lost, and

@@ -186,6 +186,9 @@ func (s *run) observe(c *kolk.Config, in *process) {
 	s.watchOldOffsets(c, in)
 	c.Hooks = &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
 	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, in.application}, &s.times))
+	if s.Settings.CommitAfter > 0 && s.Settings.Latency > 0 {
+		c.Kafka = append(c.Kafka, kgo.WithHooks(forcedCommits{&s.times, s.Settings.Latency}))
+	}
 }
 
 // supervise fails the history if an instance ends by itself, or with an error. Three errors are

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
@@ -87,6 +88,20 @@ func (t *timetable) spend(d time.Duration) {
 		t.busy = append(t.busy, p)
 	case p.to.After(t.busy[last].to):
 		t.busy[last].to = p.to
+	}
+}
+
+// forcedCommits counts commits as work. With Settings.CommitAfter, each step of a clock may take a
+// commit of its own, so a leap in event time keeps a task busy for seconds without any record.
+type forcedCommits struct {
+	times   *timetable
+	latency time.Duration
+}
+
+// OnBrokerWrite implements kgo.HookBrokerWrite.
+func (f forcedCommits) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if kmsg.Key(key) == kmsg.TxnOffsetCommit || kmsg.Key(key) == kmsg.OffsetCommit {
+		f.times.spend(f.latency)
 	}
 }
 
