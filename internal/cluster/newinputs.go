@@ -157,8 +157,18 @@ func (o *Offsets) isInserted(ctx context.Context, s suspect) (bool, error) {
 	wasWrittenElsewhere := func(out *graph.Output) bool {
 		return out.Repartition && slices.ContainsFunc(all, func(c Offset) bool {
 			part := c.Meta.Part(meta.NameHash(out.Full("")))
-			return part != nil && c.Behind(part)
+			// Under at-least-once, the new topic has records before a commit leaves the part behind.
+			return part != nil && (c.Behind(part) || o.isReadWithout(c.Topic, out))
 		})
 	}
 	return slices.ContainsFunc(s.sub.Outputs, wasWrittenElsewhere), err
+}
+
+// isReadWithout reports whether a topic is read by a sub-topology that does not write an output.
+func (o *Offsets) isReadWithout(topic string, out *graph.Output) bool {
+	isTopic := func(in *graph.Input) bool { return in.Full(o.c.Application) == topic }
+	isOutput := func(other *graph.Output) bool { return other.Full("") == out.Full("") }
+	return slices.ContainsFunc(o.c.Resolved().Subs, func(s *graph.Sub) bool {
+		return slices.ContainsFunc(s.Inputs, isTopic) && !slices.ContainsFunc(s.Outputs, isOutput)
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -51,12 +52,19 @@ func TestCatchUpMakesNoRecordOfANewPartitionLate(t *testing.T) {
 }
 
 func TestBuildCanStartBeforeItsNewRepartitionTopicHasOffsets(t *testing.T) {
+	t.Run("exactly-once", func(t *testing.T) { startBeforeOffsets(t, kolk.ExactlyOnce) })
+	// Here the topic has records before its writer has committed any.
+	t.Run("at-least-once", func(t *testing.T) { startBeforeOffsets(t, kolk.AtLeastOnce) })
+}
+
+func startBeforeOffsets(t *testing.T, guarantee kolk.Guarantee) {
 	twice := func(s stream) {
 		s.GroupByKey().Count("first", few)
 		count(s.Repartition("later"))
 	}
 	after := func(b *topology.Builder) { twice(b.Stream(in).Repartition("keys")) }
 	inWorld(t, 1, func(w *world) {
+		w.guarantee = guarantee
 		r := w.start("app", func(b *topology.Builder) { twice(b.Stream(in)) }).Ready()
 		w.rounds(1)
 		w.expect(1)
@@ -72,11 +80,13 @@ func TestBuildCanStartBeforeItsNewRepartitionTopicHasOffsets(t *testing.T) {
 			return nil, errors.New("lost"), isOfNewTopic && !mayCommit.Load()
 		})
 		c := w.Config("app")
-		c.Workers = 3
+		c.Workers, c.Guarantee = 3, guarantee
 		w.Start(builder(after), c)
 		w.rounds(4)
 		w.command(0, after, "plan")
 		mayCommit.Store(true)
-		w.expect(1, 2, 3, 4, 5)
+		if guarantee == kolk.ExactlyOnce { // else a commit may merge or repeat updates
+			w.expect(1, 2, 3, 4, 5)
+		}
 	})
 }
