@@ -327,9 +327,11 @@ func (w *witness) doubtTasks() {
 			}
 		}
 		isRacy := len(t.sub.Inputs) > 1 || t.sub.Inputs[0].HasUpstream()
+		// Before a deploy added a repartition topic, no watermark kept the clocks behind its records.
+		latest := max(t.reached, t.newest)
 		for _, n := range t.sub.Nodes {
 			switch ttl := w.ttlOf(n); {
-			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, t.reached-ttl):
+			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, latest-ttl):
 			case w.inOrder[n]: // nudges decide when expired rows are deleted
 				w.doubtExpiry(n)
 			case isRacy:
