@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -32,13 +34,15 @@ func (s *run) restore(r *rand.Rand) {
 		return
 	}
 	if s.seemsGrown(name, dir) {
-		if err := s.isRefusedAsGrown(name, dir); s.ctx.Err() == nil {
-			s.check(err)
-		}
+		s.expectRefusedRestore(name, dir, "has no offset for partition")
 		return
 	}
 	retire := ""
 	if r.IntN(2) == 0 {
+		if s.hasUnreadCopy(name, dir) {
+			s.expectRefusedRestore(name, dir, "was unread at the savepoint")
+			return
+		}
 		change := s.changeOf(name)
 		name, retire = fmt.Sprint(s.Prefix, "app", r.Uint32()), pick(r, "", "--retire")
 		s.changes.Store(name, change)
@@ -85,18 +89,40 @@ func (s *run) seemsGrown(application, dir string) bool {
 	})
 }
 
-// isRefusedAsGrown returns an error unless the restore under a new name is refused for that cause.
-func (s *run) isRefusedAsGrown(application, dir string) error {
+// hasUnreadCopy reports whether a dual run has stopped with unread records in its copy of a topic
+// that the topology writes and reads. A new name reads the real topic, which has other offsets.
+func (s *run) hasUnreadCopy(application, dir string) bool {
+	if !graph.IsDual(application) {
+		return false
+	}
+	top, err := s.build(application)
+	saved, openErr := savepoint.Open(dir)
+	if !s.check(errors.Join(err, openErr)) {
+		return false
+	}
+	copies := graph.GraphOf(top).For(application).Between()
+	if len(copies) == 0 {
+		return false
+	}
+	records, err := s.readAll(copies)
+	isUnread := func(r *kgo.Record) bool { return r.Offset >= saved.Topic(r.Topic).Committed(r.Partition).Next }
+	return s.check(err) && slices.ContainsFunc(records, isUnread)
+}
+
+// expectRefusedRestore fails the history unless a restore under a new name is refused for a cause.
+func (s *run) expectRefusedRestore(application, dir, cause string) {
 	name := s.Prefix + "refused"
 	s.changes.Store(name, s.changeOf(application))
 	for tries := 1; ; tries++ {
 		c := s.execute(s.newCall(name, "savepoint restore", dir))
-		if c.code == verbs.Negative && strings.Contains(c.text, "has no offset for partition") {
-			return nil
+		if c.code == verbs.Negative && strings.Contains(c.text, cause) {
+			return
 		}
 		if c.code != verbs.Failed || tries == 4 || !s.sleep(15*time.Second) { // else the brokers may be down
-			return fmt.Errorf("the restore of a table without an offset is not refused for that; it exits with %d: %s",
-				c.code, c.lastLine())
+			if s.ctx.Err() == nil {
+				s.check(fmt.Errorf("the restore is not refused with %q; it exits with %d: %s", cause, c.code, c.lastLine()))
+			}
+			return
 		}
 	}
 }
