@@ -34,6 +34,8 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 	// If keys have changed, several tasks write each, so their topic has no order.
 	case n.isRekeyed, n.uses("wall timers"), n.follows((*node).mixesDelays), n.follows((*node).mergesGrown):
 		return sameResults
+	case n.follows(ref.mixesUnsorted):
+		return sameResults
 	// A key that a growth has moved has two writers, until a repartition topic sorts its records.
 	case n.mayBeReordered() && !n.out.isTable() && !n.isRemote:
 		return sameResults
@@ -64,6 +66,13 @@ func (n *node) sendsAtCommits() bool { return n.has(delays) && n.out.isTable() }
 func (n *node) mixesDelays() bool {
 	meets := len(n.leaders()) > 1 || len(n.parents) > 0 && n.crosses(0)
 	return n.has(rereads) || meets && !n.out.isTable() && n.isDelayed()
+}
+
+// mixesUnsorted reports whether records that have passed a cycle meet those of another path or task
+// at a node. They have no places in the log, and plan names only the nodes with state for that.
+func (ref *reference) mixesUnsorted(n *node) bool {
+	regroups := len(n.parents) > 0 && n.crosses(0) && n.parents[0].isRekeyed
+	return ref.unsorted[n.output()] && (len(n.leaders()) > 1 || regroups)
 }
 
 // mergesGrown reports whether a merge has a grown input. Unless state needs equal counts, a key is

@@ -187,3 +187,18 @@ func TestExceptionCoversAnAggregateWithoutATopic(t *testing.T) {
 		t.Errorf("the likeness is %d, want unlike", got)
 	}
 }
+
+// A merge of a stream with its own repartition topic makes that topic close a cycle.
+func TestOrderIsOpenOnlyWhereRecordsOfACycleMeetOthers(t *testing.T) {
+	const operators = "Builder.Stream Stream.Repartition Builder.Stream Stream.Merge Stream.SelectKey Stream.Repartition"
+	for mergedSource, want := range map[int]likeness{0: sameResults, 2: sameSequence} {
+		c := example(operators, "0/a@1 0/b@2", func(choices []choice) {
+			choices[3].from, choices[4].from = []int{1, mergedSource}, []int{1}
+		})
+		for i, want := range map[int]likeness{1: sameSequence, 3: want, 5: want} {
+			if got := c.newJudge(Observed{}).likeness(c.nodes[i], c.referenceFor(0)); got != want {
+				t.Errorf("with %v, the likeness of %v is %d, want %d", c.nodes[3], c.nodes[i], got, want)
+			}
+		}
+	}
+}

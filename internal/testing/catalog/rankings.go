@@ -82,7 +82,8 @@ func rank(better func(a, b rec) int) func(*batch) {
 				}
 				// One that comes after much later ones pushes none of them out: it would soon leave a gap.
 				alive := where(group, func(x rec) bool { return x.time+b.ttl > r.time })
-				if b.ttl > 0 && b.hasWriters && r.time+b.ttl <= latest(group) && len(alive) > b.slots() {
+				isOutlived := b.ttl > 0 && r.time+b.ttl <= latest(group) && len(alive) > b.slots()
+				if isOutlived && (b.hasWriters || isOvertaken(r, b.parent(0).events[sent], b.ttl)) {
 					enters = false
 				}
 				r.start, r.end = 0, 0
@@ -96,6 +97,18 @@ func rank(better func(a, b rec) int) func(*batch) {
 			b.rows = append(b.rows, b.expiring(w, latest(group)))
 		}
 	}
+}
+
+// isOvertaken reports whether r, or a copy of it, comes after a record of its key that is at least
+// a TTL later. One writer is enough for that, if it merges or joins paths of different speeds.
+func isOvertaken(r rec, arrived []rec, ttl int64) bool {
+	for i, x := range slices.Backward(arrived) {
+		if x.withoutOrigin() == r.withoutOrigin() {
+			arrived = arrived[:i]
+			break
+		}
+	}
+	return slices.ContainsFunc(arrived, func(x rec) bool { return x.name == r.name && x.time >= r.time+ttl })
 }
 
 func entrants(b *batch) {

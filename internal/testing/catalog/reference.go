@@ -15,6 +15,7 @@ import (
 type reference struct {
 	results  map[string][]result // by topic
 	excepted map[string]bool     // the output topics of the nodes that plan names, and of those downstream
+	unsorted map[string]bool     // the output topics downstream of a topic that closes a cycle
 	err      error               // why the driver has failed, or the models reject the results
 }
 
@@ -91,7 +92,7 @@ func (c *Case) runReference() *reference {
 	if err != nil {
 		return &reference{err: err}
 	}
-	ref := &reference{results: map[string][]result{}, excepted: c.exceptedOutputs(top)}
+	ref := &reference{results: map[string][]result{}, excepted: c.exceptedOutputs(top), unsorted: unsortedOutputs(top)}
 	var failure firstFailure
 	defer failure.close()
 	d := c.newDriver(&failure, top)
@@ -164,6 +165,15 @@ func (c *Case) exceptedOutputs(top *topology.Topology) map[string]bool {
 		named[x.Node] = x.Why != graph.PeriodicTimers || isPeriodic
 	}
 	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
+}
+
+// unsortedOutputs returns the topics downstream of the repartition topics that close cycles.
+func unsortedOutputs(top *topology.Topology) map[string]bool {
+	closesCycle := map[*graph.Node]bool{}
+	for _, in := range graph.GraphOf(top).Inputs() {
+		closesCycle[in.Node] = in.Repartition && !in.IsSorted
+	}
+	return outputsBehind(top, func(n *graph.Node) bool { return closesCycle[n] })
 }
 
 // outputsBehind returns the topics that the results of some nodes reach.
