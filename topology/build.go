@@ -55,7 +55,7 @@ func (b *Builder) Build() (*Topology, error) {
 	b.groupStores()
 	g.LinkTopics()
 	g.ListFills()
-	g.ListProcessors()
+	g.ListClocks()
 	b.awaitRows(g)
 	g.PlanOrder()
 	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates(), b.updatesAsEvents())

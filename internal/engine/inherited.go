@@ -3,14 +3,16 @@ package engine
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
-// A deploy that adds a Repartition moves processors to a task without offsets. They inherit their
-// clocks from the upstream task of the same partition, or their punctuators would start over. That
-// task may commit before the new one opens, so it keeps the times in a meta.InheritedClock.
+// A deploy that adds a Repartition moves processors and stores to a task without offsets. They
+// inherit their clocks from the upstream task of the same partition, or punctuators and expiry
+// would start over at the next record. That task may commit before the new one opens, so it keeps
+// the times in a meta.InheritedClock.
 
 // InheritedClocks returns the Clocks of Env.Former for a task of s, whose offsets are own.
 // offsetsOf reads those of another sub-topology's task on the same partition.
@@ -23,7 +25,7 @@ func InheritedClocks(g *graph.Graph, s *graph.Sub, own []meta.Committed,
 	for _, upstream := range g.Subs {
 		for _, o := range upstream.Outputs {
 			reads := func(in *graph.Input) bool { return in.Full("") == o.Full("") }
-			if len(o.Processors) == 0 || !slices.ContainsFunc(s.Inputs, reads) {
+			if len(o.Clocks) == 0 || !slices.ContainsFunc(s.Inputs, reads) {
 				continue
 			}
 			committed, err := offsetsOf(upstream)
@@ -36,16 +38,16 @@ func InheritedClocks(g *graph.Graph, s *graph.Sub, own []meta.Committed,
 	return clocks, nil
 }
 
-// clocksToInherit returns the clocks that a task's offsets have for the processors of an output.
+// clocksToInherit returns the times that a task's offsets have for the Clocks of an output.
 func clocksToInherit(o *graph.Output, committed []meta.Committed) map[string]int64 {
 	clocks := make(map[string]int64)
 	isInserted := meta.IsInserted(o, committed)
-	for _, processor := range o.Processors {
-		name := meta.InheritedClock(processor, o.Topic)
+	for _, clock := range o.Clocks {
+		name := meta.InheritedClock(clock, o.Topic)
 		for _, c := range committed {
 			at, ok := c.Meta.Clocks[name]
 			if isInserted {
-				at, ok = punctuatedUpTo(&c.Meta, processor), true
+				at, ok = committedLastDone(&c.Meta, clock), true
 			}
 			if ok && at >= 0 {
 				clocks[name] = max(clocks[name], at)
@@ -55,15 +57,15 @@ func clocksToInherit(o *graph.Output, committed []meta.Committed) map[string]int
 	return clocks
 }
 
-// punctuatedUpTo is taskClock.lastDone for a processor's clock in an offset.
-func punctuatedUpTo(m *meta.Meta, processor string) int64 {
-	if due, ok := m.Marks.Time(meta.DueOf + "/" + processor); ok {
+// committedLastDone is taskClock.lastDone for a clock in an offset.
+func committedLastDone(m *meta.Meta, clock string) int64 {
+	if due, ok := m.Marks.Time(meta.DueOf + clock); ok {
 		return due - 1
 	}
-	return committedClock(m, meta.ClockOf+"/"+processor)
+	return committedClock(m, meta.ClockOf+clock)
 }
 
-// keepClocksToInherit makes the task commit the clocks of processors that have moved downstream.
+// keepClocksToInherit makes the task commit the clocks that have moved downstream.
 func (t *Task) keepClocksToInherit() {
 	for _, o := range t.Sub.Outputs {
 		for name, at := range clocksToInherit(o, t.env.Committed) {
@@ -72,10 +74,11 @@ func (t *Task) keepClocksToInherit() {
 	}
 }
 
-// inheritClocks sets the clocks of processors that have moved here.
+// inheritClocks sets the clocks that have moved here.
 func (t *Task) inheritClocks(input int) {
-	for n, c := range t.processors {
-		if at, ok := t.env.Former.Clocks[meta.InheritedClock(n.Name, t.Sub.Inputs[input].Topic)]; ok {
+	for _, c := range t.taskClocks {
+		name := meta.InheritedClock(strings.TrimPrefix(c.name, meta.ClockOf), t.Sub.Inputs[input].Topic)
+		if at, ok := t.env.Former.Clocks[name]; ok {
 			*c.now = max(*c.now, at)
 		}
 	}

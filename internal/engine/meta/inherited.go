@@ -6,10 +6,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-// InheritedClock names the clock with the time that a processor had when a deploy added a
-// repartition topic upstream of it.
-func InheritedClock(processor string, topic graph.Topic) string {
-	return fmt.Sprintf("/inherited/%08x", NameHash(processor+"/"+topic.Full("")))
+// InheritedClock names the clock with the time that one of graph.Output.Clocks had when a deploy
+// added the repartition topic.
+func InheritedClock(clock string, topic graph.Topic) string {
+	return fmt.Sprintf("/inherited/%08x", NameHash(clock+"/"+topic.Full("")))
 }
 
 // IsInserted reports whether a repartition topic is new to the offsets of a task, and feeds only

@@ -6,7 +6,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
-// inheritedClocks returns the clocks of processors that a deploy has moved to the task.
+// inheritedClocks returns the clocks of processors and stores that a deploy has moved to the task.
 func (o *opener) inheritedClocks() (map[string]int64, error) {
 	return engine.InheritedClocks(o.env.Graph, o.sub, o.committed, o.upstreamOffsets)
 }

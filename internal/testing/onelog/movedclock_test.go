@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -67,4 +68,32 @@ func TestProcessorInheritsItsClockFromATaskThatHasCommittedSince(t *testing.T) {
 	d.Input(in).Send("a", event{At: start.Add(90 * second)})
 	ticks.Next("tick", "01:00")
 	ticks.None()
+}
+
+func TestRowExpiresOnTimeWhenADeployAddsARepartition(t *testing.T) {
+	counts := func(repartitions bool) *topology.Topology {
+		return build(t, ordered(func(b *topology.Builder) {
+			s := b.Stream(in)
+			if repartitions {
+				s = s.Repartition("moved")
+			}
+			s.GroupByKey().Count("n", store.TTL(8*second)).MapValues(text).To(out)
+		}))
+	}
+	for _, repartitions := range []bool{false, true} {
+		d := topologytest.New(t, counts(false), topologytest.Partitions(1))
+		start := d.At(-hour).Truncate(hour)
+		d.Input(in).Send("a", event{At: start.Add(second / 2)})
+		results := d.Output(out)
+		results.Next("a", "1")
+		err := d.Upgrade(counts(repartitions))
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.Input(in).Send("b", event{At: start.Add(minute)})
+		got, want := results.Take(), start.Add(9*second)
+		if len(got) != 2 || got[0].Key != "a" || !got[0].Time.Equal(want) {
+			t.Errorf("repartitions=%v: got %v, want the delete of a at %v, and then b", repartitions, got, want)
+		}
+	}
 }
