@@ -123,6 +123,9 @@ func (r *Replay) drainInOrder() error {
 	for {
 		t, err := r.earliestReady()
 		if t != nil {
+			err = t.raiseCaps()
+		}
+		if t != nil && err == nil {
 			err = r.step(t)
 		}
 		if t == nil || err != nil {

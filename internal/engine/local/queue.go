@@ -32,6 +32,7 @@ type running struct {
 	place                      order.Place // of its next record, when byHead last asked
 	due                        int64       // the earliest event time in its agenda, if hasDue
 	hasDue                     bool
+	caps                       caps
 
 	taken map[taken]Origin // of the records whose calls may be under way; nil if calls block
 }

@@ -90,7 +90,7 @@ func (r *Replay) pursue(isEnding bool) {
 		if r.Order.FreesNewClocks {
 			maps.DeleteFunc(goals, func(_ string, at int64) bool { return at < 0 })
 		}
-		t.Cap(goals)
+		t.setCaps(goals)
 		if t.Pursue(nil); isEnding {
 			t.Pursue(goals)
 		}

@@ -97,6 +97,27 @@ func TestReconcileInABacklog(t *testing.T) {
 	})
 }
 
+// The source has committed all orders, while the committed clock of the timers is far behind.
+func TestReconcileFiresTimersBetweenRecordsInFlight(t *testing.T) {
+	taking := func(d time.Duration) job {
+		return ordered(func(b *topology.Builder) {
+			orders := rekeyed(b).Peek(func(string, event) { <-time.After(d) })
+			moments(unpaidByTimer(orders, 10*second, processor.StreamTime))
+		})
+	}
+	inWorld(t, 2, func(w *world) {
+		for i := range time.Duration(10) {
+			w.send(in, event{ID: "order", Kind: "order", Ref: "tea", At: w.at(i*minute - hour)})
+		}
+		w.start(kolk.Config{Workers: 4, CommitEvery: 100 * ms}, taking(second))
+		w.Wait(3 * second)
+		got := w.verb(0, taking(0), "reconcile --topic out")
+		if !regexp.MustCompile(`equal +9 `).MatchString(got) {
+			w.T.Errorf("want 9 equal timeouts:\n%s", got)
+		}
+	})
+}
+
 func TestRecordThatReachesKafkaLateIsCountedAndExcused(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		declare := ordered(pricedOrders)
