@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/processor"
@@ -146,12 +147,27 @@ func (c *Case) Oldest() int64 {
 // Newest returns the time of the newest input record.
 func (c *Case) Newest() int64 { return c.newest }
 
+func (n *node) makesPairs() bool {
+	return len(n.parents) > 1 && n.out == aStream && n.has(hasClock) && !n.has(looksUp)
+}
+
+// ReleasesPairsAtOnce reports whether the results of a join of streams wait for rows from one of
+// their own sources. One row can release hundreds, and that work is not divided into steps.
+func (c *Case) ReleasesPairsAtOnce() bool {
+	return slices.ContainsFunc(c.nodes, func(n *node) bool {
+		if !strings.HasSuffix(n.name, "JoinTableWithin") {
+			return false
+		}
+		ofStream, ofTable := n.parents[0].upstream(), n.parents[1].upstream()
+		sharesSource := slices.ContainsFunc(ofStream, func(m *node) bool { return slices.Contains(ofTable, m) })
+		return sharesSource && slices.ContainsFunc(ofStream, (*node).makesPairs)
+	})
+}
+
 // JoinsPairs reports whether the results of a join of streams reach another one. One record can
 // then have thousands of results.
 func (c *Case) JoinsPairs() bool {
-	isJoin := func(n *node) bool {
-		return len(n.parents) > 1 && n.out == aStream && n.has(hasClock) && !n.has(looksUp)
-	}
+	isJoin := (*node).makesPairs
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
 		return isJoin(n) && slices.ContainsFunc(n.upstream(), func(m *node) bool { return m != n && isJoin(m) })
 	})

@@ -81,7 +81,8 @@ func drawWith(seed uint64, forced string) *History {
 	}
 	s.Backlog = pick(r, 0, 0, 0, r.IntN(len(h.Case.Bursts)+1), len(h.Case.Bursts))
 	s.Latency = pick(r, 0, 0, ms, 20*ms)
-	if s.Work = pick(r, 0, ms/10, 3*ms, 40*ms); h.Case.JoinsPairs() { // a record must fit into a transaction
+	s.Work = pick(r, 0, ms/10, 3*ms, 40*ms)
+	if h.Case.JoinsPairs() || h.Case.ReleasesPairsAtOnce() { // a record must fit into a transaction
 		s.Work = min(s.Work, ms/10)
 	}
 	s.Call = pick(r, 0, 20*ms, 200*ms, 2*time.Second)
