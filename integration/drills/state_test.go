@@ -129,7 +129,7 @@ func grow(d *drill) {
 	d.open("savepoints.md", "More partitions")
 	d.do(0, "shop savepoint catch-up --execute")
 	d.do(0, "shop savepoint create sp --execute")
-	d.do(0, "shop savepoint restore sp --application shop2 --execute").follow("shop run --application shop2")
+	d.do(0, "shop savepoint restore sp --application shop2 --retire --execute").follow("shop run --application shop2")
 }
 
 func convert(d *drill) {

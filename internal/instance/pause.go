@@ -22,6 +22,7 @@ func (in *Instance) newAgent(isDual bool) *pause.Agent {
 				w.Wake()
 			}
 		},
+		ConfinedTo: pause.ConfinedTo(in.env.Context),
 		Leads:      in.leads,
 		Backfilled: in.endBackfilledNotices,
 	})

@@ -25,7 +25,8 @@ const (
 
 // Host is the instance, as its agent uses it.
 type Host struct {
-	IsDual bool // see the function
+	IsDual     bool   // see the function
+	ConfinedTo string // see the function
 	// Changed is called when there is another order.
 	Changed func()
 	// Backfilled is called with the stamps of backfills whose pauses have ended.
@@ -125,7 +126,7 @@ func (a *Agent) refresh() (expired map[string]any) {
 	entries, _ := a.log.Entries()
 	leases := make(map[string]renewal)
 	expired = make(map[string]any)
-	o := orderOf(roleOf(entries, a.host.IsDual), slices.DeleteFunc(parse(entries), func(p Pause) bool {
+	live := slices.DeleteFunc(parse(entries), func(p Pause) bool {
 		r, known := a.leases[p.ID]
 		isOver := known && p.Lease > 0 && time.Since(r.at) >= p.lease()
 		if isOver {
@@ -135,7 +136,8 @@ func (a *Agent) refresh() (expired map[string]any) {
 		}
 		leases[p.ID] = r
 		return isOver
-	}))
+	})
+	o := orderOf(roleOf(entries, a.host.IsDual), a.host.confine(live))
 	before := a.Order()
 	if a.leases = leases; o.Epoch != before.Epoch {
 		o.Backfills = before.backfillsBy(o)

@@ -75,7 +75,7 @@ func TestTableFollowsItsInputToAMultiple(t *testing.T) {
 		w.counts["rows"] = 8
 		w.changeRows()
 		w.command(0, declare, "savepoint catch-up --execute")
-		w.command(0, declare, "savepoint restore --execute --application copy", w.save(declare))
+		w.command(0, declare, "savepoint restore --retire --execute --application copy", w.save(declare))
 		w.start("copy", declare).Ready()
 		w.expectChangedRows("copy")
 	})

@@ -220,7 +220,9 @@ var byKeyAdvice = regexp.MustCompile(`--by-key [\w-]+`)
 // new build reads the topics through so many partitions.
 func (s *run) moveState(r *rand.Rand, old string, reroutes int) (err error) {
 	name, dir := fmt.Sprint(s.Prefix, "app", r.Uint32()), filepath.Join(s.dir, "grown")
+	retire := ""
 	if reroutes == 0 {
+		retire = "--retire" // a catch-up that was cut off may come back, with an instance of the old name
 		err = s.insist(r, old, "savepoint catch-up")
 	}
 	if err == nil {
@@ -230,7 +232,7 @@ func (s *run) moveState(r *rand.Rand, old string, reroutes int) (err error) {
 		next := *s.release.Load()
 		next.reroutes = reroutes
 		s.release.Store(&next)
-		err = s.insist(r, name, "savepoint restore", dir, s.confirmKeys(name, dir))
+		err = s.insist(r, name, "savepoint restore", dir, retire, s.confirmKeys(name, dir))
 	}
 	if err != nil {
 		return fmt.Errorf("move the state after the growth: %w", err)

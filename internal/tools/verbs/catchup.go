@@ -72,7 +72,7 @@ func (e *Env) catchUp(ctx context.Context, t *Target, c *admin.Client, plan *mig
 	defer lease.Release(ctx)
 	ended := make(chan error)
 	go func() {
-		err := app.Run(running)
+		err := app.Run(lease.Confine(running))
 		stop()
 		ended <- err
 	}()
