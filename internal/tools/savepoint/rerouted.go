@@ -15,18 +15,19 @@ import (
 // formerInput returns the saved topic that a sub-topology has read directly, and now reads through
 // in, with the partition count of its state. It returns nil for all other inputs.
 func (p *Plan) formerInput(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
-	if own, _ := p.Savepoint.Source(sub, in); own != nil || !in.Repartition {
+	own, _ := p.Savepoint.Source(sub, in)
+	if own.HasOffsets() || !in.Repartition {
 		return nil, 0
 	}
 	for _, out := range p.Client.Graph.Outputs() {
-		if serdes := out.Node.Serdes; out.Topic == in.Topic && serdes != nil && serdes.Origin != "" {
+		if serdes := out.Node.Serdes; own == nil && out.Topic == in.Topic && serdes != nil && serdes.Origin != "" {
 			return p.Savepoint.Source(sub, &graph.Input{Topic: graph.Topic{Name: serdes.Origin}})
 		}
 	}
-	return nil, 0
+	return p.inputBeforeRepartition(sub, in)
 }
 
-// isRerouted reports whether the build has added Repartitioned between a grown input and state.
+// isRerouted reports whether the build has put a repartition topic between a grown input and state.
 func (p *Plan) isRerouted(sub *graph.Sub) bool {
 	return sub.Stateful() && slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool {
 		former, was := p.formerInput(sub, in)

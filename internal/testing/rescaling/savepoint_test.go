@@ -1,0 +1,92 @@
+package rescaling
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func windowsOnInput(b *topology.Builder) { countWindows(b.Stream(in)) }
+
+func windowsOnKeys(b *topology.Builder) { countWindows(b.Stream(in).Repartition("keys", four)) }
+
+// outgrowWindows leaves a stopped application with an open window, and a backlog in 6 partitions.
+func (w *world) outgrowWindows() {
+	r := w.start("app", windowsOnInput).Ready()
+	w.rounds(3)
+	w.OK(r.Stop())
+	w.grow(6, "in")
+	w.rounds(4)
+}
+
+func TestInsertedRepartitionRestoresAnOlderSavepoint(t *testing.T) {
+	inBothModes(t, "windows", 4, func(w *world) {
+		w.outgrowWindows()
+		w.command(0, windowsOnKeys, "savepoint restore --execute --application copy", w.save(windowsOnInput))
+		w.start("copy", windowsOnKeys).Ready()
+		w.expect(2, 2, 2)
+	})
+}
+
+func TestInsertedRepartitionRefusesRowsOfAnotherPartitioner(t *testing.T) {
+	inWorld(t, 4, func(w *world) {
+		w.hash = graph.Librdkafka
+		w.outgrowWindows()
+		printed := w.command(verbs.Negative, windowsOnKeys, "savepoint restore --application copy", w.save(windowsOnInput))
+		w.saysOnce(printed, "store windows cannot move to 4 partitions")
+	})
+}
+
+func TestInsertedRepartitionRefusesASavepointFromItsDeploy(t *testing.T) {
+	inWorld(t, 4, func(w *world) {
+		w.outgrowWindows()
+		release := w.holdFirstCommits("app-keys-repartition", []int32{0, 1, 2, 3})
+		c := w.Config("app")
+		c.Workers = 10
+		r := w.Start(builder(windowsOnKeys), c)
+		w.Wait(5 * time.Second)
+		_ = r.Stop() // its last commits may fail
+		release()
+		printed := w.command(verbs.Negative, windowsOnKeys, "savepoint create --execute", w.T.TempDir())
+		w.saysOnce(printed, "run this build until it is ready")
+		w.OK(w.start("app", windowsOnKeys).Ready().Stop())
+		w.command(0, windowsOnKeys, "savepoint restore --execute --application copy", w.save(windowsOnKeys))
+		w.start("copy", windowsOnKeys).Ready()
+		w.expect(2, 2, 2)
+	})
+}
+
+func TestCatchUpStopsWhenItsLeaseExpires(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		r := w.start("app", onInput).Ready()
+		w.rounds(1)
+		w.OK(r.Stop())
+		w.grow(2, "in")
+		w.rounds(1)
+		var downUntil time.Time // the broker runs one control function at a time
+		w.Fake.ControlKey(int16(kmsg.JoinGroup), func(kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.DropControl()
+			downUntil = time.Now().Add(pause.LeaseTime + 10*time.Second)
+			return nil, nil, false
+		})
+		isControl := func(t kmsg.ProduceRequestTopic) bool {
+			return t.Topic == control.Topic("app") || t.TopicID == w.Fake.TopicInfo(control.Topic("app")).TopicID
+		}
+		w.Fake.ControlKey(int16(kmsg.Produce), func(q kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			isDown := time.Now().Before(downUntil)
+			return nil, errors.New("lost"), isDown && slices.ContainsFunc(q.(*kmsg.ProduceRequest).Topics, isControl)
+		})
+		w.saysOnce(w.command(verbs.Failed, onInput, "savepoint catch-up --execute"), "its lease has expired")
+		w.expect(1)
+	})
+}
