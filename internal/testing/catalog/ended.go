@@ -13,7 +13,20 @@ func (j *judge) orAtEnd(n *node, isDue func(key string, t int64) bool) func(stri
 	if n.uses("wall timers") {
 		return func(string, int64) bool { return false }
 	}
-	comesAgain := slices.ContainsFunc(n.upstream(), func(m *node) bool { return m.ttl > 0 || m.uses("Every") })
-	isEmptied := n.has(holds) && !comesAgain
+	isEmptied := n.has(holds) && !n.follows((*node).isPeriodic)
 	return func(key string, t int64) bool { return isEmptied || t <= j.EndedAt-j.slack || isDue(key, t) }
+}
+
+// isPeriodic reports whether the node has work that the end of the input does not wait for.
+func (n *node) isPeriodic() bool { return n.ttl > 0 || n.uses("Every") }
+
+// isDueAtEnd reports whether a result must have come that the reference has sent only at the end
+// of the input. Held results decide how far event time advances there. If the log does not decide
+// those, the application may stop before an expiry or a periodic timer that the reference reaches.
+func (j *judge) isDueAtEnd(n *node, ref *reference, r result) bool {
+	if j.EndedAt == 0 {
+		return false
+	}
+	mayEndEarlier := slices.ContainsFunc(j.nodes, func(m *node) bool { return m.has(holds) && !m.isDecided(ref) })
+	return !mayEndEarlier || r.Time <= j.EndedAt || !n.follows((*node).isPeriodic)
 }

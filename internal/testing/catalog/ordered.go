@@ -84,7 +84,8 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 		wanted[groupOf(got)] = rest[1:]
 	}
 	for _, r := range ref.results[n.output()] {
-		if rest := wanted[groupOf(n.decoded(r.Record))]; len(rest) > 0 && (rest[0].burst >= 0 || j.EndedAt > 0) {
+		rest := wanted[groupOf(n.decoded(r.Record))]
+		if len(rest) > 0 && (rest[0].burst >= 0 || j.isDueAtEnd(n, ref, rest[0])) {
 			return fmt.Errorf("%w: one log gives %v", ErrMissing, n.decoded(rest[0].Record))
 		}
 	}
