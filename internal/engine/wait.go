@@ -129,7 +129,7 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 		if q := &t.queues[i]; best < 0 {
 			q.idleSince = -1
 		} else if !q.known && q.started && !t.AtLimit(i) && !t.isSorted(i) {
-			if until := t.waitsUntil(q, now); until > max(now, w.Until) {
+			if until := t.waitsUntil(i, now); until > max(now, w.Until) {
 				w = Wait{Reason: MaxIdle, Input: i, Until: until}
 			}
 		}
@@ -154,8 +154,9 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 	return best, w
 }
 
-// waitsUntil returns until when the task must wait for q, which is empty.
-func (t *Task) waitsUntil(q *queue, now int64) int64 {
+// waitsUntil returns until when the task must wait for an input that is empty and not sorted.
+func (t *Task) waitsUntil(input int, now int64) int64 {
+	q := &t.queues[input]
 	switch {
 	case t.env.MaxIdle < 0 && q.position >= min(q.source.LoadEnd, q.end): // a load is always awaited
 		return now
@@ -163,6 +164,9 @@ func (t *Task) waitsUntil(q *queue, now int64) int64 {
 		q.idleSince = -1
 		return Never
 	case t.ending.round != nil: // no further record is expected
+		return now
+	case t.order != nil && t.Sub.Inputs[input].Repartition:
+		// The topic closes a cycle. Each round trip would stop a backlog for MaxIdle again.
 		return now
 	case q.idleSince < 0:
 		q.idleSince = now
