@@ -186,8 +186,8 @@ func (t *Task) permitOf(s *progress.Survey) (p order.Permit, ok bool) {
 		if in.IsSorted { // confirmEnds sees to the sources
 			p.Ends[i], p.Holds[i] = end, s.Hold(in)
 		}
-		if t.halt.CutsLog && s.HasCut() { // else windows would close over the records behind the limit
-			p.Holds[i] = -1
+		if t.halt.CutsLog { // else windows would close over the records behind the limit
+			p.Holds[i] = min(p.Holds[i], s.Cut())
 		}
 	}
 	return p, true

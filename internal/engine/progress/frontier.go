@@ -74,7 +74,7 @@ type places struct {
 	least   Mark     // also of those at their ends
 	delayed Mark     // the least time that a busy producer may have yet to deliver
 	latest  int64    // the latest place that was taken
-	hasCut  bool     // see Survey.HasCut
+	cut     int64    // see Survey.Cut
 }
 
 // placed is a partition with the least time that its next place can have.
@@ -84,12 +84,14 @@ type placed struct {
 }
 
 func placesOf(partitions []*Partition) *places {
-	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: logorder.Beginning}
+	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: logorder.Beginning, cut: Never}
 	for _, p := range partitions {
 		last, next := p.committedPlaces()
 		x.latest = max(x.latest, last)
 		if max(p.Next, 0) >= p.Limit || p.Input.Pattern != nil {
-			x.hasCut = x.hasCut || p.End != max(p.Next, 0)
+			if p.End != max(p.Next, 0) {
+				x.cut = min(x.cut, next)
+			}
 			continue
 		}
 		by := Cause{TopicPartition: p.TopicPartition}
@@ -125,14 +127,14 @@ func (s *Survey) findPlaces() {
 	}
 }
 
-// HasCut reports whether a pause has stopped a partition before its end.
-func (s *Survey) HasCut() bool {
+// Cut returns the least time that the place of a record behind the limits of a pause can have. It
+// is Never if no partition has stopped before its end, and -1 if any time is possible.
+func (s *Survey) Cut() int64 {
+	cut := int64(Never)
 	for _, x := range s.places {
-		if x.hasCut {
-			return true
-		}
+		cut = min(cut, x.cut)
 	}
-	return false
+	return max(cut, -1)
 }
 
 // Hold returns the time of the oldest result that timers upstream of a sorted topic may yet send
