@@ -164,7 +164,13 @@ func (c *Case) exceptedOutputs(top *topology.Topology) map[string]bool {
 	for _, x := range graph.GraphOf(top).OrderExceptions() {
 		named[x.Node] = x.Why != graph.PeriodicTimers || isPeriodic
 	}
-	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
+	topics := outputsBehind(top, func(n *graph.Node) bool { return named[n] })
+	for _, n := range c.nodes {
+		if c.looksBeyondHistory(n) { // plan cannot know that either
+			topics[n.output()] = true
+		}
+	}
+	return topics
 }
 
 // unsortedOutputs returns the topics downstream of the repartition topics that close cycles.
