@@ -116,6 +116,11 @@ func (t *Task) nextPlace(input int) int64 {
 // record without a place goes by its time, as without Ordered. It would overtake all unread rows.
 func (t *Task) turnOf(input int) order.Place {
 	p, in := t.stampOf(input).Place, t.Sub.Inputs[input]
+	// A deploy that adds or removes an input shifts the ranks, but records in flight keep theirs.
+	// Results of clocks have neither a path nor a rank.
+	if in.IsSorted && p.Path != 0 {
+		p.Source = in.UpstreamRanks.Clamp(p.Source)
+	}
 	if p.Time > order.Beginning || !in.Repartition {
 		return p
 	}

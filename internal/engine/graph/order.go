@@ -22,6 +22,8 @@ type InputOrder struct {
 	// IsSorted is set for a repartition topic of an Ordered graph, unless it closes a cycle of
 	// sub-topologies. There each record would wait for a round trip of the one before it.
 	IsSorted bool
+	// UpstreamRanks spans the ranks of the sources that feed a sorted input.
+	UpstreamRanks Ranks
 	// Delay is the worst that can keep records behind their places. It is set only with Ordered.
 	Delay Delay
 }
@@ -103,6 +105,7 @@ func (g *Graph) PlanOrder() {
 	g.rankSources()
 	if g.IsOrdered {
 		g.findSorted()
+		f.findUpstreamRanks()
 		f.findDelays()
 		for _, x := range lookUps {
 			f.findLoads(x)

@@ -85,8 +85,9 @@ func TestPlanOrderDescribesEachInput(t *testing.T) {
 	}
 	for i, want := range []map[string]graph.InputOrder{
 		{"rows": {HasRows: true, Rank: 1}, "in": {Rank: 2}},
-		{"rows": {HasRows: true, Rank: 1, Load: graph.LoadsUntimed}, "in": {Rank: 2}, "by-ref": {IsSorted: true},
-			"due": {IsSorted: true, Delay: graph.ByTimers}},
+		{"rows": {HasRows: true, Rank: 1, Load: graph.LoadsUntimed}, "in": {Rank: 2},
+			"by-ref": {IsSorted: true, UpstreamRanks: graph.Ranks{First: 2, Last: 2}},
+			"due":    {IsSorted: true, UpstreamRanks: graph.Ranks{First: 2, Last: 2}, Delay: graph.ByTimers}},
 	} {
 		for _, in := range graph.GraphOf(build(t, []job{declare, ordered(declare)}[i])).Inputs() {
 			if in.InputOrder != want[in.Name] {
