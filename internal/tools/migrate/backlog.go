@@ -30,7 +30,7 @@ type Backlog struct {
 	First     int64  `json:"first_offset"`
 	Last      int64  `json:"last_offset"`
 
-	newest     int64 // timestamp
+	newest     recordTimes
 	needsPlace bool
 }
 
@@ -78,8 +78,9 @@ func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in
 			if b.Records++; b.Records == 1 {
 				b.First = rec.Offset
 			}
-			b.Last, b.newest = rec.Offset, max(b.newest, rec.Timestamp)
-			return nil
+			at, err := timesOf(catalog, in, rec)
+			b.Last, b.newest = rec.Offset, b.newest.latest(at)
+			return err
 		})
 		if b.Records > 0 {
 			all = append(all, b)
@@ -197,25 +198,23 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 			out.Counts[in.Topic] = in.Was
 		}
 	}
-	newest := int64(-1)
+	var newest recordTimes
 	for _, b := range out.Backlog {
 		limits := out.Until[b.Topic]
-		limits[b.Partition], newest = max(limits[b.Partition], b.Last+1), max(newest, b.newest)
+		limits[b.Partition], newest = max(limits[b.Partition], b.Last+1), newest.latest(b.newest)
 	}
-	levelled, err := out.level(ctx, places.Reader{Cluster: c.Cluster, Catalog: catalog}, inputsOf(c.Graph, m))
+	reader := places.Reader{Cluster: c.Cluster, Catalog: catalog}
+	levelled, err := out.level(ctx, reader, inputsOf(c.Graph, m))
 	if err != nil {
 		return nil, err
 	}
-	for topic, offsets := range out.Until {
-		if levelled[topic] {
+	for _, in := range inputsOf(c.Graph, m) {
+		if levelled[in.Topic] || len(out.Backlog) == 0 {
 			continue
 		}
-		for p := int32(0); newest >= 0 && int(p) < len(offsets); p++ {
-			next, err := c.Beginning(ctx, topic, p, graph.Start{At: newest + 1})
-			if err != nil {
-				return nil, err
-			}
-			offsets[p] = max(offsets[p], next)
+		err = out.raiseTo(ctx, reader, in, newest)
+		if err != nil {
+			return nil, err
 		}
 	}
 	return out, out.drainBetween(ctx, c)
