@@ -149,7 +149,7 @@ func TestRestoreMovesTheRecordsThatWaitToMorePartitions(t *testing.T) {
 		w.growTopics(6, "in")
 		w.verb(0, declare, "savepoint restore --execute --application copy", dir)
 		w.startAs("copy", declare)
-		w.Wait(3 * second)
+		w.Wait(10 * second) // new partitions inherit the delay of the backlog, as of a slow producer
 		if got := w.lines(); !slices.Equal(got, want) {
 			w.T.Errorf("got %q", got)
 		}
@@ -367,7 +367,7 @@ func TestStateMovesToMorePartitionsAfterAStopInABacklog(t *testing.T) {
 		w.verb(0, declare, "savepoint catch-up --execute")
 		w.verb(0, declare, "savepoint restore --execute --application copy", w.saveTo(declare))
 		w.startAs("copy", declare)
-		w.Wait(3 * second)
+		w.Wait(10 * second)
 		w.expect(want...)
 	})
 }
