@@ -19,10 +19,7 @@ import (
 // before it, whether their Start holds.
 func (o *opener) beginning(input int, isFirst map[*graph.Input]bool) (int64, error) {
 	c, in, p, next := o.env.Cluster, o.sub.Inputs[input], o.taskID.Partition, o.committed[input].Next
-	// Without the count, a savepoint would take a last partition without an offset for a new one, and
-	// a catch-up would process later records before it. With stores, the changelogs have the count.
-	feedsSorted := o.TouchesSorted() && len(o.sub.Stores) == 0 && !in.IsInternal()
-	if (in.Start != graph.Start{} || feedsSorted) && !in.IsMatch() {
+	if in.Start != (graph.Start{}) && !in.IsMatch() {
 		n, err := c.FirstCount(o.ctx, o.sub, in)
 		if err != nil {
 			return 0, err

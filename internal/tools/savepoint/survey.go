@@ -193,11 +193,7 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		}
 	}
 	if isExact {
-		tasks := m.tasks(s)
-		if tasks == 0 && len(s.Stores) == 0 {
-			tasks = meta.FirstCount(0, t.offsets(), nil)
-		}
-		for count > 0 && count < min(t.Count(), tasks) && !m.hasLacked(t, count) {
+		for count > 0 && count < min(t.Count(), m.tasks(s)) && !m.hasLacked(t, count) {
 			count++ // its task has existed, but has not come to its first commit
 		}
 		return t, count
