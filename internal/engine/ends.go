@@ -34,7 +34,7 @@ func (t *Task) unconfirmed(input int) int {
 	q := &t.queues[input]
 	for i := 0; q.meets && i < len(t.queues); i++ {
 		other := &t.queues[i]
-		if other.meets && other.started && other.len() == 0 && t.isAheadOf(input, other) && !t.AtLimit(i) &&
+		if other.meets && other.started && other.len() == 0 && t.isAheadOf(input, other) && !t.isCutOff(i) &&
 			(other.confirms == nil || q.recs[q.head].Offset >= other.confirms[input] || other.confirmedAt < t.idleUntil(i)) {
 			return i
 		}
@@ -63,7 +63,7 @@ func (t *Task) idleUntil(input int) int64 {
 func (t *Task) needsEnds(now int64) bool {
 	for i := 0; t.meeting > 1 && i < len(t.queues); i++ {
 		if t.queues[i].known && !t.IsStopped(i) {
-			if other := t.unconfirmed(i); other >= 0 && t.queues[other].isAtEnd() && now >= t.idleUntil(other) {
+			if other := t.unconfirmed(i); other >= 0 && !t.queues[other].hasUnseen() && now >= t.idleUntil(other) {
 				return true
 			}
 		}

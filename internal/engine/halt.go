@@ -45,7 +45,8 @@ type halt struct {
 // SetHalt replaces the last Halt. Records past a limit are dropped from the queues, so mustFetch
 // says that an input has to be fetched again from its Position.
 func (t *Task) SetHalt(h Halt) (mustFetch bool) {
-	if !slices.Equal(h.Limits, t.halt.Limits) {
+	hasNewLimits := !slices.Equal(h.Limits, t.halt.Limits) || h.CutsLog != t.halt.CutsLog
+	if hasNewLimits {
 		t.awaited = awaitedRows{} // a round takes the limits of tables for their ends
 		t.order.forgetSurveys()
 	}
@@ -60,9 +61,9 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 			limit = max(limit, q.sorted.Cursor().Seen)
 			h.Limits[i] = limit // also for the driver, which waits for it
 		}
-		end := q.end
+		end, pastLimit := q.end, q.pastLimit
 		t.Truncate(i, max(limit, q.next))
-		q.end = end
+		q.end, q.pastLimit = end, pastLimit
 	}
 	if now := t.env.Wall(); !t.halt.Rests {
 		t.halt.restSince = now
@@ -72,6 +73,10 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 	}
 	t.halt.Halt, t.halt.isStrict = h, slices.Contains(h.Stopped, true)
 	t.hasUncommitted = t.hasUncommitted || t.levels() // see decodeHead
+	for i := 0; hasNewLimits && i < len(t.queues); i++ {
+		t.queues[i].pastLimit = lookahead{}
+		mustFetch = mustFetch || t.AtLimit(i) && t.seeksCut(i) // its next record may have been dropped
+	}
 	return mustFetch
 }
 
@@ -112,6 +117,9 @@ func (t *Task) withinLimit(input int, recs []Record, position int64) ([]Record, 
 		return recs, position
 	}
 	limit := t.halt.Limits[input]
+	if q := &t.queues[input]; t.seeksCut(input) {
+		q.pastLimit.add(recs, max(limit, q.position), position)
+	}
 	for len(recs) > 0 && recs[len(recs)-1].Offset >= limit {
 		recs = recs[:len(recs)-1]
 	}

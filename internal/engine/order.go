@@ -82,13 +82,12 @@ func (t *Task) stampOf(input int) *order.Stamp {
 	return &q.stamp
 }
 
-// newStamp returns the stamp for the head of an input that is not sorted, when it is decoded.
-func (t *Task) newStamp(input int) order.Stamp {
+// newStamp returns the stamp for the next record of an input that is not sorted, once decoded.
+func (t *Task) newStamp(input int, offset, at int64) order.Stamp {
 	q := &t.queues[input]
 	if t.Sub.Inputs[input].Repartition {
 		return order.Unordered()
 	}
-	at, offset := q.time, q.recs[q.head].Offset
 	var flags order.Flags
 	if q.hasOtherClock {
 		at, flags = max(at-q.source.Skew, 0), order.OtherClock

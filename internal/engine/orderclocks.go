@@ -96,9 +96,11 @@ func (t *Task) promiseOf(input int, permit *order.Permit, place int64) int64 {
 		return -1
 	}
 	switch {
+	case q.pastLimit.hasCut:
+		return max(min(place, q.pastLimit.cut), -1)
 	case !in.IsSorted && q.len() == 0 && t.mostAtEnd(input) < place-slowProducer:
 		return -1
-	case t.halt.CutsLog && q.len() == 0 && t.AtLimit(input): // its next record may be earlier
+	case t.halt.CutsLog && in.Repartition && q.len() == 0 && t.AtLimit(input): // its next record may be earlier
 		return -1
 	case !in.IsSorted || !q.started: // its head is later, or its end is confirmed
 		return place

@@ -108,6 +108,7 @@ func (t *Task) writePlaces(input int, m *meta.Meta) {
 		if next := t.nextPlace(input); next > q.source.Time {
 			share(meta.NextPlaceMark, next)
 		}
+		q.pastLimit.writeMarks(share)
 	}
 	// The field makes 0.4.0 refuse the offset. It would repeat records, and pass the headers on.
 	if q.sorted != nil && (in.IsSorted || q.next < q.stampedEnd) {

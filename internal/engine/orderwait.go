@@ -164,7 +164,7 @@ func (t *Task) answerOrder(q *Question, s *progress.Survey) (isNew bool) {
 		if t.hasTakenAll(r.known) {
 			continue
 		}
-		isFinal := t.moveFrontier(r, s, permit, q.at-r.at < patience && !t.halt.Rests)
+		isFinal := t.moveFrontier(r, s, permit, q.at-r.at < patience)
 		// With MaxIdle, rounds last long. If all began at once, later records would wait twice.
 		n := len(o.rounds)
 		hasRoom := n == 0 || n < mostRounds && r.at-o.rounds[n-1].at >= patience/(mostRounds-1)
@@ -186,8 +186,8 @@ func (t *Task) permitOf(s *progress.Survey) (p order.Permit, ok bool) {
 		if in.IsSorted { // confirmEnds sees to the sources
 			p.Ends[i], p.Holds[i] = end, s.Hold(in)
 		}
-		if t.halt.CutsLog { // else windows would close over the records behind the limit
-			p.Holds[i] = min(p.Holds[i], s.Cut())
+		if t.halt.CutsLog && in.IsSorted { // else windows would close over the records behind the limit
+			p.Holds[i] = min(p.Holds[i], max(s.Cut(in.Node).At, -1))
 		}
 	}
 	return p, true
@@ -201,7 +201,13 @@ func (t *Task) moveFrontier(r *round, s *progress.Survey, p order.Permit, waitsF
 		if !in.IsSorted || !t.queues[i].started {
 			continue
 		}
-		m, isRead := r.At(s, in.Node, waitsForSources)
+		m, isRead := r.At(s, in.Node, waitsForSources && !t.halt.Rests)
+		if t.halt.CutsLog {
+			cut := s.Cut(in.Node).Frontier(waitsForSources)
+			if cut.At < m.At {
+				m, isRead = cut, false
+			}
+		}
 		isFinal = isFinal && isRead
 		if m.At < least.At {
 			least = m

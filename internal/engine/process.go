@@ -112,7 +112,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 		return true, nil
 	}
 	if t.halt.isStrict && !t.hasRecords() { // so nothing is decoded, which could drop records
-		return t.followAtRest(), nil
+		return t.peek() || t.followAtRest(), nil
 	}
 	if t.timing.left == 0 {
 		t.context().SetWeight(timedEvery)
@@ -120,6 +120,12 @@ func (t *Task) process(now int64) (did bool, err error) {
 	for i := range t.queues {
 		if !t.isSorted(i) {
 			t.decodeHead(i)
+		}
+	}
+	if t.halt.CutsLog {
+		hasPeeked := t.peek()
+		if hasPeeked {
+			return true, nil
 		}
 	}
 	i := 0

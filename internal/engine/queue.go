@@ -5,7 +5,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/witness"
-	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Reader is the typed side of an input. It decodes records and passes them to the operators.
@@ -14,6 +13,10 @@ type Reader interface {
 	// returns the event time. ok is false if the record was dropped; Decode has then counted the
 	// record.
 	Decode(r *Record) (at int64, ok bool)
+	// Peek returns the event time that Decode will return, or a negative one if that will drop the
+	// record. It counts and sends nothing, but replaces the decoded record. An error is one that no
+	// policy skips.
+	Peek(r *Record) (at int64, err error)
 	// Process passes the decoded record to the operators.
 	Process(r *Rec)
 	// Row encodes the decoded record as a row of a table; a nil value is a delete. The bytes are
@@ -54,6 +57,8 @@ type queue struct {
 	// nor for an anchor.
 	started bool
 	passed  int64 // how many taken or dropped records are no longer in recs
+	// pastLimit is empty unless Halt.CutsLog is set.
+	pastLimit lookahead
 	sourceState
 	placing
 }
@@ -207,6 +212,9 @@ func (t *Task) Add(input int, recs []Record, position, end int64) {
 // results. The next fetch starts at the offset.
 func (t *Task) Truncate(input int, from int64) {
 	q := &t.queues[input]
+	if from < q.pastLimit.fetched {
+		q.pastLimit, q.end = lookahead{}, from
+	}
 	if from >= q.position {
 		return
 	}
@@ -285,14 +293,14 @@ func (t *Task) decodeHead(input int) {
 		t.isDecoding, q.hasOtherClock = true, false
 		at, ok := q.reader.Decode(r)
 		t.isDecoding = false
-		if ok && t.env.MaxAhead > 0 && at > span.Add(max(t.env.Wall(), 0), t.env.MaxAhead) {
+		if ok && t.exceedsMaxAhead(at) {
 			t.context().Drop(t.context().Counter(t.Sub.Inputs[input].Node, "ahead"), &t.rec)
 			ok = false
 		}
 		if ok {
 			q.known, q.time = true, at
 			if t.order != nil && !t.isSorted(input) {
-				q.stamp = t.newStamp(input)
+				q.stamp = t.newStamp(input, r.Offset, at)
 			}
 			if t.levels() {
 				t.hasUncommitted = true // the frontier needs the place at which the source stops

@@ -72,6 +72,13 @@ type skipper struct {
 	offsets []int64
 }
 
+func (s *skipper) Peek(r *Record) (at int64, err error) {
+	if slices.Contains(s.offsets, r.Offset) {
+		return -1, nil
+	}
+	return s.Reader.Peek(r)
+}
+
 func (s *skipper) Decode(r *Record) (at int64, ok bool) {
 	if !slices.Contains(s.offsets, r.Offset) {
 		return s.Reader.Decode(r)

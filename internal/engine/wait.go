@@ -65,6 +65,9 @@ func (t *Task) Wait(now int64) Wait {
 
 // waitForRecord is Wait for a task that has nothing to do but records.
 func (t *Task) waitForRecord(now int64) Wait {
+	if t.nextToPeek() >= 0 {
+		return Wait{}
+	}
 	if !t.hasRecords() {
 		return t.waitForFetch()
 	}
@@ -128,7 +131,7 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 	for i := range t.queues { // all of them, so that the task begins to wait for every empty queue at once
 		if q := &t.queues[i]; best < 0 {
 			q.idleSince = -1
-		} else if !q.known && q.started && !t.AtLimit(i) && !t.isSorted(i) {
+		} else if !q.known && q.started && !t.isCutOff(i) && !t.isSorted(i) {
 			if until := t.waitsUntil(i, now); until > max(now, w.Until) {
 				w = Wait{Reason: MaxIdle, Input: i, Until: until}
 			}
@@ -160,7 +163,7 @@ func (t *Task) waitsUntil(input int, now int64) int64 {
 	switch {
 	case t.env.MaxIdle < 0 && q.position >= min(q.source.LoadEnd, q.end): // a load is always awaited
 		return now
-	case q.position < q.end:
+	case q.hasUnseen():
 		q.idleSince = -1
 		return Never
 	case t.ending.round != nil: // no further record is expected

@@ -62,7 +62,7 @@ func (c *Committed) Rebased(app string, s *graph.Sub, in *graph.Input, next int6
 	if was := c.Meta.Marks; was != nil {
 		marks := *was
 		marks.Times, m.Marks = maps.Clone(was.Times), &marks
-		delete(marks.Times, NameHash(NextPlaceMark)) // another record may be the next
+		marks.forgetNext() // another record may be the next
 		for _, o := range s.Outputs {
 			if _, ok := was.Time(HoldOf + o.Full("")); ok {
 				marks.Set(HoldOf+o.Full(""), -1) // the partition may get other rows, so its task must look

@@ -60,6 +60,8 @@ const (
 const (
 	PlaceMark     = "place"      // of the last record of the input
 	NextPlaceMark = "next place" // of its next record, if that is known and later
+	CutMark       = "cut"        // the place of the first record past the offset of a user's pause
+	PeekedMark    = "peeked"     // no time: no record from that offset up to this one has a place
 	LoadMark      = "load"       // no time: the first offset of a table that is not loaded first
 	SetsBackMark  = "sets back"  // no time: user code has given a record of an Ordered task an earlier time
 	DisorderMark  = "disorder"   // the wall clock when the task last deviated from the order of the log

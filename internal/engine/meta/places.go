@@ -17,6 +17,13 @@ func (m *Meta) ForgetPlaces() {
 	}
 	if m.IsOrdered() {
 		m.Marks.Set(PlaceMark, order.Beginning)
-		delete(m.Marks.Times, NameHash(NextPlaceMark))
+		m.Marks.forgetNext()
+	}
+}
+
+// forgetNext removes what the marks say of the records after the offset.
+func (m *Marks) forgetNext() {
+	for _, name := range []string{NextPlaceMark, CutMark, PeekedMark} {
+		delete(m.Times, NameHash(name))
 	}
 }

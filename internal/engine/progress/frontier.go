@@ -74,7 +74,7 @@ type places struct {
 	least   Mark     // also of those at their ends
 	delayed Mark     // the least time that a busy producer may have yet to deliver
 	latest  int64    // the latest place that was taken
-	cut     int64    // see Survey.Cut
+	cut     Cut      // of those that a pause ends
 }
 
 // placed is a partition with the least time that its next place can have.
@@ -84,13 +84,13 @@ type placed struct {
 }
 
 func placesOf(partitions []*Partition) *places {
-	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: logorder.Beginning, cut: Never}
+	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: logorder.Beginning, cut: noCut()}
 	for _, p := range partitions {
 		last, next := p.committedPlaces()
 		x.latest = max(x.latest, last)
 		if max(p.Next, 0) >= p.Limit || p.Input.Pattern != nil {
-			if p.End != max(p.Next, 0) {
-				x.cut = min(x.cut, next)
+			if p.Input.Pattern == nil {
+				x.cut.add(p, next)
 			}
 			continue
 		}
@@ -125,16 +125,6 @@ func (s *Survey) findPlaces() {
 	for n, partitions := range s.byInput {
 		s.places[n] = placesOf(partitions)
 	}
-}
-
-// Cut returns the least time that the place of a record behind the limits of a pause can have. It
-// is Never if no partition has stopped before its end, and -1 if any time is possible.
-func (s *Survey) Cut() int64 {
-	cut := int64(Never)
-	for _, x := range s.places {
-		cut = min(cut, x.cut)
-	}
-	return max(cut, -1)
 }
 
 // Hold returns the time of the oldest result that timers upstream of a sorted topic may yet send

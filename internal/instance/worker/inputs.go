@@ -158,13 +158,13 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.epochs[r.input], r.task.activeAt = last.LeaderEpoch, w.clock.uptime()
 		r.task.keys.inputs[r.input].Read(recs)
 		if x := r.task.tombstones[r.input]; x != nil {
-			x.fetched(r.task.Position(r.input), p.Records, w.clock.wall())
+			x.fetched(r.task.Fetched(r.input), p.Records, w.clock.wall())
 			r.task.checkTombstones(x)
 		}
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs
-		if r.task.AtLimit(r.input) || w.isLong(r) && !r.task.MustFetch(r.input, w.clock.uptime()) {
+		if r.task.HasFetchedEnough(r.input) || w.isLong(r) && !r.task.MustFetch(r.input, w.clock.uptime()) {
 			w.driver.Client().PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
 			w.inputs.paused[r] = true
 		}
@@ -278,7 +278,7 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 func (w *Worker) resumeFetching(t *Task) {
 	for _, i := range t.inputs {
 		isShort := t.queuedBytes(i) < w.inputs.most/2
-		if (isShort || t.MustFetch(i, w.clock.uptime())) && !t.AtLimit(i) {
+		if (isShort || t.MustFetch(i, w.clock.uptime())) && !t.HasFetchedEnough(i) {
 			w.unpause(route{t, i})
 		}
 	}

@@ -1,0 +1,104 @@
+package onelog
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The topic "other" pauses after a record of three hours ago. What follows that record decides
+// whether one of two hours ago is late.
+func TestPauseAtOffsetsFollowsTheLogUpToTheNextRecord(t *testing.T) {
+	tea := func(w *world, age time.Duration) event { return event{ID: "tea", Ref: "tea", At: w.at(-age)} }
+	garbage := func() *kgo.Record { return &kgo.Record{Topic: "other", Key: []byte("tea"), Value: []byte("{")} }
+	cases := map[string]struct {
+		config kolk.Config
+		// write adds to "other", and returns the further events that closed windows must count.
+		write func(w *world) []event
+	}{
+		"nothing": {write: func(*world) []event { return nil }},
+		"a later record": {write: func(w *world) []event {
+			w.send(other, tea(w, minute))
+			return nil
+		}},
+		"only dropped records": {kolk.Config{OnDecodeError: topology.Skip}, func(w *world) []event {
+			w.produce(garbage(), tombstone(other, "tea"))
+			return nil
+		}},
+		"an earlier record": {write: func(w *world) []event {
+			e := tea(w, 90*minute)
+			w.produce(tombstone(other, "tea"), record(other, e))
+			return []event{e}
+		}},
+		"an earlier record within MaxIdle": {kolk.Config{MaxIdle: 10 * second}, func(w *world) []event {
+			e := tea(w, 90*minute)
+			w.produce(tombstone(other, "tea"))
+			time.AfterFunc(5*second, func() { w.send(other, e) })
+			return []event{e}
+		}},
+	}
+	inputs := map[string]func(*topology.Builder) stream{
+		"own source": func(b *topology.Builder) stream { return b.Stream(in).Repartition("a").Merge(b.Stream(other)) },
+		"repartitioned": func(b *topology.Builder) stream {
+			return b.Stream(in).Repartition("a").Merge(b.Stream(other).Repartition("b"))
+		},
+	}
+	for shape, input := range inputs {
+		declare := ordered(func(b *topology.Builder) {
+			finals(input(b).GroupByKey().Windowed(window.Tumbling(minute)).Count("n"))
+		})
+		for name, c := range cases {
+			t.Run(shape+"/"+name, func(t *testing.T) {
+				inWorld(t, 1, func(w *world) {
+					w.start(c.config, declare)
+					w.verb(0, declare, "pause --execute")
+					w.send(other, tea(w, 3*hour))
+					w.send(in, tea(w, hour), tea(w, 2*hour), tea(w, minute))
+					counted := append(c.write(w), tea(w, 3*hour), tea(w, hour))
+					w.verb(0, declare, "pause --at in/0@2,other/0@1 --wait 1m --execute")
+					w.verb(0, declare, "resume --execute")
+					w.Wait(30 * second)
+					w.expect(batchFinals(counted, minute)...)
+				})
+			})
+		}
+	}
+}
+
+// Only the log closes the window of the late record, since the filter drops the one before it.
+func TestPauseAtOffsetsKeepsTheGraceStrictWithinATask(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		declare := ordered(func(b *topology.Builder) {
+			orders := b.Stream(in).Merge(b.Stream(other)).FilterValues(is("order"))
+			finals(orders.GroupByKey().Windowed(window.Tumbling(minute)).Count("n"))
+		})
+		first := event{ID: "tea", Ref: "tea", Kind: "order", At: w.at(-3 * hour)}
+		w.start(kolk.Config{}, declare)
+		w.verb(0, declare, "pause --execute")
+		w.send(other, first)
+		w.produce(tombstone(other, "tea"))
+		w.send(in, event{ID: "tea", At: w.at(-hour)}, event{ID: "tea", Kind: "order", At: w.at(-2 * hour)})
+		w.verb(0, declare, "pause --at in/0@2,other/0@1 --wait 1m --execute")
+		w.verb(0, declare, "resume --execute")
+		w.Wait(30 * second)
+		w.expect(batchFinals([]event{first}, minute)...)
+	})
+}
+
+func TestPauseBeforeARecordThatWouldStopTheTask(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		declare := ordered(countByMinute)
+		events := []event{{ID: "a", Ref: "tea", At: w.at(-hour)}, {ID: "a", Ref: "tea", At: w.at(-minute)}}
+		r := w.start(kolk.Config{}, declare)
+		w.verb(0, declare, "pause --execute")
+		w.send(in, events...)
+		w.produce(&kgo.Record{Topic: "in", Value: []byte("{")})
+		w.verb(0, declare, "pause --at in/0@2 --wait 1m --execute")
+		w.expect(batchFinals(events[:1], minute)...)
+		w.OK(r.Stop())
+	})
+}
