@@ -161,6 +161,8 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 func (t *Task) waitsUntil(input int, now int64) int64 {
 	q := &t.queues[input]
 	switch {
+	case t.env.IsReplay: // it has fetched all that its goal allows, which may end within a load
+		return now
 	case t.env.MaxIdle < 0 && q.position >= min(q.source.LoadEnd, q.end): // a load is always awaited
 		return now
 	case q.hasUnseen():

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func TestWaitNamesTheReason(t *testing.T) {
@@ -36,6 +37,21 @@ func TestWaitNamesTheReason(t *testing.T) {
 		c.move(w)
 		if w.run(); w.Wait(w.wall) != c.want {
 			t.Errorf("%s: %+v, want %+v", name, w.Wait(w.wall), c.want)
+		}
+	}
+}
+
+// A replay would spin, since nothing fetches the rows past its goal.
+func TestOnlyAnApplicationWaitsForTheRestOfALoad(t *testing.T) {
+	for isReplay, want := range map[bool]int{false: 0, true: 1} {
+		w := newWorld(t, 2, func(w *world) { w.env.MaxIdle, w.env.IsReplay = -1, isReplay })
+		w.Sub.Inputs[1].Load = graph.LoadsAll
+		w.LoadUpTo(1, 5)
+		w.Add(1, nil, 2, 5)
+		w.add(0, 0, "k=v@10")
+		w.run()
+		if len(w.sent) != want {
+			t.Errorf("IsReplay %t: sent %q, want %d records", isReplay, w.sent, want)
 		}
 	}
 }
