@@ -49,8 +49,9 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 		}
 		v.isRunning = len(g.Members) > 0
 	}
-	if v.isAhead() {
-		if err := j.awaitCommit(); err != nil {
+	if j.End == nil && v.Env.KeepsAborted {
+		err = j.awaitCommit(v)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -81,11 +82,16 @@ const patience = 40 * time.Second
 
 // awaitCommit gives an application the time to commit the input that there is. At-least-once,
 // the rows of all later records would be left out, even if it is at rest.
-func (j *job) awaitCommit() error {
+func (j *job) awaitCommit(v *view) error {
 	topics := slices.DeleteFunc(recompute.UserInputs(j.graph), func(topic string) bool {
 		return j.inputs[topic] == nil
 	})
 	left, err := j.c.Ranges(j.ctx, cluster.Stable, topics...)
+	if err == nil && !v.isRunning { // it may have crashed between its outputs and their commit
+		left, err = j.unread(left)
+		v.hasInputLeft = len(left) > 0
+		return err
+	}
 	for began := time.Now(); err == nil; {
 		if left, err = j.unread(left); err != nil || len(left) == 0 || time.Since(began) > patience {
 			break
