@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
@@ -195,4 +196,24 @@ func TestReconcileFindsLiveTrafficEqual(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReconcileExcusesUncommittedResultsOfAtLeastOnce(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		declare := func(b *topology.Builder) { b.Stream(in).To(other) }
+		e := w.env(declare)
+		e.Config.Guarantee = kolk.AtLeastOnce
+		w.send(in, event{ID: "committed", At: w.at(0)})
+		r := w.start(kolk.Config{Guarantee: kolk.AtLeastOnce}, declare)
+		w.Wait(2 * second)
+		w.OK(r.Stop())
+
+		last := event{ID: "uncommitted", At: w.at(second)}
+		w.send(in, last)
+		commandtest.Run(w.T, e, 0, "reconcile") // unread input alone changes no verdict
+
+		w.send(other, last) // as an instance does that crashes before its commit
+		said := commandtest.Run(w.T, e, verbs.CannotTell, "reconcile")
+		commandtest.Words(w.T, said).Says("crashed before it committed")
+	})
 }

@@ -92,6 +92,12 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			return !keepsRows || !isLost
 		}})
 	}
+	hasUnreadInput := t.upstream.has(func(n *graph.Node) bool { return v.unreadInputs[n] })
+	if hasUnreadInput && !t.upstream.has(keepsState) { // with state, see repeated
+		own = append(own, doubt{kind: uncommitted, why: uncommitted.say(), concerns: func(r diff.Row) bool {
+			return r.Want == nil || !t.HasEvents
+		}})
+	}
 	isDecided := v.isDecided(t)
 	return slices.DeleteFunc(own, func(d doubt) bool {
 		isRuledOut := d.kind.needsDisorder && isDecided

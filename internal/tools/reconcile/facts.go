@@ -59,7 +59,7 @@ type view struct {
 	before, after recompute.Position // see position.go
 	rival         recompute.Position // of the other version of a dual run
 	isRunning     bool
-	hasInputLeft  bool               // it is stopped, and has not committed all its input
+	unreadInputs  nodes              // under at-least-once, those of a stopped application
 	backlogs      []string           // repartition topics that the application has not read to the end
 	incomplete    map[*target]string // why rows may be absent from its log
 	overtaken     []*target          // stores whose expired windows were deleted during the read

@@ -72,6 +72,9 @@ var (
 	repeated = define(kind{name: "repeated", in: withLog | withVersion,
 		text: "under at-least-once, a crash makes records count twice",
 		help: "exactly-once"})
+	uncommitted = define(kind{name: "uncommitted", in: withLog,
+		text: "under at-least-once, the application may have crashed before it committed the input of these results",
+		help: "a run to the end of the input"})
 )
 
 // The order of records is not known.

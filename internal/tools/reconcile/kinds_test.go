@@ -92,6 +92,11 @@ var kindCases = []kindCase{
 	{kind: repeated, declare: counted, beside: probe{edit: missing}, fact: func(s *scene) {
 		s.Env.KeepsAborted = true
 	}},
+	{kind: uncommitted, declare: func(b *topology.Builder) {
+		b.Stream(words).MapValues(func(string) int64 { return 1 }).To(out)
+	}, row: probe{of: "topic out", edit: extra}, beside: probe{of: "topic out", edit: missing}, fact: func(s *scene) {
+		s.Env.KeepsAborted, s.unreadInputs = true, nodes{s.inputs["words"].Node: true}
+	}},
 	{kind: partitionOrder, declare: func(b *topology.Builder) {
 		counts(shuffled(b)).Throttle("slow", time.Second).To(out)
 	}, row: probe{of: "topic out"}, beside: probe{key: "a"}},

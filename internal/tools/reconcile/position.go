@@ -49,8 +49,13 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 		}
 		v.isRunning = len(g.Members) > 0
 	}
-	if j.End == nil && v.Env.KeepsAborted {
-		err = j.awaitCommit(v)
+	if v.isAhead() {
+		if err := j.awaitCommit(); err != nil {
+			return nil, err
+		}
+	}
+	if j.End == nil && v.Env.KeepsAborted && !v.isRunning {
+		v.unreadInputs, err = j.findUnreadInputs()
 		if err != nil {
 			return nil, err
 		}
@@ -80,18 +85,33 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 // 30 seconds apart.
 const patience = 40 * time.Second
 
-// awaitCommit gives an application the time to commit the input that there is. At-least-once,
-// the rows of all later records would be left out, even if it is at rest.
-func (j *job) awaitCommit(v *view) error {
+// inputRanges returns the partitions of the user's topics that the application reads.
+func (j *job) inputRanges() ([]changelog.Range, error) {
 	topics := slices.DeleteFunc(recompute.UserInputs(j.graph), func(topic string) bool {
 		return j.inputs[topic] == nil
 	})
-	left, err := j.c.Ranges(j.ctx, cluster.Stable, topics...)
-	if err == nil && !v.isRunning { // it may have crashed between its outputs and their commit
-		left, err = j.unread(left)
-		v.hasInputLeft = len(left) > 0
-		return err
+	return j.c.Ranges(j.ctx, cluster.Stable, topics...)
+}
+
+// findUnreadInputs returns the inputs that have records past the committed offsets. Under
+// at-least-once, an instance may have sent their results before it failed.
+func (j *job) findUnreadInputs() (nodes, error) {
+	all, err := j.inputRanges()
+	if err != nil {
+		return nil, err
 	}
+	left, err := j.unread(all)
+	inputs := make(nodes)
+	for _, r := range left {
+		inputs[j.inputs[r.Topic].Node] = true
+	}
+	return inputs, err
+}
+
+// awaitCommit gives an application the time to commit the input that there is. At-least-once,
+// the rows of all later records would be left out, even if it is at rest.
+func (j *job) awaitCommit() error {
+	left, err := j.inputRanges()
 	for began := time.Now(); err == nil; {
 		if left, err = j.unread(left); err != nil || len(left) == 0 || time.Since(began) > patience {
 			break

@@ -12,7 +12,7 @@ import (
 )
 
 // isAhead reports whether the application's rows may have records that it has not committed.
-func (v *view) isAhead() bool { return v.Env.KeepsAborted && (v.isRunning || v.hasInputLeft) }
+func (v *view) isAhead() bool { return v.Env.KeepsAborted && v.isRunning }
 
 // findRanges sets what a recomputation reads.
 func (j *job) findRanges(v *view) (err error) {
