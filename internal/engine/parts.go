@@ -34,6 +34,7 @@ type inputParts struct {
 	forgot        bool  // Meta.Forgot of the committed offset
 	firstCount    int32 // see FirstCount
 	loadedCount   int32 // see SetLoadedCount; 0 if it is not known
+	taskCount     int32 // see meta.TaskCountEntry; 0 if it is not committed
 
 	began *int64 // see meta.BeganEntry; nil if it is not known
 }
@@ -262,6 +263,9 @@ func (t *Task) addSource(input int, m *meta.Meta) {
 	if n := t.inputParts[input].loadedCount; n > 0 {
 		m.Sent[meta.LoadedCountEntry] = int64(n)
 	}
+	if n := t.inputParts[input].taskCount; n > 0 {
+		m.Sent[meta.TaskCountEntry] = int64(n)
+	}
 	if began := t.inputParts[input].began; began != nil {
 		m.Sent[meta.BeganEntry] = *began
 	}
@@ -269,6 +273,9 @@ func (t *Task) addSource(input int, m *meta.Meta) {
 
 // SetBegan makes the task commit a meta.BeganEntry with the offsets of an input.
 func (t *Task) SetBegan(input int, offset int64) { t.inputParts[input].began = &offset }
+
+// SetTaskCount makes the task commit a meta.TaskCountEntry with the offsets of an input.
+func (t *Task) SetTaskCount(input int, n int32) { t.inputParts[input].taskCount = n }
 
 // SetFirstCount makes the task commit a result of FirstCount with the offsets of an input.
 func (t *Task) SetFirstCount(input int, n int32) { t.inputParts[input].firstCount = n }

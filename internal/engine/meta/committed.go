@@ -70,6 +70,8 @@ func (c *Committed) Rebased(app string, s *graph.Sub, in *graph.Input, next int6
 		}
 	}
 	maps.Copy(m.Sent, c.Meta.Sent)
+	delete(m.Sent, TaskCountEntry) // the topic may have fewer partitions
+
 	if next != c.Next { // the offsets may be those of another topic
 		delete(m.Sent, BeganEntry)
 	}

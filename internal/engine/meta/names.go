@@ -67,6 +67,10 @@ const RestoredClock = "/restored"
 // Without the entry it counts as new, which loses no record.
 const FirstCountEntry = "/first"
 
+// TaskCountEntry is the entry of Meta.Sent with the number of partitions when the task first ran.
+// It shows that a last partition without an offset is not new, where no internal topic does.
+const TaskCountEntry = "/tasks"
+
 // BeganEntry is the entry of Meta.Sent with the offset at which the application began to read the
 // partition, if its input had a start position then. Recomputations begin there too.
 const BeganEntry = "/began"

@@ -247,6 +247,7 @@ func (o *opener) startInputs() error {
 		}
 		o.Start(i, next, end, c.Meta)
 		o.noteBeginning(i, next)
+		o.noteTaskCount(i)
 		if c.Next < 0 || !o.Listed(i, c.Meta) || o.namesFormerOutput(c.Meta.Writes) {
 			o.CommitFirst()
 		}

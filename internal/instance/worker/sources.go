@@ -66,6 +66,21 @@ func (o *opener) noteBeginning(input int, next int64) {
 	}
 }
 
+// noteTaskCount keeps the partition count of a stateless source in an Ordered topology. Without it,
+// a catch-up would take a last partition without an offset for a new one, and process later records
+// first. With stores, the changelogs have the count.
+func (o *opener) noteTaskCount(input int) {
+	in, c := o.sub.Inputs[input], o.committed[input]
+	feedsSorted := o.TouchesSorted() && !in.IsInternal() && !in.IsMatch()
+	switch {
+	case !feedsSorted || len(o.sub.Stores) > 0:
+	case c.Next < 0:
+		o.SetTaskCount(input, o.env.Cluster.Topics.Count(o.topic(input)))
+	default:
+		o.SetTaskCount(input, int32(c.Meta.Sent[meta.TaskCountEntry]))
+	}
+}
+
 // The inputs of an open task never change. When a pattern matches other topics, its tasks commit,
 // and are opened again.
 

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 func countByMinute(b *topology.Builder) {
@@ -29,6 +30,28 @@ func TestPauseAtOffsetsKeepsTheGraceStrictBeforeThem(t *testing.T) {
 		w.verb(0, declare, "pause --at in/0@2,in/1@0 --wait 1m --execute")
 		w.verb(0, declare, "resume --execute")
 		w.Wait(20 * second)
+		w.expect(batchFinals(events[:1], minute)...)
+	})
+}
+
+func TestCatchUpReadsALastPartitionThatHasNoOffset(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		declare := ordered(countByMinute)
+		events := []event{
+			{ID: keyIn("k", 1, 2), Ref: "tea", At: w.at(-2 * hour)},
+			{ID: keyIn("k", 0, 2), Ref: "tea", At: w.at(-hour)},
+		}
+		w.send(in, events[1])
+		r := w.start(kolk.Config{MaxIdle: minute}, declare) // the record stays in the repartition topic
+		w.Wait(2 * second)
+		w.OK(r.Stop())
+		// As if the task of this partition had not reached its first commit.
+		_, err := w.Admin.DeleteOffsets(w.T.Context(), "app", kadm.TopicsSet{"in": {1: {}}})
+		w.OK(err)
+		w.send(in, events[0])
+		w.verb(0, declare, "savepoint catch-up --execute")
+		w.start(kolk.Config{}, declare)
+		w.Wait(2 * second)
 		w.expect(batchFinals(events[:1], minute)...)
 	})
 }

@@ -193,7 +193,8 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		}
 	}
 	if isExact {
-		for count > 0 && count < min(t.Count(), m.tasks(s)) && !m.hasLacked(t, count) {
+		tasks := cmp.Or(m.tasks(s), t.committedTaskCount())
+		for count > 0 && count < min(t.Count(), tasks) && !m.hasLacked(t, count) {
 			count++ // its task has existed, but has not come to its first commit
 		}
 		return t, count
@@ -204,6 +205,14 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		}
 	}
 	return t, t.Count()
+}
+
+// committedTaskCount returns the greatest meta.TaskCountEntry of the topic's offsets, or 0.
+func (t *Topic) committedTaskCount() (n int32) {
+	for _, c := range t.offsets() {
+		n = max(n, int32(c.Meta.Sent[meta.TaskCountEntry]))
+	}
+	return n
 }
 
 // wasMatch reports whether a pattern has read the topic.
