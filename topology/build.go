@@ -54,8 +54,7 @@ func (b *Builder) Build() (*Topology, error) {
 	}
 	b.groupStores()
 	g.LinkTopics()
-	g.ListFills()
-	g.ListClocks()
+	g.ListDownstream()
 	b.awaitRows(g)
 	g.PlanOrder()
 	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates(), b.updatesAsEvents())
