@@ -2,6 +2,20 @@ package catalog
 
 import "slices"
 
+// exceptBeyondHistory adds the joins whose results depend on the partitioning of a versioned table,
+// which plan cannot know. one is the case as one log.
+func (c *Case) exceptBeyondHistory(one *Case, ref *reference) {
+	if ref.err != nil {
+		return
+	}
+	for i, n := range c.nodes {
+		isPartitioned := c.partitions > 1 || n.follows((*node).grows)
+		if isPartitioned && one.looksBeyondHistory(one.nodes[i]) {
+			ref.excepted[n.output()] = true
+		}
+	}
+}
+
 // looksBeyondHistory reports whether a record of a JoinAsOf comes in the log after a row that is
 // more than the table's history later. The history counts from the newest row of the record's own
 // partition, so the join may find a version that the reference has forgotten.

@@ -11,3 +11,16 @@ func TestOnlyARecordOlderThanTheHistoryLooksBeyondIt(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinBeyondTheHistoryIsComparedWithOnePartition(t *testing.T) {
+	c := example("Builder.Stream Builder.VersionedTable Stream.JoinAsOf", "1/b@1 0/a@1")
+	c.Bursts[0].Records[0].Time += history + 1
+	for partitions, want := range map[int]bool{1: false, 2: true} {
+		c.partitions = partitions
+		ref := &reference{excepted: map[string]bool{}}
+		c.exceptBeyondHistory(c, ref)
+		if got := ref.excepted[c.nodes[2].output()]; got != want {
+			t.Errorf("excepted with %d partitions: got %v, want %v", partitions, got, want)
+		}
+	}
+}

@@ -29,7 +29,9 @@ type result struct {
 // referenceFor returns the reference of an application that has found some bursts at its start.
 func (c *Case) referenceFor(backlog int) *reference {
 	if c.references[backlog] == nil {
-		c.references[backlog] = c.asOneLog(backlog).runReference()
+		one := c.asOneLog(backlog)
+		c.references[backlog] = one.runReference()
+		c.exceptBeyondHistory(one, c.references[backlog])
 	}
 	return c.references[backlog]
 }
@@ -164,13 +166,7 @@ func (c *Case) exceptedOutputs(top *topology.Topology) map[string]bool {
 	for _, x := range graph.GraphOf(top).OrderExceptions() {
 		named[x.Node] = x.Why != graph.PeriodicTimers || isPeriodic
 	}
-	topics := outputsBehind(top, func(n *graph.Node) bool { return named[n] })
-	for _, n := range c.nodes {
-		if c.looksBeyondHistory(n) { // plan cannot know that either
-			topics[n.output()] = true
-		}
-	}
-	return topics
+	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
 }
 
 // unsortedOutputs returns the topics downstream of the repartition topics that close cycles.
