@@ -102,3 +102,34 @@ func TestPauseBeforeARecordThatWouldStopTheTask(t *testing.T) {
 		w.OK(r.Stop())
 	})
 }
+
+// The cut of the first pause must not stop clocks in the second, or the late record would count.
+func TestPauseFindsItsCutAgainAfterNewOffsetsAndARestart(t *testing.T) {
+	for name, restarts := range map[string]bool{"same instance": false, "restart": true} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, func(w *world) {
+				declare := ordered(countByMinute)
+				a, b := keyIn("k", 0, 2), keyIn("k", 1, 2)
+				tea, late := keyIn("tea", 0, 2), keyIn("late", 1, 2)
+				counted := []event{
+					{ID: b, Ref: tea, At: w.at(-4 * hour)},
+					{ID: b, Ref: tea, At: w.at(-3 * hour)},
+					{ID: a, Ref: tea, At: w.at(-hour)},
+				}
+				r := w.start(kolk.Config{}, declare)
+				w.verb(0, declare, "pause --execute")
+				w.send(in, counted...)
+				w.send(in, event{ID: a, Ref: late, At: w.at(-2 * hour)}, event{ID: b, Ref: tea, At: w.at(-minute)})
+				w.verb(0, declare, "pause --at in/0@0,in/1@1 --wait 1m --execute")
+				if restarts {
+					w.OK(r.Stop())
+					w.start(kolk.Config{}, declare)
+				}
+				w.verb(0, declare, "pause --at in/0@2,in/1@2 --wait 1m --execute")
+				w.verb(0, declare, "resume --execute")
+				w.Wait(30 * second)
+				w.expect(batchFinals(counted, minute)...)
+			})
+		})
+	}
+}
