@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/postgres"
+	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 // A recomputation repeats the shop's cap of prices. SQL over the same events does not.
@@ -33,12 +34,14 @@ func TestAWrongFunctionIsFoundAgainstPostgreSQL(t *testing.T) {
 			`from hourly group by customer) to '`+dir+`/totals.jsonl'`)
 	capped := []string{"c11 different", "c12 different", "c13 different"}
 	s.finds(capped, "--store", "totals", "--file", dir+"/totals.jsonl")
-	s.finds(capped, "--topic", s.Prefix+"hourly", "--file", dir+"/hourly.csv")
+	// The file also has the last hour, whose windows are open. They would be listed as unknown.
+	closed := shoptest.Start.Add(closedHours * time.Hour).Format(time.RFC3339)
+	s.finds(capped, "--topic", s.Prefix+"hourly", "--file", dir+"/hourly.csv", "--until", closed)
 
 	clean, err := os.ReadFile(dir + "/hourly.csv")
 	s.ok(err)
 	saved := strings.NewReplacer(",", ";", ".", ",", "\n", "\r\n;;\r\n").Replace(string(clean))
 	saved = "\ufeffHourly sums;;\r\n\r\n" + regexp.MustCompile("^.*").ReplaceAllStringFunc(saved, strings.ToUpper)
 	s.ok(os.WriteFile(dir+"/saved.csv", []byte(saved), 0o600))
-	s.finds(capped, "--topic", s.Prefix+"hourly", "--file", dir+"/saved.csv")
+	s.finds(capped, "--topic", s.Prefix+"hourly", "--file", dir+"/saved.csv", "--until", closed)
 }
