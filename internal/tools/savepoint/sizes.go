@@ -3,11 +3,13 @@ package savepoint
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 	"sync"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const sizeRemedy = "raise max.message.bytes: for internal topics with the setting topic.max.message.bytes, and for " +
@@ -15,6 +17,19 @@ const sizeRemedy = "raise max.message.bytes: for internal topics with the settin
 
 // batchOverhead is the least that a batch has beside the key and the value of its only record.
 const batchOverhead = 61 + 7
+
+// smallRow is the size below which a row is unlikely to exceed any limit by itself.
+const smallRow = 16 << 10
+
+// tooLargeError explains why a batch that begins with a row was refused.
+func tooLargeError(r *kgo.Record, err error) error {
+	size := len(r.Key) + len(r.Value)
+	if size < smallRow {
+		return fmt.Errorf("write a batch to %s: %w; the brokers probably have a lower limit than the topic shows: "+
+			"set max.request.size to that limit", r.Topic, err)
+	}
+	return fmt.Errorf("write the row %.80q of %d bytes to %s: %w; %s", r.Key, size, r.Topic, err, sizeRemedy)
+}
 
 // sizeCheck returns a function that refuses a record which the topic of a Fill cannot take.
 func (p *Plan) sizeCheck(ctx context.Context, f *Fill) func(*engine.Record) error {

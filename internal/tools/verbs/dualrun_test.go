@@ -338,6 +338,8 @@ func TestCutoverSurvivesAKillAtEachRequest(t *testing.T) {
 
 func TestDualRunStartSurvivesAKillAtEachRequest(t *testing.T) {
 	dualrunWorld(t, 1, func(s *dualrunShop) {
+		// The changelogs outgrow the broker's limit for a batch, which its topics do not show.
+		s.binary.Config.InternalTopics.Config = map[string]string{"max.message.bytes": "200000"}
 		s.run("shop", shoptest.Shop{})
 		dualrunKills(t, func(n int) bool {
 			label := fmt.Sprint("k", n)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
@@ -112,6 +114,25 @@ func TestRestoreChecksFilesOfRowsBeforeItWrites(t *testing.T) {
 		b.ok("reset", "--execute")
 		b.Config.InternalTopics.Config = map[string]string{"max.message.bytes": strconv.Itoa(3 << 20)}
 		load(0, large)
+	})
+}
+
+// The broker of these tests takes 200,000 bytes, but shows Kafka's default for its topics.
+func TestRestoreNamesTheSettingForAHiddenBatchLimit(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b, file := migrateBinary(w, "shop", concatOfInput), filepath.Join(w.T.TempDir(), "rows")
+		var rows []byte
+		random, value := rand.NewChaCha8([32]byte{}), make([]byte, 2000)
+		for i := range 200 {
+			_, _ = random.Read(value)
+			rows = fmt.Appendf(rows, `{"key":"%d","value":"%x"}`+"\n", i, value)
+		}
+		w.OK(os.WriteFile(file, rows, 0o600))
+		b.restore(1, "--rows", "rows="+file).says("write a batch", "set max.request.size")
+
+		b.Config.Kafka = append(b.Config.Kafka, cluster.MaxRequestSize(200_000))
+		b.restore(0, "--rows", "rows="+file)
 	})
 }
 
