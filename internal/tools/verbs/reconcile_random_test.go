@@ -27,10 +27,11 @@ var reconcileSeeds = flag.Int("topologies", tier.Pick(1, 4), "how many topologie
 type lottery struct {
 	*rand.Rand
 	*topology.Builder
-	isRacy     bool
-	names      int
-	partitions int32
-	topics     map[string]int32 // the inputs
+	isRacy      bool
+	hasThrottle bool
+	names       int
+	partitions  int32
+	topics      map[string]int32 // the inputs
 }
 
 type lotteryStream = topology.Stream[string, string]
@@ -141,7 +142,11 @@ func (l *lottery) aggregate(s lotteryStream) topology.Table[string, string] {
 	case 0:
 		return s.GroupByKey().Reduce(l.name(), lotteryKeys, l.fold())
 	case 1:
-		return l.aggregate(s).Join(l.table(), l.fold())
+		joined := l.aggregate(s).Join(l.table(), l.fold())
+		if l.hasThrottle { // else Build refuses operators downstream that need old values
+			return joined.Stored(l.name())
+		}
+		return joined
 	case 2:
 		return s.GroupBy(key).Reduce(l.name(), lotteryKeys, l.fold()).
 			JoinForeign(l.name(), l.table(), func(k, v string) (string, bool) { return key(k, v), true }, l.fold())
@@ -150,6 +155,7 @@ func (l *lottery) aggregate(s lotteryStream) topology.Table[string, string] {
 	case 4:
 		return s.GroupByKey().Reduce(l.name(), store.TTL(30*time.Second), l.fold())
 	}
+	l.hasThrottle = true
 	return l.aggregate(s).Throttle(l.name(), 10*time.Second)
 }
 
@@ -222,6 +228,6 @@ func reconcileRandom(w *apptest.World, seed uint64) {
 	rest := reconcileLoad(w, &b, func(i int) []*kgo.Record { return second(150 + i/4) })
 	check(true)
 	rest()
-	w.Wait(10 * time.Second)
+	w.Wait(15 * time.Second) // idle partitions still send final results after 10 seconds
 	check(isRacy)
 }
