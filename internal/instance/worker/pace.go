@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kolkstreams/kolk/exactlyonce"
 )
 
 // A fetch costs the worker and the broker time for each partition, however few records it has, and
@@ -20,18 +18,6 @@ const (
 
 // crowd returns the number of tasks that sets the pace.
 func (w *Worker) crowd() int { return len(w.tasks) + w.env.MoreTasks }
-
-// longLinger outlasts the default interval, so that the output of a small transaction shares one
-// request with its changelog records. A commit does not wait for it.
-const longLinger = 150 * time.Millisecond
-
-// lingerOptions raises the linger under exactly-once, where records count only after their commit.
-func (env *Env) lingerOptions() []kgo.Opt {
-	if env.Guarantee != exactlyonce.ExactlyOnce {
-		return nil
-	}
-	return []kgo.Opt{kgo.ProducerLinger(longLinger)}
-}
 
 // gather lets records gather before the next poll if this one had few, and has reached the ends.
 // Call it before the tasks get them: a task with a queue waits for something.

@@ -36,6 +36,7 @@ type sink struct {
 	from, to int64
 	// mostUnsent is how many bytes may wait for the brokers; 0 leaves it to the client.
 	mostUnsent int64
+	earlySends earlySends
 }
 
 const (
@@ -91,6 +92,7 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 
 func (s *sink) record(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) *kgo.Record {
 	if len(s.slab) == 0 {
+		s.sendEarly()
 		s.makeRoom()
 		s.foreseeStalls()
 		s.slab = make([]kgo.Record, slabSize)

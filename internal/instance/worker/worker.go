@@ -173,6 +173,7 @@ func New(env *Env, index int) (*Worker, error) {
 	}
 	w.driver, w.sink.driver = driver, driver
 	w.sink.stalls = newStalls(now, driver.Client())
+	w.sink.earlySends = newEarlySends(driver.Client())
 	w.overdueTimer = time.AfterFunc(env.CommitEvery+overdueAfter, w.reportOverdue)
 	env.Observer.Worker(index, w.busyFor)
 	go w.run()
