@@ -263,7 +263,7 @@ func (x *restore) produce(ctx context.Context, producer *kgo.Client, batches *cl
 	}
 	acknowledged := func(r *kgo.Record, err error) { // one call at a time
 		if done++; errors.Is(err, kerr.MessageTooLarge) {
-			fail(tooLargeError(r, err))
+			fail(tooLargeError(r, x.to.Topics.BatchLimit(r.Topic), err))
 		} else if err != nil {
 			fail(fmt.Errorf("write %d bytes to %s/%d: %w", len(r.Key)+len(r.Value), r.Topic, r.Partition, err))
 		} else if done%64 == 0 && ctx.Err() == nil && stall.Reset(stallAfter) && x.o.Progress != nil {

@@ -18,15 +18,13 @@ const sizeRemedy = "raise max.message.bytes: for internal topics with the settin
 // batchOverhead is the least that a batch has beside the key and the value of its only record.
 const batchOverhead = 61 + 7
 
-// smallRow is the size below which a row is unlikely to exceed any limit by itself.
-const smallRow = 16 << 10
-
-// tooLargeError explains why a batch that begins with a row was refused.
-func tooLargeError(r *kgo.Record, err error) error {
+// tooLargeError explains why a batch that begins with a row was refused. limit is what its topic
+// shows.
+func tooLargeError(r *kgo.Record, limit int32, err error) error {
 	size := len(r.Key) + len(r.Value)
-	if size < smallRow {
-		return fmt.Errorf("write a batch to %s: %w; the brokers probably have a lower limit than the topic shows: "+
-			"set max.request.size to that limit", r.Topic, err)
+	if size < int(limit)/2 {
+		return fmt.Errorf("write a batch with the row %.80q of %d bytes to %s: %w; the brokers probably have a lower "+
+			"limit than the topic shows: set max.request.size to that limit", r.Key, size, r.Topic, err)
 	}
 	return fmt.Errorf("write the row %.80q of %d bytes to %s: %w; %s", r.Key, size, r.Topic, err, sizeRemedy)
 }
