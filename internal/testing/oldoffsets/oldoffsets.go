@@ -36,12 +36,20 @@ func Overtaken(ctx context.Context, earlier kadm.OffsetResponses,
 	if err != nil {
 		return nil, err
 	}
+	// Each changelog is read once. After a commit between two reads, only some inputs of a task would
+	// get old offsets, but a coordinator applies a transaction as a whole.
+	changed := make(map[changelog.Range]bool)
 	for _, o := range earlier.Sorted() {
 		m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata)) // other metadata has no positions
 		hasChanged := false
 		for _, t := range topics.Sorted() {
 			from, ok := m.Position(meta.PositionKey(t.Topic, t.ID))
 			if !ok || hasChanged {
+				continue
+			}
+			position := changelog.Range{Topic: t.Topic, Partition: o.Partition, From: from}
+			if known, wasRead := changed[position]; wasRead {
+				hasChanged = known
 				continue
 			}
 			start, end, err := reader.End(ctx, t.Topic, o.Partition)
@@ -53,6 +61,7 @@ func Overtaken(ctx context.Context, earlier kadm.OffsetResponses,
 			if err != nil {
 				return nil, err
 			}
+			changed[position] = hasChanged
 		}
 		if hasChanged {
 			o.TopicID = topics[o.Topic].ID
