@@ -54,7 +54,8 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 			return nil, err
 		}
 	}
-	if j.End == nil && v.Env.KeepsAborted && !v.isRunning {
+	mayHaveCrashed := j.End == nil && v.Env.KeepsAborted && !v.isRunning
+	if mayHaveCrashed && v.is(uncommitted.in) { // other comparisons have no use for these reads
 		v.unreadInputs, err = j.findUnreadInputs()
 		if err != nil {
 			return nil, err
