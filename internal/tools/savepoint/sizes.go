@@ -22,9 +22,14 @@ const batchOverhead = 61 + 7
 // shows.
 func tooLargeError(r *kgo.Record, limit int32, err error) error {
 	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	// A row near the limit is the likelier cause, since a batch adds bytes of its own.
 	if size < int(limit)/2 {
 		return fmt.Errorf("write a batch with the row %.80q of %d bytes to %s: %w; the brokers probably have a lower "+
-			"limit than the topic shows: set max.request.size to that limit", r.Key, size, r.Topic, err)
+			"limit than the topic shows: set max.request.size to that limit, or raise the limit if the row exceeds it",
+			r.Key, size, r.Topic, err)
 	}
 	return fmt.Errorf("write the row %.80q of %d bytes to %s: %w; %s", r.Key, size, r.Topic, err, sizeRemedy)
 }
