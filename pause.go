@@ -49,6 +49,9 @@ func (a *App) pause(ctx context.Context, r pause.Request) error {
 		if err != nil {
 			return err
 		}
+		for _, warning := range r.Warnings(a.graph, a.config.Application) {
+			a.config.Logger.Warn("pausing at offsets", "warning", warning)
+		}
 		p, err := c.StoreInOrder(ctx, a.graph, r, 0)
 		if err == nil {
 			_, err = c.Confirm(ctx, p)
