@@ -30,7 +30,8 @@ func (a *App) Pause(ctx context.Context, reason string) error {
 
 // PauseAt is Pause at offsets, by topic and partition: the first ones that are not processed. Input
 // partitions that are not named pause where they end now. Offsets that have passed are an error.
-// A paused application goes on up to the new offsets.
+// A paused application goes on up to the new offsets. Choose offsets of about the same event time:
+// an input that runs further can make the remaining records of another late.
 func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map[int32]int64) error {
 	if offsets == nil {
 		offsets = make(pause.Offsets)

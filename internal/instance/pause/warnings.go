@@ -16,15 +16,21 @@ func (r Request) Warnings(g *graph.Graph, app string) (warnings []string) {
 		return nil
 	}
 	plan := progress.New(g, func(s *graph.Sub) int32 { return r.leastTasks(r.topicsOf(g, app, s)) })
+	// Plan.Meets leaves out a task's own processors, since only the task knows if they have timers.
+	mayFireEarly := func(n *graph.Node) bool {
+		return n.IsProcessor && len(n.Stores) > 0 && !plan.OfOperator(n).HasLimit
+	}
 	for _, s := range g.Subs {
 		// All inputs count, since timers and TTLs go by the stream time of the whole task.
 		topics := r.topicsOf(g, app, s)
-		sharesClock := len(topics) > 1 && slices.ContainsFunc(s.Inputs, plan.Meets)
+		hasClock := slices.ContainsFunc(s.Inputs, plan.Meets) || slices.ContainsFunc(s.Nodes, mayFireEarly)
+		sharesClock := hasClock && len(topics) > 1
 		chosen := slices.DeleteFunc(topics, func(topic string) bool { return len(r.At[topic]) == 0 })
 		if sharesClock && len(chosen) > 0 {
 			warnings = append(warnings, fmt.Sprintf("the tasks of topic %q have other inputs too, and if one runs "+
-				"further in event time, the remaining records may be late or miss expired rows; check that all input "+
-				"partitions pause at about the same event time", slices.Min(chosen)))
+				"further in event time, the remaining records may be late or miss expired rows; the times were not "+
+				"compared, so check that all input partitions pause within the grace or TTL of each other",
+				slices.Min(chosen)))
 		}
 	}
 	return warnings

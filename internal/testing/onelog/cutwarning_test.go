@@ -101,3 +101,13 @@ func TestPauseWarningIsInThePlanAndInTheLogOfPauseAt(t *testing.T) {
 		}
 	})
 }
+
+func TestPauseWarningCoversTimersOfMergedSources(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		declare := func(b *topology.Builder) { numbers(endTimer{after: hour}.on("due", bothSources(b))) }
+		got := w.verb(0, declare, "pause --at in/0@1")
+		if !strings.Contains(got, lateWarning) {
+			t.Errorf("no warning in:\n%s", got)
+		}
+	})
+}

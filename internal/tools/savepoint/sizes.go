@@ -28,7 +28,7 @@ func tooLargeError(r *kgo.Record, limit int32, err error) error {
 	// A row near the limit is the likelier cause, since a batch adds bytes of its own.
 	if size < int(limit)/2 {
 		return fmt.Errorf("write a batch with the row %.80q of %d bytes to %s: %w; the brokers probably have a lower "+
-			"limit than the topic shows: set max.request.size to that limit, or raise the limit if the row exceeds it",
+			"limit than the topic shows: set max.request.size to that limit, or raise theirs if the row exceeds it",
 			r.Key, size, r.Topic, err)
 	}
 	return fmt.Errorf("write the row %.80q of %d bytes to %s: %w; %s", r.Key, size, r.Topic, err, sizeRemedy)
