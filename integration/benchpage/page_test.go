@@ -156,7 +156,7 @@ func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
 	ok(t, Render(o))
 	has(t, read(t, o.Root, pageFile), "0 for kolk, 1 for Kafka Streams", "at most 25 % of a core during",
 		"| 4,000 (2,000 to 5,000) | 1,000 | 0.25 (0.20 to 0.50) | 1,600 (1,000 to 3,000) | 0.40 (0.20 to 1.50) | 0.10 |")
-	has(t, read(t, o.Root, readmeFile), "request takes 0.50 times", "0.75 (0.50 to 1.10) times through three",
+	has(t, read(t, o.Root, readmeFile), "call takes 0.50 times", "topics, the ratio is 0.75 (0.50 to 1.10)",
 		"0.25 (0.20 to 0.50) of the time, or 0.40 (0.20 to 1.50) if")
 	has(t, read(t, o.Root, chartFile), "Beside tuned Kafka Streams")
 }
