@@ -1,6 +1,6 @@
 module github.com/kolkstreams/kolk
 
-go 1.27
+go 1.27.3
 
 require (
 	github.com/anishathalye/porcupine v1.3.1

@@ -2,7 +2,7 @@
 #
 #     docker build -f deploy/Dockerfile -t example.com/shop:1 .
 
-FROM golang:1.27 AS build
+FROM golang:1.27.3 AS build
 WORKDIR /src
 # The copy includes .git, from which Go stamps the commit into the binary.
 COPY . .

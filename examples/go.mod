@@ -1,6 +1,6 @@
 module github.com/kolkstreams/kolk/examples
 
-go 1.27
+go 1.27.3
 
 replace github.com/kolkstreams/kolk => ../
 
