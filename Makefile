@@ -1,5 +1,5 @@
-# Works with any Go that can fetch a toolchain, also where GOTOOLCHAIN=local is set.
-export GOTOOLCHAIN := go1.27.3
+# The Go that go.mod names. Any Go that can fetch a toolchain gets it, also where GOTOOLCHAIN=local is set.
+export GOTOOLCHAIN := go$(shell sed -n 's/^go \([0-9.]*\).*/\1/p' go.mod)
 # A running cluster (host:port) to use in place of an embedded or downloaded one.
 export KAFKA
 # Targets run tests in their long form, and with other seeds if SEED is given (internal/testing/tier).
@@ -20,8 +20,12 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 CHECKS ?= vulncheck lint test race campaign
 OUT ?= bin/contender
 
+# This makes the compiler faster. Unlike a compiler flag, it leaves a build cache that also serves the user's own builds.
+FAST = -toolexec 'env GOGC=400 GOMEMLIMIT=3GiB'
+FLIGHTS = echo 'Compiling the demo. The first time, this takes a few minutes.' && cd examples && go run $(FAST) ./flights
+
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog behaviour slowrace
 
 ##@ Daily work
 
@@ -38,8 +42,12 @@ fmt: ## format everything with the toolchain's gofmt
 lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases, and other tests that start the compiler; promtool for the alerts
 	@.ci/lint
 
-short: ## the quick tests: "go test ./...", also with a Go older than 1.27; installs nothing
-	@KOLKTEST_LONG=0 go test ./...
+# The tests of topology are the largest by far, and compile in about half the time without inlining. They run apart,
+# so that the other packages find topology in the cache as the demo has compiled it.
+short: ## the quick tests: those of "go test ./...", compiled faster and without go vet; installs nothing
+	@packages=$$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...) && \
+		KOLKTEST_LONG=0 go test $(FAST) -vet=off $$(echo "$$packages" | grep -v /kolk/topology)
+	@KOLKTEST_LONG=0 go test $(FAST) -vet=off -gcflags='-l -dwarf=false' ./topology/...
 
 test: ## the full tests: the long forms, the examples, Chromium, PostgreSQL and a real Apache Kafka (KAFKA=host:port: on that one); -race where goroutines meet
 	@.ci/test test
@@ -54,16 +62,16 @@ vulncheck: ## known vulnerabilities that the library reaches; needs network acce
 	@.ci/vulncheck
 
 cover: ## test coverage of the library, by package
-	@go test -count 1 -timeout 1h -cover ./...
+	@go test -tags scenarios -count 1 -timeout 1h -cover ./...
 
 fuzz: ## every fuzz target for FUZZTIME=10s
 	@.ci/fuzz $(FUZZTIME)
 
 demo: ## the flights job with an embedded broker (KAFKA=host:port: on that cluster)
-	@cd examples && go run ./flights
+	@$(FLIGHTS)
 
 live: ## the demo with its web page, until Ctrl-C: LISTEN=localhost:8080
-	@cd examples && go run ./flights -live '$(or $(LISTEN),localhost:8080)'
+	@$(FLIGHTS) -live '$(or $(LISTEN),localhost:8080)'
 
 bundle: ## format and build the web page, after a change of its sources
 	@.ci/page bundle
@@ -85,16 +93,19 @@ campaign: ## the long checks with new seeds, for hours; resumes (ONLY=simulate,c
 release: ## check, commit and tag the version in version.go; pushes nothing (CHECKS='vulncheck lint test race campaign')
 	@CHECKS='$(CHECKS)' .ci/release
 
-installs: ## go get, README's program and go install, from a local module proxy with the last commit (REVISION=tag: that one)
+installs: ## go get, README's program and go install, from a local module proxy with the last commit; README's steps from an older Go (REVISION=tag: that one)
 	@.ci/installs $(REVISION)
 
 ##@ Long runs and measurements
 
 properties: ## the library's property tests with other cases: SEED=1
-	@KOLKTEST_SEED=$(SEED) go test -vet=off -count 1 -timeout 1h \
-		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/ .*(rapid|storetest|statetest)/ { print $$1 }')
+	@KOLKTEST_SEED=$(SEED) go test -tags scenarios -vet=off -count 1 -timeout 1h \
+		$$(go list -tags scenarios -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/ .*(rapid|storetest|statetest)/ { print $$1 }')
 
-measuring: ## the tests of the measuring tools, and of the test servers without kolk
+slowrace: ## the race detector where goroutines meet, also for the slow tests, which make test runs without it
+	@.ci/test slowrace
+
+measuring: ## the tests of the measuring and judging tools, and of the test servers without kolk
 	@.ci/tools java javac mvn python3 pip
 	@cd integration && files=$$(grep -rl --include '*_test.go' '^//go:build measuring' .) && \
 		tests=$$(sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $$files | paste -s -d '|' -) && \
@@ -137,11 +148,14 @@ contender: ## build kolk's program for the benchmark at OUT=path
 simulate: ## random applications and faults in virtual time: HISTORIES=5000 with new seeds, or from SEED=n; HISTORY=name runs one; KAFKA_HISTORIES=50 on a real broker (ARGS: see CONTRIBUTING.md)
 ifdef KAFKA_HISTORIES
 	@.ci/tools java javac mvn
-	@cd integration && go test -tags simulator -vet=off -count 1 -timeout 0 -v ./simulator $(WHICH) -histories $(KAFKA_HISTORIES) $(ARGS)
+	@cd integration && go test -tags scenarios,simulator -vet=off -count 1 -timeout 0 -v ./simulator $(WHICH) -histories $(KAFKA_HISTORIES) $(ARGS)
 else
-	@cd internal/testing/simulator && go test -vet=off -count 1 -timeout 0 -run TestSimulation $(WHICH) -histories $(HISTORIES) $(ARGS)
+	@cd internal/testing/simulator && go test -tags scenarios -vet=off -count 1 -timeout 0 -run TestSimulation $(WHICH) -histories $(HISTORIES) $(ARGS)
 endif
 simulate: WHICH = $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(HISTORY),-history '$(HISTORY)')
+
+behaviour: ## seeded programs with the latest release and with this code, which must have the same results: PROGRAMS=600 SEED=1
+	@go test -tags scenarios -vet=off -count 1 -timeout 2h -v -run TestProgramsBehaveAsInTheRelease ./internal/testing/behaviour -programs $(or $(PROGRAMS),600) -seed $(SEED) $(ARGS)
 
 chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=20 SEED=1, JOB=flights for one job, NODES=3 for three brokers, LINK=2+10 through a delaying proxy (ARGS=-h: more)
 	@.ci/tools java javac mvn
@@ -178,12 +192,12 @@ oldoffsets: ## stalls a real broker until it answers with old offsets; no record
 
 upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
 	@.ci/tools java javac mvn
-	@go test -vet=off -count 1 -timeout 1h -run TestStateOfReleasesOpens ./internal/testing/everystate -all
+	@go test -tags scenarios -vet=off -count 1 -timeout 1h -run TestStateOfReleasesOpens ./internal/testing/everystate -all
 	@cd integration && go test -vet=off -count 1 -timeout 1h -parallel 3 -v ./upgrade -all
 
 savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitions on a real broker, with 20 kills of each command
 	@.ci/tools java javac mvn
-	@go test -vet=off -count 1 -timeout 1h -run Savepoint ./internal/tools/verbs -savepoints 1
+	@go test -tags scenarios -vet=off -count 1 -timeout 1h -run Savepoint ./internal/tools/verbs -savepoints 1
 	@cd integration && go test -tags savepoints -vet=off -count 1 -timeout 3h -v -run Savepoints ./upgrade -seed $(SEED)
 
 cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: SEED=1; then every column type in every mode; MariaDB and flat rows
@@ -197,7 +211,7 @@ sink: ## the SQL sink on PostgreSQL, MariaDB and SQLite, and behind pgbouncer; a
 reconcile: ## reconcile finds planted faults in 3 million records, and a wrong function against PostgreSQL; 200 random topologies
 	@.ci/tools java javac mvn initdb
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v -skip Costs ./reconcile -records 3000000 $(ARGS)
-	go test -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/tools/verbs -topologies 200
+	go test -tags scenarios -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/tools/verbs -topologies 200
 
 statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys; time, pause and memory of a backfill of 10 million records
 	@.ci/tools java javac mvn
@@ -222,7 +236,7 @@ plans: ## 3,000 random histories of a group; time and size of a plan for 200 ins
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000
 
 cutovers: ## pause, resume, dualrun start and cutover, killed at each of their requests and run again
-	go test -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/tools/verbs -dualrun.stride 1 \
+	go test -tags scenarios -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/tools/verbs -dualrun.stride 1 \
 		-dualrun.seeds 30
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1

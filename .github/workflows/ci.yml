@@ -17,7 +17,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the releases
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version-file: go.mod
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
@@ -38,7 +38,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the releases
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version-file: go.mod
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
@@ -57,9 +57,9 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - checks: properties,simulate,simulate-kafka,fuzz,cutovers,plans,damage
+          - checks: properties,slowrace,simulate-fixed,simulate,simulate-kafka,fuzz,cutovers,plans,damage
           - checks: chaos,chaos-3,chaos-link,backlog,smoke,soak,bank
-          - checks: upgrade,mixed,brokers,oldoffsets
+          - checks: upgrade,behaviour,mixed,brokers,oldoffsets
           - checks: installs,tutorial,examples,page,measuring,drills,savepoints,reconcile,cdc,sink
     steps:
       - uses: actions/checkout@v4
@@ -67,7 +67,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the releases
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version-file: go.mod
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
@@ -92,8 +92,6 @@ jobs:
         os: [ubuntu-latest, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
-    env:
-      GOTOOLCHAIN: go1.27.3
     defaults:
       run:
         shell: bash
@@ -101,25 +99,23 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
-      - if: runner.os == 'Windows'
-        run: choco install make
-      - run: make short
+          go-version-file: go.mod
+      - if: runner.os == 'Linux'
+        run: make short
+      - run: go test -tags scenarios ./...
       - run: go test -C examples ./...
   newest-dependencies: # a user's go.mod may raise them
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
     timeout-minutes: 45
-    env:
-      GOTOOLCHAIN: go1.27.3
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version-file: go.mod
       - run: go get github.com/dgraph-io/{badger/v4,ristretto/v2}@latest github.com/twmb/franz-go{,/pkg/kadm,/pkg/kfake}@latest
       - run: .ci/each go mod tidy
-      - run: KOLKTEST_LONG=1 go test -timeout 30m ./...
+      - run: KOLKTEST_LONG=1 go test -tags scenarios -timeout 30m ./...
       - run: go test -C examples ./...
   vulncheck:
     runs-on: ubuntu-latest
@@ -128,5 +124,5 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version-file: go.mod
       - run: make vulncheck

@@ -1,3 +1,5 @@
+//go:build measuring
+
 package smoke_test
 
 import (

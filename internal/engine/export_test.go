@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package engine
 
 // QueueCap returns the capacity of an input's queue.

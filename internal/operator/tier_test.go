@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package operator
 
 import _ "github.com/kolkstreams/kolk/internal/testing/tier" // fixes the seed of property tests

@@ -15,12 +15,15 @@ type check struct {
 
 var allChecks = []check{
 	{"upgrade", "upgrade", false},
+	{"behaviour", "behaviour", true},
 	{"installs", "installs", false},
 	{"tutorial", "tutorial", false},
 	{"examples", "examples", false},
 	{"page", "page", false},
 	{"measuring", "measuring", false},
 	{"properties", "properties", true},
+	{"slowrace", "slowrace", false},
+	{"simulate-fixed", "simulate HISTORIES=300 SEED=1", false},
 	{"simulate", "simulate HISTORIES=5000", true},
 	{"simulate-kafka", "simulate KAFKA_HISTORIES=20", true},
 	{"fuzz", "fuzz", false},

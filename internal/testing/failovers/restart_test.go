@@ -1,4 +1,4 @@
-//go:build linux || darwin
+//go:build scenarios && (linux || darwin)
 
 package failovers_test
 

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package failovers_test
 
 import (

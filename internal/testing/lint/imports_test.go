@@ -87,7 +87,7 @@ var foreign = map[string]rule{
 	"golang.org/x/oauth2":                     {production: "internal/tools/setup"},
 
 	// Only programs that import package cli link these.
-	"github.com/spf13":             {production: "cli internal/tools/verbs"},
+	"github.com/spf13":             {production: "cli internal/tools/verbs", tests: "internal/testing/bothreleases"},
 	"github.com/rs/zerolog":        {production: "internal/tools/output internal/tools/verbs"},
 	"github.com/jedib0t/go-pretty": {production: "internal/tools/output"},
 	"golang.org/x/term":            {production: "internal/tools/output"},
@@ -98,7 +98,7 @@ var foreign = map[string]rule{
 	"github.com/twmb/franz-go": {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},
-	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/tools/dev internal/tools/page/testbroker internal/cluster/admin/admintest internal/testing/apptest", tests: client},
+	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/tools/dev internal/tools/page/testbroker internal/cluster/admin/admintest internal/testing/apptest internal/testing/behaviour/programs", tests: client},
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
 		production: "debezium internal/tools/dev internal/tools/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
@@ -120,7 +120,7 @@ var foreign = map[string]rule{
 	"github.com/prometheus": {production: "metrics/promcollector internal/tools/verbs",
 		tests: "internal/testing/apptest"},
 	"github.com/prometheus/procfs":      {production: "internal/instance/container"},
-	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/testing/apptest"},
+	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/testing/apptest internal/testing/alerting"},
 	"github.com/twmb/franz-go/plugin":   {production: "tracing"},
 	"github.com/google/go-cmp":          {production: "store/storetest", tests: "*"},
 	"github.com/anishathalye/porcupine": {tests: "internal/testing/apptest"},
@@ -138,7 +138,7 @@ type listed struct {
 // compile.
 func list(t *testing.T, dir string) (all []listed) {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-e", "-f", `{{.ImportPath}}|{{join .Imports " "}}|{{join .TestImports " "}} {{join .XTestImports " "}}`, "./...")
+	cmd := exec.Command("go", "list", "-e", "-tags", scenarios, "-f", `{{.ImportPath}}|{{join .Imports " "}}|{{join .TestImports " "}} {{join .XTestImports " "}}`, "./...")
 	cmd.Dir = dir
 	out, err := cmd.Output()
 	if err != nil {

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package simulator_test
 
 import (
@@ -16,11 +18,12 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
-// The fixed set is the seeds from 1 on.
-const fixedSet, shortSet = 300, 10
+// Each set is the seeds from 1 on. The campaign runs the fixed set, which is large enough to reach
+// every command. The long and the short form run a part of it.
+const fixedSet, longSet, shortSet = 300, 100, 10
 
 var (
-	histories  = flag.Int("histories", 0, "how many histories to run; 0 means the fixed set")
+	histories  = flag.Int("histories", 0, "how many histories to run; 0 means a part of the fixed set")
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
 	only       = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
 	withMove   = flag.String("move", "", "run only those of -histories that have one of these moves, with commas between them")
@@ -100,7 +103,7 @@ func chosen() []string {
 		}
 		return slices.DeleteFunc(names, func(name string) bool { return *withMove != "" && !hasMove(name) })
 	}
-	return simulator.Seeds(1, tier.Pick(shortSet, fixedSet))
+	return simulator.Seeds(1, tier.Pick(shortSet, longSet))
 }
 
 func hasMove(name string) bool {

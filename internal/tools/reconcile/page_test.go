@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package reconcile
 
 import (
@@ -33,7 +35,7 @@ func TestPageFitsTheKinds(t *testing.T) {
 	if *update {
 		err = os.WriteFile(page, []byte(want), 0o644)
 	} else if string(old) != want {
-		err = errors.New("docs/reconcile.md does not fit kinds.go; run: go test ./internal/tools/reconcile -update")
+		err = errors.New("docs/reconcile.md does not fit kinds.go; run: go test -tags scenarios ./internal/tools/reconcile -update")
 	}
 	if err != nil {
 		t.Error(err)

@@ -1,4 +1,4 @@
-//go:build !kolk_nodev
+//go:build scenarios && !kolk_nodev
 
 package verbs_test
 

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 // Command mall is a shop with the operators of a real service, for the pictures of the web page.
 // Its look-up has an outage while the file that MALL_OUTAGE names exists.
 package main
