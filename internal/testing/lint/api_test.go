@@ -39,8 +39,8 @@ func TestAPIOfEveryReleaseHolds(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob(apiDir + "/*.txt")
-	if err != nil || len(files) < 4 {
-		t.Fatalf("%s has %d releases, want at least 4: %v", apiDir, len(files), err)
+	if err != nil || len(files) < 5 {
+		t.Fatalf("%s has %d releases, want at least 5: %v", apiDir, len(files), err)
 	}
 	now := apiOf(publicPackages(t, "."))
 	var released []string
