@@ -80,6 +80,10 @@ type Health struct {
 	Pauses []PauseHealth
 	// Copies has the latest copy from a peer for each task, standby and warm-up that has tried one.
 	Copies []CopyProgress
+	// AllNotices has the notices of all severities, with their kinds: those of Notices, and those of
+	// severity "info". A notice that means wrong results stays in it for five minutes after its end.
+	// It does not affect Degraded.
+	AllNotices []NoticeHealth
 }
 
 // Degraded reports whether there are notices. The App works, but somebody should look at it.
@@ -245,3 +249,13 @@ type RestoreProgress struct {
 
 // Notice is a problem that somebody should look at. Subject says where, and Remedy what to do.
 type Notice struct{ Subject, Problem, Remedy string }
+
+// NoticeHealth is a notice with its kind. docs/notices.md lists the kinds.
+type NoticeHealth struct {
+	Kind                     string // such as "order"; later releases may add kinds
+	Severity                 string // "critical", "warning" or "info"
+	Subject, Problem, Remedy string // as in Notice
+	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.
+	WrongResults bool
+	Ended        time.Time // zero while the notice lasts
+}

@@ -47,6 +47,11 @@ func healthOf(s report.Snapshot) Health {
 	for _, n := range s.Notices {
 		h.Notices = append(h.Notices, Notice{n.Subject, n.Problem, n.Remedy})
 	}
+	for _, n := range s.AllNotices() {
+		h.AllNotices = append(h.AllNotices, NoticeHealth{Kind: string(n.Kind), Severity: n.Kind.Severity(),
+			Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
+			WrongResults: n.Kind.MeansWrongResults(), Ended: n.Ended})
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.Tasks)) {
 		h.Tasks = append(h.Tasks, taskHealthOf(s.Tasks[id]))
 	}

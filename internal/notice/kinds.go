@@ -2,7 +2,10 @@ package notice
 
 // This is the table of kinds: name, severity, and the verb that helps. The comments become
 // docs/notices.md. That of a group is a heading. That of a kind has the meaning, examples of
-// subjects, and perhaps the page with the details. After a change, run:
+// subjects, and perhaps the page with the details.
+//
+// A kind is made by defineWrong if any of its notices says that results are or may be wrong, lost
+// or repeated. Results that only come late do not count. After a change, run:
 //
 //	go test ./internal/testing/lint -run Notice -update
 
@@ -101,57 +104,57 @@ var (
 	// Subject: `transaction in totals/3, offset 912`, `transactions in totals/3`, `transactions of
 	// <id>`
 	// See: requirements.md
-	Marker = define("marker", Warning, "doctor")
+	Marker = defineWrong("marker", Warning, "doctor")
 )
 
 // Records.
 var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any partner.
 	// Subject: `operator totals (main.go:31), reason late`
-	Dropped = define("dropped", Warning)
+	Dropped = defineWrong("dropped", Warning)
 	// A record was late after a nudge had moved a clock past it. One record is enough; `dropped`
 	// takes over if there are many.
 	// Subject: `late records of operator totals (main.go:31)`
 	// See: event-time.md#when-no-records-come
-	LateAfterNudge = define("late-after-nudge", Info)
+	LateAfterNudge = defineWrong("late-after-nudge", Info)
 	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
 	// `DeadLetter`.
 	// Subject: `operator price (main.go:20), reason skipped`
 	// See: errors.md
-	Skipped = define("skipped", Warning)
+	Skipped = defineWrong("skipped", Warning)
 	// A record has moved the time of a partition into the future.
 	// Subject: `event time of orders/3`
 	// See: event-time.md
-	FutureTime = define("future-time", Warning)
+	FutureTime = defineWrong("future-time", Warning)
 	// The event time of an input is in January 1970, as if seconds were taken for milliseconds.
 	// Subject: `unit of event time of orders/3`
-	TimeUnit = define("time-unit", Info)
+	TimeUnit = defineWrong("time-unit", Info)
 	// Without `Ordered`, a record has got another row of a table than that of its time, has found an
 	// entry after its TTL, or has canceled a timer that was due. kolk checks a sample of the keys.
 	// The notice stays until the next start.
 	// Subject: `order at operator price (main.go:31)`
 	// See: event-time.md#the-notice-order
-	Order = define("order", Info)
+	Order = defineWrong("order", Info)
 	// With `Ordered`, records have reached Kafka after a task with state had processed ones that are
 	// at least a minute later. The notice stays until the task reopens.
 	// Subject: `order of input orders/3`
 	// See: event-time.md#importing-old-records
-	OutOfOrder = define("out-of-order", Info)
+	OutOfOrder = defineWrong("out-of-order", Info)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track
 	// (main.go:31), task 0_3`
 	// See: keys.md
-	Keys = define("keys", Warning)
+	Keys = defineWrong("keys", Warning)
 	// A JSON key has a time outside UTC, so one moment may be several keys. The notice stays until the
 	// next start.
 	// Subject: `keys of store totals`
 	// See: keys.md#times-in-keys
-	KeyZone = define("key-zone", Info)
+	KeyZone = defineWrong("key-zone", Info)
 	// Records do not fit their Go type in names, encoding or precision. The notice stays until the
 	// next start.
 	// Subject: `values of topic orders: names`
 	// See: formats.md
-	Serde = define("serde", Warning)
+	Serde = defineWrong("serde", Warning)
 	// One key has at least half of the records of a busy task.
 	// Subject: `task 0_3`
 	// See: hot-keys.md
@@ -160,45 +163,45 @@ var (
 	// still count. The notice stays as long as the topology is so.
 	// Subject: `operator best (main.go:31)`
 	// See: rankings.md#rows-that-change
-	RankedUpdates = define("ranked-updates", Warning)
+	RankedUpdates = defineWrong("ranked-updates", Warning)
 	// An aggregation gets each update of another aggregate, so a sum adds up the intermediate
 	// results. Every start has the notice.
 	// Subject: `updates at operator total (main.go:31)`
 	// See: windows.md#when-results-are-sent
-	AggregatedUpdates = define("aggregated-updates", Info)
+	AggregatedUpdates = defineWrong("aggregated-updates", Info)
 	// `ToTable` gets the `Stream` of a table, which leaves out deletes. Every start has the notice.
 	// Subject: `deletes at operator by-mail (main.go:31)`
 	// See: recipes.md#another-key-for-a-table
-	LostDeletes = define("lost-deletes", Info)
+	LostDeletes = defineWrong("lost-deletes", Info)
 	// A JSON record has Debezium's placeholder for an unchanged large column. The notice stays until
 	// the next start.
 	// Subject: `values of topic orders: placeholder`
 	// See: cdc.md#set-up-the-connector
-	Placeholder = define("placeholder", Info)
+	Placeholder = defineWrong("placeholder", Info)
 	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
 	// stays until the next start.
 	// Subject: `Init of processor track (main.go:31)`
 	// See: processors.md#life-cycle
-	UncalledMethod = define("uncalled-method", Warning)
+	UncalledMethod = defineWrong("uncalled-method", Warning)
 	// The state of one key may be split over tasks: a processor with stores gets changed keys or
 	// inputs that are not co-partitioned, or `Deduplicate` gets one id with different keys.
 	// Subject: `keys of processor track (main.go:31)`, `inputs of processor track (main.go:31)`, `ids
 	// of operator seen (main.go:31)`
 	// See: processors.md#state-and-partitions
-	SplitState = define("split-state", Info)
+	SplitState = defineWrong("split-state", Info)
 	// Several tasks use the same processor, which has stores or an `Init`.
 	// Subject: `tasks of processor track (main.go:31)`
 	// See: processors.md#life-cycle
-	SharedProcessor = define("shared-processor", Info)
+	SharedProcessor = defineWrong("shared-processor", Info)
 	// A processor has written to the store of a table, which does not send such changes downstream.
 	// Subject: `writes to store users`
 	// See: processors.md#the-store-of-a-table
-	TableWrite = define("table-write", Info)
+	TableWrite = defineWrong("table-write", Info)
 	// A function has changed a shared value in place. Only `dev` and topologytest check this.
 	// Subject: `branch at operator mask (main.go:31)`, `argument of operator log (main.go:31)`,
 	// `results of operator items (main.go:31)`
 	// See: values.md
-	ChangedValue = define("changed-value", Info)
+	ChangedValue = defineWrong("changed-value", Info)
 )
 
 // Stores.
@@ -228,21 +231,21 @@ var (
 	// Subject: `input orders/3, offset 912`, `changelog <topic>/3, offset 912`, `global table rates,
 	// rates/0, offset 912`, `commit of orders/3, offset 912`
 	// See: recovery.md
-	DataLoss = define("data-loss", Warning)
+	DataLoss = defineWrong("data-loss", Warning)
 	// `Config.AllowMovedOffsets` has accepted a gap in the state within the last seven days.
 	// Subject: `state from orders: <gap>`
 	// See: recovery.md
-	AcceptedGap = define("accepted-gap", Warning)
+	AcceptedGap = defineWrong("accepted-gap", Warning)
 	// A table may keep deleted rows, because its task was behind for longer than the input keeps
 	// tombstones. The notice stays for seven days.
 	// Subject: `deletes of plans/3`
 	// See: sources.md#missed-tombstones
-	MissedDeletes = define("missed-deletes", Info)
+	MissedDeletes = defineWrong("missed-deletes", Info)
 	// Under at-least-once, a crash can leave a row of a joined or aggregated table in its former
 	// group. Every start has the notice.
 	// Subject: `groups of store totals`
 	// See: guarantees.md#at-least-once
-	StaleGroups = define("stale-groups", Info)
+	StaleGroups = defineWrong("stale-groups", Info)
 	// An aggregation of a grouped table uses the TTL of the rows, which is longer than its own.
 	// Subject: `TTL of store totals`
 	// See: rankings.md#a-grouped-table-with-a-ttl
@@ -251,7 +254,7 @@ var (
 	// cannot be created or used. The notice stays until the next start.
 	// Subject: `changelog <topic>`
 	// See: rankings.md#a-grouped-table-with-a-ttl
-	UntrackedRows = define("untracked-rows", Info)
+	UntrackedRows = defineWrong("untracked-rows", Info)
 )
 
 // Changed topologies.
@@ -259,16 +262,16 @@ var (
 	// A store or a repartition topic is new in a running application, so it lacks earlier records.
 	// Subject: `store totals`, `topic <name>`
 	// See: changing.md
-	NewState = define("new-state", Warning)
+	NewState = defineWrong("new-state", Warning)
 	// An aggregate was added to a table that had rows, so it lacks them. Every start has the notice,
 	// until the store is recomputed or those rows have expired.
 	// Subject: `rows of store totals`
 	// See: changing.md#aggregates-of-a-table
-	MissingRows = define("missing-rows", Info)
+	MissingRows = defineWrong("missing-rows", Info)
 	// The count of a grouped table has gone below zero. A backfill or a restart ends the notice.
 	// Subject: `counts of store totals`
 	// See: changing.md#aggregates-of-a-table
-	NegativeCount = define("negative-count", Info)
+	NegativeCount = defineWrong("negative-count", Info)
 	// The topology no longer has a store whose changelog exists.
 	// Subject: `store totals`
 	// See: changing.md
@@ -276,7 +279,7 @@ var (
 	// Stored rows have another format or other members than this build writes.
 	// Subject: `format of store totals`, `JSON type of store totals`
 	// See: changing.md
-	ChangedFormat = define("changed-format", Warning)
+	ChangedFormat = defineWrong("changed-format", Warning)
 	// The JSON types of the stores cannot be recorded, so a changed type is not refused.
 	// Subject: `topic <name>`
 	// See: security.md
@@ -288,20 +291,20 @@ var (
 	// The topic of a global table is not compacted. `plan` and `doctor` also name internal topics
 	// that differ from what kolk would create.
 	// Subject: `global table rates`, `topic <name>`
-	TopicSettings = define("topic-settings", Warning)
+	TopicSettings = defineWrong("topic-settings", Warning)
 	// Another application may use the name of an internal topic. Only `plan` and `doctor` look for
 	// that.
 	// Subject: `topic <name>`
-	SharedName = define("shared-name", Warning)
+	SharedName = defineWrong("shared-name", Warning)
 	// Another kolk application runs, reads one of the inputs, and writes the same output.
 	// Subject: `second writer shop2`
 	// See: changing.md#a-second-writer
-	SecondWriter = define("second-writer", Critical)
+	SecondWriter = defineWrong("second-writer", Critical)
 	// At a first start: such an application has stopped, and still has offsets. The notice stays for
 	// an hour. At any time: such an application is paused.
 	// Subject: `former writer shop2`, `paused writer shop2`
 	// See: changing.md#a-second-writer
-	FormerWriter = define("former-writer", Warning)
+	FormerWriter = defineWrong("former-writer", Warning)
 	// Another kolk application has the same output, probably on purpose.
 	// Subject: `other writer billing`, `former writer billing`
 	// See: changing.md#a-second-writer
@@ -313,16 +316,16 @@ var (
 	Retention = define("retention", Warning)
 	// An output topic has got more partitions, so a key may be in two.
 	// Subject: `output totals`
-	GrownOutput = define("grown-output", Warning)
+	GrownOutput = defineWrong("grown-output", Warning)
 	// A result was older than the retention of its topic when it was written. The notice stays until
 	// the next start.
 	// Subject: `retention of output totals`
 	// See: operations.md#old-records
-	ExpiredOutput = define("expired-output", Info)
+	ExpiredOutput = defineWrong("expired-output", Info)
 	// No topic matches a pattern, or a matching topic is not read.
 	// Subject: `pattern <name>`, `input orders-eu`
 	// See: sources.md
-	Pattern = define("pattern", Warning)
+	Pattern = defineWrong("pattern", Warning)
 )
 
 // Instances.
@@ -368,11 +371,11 @@ var (
 	// `sink <name>: transactions`, `sink <name>: journal`, `sink <name>: deletes of totals/3`,
 	// `sink <name>: tables`
 	// See: sql-sink.md#when-rows-may-be-wrong
-	SinkRows = define("sink-rows", Critical)
+	SinkRows = defineWrong("sink-rows", Critical)
 	// A SQL sink merges keys, could not take a tombstone, has found its table empty, or shares its
 	// name with another statement.
 	// Subject: `sink <name>: merged keys`, `sink <name>: tombstones`, `sink <name>: emptied`,
 	// `sink <name>: statements`
 	// See: sql-sink.md#what-to-check
-	SinkTable = define("sink-table", Info)
+	SinkTable = defineWrong("sink-table", Info)
 )

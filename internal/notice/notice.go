@@ -6,6 +6,11 @@
 // without one. That test also makes docs/notices.md of the table.
 package notice
 
+import (
+	"maps"
+	"slices"
+)
+
 // Notice is something that a person should look at. The subject identifies the notice: a later one
 // with the same subject replaces it, or ends it if it has no problem. Other builds read the JSON.
 type Notice struct {
@@ -24,7 +29,7 @@ func End(subject string) Notice { return Notice{Subject: subject} }
 const (
 	Critical = "critical" // records are not processed, or may not be
 	Warning  = "warning"
-	Info     = "info" // a right program can get it, so it changes no exit code and fires no alert
+	Info     = "info" // a right program can get it, so it changes no exit code and is not in kolk_notices
 )
 
 // Kind is the name of a row in the table of kinds. Other builds read it, so it never changes.
@@ -33,14 +38,27 @@ type Kind string
 type row struct {
 	severity string
 	command  []string
+	isWrong  bool
 }
 
 var table = make(map[Kind]row)
 
 func define(name Kind, severity string, command ...string) Kind {
-	table[name] = row{severity, command}
+	table[name] = row{severity: severity, command: command}
 	return name
 }
+
+func defineWrong(name Kind, severity string, command ...string) Kind {
+	table[name] = row{severity: severity, command: command, isWrong: true}
+	return name
+}
+
+// Kinds returns all kinds of this build, sorted.
+func Kinds() []Kind { return slices.Sorted(maps.Keys(table)) }
+
+// MeansWrongResults reports whether results are or may be wrong, lost or repeated. That does not
+// depend on the severity.
+func (k Kind) MeansWrongResults() bool { return table[k].isWrong }
 
 // Severity says how bad a notice is. A kind that only a later build knows is a warning.
 func (k Kind) Severity() string {

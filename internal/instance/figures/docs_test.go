@@ -89,7 +89,13 @@ func TestDashboardsAndAlertsUseMetricsThatExist(t *testing.T) {
 
 // Each alert leads to a section that says what to look at and what to do.
 func TestAlertsHaveARunbook(t *testing.T) {
-	rules, err := os.ReadFile("../../../deploy/prometheus/kolk.rules.yml")
+	checkRunbooks(t, "kolk.rules.yml")
+	checkRunbooks(t, "kolk.results.yml")
+}
+
+func checkRunbooks(t *testing.T, file string) {
+	t.Helper()
+	rules, err := os.ReadFile("../../../deploy/prometheus/" + file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/metrics"
 )
 
@@ -104,6 +105,9 @@ var table = []metric{
 		}, "operator", "partition", "cause"),
 	gauge("kolk_notices", "Problems that somebody should look at.",
 		func(v *view) { v.set(float64(len(v.Notices))) }),
+	gauge("kolk_notices_by_kind",
+		"Notices of all severities. One that means wrong results counts until five minutes after its end.",
+		(*view).noticesByKind, "kind", "severity", "wrong_results"),
 	counter("kolk_operator_busy_seconds_total",
 		"Time that an operator has worked, estimated from a sample of its records.",
 		func(v *view) {
@@ -241,6 +245,18 @@ func (v *view) lag(in report.Input) time.Duration {
 func (v *view) states() {
 	for state := range report.Failed + 1 {
 		v.setIf(state == v.State, state.String())
+	}
+}
+
+// noticesByKind adds a series for each kind, also if it has no notice. So no series appears late or
+// goes stale, and the labels say which kinds mean wrong results.
+func (v *view) noticesByKind() {
+	counts := make(map[notice.Kind]int)
+	for _, n := range v.AllNotices() {
+		counts[n.Kind]++
+	}
+	for _, kind := range notice.Kinds() {
+		v.set(float64(counts[kind]), string(kind), kind.Severity(), strconv.FormatBool(kind.MeansWrongResults()))
 	}
 }
 

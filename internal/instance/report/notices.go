@@ -22,6 +22,10 @@ func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
 		if s.notices[n.Subject] = n; n.Problem == "" {
 			delete(s.notices, n.Subject)
 		}
+		isOver := n.Problem == "" || n.Kind != old.Kind
+		if had && isOver {
+			s.ended.add(old)
+		}
 		switch {
 		case n.Problem == "" && had:
 			logs = append(logs, func() { s.log.Info("notice cleared", "subject", n.Subject, "was", old.Problem) })
@@ -90,7 +94,6 @@ const slowNotice = time.Minute
 // ends these, and they are not logged.
 func (s *Snapshot) findNotices() (out []notice.Notice) {
 	slow := make(map[string]notice.Notice)
-	var checks []keycheck.PartitionCheck
 	for _, t := range sorted(s.Tasks) {
 		if t.HotKey.Problem != "" && (t.Skew == 0 || t.Skew > 1.5) {
 			out = append(out, t.HotKey)
@@ -112,7 +115,6 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 			n := p.notice()
 			slow[n.Subject] = n
 		}
-		checks = append(checks, t.PartitionChecks...)
 	}
 	for _, g := range s.Globals {
 		subject := "global table " + g.Store.Name
@@ -125,7 +127,16 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 			}
 		}
 	}
-	return slices.Concat(out, sorted(slow), keycheck.KeyNotices(checks))
+	return slices.Concat(out, sorted(slow), s.keyNotices())
+}
+
+// keyNotices returns the notices that follow from the keys that all tasks have sampled.
+func (s *Snapshot) keyNotices() []notice.Notice {
+	var checks []keycheck.PartitionCheck
+	for _, t := range sorted(s.Tasks) {
+		checks = append(checks, t.PartitionChecks...)
+	}
+	return keycheck.KeyNotices(checks)
 }
 
 // overBound returns a notice if a store has many more entries than it was declared to have.

@@ -27,7 +27,8 @@ type Status struct {
 	globals    []*Global
 	sinks      []func() SinkState
 	notices    map[string]notice.Notice // by subject
-	isLogged   map[string]bool          // topics and subjects whose misplaced keys are in the log
+	ended      endedNotices
+	isLogged   map[string]bool // topics and subjects whose misplaced keys are in the log
 	losses     *Losses
 	copies     map[string]Copy // by task
 	readiness
@@ -101,6 +102,7 @@ func (s *Status) TaskState(id string, worker int, to TaskState) {
 			return nil
 		}
 		s.pruneCopy(id)
+		s.ended.add(s.now.keyNotices()...) // those that rest on this task end with it
 		if delete(s.now.Tasks, id); s.now.State >= Stopping {
 			return nil // the notices stay, for those who look after the end
 		}

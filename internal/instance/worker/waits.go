@@ -153,7 +153,8 @@ func futureNotice(partition string, at int64) notice.Notice {
 		Problem: fmt.Sprintf("a record of %s has moved it into the future, so records of the present may be late or expired",
 			time.UnixMilli(at).UTC().Format(time.RFC3339)),
 		Remedy: "set Config.MaxAhead and restart all instances: watermarks then ignore this time; if such a notice stays, " +
-			"state has taken the time in, and only a reset helps, which deletes all state and sends results again",
+			"state has taken the time in, and only a reset helps, which deletes all state and sends results again; " +
+			"a record with a future time does not close all windows: to end an input, use run --until-end",
 	}
 }
 

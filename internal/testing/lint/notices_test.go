@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // kindless returns the places where a file makes a notice without a kind.
@@ -94,7 +96,7 @@ func TestNoticesPageFitsTheKinds(t *testing.T) {
 	want, names := "", map[string]bool{}
 	for _, d := range parsed(t, table, read(t, table)).ast.Decls {
 		group := d.(*ast.GenDecl)
-		want += fmt.Sprintf("\n## %s\n\n| Kind | Severity | Command | Subject, for example | Meaning |\n|---|---|---|---|---|\n",
+		want += fmt.Sprintf("\n## %s\n\n| Kind | Severity | Wrong results | Command | Subject, for example | Meaning |\n|---|---|---|---|---|---|\n",
 			strings.TrimSuffix(group.Doc.Text(), ".\n"))
 		for _, spec := range group.Specs {
 			kind := spec.(*ast.ValueSpec)
@@ -117,7 +119,11 @@ func TestNoticesPageFitsTheKinds(t *testing.T) {
 			if m[3] != "" {
 				m[1] += " [Details](" + m[3] + ")"
 			}
-			want += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", args[0], args[1], command, m[2], m[1])
+			isWrong := ""
+			if notice.Kind(args[0]).MeansWrongResults() {
+				isWrong = "yes"
+			}
+			want += fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", args[0], args[1], isWrong, command, m[2], m[1])
 		}
 	}
 	head, got, ok := strings.Cut(read(t, page), mark)
