@@ -91,7 +91,7 @@ func Commands(s Service) []*cobra.Command {
 // rootOf returns the command line, with the flags that the program has declared.
 func rootOf(e *verbs.Env) *cobra.Command {
 	root := e.Root(verbs.ProgramName())
-	verbs.AddGoFlags(root, flag.CommandLine)
+	e.AddGoFlags(root, flag.CommandLine)
 	return root
 }
 

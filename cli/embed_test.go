@@ -362,7 +362,7 @@ func TestRunCommandLeavesTheProgramsArgumentsAlone(t *testing.T) {
 		flags.String("mode", "", "")
 		e.Config.Logger = nil // as in RunCommand
 		root := e.Root("app")
-		verbs.AddGoFlags(root, flags)
+		e.AddGoFlags(root, flags)
 		root.SetOut(&out)
 		root.SetErr(&out)
 		code, hasRun := e.RunCommand(t.Context(), root, c.subcommand, strings.Fields(c.line))

@@ -82,17 +82,26 @@ func twoDashes(root *cobra.Command, args []string) []string {
 	return args
 }
 
-// AddGoFlags adds the program's own flags to a result of Root. One with the name of a flag of the
-// root gets that flag's value too.
-func AddGoFlags(root *cobra.Command, set *flag.FlagSet) {
-	set.VisitAll(func(own *flag.Flag) {
-		if f := root.Flag(own.Name); f != nil {
-			f.Value = both{f.Value, own.Value}
-			return
+// AddGoFlags adds the program's own flags to the last result of Root. If kolk has a flag of the
+// same name, its claim decides. A flag of the root that kolk claims passes its value on.
+func (e *Env) AddGoFlags(root *cobra.Command, set *flag.FlagSet) {
+	later, hasOwnMain := laterFlags{}, e.OwnMain != ""
+	later.collect(root, ofRoot, hasOwnMain)
+	for _, cmd := range e.rootVerbs {
+		later.collectBelow(cmd, cmd.Name(), hasOwnMain)
+	}
+	set.VisitAll(func(goFlag *flag.Flag) {
+		own := pflag.PFlagFromGoFlag(goFlag)
+		own.Shorthand = "" // see twoDashes
+		f := root.Flag(own.Name)
+		isKolks := f != nil && !later.has(f)
+		later.yieldTo(own)
+		switch {
+		case isKolks:
+			f.Value = both{f.Value, goFlag.Value}
+		case root.PersistentFlags().Lookup(own.Name) == nil:
+			root.PersistentFlags().AddFlag(own)
 		}
-		f := pflag.PFlagFromGoFlag(own)
-		f.Shorthand = "" // see twoDashes
-		root.PersistentFlags().AddFlag(f)
 	})
 }
 

@@ -34,11 +34,13 @@ func ProgramName() string { return strings.TrimSuffix(filepath.Base(os.Args[0]),
 // Commands returns the verbs for a root of the user's. Their flags have no shorthands, because
 // cobra panics if the root has the same.
 func (e *Env) Commands() (commands []*cobra.Command) {
-	shared := e.sharedFlags("")
+	shared, later := e.sharedFlags(""), laterFlags{}
 	for _, v := range all() {
 		cmd := v.command(e)
 		cmd.PersistentFlags().AddFlagSet(shared)
 		e.prepare(cmd, cmd)
+		later.collectBelow(cmd, cmd.Name(), e.OwnMain != "")
+		later.yieldToParents(cmd)
 		commands = append(commands, cmd)
 	}
 	return commands
@@ -61,6 +63,7 @@ func (e *Env) Root(name string) *cobra.Command {
 		cobra.FixedCompletions([]string{"table", "json", "csv"}, cobra.ShellCompDirectiveNoFileComp))
 	e.prepare(root, root)
 	addVersionFlag(root)
+	e.rootVerbs = nil
 	for _, v := range all() {
 		cmd := v.command(e)
 		e.prepare(cmd, cmd)
@@ -70,6 +73,7 @@ func (e *Env) Root(name string) *cobra.Command {
 			}
 		}
 		root.AddCommand(cmd)
+		e.rootVerbs = append(e.rootVerbs, cmd)
 	}
 	return root
 }

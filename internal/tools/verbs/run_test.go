@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package verbs_test
 
 import (
@@ -159,7 +161,7 @@ func TestAProgramKeepsItsOwnFlags(t *testing.T) {
 	var out strings.Builder
 	root := e.Root("shop")
 	root.SetErr(&out)
-	verbs.AddGoFlags(root, own)
+	e.AddGoFlags(root, own)
 	e.Execute(t.Context(), root, strings.Fields("-v -name -listen -brokers unused:1"))
 	c, _, _ := e.Settings()
 	if !strings.Contains(out.String(), "true -listen unused:1") || fmt.Sprint(c.Brokers) != "[unused:1]" {

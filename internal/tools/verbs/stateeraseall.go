@@ -29,7 +29,8 @@ func eraseArgs(cmd *cobra.Command, args []string) error {
 // checkEraseFlags refuses the flags of the command's other form.
 func checkEraseFlags(cmd *cobra.Command, hasStore bool) error {
 	f := cmd.Flags()
-	if hasStore && f.Changed("except") {
+	_, err := f.GetStringSlice("except") // it fails for a switch of the program with this name
+	if hasStore && f.Changed("except") && err == nil {
 		return exit(Usage, "--except needs --all-stores, and a key without a store")
 	}
 	for _, name := range []string{"window", "partition", "expect", "rows-gone"} {
