@@ -66,7 +66,7 @@ type batcher struct {
 
 func (p *batcher) Init(ctx *batchContext) error {
 	p.timers = ctx.Timers(flushes, processor.WallTime, func(key, _ string, _ time.Time) error {
-		p.flush(ctx, key)
+		p.flush(ctx, key, ctx.StreamTime())
 		return nil
 	})
 	return nil
@@ -77,21 +77,21 @@ func (p *batcher) Process(ctx *batchContext, r processor.FixedKeyRecord[string, 
 	list.Append(r.Key(), r.Value)
 	switch n := list.Len(r.Key()); {
 	case n >= p.size:
-		p.flush(ctx, r.Key())
+		p.flush(ctx, r.Key(), r.Time) // stream time may still be zero
 	case n == 1:
 		p.timers.Set(r.Key(), "flush", ctx.WallTime().Add(time.Second))
 	}
 	return nil
 }
 
-func (p *batcher) flush(ctx *batchContext, key string) {
+func (p *batcher) flush(ctx *batchContext, key string, at time.Time) {
 	var batch []string
 	for _, parcel := range ctx.Store(waiting).All(key) {
 		batch = append(batch, parcel)
 	}
 	ctx.Store(waiting).Clear(key)
 	p.timers.Cancel(key, "flush")
-	ctx.Forward(ctx.Record(key, batch, ctx.StreamTime()))
+	ctx.Forward(ctx.Record(key, batch, at))
 }
 
 func Example_callsInBatches() {

@@ -35,15 +35,11 @@ func pages(t *testing.T) []string {
 // unindented returns a text without tabs at the beginnings of its lines.
 func unindented(text string) string { return regexp.MustCompile("(?m)^\t+").ReplaceAllString(text, "") }
 
-// What the pages show must be what compiles and is tested: the program of the first page as it is,
-// everything else as a part of an example. `make tutorial` compiles the tutorial from its page.
-func TestPagesShowExamples(t *testing.T) {
-	blocks := code.FindAllStringSubmatch(read(t, "README.md"), -1)
-	if len(blocks) == 0 || blocks[0][1] != read(t, "examples/wordcount/main.go") {
-		t.Error("README.md does not begin with examples/wordcount/main.go: copy it there")
-	}
+// codeIn returns all Go code below a directory, unindented.
+func codeIn(t *testing.T, dir string) string {
+	t.Helper()
 	var sources strings.Builder
-	err := filepath.WalkDir("examples", func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && filepath.Ext(path) == ".go" {
 			sources.WriteString(read(t, path))
 		}
@@ -52,8 +48,23 @@ func TestPagesShowExamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := unindented(sources.String())
+	return unindented(sources.String())
+}
+
+// What the pages show must be what compiles and is tested: the program of the first page as it is,
+// everything else as a part of an example. `make tutorial` compiles the tutorial from its page.
+// The samples of docs/upgrading.md are parts of the tests that also run with an earlier release.
+func TestPagesShowExamples(t *testing.T) {
+	blocks := code.FindAllStringSubmatch(read(t, "README.md"), -1)
+	if len(blocks) == 0 || blocks[0][1] != read(t, "examples/wordcount/main.go") {
+		t.Error("README.md does not begin with examples/wordcount/main.go: copy it there")
+	}
+	examples := codeIn(t, "examples")
 	for _, page := range pages(t) {
+		all := examples
+		if page == "docs/upgrading.md" {
+			all = codeIn(t, "internal/testing/bothreleases")
+		}
 		for _, b := range code.FindAllStringSubmatch(read(t, page), -1) {
 			if page != "docs/tutorial.md" && !strings.Contains(all, unindented(b[1])) {
 				t.Errorf("%s shows what is in no example:\n%s", page, b[1])
