@@ -2,7 +2,10 @@ package upgrade
 
 import (
 	"crypto/sha256"
+	"encoding/json/v2"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +26,7 @@ var commits = map[string]string{
 	"96d1b14":  "96d1b14c677af1e7d152c3db14bf99a0fe57e6fa",
 	"598abfd":  "598abfd1112113cd9b24b0f9dcaf65c268976e74",
 	"0fb7daf8": "0fb7daf8c047c23c8b6245a7a7b56bf3a1b67ed1",
+	"c69c8e81": "c69c8e813deb31f6fece54ec395beb54d8a41c5a",
 }
 
 func must(t *testing.T, err error) {
@@ -51,11 +55,13 @@ func buildMain(t *testing.T) string {
 // buildRelease builds the program in a copy of a release, with that release's dependencies. The
 // binary stays in KOLK_CACHE.
 func buildRelease(t *testing.T, release string) string {
-	files := make(map[string][]byte)
+	files, sources := make(map[string][]byte), make(map[string]string)
 	add := func(from, to string) {
 		text, err := os.ReadFile(from)
 		must(t, err)
 		files[to] = text
+		sources[to], err = filepath.Abs(from)
+		must(t, err)
 	}
 	add("program/main.go", "program/main.go")
 	add(root+"/internal/testing/everystate/topology.go", "internal/testing/everystate/topology.go")
@@ -76,13 +82,15 @@ func buildRelease(t *testing.T, release string) string {
 	if _, err := os.Stat(binary); err == nil {
 		return binary
 	}
-	dir := checkOut(t, commits[release])
-	for name, text := range files {
-		must(t, os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755))
-		must(t, os.WriteFile(filepath.Join(dir, name), text, 0o644))
-	}
+	dir := filepath.Join(filepath.Dir(binary), commits[release])
+	checkOut(t, commits[release], dir)
+	overlay := filepath.Join(t.TempDir(), "overlay.json")
+	text, err := json.Marshal(map[string]any{"Replace": sources})
+	must(t, err)
+	must(t, os.WriteFile(overlay, text, 0o644))
 	unfinished := fmt.Sprint(binary, ".", os.Getpid())
-	must(t, command(dir, "go", "build", "-buildvcs=false", quickCompile, "-ldflags=-w", "-o", unfinished, "./program"))
+	must(t, command(dir, "go", "build", "-buildvcs=false", quickCompile, "-ldflags=-w", "-overlay", overlay,
+		"-o", unfinished, "./program"))
 	must(t, os.Rename(unfinished, binary))
 	return binary
 }
@@ -97,15 +105,24 @@ func buildOf(binary string) string {
 	return build
 }
 
-// checkOut returns a directory with the files of a commit.
-func checkOut(t *testing.T, commit string) string {
+// checkOut creates a directory with the files of a commit, unless it exists. The build cache goes by
+// paths, so a change of the program then does not compile the release again.
+func checkOut(t *testing.T, commit, dir string) {
+	if _, err := os.Stat(dir); err == nil {
+		return
+	}
 	if command(root, "git", "cat-file", "-e", commit) != nil {
 		if err := command(root, "git", "fetch", "origin", commit); err != nil {
 			t.Fatalf("this clone lacks the release %s; run: git fetch --unshallow origin\n%v", commit, err)
 		}
 	}
-	dir := t.TempDir()
-	must(t, command(root, "git", "archive", "-o", filepath.Join(dir, "release.tar"), commit))
-	must(t, command(dir, "tar", "-xf", "release.tar"))
-	return dir
+	archive, unfinished := filepath.Join(t.TempDir(), "release.tar"), fmt.Sprint(dir, ".", os.Getpid())
+	must(t, command(root, "git", "archive", "-o", archive, commit))
+	must(t, os.MkdirAll(unfinished, 0o755))
+	must(t, command(unfinished, "tar", "-xf", archive))
+	err := os.Rename(unfinished, dir)
+	if errors.Is(err, fs.ErrExist) { // another process was first
+		err = os.RemoveAll(unfinished)
+	}
+	must(t, err)
 }

@@ -37,7 +37,7 @@ func TestDeployWithHolds(t *testing.T) {
 	try("release_alone", false, func(h *holdsRun) { h.deployAndRollBack(latest, latest) })
 	try("deploy_and_rollback", false, func(h *holdsRun) { h.deployAndRollBack(latest, main) })
 	try("rollback_and_deploy", false, func(h *holdsRun) { h.deployAndRollBack(main, latest) })
-	try("grouped_table_with_a_TTL", true, func(h *holdsRun) {
+	try("grouped_table_with_a_TTL", false, func(h *holdsRun) {
 		h.args, h.hasLots = append(h.args, "-lots"), true
 		h.deployAndRollBack(latest, main)
 	})

@@ -23,6 +23,7 @@ func recordRelease(t *testing.T, release string) {
 	binary := buildRelease(t, release)
 	as := func(name string, scope everystate.Scope, body func(r *run, dir string)) {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			app := "app" // short names keep the recordings small
 			if name != "half" {
 				app = strings.TrimSuffix(name, ".txt")
@@ -77,10 +78,26 @@ func recordRelease(t *testing.T, release string) {
 		r.archive(release, dir, r.Record(in.stop))
 	})
 	for name, script := range everystate.Scripts {
+		if !everystate.HasScript(release, name) {
+			continue
+		}
 		as(name, everystate.PaymentsOnly, func(r *run, dir string) {
 			// Tests begin ten minutes after the recording.
 			script(r.Driver, scripted{r, binary, dir}, time.Now().Add(15*time.Minute))
 			r.archive(release, dir, r.Stored())
+		})
+	}
+	if everystate.IsBefore(release, "c69c8e81") {
+		return
+	}
+	output(everystate.TradesOnly)
+	for _, name := range everystate.TradeMoments {
+		as(name, everystate.TradesOnly, func(r *run, dir string) {
+			recording := r.leaveTrades(name, binary, dir)
+			if name == everystate.AtCursor {
+				r.call(binary, "savepoint", "create", filepath.Join(dir, "savepoint"))
+			}
+			r.archive(release, dir, recording)
 		})
 	}
 }

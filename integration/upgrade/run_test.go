@@ -41,6 +41,7 @@ var flagsOf = map[everystate.Scope][]string{
 	everystate.ExtensionOnly: {"--without-base", "--extended"},
 	everystate.TablesOnly:    {"--without-base", "--tables"},
 	everystate.PaymentsOnly:  {"--without-base", "--payments"},
+	everystate.TradesOnly:    {"--without-base", "--trades"},
 }
 
 func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) *run {
@@ -53,6 +54,9 @@ func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) 
 		args:        []string{"-app", app, "-brokers", strings.Join(seeds, ","), fmt.Sprint("-at-least-once=", atLeastOnce)}}
 	r.Scope = scope
 	r.args = append(r.args, flagsOf[scope]...)
+	if scope == everystate.TradesOnly {
+		r.args = append(r.args, fmt.Sprint("-idle=", everystate.TradesIdle))
+	}
 	r.CreateTopics()
 	r.FillGlobal()
 	return r
@@ -150,12 +154,18 @@ func (in *instance) kill() {
 	must(in.t, in.process.Kill())
 }
 
-// stop ends the instance, which must have had no notice about its state.
-func (in *instance) stop() {
+// terminate ends the instance, which must exit without an error.
+func (in *instance) terminate() {
 	in.t.Helper()
 	in.ending.Store(true)
 	must(in.t, in.process.Stop(syscall.SIGTERM, time.Minute))
 	must(in.t, in.process.Err())
+}
+
+// stop ends the instance, which must have had no notice about its state.
+func (in *instance) stop() {
+	in.t.Helper()
+	in.terminate()
 	for line := range strings.Lines(in.log()) {
 		if strings.HasPrefix(line, "notice: store ") || strings.HasPrefix(line, "notice: topic ") {
 			in.t.Error(line)

@@ -26,6 +26,9 @@ func TestMain(m *testing.M) { kafka.Main(m) }
 // tooOld is the last release with which main shares no group.
 const tooOld = "598abfd"
 
+// oldestMember is the oldest release with which main shares a group. Only the latest is promised.
+const oldestMember = "0fb7daf8"
+
 // upgradeCase is a way from a release to main. body gets the binaries of both.
 type upgradeCase struct {
 	release, name string
@@ -37,7 +40,7 @@ type upgradeCase struct {
 // shortForm names the cases that run without -all. Another release in it would cost another build.
 var shortForm = []string{
 	everystate.Latest + "_one-group_exactly-once",
-	everystate.Latest + "_rollback_exactly-once",
+	everystate.Latest + "_rollback-at-cursor_exactly-once",
 }
 
 // Every case must have the output of an uninterrupted run.
@@ -112,6 +115,13 @@ func rollingCases() []upgradeCase {
 	cases := []upgradeCase{
 		{latest, "one-group-with-tables", everystate.TablesOnly, false, (*run).oneGroup},
 		{latest, "rollback-with-tables", everystate.TablesOnly, false, (*run).rollBack},
+		{latest, "one-group-with-Ordered", everystate.TradesOnly, false, (*run).oneGroup},
+		{latest, "rollback-with-Ordered", everystate.TradesOnly, false, (*run).rollBack},
+		{latest, "deploy-at-cursor", everystate.TradesOnly, false, func(r *run, old, main string) {
+			r.handOverTrades(everystate.AtCursor, old, main)
+		}},
+		{oldestMember, "one-group", both, false, (*run).oneGroup},
+		{oldestMember, "rollback", both, false, (*run).rollBack},
 		{tooOld, "rolling-through-0fb7daf8", both, false, func(r *run, old, main string) {
 			r.rollThrough(old, buildRelease(r.t, "0fb7daf8"), main)
 		}},
@@ -135,6 +145,12 @@ func rollingCases() []upgradeCase {
 		if m.Kind != everystate.Stopped {
 			cases = append(cases, upgradeCase{latest, "rollback-at-" + m.Name, everystate.ExtensionOnly, false,
 				func(r *run, old, main string) { r.rollBackAt(m, old, main) }})
+		}
+	}
+	for _, moment := range everystate.TradeMoments {
+		if moment != everystate.Sorted {
+			cases = append(cases, upgradeCase{latest, "rollback-at-" + moment, everystate.TradesOnly, false,
+				func(r *run, old, main string) { r.handOverTrades(moment, main, old) }})
 		}
 	}
 	return cases

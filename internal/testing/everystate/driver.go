@@ -87,6 +87,8 @@ func (d *Driver) CreateTopics() {
 		streams, tables = "out sales", "stock"
 	case PaymentsOnly:
 		streams, tables, partitions = "out out-paid dead payments alarms invoices receipts", "accounts", 1
+	case TradesOnly:
+		streams, tables = "out trades fees old-fees", "quotes out-volumes"
 	}
 	for policy, names := range map[string][]string{"delete": strings.Fields(streams), "compact": strings.Fields(tables)} {
 		for i := range names {
@@ -102,8 +104,12 @@ func (d *Driver) CreateTopics() {
 	}
 }
 
-// FillGlobal writes the global table. Call it before the first start.
+// FillGlobal writes the global table, and the table that is loaded first. Call it before the first
+// start.
 func (d *Driver) FillGlobal() {
+	if d.Scope == TradesOnly {
+		d.Send(-1)
+	}
 	if !d.Scope.HasBase() {
 		return
 	}
@@ -124,6 +130,9 @@ func (d *Driver) Send(step int) {
 	}
 	if d.Scope == TablesOnly {
 		records = tablesInput(d.App, step)
+	}
+	if d.Scope == TradesOnly {
+		records = tradesInput(d.App, step)
 	}
 	d.ok(d.client.ProduceSync(d.ctx, records...).FirstErr())
 }
@@ -147,7 +156,8 @@ func (d *Driver) topics() kadm.TopicDetails {
 
 // consumed matches the topics for which the group commits offsets.
 var consumed = regexp.MustCompile(`^\.(events|prices|rates|owners|shops)$|-repartition$|-subscription-.*-topic$|` +
-	`^\.(bids|claims|orders|feed-.|sellers|lots|customers|stock|sales|payments|accounts|alarms|invoices|receipts)$`)
+	`^\.(bids|claims|orders|feed-.|sellers|lots|customers|stock|sales|payments|accounts|alarms|invoices|receipts)$|` +
+	`^\.(trades|quotes|fees|old-fees)$`)
 
 // Settle waits until the application has committed the ends of its inputs and repartition topics,
 // and has no steps or calls left.
@@ -248,6 +258,9 @@ func (d *Driver) Output() []string {
 	if d.Scope == TablesOnly {
 		last = finalsOfTables("150-200")
 	}
+	if d.Scope == TradesOnly {
+		last = finalsOfTrades("220-270")
+	}
 	return d.OutputWith(last...)
 }
 
@@ -290,12 +303,13 @@ func (d *Driver) OutputWith(prefixes ...string) (lines []string) {
 }
 
 // OutputFiles have the uninterrupted output of each part, by the first release that has it.
-var OutputFiles = map[Scope]string{BaseOnly: "output.txt", ExtensionOnly: "extension.txt", TablesOnly: "grouped.txt"}
+var OutputFiles = map[Scope]string{BaseOnly: "output.txt", ExtensionOnly: "extension.txt", TablesOnly: "grouped.txt",
+	TradesOnly: "trades.txt"}
 
 // Uninterrupted returns the Output that every run must have, except for its Corrections.
 func (d *Driver) Uninterrupted(testdata string) (want []string) {
 	for scope, file := range OutputFiles {
-		isOneOfBoth := d.Scope == Both && scope != TablesOnly
+		isOneOfBoth := d.Scope == Both && (scope.HasBase() || scope.HasExtension())
 		if d.Scope == scope || isOneOfBoth {
 			text, err := os.ReadFile(filepath.Join(testdata, file))
 			d.ok(err)

@@ -21,6 +21,7 @@ const (
 	Both                       // these two side by side
 	TablesOnly                 // AddTables
 	PaymentsOnly               // AddPayments
+	TradesOnly                 // AddTrades
 )
 
 // HasBase reports whether the application has Topology.

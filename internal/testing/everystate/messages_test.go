@@ -1,9 +1,12 @@
+//go:build scenarios
+
 package everystate_test
 
 import (
 	"encoding/json/v2"
 	"math"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -21,10 +24,15 @@ import (
 // These tests have the rare fields that no recorded application has left. The release's code has
 // encoded the same values.
 
-// message returns a message of the release, which must equal what this build has written.
+// message returns a message of the first release that has it. It must equal what this build has
+// written.
 func message(t *testing.T, name, written string) string {
 	t.Helper()
-	stored, err := os.ReadFile("testdata/0fb7daf8/messages/" + name)
+	files, err := filepath.Glob("testdata/*/messages/" + name)
+	if len(files) != 1 {
+		t.Fatalf("the message %s is in the files %q: %v", name, files, err)
+	}
+	stored, err := os.ReadFile(files[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Releases are the released commits, oldest first. Each has a directory in testdata.
-var Releases = []string{"098006a", "96d1b14", "598abfd", "0fb7daf8"}
+var Releases = []string{"098006a", "96d1b14", "598abfd", "0fb7daf8", "c69c8e81"}
 
 // Latest is the last of Releases.
 var Latest = Releases[len(Releases)-1]
@@ -149,7 +149,11 @@ func (d *Driver) Replay(from *Recording) {
 				p.Records = []Record{{Key: []byte("never read")}}
 			}
 			if d.Scope == PaymentsOnly && !strings.HasSuffix(name, "-changelog") {
-				d.replayWithMarkers(name, p)
+				d.replayWithMarkers(name, int32(i), p)
+				continue
+			}
+			if d.Scope == TradesOnly && strings.HasSuffix(name, "-repartition") {
+				d.replaySorted(name, int32(i), p)
 				continue
 			}
 			for offset := range p.End {
@@ -180,26 +184,56 @@ func (d *Driver) Replay(from *Recording) {
 	}
 }
 
-// replayWithMarkers writes a topic of one partition, with a commit marker in each gap. Commands
-// refer to dead letters and control records by offset, and would take a copy for another record.
-func (d *Driver) replayWithMarkers(topic string, p Partition) {
-	transactional := d.connect(kgo.TransactionalID("replay"))
+// replaySorted writes a partition of a sorted topic. A cursor refers to records by offset, so those
+// from the committed offset on keep theirs.
+func (d *Driver) replaySorted(topic string, partition int32, p Partition) {
+	var records []Record
+	for offset := range p.Committed {
+		records = append(records, Record{Offset: offset, Key: []byte("never read")})
+	}
+	for _, r := range p.Records {
+		if r.Offset >= p.Committed {
+			records = append(records, r)
+		}
+	}
+	d.replayWithMarkers(topic, partition, Partition{End: p.End, Records: records})
+}
+
+// replayWithMarkers writes a partition with a commit marker in each gap of one offset, and an aborted
+// transaction in each longer one. Commands refer to dead letters and control records by offset, and
+// would take a copy for another record.
+func (d *Driver) replayWithMarkers(topic string, partition int32, p Partition) {
+	plain := d.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	defer plain.Close()
+	transactional := d.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("replay"))
 	defer transactional.Close()
+	transact := func(end kgo.TransactionEndTry, records ...*kgo.Record) {
+		d.ok(transactional.BeginTransaction())
+		d.ok(transactional.ProduceSync(d.ctx, records...).FirstErr())
+		d.ok(transactional.EndTransaction(d.ctx, end))
+	}
 	for i, r := range p.Records {
 		next := p.End
 		if i+1 < len(p.Records) {
 			next = p.Records[i+1].Offset
 		}
-		sent := &kgo.Record{Topic: topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: time.UnixMilli(r.Time)}
-		if next == r.Offset+1 {
-			d.ok(d.client.ProduceSync(d.ctx, sent).FirstErr())
+		sent := &kgo.Record{Topic: topic, Partition: partition, Key: r.Key, Value: r.Value, Headers: r.Headers,
+			Timestamp: time.UnixMilli(r.Time)}
+		gap := next - r.Offset - 1
+		if gap == 1 {
+			transact(kgo.TryCommit, sent)
 		} else {
-			d.ok(transactional.BeginTransaction())
-			d.ok(transactional.ProduceSync(d.ctx, sent).FirstErr())
-			d.ok(transactional.EndTransaction(d.ctx, kgo.TryCommit))
+			d.ok(plain.ProduceSync(d.ctx, sent).FirstErr())
+		}
+		if gap > 1 {
+			var aborted []*kgo.Record
+			for range gap - 1 { // the abort takes an offset too
+				aborted = append(aborted, &kgo.Record{Topic: topic, Partition: partition, Key: []byte("aborted")})
+			}
+			transact(kgo.TryAbort, aborted...)
 		}
 		if sent.Offset != r.Offset {
-			d.t.Fatalf("%s@%d was replayed at offset %d: a gap has more than one marker", topic, r.Offset, sent.Offset)
+			d.t.Fatalf("%s/%d@%d was replayed at offset %d", topic, partition, r.Offset, sent.Offset)
 		}
 	}
 }

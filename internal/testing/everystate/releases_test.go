@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package everystate_test
 
 import (
@@ -47,7 +49,8 @@ func TestStateOfReleasesOpens(t *testing.T) {
 
 var everyCase = flag.Bool("all", false, "open every recording with its state directory and without")
 
-// isInTier chooses the cases of TestStateOfReleasesOpens. The long tier opens every recording.
+// isInTier chooses the cases of TestStateOfReleasesOpens. The long tier opens each part of each
+// release, and each moment of the latest.
 func isInTier(release string, m everystate.Moment, hasDisk bool) bool {
 	switch {
 	case *everyCase:
@@ -55,11 +58,10 @@ func isInTier(release string, m everystate.Moment, hasDisk bool) bool {
 	case !tier.IsLong():
 		isLatestStop := release == everystate.Latest && m.Kind == everystate.Stopped
 		return hasDisk && (isLatestStop || m.Name == "app")
-	case m.Kind == everystate.Stopped:
-		return true
+	case release == everystate.Latest:
+		return hasDisk || m.Kind == everystate.Stopped
 	}
-	// These moments differ in their offsets, and each runs both ways in some release.
-	return hasDisk == (release == everystate.Latest)
+	return hasDisk && m.Kind == everystate.Stopped
 }
 
 func (w *releaseWorld) goOn(m everystate.Moment, hasDisk, isWiped bool) {

@@ -15,14 +15,23 @@ type Build interface {
 	Call(code int, args ...string)
 }
 
-// Scripts leave what commands store. Each has a recording from 0fb7daf8 on, whose application has
-// the script's name. due is when a timer of the wall clock fires, which must be after the script.
+// Scripts leave what commands store. Each has recordings, whose application has the script's name:
+// see HasScript. due is when a timer of the wall clock fires, which must be after the script.
 // A change of a script needs new recordings.
 var Scripts = map[string]func(d *Driver, b Build, due time.Time){
 	"letters": replayLetters,
 	"cutover": cutOver,
 	"reset":   reset,
 	"poison":  failAtPoison,
+	"ended":   runUntilEnd,
+}
+
+// HasScript reports whether a release has the commands of a script, and so a recording of it.
+func HasScript(release, script string) bool {
+	if script == "ended" {
+		return !IsBefore(release, "c69c8e81")
+	}
+	return !IsBefore(release, "0fb7daf8")
 }
 
 // DualRun returns the name of the version to which the script "cutover" gives the outputs.
@@ -86,4 +95,10 @@ func failAtPoison(d *Driver, b Build, due time.Time) {
 	stop()
 	d.SendOne("payments", "ann", "poison", 6)
 	b.Call(1, "run")
+}
+
+func runUntilEnd(d *Driver, b Build, due time.Time) {
+	stop := startPayments(d, b, due)
+	stop()
+	b.Call(0, "run", "--until-end")
 }

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package everystate_test
 
 import (
@@ -23,7 +25,10 @@ import (
 // afterScript runs body on what each release has left after a script, with the fixed topology.
 func afterScript(t *testing.T, script string, body func(w *releaseWorld)) {
 	t.Parallel()
-	for _, release := range everystate.Releases[slices.Index(everystate.Releases, "0fb7daf8"):] {
+	for _, release := range everystate.Releases {
+		if !everystate.HasScript(release, script) {
+			continue
+		}
 		t.Run(release, func(t *testing.T) {
 			runRelease(t, release, script, func(w *releaseWorld) {
 				w.isFixed = true
@@ -109,6 +114,23 @@ func TestWallClockTimerOfReleasesFiresWhenDue(t *testing.T) {
 	})
 }
 
+func TestEndOfInputOfReleasesIsNotPassedAgain(t *testing.T) {
+	afterScript(t, "ended", func(w *releaseWorld) {
+		goal := func() int64 {
+			at, _ := everystate.MetaOf(w.driver.Committed()["ended.invoices"][0]).Marks.Time(meta.EndOf + "goal")
+			return at
+		}
+		w.driver.OutputWith("invoices cat ") // only the end of the input has closed this window
+		before := goal()
+		w.callIn(w.stateDir, 0, "run", "--until-end")
+		if after := goal(); before <= 0 || after != before {
+			w.T.Errorf("the release has advanced to %d, and a second run to %d", before, after)
+		}
+		w.startIn(w.stateDir, "ended")
+		w.finishPayments()
+	})
+}
+
 func (w *releaseWorld) startIn(dir, application string) *apptest.Instance {
 	c := w.Config(application)
 	c.StateDir = dir
@@ -171,16 +193,22 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 // inProcess is the everystate.Build of the working tree.
 type inProcess struct{ w *releaseWorld }
 
-// Start gives the instance the process id that the release had.
-func (b inProcess) Start(application string) (stop func()) {
+// newDir returns a state directory with the process id that the release had.
+func (b inProcess) newDir(application string) string {
 	w, dir := b.w, b.w.T.TempDir()
 	w.OK(os.Mkdir(filepath.Join(dir, application), 0o755))
 	w.OK(os.WriteFile(filepath.Join(dir, application, "process"), w.file(w.stateDir, application, "process"), 0o644))
-	in := w.startIn(dir, application)
-	return func() { w.OK(in.Stop()) }
+	return dir
 }
 
-func (b inProcess) Call(code int, args ...string) { b.w.call(code, args...) }
+func (b inProcess) Start(application string) (stop func()) {
+	in := b.w.startIn(b.newDir(application), application)
+	return func() { b.w.OK(in.Stop()) }
+}
+
+func (b inProcess) Call(code int, args ...string) {
+	b.w.callIn(b.newDir(b.w.driver.App), code, args...)
+}
 
 // These match what differs from run to run in JSON records: random ids, hashes of them, and the
 // wall clock.
@@ -202,6 +230,7 @@ func (w *releaseWorld) storedByScript(from *everystate.Recording) map[string]str
 			case strings.HasPrefix(name, w.driver.App+"."):
 				out[fmt.Sprint(key, " ", i)] = fmt.Sprintf("%q %q at %d", r.Value, r.Headers, r.Time)
 			case strings.HasPrefix(string(r.Key), "pause/savepoint-"): // a stage may outlive its request, or not
+			case w.driver.App == "ended" && strings.HasPrefix(string(r.Key), "ack/"): // the exit may precede the last one
 			case r.Value == nil:
 				delete(out, key)
 			case strings.HasSuffix(name, "-changelog"):

@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package everystate_test
 
 import (
@@ -12,6 +14,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
@@ -39,7 +43,8 @@ type releaseWorld struct {
 	isFixed  bool   // see everystate.AddPayments
 }
 
-// runRelease runs body for a recording: "app" for the base, "tables", a script or a moment.
+// runRelease runs body for a recording: "app" for the base, "tables", a script, or a moment of the
+// extension or of the trades.
 func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) {
 	w := &releaseWorld{World: &apptest.World{T: t}, release: release, stateDir: t.TempDir()}
 	scope, packed, recording := everystate.ExtensionOnly, name+".zip", w.stateDir
@@ -48,6 +53,8 @@ func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) 
 		scope = everystate.TablesOnly
 	case everystate.Scripts[name] != nil:
 		scope = everystate.PaymentsOnly
+	case slices.Contains(everystate.TradeMoments, name):
+		scope = everystate.TradesOnly
 	case name == "app":
 		scope, packed, recording = everystate.BaseOnly, "statedir.zip", "testdata/"+release
 	}
@@ -119,10 +126,21 @@ func (w *releaseWorld) topology() *topology.Builder {
 		return everystate.AddTables(topology.New(), w.driver.App)
 	case everystate.PaymentsOnly:
 		return everystate.AddPayments(topology.New(), w.driver.App, w.isFixed)
+	case everystate.TradesOnly:
+		return everystate.AddTrades(topology.New(), w.driver.App, "")
 	case everystate.BaseOnly:
 		return everystate.Topology(w.driver.App, func(_, _ string) {})
 	}
 	return everystate.Extend(topology.New(), w.driver.App, func(context.Context, string) {})
+}
+
+// config returns the settings for what was recorded.
+func (w *releaseWorld) config(application string) kolk.Config {
+	c := w.Config(application)
+	if w.driver.Scope == everystate.TradesOnly {
+		c.MaxIdle = everystate.TradesIdle
+	}
+	return c
 }
 
 // dial connects a command as World connects an instance.
@@ -137,7 +155,14 @@ func (w *releaseWorld) dial(ctx context.Context, network, addr string) (net.Conn
 // call runs a command for the driver's group. It must exit with code. call returns what it prints.
 func (w *releaseWorld) call(code int, args ...string) string {
 	w.T.Helper()
+	return w.callIn(w.T.TempDir(), code, args...)
+}
+
+// callIn is call with a state directory.
+func (w *releaseWorld) callIn(dir string, code int, args ...string) string {
+	w.T.Helper()
 	c := w.Config(w.driver.Group)
+	c.StateDir = dir
 	c.Kafka = []kgo.Opt{kgo.Dialer(w.dial), kgo.DisableClientMetrics()}
 	env := &verbs.Env{Service: verbs.Service{Config: c, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.topology().Build() }}}

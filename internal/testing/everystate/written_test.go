@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package everystate_test
 
 import (
@@ -33,7 +35,7 @@ func init() { invariants.Enabled = false }
 // fails, see docs/stored-formats.md.
 func TestStateIsWrittenAsByTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range tier.Pick([]string{"app", "tables"}, []string{"app", "tables", "stopped", "calls"}) {
+	for _, name := range tier.Pick([]string{"app", "tables", "sorted"}, []string{"app", "tables", "sorted", "stopped", "calls"}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runRelease(t, everystate.Latest, name, (*releaseWorld).writeAgain)
@@ -53,7 +55,7 @@ func (w *releaseWorld) writeAgain() {
 			})
 		}
 	}
-	c := w.Config(d.App)
+	c := w.config(d.App)
 	c.Standbys = 1
 	w.OK(os.Mkdir(filepath.Join(c.StateDir, d.App), 0o755))
 	w.OK(os.WriteFile(filepath.Join(c.StateDir, d.App, "process"), w.file(w.stateDir, d.App, "process"), 0o644))
@@ -113,9 +115,6 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 				if name == "app-closed-store-changelog" || name == "app-throttle-changelog" || name == app+"-json-shapes-topic" {
 					r.Time = 0 // of the wall clock
 				}
-				if name == "tables-best-sales-changelog" {
-					r.Time = 0 // in 0.4.0, the time of a slot depends on the order of arrival
-				}
 				if strings.HasSuffix(name, "-tracked-rows-changelog") && len(r.Value) > 0 {
 					r.Value = withoutLastVarint(r.Value) // an offset, which the markers of commits move
 				}
@@ -165,8 +164,9 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	if meta.WithPositions(m.Encode(), m.Positions) != stored {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
-	delete(m.Sent, meta.BeganEntry) // new since the release, which ignores it
-	m.Positions = nil               // likewise
+	for i := range m.Positions {
+		m.Positions[i].Next = 0 // an offset, which the markers of commits move
+	}
 	for reason, lost := range m.Lost {
 		m.Lost[reason] = meta.Lost{Records: lost.Records}
 	}
@@ -183,7 +183,7 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 // storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,
 // checksums and memory sizes.
 func (w *releaseWorld) storedOnDisk(dir string) map[string]string {
-	lineage := regexp.MustCompile(`,"lineage":"\w+"`) // random, and ignored by 0.4.0
+	lineage := regexp.MustCompile(`("lineage":")\w+`) // random
 	varying := regexp.MustCompile(`(^|"(?:at|next|memtable|sum)":)\d+`)
 	out := make(map[string]string)
 	files, err := filepath.Glob(filepath.Join(dir, w.driver.App, "tasks/*_[01].reach"))
@@ -192,7 +192,7 @@ func (w *releaseWorld) storedOnDisk(dir string) map[string]string {
 	}
 	for _, reach := range files {
 		task := strings.TrimSuffix(reach, ".reach")
-		mark := lineage.ReplaceAll(w.file(task, "STATE"), nil)
+		mark := lineage.ReplaceAll(w.file(task, "STATE"), []byte("$1"))
 		s, err := badgerstore.OpenOrWipe(task, badgerstore.Config{MinFree: 1})
 		w.OK(err)
 		out[filepath.Base(task)] = string(varying.ReplaceAll(slices.Concat(w.file(reach), mark, s.Data()), []byte("${1}0")))
