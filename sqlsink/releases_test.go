@@ -8,12 +8,18 @@ import (
 )
 
 func TestOffsetMetadataOfReleases(t *testing.T) {
-	want := note{Version: noteVersion, At: 3000, CaughtUp: 2000, Gap: gap{Offset: 7, At: 1000}}
+	sameNote(t, "0fb7daf8", note{Version: noteVersion, At: 3000, CaughtUp: 2000, Gap: gap{Offset: 7, At: 1000}})
+	sameNote(t, "c69c8e81", note{Version: noteVersion, At: 3000, Contents: contents{MayBeEmpty: true, EmptiedAt: 4000},
+		Writes: signature{Statement: "hash", Table: "totals"}})
+}
+
+func sameNote(t *testing.T, release string, want note) {
+	t.Helper()
 	written, err := json.Marshal(want)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored, err := os.ReadFile("testdata/metadata-0fb7daf8")
+	stored, err := os.ReadFile("testdata/metadata-" + release)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"
 )
 
-// This file also passes in a checkout of 96d1b14.
+// The first test also passes in a checkout of 96d1b14.
 
 const (
 	orderBegins = `syntax = "proto3"; package shop; message Order { `
@@ -38,5 +38,13 @@ func TestStateAndKeysHaveTheBytesOfTheLastRelease(t *testing.T) {
 		if v, err := s.Decode([]byte(want)); err != nil || v.Product != "x" {
 			t.Errorf("%+v: %v, %v", at, v, err)
 		}
+	}
+}
+
+// Since c69c8e81, these names are in the formats of stores. Under another name, a store is refused.
+func TestNamesOfReleases(t *testing.T) {
+	keys, values := serde.Name(protobuf.KeySerde[*Order]()), serde.Name(protobuf.Plain[*Order]())
+	if keys != "protobuf-key" || values != "plain-protobuf" {
+		t.Errorf("the serdes have the names %q and %q", keys, values)
 	}
 }
