@@ -194,8 +194,7 @@ func TestCopyOfReleasesIsInstalled(t *testing.T) {
 	})
 }
 
-// The local stores are from before the backfill. Without its clock, the store would count as no older
-// than its repartition topic.
+// The offsets are those that the command has written, and the local stores are from before it.
 func TestBackfillOfReleasesHolds(t *testing.T) {
 	atTrades(t, everystate.Filled, func(w *releaseWorld) {
 		stamps := func() map[string]int64 {
