@@ -100,14 +100,14 @@ func TestTheOriginOfAnAnswerCountsUnlessItIsReplayed(t *testing.T) {
 	}
 }
 
-func TestForeignJoinJoinsEachAnswerWithThePresentRow(t *testing.T) {
+func TestForeignJoinSendsOneResultForQuickUpdates(t *testing.T) {
 	eachForeignJoin(t, func(_ *testing.T, _ string, begin func() *world, _ *int) {
 		w := begin()
 		w.held = answers
 		w.say("more a=1@1", "words k=a:x@2", "more a=2@2", "words k=a:y@3")
 		w.held, w.queue = "", w.late
 		w.send("more", "b=1@4")
-		w.wants("joined", "k=a:y1@3 k=a:y2@3 k=a:y2@3")
+		w.wants("joined", "k=a:y2@3")
 	})
 }
 

@@ -34,6 +34,7 @@ import (
 //
 // foreign_stale.go has the cases in which the hash does not decide. By those, the null of the
 // example is stale only if it does not say where it comes from, as one of Kafka Streams.
+// foreign_resolve.go has the third step.
 
 // SubscriptionOptions describes how the left table of a foreign-key join subscribes.
 type SubscriptionOptions[K comparable, V any, K2 comparable] struct {
@@ -296,84 +297,4 @@ func (s *Subscriber[K, V, K2]) send(r *engine.Rec, at foreignKey, sub Subscripti
 		partition = at.partition
 	}
 	s.task.Emit(s.Topic, partition, at.bytes, s.value, r.Time, headersFor(r.Headers, true, true, Same{}))
-}
-
-// Resolve returns the function that handles answers. It joins each answer with the row of the left
-// table, unless the answer is stale. After a stale null, Resolve calls resubscribe to subscribe
-// once more. resubscribe is nil in a left join, where every subscription is answered.
-func Resolve[K comparable, V, V2, R any](
-	t *engine.Context, n *graph.Node, joiner Joiner[V, V2, R], left Lookup[K, V], hash Digest[K, V],
-	tagOf func(*engine.Rec, K, V) (uint64, bool), resubscribe func(*engine.Rec, K, Row[V]) (gone bool),
-	next engine.Receive[K, Change[R]],
-) SourceReceive[K, Response[V2]] {
-	noKeys, nulls, stale := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.NullValue)),
-		t.Counter(n, string(processor.Stale))
-	call, isNull, continues, recordsIn := call2(t, n, joiner.New()), IsNull[R](), t.Guarded(n), t.OwnRecordsIn(n)
-	overtaken := t.Overtaken(n.Foreign.Responses)
-	return func(r *engine.Rec, k K, response Response[V2], null bool) {
-		*recordsIn++
-		switch {
-		case null:
-			t.Drop(nulls, r)
-			return
-		case r.NullKey:
-			t.Drop(noKeys, r)
-			return
-		}
-		t.SetNode(n)
-		v, at, ok, _ := left(nil, k)
-		if isEnd(response.hash) {
-			if !ok {
-				return
-			}
-			if tag, isKnown := tagOf(r, k, v); !isKnown || endHash(tag) != response.hash {
-				return
-			}
-		}
-		var currentHash hash128
-		if ok {
-			err := recoverIf(continues, func() (err error) { currentHash, err = hash.sum(k, v); return err })
-			if err != nil {
-				t.Fail("process", n, r, err)
-				return
-			}
-		}
-		isStale := ok != response.hasHash || currentHash != response.hash
-		from, hasOrigin := takeOrigin(r, response.hash)
-		if isStale && hasOrigin && ok && response.hasHash {
-			tag, isKnown := tagOf(r, k, v)
-			isStale = !isKnown || tag != from.tag
-			if !isStale && at > from.subscribedAt {
-				r.Time = max(r.Time, at) // as in the answer to the row's own subscription
-			}
-		}
-		if overtaken.Wants(isStale) {
-			overtaken.Note(murmur3(r.RawKey), r.Offset, isStale)
-		}
-		if isStale {
-			t.Drop(stale, r)
-			if resubscribe == nil || response.row.Exists && !isEnd(response.hash) {
-				return
-			}
-			ts := r.Time
-			if at >= 0 { // -1 means that the row's time is unknown
-				r.Time = at
-			}
-			gone := resubscribe(r, k, Row[V]{v, ok})
-			r.Time = ts
-			if gone {
-				next(r, k, Change[R]{})
-			}
-			return
-		}
-		var c Change[R]
-		if ok && (response.row.Exists || joiner.KeepLeft) {
-			var done bool
-			if c.New, done = call(r, Row[V]{v, true}, response.row); !done {
-				return
-			}
-			c.HasNew = isNull == nil || !isNull(c.New)
-		}
-		next(r, k, c)
-	}
 }

@@ -13,8 +13,8 @@ import (
 // A deploy may change the bytes of left rows without an update, as of a mapped table with a new
 // field. No stored subscription would fit again. So answers have foreignHeader.
 //
-// A row may change faster than its answers come back, so that none ever fits. Here too, an answer
-// from the row's present foreign key is joined with the present row.
+// A row may change faster than its answers come back, so that none ever fits. Answers from its
+// present foreign key still give it results: see foreign_repeats.go.
 //
 // A row of an inner join may leave a foreign key, be deleted, and return. A late answer from its
 // first stay then fits, and the new subscription gets none if the right row has gone meanwhile. So

@@ -179,6 +179,16 @@ func appendResponse(dst []byte, s Subscription, row []byte) []byte {
 	return append(dst, row...)
 }
 
+// hashOfRight returns a hash of the right row in a response that has been decoded. The first byte
+// tells an empty row from a missing one.
+func hashOfRight(response []byte) uint64 {
+	row := response[1:]
+	if response[0]&noHash == 0 {
+		row = row[hashSize:]
+	}
+	return shortHash(murmur3(row), int64(response[0]&emptyValue))
+}
+
 // Responses returns the serde of responses. Operators only decode with it: Responder writes
 // responses with appendResponse.
 func Responses[V any](value serde.Serde[V]) serde.Serde[Response[V]] { return &responses[V]{value} }

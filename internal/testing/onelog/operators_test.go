@@ -161,3 +161,40 @@ func TestLookUpsOfOtherKeysOnTheWayToATopicRunAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// Each order is new, paid, packed and shipped. Its responses come after the last update.
+func TestForeignKeyJoinSendsAShipmentOnce(t *testing.T) {
+	shipments := func(b *topology.Builder) {
+		b.Table("orders", in, few).JoinForeign("fk", b.Table("customers", rows, few),
+			func(_ string, e event) (string, bool) { return e.Ref, true },
+			func(order, customer event) string { return order.Kind + "+" + customer.Kind }).
+			Stream().FilterValues(func(v string) bool { return v == "shipped+Ann" }).To(out)
+	}
+	for _, c := range []struct {
+		pause  time.Duration
+		isDown bool
+	}{{0, false}, {20 * ms, false}, {second, false}, {0, true}, {second, true}} {
+		inWorld(t, 3, func(w *world) {
+			w.send(rows, event{ID: "ann", Kind: "Ann"})
+			r := w.start(kolk.Config{}, shipments)
+			w.Wait(2 * second)
+			if c.isDown {
+				w.OK(r.Stop())
+			}
+			var want []string
+			for _, status := range []string{"new", "paid", "packed", "shipped"} {
+				want = nil
+				for order := range int64(10) {
+					w.send(in, event{ID: text(order), Ref: "ann", Kind: status})
+					want = append(want, text(order)+"=shipped+Ann")
+				}
+				w.Wait(c.pause)
+			}
+			if c.isDown {
+				w.start(kolk.Config{}, shipments)
+			}
+			w.Wait(20 * second)
+			w.expect(want...)
+		})
+	}
+}
