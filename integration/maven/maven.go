@@ -17,6 +17,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/kolkstreams/kolk/internal/testing/release"
 )
 
 // ErrMissing is in the error of Build when java or mvn is not there. Its text says how to install
@@ -28,16 +30,7 @@ var ErrMissing = errors.New("a JDK (17 or later) and Maven are needed; on Debian
 
 // CacheDir is where jars and binaries are kept between runs: KOLK_CACHE, or the folder kolk in the
 // user's cache directory.
-func CacheDir() (string, error) {
-	if dir := os.Getenv("KOLK_CACHE"); dir != "" {
-		return filepath.Abs(dir)
-	}
-	dir, err := os.UserCacheDir()
-	if err != nil {
-		return "", fmt.Errorf("find a directory for jars: %w; name one with KOLK_CACHE", err)
-	}
-	return filepath.Join(dir, "kolk"), nil
-}
+func CacheDir() (string, error) { return release.CacheDir() }
 
 // Build fetches the dependencies of a project, compiles its sources if it has any, and returns a
 // Java class path of both. The project is a pom.xml with what lies beside it. The result is kept

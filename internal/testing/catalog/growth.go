@@ -1,10 +1,11 @@
+//go:build scenarios
+
 package catalog
 
 import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -50,7 +51,7 @@ func (c *Case) Growth() (g Growth) {
 		g.IsGlobal = n.out == aGlobal
 		g.IsStream = n.out == aStream && !n.has(viaTopic) && len(g.Topics) == 1
 		if sub := c.subOf(n); sub != nil {
-			g.HasState = sub.Stateful() || len(sub.Copartitioned) > 0
+			g.HasState = sub.needsCounts
 		}
 		g.AwaitsCommit = !n.mayBeReordered()
 	}
@@ -60,18 +61,10 @@ func (c *Case) Growth() (g Growth) {
 	return g
 }
 
-// subOf returns the sub-topology that reads the topic of a source by its name, or nil.
-func (c *Case) subOf(source *node) *graph.Sub {
-	top, err := c.Build(Hooks{})
-	if err != nil {
-		return nil
-	}
-	for _, sub := range graph.GraphOf(top).Subs {
-		if slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool { return in.Name == source.input() }) {
-			return sub
-		}
-	}
-	return nil
+// subTopology is what a growth must know of one.
+type subTopology struct {
+	needsCounts bool     // it has state, or co-partitioned inputs
+	fixedInputs []string // all but the repartition topics whose counts follow from others
 }
 
 // Growing returns a case with the operators of c and new input, during which a topic grows. It has
@@ -141,11 +134,8 @@ func (c *Case) growWith(table *node) (all []*node) {
 	if slices.ContainsFunc(c.nodes, hasPartitioner) {
 		return nil
 	}
-	for _, in := range c.subOf(table).Inputs {
-		if in.Repartition && in.Partitions == 0 {
-			continue
-		}
-		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.input() == in.Name && n.canGrow() })
+	for _, name := range c.subOf(table).fixedInputs {
+		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.input() == name && n.canGrow() })
 		if i < 0 {
 			return nil
 		}

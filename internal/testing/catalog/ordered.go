@@ -1,11 +1,11 @@
+//go:build scenarios
+
 package catalog
 
 import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // This file states the guarantee of Builder.Ordered: each key has the results of the reference,
@@ -199,7 +199,7 @@ func (c *Case) CheckNotice(o Observed, hooks Hooks, named string) error {
 	if err != nil {
 		return err
 	}
-	outputs := outputsBehind(top, func(n *graph.Node) bool { return n.Name == named || n.Alias == named })
+	outputs := outputsBehindName(top, named)
 	i := slices.IndexFunc(c.nodes, func(n *node) bool { return outputs[n.output()] })
 	if i < 0 {
 		return fmt.Errorf("the notice of order names %q, which is no node with results", named)

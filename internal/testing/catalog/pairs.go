@@ -1,3 +1,5 @@
+//go:build scenarios
+
 package catalog
 
 import (
@@ -66,8 +68,24 @@ func (c *Case) Pairs() (pairs [][2]string) {
 }
 
 // Operators returns the operators of the topology, and their options, each once.
-func (c *Case) Operators() (names []string) {
-	for _, n := range c.nodes {
+func (c *Case) Operators() []string { return operatorsOf(c.nodes) }
+
+// OperatorsBefore is Operators for the nodes whose results reach an output topic.
+func (c *Case) OperatorsBefore(topic string) []string {
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.output() == topic || n.via() == topic })
+	return operatorsOf(c.nodes[i].upstream())
+}
+
+// AllOperators returns the names of all entries.
+func AllOperators() (names []string) {
+	for _, e := range entries {
+		names = append(names, e.name)
+	}
+	return names
+}
+
+func operatorsOf(nodes []*node) (names []string) {
+	for _, n := range nodes {
 		names = append(names, n.name)
 		for _, option := range n.options {
 			names = append(names, n.name+"/"+option)

@@ -1,11 +1,11 @@
+//go:build scenarios
+
 package catalog
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -156,37 +156,4 @@ func (c *Case) judgeReference(ref *reference, drops []topologytest.Dropped) erro
 	j := c.newJudge(o)
 	j.reference = ref
 	return j.judgeAll()
-}
-
-// exceptedOutputs returns the topics downstream of the nodes that plan names. Plan cannot know
-// whether any processor starts a periodic timer, but the case does.
-func (c *Case) exceptedOutputs(top *topology.Topology) map[string]bool {
-	isPeriodic := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("Every") })
-	named := map[*graph.Node]bool{}
-	for _, x := range graph.GraphOf(top).OrderExceptions() {
-		named[x.Node] = x.Why != graph.PeriodicTimers || isPeriodic
-	}
-	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
-}
-
-// unsortedOutputs returns the topics downstream of the repartition topics that close cycles.
-func unsortedOutputs(top *topology.Topology) map[string]bool {
-	closesCycle := map[*graph.Node]bool{}
-	for _, in := range graph.GraphOf(top).Inputs() {
-		closesCycle[in.Node] = in.Repartition && !in.IsSorted
-	}
-	return outputsBehind(top, func(n *graph.Node) bool { return closesCycle[n] })
-}
-
-// outputsBehind returns the topics that the results of some nodes reach.
-func outputsBehind(top *topology.Topology, isNamed func(*graph.Node) bool) map[string]bool {
-	g := graph.GraphOf(top)
-	flow, topics := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...), map[string]bool{}
-	named := slices.DeleteFunc(slices.Clone(flow.Nodes), func(n *graph.Node) bool { return !isNamed(n) })
-	for _, n := range flow.Downstream(nil, named...) {
-		if out := flow.Output[n]; out != nil {
-			topics[out.Name] = true
-		}
-	}
-	return topics
 }

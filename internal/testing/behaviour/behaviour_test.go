@@ -1,0 +1,194 @@
+//go:build scenarios
+
+package behaviour
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/testing/behaviour/programs"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	_ "github.com/kolkstreams/kolk/internal/testing/tier" // checks the engine's invariants
+)
+
+var (
+	programsFlag = flag.Int("programs", 0, "run about so many programs; 0: a part that has every operator and option")
+	seedFlag     = flag.Uint64("seed", 1, "the first seed of each family")
+	programFlag  = flag.String("program", "", "run only this program, such as catalogue/17")
+	releaseFlag  = flag.String("release", everystate.Releases[len(everystate.Releases)-1], "the release that is right")
+	codeFlag     = flag.String("code", everystate.Main, "the later release that is judged, in place of this code")
+)
+
+const (
+	// usualPrograms is the default of "make behaviour". The part is chosen from these.
+	usualPrograms = 600
+	// mostRuns of each build decide that a difference is no chance. If both builds are equal, an
+	// aspect survives them with a probability of under one in 100,000, however often it varies.
+	mostRuns = 20
+)
+
+func TestProgramsBehaveAsInTheRelease(t *testing.T) {
+	released, code := buildOf(t, *releaseFlag), buildOf(t, *codeFlag)
+	var total tally
+	t.Cleanup(func() { t.Log(&total) })
+	for _, p := range choose(t, released) {
+		t.Run(p.Name.String(), func(t *testing.T) {
+			t.Parallel()
+			c, open := judge(*releaseFlag, p, func(attempt int) *programs.Outcome { return released.run(t, p.Name, attempt) },
+				func(attempt int) *programs.Outcome { return code.run(t, p.Name, attempt) })
+			if c.code[0].Story != p.Story {
+				t.Fatalf("the seed gives another program, so Build accepts other topologies than in the release:\n%s\n\n%s",
+					p.Story, c.code[0].Story)
+			}
+			total.add(p, c)
+			for _, a := range open[:min(len(open), 6)] {
+				t.Error(c.show(a))
+			}
+			if len(open) > 0 {
+				t.Logf("%d aspects differ in %d runs of each build. Ordered: %v; %.3000s", len(open), mostRuns, p.IsOrdered, p.Story)
+			}
+			checkExamples(t, p, c)
+		})
+	}
+}
+
+// judge runs a program with both builds until no difference is left, or chance is ruled out. It
+// returns the differences that no correction excuses.
+func judge(
+	release string, p programs.Description, runRelease, runCode func(attempt int) *programs.Outcome,
+) (c *comparison, open []aspect) {
+	c = &comparison{release: []*programs.Outcome{runRelease(0)}, code: []*programs.Outcome{runCode(0)}}
+	for {
+		open = slices.DeleteFunc(c.differences(), func(a aspect) bool { return correctionOf(release, p, a) != nil })
+		switch {
+		case len(open) == 0 || len(c.code) == mostRuns:
+			return c, open
+		case len(c.release) == len(c.code):
+			c.release = append(c.release, runRelease(len(c.release)))
+		default:
+			c.code = append(c.code, runCode(len(c.code)))
+		}
+	}
+}
+
+// checkExamples fails if the program is the example of a correction, and does not need it.
+func checkExamples(t *testing.T, p programs.Description, c *comparison) {
+	for _, x := range corrections {
+		if x.release != *releaseFlag || x.example != p.Name {
+			continue
+		}
+		if !slices.ContainsFunc(c.differences(), func(a aspect) bool { return x.excuses(p, a) }) {
+			t.Errorf("the results are those of the release, which are listed as wrong: %s", x.wrong)
+		}
+	}
+}
+
+// choose returns the programs that the flags ask for, as the release draws them.
+func choose(t *testing.T, released build) []programs.Description {
+	if *programFlag == "" && *programsFlag > 0 {
+		return released.list(t, *programsFlag, *seedFlag)
+	}
+	if *programFlag == "" {
+		return partOf(released.list(t, usualPrograms, *seedFlag))
+	}
+	family, seedText, _ := strings.Cut(*programFlag, "/")
+	seed, err := strconv.ParseUint(seedText, 10, 64)
+	if err != nil {
+		t.Fatalf("there is no program %q; give a name such as catalogue/17", *programFlag)
+	}
+	return []programs.Description{released.describe(t, programs.Name{Family: family, Seed: seed})}
+}
+
+// featuresOf returns what a program adds to a part.
+func featuresOf(p programs.Description) map[string]bool {
+	features := map[string]bool{fmt.Sprint(p.Family, p.IsOrdered, p.HasDowntime): true}
+	for _, operators := range p.Operators {
+		for _, name := range operators {
+			features[name] = true
+		}
+	}
+	for _, x := range corrections {
+		if x.example == p.Name {
+			features[x.wrong] = true
+		}
+	}
+	return features
+}
+
+// partOf returns few programs that have all features of the list.
+func partOf(all []programs.Description) (part []programs.Description) {
+	missing := make([]map[string]bool, len(all))
+	for i, p := range all {
+		missing[i] = featuresOf(p)
+	}
+	for {
+		best := 0
+		for i := range all {
+			if len(missing[i]) > len(missing[best]) {
+				best = i
+			}
+		}
+		added := maps.Clone(missing[best])
+		if len(added) == 0 {
+			return part
+		}
+		part = append(part, all[best])
+		for _, features := range missing {
+			maps.DeleteFunc(features, func(name string, _ bool) bool { return added[name] })
+		}
+	}
+}
+
+// tally counts the results of the release's first runs, by how they were compared.
+type tally struct {
+	mu                       sync.Mutex
+	programs, runs, results  int
+	whole, partly, corrected int
+	drops, variedDrops       int
+}
+
+func (t *tally) add(p programs.Description, c *comparison) {
+	differences := c.differences()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.programs++
+	t.runs += len(c.release) + len(c.code)
+	for topic, keys := range c.release[0].Results {
+		for key, results := range keys {
+			t.results += len(results)
+			isCorrected := func(a aspect) bool {
+				return a.topic == topic && a.key == key && correctionOf(*releaseFlag, p, a) != nil
+			}
+			switch {
+			case slices.ContainsFunc(differences, isCorrected):
+				t.corrected += len(results)
+			case !c.varies(aspect{records, topic, key}):
+				t.whole += len(results)
+			case !c.varies(aspect{values, topic, key}) || !c.varies(aspect{lastValue, topic, key}):
+				t.partly += len(results)
+			}
+		}
+	}
+	for kind, times := range c.release[0].Drops {
+		t.drops += len(times)
+		if c.varies(aspect{drops, "", kind}) {
+			t.variedDrops += len(times)
+		}
+	}
+}
+
+func (t *tally) String() string {
+	share := func(n, of int) string { return fmt.Sprintf("%.1f %%", 100*float64(n)/float64(max(of, 1))) }
+	return fmt.Sprintf("%d programs in %d runs. Of %d results, %s were compared in full, and %s differ by a correction. "+
+		"The others vary between runs of the release: of %s, the values or each key's last value were compared, "+
+		"and %s were left out. Of %d drops, %s were left out.",
+		t.programs, t.runs, t.results, share(t.whole, t.results), share(t.corrected, t.results),
+		share(t.partly, t.results), share(t.results-t.whole-t.partly-t.corrected, t.results),
+		t.drops, share(t.variedDrops, t.drops))
+}

@@ -1,0 +1,71 @@
+//go:build scenarios && !publicapi
+
+package catalog
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// This file has all that the catalogue takes from kolk's internal packages: see nograph.go.
+
+// subOf returns the sub-topology that reads the topic of a source by its name, or nil.
+func (c *Case) subOf(source *node) *subTopology {
+	top, err := c.Build(Hooks{})
+	if err != nil {
+		return nil
+	}
+	for _, sub := range graph.GraphOf(top).Subs {
+		if !slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool { return in.Name == source.input() }) {
+			continue
+		}
+		found := &subTopology{needsCounts: sub.Stateful() || len(sub.Copartitioned) > 0}
+		for _, in := range sub.Inputs {
+			if !in.Repartition || in.Partitions != 0 {
+				found.fixedInputs = append(found.fixedInputs, in.Name)
+			}
+		}
+		return found
+	}
+	return nil
+}
+
+// exceptedOutputs returns the topics downstream of the nodes that plan names. Plan cannot know
+// whether any processor starts a periodic timer, but the case does.
+func (c *Case) exceptedOutputs(top *topology.Topology) map[string]bool {
+	isPeriodic := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("Every") })
+	named := map[*graph.Node]bool{}
+	for _, x := range graph.GraphOf(top).OrderExceptions() {
+		named[x.Node] = x.Why != graph.PeriodicTimers || isPeriodic
+	}
+	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
+}
+
+// unsortedOutputs returns the topics downstream of the repartition topics that close cycles.
+func unsortedOutputs(top *topology.Topology) map[string]bool {
+	closesCycle := map[*graph.Node]bool{}
+	for _, in := range graph.GraphOf(top).Inputs() {
+		closesCycle[in.Node] = in.Repartition && !in.IsSorted
+	}
+	return outputsBehind(top, func(n *graph.Node) bool { return closesCycle[n] })
+}
+
+// outputsBehind returns the topics that the results of some nodes reach.
+func outputsBehind(top *topology.Topology, isNamed func(*graph.Node) bool) map[string]bool {
+	g := graph.GraphOf(top)
+	flow, topics := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...), map[string]bool{}
+	named := slices.DeleteFunc(slices.Clone(flow.Nodes), func(n *graph.Node) bool { return !isNamed(n) })
+	for _, n := range flow.Downstream(nil, named...) {
+		if out := flow.Output[n]; out != nil {
+			topics[out.Name] = true
+		}
+	}
+	return topics
+}
+
+// outputsBehindName returns the topics that the results of a node reach.
+func outputsBehindName(top *topology.Topology, name string) map[string]bool {
+	return outputsBehind(top, func(n *graph.Node) bool { return n.Name == name || n.Alias == name })
+}

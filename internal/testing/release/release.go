@@ -1,0 +1,182 @@
+// Package release compiles today's test programs against the code of a release. It needs git, and
+// the history of the repository.
+package release
+
+import (
+	"crypto/sha256"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+)
+
+// commits has the full hash of each release: a server gives out a commit by no other name.
+var commits = map[string]string{
+	"098006a":  "098006a3fc23689f95c12ec64d9d416eadbe7adf",
+	"96d1b14":  "96d1b14c677af1e7d152c3db14bf99a0fe57e6fa",
+	"598abfd":  "598abfd1112113cd9b24b0f9dcaf65c268976e74",
+	"0fb7daf8": "0fb7daf8c047c23c8b6245a7a7b56bf3a1b67ed1",
+	"c69c8e81": "c69c8e813deb31f6fece54ec395beb54d8a41c5a",
+}
+
+// quickCompile turns optimisations off for the release's own packages. The others keep their flags,
+// so those that main has too come from the build cache.
+const quickCompile = "-gcflags=github.com/kolkstreams/kolk/...=-N -l -dwarf=false"
+
+// Program says what to compile.
+type Program struct {
+	// Root is the root of this repository.
+	Root string
+	// Files are today's sources, by their paths in the release. In each directory that has one of
+	// them, the release's own Go files are left out.
+	Files map[string]string
+	// Command is "build", or "test -c", with further flags. Package is its last argument.
+	Command []string
+	Package string
+}
+
+// Build compiles a program with a release and its dependencies, and returns the binary. Its name
+// is the release, a hyphen and a hash. It stays in KOLK_CACHE.
+func Build(release string, p Program) (string, error) {
+	commit, isKnown := commits[release]
+	if !isKnown {
+		return "", fmt.Errorf("%q is no release; use a commit of the table in docs/upgrading.md", release)
+	}
+	cache, err := CacheDir()
+	if err != nil {
+		return "", err
+	}
+	sum, err := p.hash()
+	if err != nil {
+		return "", err
+	}
+	binary := filepath.Join(cache, "upgrade", fmt.Sprintf("%s-%x", release, sum[:6]))
+	_, err = os.Stat(binary)
+	if err == nil {
+		return binary, nil
+	}
+	// The build cache goes by paths. With one directory for each release, all programs share the
+	// compiled library.
+	dir := filepath.Join(cache, "upgrade", commit)
+	err = checkOut(p.Root, commit, dir)
+	if err != nil {
+		return "", err
+	}
+	return binary, p.compile(dir, binary)
+}
+
+// CacheDir returns the directory for what tests fetch and build.
+func CacheDir() (string, error) {
+	if dir := os.Getenv("KOLK_CACHE"); dir != "" {
+		return filepath.Abs(dir)
+	}
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("find a cache directory: %w; name one with KOLK_CACHE", err)
+	}
+	return filepath.Join(dir, "kolk"), nil
+}
+
+func (p Program) hash() (sum [sha256.Size]byte, err error) {
+	texts := make(map[string][]byte)
+	for to, from := range p.Files {
+		texts[to], err = os.ReadFile(from)
+		if err != nil {
+			return sum, err
+		}
+	}
+	return sha256.Sum256(fmt.Append(nil, runtime.Version(), runtime.GOOS, runtime.GOARCH, p.Command, texts)), nil
+}
+
+// compile builds the program in the checkout dir, which it does not change.
+func (p Program) compile(dir, binary string) error {
+	overlay, err := p.overlay(dir)
+	if err != nil {
+		return err
+	}
+	unfinished := fmt.Sprint(binary, ".", os.Getpid())
+	overlayFile := unfinished + ".json"
+	err = os.WriteFile(overlayFile, overlay, 0o644)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(overlayFile)
+	flags := []string{"-buildvcs=false", quickCompile, "-ldflags=-w", "-overlay", overlayFile, "-o", unfinished}
+	err = run(dir, "go", slices.Concat(p.Command, flags, []string{p.Package})...)
+	if err != nil {
+		return err
+	}
+	return os.Rename(unfinished, binary)
+}
+
+// overlay returns the file for the go command's flag -overlay.
+func (p Program) overlay(dir string) ([]byte, error) {
+	replace := make(map[string]string)
+	for to := range p.Files {
+		own, err := filepath.Glob(filepath.Join(dir, filepath.Dir(to), "*.go"))
+		if err != nil {
+			return nil, err
+		}
+		for _, path := range own {
+			replace[path] = ""
+		}
+	}
+	for to, from := range p.Files {
+		path, err := filepath.Abs(from)
+		if err != nil {
+			return nil, err
+		}
+		replace[filepath.Join(dir, to)] = path
+	}
+	return json.Marshal(map[string]any{"Replace": replace})
+}
+
+// checkOut creates a directory with the files of a commit, unless it exists.
+func checkOut(root, commit, dir string) error {
+	_, err := os.Stat(dir)
+	if err == nil {
+		return nil
+	}
+	if run(root, "git", "cat-file", "-e", commit) != nil {
+		err = run(root, "git", "fetch", "origin", commit)
+		if err != nil {
+			return fmt.Errorf("this clone lacks the release %s; run: git fetch --unshallow origin\n%w", commit, err)
+		}
+	}
+	unfinished := fmt.Sprint(dir, ".", os.Getpid())
+	archive := unfinished + ".tar"
+	defer os.RemoveAll(unfinished)
+	defer os.Remove(archive)
+	err = os.MkdirAll(unfinished, 0o755)
+	if err != nil {
+		return err
+	}
+	err = run(root, "git", "archive", "-o", archive, commit)
+	if err != nil {
+		return err
+	}
+	err = run(unfinished, "tar", "-xf", archive)
+	if err != nil {
+		return err
+	}
+	err = os.Rename(unfinished, dir)
+	if errors.Is(err, fs.ErrExist) {
+		return nil // another process was first
+	}
+	return err
+}
+
+func run(dir, name string, args ...string) error {
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GIT_TERMINAL_PROMPT=0")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%v: %w\n%s", cmd, err, out)
+	}
+	return nil
+}
