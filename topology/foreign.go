@@ -21,8 +21,9 @@ import (
 // An update of t goes through two internal topics before the result changes. An update of the other
 // table goes through one topic, once for each row that refers to it. Until then the result has the
 // old row. If a row of t changes again in the meantime, some of its values have no result, but the
-// last one has, and so has a row that never stops changing. Answers from foreign keys that the row
-// has left are dropped and counted as "stale".
+// last one has, and so has a row that never stops changing. docs/joins.md#foreign-keys says when a
+// result can repeat. Answers from foreign keys that the row has left are dropped and counted as
+// "stale".
 //
 // key must depend only on the row. If key fails for a row, the error policy decides. If the
 // application goes on, the result keeps its old row until the row of t changes again.

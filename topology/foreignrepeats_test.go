@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -74,6 +75,63 @@ func TestForeignJoinSendsTheLastValueOnce(t *testing.T) {
 			w.wants("joined", "k=a:sent1@5 k=a:sent3@6")
 		}
 	})
+}
+
+func TestFailedResultOfAForeignJoinIsTriedWithItsOwnAnswer(t *testing.T) {
+	fails := true
+	w := run(t, func(b *topology.Builder) {
+		foreignJoins["inner"](b.Table("l", words, few), b.Table("r", more, few)).Stream().Peek(func(_, _ string) {
+			if fails {
+				panic("a bug")
+			}
+		}).To(joinedTopic)
+	}, func(w *world) { w.env.OnProcess.Kind = graph.Skip })
+	w.held = answers
+	w.say("more a=1@1", "words k=a:new@4", "words k=a:sent@4")
+	w.answer(1)
+	fails = false
+	w.answer(1)
+	w.wants("joined", "k=a:sent1@4")
+}
+
+func TestLastResultOfAForeignJoinHasTheTimeOfItsRow(t *testing.T) {
+	w := run(t, foreign("inner"))
+	w.held = answers
+	w.say("more a=1@1", "words k=a:new@5", "words k=a:sent@3")
+	w.answer(2)
+	if got := w.took("joined"); !strings.HasSuffix(got, "k=a:sent1@3") {
+		t.Error(got)
+	}
+}
+
+// The task of the former foreign key is slow, so its null comes after the result.
+func TestLateNullRepeatsNoResultOfAForeignJoin(t *testing.T) {
+	for _, updates := range []string{"k=x@3 k=b@4", "k=∅@3 k=b@4"} {
+		w := run(t, foreign("inner"))
+		w.say("more a=1@1", "more b=2@1", "words k=a@2")
+		w.held = answers
+		w.send("words", strings.Fields(updates)...)
+		slices.Reverse(w.late)
+		w.answer(1)
+		w.wants("joined", "k=b2@4")
+		for len(w.late) > 0 {
+			w.forgetMemory()
+			w.answer(1)
+		}
+		w.wants("joined", "")
+	}
+}
+
+func TestResultOfASecondSubscriptionHasNoHeaderOfKolk(t *testing.T) {
+	w := run(t, foreign("inner"))
+	w.say("more a=1@1", "words k=a@2")
+	w.held = answers
+	w.send("words", "k=∅@3", "k=x@4")
+	w.held = ""
+	w.answer(len(w.late))
+	if sent := w.sent["joined"]; len(sent) != 1 || sent[0].value != nil || len(sent[0].headers) > 0 {
+		t.Errorf("got %#v, want one delete without headers", sent)
+	}
 }
 
 func TestForeignJoinSendsEachUpdateOfTheRightRowAfterANewEncoding(t *testing.T) {
@@ -149,7 +207,7 @@ func TestEachOfManyBusyRowsHasResults(t *testing.T) {
 // No two values are equal, so no result may come twice. Restarts are drawn only where the join
 // needs no memory for that: each update is newer than the one before, and keeps the foreign key.
 func TestForeignJoinRepeatsNothingAtAnySpeeds(t *testing.T) {
-	eachForeignJoin(t, func(t *testing.T, _ string, begin func() *world, _ *int) {
+	eachForeignJoin(t, func(t *testing.T, kind string, begin func() *world, _ *int) {
 		for seed := range uint64(200) {
 			r, w, restarts := rand.New(rand.NewPCG(seed, 0)), begin(), seed%2 == 0
 			w.send("more", "a=A@0", "b=B@0")
@@ -164,6 +222,8 @@ func TestForeignJoinRepeatsNothingAtAnySpeeds(t *testing.T) {
 					e.value[0] = 'b'
 				case dice == 3 && i < 15:
 					e.value = nil
+				case dice == 4 && i < 15:
+					e.value[0] = 'x' // which has no row
 				}
 				if !restarts {
 					e.at /= 3
@@ -173,8 +233,9 @@ func TestForeignJoinRepeatsNothingAtAnySpeeds(t *testing.T) {
 			}
 			var waiting []emitted
 			for len(w.queue) > 0 {
-				topic := w.queue[r.IntN(len(w.queue))].topic
-				if err := w.deliver(slices.IndexFunc(w.queue, func(e emitted) bool { return e.topic == topic })); err != nil {
+				next := w.queue[r.IntN(len(w.queue))] // each foreign key has a partition of its own
+				isFirst := func(e emitted) bool { return e.topic == next.topic && string(e.key) == string(next.key) }
+				if err := w.deliver(slices.IndexFunc(w.queue, isFirst)); err != nil {
 					t.Fatal(err)
 				}
 				if restarts && r.IntN(6) == 0 {
@@ -192,8 +253,12 @@ func TestForeignJoinRepeatsNothingAtAnySpeeds(t *testing.T) {
 				seen[last] = true
 			}
 			want := null
-			if key, _ := named("k", rows["k"]); rows["k"] != null {
+			switch key, _ := named("k", rows["k"]); {
+			case rows["k"] == null:
+			case key != "x":
 				want = shownBoth(rows["k"], rows[key])
+			case kind == "left":
+				want = shownLeft(rows["k"], nil)
 			}
 			if last != want {
 				t.Fatalf("seed %d: the last result is %s, want %s", seed, last, want)

@@ -47,6 +47,7 @@ func (t *Context) Fail(stage string, n *graph.Node, r *Rec, err error) {
 		t.Fatal(t.task().recordError(stage, n, err))
 	}
 	t.spendBudget(stage, budgetKey{node: n, policy: p}, err)
+	t.failures++
 	if !r.hasLetter() {
 		p.Kind = graph.Skip
 	}
@@ -57,6 +58,10 @@ func (t *Context) Fail(stage string, n *graph.Node, r *Rec, err error) {
 		t.sendLetter(p.Topic, n, "skipped", err, r)
 	}
 }
+
+// Failures returns a number that grows whenever Fail skips a record. An operator can so tell
+// whether what it has sent has failed downstream.
+func (t *Context) Failures() int64 { return t.failures }
 
 // IsOutage reports whether an error comes from a serde whose server does not answer. Another
 // attempt may succeed.

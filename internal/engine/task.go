@@ -203,6 +203,7 @@ type counts struct {
 	strays   []*graph.Node
 	choices  choices
 	budgets  failureBudgets
+	failures int64 // see Context.Failures
 
 	unjoined, openUnjoined int64 // meta.Remarks.Unjoined as committed, and since then
 }

@@ -159,7 +159,10 @@ func (s *Subscriber[K, V, K2]) Resubscribe(r *engine.Rec, k K, row Row[V]) (gone
 		return done
 	}
 	if sub, ok := s.subscription(r, k, row); ok {
+		headers := r.Headers
+		r.Headers = withAgain(headers, sub.hash)
 		s.send(r, key, sub, respond)
+		r.Headers = headers
 		s.Hold(r.Time)
 	}
 	return false

@@ -18,8 +18,7 @@ import (
 // busyRows only adds results for a row whose last answer never comes, because it keeps changing.
 //
 // Otherwise, as after updates with equal times, the answer may be the only one. It is joined with
-// the present row, and earlyResults keeps later answers from repeating that result. It does the
-// same for a value that has subscribed twice.
+// the present row, and earlyResults keeps later answers from repeating that result.
 //
 // Neither is stored: a store would need a changelog topic, which released programs do not have.
 
@@ -100,79 +99,51 @@ func (b *busyRows[V]) remove(id hash128) {
 	delete(b.rows, id)
 }
 
-// earlyResults has the last result of each key that more answers may repeat. The answer to the
-// present value ends an entry. But that value may have subscribed twice, and after a deploy that
-// has changed the bytes of rows, no such answer comes. So entries also age: when recent is full, it
-// replaces older.
+// earlyResults has the keys whose last result was sent for an answer to another value. The answer
+// to the present value ends an entry. After a deploy that has changed the bytes of rows, no such
+// answer comes. So entries also age: when recent is full, it replaces older.
 type earlyResults struct {
-	recent, older map[hash128]earlyResult // by the hash of the key
+	recent, older map[uint64]uint64 // from the hash of a key to that of its result
 }
 
-// earlyResult has short hashes. Those of left values include their times.
-type earlyResult struct {
-	rows         uint64 // the left value and the right one
-	subscription uint64 // the left value whose answer came last
-	answeredAt   int64  // the time of that answer
-	resubscribed uint64 // the left value that has subscribed once more, if any
-}
-
-// mostEarlyResults is the size of each of the two maps, which then takes about 7 MB.
+// mostEarlyResults is the size of each of the two maps, which then takes about 2 MB.
 const mostEarlyResults = 100_000
 
-// note takes an answer that is to be joined with the present row. It reports whether that result
-// has been sent already.
-func (e *earlyResults) note(r *engine.Rec, a *answer) (isRepeat bool) {
-	if a.fit == fitsRow && e.isEmpty() {
-		return false
-	}
-	id, left := murmur3(r.RawKey), shortHash(a.rowHash, a.rowTime)
-	last, isKnown := e.take(id)
-	now := earlyResult{rows: left + 31*hashOfRight(r.RawValue), subscription: shortHash(a.hash, a.subscribedAt),
-		answeredAt: max(r.Time, a.subscribedAt), resubscribed: last.resubscribed}
-	mayBeAnsweredAgain := a.fit == fitsForeignKey || isKnown && last.resubscribed == left
-	if mayBeAnsweredAgain {
-		e.put(id, now)
-	}
-	// An update of the right row has a result even if its value is the same.
-	isRightUpdate := last.subscription == now.subscription && last.answeredAt != now.answeredAt
-	return isKnown && last.rows == now.rows && !isRightUpdate
+// hashOfResult stands for the result of an answer with the present row, and for its time.
+func hashOfResult(r *engine.Rec, a *answer) uint64 {
+	return shortHash(a.rowHash, max(r.Time, a.rowTime)) + 31*hashOfRight(r.RawValue)
 }
 
-// noteResubscribed notes that the present value of a row has subscribed once more.
-func (e *earlyResults) noteResubscribed(key []byte, a *answer) {
-	id := murmur3(key)
-	result, _ := e.take(id)
-	result.resubscribed = shortHash(a.rowHash, a.rowTime)
-	e.put(id, result)
-}
-
-// forget drops the entry of a key that gets another result.
-func (e *earlyResults) forget(key []byte) {
-	if !e.isEmpty() {
-		e.take(murmur3(key))
+// put notes that the result of an answer has been sent.
+func (e *earlyResults) put(r *engine.Rec, a *answer) {
+	if len(e.recent) == mostEarlyResults {
+		e.older, e.recent = e.recent, nil
 	}
+	if e.recent == nil {
+		e.recent = make(map[uint64]uint64)
+	}
+	e.recent[shortHash(murmur3(r.RawKey), 0)] = hashOfResult(r, a)
 }
 
-func (e *earlyResults) isEmpty() bool { return len(e.recent) == 0 && len(e.older) == 0 }
+// take ends the entry of an answer's key, and reports whether it was for the answer's result.
+func (e *earlyResults) take(r *engine.Rec, a *answer) (isRepeat bool) {
+	result, isKnown := e.remove(r.RawKey)
+	return isKnown && result == hashOfResult(r, a)
+}
 
-func (e *earlyResults) take(id hash128) (earlyResult, bool) {
-	result, isKnown := e.recent[id]
+// remove ends the entry of a key, and returns it.
+func (e *earlyResults) remove(key []byte) (result uint64, isKnown bool) {
+	if len(e.recent) == 0 && len(e.older) == 0 {
+		return 0, false
+	}
+	id := shortHash(murmur3(key), 0)
+	result, isKnown = e.recent[id]
 	if !isKnown {
 		result, isKnown = e.older[id]
 	}
 	delete(e.recent, id)
 	delete(e.older, id)
 	return result, isKnown
-}
-
-func (e *earlyResults) put(id hash128, result earlyResult) {
-	if len(e.recent) == mostEarlyResults {
-		e.older, e.recent = e.recent, nil
-	}
-	if e.recent == nil {
-		e.recent = make(map[hash128]earlyResult)
-	}
-	e.recent[id] = result
 }
 
 func shortHash(h hash128, at int64) uint64 { return binary.BigEndian.Uint64(h[:]) + uint64(at) }

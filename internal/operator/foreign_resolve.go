@@ -30,6 +30,7 @@ type answer struct {
 	fit
 	origin
 	hasOrigin bool
+	isAgain   bool    // it answers a Resubscribe
 	hash      hash128 // of the value that subscribed
 	rowHash   hash128 // of the present value
 	rowTime   int64   // of the present value; -1 if it is unknown
@@ -95,6 +96,9 @@ func Resolve[K comparable, V, V2, R any](
 			x.takeStale(r, k, row, &a, response.row.Exists)
 		case x.isSuperseded(r, &a, response.row.Exists):
 			x.takeSuperseded(r, k, v, &a, response.row)
+		case a.isAgain && a.fit == fitsRow && response.row.Exists:
+			// The row has a partner, so it has had this result from its first subscription.
+			x.noteOwed(r, false)
 		default:
 			x.takeCurrent(r, k, row, &a, response.row)
 		}
@@ -129,6 +133,7 @@ func (x *resolver[K, V, V2, R]) compare(r *engine.Rec, k K, row Row[V], at int64
 		}
 	}
 	a.origin, a.hasOrigin = takeOrigin(r, response.hash)
+	a.isAgain = takeAgain(r, response.hash)
 	switch {
 	case row.Exists != response.hasHash:
 	case a.rowHash == response.hash:
@@ -169,12 +174,10 @@ func (x *resolver[K, V, V2, R]) takeStale(r *engine.Rec, k K, row Row[V], a *ans
 	}
 	gone := x.resubscribe(r, k, row)
 	r.Time = ts
-	if !gone {
-		x.early.noteResubscribed(r.RawKey, a)
-		return
+	if gone {
+		x.early.remove(r.RawKey)
+		x.next(r, k, Change[R]{})
 	}
-	x.early.forget(r.RawKey)
-	x.next(r, k, Change[R]{})
 }
 
 // takeSuperseded sends no result for the present value v, which will get an answer of its own. If
@@ -183,7 +186,7 @@ func (x *resolver[K, V, V2, R]) takeSuperseded(r *engine.Rec, k K, v V, a *answe
 	earlier, at, isDue := x.busy.turnOver(r.RawKey, v, a)
 	if isDue {
 		x.noteOwed(r, false) // the result covers all updates whose answers came before this one
-		x.early.forget(r.RawKey)
+		x.early.remove(r.RawKey)
 	}
 	x.noteOwed(r, true)
 	if isDue {
@@ -196,14 +199,22 @@ func (x *resolver[K, V, V2, R]) takeSuperseded(r *engine.Rec, k K, v V, a *answe
 func (x *resolver[K, V, V2, R]) takeCurrent(r *engine.Rec, k K, row Row[V], a *answer, right Row[V2]) {
 	x.noteOwed(r, false)
 	x.busy.forget(r.RawKey)
-	isRepeat := x.early.note(r, a)
-	if isRepeat {
-		return
-	}
 	if a.fit == fitsForeignKey && a.isOlderThanRow() {
 		r.Time = max(r.Time, a.rowTime) // as in the answer to the row's own subscription
 	}
+	isRepeat, failures := x.early.take(r, a), x.task.Failures()
+	if a.fit == fitsForeignKey {
+		x.early.put(r, a)
+	}
+	if isRepeat && a.hasOrigin { // a replayed dead letter has none, and is meant to be sent again
+		return
+	}
 	x.send(r, k, row, right)
+	if x.task.Failures() != failures {
+		// This answer would be stale in a replay, so the row's own answer must fail too, and become a
+		// dead letter: TestFailedResultOfAForeignJoinIsTriedWithItsOwnAnswer.
+		x.early.remove(r.RawKey)
+	}
 }
 
 // noteOwed tells reads with a token whether the answer's key still lacks a result.

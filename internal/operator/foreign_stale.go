@@ -20,10 +20,17 @@ import (
 // first stay then fits, and the new subscription gets none if the right row has gone meanwhile. So
 // the end of a subscription is answered too, with endHash. A row that has returned then subscribes
 // again, and others ignore it.
+//
+// A row subscribes again only to learn that it has no partner. Any other answer would repeat a
+// result, so these subscriptions have againHeader.
 
 const (
 	// foreignHeader has two big-endian numbers: that of headerTag, and the time of the subscription.
 	foreignHeader = "kolk.foreign"
+
+	// againHeader marks a Resubscribe, and its answer, since all releases pass headers on. It has the
+	// hash of the row, because earlier releases also pass it on to other joins.
+	againHeader = "kolk.foreign.again"
 
 	endPrefix = "kolk.end"
 	maxEndRow = 4 << 10 // bytes
@@ -97,4 +104,21 @@ func takeOrigin(r *engine.Rec, row hash128) (o origin, ok bool) {
 		}
 	}
 	return o, false
+}
+
+// withAgain returns a copy of headers with againHeader.
+func withAgain(headers []engine.Header, row hash128) []engine.Header {
+	return append(slices.Clip(headers), engine.Header{Key: againHeader, Value: row[:]})
+}
+
+// takeAgain removes againHeader from an answer, and reports whether it was meant for this one.
+func takeAgain(r *engine.Rec, row hash128) bool {
+	i := slices.IndexFunc(r.Headers, func(h engine.Header) bool {
+		return h.Key == againHeader && string(h.Value) == string(row[:])
+	})
+	if i < 0 {
+		return false
+	}
+	r.Headers = append(r.Headers[:i:i], r.Headers[i+1:]...)
+	return true
 }
