@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -119,6 +120,16 @@ func TestWhoGetsAFlagThatTheProgramHasToo(t *testing.T) {
 				t.Errorf("the program has %q and kolk %q, want %q and %q", got, kolks(), c.own, c.kolks)
 			}
 		})
+	}
+}
+
+func TestTextThatOnlyKolksFlagAcceptsIsNotRefused(t *testing.T) {
+	e, own := cli.EnvOf(unbuilt, false), flag.NewFlagSet("", flag.ContinueOnError)
+	root, tolerance := e.Root("shop"), own.Duration("tolerance", time.Minute, "")
+	kolks := kolksValue(t, root, "dualrun cutover", "tolerance")
+	parseInMain(t, e, root, own, "dualrun cutover v2 --tolerance 0.01")
+	if *tolerance != time.Minute || kolks() != "0.01" {
+		t.Errorf("the program has %v, and kolk %s", *tolerance, kolks())
 	}
 }
 

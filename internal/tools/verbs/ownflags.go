@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -132,19 +133,30 @@ func (v ownValue) Set(text string) error {
 	return v.Value.Set(text)
 }
 
-// sharedValue is kolk's value of a flag that is also the program's. The program's judges the text.
+// sharedValue is kolk's value of a flag that is also the program's. A text that only one of the two
+// accepts was meant for that one.
 type sharedValue struct {
 	pflag.Value
 	own ownValue
 }
 
 func (v sharedValue) Set(text string) error {
-	if err := v.own.Set(text); err != nil {
-		return err
+	ownErr, kolksErr := setOrKeep(v.own.Value, text), setOrKeep(v.Value, text)
+	if ownErr == nil {
+		v.own.flag.Changed = true
 	}
+	if kolksErr == nil {
+		return nil
+	}
+	return ownErr
+}
+
+// setOrKeep sets a value, or leaves it as it was. A number that refuses a text becomes zero.
+func setOrKeep(v pflag.Value, text string) error {
 	before := v.String()
-	if err := v.Value.Set(text); err != nil {
-		return v.Value.Set(before) // it was meant for the program, and a number is now zero
+	err := v.Set(text)
+	if err != nil && v.String() != before {
+		return errors.Join(err, v.Set(before))
 	}
-	return nil
+	return err
 }
