@@ -36,7 +36,12 @@ const (
 func TestProgramsBehaveAsInTheRelease(t *testing.T) {
 	released, code := buildOf(t, *releaseFlag), buildOf(t, *codeFlag)
 	var total tally
-	t.Cleanup(func() { t.Log(&total) })
+	t.Cleanup(func() {
+		t.Log(&total)
+		if *programFlag == "" && total.whole <= total.results/2 {
+			t.Error("most results were not compared in full")
+		}
+	})
 	for _, p := range choose(t, released) {
 		t.Run(p.Name.String(), func(t *testing.T) {
 			t.Parallel()
@@ -45,6 +50,9 @@ func TestProgramsBehaveAsInTheRelease(t *testing.T) {
 			if c.code[0].Story != p.Story {
 				t.Fatalf("the seed gives another program, so Build accepts other topologies than in the release:\n%s\n\n%s",
 					p.Story, c.code[0].Story)
+			}
+			if first := c.release[0]; !strings.HasPrefix(first.Endings[0], "Run ") {
+				t.Fatalf("the release does not run the program, so nothing is compared: %v %v", first.Endings, first.Errors)
 			}
 			total.add(p, c)
 			for _, a := range open[:min(len(open), 6)] {
@@ -65,7 +73,7 @@ func judge(
 ) (c *comparison, open []aspect) {
 	c = &comparison{release: []*programs.Outcome{runRelease(0)}, code: []*programs.Outcome{runCode(0)}}
 	for {
-		open = slices.DeleteFunc(c.differences(), func(a aspect) bool { return correctionOf(release, p, a) != nil })
+		open = slices.DeleteFunc(c.differences(), func(a aspect) bool { return isCorrected(release, p, c, a) })
 		switch {
 		case len(open) == 0 || len(c.code) == mostRuns:
 			return c, open
@@ -83,7 +91,7 @@ func checkExamples(t *testing.T, p programs.Description, c *comparison) {
 		if x.release != *releaseFlag || x.example != p.Name {
 			continue
 		}
-		if !slices.ContainsFunc(c.differences(), func(a aspect) bool { return x.excuses(p, a) }) {
+		if !slices.ContainsFunc(c.differences(), func(a aspect) bool { return x.excuses(p, c, a) }) {
 			t.Errorf("the results are those of the release, which are listed as wrong: %s", x.wrong)
 		}
 	}
@@ -107,12 +115,8 @@ func choose(t *testing.T, released build) []programs.Description {
 
 // featuresOf returns what a program adds to a part.
 func featuresOf(p programs.Description) map[string]bool {
-	features := map[string]bool{fmt.Sprint(p.Family, p.IsOrdered, p.HasDowntime): true}
-	for _, operators := range p.Operators {
-		for _, name := range operators {
-			features[name] = true
-		}
-	}
+	features := p.Operators()
+	features[fmt.Sprint(p.Family, p.IsOrdered, p.HasDowntime)] = true
 	for _, x := range corrections {
 		if x.example == p.Name {
 			features[x.wrong] = true
@@ -162,11 +166,11 @@ func (t *tally) add(p programs.Description, c *comparison) {
 	for topic, keys := range c.release[0].Results {
 		for key, results := range keys {
 			t.results += len(results)
-			isCorrected := func(a aspect) bool {
-				return a.topic == topic && a.key == key && correctionOf(*releaseFlag, p, a) != nil
+			isExcused := func(a aspect) bool {
+				return a.topic == topic && a.key == key && isCorrected(*releaseFlag, p, c, a)
 			}
 			switch {
-			case slices.ContainsFunc(differences, isCorrected):
+			case slices.ContainsFunc(differences, isExcused):
 				t.corrected += len(results)
 			case !c.varies(aspect{records, topic, key}):
 				t.whole += len(results)
@@ -187,7 +191,8 @@ func (t *tally) String() string {
 	share := func(n, of int) string { return fmt.Sprintf("%.1f %%", 100*float64(n)/float64(max(of, 1))) }
 	return fmt.Sprintf("%d programs in %d runs. Of %d results, %s were compared in full, and %s differ by a correction. "+
 		"The others vary between runs of the release: of %s, the values or each key's last value were compared, "+
-		"and %s were left out. Of %d drops, %s were left out.",
+		"and %s were left out. Of %d drops, %s were left out. A program runs again only after a difference, "+
+		"so more results could vary.",
 		t.programs, t.runs, t.results, share(t.whole, t.results), share(t.corrected, t.results),
 		share(t.partly, t.results), share(t.results-t.whole-t.partly-t.corrected, t.results),
 		t.drops, share(t.variedDrops, t.drops))

@@ -15,7 +15,7 @@ type correction struct {
 	wrong   string
 	// example must differ, or the entry is outdated.
 	example programs.Name
-	excuses func(p programs.Description, a aspect) bool
+	excuses func(p programs.Description, c *comparison, a aspect) bool
 }
 
 // corrections is emptied at each release.
@@ -24,32 +24,33 @@ var corrections = []correction{
 		programs.Name{Family: "shipments", Seed: 2}, followsFromRepeats},
 }
 
-// followsFromRepeats excuses the outputs downstream of a foreign-key join. Their last values must
-// stay, unless updates become events on the way, which may be counted.
-func followsFromRepeats(p programs.Description, a aspect) bool {
-	has := func(operators []string, endings ...string) bool {
-		return slices.ContainsFunc(operators, func(name string) bool {
-			return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
-		})
+// followsFromRepeats excuses the outputs downstream of a foreign-key join. Each key must end with
+// the same value, and have no more results than before. That does not hold where the rows on the
+// way to the last one matter: as events, which may be counted, or to the records that look them up.
+func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
+	inner, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
+	left, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
+	isDownstream := hasInner || hasLeft || p.Family == "every-state" && strings.HasPrefix(a.key, `"foreign `)
+	seesEveryRow := func(operator string) bool {
+		return operator == "Table.Stream" || operator == "Table.Changes" || strings.Contains(operator, "JoinTable")
 	}
-	before := p.Operators[a.topic]
 	switch {
-	case a.facet == endings || a.facet == arrival:
+	case !isDownstream || a.facet == arrival:
 		return false
-	case p.Family == "every-state":
-		return strings.HasPrefix(a.key, `"foreign `) && a.facet != lastValue
-	case !has(before, "JoinForeign"):
-		return false
+	case slices.ContainsFunc(slices.Concat(inner, left), seesEveryRow):
+		return slices.ContainsFunc(c.code, func(o *programs.Outcome) bool { return len(o.Results[a.topic]) > 0 })
 	}
-	return a.facet != lastValue || has(before, "Table.Stream", "Table.Changes")
+	return a.facet != lastValue && mostResults(c.code, a) <= mostResults(c.release, a)
 }
 
-// correctionOf returns the correction that excuses a difference, or nil.
-func correctionOf(release string, p programs.Description, a aspect) *correction {
-	for i, c := range corrections {
-		if c.release == release && c.excuses(p, a) {
-			return &corrections[i]
-		}
+func mostResults(runs []*programs.Outcome, a aspect) (most int) {
+	for _, o := range runs {
+		most = max(most, len(o.Results[a.topic][a.key]))
 	}
-	return nil
+	return most
+}
+
+// isCorrected reports whether a correction excuses a difference.
+func isCorrected(release string, p programs.Description, c *comparison, a aspect) bool {
+	return slices.ContainsFunc(corrections, func(x correction) bool { return x.release == release && x.excuses(p, c, a) })
 }

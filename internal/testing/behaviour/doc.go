@@ -4,14 +4,14 @@
 //
 // # What is compared
 //
-// For each key of each output: the records in their order, with times, partitions and headers; the
-// values in any order; the last value; the number of records; and when they came. For each node and
-// reason: the dropped records. For each start: whether Run ended by itself.
+// For each key of each output: the records in their order, with times, partitions and a header that
+// all input has; the values in any order; the last value; the number of records; and when they came.
+// For each node and reason: the dropped records. For each start: whether Run ended by itself.
 //
 // Each of these is an aspect. While most runs of this code differ in an aspect, both builds run
 // again, with other delays of their requests. If the runs of the release then differ among
 // themselves, the aspect is left out, and the test prints that share. An aspect that still differs
-// after 20 runs of each fails the test.
+// after 20 runs of each fails the test. So a change that shows in a minority of runs can pass.
 //
 // # After a failure
 //

@@ -46,9 +46,10 @@ func TestDifferencesFailUnlessTheReleaseVaries(t *testing.T) {
 		"another last value":     {"", varied, runs{outcomeOf("a d", 200)}, []facet{lastValue}},
 		"far more than in any":   {"", varied, runs{outcomeOf("c c c c c c", 200)}, []facet{roughNumber}},
 		"a corrected repeat":     {"Table.JoinForeign", runs{outcomeOf("b b", 200)}, runs{outcomeOf("b", 200)}, nil},
+		"a new repeat":           {"Table.JoinForeign", runs{outcomeOf("b", 200)}, runs{outcomeOf("b b", 200)}, []facet{number, records, values}},
 		"more than a correction": {"Table.JoinForeign", runs{plain}, runs{outcomeOf("a", 5000)}, []facet{arrival, lastValue}},
 	} {
-		p := programs.Description{Operators: map[string][]string{"out": {c.operator}}}
+		p := programs.Description{Outputs: map[string]programs.Operators{"out": {c.operator: nil}}}
 		_, open := judge("c69c8e81", p, inTurns(c.release...), inTurns(c.code...))
 		var got []facet
 		for _, a := range open {

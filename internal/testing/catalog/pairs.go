@@ -70,10 +70,24 @@ func (c *Case) Pairs() (pairs [][2]string) {
 // Operators returns the operators of the topology, and their options, each once.
 func (c *Case) Operators() []string { return operatorsOf(c.nodes) }
 
-// OperatorsBefore is Operators for the nodes whose results reach an output topic.
-func (c *Case) OperatorsBefore(topic string) []string {
+// OperatorsBefore returns the operators and options whose results reach an output topic. Each has
+// the operators that are between it and the topic.
+func (c *Case) OperatorsBefore(topic string) map[string][]string {
 	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.output() == topic || n.via() == topic })
-	return operatorsOf(c.nodes[i].upstream())
+	between := map[string][]string{}
+	var visit func(n *node, later []string)
+	visit = func(n *node, later []string) {
+		for _, name := range operatorsOf([]*node{n}) {
+			all := slices.Concat(between[name], later)
+			slices.Sort(all)
+			between[name] = slices.Compact(all)
+		}
+		for _, p := range n.parents {
+			visit(p, append(slices.Clip(later), n.name))
+		}
+	}
+	visit(c.nodes[i], nil)
+	return between
 }
 
 // AllOperators returns the names of all entries.

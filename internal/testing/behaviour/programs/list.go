@@ -29,7 +29,7 @@ func List(n int, firstSeed uint64) (all []Description, err error) {
 				return nil, fmt.Errorf("no program has %q", slices.Sorted(maps.Keys(missing)))
 			}
 			d, before := Describe(Name{f.name, firstSeed + uint64(i)}), len(missing)
-			for _, operator := range slices.Concat(slices.Collect(maps.Values(d.Operators))...) {
+			for operator := range d.Operators() {
 				for _, variant := range d.variants() {
 					delete(missing, operator+variant)
 				}
@@ -51,6 +51,17 @@ func (f family) wanted() map[string]bool {
 	for _, operator := range f.operators {
 		for _, variant := range slices.Concat(with.variants(), Description{}.variants()) {
 			all[operator+variant] = true
+		}
+	}
+	return all
+}
+
+// Operators returns the operators and options of all outputs.
+func (d Description) Operators() map[string]bool {
+	all := make(map[string]bool)
+	for _, operators := range d.Outputs {
+		for name := range operators {
+			all[name] = true
 		}
 	}
 	return all

@@ -28,11 +28,15 @@ type Description struct {
 	Name
 	// Story tells the topology and the input. It must be the same in all builds.
 	Story string
-	// Operators has the operators and options before each output topic.
-	Operators map[string][]string
+	// Outputs has the output topics.
+	Outputs map[string]Operators
 
 	IsOrdered, HasDowntime, HasTies, HasDeletes bool
 }
+
+// Operators has the operators and options whose results reach a topic, and for each of them the
+// operators between it and the topic. Only the catalogue's programs list all of them.
+type Operators = map[string][]string
 
 // program is a service with its input.
 type program struct {
@@ -71,6 +75,7 @@ type family struct {
 
 var families = []family{
 	{name: "every-state", share: 2, draw: everyState},
+	{name: "disorder", share: 2, draw: disorder},
 	{name: "first-orders", share: 1, draw: firstOrders},
 	{name: "checkouts", share: 1, draw: checkouts},
 	{name: "shipments", share: 1, draw: shipments},
@@ -93,7 +98,7 @@ func draw(name Name) *program {
 	}
 	r := rand.New(rand.NewPCG(name.Seed, 77))
 	p := &program{patience: 40 * time.Second}
-	p.Name, p.Operators = name, make(map[string][]string)
+	p.Name, p.Outputs = name, make(map[string]Operators)
 	p.IsOrdered, p.HasDowntime = name.Seed&1 != 0, name.Seed&2 != 0
 	p.config.Workers = 1 + r.IntN(2)
 	families[i].draw(p, r)

@@ -106,7 +106,7 @@ func (r *run) startBroker() error {
 			return fmt.Errorf("create topic %s: %w", t.name, err)
 		}
 	}
-	consumer, err := client(kgo.ConsumeTopics(slices.Collect(maps.Keys(r.Operators))...),
+	consumer, err := client(kgo.ConsumeTopics(slices.Collect(maps.Keys(r.Outputs))...),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return err

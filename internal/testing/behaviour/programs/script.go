@@ -27,10 +27,9 @@ type script struct {
 	now time.Time
 }
 
-// newScript begins a program. operators are those that a corrected result may be known by.
-func newScript(p *program, partitions int32, declare func(*topology.Builder), operators ...string) *script {
+func newScript(p *program, partitions int32, declare func(*topology.Builder)) *script {
 	p.topics = []topicSpec{{"in", partitions, false}, {"rows", partitions, true}, {"out", 1, false}}
-	p.Operators["out"] = operators
+	p.Outputs["out"] = Operators{}
 	p.Story = fmt.Sprintf("%s, with %d partitions", p.Family, partitions)
 	p.startAt = time.Date(2001, 1, 1, 0, 10, 0, 0, time.UTC)
 	p.declare(func() *topology.Builder {

@@ -79,7 +79,8 @@ func shipments(p *program, r *rand.Rand) {
 			joined = orders.LeftJoinForeign("fk", customers, customerOf, bothOrLeft)
 		}
 		joined.Stream().FilterValues(func(v string) bool { return strings.HasPrefix(v, "shipped") }).To(out)
-	}, operator)
+	})
+	p.Outputs["out"][operator] = nil
 	s.tell("%s; updates are %v apart", operator, time.Duration(pause))
 	s.put(rows, "ann", "Ann")
 	for _, status := range []string{"new", "paid", "packed", "shipped"} {
@@ -196,7 +197,7 @@ func badRecords(p *program, r *rand.Rand) {
 	})
 	s.tell("policies: %s for decoding, %s for functions", onDecode, onProcess)
 	p.config.OnDecodeError, p.config.OnProcessError = policies[onDecode], policies[onProcess]
-	p.topics, p.Operators["dead"] = append(p.topics, topicSpec{"dead", 1, false}), nil
+	p.topics, p.Outputs["dead"] = append(p.topics, topicSpec{"dead", 1, false}), nil
 	for _, value := range []string{"1", "2", "", "0", "4", "five", "10"} {
 		s.after(time.Second)
 		s.put(in, oneOf(r, "a", "b"), value)

@@ -15,7 +15,7 @@ import (
 
 func init() {
 	order = (*topology.Builder).Ordered
-	families = append(families, family{"catalogue", 51, drawnCase, catalog.AllOperators()})
+	families = append(families, family{"catalogue", 49, drawnCase, catalog.AllOperators()})
 }
 
 // drawnCase is a case of the catalogue, which decides on Ordered itself.
@@ -33,7 +33,7 @@ func drawnCase(p *program, r *rand.Rand) {
 	for _, t := range c.Topics {
 		p.topics = append(p.topics, topicSpec{t.Name, t.Partitions, t.IsCompact})
 		if t.IsOutput {
-			p.Operators[t.Name] = c.OperatorsBefore(t.Name)
+			p.Outputs[t.Name] = c.OperatorsBefore(t.Name)
 		}
 	}
 	p.steps = []step{{records: onWire(c.BeforeStart())}}
