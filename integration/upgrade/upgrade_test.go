@@ -66,6 +66,7 @@ func TestUpgrade(t *testing.T) {
 			largeStores(t, buildRelease(t, everystate.Latest), main)
 		})
 		t.Run(beforeOrdered+"_ordered", func(t *testing.T) { switchOrdered(t, buildRelease(t, beforeOrdered), main) })
+		t.Run("0fb7daf8_recommended-forms", runRecommendedForms)
 	}
 }
 
