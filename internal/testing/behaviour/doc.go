@@ -5,8 +5,8 @@
 // # What is compared
 //
 // For each key of each output: the records in their order, with times, partitions and a header that
-// all input has; the values in any order; the last value; the number of records; and when they came.
-// For each node and reason: the dropped records. For each start: whether Run ended by itself.
+// all input has; the values in any order; the last value; the number of records; and when they
+// came. For each node and reason: the dropped records. For each start: whether Run ended by itself.
 //
 // Each of these is an aspect. While most runs of this code differ in an aspect, both builds run
 // again, with other delays of their requests. If the runs of the release then differ among

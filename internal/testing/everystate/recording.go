@@ -199,9 +199,9 @@ func (d *Driver) replaySorted(topic string, partition int32, p Partition) {
 	d.replayWithMarkers(topic, partition, Partition{End: p.End, Records: records})
 }
 
-// replayWithMarkers writes a partition with a commit marker in each gap of one offset, and an aborted
-// transaction in each longer one. Commands refer to dead letters and control records by offset, and
-// would take a copy for another record.
+// replayWithMarkers writes a partition with a commit marker in each gap of one offset, and an
+// aborted transaction in each longer one. Commands refer to dead letters and control records by
+// offset, and would take a copy for another record.
 func (d *Driver) replayWithMarkers(topic string, partition int32, p Partition) {
 	plain := d.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer plain.Close()

@@ -34,8 +34,8 @@ const DeployStep = 2
 
 // tradesInput returns the records of a step. Those of step -1 are there before the first start.
 //
-// Each share has trades from all partitions in turn, and its quote changes between them. A step ends
-// with ticks, first of the quotes: a quote waits until no earlier trade can come.
+// Each share has trades from all partitions in turn, and its quote changes between them. A step
+// ends with ticks, first of the quotes: a quote waits until no earlier trade can come.
 func tradesInput(app string, step int) (out []*kgo.Record) {
 	add := func(topic, key, value string, second int) {
 		out = append(out, &kgo.Record{Topic: app + "." + topic, Key: []byte(key), Value: []byte(value),
