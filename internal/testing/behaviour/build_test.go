@@ -65,7 +65,7 @@ func (b build) ask(ctx context.Context, q request, response any) error {
 	if err != nil {
 		return err
 	}
-	const timeout = 5 * time.Minute // then the child prints its goroutines
+	const timeout = 3 * time.Minute // then the child prints its goroutines
 	child := exec.CommandContext(ctx, string(b), "-test.run=^TestSeedGivesTheSameProgram$",
 		fmt.Sprint("-test.timeout=", timeout), "-request="+string(text))
 	// Parallel tests fill the CPUs, and small heaps would keep the collector busy.
@@ -77,7 +77,7 @@ func (b build) ask(ctx context.Context, q request, response any) error {
 	}
 	err = child.Run()
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%.2000s\n%.20000s", child, err, &stdout, &stderr)
+		return fmt.Errorf("%s: %w\n%.2000s\n%s", child, err, &stdout, &stderr)
 	}
 	return json.Unmarshal(stdout.Bytes(), response)
 }

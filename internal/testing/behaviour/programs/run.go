@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -188,25 +186,4 @@ func (r *run) instanceConfig() kolk.Config {
 		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	return c
-}
-
-// dial opens a connection whose requests take a random time. Without that, a release would win each
-// of its races in the same way in every run, and any other outcome would look like a break.
-func (r *run) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := r.network.DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	longest := [...]time.Duration{100 * time.Microsecond, 10 * time.Millisecond, 2 * time.Millisecond}[r.attempt%3]
-	return &slowConn{conn, longest}, nil
-}
-
-type slowConn struct {
-	net.Conn
-	longest time.Duration
-}
-
-func (c *slowConn) Write(request []byte) (int, error) {
-	time.Sleep(rand.N(c.longest))
-	return c.Conn.Write(request)
 }
