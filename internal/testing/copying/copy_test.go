@@ -69,6 +69,7 @@ func TestDrainingOwnerSends(t *testing.T) {
 	inWorld(t, 1, count, func(w *world) {
 		second, from := w.start(func(c *kolk.Config) { c.Standbys = 0 }), w.first.id()
 		second.Ready()
+		w.Wait(0) // until the first has its assignment too; an instance that thinks it is alone does not drain
 		w.checkCounts()
 		w.wantCopied(second, from)
 	}, func(c *kolk.Config) { c.Standbys = 0 })
