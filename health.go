@@ -81,8 +81,7 @@ type Health struct {
 	// Copies has the latest copy from a peer for each task, standby and warm-up that has tried one.
 	Copies []CopyProgress
 	// AllNotices has the notices of all severities, with their kinds: those of Notices, and those of
-	// severity "info". A notice that means wrong results stays in it for five minutes after its end.
-	// It does not affect Degraded.
+	// severity "info". It does not affect Degraded.
 	AllNotices []NoticeHealth
 }
 
@@ -257,5 +256,4 @@ type NoticeHealth struct {
 	Subject, Problem, Remedy string // as in Notice
 	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.
 	WrongResults bool
-	Ended        time.Time // zero while the notice lasts
 }

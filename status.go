@@ -47,10 +47,9 @@ func healthOf(s report.Snapshot) Health {
 	for _, n := range s.Notices {
 		h.Notices = append(h.Notices, Notice{n.Subject, n.Problem, n.Remedy})
 	}
-	for _, n := range s.AllNotices() {
+	for _, n := range slices.Concat(s.Notices, s.Infos) {
 		h.AllNotices = append(h.AllNotices, NoticeHealth{Kind: string(n.Kind), Severity: n.Kind.Severity(),
-			Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
-			WrongResults: n.Kind.MeansWrongResults(), Ended: n.Ended})
+			Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy, WrongResults: n.Kind.MeansWrongResults()})
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Tasks)) {
 		h.Tasks = append(h.Tasks, taskHealthOf(s.Tasks[id]))

@@ -251,10 +251,7 @@ func (v *view) states() {
 // noticesByKind adds a series for each kind, also if it has no notice. So no series appears late or
 // goes stale, and the labels say which kinds mean wrong results.
 func (v *view) noticesByKind() {
-	counts := make(map[notice.Kind]int)
-	for _, n := range v.AllNotices() {
-		counts[n.Kind]++
-	}
+	counts := v.NoticesByKind()
 	for _, kind := range notice.Kinds() {
 		v.set(float64(counts[kind]), string(kind), kind.Severity(), strconv.FormatBool(kind.MeansWrongResults()))
 	}

@@ -8,57 +8,55 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// endedLife is how long a notice of wrong results is listed after its end. The results stay wrong,
-// and a notice can begin and end between two scrapes, as when its task moves.
+// endedLife is how long the metric counts a notice of wrong results after its end. The results stay
+// wrong, and a notice can begin and end between two scrapes, as when its task moves. Health has no
+// such notices: a program that searches /health for a subject would take it for unresolved.
 const endedLife = 5 * time.Minute
 
-// ListedNotice is a notice with the time of its end, which is zero while it lasts.
-type ListedNotice struct {
-	notice.Notice
-	Ended time.Time
+// noticeID has the kind too, because notices of different kinds may share a subject.
+type noticeID struct {
+	kind    notice.Kind
+	subject string
 }
 
-// AllNotices returns the notices of all severities. They are followed by the notices of wrong
-// results that have ended within endedLife, and have not come back.
-func (s *Snapshot) AllNotices() (all []ListedNotice) {
-	lasts := make(map[string]bool)
+// NoticesByKind counts the notices of all severities, and those of wrong results that have ended
+// within endedLife.
+func (s *Snapshot) NoticesByKind() map[notice.Kind]int {
+	counts, lasts := make(map[notice.Kind]int), make(map[noticeID]bool)
 	for _, n := range slices.Concat(s.Notices, s.Infos) {
-		lasts[identityOf(n)] = true
-		all = append(all, ListedNotice{Notice: n})
+		counts[n.Kind]++
+		lasts[noticeID{n.Kind, n.Subject}] = true
 	}
-	for _, n := range s.ended {
-		if !lasts[identityOf(n.Notice)] {
-			all = append(all, n)
+	for _, id := range s.ended {
+		if !lasts[id] {
+			counts[id.kind]++
 		}
 	}
-	return all
+	return counts
 }
 
-// identityOf has the kind too, because notices of different kinds may share a subject.
-func identityOf(n notice.Notice) string { return string(n.Kind) + " " + n.Subject }
-
 // endedNotices keeps the notices of wrong results for endedLife. The zero value has none.
-type endedNotices struct{ byIdentity map[string]ListedNotice }
+type endedNotices struct{ ends map[noticeID]time.Time }
 
 // add takes notices that end now.
 func (e *endedNotices) add(all ...notice.Notice) {
 	e.prune()
-	if e.byIdentity == nil {
-		e.byIdentity = make(map[string]ListedNotice)
+	if e.ends == nil {
+		e.ends = make(map[noticeID]time.Time)
 	}
 	for _, n := range all {
 		if n.Kind.MeansWrongResults() {
-			e.byIdentity[identityOf(n)] = ListedNotice{n, time.Now()}
+			e.ends[noticeID{n.Kind, n.Subject}] = time.Now()
 		}
 	}
 }
 
-// recent returns those that have ended within endedLife.
-func (e *endedNotices) recent() []ListedNotice {
+// recent returns those that have ended within endedLife, in any order.
+func (e *endedNotices) recent() []noticeID {
 	e.prune()
-	return sorted(e.byIdentity)
+	return slices.Collect(maps.Keys(e.ends))
 }
 
 func (e *endedNotices) prune() {
-	maps.DeleteFunc(e.byIdentity, func(_ string, n ListedNotice) bool { return time.Since(n.Ended) >= endedLife })
+	maps.DeleteFunc(e.ends, func(_ noticeID, end time.Time) bool { return time.Since(end) >= endedLife })
 }

@@ -26,7 +26,7 @@ type Snapshot struct {
 	// Infos are the notices of severity info. They are kept apart because alerts and Health.Degraded
 	// count Notices, and because 0.4.0 takes a kind that it does not know for a warning.
 	Infos []notice.Notice
-	ended []ListedNotice // see AllNotices
+	ended []noticeID // see NoticesByKind
 
 	Tasks    map[string]TaskStatus // by id; also while they are restored
 	Replicas map[string]Replica    // by task
@@ -123,9 +123,6 @@ func (s *Status) Snapshot() Snapshot {
 			out.Notices = append(out.Notices, n)
 		}
 	}
-	for _, n := range s.ended.recent() {
-		n.Remedy = s.Reword(n.Remedy)
-		out.ended = append(out.ended, n)
-	}
+	out.ended = s.ended.recent()
 	return out
 }

@@ -122,7 +122,7 @@ func TestWrongPriceReachesTheGaugeAndHealthAndNothingElse(t *testing.T) {
 
 		s.expectGauge("order", "info", 1)
 		got := s.noticesOf("order")
-		if len(got) != 1 || !got[0].WrongResults || got[0].Severity != "info" || !got[0].Ended.IsZero() {
+		if len(got) != 1 || !got[0].WrongResults || got[0].Severity != "info" {
 			w.T.Fatalf("AllNotices has %+v", got)
 		}
 		commandtest.Words(w.T, fmt.Sprint(got[0])).Says("order at operator", "tea", "Ordered")
