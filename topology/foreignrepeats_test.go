@@ -97,11 +97,31 @@ func TestFailedResultOfAForeignJoinIsTriedWithItsOwnAnswer(t *testing.T) {
 func TestLastResultOfAForeignJoinHasTheTimeOfItsRow(t *testing.T) {
 	w := run(t, foreign("inner"))
 	w.held = answers
-	w.say("more a=1@1", "words k=a:new@5", "words k=a:sent@3")
-	w.answer(2)
-	if got := w.took("joined"); !strings.HasSuffix(got, "k=a:sent1@3") {
-		t.Error(got)
+	w.say("more a=1@1", "words k=a:new@9", "words k=a:paid@7", "words k=a:packed@5", "words k=a:sent@3")
+	w.answer(4)
+	w.wants("joined", "k=a:sent1@9 k=a:sent1@3")
+}
+
+// 0.5.0 passes the header of a second subscription on to its results, which another join may read.
+func TestHeaderOfAnotherForeignJoinSuppressesNoResult(t *testing.T) {
+	first := run(t, foreign("inner"))
+	first.say("more a=1@1", "words k=a@2")
+	first.held = answers
+	first.send("words", "k=∅@3", "k=a@4")
+	first.answer(1)
+	headers := first.sent[requests][len(first.sent[requests])-1].headers
+	if len(headers) != 1 {
+		t.Fatalf("the second subscription has the headers %v", headers)
 	}
+	w := run(t, foreign("inner"))
+	w.send("more", "a=1@1")
+	for _, e := range []emitted{{topic: "words", key: data("k"), value: data("a"), at: 2, headers: headers},
+		{topic: "more", key: data("a"), value: data("2"), at: 3, headers: headers}} {
+		if err := w.give(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.wants("joined", "k=a1@2 k=a2@3")
 }
 
 // The task of the former foreign key is slow, so its null comes after the result.

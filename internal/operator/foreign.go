@@ -145,7 +145,10 @@ func (s *Subscriber[K, V, K2]) Receive(r *engine.Rec, k K, c Change[V]) {
 	if c.HasOld {
 		oldKey, known = s.oldForeignKey(r, k, c.Old)
 	}
+	headers := r.Headers
+	r.Headers = withoutAgain(headers)
 	s.subscribe(r, k, c, oldKey, newKey, !done, known && !s.MayForgetRows)
+	r.Headers = headers
 }
 
 // Resubscribe subscribes once more for a row, with an instruction that is always answered. If the

@@ -103,38 +103,55 @@ func (b *busyRows[V]) remove(id hash128) {
 // to the present value ends an entry. After a deploy that has changed the bytes of rows, no such
 // answer comes. So entries also age: when recent is full, it replaces older.
 type earlyResults struct {
-	recent, older map[uint64]uint64 // from the hash of a key to that of its result
+	recent, older map[uint64]earlyResult // by the hash of the key
 }
 
-// mostEarlyResults is the size of each of the two maps, which then takes about 2 MB.
+type earlyResult struct {
+	rows         uint64 // a hash of the left value with its time, and of the right value
+	subscription uint64 // a hash of the subscription whose answer came last
+	time         int64  // of the result, but no less than that of the left value
+}
+
+// mostEarlyResults is the size of each of the two maps, which then takes about 4 MB.
 const mostEarlyResults = 100_000
 
-// hashOfResult stands for the result of an answer with the present row, and for its time.
-func hashOfResult(r *engine.Rec, a *answer) uint64 {
-	return shortHash(a.rowHash, max(r.Time, a.rowTime)) + 31*hashOfRight(r.RawValue)
+// note takes an answer that is to be joined with the present row. It reports whether that result
+// has been sent already.
+func (e *earlyResults) note(r *engine.Rec, a *answer) (isRepeat bool) {
+	last, isKnown := e.remove(r.RawKey)
+	if !isKnown && a.fit == fitsRow {
+		return false
+	}
+	now := earlyResult{rows: shortHash(a.rowHash, a.rowTime) + 31*hashOfRight(r.RawValue),
+		subscription: shortHash(a.hash, a.subscribedAt), time: max(r.Time, a.rowTime)}
+	// The row's own answer has the final time of the result, and a subscription is answered twice
+	// only for an update of the right row. The time of any other answer is that of an earlier value.
+	timeMatters := a.fit == fitsRow || now.subscription == last.subscription
+	hasNewTime := timeMatters && now.time != last.time
+	isRepeat = isKnown && now.rows == last.rows && !hasNewTime
+	if isRepeat {
+		now.time = last.time
+	}
+	if a.fit == fitsForeignKey {
+		e.put(r.RawKey, now)
+	}
+	return isRepeat
 }
 
-// put notes that the result of an answer has been sent.
-func (e *earlyResults) put(r *engine.Rec, a *answer) {
+func (e *earlyResults) put(key []byte, result earlyResult) {
 	if len(e.recent) == mostEarlyResults {
 		e.older, e.recent = e.recent, nil
 	}
 	if e.recent == nil {
-		e.recent = make(map[uint64]uint64)
+		e.recent = make(map[uint64]earlyResult)
 	}
-	e.recent[shortHash(murmur3(r.RawKey), 0)] = hashOfResult(r, a)
-}
-
-// take ends the entry of an answer's key, and reports whether it was for the answer's result.
-func (e *earlyResults) take(r *engine.Rec, a *answer) (isRepeat bool) {
-	result, isKnown := e.remove(r.RawKey)
-	return isKnown && result == hashOfResult(r, a)
+	e.recent[shortHash(murmur3(key), 0)] = result
 }
 
 // remove ends the entry of a key, and returns it.
-func (e *earlyResults) remove(key []byte) (result uint64, isKnown bool) {
+func (e *earlyResults) remove(key []byte) (result earlyResult, isKnown bool) {
 	if len(e.recent) == 0 && len(e.older) == 0 {
-		return 0, false
+		return result, false
 	}
 	id := shortHash(murmur3(key), 0)
 	result, isKnown = e.recent[id]

@@ -96,7 +96,7 @@ func Resolve[K comparable, V, V2, R any](
 			x.takeStale(r, k, row, &a, response.row.Exists)
 		case x.isSuperseded(r, &a, response.row.Exists):
 			x.takeSuperseded(r, k, v, &a, response.row)
-		case a.isAgain && a.fit == fitsRow && response.row.Exists:
+		case a.isAgain && a.hasOrigin && a.fit == fitsRow && response.row.Exists:
 			// The row has a partner, so it has had this result from its first subscription.
 			x.noteOwed(r, false)
 		default:
@@ -202,10 +202,7 @@ func (x *resolver[K, V, V2, R]) takeCurrent(r *engine.Rec, k K, row Row[V], a *a
 	if a.fit == fitsForeignKey && a.isOlderThanRow() {
 		r.Time = max(r.Time, a.rowTime) // as in the answer to the row's own subscription
 	}
-	isRepeat, failures := x.early.take(r, a), x.task.Failures()
-	if a.fit == fitsForeignKey {
-		x.early.put(r, a)
-	}
+	isRepeat, failures := x.early.note(r, a), x.task.Failures()
 	if isRepeat && a.hasOrigin { // a replayed dead letter has none, and is meant to be sent again
 		return
 	}

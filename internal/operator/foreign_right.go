@@ -158,6 +158,8 @@ func Republish[K2 comparable, V2 any](
 		prefix = appendPrefix(prefix[:0], keyBuf)
 		var row []byte
 		encoded, tag := !c.HasNew, foreignKey{bytes: keyBuf, has: true}.tag()
+		headers := r.Headers
+		r.Headers = withoutAgain(headers)
 		rows.EachWithTime(prefix, func(s Subscription, at int64) bool {
 			if !encoded {
 				row, encoded = to.encode(r, c.New)
@@ -167,5 +169,6 @@ func Republish[K2 comparable, V2 any](
 			}
 			return encoded
 		})
+		r.Headers = headers
 	})
 }

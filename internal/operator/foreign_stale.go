@@ -111,6 +111,16 @@ func withAgain(headers []engine.Header, row hash128) []engine.Header {
 	return append(slices.Clip(headers), engine.Header{Key: againHeader, Value: row[:]})
 }
 
+// withoutAgain returns the headers of an update without an againHeader that an earlier release has
+// passed on. It would suppress the update's only result.
+func withoutAgain(headers []engine.Header) []engine.Header {
+	isAgain := func(h engine.Header) bool { return h.Key == againHeader }
+	if !slices.ContainsFunc(headers, isAgain) {
+		return headers
+	}
+	return slices.DeleteFunc(slices.Clone(headers), isAgain)
+}
+
 // takeAgain removes againHeader from an answer, and reports whether it was meant for this one.
 func takeAgain(r *engine.Rec, row hash128) bool {
 	i := slices.IndexFunc(r.Headers, func(h engine.Header) bool {
