@@ -34,13 +34,33 @@ func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
 	seesEveryRow := func(operator string) bool {
 		return operator == "Table.Stream" || operator == "Table.Changes" || strings.Contains(operator, "JoinTable")
 	}
+	everyRowMatters := slices.ContainsFunc(slices.Concat(inner, left), seesEveryRow)
 	switch {
-	case !isDownstream || a.facet == arrival:
+	case !isDownstream:
 		return false
-	case slices.ContainsFunc(slices.Concat(inner, left), seesEveryRow):
+	case a.facet == arrival: // a key's first result may be one that is gone
+		return everyRowMatters && lacksResultsAndEndsInTime(c, a)
+	case everyRowMatters:
 		return slices.ContainsFunc(c.code, func(o *programs.Outcome) bool { return len(o.Results[a.topic]) > 0 })
 	}
 	return a.facet != lastValue && mostResults(c.code, a) <= mostResults(c.release, a)
+}
+
+// lacksResultsAndEndsInTime reports whether most runs of the code have fewer results for a key than
+// a run of the release, and a last one that is not much later.
+func lacksResultsAndEndsInTime(c *comparison, a aspect) bool {
+	runs := 0
+	for _, o := range c.code {
+		results := o.Results[a.topic][a.key]
+		if slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
+			released := r.Results[a.topic][a.key]
+			lacksSome := len(results) > 0 && len(results) < len(released)
+			return lacksSome && !hasMuchLater(results[len(results)-1:], released[len(released)-1:])
+		}) {
+			runs++
+		}
+	}
+	return 2*runs > len(c.code)
 }
 
 func mostResults(runs []*programs.Outcome, a aspect) (most int) {
