@@ -62,6 +62,7 @@ func (b *busyRows[V]) turnOver(key []byte, present V, a *answer) (earlier V, at 
 		b.wanted--
 		return old.value, old.time, true
 	case b.bytes >= mostBusyBytes:
+		// There is no room for a copy. The next row that gets a result gives up its place.
 		b.wanted = min(b.wanted+1, len(b.rows))
 		return old.value, old.time, isDue
 	}
@@ -130,7 +131,7 @@ func (e *earlyResults) note(r *engine.Rec, a *answer) (isRepeat bool) {
 	hasNewTime := timeMatters && now.time != last.time
 	isRepeat = isKnown && now.rows == last.rows && !hasNewTime
 	if isRepeat {
-		now.time = last.time
+		now.time = last.time // later answers must be compared with the result that was sent
 	}
 	if a.fit == fitsForeignKey {
 		e.put(r.RawKey, now)

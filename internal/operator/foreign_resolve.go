@@ -97,7 +97,8 @@ func Resolve[K comparable, V, V2, R any](
 		case x.isSuperseded(r, &a, response.row.Exists):
 			x.takeSuperseded(r, k, v, &a, response.row)
 		case a.isAgain && a.hasOrigin && a.fit == fitsRow && response.row.Exists:
-			// The row has a partner, so it has had this result from its first subscription.
+			// The row has a partner, so it has had this result from its first subscription. A replayed
+			// dead letter has no origin, and is sent.
 			x.noteOwed(r, false)
 		default:
 			x.takeCurrent(r, k, row, &a, response.row)
@@ -136,6 +137,7 @@ func (x *resolver[K, V, V2, R]) compare(r *engine.Rec, k K, row Row[V], at int64
 	a.isAgain = takeAgain(r, response.hash)
 	switch {
 	case row.Exists != response.hasHash:
+		// The row was deleted or created after the subscription, so the answer is stale.
 	case a.rowHash == response.hash:
 		a.fit = fitsRow
 	case a.hasOrigin && row.Exists:
@@ -202,10 +204,11 @@ func (x *resolver[K, V, V2, R]) takeCurrent(r *engine.Rec, k K, row Row[V], a *a
 	if a.fit == fitsForeignKey && a.isOlderThanRow() {
 		r.Time = max(r.Time, a.rowTime) // as in the answer to the row's own subscription
 	}
-	isRepeat, failures := x.early.note(r, a), x.task.Failures()
+	isRepeat := x.early.note(r, a)
 	if isRepeat && a.hasOrigin { // a replayed dead letter has none, and is meant to be sent again
 		return
 	}
+	failures := x.task.Failures()
 	x.send(r, k, row, right)
 	if x.task.Failures() != failures {
 		// This answer would be stale in a replay, so the row's own answer must fail too, and become a
