@@ -142,17 +142,22 @@ func hasMuchLater(results, released []programs.Result) bool {
 // among many programs, some always have an outcome that the release has too, but rarely.
 func (c *comparison) differences() (all []aspect) {
 	for _, a := range c.aspects() {
-		deviating := 0
-		for _, o := range c.code {
-			if c.deviates(a, o) {
-				deviating++
-			}
-		}
-		if 2*deviating > len(c.code) {
+		if c.holdsInMostRuns(func(o *programs.Outcome) bool { return c.deviates(a, o) }) {
 			all = append(all, a)
 		}
 	}
 	return all
+}
+
+// holdsInMostRuns reports whether something is true of more than half of the runs of the code.
+func (c *comparison) holdsInMostRuns(holds func(*programs.Outcome) bool) bool {
+	runs := 0
+	for _, o := range c.code {
+		if holds(o) {
+			runs++
+		}
+	}
+	return 2*runs > len(c.code)
 }
 
 // show describes a difference.

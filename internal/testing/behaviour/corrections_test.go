@@ -49,18 +49,14 @@ func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
 // lacksResultsAndEndsInTime reports whether most runs of the code have fewer results for a key than
 // a run of the release, and a last one that is not much later.
 func lacksResultsAndEndsInTime(c *comparison, a aspect) bool {
-	runs := 0
-	for _, o := range c.code {
+	return c.holdsInMostRuns(func(o *programs.Outcome) bool {
 		results := o.Results[a.topic][a.key]
-		if slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
+		return slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
 			released := r.Results[a.topic][a.key]
 			lacksSome := len(results) > 0 && len(results) < len(released)
 			return lacksSome && !hasMuchLater(results[len(results)-1:], released[len(released)-1:])
-		}) {
-			runs++
-		}
-	}
-	return 2*runs > len(c.code)
+		})
+	})
 }
 
 func mostResults(runs []*programs.Outcome, a aspect) (most int) {

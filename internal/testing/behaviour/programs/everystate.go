@@ -54,9 +54,9 @@ func everyState(p *program, r *rand.Rand) {
 	p.drawDowntime(r)
 }
 
-// disorder gives the same topology many events of three keys, of which a third are out of order.
-// Some of those are within the graces, and others are late. A case of the catalogue has too few
-// records to reach each branch that an operator has for them.
+// disorder runs everystate.Topology on 400 events with three keys. About a third of the events are
+// delayed by 4 to 29 seconds, so some are within the graces and others are late. A case of the
+// catalogue has too few records to reach each branch that an operator has for them.
 func disorder(p *program, r *rand.Rand) {
 	newEveryState(p)
 	p.Story = "everystate.Topology, with events that are out of order"
