@@ -2,48 +2,87 @@ package manual
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
 var (
-	example = regexp.MustCompile(`(?ms)^func Example_(\w+)\(\) \{\n(.*?)^\t// Output:\n(.*?)^\}$`)
-	indent  = regexp.MustCompile(`(?m)^\t`)
-	comment = regexp.MustCompile(`(?m)^\t// ?`)
-	section = regexp.MustCompile(`(?m)^## .*`)
+	exampleFunc = regexp.MustCompile(`(?ms)^func (Example\w*)\(\) \{\n(.*?)^\t// Output:\n(.*?)^\}$`)
+	indent      = regexp.MustCompile(`(?m)^\t+`)
+	comment     = regexp.MustCompile(`(?m)^\t// ?`)
+	// codeAndOutput is a block of Go, at most one line of prose, and a block of text.
+	codeAndOutput = regexp.MustCompile("(?m)^```go\n((?:[^`\n].*\n|\n)*)```\n\n(?:[^`\n].*\n\n)?```text\n((?:[^`\n].*\n|\n)*)```$")
 )
 
-func read(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+// A sample is code without indentation, and what it prints.
+type sample struct{ code, output string }
+
+// shows reports whether a page's sample is a part of an example, with all of its output.
+func (s sample) shows(example sample) bool {
+	return strings.Contains(example.code, s.code) && s.output == example.output
 }
 
-// Example_joins belongs to docs/joins.md. go test compares its output with what it prints.
-func TestPagesBeginWithTheirExampleAndEndOnLimits(t *testing.T) {
-	source := read(t, "example_test.go")
-	examples := example.FindAllStringSubmatch(source, -1)
-	if want := strings.Count(source, "\nfunc Example"); want == 0 || len(examples) != want {
-		t.Fatalf("%d of %d examples have the name of a page and an output", len(examples), want)
+func readAll(t *testing.T, patterns ...string) map[string]string {
+	t.Helper()
+	texts := make(map[string]string)
+	for _, pattern := range patterns {
+		paths, err := filepath.Glob(pattern)
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("no file matches %s: %v", pattern, err)
+		}
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			texts[filepath.ToSlash(path)] = string(text)
+		}
 	}
-	for _, e := range examples {
-		t.Run(e[1], func(t *testing.T) {
-			page := read(t, "../../docs/"+strings.ReplaceAll(e[1], "_", "-")+".md")
-			program, output := indent.ReplaceAllString(e[2], ""), comment.ReplaceAllString(e[3], "")
-			want := "```go\n" + program + "```\n\n```text\n" + output + "```\n"
-			if opening, _, _ := strings.Cut(page, "\n## "); !strings.Contains(opening, want) {
-				t.Errorf("before its first section, the page must have:\n%s", want)
+	return texts
+}
+
+// go test compares what an example prints with its comment. This test compares that comment with
+// the page, so every output in the manual is real. "make tutorial" runs the tutorial.
+func TestPagesShowWhatTheirExamplesPrint(t *testing.T) {
+	var examples []sample
+	for _, source := range readAll(t, "*_test.go", "../recipes/*_test.go") {
+		for _, e := range exampleFunc.FindAllStringSubmatch(source, -1) {
+			examples = append(examples, sample{indent.ReplaceAllString(e[2], ""), comment.ReplaceAllString(e[3], "")})
+		}
+	}
+	for path, page := range readAll(t, "../../docs/*.md") {
+		if filepath.Base(path) == "tutorial.md" {
+			continue
+		}
+		shown := codeAndOutput.FindAllStringSubmatch(page, -1)
+		if n := strings.Count(page, "```text\n"); n != len(shown) {
+			t.Errorf("%s has %d blocks of text, and only %d follow their code", path, n, len(shown))
+		}
+		for _, s := range shown {
+			if !slices.ContainsFunc(examples, sample{indent.ReplaceAllString(s[1], ""), s[2]}.shows) {
+				t.Errorf("%s: no example has this code and this output:\n%s\n%s", path, s[1], s[2])
 			}
-			if n := strings.Count(page, "```text\n"); n != 1 {
-				t.Errorf("the page shows %d outputs, want only that of its example", n)
-			}
-			if all := section.FindAllString(page, -1); len(all) == 0 || all[len(all)-1] != "## Limits" {
-				t.Errorf("the sections are %q, want Limits last", all)
-			}
-		})
+		}
+	}
+}
+
+// The examples of joins_test.go belong to docs/joins.md.
+func TestPagesBeginWithAnExample(t *testing.T) {
+	for path, source := range readAll(t, "*_test.go") {
+		if !exampleFunc.MatchString(source) {
+			continue
+		}
+		name := "../../docs/" + strings.ReplaceAll(strings.TrimSuffix(path, "_test.go"), "_", "-") + ".md"
+		page := readAll(t, name)[name]
+		output, limits := strings.Index(page, "```text\n"), strings.Index(page, "\n## Limits\n")
+		if output < 0 {
+			t.Errorf("%s shows no example of %s with its output", name, path)
+		}
+		if limits >= 0 && (limits < output || strings.Contains(page[limits+1:], "\n## ")) {
+			t.Errorf("%s: Limits must be the last section", name)
+		}
 	}
 }

@@ -11,6 +11,21 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
+func Example_requests() {
+	votes := topology.JSONTopic[string]("votes")
+	b := topology.New()
+	counts := b.Stream(votes).GroupByKey().Count("counts", store.FiniteKeys(1000)).Store()
+
+	app, ctx := topologytest.Must(b.Build()), context.Background() // or a *kolk.App
+	token, err := app.Send(ctx, votes, "tea", "ann")
+	if err != nil {
+		panic(err)
+	}
+	fmt.Println(app.Store(counts).Get(store.After(ctx, token), "tea"))
+	// Output:
+	// 1 true <nil>
+}
+
 func Example_rowBeforeRecord() {
 	type Order struct {
 		ID, Product string

@@ -1,0 +1,42 @@
+package manual
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+)
+
+var deadlines = store.NewTimers("deadlines", serde.String())
+
+type watch struct{ timers *store.Timers[string] }
+
+func (w *watch) Init(ctx *processor.Context[string, string]) error {
+	w.timers = ctx.Timers(deadlines, processor.StreamTime, func(machine, _ string, at time.Time) error {
+		ctx.Forward(processor.Record[string, string]{Key: machine, Value: "quiet", Time: at})
+		return nil
+	})
+	return nil
+}
+
+func (w *watch) Process(_ *processor.Context[string, string], r processor.Record[string, string]) error {
+	w.timers.Set(r.Key, "quiet", r.Time.Add(time.Minute))
+	return nil
+}
+
+func Example_processors() {
+	beats, alarms := topology.JSONTopic[string]("beats"), topology.JSONTopic[string]("alarms")
+	b := topology.New()
+	b.Stream(beats).Process("watch", func() *watch { return new(watch) }, deadlines).To(alarms)
+
+	d := topologytest.Must(b.Build())
+	d.Input(beats).SendAt(d.At(0), "pump", "ok")
+	d.AdvanceEventTime(d.At(2 * time.Minute))
+	fmt.Println(d.Output(alarms).Map())
+	// Output:
+	// map[pump:quiet]
+}
