@@ -25,7 +25,7 @@ FAST = -toolexec 'env GOGC=400 GOMEMLIMIT=3GiB'
 FLIGHTS = echo 'Compiling the demo. The first time, this takes a few minutes.' && cd examples && go run $(FAST) ./flights
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog behaviour slowrace
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live site bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog behaviour slowrace
 
 ##@ Daily work
 
@@ -72,6 +72,9 @@ demo: ## the flights job with an embedded broker (KAFKA=host:port: on that clust
 
 live: ## the demo with its web page, until Ctrl-C: LISTEN=localhost:8080
 	@$(FLIGHTS) -live '$(or $(LISTEN),localhost:8080)'
+
+site: ## the manual as a web site with search, in bin/site/html; needs Python
+	@.ci/site
 
 bundle: ## format and build the web page, after a change of its sources
 	@.ci/page bundle
