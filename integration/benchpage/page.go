@@ -90,6 +90,7 @@ type page struct {
 // ratio is kolk's cost over a peer's. A group is a row of the chart.
 type ratio struct {
 	Peer, Group, Label string
+	Name, Measure      string // of the figures
 	Value              float64
 }
 
@@ -162,7 +163,8 @@ var peerNames = map[string]string{
 func (p *page) Against(peer, group, label, name, measure string) string {
 	value, text := p.quotient(name, measure, bench.Kolk, peer)
 	if value > 0 {
-		p.ratios = append(p.ratios, ratio{Peer: peerNames[peer], Group: group, Label: label, Value: value})
+		p.ratios = append(p.ratios, ratio{Peer: peerNames[peer], Group: group, Label: label, Name: name,
+			Measure: measure, Value: value})
 	}
 	if value > 1 {
 		text = "**" + text + "**"
@@ -222,6 +224,39 @@ func (p *page) Range(group string) string {
 
 // Worst returns the highest ratio.
 func (p *page) Worst() ratio { return slices.MaxFunc(p.ratios, byValue) }
+
+// WorstBeside returns the highest ratio to one peer, or nil if a trial run has none.
+func (p *page) WorstBeside(peer string) *ratio {
+	ratios := slices.DeleteFunc(slices.Clone(p.ratios), func(r ratio) bool { return r.Peer != peer })
+	if len(ratios) == 0 {
+		return nil
+	}
+	return new(slices.MaxFunc(ratios, byValue))
+}
+
+// Both returns two cells: the medians of kolk and of Kafka Streams, with their unit.
+func (p *page) Both(name, measure string) string {
+	ours, _ := p.cell(name, measure, bench.Kolk)
+	theirs, _ := p.cell(name, measure, bench.Streams)
+	unit := unitOf(measure)
+	return fmt.Sprintf("%s %s | %s %s", number(ours), unit, number(theirs), unit)
+}
+
+// unitOf returns the unit of a measure. The drivers end a measure's name with it, as in "p50-ms",
+// except for the pauses, which are named after their event.
+func unitOf(measure string) string {
+	if slices.Contains(takeover.Figures, measure) {
+		return "s"
+	}
+	unit := measure[strings.LastIndexAny(measure, " -")+1:]
+	switch unit {
+	case "%":
+		return "% of a core"
+	case "s/M":
+		return "s per million"
+	}
+	return unit
+}
 
 // Most returns the highest value of a measure in the cases with a prefix.
 func (p *page) Most(prefix, measure string) string {

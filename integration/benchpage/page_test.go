@@ -115,7 +115,9 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	o := measured(t, f)
 	ok(t, Render(o))
 	const worst = "The worst ratio is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
-	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"![", "commit abc1234, on 2 CPUs.", worst,
+	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"| ", "commit abc1234, on 2 CPUs.",
+		"| 250,000 records/s | 125,000 records/s |\n", "| 2 MiB | 4 MiB |\n", "| 20 ms | 40 ms |\n",
+		"Large state: time for a backlog (stream-stream join) | 100 records/s | 1,000 records/s |\n",
 		".\n"+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
 	has(t, page, worst, "in 230 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
@@ -123,7 +125,7 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 		"|\n| count | 4 | 8 | 0.50 | 250,000 | 125,000 | 0.50 | 2 | 4 | 0.50 |\n|",
 		"| stream-stream join | 100 (50 to 900) | 1,000 | **10.00 (1.11 to 20.00)** |",
 		"|\n| q6 | 3 | | | 100 | | |\n| q7 | 3 | 600 | 0.005 |", "|\n| geometric mean | | | 0.40 | | | 0.50 |",
-		"|\n| 100 calls/s, 0 hops | 4 | 8 | 0.50 | 6 | 12 | 0.50 | 2 | 4 | 0.50 |\n|",
+		"|\n| 100 requests/s, 0 hops | 4 | 8 | 0.50 | 6 | 12 | 0.50 | 2 | 4 | 0.50 |\n|",
 		"| kill -9 | 2 | 4 | 0.50 | 7 |", "| Kafka Streams | 5 | 4 | 2 of 3 |", "| 4,057 | 10.6 |")
 	for _, m := range regexp.MustCompile(`\]\(([^#)]+)`).FindAllStringSubmatch(page, -1) {
 		if _, err := os.Stat(filepath.Join("../../docs", m[1])); err != nil && m[1] != "ratios.svg" {
@@ -138,12 +140,27 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	}
 }
 
-func TestReadmeHasTheHeadlineRatiosInWords(t *testing.T) {
+func TestReadmeHasTheWorstResultInItsUnit(t *testing.T) {
+	for want, k := range map[string]string{
+		"| 90 % of a core | 4 % of a core |":     key("calls/brokers=1/rate=100/hops=3", "broker-CPU-%", bench.Kolk),
+		"| 90 s | 4 s |":                         key("pause/standbys=1", takeover.Figures[0], bench.Kolk),
+		"| 90 s per million | 8 s per million |": key("bench/join", "CPU s/M", bench.Kolk),
+	} {
+		f := whole(t)
+		f[k] = []float64{90}
+		f[key("nexmark/q7", "CPU s/M", bench.Kolk)] = []float64{6000} // worse, but beside Flink
+		o := measured(t, f)
+		ok(t, Render(o))
+		has(t, read(t, o.Root, readmeFile), want)
+	}
+}
+
+func TestPageHasTheHeadlineRatiosInWords(t *testing.T) {
 	f := whole(t)
 	f[key("bench/count", "CPU s/M", bench.Kolk)] = []float64{2}
 	o := measured(t, f)
 	ok(t, Render(o))
-	has(t, read(t, o.Root, readmeFile), "0.25 to 0.50 of the CPU time of Kafka Streams with small state",
+	has(t, read(t, o.Root, pageFile), "0.25 to 0.50 of the CPU time of Kafka Streams with small state",
 		"0.50 to 0.50 with large state", "0.50 of the CPU time of Flink")
 }
 
@@ -156,7 +173,7 @@ func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
 	ok(t, Render(o))
 	has(t, read(t, o.Root, pageFile), "0 for kolk, 1 for Kafka Streams", "at most 25 % of a core during",
 		"| 4,000 (2,000 to 5,000) | 1,000 | 0.25 (0.20 to 0.50) | 1,600 (1,000 to 3,000) | 0.40 (0.20 to 1.50) | 0.10 |")
-	has(t, read(t, o.Root, readmeFile), "call takes 0.50 times", "topics, the ratio is 0.75 (0.50 to 1.10)",
+	has(t, read(t, o.Root, pageFile), "request takes 0.50 times", "topics, the ratio is 0.75 (0.50 to 1.10)",
 		"0.25 (0.20 to 0.50) of the time, or 0.40 (0.20 to 1.50) if")
 	has(t, read(t, o.Root, chartFile), "Beside tuned Kafka Streams")
 }
@@ -169,7 +186,7 @@ func TestPageShowsOrderedAndRecovery(t *testing.T) {
 		"|\n| join, live: median delay, ms | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
 		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "at a time | 21 |",
 		"| restore from the changelog, s | 2 | 4 |", "| count, backlog: peak MiB | 30 | 2 |")
-	has(t, read(t, o.Root, readmeFile), "9 get the price", "6 without it, and 0 with Kafka Streams",
+	has(t, read(t, o.Root, pageFile), "9 get the price", "6 without it, and 0 with Kafka Streams",
 		"5,000 MiB of state from a peer in 20 s", "changelog in 50 s", "0.25 s with a standby, and for 0.75 s")
 }
 
