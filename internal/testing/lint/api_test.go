@@ -22,7 +22,7 @@ var (
 )
 
 // contradicted are the names that 098006a and 96d1b14 declare differently. 96d1b14 holds, and
-// docs/upgrading.md gives the edits.
+// docs/upgrading-older.md gives the edits.
 var contradicted = strings.Fields(`
 	exactlyonce.MetadataOverhead exactlyonce.Participant.Stage
 	rebalance.Assignment.Tasks rebalance.Config.Positions rebalance.Member.Local rebalance.Member.Owned

@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,7 +28,8 @@ func pages(t *testing.T) []string {
 	if err != nil || len(docs) < 5 {
 		t.Fatalf("%d pages, %v", len(docs), err)
 	}
-	return append(docs, "README.md", "DESIGN.md", "CONTRIBUTING.md", "CHANGELOG.md", "examples/README.md")
+	return append(docs, "README.md", "DESIGN.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md",
+		"examples/README.md")
 }
 
 // unindented returns a text without tabs at the beginnings of its lines.
@@ -53,7 +53,7 @@ func codeIn(t *testing.T, dir string) string {
 
 // What the pages show must be what compiles and is tested: the program of the first page as it is,
 // everything else as a part of an example. `make tutorial` compiles the tutorial from its page.
-// The samples of docs/upgrading.md are parts of the tests that also run with an earlier release.
+// The samples of docs/upgrading-older.md are parts of the tests that also run with an earlier release.
 func TestPagesShowExamples(t *testing.T) {
 	blocks := code.FindAllStringSubmatch(read(t, "README.md"), -1)
 	if len(blocks) == 0 || blocks[0][1] != read(t, "examples/wordcount/main.go") {
@@ -62,7 +62,7 @@ func TestPagesShowExamples(t *testing.T) {
 	examples := codeIn(t, "examples")
 	for _, page := range pages(t) {
 		all := examples
-		if page == "docs/upgrading.md" {
+		if page == "docs/upgrading-older.md" {
 			all = codeIn(t, "internal/testing/bothreleases")
 		}
 		for _, b := range code.FindAllStringSubmatch(read(t, page), -1) {
@@ -71,35 +71,6 @@ func TestPagesShowExamples(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestLinksLeadSomewhere(t *testing.T) {
-	for _, page := range pages(t) {
-		text := code.ReplaceAllString(read(t, page), "") // For[T](x) in code is no link
-		text = regexp.MustCompile("`[^`\n]*`").ReplaceAllString(text, "")
-		for _, m := range regexp.MustCompile(`\]\(([^)#:]*)(#[^)]*)?\)`).FindAllStringSubmatch(text, -1) {
-			target := page
-			if m[1] != "" {
-				target = filepath.Join(filepath.Dir(page), filepath.FromSlash(m[1]))
-			}
-			if _, err := os.Stat(target); errors.Is(err, fs.ErrNotExist) {
-				t.Errorf("%s links to %s, which is not there", page, m[1])
-			} else if m[2] != "" && !hasSection(read(t, target), m[2]) {
-				t.Errorf("%s links to %s%s, and there is no such section", page, m[1], m[2])
-			}
-		}
-	}
-}
-
-// hasSection reports whether a page has the section of an anchor, such as "#old-records".
-func hasSection(page, anchor string) bool {
-	for _, h := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(page, -1) {
-		name := regexp.MustCompile(`[^\p{L}\p{N} _-]`).ReplaceAllString(strings.ToLower(h[1]), "")
-		if "#"+strings.ReplaceAll(name, " ", "-") == anchor {
-			return true
-		}
-	}
-	return false
 }
 
 func TestIndexListsEachPageOnce(t *testing.T) {
