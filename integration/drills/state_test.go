@@ -126,7 +126,7 @@ func grow(d *drill) {
 	isNew := func(e event) bool { return e.record.Partition >= 4 }
 	d.ok(unless(slices.ContainsFunc(d.input, isNew), "the producer still uses 4 partitions"))
 
-	d.open("savepoints.md", "More partitions")
+	d.open("rescaling.md", "Move the state with a savepoint")
 	d.do(0, "shop savepoint catch-up --execute")
 	d.do(0, "shop savepoint create sp --execute")
 	d.do(0, "shop savepoint restore sp --application shop2 --retire --execute").follow("shop run --application shop2")

@@ -13,10 +13,10 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables of docs/reconcile.md")
+var update = flag.Bool("update", false, "rewrite the tables of docs/reconcile-reasons.md")
 
 func TestPageFitsTheKinds(t *testing.T) {
-	const page, mark = "../../../docs/reconcile.md", "-update -->\n"
+	const page, mark = "../../../docs/reconcile-reasons.md", "-update -->\n"
 	source, err := os.ReadFile("kinds.go")
 	old, pageErr := os.ReadFile(page)
 	if err := errors.Join(err, pageErr); err != nil {
@@ -35,7 +35,7 @@ func TestPageFitsTheKinds(t *testing.T) {
 	if *update {
 		err = os.WriteFile(page, []byte(want), 0o644)
 	} else if string(old) != want {
-		err = errors.New("docs/reconcile.md does not fit kinds.go; run: go test -tags scenarios ./internal/tools/reconcile -update")
+		err = errors.New("docs/reconcile-reasons.md does not fit kinds.go; run: go test -tags scenarios ./internal/tools/reconcile -update")
 	}
 	if err != nil {
 		t.Error(err)
