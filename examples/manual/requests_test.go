@@ -75,3 +75,22 @@ func Example_receipts() {
 	// u2 false <nil>
 	// u3 true <nil>
 }
+
+func Example_requestsWatch() {
+	votes := topology.JSONTopic[string]("votes")
+	b := topology.New()
+	counts := b.Stream(votes).GroupByKey().Count("counts", store.FiniteKeys(1000)).Store()
+
+	app, ctx := topologytest.Must(b.Build()), context.Background()
+	for count, err := range store.Watch(ctx, app.Store(counts), "tea") {
+		fmt.Println(count.Value, count.Exists, err)
+		if err != nil || count.Value == 2 {
+			break
+		}
+		app.Input(votes).Send("tea", "ann") // stands for another client's vote
+	}
+	// Output:
+	// 0 false <nil>
+	// 1 true <nil>
+	// 2 true <nil>
+}
