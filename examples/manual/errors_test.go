@@ -3,9 +3,13 @@ package manual
 import (
 	"fmt"
 	"strconv"
+	"time"
 
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func Example_errors() {
@@ -22,4 +26,44 @@ func Example_errors() {
 	// Output:
 	// map[bo:12]
 	// strconv.ParseInt: parsing "ten": invalid syntax
+}
+
+func Example_errorsUndecodable() {
+	amounts, copied := topology.JSONTopic[int64]("amounts"), topology.JSONTopic[int64]("copied")
+	b := topology.New()
+
+	b.Stream(amounts, topology.OnError(topology.DeadLetter("bad"))).To(copied)
+
+	d := topologytest.Must(b.Build())
+	d.Input(amounts).SendBytes([]byte("ann"), []byte("<html>"))
+	d.Input(amounts).Send("bo", 12)
+	fmt.Printf("output: %v\ndead letter: %s\n", d.Output(copied).Map(), d.DeadLetters("bad")[0].Value)
+	// Output:
+	// output: map[bo:12]
+	// dead letter: <html>
+}
+
+var _ = func(c *kolk.Config) {
+	c.OnDecodeError = topology.DeadLetter("bad")
+	c.OnProcessError = topology.DeadLetter("bad").AtMost(10, time.Minute)
+}
+
+func Example_errorsOnDrop() {
+	clicks := topology.JSONTopic[string]("clicks")
+	b := topology.New()
+
+	b.Stream(clicks).GroupByKey().
+		Windowed(window.Tumbling(time.Hour).Grace(5*time.Minute)).
+		Count("hourly", topology.OnDrop(topology.DeadLetter("late-clicks"), processor.Late))
+
+	d := topologytest.Must(b.Build())
+	d.Input(clicks).SendAt(d.At(2*time.Hour), "ann", "/home")
+	d.Input(clicks).SendAt(d.At(10*time.Minute), "bo", "/cart") // its hour has closed
+	for _, r := range d.DeadLetters("late-clicks") {
+		node, _ := r.Headers.Get("kolk.node")
+		reason, _ := r.Headers.Get("kolk.reason")
+		fmt.Printf("%s %s: %s at %s\n", r.Key, r.Value, reason, node)
+	}
+	// Output:
+	// bo "/cart": late at hourly
 }

@@ -11,6 +11,36 @@ import (
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
+var lastReadings = store.NewKeyValue("last-readings", serde.String(), serde.Int64(), store.FiniteKeys(10_000))
+
+type meterUsage struct{}
+
+func (meterUsage) Process(ctx *processor.Context[string, int64], r processor.Record[string, int64]) error {
+	readings := ctx.Store(lastReadings)
+	if last, found := readings.Get(r.Key); found {
+		ctx.Forward(r.WithValue(r.Value - last))
+	}
+	readings.Put(r.Key, r.Value)
+	return nil
+}
+
+func Example_processorsStore() {
+	meters, usage := topology.JSONTopic[int64]("meters"), topology.JSONTopic[int64]("usage")
+	b := topology.New()
+	b.Stream(meters).Process("usage", func() meterUsage { return meterUsage{} }, lastReadings).To(usage)
+
+	d := topologytest.Must(b.Build())
+	for _, reading := range []int64{100, 130, 135} {
+		d.Input(meters).Send("kitchen", reading)
+	}
+	for _, r := range d.Output(usage).Take() {
+		fmt.Println(r.Key, r.Value)
+	}
+	// Output:
+	// kitchen 30
+	// kitchen 5
+}
+
 var deadlines = store.NewTimers("deadlines", serde.String())
 
 type watch struct{ timers *store.Timers[string] }

@@ -178,3 +178,28 @@ func Example_moreCPUs() {
 	fmt.Println(len(used), "tasks")
 	// Output: 16 tasks
 }
+
+func Example_statusChanges() {
+	b := builder()
+	changes := topology.JSONTopic[string]("status-changes")
+	b.Table("parcels", scans, store.FiniteKeys(100_000)).
+		Changes(func(_ string, c topology.Change[scan]) string {
+			if c.Old == nil || c.New == nil || c.Old.Status == c.New.Status {
+				return "" // a new row, a delete, or a change of another field
+			}
+			return c.Old.Status + " -> " + c.New.Status
+		}).
+		FilterValues(func(change string) bool { return change != "" }).
+		To(changes)
+	d := topologytest.Must(b.Build())
+	d.Input(scans).Send("p1", scan{"north", "received", at(9, 0)})
+	d.Input(scans).Send("p1", scan{"north", "loaded", at(9, 10)})
+	d.Input(scans).Send("p1", scan{"south", "loaded", at(9, 40)}) // the same status
+	d.Input(scans).Send("p1", scan{"south", "delivered", at(9, 55)})
+	for _, r := range d.Output(changes).Take() {
+		fmt.Println(r.Key, r.Value)
+	}
+	// Output:
+	// p1 received -> loaded
+	// p1 loaded -> delivered
+}
