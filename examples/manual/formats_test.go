@@ -28,3 +28,21 @@ func Example_formats() {
 	// 0000000001c60f00
 	// o1 {995 <nil>} <nil>
 }
+
+func Example_formatsEvolution() {
+	reg, _ := registrytest.New()
+	type OrderV1 struct {
+		Cents int64 `avro:"cents"`
+	}
+	type Order struct {
+		Amount   int64  `avro:"amount,alias=cents"`   // renamed
+		Currency string `avro:"currency,default=EUR"` // added
+	}
+	before := topology.NewTopic("orders", serde.String(), avro.For[OrderV1](reg, registry.AutoRegister()))
+	after := topology.NewTopic("orders", serde.String(), avro.For[Order](reg))
+
+	record, _ := before.Record("o1", OrderV1{Cents: 995})
+	fmt.Println(after.Decode(record))
+	// Output:
+	// o1 {995 EUR} <nil>
+}

@@ -2,7 +2,11 @@ package manual
 
 import (
 	"fmt"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -27,4 +31,14 @@ func Example_json() {
 	fmt.Printf("%s %s\n", r.Key, r.Value)
 	// Output:
 	// ann {"Cents":250}
+}
+
+func Example_jsonOptions() {
+	type order struct{ At time.Time }
+	inUTC := serde.JSONWith[order](serde.TimesIn(time.UTC))
+	orders := topology.NewTopic("orders", serde.String(), inUTC)
+
+	fmt.Println(orders.Decode(&kgo.Record{Key: []byte("o1"), Value: []byte(`{"at": "2026-03-05 10:15:00"}`)}))
+	// Output:
+	// o1 {2026-03-05 10:15:00 +0000 UTC} <nil>
 }

@@ -2,7 +2,11 @@ package manual
 
 import (
 	"fmt"
+	"hash/crc32"
+	"testing"
 
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -17,7 +21,62 @@ func Example_keys() {
 	top, err := b.Build()
 	d := topologytest.Must(top, err, topologytest.Partitions(6))
 	d.Input(users).Send("ann", "Oslo")
-	fmt.Println(d.Records("java")[0].Partition, d.Records("python")[0].Partition)
+	fmt.Println("Java:", d.Records("java")[0].Partition, "Python:", d.Records("python")[0].Partition)
 	// Output:
-	// 2 3
+	// Java: 2 Python: 3
+}
+
+func Example_keysRepartitioned() {
+	orders := topology.JSONTopic[string]("orders") // written by Java
+	cities := topology.JSONTopic[string]("cities").PartitionedAs(topology.Librdkafka).Repartitioned()
+	parcels := topology.JSONTopic[string]("parcels")
+	b := topology.New()
+	b.Ordered()
+	table := b.Table("cities", cities, store.FiniteKeys(1000))
+	b.Stream(orders).JoinTable(table, func(item, city string) string { return item + " to " + city }).To(parcels)
+
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.Partitions(6))
+	d.Input(cities).Send("ann", "Oslo") // partition 3
+	d.Input(orders).Send("ann", "tea")  // partition 2
+	fmt.Println(d.Output(parcels).Map())
+	// Output:
+	// map[ann:tea to Oslo]
+}
+
+// The page's advice: with this function, a new repartition topic keeps each key with its state.
+func TestKeysOfLibrdkafkaKeepTheirStateWithRepartitionBy(t *testing.T) {
+	orders := topology.JSONTopic[string]("orders").PartitionedAs(topology.Librdkafka)
+	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
+	build := func(repartitions bool) *topology.Topology {
+		b := topology.New()
+		stream := b.Stream(orders)
+		if repartitions {
+			likeLibrdkafka := func(key, _ string, n int) int { return int(crc32.ChecksumIEEE([]byte(key)) % uint32(n)) }
+			stream = stream.RepartitionBy("orders", likeLibrdkafka, topology.Partitions(4))
+		}
+		stream.GroupByKey().Count("counts", store.FiniteKeys(1000)).To(counts)
+		top, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return top
+	}
+	d := topologytest.New(t, build(false), topologytest.Partitions(4))
+	send := func() {
+		for i := range 20 {
+			d.Input(orders).Send(fmt.Sprint("customer", i), "tea")
+		}
+	}
+	send()
+	if err := d.Upgrade(build(true)); err != nil {
+		t.Fatal(err)
+	}
+	send()
+	got := d.Output(counts).Map()
+	for i := range 20 {
+		if n := got[fmt.Sprint("customer", i)]; n != 2 {
+			t.Errorf("customer %d has the count %d, want 2", i, n)
+		}
+	}
 }

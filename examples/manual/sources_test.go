@@ -3,6 +3,7 @@ package manual
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -24,4 +25,28 @@ func Example_sources() {
 	// Output:
 	// gold true <nil>
 	// 2 true <nil>
+}
+
+var _ = func(b *topology.Builder) {
+	type Order struct{ At time.Time }
+	orders := topology.JSONTopic[Order]("orders").TimedBy(func(_ string, o Order) time.Time { return o.At })
+	_ = orders
+}
+
+var _ = func(b *topology.Builder, clicks topology.Topic[string, string]) {
+	b.Stream(clicks, topology.From(topology.Ago(2*time.Hour)))
+}
+
+func Example_sourcesPattern() {
+	logins := topology.JSONTopic[string]("logins") // gives the serdes; this topic need not exist
+	all := topology.JSONTopic[string]("all-logins")
+	b := topology.New()
+	b.StreamMatching(logins, `logins-.*`, 6).To(all)
+
+	d := topologytest.Must(b.Build())
+	d.Input(topology.JSONTopic[string]("logins-eu")).Send("ann", "Oslo")
+	d.Input(topology.JSONTopic[string]("logins-us")).Send("bo", "Boston")
+	fmt.Println(d.Output(all).Map())
+	// Output:
+	// map[ann:Oslo bo:Boston]
 }
