@@ -20,6 +20,32 @@ import (
 //
 // Within a record, an operator yields only if the graph shows that this changes no result. The rest
 // of the record is then processed first.
+//
+// Steps apply to Final, Suppress, Throttle, InOrder, WaitFor, JoinTableWithin, Sequence, unmatched
+// records of joins, store.TTL and timers. They change no key, value or time, nor the order within a
+// topic. Watermarks downstream wait for the last step. After a crash or an abort, the next owner
+// resumes without a further record, but the remaining results lack the headers of the record that
+// made them due. Entries on disk expire in time order only within pages of about 25,000.
+//
+// This work is never divided, and must fit into the transaction timeout:
+//
+//   - One call of a function or timer, because a task cannot resume in the middle of a call.
+//   - Final of a store that a processor opens: see Item.IsShared.
+//   - The work of further operators once the metadata is full: see hasRoom. It has room for about
+//     25 unfinished operators, or fewer with very many stores.
+//   - Unmatched records of joins under at-least-once, which has no transactions.
+//
+// This work is divided if a watermark, a nudge or CloseIdle makes it due, but not if a record does:
+//
+//   - Results that meet another branch of the same input, in a merge, join, store or topic. The
+//     record's other results would overtake them.
+//   - Unmatched records of a join, if the record has a partner. The pair comes after them.
+//   - Results of a Sequence that ends with ThenNot, if one has the record's key. The record would
+//     change that result.
+//   - Rows of a buffer, if the record then updates one of them, or overfills the buffer.
+//   - Records in JoinTableWithin, if stream and table have a source in common, or the table delays
+//     its updates. The same record could still change their rows.
+//   - Unmatched records with UnmatchedLate. They are sent at the same points as in Kafka Streams.
 
 // steps says how far a task has come with what is due.
 type steps struct {

@@ -22,7 +22,8 @@ const (
 	fullEvery = 16
 )
 
-// yield implements engine.Env.Yield.
+// yield implements engine.Env.Yield. The first step ends when a commit has waited for patience, or
+// when uncommitted changes fill their share of the memory. Later steps end at each commit.
 func (w *Worker) yield(items int, isResumed bool) bool {
 	if w.countRecord() || items%fullEvery == 0 && w.isFull(w.tasks...) {
 		w.commitNow = true
@@ -69,7 +70,8 @@ func halfTime(ctx context.Context) time.Time {
 }
 
 // finishSteps lets tasks that are between two steps go on until a time, before they are handed
-// over. The next owner may be an earlier version.
+// over. The next owner may be an earlier version. In a rebalance, tasks have 15 s for that. At a
+// stop, they have half of the CloseTimeout that remains after the drain.
 func (w *Worker) finishSteps(ctx context.Context, tasks []*Task, until time.Time) {
 	for _, t := range tasks {
 		for w.state == processing && slices.Contains(w.tasks, t) && t.Unfinished() && !t.waitsForSerde() &&
