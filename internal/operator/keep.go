@@ -17,6 +17,17 @@ import (
 // keep makes a store keep its aggregates decoded until the commit. front is the typed store, which
 // the function of n writes. copies is set if the operator uses an aggregate for more than its own
 // entry. keep returns nil if the store needs no keeper, or can have none.
+//
+// The serde is skipped where its result is known: for the built-in serdes of numbers, Bool and
+// UUID, and for JSON and JSONWith of plain types, also within Removed. An aggregate with maps,
+// slices or pointers is then still copied for each record:
+//
+//   - once in sliding windows or if every update is forwarded, and again if the old value is needed
+//   - once if the error policy lets the task continue; up to three times in windows
+//   - twice in sessions
+//
+// With KeepDecoded, the serde makes such a copy if the type is not plain, and is recursive or has
+// interfaces, unexported fields or `json:"-"`.
 func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper {
 	slot := slices.IndexFunc(t.Stores(), func(l state.Live) bool { return state.Typed(l) == front })
 	if slot < 0 {

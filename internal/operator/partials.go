@@ -23,6 +23,17 @@ type folded[V, A any] struct {
 // NewPartials returns the Combiner of an aggregate with a merge function. It sends partial
 // aggregates only, which begin as the zero A. key and value are the serdes of the repartition
 // topic, and d is the store behind it.
+//
+// The results are those of single records, also in these cases:
+//
+//   - A record that is late here is sent alone, so that the aggregate drops it.
+//   - If the store has a TTL, a key's first record in each commit is sent alone.
+//   - Windows add a nil pointer. Otherwise it is dropped at this node, by the aggregation's OnDrop.
+//   - If add fails, the policy gets the input record, and the partial keeps its other records. The
+//     record moves no stream time downstream.
+//   - A partial that cannot be encoded is sent at once, or at the commit with KeepDecoded, and
+//     OnProduceError applies. Unless that is Stop, the records are sent one by one, so that only
+//     the bad ones fail.
 func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[A],
 	d *state.Decl, add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
 	copyOf, copies := copier[V](t, nil)

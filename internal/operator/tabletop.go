@@ -21,6 +21,13 @@ type TableRanking[K comparable, V any] struct {
 
 // TableTop returns the function that keeps the best rows of each group in sorted slots. slot
 // returns the key of a slot.
+//
+// An update does not scan its group: a task caches the first rows of its groups, up to 4 MiB. For
+// another group it first reads n rows and n slots.
+//
+// Under at-least-once, a ranking stays right after a crash of its own task. After a crash upstream,
+// it does if the replay takes each row through the same groups. Otherwise a row can stay in a group
+// that only the dead task sent it to, because no restored state names that group.
 func TableTop[K, S comparable, V any, O cmp.Ordered](
 	t *engine.Context, n *graph.Node, x TableRanking[K, V], f func(V) O, slot func(K, int) S, to RowResults[S, V],
 ) engine.Receive[K, NamedRow[V]] {

@@ -38,6 +38,9 @@ type staleQuery struct {
 
 // ask asks the owner and then the standbys. At last it asks the owner as any query does, so that a
 // slow owner still answers if no standby can.
+//
+// The owner refuses after SessionTimeout without contact with the group. Standbys and warm-ups are
+// asked in turn, the local one first, and one that is too old refuses.
 func (s staleQuery) ask(ctx context.Context) error {
 	var refused error
 	for end := time.Now().Add(atMostHalf(ctx, retryFor)); time.Now().Before(end); {

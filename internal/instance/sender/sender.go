@@ -145,6 +145,10 @@ func (s *Sender) Partitions(topic string) (int32, error) {
 // Send returns when the brokers have the records, which are of one topic. A negative partition
 // stands for any. Nothing is written if a record is refused beforehand. ctx must end within
 // LongestSend.
+//
+// Within a minute of a failure, the producer's connection is closed and the records are dropped.
+// Other calls that still wait on that producer then fail with a timeout. Only bytes that the
+// operating system or a broker has already accepted can arrive later.
 func (s *Sender) Send(ctx context.Context, records []*kgo.Record) ([]state.Mark, error) {
 	if len(records) == 0 || ctx.Err() != nil {
 		return nil, context.Cause(ctx)
