@@ -13,6 +13,10 @@ import (
 // inherit their clocks from the upstream task of the same partition, or punctuators and expiry
 // would start over at the next record. That task may commit before the new one opens, so it keeps
 // the times in a meta.InheritedClock.
+//
+// Nothing is inherited if an operator upstream of the new topic may change keys, or if the same
+// deploy adds a store or another repartition topic downstream of it. Every then fires at the next
+// record, and rows that have expired meanwhile are deleted with the time of that record.
 
 // InheritedClocks returns the Clocks of Env.Former for a task of s, whose offsets are own.
 // offsetsOf reads those of another sub-topology's task on the same partition.

@@ -25,11 +25,23 @@ import (
 // meta.FormatHash ends each field at its first space, so "json" and "json schema" have one hash.
 // Releases compare that hash, so it must stay. Shapes and checkpoints have the whole text. Another
 // text alone is no reason to refuse, because a serde may only have another name: the rows decide.
+//
+// A row fits if its value decodes, and its key encodes to the same bytes again. The start is
+// refused only if no sampled row fits. Stores with an operator's own layout, such as InOrder,
+// Sequence and the values of Suppress, get only a notice. The change goes unnoticed with
+// SourceIsChangelog, and for the keys of a store that a restore converts.
+//
+// The shapes have the former text only if both builds give the store a JSON type, or a serde name
+// with a space. Otherwise only the checkpoint has it, which plan and topologytest do not read.
 
 const sampleSize = 500 // offsets
 
 // CompareMeaning is CompareFormat for rows that decode, but mean something else now. One such row
 // gives a wrong result, so after a change of windows or steps it may read the whole partition.
+//
+// For a Sequence, a change affects a partial match if the match has taken or waits for a changed
+// step, or if it would time out earlier. Renaming a step is harmless. A longer Within does not
+// apply to the records that a partial match has already passed over.
 func CompareMeaning(ctx context.Context, d *state.Decl, log ShapeLog, onDisk string) error {
 	recorded := recordedFormat(d, log.Shapes())
 	was := cmp.Or(recorded, onDisk)

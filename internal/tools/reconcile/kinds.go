@@ -1,8 +1,8 @@
 package reconcile
 
 // This file is the table of doubts. A new kind needs a case in kinds_test.go. Then
-// `go test -tags scenarios ./internal/tools/reconcile -update` writes docs/reconcile.md, with a
-// heading for each group.
+// `go test -tags scenarios ./internal/tools/reconcile -update` writes docs/reconcile-reasons.md,
+// with a heading for each group.
 
 const (
 	useSavepoint = "give --start a later savepoint"
