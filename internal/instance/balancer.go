@@ -147,6 +147,11 @@ func (b *balancer) move(m balance.Move) bool {
 }
 
 // MoveTask tries once to move a task to another worker, and reports whether it has moved.
+//
+// A move costs one early commit, and the task resumes with the next fetch of its new worker. It
+// keeps its stores, processors, timers and calls in flight, so there is no restore and no call of
+// Init. Readiness, queries and Watch are not affected. A move waits while one of its two workers
+// has failed commits, or overdue responses from brokers.
 func (in *Instance) MoveTask(id rebalance.TaskID, to int) bool {
 	t := in.TaskAt(in.env.Graph.Sub(id.Sub), id.Partition)
 	if t == nil || !in.allowsMoves() {
@@ -162,7 +167,9 @@ func (in *Instance) MoveTask(id rebalance.TaskID, to int) bool {
 	return hasMoved
 }
 
-// allowsMoves reports whether all tasks run, and are meant to continue.
+// allowsMoves reports whether all tasks run, and are meant to continue. Nothing moves during a
+// restore or a drain, or from the request of a pause to its end. That includes the pauses of
+// commands such as backfill.
 func (in *Instance) allowsMoves() bool {
 	if len(in.Pauses().Pauses) > 0 || in.env.Context.Err() != nil {
 		return false

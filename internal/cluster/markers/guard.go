@@ -25,6 +25,10 @@ const (
 )
 
 // Guard looks after the markers of one transactional id. Only one goroutine may use it.
+//
+// From Kafka 4.3 on, it checks them at a restart, after an abort, and checkEvery after the last
+// commit to a partition. In the first two cases it waits until the partitions have leaders. If the
+// process dies during a repair, the next start with its state directory finishes the repair.
 type Guard struct {
 	brokers    Brokers
 	id, file   string

@@ -4,6 +4,10 @@
 // The load of a task is the share of one worker's time that it takes, smoothed over some minutes.
 // A full worker shares its time evenly, which hides how much its tasks need. So each worker is
 // relieved only once between two measurements.
+//
+// For example, if two tasks that each need 40 % of a worker share one, and another worker is idle,
+// one of them moves. Two workers swap tasks if that helps more: 45 + 45 % and 25 + 25 % become 70 %
+// each. Under a steady load, tasks then stay where they are.
 package balance
 
 import (

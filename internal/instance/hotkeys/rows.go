@@ -21,6 +21,9 @@ const (
 // A write does not say whether it replaces a row, so sizes cannot be added up. Rows keeps a sample
 // instead: about one row for each stride of bytes, chosen by the hash of its name. So a later write
 // or delete of a row finds its sample. The stride doubles when there are too many.
+//
+// An estimate near the threshold is typically off by a third, and that of a key with half of the
+// store by a tenth. The cost is a hash for each write, and memory outside of Config.Memory.
 type Rows struct {
 	decl    *state.Decl
 	stride  float64

@@ -16,6 +16,9 @@ const (
 
 // interval is the time for which a worker processes between two commits. It begins at its shortest.
 // In a backlog it is extended by that much at a time, so the worker still looks up as often.
+//
+// With commits of 50 ms it grows to 600 ms, and the worker spends 8 % of its time on commits
+// instead of 33 %.
 type interval struct {
 	shortest, longest time.Duration // equal if the interval is fixed
 	timeout           time.Duration // of a transaction
