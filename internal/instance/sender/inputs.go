@@ -48,6 +48,10 @@ func (s *Sender) input(topic string) *input {
 }
 
 // Fit checks a record, and chooses its partition. n is the result of Partitions.
+//
+// It accepts a key that is too long for a store if the topology may drop the record or change its
+// key first: in a filter, a lookup join, a processor or a key change, or under Skip or DeadLetter
+// in a stream operator or aggregation.
 func (s *Sender) Fit(ctx context.Context, topic string, n int32, e *engine.Encoded, headers processor.Headers) error {
 	in := s.input(topic)
 	err := in.Fit(e, headers, n)
