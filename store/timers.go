@@ -17,6 +17,9 @@ type TimersHandle[K comparable] struct{ base }
 // NewTimers declares a store of timers by key. Pass it to Stream.Process like any store, and open
 // it in Init with Context.Timers of package processor. It needs no bound, because a timer is
 // deleted when it fires. Name and keys are as for NewKeyValue.
+//
+// A timer takes two rows of the store, and postponing it writes one. Only the timers that are due
+// next need memory.
 func NewTimers[K comparable](name string, key serde.Serde[K], opts ...Option) TimersHandle[K] {
 	d, names := &state.Decl{Name: name, Kind: collection.TimersKind}, codecOf(serde.String())
 	declare(d, codecOf(key), codecOf[time.Time](dueSerde{}), &Bound{finite: true, keys: 1}, opts, openTimers[K],

@@ -44,7 +44,17 @@ type Calls struct {
 // through the look-up and beside it, the input records of each key keep their order. With
 // Builder.Ordered, or if it has the rows of a table, that topic counts as state.
 //
-// In the verb explain, and in topologytest without DelayCalls, each call ends before the next
+// Records that are processed again after such an abort reuse copies of their results. A call is
+// repeated if its result cannot be copied. Examples are a recursive type, a type with an interface,
+// function or channel, and a type with both references and a field that is unexported or tagged
+// `json:"-"`. The task processes no record or timer while it waits for the slow call. With
+// kolk.AtLeastOnce it waits for 50 seconds, or until calls have held up a commit for that long.
+//
+// Wall-clock timers run at most once while a record waits for calls that feed state, or for room in
+// the look-up, because they could otherwise start new calls for ever. They keep running during an
+// outage, and while hung calls fill calls.AtOnce.
+//
+// In the command explain, and in topologytest without DelayCalls, each call ends before the next
 // record is taken. docs/services.md has more.
 func (s Stream[K, V]) LookUpAsync[R any](
 	name string, calls Calls, f func(context.Context, K, V) (R, error), opts ...TryOption,

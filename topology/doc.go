@@ -24,9 +24,10 @@
 //   - Functions get key and value. Methods whose names end in Values keep the key, and their
 //     functions get the value only. Methods with Record in their names pass the whole record.
 //
-// Functions must be pure. They run again when a record is processed again, and they run for many
-// partitions at once. If a function panics, its record counts as failed; see OnError. To call a
-// slow service, use Stream.LookUpAsync.
+// Functions run again when a record is processed again, and they run for many partitions at once.
+// So their side effects must be safe to repeat, and safe for concurrent use. The functions of
+// tables must also return the same result for the same row. If a function panics, its record counts
+// as failed; see OnError. To call a slow service, use Stream.LookUpAsync.
 //
 // The function of a join may change its argument and return it: other calls of the same join do not
 // see the change. But branches and overlapping windows share the pointers, maps and slices in a
@@ -48,8 +49,9 @@
 //
 // A Topic has the serdes of its keys and values. A stream keeps its serdes as long as the types
 // stay the same. If a function changes the type, the serde registered with Builder.Default is used.
-// Without one, string, []byte, integers, floats, bool and similar types have a built-in serde.
-// After Builder.DefaultJSON, the remaining types are written as JSON.
+// Without one, string, []byte, int16, int32, int64, floats and bool have a built-in serde; see
+// serde.Builtin. The type int and unsigned types have none. After Builder.DefaultJSON, the
+// remaining types are written as JSON.
 //
 // WithKey and WithValue set a serde explicitly. Build reports every serde that is missing, so none
 // is missing at run time.
@@ -147,22 +149,4 @@
 // same name, an illegal name. It returns all faults at once, each with the line of the declaration
 // and a remedy. App.Run checks what only the cluster knows, such as partition counts and existing
 // state, before it reads the first record.
-//
-// # How to add an operator
-//
-// A method of a generic type must not mention the same type with a wrapped type parameter. Suppose
-// that Table[K, V] had a method that returned Stream[K, *V]. Go would have to instantiate Stream[K,
-// *V], then Table[K, *V], then Stream[K, **V], and so on. The compiler rejects such a cycle, even
-// if the type occurs only in the body of the method. There are three ways out:
-//
-//   - The type of the result is a type parameter of the method, and a function of the user makes
-//     the value, as in Changes.
-//   - A function does the wrapping instead of a method, as WindowKeyed does.
-//   - A type of package operator is wrapped, such as operator.Change[V]. This works because those
-//     types never mention a Stream or Table.
-//
-// The graph consists of nodes. The method of an operator adds a typedNode, and attaches a function
-// to the parent's. For each task this function returns the operator's code: a Receive, which the
-// parent calls with typed key and value. Types are erased in only two places: in the list of nodes,
-// which Build checks, and in wiring.built, which has what is already built for a task.
 package topology

@@ -14,8 +14,8 @@ import (
 )
 
 // To writes the stream to a topic. The partition is chosen by key, as Java's producers do, unless
-// the topic is PartitionedBy. Keys and values that no function has changed are written with their
-// original bytes, if the serde is the same.
+// the topic has PartitionedAs, PartitionedByKey or PartitionedBy. Keys and values that no function
+// has changed are written with their original bytes, if the serde is the same.
 //
 //go:noinline
 func (s Stream[K, V]) To(t Topic[K, V], opts ...SinkOption) {

@@ -167,7 +167,8 @@ func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {
 }
 
 // Merge combines streams of the same types into one. The records of one partition keep their order.
-// Records of different streams have no defined order.
+// With Builder.Ordered, the streams are merged by event time. Without it, do not rely on the order
+// of records of different streams.
 //
 // The streams must have equal serdes; see NewTopic. A stream without a serde takes that of the
 // others. If the serdes differ, Build reports a fault where one is needed. WithKey or WithValue

@@ -60,4 +60,24 @@
 // small programs, and "make buildtime" measures the time. To see what has grown, run:
 //
 //	go tool nm -size $(go list -export -f '{{.Export}}' ./topology/testdata/lean)
+//
+// # How to add an operator
+//
+// An operator has its code in this package, and its method in package topology.
+//
+// A method of a generic type must not mention the same type with a wrapped type parameter. Suppose
+// that Table[K, V] had a method that returned Stream[K, *V]. Go would have to instantiate Stream[K,
+// *V], then Table[K, *V], then Stream[K, **V], and so on. The compiler rejects such a cycle, even
+// if the type occurs only in the body of the method. There are three ways out:
+//
+//   - The type of the result is a type parameter of the method, and a function of the user makes
+//     the value, as in Changes.
+//   - A function does the wrapping instead of a method, as WindowKeyed does.
+//   - A type of this package is wrapped, such as Change[V]. This works because those types
+//     never mention a Stream or Table.
+//
+// The graph consists of nodes. The method of an operator adds a typedNode, and attaches a function
+// to the parent's. For each task this function returns the operator's code: a Receive, which the
+// parent calls with typed key and value. Types are erased in only two places: in the list of nodes,
+// which Build checks, and in wiring.built, which has what is already built for a task.
 package operator
