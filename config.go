@@ -27,28 +27,32 @@ type Config struct {
 	// without its state.
 	Application string
 
-	// Brokers lists the addresses of some brokers, as host:port. It is required.
+	// Brokers lists the addresses of some brokers, as host:port. It is required. All inputs,
+	// outputs and internal topics are in this one cluster.
 	//
-	// An entry may have several, with commas or spaces between them. An address may have a scheme. One
-	// such as SASL_SSL:// needs the options for TLS and SASL in Kafka, which package settings can set.
+	// An entry may hold several addresses, separated by commas or spaces. An address may have a
+	// scheme. A scheme such as SASL_SSL:// needs the TLS and SASL options in the field Kafka, which
+	// package settings can set.
 	Brokers []string
 
-	// StateDir is the folder of the local stores. It is required if any store is on disk. Each
-	// instance needs a folder of its own. Losing the folder costs a restore, never data.
+	// StateDir is the directory of the local state stores. It is required if any store is on disk.
+	// Each instance needs its own directory. If it is lost, the stores are restored from their
+	// changelogs, and no data is lost.
 	StateDir string
 
 	// Guarantee is ExactlyOnce, the default, or AtLeastOnce.
 	Guarantee Guarantee
 
-	// CommitEvery is the time between two commits. Zero means 100 ms under ExactlyOnce, and 30 s
-	// under AtLeastOnce.
+	// CommitEvery is the time between two commits. Under ExactlyOnce, consumers see results only
+	// once they are committed. Zero means 100 ms under ExactlyOnce, and 30 s under AtLeastOnce.
 	//
-	// Only with zero does the interval adapt to a backlog: under ExactlyOnce it grows to 1 s at most
+	// With zero, the interval also adapts to a backlog: under ExactlyOnce it grows to at most 1 s
 	// while the lag lasts, and sources that only wait for each other commit early. Any other value
-	// stays fixed, also 100 ms. See docs/production.md.
+	// is fixed, even 100 ms. See docs/production.md.
 	//
-	// Under AtLeastOnce, tasks commit at least once a second if several write a repartition topic,
-	// or if an operator behind one waits for a watermark. Watermarks come from these commits.
+	// Under AtLeastOnce, tasks commit at least once a second if several of them write a repartition
+	// topic, or if an operator downstream of one waits for a watermark. Watermarks come from these
+	// commits.
 	CommitEvery time.Duration
 
 	// CheckpointEvery is the time between two checkpoints. A checkpoint writes committed changes
@@ -86,131 +90,136 @@ type Config struct {
 	// stops with ErrDuplicateInstance.
 	InstanceID string
 
-	// SessionTimeout is how long the group waits for an instance that is silent. Then it gives the
-	// tasks of the instance to others. Zero means 15 s, or 45 s with an InstanceID.
-	// A restart or a standby can end the wait for a killed process sooner: see docs/scaling.md.
+	// SessionTimeout is how long the group waits for the heartbeat of an instance, before it gives
+	// the instance's tasks to others. Zero means 15 s, or 45 s with an InstanceID. A restart or a
+	// standby can end the wait for a killed process sooner: see docs/scaling.md.
 	SessionTimeout time.Duration
 
 	// TransactionTimeout is how long a transaction may stay open before the broker aborts it. It
 	// must be longer than CommitEvery. Zero means 10 s.
 	//
-	// If an instance dies, readers of its output may have to wait for this time. If a record takes
-	// longer to process, also when it is tried again, Run ends with an error.
+	// If an instance dies, consumers of its output may have to wait this long. If one record takes
+	// longer than this to process, and does so again when it is retried, Run returns an error.
 	TransactionTimeout time.Duration
 
-	// CloseTimeout is how long Run may take to end. In this time it commits, writes the stores and
+	// CloseTimeout limits a graceful shutdown. In this time Run commits, writes the stores and
 	// leaves the group. The next start does what was not finished. Zero means 30 s.
 	//
-	// For up to two thirds of this time the instance drains: its tasks run until other instances have
-	// warmed up for them. A lone instance waits only for Send and reads with a token.
+	// For up to two thirds of this time the instance drains: its tasks keep running until other
+	// instances have warmed up for them. If there is no other instance, it waits only for calls of
+	// Send and for reads with a token.
 	CloseTimeout time.Duration
 
 	// InternalTopics says how changelogs and repartition topics are created.
 	InternalTopics InternalTopics
 
-	// MaxIdle is how long a task waits for an input without records while another input has some.
-	// Waiting lets the task take the records of all inputs in the order of their event times.
+	// MaxIdle is how long a task waits for an idle input while another input has records. Waiting
+	// lets the task process the records of all inputs in event-time order.
 	//
-	// Set MaxIdle if results must not depend on how fast each input is written and read. Make it
-	// longer than one input may lag behind another. While an input gets no records, those of the
-	// other inputs are processed later by this time.
+	// Set MaxIdle if one producer can be behind another, such as a connector that writes a joined
+	// table. Make it longer than that delay. The cost is latency: while an input is idle, the
+	// records of the other inputs are delayed by this time. See docs/time-settings.md.
 	//
-	// Zero waits only for records that are on the broker. Where the records of a task's inputs
-	// meet, the leader of an empty one must confirm its end, so the task stands still while there
-	// is no leader. -1 never waits, and may lose results. Records of open transactions are not
-	// waited for.
+	// Zero waits only for records that are already on the broker. A task that merges or joins
+	// inputs asks the leader of an idle partition to confirm its end, so the task stops while that
+	// partition has no leader. -1 never waits, and may lose results. Records of open transactions
+	// are not waited for.
 	//
-	// MaxIdle is also how long a partition at its end holds watermarks back, and the least time
-	// before a clock without records is nudged: see docs/event-time.md.
+	// MaxIdle is also how long a partition that has been read to its end holds watermarks back, and
+	// the least time before kolk advances the event time of an idle operator: see
+	// docs/event-time.md.
 	//
 	// With topology.Builder.Ordered, a record may wait this long at each repartition topic for
 	// partitions that are behind or empty. There, -1 counts as zero.
 	//
-	// MaxIdle is like max.task.idle.ms of Kafka Streams. There, time in which no input had records
-	// counts too.
+	// MaxIdle is like max.task.idle.ms of Kafka Streams, except that time in which no input has
+	// records does not count.
 	MaxIdle time.Duration
 
-	// MaxAhead drops records whose event time is later than the wall clock by more than MaxAhead.
-	// So a producer with a wrong clock cannot make the state of all others expire. Zero, the
-	// default, accepts every event time. Results then depend on the records alone.
+	// MaxAhead drops records whose event time is more than this ahead of the wall clock. Without
+	// it, one producer with a wrong clock can close the windows and expire the state of all others.
+	// Zero, the default, accepts every event time.
 	//
 	// Dropped records are counted under the reason "ahead", and do not move stream time. Use
-	// topology.OnDrop at the source to send them elsewhere.
+	// topology.OnDrop at the source to send them elsewhere. The comparison uses the time of
+	// processing, so a replay can accept a record that was dropped live.
 	MaxAhead time.Duration
 
-	// CloseIdle lets the wall clock move stream time when no record has come for this long. The last
-	// windows of a quiet partition then close. Zero, the default, lets only records move stream time.
+	// CloseIdle closes the last windows of an idle topic: once no record has come for this long,
+	// the wall clock advances stream time. Zero, the default, lets only records advance stream
+	// time.
 	//
 	// Set CloseIdle if the last results must not wait for the next record. Make it longer than each
 	// of these:
 	//
-	//   - the time that records need to get here
+	//   - the time that records need to reach the application
 	//   - the transactions of the producers
 	//   - the time for which a client may be cut off from its brokers
 	//
-	// A record that comes later than that, with an earlier event time, is late. It is dropped and
-	// counted, although it would have been in time without CloseIdle.
+	// A record that takes longer, and has an earlier event time, is late. It is dropped and
+	// counted, although it would have been in time without CloseIdle. So results depend on when
+	// records arrive: if the same input is read again, other windows may have closed.
 	//
-	// An operator is idle once the partitions that reach it, or an operator that waits for it, have
-	// been read to their ends, except for records of open transactions. From then on, its stream
-	// time advances like the wall clock. It moves when something is due: final windows and
-	// sessions, rows of Suppress and Throttle, a ThenNot, unmatched records of joins, entries with
-	// a TTL, and timers of stream time. An operator waits as long as another one before it holds
-	// something back, also across repartition topics.
+	// An operator is idle once its input partitions, or those of an operator that waits for it,
+	// have been read to their ends, except for records of open transactions. Its stream time then
+	// advances like the wall clock. That releases final windows and sessions, rows of Suppress and
+	// Throttle, time-outs of ThenNot and unmatched records of joins. It also expires entries with a
+	// TTL, and fires stream-time timers. An operator still waits while one upstream holds records
+	// back, even across a repartition topic.
 	//
-	// The new stream time is committed. So closed windows stay closed after a restart or a move. Time
-	// in which the task does not run does not count. An application that was down for a day first
-	// reads the records of that day.
+	// The new stream time is committed, so closed windows stay closed after a restart or a task
+	// migration. Time in which the task does not run does not count: an application that was down
+	// for a day first reads the records of that day.
 	//
-	// Idle time counts from the last record that may have been in time. Records that the source drops
-	// do not restart it. Nor do those that are further behind their partition than the topology's
-	// longest grace, retention or TTL, plus its waits. Idle time is committed every 10 seconds while a
-	// result waits. After a restart, it continues from there once the partitions have been idle for
-	// CloseIdle again.
-	//
-	// Results then depend on when records come: if the same input is read again, other windows may
-	// have closed.
+	// Idle time counts from the last record that may have been in time. Records that the source
+	// drops do not restart it. Nor do records that are older than the newest of their partition by
+	// more than the topology's longest grace, retention or TTL, plus its waits. Idle time is
+	// committed every 10 seconds while a result waits. After a restart, it continues from there
+	// once the partitions have been idle for CloseIdle again.
 	CloseIdle time.Duration
 
-	// OnDecodeError, OnProcessError and OnProduceError are the policies for sources, operators and
-	// sinks without topology.OnError. Zero means topology.Stop.
+	// OnDecodeError, OnProcessError and OnProduceError say what happens to a record that fails in a
+	// source, an operator or a sink: topology.Stop, topology.Skip, or topology.DeadLetter for a
+	// dead letter queue. Zero means topology.Stop. topology.OnError overrides them for one node.
+	// See docs/errors.md.
 	OnDecodeError, OnProcessError, OnProduceError topology.Policy
 
-	// SkipRecords names poison records, as "topic/partition@offset". A RecordError prints the name.
-	// These records are dropped before they are decoded, logged, and counted as "skipped". No other
-	// record is affected. With package cli, the flag --skip fills the field.
+	// SkipRecords names records to skip (poison pills), as "topic/partition@offset". A RecordError
+	// prints the name. These records are dropped before they are decoded. Each is logged, and
+	// counted as "skipped". With package cli, the flag --skip fills the field.
 	//
-	// Remove a name when its record has passed. The printed name ends in a hash of the topic's id, so
-	// it skips nothing in a topic that is created again. With topology.SourceIsChangelog, keep it
-	// until the key has a newer record, because restores read the record again.
+	// Remove a name once the application is past its record. The printed name ends in a hash of the
+	// topic's id, so it skips nothing in a topic that is created again. With
+	// topology.SourceIsChangelog, keep the name until the key has a newer record, because restores
+	// read the record again.
 	SkipRecords []string
 
-	// SharedOutputs names the outputs that other kolk applications are meant to write too. For any
-	// other output, both applications get a notice, which is critical if they also share an input.
+	// SharedOutputs names the output topics that other kolk applications are meant to write too. If
+	// two applications write a topic that neither names here, both get a notice. It is critical if
+	// they also share an input.
 	//
-	// It is enough if one of the two names the topic. Dead letter topics are always shared. See
-	// docs/changing.md.
+	// Dead letter topics are always shared. See docs/changing.md.
 	SharedOutputs []string
 
 	// MinFreeDisk is how many bytes must stay free on the disk of StateDir. With less, Run ends with
 	// ErrStateDir before a store breaks. Zero means 256 MiB.
 	MinFreeDisk int64
 
-	// Rack says where this instance runs. The instance then fetches from replicas in the same rack.
-	// Standbys go to other racks than their task where possible.
+	// Rack is the rack or availability zone of this instance. The instance then fetches from
+	// replicas in the same rack. Where possible, a task's standbys are placed in other racks.
 	Rack string
 
-	// AllowMovedOffsets accepts wrong state: it lets the App start although state and committed
-	// offsets do not fit each other. Set it for one start only. The error that it overrides says what
-	// that costs:
+	// AllowMovedOffsets lets the App start although its state does not match the committed offsets.
+	// The state is then wrong, so set it for one start only. The error that it overrides says which
+	// case applies:
 	//
-	//   - Offsets were moved forward, or a version without the store has read on: the state lacks the
-	//     records in between. So it does if records are left in a former repartition topic.
+	//   - Offsets were moved forward, a version without the store has processed input, or records
+	//     are left in a former repartition topic: the state lacks those records.
 	//   - Offsets were moved back, deleted or lost, or have expired: records count twice.
 	//   - A changelog was deleted: its store starts empty. The local store is set aside.
 	//
-	// Health then has a notice, and StoreHealth.Since says from when on each store is right. To step
-	// over a poison record, use SkipRecords. See docs/recovery.md.
+	// Health then has a notice, and StoreHealth.Since says from when on each store is right. To
+	// skip a poison pill, use SkipRecords instead. See docs/recovery.md.
 	AllowMovedOffsets bool
 
 	// AllowDroppedFields lets the App start although stored JSON values have fields that its types
@@ -220,15 +229,15 @@ type Config struct {
 	AllowDroppedFields bool
 
 	// Logger receives a line for each change of the App's state, each problem, and each query from
-	// outside. The states of tasks, and queries between instances, have the level debug.
-	// Only errors about a key, and HTTP.LogKeys, bring keys into the log. Nil means slog.Default.
+	// outside. The states of tasks, and queries between instances, are logged at the level debug.
+	// Record keys appear only in errors about a key, and with HTTP.LogKeys. Nil means slog.Default.
 	Logger *slog.Logger
-	// KafkaLogger receives the messages of the Kafka clients, at its own level. Nil means Logger, and
-	// only for warnings and errors.
+	// KafkaLogger receives the messages of the Kafka clients, at its own level. If it is nil, their
+	// warnings and errors go to Logger.
 	KafkaLogger *slog.Logger
 
-	// HTTP says how others may ask this instance: other instances, people and monitoring. By
-	// default, nothing listens.
+	// HTTP configures the server for queries, probes, metrics and the web UI. By default, nothing
+	// listens.
 	HTTP HTTP
 
 	// Hooks are functions that the App calls, for tracing and tests. Hooks may be nil.
@@ -262,7 +271,8 @@ type InternalTopics struct {
 	Config map[string]string
 }
 
-// HTTP says how others may ask an instance. See docs/queries.md.
+// HTTP configures the server for queries, probes, metrics and the web UI, and the requests between
+// instances. See docs/queries.md.
 type HTTP struct {
 	// Listen is the address of the built-in server, such as "127.0.0.1:8080". Empty means that there
 	// is no server. An address that other machines can reach needs Token or Authorize. App.Handle adds
@@ -276,11 +286,12 @@ type HTTP struct {
 	// Token is a secret that all instances share. Every request needs the header "Authorization:
 	// Bearer <Token>", except for probes. Instances send it to each other. Empty means no token.
 	Token string
-	// Authorize returns an error for a request that is refused. Nil lets every request pass.
+	// Authorize decides whether a request is allowed: an error refuses it. Nil allows all requests.
 	Authorize func(*http.Request) error
-	// Transport sends the requests to other instances. Set it to add what their Authorize needs.
+	// Transport sends the requests to other instances. Set it to add the credentials that their
+	// Authorize function needs.
 	Transport http.RoundTripper
-	// LogKeys adds the keys to the line that Logger gets for each query.
+	// LogKeys adds the keys to the log line of each query.
 	LogKeys bool
 	// MetricsToken is a bearer token that reads /metrics of the built-in server, and nothing else.
 	// Authorize is not called for it. Empty means that /metrics needs the credentials of a query.
@@ -288,14 +299,14 @@ type HTTP struct {
 	// WriteToken allows requests that change state. They need it in the header "Kolk-Write-Token",
 	// beside the credentials of a query, and are logged. Empty means that they are refused.
 	WriteToken string
-	// ShowRecords says who may read the latest records of the topology's topics, on the page of
-	// package cli. Empty or "auto" means callers whom Authorize would also let read every store.
-	// "always" means all who have the credentials of a query, and "never" turns the view off.
+	// ShowRecords says who may see the latest records of the topology's topics in the web UI. Empty
+	// or "auto" means callers whom Authorize would also let read every store. "always" means all
+	// who have the credentials of a query, and "never" turns the view off.
 	ShowRecords string
-	// CopyStores lets a task, standby or warm-up with an empty disk copy its files from another
-	// instance, and read only the tails of its changelogs. Both instances need CopyStores and Token,
-	// and the sender needs an address. After any failure, the changelogs are replayed. False means
-	// that they always are. See docs/scaling.md.
+	// CopyStores speeds up restores: a task, standby or warm-up with an empty disk copies its files
+	// from another instance, and reads only the rest of its changelogs. Both instances need
+	// CopyStores and Token, and the sender needs an address. If the copy fails, or without
+	// CopyStores, the whole changelogs are read. See docs/scaling.md.
 	CopyStores bool
 }
 

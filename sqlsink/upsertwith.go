@@ -49,6 +49,11 @@ type UpsertConfig struct {
 // db tag, or of its json tag, or else its own in snake case. The name "-" leaves it out. A V that
 // is no struct is the column "value". Nil pointers are NULL. Nested structs, slices and maps are
 // JSON.
+//
+// A float32 keeps its decimal digits. If a struct's MarshalJSON gives a string, only a JSON column
+// gets the quotes. In MariaDB and SQLite, that includes text with a json_valid check. A struct that
+// embeds time.Time is RFC 3339 in a text column, and keeps its own day in a date column of
+// PostgreSQL or MariaDB.
 func UpsertWith[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c UpsertConfig) (*Sink, error) {
 	s, err := upsertSink(db, t, c)
 	if err != nil {

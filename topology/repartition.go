@@ -17,6 +17,13 @@ import (
 // Repartition writes the stream to the topic `<application>-<name>-repartition`, partitioned by its
 // current key, and reads it again. Records with a null key are dropped and counted, unless a later
 // operator such as LeftJoinTable uses them.
+//
+// Unchanged keys without a schema keep their bytes. If the stream is joined with a topic that has
+// another built-in key serde or PartitionedAs, records go to that topic's partitions, unless the
+// repartition topic also feeds a store. Keys with a schema get the schema of the joined topic.
+//
+// Otherwise keys are hashed as Java does, whatever the input's partitioner. So upstream of existing
+// state, an input with PartitionedAs needs RepartitionBy: see docs/keys.md.
 func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).repartitionBy(name, nil, true, opts))
 }

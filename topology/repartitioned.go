@@ -34,6 +34,10 @@ func (t Topic[K, V]) PartitionedAs(p Partitioner) Topic[K, V] {
 // partitioner. Records keep their bytes, and tombstones pass. Sinks and global tables ignore
 // Repartitioned. Of the options, only Partitions has an effect.
 //
+// Without Builder.Ordered, a stream that is joined with such a table waits for the rows that were
+// in the table's topic when its record came. That costs two broker requests, and one commit if rows
+// are in flight.
+//
 // Stored rows do not move: App.Run refuses to start if Repartitioned is added or removed upstream
 // of a store with state. See docs/keys.md.
 //

@@ -5,6 +5,16 @@
 // or wrong the plan declines, and json/v2 does the whole value again. So the plan has no errors of
 // its own, and declining is always right.
 //
+// The plan does booleans, numbers, strings, []byte, time.Time, pointers, slices, arrays, maps with
+// keys of strings or integers, and structs, also embedded ones, with omitzero and omitempty.
+//
+// json/v2 does a part that is a type with a marshaler, an interface or a byte array. It also does a
+// struct with another tag option, a name beyond ASCII, an embedded pointer, a hidden field, or
+// omitzero on a field with IsZero other than a time.
+//
+// json/v2 does the whole value if its type contains one with MarshalJSONTo or UnmarshalJSONFrom,
+// after any error, and beyond 200 levels or 96 unknown members at a time.
+//
 // Values are passed as pointers that do not escape, so they can stay on the caller's stack.
 //
 // # Trips

@@ -14,6 +14,10 @@ import (
 // each key, so only a topic that turns out to mix spellings is read again for this. If only
 // escapes differ, only the keys that have them are compared. So are the keys that two
 // partitioners have placed.
+//
+// The latest record wins if a key has several spellings, or lies in Java's partition and in one
+// other, unless over a million records are on each side: see strays. With any other mix of
+// partitioners, any record may win. A running instance applies records as they arrive.
 type latest struct {
 	spelling keycheck.Spelling
 	seed     maphash.Seed

@@ -1,5 +1,6 @@
 // Package keysample reads some keys of an application's inputs, and says whether they lie in the
-// partitions that the topology expects. A sample gives notices, and never a refusal.
+// partitions that the topology expects. A sample gives notices, and never a refusal. The command
+// doctor lists an input that gave no key, or was left out, as unchecked.
 package keysample
 
 import (
