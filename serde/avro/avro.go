@@ -22,6 +22,7 @@
 //   - A decimal may have more or fewer digits, as long as its scale is the same.
 //   - A field without an exact match is found in any letter case.
 //   - The times and decimals of Kafka Connect and Debezium are converted.
+//   - Invalid defaults and aliases in the writer's schema are ignored, as a registry ignores them.
 //
 // If the schema of a topic is a union of records, the Go type has the name of one of them, or a
 // pointer field with the name of each. docs/formats.md has the details.

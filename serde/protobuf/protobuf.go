@@ -13,6 +13,10 @@
 // them is registered under its path, such as "shop/customer.proto". Files in google/protobuf are
 // not registered, because every registry has them.
 //
+// A changelog never changes the subjects of imported files. If a subject has another version of a
+// file, the changelog gets its own copy. A schema may have what a registry accepts and protoc does
+// not, such as "option map_entry = true".
+//
 // # Changes of a schema
 //
 // Fields are matched by number. A record may lack fields. Fields that the Go type does not have yet

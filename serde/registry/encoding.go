@@ -14,6 +14,8 @@ import (
 // nested after a map, and for Avro keys that 0.2.0 misread. It can change the bytes of such keys,
 // and so their partitions. Without this option or LegacyEncoding, both encodings are read, and
 // ambiguous records cause a notice or an error. See docs/formats.md.
+//
+// Internal topics keep the legacy encoding, except for keys that are repartitioned for a join.
 func ConfluentEncoding() Option { return func(s *settings) { s.encoding = usertopic.Confluent } }
 
 // LegacyEncoding reads and writes the cases of ConfluentEncoding only as kolk 0.2.0 does.

@@ -3,6 +3,11 @@
 // All decoding is that of encoding/json/v2, through package jsonplan. A text that it would refuse
 // or misread is first repaired: the shape of the Go type says which names, numbers and times to
 // rewrite.
+//
+// Half a surrogate pair is accepted in an unknown member. JSON inside a string is not unwrapped if
+// the old type of serde.Converted reads a string. A nested struct whose fields all have omitzero
+// gets no notice for sharing no name with its object. Stores are read strictly, so text in a form
+// that a strict decoder rejects is rewritten before it reaches a store or a repartition topic.
 package lenient
 
 import (
