@@ -73,8 +73,8 @@ func Changelog(key, value string) Option {
 // plain name.
 //
 // The input continues from its committed offsets, so the new state lacks the earlier records. To
-// fill the new state from history, run the program as another application first. Nothing reads the
-// old state and its topics any more. They stay until you delete the topics.
+// fill it from history, use the command backfill (docs/backfill.md). Nothing reads the old state
+// and its topics any more. They stay until you delete the topics.
 func Version(n int) Option {
 	return option{set: func(d *state.Decl) {
 		if n < 1 {

@@ -34,7 +34,7 @@ type versions[K comparable, V any] struct {
 // A value is valid from the event time of its record on, wherever the record stands in the topic.
 // history says how far back old values are needed, counted from the largest event time in the
 // partition. Records older than that are dropped and counted as "expired". The rows are always
-// stored, under name. bound limits the number of keys; a TTL is not allowed.
+// stored, under name. bound estimates the number of keys; a TTL is not allowed.
 func (b *Builder) VersionedTable[K comparable, V any](
 	name string, t Topic[K, V], bound store.Bound, history time.Duration, opts ...TableOption,
 ) VersionedTable[K, V] {
