@@ -43,8 +43,9 @@ type Config struct {
 	// Guarantee is ExactlyOnce, the default, or AtLeastOnce.
 	Guarantee Guarantee
 
-	// CommitEvery is the time between two commits. Under ExactlyOnce, consumers see results only
-	// once they are committed. Zero means 100 ms under ExactlyOnce, and 30 s under AtLeastOnce.
+	// CommitEvery is the time between two commits. Under ExactlyOnce, consumers with
+	// read_committed see results only once they are committed. Zero means 100 ms under ExactlyOnce,
+	// and 30 s under AtLeastOnce.
 	//
 	// With zero, the interval also adapts to a backlog: under ExactlyOnce it grows to at most 1 s
 	// while the lag lasts, and sources that only wait for each other commit early. Any other value
@@ -118,7 +119,8 @@ type Config struct {
 	//
 	// Set MaxIdle if one producer can be behind another, such as a connector that writes a joined
 	// table. Make it longer than that delay. The cost is latency: while an input is idle, the
-	// records of the other inputs are delayed by this time. See docs/time-settings.md.
+	// records of the other inputs are delayed by this time. A record that arrives just as a wait
+	// ends can still overtake an earlier one. See docs/time-settings.md.
 	//
 	// Zero waits only for records that are already on the broker. A task that merges or joins
 	// inputs asks the leader of an idle partition to confirm its end, so the task stops while that
@@ -181,7 +183,7 @@ type Config struct {
 	// OnDecodeError, OnProcessError and OnProduceError say what happens to a record that fails in a
 	// source, an operator or a sink: topology.Stop, topology.Skip, or topology.DeadLetter for a
 	// dead letter queue. Zero means topology.Stop. topology.OnError overrides them for one node.
-	// See docs/errors.md.
+	// A global table uses only its own OnError. See docs/errors.md.
 	OnDecodeError, OnProcessError, OnProduceError topology.Policy
 
 	// SkipRecords names records to skip (poison pills), as "topic/partition@offset". A RecordError
@@ -286,7 +288,7 @@ type HTTP struct {
 	// Token is a secret that all instances share. Every request needs the header "Authorization:
 	// Bearer <Token>", except for probes. Instances send it to each other. Empty means no token.
 	Token string
-	// Authorize decides whether a request is allowed: an error refuses it. Nil allows all requests.
+	// Authorize decides whether a request is allowed: an error refuses it. Nil refuses none.
 	Authorize func(*http.Request) error
 	// Transport sends the requests to other instances. Set it to add the credentials that their
 	// Authorize function needs.

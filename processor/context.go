@@ -50,12 +50,13 @@ func (c *FixedKeyContext[K, V2]) Forward(r FixedKeyRecord[K, V2]) {
 // Record returns a new record, for timers, which have no record to start from. Use only keys that
 // this task has received, for example keys from its store. A key of another partition is an error
 // in topologytest, and behind a repartition topic. The producers of your own topics may have any
-// partitioner, so there an application only gets a notice. To send other keys, use a Processor.
+// partitioner, so there an application only gets a notice. So it does downstream of a repartition
+// topic that keeps a producer's bytes. To send other keys, use a Processor.
 //
 // Nothing is checked where kolk cannot compute the partition: with Repartitioned, a declared
 // partitioner, or registry keys that come from an input or are joined with one; after a change of
 // the key without a repartition; and if WithKey changes the serde of keys that are neither strings
-// nor integers. Downstream of a repartition topic that keeps a producer's bytes, there is a notice.
+// nor integers.
 func (c *FixedKeyContext[K, V2]) Record(key K, value V2, at time.Time) FixedKeyRecord[K, V2] {
 	if err := engine.CheckOf(&c.check, key); err != nil {
 		engine.TaskOf(&c.contextNode).Throw(err)

@@ -44,11 +44,13 @@ type Calls struct {
 // through the look-up and beside it, the input records of each key keep their order. With
 // Builder.Ordered, or if it has the rows of a table, that topic counts as state.
 //
-// Records that are processed again after such an abort reuse copies of their results. A call is
-// repeated if its result cannot be copied. Examples are a recursive type, a type with an interface,
-// function or channel, and a type with both references and a field that is unexported or tagged
-// `json:"-"`. The task processes no record or timer while it waits for the slow call. With
-// kolk.AtLeastOnce it waits for 50 seconds, or until calls have held up a commit for that long.
+// For such a slow call, the worker aborts its transaction, and the task processes no record or
+// timer until the call returns. The records that are then processed again reuse copies of their
+// results. A call is repeated if its result cannot be copied. Examples are a recursive type, a type
+// with an interface, function or channel, and a type with both references and a field that is
+// unexported or tagged `json:"-"`. With kolk.AtLeastOnce nothing is aborted: once a call has
+// blocked for 50 seconds, or calls have held up a commit that long, the call continues in the
+// background. What its record sends beside the look-up then reaches the state first.
 //
 // Wall-clock timers run at most once while a record waits for calls that feed state, or for room in
 // the look-up, because they could otherwise start new calls for ever. They keep running during an

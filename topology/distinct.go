@@ -88,8 +88,8 @@ func (s Sets[M]) Add(set int, m M) int64 {
 // AggregateDistinct is Aggregate with sets, for several distinct counts and other figures in one
 // row. The sets are no part of the aggregate: the store `<name>-members` has one small row for each
 // key and member, whichever sets it is in. If add fails, the sets stay as they were too. They also
-// stay if it deletes the aggregate by returning a nil pointer.
-// A known member costs one lookup, and no write unless there is a TTL.
+// stay if it deletes the aggregate by returning a nil pointer. A known member costs one lookup, and
+// no write unless there is a TTL.
 //
 // The bound is that of both stores, so FiniteKeys counts the members of all keys together. With a
 // TTL, a member is forgotten when it has not been added to any set for that long. It is new again

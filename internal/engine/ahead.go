@@ -8,9 +8,9 @@ package engine
 // Internal topics are always read. So tasks that read sources wait only for other such tasks. The
 // slowest of them waits only if it has overtaken the next one: see progress.Survey.Turn.
 //
-// The limit is the longest retention of a store past the slowest source. Before it waits, a task
-// may read 10,000 more records for each 100 ms of the commit interval, and more in a backlog: see
-// backlog.go of package worker.
+// The limit is the event time of the slowest source plus the longest retention of a store. Past the
+// limit, a task may read 10,000 records for each 100 ms of the commit interval before it waits, and
+// more in a backlog: see backlog.go of package worker.
 
 // ahead counts the records that a task has taken past a limit of event time. A limit on time alone
 // would not do: in a topic with few records, a task reads days of event time until it gets the next

@@ -63,12 +63,13 @@
 //
 // # How to add an operator
 //
-// An operator has its code in this package, and its method in package topology.
+// An operator has its code in this package, and its method in package topology. The names below are
+// those of that package, except for Change and Receive.
 //
 // A method of a generic type must not mention the same type with a wrapped type parameter. Suppose
-// that Table[K, V] had a method that returned Stream[K, *V]. Go would have to instantiate Stream[K,
-// *V], then Table[K, *V], then Stream[K, **V], and so on. The compiler rejects such a cycle, even
-// if the type occurs only in the body of the method. There are three ways out:
+// that Table[K, V] had a method that returned Stream[K, *V]. Go would have to instantiate
+// Stream[K, *V], then Table[K, *V], then Stream[K, **V], and so on. The compiler rejects such a
+// cycle, even if the type occurs only in the body of the method. There are three ways out:
 //
 //   - The type of the result is a type parameter of the method, and a function of the user makes
 //     the value, as in Changes.

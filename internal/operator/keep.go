@@ -19,7 +19,8 @@ import (
 // entry. keep returns nil if the store needs no keeper, or can have none.
 //
 // The serde is skipped where its result is known: for the built-in serdes of numbers, Bool and
-// UUID, and for JSON and JSONWith of plain types, also within Removed. An aggregate with maps,
+// UUID, and for JSON and JSONWith of plain types, also within Removed. A plain type consists of
+// numbers, strings, times, structs, arrays, slices, maps and pointers. An aggregate with maps,
 // slices or pointers is then still copied for each record:
 //
 //   - once in sliding windows or if every update is forwarded, and again if the old value is needed

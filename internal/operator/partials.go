@@ -28,7 +28,8 @@ type folded[V, A any] struct {
 //
 //   - A record that is late here is sent alone, so that the aggregate drops it.
 //   - If the store has a TTL, a key's first record in each commit is sent alone.
-//   - Windows add a nil pointer. Otherwise it is dropped at this node, by the aggregation's OnDrop.
+//   - A value that is a nil pointer is added only in windows. Otherwise it is dropped at this node,
+//     by the aggregation's OnDrop.
 //   - If add fails, the policy gets the input record, and the partial keeps its other records. The
 //     record moves no stream time downstream.
 //   - A partial that cannot be encoded is sent at once, or at the commit with KeepDecoded, and

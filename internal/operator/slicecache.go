@@ -17,8 +17,7 @@ import (
 // read from the store again.
 //
 // If there is no room for all keys, the cache goes through them in pages. It then reads the slices
-// of a window for each page.
-// If a processor opens the store, each window reads all its slices too.
+// of a window for each page. If a processor opens the store, each window reads all its slices too.
 //
 // There is one slice for each advance, or two if the advance does not divide the size. A result
 // takes about three merges, or five with two slices for each advance, however large the window. A

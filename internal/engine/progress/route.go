@@ -208,9 +208,9 @@ func (r *Route) Entry(topic string) (entry string, err error) {
 // RefusalIfChosen returns why no query can wait for some marks once a ToEach has written a topic of
 // the route, or nil. Most such sinks only ever write outputs.
 //
-// A ToEach is assumed to write every input that is not upstream of it. A store that a record also
-// reaches by another path accepts tokens until the ToEach has written such an input, or until its
-// list of chosen topics no longer rules that out.
+// A ToEach is assumed to write every input that is not upstream of it. If it is downstream of an
+// operator that waits for event time, a store that the record also reaches by another path still
+// accepts tokens. That ends once the ToEach has written such an input, or may have done so.
 func (r *Route) RefusalIfChosen(marks []state.Mark) error {
 	for _, m := range marks {
 		entry, _ := r.Entry(m.Topic)
