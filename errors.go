@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/rebalance"
@@ -56,7 +57,7 @@ type RecordError struct {
 
 // Error returns the stage, the place, the reason, and how to go on.
 func (e *RecordError) Error() string {
-	node := cmp.Or(e.alias, e.Node)
+	node := graph.Label(e.Node, e.alias)
 	if e.Topic == "" {
 		return fmt.Sprintf("kolk: %s at %q, task %s: %v%s", e.Stage, node, e.Task, e.Err, e.remedy)
 	}

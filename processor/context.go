@@ -113,7 +113,8 @@ func (c *base) Store[W any](h store.Handle[W]) W {
 func (c *base) connected(name string) *engine.Context {
 	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
 	if name == "" {
-		t.Fatal(fmt.Errorf("processor %q opens a store that was never declared: use a handle made by package store", n.Name))
+		t.Fatal(fmt.Errorf("processor %q opens a store that was never declared: use a handle made by package store",
+			n.Label()))
 	}
 	if !slices.Contains(n.Stores, name) && !slices.Contains(n.Globals, name) {
 		has := "none"
@@ -121,14 +122,14 @@ func (c *base) connected(name string) *engine.Context {
 			has = strings.Join(all, ", ")
 		}
 		t.Fatal(fmt.Errorf("processor %q (%s) opens store %q, which is not connected to it (it has %s): hand the store to "+
-			"Process", n.Name, n.Place, name, has))
+			"Process", n.Label(), n.Place, name, has))
 	}
 	return t
 }
 
 func (c *base) failTypes(name string) {
 	engine.TaskOf(&c.contextNode).Fatal(fmt.Errorf("processor %q opens store %q with other types than it was declared "+
-		"with: use the same handle in both places", engine.NodeOf(&c.contextNode).Name, name))
+		"with: use the same handle in both places", engine.NodeOf(&c.contextNode).Label(), name))
 }
 
 // Every calls f at intervals of d until the timer is stopped or the processor is closed. d is in

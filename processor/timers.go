@@ -47,10 +47,10 @@ func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at in
 	switch {
 	case !t.IsInitializing():
 		t.Fatal(fmt.Errorf("processor %q opens the timers %q outside of Init, so they would not fire after a restart: "+
-			"open them in Init", n.Name, name))
+			"open them in Init", n.Label(), name))
 	case !t.AddKeyedTimers(n, kind, name, &timers.Due, func() error { return timers.Fire(f) }, all):
 		t.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
-			"function", n.Name, name))
+			"function", n.Label(), name))
 	}
 	if kind == engine.KeyedTimers {
 		timers.OnPut = t.AwaitTimers(timers.Latest)

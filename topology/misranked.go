@@ -29,7 +29,7 @@ func (b *Builder) rankedUpdates() (all []notice.Notice) {
 			continue
 		}
 		all = append(all, notice.Notice{Kind: notice.RankedUpdates, Node: n.run.Name,
-			Subject: fmt.Sprintf("operator %s (%s)", n.run.Name, n.run.Place),
+			Subject: fmt.Sprintf("operator %s (%s)", n.run.Label(), n.run.Place),
 			Problem: fmt.Sprintf("it gets the updates of a table from the Stream at %s, so the earlier values of a row "+
 				"still count, and so do deleted rows", events[i].run.Place),
 			Remedy: "for the present rows, use " + n.forRows + " under a new name; if each update is meant to count, " +

@@ -31,7 +31,7 @@ func (n *node) checkKeys(rekeyedBy *node, o settings) {
 		return
 	}
 	n.b.notices = append(n.b.notices, notice.Notice{Kind: notice.SplitState, Node: n.run.Name,
-		Subject: fmt.Sprintf("keys of processor %s (%s)", n.run.Name, n.run.Place),
+		Subject: fmt.Sprintf("keys of processor %s (%s)", n.run.Label(), n.run.Place),
 		Problem: fmt.Sprintf("the operator at %s may change them, so with several partitions each task has only a part "+
 			"of a key's state", rekeyedBy.run.Place),
 		Remedy: "call Repartition before the processor" + orPerTask})
@@ -67,7 +67,7 @@ func (n *node) checkCopartitioned(w *wiring, d *state.Decl, sources []*node) {
 			continue
 		}
 		operator.Advise(w.task, notice.Notice{Kind: notice.SplitState, Node: n.run.Name, Store: d.Name,
-			Subject: fmt.Sprintf("inputs of processor %s (%s)", n.run.Name, n.run.Place),
+			Subject: fmt.Sprintf("inputs of processor %s (%s)", n.run.Label(), n.run.Place),
 			Problem: fmt.Sprintf("topics %s and %s share store %s but have %s, so equal keys reach different tasks",
 				first, other, d.Name, difference),
 			Remedy: "co-partition them, for example with Repartition and topology.Partitions" + orPerTask})
@@ -99,7 +99,7 @@ func watchWrites(w *wiring, d *state.Decl, users []*node, problem string) {
 	var names []string
 	for _, n := range users {
 		if n.run.IsProcessor {
-			names = append(names, fmt.Sprintf("%s (%s)", n.run.Name, n.run.Place))
+			names = append(names, fmt.Sprintf("%s (%s)", n.run.Label(), n.run.Place))
 		}
 	}
 	state.OnProcessorWrite(w.task.StoreNamed(d.Name), func() {

@@ -30,7 +30,7 @@ func (b *Builder) updatesAsEvents() (all []notice.Notice) {
 
 func lostDeletes(n, stream *graph.Node) notice.Notice {
 	return notice.Notice{Kind: notice.LostDeletes, Node: n.Name,
-		Subject: fmt.Sprintf("deletes at operator %s (%s)", n.Name, n.Place),
+		Subject: fmt.Sprintf("deletes at operator %s (%s)", n.Label(), n.Place),
 		Problem: fmt.Sprintf("it gets the updates of a table from the Stream at %s, which leaves out deletes, "+
 			"so deleted rows stay", stream.Place),
 		Remedy: "to give a table another key, use Table.GroupBy, as in docs/recipes.md#another-key-for-a-table; " +
@@ -39,7 +39,7 @@ func lostDeletes(n, stream *graph.Node) notice.Notice {
 
 func aggregatedUpdates(n, stream *graph.Node) notice.Notice {
 	return notice.Notice{Kind: notice.AggregatedUpdates, Node: n.Name,
-		Subject: fmt.Sprintf("updates at operator %s (%s)", n.Name, n.Place),
+		Subject: fmt.Sprintf("updates at operator %s (%s)", n.Label(), n.Place),
 		Problem: fmt.Sprintf("it gets each update of an aggregate from the Stream at %s, so intermediate results "+
 			"count too: a count of 3 arrives as 1, 2 and 3", stream.Place),
 		Remedy: "use the table's GroupBy, or Final for windows, and aggregate under a new name; " +

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -27,7 +26,7 @@ type RecordError struct {
 
 // Error says which record failed, where, and why.
 func (e *RecordError) Error() string {
-	node := cmp.Or(e.Alias, e.Node)
+	node := graph.Label(e.Node, e.Alias)
 	switch {
 	case e.Topic == "" && (e.Stage == "process" || e.Stage == "produce"):
 		return fmt.Sprintf("%s at %q, task %s, in a timer: %v", e.Stage, node, e.Task, e.Err)

@@ -60,7 +60,7 @@ func noticeShared(t *engine.Context, n *graph.Node, p any) {
 	})
 	if isShared {
 		Advise(t, notice.Notice{Kind: notice.SharedProcessor, Node: n.Name,
-			Subject: fmt.Sprintf("tasks of processor %s (%s)", n.Name, n.Place),
+			Subject: fmt.Sprintf("tasks of processor %s (%s)", n.Label(), n.Place),
 			Problem: fmt.Sprintf("they share one %T, so a store or context in its fields may be that of another task", p),
 			Remedy:  "create a new processor in each call of the function that you pass to Process or ProcessValues"})
 	}
@@ -98,7 +98,7 @@ func (s *idSample) add(t *engine.Context, n *graph.Node, encodedID []byte, key u
 	case first.id == id && first.key != key:
 		s.isDone = true
 		Advise(t, notice.Notice{Kind: notice.SplitState, Node: n.Name,
-			Subject: fmt.Sprintf("ids of operator %s (%s)", n.Name, n.Place),
+			Subject: fmt.Sprintf("ids of operator %s (%s)", n.Label(), n.Place),
 			Problem: "records with the same id have different keys, so duplicates in different partitions pass",
 			Remedy:  "call SelectKey with the id before Deduplicate"})
 	}

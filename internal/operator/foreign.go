@@ -126,7 +126,7 @@ func NewSubscriber[K comparable, V any, K2 comparable](
 		s.nullKeys = t.Misses(n, string(processor.NullKey), string(processor.NullKey)).Harmless()
 	}
 	if s.count <= 0 {
-		return nil, fmt.Errorf("sink %q: the number of partitions of topic %q is not known", x.Sink.Name, x.Topic)
+		return nil, fmt.Errorf("sink %q: the number of partitions of topic %q is not known", x.Sink.Label(), x.Topic)
 	}
 	s.extract = callKey(t, n, x.ForeignKey)
 	return s, nil

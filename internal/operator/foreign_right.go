@@ -30,7 +30,7 @@ type Responder[V any] struct {
 func (x *Responder[V]) Open(t *engine.Context) error {
 	x.task, x.count, x.continues = t, t.Env().Partitions(x.Topic), t.ErrorPolicy(x.Sink, "produce").Kind != graph.Stop
 	if x.count <= 0 {
-		return fmt.Errorf("sink %q: the number of partitions of topic %q is not known", x.Sink.Name, x.Topic)
+		return fmt.Errorf("sink %q: the number of partitions of topic %q is not known", x.Sink.Label(), x.Topic)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func noticeUncalled(t *engine.Context, n *graph.Node, p any, ctx reflect.Type, c
 	}
 	report := func(name, signature string) {
 		usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.UncalledMethod, Node: n.Name,
-			Subject: fmt.Sprintf("%s of processor %s (%s)", name, n.Name, n.Place),
+			Subject: fmt.Sprintf("%s of processor %s (%s)", name, n.Label(), n.Place),
 			Problem: fmt.Sprintf("it is never called, because %T has no method %s", p, signature),
 			Remedy:  "give it this signature" + hint + ", or another name if kolk is not to call it"})
 	}

@@ -57,7 +57,7 @@ func makeProcessor(t *engine.Context, n *graph.Node, begin func() (p any, err er
 		t.SetNode(n)
 		p, err := begin()
 		if err != nil {
-			return fmt.Errorf("processor %q (%s) could not begin: %w", n.Name, n.Place, err)
+			return fmt.Errorf("processor %q (%s) could not begin: %w", n.Label(), n.Place, err)
 		}
 		noticeShared(t, n, p)
 		if c, ok := p.(processor.Closer); ok {

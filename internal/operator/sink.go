@@ -66,7 +66,7 @@ func newSink(t *engine.Context, n *graph.Node, to Target, k, v any) (*sink, erro
 		return s, nil
 	}
 	if s.partitions = t.Env().Partitions(to.Topic); s.partitions <= 0 {
-		return nil, fmt.Errorf("sink %q: the number of partitions of topic %q is not known", n.Name, to.Topic)
+		return nil, fmt.Errorf("sink %q: the number of partitions of topic %q is not known", n.Label(), to.Topic)
 	}
 	return s, nil
 }

@@ -129,7 +129,7 @@ func newSliceCache(t *engine.Context, n *graph.Node) *sliceCache {
 	}
 	c.paged = func() {
 		t.Env().Log.Warn("the slices of a window do not fit into memory, so closing it is slow: raise Config.Memory, "+
-			"or use Windowed instead of Sliced", "task", t.ID, "node", n.Name)
+			"or use Windowed instead of Sliced", "task", t.ID, "node", n.Label())
 		c.paged = func() {}
 	}
 	t.OnClose(func() error { c.forget(); return nil })

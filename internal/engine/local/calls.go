@@ -65,7 +65,7 @@ func (r *Replay) awaitCall() (err error) {
 		for _, t := range r.tasks {
 			t.CallTroubles(func(n *graph.Node, problem, _ string) {
 				err = fmt.Errorf("no call of %q has ended for %v: %s; check its service, and try again",
-					n.Name, patience, problem)
+					n.Label(), patience, problem)
 			})
 		}
 	}

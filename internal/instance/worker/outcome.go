@@ -230,13 +230,15 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 			if t.logTopic(d) != e.Topic || t.Partition != e.Partition {
 				continue
 			}
-			if r.Task, r.Node = t.id(), d.Name; exactlyonce.IsTooLarge(e) && d.Source == "" {
+			r.Task, r.Node, r.Alias = t.id(), d.Name, ""
+			if exactlyonce.IsTooLarge(e) && d.Source == "" {
 				r.Err = t.tooLarge(slot, e)
 			}
 		}
 		for _, o := range t.sub.Outputs {
 			if o.Full(w.env.Application) == e.Topic || o.Dynamic && r.Node == "" {
-				r.Task, r.Node, isChange = t.id(), o.Node.Name, carriesChanges(o)
+				r.Task, r.Node, r.Alias = t.id(), o.Node.Name, o.Node.Alias
+				isChange = carriesChanges(o)
 			}
 		}
 	}

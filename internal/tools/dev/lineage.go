@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 type partition struct {
@@ -50,7 +51,7 @@ type Drop struct {
 // lineage finds the line of a record, also downstream of repartition topics. It uses the hooks for
 // tracing, so the records need no header.
 type lineage struct {
-	aliases map[string]string
+	aliases graph.Aliases
 
 	mu     sync.Mutex
 	causes map[position]cause
@@ -99,9 +100,6 @@ func (l *lineage) prefix(p position) string {
 	return ""
 }
 
-// label returns the name of a node for people.
-func (l *lineage) label(node string) string { return cmp.Or(l.aliases[node], node) }
-
 // forget is called when all records are processed and shown.
 func (l *lineage) forget() {
 	l.mu.Lock()
@@ -116,7 +114,7 @@ func (l *lineage) takeDrops() (out []Drop) {
 	l.mu.Unlock()
 	for _, d := range drops {
 		at := position{partition{d.Source.Topic, d.Source.Partition}, d.Source.Offset}
-		out = append(out, Drop{d, l.label(d.Node), l.prefix(at)})
+		out = append(out, Drop{d, l.aliases.Label(d.Node), l.prefix(at)})
 	}
 	return out
 }
@@ -132,5 +130,6 @@ func (l *lineage) explain(err error) error {
 	_, frames, _ = strings.Cut(frames, "\n")
 	frames, _, _ = strings.Cut(frames, "\ngithub.com/kolkstreams/kolk/internal/operator.")
 	return fmt.Errorf("%snode %s failed to %s: %w; correct it, or try a policy such as --on-%s-error skip\n%s",
-		l.prefix(position{partition{e.Topic, e.Partition}, e.Offset}), l.label(e.Node), e.Stage, e.Err, e.Stage, frames)
+		l.prefix(position{partition{e.Topic, e.Partition}, e.Offset}), l.aliases.Label(e.Node), e.Stage, e.Err,
+		e.Stage, frames)
 }

@@ -77,7 +77,7 @@ func (s *session) decode(r *kgo.Record) Record {
 	if _, hasSerdes := s.catalog.Topic(r.Topic); !hasSerdes && header("kolk.reason") != "" {
 		t, _ = s.catalog.Topic(header("__streams.errors.topic"))
 		out.Failure = fmt.Sprintf("%sdead letter from node %s: %s", s.lineage.prefix(positionOf(r)),
-			s.lineage.label(header("kolk.node")), cmp.Or(header("__streams.errors.message"), header("kolk.reason")))
+			s.lineage.aliases.Label(header("kolk.node")), cmp.Or(header("__streams.errors.message"), header("kolk.reason")))
 	}
 	// Bytes that cannot be decoded are shown raw.
 	var err error

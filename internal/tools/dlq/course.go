@@ -85,7 +85,8 @@ func (f *forecast) meantFor(r *route, in input, header string) string {
 			continue
 		}
 		if log, ok := f.changelogOf(d); !ok {
-			r.warn(true, "may have been meant for %q alone: the brokers give no id for the changelog of %q", node, d.Name)
+			r.warn(true, "may have been meant for %q alone: the brokers give no id for the changelog of %q",
+				f.c.Graph.Aliases().Label(node), d.Name)
 		} else if engine.ReentryValue(log.ID, node) == header {
 			return node
 		}
@@ -121,7 +122,7 @@ func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph
 	for n := failed; n != in.node; {
 		parents := slices.DeleteFunc(slices.Clone(n.Parents), isApart)
 		if len(parents) != 1 {
-			r.warn(false, "cannot enter at %q: the record comes to %q in several ways", failed.Name, n.Name)
+			r.warn(false, "cannot enter at %q: the record comes to %q in several ways", failed.Label(), n.Label())
 			return nil
 		}
 		n = parents[0]
@@ -130,7 +131,7 @@ func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph
 		}
 		needsEntry = needsEntry || len(f.near.After[n]) > 1
 		if n.ReplacesRows || n.Holds != graph.HoldsNothing && (n.Holds != graph.UntilAnswer || needsEntry) {
-			r.warn(false, "cannot enter at %q: %q keeps the record before", failed.Name, n.Name)
+			r.warn(false, "cannot enter at %q: %q keeps the record before", failed.Label(), n.Label())
 			return nil
 		}
 		way = append(way, n)
@@ -145,12 +146,12 @@ func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph
 		why = fmt.Sprintf("the brokers give no id for the changelog of %q", seen.Name)
 	}
 	if why != "" {
-		r.warn(false, "cannot enter at %q: %s", failed.Name, why)
+		r.warn(false, "cannot enter at %q: %s", failed.Label(), why)
 		r.isHeld = true
 		return nil
 	}
 	r.reentry = engine.ReentryValue(log.ID, failed.Name)
-	r.warn(false, "enters at %q", failed.Name)
+	r.warn(false, "enters at %q", failed.Label())
 	isFork := func(n *graph.Node) bool { return len(f.near.After[n]) > 1 }
 	if numbered.MatchString(failed.Name) && slices.ContainsFunc(reached, isFork) {
 		r.warn(true, "may enter another branch: the name is generated, so check that the record has failed at %s",

@@ -236,7 +236,7 @@ func (f *forecast) follow(r *route, nodes, took []*graph.Node, dropsIt, hasSeenI
 			r.warn(false, "%q may drop what it has seen before", d.Name)
 		case n.ReplacesRows:
 			if d.Layout.Form != state.ByVersion {
-				r.warn(true, "may replace a newer row of %q", cmp.Or(d.Name, n.Name))
+				r.warn(true, "may replace a newer row of %q", cmp.Or(d.Name, n.Label()))
 			}
 		case slices.Contains(took, n) && (d.Name != "" || topic != ""):
 			r.warn(true, "may count twice in %q", cmp.Or(d.Name, topic))

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 )
 
@@ -44,6 +45,8 @@ type Listing struct {
 	Risks map[string]int `json:"risks,omitempty"`
 	// NeedsByKey is set if a risky letter, selected or not, may need Options.ByKey.
 	NeedsByKey bool `json:"-"`
+	// Aliases are those of this build. They are empty without a topology.
+	Aliases graph.Aliases `json:"-"`
 
 	scanner *scanner
 }
@@ -63,7 +66,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 		return nil, err
 	}
 	out := &Listing{Letters: []Letter{}, Sources: map[string]int{}, Warnings: map[string]int{}, States: map[string]int{},
-		Risks: map[string]int{}, scanner: s}
+		Risks: map[string]int{}, Aliases: c.Graph.Aliases(), scanner: s}
 	missing := setOf(slices.Concat(o.IDs, o.Except))
 	s.passed = func(id string) { delete(missing, id) }
 	err = s.scan(ctx, entries, func(l *Letter) error {

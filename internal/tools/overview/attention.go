@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -280,9 +281,12 @@ func Progress(t Task) string {
 	return text
 }
 
-// label returns the name of a node for people.
+// Label returns the name of a node for people, as the instances have reported it.
+func (s *Status) Label(node string) string { return graph.Label(node, s.Nodes[node].Alias) }
+
+// label is Status.Label, which also knows the nodes of this build when no instance runs.
 func (t *triage) label(node string) string {
-	return cmp.Or(t.s.Nodes[node].Alias, t.aliases[node], node)
+	return graph.Label(node, cmp.Or(t.s.Nodes[node].Alias, t.aliases[node]))
 }
 
 func (t *triage) checkRecords() {

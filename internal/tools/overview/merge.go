@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -31,7 +32,7 @@ type facts struct {
 	pause         *Pause
 	pauseErr      error
 	heir          pause.Heir
-	aliases       map[string]string // of the nodes of this build
+	aliases       graph.Aliases // of the nodes of this build
 }
 
 // member is a member of the group with its report. Its Description may be empty.

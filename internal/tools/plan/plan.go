@@ -103,7 +103,7 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	}
 	// Only a plan has these notices. In Health they would call a right application degraded for good.
 	for _, b := range cfg.Graph.BlockingCalls() {
-		p.Notices = append(p.Notices, Notice{fmt.Sprintf("operator %s (%s)", b.Call.Name, b.Call.Place), b.String(),
+		p.Notices = append(p.Notices, Notice{fmt.Sprintf("operator %s (%s)", b.Call.Label(), b.Call.Place), b.String(),
 			"keep calls shorter than half of Config.TransactionTimeout; for many calls at a time, send all records " +
 				"through the look-up, or put Repartition right after it"})
 	}

@@ -39,7 +39,10 @@ func (w *witness) countLetter(key []byte, headers []engine.Header, by int) {
 }
 
 func (w *witness) doubtLetter(l letter, k *kind) {
-	n, key := w.named(l.node), []byte(nil)
+	n, key, label := w.named(l.node), []byte(nil), l.node
+	if n != nil {
+		label = n.Label()
+	}
 	if in := w.inputs[l.topic]; in != nil {
 		n = in.Node // a replay reaches all nodes
 	}
@@ -47,7 +50,7 @@ func (w *witness) doubtLetter(l letter, k *kind) {
 		key = []byte(l.key)
 	}
 	if n != nil {
-		w.doubtKey(w.raise(k, n, l.node), l.topic, key, -1)
+		w.doubtKey(w.raise(k, n, label), l.topic, key, -1)
 	}
 }
 

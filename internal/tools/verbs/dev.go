@@ -175,7 +175,7 @@ func (d *devRun) ended(s dev.Summary) {
 	aliases := graph.GraphOf(d.Topology).Aliases()
 	pending := overview.PendingOf(s.Pending)
 	for _, p := range pending {
-		out.Note("Node %s %s", cmp.Or(aliases[p.Node], p.Node), p.WaitsFor())
+		out.Note("Node %s %s", aliases.Label(p.Node), p.WaitsFor())
 	}
 	if !d.End && slices.ContainsFunc(pending, overview.Pending.EndsWithInput) {
 		out.Note("With --end, event time would advance until the last windows and time-outs are sent.")

@@ -97,6 +97,9 @@ func (e *Env) showLetters(x *dlq.Listing) {
 		if l.ReplayOf != "" {
 			l.Warnings = append([]string{"failed before as " + l.ReplayOf}, l.Warnings...)
 		}
+		if e.Out.Format == output.Text { // CSV has the names of the headers, which scripts compare
+			l.Node, l.Sender = x.Aliases.Label(l.Node), x.Aliases.Label(l.Sender)
+		}
 		table.Row(l.ID, l.State, l.Time, cmp.Or(l.Source, l.Sender), l.Node, short(text.Plain(l.Key)),
 			short(text.Plain(l.Value)), short(cmp.Or(l.Error, l.Reason)), strings.Join(l.Warnings, "; "))
 	}

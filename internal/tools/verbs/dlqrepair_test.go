@@ -265,6 +265,25 @@ func TestDLQRepairsAPartThatDeduplicateHasNotSeen(t *testing.T) {
 	})
 }
 
+func TestDLQCallsANodeByItsAliasAndKeepsItsNameForScripts(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			once(s).Filter(failsIn(broken, "check")).To(tallyTopic("out"))
+		})
+	}, func(_ *apptest.World, b binary) {
+		const name = "KSTREAM-FILTER-0000000002"
+		for _, command := range []string{"list", "replay", "dismiss"} {
+			o := b.ok("dlq", command, "--state", "dropped", "dead/0@0").says("in/0@0 filter-2 k", `cannot enter at "filter-2"`)
+			if strings.Contains(o.stdout+o.stderr, name) {
+				t.Errorf("dlq %s has both names:\n%s", command, o.stdout)
+			}
+		}
+		b.ok("dlq", "list", "-o", "csv").says("in/0@0," + name + ",")
+		b.ok("dlq", "list", "-o", "json").says(`"` + name + `"`)
+	})
+}
+
 func TestDLQDoubtsAGeneratedNameBehindAFork(t *testing.T) {
 	t.Parallel()
 	withLetter(t, "bad", func(broken *atomic.Value) func() *topology.Builder {

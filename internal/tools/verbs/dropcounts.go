@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // dropCounts counts the records that an instance drops.
@@ -38,12 +39,12 @@ func countDrops(c *kolk.Config) *dropCounts {
 }
 
 // lines returns a sentence for each node and reason.
-func (d *dropCounts) lines(aliases map[string]string) (lines []string) {
+func (d *dropCounts) lines(aliases graph.Aliases) (lines []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for kind, n := range d.counts {
 		lines = append(lines, fmt.Sprintf("Dropped by node %s as %s: %d in this process.",
-			cmp.Or(aliases[kind.node], kind.node), kind.reason, n))
+			aliases.Label(kind.node), kind.reason, n))
 	}
 	slices.Sort(lines)
 	return lines

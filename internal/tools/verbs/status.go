@@ -311,7 +311,7 @@ func (v *statusVerb) showHeld(s *overview.Status) {
 		if !r.Time.IsZero() {
 			behind = time.Duration(r.BehindSeconds) * time.Second
 		}
-		table.Row(r.task, cmp.Or(s.Nodes[r.Node].Alias, r.Node), r.Time, behind, r.By)
+		table.Row(r.task, s.Label(r.Node), r.Time, behind, r.By)
 	}
 	table.End()
 }
@@ -327,7 +327,7 @@ func (v *statusVerb) showPending(s *overview.Status) {
 		if p.Tasks > 1 {
 			tasks = fmt.Sprint(p.Tasks, " tasks")
 		}
-		v.Out.Say("Node %s (%s) %s", shell.Line(cmp.Or(s.Nodes[p.Node].Alias, p.Node)), tasks, p.WaitsFor())
+		v.Out.Say("Node %s (%s) %s", shell.Line(s.Label(p.Node)), tasks, p.WaitsFor())
 	}
 	if slices.ContainsFunc(s.Tasks, func(t overview.Task) bool { return len(t.Held) > 0 }) {
 		v.Out.Say("A clock that is held back also waits for what holds it, even if such a record has come.")
