@@ -314,7 +314,7 @@ func (l *leader) Balance(counts map[string]int32) kgo.IntoSyncAssignment {
 		log.Debug("task moves", "topics", m.topics, "partition", m.partition,
 			"from", m.from, "to", m.to)
 	}
-	log.Info("assigned tasks", "members", len(l.members), "tasks", p.tasks,
+	log.Debug("assigned tasks", "members", len(l.members), "tasks", p.tasks,
 		"moves", len(p.moves), "withheld", p.withheld, "loading", p.loading)
 	return syncPlan{p, l.members, l.matches}
 }

@@ -34,6 +34,7 @@ type tasks struct {
 	open     map[rebalance.TaskID]*worker.Task     // also those that are being opened
 	replicas map[rebalance.TaskID]*replica.Replica // also those that are closed
 	going    map[*worker.Task]bool                 // those of open that are being released
+	granted  int                                   // number of tasks in the last assignment
 	isEnding bool                                  // no task is opened any more
 	closed   chan struct{}                         // closed when the instance has closed its tasks, or has given up
 }
@@ -240,7 +241,10 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 		in.tasks.open[key] = t
 		added = append(added, t)
 	}
+	before := in.tasks.granted
+	in.tasks.granted = len(assigned)
 	in.tasks.mu.Unlock()
+	in.logAssignment(cause, before, len(assigned), len(added))
 	for _, t := range added { // without the lock, because hooks may read stores
 		in.env.Observer.TaskState(t.TaskID().String(), t.Worker().Index(), report.TaskRestoring)
 	}
@@ -250,6 +254,17 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 	}
 	in.env.Observer.Assigned(true)
 	in.wakeBalancer()
+}
+
+// logAssignment logs at level info only if the instance's tasks have changed. A new instance needs
+// many rebalances until its replicas are warm, and most of them move nothing.
+func (in *Instance) logAssignment(cause rebalance.Cause, before, now, added int) {
+	removed := before + added - now
+	log := in.cfg.Log.Debug
+	if added > 0 || removed > 0 {
+		log = in.cfg.Log.Info
+	}
+	log("the group has assigned tasks", "cause", string(cause), "tasks", now, "added", added, "removed", removed)
 }
 
 // Reopen implements worker.Host.

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"log/slog"
 	"os"
 	"os/signal"
 	"reflect"
@@ -44,6 +45,7 @@ func main() {
 	atLeastOnce := flag.Bool("at-least-once", false, "use no transactions")
 	hangAt := flag.String("hang-at", "", "hang at the event with this value, to be killed in a transaction")
 	flag.Parse()
+	c.Logger = slog.New(leaderLog{slog.Default().Handler()})
 	c.Brokers = strings.Split(*brokers, ",")
 	if standbys := reflect.ValueOf(&c).Elem().FieldByName("Standbys"); standbys.IsValid() {
 		standbys.SetInt(1)
@@ -94,4 +96,24 @@ func report(app *kolk.App) {
 			fmt.Println("running tasks:", tasks)
 		}
 	}
+}
+
+// leaderLog has the line of the group's leader at level info in every release. Tests find the leader
+// by that line.
+type leaderLog struct{ slog.Handler }
+
+func (leaderLog) Enabled(context.Context, slog.Level) bool { return true }
+
+func (h leaderLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return leaderLog{h.Handler.WithAttrs(attrs)}
+}
+
+func (h leaderLog) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "assigned tasks" {
+		r.Level = slog.LevelInfo
+	}
+	if r.Level < slog.LevelInfo {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
 }

@@ -84,9 +84,8 @@ func (s *Status) Worker(index int, busy Busy) {
 // Rebalanced is called each time the group has assigned tasks, before Assigned.
 func (s *Status) Rebalanced(cause string) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.now.Rebalances[cause]++
-	s.mu.Unlock()
-	s.log.Info("the group has assigned tasks", "cause", cause)
 }
 
 // TaskState is called when a task changes its state.
