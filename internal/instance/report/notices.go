@@ -35,10 +35,15 @@ func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
 				log = s.log.Info
 			}
 			remedy := s.Reword(n.Remedy)
-			logs = append(logs, func() { log("notice", "subject", n.Subject, "problem", n.Problem, "remedy", remedy) })
+			logs = append(logs, func() { logNotice(log, n, n.Problem, remedy) })
 		}
 	}
 	return logs
+}
+
+// logNotice logs the beginning of a notice.
+func logNotice(log func(string, ...any), n notice.Notice, problem, remedy string) {
+	log("notice", "kind", string(n.Kind), "subject", n.Subject, "problem", problem, "remedy", remedy)
 }
 
 // ends returns the ends of a task's notices that its next report no longer has.
@@ -80,8 +85,7 @@ func (s *Status) keepOrderNotices(r Task) (logs []func()) {
 		}
 		s.notices[n.Subject] = n
 		logs = append(logs, func() {
-			s.log.Info("the order of arrival has changed a result; /health has the key",
-				"subject", n.Subject, "remedy", n.Remedy)
+			logNotice(s.log.Info, n, "the order of arrival has changed a result; /health has the key", n.Remedy)
 		})
 	}
 	return logs

@@ -26,4 +26,7 @@ func TestOrderNoticeOutlivesItsTaskAndIsLoggedOnceWithoutItsKey(t *testing.T) {
 	if got := log.String(); strings.Count(got, "order at price") != 1 || strings.Contains(got, "ann@") {
 		t.Errorf("the log has %s", got)
 	}
+	if want := `level=INFO msg=notice kind=order subject="order at price" problem=`; !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %s: %s", want, &log)
+	}
 }

@@ -74,11 +74,24 @@ func (s *Status) logRestores(since time.Time) {
 		select {
 		case <-changed:
 		case <-tick.C:
-			s.mu.Lock()
-			sum, reason := s.summary(), s.now.Reason
-			s.mu.Unlock()
-			s.log.Info("restoring", "tasks", sum.Tasks, "remaining_records", sum.Remaining,
-				"records_per_second", int64(sum.Rate), "left", sum.Left.Round(time.Second), "reason", reason)
+			s.logProgress()
 		}
+	}
+}
+
+// logProgress says what keeps the instance in the state Restoring. A task has that state from its
+// assignment on, also if it has nothing to restore, as at a first start.
+func (s *Status) logProgress() {
+	s.mu.Lock()
+	sum, opening, reason := s.summary(), s.now.CountTasks(TaskRestoring), s.now.Reason
+	s.mu.Unlock()
+	switch {
+	case sum.Tasks > 0:
+		s.log.Info("restoring", "tasks", sum.Tasks, "remaining_records", sum.Remaining,
+			"records_per_second", int64(sum.Rate), "left", sum.Left.Round(time.Second))
+	case opening > 0:
+		s.log.Info("opening tasks", "tasks", opening)
+	default:
+		s.log.Info("not ready yet", "reason", reason)
 	}
 }
