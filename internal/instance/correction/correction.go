@@ -23,6 +23,7 @@ import (
 type correction struct {
 	*Server
 	Request
+	from        string // address of the client
 	in          *instance.Instance
 	sub         *graph.Sub
 	targets     []*target     // in the order in which they are changed

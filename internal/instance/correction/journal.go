@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -32,6 +33,16 @@ type Entry struct {
 	Rows      int              `json:"rows"`
 	Offsets   map[string]int64 `json:"offsets"` // of the next records of the task's inputs
 	Reason    string           `json:"reason,omitzero"`
+}
+
+// Command returns the id of the command that has made the entry. An erasure makes an entry for each
+// store and partition.
+func (e Entry) Command() string { return commandOf(e.ID) }
+
+// commandOf returns the id of a request without the numbers that the steps of an erasure append.
+func commandOf(id string) string {
+	command, _, _ := strings.Cut(id, "-")
+	return command
 }
 
 func keyHash(id string, key []byte) string {

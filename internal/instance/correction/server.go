@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -34,11 +36,16 @@ type Server struct {
 
 	// turn lets one correction run at a time, so that each finds the one before in the journal.
 	turn chan struct{}
+	// lastWriter has the writer that was logged last.
+	lastWriter *atomic.Value
 }
+
+// writer is a command at a client.
+type writer struct{ host, command string }
 
 // Route returns the route of the server.
 func (s Server) Route() serve.Route {
-	s.turn = make(chan struct{}, 1)
+	s.turn, s.lastWriter = make(chan struct{}, 1), new(atomic.Value)
 	return serve.Route{Pattern: "POST " + Path, Handler: http.HandlerFunc(s.handle), Added: true, Writes: true}
 }
 
@@ -46,11 +53,12 @@ func (s Server) Route() serve.Route {
 type invalid struct{ error }
 
 func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
-	x := &correction{Server: s, in: s.Instance()}
+	x := &correction{Server: s, in: s.Instance(), from: r.RemoteAddr}
 	err := json.UnmarshalRead(http.MaxBytesReader(w, r.Body, 16<<20), &x.Request, json.RejectUnknownMembers(true))
 	if err != nil {
 		err = invalid{err}
 	} else {
+		x.logRequest(r.Pattern)
 		err = x.run(r.Context())
 	}
 	temporary := []error{state.ErrMoved, state.ErrRestoring, state.ErrUnreachable, worker.ErrTryAgain}
@@ -64,6 +72,20 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	default:
 		http.Error(w, err.Error(), http.StatusConflict)
+	}
+}
+
+// logRequest warns of a command before its first write, which the process may not survive. One
+// erasure sends a request for each store and partition.
+func (x *correction) logRequest(pattern string) {
+	if !x.Execute {
+		return
+	}
+	host, _, _ := net.SplitHostPort(x.from) // the port changes with the connection
+	next := writer{host, commandOf(x.ID)}
+	last := x.lastWriter.Swap(next)
+	if last != next {
+		x.Log.Warn("write request", "pattern", pattern, "from", x.from)
 	}
 }
 
@@ -165,7 +187,7 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 	x.describe()
 	if x.plan.IsWritten = err == nil && e.Rows > 0; x.plan.IsWritten {
 		x.Log.Warn("state was corrected", "op", e.Op, "store", e.Store, "task", x.plan.Task, "entries", e.Rows,
-			"id", e.ID, "reason", e.Reason)
+			"id", e.ID, "reason", e.Reason, "from", x.from)
 	}
 	return err
 }

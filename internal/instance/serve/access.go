@@ -106,8 +106,8 @@ func (c Config) guard(route Route, log *slog.Logger) http.Handler {
 			refuse(status, "not authorized", "not authorized: "+err.Error())
 			return
 		}
-		if route.Writes { // before the write, which the process may not survive
-			log.Warn("write request", "pattern", r.Pattern, "from", r.RemoteAddr)
+		if route.Writes {
+			log.Debug("request with the write token", "pattern", r.Pattern, "from", r.RemoteAddr)
 		}
 		route.Handler.ServeHTTP(w, r)
 	})

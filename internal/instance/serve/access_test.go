@@ -27,7 +27,7 @@ func send(t *testing.T, c Config, pattern, request string) (w *httptest.Response
 	t.Helper()
 	var lines strings.Builder
 	h, err := c.handler(append([]Route{{Pattern: pattern, Handler: says("user")}}, addedRoutes...),
-		slog.New(slog.NewTextHandler(&lines, nil)))
+		slog.New(slog.NewTextHandler(&lines, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,8 @@ func TestEachCredentialHasOnlyItsRights(t *testing.T) {
 	} {
 		w, log := send(t, c.config, c.pattern, c.request)
 		wrote := c.want == 200 && strings.Contains(c.request, "/write")
-		if w.Code != c.want || strings.Contains(log, "write request") != wrote || strings.Contains(log, "secret") {
+		isLogged := strings.Contains(log, `DEBUG msg="request with the write token"`)
+		if w.Code != c.want || isLogged != wrote || strings.Contains(log, "secret") {
 			t.Errorf("%s: status %d, want %d: %s\n%s", c.request, w.Code, c.want, w.Body, log)
 		}
 	}

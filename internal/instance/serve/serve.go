@@ -163,7 +163,8 @@ type Route struct {
 	// Added marks a route whose pattern users were free to take: see Config.WithAdded. Unless it is
 	// open, it refuses other origins.
 	Added bool
-	// Writes marks a route that needs Config.WriteToken too.
+	// Writes marks a route that needs Config.WriteToken too. Its handler must log each write as a
+	// warning, with the client's address. Only the handler can tell a write from a dry run.
 	Writes bool
 	// Check may refuse a request that has all credentials. It may be nil.
 	Check func(*http.Request) error

@@ -228,3 +228,38 @@ func TestBackfillKeepsOutAKeyThatHadNoRow(t *testing.T) {
 		w.run(0, "state scan totals --changelog").Says("bob").Lacks("ann")
 	})
 }
+
+func TestOneErasureLogsOneWriteRequest(t *testing.T) {
+	inWorld(t, 2, billing, func(w *world) {
+		w.closeAnHour()
+		expect := func(want int) {
+			t.Helper()
+			if got := strings.Count(w.log.String(), `level=WARN msg="write request"`); got != want {
+				t.Errorf("%d warnings, want %d:\n%s", got, want, &w.log)
+			}
+		}
+		w.run(0, "state erase --all-stores ann")
+		expect(0)
+		w.run(0, eraseAnn)
+		expect(1)
+		w.run(0, eraseAnn)
+		expect(2)
+	})
+}
+
+func TestBackfillHasOneLineForOneErasure(t *testing.T) {
+	inWorld(t, 2, func(b *topology.Builder) {
+		s := b.Stream(in)
+		s.GroupByKey().Count("totals", many)
+		s.GroupByKey().Count("visits", many)
+		s.GroupBy(func(_, v string) string { return v }).Count("skus", many)
+	}, func(w *world) {
+		w.send(0, "ann=tea bob=tea")
+		w.run(0, "state erase --all-stores ann --execute --reason gdpr")
+		out := w.run(0, "backfill totals visits skus --execute --no-save").Lacks("`state erase").
+			Says("The key that was erased at ", `(reason "gdpr") stays erased in totals, visits, and was not found in skus.`)
+		if n := strings.Count(out.Text, "The key "); n != 1 {
+			t.Errorf("the erasure has %d lines: %s", n, out.Text)
+		}
+	})
+}

@@ -4,6 +4,7 @@ package erasing
 
 import (
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/commandtest"
+	"github.com/kolkstreams/kolk/internal/testing/logtest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -34,6 +36,7 @@ type world struct {
 	*apptest.World
 	declare  func(*topology.Builder)
 	instance *apptest.Instance
+	log      logtest.Buffer // of the instance
 	// tamper, if set, may change the body of a command's request, or lose the request.
 	tamper func(body string) (string, error)
 }
@@ -60,7 +63,11 @@ func (w *world) config() kolk.Config {
 	return c
 }
 
-func (w *world) start() { w.instance = w.Start(w.builder(), w.config()).Ready() }
+func (w *world) start() {
+	c := w.config()
+	c.Logger = slog.New(slog.NewTextHandler(&w.log, nil))
+	w.instance = w.Start(w.builder(), c).Ready()
+}
 
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	if w.tamper != nil {

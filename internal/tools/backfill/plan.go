@@ -67,6 +67,8 @@ type StoreReport struct {
 	Changed   int64  `json:"changed"`
 	Deleted   int64  `json:"deleted"`
 	Unchanged int64  `json:"unchanged"`
+	// Expired counts those of Deleted that had left the store already, and were only in its changelog.
+	Expired int64 `json:"-"`
 }
 
 // TopicReport says what an output downstream gets.

@@ -85,6 +85,7 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 			// one could have records of an erased key.
 			want.Value = nil
 			report.Deleted++
+			report.Expired++
 		case want.Value == nil:
 			report.Deleted++
 		case got.Value == nil:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/backfill"
 	"github.com/kolkstreams/kolk/internal/tools/output"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
@@ -131,9 +133,18 @@ func (v *backfillVerb) showMissing(reasons []string) {
 func (v *backfillVerb) showResult(p *backfill.Plan) {
 	table := v.Out.Table("Store", "Added", "Changed", "Deleted", "Unchanged")
 	for _, s := range p.Stores {
-		table.Row(s.Name, s.Added, s.Changed, s.Deleted, s.Unchanged)
+		deleted := s.Deleted
+		if v.Out.Format == output.Text { // CSV has the number of JSON
+			deleted -= s.Expired
+		}
+		table.Row(s.Name, s.Added, s.Changed, deleted, s.Unchanged)
 	}
 	table.End()
+	for _, s := range p.Stores {
+		if s.Expired > 0 {
+			v.Out.Say("Rows of %s that had expired already, and were removed from its changelog: %d.", s.Name, s.Expired)
+		}
+	}
 	for _, t := range p.Topics {
 		v.Out.Say("Records sent to %s: %d.", t.Name, t.Sent)
 		if t.Withheld > 0 {
@@ -148,20 +159,59 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 			v.Out.Say("Records dropped as %s at %s: %d.", reason, node, p.Dropped[node][reason])
 		}
 	}
-	for _, c := range p.Corrections {
-		var outcomes []string
-		for _, store := range slices.Sorted(maps.Keys(c.Outcomes)) {
-			outcomes = append(outcomes, c.Outcomes[store]+" in "+store)
-		}
-		notFound := "was not found; that store stays as it is"
-		if slices.ContainsFunc(p.Stores, func(s *backfill.StoreReport) bool { return s.Name == c.Store }) {
-			notFound = "was not found, so the correction was not repeated"
-		}
-		v.Out.Say("The key of `state %s %s` at %s, reason %q, %s.", c.Op, c.Store, c.Time.UTC().Format(time.RFC3339),
-			c.Reason, cmp.Or(strings.Join(outcomes, ", and "), notFound))
+	for _, entries := range byCommand(p.Corrections) {
+		v.Out.Say("%s", describeCorrection(entries, p.Stores))
 	}
 	if len(p.Corrections) > 0 {
 		v.Out.Say("Results under other keys may include records of erased keys (docs/backfill.md#erased-keys).")
 	}
 	v.Out.Say("The stores are replaced. The pause took %v.", time.Duration(p.PausedMs)*time.Millisecond)
+}
+
+// byCommand groups the entries of the journal by the command that has made them, the oldest first.
+func byCommand(all []*backfill.Correction) (groups [][]*backfill.Correction) {
+	index := make(map[string]int)
+	for _, c := range all {
+		i, isKnown := index[c.Command()]
+		if !isKnown {
+			i = len(groups)
+			index[c.Command()] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], c)
+	}
+	return groups
+}
+
+// describeCorrection says in one line what has become of the key of one command.
+func describeCorrection(entries []*backfill.Correction, replaced []*backfill.StoreReport) string {
+	outcomes := make(map[string]string) // by store
+	for _, c := range entries {
+		maps.Copy(outcomes, c.Outcomes)
+	}
+	for _, c := range entries {
+		isReplaced := slices.ContainsFunc(replaced, func(s *backfill.StoreReport) bool { return s.Name == c.Store })
+		if isReplaced && outcomes[c.Store] == "" {
+			outcomes[c.Store] = "was not found"
+		}
+	}
+	stores := make(map[string][]string) // by outcome
+	for _, store := range slices.Sorted(maps.Keys(outcomes)) {
+		stores[outcomes[store]] = append(stores[outcomes[store]], store)
+	}
+	var parts []string
+	for _, outcome := range slices.Sorted(maps.Keys(stores)) {
+		parts = append(parts, outcome+" in "+strings.Join(stores[outcome], ", "))
+	}
+	first := entries[0]
+	what := "erased"
+	if first.Op == correction.Set {
+		what = "set in " + first.Store
+	}
+	what += " at " + first.Time.UTC().Format(time.RFC3339)
+	if first.Reason != "" {
+		what += fmt.Sprintf(" (reason %q)", first.Reason)
+	}
+	return fmt.Sprintf("The key that was %s %s.", what,
+		cmp.Or(strings.Join(parts, ", and "), "was not found in the replaced stores"))
 }
