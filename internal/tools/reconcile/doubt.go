@@ -67,7 +67,9 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		} else if reach, ok := v.reach(d.node, t); ok && d.before > 0 {
 			sure := time.UnixMilli(d.before + reach).UTC()
 			x.concerns = func(r diff.Row) bool { return r.Start.Before(sure) }
-			x.why += ", or --since " + sure.Add(time.Second).Format(time.RFC3339)
+			if since := sure.Add(time.Second); since.Before(time.Now()) { // a later one would select no result
+				x.why += ", or --since " + since.Format(time.RFC3339)
+			}
 		}
 		own = append(own, x)
 	}
