@@ -81,6 +81,26 @@ func TestProgress(t *testing.T) {
 	}
 }
 
+func TestProgressEstimatesOnlyFromEnoughWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		b := (&Printer{Stderr: &out}).Progress("copy")
+		for _, step := range []struct{ seconds, done int64 }{
+			{10, 6},   // after a long preparation
+			{10, 26},  // a slow beginning
+			{10, 506}, // 500 in 20 s
+			{10, 0},   // a second pass
+			{60, 10},  // slow for long
+		} {
+			<-time.After(time.Duration(step.seconds) * time.Second)
+			b.Set(step.done, 1000)
+		}
+		if want := "copy 0%\ncopy 2%\ncopy 50%, 20s left\ncopy 0\ncopy 1%, 1h39m0s left\n"; out.String() != want {
+			t.Errorf("got %q, want %q", &out, want)
+		}
+	})
+}
+
 func TestReadableLogHasNoControlCharacters(t *testing.T) {
 	var out strings.Builder
 	log := Logger(&out, zerolog.InfoLevel, true)
