@@ -53,6 +53,17 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 			numbers(b.Stream(in).LeftJoinTable(t, withRow).SelectKey(byRef).Repartition("back").
 				LeftJoinTable(t, withRow, topology.Named("again")))
 		}), []string{"cover again: a cycle of sub-topologies, closed by topic back (plan_test.go:"}},
+		"InOrder before a join": {ordered(func(b *topology.Builder) {
+			numbers(b.Stream(in).InOrder("sorted", second).JoinTable(table(b), mix))
+		}), []string{"newer than they are; join before InOrder, or use JoinAsOf."}},
+		"InOrder after a join": {ordered(func(b *topology.Builder) {
+			numbers(b.Stream(in).JoinTable(table(b), mix).InOrder("sorted", second))
+		}), nil},
+		"join with the result of JoinForeign": {ordered(func(b *topology.Builder) {
+			ref := func(_ string, e event) (string, bool) { return e.Ref, true }
+			t := table(b)
+			numbers(b.Stream(in).JoinTable(t.JoinForeign("fk", t, ref, rowOf).Stored("j"), mix))
+		}), []string{"JoinForeign, join the stream with one table after the other.", "use functions that give"}},
 		"user's topic": {ordered(func(b *topology.Builder) {
 			b.Stream(in).To(other)
 			fold(b.Stream(other))

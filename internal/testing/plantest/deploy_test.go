@@ -181,11 +181,30 @@ func TestPlanWarnsOfAColumnThatASinkLacks(t *testing.T) {
 		w.config.Kafka = append(w.config.Kafka, kgo.Dialer(w.Net.DialContext))
 		go func() { ended <- sink.Run(ctx, w.config) }()
 		w.Wait(10 * time.Second)
-		w.plan(0, copying).saysOnce("add --sinks")
+		w.plan(0, copying).saysOnce("To check the tables of the SQL sinks too, add --sinks").lacks("Notice")
+		w.plan(0, copying, "-o", "json").saysOnce("their columns were not checked")
 		stop()
 		w.OK(<-ended)
 		if calls != 2 {
 			w.T.Errorf("Setup was called %d times, want 2: only with --sinks", calls)
 		}
+	})
+}
+
+func TestPlanChecksSinksWithoutAStateDir(t *testing.T) {
+	var stored job = func(_ *topology.Builder, s stream) stream {
+		return s.GroupByKey().Reduce("rows", few, concat).Stream()
+	}
+	inWorld(t, func(w *world) {
+		db := sql.OpenDB(&database{columns: []string{"id", "N"}})
+		defer db.Close()
+		sink, err := sqlsink.Upsert(db, topology.JSONTopic[noted]("out"), "totals", "id")
+		w.OK(err)
+		w.setup = func(_ context.Context, app *kolk.App) error {
+			sink.Attach(app)
+			return nil
+		}
+		w.hasNoStateDir = true
+		w.plan(0, stored, "--sinks").saysOnce(`table totals lacks the columns ["extra"]`).lacks("none was checked")
 	})
 }

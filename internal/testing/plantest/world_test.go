@@ -52,6 +52,8 @@ type world struct {
 	*apptest.World
 	config kolk.Config
 	setup  func(context.Context, *kolk.App) error
+
+	hasNoStateDir bool // for plan
 }
 
 func inWorld(t *testing.T, body func(*world)) {
@@ -75,6 +77,9 @@ func (w *world) run(j job, records ...string) []kolk.Notice {
 func (w *world) plan(code int, j job, flags ...string) printed {
 	w.T.Helper()
 	config := w.Config("app")
+	if w.hasNoStateDir {
+		config.StateDir = ""
+	}
 	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext), admintest.ReadsOnly(w.T)}
 	e := &verbs.Env{Service: verbs.Service{Config: config, Setup: w.setup,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return j.builder().Build() }}}

@@ -28,6 +28,14 @@ var disorders = [...]string{
 		"without such timers, order is kept",
 }
 
+// These take the place of disorders for a join with a table, which no choice of functions helps.
+const (
+	joinAfterInOrder = "%s holds records back, so they may find rows that are newer than they are; " +
+		"join before InOrder, or use JoinAsOf"
+	joinWithForeign = "a cycle of sub-topologies, closed by %s, is read as records arrive, so records may find old " +
+		"rows; in place of a join with the result of JoinForeign, join the stream with one table after the other"
+)
+
 // loads says what a table loads first, and why.
 var loads = [...]string{
 	graph.LoadsSnapshot: "The snapshot at the beginning of %s is loaded first, because its times are those of the copy.",
@@ -53,17 +61,36 @@ func describeOrder(g *graph.Graph) (lines []string) {
 }
 
 func describeExceptions(g *graph.Graph) (lines []string) {
-	var nodes, causes [len(disorders)][]*graph.Node
+	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
+	nodes, causes := make(map[string][]*graph.Node), make(map[string][]*graph.Node)
 	for _, x := range g.OrderExceptions() {
-		nodes[x.Why], causes[x.Why] = append(nodes[x.Why], x.Node), append(causes[x.Why], x.Cause)
+		format := adviceFor(f, x)
+		nodes[format], causes[format] = append(nodes[format], x.Node), append(causes[format], x.Cause)
 	}
-	for why, format := range disorders {
-		if len(nodes[why]) > 0 {
+	for _, format := range append([]string{joinAfterInOrder, joinWithForeign}, disorders[:]...) {
+		if len(nodes[format]) > 0 {
 			lines = append(lines, fmt.Sprintf("Ordered does not cover %s: "+format+".",
-				namesOf(g, nodes[why]), namesAndPlacesOf(g, causes[why])))
+				namesOf(g, nodes[format]), namesAndPlacesOf(g, causes[format])))
 		}
 	}
 	return lines
+}
+
+// adviceFor returns the text for an exception, which takes its causes.
+func adviceFor(f *graph.Flow, x graph.OrderException) string {
+	var writers []*graph.Node
+	for _, store := range x.Node.Lookups {
+		writers = append(writers, f.Writers[store]...)
+	}
+	joinsTable := x.Node.LooksUpRows && len(writers) > 0
+	isForeign := func(n *graph.Node) bool { return n.Foreign != nil }
+	switch {
+	case joinsTable && x.Why == graph.HeldResults && x.Cause.Sorts():
+		return joinAfterInOrder
+	case joinsTable && x.Why == graph.InCycle && slices.ContainsFunc(f.Upstream(nil, writers...), isForeign):
+		return joinWithForeign
+	}
+	return disorders[x.Why]
 }
 
 // describeLimits names the nodes that get their records in order, and still leave something to

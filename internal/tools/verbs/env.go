@@ -106,7 +106,7 @@ func (e *Env) Target() (*Target, error) {
 		top, c.SkipRecords = new(topology.Topology), nil
 		graph.SetGraph(top, new(graph.Graph))
 	}
-	c.StateDir, c.HTTP = "unused", kolk.HTTP{} // only an instance needs them
+	c.StateDir, c.HTTP = unusedStateDir, kolk.HTTP{} // only an instance needs them
 	app, err := newApp(top, c)
 	if err != nil {
 		return nil, err
@@ -115,6 +115,9 @@ func (e *Env) Target() (*Target, error) {
 	t.StateDir = t.Given.StateDir
 	return t, nil
 }
+
+// unusedStateDir passes the checks of kolk.New, for an App that never runs.
+const unusedStateDir = "unused"
 
 func newApp(top *topology.Topology, c kolk.Config) (*kolk.App, error) {
 	switch {

@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/tools/plan"
 )
+
+// uncheckedSinks says nothing against the build. So the text has it as a plain line, and only JSON
+// has it among the notices.
+var uncheckedSinks = plan.Notice{Subject: "SQL sinks", Problem: "their columns were not checked",
+	Remedy: "add --sinks, which calls the service's Setup"}
 
 func planCommand(e *Env) *cobra.Command {
 	var sinks bool
@@ -34,8 +40,7 @@ func planCommand(e *Env) *cobra.Command {
 			if sinks {
 				e.checkSinks(cmd.Context(), t, p)
 			} else if p.HasSinks {
-				p.Notices = append(p.Notices, plan.Notice{Subject: "SQL sinks", Problem: "their columns were not checked",
-					Remedy: "add --sinks, which calls the service's Setup"})
+				p.Notices = append(p.Notices, uncheckedSinks)
 			}
 			if err = e.Out.Result(p, func() { e.showPlan(p, t.Application) }); err == nil && len(p.Refusals) > 0 {
 				return exit(Negative, "this build would be refused")
@@ -54,7 +59,9 @@ func planCommand(e *Env) *cobra.Command {
 func (e *Env) checkSinks(ctx context.Context, t *Target, p *plan.Plan) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	app, err := e.instance(ctx, t.Topology, t.Given)
+	config := t.Given
+	config.StateDir = cmp.Or(config.StateDir, unusedStateDir)
+	app, err := e.instance(ctx, t.Topology, config)
 	if err != nil {
 		p.Notices = append(p.Notices, plan.Notice{Subject: "SQL sinks", Problem: "none was checked: " + err.Error()})
 		return
@@ -84,6 +91,10 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 		e.Out.Say("\nDelay: %s", line)
 	}
 	for _, n := range p.Notices {
+		if n == uncheckedSinks {
+			e.Out.Say("\nTo check the tables of the SQL sinks too, %s.", n.Remedy)
+			continue
+		}
 		if e.Out.Say("\nNotice: %s: %s", n.Subject, n.Problem); n.Remedy != "" {
 			e.Out.Say("Remedy: %s", e.hint(n.Remedy))
 		}
