@@ -167,7 +167,7 @@ func TestOwnMainShowsWhatMainShows(t *testing.T) {
 		}
 	}
 	commandtest.Words(t, own["status"]).Says(" 2 records/s", "kolk "+kolk.Version, "SQL SINK LAG rows 7",
-		"Node sorted (1 task)", "`app run --until-end`")
+		"Node sorted (1 task)").Lacks("--until-end")
 	for _, name := range []string{"error", "down"} {
 		commandtest.Words(t, main[name]).Says("no row with `status`", "app run --skip ", "in/0@9")
 		commandtest.Words(t, own[name]).Says("no row with `status`", "KOLK_SKIP_RECORDS=", "in/0@9").Lacks("--skip")

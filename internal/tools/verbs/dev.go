@@ -54,7 +54,7 @@ func devCommand(e *Env) *cobra.Command {
 	f.BoolVar(&d.End, "end", false, "after the last line, close all windows and fire the timers of event time")
 	f.BoolVar(&d.Serve, "serve", false, "keep running after the end of the input, until Ctrl-C")
 	f.Int32Var(&d.Partitions, "partitions", 1, "give each topic `n` partitions")
-	f.StringVar(&d.listen, "listen", "127.0.0.1:0", "serve the page at this loopback `address`; port 0 is any free one")
+	f.StringVar(&d.listen, "listen", "127.0.0.1:0", "serve the web UI at this loopback `address`; port 0 is any free one")
 	f.StringToStringVar(&d.schemas, "schema", nil, "put a schema into the embedded registry, as `subject=file`")
 	return cmd
 }
@@ -158,6 +158,9 @@ func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {
 	}
 	d.csv.End()
 	for _, drop := range drops {
+		if isSuperseded(drop.Drop) {
+			continue
+		}
 		kind := fmt.Sprintf("node %s as %s", drop.Label, drop.Reason)
 		if d.drops[kind]++; d.drops[kind] <= devDrops {
 			out.Note("%sdropped by %s", drop.Prefix, kind)

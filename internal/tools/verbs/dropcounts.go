@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // dropCounts counts the records that an instance drops.
@@ -22,6 +22,10 @@ type dropKind struct {
 	reason processor.Reason
 }
 
+// isSuperseded reports whether a drop is an outdated response in a foreign-key join. A newer one
+// follows, so calling it dropped would only suggest a loss.
+func isSuperseded(d kolk.Drop) bool { return d.Reason == processor.Stale }
+
 // countDrops adds a hook to those of the service.
 func countDrops(c *kolk.Config) *dropCounts {
 	d := &dropCounts{counts: make(map[dropKind]int)}
@@ -30,6 +34,9 @@ func countDrops(c *kolk.Config) *dropCounts {
 	c.Hooks.OnDrop = func(drop kolk.Drop) {
 		if own.OnDrop != nil {
 			own.OnDrop(drop)
+		}
+		if isSuperseded(drop) {
+			return
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()

@@ -40,7 +40,7 @@ func statusCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show what needs attention, and the instances, tasks and lag",
 		Long: "Shows the whole application, from Kafka and from each instance. It also works when all are down.\n\n" +
-			"Exit codes: 0 all is well, 3 something needs attention, 4 instances or brokers cannot be asked.",
+			"Exit codes: 0 all is well, 3 something needs attention, 4 instances or brokers do not respond.",
 	}
 	at := instanceFlag(cmd)
 	cmd.Flags().BoolVar(&v.watch, "watch", false, "show it again every two seconds; JSON has a line for each time")
@@ -331,8 +331,5 @@ func (v *statusVerb) showPending(s *overview.Status) {
 	}
 	if slices.ContainsFunc(s.Tasks, func(t overview.Task) bool { return len(t.Held) > 0 }) {
 		v.Out.Say("A clock that is held back also waits for what holds it, even if such a record has come.")
-	}
-	if slices.ContainsFunc(s.Pending, overview.Pending.EndsWithInput) {
-		v.Out.Say("If no more input will come, `run --until-end` sends the last windows and time-outs.")
 	}
 }

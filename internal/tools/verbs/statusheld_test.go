@@ -56,3 +56,15 @@ func TestStatusMarksUnknownLag(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthyStatusEndsWithoutAdvice(t *testing.T) {
+	s := &overview.Status{Pending: []overview.Pending{{Node: "hours", Kind: "results", Due: time.Unix(0, 0).UTC()}}}
+	var text strings.Builder
+	v := &statusVerb{Env: &Env{Out: output.Printer{Format: output.Text, Stdout: &text, Stderr: &text}}}
+	if err := v.show(s); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.HasSuffix(text.String(), "1970-01-01T00:00:00Z or later reaches it.\n") {
+		t.Errorf("status says %q", &text)
+	}
+}
