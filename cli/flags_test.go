@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,5 +78,32 @@ func TestFlagsPageFitsTheCommands(t *testing.T) {
 		}
 	case got != want:
 		t.Error("docs/flags.md does not fit the commands; run: go test ./cli -run Flags -update")
+	}
+}
+
+func TestHelpSaysWhereTheManualIs(t *testing.T) {
+	service := verbs.Service{Topology: func(*registry.Registry) (*topology.Topology, error) { return nil, nil }}
+	for _, e := range []*verbs.Env{{Service: service}, {}} {
+		var out strings.Builder
+		root := e.Root("shop")
+		root.SetOut(&out)
+		code := e.Execute(t.Context(), root, []string{"--help"})
+		for _, want := range []string{"The manual is docs/ in kolk's source",
+			"go list -m -f '{{.Dir}}' github.com/kolkstreams/kolk\n"} {
+			if code != 0 || !strings.Contains(out.String(), want) {
+				t.Errorf("--help exits with %d, and must say %q:\n%s", code, want, &out)
+			}
+		}
+	}
+}
+
+func TestFlagsAndCommandsUseTheTermsOfTheField(t *testing.T) {
+	service := verbs.Service{Topology: func(*registry.Registry) (*topology.Topology, error) { return nil, nil }}
+	help := commandSections((&verbs.Env{Service: service}).Root("shop"), new(verbs.Env).Root("kolk"))
+	own := regexp.MustCompile(`\b(verbs?|letters?|the page|the plan is|grown|grew|go back|ask|behind|goes on)\b`)
+	for line := range strings.Lines(help) {
+		if word := own.FindString(strings.NewReplacer("dead letter", "", "dead-letter", "").Replace(line)); word != "" {
+			t.Errorf("%q is not the term of the field: %s", word, line)
+		}
 	}
 }

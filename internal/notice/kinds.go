@@ -1,6 +1,6 @@
 package notice
 
-// This is the table of kinds: name, severity, and the verb that helps. The comments become
+// This is the table of kinds: name, severity, and the command that helps. The comments become
 // docs/notices.md. That of a group is a heading. That of a kind has the meaning, examples of
 // subjects, and perhaps the page with the details.
 //
@@ -11,7 +11,7 @@ package notice
 
 // Outages and hangs.
 var (
-	// No broker has answered for about 20 seconds.
+	// No broker has responded for about 20 seconds.
 	// Subject: `brokers`
 	Brokers = define("brokers", Critical)
 	// A serde or a function reports an outage.
@@ -26,7 +26,7 @@ var (
 	// Subject: `functions of the topology`
 	// See: services.md#a-function-that-does-not-return
 	Hang = define("hang", Critical)
-	// The restore of a store, or the copy of a global table, stands still.
+	// The restore of a store, or the copy of a global table, makes no progress.
 	// Subject: `task 0_3`, `global table rates`
 	StalledRestore = define("stalled-restore", Critical, "doctor")
 )
@@ -47,7 +47,7 @@ var (
 	// A transaction that does not end holds the offsets of the task.
 	// Subject: `inputs of task 0_3`
 	HeldOffsets = define("held-offsets", Warning, "doctor")
-	// The brokers answer with offsets from before the last commit. The task waits for the right ones.
+	// The brokers return offsets from before the last commit. The task waits for the right ones.
 	// Subject: `offsets of task 0_3`
 	// See: requirements.md#old-offsets
 	OldOffsets = define("old-offsets", Warning)
@@ -63,11 +63,11 @@ var (
 	// Subject: `inputs of task 0_3`
 	// See: event-time.md#a-partition-that-lags
 	Waiting = define("waiting", Warning)
-	// An input partition has had no leader that answers for one to two minutes.
+	// An input partition has had no leader that responds for one to two minutes.
 	// Subject: `input orders/3`
 	SilentLeader = define("silent-leader", Warning)
-	// A producer upstream has kept a transaction open for a minute. The records behind it count as
-	// lag.
+	// A producer upstream has kept a transaction open for a minute. The records after its start
+	// count as lag.
 	// Subject: `input orders/3`
 	// See: alerts.md#kolkinputstuck
 	OpenTransaction = define("open-transaction", Warning, "doctor")
@@ -75,12 +75,13 @@ var (
 	// Subject: `watermarks of worker 0`
 	Watermarks = define("watermarks", Warning)
 	// Final results wait for a partition whose event time has not moved for a minute: it is not
-	// read, or it is quiet and has an open window before a `Regroup`. Subject: `partition 3 of
-	// topic orders` See: event-time.md#what-holds-a-clock-back
+	// read, or it is idle and has an open window upstream of a `Regroup`.
+	// Subject: `partition 3 of topic orders`
+	// See: event-time.md#what-holds-a-clock-back
 	SlowPartition = define("slow-partition", Warning)
 	// For a minute, the partition of an operator has been past a result that is due, but no later
 	// record has reached the operator. `Config.CloseIdle` or `Ordered` would send the result.
-	// Or the result waits because the operator's newest record was far behind its input.
+	// Or the result waits because the operator's newest record is much older than its input.
 	// Subject: `results of operator paid (main.go:31), task 0_3`
 	// See: event-time.md#when-no-records-come
 	Overdue = define("overdue", Info)
@@ -112,8 +113,9 @@ var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any partner.
 	// Subject: `operator totals (main.go:31), reason late`
 	Dropped = defineWrong("dropped", Warning)
-	// A record was late after a nudge had moved a clock past it. One record is enough; `dropped`
-	// takes over if there are many.
+	// The operator was idle, so kolk advanced its event time. An older record then arrived, and was
+	// dropped. Raise the grace (allowed lateness) or `MaxIdle`. One record is enough for this notice;
+	// many give `dropped` instead.
 	// Subject: `late records of operator totals (main.go:31)`
 	// See: event-time.md#when-no-records-come
 	LateAfterNudge = defineWrong("late-after-nudge", Info)
@@ -236,7 +238,7 @@ var (
 	// Subject: `state from orders: <gap>`
 	// See: recovery.md
 	AcceptedGap = defineWrong("accepted-gap", Warning)
-	// A table may keep deleted rows, because its task was behind for longer than the input keeps
+	// A table may keep deleted rows, because its task has lagged for longer than the input keeps
 	// tombstones. The notice stays for seven days.
 	// Subject: `deletes of plans/3`
 	// See: sources.md#missed-tombstones
@@ -334,7 +336,8 @@ var (
 	// Subject: `standby of task 0_3`
 	// See: scaling.md
 	Standby = define("standby", Warning)
-	// This instance has taken a living one for dead. Its standbys now wait for the session timeout.
+	// This instance has wrongly declared another one dead. Its standbys now wait for the session
+	// timeout.
 	// Subject: `failover`
 	// See: scaling.md#failover
 	FalseFailover = define("false-failover", Info)

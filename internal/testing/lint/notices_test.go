@@ -138,3 +138,13 @@ func TestNoticesPageFitsTheKinds(t *testing.T) {
 		t.Errorf("%s does not fit %s; run: go test ./internal/testing/lint -run Notice -update", page, table)
 	}
 }
+
+func TestNoticesAreDescribedInTheTermsOfTheField(t *testing.T) {
+	own := regexp.MustCompile(`\b(verbs?|nudge|behind|quiet|under way|goes on)\b`)
+	for line := range strings.Lines(read(t, "internal/notice/kinds.go")) {
+		comment, isComment := strings.CutPrefix(strings.TrimSpace(line), "//")
+		if word := own.FindString(comment); isComment && word != "" {
+			t.Errorf("%q is not the term of the field: %s", word, line)
+		}
+	}
+}

@@ -17,7 +17,7 @@ import (
 
 func catchUpCommand(e *Env) *cobra.Command {
 	return e.writes(&cobra.Command{
-		Use: "catch-up", Short: "Process the records that were placed before the inputs grew, and stop",
+		Use: "catch-up", Short: "Process the records from before the inputs got more partitions, and stop",
 		Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()

@@ -24,20 +24,21 @@ func dlqCommand(e *Env) *cobra.Command {
 	})
 	replay := &cobra.Command{Use: "replay [ID...]", Short: "Send each dead letter once to the topic that it came from"}
 	o := &dlq.Options{IsReplay: true}
-	replay.Flags().BoolVar(&o.ByKey, "by-key", false, "the input has grown: use the partition of the declared partitioner")
+	replay.Flags().BoolVar(&o.ByKey, "by-key", false,
+		"the input has got more partitions: use the partition of the declared partitioner")
 	e.selectsLetters(replay, o, dlq.Replayable, []string{dlq.Waiting}, e.replayLetters)
 	dismiss := &cobra.Command{Use: "dismiss [ID...]", Short: "Note that dead letters are never to be replayed"}
 	o = &dlq.Options{IsDismissal: true}
 	e.selectsLetters(dismiss, o, dlq.Dismissible, nil, e.dismissLetters)
 	dismiss.PreRunE = func(_ *cobra.Command, ids []string) error {
 		if len(o.States) == 0 && len(ids) == 0 {
-			return exit(Usage, "a dismissal is for good; give the IDs of the letters, or --state")
+			return exit(Usage, "a dismissal is for good; give the IDs of the dead letters, or --state")
 		} else if len(o.States) == 0 {
 			o.States = slices.Clone(dlq.Dismissible)
 		}
 		return nil
 	}
-	cmd := &cobra.Command{Use: "dlq", Short: "List, replay and dismiss dead letters"}
+	cmd := &cobra.Command{Use: "dlq", Short: "List, replay and dismiss the records of a dead letter queue (DLQ)"}
 	cmd.AddCommand(list, e.writes(replay), e.writes(dismiss))
 	return cmd
 }
@@ -48,9 +49,10 @@ func (e *Env) selectsLetters(cmd *cobra.Command, o *dlq.Options, states, usual [
 	then func(context.Context, *dlq.Listing) error) {
 	var topics []string
 	cmd.Flags().StringSliceVar(&topics, "topic", nil, "the dead letter `topic`, instead of those of the settings")
-	cmd.Flags().StringSliceVar(&o.States, "state", usual, "only letters in these `states`: "+strings.Join(states, ", "))
-	cmd.Flags().StringSliceVar(&o.Except, "except", nil, "leave out the letter with this `ID`")
-	showFlag(cmd, &o.Limit, 100, "letters")
+	cmd.Flags().StringSliceVar(&o.States, "state", usual,
+		"only dead letters in these `states`: "+strings.Join(states, ", "))
+	cmd.Flags().StringSliceVar(&o.Except, "except", nil, "leave out the dead letter with this `ID`")
+	showFlag(cmd, &o.Limit, 100, "dead letters")
 	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
@@ -115,7 +117,7 @@ var letterStates = map[string]string{
 	dlq.BeforeReset: "their records are read again, unless a restore or --from has skipped them; " +
 		"then replay with --state before-reset",
 	dlq.Replayed: "they are not sent again",
-	dlq.Twin:     "another letter has the same input record",
+	dlq.Twin:     "another dead letter has the same input record",
 	dlq.NoSource: "they belong to no topic that is read now, so they cannot be replayed",
 	dlq.Foreign:  "they belong to other applications",
 }
@@ -126,7 +128,7 @@ func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
 		e.Out.Say("There are no dead letters.")
 	}
 	if len(x.Letters) < x.Selected {
-		e.Out.Say("These are the first %d of %d letters; --show 0 prints all.", len(x.Letters), x.Selected)
+		e.Out.Say("These are the first %d of %d dead letters; --show 0 prints all.", len(x.Letters), x.Selected)
 	}
 	for _, state := range dlq.States {
 		if n := x.States[state]; n > 0 && slices.Contains(plain, state) {

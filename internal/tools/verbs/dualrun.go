@@ -21,7 +21,7 @@ import (
 
 func dualrunCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "dualrun", Short: "Run this build beside the application, compare, and cut over",
-		Long: "Run this build beside the application, compare, and cut over.\n" +
+		Long: "Run this build beside the application, compare, and cut over: a blue-green deployment.\n" +
 			"--application names the old version. With the label v2, the new version of shop is shop-dualrun-v2.",
 		Annotations: needsTopology}
 	cmd.AddCommand(dualrunStartCommand(e), dualrunCompareCommand(e), cutoverCommand(e))
@@ -293,7 +293,7 @@ func cutoverCommand(e *Env) *cobra.Command {
 				return nil
 			})
 		})
-	cmd.Flags().BoolVar(&back, "back", false, "go back to the old version, without repeating a result")
+	cmd.Flags().BoolVar(&back, "back", false, "roll back to the old version, without repeating a result")
 	cmd.Flags().BoolVar(&resend, "resend", false, "with --back: repeat the results since the cut-over")
 	storeFlags(cmd, &o.StoreOptions, "refuse unless the stores that can be queried are equal in both versions")
 	showFlag(cmd, &o.Show, 20, "differences of each store")

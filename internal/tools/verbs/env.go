@@ -153,7 +153,7 @@ func (e *Env) Command(words ...string) string {
 
 // writes gives a command the flag --execute.
 func (e *Env) writes(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&e.execute, "execute", false, "make the changes; without it, only the plan is printed")
+	cmd.Flags().BoolVar(&e.execute, "execute", false, "make the changes; without it, the command is a dry run")
 	return cmd
 }
 

@@ -18,7 +18,7 @@ type instanceURL struct{ given string }
 
 func instanceFlag(cmd *cobra.Command) *instanceURL {
 	at := new(instanceURL)
-	cmd.Flags().StringVar(&at.given, "instance", "", "ask the instance at this `URL`, in place of finding them in Kafka")
+	cmd.Flags().StringVar(&at.given, "instance", "", "use the instance at this `URL`, and do not look for one in Kafka")
 	return at
 }
 

@@ -25,6 +25,11 @@ Each setting of docs/settings.md that is no secret has a flag: state.dir is --st
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 different, refused or in need of attention, 4 cannot tell.`
 
+const aboutManual = `The manual is docs/ in kolk's source; printed paths such as docs/changing.md refer to it.
+The module is not published. To find its directory, run this in the module of your program:
+
+  go list -m -f '{{.Dir}}' github.com/kolkstreams/kolk`
+
 const aboutKeys = `Write strings as they are, and other types as JSON.
 If one begins with a dash, put the flags first, and then --.`
 
@@ -57,7 +62,7 @@ func (e *Env) Root(name string) *cobra.Command {
 		root.Long = "Without a command, " + name + " runs an instance of its application."
 	}
 	root.Use, root.SilenceErrors = name, true
-	root.Long += "\n\n" + aboutSettings
+	root.Long += "\n\n" + aboutSettings + "\n\n" + aboutManual
 	root.PersistentFlags().AddFlagSet(e.sharedFlags("o"))
 	_ = root.RegisterFlagCompletionFunc("output", // the flag exists
 		cobra.FixedCompletions([]string{"table", "json", "csv"}, cobra.ShellCompDirectiveNoFileComp))

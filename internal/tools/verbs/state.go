@@ -83,7 +83,7 @@ type stateReader struct {
 
 func newStateReader(e *Env, cmd *cobra.Command, limit int) *stateReader {
 	r := &stateReader{Env: e, instances: instanceFlag(cmd).urls, limit: limit}
-	cmd.Flags().BoolVar(&r.changelog, "changelog", false, "read the changelog, also if an instance would answer")
+	cmd.Flags().BoolVar(&r.changelog, "changelog", false, "read the changelog, also if an instance could be queried")
 	cmd.Flags().Var(atMost{n: &r.limit}, "limit", "stop after `n` entries; 0 prints all")
 	cmd.MarkFlagsMutuallyExclusive("changelog", "instance")
 	return r
