@@ -54,7 +54,7 @@ func devCommand(e *Env) *cobra.Command {
 	f.BoolVar(&d.End, "end", false, "after the last line, close all windows and fire the timers of event time")
 	f.BoolVar(&d.Serve, "serve", false, "keep running after the end of the input, until Ctrl-C")
 	f.Int32Var(&d.Partitions, "partitions", 1, "give each topic `n` partitions")
-	f.StringVar(&d.listen, "listen", "127.0.0.1:0", "serve the page at this loopback `address`; port 0 is any free one")
+	f.StringVar(&d.listen, "listen", "127.0.0.1:0", "serve the web UI at this loopback `address`; port 0 is any free one")
 	f.StringToStringVar(&d.schemas, "schema", nil, "put a schema into the embedded registry, as `subject=file`")
 	return cmd
 }
@@ -158,6 +158,9 @@ func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {
 	}
 	d.csv.End()
 	for _, drop := range drops {
+		if isSuperseded(drop.Drop) {
+			continue
+		}
 		kind := fmt.Sprintf("node %s as %s", drop.Label, drop.Reason)
 		if d.drops[kind]++; d.drops[kind] <= devDrops {
 			out.Note("%sdropped by %s", drop.Prefix, kind)
@@ -175,7 +178,7 @@ func (d *devRun) ended(s dev.Summary) {
 	aliases := graph.GraphOf(d.Topology).Aliases()
 	pending := overview.PendingOf(s.Pending)
 	for _, p := range pending {
-		out.Note("Node %s %s", cmp.Or(aliases[p.Node], p.Node), p.WaitsFor())
+		out.Note("Node %s %s", aliases.Label(p.Node), p.WaitsFor())
 	}
 	if !d.End && slices.ContainsFunc(pending, overview.Pending.EndsWithInput) {
 		out.Note("With --end, event time would advance until the last windows and time-outs are sent.")

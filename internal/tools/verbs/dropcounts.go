@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -21,6 +22,10 @@ type dropKind struct {
 	reason processor.Reason
 }
 
+// isSuperseded reports whether a drop is an outdated response in a foreign-key join. A newer one
+// follows, so calling it dropped would only suggest a loss.
+func isSuperseded(d kolk.Drop) bool { return d.Reason == processor.Stale }
+
 // countDrops adds a hook to those of the service.
 func countDrops(c *kolk.Config) *dropCounts {
 	d := &dropCounts{counts: make(map[dropKind]int)}
@@ -30,6 +35,9 @@ func countDrops(c *kolk.Config) *dropCounts {
 		if own.OnDrop != nil {
 			own.OnDrop(drop)
 		}
+		if isSuperseded(drop) {
+			return
+		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.counts[dropKind{drop.Node, drop.Reason}]++
@@ -38,12 +46,12 @@ func countDrops(c *kolk.Config) *dropCounts {
 }
 
 // lines returns a sentence for each node and reason.
-func (d *dropCounts) lines(aliases map[string]string) (lines []string) {
+func (d *dropCounts) lines(aliases graph.Aliases) (lines []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for kind, n := range d.counts {
 		lines = append(lines, fmt.Sprintf("Dropped by node %s as %s: %d in this process.",
-			cmp.Or(aliases[kind.node], kind.node), kind.reason, n))
+			aliases.Label(kind.node), kind.reason, n))
 	}
 	slices.Sort(lines)
 	return lines
