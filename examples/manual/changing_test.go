@@ -37,3 +37,8 @@ var _ = func() {
 		func(old TotalV1) Total { return Total{Amount: old.Cents} })
 	_ = totals
 }
+
+var _ = func(b *topology.Builder, orders topology.Stream[string, string], phoneOrders topology.Topic[string, string],
+	byShop func(_, order string) string) {
+	orders.Merge(b.Stream(phoneOrders)).GroupBy(byShop).Count("orders", store.FiniteKeys(1000))
+}

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/topology"
@@ -97,4 +98,25 @@ func Example_deduplicationTimeOut() {
 	}
 	// Output:
 	// o1=unpaid at 2026-01-01T01:00:00.000Z
+}
+
+func Example_deduplicationByField() {
+	lines, unique := topology.JSONTopic[string]("lines"), topology.JSONTopic[string]("unique")
+	b := topology.New()
+
+	eventID := func(_, line string) string { return strings.Fields(line)[0] }
+	b.Stream(lines).
+		SelectKey(eventID).
+		Deduplicate("seen", time.Hour, func(id, _ string) string { return id }).
+		To(unique)
+
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.Partitions(4))
+	d.Input(lines).Send("gateway-1", "e1 opened")
+	d.Input(lines).Send("gateway-2", "e1 opened") // the same event under another key
+	for _, r := range d.Output(unique).Take() {
+		fmt.Printf("%s: %s\n", r.Key, r.Value)
+	}
+	// Output:
+	// e1: e1 opened
 }

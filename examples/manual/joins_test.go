@@ -235,3 +235,45 @@ func Example_joinsForeign() {
 	// o1 ann in Rome
 	// o2 ann in Rome
 }
+
+func Example_joinsLeftWithin() {
+	prices, orders, bills := joinsTopics()
+	b := topology.New()
+	table := b.Table("prices", prices, store.FiniteKeys(1000))
+	b.Stream(orders).LeftJoinTableWithin("early-orders", table, 3*time.Minute, func(customer string, cents *int) string {
+		if cents == nil {
+			return customer + " has no price"
+		}
+		return fmt.Sprint(customer, " pays ", *cents)
+	}).To(bills)
+	joinsPrint(joinsSend(b))
+	// Output:
+	// ann has no price
+	// bo pays 200
+	// cy pays 250
+	// di pays 250
+}
+
+func Example_joinsLeftForeign() {
+	orders, cities := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("cities")
+	labels := topology.JSONTopic[string]("labels")
+	b := topology.New()
+	b.Table("orders", orders, store.FiniteKeys(100_000)).
+		LeftJoinForeign("order-city", b.Table("cities", cities, store.FiniteKeys(1000)),
+			func(_, customer string) (string, bool) { return customer, customer != "" },
+			func(customer string, city *string) string {
+				if city == nil {
+					return "no city"
+				}
+				return customer + " in " + *city
+			}).
+		To(labels)
+
+	d := topologytest.Must(b.Build())
+	d.Input(cities).Send("ann", "Oslo")
+	d.Input(orders).Send("o1", "ann")
+	d.Input(orders).Send("o2", "") // no customer
+	fmt.Println(d.Output(labels).Map())
+	// Output:
+	// map[o1:ann in Oslo o2:no city]
+}

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"testing"
+	"time"
 
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -79,4 +81,26 @@ func TestKeysOfLibrdkafkaKeepTheirStateWithRepartitionBy(t *testing.T) {
 			t.Errorf("customer %d has the count %d, want 2", i, n)
 		}
 	}
+}
+
+func Example_keysNullAndEmpty() {
+	views, counts := topology.JSONTopic[string]("views"), topology.JSONTopic[int64]("counts")
+	b := topology.New()
+	b.Stream(views).GroupByKey().Count("counts", store.FiniteKeys(1000)).To(counts)
+
+	d := topologytest.Must(b.Build())
+	d.Input(views).SendBytes([]byte{}, []byte(`"/home"`)) // an empty key
+	d.Input(views).SendBytes(nil, []byte(`"/cart"`))      // a null key
+	fmt.Printf("%#v, dropped: %d\n", d.Output(counts).Map(), len(d.Drops(processor.NullKey)))
+	// Output:
+	// map[string]int64{"":1}, dropped: 1
+}
+
+var _ = func(shop string, at time.Time) any {
+	type slot struct {
+		Shop string
+		Hour time.Time
+	}
+	key := slot{Shop: shop, Hour: at.UTC().Truncate(time.Hour)}
+	return key
 }

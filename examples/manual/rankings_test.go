@@ -135,3 +135,14 @@ func Example_rankingsRegroup() {
 	// Output:
 	// map[site [2026-01-01T00:00:00Z, 2026-01-01T01:00:00Z]:3]
 }
+
+var _ = func(d *struct{ Bids, Bidders, HighBidders int64 }, seen topology.Sets[string], b struct {
+	Bidder string
+	Cents  int64
+}) {
+	d.Bids++
+	d.Bidders += seen.Add(0, b.Bidder)
+	if b.Cents > 1000 {
+		d.HighBidders += seen.Add(1, b.Bidder)
+	}
+}

@@ -172,3 +172,7 @@ func Example_storesVersioned() {
 	// Output:
 	// 300 true
 }
+
+var _ = func(b *topology.Builder, sessions topology.Topic[string, string]) {
+	b.Table("sessions", sessions, store.TTL(24*time.Hour))
+}
