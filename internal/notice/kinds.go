@@ -99,7 +99,7 @@ var (
 	Commits = define("commits", Warning, "doctor")
 	// A timer takes so long that the transaction times out.
 	// Subject: `worker 0`
-	// See: steps.md
+	// See: event-time.md#many-results-at-once
 	SlowTimer = define("slow-timer", Warning)
 	// The brokers have lost the end of a transaction, may have lost it, or do not confirm it.
 	// Subject: `transaction in totals/3, offset 912`, `transactions in totals/3`, `transactions of
@@ -112,6 +112,7 @@ var (
 var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any partner.
 	// Subject: `operator totals (main.go:31), reason late`
+	// See: errors.md#dropped-records
 	Dropped = defineWrong("dropped", Warning)
 	// The operator was idle, so kolk advanced its event time. An older record then arrived, and was
 	// dropped. Raise the grace (allowed lateness) or `MaxIdle`. One record is enough for this notice;

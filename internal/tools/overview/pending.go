@@ -71,7 +71,7 @@ func (p Pending) WaitsFor() string {
 	case "ttl":
 		return "has rows with a TTL. It sends their deletes when later records reach its task."
 	}
-	return "has open windows or waiting records. It goes on when a record of " + at + " or later reaches it."
+	return "has open windows or waiting records. It continues when a record of " + at + " or later reaches it."
 }
 
 // EndsWithInput reports whether the work is of a kind for which the end of the input advances event

@@ -36,7 +36,7 @@ type pendingWork struct {
 const pendingKeys = 20
 
 var pendingKinds = map[string]pendingWork{
-	"windows": {left: "has open windows or waiting records. It goes on when a record of 2023-11-01T11:00:00Z",
+	"windows": {left: "has open windows or waiting records. It continues when a record of 2023-11-01T11:00:00Z",
 		declare: func(in migrateStream, _ time.Duration) migrateStream { return pendingFinals(in) }},
 	"unmatched records": {left: "has open windows or waiting records",
 		declare: func(in migrateStream, _ time.Duration) migrateStream {
