@@ -124,9 +124,9 @@ long("topology, stores and plots have live numbers", async () => {
   await show(page, "Topology");
   await says(
     card(page, "Topology"),
-    /price join [1-9][\d.K]*\/s · \S+ total 1 failed/,
-    /plans table \S+ · \d+ total 152 entries/,
-    "to sub-topology",
+    /price join · [1-9][\d.K]*\/s 1 failed/,
+    /plans table · \S+ 152 entries/,
+    /by-customer repartition topic · [1-9]/,
   );
   await show(page, "Stores");
   await says(card(page, "Stores"), /plans keyvalue 152 .*? 0% of 100,000/, /seen .*? \+[\d.K]+\/min/);
@@ -153,7 +153,7 @@ long("the keyboard reaches a node, and updates leave the focus there", async () 
   }
   await enter(/^Topology$/);
   await enter(/^price.*failed$/);
-  await says(card(page, "price"), "Dead letters 1", /Declared at \S+\.go:\d+/);
+  await says(card(page, "price"), "Dead letters 1", "Counts restart when a task moves.", /Declared at \S+\.go:\d+/);
   const before = await words(header);
   await eventually(async () => assert.notEqual(await words(header), before));
   assert.match(await focused(), /^price/);

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, test } from "node:test";
-import type { History, Instance, Status, Task, Topology } from "../src/api";
-import { audit, browser, card, newTab, offences, press, says, show, views } from "./browser";
+import type { History, Instance, Node, Status, Task, Topology } from "../src/api";
+import { audit, browser, card, newTab, offences, press, says, show, views, words } from "./browser";
+import { countParts, groupAround, readDrawing, upwardEdges } from "./drawing";
 import { listen } from "./shop";
 
 const times = <T>(n: number, make: (i: number) => T) => Array.from({ length: n }, (_, i) => make(i));
@@ -23,6 +24,18 @@ function topologyOf(size: number, subs: number): Topology {
     return parents.map((parent) => ({ from: nodes[sub * each + parent]!.id, to: id }));
   });
   return { id: `${size} in ${subs}`, nodes, edges };
+}
+
+/** Each path is a chain of nodes: "topic:a operator:b:0" is an edge from a topic to an operator of sub-topology 0. */
+function topologyOfPaths(id: string, ...paths: string[]): Topology {
+  function nodeOf(word: string): Node {
+    const [kind = "", name = "", sub] = word.split(":");
+    const prefix = kind === "topic" || kind === "store" ? kind : "node";
+    return { id: `${prefix}:${name}`, name, kind, sub: sub ? Number(sub) : undefined };
+  }
+  const chains = paths.map((path) => path.split(" ").map(nodeOf));
+  const edges = chains.flatMap((chain) => chain.slice(1).map((to, i) => ({ from: chain[i]!.id, to: to.id })));
+  return { id, nodes: [...new Map(chains.flat().map((node) => [node.id, node])).values()], edges };
 }
 
 const instance = (i: number): Instance => ({
@@ -161,14 +174,8 @@ for (const subs of [20, 1]) {
   test(`300 nodes in ${subs} sub-topologies do not overlap, and a search brings one into sight`, async () => {
     routes = application(topologyOf(300, subs), 500);
     await show(page, "Topology");
-    await page.waitForFunction((n) => document.querySelectorAll("figure").length === n, subs);
-    const boxes = await page
-      .locator(".node")
-      .evaluateAll((all) => all.map((node): DOMRect => node.getBoundingClientRect().toJSON()));
-    assert.equal(boxes.length, 300);
-    const overlap = (a: DOMRect, b: DOMRect) =>
-      a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
-    assert.ok(boxes.every((a) => boxes.every((b) => a === b || !overlap(a, b))));
+    await page.waitForFunction((n) => document.querySelectorAll(".group").length === n, subs);
+    assert.equal((await readDrawing(page)).nodes.length, 300);
     if (subs > 1) await audit(page, "Large topology");
     await page.getByRole("searchbox").pressSequentially("step-287");
     await card(page, "Found").getByText("step-287").click();
@@ -181,20 +188,80 @@ for (const subs of [20, 1]) {
   });
 }
 
-test("a loop through topics and a global table are drawn", async () => {
-  const paths = ["topic:a node:0 topic:b node:1 topic:a", "topic:g store:g node:1"].map((path) => path.split(" "));
-  const nodes = [...new Set(paths.flat())].map((id) => {
-    const [kind = "", name = ""] = id.split(":");
-    return kind === "node" ? { id, name, kind: "operator", sub: Number(name) } : { id, name, kind };
-  });
-  const edges = paths.flatMap((path) => path.slice(1).map((to, i) => ({ from: path[i]!, to })));
-  routes = application({ id: "loop", nodes, edges }, 500);
-  await says(
-    card(page, "Topology"),
-    "a topic from sub-topology 1",
-    "a topic to sub-topology 0",
-    "Global tables g topic g store",
+/** Returns the drawing once the page has fetched the topology. */
+async function draw(topology: Topology) {
+  routes = application(topology, 500);
+  await page.goto(`http://${host}/proxy/kolk/#/topology`);
+  await page.reload();
+  await page.locator(".node").first().waitFor();
+  return readDrawing(page);
+}
+
+// The numbers of the sub-topologies are not in the order of the flow.
+const six = topologyOfPaths(
+  "six",
+  "topic:orders source:read:4 operator:check:4 sink:write:4 topic:checked operator:enrich:2 topic:by-customer",
+  "topic:by-customer operator:join:0 operator:sum:0 topic:by-region operator:rank:5 topic:leaders",
+  "topic:plans source:copy:3 sink:paste:3 topic:plans-keys operator:plans:0 store:plans:0 operator:join:0",
+  "topic:rates store:rates operator:enrich:2",
+  "topic:checked operator:hourly:1 sink:hourly-sink:1 topic:hourly database:postgres:1",
+);
+
+test("six sub-topologies are one graph that flows from the inputs down to the outputs", async () => {
+  const drawing = await draw(six);
+  assert.equal(countParts(drawing), 1);
+  assert.deepEqual(upwardEdges(drawing), []);
+  assert.equal(drawing.groups.length, 6);
+  const ids = ["node:check", "node:join", "node:copy", "topic:checked", "store:rates", "node:postgres"];
+  assert.deepEqual(
+    ids.map((id) => groupAround(drawing, id)),
+    ["Sub-topology 4", "Sub-topology 0", "Sub-topology 3", undefined, undefined, undefined],
   );
+  await audit(page, "Six");
+  await press(page, "Show all nodes");
+  await says(card(page, "Topology"), "hourly-sink");
+  const unfolded = await readDrawing(page);
+  assert.deepEqual([unfolded.nodes.length, countParts(unfolded), upwardEdges(unfolded)], [six.nodes.length, 1, []]);
+});
+
+test("no node shows a total of records, which restarts when a task moves", async () => {
+  await draw(six);
+  await page.locator(".node", { hasText: "postgres" }).click();
+  await says(card(page, "postgres"), "Rate 25K/s");
+  await says(card(page, "Topology"), "orders topic · 25K/s", "hourly topic · 25K/s");
+  assert.doesNotMatch(await words(page.locator("main")), /total|1B|1,000,000,000/); // each node has 1e9 records
+});
+
+test("each cycle has one edge upwards, and an unconnected part is drawn too", async () => {
+  const drawing = await draw(
+    topologyOfPaths(
+      "cycles",
+      "topic:orders operator:subscribe:0 topic:requests operator:look-up:1 topic:responses operator:resolve:0",
+      "operator:resolve:0 topic:retries operator:subscribe:0",
+      "topic:a operator:ping:2 topic:b operator:pong:3 topic:a",
+    ),
+  );
+  assert.equal(countParts(drawing), 2);
+  assert.deepEqual(upwardEdges(drawing), [
+    "topic:responses node:resolve",
+    "topic:retries node:subscribe",
+    "node:pong topic:a",
+  ]);
+  await audit(page, "Cycles");
+});
+
+test("300 nodes in 20 connected sub-topologies are one graph", async () => {
+  const { nodes, edges } = topologyOf(300, 20);
+  for (let sub = 1; sub < 20; sub++) {
+    const id = `topic:to-${sub}`;
+    nodes.push({ id, name: `to-${sub}`, kind: "topic" });
+    edges.push(
+      { from: `node:step-${15 * (sub >> 1) + 9 + (sub % 2)}`, to: id },
+      { from: id, to: `node:step-${15 * sub}` },
+    );
+  }
+  const drawing = await draw({ id: "connected", nodes, edges });
+  assert.deepEqual([countParts(drawing), upwardEdges(drawing)], [1, []]);
 });
 
 test("sums say that a task is missing, and a store that it exceeds its bound", async () => {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { audit, browser, card, desktop, eventually, newTab, offences, press, says, show } from "./browser";
+import { countParts, readDrawing, upwardEdges } from "./drawing";
 import { Shop } from "./shop";
 
 const shop = new Shop("mall");
@@ -18,19 +19,25 @@ const names = (nodes: string) => page.locator(`${nodes} .name`).allTextContents(
 const marks = (nodes: string, ...want: string[]) => eventually(async () => assert.deepEqual(await names(nodes), want));
 const choose = (name: string) => page.locator(".name").getByText(name, { exact: true }).click();
 
-test("the folded topology fits one screen, with totals and watermarks", async () => {
-  await says(
-    picture,
-    /best ranking \S+ · [1-9]\S* total watermark \d/,
-    /events topic [1-9]\S* · [1-9]\S* total/,
-    "150 entries",
-  );
-  await page.locator("header.top:not(.warning, .bad)").waitFor();
+/** The window is narrow, so that the text stays legible in a README. */
+async function takeReadmePicture() {
+  const width = 1000;
+  await page.setViewportSize({ ...desktop, width });
   const { y, height } = (await picture.boundingBox())!;
+  const clip = { x: 0, y: 0, width, height: y + height + 12 };
+  await page.screenshot({ path: "build/shots/readme.png", caret: "initial", fullPage: true, clip });
+  await page.setViewportSize(desktop);
+}
+
+test("the folded topology is one graph that fits the width of the screen, with rates and watermarks", async () => {
+  await says(picture, /best ranking · \S+ watermark \d/, /events topic · [1-9]/, "150 entries");
+  await page.locator("header.top:not(.warning, .bad)").waitFor();
   await audit(page, "Folded");
-  assert.ok(y + height <= desktop.height, `it ends at ${y + height}`);
+  const drawing = await readDrawing(page);
+  assert.deepEqual([drawing.groups.length, countParts(drawing), upwardEdges(drawing)], [4, 1, []]);
   assert.ok(await picture.locator(".scroll").evaluateAll((all) => all.every((e) => e.scrollWidth <= e.clientWidth)));
-  assert.doesNotMatch((await names(".node")).join(" "), /-(source|sink|filter|stream)\b|KSTREAM/);
+  const plumbing = (await names(".node")).filter((name) => /-(source|sink|filter|stream)\b|KSTREAM/.test(name));
+  assert.deepEqual(plumbing, ["plans-source"]); // its sub-topology has nothing else to show
   await press(picture, "Show all nodes");
   await says(picture, "events-source", "by-customer-repartition-filter", "plans store 150 entries");
   await press(picture, "Fold");
@@ -57,12 +64,7 @@ test("a join that drops is marked, and has one name in picture, notice and log",
   await says(picture, "900 dropped");
   await page.locator("header.top.warning").waitFor();
   await audit(page, "Dropping");
-  const { y, height } = (await picture.boundingBox())!;
-  await page.screenshot({
-    path: "build/shots/readme.png",
-    caret: "initial",
-    clip: { x: 0, y: 0, ...desktop, height: y + height + 12 },
-  });
+  await takeReadmePicture();
   await choose("join-plans");
   await says(card(page, "join-plans"), "found no row", "Kind join", "no_row: 900", /In metrics KSTREAM-JOIN-\d+/);
   await audit(page, "Dropping node");
@@ -89,7 +91,7 @@ test("an outage marks its node and the header until it ends", async () => {
 
 test("without a broker, no lag is shown as 0", async () => {
   shop.freezeBroker();
-  await says(picture, /tasks, lag (–|≥)/);
+  await says(picture, /tasks\s*lag (–|≥)/);
   await eventually(async () => assert.doesNotMatch(await picture.innerText(), /lag 0/));
   await show(page, "Overview");
   await says(page.locator(".tiles"), /Lag (–|≥ \S+) not known/, /Event-time lag (–|≥)/);

@@ -3,8 +3,8 @@ import { atLeast, byReason, bytes, compact, count, duration, eventTime, prose, s
 import { link, route, setParam } from "../route";
 import { Card, Facts, matcher } from "../ui/parts";
 import { Table } from "../ui/Table";
-import { State } from "../views/common";
-import { kindOf, label } from "./layout";
+import { countsRestart, State } from "../views/common";
+import { kindOf, label } from "./label";
 
 type Props = { status: Status; topology: Topology };
 
@@ -47,6 +47,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
   const store = storeOf(status, node);
   const held = heldOf(status, node);
   const isSink = node.kind === "database";
+  const hasCounts = stats && Boolean(stats.retries || stats.dead_letters || byReason(stats.dropped));
   const inputs = status.tasks.flatMap((task) => task.inputs).filter(({ topic }) => `topic:${topic}` === node.id);
   function neighbours(here: "from" | "to", there: "from" | "to") {
     const ids = new Set(topology.edges.filter((edge) => edge[here] === node.id).map((edge) => edge[there]));
@@ -83,7 +84,6 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
             "Declared at": node.place && <code>{node.place}</code>,
             "In metrics": node.alias && <code>{node.name}</code>,
             Rate: stats && rate(stats.rate),
-            Records: stats && count(stats.records),
             Busy: !isSink && busyShare(stats?.busy),
             Retries: stats?.retries && count(stats.retries),
             Watermark: stats?.watermark && eventTime(stats.watermark),
@@ -103,6 +103,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
             Retention: node.retention_seconds && duration(node.retention_seconds),
           }}
         />
+        {hasCounts && <p class="muted">{countsRestart}</p>}
         <Facts facts={{ Upstream: neighbours("to", "from"), Downstream: neighbours("from", "to") }} />
         {node.kind === "topic" && (
           <a href={link("records", node.pattern ? {} : { topic: node.name })}>Latest records</a>

@@ -1,49 +1,92 @@
-import type { Status } from "../api";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import type { Node, Status, Topology } from "../api";
 import { atLeast, compact, plural, rate, sum } from "../format";
 import { route } from "../route";
 import { heldOf, matches, nodeLink, statsOf, storeOf, troubleOf } from "./Details";
-import { kindOf, label, nodeHeight, type Layout, type Placed } from "./layout";
+import type { Edge } from "./fold";
+import { groupTitle, kindOf, labelLines } from "./label";
+import type { Group, Layout, Placed } from "./layout";
+import { lineHeight } from "./size";
 
-export function Picture({ status, layout, zoom }: { status: Status; layout: Layout; zoom: number }) {
-  const { sub, width, height } = layout;
-  const tasks = status.tasks.filter((task) => task.sub === sub);
-  const has = (kind: string) => layout.nodes.some(({ node }) => node.kind === kind);
-  const outside = [has("store") && "Global tables", has("database") && "SQL sinks"].filter(Boolean).join(" and ");
-  const title = sub === undefined ? outside : `Sub-topology ${sub}`;
+type Props = { status: Status; topology: Topology };
+
+/** A picture shrinks to this share of its size before it scrolls sideways. */
+const leastScale = 0.75;
+
+/** Draws one connected part of the topology. `index` tells the parts apart. */
+export function Picture({ layout, index, zoom, ...props }: Props & { layout: Layout; index: number; zoom: number }) {
+  const { left, top, width, height } = layout;
+  const leastWidth = `${leastScale * width * zoom}px`;
+  const scroller = useRef<HTMLDivElement>(null);
+  // The top left corner of a wide picture is often empty, so start at the first input.
+  useLayoutEffect(() => {
+    const view = scroller.current!;
+    view.scrollLeft = ((layout.nodes[0]!.x - left) / width) * view.scrollWidth - view.clientWidth / 2;
+  }, [props.topology.id]);
   return (
-    <figure style={{ flex: `${width} 1 ${0.85 * width * zoom}px` }}>
-      <figcaption>
-        <b>{title}</b>{" "}
-        {tasks.length > 0 && (
-          <span class="muted">
-            {plural(tasks.length, "task")}, lag{" "}
-            {atLeast(
-              sum(tasks, (task) => task.lag),
-              tasks.some((task) => task.lag_unknown),
-              compact,
-            )}
-          </span>
-        )}
-      </figcaption>
-      <div class="scroll" role="group" aria-label={title} tabIndex={0}>
-        <svg viewBox={`0 0 ${width} ${height}`} width={width * zoom} style={{ minWidth: `${0.8 * width * zoom}px` }}>
-          <marker id={`arrow-${sub}`} refX="5" refY="2.5" markerWidth="5" markerHeight="5" orient="auto">
-            <path d="M0 0l5 2.5L0 5z" />
-          </marker>
-          {layout.edges.map(({ path, store }) => (
-            <path class={store ? "edge dashed" : "edge"} d={path} marker-end={`url(#arrow-${sub})`} />
-          ))}
-          {layout.nodes.map((placed) => (
-            <Box status={status} placed={placed} />
-          ))}
-        </svg>
-      </div>
-    </figure>
+    <div
+      class="picture scroll"
+      ref={scroller}
+      style={{ flex: `${width} 1 ${leastWidth}` }}
+      role="group"
+      aria-label={`Graph ${index + 1}`}
+      tabIndex={0}
+    >
+      <svg viewBox={`${left} ${top} ${width} ${height}`} width={width * zoom} style={{ minWidth: leastWidth }}>
+        <marker
+          id={`arrow-${index}`}
+          refX="7"
+          refY="3.5"
+          markerWidth="7"
+          markerHeight="7"
+          markerUnits="userSpaceOnUse"
+          orient="auto"
+        >
+          <path d="M0 0l7 3.5L0 7z" />
+        </marker>
+        {layout.groups.map((group) => (
+          <Frame key={group.sub} status={props.status} group={group} />
+        ))}
+        {layout.edges.map((edge) => (
+          <path class={edgeClass(edge)} d={edge.path} marker-end={`url(#arrow-${index})`} />
+        ))}
+        {layout.nodes.map((placed) => (
+          <Box key={placed.node.id} {...props} placed={placed} />
+        ))}
+      </svg>
+    </div>
   );
 }
 
-function Box({ status, placed }: { status: Status; placed: Placed }) {
-  const { node, parts, x, y, width } = placed;
+/** The edges of the chosen node stand out, so that the eye can follow them where edges cross. */
+function edgeClass({ from, to, store }: Edge) {
+  const isChosen = [from.id, to.id].includes(route().params.node ?? "");
+  return ["edge", store && "dashed", isChosen && "chosen"].filter(Boolean).join(" ");
+}
+
+function Frame({ status, group }: { status: Status; group: Group }) {
+  const { sub, x, y, width, height, title } = group;
+  const tasks = status.tasks.filter((task) => task.sub === sub);
+  const isLagUnknown = tasks.some((task) => task.lag_unknown);
+  const lag = sum(tasks, (task) => task.lag);
+  const lines = tasks.length > 0 ? [plural(tasks.length, "task"), `lag ${atLeast(lag, isLagUnknown, compact)}`] : [];
+  return (
+    <g class="group">
+      <rect x={x - width / 2} y={y - height / 2} width={width} height={height} rx="10" />
+      <g transform={`translate(${title.x - title.width / 2} ${title.y - title.height / 2})`}>
+        <text y="10" class="title">
+          {groupTitle(sub)}
+        </text>
+        {lines.map((line, i) => (
+          <text y={25 + lineHeight * i}>{line}</text>
+        ))}
+      </g>
+    </g>
+  );
+}
+
+function Box({ status, topology, placed }: Props & { placed: Placed }) {
+  const { node, parts, x, y, width, height } = placed;
   const middle = width / 2 + (node.kind === "store" ? 6 : 0);
   const trouble = troubleOf(status, node);
   const held = [node, ...parts].some((each) => heldOf(status, each));
@@ -54,35 +97,41 @@ function Box({ status, placed }: { status: Status; placed: Placed }) {
     parts.some(({ kind }) => kind === "store") && "stateful",
     ![node, ...parts].some(matches) && "faded",
   ];
-  const lines = [kindOf(node), flow(status, placed), caption(status, placed)].filter(Boolean);
-  const top = nodeHeight / 2 + 3 - 6.5 * lines.length;
-  const arc = (down: number) => `a7 ${nodeHeight / 2} 0 0 1 0 ${down * nodeHeight}`;
+  const kindAndRate = [kindOf(node), flow(status, topology, node)].filter(Boolean).join(" · ");
+  const lines = [kindAndRate, caption(status, placed)].filter(Boolean);
+  const names = labelLines(node);
+  const baseline = (line: number) => height / 2 + 4 + lineHeight * (line - (names.length + lines.length - 1) / 2);
+  const arc = (down: number) => `a7 ${height / 2} 0 0 1 0 ${down * height}`;
   return (
     <a
       class={`node ${classes.filter(Boolean).join(" ")}`}
       href={nodeLink(node)}
       aria-current={node.id === route().params.node ? "true" : undefined}
     >
-      <g transform={`translate(${x - width / 2} ${y - nodeHeight / 2})`}>
+      <g transform={`translate(${x - width / 2} ${y - height / 2})`}>
         <title>{node.alias ?? node.name}</title>
         {node.kind === "store" ? (
           <path class="shape" d={`M7 0H${width - 7}${arc(1)}H7${arc(-1)}${arc(1)}`} />
         ) : (
-          <rect class="shape" width={width} height={nodeHeight} rx={node.kind === "topic" ? 22 : 5} />
+          <rect class="shape" width={width} height={height} rx={node.kind === "topic" ? height / 2 : 5} />
         )}
-        <text x={middle} y={top} class="name">
-          {label(node)}
+        <text class="name">
+          {names.map((name, i) => (
+            <tspan x={middle} y={baseline(i)}>
+              {name}
+            </tspan>
+          ))}
         </text>
         {lines.map((line, i) => (
           <>
             {" "}
-            <text x={middle} y={top + 14 + 13 * i} class="caption">
+            <text x={middle} y={baseline(names.length + i)} class="caption">
               {line}
             </text>
           </>
         ))}{" "}
         {flag && (
-          <g class="flag" transform={`translate(${width / 2} ${nodeHeight - 5})`}>
+          <g class="flag" transform={`translate(${width / 2} ${height - 2})`}>
             <rect x={-8 - 3.7 * flag.length} width={16 + 7.4 * flag.length} height="17" rx="8.5" />
             <text y="12.5">{flag}</text>
           </g>
@@ -92,20 +141,33 @@ function Box({ status, placed }: { status: Status; placed: Placed }) {
   );
 }
 
-/** A topic has the numbers of its sources or sinks. */
-function flow(status: Status, { node, parts }: Placed) {
-  const counted = node.kind === "topic" ? parts.filter(({ kind }) => kind === "source" || kind === "sink") : [node];
-  const all = counted.flatMap((each) => statsOf(status, each) ?? []);
-  return all.length > 0 && `${rate(sum(all, (s) => s.rate))} · ${compact(sum(all, (s) => s.records))} total`;
+/** Only rates are shown. A node's count of records restarts when a task moves, and would look like a loss. */
+function flow(status: Status, topology: Topology, node: Node) {
+  if (node.kind === "topic") return topicFlow(status, topology, node);
+  const stats = statsOf(status, node);
+  return stats && rate(stats.rate);
 }
 
-function caption(status: Status, { node, parts, writers, readers }: Placed) {
-  if (node.kind === "store") return `${compact(storeOf(status, node)?.entries)} entries`;
-  if (node.kind === "topic") {
-    const [way, subs] = writers.length ? ["from", writers] : ["to", readers];
-    if (!subs.length) return false;
-    return `${way} ${subs.length > 1 ? `${subs.length} sub-topologies` : `sub-topology ${subs[0]}`}`;
+/** A topic has the rate of all its sinks together. An input has none, and gets the rate of its fastest source. */
+function topicFlow(status: Status, { nodes, edges }: Topology, topic: Node) {
+  function rates(kind: string, ids: string[]) {
+    const neighbours = nodes.filter((node) => node.kind === kind && ids.includes(node.id));
+    return neighbours.flatMap((node) => statsOf(status, node)?.rate ?? []);
   }
+  const written = rates(
+    "sink",
+    edges.filter(({ to }) => to === topic.id).map(({ from }) => from),
+  );
+  if (written.length > 0) return rate(sum(written, (each) => each));
+  const read = rates(
+    "source",
+    edges.filter(({ from }) => from === topic.id).map(({ to }) => to),
+  );
+  return read.length > 0 && rate(Math.max(...read));
+}
+
+function caption(status: Status, { node, parts }: Placed) {
+  if (node.kind === "store") return `${compact(storeOf(status, node)?.entries)} entries`;
   const stats = statsOf(status, node);
   if (!stats) return false;
   if (node.kind === "database")

@@ -5,7 +5,7 @@ import { usePoll } from "../server";
 import { Command } from "../ui/Command";
 import { Card, Data } from "../ui/parts";
 import { Table } from "../ui/Table";
-import { incomplete, NodeLink, Pending, State, type ViewProps } from "./common";
+import { countsRestart, incomplete, NodeLink, Pending, State, type ViewProps } from "./common";
 
 export const DeadLetters = ({ status }: ViewProps) => (
   <>
@@ -92,7 +92,7 @@ function Dropped({ status }: { status: Status }) {
     .filter(({ records }) => records > 0)
     .sort((a, b) => natural(a.node + a.reason, b.node + b.reason));
   return (
-    <Card title="Dropped records" note={incomplete(status) ?? "as counted by the instances that run now"}>
+    <Card title="Dropped records" note={incomplete(status) ?? countsRestart}>
       <Table
         name="drops"
         rows={rows}

@@ -161,7 +161,7 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
             "On disk": task.disk_bytes && bytes(task.disk_bytes),
             "Restore forecast": forecast(task),
             Waiting: visible(task.waiting ?? ""),
-            Dropped: byReason(task.dropped),
+            "Dropped since it started here": byReason(task.dropped),
           }}
         />
       </div>

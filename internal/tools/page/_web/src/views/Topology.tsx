@@ -33,14 +33,10 @@ export function Topology({ status, topology: polled }: ViewProps) {
   );
   return (
     <div class="topology">
-      <Card
-        title="Topology"
-        note={incomplete(status) ?? "records that each node takes in, on all instances"}
-        tools={tools}
-      >
+      <Card title="Topology" note={incomplete(status) ?? "records per second, on all instances"} tools={tools}>
         <div class="pictures">
-          {layOut(topology, kept).map((layout) => (
-            <Picture status={status} layout={layout} zoom={zoom} />
+          {layOut(topology, kept).map((layout, i) => (
+            <Picture status={status} topology={topology} layout={layout} index={i} zoom={zoom} />
           ))}
         </div>
       </Card>

@@ -44,6 +44,9 @@ export const taskColumns = (status: Status): Column<{ task: Task }>[] => [
   { title: "Instance", value: ({ task }) => instanceName(status, task.instance) },
 ];
 
+/** Stands beside counts of drops, dead letters and retries, which must not be taken for totals. */
+export const countsRestart = "Counts restart when a task moves.";
+
 /** Says that sums lack the tasks that do not run. */
 export function incomplete({ tasks }: Status) {
   const missing = tasks.filter((task) => !runs(task)).length;
