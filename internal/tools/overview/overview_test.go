@@ -285,6 +285,16 @@ func TestPictureConnectsEveryKindOfState(t *testing.T) {
 		ends = union(ends, e.From, e.To)
 	}
 	same(t, "ends of edges", slices.Sorted(slices.Values(ends)), slices.Sorted(slices.Values(nodes)))
+
+	globals := graph.GraphOf(top).Globals
+	if len(globals) == 0 {
+		t.Fatal("the topology has no global table")
+	}
+	for _, table := range globals {
+		if !slices.ContainsFunc(picture.Edges, func(e Edge) bool { return e.From == "store:"+table.Store.Name }) {
+			t.Errorf("no edge leads from the global table %s to its reader", table.Store.Name)
+		}
+	}
 }
 
 // BenchmarkLargeApplication has 500 tasks in one instance, each with all 300 nodes.

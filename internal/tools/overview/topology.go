@@ -52,11 +52,12 @@ func TopologyOf(t *topology.Topology, app string) Topology {
 			for _, parent := range n.Parents {
 				d.edge(d.node(parent, "operator", s), id)
 			}
-			for _, name := range n.Lookups {
+			read := slices.Concat(n.Lookups, n.Globals)
+			for _, name := range read {
 				d.edge("store:"+name, id)
 			}
 			for _, name := range stores[n.Name] {
-				if !slices.Contains(n.Lookups, name) {
+				if !slices.Contains(read, name) {
 					d.edge(id, "store:"+name)
 				}
 			}
