@@ -162,8 +162,9 @@ type Config struct {
 	// counted, although it would have been in time without CloseIdle. So results depend on when
 	// records arrive: if the same input is read again, other windows may have closed.
 	//
-	// An operator is idle once its input partitions, or those of an operator that waits for it,
-	// have been read to their ends, except for records of open transactions. Its stream time then
+	// An operator is idle once its input partitions have been read to their ends. Records of open
+	// transactions do not count as unread. It is also idle once the input partitions of an operator
+	// that waits for it have been read to their ends. The stream time of an idle operator
 	// advances like the wall clock. That releases final windows and sessions, rows of Suppress and
 	// Throttle, time-outs of ThenNot and unmatched records of joins. It also expires entries with a
 	// TTL, and fires stream-time timers. An operator still waits while one upstream holds records
@@ -174,10 +175,11 @@ type Config struct {
 	// for a day first reads the records of that day.
 	//
 	// Idle time counts from the last record that may have been in time. Records that the source
-	// drops do not restart it. Nor do records that are older than the newest of their partition by
-	// more than the topology's longest grace, retention or TTL, plus its waits. Idle time is
-	// committed every 10 seconds while a result waits. After a restart, it continues from there
-	// once the partitions have been idle for CloseIdle again.
+	// drops do not restart it, and neither do records that are too old for every operator. A record
+	// is too old if it is further behind the newest of its partition than the topology's longest
+	// grace, retention or TTL, plus the waits of its operators. Idle time is committed every 10
+	// seconds while a result waits. After a restart, it continues from there once the partitions
+	// have been idle for CloseIdle again.
 	CloseIdle time.Duration
 
 	// OnDecodeError, OnProcessError and OnProduceError say what happens to a record that fails in a
