@@ -45,7 +45,7 @@ spec:
             - name: KOLK_HTTP_TOKEN # for queries, the page and the command line
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KOLK_HTTP_COPY_STORES, value: "true"} # an empty disk is filled from another pod
-            - {name: KAFKA, value: "kafka:9092"}
+            - {name: KOLK_BROKERS, value: "kafka:9092"}
           ports:
             - {name: http, containerPort: 8080}
           startupProbe:

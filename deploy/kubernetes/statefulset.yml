@@ -42,12 +42,14 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: KOLK_INSTANCE_ID # a static member gets its tasks back after a restart
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: KOLK_HTTP_METRICS_TOKEN # see ../prometheus/scrape.yml
               valueFrom: {secretKeyRef: {name: shop-metrics, key: token}}
             - name: KOLK_HTTP_TOKEN # for queries, the page and the command line
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KOLK_HTTP_COPY_STORES, value: "true"} # an empty disk is filled from another pod
-            - {name: KAFKA, value: "kafka:9092"}
+            - {name: KOLK_BROKERS, value: "kafka:9092"}
           ports:
             - {name: http, containerPort: 8080}
           startupProbe:

@@ -15,6 +15,7 @@ func TestManifestsHaveWhatAServiceNeeds(t *testing.T) {
 		}
 		for what, line := range map[string]string{
 			"a CPU request":                        `requests: \{cpu: `,
+			"the setting of the brokers":           `- \{name: KOLK_BROKERS, `,
 			"a CPU limit":                          `limits: \{cpu: `,
 			"a budget of disruptions":              `kind: PodDisruptionBudget`,
 			"an environment without service links": `enableServiceLinks: false`,
@@ -25,6 +26,13 @@ func TestManifestsHaveWhatAServiceNeeds(t *testing.T) {
 				t.Errorf("%s lacks %s", name, what)
 			}
 		}
+	}
+}
+
+func TestStatefulSetMakesAnyProgramAStaticMember(t *testing.T) {
+	podName := regexp.MustCompile(`- name: KOLK_INSTANCE_ID.*\n *valueFrom: \{fieldRef: \{fieldPath: metadata.name`)
+	if !podName.MatchString(read(t, "deploy/kubernetes/statefulset.yml")) {
+		t.Error("statefulset.yml does not set KOLK_INSTANCE_ID to the name of the pod")
 	}
 }
 
