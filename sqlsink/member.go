@@ -224,7 +224,7 @@ func (m *member) set(c concern, where string, kind notice.Kind, problem, remedy 
 	defer m.mu.Unlock()
 	old, node := m.subjects[c], report.SinkState{Name: m.name}.Node()
 	if problem != "" && old == node+where && remedy != m.remedies[c] { // the observer logs only a new subject
-		m.cfg.Log.Warn("notice", "subject", old, "problem", problem, "remedy", remedy)
+		m.cfg.Log.Warn("notice", "kind", string(kind), "subject", old, "problem", problem, "remedy", remedy)
 	}
 	delete(m.remedies, c)
 	if delete(m.subjects, c); problem != "" {

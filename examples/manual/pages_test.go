@@ -69,19 +69,28 @@ func TestPagesShowWhatTheirExamplesPrint(t *testing.T) {
 	}
 }
 
+// opensOtherwise names the pages that need a model, a diagnosis or a choice before their first
+// example. All others have it in their opening, or in their first section.
+var opensOtherwise = []string{"changing", "event_time", "hot_keys", "testing", "time_settings"}
+
 // The examples of joins_test.go belong to docs/joins.md.
-func TestPagesBeginWithAnExample(t *testing.T) {
+func TestPagesHaveExamplesFirstAndLimitsLast(t *testing.T) {
 	for path, source := range readAll(t, "*_test.go") {
 		if !exampleFunc.MatchString(source) {
 			continue
 		}
-		name := "../../docs/" + strings.ReplaceAll(strings.TrimSuffix(path, "_test.go"), "_", "-") + ".md"
+		subject := strings.TrimSuffix(path, "_test.go")
+		name := "../../docs/" + strings.ReplaceAll(subject, "_", "-") + ".md"
 		page := readAll(t, name)[name]
-		output, limits := strings.Index(page, "```text\n"), strings.Index(page, "\n## Limits\n")
-		if output < 0 {
+		before, _, hasOutput := strings.Cut(page, "```text\n")
+		if !hasOutput {
 			t.Errorf("%s shows no example of %s with its output", name, path)
 		}
-		if limits >= 0 && (limits < output || strings.Contains(page[limits+1:], "\n## ")) {
+		if strings.Count(before, "\n## ") > 1 && !slices.Contains(opensOtherwise, subject) {
+			t.Errorf("%s must show an example with its output before its second section", name)
+		}
+		_, limits, _ := strings.Cut(page, "\n## Limits\n")
+		if strings.Contains(limits, "\n## ") {
 			t.Errorf("%s: Limits must be the last section", name)
 		}
 	}

@@ -31,7 +31,8 @@ func (t *Task) warnOfLarge(slot int, topic string, size int64) {
 	}
 	t.keys.warned[slot] = time.Now()
 	n := t.largeNotice(t.sub.Stores[slot], "an entry, whose key `state top` shows,", size, limit)
-	t.worker.env.Log.Warn("notice", "subject", n.Subject, "problem", n.Problem, "remedy", n.Remedy)
+	t.worker.env.Log.Warn("notice", "kind", string(n.Kind), "subject", n.Subject, "problem", n.Problem,
+		"remedy", n.Remedy)
 }
 
 // largeNotice says that an entry will soon be too large for its changelog.

@@ -148,7 +148,7 @@ function flow(status: Status, topology: Topology, node: Node) {
   return stats && rate(stats.rate);
 }
 
-/** A topic has the rate of all its sinks together. An input has none, and gets the rate of its fastest source. */
+/** A topic has the rate of all its sinks together. An input has no sinks, so it gets that of its fastest source. */
 function topicFlow(status: Status, { nodes, edges }: Topology, topic: Node) {
   function rates(kind: string, ids: string[]) {
     const neighbours = nodes.filter((node) => node.kind === kind && ids.includes(node.id));

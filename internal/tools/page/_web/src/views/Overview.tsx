@@ -64,7 +64,7 @@ function Tiles({ status }: { status: Status }) {
         {gap ?? `${compact(sum(stores, (store) => store.entries))} entries`}
       </Tile>
       <Tile
-        title="Failed or dropped"
+        title="Failed or dropped, since the tasks opened"
         value={compact(sum(nodes, (node) => Math.max(node.lost ?? 0, node.recent_failures)))}
         href={link("dead-letters")}
       >
