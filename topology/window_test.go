@@ -236,7 +236,7 @@ func TestFinalsAfterJava(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			w.tasks[0].Start(0, 0, 0, meta.Meta{PartitionTime: 40, Clocks: map[string]int64{"counts": 25}})
+			w.tasks[0].Start(0, 0, 0, meta.Meta{PartitionTime: 40, Clocks: map[meta.Clock]int64{meta.OperatorClock("counts"): 25}})
 			w.send("words", "k=a@8", "k=b@12")
 			w.dropped("counts late", "counts late")
 			w.send("words", "k=c@26")

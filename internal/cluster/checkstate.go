@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sort"
-	"strings"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -77,9 +75,6 @@ func (c *Cluster) checkState(ctx context.Context, offsets *Offsets, allowMoved b
 	return out, err
 }
 
-// lockClock begins the name of a clock that is a lock. Long metadata never leaves clocks out.
-const lockClock = "/lock:"
-
 // Lock returns offset metadata at which no release starts, for all partitions of all inputs. It is
 // for a verb that needs several steps to change offsets and state. parts are names for Meta.Parts.
 //
@@ -93,26 +88,12 @@ func Lock(verb string, parts []uint32) string {
 	for _, part.Name = range parts {
 		m.Parts = append(m.Parts, part)
 	}
-	padded := func(n int) string {
-		m.Clocks = map[string]int64{lockClock + verb: 0, strings.Repeat("/", n): 0}
-		return m.Encode()
-	}
-	// Encode leaves fields out to make room, so the length cannot be computed.
-	return padded(sort.Search(meta.MaxMeta, func(n int) bool { return len(padded(n+1)) > meta.MaxMeta }))
+	m.SetLock(verb)
+	return m.EncodeFull()
 }
 
 // LocksInCommit is how many locks fit into one batch of __consumer_offsets.
 const LocksInCommit = 200
-
-// LockOf returns the verb that has locked an offset; empty if none has.
-func LockOf(m *meta.Meta) string {
-	for name := range m.Clocks {
-		if verb, ok := strings.CutPrefix(name, lockClock); ok {
-			return verb
-		}
-	}
-	return ""
-}
 
 func lockError(m meta.Meta) error {
 	if IsUndecided(&m) {
@@ -120,7 +101,7 @@ func lockError(m meta.Meta) error {
 			Step: "run `reset` with --from",
 			Page: "docs/reset.md#a-topic-that-the-application-writes-and-reads"}
 	}
-	if verb := LockOf(&m); verb != "" {
+	if verb := m.Lock(); verb != "" {
 		return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
 			Cause: fmt.Sprintf("`%s` has not finished, so the state is incomplete", verb),
 			Step:  "if it was interrupted, run it again",
@@ -141,7 +122,7 @@ func (c *Cluster) IsTable(topic string) bool {
 
 // resetError refuses a table that a reset without the topology has set to its end.
 func (c *Cluster) resetError(topic string, at meta.Committed) error {
-	if at.Meta.Sent[meta.ResetEntry] != 0 && at.Next > 0 && c.IsTable(topic) {
+	if at.Meta.IsSetByReset() && at.Next > 0 && c.IsTable(topic) {
 		return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
 			Cause: "`reset` has set " + topic + " to its end, so its table would lack its rows",
 			Step:  "run `reset` again, without --from " + topic + "=latest",

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -27,7 +26,7 @@ func (c *Cluster) HasState(ctx context.Context, offsets GroupOffsets) (bool, err
 
 // isOfReset allows for a restore, which copies the entries of a saved offset, also in 598abfd.
 func isOfReset(o Offset) bool {
-	return o.Meta.Sent[meta.ResetEntry] != 0 && o.Meta.Sent[meta.RestoreEntry] == 0
+	return o.Meta.IsSetByReset() && !o.Meta.IsSetByRestore()
 }
 
 // GoneTopics returns the topics whose offsets have outlived them. A broker may lag, so it believes

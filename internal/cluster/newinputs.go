@@ -66,7 +66,7 @@ func (o *Offsets) removedAt(s suspect) int64 {
 	var times []int64
 	for _, partition := range s.partitions {
 		for _, c := range o.Task(s.sub, partition) {
-			if at, ok := c.Meta.Clocks[string(meta.RemovedInput(name))]; ok {
+			if at, ok := c.Meta.Clocks[meta.RemovedClock(name)]; ok {
 				times = append(times, at)
 			}
 		}

@@ -61,7 +61,7 @@ func (c *Cluster) PositionOf(offsets []Offset, log changelog.Range) (position in
 			continue
 		}
 		next, hasPosition := o.Meta.Position(key)
-		_, isMatch := o.Meta.Sent[meta.TopicEntry]
+		isMatch := o.Meta.IsOfMatch()
 		switch {
 		case hasPosition:
 			position, ok = max(position, next), true

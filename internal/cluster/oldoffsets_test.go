@@ -32,7 +32,7 @@ func TestPositionIsUnknownIfTheLastWriterMayHaveStoredNone(t *testing.T) {
 		"later commit":            {of("c", at(log.ID, 9)), 9},
 		"no position":             {of("c", meta.Meta{Parts: parts}), unknown},
 		"recreated changelog":     {of("b", at([16]byte{2}, 9)), unknown},
-		"match":                   {of("c", meta.Meta{Parts: parts, Sent: map[string]int64{meta.TopicEntry: 1}}), 5},
+		"match":                   {of("c", meta.Meta{Parts: parts, Source: meta.Source{TopicID: meta.Some(1)}}), 5},
 		"Kafka Streams":           {of("b", meta.Meta{Foreign: true}), unknown},
 		"Kafka Streams elsewhere": {of("c", meta.Meta{Foreign: true}), 5},
 		"held":                    {Offset{Err: kerr.UnstableOffsetCommit}, unknown},

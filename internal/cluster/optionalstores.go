@@ -69,7 +69,7 @@ func (c *Cluster) tryOptional(ctx context.Context, s changelog.Spec, d *state.De
 	}
 	for _, o := range offsets {
 		part := o.Meta.Part(meta.NameHash(d.Full()))
-		isInUse := part != nil && part.Left < 0 && LockOf(&o.Meta) == ""
+		isInUse := part != nil && part.Left < 0 && o.Meta.Lock() == ""
 		if isInUse { // a lost topic or ACL must stop the start, and not change the results
 			return nil, nil
 		}

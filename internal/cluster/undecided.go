@@ -16,13 +16,13 @@ const (
 // to resume. It is a lock, so nothing starts. But it stands for no state, so a restore may replace
 // it: see HasState.
 func Undecided() string {
-	m := meta.Meta{PartitionTime: -1, Sent: map[string]int64{meta.ResetEntry: 1},
-		Clocks: map[string]int64{lockClock + undecidedLock: 0}}
+	m := meta.Meta{PartitionTime: -1, SetBy: meta.Command{Reset: meta.Some(1)}}
+	m.SetLock(undecidedLock)
 	return m.Encode()
 }
 
 // IsUndecided reports whether metadata is that of Undecided.
-func IsUndecided(m *meta.Meta) bool { return LockOf(m) == undecidedLock }
+func IsUndecided(m *meta.Meta) bool { return m.Lock() == undecidedLock }
 
 // Undecided returns the topics that have an offset with Undecided.
 func (all GroupOffsets) Undecided() []string {

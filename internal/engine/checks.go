@@ -124,13 +124,13 @@ func (t *Task) checkRollback(err *error) {
 		compare("the time of "+t.inputs[o.Input], t.queues[o.Input].partitionTime, m.PartitionTime)
 		all = append(all, m)
 	}
-	lacksTimes := slices.ContainsFunc(all, func(m meta.Meta) bool { return m.Marks != nil && m.Marks.LacksTimes })
+	lacksTimes := slices.ContainsFunc(all, func(m meta.Meta) bool { return m.Marked().LacksTimes })
 	clocks := t.ClocksIn(all)
 	for _, g := range t.limits.gates {
 		if g.time == nil || g.time.ofTask && lacksTimes {
 			continue
 		}
-		committed, hasNoStore := all[0].Clocks[g.time.name]
+		committed, hasNoStore := all[0].Clocks[meta.OperatorClock(g.time.name)]
 		if !hasNoStore {
 			committed = clocks[g.name]
 		}

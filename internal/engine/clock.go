@@ -16,7 +16,7 @@ import (
 
 // OperatorTime is a clock. It is committed with the offsets, so it survives restarts and moves.
 type OperatorTime struct {
-	name string
+	name string // for Context.Clock; empty if ofTask
 	now  *int64
 	// received is the largest event time of the clock's records. It is the same variable as now for an
 	// operator of a task without limits, and limit is nil then.
@@ -111,8 +111,8 @@ type taskClock struct {
 	due     int64
 	owed    *int64
 	sent    *int64 // the latest time that a processor has given to a record
-	setBack *int64 // see meta.SetBackBy
-	latest  *int64 // see meta.LatestOf
+	setBack *int64 // see meta.SetBackTime
+	latest  *int64 // see meta.LatestTime
 	// For a store of an operator that others read: the earlier of this clock and the operator's.
 	forgets int64
 }
@@ -126,9 +126,8 @@ func (c *taskClock) lastDone() int64 {
 }
 
 func (t *Task) addTaskClock(name string, g *gate) *taskClock {
-	c := &taskClock{due: Never, owed: t.mark(meta.DueOf + name), OperatorTime: OperatorTime{
-		name: meta.ClockOf + name, now: t.mark(meta.ClockOf + name),
-		received: &t.newest, limit: &g.limit, nudged: -1, gate: g, ofTask: true}}
+	c := &taskClock{due: Never, owed: t.mark(meta.DueTime.Of(name)), OperatorTime: OperatorTime{
+		now: t.mark(meta.ClockTime.Of(name)), received: &t.newest, limit: &g.limit, nudged: -1, gate: g, ofTask: true}}
 	g.time, t.taskClocks = &c.OperatorTime, append(t.taskClocks, c)
 	return c
 }
@@ -139,8 +138,8 @@ func (t *Task) addProcessorClocks() {
 	for _, n := range t.Sub.Nodes {
 		if n.IsProcessor {
 			c := t.addTaskClock("/"+n.Name, t.addGate("/"+n.Name, n, n.Stores, t.env.Plan.OfProcessor(t.Sub, n)))
-			c.sent, c.setBack, t.processors[n] = t.mark(meta.SentBy+n.Name), t.mark(meta.SetBackBy+n.Name), c
-			c.latest = t.mark(meta.LatestOf + n.Name)
+			c.sent, c.setBack = t.mark(meta.SentTime.Of(n.Name)), t.mark(meta.SetBackTime.Of(n.Name))
+			c.latest, t.processors[n] = t.mark(meta.LatestTime.Of(n.Name)), c
 		}
 	}
 }
@@ -238,7 +237,7 @@ func (t *Task) expiresByOperator() bool {
 // noteFormerLimits looks for a clock that was committed behind its records.
 func (t *Task) noteFormerLimits() {
 	for _, c := range t.env.Committed {
-		t.limits.existed = t.limits.existed || committedStreamTime(&c.Meta) < c.Meta.PartitionTime
+		t.limits.existed = t.limits.existed || c.Meta.ResumedTime() < c.Meta.PartitionTime
 	}
 	received := slices.Index(meta.ClockSuffixes[:], meta.ReceivedSuffix)
 	for slot := range t.keeps {
@@ -282,7 +281,7 @@ func (t *Task) expireByCommittedTime() {
 func (t *Task) expireByCommit(slot int) {
 	at, ofStore, known, o := int64(-1), int64(-1), false, t.writers[slot]
 	take := func(m *meta.Meta) {
-		if ofStore = max(ofStore, committedClock(m, meta.ClockOf+t.Sub.Stores[slot].Name)); o == nil {
+		if ofStore = max(ofStore, m.TimeOf(t.Sub.Stores[slot].Name)); o == nil {
 			at, known = ofStore, true
 		} else if p, index := t.owner(o.name); p != nil {
 			if previous := m.Part(p.Name); previous != nil {

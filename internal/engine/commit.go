@@ -205,7 +205,7 @@ func (t *Task) markCommitted() committedTimes {
 		s.partitions = append(s.partitions, t.queues[i].partitionTime)
 		s.next, s.watermarks = append(s.next, t.queues[i].next), append(s.watermarks, t.committableWatermark(i))
 	}
-	for _, c := range t.clocks {
+	for _, c := range t.numbers {
 		c.committed = *c.at
 	}
 	for i := range t.sinks {
@@ -245,7 +245,7 @@ func (t *Task) Rollback() (err error) {
 	for _, s := range t.stores {
 		s.Rollback()
 	}
-	for _, c := range t.clocks {
+	for _, c := range t.numbers {
 		*c.at = c.committed
 	}
 	t.streamTime, t.newest = t.lastCommit.stream, t.lastCommit.newest

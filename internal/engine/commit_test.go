@@ -43,7 +43,7 @@ func TestCommit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(cut) != 1 || cut[0].Next != 3 || m.PartitionTime != 9 || m.Clocks["sums"] != 9 ||
+	if len(cut) != 1 || cut[0].Next != 3 || m.PartitionTime != 9 || m.Clocks[meta.OperatorClock("sums")] != 9 ||
 		m.Part(meta.NameHash("rows")) == nil || m.TransactionalID != "tx" {
 		t.Errorf("cut %+v: %+v", cut, m)
 	}
@@ -245,8 +245,9 @@ func TestRollbackAfterFailure(t *testing.T) {
 
 func TestClocksComeBack(t *testing.T) {
 	w := newWorld(t, 2, nil)
-	w.Start(0, 4, 4, meta.Meta{PartitionTime: 30, Clocks: map[string]int64{"x": 20, "y": 7}})
-	w.Start(1, 9, 9, meta.Meta{PartitionTime: 10, Clocks: map[string]int64{"x": 25}})
+	x, y := meta.OperatorClock("x"), meta.OperatorClock("y")
+	w.Start(0, 4, 4, meta.Meta{PartitionTime: 30, Clocks: map[meta.Clock]int64{x: 20, y: 7}})
+	w.Start(1, 9, 9, meta.Meta{PartitionTime: 10, Clocks: map[meta.Clock]int64{x: 25}})
 	if w.StreamTime() != 30 || *w.context().Clock("x") != 25 || *w.context().Clock("y") != 7 ||
 		*w.context().Clock("z") != -1 {
 		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.context().Clock("x"), *w.context().Clock("y"),
@@ -264,7 +265,7 @@ func TestClocksComeBack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.PartitionTime != []int64{30, 10}[i] || m.Clocks["x"] != 25 || c.Next != []int64{4, 9}[i] {
+		if m.PartitionTime != []int64{30, 10}[i] || m.Clocks[x] != 25 || c.Next != []int64{4, 9}[i] {
 			t.Errorf("input %d: %+v, %+v", i, c, m)
 		}
 	}

@@ -45,11 +45,13 @@ func (e *ending) committed() progress.Round {
 
 // openEnding is called once, before the committed marks are read.
 func (t *Task) openEnding() {
-	mark := func(name string) *int64 { return t.mark(meta.EndOf + name) }
 	t.ending = ending{inputs: make([]endedInput, len(t.queues)), lastTimers: make(map[*graph.Node]*int64),
-		input: mark("input"), goal: mark("goal"), depth: mark("depth"), planned: mark("planned")}
+		input:   t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Input }),
+		goal:    t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Goal }),
+		depth:   t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Depth }),
+		planned: t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Planned })}
 	for n := range t.processors {
-		t.ending.lastTimers[n] = mark("/" + n.Name)
+		t.ending.lastTimers[n] = t.mark(meta.LastTimer.Of(n.Name))
 	}
 }
 

@@ -26,8 +26,9 @@ func (t *Task) Follow(committed []meta.Committed) {
 		})
 		if keep.Held != nil {
 			*keep.Held = -1
+			bookmark, _ := meta.BookmarkClocks(t.parts[slot].Name)
 			for _, c := range committed {
-				if at, ok := c.Meta.Clocks[meta.BookmarkName(t.parts[slot].Name)]; ok {
+				if at, ok := c.Meta.Clocks[bookmark]; ok {
 					*keep.Held = max(*keep.Held, at)
 				}
 			}

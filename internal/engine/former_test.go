@@ -17,7 +17,7 @@ func TestEachInputOwesTheCallsUnderWay(t *testing.T) {
 	r.take(100, 200)
 	r.commit()
 	for i := range r.committed {
-		if owed, ok := r.metaOf(i).Clocks[meta.OwedClock]; !ok || owed-1 != 100 {
+		if owed, ok := r.metaOf(i).Times.Owed.Get(); !ok || owed-1 != 100 {
 			t.Errorf("input %d owes from %d on, want 100", i, owed-1)
 		}
 	}
@@ -51,7 +51,8 @@ func TestIdleTimeGoesOnFromTheClockOfAnEarlierOwner(t *testing.T) {
 		r.expect("before the move", "!out 500")
 		if r.commit(); isFormer {
 			m := r.metaOf(0)
-			m.Marks, m.Clocks[meta.IdleClock] = nil, 530
+			m.Marks = nil
+			m.SetClock(meta.IdleClock(), 530)
 			r.committed[0].Metadata = m.Encode()
 		}
 		r.reopen()

@@ -80,7 +80,7 @@ func (t *Context) noteSent(topic string, at int64) {
 			return
 		}
 	}
-	c := t.Clock(meta.SentClock)
+	c := t.task().clock(meta.SentClock()).at
 	*c = max(*c, at)
 }
 
@@ -152,8 +152,9 @@ func (t *Task) addTrust(input int, m *meta.Meta) {
 	if !isNeeded || !t.env.Plan.Races() && t.env.AheadRecords == 0 || at == m.PartitionTime {
 		return
 	}
-	if m.Clocks[meta.TrustedClock] = at; t.trust.sent > at {
-		m.Clocks[meta.SentClock] = max(m.Clocks[meta.SentClock], t.trust.sent)
+	m.Times.Trusted = meta.Some(at)
+	if t.trust.sent > at {
+		m.SetClock(meta.SentClock(), max(m.Clocks[meta.SentClock()], t.trust.sent))
 	}
 }
 

@@ -3,7 +3,6 @@ package engine
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -21,11 +20,11 @@ import (
 // InheritedClocks returns the Clocks of Env.Former for a task of s, whose offsets are own.
 // offsetsOf reads those of another sub-topology's task on the same partition.
 func InheritedClocks(g *graph.Graph, s *graph.Sub, own []meta.Committed,
-	offsetsOf func(*graph.Sub) ([]meta.Committed, error)) (map[string]int64, error) {
+	offsetsOf func(*graph.Sub) ([]meta.Committed, error)) (map[meta.Clock]int64, error) {
 	if slices.ContainsFunc(own, func(c meta.Committed) bool { return c.Next >= 0 }) {
 		return nil, nil
 	}
-	clocks := make(map[string]int64)
+	clocks := make(map[meta.Clock]int64)
 	for _, upstream := range g.Subs {
 		for _, o := range upstream.Outputs {
 			reads := func(in *graph.Input) bool { return in.Full("") == o.Full("") }
@@ -43,15 +42,15 @@ func InheritedClocks(g *graph.Graph, s *graph.Sub, own []meta.Committed,
 }
 
 // clocksToInherit returns the times that a task's offsets have for the Clocks of an output.
-func clocksToInherit(o *graph.Output, committed []meta.Committed) map[string]int64 {
-	clocks := make(map[string]int64)
+func clocksToInherit(o *graph.Output, committed []meta.Committed) map[meta.Clock]int64 {
+	clocks := make(map[meta.Clock]int64)
 	isInserted := meta.IsInserted(o, committed)
 	for _, clock := range o.Clocks {
 		name := meta.InheritedClock(clock, o.Topic)
 		for _, c := range committed {
 			at, ok := c.Meta.Clocks[name]
 			if isInserted {
-				at, ok = committedLastDone(&c.Meta, clock), true
+				at, ok = c.Meta.LastDone(clock), true
 			}
 			if ok && at >= 0 {
 				clocks[name] = max(clocks[name], at)
@@ -61,19 +60,11 @@ func clocksToInherit(o *graph.Output, committed []meta.Committed) map[string]int
 	return clocks
 }
 
-// committedLastDone is taskClock.lastDone for a clock in an offset.
-func committedLastDone(m *meta.Meta, clock string) int64 {
-	if due, ok := m.Marks.Time(meta.DueOf + clock); ok {
-		return due - 1
-	}
-	return committedClock(m, meta.ClockOf+clock)
-}
-
 // keepClocksToInherit makes the task commit the clocks that have moved downstream.
 func (t *Task) keepClocksToInherit() {
 	for _, o := range t.Sub.Outputs {
 		for name, at := range clocksToInherit(o, t.env.Committed) {
-			*t.context().Clock(name) = at
+			*t.clock(name).at = at
 		}
 	}
 }
@@ -81,7 +72,7 @@ func (t *Task) keepClocksToInherit() {
 // inheritClocks sets the clocks that have moved here.
 func (t *Task) inheritClocks(input int) {
 	for _, c := range t.taskClocks {
-		name := meta.InheritedClock(strings.TrimPrefix(c.name, meta.ClockOf), t.Sub.Inputs[input].Topic)
+		name := meta.InheritedClock(c.gate.name, t.Sub.Inputs[input].Topic)
 		if at, ok := t.env.Former.Clocks[name]; ok {
 			*c.now = max(*c.now, at)
 		}

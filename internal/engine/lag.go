@@ -125,7 +125,7 @@ func (l *lags) trimMarks(x *meta.Marks) {
 	for _, s := range l.sent {
 		if *s.lag < 0 && !s.out.Linked {
 			time, _ := progress.LagMarks(s.out)
-			delete(x.Times, meta.NameHash(time))
+			x.Delete(time)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (l *lags) trimMarks(x *meta.Marks) {
 func (l *lags) readMarks(m *meta.Meta) {
 	for _, s := range l.sent {
 		time, _ := progress.LagMarks(s.out)
-		if _, ok := m.Marks.Time(time); !ok && s.out.Linked {
+		if !m.Marks.Get(time).IsSet && s.out.Linked {
 			*s.time = max(*s.time, m.LatestSent(), 0)
 		}
 	}

@@ -139,7 +139,7 @@ func TestRebuiltClocksStopAtTheCommittedWatermark(t *testing.T) {
 		t.TakeTimeFrom("window", t.Time("window", ":time"), 2)
 		return err
 	}
-	held := meta.Meta{PartitionTime: 5, Clocks: map[string]int64{meta.StreamClock: 20}}
+	held := meta.Meta{PartitionTime: 5, Times: meta.Times{Stream: meta.Some(20)}}
 	r.env.Committed = []meta.Committed{{Next: 9}, {Next: 1, Known: true, Meta: held}}
 	task, err := engine.Open(r.Sub, 0, r.env)
 	r.must(err)

@@ -19,7 +19,7 @@ func (t *Task) rebuildClocks(slot int) {
 		*o.received, t.newest = max(*o.received, r.newest), max(t.newest, r.newest)
 		t.streamTime = max(t.streamTime, at)
 	}
-	if sent := t.clocks[t.Sub.Stores[slot].Name]; sent != nil {
+	if sent := t.clocks[meta.OperatorClock(t.Sub.Stores[slot].Name)]; sent != nil {
 		*sent.at = max(*sent.at, at-r.delay)
 	}
 }
@@ -28,7 +28,7 @@ func (t *Task) rebuildClocks(slot int) {
 // returns the largest time if no committed offset has one.
 func (t *Task) committedWatermark() int64 {
 	for _, c := range t.env.Committed {
-		if at, ok := c.Meta.Clocks[meta.StreamClock]; ok {
+		if at, ok := c.Meta.Times.Stream.Get(); ok {
 			return at
 		}
 	}

@@ -19,11 +19,70 @@ type sink struct {
 	hold, committed int64 // at the last Prepare, and at the last commit
 }
 
-// mark is Context.Clock for a number that is committed in meta.Marks.
-func (t *Task) mark(name string) *int64 {
-	at := t.context().Clock("/" + name)
-	t.clocks["/"+name].mark = name
+// markedClocks are the numbers of a task that are committed in meta.Marks.
+type markedClocks struct {
+	owned  map[meta.Mark]*int64
+	fields []markedField
+}
+
+type markedField struct {
+	at *int64
+	in func(*meta.Marks) *meta.Number
+}
+
+// mark is Context.Clock for the mark of an owner.
+func (t *Task) mark(key meta.Mark) *int64 {
+	if t.marks.owned == nil {
+		t.marks.owned = make(map[meta.Mark]*int64)
+	}
+	if t.marks.owned[key] == nil {
+		t.marks.owned[key] = t.newNumber().at
+	}
+	return t.marks.owned[key]
+}
+
+// markIn is Context.Clock for a field of meta.Marks. Call it once for a field.
+func (t *Task) markIn(field func(*meta.Marks) *meta.Number) *int64 {
+	at := t.newNumber().at
+	t.marks.fields = append(t.marks.fields, markedField{at, field})
 	return at
+}
+
+// writeMarkedClocks adds the numbers of mark and markIn, unless their absence implies them.
+func (t *Task) writeMarkedClocks(x *meta.Marks) {
+	for _, f := range t.marks.fields {
+		if *f.at != -1 {
+			*f.in(x) = meta.Some(*f.at)
+		}
+	}
+	for key, at := range t.marks.owned {
+		isClock := slices.ContainsFunc(t.taskClocks, func(o *taskClock) bool { return o.now == at })
+		if isClock && *at != t.streamTime || !isClock && *at != -1 {
+			x.Set(key, *at)
+		}
+	}
+	for n, c := range t.processors {
+		share := func(kind meta.MarkKind, at int64, isNeeded bool) {
+			if isNeeded {
+				x.Set(kind.Of(n.Name), at)
+			} else {
+				x.Delete(kind.Of(n.Name))
+			}
+		}
+		share(meta.SentTime, *c.sent, *c.sent > t.newest)
+		share(meta.SetBackTime, *c.setBack, *c.setBack >= 0)
+		share(meta.LatestTime, *c.latest, *c.latest >= 0 && *c.setBack < 0)
+	}
+}
+
+// readMarkedClocks raises the numbers of mark and markIn to those of an offset.
+func (t *Task) readMarkedClocks(x meta.Marks) {
+	for _, f := range t.marks.fields {
+		*f.at = max(*f.at, f.in(&x).Or(*f.at))
+	}
+	for key, at := range t.marks.owned {
+		*at = max(*at, x.Get(key).Or(*at))
+	}
 }
 
 // noteHolds is the last thing before a commit. It reports whether a hold has changed.
@@ -31,7 +90,7 @@ func (t *Task) noteHolds() (hasChanged bool) {
 	for i := range t.sinks {
 		s := &t.sinks[i]
 		hold := s.least(func(int) int64 { return Never }).At
-		s.hold, hasChanged = hold, hasChanged || s.Name != "" && hold != s.committed
+		s.hold, hasChanged = hold, hasChanged || !s.Hold.IsZero() && hold != s.committed
 	}
 	t.noteEntries()
 	for _, c := range t.taskClocks {
@@ -65,22 +124,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 	in := t.Sub.Inputs[input]
 	x := &meta.Marks{HasCalls: t.hasCalls(), HasTimers: t.hasTimers(nil), HoldsDue: t.holdsDue,
 		HasLimits: t.limits.exist && !t.env.Plan.HadWatermark(t.Sub)}
-	for _, c := range t.clocks {
-		isClock := slices.ContainsFunc(t.taskClocks, func(o *taskClock) bool { return o.now == c.at })
-		if c.mark != "" && (isClock && *c.at != t.streamTime || !isClock && *c.at != -1) {
-			x.Set(c.mark, *c.at)
-		}
-	}
-	for n, c := range t.processors {
-		share := func(name string, at int64, isNeeded bool) {
-			if delete(x.Times, meta.NameHash(name+n.Name)); isNeeded {
-				x.Share(name+n.Name, at)
-			}
-		}
-		share(meta.SentBy, *c.sent, *c.sent > t.newest)
-		share(meta.SetBackBy, *c.setBack, *c.setBack >= 0)
-		share(meta.LatestOf, *c.latest, *c.latest >= 0 && *c.setBack < 0)
-	}
+	t.writeMarkedClocks(x)
 	t.writeSourceMarks(input, x)
 	t.queues[input].shareLag(x)
 	t.lags.trimMarks(x)
@@ -91,7 +135,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 			owed = min(owed, c.calls.Hold()) // on all inputs: 598abfd takes the latest for the stored calls
 		}
 		if first := t.firstCall(input); first != Never {
-			x.Share(meta.CallsMark, first)
+			x.FirstCall = meta.Some(first)
 		}
 	}
 	for _, s := range t.sinks {
@@ -99,17 +143,17 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 			continue
 		}
 		if at := t.committableWatermark(input); in.HasUpstream() && at != m.StreamTime() {
-			x.Share(meta.WatermarkMark, at)
+			x.Watermark = meta.Some(at)
 		}
-		if before, ok := x.Shared[meta.NameHash(s.Name)]; s.Name != "" && (!ok || s.hold < before) {
-			x.Share(s.Name, s.hold)
+		if before, ok := x.Get(s.Hold).Get(); !s.Hold.IsZero() && (!ok || s.hold < before) {
+			x.Set(s.Hold, s.hold)
 			owed = min(owed, s.hold)
 		}
 	}
 	if owed != Never && !in.IsMatch() {
-		m.Clocks[meta.OwedClock] = max(owed, -1) + 1
+		m.Times.Owed = meta.Some(max(owed, -1) + 1)
 	}
-	if len(x.Times)+len(x.Shared) > 0 || x.HasCalls || x.HasLimits || t.streamTime > t.newest ||
+	if x.HasNumbers() || x.HasCalls || x.HasLimits || t.streamTime > t.newest ||
 		in.HasUpstream() && len(t.processors) > 0 && !x.HasTimers {
 		m.Marks = x
 	}
@@ -131,58 +175,37 @@ func (t *Task) committableWatermark(input int) int64 {
 func (t *Task) readMarks(input int, m *meta.Meta) {
 	t.readSourceMarks(input, m)
 	t.lags.readMarks(m)
-	for _, c := range t.clocks {
-		if at, ok := m.Marks.Time(c.mark); ok && c.mark != "" {
-			*c.at = max(*c.at, at)
-		}
-	}
+	t.readMarkedClocks(m.Marked())
 	for _, c := range t.taskClocks {
 		if c.latest != nil && *c.latest > meta.LatestAllowed(t.env.Wall(), t.env.MaxAhead) {
 			*c.latest = -1
 		}
 		t.setsBack = t.setsBack || c.setBack != nil && *c.setBack >= 0
-		*c.now = max(*c.now, committedClock(m, c.name))
+		*c.now = max(*c.now, m.TimeOf(c.gate.name))
 	}
-	if m.Marks == nil {
+	if !m.HasMarks() {
 		t.newest, t.formerHold = max(t.newest, t.streamTime), min(t.formerHold, m.FormerHold())
 	}
 	in := t.Sub.Inputs[input]
 	for i := range t.sinks {
 		isCommitted := m.PartitionTime >= 0 || len(m.Inputs) > 0 // a partition without records has an offset too
 		if s := &t.sinks[i]; slices.Contains(s.Inputs, in.Node) && !in.IsMatch() && isCommitted {
-			at, _ := m.Marks.Time(s.Name)
+			at := m.Marks.Get(s.Hold).Or(-1)
 			s.hold = min(s.hold, at) // until Begin has looked, -1 stands in for one that was not committed
 		}
 	}
 	for _, g := range t.limits.gates {
 		if in.HasUpstream() && !t.queues[input].isOrdered { // else the stream time may be that of another input
-			if g.lent[input].limit = m.Watermark(); m.Marks == nil && !t.env.Plan.HadWatermark(t.Sub) {
-				g.lent[input].limit = min(m.Watermark(), m.PartitionTime) // so may that of 598abfd
+			g.lent[input].limit = m.Watermark()
+			if !t.env.Plan.HadWatermark(t.Sub) {
+				g.lent[input].limit = m.OwnWatermark()
 			}
 		}
 		if g.time != nil {
-			if g.anchor = g.time.Now(); m.Marks == nil && m.IdleTime() >= 0 { // 598abfd goes on from there too
+			g.anchor = g.time.Now()
+			if m.IdlesFromClocks() {
 				*g.idleFrom = g.anchor
 			}
 		}
 	}
-}
-
-// committedClock returns the time that an offset has for the clock of a processor or a store.
-func committedClock(m *meta.Meta, name string) int64 {
-	if at, ok := m.Marks.Time(name); ok {
-		return at
-	}
-	return committedStreamTime(m)
-}
-
-func committedStreamTime(m *meta.Meta) int64 {
-	at := m.StreamTime()
-	if m.IsUnfinished() {
-		at = max(at, m.Clocks[meta.StepTime])
-	}
-	if idle, ok := m.Clocks[meta.IdleClock]; ok && m.Marks == nil {
-		at = max(at, idle)
-	}
-	return at
 }

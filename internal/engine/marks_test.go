@@ -15,8 +15,7 @@ import (
 func oneTask(r *rig) { r.env.Plan = progress.New(r.graph, func(*graph.Sub) int32 { return 1 }) }
 
 func (r *rig) committedHold(input int, topic string) int64 {
-	at, _ := r.metaOf(input).Marks.Time(meta.HoldOf + graph.Topic{Name: topic, Repartition: true}.Full(""))
-	return at
+	return r.metaOf(input).Marks.Get(meta.Hold.Of(graph.Topic{Name: topic, Repartition: true}.Full(""))).Or(-1)
 }
 
 func TestCommitHasTheHoldOfEachSink(t *testing.T) {

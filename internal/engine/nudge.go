@@ -324,7 +324,7 @@ func (t *Task) ClocksIn(committed []meta.Meta) map[string]int64 {
 		for i := range committed {
 			m := &committed[i]
 			if p, index := t.owner(g.time.name); g.time.ofTask {
-				at = max(at, committedClock(m, g.time.name))
+				at = max(at, m.TimeOf(g.name))
 			} else if p != nil && m.Part(p.Name) != nil {
 				at = max(at, m.Part(p.Name).Clocks[index])
 			}

@@ -34,7 +34,8 @@ func (t *Task) openOrder() {
 	if !plan.IsOneLog() {
 		return
 	}
-	o := &ordering{topics: plan.SortedTopics(t.Sub, t.env.App), setsBack: t.mark(meta.SetsBackMark)}
+	o := &ordering{topics: plan.SortedTopics(t.Sub, t.env.App)}
+	o.setsBack = t.markIn(func(x *meta.Marks) *meta.Number { return &x.Order.SetsBack })
 	for _, in := range t.Sub.Inputs {
 		source := uint64(in.Rank) << 32
 		if in.IsMatch() {
@@ -43,7 +44,8 @@ func (t *Task) openOrder() {
 		o.sources, o.writers = append(o.sources, source), append(o.writers, plan.Writers(in))
 		o.awaitsFrontier = o.awaitsFrontier || in.IsSorted && !t.env.IsReplay
 	}
-	o.behind, o.disorderedAt = make([]int64, len(t.Sub.Inputs)), t.mark(meta.DisorderMark)
+	o.behind = make([]int64, len(t.Sub.Inputs))
+	o.disorderedAt = t.markIn(func(x *meta.Marks) *meta.Number { return &x.Order.Disorder })
 	o.mostBehind = make([]int64, len(t.Sub.Inputs))
 	o.touchesSorted, o.commonPlace = plan.TouchesSorted(t.Sub), order.Beginning
 	if !t.env.IsReplay {

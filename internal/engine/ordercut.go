@@ -55,12 +55,12 @@ func (a *lookahead) peek(last int64, placeOf func(*Record) (int64, bool)) {
 }
 
 // writeMarks adds what progress.Survey.Cut reads.
-func (a *lookahead) writeMarks(share func(name string, at int64)) {
+func (a *lookahead) writeMarks(x *meta.Order) {
 	switch {
 	case a.hasCut:
-		share(meta.CutMark, a.cut)
+		x.Cut = meta.Some(a.cut)
 	case a.peeked > 0:
-		share(meta.PeekedMark, a.peeked)
+		x.Peeked = meta.Some(a.peeked)
 	}
 }
 

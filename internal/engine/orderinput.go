@@ -38,12 +38,12 @@ func (t *Task) startPlaces(input int, m *meta.Meta) {
 		count := t.inputParts[input].loadedCount
 		q.source.LoadEnd = m.LoadEnd(q.end, count > 0 && t.Partition >= count)
 	}
-	if at, ok := m.Marks.Time(meta.PlaceMark); ok {
+	if at, ok := m.Marked().Order.Place.Get(); ok {
 		q.source.Time = at
 	} else if q.next < q.source.LoadEnd {
 		q.source.Time = order.Beginning
 	}
-	if skew, ok := m.Marks.Time(meta.SkewMark); ok {
+	if skew, ok := m.Marked().Order.Skew.Get(); ok {
 		q.source.Skew = skew
 	}
 	if !in.IsSorted && m.Cursor == nil {
@@ -91,24 +91,25 @@ const placesSize = 80
 // writePlaces adds what startPlaces reads, and what frontiers go by.
 func (t *Task) writePlaces(input int, m *meta.Meta) {
 	q, in := &t.queues[input], t.Sub.Inputs[input]
-	share := func(name string, at int64) {
+	marks := func() *meta.Marks {
 		if m.Marks == nil {
 			m.Marks = &meta.Marks{HasTimers: t.hasTimers(nil)}
 		}
-		m.Marks.Share(name, at)
+		return m.Marks
 	}
 	if in.Load != graph.LoadsNothing {
-		share(meta.LoadMark, q.source.LoadEnd)
+		marks().LoadEnd = meta.Some(q.source.LoadEnd)
 	}
 	if t.order != nil && q.started && (in.IsSorted || !in.Repartition) {
-		share(meta.PlaceMark, q.source.Time)
+		x := &marks().Order
+		x.Place = meta.Some(q.source.Time)
 		if q.source.Skew != 0 {
-			share(meta.SkewMark, q.source.Skew)
+			x.Skew = meta.Some(q.source.Skew)
 		}
 		if next := t.nextPlace(input); next > q.source.Time {
-			share(meta.NextPlaceMark, next)
+			x.NextPlace = meta.Some(next)
 		}
-		q.pastLimit.writeMarks(share)
+		q.pastLimit.writeMarks(x)
 	}
 	// The field makes 0.4.0 refuse the offset. It would repeat records, and pass the headers on.
 	if q.sorted != nil && (in.IsSorted || q.next < q.stampedEnd) {

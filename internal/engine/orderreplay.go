@@ -14,7 +14,7 @@ type disorder struct {
 	furthest     order.Place // of all records that were taken
 	behind       []int64     // by input: see OutOfOrder
 	mostBehind   []int64     // by input: see MostOutOfOrder
-	disorderedAt *int64      // see meta.DisorderMark
+	disorderedAt *int64      // see meta.Order.Disorder
 }
 
 // noteUnorderedPast is called with the committed offset of each input.

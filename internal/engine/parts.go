@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -34,9 +33,9 @@ type inputParts struct {
 	forgot        bool  // Meta.Forgot of the committed offset
 	firstCount    int32 // see FirstCount
 	loadedCount   int32 // see SetLoadedCount; 0 if it is not known
-	taskCount     int32 // see meta.TaskCountEntry; 0 if it is not committed
+	taskCount     int32 // see meta.Source; 0 if it is not committed
 
-	began *int64 // see meta.BeganEntry; nil if it is not known
+	began *int64 // see meta.Source; nil if it is not known
 }
 
 // listParts fills parts and inputParts. Call it when the stores are open and before the operators
@@ -110,7 +109,7 @@ func (t *Task) applyMeta(input int, next int64, m meta.Meta) {
 		}
 	}
 	if m.Foreign {
-		for name, at := range m.Sent {
+		for name, at := range m.Finals {
 			if _, ok := t.byName[name]; ok { // Kafka Streams also lists stores that no longer exist
 				c := t.context().Clock(name)
 				*c = max(*c, at)
@@ -165,7 +164,7 @@ func (t *Task) meta(input int) meta.Meta {
 	f := &t.inputParts[input]
 	m := meta.Meta{PartitionTime: t.queues[input].partitionTime, TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
 		Parts: make([]meta.Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot,
-		Sent: map[string]int64{meta.OffsetEntry: t.queues[input].next}, Clocks: make(map[string]int64)}
+		Source: meta.Source{Offset: meta.Some(t.queues[input].next)}}
 	for k, i := range f.parts {
 		p := &t.parts[i]
 		out := p.Part
@@ -181,18 +180,18 @@ func (t *Task) meta(input int) meta.Meta {
 			out.Clocks[last] = -1 // no watermark holds the operator back
 		}
 		if sent := out.Clocks[0]; sent != -1 {
-			m.Sent[p.store] = sent
+			m.SetFinal(p.store, sent)
 		}
 		m.Parts = append(m.Parts, out)
 	}
 	m.Parts = append(m.Parts, f.listFormerParts()...)
-	for name, c := range t.clocks {
-		if c.owner == nil && c.mark == "" && *c.at != -1 {
-			m.Clocks[name] = *c.at
+	for key, c := range t.clocks {
+		if c.owner == nil && *c.at != -1 {
+			m.SetClock(key, *c.at)
 		}
 	}
 	if t.streamTime != t.newest {
-		m.Clocks[meta.StreamClock] = t.streamTime
+		m.Times.Stream = meta.Some(t.streamTime)
 	}
 	t.writeMarks(input, &m)
 	t.writePlaces(input, &m)
@@ -251,30 +250,30 @@ func (t *Task) followMatches() {
 func (t *Task) addSource(input int, m *meta.Meta) {
 	switch in := t.Sub.Inputs[input]; {
 	case in.Pattern != nil:
-		m.Sent[meta.AnchorEntry] = 1
+		m.Source.Anchor = meta.Some(1)
 	case in.IsMatch():
-		m.Sent[meta.TopicEntry] = meta.ShortID(in.Match.ID)
+		m.Source.TopicID = meta.Some(meta.ShortID(in.Match.ID))
 		// The task may go on without the topic for a while, so only the anchor says where a step is.
-		maps.DeleteFunc(m.Clocks, func(name string, _ int64) bool { return strings.HasPrefix(name, meta.BookmarkPrefix) })
+		m.DropBookmarks()
 	}
 	if n := t.inputParts[input].firstCount; n > 0 {
-		m.Sent[meta.FirstCountEntry] = int64(n)
+		m.Source.FirstCount = meta.Some(int64(n))
 	}
 	if n := t.inputParts[input].loadedCount; n > 0 {
-		m.Sent[meta.LoadedCountEntry] = int64(n)
+		m.Source.LoadedCount = meta.Some(int64(n))
 	}
 	if n := t.inputParts[input].taskCount; n > 0 {
-		m.Sent[meta.TaskCountEntry] = int64(n)
+		m.Source.TaskCount = meta.Some(int64(n))
 	}
 	if began := t.inputParts[input].began; began != nil {
-		m.Sent[meta.BeganEntry] = *began
+		m.Source.Began = meta.Some(*began)
 	}
 }
 
-// SetBegan makes the task commit a meta.BeganEntry with the offsets of an input.
+// SetBegan makes the task commit meta.Source.Began with the offsets of an input.
 func (t *Task) SetBegan(input int, offset int64) { t.inputParts[input].began = &offset }
 
-// SetTaskCount makes the task commit a meta.TaskCountEntry with the offsets of an input.
+// SetTaskCount makes the task commit meta.Source.TaskCount with the offsets of an input.
 func (t *Task) SetTaskCount(input int, n int32) { t.inputParts[input].taskCount = n }
 
 // SetFirstCount makes the task commit a result of FirstCount with the offsets of an input.

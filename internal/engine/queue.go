@@ -118,7 +118,7 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	q.next, q.position, q.end, q.partitionTime = next, next, end, m.PartitionTime
 	q.started = t.Sub.Inputs[input].Pattern == nil
 	t.newest = max(t.newest, m.PartitionTime)
-	t.streamTime = max(t.streamTime, committedStreamTime(&m))
+	t.streamTime = max(t.streamTime, m.ResumedTime())
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
 	q.lag.Lag = progress.LagOf(&m)
@@ -126,9 +126,9 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	if t.unjoined = max(t.unjoined, m.Unjoined); t.lost == nil {
 		t.lost = m.Lost
 	}
-	for name, at := range m.Clocks {
-		if !meta.IsDerived(name) {
-			c := t.context().Clock(name)
+	for key, at := range m.Clocks {
+		if key.IsCarried() {
+			c := t.clock(key).at
 			*c = max(*c, at)
 		}
 	}

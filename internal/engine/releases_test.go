@@ -17,9 +17,10 @@ func TestMetaOfReleases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := meta.Meta{PartitionTime: 1000, Sent: map[string]int64{"a": 900}, TransactionalID: "app-1f-0",
+	want := meta.Meta{PartitionTime: 1000, Finals: map[string]int64{"a": 900}, TransactionalID: "app-1f-0",
 		Inputs: []uint32{7, 8},
-		Forgot: true, Clocks: map[string]int64{meta.IdleClock: 1, meta.SentClock: 2000, meta.StreamClock: 950},
+		Forgot: true, Clocks: map[meta.Clock]int64{meta.IdleClock(): 1, meta.SentClock(): 2000},
+		Times: meta.Times{Stream: meta.Some(950)},
 		Parts: []meta.Part{
 			{Name: 4, Since: 3, Left: -1, Clocks: [7]int64{-1, -1, -1, -1, -1, -1, -1}},
 			{Name: 5, Format: 1 << 40, Log: 9, Retention: 60, Since: -1, Left: 8, Clocks: [7]int64{900, 2, 3, 4, 5, 6, 7}}}}

@@ -12,7 +12,7 @@ import (
 type advances struct {
 	isUsed   bool  // somebody reads wall
 	oldAfter int64 // a record is old if it is further behind its partition
-	wall     int64 // see meta.AdvancedMark
+	wall     int64 // see meta.Marks.Advanced
 	endedAt  int64 // when the input was first at its end since, on the clock of Process
 }
 
@@ -81,10 +81,10 @@ func (t *Task) writeSourceMarks(input int, x *meta.Marks) {
 	q, trusted := &t.queues[input], t.trustedTime(input)
 	isRead := t.env.CloseIdle > 0 || progress.IsLive(trusted, q.advances.wall)
 	if q.advances.wall >= 0 && isRead {
-		x.Set(meta.AdvancedMark, q.advances.wall)
+		x.Advanced = meta.Some(q.advances.wall)
 	}
 	if trusted < q.partitionTime && q.partitionTime <= q.otherTime {
-		x.Set(meta.TrustedMark, trusted)
+		x.Trusted = meta.Some(trusted)
 	}
 }
 
@@ -92,9 +92,9 @@ func (t *Task) writeSourceMarks(input int, x *meta.Marks) {
 func (t *Task) readSourceMarks(input int, m *meta.Meta) {
 	q := &t.queues[input]
 	if q.advances.isUsed {
-		q.advances.wall, _ = m.Marks.Time(meta.AdvancedMark)
+		q.advances.wall = m.Marked().Advanced.Or(-1)
 	}
-	if _, ok := m.Marks.Time(meta.TrustedMark); ok {
+	if m.Marked().Trusted.IsSet {
 		q.otherTime = m.PartitionTime
 	}
 }

@@ -16,7 +16,7 @@ import (
 // A commit between two steps notes in the metadata of the offsets what the next owner needs to go
 // on. Buffers and expiry delete what is done, so their stores say what is left. Final results stay
 // in their store: see Bookmark.
-// The notes are named clocks, such as meta.StepDone, so they need no new layout.
+// The notes are in meta.Step.
 //
 // Within a record, an operator yields only if the graph shows that this changes no result. The rest
 // of the record is then processed first.
@@ -84,16 +84,18 @@ func (t *Task) writeSteps(input int, m *meta.Meta) {
 	if !s.isUnfinished || t.Sub.Inputs[input].IsMatch() { // see addSource
 		return
 	}
-	c, done := m.Clocks, t.streamTime
+	done := t.streamTime
 	for _, p := range t.taskClocks {
 		if *p.owed >= 0 {
 			done = min(done, *p.owed-1)
 		}
 	}
-	c[meta.StepFrom] = min(m.FormerHold(), done) // 598abfd takes the input to be there
-	c[meta.StreamClock], c[meta.StepDone], c[meta.StepTime], c[meta.StepFired] = done, done, t.streamTime, s.fired
+	from := min(m.FormerHold(), done) // 598abfd takes the input to be there
+	m.Times.Stream = meta.Some(done)
+	m.Step = meta.Step{From: meta.Some(from), Done: meta.Some(done), Time: meta.Some(t.streamTime),
+		Fired: meta.Some(s.fired)}
 	if input == s.input {
-		c[meta.StepOffset] = s.offset
+		m.Step.Offset = meta.Some(s.offset)
 	}
 }
 
@@ -104,13 +106,13 @@ func (t *Task) readSteps(input int, m *meta.Meta) {
 		s.stepMark = stepMark{input: -1}
 	}
 	if m.IsUnfinished() {
-		s.isUnfinished, s.fired = true, m.Clocks[meta.StepFired]
+		s.isUnfinished, s.fired = true, m.Step.Fired.Or(0)
 		for _, p := range t.taskClocks {
-			if m.Marks == nil || m.Marks.LacksTimes {
-				*p.owed = m.Clocks[meta.StepDone] + 1
+			if !m.HasDueTimes() {
+				*p.owed = m.Step.Done.Value + 1
 			}
 		}
-		if offset, ok := m.Clocks[meta.StepOffset]; ok {
+		if offset, ok := m.Step.Offset.Get(); ok {
 			s.input, s.offset = input, offset
 		}
 		t.yieldAll()
@@ -273,8 +275,8 @@ type Bookmark struct{ At, Count *int64 }
 // Bookmark returns the bookmark of a store.
 func (t *Context) Bookmark(store string) Bookmark {
 	slot := t.byName[store]
-	name := meta.BookmarkName(t.parts[slot].Name)
-	b := Bookmark{t.Clock(name), t.Clock(name + "+")}
+	name, count := meta.BookmarkClocks(t.parts[slot].Name)
+	b := Bookmark{t.task().clock(name).at, t.task().clock(count).at}
 	if keep, c := t.keeps[slot], t.clocks[name]; keep.Held == nil {
 		keep.Held, keep.CommittedHeld = c.at, &c.committed
 		for i := range t.env.Committed { // the restore comes before Start

@@ -9,7 +9,7 @@ import (
 type taskTimes struct {
 	streamTime int64  // see StreamTime
 	newest     int64  // largest event time that the task has read; -1 before the first record
-	nudged     *int64 // see meta.NudgedMark
+	nudged     *int64 // see meta.Marks.Nudged
 	taskClocks []*taskClock
 	processors map[*graph.Node]*taskClock
 	limits     limits
@@ -18,7 +18,7 @@ type taskTimes struct {
 	slack      int64 // see findSlack
 	formerHold int64 // see Context.FormerHold
 	holdsDue   bool  // see meta.Marks
-	setsBack   bool  // a processor may have a meta.SetBackBy
+	setsBack   bool  // a processor may have a meta.SetBackTime
 	looksAhead bool  // something may have to be done before a record
 	ahead      ahead
 	ending     ending
@@ -26,7 +26,9 @@ type taskTimes struct {
 	steps      steps
 	backlog    backlog
 	lags       lags
-	clocks     map[string]*clock
+	clocks     map[meta.Clock]*clock
+	marks      markedClocks
+	numbers    []*clock // all of clocks and marks
 	checks     checks
 	lastCommit committedTimes // clocks and offsets at the last commit
 }
@@ -53,9 +55,8 @@ type committedTimes struct {
 // clock is a number that is committed with the offsets: see Context.Clock.
 type clock struct {
 	at        *int64
-	committed int64  // value at the last commit
-	owner     *part  // nil if the clock belongs to no store
-	mark      string // its name in meta.Marks; empty if it is committed elsewhere
+	committed int64 // value at the last commit
+	owner     *part // nil if the clock belongs to no store
 }
 
 // openTimes makes the clocks and watermarks that outlive the operators.
@@ -64,7 +65,8 @@ func (t *Task) openTimes() {
 	t.limits.exist = plan.HasLimits(t.Sub)
 	t.noteFormerLimits()
 	t.openLags()
-	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
+	t.surveys.pending = make([][]pending, len(t.queues))
+	t.nudged = t.markIn(func(x *meta.Marks) *meta.Number { return &x.Nudged })
 	for i, in := range t.Sub.Inputs {
 		t.queues[i].advances, t.queues[i].otherTime = t.newAdvances(in), -1
 		if in.HasUpstream() && !plan.IsOrdered(in) {
@@ -81,20 +83,29 @@ func (t *Task) openTimes() {
 // Clock returns a number that is committed with the offsets, so it survives restarts and moves.
 // Most operators keep a stream time in it, in ms. It is -1 at first. name must be unique in the
 // sub-topology.
-func (t *Context) Clock(name string) *int64 {
-	c := t.clocks[name]
+func (t *Context) Clock(name string) *int64 { return t.task().clock(meta.OperatorClock(name)).at }
+
+// clock returns a number that is committed in meta.Meta.Clocks, or with the part that owns it.
+func (t *Task) clock(key meta.Clock) *clock {
+	c := t.clocks[key]
 	if c == nil {
-		c = &clock{at: new(int64), committed: -1}
-		*c.at = -1
-		if p, index := t.task().owner(name); index >= 0 {
+		c = t.newNumber()
+		if p, index := t.owner(key.String()); index >= 0 {
 			if p.clocks[index] == nil {
 				p.clocks[index] = c.at
 			}
 			c.at, c.owner = p.clocks[index], p
 		}
-		t.clocks[name] = c
+		t.clocks[key] = c
 	}
-	return c.at
+	return c
+}
+
+// newNumber returns a number that a Rollback sets back. It is -1 at first.
+func (t *Task) newNumber() *clock {
+	c := &clock{at: new(int64(-1)), committed: -1}
+	t.numbers = append(t.numbers, c)
+	return c
 }
 
 // TakeTimeFrom says that the records of a store have the event times that an operator has observed.

@@ -152,9 +152,9 @@ func (t *Task) judgeSamples(asked []*progress.Barrier, s *progress.Survey) {
 // shareLag adds the lag of a source to the marks of its offset, if a sample downstream needs it.
 func (q *queue) shareLag(x *meta.Marks) {
 	if q.sharesLag && q.lag.Most > 0 {
-		x.Share(meta.LagMark, q.lag.Most)
+		x.Lag = meta.Some(q.lag.Most)
 	}
 	if q.sharesLag && q.lag.From > 0 {
-		x.Share(meta.LagFromMark, q.lag.From)
+		x.LagFrom = meta.Some(q.lag.From)
 	}
 }

@@ -187,7 +187,7 @@ const (
 // claimOf says whether a topic is an internal one of an application, by the offsets of its group.
 func claimOf(app string, offsets []cluster.Offset, t Topic) (c claim) {
 	if i := slices.IndexFunc(offsets, func(o cluster.Offset) bool {
-		return cluster.LockOf(&o.Meta) == ResetLock
+		return o.Meta.Lock() == ResetLock
 	}); i >= 0 {
 		offsets = []cluster.Offset{{Committed: offsets[i].Committed}} // the others are partly deleted
 	}

@@ -56,8 +56,8 @@ func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset
 	if len(offsets) == 0 || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
 		tasks := lists[fmt.Sprint(o.Meta.Inputs)]
 		lacksList := len(lists) == 0 || tasks != nil && !slices.Contains(tasks, o.Partition)
-		hasPast := o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
-		return o.Meta.PartitionTime >= 0 && cluster.LockOf(&o.Meta) == "" && lacksList || hasPast && earlier == nil
+		hasPast := o.Meta.RestoredAt() > 0 || o.Meta.Lock() != ""
+		return o.Meta.PartitionTime >= 0 && o.Meta.Lock() == "" && lacksList || hasPast && earlier == nil
 	}) {
 		all.Since = time.Now().Unix()
 	}

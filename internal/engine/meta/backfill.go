@@ -1,19 +1,80 @@
 package meta
 
 import (
-	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// BackfillClock returns the name of the clock with the stamp of a store's last backfill: the wall
-// clock at its pause, in ms.
-func BackfillClock(d *state.Decl) string { return fmt.Sprintf("/filled/%08x", NameHash(d.Full())) }
+// BackfillClock has the stamp of a store's last backfill: the wall clock at its pause, in ms.
+func BackfillClock(d *state.Decl) Clock { return filledClock.of(hashText(d.Full())) }
 
 // IsBackfilled reports whether some offsets have a BackfillClock. Part.Since of the store then
 // holds alone, however new the repartition topics upstream are.
 func IsBackfilled(d *state.Decl, offsets []Committed) bool {
 	name := BackfillClock(d)
 	return slices.ContainsFunc(offsets, func(c Committed) bool { return c.Meta.Clocks[name] > 0 })
+}
+
+// Backfill describes what a backfill has replaced in a task.
+type Backfill struct {
+	Stamp  int64 // for BackfillClock
+	Stores []Filled
+	// Outputs are the task's topics downstream of the stores.
+	Outputs []*graph.Output
+}
+
+// Filled is a store with recomputed rows.
+type Filled struct {
+	Decl   *state.Decl
+	Since  int64                     // the new Part.Since
+	Clocks [len(ClockSuffixes)]int64 // those of the recomputation
+}
+
+func (f Filled) partIn(m *Meta) *Part { return m.Part(NameHash(f.Decl.Full())) }
+
+// Backfilled returns the metadata that fits the new rows. Stores that m does not list are ignored.
+func (m Meta) Backfilled(by Backfill) Meta {
+	m.Parts, m.Marks = slices.Clone(m.Parts), m.Marks.clone()
+	m.Clocks, m.Finals = maps.Clone(m.Clocks), maps.Clone(m.Finals)
+	by.Stores = slices.DeleteFunc(slices.Clone(by.Stores), func(f Filled) bool { return f.partIn(&m) == nil })
+	for _, f := range by.Stores {
+		part := f.partIn(&m)
+		part.Since = f.Since
+		for i, at := range f.Clocks {
+			part.Clocks[i] = max(part.Clocks[i], at)
+		}
+	}
+	for _, r := range rows {
+		if r.backfill != nil {
+			r.backfill(&m, r, &by)
+		}
+	}
+	return m
+}
+
+func backfillStamps(m *Meta, _ *row, by *Backfill) {
+	for _, f := range by.Stores {
+		m.SetClock(BackfillClock(f.Decl), by.Stamp)
+	}
+}
+
+func backfillFinals(m *Meta, _ *row, by *Backfill) {
+	for _, f := range by.Stores {
+		if sent := f.partIn(m).Clocks[0]; sent >= 0 && !m.V1 {
+			m.SetFinal(f.Decl.Name, sent)
+		}
+	}
+}
+
+// backfillHolds makes tasks downstream wait until the owner has looked: the new rows may be open
+// windows.
+func backfillHolds(m *Meta, r *row, by *Backfill) {
+	for _, out := range by.Outputs {
+		if hold := r.markOf(out.Full("")); m.Marks.Get(hold).IsSet {
+			m.Marks.Set(hold, -1)
+		}
+	}
 }

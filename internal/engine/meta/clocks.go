@@ -1,29 +1,43 @@
 package meta
 
 import (
-	"fmt"
 	"math"
-	"strings"
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// OwedClock has one more than the oldest hold behind an input, as that may be -1. Release 598abfd
-// reads it in place of Marks. That release itself wrote it only for calls.
-const OwedClock = ":owed"
+// The methods of this file read times in the layouts of all releases.
 
-// duePrefix begins the names under which 598abfd wrote the holds before a Regroup.
-const duePrefix = ":due:"
+// Times are the event times, in ms, that a task computes anew for each commit.
+type Times struct {
+	// Stream is the task's stream time. It is written only while that is not the time of the task's
+	// newest record.
+	Stream Number
+	// Trusted is written only while the trusted time is earlier than the partition time. A version
+	// that does not know it commits its last value again. That only holds watermarks back, and only
+	// while the partition time is of the future.
+	Trusted Number
+	// Owed is one more than the oldest hold behind an input, as that may be -1. Release 598abfd reads
+	// it in place of Marks. That release itself wrote it only for calls.
+	Owed Number
+}
+
+// Step describes a commit between two steps. Versions without steps commit it again unchanged, but
+// not Times.Stream. So it holds only if IsUnfinished.
+type Step struct {
+	Done   Number // the time up to which all periodic work is done
+	Time   Number // the task's stream time
+	Fired  Number // periodic timers up to this number have fired
+	From   Number // the time at which 598abfd takes the input to be
+	Offset Number // of the input's record that has made the work due
+}
+
+// IsUnfinished reports whether the offset was committed between two steps.
+func (m *Meta) IsUnfinished() bool { return m.Step.Done.IsSet && m.Step.Done == m.Times.Stream }
 
 // ClockSkew is by how many ms an event time may be past the wall clock without being of the future.
 const ClockSkew = 60_000
-
-// TrustedClock is the name of the trusted time in the metadata of an offset. It is written only
-// while it is earlier than the partition time. A version that does not know the name commits its
-// last value again. That only holds watermarks back, and only while the partition time is of the
-// future.
-const TrustedClock = ":trusted"
 
 // LatestAllowed returns the latest time that a task with Env.MaxAhead can have committed at a time
 // of the wall clock. A later one is from before MaxAhead was set.
@@ -45,29 +59,69 @@ func (m *Meta) Trusted(wall, maxAhead int64) (partition, sent int64) {
 		return at
 	}
 	partition = m.PartitionTime
-	if at, ok := m.Clocks[TrustedClock]; ok && partition > span.Add(wall, ClockSkew) {
+	if at, ok := m.Times.Trusted.Get(); ok && partition > span.Add(wall, ClockSkew) {
 		partition = min(partition, at)
 	}
-	if at, ok := m.Marks.Time(TrustedMark); ok {
-		partition = min(partition, at)
-	}
-	trusted := Meta{PartitionTime: accepted(partition), Clocks: m.Clocks}
-	return trusted.PartitionTime, max(trusted.PartitionTime, accepted(trusted.LatestSent()))
+	partition = accepted(min(partition, m.Marked().Trusted.Or(partition)))
+	return partition, max(partition, accepted(m.sentOrLater(partition)))
 }
 
-// IdleClock is the name under which 598abfd committed the stream time of an idle task. No node or
-// store can have this name.
-const IdleClock = ":idle"
+// LatestSent returns the largest event time, in ms, that the task has sent or read; -1 before the
+// first record.
+func (m *Meta) LatestSent() int64 { return m.sentOrLater(m.PartitionTime) }
+
+func (m *Meta) sentOrLater(read int64) int64 {
+	if at, ok := m.Clocks[SentClock()]; ok {
+		return max(read, at)
+	}
+	return read
+}
 
 // IdleTime returns the latest time to which a clock of the task has moved without a record; -1 if
 // none has.
 func (m *Meta) IdleTime() int64 {
-	at, _ := m.Marks.Time(NudgedMark)
-	if former, ok := m.Clocks[IdleClock]; ok {
+	at := m.Marked().Nudged.Or(-1)
+	if former, ok := m.Clocks[IdleClock()]; ok {
 		return max(at, former)
 	}
 	return at
 }
+
+// IdlesFromClocks reports whether idle time goes on from the task's clocks, as it does in 598abfd.
+func (m *Meta) IdlesFromClocks() bool { return !m.HasMarks() && m.IdleTime() >= 0 }
+
+// StreamTime returns the stream time, in ms, of the task that committed the offset; -1 before the
+// first record.
+func (m *Meta) StreamTime() int64 { return m.Times.Stream.Or(m.PartitionTime) }
+
+// ResumedTime returns the stream time with which the next owner goes on. It is later than
+// StreamTime between two steps, and after 598abfd was idle.
+func (m *Meta) ResumedTime() int64 {
+	at := m.StreamTime()
+	if m.IsUnfinished() {
+		at = max(at, m.Step.Time.Or(0))
+	}
+	if idle, ok := m.Clocks[IdleClock()]; ok && !m.HasMarks() {
+		at = max(at, idle)
+	}
+	return at
+}
+
+// TimeOf returns the time of the clock of a processor or a store: see ClockTime.
+func (m *Meta) TimeOf(clock string) int64 {
+	return m.Marks.Get(ClockTime.Of(clock)).Or(m.ResumedTime())
+}
+
+// LastDone returns the time up to which the periodic work of such a clock was done.
+func (m *Meta) LastDone(clock string) int64 {
+	if due, ok := m.Marks.Get(DueTime.Of(clock)).Get(); ok {
+		return due - 1
+	}
+	return m.TimeOf(clock)
+}
+
+// HasDueTimes reports whether a clock without a DueTime had nothing due.
+func (m *Meta) HasDueTimes() bool { return m.HasMarks() && !m.Marks.LacksTimes }
 
 // StoreTime returns the stream time of the operator of a store. Without one, it is that of the
 // store's own clock. It is -1 if the input does not feed the store.
@@ -79,65 +133,61 @@ func (m *Meta) StoreTime(d *state.Decl) int64 {
 	if at := p.Clocks[TimeClock]; at >= 0 {
 		return at
 	}
-	if at, ok := m.Marks.Time(ClockOf + d.Name); ok {
+	return m.Marks.Get(ClockTime.Of(d.Name)).Or(m.StreamTime())
+}
+
+// Watermark returns the watermark of an internal input at its committed offset, in ms.
+func (m *Meta) Watermark() int64 {
+	if at, ok := m.Marked().Watermark.Get(); ok {
 		return at
+	}
+	if m.IsUnfinished() { // then all inputs have the stream time of the task, also one that is behind
+		return min(m.StreamTime(), m.PartitionTime)
 	}
 	return m.StreamTime()
 }
 
-// Names in Meta.Clocks. Versions without steps commit them again unchanged, but not StreamClock. So
-// they hold only while StepDone is equal to StreamClock.
-const (
-	stepPrefix = ":step:"
-	StepDone   = stepPrefix + "done"
-	StepTime   = stepPrefix + "time"
-	StepFired  = stepPrefix + "fired"
-	StepFrom   = stepPrefix + "from"
-	StepOffset = stepPrefix + "offset"
-)
-
-// IsDerived reports whether a task computes a clock anew for each commit, and does not carry it
-// along.
-func IsDerived(name string) bool {
-	return name == StreamClock || name == TrustedClock || name == OwedClock || strings.HasPrefix(name, stepPrefix) ||
-		strings.HasPrefix(name, duePrefix)
-}
-
-// IsUnfinished reports whether the offset was committed between two steps.
-func (m *Meta) IsUnfinished() bool {
-	done, hasDone := m.Clocks[StepDone]
-	stream, hasStream := m.Clocks[StreamClock]
-	return hasDone && hasStream && done == stream
-}
-
-// BookmarkPrefix begins the names of the clocks of an engine.Bookmark.
-const BookmarkPrefix = ":at:"
-
-// BookmarkName returns the name of the clock with the time of a store's bookmark, by NameHash.
-func BookmarkName(part uint32) string { return fmt.Sprintf("%s%x", BookmarkPrefix, part) }
-
-// StreamClock is the name of the task's stream time in the metadata of offsets. It is written only
-// while that is not the time of the task's newest record.
-const StreamClock = ":stream"
-
-// SentClock is the name of the clock that has the largest event time the task has sent to other
-// tasks. It is set only if this time is later than all trusted times that the task has read.
-const SentClock = ":sent"
-
-// StreamTime returns the stream time, in ms, of the task that committed the offset; -1 before the
-// first record.
-func (m *Meta) StreamTime() int64 {
-	if at, ok := m.Clocks[StreamClock]; ok {
-		return at
+// OwnWatermark is Watermark for a task to which 598abfd gives none. The stream time of that release
+// may be that of another input.
+func (m *Meta) OwnWatermark() int64 {
+	if m.HasMarks() {
+		return m.Watermark()
 	}
-	return m.PartitionTime
+	return min(m.Watermark(), m.PartitionTime)
 }
 
-// LatestSent returns the largest event time, in ms, that the task has sent or read; -1 before the
-// first record.
-func (m *Meta) LatestSent() int64 {
-	if at, ok := m.Clocks[SentClock]; ok {
-		return max(m.PartitionTime, at)
+// MayHaveTimers reports whether the task may have timers of stream time.
+func (m *Meta) MayHaveTimers() bool { return !m.HasMarks() || m.Marks.HasTimers }
+
+// HasCalls reports whether results of records before the offset wait for calls in the background.
+func (m *Meta) HasCalls() bool {
+	if m.HasMarks() {
+		return m.Marks.HasCalls
 	}
-	return m.PartitionTime
+	return m.Times.Owed.IsSet
+}
+
+// HasUnplacedCalls reports whether there are calls, and Marks.FirstCall cannot tell of which records.
+// That is so after 598abfd.
+func (m *Meta) HasUnplacedCalls() bool { return !m.HasMarks() && m.HasCalls() }
+
+// FormerHold returns the event time that the input must be taken to be at, by the clocks that
+// release 598abfd has in place of holds. It is the largest time if there are none.
+func (m *Meta) FormerHold() int64 {
+	at := int64(math.MaxInt64)
+	if owed, ok := m.Times.Owed.Get(); ok {
+		at = owed - 1
+	}
+	if m.IsUnfinished() {
+		at = min(at, m.Step.From.Or(at))
+	}
+	if stream := m.StreamTime(); stream < m.PartitionTime {
+		at = min(at, stream)
+	}
+	for c, due := range m.Clocks {
+		if _, ok := dueClock.ownerOf(c); ok { // the hold before a Regroup
+			at = min(at, due)
+		}
+	}
+	return at
 }

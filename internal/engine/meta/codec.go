@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 
@@ -30,7 +29,7 @@ const (
 
 // Encode leaves fields out, in this order, if the metadata is longer than brokers accept.
 const (
-	// Meta.Sent. Kafka Streams could not commit that many names either.
+	// The entries. Kafka Streams could not commit that many names either.
 	withoutSent = 1 << iota
 	// Part.Log. Without a local disk, nobody then notices that a changelog was deleted and created
 	// again.
@@ -40,7 +39,7 @@ const (
 	withoutLeft
 	// Part.Since. Health then does not say from which event time on a store is complete.
 	withoutSince
-	// Marks.Times. The next owner then starts timers and expiry at the task's stream time.
+	// The marks that may go. The next owner then starts timers and expiry at the task's stream time.
 	withoutTimes
 	withoutAll = 1<<iota - 1
 
@@ -74,17 +73,14 @@ func (m Meta) Encode() string {
 	}
 }
 
-func (m Meta) encode(without int) []byte {
+func (m *Meta) encode(without int) []byte {
 	b := append(make([]byte, 0, 128), streamsVersion)
 	b = binary.BigEndian.AppendUint64(b, uint64(m.PartitionTime))
-	sent := m.Sent
-	if without&withoutSent != 0 {
-		sent = nil
-	}
-	b = binary.BigEndian.AppendUint32(b, uint32(len(sent)))
-	for _, name := range slices.Sorted(maps.Keys(sent)) {
-		b = append(binary.BigEndian.AppendUint32(b, uint32(len(name))), name...)
-		b = binary.BigEndian.AppendUint64(b, uint64(sent[name]))
+	entries := m.appendEntries(make([]named, 0, 16), without&withoutSent == 0)
+	b = binary.BigEndian.AppendUint32(b, uint32(len(entries)))
+	for _, n := range entries {
+		b = append(binary.BigEndian.AppendUint32(b, uint32(len(n.name))), n.name...)
+		b = binary.BigEndian.AppendUint64(b, uint64(n.value))
 	}
 	flags := byte(without)
 	if m.Forgot {
@@ -96,17 +92,15 @@ func (m Meta) encode(without int) []byte {
 	for _, h := range m.Inputs {
 		b = binary.BigEndian.AppendUint32(b, h)
 	}
-	b = binary.AppendUvarint(b, uint64(len(m.Clocks)))
-	for _, name := range slices.Sorted(maps.Keys(m.Clocks)) {
-		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
-		b = binary.BigEndian.AppendUint64(b, uint64(m.Clocks[name]))
+	clocks := m.appendClocks(entries[:0])
+	b = binary.AppendUvarint(b, uint64(len(clocks)))
+	for _, n := range clocks {
+		b = append(binary.AppendUvarint(b, uint64(len(n.name))), n.name...)
+		b = binary.BigEndian.AppendUint64(b, uint64(n.value))
 	}
-	if b = m.encodeParts(b, without); m.Marks != nil && without&withoutTimes == 0 {
-		b = m.Marks.append(b, m.PartitionTime)
-	} else if m.Marks != nil {
-		short := *m.Marks
-		short.Times, short.LacksTimes = nil, true
-		b = short.append(b, m.PartitionTime)
+	b = m.encodeParts(b, without)
+	if m.Marks != nil {
+		b = m.Marks.append(b, m.PartitionTime, without&withoutTimes == 0)
 	}
 	if m.Cursor != nil {
 		field := m.Cursor.Append(nil)
@@ -126,7 +120,7 @@ func pad(b []byte) []byte {
 // encodeParts appends the parts. Parts with the same format and the same set of clocks are a group,
 // and these two are written once for the group. Each clock is written as the difference to the one
 // before, since most clocks are close together.
-func (m Meta) encodeParts(b []byte, without int) []byte {
+func (m *Meta) encodeParts(b []byte, without int) []byte {
 	parts := slices.Clone(m.Parts)
 	m.toggleBookmarked(parts)
 	if without&withoutFields != 0 {
@@ -231,10 +225,9 @@ func decodeUnpadded(text string) (Meta, []byte, error) {
 		m.decodeV1(&d)
 	}
 	if b[0] == streamsVersion && len(d.Rest) > 0 {
-		m.Sent = make(map[string]int64)
 		for range uint32(d.Int32()) {
 			name := string(d.Bytes(int64(d.Int32())))
-			m.Sent[name] = d.Int64()
+			m.decodeEntry(name, d.Int64())
 			if d.IsBad {
 				break
 			}
@@ -267,11 +260,8 @@ func (m *Meta) decode(d *wire.Reader) {
 		m.Inputs = append(m.Inputs, uint32(d.Int32()))
 	}
 	for range d.Count() {
-		if m.Clocks == nil {
-			m.Clocks = make(map[string]int64)
-		}
 		name := string(d.Counted())
-		m.Clocks[name] = d.Int64()
+		m.decodeClock(name, d.Int64())
 	}
 	last, retention := m.PartitionTime, int64(0)
 	for range d.Count() {
@@ -316,12 +306,13 @@ func (m *Meta) decodeMarks(d *wire.Reader, set func(*Part, int64)) {
 // toggleBookmarked changes the format of the stores that have a bookmark, or changes it back.
 // 598abfd stores and expects that. It makes 96d1b14, which knows no bookmarks, refuse the store.
 func (m *Meta) toggleBookmarked(parts []Part) {
-	if _, is := m.Clocks[StepDone]; !is {
+	if !m.Step.Done.IsSet {
 		return
 	}
 	for i := range parts {
 		p := &parts[i]
-		if _, has := m.Clocks[BookmarkName(p.Name)]; has && p.Format>>16 != 0 {
+		bookmark, _ := BookmarkClocks(p.Name)
+		if _, has := m.Clocks[bookmark]; has && p.Format>>16 != 0 {
 			p.Format ^= 2 << 16
 		} else if has {
 			p.Format ^= 2 // the same bit after shortFormat

@@ -1,9 +1,6 @@
 package meta
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -19,7 +16,7 @@ type Committed struct {
 // Behind reports whether a part of Meta lacks records before the offset, because another version of
 // the application read on without it.
 func (c *Committed) Behind(p *Part) bool {
-	return p.Left >= 0 && (p.Left < c.Next || c.Meta.Sent[AnchorEntry] != 0)
+	return p.Left >= 0 && (p.Left < c.Next || c.Meta.IsOfAnchor())
 }
 
 // Since returns the event time, in ms, from which on a part has all records of the input. It
@@ -38,7 +35,7 @@ func (c *Committed) Since(name uint32, own bool) int64 {
 
 // Moved reports whether another tool has set the offset.
 func (c *Committed) Moved() bool {
-	was, ok := c.Meta.Sent[OffsetEntry]
+	was, ok := c.Meta.Source.Offset.Get()
 	return c.Next >= 0 && (!c.Known || ok && !c.Meta.Foreign && was != c.Next)
 }
 
@@ -55,69 +52,17 @@ func ClocksLost(s *graph.Sub, slot int, committed []Committed) bool {
 	return true
 }
 
-// Rebased returns the metadata for the offset next of an input, which may be in another topic of
-// another application. It keeps the clocks, and lists the parts as a first commit would.
-func (c *Committed) Rebased(app string, s *graph.Sub, in *graph.Input, next int64, topicID func(string) [16]byte) Meta {
-	m := Meta{PartitionTime: c.Meta.PartitionTime, Sent: make(map[string]int64), Clocks: make(map[string]int64)}
-	if was := c.Meta.Marks; was != nil {
-		marks := *was
-		marks.Times, m.Marks = maps.Clone(was.Times), &marks
-		marks.forgetNext() // another record may be the next
-		for _, o := range s.Outputs {
-			if _, ok := was.Time(HoldOf + o.Full("")); ok {
-				marks.Set(HoldOf+o.Full(""), -1) // the partition may get other rows, so its task must look
-			}
-		}
-	}
-	maps.Copy(m.Sent, c.Meta.Sent)
-	delete(m.Sent, TaskCountEntry) // the topic may have fewer partitions
-
-	if next != c.Next { // the offsets may be those of another topic
-		delete(m.Sent, BeganEntry)
-	}
-	maps.Copy(m.Clocks, c.Meta.Clocks)
-	if m.Sent[OffsetEntry] = next; in.IsMatch() {
-		m.Sent[TopicEntry] = ShortID(in.Match.ID)
-	}
-	for _, in := range s.Declared().Inputs {
-		m.Inputs = append(m.Inputs, NameHash(in.Full(app)))
-	}
-	keep := func(name string, format uint64, log uint16) {
-		p := Part{Name: NameHash(name), Clocks: noClocks}
-		if was := c.Meta.Part(p.Name); was != nil && !c.Behind(was) {
-			p = *was
-		}
-		p.Format, p.Log, p.Since, p.Left = format, log, c.Since(p.Name, false), -1
-		m.Parts = append(m.Parts, p)
-	}
-	for slot, d := range s.Stores {
-		if in.Feeds(slot) {
-			keep(d.Full(), FormatHash(StoreFormat(d)), LogHash(topicID(graph.LogTopic(app, d))))
-		}
-	}
-	for i, o := range s.Outputs {
-		if o.Repartition && (in.Outputs == nil || slices.Contains(in.Outputs, i)) {
-			keep(o.Full(""), 0, 0)
-			if since, isInserted := c.insertedSince(o); isInserted {
-				m.Parts[len(m.Parts)-1].Since = since
-			}
-		}
-	}
-	return m
-}
-
 // FirstCount returns for how many partitions of an input its Start holds. count is their number
 // now. own are the committed offsets of its topic, and matches those of its pattern's topics.
 func FirstCount(count int32, own, matches []Committed) (n int32) {
 	hasRun := false
 	for _, c := range own {
 		if c.Known && !c.Meta.Foreign {
-			hasRun, n = true, max(n, int32(c.Meta.Sent[FirstCountEntry]))
+			hasRun, n = true, max(n, int32(c.Meta.Source.FirstCount.Or(0)))
 		}
 	}
 	for _, c := range matches { // a pattern with another name or number of partitions has a new anchor
-		_, wasMatch := c.Meta.Sent[TopicEntry]
-		hasRun = hasRun || wasMatch
+		hasRun = hasRun || c.Meta.IsOfMatch()
 	}
 	if !hasRun {
 		return count

@@ -10,6 +10,7 @@
 //   - the offset itself, which reveals a move by another tool, and the gaps that a user has
 //     accepted
 //
-// What Kafka Streams reads stands first. A release commits the names in Meta.Clocks again that it
-// does not know, but drops those in Meta.Sent. So a fact that must not go stale belongs in Sent.
+// What Kafka Streams reads stands first. The names under which numbers are stored never leave the
+// package: callers use the fields of Meta and Marks, and a Mark or Clock for the number of one owner.
+// table.go has a row for each name.
 package meta

@@ -1,15 +1,11 @@
 package meta
 
-import (
-	"fmt"
+import "github.com/kolkstreams/kolk/internal/engine/graph"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
-)
-
-// InheritedClock names the clock with the time that one of graph.Output.Clocks had when a deploy
-// added the repartition topic.
-func InheritedClock(clock string, topic graph.Topic) string {
-	return fmt.Sprintf("/inherited/%08x", NameHash(clock+"/"+topic.Full("")))
+// InheritedClock has the time that one of graph.Output.Clocks had when a deploy added the
+// repartition topic.
+func InheritedClock(clock string, topic graph.Topic) Clock {
+	return inheritedClock.of(hashText(clock + "/" + topic.Full("")))
 }
 
 // IsInserted reports whether a repartition topic is new to the offsets of a task, and feeds only

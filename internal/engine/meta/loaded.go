@@ -1,14 +1,9 @@
 package meta
 
-// LoadedCountEntry is the entry of Meta.Sent with the number of partitions that a table had when it
-// was loaded first. Without it, a partition that was added later would look like one whose task has
-// not committed yet, and its rows would overtake older records of the stream.
-const LoadedCountEntry = "/loaded"
-
 // LoadedCount returns how many partitions of a table are loaded first, given the offsets of all.
 func LoadedCount(offsets []Committed) int32 {
 	for _, c := range offsets {
-		if n, ok := c.Meta.Sent[LoadedCountEntry]; ok {
+		if n, ok := c.Meta.Source.LoadedCount.Get(); ok {
 			return int32(n)
 		}
 	}
@@ -18,7 +13,7 @@ func LoadedCount(offsets []Committed) int32 {
 // LoadEnd returns the first offset of a table's partition that is not loaded first. end is the
 // present end, and isAdded says that the partition is beyond LoadedCount.
 func (m *Meta) LoadEnd(end int64, isAdded bool) int64 {
-	if committed, ok := m.Marks.Time(LoadMark); ok {
+	if committed, ok := m.Marked().LoadEnd.Get(); ok {
 		return max(committed, 0)
 	}
 	if isAdded || m.PartitionTime >= 0 {

@@ -1,18 +1,17 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
-	"math"
 	"slices"
-	"strings"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
 
 // Marks say what a task holds, and how far the clocks are that belong to no operator. They are in
 // an extension field, which release 598abfd skips, and drops at its next commit. So they are never
-// stale. A name in Clocks would be carried along.
+// stale. Times are event times in ms, unless their comments say otherwise.
 type Marks struct {
 	// HasCalls is set if results of calls in the background are not sent yet.
 	HasCalls bool
@@ -24,146 +23,190 @@ type Marks struct {
 	// HoldsDue is set if such a limit holds results back that 598abfd would take for sent. The field
 	// then has an even tag, which makes that release refuse the offset.
 	HoldsDue bool
-	// LacksTimes is set if the metadata had no room for Times.
+	// LacksTimes is set if the metadata had room only for the marks that other tasks go by. Without
+	// those, a cycle of sub-topologies would wait for itself.
 	LacksTimes bool
-	// Times are event times in ms, by the NameHash of a name.
-	Times map[uint32]int64
-	// Shared are such times that other tasks go by. They are never left out: without them, a cycle of
-	// sub-topologies would wait for itself. Once decoded, they are in Times.
-	Shared map[uint32]int64
+
+	Watermark Number // of the input, if it is an internal topic
+	FirstCall Number // the first offset of the input whose call is under way
+	Nudged    Number // the latest time to which a clock has moved without a record
+	Advanced  Number // the wall clock when the input last had a record that was not old
+	Trusted   Number // the trusted time of the input, if a tombstone has set the partition time
+	Lag       Number // how far the records of a source were behind its partition's time, at most
+	LagFrom   Number // the partition's time from which on Lag holds
+	LoadEnd   Number // the first offset of a table that is not loaded first
+	End       End
+	Order     Order
+
+	owned map[uint32]ownedMark // by Mark.hash; it also has the marks of other releases
+	// isCopy is set for marks that were decoded. They lose all numbers if there is no room, because
+	// hashes do not tell which must stay. With keepsLoad, they keep LoadEnd.
+	isCopy, keepsLoad bool
 }
 
-// Names in Marks.Times, and beginnings of names.
+// End is the last round of the end of the input: see progress.Round.
+type End struct{ Input, Goal, Depth, Planned Number }
+
+// MarkKind is a mark that each topic, node or clock of a task can have.
+type MarkKind uint8
+
+// The owner of a mark is a topic, by its name without the application's; a node or a processor; or
+// a clock, by the name of its store, or of its processor after a slash.
 const (
-	WatermarkMark = "watermark"  // of the input, if it is an internal topic
-	CallsMark     = "calls"      // no time: the first offset of the input whose call is under way
-	NudgedMark    = "nudged"     // the latest time to which a clock has moved without a record
-	EndOf         = "end:"       // the last round of the end of the input, and the timers that it waits for
-	AdvancedMark  = "advanced"   // the wall clock when the input last had a record that was not old
-	TrustedMark   = "trusted"    // the trusted time of the input, if a tombstone has set the partition time
-	IdleTo        = "idled:"     // how far idle time has come for a clock, since IdleFrom
-	LagMark       = "lag"        // no time: how far the records of a source were behind its partition's time, at most
-	LagFromMark   = "lag-from"   // the partition's time from which on LagMark holds
-	EstimatedOf   = "estimated:" // the newest record of another producer that LagOf a clock covers
-	LagOf         = "lag:"       // no time: the lag of the newest record of a clock, or of NewestTo
-	NewestTo      = "newest:"    // the latest time sent to a topic, which is named as for HoldOf
-	HoldOf        = "hold:"      // the sinks of a topic, by its name without the application's
-	ClockOf       = "clock:"     // a processor or a store, unless that is at StreamTime
-	DueOf         = "due:"       // its first periodic timer or look for expired entries, if that is due
-	IdleFrom      = "idle:"      // the newest time of a clock's sources, when idle time last counted for it
-	SetBackBy     = "back:"      // the latest time that a processor has sent, if it sets times back
-	LatestOf      = "latest:"    // the latest time that it has sent, if a clock with a limit may follow
-	SentBy        = "sent:"      // the latest time that a processor has chosen, if the task has read none as late
+	Hold        MarkKind = iota + 1 // topic: the oldest thing that its sinks have yet to send
+	NewestTime                      // topic: the latest time sent to it
+	NewestLag                       // topic: how far that record was behind its input
+	NodeHold                        // node: the hold of a look-up's stored records, or of the records that a node sends back
+	SentTime                        // processor: the latest time that it has chosen, if the task has read none as late
+	SetBackTime                     // processor: the latest time that it has sent, if it sets times back
+	LatestTime                      // processor: the latest time that it has sent, if a clock with a limit may follow
+	LastTimer                       // processor: the latest timer that the end of the input waits for
+	ClockTime                       // clock: its time, unless that is the task's stream time
+	DueTime                         // clock: its first periodic timer or look for expired entries, if that is due
+	IdleFrom                        // clock: the newest time of its sources, when idle time last counted for it
+	IdleTo                          // clock: how far idle time has come since
+	ClockLag                        // clock: how far its newest record was behind its input
+	Estimated                       // clock: the newest record of another producer that ClockLag covers
+	markKinds
 )
 
-// Names for package order.
-const (
-	PlaceMark     = "place"      // of the last record of the input
-	NextPlaceMark = "next place" // of its next record, if that is known and later
-	CutMark       = "cut"        // the place of the first record past the offset of a user's pause
-	PeekedMark    = "peeked"     // no time: no record from that offset up to this one has a place
-	LoadMark      = "load"       // no time: the first offset of a table that is not loaded first
-	SetsBackMark  = "sets back"  // no time: user code has given a record of an Ordered task an earlier time
-	DisorderMark  = "disorder"   // the wall clock when the task last deviated from the order of the log
-	SkewMark      = "skew"       // no time: see order.Source
-)
+// Mark identifies the mark of one owner. Marks never have the zero Mark.
+type Mark struct {
+	row   *row
+	owner string
+	hash  uint32
+}
+
+// Of returns the mark of an owner.
+func (k MarkKind) Of(owner string) Mark { return markRows[k].markOf(owner) }
+
+func (r *row) markOf(owner string) Mark { return Mark{r, owner, NameHash(r.prefix + owner)} }
+
+// IsZero reports whether k is the zero Mark.
+func (k Mark) IsZero() bool { return k.row == nil }
+
+type ownedMark struct {
+	at   int64
+	room room
+}
+
+// Get returns the mark of an owner. m may be nil.
+func (m *Marks) Get(k Mark) Number {
+	if m == nil || k.IsZero() {
+		return Number{}
+	}
+	found, ok := m.owned[k.hash]
+	return Number{found.at, ok}
+}
+
+// Set sets the mark of an owner.
+func (m *Marks) Set(k Mark, at int64) { put(&m.owned, k.hash, ownedMark{at, k.row.room}) }
+
+// Delete removes the mark of an owner.
+func (m *Marks) Delete(k Mark) { delete(m.owned, k.hash) }
+
+// HasNumbers reports whether there is more than flags.
+func (m *Marks) HasNumbers() bool {
+	return len(m.owned) > 0 || slices.ContainsFunc(markFields, func(r *row) bool { return r.markField(m).IsSet })
+}
+
+// Equal reports whether two Marks, which may be nil, have the same flags and numbers.
+func (m *Marks) Equal(other *Marks) bool {
+	if m == nil || other == nil {
+		return m == other
+	}
+	return slices.Equal(m.append(nil, 0, true), other.append(nil, 0, true))
+}
+
+func (m *Marks) clone() *Marks {
+	if m == nil {
+		return nil
+	}
+	c := *m
+	c.owned = maps.Clone(m.owned)
+	return &c
+}
+
+// HasMarks reports whether the offset has marks. If not, 598abfd or an earlier release has committed
+// it, or the rest of the metadata implies them. m may be nil.
+func (m *Meta) HasMarks() bool { return m != nil && m.Marks != nil }
+
+// Marked returns the marks for reading; all are absent if there are none. m may be nil.
+func (m *Meta) Marked() Marks {
+	if !m.HasMarks() {
+		return Marks{}
+	}
+	return *m.Marks
+}
 
 // The tags of the field.
 const skippedMarks, neededMarks = 1, 2
 
-// Time returns the time with a name; -1 if there is none. m may be nil.
-func (m *Marks) Time(name string) (at int64, ok bool) {
-	if m != nil {
-		if at, ok = m.Times[NameHash(name)]; ok {
-			return at, true
-		}
-	}
-	return -1, false
-}
-
-// Set sets the time with a name.
-func (m *Marks) Set(name string, at int64) { set(&m.Times, name, at) }
-
-// Share is Set for Shared.
-func (m *Marks) Share(name string, at int64) { set(&m.Shared, name, at) }
-
-func set(times *map[uint32]int64, name string, at int64) {
-	if *times == nil {
-		*times = make(map[uint32]int64)
-	}
-	(*times)[NameHash(name)] = at
-}
+// lacksTimesFlag is the bit of LacksTimes in flags.
+const lacksTimesFlag = 1 << 3
 
 func (m *Marks) flags() []*bool {
 	return []*bool{&m.HasCalls, &m.HasTimers, &m.HasLimits, &m.LacksTimes}
 }
 
-// append appends the field: flags (1), and for each time the hash (4) and the difference to base.
-func (m *Marks) append(b []byte, base int64) []byte {
-	field, tag := []byte{0}, byte(skippedMarks)
+// hashed is a number as the marks store it.
+type hashed struct {
+	hash  uint32
+	value int64
+}
+
+// appendNumbers appends the numbers to an empty list, in the order of their hashes.
+func (m *Marks) appendNumbers(all []hashed, hasRoom bool) []hashed {
+	for _, r := range markFields {
+		n := r.markField(m)
+		isNeeded := r.room == stays && !m.isCopy || m.keepsLoad && n == &m.LoadEnd
+		if n.IsSet && (hasRoom || isNeeded) {
+			all = append(all, hashed{r.hash, n.Value})
+		}
+	}
+	for hash, n := range m.owned {
+		if isNeeded := n.room == stays && !m.isCopy; hasRoom || isNeeded {
+			all = append(all, hashed{hash, n.at})
+		}
+	}
+	slices.SortFunc(all, func(a, b hashed) int { return cmp.Compare(a.hash, b.hash) })
+	return all
+}
+
+// append appends the field: flags (1), and for each number the hash (4) and the difference to base.
+func (m *Marks) append(b []byte, base int64, hasRoom bool) []byte {
+	field, tag := make([]byte, 1, 128), byte(skippedMarks)
 	for bit, is := range m.flags() {
 		if *is {
 			field[0] |= 1 << bit
 		}
 	}
-	times := make(map[uint32]int64)
-	maps.Copy(times, m.Times)
-	maps.Copy(times, m.Shared)
-	for _, name := range slices.Sorted(maps.Keys(times)) {
-		field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, name), times[name]-base)
+	if !hasRoom {
+		field[0] |= lacksTimesFlag
+	}
+	for _, n := range m.appendNumbers(make([]hashed, 0, 16), hasRoom) {
+		field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, n.hash), n.value-base)
 	}
 	if m.HoldsDue {
 		tag = neededMarks
 	}
-	return append(binary.AppendUvarint(append(b, tag), uint64(len(field))), field...)
+	return appendField(b, tag, field)
 }
 
 func decodeMarksField(tag byte, field []byte, base int64) (m *Marks, ok bool) {
 	d := wire.Reader{Rest: field}
-	m = &Marks{HoldsDue: tag == neededMarks, Times: make(map[uint32]int64)}
+	m = &Marks{HoldsDue: tag == neededMarks, isCopy: true}
 	flags := d.Byte()
 	for bit, is := range m.flags() {
 		*is = flags&(1<<bit) != 0
 	}
 	for len(d.Rest) > 0 && !d.IsBad {
-		name := uint32(d.Int32())
-		m.Times[name] = base + d.Varint()
-	}
-	return m, !d.IsBad
-}
-
-// Watermark returns the watermark of an internal input at its committed offset, in ms.
-func (m *Meta) Watermark() int64 {
-	if at, ok := m.Marks.Time(WatermarkMark); ok {
-		return at
-	}
-	if m.IsUnfinished() { // then all inputs have the stream time of the task, also one that is behind
-		return min(m.StreamTime(), m.PartitionTime)
-	}
-	return m.StreamTime()
-}
-
-// HasCalls reports whether results of records before the offset wait for calls in the background.
-func (m *Meta) HasCalls() bool {
-	if m.Marks != nil {
-		return m.Marks.HasCalls
-	}
-	_, is := m.Clocks[OwedClock]
-	return is
-}
-
-// FormerHold returns the event time that the input must be taken to be at, by the clocks that
-// release 598abfd has in place of holds. It is the largest time if there are none.
-func (m *Meta) FormerHold() int64 {
-	at := int64(math.MaxInt64)
-	for name, clock := range m.Clocks {
-		switch {
-		case name == OwedClock:
-			at = min(at, clock-1)
-		case strings.HasPrefix(name, duePrefix), name == StepFrom && m.IsUnfinished(),
-			name == StreamClock && clock < m.PartitionTime:
-			at = min(at, clock)
+		hash, at := uint32(d.Int32()), base+d.Varint()
+		if i := slices.IndexFunc(markFields, func(r *row) bool { return r.hash == hash }); i >= 0 {
+			*markFields[i].markField(m) = Some(at)
+		} else {
+			put(&m.owned, hash, ownedMark{at: at})
 		}
 	}
-	return at
+	return m, !d.IsBad
 }

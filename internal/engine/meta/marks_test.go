@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"math"
+	"strconv"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -24,7 +25,10 @@ func TestMarksRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		is := rapid.SliceOfN(rapid.Bool(), 4, 4).Draw(t, "flags")
 		m := marked(meta.Marks{HasCalls: is[0], HasTimers: is[1], HasLimits: is[2], HoldsDue: is[3],
-			Times: rapid.MapOfN(rapid.Uint32(), at, 0, 20).Draw(t, "times")})
+			Nudged: meta.Some(at.Draw(t, "nudged"))})
+		for owner, at := range rapid.MapOfN(rapid.String(), at, 0, 20).Draw(t, "times") {
+			m.Marks.Set(meta.ClockTime.Of(owner), at)
+		}
 		m.PartitionTime = at.Draw(t, "base")
 		got, err := meta.DecodeMeta(m.Encode())
 		if d := cmp.Diff(m, got, cmpopts.EquateEmpty()); d != "" || err != nil {
@@ -48,12 +52,13 @@ func TestMarksAreNeededOnlyWhileResultsAreHeld(t *testing.T) {
 func TestMarksWithoutRoomKeepWhatOtherTasksNeed(t *testing.T) {
 	for _, flags := range []meta.Marks{{}, {HasCalls: true}, {HasLimits: true, HoldsDue: true}} {
 		m := marked(flags)
-		m.Clocks, m.Marks.Times = map[string]int64{meta.OwedClock: 8}, make(map[uint32]int64)
-		for name := range uint32(meta.MaxMeta) {
-			m.Marks.Times[name] = 7
+		m.Times.Owed = meta.Some(8)
+		for owner := range meta.MaxMeta {
+			m.Marks.Set(meta.ClockTime.Of(strconv.Itoa(owner)), 7)
 		}
-		m.Marks.Share(meta.HoldOf+"orders", 9)
-		flags.Set(meta.HoldOf+"orders", 9)
+		m.Marks.Nudged, m.Marks.Watermark, flags.Watermark = meta.Some(5), meta.Some(6), meta.Some(6)
+		m.Marks.Set(meta.Hold.Of("orders"), 9)
+		flags.Set(meta.Hold.Of("orders"), 9)
 		flags.LacksTimes = true
 		got, err := meta.DecodeMeta(m.Encode())
 		if err != nil || len(m.Encode()) > meta.MaxMeta {
@@ -67,16 +72,18 @@ func TestMarksWithoutRoomKeepWhatOtherTasksNeed(t *testing.T) {
 }
 
 func TestOffsetWithoutMarksHasFormerHolds(t *testing.T) {
-	type clocks = map[string]int64
-	for want, c := range map[int64]clocks{
-		math.MaxInt64: {meta.StepFrom: 1, meta.IdleClock: 2}, // that step is done
-		-1:            {meta.OwedClock: 0},
-		20:            {":due:a": 30, ":due:b": 20},
-		40:            {meta.StreamClock: 40},
-		10:            {meta.StreamClock: 50, meta.StepDone: 50, meta.StepFrom: 10},
+	n := meta.Some
+	for want, m := range map[int64]meta.Meta{
+		// That step is done.
+		math.MaxInt64: {Step: meta.Step{From: n(1)}, Clocks: map[meta.Clock]int64{meta.IdleClock(): 2}},
+		-1:            {Times: meta.Times{Owed: n(0)}},
+		20:            {Clocks: map[meta.Clock]int64{meta.OperatorClock(":due:a"): 30, meta.OperatorClock(":due:b"): 20}},
+		40:            {Times: meta.Times{Stream: n(40)}},
+		10:            {Times: meta.Times{Stream: n(50)}, Step: meta.Step{Done: n(50), From: n(10)}},
 	} {
-		if m := (meta.Meta{PartitionTime: 50, Clocks: c}); m.FormerHold() != want {
-			t.Errorf("%v: %d, want %d", c, m.FormerHold(), want)
+		m.PartitionTime = 50
+		if m.FormerHold() != want {
+			t.Errorf("%+v: %d, want %d", m, m.FormerHold(), want)
 		}
 	}
 }

@@ -12,9 +12,13 @@ type Meta struct {
 	// PartitionTime is the largest event time, in ms, of the records taken from this partition; -1
 	// if none was taken.
 	PartitionTime int64
-	// Sent is a map that Kafka Streams reads and writes, too. By store name, it has the stream
-	// time, in ms, up to which the store's final results were sent.
-	Sent map[string]int64
+	// Finals has the stream time, in ms, up to which each store's final results were sent. Kafka
+	// Streams reads and writes it, too.
+	Finals map[string]int64
+	Source Source
+	SetBy  Command
+	// Unknown has the entries of other releases. A restore keeps them, and a task drops them.
+	Unknown map[unknownName]int64
 	// Foreign is set if Kafka Streams wrote the metadata. The fields below are then empty.
 	Foreign bool
 	// V1 is set if the metadata has the layout of release 098006a: see ForInput.
@@ -32,9 +36,11 @@ type Meta struct {
 	Parts []Part
 	// Forgot is set if parts with Left may be missing in Parts, because there was no room for them.
 	Forgot bool
-	// Clocks are the clocks of the task that belong to no store, in ms, by name.
-	Clocks map[string]int64
-	// Marks is nil if there are none, as in the offsets of 598abfd and before.
+	Times  Times
+	Step   Step
+	// Clocks are the numbers that a task carries along, and that belong to no part.
+	Clocks map[Clock]int64
+	// Marks is nil if there are none, as in the offsets of 598abfd and before. Read them with Marked.
 	Marks *Marks
 	// Cursor is set for a sorted input. It is never left out, and 0.4.0 refuses it.
 	Cursor *order.Cursor

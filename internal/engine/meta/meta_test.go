@@ -28,7 +28,7 @@ func TestMetaOfKafkaStreams(t *testing.T) {
 		{"version 1", encode("\x01\x00\x00\x00\x00\x00\x00\x00\x2a"), meta.Meta{PartitionTime: 42, Foreign: true}},
 		{"no time yet", encode("\x02\xff\xff\xff\xff\xff\xff\xff\xff"), meta.Meta{PartitionTime: -1, Foreign: true}},
 		{"map", encode("\x02\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x02" + "\x00\x00\x00\x01s\x00\x00\x00\x00\x00\x00\x00\x05" + "\x00\x00\x00\x02tt\x00\x00\x00\x00\x00\x00\x00\x06"),
-			meta.Meta{PartitionTime: 7, Sent: map[string]int64{"s": 5, "tt": 6}, Foreign: true}},
+			meta.Meta{PartitionTime: 7, Finals: map[string]int64{"s": 5, "tt": 6}, Foreign: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := meta.DecodeMeta(c.text)
@@ -43,8 +43,8 @@ func TestMetaOfKafkaStreams(t *testing.T) {
 }
 
 // someMeta has a value in each field.
-var someMeta = meta.Meta{PartitionTime: 3, Sent: map[string]int64{"a": 1}, TransactionalID: "id",
-	Inputs: []uint32{7}, Clocks: map[string]int64{"b": 2},
+var someMeta = meta.Meta{PartitionTime: 3, Finals: map[string]int64{"a": 1}, TransactionalID: "id",
+	Inputs: []uint32{7}, Clocks: map[meta.Clock]int64{meta.OperatorClock("b"): 2},
 	Parts: []meta.Part{{Name: 5, Format: 1 << 40, Log: 9, Retention: 60, Since: 4, Left: 8,
 		Clocks: [7]int64{1, -1, -1, -1, -1, -1, -1}}}}
 
@@ -88,10 +88,11 @@ func TestMetaRoundTrip(t *testing.T) {
 			}
 			return p
 		})
+		name := rapid.StringN(0, 10, 20).Filter(func(s string) bool { return !strings.HasPrefix(s, "/") })
 		m := meta.Meta{
 			PartitionTime:   rapid.Int64().Draw(t, "time"),
-			Sent:            rapid.MapOfN(rapid.StringN(0, 10, 20), rapid.Int64(), 0, 4).Draw(t, "sent"),
-			Clocks:          rapid.MapOfN(rapid.StringN(0, 10, 20), rapid.Int64(), 0, 4).Draw(t, "clocks"),
+			Finals:          rapid.MapOfN(name, rapid.Int64(), 0, 4).Draw(t, "sent"),
+			Clocks:          rapid.MapOfN(rapid.Map(name, meta.OperatorClock), rapid.Int64(), 0, 4).Draw(t, "clocks"),
 			TransactionalID: rapid.StringN(0, 50, 100).Draw(t, "id"),
 			Inputs:          rapid.SliceOfN(rapid.Uint32(), 0, 9).Draw(t, "inputs"),
 			Forgot:          rapid.Bool().Draw(t, "forgot"),
@@ -123,11 +124,11 @@ func TestMetaOfManyStoresFits(t *testing.T) {
 		formats uint64
 	}{"one format": {300, 1}, "a format each": {300, 200}, "clocks a year apart": {365 * 24 * 3600_000, 1}} {
 		t.Run(name, func(t *testing.T) {
-			m := meta.Meta{PartitionTime: 1_700_000_000_000, Sent: map[string]int64{},
+			m := meta.Meta{PartitionTime: 1_700_000_000_000, Finals: map[string]int64{},
 				TransactionalID: strings.Repeat("x", 60), Inputs: []uint32{1}}
 			for i := range 200 {
 				at := m.PartitionTime - int64(i*7%200)*c.apart
-				m.Sent[strings.Repeat("x", 40)+strconv.Itoa(i)] = at
+				m.Finals[strings.Repeat("x", 40)+strconv.Itoa(i)] = at
 				m.Parts = append(m.Parts, meta.Part{Name: uint32(i), Format: (1 + uint64(i)%c.formats) << 40, Log: 7,
 					Retention: 3600_000 + int64(uint64(i)%c.formats)*1000, Since: -1, Left: -1,
 					Clocks: [7]int64{at - 60_000, at, -1, -1, -1, -1, -1}})
@@ -177,7 +178,7 @@ func TestMetaSaysThatItForgotStores(t *testing.T) {
 func FuzzDecodeMeta(f *testing.F) {
 	f.Add("AgAAAAAAAAAA")
 	f.Add(someMeta.Encode())
-	f.Add(marked(meta.Marks{HasCalls: true, Times: map[uint32]int64{1: -1, 2: math.MaxInt64}}).Encode())
+	f.Add(marked(meta.Marks{HasCalls: true, Nudged: meta.Some(-1), Watermark: meta.Some(math.MaxInt64)}).Encode())
 	f.Add(marked(meta.Marks{HasLimits: true, HoldsDue: true}).Encode())
 	f.Fuzz(func(t *testing.T, text string) {
 		m, err := meta.DecodeMeta(text)
@@ -196,7 +197,8 @@ func FuzzDecodeMeta(f *testing.F) {
 
 func TestReaderWithoutBookmarksSeesAnotherFormat(t *testing.T) {
 	for _, stores := range []uint32{2, 250} { // so many get short formats
-		m := meta.Meta{Clocks: map[string]int64{":step:done": 5, ":at:1": 7}}
+		bookmark, _ := meta.BookmarkClocks(1)
+		m := meta.Meta{Step: meta.Step{Done: meta.Some(5)}, Clocks: map[meta.Clock]int64{bookmark: 7}}
 		for name := range stores {
 			m.Parts = append(m.Parts, meta.Part{Name: name, Format: meta.FormatHash(strconv.Itoa(int(name))) &^ math.MaxUint16,
 				Since: -1, Left: -1})

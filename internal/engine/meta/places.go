@@ -2,12 +2,20 @@ package meta
 
 import "github.com/kolkstreams/kolk/internal/engine/order"
 
+// Order has the marks of package order. Places are given by their times.
+type Order struct {
+	Place     Number // of the last record of the input
+	NextPlace Number // of its next record, if that is known and later
+	Cut       Number // the place of the first record past the offset of a user's pause
+	Peeked    Number // no record from the offset of that pause up to this one has a place
+	Skew      Number // see order.Source
+	SetsBack  Number // 1 if user code has given a record of an Ordered task an earlier time
+	Disorder  Number // the wall clock when the task last deviated from the order of the log
+}
+
 // IsOrdered reports whether a task of an Ordered topology has committed the offset. Anchors, and
 // repartition topics that are not sorted, do not tell.
-func (m *Meta) IsOrdered() bool {
-	_, is := m.Marks.Time(PlaceMark)
-	return is
-}
+func (m *Meta) IsOrdered() bool { return m.Marked().Order.Place.IsSet }
 
 // ForgetPlaces is for an offset that other records follow than at its commit. A stale cursor would
 // skip them, and a stale place would let the frontier pass them.
@@ -16,14 +24,8 @@ func (m *Meta) ForgetPlaces() {
 		m.Cursor = new(order.Cursor)
 	}
 	if m.IsOrdered() {
-		m.Marks.Set(PlaceMark, order.Beginning)
-		m.Marks.forgetNext()
-	}
-}
-
-// forgetNext removes what the marks say of the records after the offset.
-func (m *Marks) forgetNext() {
-	for _, name := range []string{NextPlaceMark, CutMark, PeekedMark} {
-		delete(m.Times, NameHash(name))
+		o := &m.Marks.Order
+		o.Place = Some(order.Beginning)
+		o.NextPlace, o.Cut, o.Peeked = Number{}, Number{}, Number{}
 	}
 }

@@ -34,7 +34,7 @@ func PredatesWrites(offsets []Committed) bool {
 		if m.Predates {
 			return true
 		}
-		isOfTask := len(m.Inputs) > 0 && m.Sent[RestoreEntry] == 0
+		isOfTask := len(m.Inputs) > 0 && !m.IsSetByRestore()
 		hasRun = hasRun || isOfTask
 		hasNamed = hasNamed || len(m.Writes) > 0
 	}

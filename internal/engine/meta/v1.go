@@ -20,10 +20,11 @@ var storeVersion = regexp.MustCompile(`-v[0-9]+$`)
 
 // decodeV1 reads the fields that follow the partition time.
 func (m *Meta) decodeV1(d *wire.Reader) {
-	m.V1, m.Clocks = true, make(map[string]int64)
+	m.V1 = true
+	clocks := make(map[string]int64)
 	for range d.Count() {
 		if name, at := string(d.Counted()), d.Int64(); at != -1 {
-			m.Clocks[name] = at
+			clocks[name] = at
 		}
 	}
 	var stores []string
@@ -39,7 +40,7 @@ func (m *Meta) decodeV1(d *wire.Reader) {
 	}
 	d.Require(len(d.Rest) == 0)
 
-	for name, at := range m.Clocks {
+	for name, at := range clocks {
 		store := name[:strings.IndexAny(name+":", ":/")]
 		part := slices.Index(stores, store)
 		if part < 0 { // the name of a clock lacks the store.Version
@@ -47,7 +48,8 @@ func (m *Meta) decodeV1(d *wire.Reader) {
 		}
 		if clock := slices.Index(ClockSuffixes[:], name[len(store):]); part >= 0 && clock >= 0 {
 			m.Parts[part].Clocks[clock] = at
-			delete(m.Clocks, name)
+		} else {
+			m.decodeClock(name, at)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Barrier finds out, over some surveys, whether the records that some inputs had at its first
@@ -104,9 +103,9 @@ func (p *Partition) isUnderWay(end int64) bool {
 	if p.Meta == nil || p.Next < end {
 		return false
 	}
-	if p.Next == end && (p.Meta.IsUnfinished() || p.Meta.Marks == nil && p.Meta.HasCalls()) {
+	if p.Next == end && (p.Meta.IsUnfinished() || p.Meta.HasUnplacedCalls()) {
 		return true
 	}
-	first, ok := p.Meta.Marks.Time(meta.CallsMark)
+	first, ok := p.Meta.Marked().FirstCall.Get()
 	return ok && first < end
 }

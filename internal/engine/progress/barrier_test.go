@@ -27,13 +27,13 @@ func TestBarrierPassesWhenTheRecordsOfItsFirstSurveyAreThrough(t *testing.T) {
 		"no leader":           {{at(2, -1), at(0, 0), 1}, {at(2, 5), at(0, 0), 3}},
 		"lost records":        {{at(1, 9), at(0, 0), 8}, {at(4, 4), at(0, 0), 0}},
 		"a pause":             {{at(1, 9).paused(), at(0, 0), 0}},
-		"calls under way":     {{at(2, 2).clock(meta.OwedClock, 1), at(0, 0), 1}, {at(2, 2), at(0, 0), 0}},
-		"calls of earlier records": {{at(1, 2), at(0, 0), 1}, {at(5, 5).mark(meta.CallsMark, 1), at(0, 0), 1},
-			{at(7, 7).mark(meta.CallsMark, 2), at(0, 0), 0}},
+		"calls under way":     {{at(2, 2).owed(1), at(0, 0), 1}, {at(2, 2), at(0, 0), 0}},
+		"calls of earlier records": {{at(1, 2), at(0, 0), 1}, {at(5, 5).firstCall(1), at(0, 0), 1},
+			{at(7, 7).firstCall(2), at(0, 0), 0}},
 		"calls of another input": {{at(2, 2).callsElsewhere(), at(0, 0), 0}},
-		"calls of a quiet input": {{at(2, 2).callsElsewhere().mark(meta.CallsMark, 1), at(0, 0), 1}},
-		"between two steps":      {{at(2, 2), at(3, 3).clock(meta.StreamClock, 1).clock(meta.StepDone, 1), 1}},
-		"only a hold":            {{at(2, 2).clock(meta.OwedClock, 1).holds("r", 0), at(0, 0), 0}},
+		"calls of a quiet input": {{at(2, 2).callsElsewhere().firstCall(1), at(0, 0), 1}},
+		"between two steps":      {{at(2, 2), at(3, 3).between(1, meta.Number{}), 1}},
+		"only a hold":            {{at(2, 2).owed(1).holds("r", 0), at(0, 0), 0}},
 	} {
 		b := progress.NewBarrier(p.Subs[0].Inputs, p.Subs[1].Inputs)
 		if b.Pass(progress.EndsOnly(nil)) {

@@ -2,7 +2,6 @@ package progress
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Cut sums up the partitions that are at the offsets of a user's pause.
@@ -19,12 +18,9 @@ func noCut() Cut { return Cut{At: Never, expected: Mark{At: Never}, possible: Ma
 
 // add takes a partition at its limit, and the least time that its next place can have.
 func (c *Cut) add(p *Partition, next int64) {
-	var marks *meta.Marks
-	if p.Meta != nil {
-		marks = p.Meta.Marks
-	}
-	at, isKnown := marks.Time(meta.CutMark)
-	peeked, _ := marks.Time(meta.PeekedMark)
+	marks := p.Meta.Marked().Order
+	at, isKnown := marks.Cut.Get()
+	peeked := marks.Peeked.Or(-1)
 	hasMore := p.End < 0 || max(p.Next, peeked, 0) < p.End
 	by := Cause{TopicPartition: p.TopicPartition}
 	switch {

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -32,13 +31,13 @@ func TestOnlyRecordsThatAreNotOldRestartTheIdleTime(t *testing.T) {
 		next partition
 		want time.Duration
 	}{
-		"old":       {ended(5).at(10, 10).mark(meta.AdvancedMark, 1), time.Minute},
-		"unread":    {ended(5).at(9, 10).mark(meta.AdvancedMark, 1), -1},
-		"same time": {ended(5).at(10, 10).mark(meta.AdvancedMark, 2), 0},
-		"later":     {ended(6).at(10, 10).mark(meta.AdvancedMark, 1), 0},
+		"old":       {ended(5).at(10, 10).advanced(1), time.Minute},
+		"unread":    {ended(5).at(9, 10).advanced(1), -1},
+		"same time": {ended(5).at(10, 10).advanced(2), 0},
+		"later":     {ended(6).at(10, 10).advanced(1), 0},
 	} {
 		by := &progress.Surveyor{Plan: p.Plan}
-		p.look(by, partitions{"a": {ended(5).mark(meta.AdvancedMark, 1)}}, start)
+		p.look(by, partitions{"a": {ended(5).advanced(1)}}, start)
 		s := p.look(by, partitions{"a": {c.next}}, start.Add(time.Minute))
 		if _, idle := s.Newest(progress.Lender{Node: p.node("a"), IsRemote: true}, 0); idle != c.want {
 			t.Errorf("%s: idle for %v, want %v", name, idle, c.want)

@@ -139,7 +139,6 @@ func (s *Survey) Lag(inputs []*graph.Input) (lag witness.Lag) {
 
 // LagOf returns the lag that the committed offset of a source has.
 func LagOf(m *meta.Meta) witness.Lag {
-	most, _ := m.Marks.Time(meta.LagMark)
-	from, _ := m.Marks.Time(meta.LagFromMark)
-	return witness.Lag{Most: max(most, 0), From: max(from, 0)}
+	marks := m.Marked()
+	return witness.Lag{Most: max(marks.Lag.Or(0), 0), From: max(marks.LagFrom.Or(0), 0)}
 }

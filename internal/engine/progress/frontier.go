@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	logorder "github.com/kolkstreams/kolk/internal/engine/order"
 )
 
@@ -106,18 +105,12 @@ func placesOf(partitions []*Partition) *places {
 }
 
 func (p *Partition) committedPlaces() (last, next int64) {
-	var marks *meta.Marks
-	if p.Meta != nil {
-		marks = p.Meta.Marks
-	}
-	last, ok := marks.Time(meta.PlaceMark)
+	marks := p.Meta.Marked().Order
+	last, ok := marks.Place.Get()
 	if !ok { // its task has not committed with Ordered yet
 		return logorder.Beginning, logorder.Beginning
 	}
-	if next, ok := marks.Time(meta.NextPlaceMark); ok {
-		return last, next
-	}
-	return last, last
+	return last, marks.NextPlace.Or(last)
 }
 
 func (s *Survey) findPlaces() {

@@ -12,11 +12,11 @@ import (
 // partition. Both are in ms, or -1.
 type newestSent struct{ time, lag int64 }
 
-// LagMarks returns the names under which tasks commit the time and the lag of the newest record
+// LagMarks returns the marks in which tasks commit the time and the lag of the newest record
 // that they have sent to a topic.
-func LagMarks(out *graph.Output) (time, lag string) {
-	time = meta.NewestTo + out.Full("")
-	return time, meta.LagOf + time
+func LagMarks(out *graph.Output) (time, lag meta.Mark) {
+	topic := out.Full("")
+	return meta.NewestTime.Of(topic), meta.NewestLag.Of(topic)
 }
 
 // findNewest returns the newest record of a sink, over all tasks.
@@ -28,13 +28,14 @@ func (s *Survey) findNewest(sink *Sink) newestSent {
 			if p.Meta == nil {
 				continue
 			}
-			at, ok := p.Meta.Marks.Time(timeMark)
-			if !ok && out.Linked { // the task may have sent any time that it has read
+			sent := p.Meta.Marks.Get(timeMark)
+			at := sent.Or(-1)
+			if !sent.IsSet && out.Linked { // the task may have sent any time that it has read
 				at = p.Meta.LatestSent()
 			}
 			if at > newest.time {
 				newest.time = at
-				newest.lag, _ = p.Meta.Marks.Time(lagMark)
+				newest.lag = p.Meta.Marks.Get(lagMark).Or(-1)
 			}
 		}
 	}

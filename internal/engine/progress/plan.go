@@ -49,7 +49,7 @@ type order struct {
 // Sink is a node that writes a topic with a watermark.
 type Sink struct {
 	Node *graph.Node
-	Name string // of its hold in meta.Marks; empty if nothing before it in its task can hold at a commit
+	Hold meta.Mark // zero if nothing before it in its task can hold at a commit
 	// Inputs are the sources of its sub-topology that reach it.
 	Inputs          []*graph.Node
 	formula, former *Formula
@@ -103,7 +103,7 @@ func (p *Plan) addSink(n *graph.Node) {
 			s.Inputs = append(s.Inputs, m)
 		}
 		if p.holdsAtCommit(m) {
-			s.Name = meta.HoldOf + p.flow.Output[n].Full("")
+			s.Hold = meta.Hold.Of(p.flow.Output[n].Full(""))
 		}
 	}
 	p.sinks[n] = s

@@ -175,7 +175,7 @@ func TestSinkCommitsAHoldOnlyBehindAHolder(t *testing.T) {
 	for text, want := range map[string]bool{"a > map > @r": false, "a > commit > @r": false, "a > hold, a > @r": false,
 		"a > hold > @r": true, "a > call > @r": true, "a > timer > @r": true, "a > ttl > map > @r": true} {
 		p := plan(text+", a > !out; r > window", 1)
-		if sinks := p.Sinks(p.Subs[0]); len(sinks) != 1 || (sinks[0].Name != "") != want {
+		if sinks := p.Sinks(p.Subs[0]); len(sinks) != 1 || sinks[0].Hold.IsZero() == want {
 			t.Errorf("%s: sinks %+v", text, sinks)
 		}
 	}

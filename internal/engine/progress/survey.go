@@ -30,7 +30,7 @@ type Partition struct {
 	// These are set by the Surveyor.
 	time, untrusted int64         // the trusted time, and how far records of the future are past it
 	sent            int64         // see meta.Meta.LatestSent
-	advancedAt      int64         // see meta.AdvancedMark
+	advancedAt      int64         // see meta.Marks.Advanced
 	most            int64         // the latest time that a source takes at its end: see MostAtEnd
 	isRead          bool          // nothing is on its way, and nothing is expected soon
 	quiet           time.Duration // for how long it has been at its end; negative if it is not
@@ -157,7 +157,7 @@ func sumUp(partitions []*Partition) *surveyed {
 		}
 		if p.Meta != nil {
 			x.former.lower(p.Meta.FormerHold(), by)
-			x.hasTimers = x.hasTimers || p.Meta.Marks == nil || p.Meta.Marks.HasTimers
+			x.hasTimers = x.hasTimers || p.Meta.MayHaveTimers()
 		}
 	}
 	return x
@@ -169,13 +169,13 @@ func (s *Survey) findHold(sink *Sink) {
 		for _, p := range s.byInput[n] {
 			// A deploy that adds a Repartition moves operators to new tasks, with the records that they
 			// hold. Until such a task has committed, its empty input would let windows close over those.
-			if sink.Name != "" && p.Meta == nil && p.Input.Repartition {
+			if !sink.Hold.IsZero() && p.Meta == nil && p.Input.Repartition {
 				hold.lower(-1, Cause{TopicPartition: p.TopicPartition})
 			}
-			if sink.Name == "" || p.Meta == nil || p.Input.IsMatch() { // the anchor has the holds
+			if sink.Hold.IsZero() || p.Meta == nil || p.Input.IsMatch() { // the anchor has the holds
 				continue
 			}
-			if at, ok := p.Meta.Marks.Time(sink.Name); ok {
+			if at, ok := p.Meta.Marks.Get(sink.Hold).Get(); ok {
 				hold.lower(at, Cause{p.TopicPartition, sink.Node})
 			} else {
 				s.hasFormer[sink] = true
@@ -193,10 +193,10 @@ func (s *Survey) findSent(processor *graph.Node, latest int64) {
 	for _, in := range s.plan.flow.Sub[processor].Inputs {
 		for _, p := range s.byInput[in.Node] {
 			at, back, own := int64(-1), int64(-1), int64(-1)
-			if p.Meta != nil && p.Meta.Marks != nil {
-				at, _ = p.Meta.Marks.Time(meta.SentBy + processor.Name)
-				back, _ = p.Meta.Marks.Time(meta.SetBackBy + processor.Name)
-				own, _ = p.Meta.Marks.Time(meta.LatestOf + processor.Name)
+			if p.Meta.HasMarks() {
+				at = p.Meta.Marks.Get(meta.SentTime.Of(processor.Name)).Or(-1)
+				back = p.Meta.Marks.Get(meta.SetBackTime.Of(processor.Name)).Or(-1)
+				own = p.Meta.Marks.Get(meta.LatestTime.Of(processor.Name)).Or(-1)
 			} else if p.sent > p.time {
 				at = p.sent
 			}

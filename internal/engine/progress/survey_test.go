@@ -19,7 +19,7 @@ type partitions map[string][]partition
 // reads returns a partition with more records to read, which is committed up to a time.
 func reads(at int64) partition {
 	return partition{Next: 5, End: 9, Limit: math.MaxInt64,
-		Meta: &meta.Meta{PartitionTime: at, Clocks: map[string]int64{}}}
+		Meta: &meta.Meta{PartitionTime: at}}
 }
 
 // ended returns a partition that was read to its end.
@@ -29,22 +29,38 @@ func (p partition) at(next, end int64) partition { p.Next, p.End = next, end; re
 func (p partition) paused() partition            { p.Limit = p.Next; return p }
 func (p partition) uncommitted() partition       { p.Next, p.Meta = -1, nil; return p }
 
-func (p partition) clock(name string, at int64) partition { p.Meta.Clocks[name] = at; return p }
+func (p partition) times(all meta.Times) partition { p.Meta.Times = all; return p }
+func (p partition) owed(at int64) partition        { return p.times(meta.Times{Owed: meta.Some(at)}) }
 
-func (p partition) mark(name string, at int64) partition {
-	if p.Meta.Marks == nil {
-		p.Meta.Marks = new(meta.Marks)
-	}
-	p.Meta.Marks.Set(name, at)
+// due adds the hold that 598abfd has for a store before a Regroup.
+func (p partition) due(store string, at int64) partition {
+	p.Meta.SetClock(meta.OperatorClock(":due:"+store), at)
 	return p
 }
 
-// holds adds the hold of the sink of a repartition topic.
-func (p partition) holds(topic string, at int64) partition {
-	return p.mark(meta.HoldOf+graph.Topic{Name: topic, Repartition: true}.Full(""), at)
+// between makes it an offset that was committed between two steps.
+func (p partition) between(done int64, from meta.Number) partition {
+	p.Meta.Step = meta.Step{Done: meta.Some(done), From: from}
+	return p.times(meta.Times{Stream: meta.Some(done)})
 }
 
-func (p partition) watermark(at int64) partition { return p.mark(meta.WatermarkMark, at) }
+func (p partition) marks() *meta.Marks {
+	if p.Meta.Marks == nil {
+		p.Meta.Marks = new(meta.Marks)
+	}
+	return p.Meta.Marks
+}
+
+func (p partition) mark(key meta.Mark, at int64) partition { p.marks().Set(key, at); return p }
+func (p partition) firstCall(at int64) partition           { p.marks().FirstCall = meta.Some(at); return p }
+func (p partition) advanced(at int64) partition            { p.marks().Advanced = meta.Some(at); return p }
+
+// holds adds the hold of the sink of a repartition topic.
+func (p partition) holds(topic string, at int64) partition {
+	return p.mark(meta.Hold.Of(graph.Topic{Name: topic, Repartition: true}.Full("")), at)
+}
+
+func (p partition) watermark(at int64) partition { p.marks().Watermark = meta.Some(at); return p }
 
 var start = time.UnixMilli(1_700_000_000_000)
 
@@ -100,14 +116,14 @@ func TestWatermarkOfATopic(t *testing.T) {
 		"a topic is not known yet": {one, partitions{}, "-1"},
 		"a pause":                  {one, partitions{"a": {ended(500), reads(300).paused()}}, "300 a/1"},
 		"a time of the future": {one,
-			partitions{"a": {ended(9e12).clock(meta.TrustedClock, 200), ended(300)}}, "300"},
+			partitions{"a": {ended(9e12).times(meta.Times{Trusted: meta.Some(200)}), ended(300)}}, "300"},
 		"a topic with few records": {"a > @t, b > @t; t > window",
 			partitions{"a": {reads(500)}, "b": {reads(300)}}, "300 b/0"},
 		"sources of other sinks": {"a > @t, b > @r, c > @r; t > window; r > window2",
 			partitions{"a": {ended(500)}, "b": {reads(300)}, "c": {ended(900)}}, "500"},
 		"a user's topic": {"a > !t; t > window", partitions{"a": {reads(500), reads(300)}}, "300 a/1"},
 		"a processor has chosen a later time": {"a > timer > @t; t > window",
-			partitions{"a": {ended(500).holds("t", never).mark(meta.SentBy+"timer", 800)}}, "800"},
+			partitions{"a": {ended(500).holds("t", never).mark(meta.SentTime.Of("timer"), 800)}}, "800"},
 
 		"two hops: the task between is slower": {two,
 			partitions{"a": {reads(500)}, "r": {reads(450).watermark(200), reads(300)}}, "200 r/0"},
@@ -122,19 +138,18 @@ func TestWatermarkOfATopic(t *testing.T) {
 		"a grace behind a hold": {"a > hold > @r; r > final > @t; t > window",
 			partitions{"a": {ended(500).holds("r", 200)}, "r": {ended(100).holds("t", never)}}, "190 a/0 @r"},
 		"a cycle does not wait for itself": {cycle, partitions{"a": {ended(500).holds("r", never)},
-			"r": {ended(9).holds("t", never)}, "t": {ended(9).holds("s", 5).clock(meta.OwedClock, 6)}}, "500"},
+			"r": {ended(9).holds("t", never)}, "t": {ended(9).holds("s", 5).owed(6)}}, "500"},
 		"a cycle waits for its source": {cycle, partitions{"a": {reads(300).holds("r", never)},
 			"r": {ended(9).holds("t", never)}, "t": {reads(9).holds("s", 5)}}, "300 a/0"},
 
 		"598abfd may hold for all its wait": {holder, partitions{"a": {reads(500), ended(600).holds("t", never)}}, "470 a/0"},
 		"598abfd has calls under way": {"a > call > @t; t > window",
-			partitions{"a": {ended(500).clock(meta.OwedClock, 201)}}, "200 a/0"},
+			partitions{"a": {ended(500).owed(201)}}, "200 a/0"},
 		"598abfd has windows to regroup": {"a > final > regroup > @t; t > window",
-			partitions{"a": {ended(500), ended(90).clock(":due:w", 90)}}, "80 a/1"},
+			partitions{"a": {ended(500), ended(90).due("w", 90)}}, "80 a/1"},
 		"598abfd is held back": {"a > @r; r > hold > @t; t > window",
-			partitions{"a": {ended(500)}, "r": {ended(400).clock(meta.StreamClock, 250)}}, "220 r/0"},
-		"598abfd is between two steps": {holder, partitions{"a": {ended(500).clock(meta.StreamClock, 500).
-			clock(meta.StepDone, 500).clock(meta.StepFrom, 100)}}, "70 a/0"},
+			partitions{"a": {ended(500)}, "r": {ended(400).times(meta.Times{Stream: meta.Some(250)})}}, "220 r/0"},
+		"598abfd is between two steps": {holder, partitions{"a": {ended(500).between(500, meta.Some(100))}}, "70 a/0"},
 	} {
 		if p := plan(c.graph, 2); p.watermark(p.survey(c.of), "t") != c.want {
 			t.Errorf("%s: %q, want %q", name, p.watermark(p.survey(c.of), "t"), c.want)

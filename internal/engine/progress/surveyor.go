@@ -61,7 +61,7 @@ func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 		if p.time, p.sent = -1, -1; p.Meta != nil {
 			p.time, p.sent = p.Meta.Trusted(now.UnixMilli(), s.MaxAhead)
 			p.untrusted = p.Meta.PartitionTime - p.time
-			p.advancedAt, _ = p.Meta.Marks.Time(meta.AdvancedMark)
+			p.advancedAt = p.Meta.Marked().Advanced.Or(-1)
 		}
 		if s.HasDelays && !p.Input.HasUpstream() {
 			p.most = MostAtEnd(p.time, p.advancedAt, now.UnixMilli())

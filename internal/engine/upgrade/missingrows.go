@@ -21,13 +21,13 @@ type groupedTables struct {
 	*comparison
 	flow   *graph.Flow
 	counts map[string]int32
-	all    []meta.Committed            // of the group
-	older  map[string]map[string]int64 // Result.Older
+	all    []meta.Committed                // of the group
+	older  map[string]map[meta.Clock]int64 // Result.Older
 }
 
 // noteMissingRows adds a notice for each aggregate that is younger than its table.
 func (r *comparison) noteMissingRows(out *Result, counts map[string]int32, all []meta.Committed) {
-	out.Older = make(map[string]map[string]int64)
+	out.Older = make(map[string]map[meta.Clock]int64)
 	x := groupedTables{r, graph.NewFlow(graph.Parents|graph.Repartitions, r.graph.Subs...), counts, all, out.Older}
 	isStream := func(n *graph.Node) bool { return n.Sends == graph.Events }
 	for _, group := range x.flow.Nodes {
@@ -83,7 +83,7 @@ func (x groupedTables) lacksRows(aggregate *graph.Node, tables []*graph.Node) (s
 // hasMovedOffsets reports whether Since may stand for an accepted gap, and not for a new store.
 func (x groupedTables) hasMovedOffsets() bool {
 	return slices.ContainsFunc(x.all, func(c meta.Committed) bool {
-		return c.Meta.Clocks[string(meta.GapMoved)] > 0 || c.Meta.Clocks[string(meta.GapAbsent)] > 0
+		return c.Meta.Clocks[meta.GapMoved.Clock()] > 0 || c.Meta.Clocks[meta.GapAbsent.Clock()] > 0
 	})
 }
 
@@ -146,7 +146,7 @@ func (x groupedTables) sinceBeforeRenaming(d *state.Decl, in *graph.Input, added
 	}
 	since := slices.Max(earlier)
 	if x.older[d.Name] == nil {
-		x.older[d.Name] = make(map[string]int64)
+		x.older[d.Name] = make(map[meta.Clock]int64)
 	}
 	x.older[d.Name][clock] = since + 1
 	return since

@@ -63,7 +63,7 @@ type Result struct {
 	// of a topic to the event time in ms from which on the topic is complete.
 	Since map[string]int64
 	// Older has the clocks that tasks must commit, by the name of a store: see meta.OlderClock.
-	Older map[string]map[string]int64
+	Older map[string]map[meta.Clock]int64
 }
 
 // comparison is a comparison of the state with a topology.

@@ -13,7 +13,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Role says whether an application writes the real outputs. It is in the same partition as the
@@ -168,7 +167,7 @@ func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
 }
 
 func isRestored(o cluster.Offset) bool {
-	return o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
+	return o.Meta.RestoredAt() > 0 || o.Meta.Lock() != ""
 }
 
 // ReservesNames is set in programs that have the verb dualrun. There, a first start under the name

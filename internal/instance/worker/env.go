@@ -85,7 +85,7 @@ type Env struct {
 	// Since has the event time from which on a repartition topic is complete, by topic. Topics that
 	// were always complete are missing.
 	Since    map[string]int64
-	Older    map[string]map[string]int64 // see upgrade.Result
+	Older    map[string]map[meta.Clock]int64 // see upgrade.Result
 	Surveyor *Surveyor
 	Pauses   *pause.Agent
 	Host     Host

@@ -7,7 +7,7 @@ import (
 )
 
 // inheritedClocks returns the clocks of processors and stores that a deploy has moved to the task.
-func (o *opener) inheritedClocks() (map[string]int64, error) {
+func (o *opener) inheritedClocks() (map[meta.Clock]int64, error) {
 	return engine.InheritedClocks(o.env.Graph, o.sub, o.committed, o.upstreamOffsets)
 }
 

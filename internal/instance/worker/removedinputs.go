@@ -17,7 +17,7 @@ func (o *opener) noteRemovedInputs(now int64) {
 				return meta.NameHash(in.Full(o.env.Application)) == name
 			})
 			if !isRead {
-				o.Accept(meta.RemovedInput(name), now)
+				o.AcceptRemoved(name, now)
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -46,7 +45,7 @@ func (o *opener) checkRewinds() error {
 	for n, i := range o.inputs {
 		last, now := o.lastCommits[n].confirmed, &o.committed[i]
 		was := last.next.Load()
-		wasSet := now.Moved() || now.Meta.Sent[meta.ResetEntry] != 0 || now.Meta.Sent[meta.RestoreEntry] != 0
+		wasSet := now.Moved() || now.Meta.IsSetByReset() || now.Meta.IsSetByRestore()
 		mayHaveExpired := now.Next < 0 && o.sub.Inputs[i].IsMatch() // while the topic did not match
 		isNewer := now.LeaderEpoch > last.leaderEpoch.Load()        // a new leader has lost records
 		if max(now.Next, 0) >= was || wasSet || mayHaveExpired || isNewer {

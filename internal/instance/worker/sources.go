@@ -11,7 +11,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -42,7 +41,7 @@ func (o *opener) findLoadedCount(input int) error {
 	if o.sub.Inputs[input].Load == graph.LoadsNothing {
 		return nil
 	}
-	if n, ok := o.committed[input].Meta.Sent[meta.LoadedCountEntry]; ok {
+	if n, ok := o.committed[input].Meta.Source.LoadedCount.Get(); ok {
 		o.SetLoadedCount(input, int32(n))
 		return nil
 	}
@@ -57,7 +56,7 @@ func (o *opener) findLoadedCount(input int) error {
 func (o *opener) noteBeginning(input int, next int64) {
 	in, c := o.sub.Inputs[input], o.committed[input]
 	hasStart := in.Pattern == nil && cmp.Or(in.Match.Anchor, in).Start != graph.Start{}
-	began, isKnown := c.Meta.Sent[meta.BeganEntry]
+	began, isKnown := c.Meta.Source.Began.Get()
 	switch {
 	case c.Next < 0 && hasStart:
 		o.SetBegan(input, next)
@@ -77,7 +76,7 @@ func (o *opener) noteTaskCount(input int) {
 	case c.Next < 0:
 		o.SetTaskCount(input, o.env.Cluster.Topics.Count(o.topic(input)))
 	default:
-		o.SetTaskCount(input, int32(c.Meta.Sent[meta.TaskCountEntry]))
+		o.SetTaskCount(input, int32(c.Meta.Source.TaskCount.Or(0)))
 	}
 }
 

@@ -60,11 +60,9 @@ type tombstoneWatch struct {
 	checkedAt time.Time
 }
 
-// The names of the times in the offsets' metadata. The matches of a pattern share theirs.
-func (x *tombstoneWatch) beganName() string { return fmt.Sprintf("/load:%x", meta.NameHash(x.source)) }
-func (x *tombstoneWatch) foundName() string {
-	return fmt.Sprintf("/deletes:%x", meta.NameHash(x.source))
-}
+// The times in the offsets' metadata. The matches of a pattern share theirs.
+func (x *tombstoneWatch) beganClock() meta.Clock { return meta.LoadClock(x.source) }
+func (x *tombstoneWatch) foundClock() meta.Clock { return meta.DeletesClock(x.source) }
 
 // suspect adds offsets that follow the last fetched record.
 func (x *tombstoneWatch) suspect(from, end int64) {
@@ -104,7 +102,7 @@ func (o *opener) watchTombstones() {
 		x := &tombstoneWatch{topic: o.topic(i), source: o.sub.Inputs[declared].Name, last: -1,
 			table: cmp.Or(table.WrittenStore, table.Label())}
 		o.tombstones[i] = x
-		x.began = o.KeptTime(x.beganName())
+		x.began = o.KeptTime(x.beganClock())
 		if c.Next <= 0 {
 			x.began = now
 			continue
@@ -203,10 +201,10 @@ func (t *Task) endTombstoneCheck(x *tombstoneWatch, s suspect, found compaction,
 		x.unchecked = x.unchecked.with(s)
 		t.worker.env.Log.Debug("the check for missed tombstones failed; trying again", "topic", x.topic, "error", err)
 	case found == tombstonesDoubtful:
-		t.KeepTime(x.foundName(), time.Now().UnixMilli())
-	case found == tombstonesKept && x.began >= 0 && t.KeptTime(x.beganName()) < 0:
+		t.KeepTime(x.foundClock(), time.Now().UnixMilli())
+	case found == tombstonesKept && x.began >= 0 && t.KeptTime(x.beganClock()) < 0:
 		// Otherwise the next owner would take the rest of a first load for the backlog of a long stop.
-		t.KeepTime(x.beganName(), x.began)
+		t.KeepTime(x.beganClock(), x.began)
 	}
 }
 
@@ -217,7 +215,7 @@ func (t *Task) reportTombstones() (all []notice.Notice) {
 			continue
 		}
 		t.checkTombstones(x)
-		found := t.KeptTime(x.foundName())
+		found := t.KeptTime(x.foundClock())
 		if found < 0 || time.Since(time.UnixMilli(found)) >= gapNoticeLife {
 			continue
 		}

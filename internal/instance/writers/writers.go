@@ -172,7 +172,7 @@ func (l *lookout) look(ctx context.Context, withStopped bool) error {
 // isLoading reports whether a verb has written an offset whose task has not named its outputs yet.
 // That takes as long as a restore and the loading of its state.
 func isLoading(o cluster.Offset) bool {
-	return o.Meta.Sent[meta.RestoreEntry] != 0 || cluster.LockOf(&o.Meta) != ""
+	return o.Meta.IsSetByRestore() || o.Meta.Lock() != ""
 }
 
 // written returns the outputs that the tasks behind some offsets write.
@@ -196,7 +196,7 @@ func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOf
 	if inputs := described.JoinTopics(); len(inputs) > 0 {
 		// The offset of a former input has the outputs of a former build.
 		offsets = slices.DeleteFunc(offsets, func(o cluster.Offset) bool {
-			_, isMatch := o.Meta.Sent[meta.TopicEntry] // of a pattern, for which members name only the anchor
+			isMatch := o.Meta.IsOfMatch() // of a pattern, for which members name only the anchor
 			return !isMatch && !slices.Contains(inputs, o.Topic)
 		})
 	} else if len(members) > 0 {

@@ -35,24 +35,22 @@ func TestStampsOfReleases(t *testing.T) {
 }
 
 func TestCursorsClocksAndPositionsOfReleases(t *testing.T) {
-	marks := func(names ...string) *meta.Marks {
-		m := new(meta.Marks)
-		for i, name := range names {
-			m.Set(name, int64(200*i))
-		}
-		return m
+	n := meta.Some
+	idle := &meta.Marks{Advanced: n(200), Trusted: n(400), Lag: n(800), LagFrom: n(1000)}
+	for kind, at := range map[meta.MarkKind]int64{meta.LastTimer: 0, meta.IdleTo: 600, meta.Estimated: 1200,
+		meta.ClockLag: 1400, meta.NewestTime: 1600} {
+		idle.Set(kind.Of("a"), at)
 	}
 	for name, want := range map[string]meta.Meta{
-		"marks-places": {Marks: marks(meta.PlaceMark, meta.NextPlaceMark, meta.CutMark, meta.PeekedMark, meta.LoadMark,
-			meta.SetsBackMark, meta.DisorderMark, meta.SkewMark)},
-		"marks-idle": {Marks: marks(meta.EndOf+"/a", meta.AdvancedMark, meta.TrustedMark, meta.IdleTo+"a", meta.LagMark,
-			meta.LagFromMark, meta.EstimatedOf+"a", meta.LagOf+"a", meta.NewestTo+"a")},
+		"marks-places": {Marks: &meta.Marks{LoadEnd: n(800), Order: meta.Order{Place: n(0), NextPlace: n(200), Cut: n(400),
+			Peeked: n(600), SetsBack: n(1000), Disorder: n(1200), Skew: n(1400)}}},
+		"marks-idle":   {Marks: idle},
 		"cursor":       {Cursor: &order.Cursor{Seen: 500, Last: order.Entry{At: 400, Stamp: fullStamp}}},
 		"cursor-empty": {Cursor: new(order.Cursor)},
 		"predates":     {Remarks: meta.Remarks{Writes: []uint32{1}, Predates: true}},
 		"positions":    {Positions: []meta.Position{{Log: meta.PositionKey("a", [16]byte{1}), Next: 300}, {Log: 1 << 31}}},
-		"entries":      {Sent: map[string]int64{meta.BeganEntry: 1, meta.LoadedCountEntry: 2, meta.TaskCountEntry: 3}},
-		"clocks": {Clocks: map[string]int64{string(meta.RemovedInput(7)): 1, meta.OlderClock("s", "t"): 2,
+		"entries":      {Source: meta.Source{Began: n(1), LoadedCount: n(2), TaskCount: n(3)}},
+		"clocks": {Clocks: map[meta.Clock]int64{meta.RemovedClock(7): 1, meta.OlderClock("s", "t"): 2,
 			meta.InheritedClock("s", graph.Topic{Name: "t", Repartition: true}): 3}},
 	} {
 		want.PartitionTime = 1000

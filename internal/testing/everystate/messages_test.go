@@ -43,13 +43,12 @@ func message(t *testing.T, name, written string) string {
 }
 
 func TestMarksAndRemarksOfReleases(t *testing.T) {
-	times := new(meta.Marks)
-	for i, name := range []string{meta.WatermarkMark, meta.CallsMark, meta.NudgedMark, meta.HoldOf + "a",
-		meta.ClockOf + "a", meta.DueOf + "a", meta.IdleFrom + "a", meta.SetBackBy + "a", meta.LatestOf + "a",
-		meta.SentBy + "a"} {
-		times.Set(name, int64(200*i))
+	times := &meta.Marks{Watermark: meta.Some(0), FirstCall: meta.Some(200), Nudged: meta.Some(400)}
+	for i, kind := range []meta.MarkKind{meta.Hold, meta.ClockTime, meta.DueTime, meta.IdleFrom, meta.SetBackTime,
+		meta.LatestTime, meta.SentTime} {
+		times.Set(kind.Of("a"), int64(600+200*i))
 	}
-	times.Set(meta.HoldOf+"nothing", math.MaxInt64)
+	times.Set(meta.Hold.Of("nothing"), math.MaxInt64)
 	for name, want := range map[string]meta.Meta{
 		"marks-times":  {Marks: times},
 		"marks-calls":  {Marks: &meta.Marks{HasCalls: true}},
@@ -70,7 +69,7 @@ func TestMarksAndRemarksOfReleases(t *testing.T) {
 
 func TestLockOfReleases(t *testing.T) {
 	m, err := meta.DecodeMeta(message(t, "lock", cluster.Lock("reset", []uint32{7})))
-	if command := cluster.LockOf(&m); err != nil || command != "reset" {
+	if command := m.Lock(); err != nil || command != "reset" {
 		t.Errorf("the lock is that of %q: %v", command, err)
 	}
 }

@@ -117,7 +117,8 @@ func TestWallClockTimerOfReleasesFiresWhenDue(t *testing.T) {
 func TestEndOfInputOfReleasesIsNotPassedAgain(t *testing.T) {
 	afterScript(t, "ended", func(w *releaseWorld) {
 		goal := func() int64 {
-			at, _ := everystate.MetaOf(w.driver.Committed()["ended.invoices"][0]).Marks.Time(meta.EndOf + "goal")
+			m := everystate.MetaOf(w.driver.Committed()["ended.invoices"][0])
+			at := m.Marked().End.Goal.Or(-1)
 			return at
 		}
 		w.driver.OutputWith("invoices cat ") // only the end of the input has closed this window

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/diskimage"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
@@ -78,17 +79,19 @@ func (w *releaseWorld) eachMeta(topic string, visit func(at string, m meta.Meta)
 
 func TestPlacesOfReleasesHold(t *testing.T) {
 	atTrades(t, everystate.Sorted, func(w *releaseWorld) {
-		for topic, mark := range map[string]string{".trades": meta.PlaceMark, ".quotes": meta.LoadMark,
-			"-shares-repartition": meta.PlaceMark} {
+		for _, topic := range []string{".trades", "-shares-repartition"} {
 			w.eachMeta(topic, func(at string, m meta.Meta) {
-				if value, _ := m.Marks.Time(mark); value <= 0 {
-					w.T.Errorf("%s lacks the mark %q", at, mark)
+				if m.Marked().Order.Place.Or(0) <= 0 {
+					w.T.Errorf("%s lacks its place", at)
 				}
 			})
 		}
 		w.eachMeta(".quotes", func(at string, m meta.Meta) {
-			if m.Sent[meta.LoadedCountEntry] != everystate.Partitions {
-				w.T.Errorf("%s has the entries %v", at, m.Sent)
+			if m.Marked().LoadEnd.Or(0) <= 0 {
+				w.T.Errorf("%s lacks the end of its load", at)
+			}
+			if m.Source.LoadedCount.Or(0) != everystate.Partitions {
+				w.T.Errorf("%s has the entries %+v", at, m.Source)
 			}
 		})
 		w.resumeTrades(w.stateDir)
@@ -200,7 +203,7 @@ func TestBackfillOfReleasesHolds(t *testing.T) {
 		stamps := func() map[string]int64 {
 			found := make(map[string]int64)
 			w.eachMeta("-volumes-repartition", func(at string, m meta.Meta) {
-				found[at] = m.Clocks[fmt.Sprintf("/filled/%08x", meta.NameHash("volumes"))]
+				found[at] = m.Clocks[meta.BackfillClock(&state.Decl{Name: "volumes"})]
 			})
 			return found
 		}

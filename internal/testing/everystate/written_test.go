@@ -177,7 +177,7 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	}
 	text, err := json.Marshal(m, json.Deterministic(true))
 	w.OK(err)
-	return string(text)
+	return string(text) + " " + m.Encode() // JSON lacks the marks of owners
 }
 
 // storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,

@@ -70,7 +70,7 @@ func (p *Plan) checkInput(ctx context.Context, in *graph.Input, at recompute.Pos
 		if start > max(now.Next, 0) {
 			return savepoint.Refuse("the start is ahead of the application in %s; give --start an earlier savepoint", partition)
 		}
-		if now.Meta.Clocks[meta.RestoredClock] != saved.Meta.Clocks[meta.RestoredClock] {
+		if now.Meta.RestoredAt() != saved.Meta.RestoredAt() {
 			p.noteMissing("a restore or a dual run has set the state, which may have more than the inputs")
 		}
 		// Compaction alone can move the first offset too. inputWatch judges that.

@@ -33,11 +33,9 @@ func (x *execution) newOffsets(at recompute.Position) (all []cluster.Offset, _ e
 					part.Since = -1
 				}
 			}
-			x.adopt(&m, &recomputed[i], t.Sub)
-			o.Metadata = m.Encode()
+			o.Metadata = m.Backfilled(x.replacedIn(t.Sub, &recomputed[i])).Encode()
 			written, err := meta.DecodeMeta(o.Metadata)
-			lacksTimes := written.Marks != nil && written.Marks.LacksTimes
-			if err != nil || lacksTimes || len(o.Metadata) > meta.MaxMeta {
+			if err != nil || written.Marked().LacksTimes || len(o.Metadata) > meta.MaxMeta {
 				return nil, savepoint.Refuse("the offsets of %s have no room for the clocks of so many stores; %s",
 					o.Topic, useDualRun)
 			}
@@ -47,35 +45,26 @@ func (x *execution) newOffsets(at recompute.Position) (all []cluster.Offset, _ e
 	return all, nil
 }
 
-// adopt gives the metadata of an offset what the recomputation has for the replaced stores.
-func (x *execution) adopt(m, recomputed *meta.Meta, sub *graph.Sub) {
-	if m.Clocks == nil {
-		m.Clocks = make(map[string]int64)
-	}
+// replacedIn returns what the recomputation of an offset has for the replaced stores.
+func (x *execution) replacedIn(sub *graph.Sub, recomputed *meta.Meta) meta.Backfill {
+	by := meta.Backfill{Stamp: x.stamp}
 	for _, s := range x.scope.replaced() {
-		part, own := partOf(m, s.Decl), partOf(recomputed, s.Decl)
-		if part == nil || own == nil {
+		own := partOf(recomputed, s.Decl)
+		if own == nil {
 			continue
 		}
-		m.Clocks[meta.BackfillClock(s.Decl)] = x.stamp
-		part.Since = x.since
+		filled := meta.Filled{Decl: s.Decl, Since: x.since, Clocks: own.Clocks}
 		if s.MayLag { // its rows name the Since with which they were written
-			part.Since = own.Since
+			filled.Since = own.Since
 		}
-		for i, at := range own.Clocks {
-			part.Clocks[i] = max(part.Clocks[i], at)
-		}
-		if sent := clocks(part.Clocks).sent(); sent >= 0 && m.Sent != nil {
-			m.Sent[s.Name] = sent
-		}
+		by.Stores = append(by.Stores, filled)
 	}
-	// The new rows may be open windows. Tasks downstream must wait until the owner has looked.
 	for _, out := range sub.Outputs {
-		hold := meta.HoldOf + out.Full("")
-		if _, ok := m.Marks.Time(hold); ok && slices.Contains(x.scope.downstream, out.Node) {
-			m.Marks.Set(hold, -1)
+		if slices.Contains(x.scope.downstream, out.Node) {
+			by.Outputs = append(by.Outputs, out)
 		}
 	}
+	return by
 }
 
 // completeTopics returns the repartition topics whose late start no longer matters: all stores

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -186,7 +185,7 @@ func notDeployed(store string) error {
 // checkDeployed refuses offsets that were not committed with the stores of this build.
 func (p *Plan) checkDeployed(at recompute.Position) error {
 	for partition, c := range at {
-		if verb := cluster.LockOf(&c.Meta); verb != "" {
+		if verb := c.Meta.Lock(); verb != "" {
 			return savepoint.Refuse("`%s` has not finished; run that again first", verb)
 		}
 		for _, s := range p.scope.stores {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -30,7 +29,7 @@ type forecast struct {
 	near, far *graph.Flow
 	times     map[uint32]map[int32]int64 // stream times, by store and partition
 	routes    map[routeKey]*route
-	lock      string // see cluster.LockOf
+	lock      string // see meta.Meta.Lock
 	// These ask the brokers when a letter first needs them.
 	changelogs func() (kadm.TopicDetails, error)
 	noReentry  func() string
@@ -55,7 +54,7 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	f.heir = sync.OnceValues(func() (pause.Heir, error) { return pause.FindHeir(ctx, c.Cluster, 10*time.Second) })
 	offsets, err := c.Committed(ctx, false)
 	for _, o := range offsets {
-		f.lock = cmp.Or(f.lock, cluster.LockOf(&o.Meta))
+		f.lock = cmp.Or(f.lock, o.Meta.Lock())
 		for _, p := range o.Meta.Parts {
 			if f.times[p.Name] == nil {
 				f.times[p.Name] = make(map[int32]int64)

@@ -61,8 +61,8 @@ func (x *examiner) findTopics(ctx context.Context, inv admin.Inventory) error {
 		names = append(names, o.Topic)
 		if cluster.IsUndecided(&o.Meta) {
 			x.add(Problem, o.Topic, cluster.UndecidedProblem, cluster.UndecidedRemedy)
-		} else if cluster.LockOf(&o.Meta) != "" {
-			x.add(Problem, "", fmt.Sprintf("`%s` has not finished", cluster.LockOf(&o.Meta)), "run it again")
+		} else if o.Meta.Lock() != "" {
+			x.add(Problem, "", fmt.Sprintf("`%s` has not finished", o.Meta.Lock()), "run it again")
 		}
 	}
 	for _, t := range slices.Concat(inv.Topics, inv.Shared) {

@@ -70,7 +70,7 @@ func (p *Start) findState(ctx context.Context) error {
 		v.Role, err = v.Pauses.Role(ctx)
 	}
 	p.HasState = err == nil && v.Role.Generation > 0 && hasState &&
-		!slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return cluster.LockOf(&o.Meta) != "" })
+		!slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return o.Meta.Lock() != "" })
 	return err
 }
 

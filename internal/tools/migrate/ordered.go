@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/tools/places"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -48,7 +47,7 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, inputs []*savepoin
 func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread) error {
 	latest := int64(order.Beginning)
 	for _, u := range group {
-		if taken, ok := u.Marks.Time(meta.PlaceMark); ok {
+		if taken, ok := u.Marks.Order.Place.Get(); ok {
 			latest = max(latest, taken)
 		}
 		u.End = x.Until[u.Topic][u.Partition]

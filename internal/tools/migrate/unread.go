@@ -29,13 +29,11 @@ func unreadOf(ctx context.Context, c *cluster.Cluster, in *savepoint.Position) (
 				return nil, err
 			}
 		}
-		if m.Marks == nil {
-			m.Marks = new(meta.Marks)
-		}
+		marks := m.Marked()
 		if in.Input.Load != graph.LoadsNothing {
-			m.Marks.Set(meta.LoadMark, m.LoadEnd(saved.End, p >= loaded))
+			marks.LoadEnd = meta.Some(m.LoadEnd(saved.End, p >= loaded))
 		}
-		all = append(all, places.Unread{Range: r, Input: in.Input, Marks: m.Marks})
+		all = append(all, places.Unread{Range: r, Input: in.Input, Marks: marks})
 	}
 	return all, nil
 }
@@ -48,7 +46,7 @@ func (x *CatchUp) finishLoad(ctx context.Context, c *cluster.Cluster, in *savepo
 	}
 	unread, err := unreadOf(ctx, c, in)
 	for _, u := range unread {
-		end, _ := u.Marks.Time(meta.LoadMark)
+		end := u.Marks.LoadEnd.Or(-1)
 		x.Until[u.Topic][u.Partition] = max(x.Until[u.Topic][u.Partition], min(end, u.End))
 	}
 	return err

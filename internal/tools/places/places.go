@@ -20,7 +20,7 @@ import (
 type Unread struct {
 	changelog.Range
 	Input *graph.Input
-	Marks *meta.Marks // of the offset; may be nil
+	Marks meta.Marks // of the offset
 }
 
 // Reader reads the sources of an application.
@@ -67,15 +67,8 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 }
 
 func (u Unread) source() order.Source {
-	s := order.Source{Time: order.Beginning}
-	s.LoadEnd, _ = u.Marks.Time(meta.LoadMark)
-	if at, ok := u.Marks.Time(meta.PlaceMark); ok {
-		s.Time = at
-	}
-	if skew, ok := u.Marks.Time(meta.SkewMark); ok {
-		s.Skew = skew
-	}
-	return s
+	o := u.Marks.Order
+	return order.Source{Time: o.Place.Or(order.Beginning), Skew: o.Skew.Or(0), LoadEnd: u.Marks.LoadEnd.Or(-1)}
 }
 
 // First returns the time of the earliest place in some ranges, or engine.Never.

@@ -31,14 +31,13 @@ func (j *Job) PositionAt(at func(topic string, n int32) meta.Committed) (Positio
 // Began returns the offset at which a start position has let the application begin a partition.
 // It is not known if the input had none, or if 0.4.0 has committed since.
 func (at Position) Began(p local.Partition) (offset int64, isKnown bool) {
-	offset, isKnown = at[p].Meta.Sent[meta.BeganEntry]
-	return offset, isKnown
+	return at[p].Meta.Source.Began.Get()
 }
 
 // IsRestored reports whether a restore or the start of a dual run has set the offsets.
 func (at Position) IsRestored() bool {
 	for _, c := range at {
-		if c.Meta.Clocks[meta.RestoredClock] > 0 {
+		if c.Meta.RestoredAt() > 0 {
 			return true
 		}
 	}
@@ -59,8 +58,7 @@ func (at Position) Clocks(d *state.Decl, partition *int32) (earliest, latest int
 
 // LoadOf returns the offset up to which a table was loaded first, or 0.
 func LoadOf(m meta.Meta) int64 {
-	end, _ := m.Marks.Time(meta.LoadMark)
-	return max(end, 0)
+	return max(m.Marked().LoadEnd.Or(0), 0)
 }
 
 // Goal returns how far a recomputation must go to be at a position.

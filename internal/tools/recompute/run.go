@@ -79,7 +79,7 @@ func (r *Run) Approach(at Position, catalog *text.Catalog) error {
 	var beyond []places.Unread
 	for p, x := range r.Ranges {
 		if c, isInput := at[p]; isInput {
-			beyond = append(beyond, places.Unread{Input: j.Inputs[p.Topic], Marks: c.Meta.Marks,
+			beyond = append(beyond, places.Unread{Input: j.Inputs[p.Topic], Marks: c.Meta.Marked(),
 				Range: changelog.Range{Topic: p.Topic, Partition: p.Number, From: max(c.Next, x.From), End: x.End}})
 		}
 	}

@@ -265,7 +265,7 @@ func (v *view) doubtHistory() {
 		if v.Start == nil && v.hasUnknownStart(p) {
 			v.raise(laterStart, in.Node, p.Topic)
 		}
-		if c.Meta.Clocks[meta.RestoredClock] != start.Meta.Clocks[meta.RestoredClock] {
+		if c.Meta.RestoredAt() != start.Meta.RestoredAt() {
 			v.raise(restored, in.Node)
 		}
 		lacks := func(name string) bool {
@@ -317,7 +317,7 @@ func (v *view) doubtNudges(sub *graph.Sub, m *meta.Meta) {
 			newest = max(newest, c.Meta.PartitionTime)
 		}
 	}
-	if _, isFormer := m.Clocks[meta.IdleClock]; v.Env.CloseIdle > 0 {
+	if _, isFormer := m.Clocks[meta.IdleClock()]; v.Env.CloseIdle > 0 {
 		v.doubtClocks(sub.Nodes, closedIdle)
 		return
 	} else if isFormer || m.IdleTime() > newest && !v.is(withVersion) {

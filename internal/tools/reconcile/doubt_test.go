@@ -228,9 +228,9 @@ func TestWindowsExpireByTheClockOfTheirStore(t *testing.T) {
 	}
 	part := meta.Part{Name: meta.NameHash(s.Decl.Full())}
 	part.Clocks[meta.TimeClock] = -1
-	m := meta.Meta{PartitionTime: 9000, Clocks: map[string]int64{meta.StreamClock: 0}, Parts: []meta.Part{part},
+	m := meta.Meta{PartitionTime: 9000, Times: meta.Times{Stream: meta.Some(0)}, Parts: []meta.Part{part},
 		Marks: new(meta.Marks)}
-	m.Marks.Set(meta.ClockOf+"kept", 5000)
+	m.Marks.Set(meta.ClockTime.Of("kept"), 5000)
 	v := &view{after: recompute.Position{{Topic: "words"}: {Meta: m}}}
 	for start, want := range map[int64]bool{4000: true, 5000: false} {
 		row := diff.Row{Start: text.Time(start), End: text.Time(start + 1000)}

@@ -25,7 +25,7 @@ func TestOrderIsNoExcuseWhereOrderedHolds(t *testing.T) {
 			s := newScene(t, c.kind.in&-c.kind.in, ordered(c.declare))
 			s.rival = s.before
 			if hasDeviated {
-				s.commit(func(m *meta.Meta) { m.Marks.Set(meta.DisorderMark, 1) })
+				s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
 			}
 			s.findOrdered()
 			if c.fact != nil {

@@ -42,17 +42,17 @@ var kindCases = []kindCase{
 		s.gaps[firstWords] = recompute.Gap{MayBeThinned: true}
 	}},
 	{kind: laterStart, declare: counted, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Sent[meta.FirstCountEntry] = 2 })
+		s.commit(func(m *meta.Meta) { m.Source.FirstCount = meta.Some(2) })
 	}},
 	{kind: movedOffsets, declare: counted, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Sent[meta.OffsetEntry] = 7 })
+		s.commit(func(m *meta.Meta) { m.Source.Offset = meta.Some(7) })
 	}},
 	{kind: resetSinceStart, declare: counted, isForAll: true, fact: func(s *scene) {
 		s.Start = new(savepoint.Savepoint)
 		s.reset = &control.Reset{Time: time.Unix(1, 0)}
 	}},
 	{kind: restored, declare: counted, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Clocks[meta.RestoredClock] = 1 })
+		s.commit(func(m *meta.Meta) { m.SetClock(meta.RestoredClock(), 1) })
 	}},
 	{kind: addedStore, declare: counted, fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.PartitionTime = 0 })
@@ -84,7 +84,7 @@ var kindCases = []kindCase{
 	}},
 	{kind: moreLosses, declare: joined, fact: loseRecord},
 	{kind: laterStreamTime, declare: hourly, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Clocks[meta.StreamClock] = 9 })
+		s.commit(func(m *meta.Meta) { m.Times.Stream = meta.Some(9) })
 	}},
 	{kind: earlyRows, declare: func(b *topology.Builder) {
 		counts(b.Stream(words)).Throttle("slow", time.Second).To(out)
@@ -120,7 +120,7 @@ var kindCases = []kindCase{
 		hours(b.Stream(topic("via")))
 	}},
 	{kind: outOfOrder, declare: ordered(hourly), fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Marks.Set(meta.DisorderMark, 1) })
+		s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
 	}},
 	{kind: mixedUpdates, declare: func(b *topology.Builder) {
 		counts(shuffled(b)).Stream().Filter(func(string, int64) bool { return true }).To(out)
@@ -218,7 +218,7 @@ var kindCases = []kindCase{
 		s.backlogs = []string{again}
 	}},
 	{kind: midStep, declare: counted, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Clocks[meta.StepDone], m.Clocks[meta.StreamClock] = 0, 0 })
+		s.commit(func(m *meta.Meta) { m.Step.Done, m.Times.Stream = meta.Some(0), meta.Some(0) })
 	}},
 	{kind: callsInFlight, declare: counted, fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.Marks.HasCalls = true })
@@ -386,7 +386,7 @@ func ordered(declare func(*topology.Builder)) func(*topology.Builder) {
 
 // The facts.
 
-func nudge(s *scene)      { s.commit(func(m *meta.Meta) { m.Marks.Set(meta.NudgedMark, 9) }) }
+func nudge(s *scene)      { s.commit(func(m *meta.Meta) { m.Marks.Nudged = meta.Some(9) }) }
 func outliveTTL(s *scene) { s.oldest["words"], s.task().reached = 0, 9*hourMs }
 func sendLate(s *scene) {
 	s.sent(s.inputs[again], engine.Record{Key: keyA}, local.Origin{Due: 9 * hourMs})

@@ -115,7 +115,7 @@ func (v *view) doubtUncountedAhead(t taskFacts, committed []meta.Meta) {
 // tell. A restore begins them again, and 0.3.0 and Kafka Streams have none.
 func hasTotals(committed []meta.Meta) bool {
 	return !slices.ContainsFunc(committed, func(m meta.Meta) bool {
-		return m.Predates || m.Foreign || m.Clocks[meta.RestoredClock] > 0
+		return m.Predates || m.Foreign || m.RestoredAt() > 0
 	})
 }
 

@@ -46,7 +46,7 @@ func (f *facts) hasKeptOrder(m meta.Meta) bool {
 	if f.Start != nil {
 		since = f.Start.Created
 	}
-	at, hasDeviated := m.Marks.Time(meta.DisorderMark)
+	at, hasDeviated := m.Marked().Order.Disorder.Get()
 	isRecent := hasDeviated && at >= since.UnixMilli()-meta.ClockSkew
 	return m.IsOrdered() && !m.Marks.LacksTimes && !isRecent
 }

@@ -56,9 +56,9 @@ func newScene(t *testing.T, m mode, declare func(*topology.Builder)) *scene {
 	for name := range s.inputs {
 		s.counts[name] = 2
 		for _, at := range []recompute.Position{s.atStart, s.before, s.after} {
-			m := meta.Meta{PartitionTime: -1, Clocks: map[string]int64{}, Sent: map[string]int64{}, Marks: new(meta.Marks)}
+			m := meta.Meta{PartitionTime: -1, Marks: new(meta.Marks)}
 			if s.graph.IsOrdered {
-				m.Marks.Set(meta.PlaceMark, 0)
+				m.Marks.Order.Place = meta.Some(0)
 			}
 			at[local.Partition{Topic: name}] = meta.Committed{Known: true, Meta: m}
 		}

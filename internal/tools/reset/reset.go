@@ -280,7 +280,7 @@ func (p *Plan) locks(ctx context.Context) (locks []kadm.Offset, ids map[string][
 	for _, o := range p.offsets {
 		committed.AddOffset(o.Topic, o.Partition, o.Next, -1)
 		for _, part := range o.Meta.Parts { // a refused start creates again what an earlier attempt has deleted
-			if cluster.LockOf(&o.Meta) == admin.ResetLock && !slices.Contains(parts, part.Name) {
+			if o.Meta.Lock() == admin.ResetLock && !slices.Contains(parts, part.Name) {
 				parts = append(parts, part.Name)
 			}
 		}

@@ -117,7 +117,8 @@ func (p *Plan) commitEnds(ctx context.Context, m *solo.Member) error {
 	var offsets []kadm.Offset
 	ids := make(map[string][16]byte)
 	for _, r := range ranges {
-		mark := meta.Meta{PartitionTime: -1, Sent: map[string]int64{meta.OffsetEntry: r.End, meta.ResetEntry: 1}}
+		mark := meta.Meta{PartitionTime: -1, Source: meta.Source{Offset: meta.Some(r.End)},
+			SetBy: meta.Command{Reset: meta.Some(1)}}
 		offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: mark.Encode()})
 		ids[r.Topic] = r.ID
 	}

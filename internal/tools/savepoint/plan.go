@@ -211,12 +211,12 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 	}
 	p.IsRepeated = false
 	for _, o := range offsets {
-		isLock := cluster.LockOf(&o.Meta) == lockVerb
+		isLock := o.Meta.Lock() == lockVerb
 		isUsed := slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Topic == o.Topic })
 		if p.IsRepeated = p.IsRepeated || isLock; isLock && !isUsed {
 			return Refuse("the restore of another build, which reads %s, has not finished; %s", o.Topic, remedy)
 		}
-		if isUsed && o.Meta.Sent[meta.RestoreEntry] == p.stamp {
+		if isUsed && o.Meta.SetBy.Restore.Or(0) == p.stamp {
 			missing--
 		}
 	}

@@ -318,6 +318,20 @@ func (x *restore) startsDualRun() bool {
 	return graph.IsDual(x.Application) && x.Application != x.Savepoint.Application
 }
 
+// target describes the offset at which a partition goes on.
+func (x *restore) target(in *Position, partition int32) meta.Restore {
+	next, from := in.Offsets[partition], x.from(in, partition)
+	isMirror := from != nil && from.IsSaved
+	keepsOffsets, isNew := isMirror || x.isSame(in.Topic, in.Saved), in.origin(partition) != partition
+	// A partition that continues a single old one keeps its place, so that the records of a key stay
+	// in order.
+	goesBack := keepsOffsets && !isNew && next < in.Committed(partition).Next
+	return meta.Restore{App: x.Application, Sub: in.Sub, Input: in.Input, TopicID: x.to.Topics.ID, LeftOut: x.leftOut,
+		Next: next, End: x.ranges[in.Topic][partition].End, KeepsOffsets: keepsOffsets, IsNew: isNew,
+		ForgetsPlaces: in.Input.IsInternal() || goesBack || in.Partitions%max(in.Was, 1) != 0,
+		Stamp:         x.stamp, Now: time.Now().UnixMilli()}
+}
+
 // unlock commits the true offsets.
 func (x *restore) unlock(ctx context.Context) error {
 	var offsets []kadm.Offset
@@ -328,10 +342,7 @@ func (x *restore) unlock(ctx context.Context) error {
 		}
 		for partition, next := range in.Offsets {
 			saved := in.Committed(int32(partition))
-			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
-			x.movePlaces(in, int32(partition), &m)
-			m.Parts = slices.DeleteFunc(m.Parts, func(p meta.Part) bool { return slices.Contains(x.leftOut, p.Name) })
-			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
+			m := saved.Restored(x.target(in, int32(partition)))
 			// compare holds the totals against a recomputation of all input.
 			if x.startsDualRun() && in.origin(int32(partition)) == int32(partition) {
 				m.Lost, m.Unjoined = saved.Meta.Lost, saved.Meta.Unjoined

@@ -62,7 +62,7 @@ func Survey(ctx context.Context, c *admin.Client) (*Manifest, error) {
 // checkOffsets refuses what a start would refuse. A restore would hide it.
 func checkOffsets(ctx context.Context, c *admin.Client, offsets []cluster.Offset) error {
 	for _, o := range offsets {
-		if verb := cluster.LockOf(&o.Meta); verb != "" {
+		if verb := o.Meta.Lock(); verb != "" {
 			return Refuse("`%s` has not finished, so the state is incomplete; run it again first", verb)
 		}
 	}
@@ -207,10 +207,10 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 	return t, t.Count()
 }
 
-// committedTaskCount returns the greatest meta.TaskCountEntry of the topic's offsets, or 0.
+// committedTaskCount returns the greatest meta.Source.TaskCount of the topic's offsets, or 0.
 func (t *Topic) committedTaskCount() (n int32) {
 	for _, c := range t.offsets() {
-		n = max(n, int32(c.Meta.Sent[meta.TaskCountEntry]))
+		n = max(n, int32(c.Meta.Source.TaskCount.Or(0)))
 	}
 	return n
 }

@@ -1,0 +1,84 @@
+package meta
+
+import (
+	"fmt"
+	"sort"
+	"strings"
+)
+
+// Command says which command has set an offset. The first commit of a task drops it.
+type Command struct {
+	// Reset is 1 after a reset. There is no state from the records before the offset.
+	Reset Number
+	// Restore is the stamp that identifies a restore.
+	Restore Number
+}
+
+// IsSetByReset reports whether no task has committed since a reset. A restore keeps that.
+func (m *Meta) IsSetByReset() bool { return m.SetBy.Reset.Or(0) != 0 }
+
+// IsSetByRestore reports whether no task has committed since a restore.
+func (m *Meta) IsSetByRestore() bool { return m.SetBy.Restore.Or(0) != 0 }
+
+// RestoredClock has the wall clock time at which a savepoint was last restored.
+func RestoredClock() Clock { return restoredClock.of("") }
+
+// RestoredAt returns the time of RestoredClock, in ms; 0 if no savepoint was restored.
+func (m *Meta) RestoredAt() int64 { return m.Clocks[RestoredClock()] }
+
+// Gap is a way in which state and offsets do not fit each other.
+type Gap clockKind
+
+// The kinds of gaps.
+const (
+	GapMoved     = Gap(movedClock)     // another tool has set an offset
+	GapAbsent    = Gap(absentClock)    // an offset was deleted, or has expired
+	GapBehind    = Gap(behindClock)    // a version of the application without a part has read on
+	GapUnread    = Gap(unreadClock)    // records are left in a former repartition topic
+	GapChangelog = Gap(changelogClock) // a store has another changelog than before
+	GapCopied    = Gap(copiedClock)    // likewise, and that has records which the task has not written
+)
+
+// Clock has the wall clock time at which a user last accepted such a gap.
+func (g Gap) Clock() Clock { return clockKind(g).of("") }
+
+// RemovedClock has the wall clock time at which a task first ran without an input, by NameHash.
+func RemovedClock(input uint32) Clock { return removedClock.of(fmt.Sprintf("%08x", input)) }
+
+// OlderClock belongs to a store that is older than its repartition topic. It has the store's
+// Part.Since in the offsets of the former input, plus 1: a clock of -1 is not committed.
+func OlderClock(store, topic string) Clock { return olderClock.of(hashText(store + "/" + topic)) }
+
+// LoadClock has the wall clock time at which a table began to load a topic or a pattern.
+func LoadClock(source string) Clock { return loadClock.of(fmt.Sprintf("%x", NameHash(source))) }
+
+// DeletesClock has the wall clock time at which a task last found that it may have missed
+// tombstones of a topic or a pattern.
+func DeletesClock(source string) Clock { return deletesClock.of(fmt.Sprintf("%x", NameHash(source))) }
+
+func hashText(name string) string { return fmt.Sprintf("%08x", NameHash(name)) }
+
+// SetLock notes that a verb is unfinished. Long metadata never leaves a lock out.
+func (m *Meta) SetLock(verb string) { m.SetClock(lockClock.of(verb), 0) }
+
+// Lock returns the verb that has locked the offset; empty if none has.
+func (m *Meta) Lock() string {
+	for c := range m.Clocks {
+		if verb, ok := lockClock.ownerOf(c); ok {
+			return verb
+		}
+	}
+	return ""
+}
+
+// EncodeFull is Encode with a clock that takes all room that is left.
+func (m *Meta) EncodeFull() string {
+	padded := func(n int) string {
+		padding := Clock{strings.Repeat(clockRows[paddingClock].prefix[:1], n)}
+		m.SetClock(padding, 0)
+		defer delete(m.Clocks, padding)
+		return m.Encode()
+	}
+	// Encode leaves fields out to make room, so the length cannot be computed.
+	return padded(sort.Search(MaxMeta, func(n int) bool { return len(padded(n+1)) > MaxMeta }))
+}
