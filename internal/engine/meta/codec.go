@@ -55,6 +55,10 @@ const (
 // time and a map. Kafka Streams ignores the rest. The length is a multiple of four characters
 // without padding, so that more base64 can follow.
 func (m Meta) Encode() string {
+	if text := base64.StdEncoding.EncodeToString(m.encode(0)); len(text) <= MaxMeta {
+		return text
+	}
+	m.Source.TaskCount = Number{} // it can be guessed, so it must not cost any other field its room
 	if !m.Remarks.isEmpty() {
 		if text := base64.StdEncoding.EncodeToString(m.encode(0)); len(text) <= MaxMeta {
 			return text

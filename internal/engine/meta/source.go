@@ -19,8 +19,8 @@ type Source struct {
 	// a partition that was added later would look like one whose task has not committed yet, and its
 	// rows would overtake older records of the stream.
 	LoadedCount Number
-	// TaskCount is the number of partitions when the task first ran. It shows that a last partition
-	// without an offset is not new, where no internal topic does.
+	// TaskCount is the number of partitions of a user's topic with which the task runs. It shows that
+	// a last partition without an offset is not new. 0.5.0 commits none, or the one that it has found.
 	TaskCount Number
 	// Began is the offset at which the application began to read the partition, if its input had a
 	// start position then. Recomputations begin there too.

@@ -65,18 +65,11 @@ func (o *opener) noteBeginning(input int, next int64) {
 	}
 }
 
-// noteTaskCount keeps the partition count of a stateless source in an Ordered topology. Without it,
-// a catch-up would take a last partition without an offset for a new one, and process later records
-// first. With stores, the changelogs have the count.
+// noteTaskCount keeps the partition count of a source. Without it, a catch-up would take a last
+// partition without an offset for a new one, and process later records first.
 func (o *opener) noteTaskCount(input int) {
-	in, c := o.sub.Inputs[input], o.committed[input]
-	feedsSorted := o.TouchesSorted() && !in.IsInternal() && !in.IsMatch()
-	switch {
-	case !feedsSorted || len(o.sub.Stores) > 0:
-	case c.Next < 0:
+	if !o.sub.Inputs[input].IsInternal() {
 		o.SetTaskCount(input, o.env.Cluster.Topics.Count(o.topic(input)))
-	default:
-		o.SetTaskCount(input, int32(c.Meta.Source.TaskCount.Or(0)))
 	}
 }
 
