@@ -3,10 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
@@ -14,7 +11,6 @@ import (
 // StateCheck is the result of CheckState.
 type StateCheck struct {
 	upgrade.Result
-	Moved map[exactlyonce.TopicPartition]meta.Gap // see Offsets.Accept
 	// IsFirst is set if the group has no state: see HasState.
 	IsFirst bool
 	// Committed has all offsets of the group, also those of former inputs.
@@ -36,8 +32,10 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 	if err != nil {
 		return out, err
 	}
+	offsets.group = all.forUpgrade(c.Topics.ID)
 	out, err = c.checkState(ctx, offsets, allowMoved)
-	if err != nil || len(out.Faults)+len(out.Moved) == 0 {
+	isClean := len(out.Faults) == 0 && !out.HasAcceptedGaps()
+	if err != nil || isClean {
 		hasState, unknown := c.HasState(ctx, all) // a notice must not fail the start
 		out.IsFirst = !hasState && unknown == nil
 		out.Committed = all
@@ -64,15 +62,8 @@ func (c *Cluster) checkState(ctx context.Context, offsets *Offsets, allowMoved b
 	if err != nil {
 		return out, err
 	}
-	if out.Result = *found; allowMoved {
-		out.Moved, err = offsets.Accept(ctx, out.Since)
-		return out, err
-	}
-	fault, err := offsets.Moved(ctx)
-	if fault != nil {
-		out.Faults = append(out.Faults, fault)
-	}
-	return out, err
+	out.Result = *found
+	return out, nil
 }
 
 // Lock returns offset metadata at which no release starts, for all partitions of all inputs. It is
@@ -110,19 +101,9 @@ func lockError(m meta.Meta) error {
 	return nil
 }
 
-// IsTable reports whether an input is read as a table, which needs all its records.
-func (c *Cluster) IsTable(topic string) bool {
-	flow := graph.NewFlow(graph.Parents|graph.Repartitions, c.Graph.Subs...)
-	return slices.ContainsFunc(c.Graph.Inputs(), func(in *graph.Input) bool {
-		return !in.IsInternal() && in.Name == topic && slices.ContainsFunc(
-			flow.Downstream(func(n *graph.Node) bool { return n.WrittenStore != "" }, in.Node),
-			func(n *graph.Node) bool { return n.NeedsWholeTopic })
-	})
-}
-
 // resetError refuses a table that a reset without the topology has set to its end.
 func (c *Cluster) resetError(topic string, at meta.Committed) error {
-	if at.Meta.IsSetByReset() && at.Next > 0 && c.IsTable(topic) {
+	if at.Meta.IsSetByReset() && at.Next > 0 && c.Graph.IsTable(topic) {
 		return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
 			Cause: "`reset` has set " + topic + " to its end, so its table would lack its rows",
 			Step:  "run `reset` again, without --from " + topic + "=latest",

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -123,7 +122,7 @@ func (g grownInput) remedy(app string, hasTable bool) string {
 	case isPlainStream:
 		return fmt.Sprintf("add RepartitionBy with the producers' partitioner and topology.Partitions(%d) after the "+
 			"source, and deploy", g.was) + forStream
-	case multiple == g.now && !isChangelog(g.sub, g.in):
+	case multiple == g.now && !g.sub.IsChangelog(g.in):
 		return "run `savepoint catch-up`, and move the state with a savepoint" + forTable
 	case isForeign || hasSchema:
 		return fmt.Sprintf("move the state to %d partitions with a savepoint", multiple) + forTable
@@ -137,9 +136,4 @@ func repartitionError(topic string, was, now int32) error {
 	return &changelog.TopicError{Topic: topic,
 		Problem: fmt.Sprintf("this topology gives it %d partitions, but the state downstream has %d", now, was),
 		Remedy:  fmt.Sprintf("declare it with topology.Partitions(%d); docs/rescaling.md shows how to widen state", was)}
-}
-
-// isChangelog reports whether an input is read with topology.SourceIsChangelog.
-func isChangelog(s *graph.Sub, in *graph.Input) bool {
-	return !in.IsInternal() && slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return d.Source == in.Name })
 }

@@ -3,12 +3,15 @@ package cluster
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // partitionCounts returns the counts of all inputs, given those of the user's topics. refusal says
@@ -16,29 +19,39 @@ import (
 func (c *Cluster) partitionCounts(ctx context.Context, users map[string]int32) (
 	counts map[string]int32, refusal, err error,
 ) {
-	fresh, misfits := graph.KeptPartitionCounts(c.Graph, c.Application, users, c.Kept)
-	past, err := c.readPastCounts(ctx, fresh)
-	if err != nil {
-		return fresh, nil, err
+	if c.Kept != nil {
+		counts, misfits := graph.KeptPartitionCounts(c.Graph, c.Application, users, c.Kept)
+		return counts, misfitErrors(misfits), nil
 	}
-	counts = fresh
-	if past != nil && c.Kept == nil {
-		kept, err := past.keptUnopened(ctx, fresh)
-		if err != nil {
-			return fresh, nil, err
+	topics := &pastTopics{c: c}
+	found, err := upgrade.CountPartitions(ctx, c.Graph, c.Application, users, topics)
+	switch {
+	case err != nil:
+		return found.Counts, nil, err
+	case len(found.Grown) > 0: // co-partitioned repartition topics only follow them
+		return found.Counts, c.growthErrors(ctx, grownInputs(found.Grown)), nil
+	case len(found.Changed) > 0:
+		var faults []error
+		for _, x := range found.Changed {
+			faults = append(faults, repartitionError(x.Input.Full(c.Application), x.Was, x.Now))
 		}
-		maps.Copy(kept, past.kept(fresh))
-		counts, misfits = graph.KeptPartitionCounts(c.Graph, c.Application, users, kept)
-		if refusal := past.check(ctx, counts, !maps.Equal(counts, fresh)); refusal != nil {
-			return counts, refusal, nil
-		}
+		return found.Counts, errors.Join(faults...), nil
 	}
-	if c.Kept == nil {
-		grown, err := c.grownSourceTables(ctx, counts)
-		if err != nil || len(grown) > 0 {
-			return counts, c.growthErrors(ctx, grown), err
-		}
+	grown, err := c.grownSourceTables(ctx, found.Counts, topics)
+	if err != nil || len(grown) > 0 {
+		return found.Counts, c.growthErrors(ctx, grown), err
 	}
+	return found.Counts, misfitErrors(found.Misfits), nil
+}
+
+func grownInputs(changes []upgrade.Change) (all []grownInput) {
+	for _, x := range changes {
+		all = append(all, grownInput{sub: x.Sub, in: x.Input, was: x.Was, now: x.Now, isNew: x.IsNew})
+	}
+	return all
+}
+
+func misfitErrors(misfits []graph.PartitionFault) error {
 	var faults []error
 	isReported := make(map[string]bool) // several joins may have the same topic
 	for _, m := range misfits {
@@ -47,108 +60,48 @@ func (c *Cluster) partitionCounts(ctx context.Context, users map[string]int32) (
 		}
 		isReported[m.Topic] = true
 	}
-	return counts, errors.Join(faults...), nil
+	return errors.Join(faults...)
 }
 
-// pastCounts tells with which partition counts an application has run.
-type pastCounts struct {
-	c        *Cluster
-	internal map[string]Found
-	offsets  GroupOffsets
+// pastTopics implements upgrade.Topics. It works before Cluster.Topics is set.
+type pastTopics struct {
+	c     *Cluster
+	group []upgrade.Offset
 }
 
-// readPastCounts returns nil if all internal topics that exist have the counts of a first start.
-func (c *Cluster) readPastCounts(ctx context.Context, fresh map[string]int32) (*pastCounts, error) {
-	specs, _ := c.internalTopics(fresh)
-	wanted := make(map[string]int32)
-	for _, s := range specs {
-		wanted[s.Name] = s.Partitions
+func (p *pastTopics) Group(ctx context.Context) ([]upgrade.Offset, error) {
+	if p.group == nil {
+		all, err := p.c.Committed(ctx, false)
+		if err != nil {
+			return nil, err
+		}
+		p.group = all.forUpgrade(func(string) (unknown [16]byte) { return unknown })
 	}
-	if len(wanted) == 0 {
-		return nil, nil
-	}
-	found, err := c.Find(ctx, slices.Sorted(maps.Keys(wanted)))
-	if !slices.ContainsFunc(found, func(f Found) bool { return f.Partitions != wanted[f.Name] }) {
-		return nil, err
-	}
-	p := &pastCounts{c: c, internal: make(map[string]Found)}
+	return p.group, nil
+}
+
+func (p *pastTopics) Find(ctx context.Context, names []string) (map[string]upgrade.Topic, error) {
+	found, err := p.c.Find(ctx, names)
+	out := make(map[string]upgrade.Topic)
 	for _, f := range found {
-		p.internal[f.Name] = f
+		out[f.Name] = upgrade.Topic{Partitions: f.Partitions, Log: meta.LogHash(f.ID)}
 	}
-	p.offsets, err = c.Committed(ctx, false)
-	return p, err
+	return out, err
 }
 
-// read returns the number of a topic's partitions up to the last one that the application has read.
-func (p *pastCounts) read(topic string) (n int32) {
-	for _, o := range p.offsets {
-		if o.Topic == topic && o.Known {
-			n = max(n, o.Partition+1)
+func (p *pastTopics) Created(ctx context.Context, names []string) (created []string, _ error) {
+	configs, err := p.c.Admin.DescribeTopicConfigs(ctx, names...)
+	if err != nil {
+		return nil, lookUpError("configurations of topics", "DESCRIBE_CONFIGS", names, err)
+	}
+	// A topic that a broker has created by itself has no retention of its own.
+	isOwnRetention := func(kv kadm.Config) bool {
+		return kv.Key == "retention.ms" && kv.Source == kmsg.ConfigSourceDynamicTopicConfig
+	}
+	for _, topic := range configs {
+		if slices.ContainsFunc(topic.Configs, isOwnRetention) {
+			created = append(created, topic.Name)
 		}
 	}
-	return n
-}
-
-// kept returns the counts of the repartition topics that offsets show to be the application's. A
-// broker may have created others by itself.
-func (p *pastCounts) kept(fresh map[string]int32) map[string]int32 {
-	kept := make(map[string]int32)
-	for _, in := range p.c.Graph.Inputs() {
-		topic := in.Full(p.c.Application)
-		has, read := p.internal[topic].Partitions, p.read(topic)
-		// Its last tasks may not have committed yet. But if it has more partitions than the inputs
-		// explain, somebody has added them.
-		fits := read == has || read < has && has <= fresh[topic]
-		if in.Repartition && read > 0 && fits {
-			kept[topic] = has
-		}
-	}
-	return kept
-}
-
-// stateCount returns the partition count of the changelogs of a sub-topology; 0 if no offset was
-// committed with one of them.
-func (p *pastCounts) stateCount(s *graph.Sub) int32 {
-	for _, d := range s.Stores {
-		log, exists := p.internal[graph.LogTopic(p.c.Application, d)]
-		if exists && slices.ContainsFunc(p.offsets, func(o Offset) bool {
-			part := o.Meta.Part(meta.NameHash(d.Full()))
-			return part != nil && part.Log == meta.LogHash(log.ID)
-		}) {
-			return log.Partitions
-		}
-	}
-	return 0
-}
-
-// check refuses inputs that do not fit the state that they feed. It names them, and not each
-// changelog. hasKept is set if a repartition topic keeps a count that a first start would not give.
-func (p *pastCounts) check(ctx context.Context, counts map[string]int32, hasKept bool) error {
-	var grown []grownInput
-	var others []error
-	for _, s := range p.c.Graph.Subs {
-		state := p.stateCount(s)
-		for _, in := range s.Inputs {
-			topic := in.Full(p.c.Application)
-			was, now, read := state, counts[topic], p.read(topic)
-			// Such a table has no changelog that tells. Its rows would count twice downstream.
-			if was == 0 && hasKept && isChangelog(s, in) {
-				was = read
-			}
-			hasOtherTasks := was > 0 && now != was && now == s.Tasks(p.c.Application, counts)
-			// A topic whose own count was changed says nothing about where the rows are.
-			isIntact := p.internal[topic].Partitions == 0 || read == was
-			switch {
-			case !hasOtherTasks:
-			case !in.IsInternal() && now > was:
-				grown = append(grown, grownInput{sub: s, in: in, was: was, now: now, isNew: read == 0 || read > was})
-			case in.Repartition && in.Follows == nil && isIntact:
-				others = append(others, repartitionError(topic, was, now))
-			}
-		}
-	}
-	if len(grown) > 0 { // co-partitioned repartition topics only follow them
-		return p.c.growthErrors(ctx, grown)
-	}
-	return errors.Join(others...)
+	return created, nil
 }

@@ -15,18 +15,13 @@ import (
 // HasState reports whether the offsets of a group stand for state. Those that a reset has set do
 // not, and neither do those of deleted topics, which such a reset cannot delete.
 func (c *Cluster) HasState(ctx context.Context, offsets GroupOffsets) (bool, error) {
-	others := slices.DeleteFunc(slices.Clone(offsets), isOfReset)
+	others := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return o.Meta.IsEmptiedByReset() })
 	if len(others) == 0 || len(others) == len(offsets) {
 		return len(others) > 0, nil
 	}
 	// The offset of a reset alone proves nothing: it stays if no task commits that partition.
 	gone, err := c.GoneTopics(ctx, others)
 	return len(gone) < len(others.Topics()), err
-}
-
-// isOfReset allows for a restore, which copies the entries of a saved offset, also in 598abfd.
-func isOfReset(o Offset) bool {
-	return o.Meta.IsSetByReset() && !o.Meta.IsSetByRestore()
 }
 
 // GoneTopics returns the topics whose offsets have outlived them. A broker may lag, so it believes

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Resolved returns the graph with the topics that its patterns read now.
@@ -133,10 +132,4 @@ func (c *Cluster) Confirm(ctx context.Context, s *graph.Sub) error {
 		return fmt.Errorf("look up the topics %v: %w", slices.Sorted(maps.Keys(ids)), kerr.UnknownTopicID)
 	}
 	return err
-}
-
-// mayLackOffsets reports whether it is no sign of harm if an input of s has no committed offsets. A
-// match may be new. So may an anchor, as long as the offsets of its matches are there.
-func (o *Offsets) mayLackOffsets(s *graph.Sub, in *graph.Input) bool {
-	return in.IsMatch() || slices.ContainsFunc(o.ofMatches(s, in), func(c meta.Committed) bool { return c.Known })
 }

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,7 +42,6 @@ func TestPartitionWithoutAnswerIsNotEmpty(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				store := &state.Decl{Name: "counts"}
 				fault.Topic, fault.Count = log, -1
 				cut := fake.Fault(fault)
 				synctest.Sleep(time.Second) // the client forgets its metadata
@@ -51,12 +49,12 @@ func TestPartitionWithoutAnswerIsNotEmpty(t *testing.T) {
 				if IsGone(want) { // the metadata has the topic
 					want = kerr.LeaderNotAvailable
 				}
-				if found, err := o.HasRecord(t.Context(), store, r.Partition); !errors.Is(err, want) || !IsTemporary(err) {
+				if found, err := o.HasRecords(t.Context(), log, []int32{r.Partition}); !errors.Is(err, want) || !IsTemporary(err) {
 					t.Errorf("got %v, %v; want the error %v, which passes", found, err, want)
 				}
 				cut.Remove()
 				synctest.Sleep(time.Second)
-				if found, err := o.HasRecord(t.Context(), store, r.Partition); !found || err != nil {
+				if found, err := o.HasRecords(t.Context(), log, []int32{r.Partition}); !found || err != nil {
 					t.Errorf("got %v, %v afterwards; want the record", found, err)
 				}
 			})

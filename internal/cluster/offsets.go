@@ -5,28 +5,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
-	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Offsets are the committed offsets of inputs, with their metadata.
 type Offsets struct {
 	c  *Cluster
 	by map[exactlyonce.TopicPartition]meta.Committed
-	// read has the inputs that each sub-topology has read before, by NameHash. A sub-topology is
-	// missing if that is not known.
-	read   map[*graph.Sub]map[uint32]bool
-	ends   *logEnds
-	unread []upgrade.Unread // the result of Unread; nil before the first call
-}
 
-var _ upgrade.Past = (*Offsets)(nil)
+	// These are answers for package upgrade. Each is nil until it is asked for.
+	group  []upgrade.Offset
+	ends   *logEnds
+	unread []upgrade.Unread
+}
 
 // Offsets reads the committed offsets of all inputs. With stable it waits for open transactions.
 func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
@@ -96,26 +91,6 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 	return o, nil
 }
 
-// findRead fills read.
-func (o *Offsets) findRead() {
-	o.read = make(map[*graph.Sub]map[uint32]bool)
-	for _, s := range o.c.Resolved().Subs {
-		for partition := range o.c.Topics.Tasks(s) {
-			for _, c := range o.Task(s, partition) {
-				if !c.Known || c.Meta.Foreign {
-					continue
-				}
-				if o.read[s] == nil {
-					o.read[s] = make(map[uint32]bool)
-				}
-				for _, h := range c.Meta.Inputs {
-					o.read[s][h] = true
-				}
-			}
-		}
-	}
-}
-
 // committedOf decodes the metadata of a committed offset.
 func committedOf(c exactlyonce.CommittedOffset) meta.Committed {
 	out := meta.Committed{Next: c.Offset, LeaderEpoch: c.LeaderEpoch, Meta: meta.Meta{PartitionTime: -1}}
@@ -146,100 +121,7 @@ func (o *Offsets) At(topic string, partition int32) meta.Committed {
 	return meta.Committed{Next: -1, LeaderEpoch: -1}
 }
 
-// Task implements upgrade.Past.
+// Task returns the committed offsets of a task's inputs, by index of the input.
 func (o *Offsets) Task(s *graph.Sub, partition int32) []meta.Committed {
-	out := make([]meta.Committed, len(s.Inputs))
-	for i, input := range s.Inputs {
-		out[i] = o.At(input.Full(o.c.Application), partition)
-		out[i].Meta = out[i].Meta.ForInput(s, input)
-	}
-	return out
-}
-
-// All implements upgrade.Past.
-func (o *Offsets) All(ctx context.Context) (out []meta.Committed, err error) {
-	got, err := o.c.Committed(ctx, false)
-	for _, c := range got {
-		out = append(out, c.Committed)
-	}
-	return out, err
-}
-
-// Parts implements upgrade.Past.
-func (o *Offsets) Parts(ctx context.Context, s *graph.Sub, partition int32, asked func(name uint32) bool) (
-	out []meta.Part, err error) {
-	find := func(c Offset) []meta.Part {
-		return slices.DeleteFunc(c.Meta.Parts, func(p meta.Part) bool { return !asked(p.Name) })
-	}
-	var inputs []string
-	for _, in := range s.Inputs {
-		inputs = append(inputs, in.Full(o.c.Application))
-	}
-	for _, in := range o.c.Resolved().Sub(s.ID).Inputs {
-		if in.IsMatch() { // s lacks them if it is that of a standby
-			inputs = append(inputs, in.Name)
-		}
-	}
-	former, err := o.c.Committed(ctx, false)
-	former = slices.DeleteFunc(former, func(c Offset) bool {
-		return c.Partition != partition || slices.Contains(inputs, c.Topic) || len(find(c)) == 0
-	})
-	if err != nil || len(former) == 0 {
-		return nil, err
-	}
-	// The answer says which offsets open transactions hold, but not what these offsets list.
-	stable, err := o.c.groupOffsets(ctx, true)
-	if err != nil {
-		return nil, err
-	}
-	for _, c := range former {
-		if c = stable.At(c.Topic, partition); c.Err != nil {
-			return nil, c.Err
-		}
-		out = append(out, find(c)...)
-	}
-	return out, nil
-}
-
-// Log implements upgrade.Past.
-func (o *Offsets) Log(d *state.Decl) uint16 {
-	return meta.LogHash(o.c.Topics.ID(graph.LogTopic(o.c.Application, d)))
-}
-
-// HasRecord implements upgrade.Past.
-func (o *Offsets) HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error) {
-	return o.hasRecord(ctx, graph.LogTopic(o.c.Application, d), []int32{partition})
-}
-
-// OfTask returns the past for the comparison of one task. At a first start, it spares each task a
-// list of the ends of all others.
-func (o *Offsets) OfTask() upgrade.Past { return taskPast{o} }
-
-type taskPast struct{ *Offsets }
-
-func (p taskPast) HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error) {
-	if p.c.stableEnd(ctx, graph.LogTopic(p.c.Application, d), partition) == 0 {
-		return false, nil
-	}
-	return p.Offsets.HasRecord(ctx, d, partition)
-}
-
-// Used implements upgrade.Past.
-func (o *Offsets) Used(ctx context.Context, out *graph.Output) (bool, error) {
-	return o.wasUsed(ctx, out.Full(o.c.Application))
-}
-
-// Changelogs implements upgrade.Past.
-func (o *Offsets) Changelogs(ctx context.Context) (names []string, err error) {
-	topics, err := o.c.Admin.ListTopics(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("look for changelogs of stores that are gone: %w", err)
-	}
-	for _, topic := range topics.Names() {
-		name, ours := strings.CutPrefix(topic, o.c.Application+"-")
-		if name, ok := strings.CutSuffix(name, "-changelog"); ok && ours {
-			names = append(names, name)
-		}
-	}
-	return names, nil
+	return upgrade.TaskOffsets(o.At, o.c.Application, s, partition)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // Some facts about a growth are stored nowhere, but show in the partitions that keys are in.
@@ -168,32 +169,14 @@ func (p *placement) lacksAny(ctx context.Context, hash graph.KeyHash, moved map[
 	return lacks, nil
 }
 
-// grownSourceTables returns the grown inputs that are read with topology.SourceIsChangelog. Offsets
-// alone cannot tell, since the last tasks of a first start may not have committed yet.
-func (c *Cluster) grownSourceTables(ctx context.Context, counts map[string]int32) (grown []grownInput, err error) {
-	var tables []grownInput
-	for _, s := range c.Graph.Subs {
-		for _, in := range s.Inputs {
-			if isChangelog(s, in) && counts[in.Name] > 1 {
-				tables = append(tables, grownInput{sub: s, in: in, now: counts[in.Name]})
-			}
-		}
-	}
-	if len(tables) == 0 {
-		return nil, nil
-	}
-	var past pastCounts
-	past.offsets, err = c.Committed(ctx, false)
+// grownSourceTables returns those of upgrade.GrownTables whose keys show that they have grown.
+func (c *Cluster) grownSourceTables(ctx context.Context, counts map[string]int32, topics upgrade.Topics) (
+	grown []grownInput, _ error) {
+	tables, err := upgrade.GrownTables(ctx, c.Graph, counts, topics)
 	if err != nil {
 		return nil, err
 	}
-	for _, g := range tables {
-		g.was = past.read(g.in.Name)
-		// 0.1.0 and Kafka Streams commit no offsets for empty partitions.
-		last := past.offsets.At(g.in.Name, g.was-1).Meta
-		if g.was == 0 || g.was >= g.now || last.V1 || last.Foreign {
-			continue
-		}
+	for _, g := range grownInputs(tables) {
 		isStranded, err := c.withPlacement(ctx, g, (*placement).hasStrandedRows)
 		if err != nil {
 			return nil, err

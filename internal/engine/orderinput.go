@@ -35,8 +35,7 @@ func (t *Task) startPlaces(input int, m *meta.Meta) {
 		q.source.Time = order.Beginning
 	}
 	if in.Load != graph.LoadsNothing {
-		count := t.inputParts[input].loadedCount
-		q.source.LoadEnd = m.LoadEnd(q.end, count > 0 && t.Partition >= count)
+		q.source.LoadEnd = m.LoadEnd(t.Partition, q.end)
 	}
 	if at, ok := m.Marked().Order.Place.Get(); ok {
 		q.source.Time = at
@@ -60,10 +59,6 @@ func (t *Task) startPlaces(input int, m *meta.Meta) {
 	q.end = max(q.end, cursor.Seen)
 	q.stampedEnd = q.end
 }
-
-// SetLoadedCount gives the task a result of meta.LoadedCount, which it commits with the offsets of
-// an input. Call it before Start.
-func (t *Task) SetLoadedCount(input int, n int32) { t.inputParts[input].loadedCount = n }
 
 // LoadUpTo sets the end of what a table loads first, for a driver that does not know it at Start.
 // Call it before the first record.

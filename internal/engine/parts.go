@@ -31,11 +31,8 @@ type inputParts struct {
 	from          int64 // the offset from which this version of the application went on
 	hasNewRecords bool  // a record was taken since the last commit
 	forgot        bool  // Meta.Forgot of the committed offset
-	firstCount    int32 // see FirstCount
-	loadedCount   int32 // see SetLoadedCount; 0 if it is not known
-	taskCount     int32 // see meta.Source; 0 if it is not committed
 
-	began *int64 // see meta.Source; nil if it is not known
+	source meta.Source // as Start has got it
 }
 
 // listParts fills parts and inputParts. Call it when the stores are open and before the operators
@@ -95,7 +92,7 @@ func (t *Task) owner(clock string) (p *part, index int) {
 // complete, its clocks and its retention. The input goes on from the offset next.
 func (t *Task) applyMeta(input int, next int64, m meta.Meta) {
 	f := &t.inputParts[input]
-	f.formerParts, f.from, f.hasNewRecords = nil, next, false
+	f.formerParts, f.from, f.hasNewRecords, f.source = nil, next, false, m.Source
 	committed := meta.Committed{Next: next, Meta: m}
 	for k, i := range f.parts {
 		p := &t.parts[i]
@@ -163,8 +160,7 @@ func (t *Task) Listed(input int, m meta.Meta) bool {
 func (t *Task) meta(input int) meta.Meta {
 	f := &t.inputParts[input]
 	m := meta.Meta{PartitionTime: t.queues[input].partitionTime, TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
-		Parts: make([]meta.Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot,
-		Source: meta.Source{Offset: meta.Some(t.queues[input].next)}}
+		Parts: make([]meta.Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot, Source: f.source}
 	for k, i := range f.parts {
 		p := &t.parts[i]
 		out := p.Part
@@ -246,8 +242,9 @@ func (t *Task) followMatches() {
 	}
 }
 
-// addSource adds to the metadata of an offset what patterns and start positions need.
+// addSource adds to the metadata of an offset what it belongs to.
 func (t *Task) addSource(input int, m *meta.Meta) {
+	m.Source.Offset, m.Source.Anchor, m.Source.TopicID = meta.Some(t.queues[input].next), meta.Number{}, meta.Number{}
 	switch in := t.Sub.Inputs[input]; {
 	case in.Pattern != nil:
 		m.Source.Anchor = meta.Some(1)
@@ -256,25 +253,4 @@ func (t *Task) addSource(input int, m *meta.Meta) {
 		// The task may go on without the topic for a while, so only the anchor says where a step is.
 		m.DropBookmarks()
 	}
-	if n := t.inputParts[input].firstCount; n > 0 {
-		m.Source.FirstCount = meta.Some(int64(n))
-	}
-	if n := t.inputParts[input].loadedCount; n > 0 {
-		m.Source.LoadedCount = meta.Some(int64(n))
-	}
-	if n := t.inputParts[input].taskCount; n > 0 {
-		m.Source.TaskCount = meta.Some(int64(n))
-	}
-	if began := t.inputParts[input].began; began != nil {
-		m.Source.Began = meta.Some(*began)
-	}
 }
-
-// SetBegan makes the task commit meta.Source.Began with the offsets of an input.
-func (t *Task) SetBegan(input int, offset int64) { t.inputParts[input].began = &offset }
-
-// SetTaskCount makes the task commit meta.Source.TaskCount with the offsets of an input.
-func (t *Task) SetTaskCount(input int, n int32) { t.inputParts[input].taskCount = n }
-
-// SetFirstCount makes the task commit a result of FirstCount with the offsets of an input.
-func (t *Task) SetFirstCount(input int, n int32) { t.inputParts[input].firstCount = n }

@@ -111,7 +111,7 @@ func (r *Record) size() int {
 }
 
 // Start sets where an input goes on. next is the first offset to read. end is the end of the
-// partition if it is known, else -1. m is the metadata of the committed offset. Call Start for each
+// partition if it is known, else -1. next and m are those of an upgrade.Start. Call Start for each
 // input whose topic has the task's partition, after the stores are restored.
 func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	q := &t.queues[input]
@@ -147,7 +147,6 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	for _, o := range t.times {
 		*o.received = max(*o.received, *o.now)
 	}
-	t.keepClocksToInherit()
 	t.inheritClocks(input)
 	t.readMarks(input, &m)
 	t.startPlaces(input, &m)

@@ -79,7 +79,7 @@ type Env struct {
 	// none.
 	Committed []meta.Committed
 	// Former has, in its Parts, the stores whose latest clocks are not in Committed, because other
-	// inputs fed the stores in the version before. For its Clocks, see InheritedClocks.
+	// inputs fed the stores in the version before. See upgrade.Starts.Clocks.
 	Former meta.Meta
 	// Globals are the open global tables of the process, by store name.
 	Globals map[string]*Global

@@ -261,8 +261,8 @@ func (in *Instance) checkState(ctx context.Context) error {
 	if len(found.Faults) > 0 {
 		return errors.Join(found.Faults...)
 	}
-	env.Moved, env.Since, in.isFirst = found.Moved, found.Since, found.IsFirst
-	env.Older = found.Older
+	env.Past, in.isFirst = found.Result, found.IsFirst
+	env.Past.Starts = nil // it holds the offsets of this moment
 	env.LookForOldOffsets(ctx, found.Committed)
 	if env.Guarantee == exactlyonce.AtLeastOnce {
 		found.Notices = append(found.Notices, upgrade.AtLeastOnceNotices(env.Graph)...)

@@ -3,10 +3,8 @@ package topologytest
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -37,7 +35,7 @@ func (d *Driver) openAll(wipe bool) bool {
 	if d.speeds != nil {
 		tasks = func(s *graph.Sub) int32 { return s.Tasks(Application, d.count) }
 	}
-	d.group.ReadsUncommitted = d.opts.manual && d.speeds == nil
+	d.group.Graph, d.group.ReadsUncommitted = d.graph, d.opts.manual && d.speeds == nil
 	d.group.Surveyor.Plan, d.group.Surveyor.MaxAhead = progress.New(d.graph, tasks), d.opts.maxAhead
 	d.openGlobals()
 	drops := d.drops
@@ -86,11 +84,8 @@ func removeFormer(old []*task, sub *graph.Sub, partition int32) *task {
 
 func (d *Driver) open(t *task, sub *graph.Sub, partition int32) (err error) {
 	env := d.env()
-	if env.Former, err = upgrade.Former(env.Context, Application, sub, partition, (*past)(d)); err != nil {
-		return err
-	}
-	offsetsOf := func(s *graph.Sub) ([]meta.Committed, error) { return d.group.Committed(s, partition) }
-	env.Former.Clocks, err = engine.InheritedClocks(d.graph, sub, (*past)(d).Task(sub, partition), offsetsOf)
+	starts := upgrade.NewStarts(d.graph, Application, d.partitions, d.group.Past())
+	env.Former, err = starts.Clocks(env.Context, sub, partition)
 	if err != nil {
 		return err
 	}

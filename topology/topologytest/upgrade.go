@@ -10,7 +10,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -42,7 +41,8 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	if d.resolve(); d.failed || !d.countPartitions() {
 		return nil
 	}
-	found, err := upgrade.Compare(context.Background(), d.graph, Application, d.count, (*past)(d), all.allowMoved)
+	before := past{d.group.Past(), d}
+	found, err := upgrade.Compare(context.Background(), d.graph, Application, d.count, before, all.allowMoved)
 	if !d.check(err) {
 		return nil
 	}
@@ -72,68 +72,32 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 }
 
 // past implements upgrade.Past for a Driver.
-type past Driver
-
-// Task implements upgrade.Past.
-func (p *past) Task(s *graph.Sub, partition int32) []meta.Committed {
-	committed, err := p.group.Committed(s, partition)
-	(*Driver)(p).check(err)
-	return committed
+type past struct {
+	upgrade.Offsets
+	d *Driver
 }
 
-// All implements upgrade.Past.
-func (p *past) All(context.Context) (out []meta.Committed, err error) {
-	for _, c := range p.group.Offsets {
-		m, err := meta.DecodeMeta(c.Metadata)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, meta.Committed{Next: c.Next, Known: true, Meta: m})
-	}
-	return out, nil
-}
-
-// Parts implements upgrade.Past.
-func (p *past) Parts(_ context.Context, s *graph.Sub, partition int32, asked func(name uint32) bool) (
-	out []meta.Part, err error) {
-	for at, c := range p.group.Offsets {
-		if at.Number != partition ||
-			slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.Full(Application) == at.Topic }) {
-			continue
-		}
-		m, err := meta.DecodeMeta(c.Metadata)
-		if err != nil {
-			return nil, err
-		}
-		for _, part := range m.Parts {
-			if asked(part.Name) {
-				out = append(out, part)
-			}
+// HasRecords implements upgrade.Past.
+func (p past) HasRecords(_ context.Context, topic string, partitions []int32) (bool, error) {
+	l := p.d.logs[topic]
+	for _, d := range p.d.graph.Stores() {
+		if graph.Changelog(Application, d) == topic {
+			l = p.d.changelogs[d.Full()]
 		}
 	}
-	return out, nil
+	return l != nil && slices.ContainsFunc(l.all, func(e *entry) bool {
+		return !e.aborted && (partitions == nil || slices.Contains(partitions, e.partition))
+	}), nil
 }
 
-// Log implements upgrade.Past.
-func (p *past) Log(*state.Decl) uint16 { return 0 }
-
-// HasRecord implements upgrade.Past.
-func (p *past) HasRecord(_ context.Context, d *state.Decl, partition int32) (bool, error) {
-	l := p.changelogs[d.Full()]
-	return l != nil && int(partition) < len(l.parts) && len(l.parts[partition]) > 0, nil
-}
-
-// Used implements upgrade.Past.
-func (p *past) Used(_ context.Context, o *graph.Output) (bool, error) {
-	l := p.logs[o.Full(Application)]
-	return l != nil && slices.ContainsFunc(l.all, func(e *entry) bool { return !e.aborted }), nil
-}
+// IsTrimmed implements upgrade.Past. A Driver deletes no records.
+func (past) IsTrimmed(context.Context, string, []int32) (bool, error) { return false, nil }
 
 // Unread implements upgrade.Past.
-func (p *past) Unread(context.Context) (out []upgrade.Unread, err error) {
-	for at, c := range p.group.Offsets {
-		reads := slices.Contains(p.graph.InputTopics(Application), at.Topic)
-		if l := p.logs[at.Topic]; reads || l == nil || l.end(at.Number) <= c.Next {
+func (p past) Unread(context.Context) (out []upgrade.Unread, err error) {
+	for at, c := range p.d.group.Offsets {
+		reads := slices.Contains(p.d.graph.InputTopics(Application), at.Topic)
+		if l := p.d.logs[at.Topic]; reads || l == nil || l.end(at.Number) <= c.Next {
 			continue
 		}
 		m, err := meta.DecodeMeta(c.Metadata)
@@ -146,6 +110,6 @@ func (p *past) Unread(context.Context) (out []upgrade.Unread, err error) {
 }
 
 // Changelogs implements upgrade.Past.
-func (p *past) Changelogs(context.Context) ([]string, error) {
-	return slices.Collect(maps.Keys(p.changelogs)), nil
+func (p past) Changelogs(context.Context) ([]string, error) {
+	return slices.Collect(maps.Keys(p.d.changelogs)), nil
 }

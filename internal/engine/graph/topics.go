@@ -72,3 +72,18 @@ func (t Topic) Variants() (others []Topic) {
 	}
 	return others
 }
+
+// IsChangelog reports whether an input is read with topology.SourceIsChangelog.
+func (s *Sub) IsChangelog(in *Input) bool {
+	return !in.IsInternal() && slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return d.Source == in.Name })
+}
+
+// IsTable reports whether a declared input is read as a table, which needs all its records.
+func (g *Graph) IsTable(topic string) bool {
+	flow := NewFlow(Parents|Repartitions, g.Subs...)
+	return slices.ContainsFunc(g.Inputs(), func(in *Input) bool {
+		return !in.IsInternal() && !in.IsMatch() && in.Name == topic && slices.ContainsFunc(
+			flow.Downstream(func(n *Node) bool { return n.WrittenStore != "" }, in.Node),
+			func(n *Node) bool { return n.NeedsWholeTopic })
+	})
+}

@@ -87,7 +87,7 @@ type Hooks struct {
 // Open opens all tasks and loads the global tables.
 func Open(c Config) (*Replay, error) {
 	r := &Replay{Config: c, queues: make(map[string][]*queue), reached: order.Unordered().Place}
-	r.group = Group{App: c.Env.App, Count: c.Env.Partitions, End: r.end, Limit: r.limit,
+	r.group = Group{App: c.Env.App, Graph: c.Graph, Count: c.Env.Partitions, End: r.end, Limit: r.limit,
 		Offsets: make(map[Partition]Offset)}
 	r.group.Surveyor = progress.Surveyor{Plan: progress.New(c.plannedGraph(), r.tasksOf), MaxAhead: c.Env.MaxAhead}
 	r.reach(order.Unordered().Place)

@@ -17,6 +17,22 @@ type decoded struct {
 	meta     *meta.Meta
 }
 
+// decode returns the metadata of an offset, which the caller must not change.
+func (g *Group) decode(p Partition, o Offset) (*meta.Meta, error) {
+	if known, ok := g.times[p]; ok && known.metadata == o.Metadata {
+		return known.meta, nil
+	}
+	m, err := meta.DecodeMeta(o.Metadata)
+	if err != nil {
+		return nil, fmt.Errorf("metadata of the offset of %s: %w", p, err)
+	}
+	if g.times == nil {
+		g.times = make(map[Partition]decoded)
+	}
+	g.times[p] = decoded{o.Metadata, &m}
+	return &m, nil
+}
+
 // survey returns the committed offsets and the ends of all inputs, at a time of the wall clock.
 func (g *Group) survey(of *graph.Graph, wall int64, tasks []*Task) (*progress.Survey, error) {
 	offsets := g.Offsets
@@ -30,28 +46,19 @@ func (g *Group) survey(of *graph.Graph, wall int64, tasks []*Task) (*progress.Su
 			g.noteOffsets(offsets, t, present)
 		}
 	}
-	if g.times == nil {
-		g.times = make(map[Partition]decoded)
-	}
 	var all []progress.Partition
 	for _, in := range of.Inputs() {
 		topic := in.Full(g.App)
 		for n := range g.Count(topic) {
 			p := Partition{topic, n}
-			c, ok := offsets[p]
-			if !ok {
-				c.Next = -1
-			} else if g.times[p].metadata != c.Metadata {
-				m, err := meta.DecodeMeta(c.Metadata)
-				if err != nil {
-					return nil, fmt.Errorf("metadata of the offset of %s: %w", p, err)
-				}
-				g.times[p] = decoded{c.Metadata, &m}
-			}
 			x := progress.Partition{TopicPartition: progress.TopicPartition{Topic: topic, Partition: n}, Input: in,
-				Next: c.Next, End: g.End(p), Limit: engine.NoLimit}
-			if ok {
-				x.Meta = g.times[p].meta
+				Next: -1, End: g.End(p), Limit: engine.NoLimit}
+			if c, ok := offsets[p]; ok {
+				m, err := g.decode(p, c)
+				if err != nil {
+					return nil, err
+				}
+				x.Next, x.Meta = c.Next, m
 			}
 			if g.Limit != nil {
 				x.Limit = g.Limit(p)

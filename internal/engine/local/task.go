@@ -35,9 +35,12 @@ type Offset struct {
 // Group stands for the consumer group and the brokers.
 type Group struct {
 	App     string
+	Graph   *graph.Graph
 	Count   func(topic string) int32
 	End     func(Partition) int64
 	Offsets map[Partition]Offset
+	// Beginning returns the offset to which a start position leads. If it is nil, that is always 0.
+	Beginning func(Partition, graph.Start) int64
 	// ReadsUncommitted is set if all tasks share a transaction, and read what that has written.
 	ReadsUncommitted bool
 	// IsCaughtUp gives a survey to all tasks, as the nudges of an idle application would.
@@ -136,15 +139,16 @@ func (g *Group) Open(t *Task, sub *graph.Sub, partition int32, env engine.Env, s
 	return t.Begin()
 }
 
-// Seek starts the inputs of a task at their committed offsets. As in an application, it first
-// commits a list of the task's stores.
+// Seek starts the inputs of a task where an application would. It then commits a list of the task's
+// stores, as an application does.
 func (g *Group) Seek(t *Task) error {
-	previous, err := g.Committed(t.Sub, t.Partition)
-	if err != nil {
-		return err
-	}
+	starts := g.starts()
 	for _, i := range t.Inputs {
-		t.Start(i, max(0, previous[i].Next), max(0, previous[i].Next), previous[i].Meta)
+		at, err := starts.Input(t.Env().Context, t.Sub, t.Sub.Inputs[i], t.Partition)
+		if err != nil {
+			return err
+		}
+		t.Start(i, at.Next, at.Next, at.Meta)
 	}
 	g.commitOffsets(t)
 	return nil

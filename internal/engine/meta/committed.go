@@ -13,6 +13,11 @@ type Committed struct {
 	Meta  Meta
 }
 
+// NotCommitted returns what stands for a partition without an offset.
+func NotCommitted() Committed {
+	return Committed{Next: -1, LeaderEpoch: -1, Meta: Meta{PartitionTime: -1}}
+}
+
 // Behind reports whether a part of Meta lacks records before the offset, because another version of
 // the application read on without it.
 func (c *Committed) Behind(p *Part) bool {
@@ -78,15 +83,15 @@ func (c *Committed) TopicSince(t *graph.Output) int64 {
 			return p.Since
 		}
 	}
-	if since, isInserted := c.insertedSince(t); isInserted {
+	if since, isInserted := c.InsertedSince(t); isInserted {
 		return since
 	}
 	return c.Since(NameHash(t.Full("")), false)
 }
 
-// insertedSince reports whether a new repartition topic feeds only parts that the input has fed
+// InsertedSince reports whether a new repartition topic feeds only parts that the input has fed
 // directly so far. The topic then lacks no more records than they do.
-func (c *Committed) insertedSince(t *graph.Output) (since int64, isInserted bool) {
+func (c *Committed) InsertedSince(t *graph.Output) (since int64, isInserted bool) {
 	if len(t.Fills) == 0 || c.Meta.Part(NameHash(t.Full(""))) != nil {
 		return 0, false
 	}

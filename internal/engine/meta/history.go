@@ -20,6 +20,10 @@ func (m *Meta) IsSetByReset() bool { return m.SetBy.Reset.Or(0) != 0 }
 // IsSetByRestore reports whether no task has committed since a restore.
 func (m *Meta) IsSetByRestore() bool { return m.SetBy.Restore.Or(0) != 0 }
 
+// IsEmptiedByReset reports whether the offset stands for no state, because only a reset has set it.
+// A restore copies the entries of a saved offset, also in 598abfd.
+func (m *Meta) IsEmptiedByReset() bool { return m.IsSetByReset() && !m.IsSetByRestore() }
+
 // RestoredClock has the wall clock time at which a savepoint was last restored.
 func RestoredClock() Clock { return restoredClock.of("") }
 

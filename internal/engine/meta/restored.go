@@ -169,7 +169,7 @@ func (c *Committed) restoredParts(to *Restore) (parts []Part) {
 	for i, o := range to.Sub.Outputs {
 		if o.Repartition && (to.Input.Outputs == nil || slices.Contains(to.Input.Outputs, i)) {
 			keep(o.Full(""), 0, 0)
-			if since, isInserted := c.insertedSince(o); isInserted {
+			if since, isInserted := c.InsertedSince(o); isInserted {
 				parts[len(parts)-1].Since = since
 			}
 		}

@@ -1,5 +1,5 @@
-// Package upgrade checks whether the topology of an application can continue with the state of
-// earlier runs.
+// Package upgrade says whether a topology can continue with the state of earlier runs, where each
+// task begins, and with which clocks. It sends no request: it asks a [Past].
 //
 // The metadata of each committed offset lists the stores and repartition topics that are complete
 // up to this offset. From these lists a start finds out:
@@ -21,12 +21,28 @@
 //     left it behind, and the start is refused.
 //   - Stores of other versions stay in the list, with the offset up to which they are complete.
 //   - If a store has other inputs now, its operator takes its clocks from the offsets of the former
-//     inputs: see Former.
+//     inputs: see [Starts.Clocks].
 //   - If a repartition topic has another name now, and records are left in the old one, the start
 //     is refused.
 //
 // A repartition topic with partial aggregates, or without values, has a name of its own: see
 // graph.Topic.Variants. So every release checks such a switch as it checks a renamed topic.
+//
+// # Missing offsets
+//
+// Tasks make their first commits one by one, each after its restore. So a partition without an
+// offset may belong to a first start, a new input, a grown topic or an inserted Repartition, or its
+// offset may be lost. No other package tells these apart:
+//
+//	counts.go     the partition counts with which the application resumes
+//	moved.go      refuses offsets that were lost or moved; newinputs.go has the exceptions
+//	inserted.go   the states between the commits of an inserted Repartition
+//	starts.go     the first offset of a partition, and the facts that its task commits
+//	former.go     the clocks of stores that other inputs have fed
+//	guesses.go    what stands in for a fact that an offset lacks
+//
+// No answer may depend on which other tasks have committed. internal/testing/starts tries every
+// subset of them.
 //
 // # JSON types
 //

@@ -9,19 +9,29 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Former returns, for engine.Env.Former, the stores of a task that other inputs have fed since the
-// task's own inputs did. The clocks of their operators, and how long the stores kept their entries,
-// are in the committed offsets of those inputs.
+// Clocks returns, for engine.Env.Former, the clocks of a task that are not in its own offsets. Call
+// it before the restore, since stores expire entries by them.
+func (x *Starts) Clocks(ctx context.Context, s *graph.Sub, partition int32) (out meta.Meta, err error) {
+	out.Parts, err = x.formerParts(ctx, s, partition)
+	if err == nil {
+		out.Clocks, err = x.inheritedClocks(ctx, s, partition)
+	}
+	return out, err
+}
+
+// formerParts returns the stores of a task that other inputs have fed since the task's own inputs
+// did. The clocks of their operators, and how long the stores kept their entries, are in the
+// committed offsets of those inputs.
 //
 // Example: a new version puts a repartition topic between an input and a window store. The new
 // topic has no committed offset, so without the clocks closed windows would open again. If the next
 // version goes back to the input, the input's offset lists the store with old clocks.
-func Former(ctx context.Context, app string, s *graph.Sub, partition int32, past Past) (out meta.Meta, err error) {
-	previous := past.Task(s, partition)
+func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32) ([]meta.Part, error) {
+	previous := x.task(s, partition)
 	if slices.ContainsFunc(previous, func(c meta.Committed) bool { return c.Next >= 0 && !c.Known }) {
-		return out, nil // another tool has set the offset: the latest clocks may be lost
+		return nil, nil // another tool has set the offset: the latest clocks may be lost
 	}
-	r := &comparison{app: app, past: past}
+	r := &comparison{app: x.app}
 	stores := make(map[uint32]*state.Decl)
 	own := make(map[uint32][]int64) // clocks that the task's inputs list, if the stores are complete
 	for slot, d := range s.Stores {
@@ -38,17 +48,47 @@ func Former(ctx context.Context, app string, s *graph.Sub, partition int32, past
 		}
 	}
 	if len(stores) == 0 {
-		return out, nil
+		return nil, nil
 	}
-	parts, err := past.Parts(ctx, s, partition, func(name uint32) bool { return stores[name] != nil })
+	parts, err := x.partsElsewhere(ctx, s, partition, func(p meta.Part) bool { return stores[p.Name] != nil })
 	// Clocks never go back, so the entry with the largest ones is the latest.
 	slices.SortFunc(parts, func(a, b meta.Part) int { return slices.Compare(b.Clocks[:], a.Clocks[:]) })
+	var out meta.Meta
 	for _, p := range parts {
-		log := past.Log(stores[p.Name])
+		log := x.past.Log(stores[p.Name])
 		isReset := log != 0 && p.Log != 0 && log != p.Log
 		isOld := own[p.Name] != nil && slices.Compare(p.Clocks[:], own[p.Name]) <= 0
 		if !isReset && !isOld && out.Part(p.Name) == nil {
 			out.Parts = append(out.Parts, p)
+		}
+	}
+	return out.Parts, err
+}
+
+// partsElsewhere returns the entries that are asked for in the offsets of one partition of all
+// topics that s does not read.
+func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int32, isAsked func(meta.Part) bool) (
+	out []meta.Part, _ error) {
+	group, err := x.past.Group(ctx)
+	resolved := x.graph.Sub(s.ID) // s lacks the matches of patterns if it is that of a standby
+	var former []Offset
+	for i := range group {
+		o := &group[i]
+		isOfStore := o.Partition == partition && slices.ContainsFunc(o.Meta.Parts, isAsked)
+		if isOfStore && !reads(x.app, s, o.Topic) && !reads(x.app, resolved, o.Topic) {
+			former = append(former, *o)
+		}
+	}
+	if err != nil || len(former) == 0 {
+		return nil, err
+	}
+	// The offset before an open transaction has old clocks, while the store gets its latest rows.
+	former, err = x.past.Stable(ctx, former)
+	for _, o := range former {
+		for _, p := range o.Meta.Parts {
+			if isAsked(p) {
+				out = append(out, p)
+			}
 		}
 	}
 	return out, err

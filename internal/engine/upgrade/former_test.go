@@ -37,7 +37,8 @@ func TestFormerInputsGiveTheLatestClocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			past := run{committed: []meta.Committed{c.input}, others: c.others, logs: map[string]uint16{"counts": 5}}
 			sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}}}, Stores: []*state.Decl{counts}}
-			got, err := upgrade.Former(t.Context(), "app", sub, 0, past)
+			starts := upgrade.NewStarts(&graph.Graph{Subs: []*graph.Sub{sub}}, "app", nil, past)
+			got, err := starts.Clocks(t.Context(), sub, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -22,7 +22,7 @@ type Gap struct {
 func Gaps(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partition int32, past Past) ([]Gap, error) {
 	kinds := map[kind]meta.Gap{isBehind: meta.GapBehind, isUnread: meta.GapUnread,
 		recreated: meta.GapChangelog, usedSource: meta.GapChangelog, copied: meta.GapCopied}
-	found, err := (&comparison{graph: g, app: app, past: past}).compareTask(ctx, s, partition, nil)
+	found, err := (&comparison{graph: g, app: app, past: history{past, app}}).compareTask(ctx, s, partition, nil)
 	var out []Gap
 	for _, f := range found {
 		if kind, ok := kinds[f.kind]; ok {

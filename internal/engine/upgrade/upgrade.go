@@ -22,39 +22,10 @@ var (
 	ErrMovedOffsets = errors.New("kolk: offsets were moved without the state")
 )
 
-// Past gives access to what earlier runs of the application left in Kafka.
-type Past interface {
-	// Task returns the committed offsets of a task's inputs, by index of the input.
-	Task(s *graph.Sub, partition int32) []meta.Committed
-	// All returns all committed offsets of the group. They include inputs that only other versions
-	// of the topology have.
-	All(ctx context.Context) ([]meta.Committed, error)
-	// Parts returns the entries, with the names that are asked for, of the committed offsets of one
-	// partition of all topics that are no inputs of s. It fails for the moment if a transaction holds
-	// one of these offsets.
-	Parts(ctx context.Context, s *graph.Sub, partition int32, asked func(name uint32) bool) ([]meta.Part, error)
-	// Log returns the LogHash of a store's changelog, or 0 if it is not known.
-	Log(d *state.Decl) uint16
-	// HasRecord reports whether a partition of a store's changelog has a committed record.
-	HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error)
-	// Used reports whether a repartition topic ever had a committed record.
-	Used(ctx context.Context, o *graph.Output) (bool, error)
-	// Unread returns the partitions of repartition topics that have committed records after the
-	// committed offset, although the topology no longer reads the topic.
-	Unread(ctx context.Context) ([]Unread, error)
-	// Changelogs returns the full names of all stores that have a changelog, including the stores
-	// of other versions of the application.
-	Changelogs(ctx context.Context) ([]string, error)
-}
-
-// Unread is a partition of a repartition topic whose last records nobody has processed.
-type Unread struct {
-	Topic string // full name
-	Meta  meta.Meta
-}
-
 // Result is the result of Compare.
 type Result struct {
+	// Starts says where each task begins, and with which clocks.
+	Starts *Starts
 	// Faults are the reasons why the application must not start. Each wraps ErrIncompatible or
 	// ErrMovedOffsets.
 	Faults  []error
@@ -64,13 +35,15 @@ type Result struct {
 	Since map[string]int64
 	// Older has the clocks that tasks must commit, by the name of a store: see meta.OlderClock.
 	Older map[string]map[meta.Clock]int64
+
+	accepted map[partitionKey]meta.Gap // see AcceptedGap
 }
 
 // comparison is a comparison of the state with a topology.
 type comparison struct {
 	graph *graph.Graph
 	app   string
-	past  Past
+	past  history
 	allow bool
 	// Only Compare sets the fields below.
 	added map[string]int64 // see Result.Since
@@ -84,7 +57,7 @@ type comparison struct {
 // are accepted.
 func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partition int32, past Past,
 	formats map[string]string, allow bool) error {
-	r := &comparison{graph: g, app: app, past: past, allow: allow}
+	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow}
 	found, err := r.compareTask(ctx, s, partition, formats)
 	if err != nil {
 		return err
@@ -96,14 +69,15 @@ func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partiti
 	return errors.Join(Merge(faults)...)
 }
 
-// Compare checks whether all tasks can continue with their state. counts are the numbers of
-// partitions of all inputs, by full name. If allow is true, gaps in the state are accepted.
+// Compare says whether a start is refused, and where each task begins. counts are the numbers of
+// partitions of all inputs and changelogs, by full name. If allow is true, gaps in the state are
+// accepted.
 func Compare(
 	ctx context.Context, g *graph.Graph, app string, counts map[string]int32, past Past, allow bool,
 ) (*Result, error) {
-	r := &comparison{graph: g, app: app, past: past, allow: allow, formats: make(map[uint32]uint64)}
+	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow, formats: make(map[uint32]uint64)}
 	r.added = r.since(counts)
-	all, err := past.All(ctx)
+	all, err := r.past.All(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +130,8 @@ func Compare(
 		}
 	}
 	out.Faults = Merge(out.Faults)
-	return out, nil
+	out.Starts = NewStarts(g, app, func(topic string) int32 { return counts[topic] }, past)
+	return out, newOffsetCheck(g, app, counts, past).judge(ctx, out, allow)
 }
 
 // lacksRecords is false for a new repartition topic that takes over from another path to its state.

@@ -21,23 +21,28 @@ type run struct {
 	unread    []upgrade.Unread
 }
 
-func (r run) Task(*graph.Sub, int32) []meta.Committed       { return r.committed }
-func (r run) All(context.Context) ([]meta.Committed, error) { return r.committed, nil }
-func (r run) Parts(_ context.Context, _ *graph.Sub, _ int32, asked func(uint32) bool) (out []meta.Part, err error) {
+func (r run) At(string, int32) meta.Committed { return r.committed[0] }
+func (r run) Group(context.Context) (out []upgrade.Offset, err error) {
+	if r.committed[0].Next >= 0 {
+		out = append(out, upgrade.Offset{Topic: "in", Committed: r.committed[0]})
+	}
 	for _, c := range r.others {
-		for _, p := range c.Meta.Parts {
-			if asked(p.Name) {
-				out = append(out, p)
-			}
-		}
+		out = append(out, upgrade.Offset{Topic: "other", Committed: c})
 	}
 	return out, nil
 }
-func (r run) Log(d *state.Decl) uint16                          { return r.logs[d.Full()] }
-func (r run) Used(context.Context, *graph.Output) (bool, error) { return r.used["topic"], nil }
-func (r run) Unread(context.Context) ([]upgrade.Unread, error)  { return r.unread, nil }
-func (r run) HasRecord(_ context.Context, d *state.Decl, _ int32) (bool, error) {
-	return r.used[d.Full()], nil
+func (r run) Stable(_ context.Context, all []upgrade.Offset) ([]upgrade.Offset, error) {
+	return all, nil
+}
+func (r run) Beginning(context.Context, string, int32, graph.Start) (int64, error) { return 0, nil }
+func (r run) IsTrimmed(context.Context, string, []int32) (bool, error)             { return false, nil }
+func (r run) Log(d *state.Decl) uint16                                             { return r.logs[d.Full()] }
+func (r run) Unread(context.Context) ([]upgrade.Unread, error)                     { return r.unread, nil }
+func (r run) HasRecords(_ context.Context, topic string, _ []int32) (bool, error) {
+	if store, ok := strings.CutSuffix(topic, "-changelog"); ok {
+		return r.used[strings.TrimPrefix(store, "app-")], nil
+	}
+	return r.used["topic"], nil
 }
 func (r run) Changelogs(context.Context) (names []string, err error) {
 	for name := range r.used {
@@ -94,8 +99,9 @@ func TestCompare(t *testing.T) {
 		"left behind, and accepted":       {decl: counts, used: "counts", allow: true},
 		"new":                             {decl: counts, text: "lacks the records up to 1970-01-01T00:00:01Z"},
 		"new, nothing was read":           {decl: counts, previous: meta.Meta{PartitionTime: -1}},
-		"another tool's offset":           {decl: counts, unknown: true, used: "counts"},
-		"after Kafka Streams":             {decl: counts, previous: meta.Meta{Foreign: true}, used: "counts"},
+		"another tool's offset": {decl: counts, unknown: true, used: "counts",
+			want: upgrade.ErrMovedOffsets, text: "set by another tool"},
+		"after Kafka Streams": {decl: counts, previous: meta.Meta{Foreign: true}, used: "counts"},
 		"a kind that Kafka Streams lacks": {decl: own, previous: meta.Meta{Foreign: true}, used: "counts",
 			want: upgrade.ErrMovedOffsets, text: `store "counts": a build without`},
 		"renamed without a word": {decl: counts, previous: with(part(old)), used: "totals",

@@ -55,14 +55,14 @@ func (c *Changelogs) reportWait(err error) {
 }
 
 // Compare refuses state that does not fit the topology: another version of the application may have
-// run since the instance started. It returns the clocks of stores that other inputs have fed.
+// run since the instance started. It returns the clocks that the task's offsets lack.
 func (c *Changelogs) Compare(offsets *cluster.Offsets) (former meta.Meta, err error) {
 	env, r := c.Env, c.Replica
 	err = c.wait("comparison of state and topology", func() error {
 		err := upgrade.Task(c.Context, env.Graph, r.App, r.Resolved, r.Partition, offsets.OfTask(), r.Formats(),
 			env.AllowMovedOffsets)
 		if err == nil {
-			former, err = upgrade.Former(c.Context, r.App, r.Resolved, r.Partition, offsets)
+			former, err = offsets.Starts().Clocks(c.Context, r.Resolved, r.Partition)
 		}
 		return err
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/peercopy"
@@ -80,12 +80,8 @@ type Env struct {
 	Loads     *Loads
 	Copier    *peercopy.Client
 	Globals   Globals
-	// Moved has the inputs whose offsets AllowMovedOffsets has accepted at the start.
-	Moved map[exactlyonce.TopicPartition]meta.Gap
-	// Since has the event time from which on a repartition topic is complete, by topic. Topics that
-	// were always complete are missing.
-	Since    map[string]int64
-	Older    map[string]map[meta.Clock]int64 // see upgrade.Result
+	// Past is what the start of the instance has found. It has no Starts: a task makes them anew.
+	Past     upgrade.Result
 	Surveyor *Surveyor
 	Pauses   *pause.Agent
 	Host     Host

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -35,7 +34,7 @@ func (o *opener) acceptGaps() error {
 		topics = append(topics, o.topic(i))
 		if c := &o.committed[i]; c.Moved() || c.Next < 0 {
 			o.CommitFirst() // without state the move is harmless, but a later start would find state
-			if gap, ok := o.env.Moved[exactlyonce.TopicPartition{Topic: o.topic(i), Partition: o.taskID.Partition}]; ok {
+			if gap, ok := o.env.Past.AcceptedGap(o.topic(i), o.taskID.Partition); ok {
 				o.Accept(gap, now)
 				o.DoubtInput(i, now)
 			}

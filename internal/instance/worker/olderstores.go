@@ -4,7 +4,7 @@ package worker
 // topics. Only the offsets of the former topic show that, and brokers expire them.
 func (o *opener) keepOlderStores() {
 	for _, d := range o.sub.Stores {
-		for clock, at := range o.env.Older[d.Name] {
+		for clock, at := range o.env.Past.Older[d.Name] {
 			if o.KeptTime(clock) != at {
 				o.KeepTime(clock, at)
 			}

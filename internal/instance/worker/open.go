@@ -8,7 +8,6 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -143,9 +142,6 @@ func (o *opener) restore() error {
 		return err
 	}
 	former, err := o.logs.Compare(o.offsets)
-	if err == nil {
-		former.Clocks, err = o.inheritedClocks()
-	}
 	if err != nil {
 		return err
 	}
@@ -222,13 +218,14 @@ func (o *opener) protectRestore() {
 
 // startInputs tells the task where its inputs go on.
 func (o *opener) startInputs() error {
-	isFirst := make(map[*graph.Input]bool)
+	starts := o.offsets.Starts()
 	for _, i := range o.inputs {
 		topic, p, c := o.topic(i), o.taskID.Partition, o.committed[i]
 		o.epochs[i] = c.LeaderEpoch
-		var next, end int64
+		var at upgrade.Start
+		var end int64
 		err := o.wait("beginning of an input", func() (err error) {
-			next, err = o.beginning(i, isFirst)
+			at, err = starts.Input(o.ctx, o.sub, o.sub.Inputs[i], p)
 			return err
 		})
 		if err != nil {
@@ -241,14 +238,8 @@ func (o *opener) startInputs() error {
 		if err != nil {
 			return err
 		}
-		err = o.findLoadedCount(i)
-		if err != nil {
-			return err
-		}
-		o.Start(i, next, end, c.Meta)
-		o.noteBeginning(i, next)
-		o.noteTaskCount(i)
-		if c.Next < 0 || !o.Listed(i, c.Meta) || o.namesFormerOutput(c.Meta.Writes) {
+		o.Start(i, at.Next, end, at.Meta)
+		if at.IsNew || !o.Listed(i, c.Meta) || o.namesFormerOutput(c.Meta.Writes) {
 			o.CommitFirst()
 		}
 		if n := o.MetaSize(i); n > meta.MaxMeta {

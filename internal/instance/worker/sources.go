@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -13,65 +12,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
-
-// beginning returns the offset at which an input goes on. isFirst has, for the declared inputs
-// before it, whether their Start holds.
-func (o *opener) beginning(input int, isFirst map[*graph.Input]bool) (int64, error) {
-	c, in, p, next := o.env.Cluster, o.sub.Inputs[input], o.taskID.Partition, o.committed[input].Next
-	if in.Start != (graph.Start{}) && !in.IsMatch() {
-		n, err := c.FirstCount(o.ctx, o.sub, in)
-		if err != nil {
-			return 0, err
-		}
-		o.SetFirstCount(input, n)
-		isFirst[in] = next < 0 && p < n
-	}
-	if next >= 0 {
-		return next, nil
-	}
-	var start graph.Start
-	if isFirst[cmp.Or(in.Match.Anchor, in)] {
-		start = in.Start
-	}
-	return c.Beginning(o.ctx, o.topic(input), p, start)
-}
-
-// findLoadedCount tells the task how many partitions of an input are loaded first.
-func (o *opener) findLoadedCount(input int) error {
-	if o.sub.Inputs[input].Load == graph.LoadsNothing {
-		return nil
-	}
-	if n, ok := o.committed[input].Meta.Source.LoadedCount.Get(); ok {
-		o.SetLoadedCount(input, int32(n))
-		return nil
-	}
-	return o.wait("offsets of a table", func() error {
-		n, err := o.env.Cluster.LoadedCount(o.ctx, o.topic(input))
-		o.SetLoadedCount(input, n)
-		return err
-	})
-}
-
-// noteBeginning keeps the offset to which a start position has led. The topic does not show it.
-func (o *opener) noteBeginning(input int, next int64) {
-	in, c := o.sub.Inputs[input], o.committed[input]
-	hasStart := in.Pattern == nil && cmp.Or(in.Match.Anchor, in).Start != graph.Start{}
-	began, isKnown := c.Meta.Source.Began.Get()
-	switch {
-	case c.Next < 0 && hasStart:
-		o.SetBegan(input, next)
-	case c.Next >= 0 && isKnown && !c.Moved():
-		o.SetBegan(input, began)
-	}
-}
-
-// noteTaskCount keeps the partition count of a source. Without it, a catch-up would take a last
-// partition without an offset for a new one, and process later records first.
-func (o *opener) noteTaskCount(input int) {
-	if !o.sub.Inputs[input].IsInternal() {
-		o.SetTaskCount(input, o.env.Cluster.Topics.Count(o.topic(input)))
-	}
-}
 
 // The inputs of an open task never change. When a pattern matches other topics, its tasks commit,
 // and are opened again.

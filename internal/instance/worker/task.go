@@ -399,7 +399,7 @@ func (t *Task) since(slot int) (at time.Time) {
 	since := t.Since(slot)
 	isBackfilled := meta.IsBackfilled(t.sub.Stores[slot], t.Env().Committed)
 	for i, in := range t.sub.Inputs {
-		if later, ok := t.worker.env.Since[t.topic(i)]; ok && in.Feeds(slot) && !isBackfilled {
+		if later, ok := t.worker.env.Past.Since[t.topic(i)]; ok && in.Feeds(slot) && !isBackfilled {
 			since = max(since, later)
 		}
 	}

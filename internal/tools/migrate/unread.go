@@ -31,7 +31,8 @@ func unreadOf(ctx context.Context, c *cluster.Cluster, in *savepoint.Position) (
 		}
 		marks := m.Marked()
 		if in.Input.Load != graph.LoadsNothing {
-			marks.LoadEnd = meta.Some(m.LoadEnd(saved.End, p >= loaded))
+			m.Source.LoadedCount = meta.Some(int64(loaded))
+			marks.LoadEnd = meta.Some(m.LoadEnd(p, saved.End))
 		}
 		all = append(all, places.Unread{Range: r, Input: in.Input, Marks: marks})
 	}

@@ -25,7 +25,7 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		case !slices.Contains(p.inputs, topic) || p.c.HasTopology() && in == nil:
 			return fmt.Errorf("%w: --from names %s, which is no input of %s by this name; `topics` lists them", ErrRefused,
 				topic, p.c.Application)
-		case o.IsAtEnd[topic] && p.c.IsTable(topic):
+		case o.IsAtEnd[topic] && p.c.Graph.IsTable(topic):
 			return fmt.Errorf("%w: %s is a table, which is always read whole; leave it out of --from", ErrRefused, topic)
 		case o.IsAtEnd[topic]:
 			p.AtEnd = append(p.AtEnd, topic)
@@ -58,9 +58,9 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		case err != nil:
 			return err
 		case !slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End }):
-		case p.c.IsTable(topic) && countsUpdates(g, in):
+		case p.c.Graph.IsTable(topic) && countsUpdates(g, in):
 			p.leaveUndecided(topic, tableChoice)
-		case p.c.IsTable(topic):
+		case p.c.Graph.IsTable(topic):
 			p.Notes = append(p.Notes, "The table of "+topic+" begins with the rows that the application has written there. "+
 				"A row that is not sent again stays.")
 		default:

@@ -143,7 +143,7 @@ func (t *Topic) Count() int32 {
 
 // Committed returns the offset of a partition.
 func (t *Topic) Committed(partition int32) meta.Committed {
-	c := meta.Committed{Next: -1, LeaderEpoch: -1, Meta: meta.Meta{PartitionTime: -1}}
+	c := meta.NotCommitted()
 	if partition < t.Count() {
 		p := t.Partitions[partition]
 		c.Next = p.Next
@@ -162,14 +162,9 @@ func (t *Topic) offsets() (all []meta.Committed) {
 	return all
 }
 
-// hasRun reports whether an input with these offsets has had its first start.
-func hasRun(own, matches []meta.Committed) bool { return meta.FirstCount(-1, own, matches) >= 0 }
-
 // HasOffsets reports whether a task has committed an offset of the topic.
-func (t *Topic) HasOffsets() bool { return t != nil && t.firstWithOffset() >= 0 }
-
-func (t *Topic) firstWithOffset() int32 {
-	return int32(slices.IndexFunc(t.Partitions, func(p Partition) bool { return p.Next >= 0 }))
+func (t *Topic) HasOffsets() bool {
+	return t != nil && slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Next >= 0 })
 }
 
 // Records returns how many records of the topic the savepoint has.

@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -53,7 +54,8 @@ type Plan struct {
 	ranges map[string][]changelog.Range // of the topics that exist
 	kept   map[string]int32             // see cluster.Config.Kept
 	stamp  int64
-	inputs []*Position // Positions, also if IsDone
+	starts *upgrade.Starts // of the saved topics that the inputs continue
+	inputs []*Position     // Positions, also if IsDone
 }
 
 // Fill is what a restore writes to one topic.
@@ -119,6 +121,7 @@ func (p *Plan) findTopics(context.Context) error {
 	for _, m := range misfits {
 		faults = append(faults, Refuse("topic %s: %s; %s", m.Topic, m.Problem, m.Remedy))
 	}
+	saved := &past{Manifest: &s.Manifest}
 	stamp := fnv.New64a()
 	fmt.Fprint(stamp, s.ID, p.o.From, p.o.Renamed, p.o.Variant)
 	for _, sub := range c.Resolved().Subs {
@@ -132,7 +135,11 @@ func (p *Plan) findTopics(context.Context) error {
 					x.Saved, x.Was = s.Source(sub, &graph.Input{Topic: graph.Topic{Name: old}})
 				}
 			}
-			if p.Positions = append(p.Positions, x); in.IsInternal() {
+			if !x.IsRerouted {
+				saved.continues(in, x.Saved)
+			}
+			p.Positions = append(p.Positions, x)
+			if in.IsInternal() {
 				unread := x.Saved
 				if x.IsRerouted { // the records of a former input stay there
 					unread, _ = s.Source(sub, in)
@@ -151,7 +158,7 @@ func (p *Plan) findTopics(context.Context) error {
 		p.Fills = append(p.Fills, &Fill{Topic: g.Topic, Was: t.Count(), Partitions: counts[g.Topic], Saved: t,
 			Decl: g.Store, Rows: s.Rows(t), isUsers: true})
 	}
-	p.stamp, p.inputs = int64(stamp.Sum64()>>1|1), p.Positions
+	p.stamp, p.inputs, p.starts = int64(stamp.Sum64()>>1|1), p.Positions, saved.starts(c.Resolved())
 	return errors.Join(faults...)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // From replaces the saved offsets of inputs.
@@ -263,12 +264,15 @@ func (p *Plan) from(x *Position, partition int32) (found *From) {
 }
 
 func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int64, error) {
+	origin, err := p.originOf(ctx, x, r.Partition)
 	switch from := p.from(x, r.Partition); {
+	case err != nil:
+		return 0, err
 	case from != nil && from.IsOffset:
 		return from.Offset, nil
 	case from != nil && !from.IsSaved:
 		return p.beginning(ctx, r, from.Start)
-	case x.Was == 0 && p.Savepoint.ID != "" && !p.hasPatternRun(x): // this build adds the input
+	case x.Was == 0 && p.Savepoint.ID != "" && origin == upgrade.FirstStart: // this build adds the input
 		return p.beginning(ctx, r, x.Input.Start)
 	case x.Saved == nil && p.Savepoint.ID != "":
 		return r.From, nil
@@ -279,7 +283,10 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 		if saved := x.Saved.Partitions[r.Partition]; saved.Next >= 0 {
 			return saved.Next, nil
 		}
-		if start := p.firstStart(x, r.Partition); start != (graph.Start{}) {
+		if start := x.Input.Start; origin == upgrade.Unopened && start != (graph.Start{}) {
+			if start.Back > 0 { // as if the task had come to its first commit before the savepoint
+				start = graph.Start{At: max(0, p.Savepoint.Created.UnixMilli()-start.Back)}
+			}
 			next, err := p.beginning(ctx, r, start)
 			return min(next, x.Saved.Partitions[r.Partition].End), err // later records are new to it
 		}
@@ -292,29 +299,14 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 		x.Topic)
 }
 
-// hasPatternRun reports whether an input is the match of a pattern that has run before the
-// savepoint, also under another name. Its start position is then used up.
-func (p *Plan) hasPatternRun(x *Position) bool {
-	anchor := x.Input.Match.Anchor
-	return anchor != nil && slices.ContainsFunc(p.Positions, func(y *Position) bool {
-		return y.Input == anchor && hasRun(y.Saved.offsets(), nil) || y.Input.Match.Anchor == anchor && y.Saved.wasMatch()
-	})
-}
-
-// firstStart returns where the task of a partition without an offset would have begun, if it had
-// come to its first commit before the savepoint.
-func (p *Plan) firstStart(x *Position, partition int32) graph.Start {
-	declared, start := x.Saved, x.Input.Start
-	if x.Input.IsMatch() && meta.FirstCount(0, declared.offsets(), nil) == 0 { // else the topic was read by its name
-		declared, _ = p.Savepoint.Source(x.Sub, x.Input.Match.Anchor)
+// originOf says why the savepoint has no offset for a partition, if it has none.
+func (p *Plan) originOf(ctx context.Context, x *Position, partition int32) (upgrade.Origin, error) {
+	in := x.Input
+	hasOwnStart := func(c meta.Committed) bool { return c.Meta.Source.FirstCount.IsSet && !c.Meta.Foreign }
+	if in.IsMatch() && slices.ContainsFunc(x.Saved.offsets(), hasOwnStart) { // the topic was read by its name
+		in = &graph.Input{Topic: in.Topic}
 	}
-	switch {
-	case declared.Committed(partition).Next >= 0 || partition >= meta.FirstCount(0, declared.offsets(), nil):
-		return graph.Start{}
-	case start.Back > 0:
-		return graph.Start{At: max(0, p.Savepoint.Created.UnixMilli()-start.Back)}
-	}
-	return start
+	return p.starts.Origin(ctx, x.Sub, in, partition)
 }
 
 func (p *Plan) beginning(ctx context.Context, r changelog.Range, at graph.Start) (int64, error) {

@@ -24,7 +24,12 @@ func (p *Plan) formerInput(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
 			return p.Savepoint.Source(sub, &graph.Input{Topic: graph.Topic{Name: serdes.Origin}})
 		}
 	}
-	return p.inputBeforeRepartition(sub, in)
+	// The build that has written the state no longer fits the grown input, so only the one with the
+	// Repartition can restore it.
+	if former := p.Savepoint.Starts(p.Client.Graph, nil).InputBefore(sub, in); former != nil {
+		return p.Savepoint.Source(sub, former)
+	}
+	return nil, 0
 }
 
 // isRerouted reports whether the build has put a repartition topic between a grown input and state.

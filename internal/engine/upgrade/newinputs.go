@@ -1,4 +1,4 @@
-package cluster
+package upgrade
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 // which: each lists all inputs of its task, and has the time at which a former one was removed.
 
 // withoutNewPartitions takes the partitions that no task has read from a suspect without offsets.
-func (o *Offsets) withoutNewPartitions(ctx context.Context, s suspect) (suspect, error) {
+func (o *offsetCheck) withoutNewPartitions(ctx context.Context, s suspect) (suspect, error) {
 	name := meta.NameHash(s.topic)
 	if o.read[s.sub] == nil {
 		isNew, err := o.replacesInputs(ctx, s)
@@ -27,11 +27,7 @@ func (o *Offsets) withoutNewPartitions(ctx context.Context, s suspect) (suspect,
 	removedAt, isListed := o.removedAt(s), false
 	for _, partition := range s.partitions {
 		// Tasks commit a new input one by one, so the offsets of the same task decide.
-		hasRun, wasRead := false, false
-		for _, c := range o.Task(s.sub, partition) {
-			hasRun = hasRun || len(c.Meta.Inputs) > 0
-			wasRead = wasRead || slices.Contains(c.Meta.Inputs, name)
-		}
+		hasRun, wasRead := o.hasTaskRead(s, partition)
 		if !hasRun {
 			wasRead = o.read[s.sub][name]
 		}
@@ -59,13 +55,22 @@ func (o *Offsets) withoutNewPartitions(ctx context.Context, s suspect) (suspect,
 	return s, nil
 }
 
+// hasTaskRead reports whether the task of a partition has committed, and whether with the suspect.
+func (o *offsetCheck) hasTaskRead(s suspect, partition int32) (hasRun, hasRead bool) {
+	for _, c := range o.past.Task(s.sub, partition) {
+		hasRun = hasRun || len(c.Meta.Inputs) > 0
+		hasRead = hasRead || slices.Contains(c.Meta.Inputs, meta.NameHash(s.topic))
+	}
+	return hasRun, hasRead
+}
+
 // removedAt returns when the first task ran without an input, or 0. That time holds for all
 // partitions, because only one version has tasks at a time.
-func (o *Offsets) removedAt(s suspect) int64 {
+func (o *offsetCheck) removedAt(s suspect) int64 {
 	name := meta.NameHash(s.topic)
 	var times []int64
 	for _, partition := range s.partitions {
-		for _, c := range o.Task(s.sub, partition) {
+		for _, c := range o.past.Task(s.sub, partition) {
 			if at, ok := c.Meta.Clocks[meta.RemovedClock(name)]; ok {
 				times = append(times, at)
 			}
@@ -79,8 +84,8 @@ func (o *Offsets) removedAt(s suspect) int64 {
 
 // accumulates reports whether a store would count the records of an input twice. A table would not,
 // because its rows replace themselves.
-func (o *Offsets) accumulates(in *graph.Input) bool {
-	flow := graph.NewFlow(graph.Parents|graph.Repartitions, o.c.Resolved().Subs...)
+func (o *offsetCheck) accumulates(in *graph.Input) bool {
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions, o.graph.Subs...)
 	replaces := func(n *graph.Node) bool {
 		// After a merge, old records would overwrite the newer rows of another input.
 		isMerged := slices.ContainsFunc(flow.Upstream(nil, n), func(x *graph.Node) bool { return len(flow.Before[x]) > 1 })
@@ -92,23 +97,22 @@ func (o *Offsets) accumulates(in *graph.Input) bool {
 
 // wouldRepeat reports whether an input that comes back would count records from before its removal
 // again.
-func (o *Offsets) wouldRepeat(ctx context.Context, s suspect, partition int32, removedAt int64) (bool, error) {
-	i := slices.IndexFunc(s.sub.Inputs, func(in *graph.Input) bool { return in.Full(o.c.Application) == s.topic })
-	if o.c.IsTable(s.topic) || s.sub.Inputs[i].IsInternal() || !o.accumulates(s.sub.Inputs[i]) {
+func (o *offsetCheck) wouldRepeat(ctx context.Context, s suspect, partition int32, removedAt int64) (bool, error) {
+	if o.graph.IsTable(s.topic) || s.in.IsInternal() || !o.accumulates(s.in) {
 		return false, nil
 	}
-	unread, err := o.c.Beginning(ctx, s.topic, partition, graph.Start{At: removedAt})
+	unread, err := o.past.Beginning(ctx, s.topic, partition, graph.Start{At: removedAt})
 	if err != nil {
 		return false, err
 	}
-	first, err := o.c.Beginning(ctx, s.topic, partition, s.sub.Inputs[i].Start)
+	first, err := o.past.Beginning(ctx, s.topic, partition, s.in.Start)
 	return first < unread, err
 }
 
 // replacesInputs reports whether former inputs account for all that a sub-topology without offsets
 // has written to its repartition topics.
-func (o *Offsets) replacesInputs(ctx context.Context, s suspect) (replaces bool, _ error) {
-	all, err := o.c.Committed(ctx, false)
+func (o *offsetCheck) replacesInputs(ctx context.Context, s suspect) (replaces bool, _ error) {
+	all, err := o.past.Group(ctx)
 	if err != nil {
 		return false, fmt.Errorf("look for former inputs: %w", err)
 	}
@@ -124,7 +128,7 @@ func (o *Offsets) replacesInputs(ctx context.Context, s suspect) (replaces bool,
 			if p := c.Meta.Part(meta.NameHash(out.Full(""))); p != nil && !c.Behind(p) {
 				written = max(written, c.Meta.PartitionTime)
 			}
-			if c.Topic == out.Full(o.c.Application) {
+			if c.Topic == out.Full(o.app) {
 				read = max(read, c.Meta.PartitionTime)
 			}
 		}
@@ -135,40 +139,4 @@ func (o *Offsets) replacesInputs(ctx context.Context, s suspect) (replaces bool,
 		replaces = replaces || written >= 0
 	}
 	return replaces, nil
-}
-
-// isInserted reports whether a deploy has put a repartition topic upstream of operators that ran in
-// the task of its writer before, and no task has read it yet. The writer commits while the readers
-// still restore, so the state downstream is not from this topic.
-func (o *Offsets) isInserted(ctx context.Context, s suspect) (bool, error) {
-	if o.read[s.sub] != nil {
-		return false, nil
-	}
-	ends, err := o.internalEnds(ctx)
-	if err != nil {
-		return false, err
-	}
-	for _, partition := range s.partitions {
-		if start, _ := ends.start.At(s.topic, partition); start > 0 { // only records that were read are deleted
-			return false, nil
-		}
-	}
-	all, err := o.c.Committed(ctx, false)
-	wasWrittenElsewhere := func(out *graph.Output) bool {
-		return out.Repartition && slices.ContainsFunc(all, func(c Offset) bool {
-			part := c.Meta.Part(meta.NameHash(out.Full("")))
-			// Under at-least-once, the new topic has records before a commit leaves the part behind.
-			return part != nil && (c.Behind(part) || o.isReadWithout(c.Topic, out))
-		})
-	}
-	return slices.ContainsFunc(s.sub.Outputs, wasWrittenElsewhere), err
-}
-
-// isReadWithout reports whether a topic is read by a sub-topology that does not write an output.
-func (o *Offsets) isReadWithout(topic string, out *graph.Output) bool {
-	isTopic := func(in *graph.Input) bool { return in.Full(o.c.Application) == topic }
-	isOutput := func(other *graph.Output) bool { return other.Full("") == out.Full("") }
-	return slices.ContainsFunc(o.c.Resolved().Subs, func(s *graph.Sub) bool {
-		return slices.ContainsFunc(s.Inputs, isTopic) && !slices.ContainsFunc(s.Outputs, isOutput)
-	})
 }

@@ -1,0 +1,61 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// This file has the guesses for offsets that lack a fact: those of earlier releases and of Kafka
+// Streams, and those whose metadata had no room. Add none for new offsets: store the fact.
+
+// mayOmitParts reports whether an offset may fail to list a part that its task has written.
+func mayOmitParts(m *meta.Meta) bool { return m.Foreign || m.V1 || m.Forgot }
+
+// omitsEmptyPartitions is true for 0.1.0 and Kafka Streams, which commit only what has records.
+func omitsEmptyPartitions(m *meta.Meta) bool { return m.V1 || m.Foreign }
+
+// guessRanWith is RanWith for a user's topic with these offsets. The last partition with an offset
+// was read. A later one was too if it had a task, and that has not committed without it.
+func (x *Starts) guessRanWith(ctx context.Context, s *graph.Sub, in *graph.Input, offsets []meta.Committed) (
+	int32, error) {
+	if slices.ContainsFunc(offsets, func(c meta.Committed) bool { return c.Next >= 0 && c.Meta.V1 }) {
+		return x.stateCount(s, in), nil
+	}
+	var stored int32
+	for _, c := range offsets {
+		stored = max(stored, int32(c.Meta.Source.TaskCount.Or(0)))
+	}
+	n, most := lastCommitted(offsets)+1, min(int32(len(offsets)), cmp.Or(x.guessTasks(s), stored))
+	if n == 0 || n >= most {
+		return n, nil
+	}
+	group, err := x.past.Group(ctx)
+	first := slices.IndexFunc(offsets, func(c meta.Committed) bool { return c.Next >= 0 })
+	isOfTask := func(o Offset) bool { // Inputs names a match by its anchor
+		return o.Partition == n && (slices.Equal(o.Meta.Inputs, offsets[first].Meta.Inputs) ||
+			slices.Contains(o.Meta.Inputs, meta.NameHash(in.Name)))
+	}
+	for n < most && !slices.ContainsFunc(group, isOfTask) {
+		n++
+	}
+	return n, err
+}
+
+// guessTasks returns how many tasks a sub-topology had; 0 if it has no internal topic that tells.
+func (x *Starts) guessTasks(s *graph.Sub) (n int32) {
+	for _, in := range s.Inputs {
+		if in.Repartition {
+			n = max(n, x.count(in.Full(x.app)))
+		}
+	}
+	for _, d := range s.Stores {
+		if d.Source == "" {
+			n = max(n, x.count(graph.Changelog(x.app, d)))
+		}
+	}
+	return n
+}
