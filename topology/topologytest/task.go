@@ -6,7 +6,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
@@ -84,11 +83,6 @@ func removeFormer(old []*task, sub *graph.Sub, partition int32) *task {
 
 func (d *Driver) open(t *task, sub *graph.Sub, partition int32) (err error) {
 	env := d.env()
-	starts := upgrade.NewStarts(d.graph, Application, d.partitions, d.group.Past())
-	env.Former, err = starts.Clocks(env.Context, sub, partition)
-	if err != nil {
-		return err
-	}
 	if d.group.Surveyor.Plan.Waits(sub) {
 		env.AheadRecords = d.speeds.ahead
 	}

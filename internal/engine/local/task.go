@@ -115,6 +115,10 @@ func (g *Group) Open(t *Task, sub *graph.Sub, partition int32, env engine.Env, s
 	if err != nil {
 		return err
 	}
+	env.Former, err = g.starts().Clocks(env.Context, sub, partition)
+	if err != nil {
+		return err
+	}
 	if err := t.Replica.Open(h, committed); err != nil {
 		return err
 	}

@@ -57,24 +57,6 @@ func ClocksLost(s *graph.Sub, slot int, committed []Committed) bool {
 	return true
 }
 
-// FirstCount returns for how many partitions of an input its Start holds. count is their number
-// now. own are the committed offsets of its topic, and matches those of its pattern's topics.
-func FirstCount(count int32, own, matches []Committed) (n int32) {
-	hasRun := false
-	for _, c := range own {
-		if c.Known && !c.Meta.Foreign {
-			hasRun, n = true, max(n, int32(c.Meta.Source.FirstCount.Or(0)))
-		}
-	}
-	for _, c := range matches { // a pattern with another name or number of partitions has a new anchor
-		hasRun = hasRun || c.Meta.IsOfMatch()
-	}
-	if !hasRun {
-		return count
-	}
-	return n
-}
-
 // TopicSince is Since for a repartition topic. A topic that replaces a variant lacks no more
 // records than that one.
 func (c *Committed) TopicSince(t *graph.Output) int64 {

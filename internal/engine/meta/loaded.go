@@ -1,15 +1,5 @@
 package meta
 
-// LoadedCount returns how many partitions of a table are loaded first, given the offsets of all.
-func LoadedCount(offsets []Committed) int32 {
-	for _, c := range offsets {
-		if n, ok := c.Meta.Source.LoadedCount.Get(); ok {
-			return int32(n)
-		}
-	}
-	return int32(len(offsets))
-}
-
 // LoadEnd returns the first offset of a table's partition that is not loaded first. end is the
 // present end.
 func (m *Meta) LoadEnd(partition int32, end int64) int64 {

@@ -179,6 +179,7 @@ func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
 func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*CatchUp, error) {
 	out := &CatchUp{Backlog: []Backlog{}, Counts: make(map[string]int32), Until: make(map[string]map[int32]int64)}
 	catalog := text.New(ctx, c.Graph, c.Application)
+	starts := m.Starts(c.Graph, c.Beginning)
 	for _, in := range inputsOf(c.Graph, m) {
 		out.Until[in.Topic] = make(map[int32]int64)
 		for p, saved := range in.Saved.Partitions {
@@ -186,7 +187,7 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 				out.Until[in.Topic][int32(p)] = in.Offsets[p]
 			}
 		}
-		err := out.finishLoad(ctx, c.Cluster, in)
+		err := out.finishLoad(ctx, starts, in)
 		if err != nil {
 			return nil, err
 		}
@@ -204,7 +205,7 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 		limits[b.Partition], newest = max(limits[b.Partition], b.Last+1), newest.latest(b.newest)
 	}
 	reader := places.Reader{Cluster: c.Cluster, Catalog: catalog}
-	levelled, err := out.level(ctx, reader, inputsOf(c.Graph, m))
+	levelled, err := out.level(ctx, reader, starts, inputsOf(c.Graph, m))
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/tools/places"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -13,7 +14,8 @@ import (
 // level lets the sources of an Ordered topology go on to the latest place before any of their
 // limits. A pause at offsets passes the frontier, so other limits would change results. It returns
 // the topics whose limits it has set.
-func (x *CatchUp) level(ctx context.Context, r places.Reader, inputs []*savepoint.Position) (map[string]bool, error) {
+func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.Starts, inputs []*savepoint.Position) (
+	map[string]bool, error) {
 	g, levelled := r.Cluster.Graph, make(map[string]bool)
 	if !g.IsOrdered {
 		return levelled, nil
@@ -31,7 +33,7 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, inputs []*savepoin
 				continue
 			}
 			levelled[in.Topic] = true
-			unread, err := unreadOf(ctx, r.Cluster, in)
+			unread, err := unreadIn(ctx, starts, in)
 			if err != nil {
 				return nil, err
 			}

@@ -202,16 +202,14 @@ func (p *planner) firstUnread(ctx context.Context, in *graph.Input) (int64, erro
 	if err != nil {
 		return 0, err
 	}
+	starts, sub := p.offsets.Starts(), graph.NewFlow(0, p.c.Graph.Subs...).Sub[in.Node]
 	var unread []places.Unread
 	for _, r := range ranges {
-		next := p.offsets.At(r.Topic, r.Partition).Next
-		if next < 0 {
-			next, err = p.c.Beginning(ctx, r.Topic, r.Partition, in.Start)
-		}
+		at, err := starts.Input(ctx, sub, in, r.Partition)
 		if err != nil {
 			return 0, err
 		}
-		r.From = max(r.From, next)
+		r.From = max(r.From, at.Next)
 		r.End = min(r.End, r.From+sampleSize) // none may have a time
 		unread = append(unread, places.Unread{Range: r, Input: in})
 	}
