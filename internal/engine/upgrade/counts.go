@@ -105,7 +105,7 @@ type countCheck struct {
 func readCount(group []Offset, topic string) (n int32) {
 	for i := range group {
 		if o := &group[i]; o.Topic == topic && o.Known {
-			n = max(n, o.Partition+1)
+			n = max(n, o.Partition+1, int32(o.Meta.Source.TaskCount.Or(0)))
 		}
 	}
 	return n

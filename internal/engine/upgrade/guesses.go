@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -18,18 +17,20 @@ func mayOmitParts(m *meta.Meta) bool { return m.Foreign || m.V1 || m.Forgot }
 // omitsEmptyPartitions is true for 0.1.0 and Kafka Streams, which commit only what has records.
 func omitsEmptyPartitions(m *meta.Meta) bool { return m.V1 || m.Foreign }
 
-// guessRanWith is RanWith for a user's topic with these offsets. The last partition with an offset
-// was read. A later one was too if it had a task, and that has not committed without it.
-func (x *Starts) guessRanWith(ctx context.Context, s *graph.Sub, in *graph.Input, offsets []meta.Committed) (
+// mayHaveStaleCount reports whether 0.5.0 may have committed the TaskCount of a first start again,
+// although a repartition topic shows more tasks.
+func mayHaveStaleCount(s *graph.Sub) bool {
+	return !s.Stateful() && slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.Repartition })
+}
+
+// guessRanWith is RanWith for a user's topic with these offsets, which show n partitions. A later
+// one was read too if it had a task, and that has not committed without it.
+func (x *Starts) guessRanWith(ctx context.Context, s *graph.Sub, in *graph.Input, offsets []meta.Committed, n int32) (
 	int32, error) {
 	if slices.ContainsFunc(offsets, func(c meta.Committed) bool { return c.Next >= 0 && c.Meta.V1 }) {
 		return x.stateCount(s, in), nil
 	}
-	var stored int32
-	for _, c := range offsets {
-		stored = max(stored, int32(c.Meta.Source.TaskCount.Or(0)))
-	}
-	n, most := lastCommitted(offsets)+1, min(int32(len(offsets)), cmp.Or(x.guessTasks(s), stored))
+	most := min(int32(len(offsets)), x.guessTasks(s))
 	if n == 0 || n >= most {
 		return n, nil
 	}

@@ -198,7 +198,16 @@ func (x *Starts) RanWith(ctx context.Context, s *graph.Sub, in *graph.Input) (in
 	if in.IsInternal() {
 		return x.stateCount(s, in), nil
 	}
-	return x.guessRanWith(ctx, s, in, offsets)
+	stored, isEverywhere := lastCommitted(offsets)+1, true
+	for _, c := range offsets {
+		n, ok := c.Meta.Source.TaskCount.Get()
+		stored, isEverywhere = max(stored, int32(n)), isEverywhere && (ok || c.Next < 0)
+	}
+	stored = min(stored, now)
+	if isEverywhere && !mayHaveStaleCount(s) {
+		return stored, nil
+	}
+	return x.guessRanWith(ctx, s, in, offsets, stored)
 }
 
 // stateCount returns the count of an input, or that of its changelogs if it is lower.

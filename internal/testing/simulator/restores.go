@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
@@ -33,10 +32,6 @@ func (s *run) restore(r *rand.Rand) {
 		<-s.risk(r, name, "savepoint catch-up").ended
 	}
 	if s.insist(r, name, "savepoint create", dir) != nil {
-		return
-	}
-	if s.seemsGrown(name, dir) {
-		s.expectRefusedRestore(name, dir, "has no offset for partition")
 		return
 	}
 	retire := ""
@@ -71,24 +66,6 @@ func (s *run) resetForRestore(r *rand.Rand, application string) error {
 func (s *run) hasCommitted() bool {
 	offsets, err := s.admin.FetchOffsets(s.ctx, s.application())
 	return err == nil && len(offsets) > 0
-}
-
-// seemsGrown reports whether a savepoint has rows of a sub-topology without changelogs whose last
-// task has never committed. A restore cannot tell that from a table whose topic has grown.
-func (s *run) seemsGrown(application, dir string) bool {
-	top, err := s.build(application)
-	saved, openErr := savepoint.Open(dir)
-	if !s.check(errors.Join(err, openErr)) {
-		return false
-	}
-	hasChangelog := func(d *state.Decl) bool { return d.Source == "" }
-	lacksOffset := func(d *state.Decl) bool {
-		t := saved.Topic(d.Source)
-		return t.Records() > 0 && t.Committed(t.Count()-1).Next < 0
-	}
-	return slices.ContainsFunc(graph.GraphOf(top).Subs, func(sub *graph.Sub) bool {
-		return !slices.ContainsFunc(sub.Stores, hasChangelog) && slices.ContainsFunc(sub.Stores, lacksOffset)
-	})
 }
 
 // hasUnreadCopy reports whether a dual run has stopped with unread records in its copy of a topic

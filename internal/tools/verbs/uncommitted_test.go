@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -174,6 +175,17 @@ func TestRestoreNamesBothCausesOfATableWithoutOffsets(t *testing.T) {
 		old.whileRunning(func() { w.Wait(3 * time.Second) })
 		old.ok("savepoint", "create", t.TempDir(), "--execute").lacks("refused")
 		uncommit(w, "old", "in", 1)
+		binaryOf(w, "copy", declare).restore(0, old.savepoint())
+
+		// 0.5.0 commits no partition count.
+		offsets, err := w.Admin.FetchOffsets(w.T.Context(), "old")
+		w.OK(err)
+		first := offsets["in"][0].Offset
+		m, err := meta.DecodeMeta(exactlyonce.SplitMetadata(first.Metadata))
+		w.OK(err)
+		m.Source.TaskCount = meta.Number{}
+		first.Metadata = m.Encode()
+		w.OK(w.Admin.CommitAllOffsets(w.T.Context(), "old", kadm.Offsets{"in": {0: first}}))
 		dir := t.TempDir()
 		old.ok("savepoint", "create", dir, "--execute").says("will be refused", "table rows", "no offset for partition 1")
 		binaryOf(w, "new", declare).restore(verbs.Negative, dir).says("its task has not committed yet")
