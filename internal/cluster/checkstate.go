@@ -32,7 +32,7 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 	if err != nil {
 		return out, err
 	}
-	offsets.group = all.forUpgrade(c.Topics.ID)
+	offsets.group = all.ForUpgrade(c.Topics.ID)
 	out, err = c.checkState(ctx, offsets, allowMoved)
 	isClean := len(out.Faults) == 0 && !out.HasAcceptedGaps()
 	if err != nil || isClean {

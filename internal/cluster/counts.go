@@ -75,7 +75,7 @@ func (p *pastTopics) Group(ctx context.Context) ([]upgrade.Offset, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.group = all.forUpgrade(func(string) (unknown [16]byte) { return unknown })
+		p.group = all.ForUpgrade(func(string) (unknown [16]byte) { return unknown })
 	}
 	return p.group, nil
 }

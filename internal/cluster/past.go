@@ -39,13 +39,13 @@ func (o *Offsets) Group(ctx context.Context) ([]upgrade.Offset, error) {
 		if err != nil {
 			return nil, err
 		}
-		o.group = all.forUpgrade(o.c.Topics.ID)
+		o.group = all.ForUpgrade(o.c.Topics.ID)
 	}
 	return o.group, nil
 }
 
-// forUpgrade never returns nil.
-func (g GroupOffsets) forUpgrade(idOf func(topic string) [16]byte) []upgrade.Offset {
+// ForUpgrade returns the offsets as package upgrade takes them, and never nil.
+func (g GroupOffsets) ForUpgrade(idOf func(topic string) [16]byte) []upgrade.Offset {
 	out := make([]upgrade.Offset, len(g))
 	for i, o := range g {
 		out[i] = upgrade.Offset{Topic: o.Topic, Partition: o.Partition, Committed: o.Committed,
@@ -65,7 +65,7 @@ func (o *Offsets) Stable(ctx context.Context, offsets []upgrade.Offset) ([]upgra
 	if err != nil {
 		return nil, err
 	}
-	return asked.forUpgrade(o.c.Topics.ID), nil
+	return asked.ForUpgrade(o.c.Topics.ID), nil
 }
 
 // Beginning implements upgrade.Past.

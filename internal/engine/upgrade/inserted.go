@@ -167,3 +167,69 @@ func inputsFeeding(g *graph.Graph, topic graph.Topic) (all []*graph.Input) {
 	}
 	return all
 }
+
+// InTransit returns the entries of stores that are complete although their offsets say that they
+// were left behind: their writer has committed, and the reader of that partition has not.
+func InTransit(g *graph.Graph, app string, group []Offset) (parts []meta.Part) {
+	isCommitted := make(map[partitionKey]bool)
+	for i := range group {
+		isCommitted[partitionKey{group[i].Topic, group[i].Partition}] = true
+	}
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			for i := 0; in.Repartition && i < len(group); i++ {
+				writer := &group[i]
+				if isCommitted[partitionKey{in.Full(app), writer.Partition}] || !hasWritten(&writer.Committed, in) {
+					continue
+				}
+				for _, slot := range in.Stores {
+					if p := writer.Meta.Part(meta.NameHash(s.Stores[slot].Full())); p != nil {
+						parts = append(parts, *p)
+					}
+				}
+			}
+		}
+	}
+	return parts
+}
+
+// hasWritten reports whether an input is a repartition topic with all results up to an offset.
+func hasWritten(c *meta.Committed, in *graph.Input) bool {
+	topic := c.Meta.Part(meta.NameHash(in.Full("")))
+	return in.Repartition && topic != nil && !c.Behind(topic)
+}
+
+// Handover returns the offset of an input for a command that commits in place of the task. If a
+// deploy has begun and the task has yet to commit, Meta has the clocks that the task would take
+// over from other offsets. The command's commit hides those from the task.
+func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, partition int32) (meta.Committed, error) {
+	c := x.past.At(in.Full(x.app), partition)
+	if c.Next >= 0 {
+		return c, nil
+	}
+	// Until some task has committed, no start has accepted the build.
+	group, err := x.past.Group(ctx)
+	hasBegun := slices.ContainsFunc(group, func(o Offset) bool {
+		return o.Topic == in.Full(x.app) || hasWritten(&o.Committed, in)
+	})
+	if err != nil || !hasBegun {
+		return c, err
+	}
+	former, err := x.Clocks(ctx, s, partition)
+	for _, p := range former.Parts {
+		p.Left = -1
+		c.Meta.Parts = append(c.Meta.Parts, p)
+	}
+	var marks meta.Marks
+	for _, o := range x.graph.Outputs() {
+		for _, clock := range o.Clocks {
+			if at, ok := former.Clocks[meta.InheritedClock(clock, in.Topic)]; ok && o.Topic == in.Topic {
+				marks.Set(meta.ClockTime.Of(clock), at)
+			}
+		}
+	}
+	if marks.HasNumbers() {
+		c.Meta.Marks = &marks
+	}
+	return c, err
+}

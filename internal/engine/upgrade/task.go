@@ -247,10 +247,8 @@ func (r *comparison) findFormerInput(
 		}
 		// If the old input was committed with the new topic, the topic has the records that the
 		// store lacks.
-		listed = !all[i].Behind(part) || slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool {
-			topic := all[i].Meta.Part(meta.NameHash(in.Full("")))
-			return in.Repartition && topic != nil && !all[i].Behind(topic)
-		})
+		listed = !all[i].Behind(part) ||
+			slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return hasWritten(&all[i], in) })
 		f = &finding{app: r.app, was: part, input: "its former input", next: all[i].Next, time: all[i].Meta.PartitionTime}
 		if !listed {
 			break

@@ -4,6 +4,7 @@ package rescaling
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -48,23 +49,27 @@ func TestInsertedRepartitionRefusesRowsOfAnotherPartitioner(t *testing.T) {
 	})
 }
 
-func TestInsertedRepartitionRefusesASavepointFromItsDeploy(t *testing.T) {
-	inWorld(t, 4, func(w *world) {
-		w.outgrowWindows()
-		release := w.holdFirstCommits("app-keys-repartition", []int32{0, 1, 2, 3})
-		c := w.Config("app")
-		c.Workers = 10
-		r := w.Start(builder(windowsOnKeys), c)
-		w.Wait(5 * time.Second)
-		_ = r.Stop() // its last commits may fail
-		release()
-		printed := w.command(verbs.Negative, windowsOnKeys, "savepoint create --execute", w.T.TempDir())
-		w.saysOnce(printed, "run this build until it is ready")
-		w.OK(w.start("app", windowsOnKeys).Ready().Stop())
-		w.command(0, windowsOnKeys, "savepoint restore --execute --application copy", w.save(windowsOnKeys))
-		w.start("copy", windowsOnKeys).Ready()
-		w.expect(2, 2, 2)
-	})
+// The first window has closed before the deploy, so the record that comes for it must be late.
+func TestInsertedRepartitionRestoresASavepointFromItsDeploy(t *testing.T) {
+	for _, held := range [][]int32{{0, 1, 2, 3}, {1, 3}} {
+		inBothModes(t, fmt.Sprint(held), 4, func(w *world) {
+			began := w.now
+			w.outgrowWindows()
+			release := w.holdFirstCommits("app-keys-repartition", held)
+			defer release()
+			c := w.Config("app")
+			c.Workers = 10
+			r := w.Start(w.builder(windowsOnKeys), c)
+			w.Wait(5 * time.Second)
+			_ = r.Stop() // its last commits may fail
+			release()
+			w.command(0, windowsOnKeys, "savepoint restore --execute --application copy", w.save(windowsOnKeys))
+			w.now = began
+			w.rounds(1)
+			w.start("copy", windowsOnKeys).Ready()
+			w.expect(2, 2, 2)
+		})
+	}
 }
 
 func TestCatchUpStopsWhenItsLeaseExpires(t *testing.T) {

@@ -169,9 +169,6 @@ func (x *copier) cut(ctx context.Context) (err error) {
 	if err := x.c.CheckPositions(ctx, seen[1], x.copiedLogs()...); err != nil {
 		return err
 	}
-	if err := x.checkInserted(x.c.Graph); err != nil {
-		return err
-	}
 	return x.checkStillStopped(ctx)
 }
 

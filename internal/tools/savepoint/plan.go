@@ -87,8 +87,8 @@ func (p *Plan) Note(format string, args ...any) {
 // every row as Execute will.
 func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
 	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
-	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.checkTarget,
-		p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.compare, p.count} {
+	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.findUnopened,
+		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
 		}
@@ -190,7 +190,9 @@ func (p *Plan) withoutMarks(f *Fill) Rows {
 	}
 	return f.Rows.Through(func(partition int32, r *engine.Record, emit Emit) error {
 		if input, n := binary.Uvarint(r.Value); s.AtLeastOnce && n > 0 && input-1 < uint64(len(f.Sub.Inputs)) {
-			if offset, _ := binary.Uvarint(r.Value[n:]); int64(offset) >= committed[partition][input-1].Next {
+			offset, _ := binary.Uvarint(r.Value[n:])
+			// A task without an offset has taken no record, so its rows are from a former input.
+			if next := committed[partition][input-1].Next; next >= 0 && int64(offset) >= next {
 				return nil // the stop was not clean: the record comes again, and must pass
 			}
 		}

@@ -72,14 +72,37 @@ type Position struct {
 	IsRerouted bool `json:"-"`
 
 	lacksRows bool // of its sub-topology; so a saved partition without an offset needs no clocks
+	// unopened has upgrade.Starts.Handover for the saved partitions without an offset.
+	unopened map[int32]meta.Committed
 }
 
 // Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
 // and so its clocks, from one old partition.
 func (x *Position) Committed(partition int32) meta.Committed {
+	if c, ok := x.unopened[x.origin(partition)]; ok {
+		return c
+	}
 	c := x.Saved.Committed(x.origin(partition))
 	c.Meta = c.Meta.ForInput(x.Sub, x.Input)
 	return c
+}
+
+// findUnopened finds the clocks of the tasks that had yet to commit after a deploy. Without them,
+// closed windows would open again.
+func (p *Plan) findUnopened(ctx context.Context) (err error) {
+	for _, x := range p.Positions {
+		x.unopened = make(map[int32]meta.Committed)
+		for partition := range x.Was {
+			if x.IsRerouted || x.Saved.Committed(partition).Next >= 0 {
+				continue
+			}
+			x.unopened[partition], err = p.starts.Handover(ctx, x.Sub, x.Input, partition)
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // origin returns the saved partition whose offset stands for a new one.

@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 var internalName = regexp.MustCompile(`(-repartition|-subscription-(registration|response)-topic|-[0-9]+-anchor)$`)
@@ -39,7 +40,7 @@ func Survey(ctx context.Context, c *admin.Client) (*Manifest, error) {
 		return nil, err
 	}
 	slices.SortFunc(found, func(a, b cluster.Found) int { return cmp.Compare(a.Name, b.Name) })
-	roles, logs := rolesOf(c, offsets), listedLogs(offsets)
+	roles, logs := rolesOf(c, offsets), listedLogs(c, offsets)
 	for _, f := range found {
 		t := &Topic{Name: f.Name, Role: roles[f.Name], ID: hex.EncodeToString(f.ID[:]),
 			Partitions: make([]Partition, f.Partitions)}
@@ -105,18 +106,21 @@ func rolesOf(c *admin.Client, offsets []cluster.Offset) map[string]Role {
 }
 
 // listedLogs returns the values of Part.Log with which offsets list each store as complete.
-func listedLogs(offsets []cluster.Offset) map[uint32]map[uint16]bool {
-	logs := make(map[uint32]map[uint16]bool)
+func listedLogs(c *admin.Client, offsets cluster.GroupOffsets) map[uint32]map[uint16]bool {
+	complete := upgrade.InTransit(c.Graph, c.Application, offsets.ForUpgrade(c.Topics.ID))
 	for _, o := range offsets {
 		for _, p := range o.Meta.Parts {
-			if p.Format == 0 || o.Behind(&p) {
-				continue
+			if p.Format != 0 && !o.Behind(&p) {
+				complete = append(complete, p)
 			}
-			if logs[p.Name] == nil {
-				logs[p.Name] = make(map[uint16]bool)
-			}
-			logs[p.Name][p.Log] = true
 		}
+	}
+	logs := make(map[uint32]map[uint16]bool)
+	for _, p := range complete {
+		if logs[p.Name] == nil {
+			logs[p.Name] = make(map[uint16]bool)
+		}
+		logs[p.Name][p.Log] = true
 	}
 	return logs
 }
