@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Clock identifies a number in Meta.Clocks. A task takes the latest value of its inputs, and commits
-// it again with each, also if its release does not know the clock. So a stale value must be safe.
+// Clock identifies a number in Meta.Clocks. A task takes the latest value of its inputs, and
+// commits it again with each, also if its release does not know the clock. So a stale value must be
+// safe.
 type Clock struct{ name string }
 
 // clockKind stands for a row of the table whose numbers are in Meta.Clocks.
@@ -73,8 +74,8 @@ func (m *Meta) SetClock(c Clock, at int64) {
 	m.Clocks[c] = at
 }
 
-// SentClock has the largest event time that the task has sent to other tasks. It is set only if this
-// time is later than all trusted times that the task has read.
+// SentClock has the largest event time that the task has sent to other tasks. It is set only if
+// this time is later than all trusted times that the task has read.
 func SentClock() Clock { return sentClock.of("") }
 
 // IdleClock has the stream time of an idle task, as 598abfd committed it.

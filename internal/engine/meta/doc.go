@@ -11,6 +11,6 @@
 //     accepted
 //
 // What Kafka Streams reads stands first. The names under which numbers are stored never leave the
-// package: callers use the fields of Meta and Marks, and a Mark or Clock for the number of one owner.
-// table.go has a row for each name.
+// package: callers use the fields of Meta and Marks, and a Mark or Clock for the number of one
+// owner. table.go has a row for each name.
 package meta

@@ -56,7 +56,7 @@ const (
 	Hold        MarkKind = iota + 1 // topic: the oldest thing that its sinks have yet to send
 	NewestTime                      // topic: the latest time sent to it
 	NewestLag                       // topic: how far that record was behind its input
-	NodeHold                        // node: the hold of a look-up's stored records, or of the records that a node sends back
+	NodeHold                        // node: the hold of its stored records, or of those that it sends back
 	SentTime                        // processor: the latest time that it has chosen, if the task has read none as late
 	SetBackTime                     // processor: the latest time that it has sent, if it sets times back
 	LatestTime                      // processor: the latest time that it has sent, if a clock with a limit may follow
@@ -127,8 +127,8 @@ func (m *Marks) clone() *Marks {
 	return &c
 }
 
-// HasMarks reports whether the offset has marks. If not, 598abfd or an earlier release has committed
-// it, or the rest of the metadata implies them. m may be nil.
+// HasMarks reports whether the offset has marks. If not, 598abfd or an earlier release has
+// committed it, or the rest of the metadata implies them. m may be nil.
 func (m *Meta) HasMarks() bool { return m != nil && m.Marks != nil }
 
 // Marked returns the marks for reading; all are absent if there are none. m may be nil.
