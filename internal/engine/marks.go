@@ -35,9 +35,13 @@ func (t *Task) mark(key meta.Mark) *int64 {
 	if t.marks.owned == nil {
 		t.marks.owned = make(map[meta.Mark]*int64)
 	}
-	if t.marks.owned[key] == nil {
-		t.marks.owned[key] = t.newNumber().at
+	for other, at := range t.marks.owned {
+		// With two numbers for one stored mark, the order of the map would choose at each commit.
+		if other.IsStoredAs(key) {
+			return at
+		}
 	}
+	t.marks.owned[key] = t.newNumber().at
 	return t.marks.owned[key]
 }
 

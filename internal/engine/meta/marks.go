@@ -85,6 +85,10 @@ func (r *row) markOf(owner string) Mark { return Mark{r, owner, NameHash(r.prefi
 // IsZero reports whether k is the zero Mark.
 func (k Mark) IsZero() bool { return k.row == nil }
 
+// IsStoredAs reports whether two marks share one stored number. For example, the ClockLag of a store
+// "newest" and the NewestLag of a topic "time" have one name.
+func (k Mark) IsStoredAs(other Mark) bool { return k.hash == other.hash }
+
 type ownedMark struct {
 	at   int64
 	room room
@@ -115,7 +119,11 @@ func (m *Marks) Equal(other *Marks) bool {
 	if m == nil || other == nil {
 		return m == other
 	}
-	return slices.Equal(m.append(nil, 0, true), other.append(nil, 0, true))
+	isSameFlag := func(a, b *bool) bool { return *a == *b }
+	isSameNumber := func(a, b ownedMark) bool { return a.at == b.at }
+	differs := func(r *row) bool { return *r.markField(m) != *r.markField(other) }
+	return m.HoldsDue == other.HoldsDue && slices.EqualFunc(m.flags(), other.flags(), isSameFlag) &&
+		maps.EqualFunc(m.owned, other.owned, isSameNumber) && !slices.ContainsFunc(markFields, differs)
 }
 
 func (m *Marks) clone() *Marks {
