@@ -60,8 +60,10 @@ func (r *windowStore[K, V]) declared(name string, ks serde.Serde[K], vs serde.Se
 	w := r.spans.w
 	d := state.Of(store.NewWindow(name, ks, vs, millis(max(1, w.Size())), millis(max(1, w.Retention())), r.o.store...))
 	d.Key = w.OffsetFormat() + d.Key // in front, because the hash of a format ends at a space
-	if d.Ends = w.End; r.spans.isSliced {
+	if r.spans.isSliced {
 		declareSlices(d, w)
+	} else {
+		d.Ends, d.Windows = w.End, w
 	}
 	if r.final {
 		d.Beyond = 1 // as in Kafka Streams

@@ -147,6 +147,7 @@ func (t *Task) Offsets() []InputOffset {
 	for i := range t.queues {
 		m := t.meta(i)
 		t.writeSteps(i, &m)
+		t.writeOpenWindows(&m)
 		if i == remarked {
 			m.Remarks = t.Remarks()
 		}

@@ -47,6 +47,8 @@ type Decl struct {
 	// WindowEnds is set if the entries are slices, whose ends Ends returns. It is Ends for the windows
 	// that are made of them.
 	WindowEnds func(start int64) int64
+	// Windows is set for the windows of a table, unless they are Sliced or sessions.
+	Windows Windowing
 	// IsLate reports whether a record misses a window, or the horizon, at a stream time of the
 	// store's operator. Only windowed aggregations and deduplications have it.
 	IsLate func(at, streamTime int64) bool

@@ -31,6 +31,7 @@ type Filled struct {
 	Decl   *state.Decl
 	Since  int64                     // the new Part.Since
 	Clocks [len(ClockSuffixes)]int64 // those of the recomputation
+	Open   state.OpenWindows         // likewise
 }
 
 func (f Filled) partIn(m *Meta) *Part { return m.Part(NameHash(f.Decl.Full())) }
@@ -42,7 +43,7 @@ func (m Meta) Backfilled(by Backfill) Meta {
 	by.Stores = slices.DeleteFunc(slices.Clone(by.Stores), func(f Filled) bool { return f.partIn(&m) == nil })
 	for _, f := range by.Stores {
 		part := f.partIn(&m)
-		part.Since = f.Since
+		part.Since, part.Open = f.Since, f.Open
 		for i, at := range f.Clocks {
 			part.Clocks[i] = max(part.Clocks[i], at)
 		}

@@ -55,6 +55,9 @@ const (
 // time and a map. Kafka Streams ignores the rest. The length is a multiple of four characters
 // without padding, so that more base64 can follow.
 func (m Meta) Encode() string {
+	if text, ok := m.encodeWithOpenWindows(); ok {
+		return text
+	}
 	if text := base64.StdEncoding.EncodeToString(m.encode(0)); len(text) <= MaxMeta {
 		return text
 	}
@@ -77,7 +80,9 @@ func (m Meta) Encode() string {
 	}
 }
 
-func (m *Meta) encode(without int) []byte {
+func (m *Meta) encode(without int) []byte { return pad(m.encodeUnpadded(without)) }
+
+func (m *Meta) encodeUnpadded(without int) []byte {
 	b := append(make([]byte, 0, 128), streamsVersion)
 	b = binary.BigEndian.AppendUint64(b, uint64(m.PartitionTime))
 	entries := m.appendEntries(make([]named, 0, 16), without&withoutSent == 0)
@@ -110,7 +115,7 @@ func (m *Meta) encode(without int) []byte {
 		field := m.Cursor.Append(nil)
 		b = append(binary.AppendUvarint(append(b, cursorTag), uint64(len(field))), field...)
 	}
-	return pad(m.Remarks.append(b))
+	return m.Remarks.append(b)
 }
 
 // pad appends zeros until base64 needs no padding of its own.

@@ -4,6 +4,7 @@ import (
 	"hash/fnv"
 
 	"github.com/kolkstreams/kolk/internal/engine/order"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Meta is the metadata of a committed offset. With it, the next owner of a task goes on exactly
@@ -73,6 +74,9 @@ type Part struct {
 	// Clocks are the clocks of the store's operator, in ms, in the order of ClockSuffixes. A clock
 	// that the operator does not have, or that has no time yet, is -1.
 	Clocks [len(ClockSuffixes)]int64
+	// Open describes the open windows of an aggregation. Long metadata leaves it out first, and a
+	// restore keeps it.
+	Open state.OpenWindows
 }
 
 // ClockSuffixes are the endings of the names of a store's clocks. For example, the operator that

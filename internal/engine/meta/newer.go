@@ -43,6 +43,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			d.Require(ok)
 		case tag == positionsTag:
 			m.Positions = decodePositions(field)
+		case tag == openWindowsTag:
+			m.decodeOpenWindows(field)
 		case tag == writesTag:
 			m.Writes = decodeWrites(field)
 		case tag == lostTag:

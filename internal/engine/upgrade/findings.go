@@ -29,6 +29,8 @@ func (f *finding) err(allow bool) error {
 		subject = StoreSubject(f.store)
 	}
 	switch {
+	case f.refusal != nil:
+		return f.refusal
 	case f.kind == formatChanged:
 		return f.formatError(subject)
 	case f.kind == isNew || allow:

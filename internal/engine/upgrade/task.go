@@ -14,13 +14,14 @@ import (
 type kind uint8
 
 const (
-	isNew         kind = iota // it is new, but the task has read records before
-	isBehind                  // another version of the application read on without it
-	formatChanged             // its format has changed
-	recreated                 // its changelog is another topic of the same name, and is empty
-	copied                    // likewise, but it has records, as on a mirror
-	usedSource                // it was restored from the source topic, and the changelog lacks the records of that time
-	isUnread                  // the topology no longer reads it, although it has new records
+	isNew          kind = iota // it is new, but the task has read records before
+	isBehind                   // another version of the application read on without it
+	formatChanged              // its format has changed
+	recreated                  // its changelog is another topic of the same name, and is empty
+	copied                     // likewise, but it has records, as on a mirror
+	usedSource                 // it was restored from the source topic, and the changelog lacks the records of that time
+	isUnread                   // the topology no longer reads it, although it has new records
+	windowsChanged             // it has open windows with other bounds
 )
 
 // finding is a store or a repartition topic of a task that does not match the task's committed
@@ -39,6 +40,8 @@ type finding struct {
 	others int           // number of other tasks with the same finding
 	forgot bool          // the metadata was too long, and may have omitted the entry
 	unused int           // the next store.Version that was not used yet
+
+	refusal error // set if the rule that has found it has its own text
 }
 
 // compareTask returns the stores and repartition topics of a task that do not match its committed
@@ -59,6 +62,11 @@ func (r *comparison) compareTask(
 			continue
 		}
 		f.store, f.unused = d, r.unusedVersion(d)
+		otherWindows, err := r.findOtherWindows(ctx, s, partition, f)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, otherWindows...)
 		log := r.past.Log(d)
 		switch {
 		case listed && f.was == nil: // Kafka Streams committed the offsets, and does not list stores

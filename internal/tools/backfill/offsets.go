@@ -53,7 +53,7 @@ func (x *execution) replacedIn(sub *graph.Sub, recomputed *meta.Meta) meta.Backf
 		if own == nil {
 			continue
 		}
-		filled := meta.Filled{Decl: s.Decl, Since: x.since, Clocks: own.Clocks}
+		filled := meta.Filled{Decl: s.Decl, Since: x.since, Clocks: own.Clocks, Open: own.Open}
 		if s.MayLag { // its rows name the Since with which they were written
 			filled.Since = own.Since
 		}

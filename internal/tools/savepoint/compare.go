@@ -85,6 +85,8 @@ func (p *Plan) compareStore(f *Fill) error {
 					part.Left, sameBuild)
 			case !meta.SameFormat(part.Format, meta.FormatHash(format)) && !p.isOnlyRerouted(f, part.Format):
 				return Refuse("store %s has another format: %s; %s", d.Name, meta.FormatDiff("", part.Format, format), remedy)
+			case upgrade.OtherWindows(d, part) != nil:
+				return Refuse("%w", upgrade.OtherWindows(d, part))
 			default:
 				isListed = true
 			}
