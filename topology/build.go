@@ -153,8 +153,12 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 			if by.hash == graph.Java {
 				odd = usual.placedBy()
 			}
+			remedy := "add .Repartitioned() to the Topic of " + odd.topic.Name
+			if odd.topic.Repartition {
+				remedy = "give both the same partitioner, with RepartitionAs or PartitionedAs"
+			}
 			n.fault(fmt.Sprintf("its inputs must be co-partitioned, but %s and %s have different partitioners",
-				usual.topic.Name, s.topic.Name), "add .Repartitioned() to the Topic of "+odd.topic.Name)
+				usual.topic.Name, s.topic.Name), remedy)
 		default:
 			usual = s
 		}

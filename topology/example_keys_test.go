@@ -44,3 +44,26 @@ func ExampleTopic_PartitionedAs() {
 	fmt.Println(d.Output(cars).Map())
 	// Output: map[van:Anna]
 }
+
+func ExampleStream_RepartitionAs() {
+	orders := topology.NewTopic("orders", serde.String(), serde.String()).PartitionedAs(topology.Librdkafka)
+	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
+
+	b, keys := topology.New(), store.FiniteKeys(1000)
+	b.Stream(orders).GroupByKey().Count("counts", keys).To(counts)
+	before, err := b.Build()
+	d := topologytest.Must(before, err, topologytest.Partitions(4))
+	d.Input(orders).Send("ann", "tea")
+
+	// The next build sends each key to the partition that has its count.
+	b = topology.New()
+	b.Stream(orders).RepartitionAs("orders", topology.Librdkafka, topology.Partitions(4)).
+		GroupByKey().Count("counts", keys).To(counts)
+	after, _ := b.Build()
+	fmt.Println(d.Upgrade(after))
+	d.Input(orders).Send("ann", "jam")
+	fmt.Println(d.Output(counts).Map())
+	// Output:
+	// <nil>
+	// map[ann:2]
+}

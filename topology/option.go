@@ -305,6 +305,7 @@ type settings struct {
 	fillTime        bool
 	check           valueCheck // may be nil
 	partitions      int
+	hash            graph.KeyHash // of RepartitionAs
 	shared          string
 	hotKeys         bool
 	ending          string // of the name of a repartition topic that does not have the values

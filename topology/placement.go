@@ -79,7 +79,7 @@ func (b *Builder) placeKeys() {
 			return ofUser
 		case n.origin != nil:
 			return repartitioned
-		case pinned[n] || n.hasPartitioner:
+		case pinned[n] || n.hasPartitioner || n.hash != graph.Java:
 			return withState
 		}
 		return free

@@ -23,9 +23,26 @@ import (
 // repartition topic also feeds a store. Keys with a schema get the schema of the joined topic.
 //
 // Otherwise keys are hashed as Java does, whatever the input's partitioner. So upstream of existing
-// state, an input with PartitionedAs needs RepartitionBy: see docs/keys.md.
+// state, the keys of other producers need RepartitionAs or RepartitionBy. App.Run refuses to start
+// if it sees that a new Repartition would separate keys from their state: see docs/keys.md.
 func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).repartitionBy(name, nil, true, opts))
+}
+
+// RepartitionAs is Repartition with the partitioner of another client. So the keys of that client
+// reach the state that they had without the repartition topic, if it has the partition count of
+// that state. Do not change the partitioner of a topic that feeds state: its rows do not move.
+func (s Stream[K, V]) RepartitionAs(name string, p Partitioner, opts ...GroupOption) Stream[K, V] {
+	return streamOf[K, V](flowOf(s.s).repartitionAs(name, p.hash, opts))
+}
+
+func (f *flow) repartitionAs(name string, hash graph.KeyHash, opts []GroupOption) *flow {
+	if f == nil {
+		return nil
+	}
+	o := f.at.b.gather(opts)
+	o.hash = hash
+	return f.repartition(name, nil, nil, o, nil)
 }
 
 // RepartitionBy is Repartition with a function that chooses the partition, from 0 to n-1.
@@ -76,7 +93,7 @@ func (f *flow) repartition(
 		sink.run.Traits = opPartials.traits
 	}
 	out.node.setKeys(f.key)
-	out.keepsKeys, out.format = f.fromKey != nil, &x.serdes
+	out.keepsKeys, out.format, out.hash = f.fromKey != nil, &x.serdes, o.hash
 	b.later = append(b.later, func() {
 		x.resolve(filter, out.node)
 		filter.passNulls = filter.nullKeysWanted()
@@ -86,7 +103,7 @@ func (f *flow) repartition(
 		key, value := x.bind(w, full, serde.Owns)
 		send, err := operator.Sink(w.task, sink.run, operator.Target{Topic: full, Key: key, Value: value,
 			RawKey: b.copiesBytes(f.fromKey, x.key, key.Serde), RawValue: b.copiesBytes(f.fromValue, x.value, value.Serde),
-			Tail: span.TailOf(x.key.s), Partition: partition, IsInternal: true, IsLenient: x.isLenient(),
+			Tail: span.TailOf(x.key.s), Partition: partition, Hash: o.hash, IsInternal: true, IsLenient: x.isLenient(),
 			Place: out.node.placer(w), Same: filter.sameAsSources(w.task.Sub, &x.serdes)}, port)
 		w.fail(err)
 		if combine != nil && w.err == nil {
@@ -118,7 +135,8 @@ func (x *repartitionSerdes) resolve(n, source *node) {
 	x.serdes = x.declared
 	x.require(n)
 	x.key.s = source.keysOf(x.key)
-	x.forTools = graph.Serdes{Key: x.key.typ.PointerTo(x.key.s), Value: x.value.typ.PointerTo(x.value.s)}
+	x.forTools = graph.Serdes{Key: x.key.typ.PointerTo(x.key.s), Value: x.value.typ.PointerTo(x.value.s),
+		Hash: source.hash}
 }
 
 func (x *repartitionSerdes) isLenient() bool {

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"hash/crc32"
 	"testing"
 	"time"
 
@@ -46,16 +45,15 @@ func Example_keysRepartitioned() {
 	// map[ann:tea to Oslo]
 }
 
-// The page's advice: with this function, a new repartition topic keeps each key with its state.
-func TestKeysOfLibrdkafkaKeepTheirStateWithRepartitionBy(t *testing.T) {
+// The page's advice: with this partitioner, a new repartition topic keeps each key with its state.
+func TestKeysOfLibrdkafkaKeepTheirStateWithRepartitionAs(t *testing.T) {
 	orders := topology.JSONTopic[string]("orders").PartitionedAs(topology.Librdkafka)
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 	build := func(repartitions bool) *topology.Topology {
 		b := topology.New()
 		stream := b.Stream(orders)
 		if repartitions {
-			likeLibrdkafka := func(key, _ string, n int) int { return int(crc32.ChecksumIEEE([]byte(key)) % uint32(n)) }
-			stream = stream.RepartitionBy("orders", likeLibrdkafka, topology.Partitions(4))
+			stream = stream.RepartitionAs("orders", topology.Librdkafka, topology.Partitions(4))
 		}
 		stream.GroupByKey().Count("counts", store.FiniteKeys(1000)).To(counts)
 		top, err := b.Build()

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"hash/crc32"
 	"testing"
 
 	"github.com/kolkstreams/kolk/store"
@@ -34,9 +33,8 @@ func TestRescalingSampleKeepsTheStateOfLibrdkafkaKeys(t *testing.T) {
 	send()
 
 	b = topology.New()
-	librdkafka := func(key, _ string, n int) int { return int(crc32.ChecksumIEEE([]byte(key)) % uint32(n)) }
 	counts := b.Stream(orders).
-		RepartitionBy("orders", librdkafka, topology.Partitions(4)).
+		RepartitionAs("orders", topology.Librdkafka, topology.Partitions(4)).
 		GroupByKey().Count("counts", store.FiniteKeys(100_000))
 	out := topology.JSONTopic[string]("counts")
 	counts.MapValues(func(n int64) string { return fmt.Sprint(n) }).To(out)

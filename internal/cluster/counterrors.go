@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,8 @@ type grownInput struct {
 	was, now int32 // now is 0 if it is not known
 	isNew    bool  // the cause is a deploy, which has connected it to the state
 
-	isUndeclared bool // a sample shows another partitioner than Java's
+	isUndeclared bool          // a sample shows another partitioner than Java's
+	sampledHash  graph.KeyHash // that partitioner, if it is the default of a client; else Java
 }
 
 // GrowthError returns the error that ends an instance whose input has grown. now is the new
@@ -114,11 +116,15 @@ func (g grownInput) remedy(app string, hasTable bool) string {
 	isPlainStream := !hasTable && !hasSchema
 	onlyLooksUp := !hasTable && len(g.in.Stores) == 0
 	multiple := (g.now + g.was - 1) / g.was * g.was
+	hash := cmp.Or(placing.Hash, g.sampledHash)
 	switch {
 	case isPlainStream && !isForeign:
 		return fmt.Sprintf("add Repartition with topology.Partitions(%d) after the source, and deploy", g.was) + forStream
 	case onlyLooksUp || g.isNew && !isPlainStream:
 		return fmt.Sprintf("add .Repartitioned(topology.Partitions(%d)) to the Topic, and deploy", g.was) + forStream
+	case isPlainStream && hash != graph.Java:
+		return fmt.Sprintf("add RepartitionAs with %s and topology.Partitions(%d) after the source, and deploy",
+			hash.Code(), g.was) + forStream
 	case isPlainStream:
 		return fmt.Sprintf("add RepartitionBy with the producers' partitioner and topology.Partitions(%d) after the "+
 			"source, and deploy", g.was) + forStream

@@ -63,9 +63,9 @@ func (p *placement) explains(hash graph.KeyHash, key []byte, partition int32) bo
 	return hash.Partition(key, p.was) == partition || hash.Partition(key, p.now) == partition
 }
 
-// hasOtherPartitioner reports whether the latest keys are not where Java's producers put them.
-func (p *placement) hasOtherPartitioner(ctx context.Context) (bool, error) {
-	sampled, misplaced := 0, 0
+// producersHash returns the hash that has placed the latest keys. isKnown is false if none has.
+func (p *placement) producersHash(ctx context.Context) (_ graph.KeyHash, isKnown bool, _ error) {
+	sampled, misplaced := 0, make(map[graph.KeyHash]int)
 	for _, r := range p.ranges {
 		if r.Partition >= p.was || sampled >= sampledKeys {
 			break
@@ -73,16 +73,23 @@ func (p *placement) hasOtherPartitioner(ctx context.Context) (bool, error) {
 		r.From = max(r.From, r.End-sampledKeys)
 		err := p.each(ctx, r, func(record changelog.Record) bool {
 			sampled++
-			if !p.explains(graph.Java, record.Key, r.Partition) {
-				misplaced++
+			for _, hash := range graph.KeyHashes {
+				if !p.explains(hash, record.Key, r.Partition) {
+					misplaced[hash]++
+				}
 			}
 			return true
 		})
 		if err != nil {
-			return false, err
+			return graph.Java, false, err
 		}
 	}
-	return misplaced > sampled/10, nil // a few stray records do not say where the state is
+	for _, hash := range graph.KeyHashes {
+		if misplaced[hash] <= sampled/10 { // a few stray records do not say where the state is
+			return hash, true, nil
+		}
+	}
+	return graph.Java, false, nil
 }
 
 // hasStrandedRows reports whether a table has rows that were placed for the old count, and that are
@@ -91,7 +98,7 @@ func (p *placement) hasStrandedRows(ctx context.Context) (bool, error) {
 	if len(p.ranges) < int(p.now) { // this broker has yet to learn of the growth
 		return false, errUnknownToLeader
 	}
-	for _, hash := range []graph.KeyHash{graph.Java, graph.Librdkafka, graph.Sarama} {
+	for _, hash := range graph.KeyHashes {
 		moved, err := p.movedKeys(ctx, hash)
 		if err != nil {
 			return false, err
@@ -197,7 +204,11 @@ func (c *Cluster) remedyFor(ctx context.Context, g grownInput, hasTable bool) st
 	}
 	ctx, cancel := context.WithTimeout(ctx, sampleWithin)
 	defer cancel()
-	isUndeclared, err := c.withPlacement(ctx, g, (*placement).hasOtherPartitioner)
+	isUndeclared, err := c.withPlacement(ctx, g, func(p *placement, ctx context.Context) (bool, error) {
+		hash, isKnown, err := p.producersHash(ctx)
+		g.sampledHash = hash
+		return !isKnown || hash != graph.Java, err
+	})
 	switch {
 	case err != nil:
 		return "if its producers hash keys as Java's do, " + remedy

@@ -113,6 +113,12 @@ func (c *Cluster) RecordedShapes(d *state.Decl) []upgrade.Shape {
 	return shapeLog{c: c, topic: graph.LogTopic(c.Application, d)}.Shapes()
 }
 
+// Newest implements upgrade.Past.
+func (o *Offsets) Newest(ctx context.Context, d *state.Decl, partition int32, offsets int64,
+	visit func(key, value []byte)) error {
+	return shapeLog{c: o.c, topic: graph.LogTopic(o.c.Application, d), partition: partition}.Newest(ctx, offsets, visit)
+}
+
 // shapeLog implements upgrade.ShapeLog.
 type shapeLog struct {
 	c         *Cluster

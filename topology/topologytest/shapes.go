@@ -19,6 +19,12 @@ func (d *Driver) shapeLog(decl *state.Decl, partition int32) upgrade.ShapeLog {
 	return shapeLog{d.changelogs[decl.Full()], partition}
 }
 
+// Newest implements upgrade.Past.
+func (p past) Newest(ctx context.Context, d *state.Decl, partition int32, offsets int64,
+	visit func(key, value []byte)) error {
+	return p.d.shapeLog(d, partition).Newest(ctx, offsets, visit)
+}
+
 // recordShapes records the JSON types of all stores, as the tasks of an application do when they
 // open.
 func (d *Driver) recordShapes() bool {

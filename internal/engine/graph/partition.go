@@ -54,6 +54,14 @@ const (
 	Sarama
 )
 
+// KeyHashes has all clients.
+var KeyHashes = []KeyHash{Java, Librdkafka, Sarama}
+
+// Code returns how a program names the partitioner, for messages.
+func (h KeyHash) Code() string {
+	return [...]string{Java: "topology.Partitioner{}", Librdkafka: "topology.Librdkafka", Sarama: "topology.Sarama"}[h]
+}
+
 // Partition returns the partition of an encoded key in a topic with n partitions.
 func (h KeyHash) Partition(key []byte, n int32) int32 {
 	switch h {

@@ -25,6 +25,7 @@
 //   - If a repartition topic has another name now, and records are left in the old one, the start
 //     is refused.
 //   - Open windows must keep their bounds: see windows.go.
+//   - A new repartition topic must send keys to their rows: see separated.go.
 //
 // A repartition topic with partial aggregates, or without values, has a name of its own: see
 // graph.Topic.Variants. So every release checks such a switch as it checks a renamed topic.

@@ -36,6 +36,8 @@ type Logs interface {
 	HasRecords(ctx context.Context, topic string, partitions []int32) (bool, error)
 	// IsTrimmed reports whether one of some partitions begins after offset 0.
 	IsTrimmed(ctx context.Context, topic string, partitions []int32) (bool, error)
+	// Newest is ShapeLog.Newest for a partition of a store's changelog that has a record.
+	Newest(ctx context.Context, d *state.Decl, partition int32, offsets int64, visit func(key, value []byte)) error
 	// Unread returns the partitions of repartition topics that have committed records after the
 	// committed offset, although the topology no longer reads the topic.
 	Unread(ctx context.Context) ([]Unread, error)

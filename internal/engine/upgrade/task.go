@@ -22,6 +22,7 @@ const (
 	usedSource                 // it was restored from the source topic, and the changelog lacks the records of that time
 	isUnread                   // the topology no longer reads it, although it has new records
 	windowsChanged             // it has open windows with other bounds
+	isSeparated                // a new repartition topic would send keys away from its rows
 )
 
 // finding is a store or a repartition topic of a task that does not match the task's committed

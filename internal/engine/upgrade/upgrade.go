@@ -96,6 +96,11 @@ func Compare(
 	if err != nil {
 		return nil, err
 	}
+	separated, err := r.findSeparated(ctx, counts)
+	if err != nil {
+		return nil, err
+	}
+	found = append(found, separated...)
 	lost, err := r.lost(ctx)
 	if err != nil {
 		return nil, err

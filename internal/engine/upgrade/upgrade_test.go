@@ -44,6 +44,9 @@ func (r run) HasRecords(_ context.Context, topic string, _ []int32) (bool, error
 	}
 	return r.used["topic"], nil
 }
+func (r run) Newest(context.Context, *state.Decl, int32, int64, func(key, value []byte)) error {
+	return nil
+}
 func (r run) Changelogs(context.Context) (names []string, err error) {
 	for name := range r.used {
 		names = append(names, name)

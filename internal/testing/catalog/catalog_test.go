@@ -63,6 +63,9 @@ func parse(t *testing.T, path string) *ast.File {
 var noOperators = strings.Fields("Topic Pattern Match Sets Store SessionStore WithKey WithValue Default NewTopic First " +
 	"JSONTopic OnChange")
 
+// sameOperators only give another argument to the operator of an entry.
+var sameOperators = []string{"RepartitionAs"}
+
 // exportedOperators returns all other exported functions that are generic, or methods of a generic
 // type.
 func exportedOperators(t *testing.T) (names []string) {
@@ -84,7 +87,9 @@ func exportedOperators(t *testing.T) (names []string) {
 			}
 			isGeneric := len(parts) > 1 || f.Type.TypeParams != nil
 			parts = append(parts[:min(1, len(parts))], f.Name.Name)
-			isOther := func(s string) bool { return !token.IsExported(s) || slices.Contains(noOperators, s) }
+			isOther := func(s string) bool {
+				return !token.IsExported(s) || slices.Contains(noOperators, s) || slices.Contains(sameOperators, s)
+			}
 			if isGeneric && !slices.ContainsFunc(parts, isOther) {
 				names = append(names, strings.Join(parts, "."))
 			}

@@ -126,9 +126,15 @@ func TestOtherPartitionersRunUntilTheInputGrows(t *testing.T) {
 				w.grow(6, "in")
 				w.rounds(1)
 				w.ends(r, "from 4 to 6")
-				w.ends(r, "RepartitionBy")
-				w.ends(w.start("app", func(b *topology.Builder) { count(b.Stream(topic)) }), "RepartitionBy")
-				w.start("app", func(b *topology.Builder) { count(b.Stream(topic).RepartitionBy("keys", crc, four)) }).Ready()
+				step := "RepartitionAs with topology.Librdkafka and topology.Partitions(4)"
+				next := func(b *topology.Builder) { count(b.Stream(topic).RepartitionAs("keys", topology.Librdkafka, four)) }
+				if name == "declared function" {
+					step = "RepartitionBy"
+					next = func(b *topology.Builder) { count(b.Stream(topic).RepartitionBy("keys", crc, four)) }
+				}
+				w.ends(r, step)
+				w.ends(w.start("app", func(b *topology.Builder) { count(b.Stream(topic)) }), step)
+				w.start("app", next).Ready()
 				w.expect(1, 2, 3)
 			})
 		})

@@ -157,6 +157,13 @@ func (p past) IsTrimmed(_ context.Context, topic string, partitions []int32) (bo
 	return p.has(topic, partitions, func(at local.Partition) bool { return p.w.trimmed[at] }), nil
 }
 
+func (p past) Newest(_ context.Context, d *state.Decl, partition int32, _ int64, visit func(key, value []byte)) error {
+	for _, r := range p.w.logs[graph.LogTopic(app, d)][partition] {
+		visit(r.Key, r.Value)
+	}
+	return nil
+}
+
 func (p past) Unread(ctx context.Context) (out []upgrade.Unread, _ error) {
 	all, err := p.Group(ctx)
 	for _, o := range all {

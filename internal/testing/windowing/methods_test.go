@@ -21,7 +21,7 @@ import (
 // Split would lead to a Stream with windowed keys, which Go does not allow for a method.
 var onlyPlain = strings.Fields(`Deduplicate GroupBy GroupByKey InOrder LookUpAsync Process ProcessValues Sequence ToTable
 	Join LeftJoin OuterJoin JoinAsOf LeftJoinAsOf JoinGlobal LeftJoinGlobal JoinTable LeftJoinTable
-	JoinTableWithin LeftJoinTableWithin Repartition RepartitionBy WithKey Split`)
+	JoinTableWithin LeftJoinTableWithin Repartition RepartitionAs RepartitionBy WithKey Split`)
 
 // methods returns the exported methods of topology's types with keys and values. Reflection does
 // not show methods that have type parameters.
