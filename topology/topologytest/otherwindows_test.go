@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	sales      = topology.NewTopic("sales", serde.String(), serde.String())
+	purchases  = topology.NewTopic("sales", serde.String(), serde.String())
 	saleCounts = topology.NewTopic("sale-counts", serde.String(), serde.Int64())
 	winterNoon = time.Date(2026, 1, 14, 12, 5, 0, 0, time.UTC)
 )
@@ -46,11 +46,12 @@ func expectVerdict(t *testing.T, err error, refusal string) {
 // salesIn counts sales by window, through some repartition topics.
 func salesIn(t *testing.T, w window.Spec, topics []string, opts ...topology.StateOption) *topology.Topology {
 	return topologyOf(t, func(b *topology.Builder) {
-		s := b.Stream(sales)
+		s := b.Stream(purchases)
 		for _, name := range topics {
 			s = s.Repartition(name)
 		}
-		s.GroupByKey().Windowed(w).Count("counts", opts...).Final().ByKey().To(saleCounts)
+		s.GroupByKey().Windowed(w).Count("counts", opts...).Final().
+			ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(saleCounts)
 	})
 }
 
@@ -89,10 +90,10 @@ func TestOtherWindowsAreRefusedOnlyWhileSomeAreOpen(t *testing.T) {
 			before, after := salesIn(t, c.before, nil), salesIn(t, c.after, nil)
 			d := startSales(t, after)
 			expectVerdict(t, d.Upgrade(before), "") // there are no rows yet
-			d.Input(sales).SendAt(winterNoon, "ann", "tea")
+			d.Input(purchases).SendAt(winterNoon, "ann", "tea")
 			d.Restart()
 			expectVerdict(t, d.Upgrade(after, topologytest.AllowMovedOffsets()), c.refusal)
-			d.Input(sales).SendAt(winterNoon, "ann", "tea")
+			d.Input(purchases).SendAt(winterNoon, "ann", "tea")
 			d.End()
 			results := len(d.Records("sale-counts"))
 			if got := d.Output(saleCounts).Map()["ann"]; got != 2 {
@@ -111,7 +112,7 @@ func TestOtherWindowsWithOtherInputsOrVersions(t *testing.T) {
 	halves, sixths := window.Hopping(time.Hour, 30*time.Minute), window.Hopping(time.Hour, 10*time.Minute)
 	open := func(t *testing.T, topics ...string) *topologytest.Driver {
 		d := startSales(t, salesIn(t, halves, topics))
-		d.Input(sales).SendAt(winterNoon, "ann", "tea")
+		d.Input(purchases).SendAt(winterNoon, "ann", "tea")
 		return d
 	}
 	t.Run("a new version starts empty", func(t *testing.T) {
@@ -131,11 +132,11 @@ func TestOtherWindowsWithOtherInputsOrVersions(t *testing.T) {
 func TestOtherWindowsOfACogroupAreRefused(t *testing.T) {
 	every := func(advance time.Duration) *topology.Topology {
 		return topologyOf(t, func(b *topology.Builder) {
-			b.Stream(sales).GroupByKey().Cogroup(func(_, _ string, n int64) int64 { return n + 1 }).
+			b.Stream(purchases).GroupByKey().Cogroup(func(_, _ string, n int64) int64 { return n + 1 }).
 				Windowed(window.Hopping(time.Hour, advance)).Aggregate("counts", serde.Int64())
 		})
 	}
 	d := startSales(t, every(30*time.Minute))
-	d.Input(sales).SendAt(winterNoon, "ann", "tea")
+	d.Input(purchases).SendAt(winterNoon, "ann", "tea")
 	expectVerdict(t, d.Upgrade(every(10*time.Minute)), `store "counts": windows were`)
 }

@@ -18,8 +18,8 @@ func TestNewRepartitionIsRefusedIfItSeparatesKeysFromRows(t *testing.T) {
 	)
 	byLength := func(k string, n int) int { return len(k) % n }
 	likeJava := func(k string, n int) int { return int(graph.Partition([]byte(k), int32(n))) }
-	librdkafka, sarama := sales.PartitionedAs(topology.Librdkafka), sales.PartitionedAs(topology.Sarama)
-	own, quoted := sales.PartitionedByKey(byLength), topology.NewTopic("sales", serde.JSON[string](), serde.String())
+	librdkafka, sarama := purchases.PartitionedAs(topology.Librdkafka), purchases.PartitionedAs(topology.Sarama)
+	own, quoted := purchases.PartitionedByKey(byLength), topology.NewTopic("sales", serde.JSON[string](), serde.String())
 	plain := func(s stream) stream { return s.Repartition("in") }
 	as := func(p topology.Partitioner) func(stream) stream {
 		return func(s stream) stream { return s.RepartitionAs("in", p) }
@@ -33,8 +33,8 @@ func TestNewRepartitionIsRefusedIfItSeparatesKeysFromRows(t *testing.T) {
 	}{
 		"librdkafka": {librdkafka, librdkafka, 4, 5, plain, asLibrdkafka},
 		"sarama":     {sarama, sarama, 4, 5, plain, `RepartitionAs("in", topology.Sarama, `},
-		"undeclared": {librdkafka, sales, 4, 40, plain, asLibrdkafka},
-		"wrong hash": {sales, sales, 4, 40, as(topology.Sarama), `with Repartition("in", topology.Partitions(4))`},
+		"undeclared": {librdkafka, purchases, 4, 40, plain, asLibrdkafka},
+		"wrong hash": {purchases, purchases, 4, 40, as(topology.Sarama), `with Repartition("in", topology.Partitions(4))`},
 		"function":   {own, own, 4, 40, plain, `RepartitionBy("in", f, `},
 		"key serde":  {quoted, quoted, 4, 40, plain, "before WithKey"},
 		"other spelling": {quoted.PartitionedAs(topology.Librdkafka), quoted.PartitionedAs(topology.Librdkafka), 4, 40,
@@ -45,13 +45,13 @@ func TestNewRepartitionIsRefusedIfItSeparatesKeysFromRows(t *testing.T) {
 			return s
 		}, asLibrdkafka},
 
-		"Java":               {sales, sales, 4, 40, plain, ""},
+		"Java":               {purchases, purchases, 4, 40, plain, ""},
 		"one partition":      {librdkafka, librdkafka, 1, 40, plain, ""},
 		"no state":           {librdkafka, librdkafka, 4, 0, plain, ""},
 		"librdkafka is kept": {librdkafka, librdkafka, 4, 40, as(topology.Librdkafka), ""},
-		"sarama is kept":     {sarama, sales, 4, 40, as(topology.Sarama), ""},
-		"function like Java": {sales, sales.PartitionedByKey(likeJava), 4, 40, plain, ""},
-		"new producers":      {sales, librdkafka, 4, 40, plain, ""},
+		"sarama is kept":     {sarama, purchases, 4, 40, as(topology.Sarama), ""},
+		"function like Java": {purchases, purchases.PartitionedByKey(likeJava), 4, 40, plain, ""},
+		"new producers":      {purchases, librdkafka, 4, 40, plain, ""},
 		"function is kept": {own, own, 4, 40, func(s stream) stream {
 			return s.RepartitionBy("in", func(k, _ string, n int) int { return byLength(k, n) })
 		}, ""},
@@ -84,7 +84,7 @@ func TestNewRepartitionIsRefusedIfItSeparatesKeysFromRows(t *testing.T) {
 
 // The first upgrade has too few keys to show the partitioner. So it leaves what 0.5.0 would.
 func TestRepartitionThatHasRunIsAccepted(t *testing.T) {
-	librdkafka := sales.PartitionedAs(topology.Librdkafka)
+	librdkafka := purchases.PartitionedAs(topology.Librdkafka)
 	count := func(in topology.Topic[string, string], repartitions bool) *topology.Topology {
 		return topologyOf(t, func(b *topology.Builder) {
 			s := b.Stream(in)
@@ -94,12 +94,12 @@ func TestRepartitionThatHasRunIsAccepted(t *testing.T) {
 			s.GroupByKey().Count("counts", store.FiniteKeys(100))
 		})
 	}
-	d := topologytest.New(t, count(sales, false), topologytest.Partitions(4))
+	d := topologytest.New(t, count(purchases, false), topologytest.Partitions(4))
 	for i := range 20 {
 		d.Input(librdkafka).Send(fmt.Sprint("customer", i), "tea")
 	}
 	expectVerdict(t, d.Upgrade(count(librdkafka, true)), "RepartitionAs")
-	expectVerdict(t, d.Upgrade(count(sales, true)), "")
+	expectVerdict(t, d.Upgrade(count(purchases, true)), "")
 	expectVerdict(t, d.Upgrade(count(librdkafka, true)), "")
 }
 
@@ -110,14 +110,14 @@ func TestRepartitionAsMeetsTheRowsOfJoinedTables(t *testing.T) {
 	second := func(_, v string) string { return v }
 	d := topologytest.New(t, topologyOf(t, func(b *topology.Builder) {
 		few := store.FiniteKeys(100)
-		joined := b.Stream(sales).RepartitionAs("in", topology.Librdkafka).JoinTable(b.Table("names", names, few), second)
+		joined := b.Stream(purchases).RepartitionAs("in", topology.Librdkafka).JoinTable(b.Table("names", names, few), second)
 		b.Table("orders", orders, few).JoinForeign("named", joined.ToTable("buyers", few),
 			func(_, customer string) (string, bool) { return customer, true }, second).To(named)
 	}), topologytest.Partitions(4))
 	for i := range 20 {
 		customer := fmt.Sprint("customer", i)
 		d.Input(names).Send(customer, "Ann")
-		d.Input(sales).Send(customer, "tea")
+		d.Input(purchases).Send(customer, "tea")
 		d.Input(orders).Send(fmt.Sprint("order", i), customer)
 	}
 	if got := d.Output(named).Map(); len(got) != 20 {

@@ -39,7 +39,7 @@ func TestRepartitionThatSeparatesKeysFromStateIsRefused(t *testing.T) {
 		}
 		w.deploy(count(func(s stream) stream { return s }))
 		round()
-		w.expectRefusal(count(func(s stream) stream { return s.Repartition("in") }),
+		w.expectIncompatible(count(func(s stream) stream { return s.Repartition("in") }),
 			`RepartitionAs("in", topology.Librdkafka, topology.Partitions(2))`)
 		w.deploy(count(func(s stream) stream { return s.RepartitionAs("in", topology.Librdkafka, topology.Partitions(2)) }))
 		round()

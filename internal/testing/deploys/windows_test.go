@@ -47,8 +47,8 @@ func TestAnotherWindowOffsetIsRefused(t *testing.T) {
 	}
 }
 
-// expectRefusal checks that plan and the start refuse a build, and name a text.
-func (w *world) expectRefusal(declare job, text string) {
+// expectIncompatible checks that plan and the start refuse a build, and name a text.
+func (w *world) expectIncompatible(declare job, text string) {
 	w.T.Helper()
 	w.expectText(w.wholePlan(declare).Refusals, text, true)
 	err := w.Start(builder(declare), w.Config("app")).Failed()
@@ -72,7 +72,8 @@ func (w *world) admin(application string, declare job) *admin.Client {
 func TestAnotherTimeZoneIsRefusedWhileADayIsOpen(t *testing.T) {
 	daily := func(zone *time.Location) job {
 		return func(b *topology.Builder) {
-			b.Stream(topic("in")).GroupByKey().Windowed(window.Daily(zone)).Count("days").Stream().ByKey().To(out)
+			b.Stream(topic("in")).GroupByKey().Windowed(window.Daily(zone)).Count("days").Stream().
+				ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(out)
 		}
 	}
 	utc, east, alias := daily(time.UTC), daily(time.FixedZone("east", 9*3600)), daily(time.FixedZone("alias", 0))
@@ -82,7 +83,7 @@ func TestAnotherTimeZoneIsRefusedWhileADayIsOpen(t *testing.T) {
 		w.send("in", "a=x")
 		w.deploy(utc) // the task finds the open day in its restored store
 		w.stop()
-		w.expectRefusal(east, refusal)
+		w.expectIncompatible(east, refusal)
 
 		old, other, same := w.admin("app", utc), w.admin("new", east), w.admin("new", alias)
 		defer old.Close()
