@@ -38,6 +38,8 @@ type insertion struct {
 	partitions int32
 	now        graph.Placing
 	former     []graph.Placing
+	// hasTopicKeys is set if the rows surely have the keys of the topic's records.
+	hasTopicKeys bool
 }
 
 // findSeparated returns the stores whose rows a new repartition topic would separate from their
@@ -68,12 +70,20 @@ func (r *comparison) insertions(counts map[string]int32) (all []*insertion) {
 					continue
 				}
 				if former := r.formerPlacings(in, d, counts); len(former) > 0 {
-					all = append(all, &insertion{d, in, partitions, in.Node.Placing(r.app), former})
+					all = append(all, &insertion{d, in, partitions, in.Node.Placing(r.app), former, hasInputKeys(s, d)})
 				}
 			}
 		}
 	}
 	return all
+}
+
+// hasInputKeys is false if the rows of a store may have keys that no partitioner has placed: those
+// of a processor, or of an operator that changes keys.
+func hasInputKeys(s *graph.Sub, d *state.Decl) bool {
+	flow := graph.NewFlow(graph.Parents, s)
+	choosesKeys := func(n *graph.Node) bool { return n.Keys == graph.OtherKeys }
+	return d.KeyPartitioner != nil && !slices.ContainsFunc(flow.Upstream(nil, flow.Writers[d.Name]...), choosesKeys)
 }
 
 // formerPlacings returns the placings of the inputs that have fed a store directly, and now do so
@@ -188,9 +198,8 @@ func (x *insertion) keepingLine(keys map[placedKey]bool) string {
 			return x.lineWith(hash)
 		}
 	}
-	// A processor may have keys of its own, which no partitioner has placed.
 	name := serde.Name(x.now.Key)
-	if x.store.KeyPartitioner == nil || serde.Name(x.store.OwnerSerde()) != name {
+	if !x.hasTopicKeys || serde.Name(x.store.OwnerSerde()) != name {
 		return ""
 	}
 	hasBytesOfRows := slices.Contains([]string{"string", "int64", "int32", "int16"}, name)
