@@ -21,6 +21,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/store/badgerstore"
@@ -166,6 +167,9 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	}
 	for i := range m.Positions {
 		m.Positions[i].Next = 0 // an offset, which the markers of commits move
+	}
+	for i := range m.Parts {
+		m.Parts[i].Open = state.OpenWindows{} // 0.5.0 skips the field, and does not write it
 	}
 	for reason, lost := range m.Lost {
 		m.Lost[reason] = meta.Lost{Records: lost.Records}
