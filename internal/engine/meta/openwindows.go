@@ -1,8 +1,10 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -18,12 +20,22 @@ const positionSize = 24
 // encodeWithOpenWindows returns the whole metadata with Part.Open. ok is false if no part has open
 // windows, or if the field could take the room of any other.
 func (m *Meta) encodeWithOpenWindows() (text string, ok bool) {
+	var parts []*Part
+	for i := range m.Parts {
+		if m.Parts[i].Open.Shape != "" {
+			parts = append(parts, &m.Parts[i])
+		}
+	}
+	if parts == nil {
+		return "", false
+	}
+	// Decoded parts have another order, and must give the same bytes.
+	slices.SortFunc(parts, func(a, b *Part) int {
+		return cmp.Or(cmp.Compare(a.Open.Shape, b.Open.Shape), cmp.Compare(a.Name, b.Name))
+	})
 	var field []byte
 	shape := ""
-	for _, p := range m.Parts {
-		if p.Open.Shape == "" {
-			continue
-		}
+	for _, p := range parts {
 		field = binary.BigEndian.AppendUint32(field, p.Name)
 		if p.Open.Shape == shape {
 			field = append(field, 0)
@@ -33,9 +45,6 @@ func (m *Meta) encodeWithOpenWindows() (text string, ok bool) {
 		}
 		field = binary.AppendVarint(field, p.Open.First-m.PartitionTime)
 		field = binary.AppendVarint(field, p.Open.Last-p.Open.First)
-	}
-	if field == nil {
-		return "", false
 	}
 	text = base64.StdEncoding.EncodeToString(pad(appendField(m.encodeUnpadded(0), openWindowsTag, field)))
 	return text, len(text)+positionSize*len(m.Parts) <= MaxMeta
