@@ -3,12 +3,14 @@ package topologytest_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func TestNewRepartitionIsRefusedIfItSeparatesKeysFromRows(t *testing.T) {
@@ -101,6 +103,17 @@ func TestRepartitionThatHasRunIsAccepted(t *testing.T) {
 	expectVerdict(t, d.Upgrade(count(librdkafka, true)), "RepartitionAs")
 	expectVerdict(t, d.Upgrade(count(purchases, true)), "")
 	expectVerdict(t, d.Upgrade(count(librdkafka, true)), "")
+}
+
+func TestNewRepartitionIsAcceptedOnceAllRowsHaveExpired(t *testing.T) {
+	hours := window.Tumbling(time.Hour)
+	d := startSales(t, salesIn(t, hours, nil))
+	for i := range 40 {
+		d.Input(purchases.PartitionedAs(topology.Librdkafka)).SendAt(winterNoon, fmt.Sprint("customer", i), "tea")
+	}
+	expectVerdict(t, d.Upgrade(salesIn(t, hours, []string{"in"})), "RepartitionAs")
+	d.AdvanceEventTime(winterNoon.Add(72 * time.Hour))
+	expectVerdict(t, d.Upgrade(salesIn(t, hours, []string{"in"})), "")
 }
 
 func TestRepartitionAsMeetsTheRowsOfJoinedTables(t *testing.T) {

@@ -46,7 +46,7 @@ type insertion struct {
 // keys.
 func (r *comparison) findSeparated(ctx context.Context, counts map[string]int32) (found []*finding, err error) {
 	for _, x := range r.insertions(counts) {
-		keys, err := r.sampleKeys(ctx, x)
+		keys, err := r.sampleKeys(ctx, x, counts)
 		if err != nil {
 			return nil, fmt.Errorf("store %q: read its newest rows: %w", x.store.Name, err)
 		}
@@ -120,10 +120,16 @@ type placedKey struct {
 	partition int32
 }
 
-// sampleKeys returns the keys of some of the newest rows.
-func (r *comparison) sampleKeys(ctx context.Context, x *insertion) (map[placedKey]bool, error) {
-	d, keys := x.store, make(map[placedKey]bool)
-	for partition := int32(0); partition < x.partitions && len(keys) < sampledKeys; partition++ {
+// sampleKeys returns the keys of some of the newest rows. It returns none if all these rows have
+// expired, because no key has anything to lose then.
+func (r *comparison) sampleKeys(
+	ctx context.Context, x *insertion, counts map[string]int32,
+) (map[placedKey]bool, error) {
+	d, keys, hasLiveRow := x.store, make(map[placedKey]bool), false
+	for partition := range x.partitions {
+		if hasLiveRow && len(keys) >= sampledKeys {
+			break
+		}
 		hasRecord, err := r.past.HasRecord(ctx, d, partition)
 		if err != nil {
 			return nil, err
@@ -138,13 +144,45 @@ func (r *comparison) sampleKeys(ctx context.Context, x *insertion) (map[placedKe
 		if err != nil {
 			return nil, err
 		}
+		streamTime := r.streamTime(d, partition, counts)
 		for name := range isPresent {
 			if key, ok := hashedKey(d, []byte(name)); ok && isPresent[name] {
 				keys[placedKey{string(key), partition}] = true
+				hasLiveRow = hasLiveRow || !hasExpired(d, []byte(name), streamTime)
 			}
 		}
 	}
+	if !hasLiveRow {
+		return nil, nil
+	}
 	return keys, nil
+}
+
+// streamTime returns the latest committed stream time of a store's operator in a partition, or -1.
+func (r *comparison) streamTime(d *state.Decl, partition int32, counts map[string]int32) int64 {
+	latest := int64(-1)
+	for _, s := range r.graph.Subs {
+		if partition >= s.Tasks(r.app, counts) {
+			continue
+		}
+		for _, c := range r.past.Task(s, partition) {
+			if part := c.Meta.Part(meta.NameHash(d.Full())); part != nil {
+				latest = max(latest, part.StreamTime())
+			}
+		}
+	}
+	return latest
+}
+
+// hasExpired reports whether a row is a window or a session of an aggregation that is past its
+// retention. The changelog has no tombstone for such a row.
+func hasExpired(d *state.Decl, name []byte, streamTime int64) bool {
+	isAggregation := d.IsLate != nil && !d.Layout.IsByID && d.Layout.Form.Tail() > 0
+	if !isAggregation {
+		return false
+	}
+	_, start, end, err := d.Split(name)
+	return err == nil && span.Add(d.Layout.Form.ExpiresBy(start, end), span.Add(d.Retention, d.Beyond)) <= streamTime
 }
 
 // hashedKey returns the bytes by which a partitioner would place a row. ok is false for a row that
