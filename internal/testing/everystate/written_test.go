@@ -165,6 +165,7 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	if meta.WithPositions(m.Encode(), m.Positions) != stored {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
+	m.Source.TaskCount = meta.Number{} // 0.5.0 commits it only for some sources, and reads it for all
 	for i := range m.Positions {
 		m.Positions[i].Next = 0 // an offset, which the markers of commits move
 	}

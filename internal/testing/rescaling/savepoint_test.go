@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
@@ -70,6 +71,28 @@ func TestInsertedRepartitionRestoresASavepointFromItsDeploy(t *testing.T) {
 			w.expect(2, 2, 2)
 		})
 	}
+}
+
+func TestSavepointFromADeployKeepsTheIDsOfADeduplication(t *testing.T) {
+	once := func(s stream) { count(s.Deduplicate("seen", time.Hour, func(k, _ string) string { return k })) }
+	after := func(b *topology.Builder) { once(b.Stream(in).Repartition("keys")) }
+	inWorld(t, 1, func(w *world) {
+		w.guarantee = kolk.AtLeastOnce
+		r := w.start("app", func(b *topology.Builder) { once(b.Stream(in)) }).Ready()
+		w.rounds(1)
+		w.OK(r.Stop())
+		release := w.holdFirstCommits("app-keys-repartition", []int32{0})
+		defer release()
+		c := w.Config("app")
+		c.Workers, c.Guarantee = 2, w.guarantee
+		r = w.Start(builder(after), c)
+		w.rounds(4)
+		_ = r.Stop() // the held commit fails
+		release()
+		w.command(0, after, "savepoint restore --execute --application copy", w.save(after))
+		w.start("copy", after).Ready()
+		w.expect(1)
+	})
 }
 
 func TestCatchUpStopsWhenItsLeaseExpires(t *testing.T) {

@@ -180,7 +180,7 @@ func (w *world) saysOnce(text string, parts ...string) {
 func (w *world) command(code int, declare job, line string, args ...string) string {
 	w.T.Helper()
 	config := w.Config("app")
-	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+	config.Kafka, config.Guarantee = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}, w.guarantee
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder(declare).Build() }}}
 	return commandtest.Run(w.T, e, code, line, args...)
