@@ -118,7 +118,7 @@ func (o *Offsets) At(topic string, partition int32) meta.Committed {
 	if c, ok := o.by[exactlyonce.TopicPartition{Topic: topic, Partition: partition}]; ok {
 		return c
 	}
-	return meta.Committed{Next: -1, LeaderEpoch: -1}
+	return meta.NotCommitted()
 }
 
 // Task returns the committed offsets of a task's inputs, by index of the input.

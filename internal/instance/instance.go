@@ -262,7 +262,6 @@ func (in *Instance) checkState(ctx context.Context) error {
 		return errors.Join(found.Faults...)
 	}
 	env.Past, in.isFirst = found.Result, found.IsFirst
-	env.Past.Starts = nil // it holds the offsets of this moment
 	env.LookForOldOffsets(ctx, found.Committed)
 	if env.Guarantee == exactlyonce.AtLeastOnce {
 		found.Notices = append(found.Notices, upgrade.AtLeastOnceNotices(env.Graph)...)

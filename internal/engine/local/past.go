@@ -24,15 +24,21 @@ func (g *Group) starts() *upgrade.Starts { return upgrade.NewStarts(g.Graph, g.A
 
 // At implements upgrade.Offsets.
 func (p *past) At(topic string, partition int32) meta.Committed {
-	o, ok := p.group.Offsets[Partition{topic, partition}]
+	c, _ := p.group.at(Partition{topic, partition}) // Open reports the error
+	return c
+}
+
+// at returns the committed offset of a partition. With an error, it is not Known.
+func (g *Group) at(p Partition) (meta.Committed, error) {
+	o, ok := g.Offsets[p]
 	if !ok {
-		return meta.NotCommitted()
+		return meta.NotCommitted(), nil
 	}
 	m, err := meta.DecodeMeta(o.Metadata)
 	if err != nil {
-		return meta.Committed{Next: o.Next, Meta: meta.Meta{PartitionTime: -1}}
+		return meta.Committed{Next: o.Next, Meta: meta.Meta{PartitionTime: -1}}, err
 	}
-	return meta.Committed{Next: o.Next, Known: true, Meta: m}
+	return meta.Committed{Next: o.Next, Known: true, Meta: m}, nil
 }
 
 // Log implements upgrade.Offsets. Topics have no ids here.

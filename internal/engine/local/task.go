@@ -89,13 +89,10 @@ func (host) Label() []byte                                           { return ni
 func (g *Group) Committed(sub *graph.Sub, partition int32) ([]meta.Committed, error) {
 	out := make([]meta.Committed, len(sub.Inputs))
 	for i, in := range sub.Inputs {
-		out[i] = meta.Committed{Next: -1, Meta: meta.Meta{PartitionTime: -1}}
-		if c, ok := g.Offsets[Partition{in.Full(g.App), partition}]; ok {
-			m, err := meta.DecodeMeta(c.Metadata)
-			if err != nil {
-				return out, fmt.Errorf("offset of input %s: %w", in.Name, err)
-			}
-			out[i] = meta.Committed{Next: c.Next, Known: true, Meta: m}
+		var err error
+		out[i], err = g.at(Partition{in.Full(g.App), partition})
+		if err != nil {
+			return out, fmt.Errorf("offset of input %s: %w", in.Name, err)
 		}
 	}
 	return out, nil

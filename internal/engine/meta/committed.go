@@ -38,6 +38,9 @@ func (c *Committed) Since(name uint32, own bool) int64 {
 	return c.Meta.PartitionTime
 }
 
+// HadStartPosition reports whether the input was declared with a start position at the commit.
+func (c Committed) HadStartPosition() bool { return c.Meta.Source.FirstCount.IsSet && !c.Meta.Foreign }
+
 // Moved reports whether another tool has set the offset.
 func (c *Committed) Moved() bool {
 	was, ok := c.Meta.Source.Offset.Get()

@@ -22,8 +22,8 @@ type Starts struct {
 	group map[partitionKey]*meta.Committed // nil until others is called
 }
 
-// NewStarts returns Result.Starts without comparing the whole application. count returns the
-// present number of partitions of a topic.
+// NewStarts returns the Starts of a topology. count returns the present number of partitions of a
+// topic.
 func NewStarts(g *graph.Graph, app string, count func(topic string) int32, past Offsets) *Starts {
 	return &Starts{graph: g, app: app, count: count, past: past}
 }

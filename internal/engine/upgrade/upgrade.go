@@ -24,8 +24,6 @@ var (
 
 // Result is the result of Compare.
 type Result struct {
-	// Starts says where each task begins, and with which clocks.
-	Starts *Starts
 	// Faults are the reasons why the application must not start. Each wraps ErrIncompatible or
 	// ErrMovedOffsets.
 	Faults  []error
@@ -69,9 +67,8 @@ func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partiti
 	return errors.Join(Merge(faults)...)
 }
 
-// Compare says whether a start is refused, and where each task begins. counts are the numbers of
-// partitions of all inputs and changelogs, by full name. If allow is true, gaps in the state are
-// accepted.
+// Compare says whether a start is refused. counts are the numbers of partitions of all inputs and
+// changelogs, by full name. If allow is true, gaps in the state are accepted.
 func Compare(
 	ctx context.Context, g *graph.Graph, app string, counts map[string]int32, past Past, allow bool,
 ) (*Result, error) {
@@ -135,7 +132,6 @@ func Compare(
 		}
 	}
 	out.Faults = Merge(out.Faults)
-	out.Starts = NewStarts(g, app, func(topic string) int32 { return counts[topic] }, past)
 	return out, newOffsetCheck(g, app, counts, past).judge(ctx, out, allow)
 }
 

@@ -80,7 +80,7 @@ type Env struct {
 	Loads     *Loads
 	Copier    *peercopy.Client
 	Globals   Globals
-	// Past is what the start of the instance has found. It has no Starts: a task makes them anew.
+	// Past is what the start of the instance has found.
 	Past     upgrade.Result
 	Surveyor *Surveyor
 	Pauses   *pause.Agent

@@ -234,7 +234,7 @@ func (w *world) start() (_ *instance, refusal error) {
 	}
 	result, err := upgrade.Compare(ctx, g, app, counts, past{x.group.Past(), w}, false)
 	w.ok(err)
-	x.starts = result.Starts
+	x.starts = upgrade.NewStarts(g, app, func(topic string) int32 { return counts[topic] }, x.group.Past())
 	x.group.Surveyor.Plan = progress.New(g, func(s *graph.Sub) int32 { return s.Tasks(app, counts) })
 	return x, errors.Join(result.Faults...)
 }

@@ -304,7 +304,7 @@ func (v *view) hasUnknownStart(p local.Partition) bool {
 	}
 	declared := cmp.Or(in.Match.Anchor, in)
 	c := v.after[local.Partition{Topic: declared.Full(v.Env.App), Number: p.Number}]
-	return declared.Start != graph.Start{} || c.Meta.Source.FirstCount.IsSet && !c.Meta.Foreign
+	return declared.Start != graph.Start{} || c.HadStartPosition()
 }
 
 // doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes

@@ -105,7 +105,8 @@ func (p *past) Beginning(ctx context.Context, topic string, partition int32, at 
 func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32) {
 	p, declared := &past{Manifest: m}, cmp.Or(in.Match.Anchor, in)
 	p.continues(declared, m.topicOf(declared))
-	count, _ = p.starts(nil).RanWith(context.Background(), s, in) // it sends no request
+	// RanWith looks at no other sub-topology, so it needs no graph. A savepoint gives it no error.
+	count, _ = p.starts(nil).RanWith(context.Background(), s, in)
 	return m.topicOf(in), count
 }
 

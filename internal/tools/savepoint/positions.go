@@ -325,8 +325,8 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 // originOf says why the savepoint has no offset for a partition, if it has none.
 func (p *Plan) originOf(ctx context.Context, x *Position, partition int32) (upgrade.Origin, error) {
 	in := x.Input
-	hasOwnStart := func(c meta.Committed) bool { return c.Meta.Source.FirstCount.IsSet && !c.Meta.Foreign }
-	if in.IsMatch() && slices.ContainsFunc(x.Saved.offsets(), hasOwnStart) { // the topic was read by its name
+	wasReadByName := in.IsMatch() && slices.ContainsFunc(x.Saved.offsets(), meta.Committed.HadStartPosition)
+	if wasReadByName {
 		in = &graph.Input{Topic: in.Topic}
 	}
 	return p.starts.Origin(ctx, x.Sub, in, partition)
