@@ -42,7 +42,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 		return nil
 	}
 	before := past{d.group.Past(), d}
-	found, err := upgrade.Compare(context.Background(), d.graph, Application, d.count, before, all.allowMoved)
+	found, err := upgrade.CompareState(context.Background(), d.graph, Application, d.count, before, all.allowMoved)
 	if !d.check(err) {
 		return nil
 	}

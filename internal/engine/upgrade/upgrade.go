@@ -72,6 +72,18 @@ func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partiti
 func Compare(
 	ctx context.Context, g *graph.Graph, app string, counts map[string]int32, past Past, allow bool,
 ) (*Result, error) {
+	out, err := CompareState(ctx, g, app, counts, past, allow)
+	if err != nil {
+		return nil, err
+	}
+	return out, newOffsetCheck(g, app, counts, past).judge(ctx, out, allow)
+}
+
+// CompareState is Compare for offsets that nobody can have moved or deleted. The look for those may
+// take a new input for one that has lost its offsets.
+func CompareState(
+	ctx context.Context, g *graph.Graph, app string, counts map[string]int32, past Past, allow bool,
+) (*Result, error) {
 	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow, formats: make(map[uint32]uint64)}
 	r.added = r.since(counts)
 	all, err := r.past.All(ctx)
@@ -132,7 +144,7 @@ func Compare(
 		}
 	}
 	out.Faults = Merge(out.Faults)
-	return out, newOffsetCheck(g, app, counts, past).judge(ctx, out, allow)
+	return out, nil
 }
 
 // lacksRecords is false for a new repartition topic that takes over from another path to its state.
