@@ -55,3 +55,20 @@ func TestOpenWindowsHaveAnOddTag(t *testing.T) {
 		t.Errorf("the metadata ends with %x, want one field with an odd tag", field)
 	}
 }
+
+// The positions are those of the whole task, whose other inputs may feed more stores.
+func TestOpenWindowsAndTheTaskCountGiveWayToPositions(t *testing.T) {
+	without := Meta{Parts: []Part{{Name: 1, Format: 1 << 16, Since: -1, Left: -1, Clocks: noClocks}}}
+	with := Meta{Parts: []Part{without.Parts[0]}, Source: Source{TaskCount: Some(4)}}
+	with.Parts[0].Open = state.OpenWindows{Shape: "daily(Europe/Berlin)"}
+	var most []Position
+	for WithPositions(without.Encode(), append(most, Position{})) != without.Encode() {
+		most = append(most, Position{})
+	}
+	if got, want := WithPositions(with.Encode(), most), WithPositions(without.Encode(), most); got != want {
+		t.Errorf("got %d characters, want the %d with all positions", len(got), len(want))
+	}
+	if got := WithPositions(with.Encode(), append(most, Position{})); got != with.Encode() {
+		t.Errorf("got %q, want the unchanged metadata if the positions cannot fit", got)
+	}
+}

@@ -3,6 +3,7 @@ package meta
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
@@ -30,12 +31,13 @@ func (m *Meta) Position(log uint32) (next int64, ok bool) {
 	return 0, false
 }
 
-// WithPositions adds positions to a result of Encode, if there is room for all of them.
+// WithPositions adds positions to a result of Encode, if there is room for all of them. Part.Open
+// and Source.TaskCount give way to them.
 func WithPositions(text string, positions []Position) string {
 	if len(positions) == 0 {
 		return text
 	}
-	_, b, err := decodeUnpadded(text)
+	m, b, err := decodeUnpadded(text)
 	if err != nil {
 		return text
 	}
@@ -43,11 +45,21 @@ func WithPositions(text string, positions []Position) string {
 	for _, p := range positions {
 		field = binary.AppendUvarint(binary.BigEndian.AppendUint32(field, p.Log), uint64(p.Next))
 	}
-	b = pad(appendField(b, positionsTag, field))
-	if base64.StdEncoding.EncodedLen(len(b)) > MaxMeta {
+	fits := func() bool {
+		return base64.StdEncoding.EncodedLen(len(appendField(b, positionsTag, field))) <= MaxMeta
+	}
+	// Metadata with one of the two has left nothing out, so it can be encoded again in full.
+	if !fits() && slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Open.Shape != "" }) {
+		b = m.encodeUnpadded(0)
+	}
+	if !fits() && m.Source.TaskCount.IsSet {
+		m.Source.TaskCount = Number{}
+		b = m.encodeUnpadded(0)
+	}
+	if !fits() {
 		return text
 	}
-	return base64.StdEncoding.EncodeToString(b)
+	return base64.StdEncoding.EncodeToString(pad(appendField(b, positionsTag, field)))
 }
 
 // decodePositions ignores a damaged field.
