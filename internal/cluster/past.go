@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -65,8 +66,36 @@ func (o *Offsets) Stable(ctx context.Context, offsets []upgrade.Offset) ([]upgra
 	if err != nil {
 		return nil, err
 	}
+	o.refreshGroup(all)
 	return asked.ForUpgrade(o.c.Topics.ID), nil
 }
+
+// refreshGroup lets Group return newer offsets. Those that a transaction holds stay as they were.
+func (o *Offsets) refreshGroup(all GroupOffsets) {
+	if o.group == nil {
+		return
+	}
+	var fresh GroupOffsets
+	isHeld := make(map[exactlyonce.TopicPartition]bool)
+	for i, x := range all {
+		if all[i:i+1].Err() != nil {
+			isHeld[exactlyonce.TopicPartition{Topic: x.Topic, Partition: x.Partition}] = true
+		} else if x.Next >= 0 {
+			fresh = append(fresh, x)
+		}
+	}
+	group := fresh.ForUpgrade(o.c.Topics.ID)
+	for _, x := range o.group {
+		if isHeld[exactlyonce.TopicPartition{Topic: x.Topic, Partition: x.Partition}] {
+			group = append(group, x)
+		}
+	}
+	o.group = group
+}
+
+// ForgetGroup drops the answer of Group. If each task kept it during its restore, the memory would
+// grow with the square of their number.
+func (o *Offsets) ForgetGroup() { o.group = nil }
 
 // Beginning implements upgrade.Past.
 func (o *Offsets) Beginning(ctx context.Context, topic string, partition int32, at graph.Start) (int64, error) {

@@ -84,6 +84,7 @@ func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int
 	}
 	// The offset before an open transaction has old clocks, while the store gets its latest rows.
 	former, err = x.past.Stable(ctx, former)
+	x.group = nil // inherited clocks must be as new as these
 	for _, o := range former {
 		for _, p := range o.Meta.Parts {
 			if isAsked(p) {

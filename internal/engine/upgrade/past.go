@@ -22,7 +22,7 @@ type Offsets interface {
 	// Log returns the LogHash of a store's changelog, or 0 if it is not known.
 	Log(d *state.Decl) uint16
 	// Group returns all committed offsets, also those of former inputs. It waits for no transaction,
-	// and gives the same answer each time. The caller must not change it.
+	// and gives the same answer until Stable is called. The caller must not change it.
 	Group(ctx context.Context) ([]Offset, error)
 	// Stable reads some offsets again. It fails for the moment if a transaction holds one of them.
 	Stable(ctx context.Context, offsets []Offset) ([]Offset, error)

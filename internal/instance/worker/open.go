@@ -142,6 +142,7 @@ func (o *opener) restore() error {
 		return err
 	}
 	former, err := o.logs.Compare(o.offsets)
+	o.offsets.ForgetGroup()
 	if err != nil {
 		return err
 	}
