@@ -177,9 +177,10 @@ func InTransit(g *graph.Graph, app string, group []Offset) (parts []meta.Part) {
 	}
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
+			chain := topicsLeadingTo(g, in)
 			for i := 0; in.Repartition && i < len(group); i++ {
 				writer := &group[i]
-				if isCommitted[partitionKey{in.Full(app), writer.Partition}] || !hasWritten(&writer.Committed, in) {
+				if isCommitted[partitionKey{in.Full(app), writer.Partition}] || !hasWrittenAny(&writer.Committed, chain) {
 					continue
 				}
 				for _, slot := range in.Stores {
@@ -199,6 +200,21 @@ func hasWritten(c *meta.Committed, in *graph.Input) bool {
 	return in.Repartition && topic != nil && !c.Behind(topic)
 }
 
+func hasWrittenAny(c *meta.Committed, topics []*graph.Input) bool {
+	return slices.ContainsFunc(topics, func(in *graph.Input) bool { return hasWritten(c, in) })
+}
+
+// topicsLeadingTo returns an input, and all inputs upstream of it. A deploy may insert several
+// repartition topics in a row.
+func topicsLeadingTo(g *graph.Graph, in *graph.Input) []*graph.Input {
+	return graph.Walk(func(to *graph.Input) []*graph.Input {
+		if !to.Repartition {
+			return nil
+		}
+		return inputsFeeding(g, to.Topic)
+	}, in)
+}
+
 // Handover returns the offset of an input for a command that commits in place of the task. If a
 // deploy has begun and the task has yet to commit, Meta has the clocks that the task would take
 // over from other offsets. The command's commit hides those from the task.
@@ -207,29 +223,65 @@ func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, pa
 	if c.Next >= 0 {
 		return c, nil
 	}
-	// Until some task has committed, no start has accepted the build.
 	group, err := x.past.Group(ctx)
-	hasBegun := slices.ContainsFunc(group, func(o Offset) bool {
-		return o.Topic == in.Full(x.app) || hasWritten(&o.Committed, in)
-	})
-	if err != nil || !hasBegun {
+	if err != nil {
 		return c, err
+	}
+	// Until some task has committed, no start has accepted the build.
+	chain, isDeploying := topicsLeadingTo(x.graph, in), in.Repartition && len(InTransit(x.graph, x.app, group)) > 0
+	hasBegun := isDeploying || slices.ContainsFunc(group, func(o Offset) bool {
+		return o.Topic == in.Full(x.app) || hasWrittenAny(&o.Committed, chain)
+	})
+	if !hasBegun {
+		return c, nil
 	}
 	former, err := x.Clocks(ctx, s, partition)
 	for _, p := range former.Parts {
-		p.Left = -1
-		c.Meta.Parts = append(c.Meta.Parts, p)
+		// Otherwise a build that moves the store here from another input would pass for the saved one.
+		if x.leadsToStore(group, chain, p.Name, isDeploying) {
+			p.Left = -1
+			c.Meta.Parts = append(c.Meta.Parts, p)
+		}
 	}
-	var marks meta.Marks
+	c.Meta.Marks = x.handedMarks(s, in, former.Clocks)
+	return c, err
+}
+
+// leadsToStore reports whether the offsets show that a store belongs downstream of chain[0].
+func (x *Starts) leadsToStore(group []Offset, chain []*graph.Input, store uint32, isDeploying bool) bool {
+	return slices.ContainsFunc(group, func(o Offset) bool {
+		part := o.Meta.Part(store)
+		if part == nil {
+			return false
+		}
+		at := slices.IndexFunc(chain, func(in *graph.Input) bool { return in.Full(x.app) == o.Topic })
+		hasHandedOver := part.Left >= 0 && hasWrittenAny(&o.Committed, chain)
+		// Only the writers of another topic of the same deploy have committed.
+		isYetToHandOver := isDeploying && at > 0 && !o.Behind(part) && !hasWritten(&o.Committed, chain[0])
+		return at == 0 || hasHandedOver || isYetToHandOver
+	})
+}
+
+// handedMarks returns the marks for Handover, or nil.
+func (x *Starts) handedMarks(s *graph.Sub, in *graph.Input, inherited map[meta.Clock]int64) *meta.Marks {
+	if !in.Repartition {
+		return nil
+	}
+	// The reader's stores may hold records and timers. Without an offset it holds the watermarks
+	// downstream, so it must go on to do that, or windows would close over those records.
+	marks := meta.Marks{HasTimers: true}
+	for _, o := range s.Outputs {
+		marks.Set(meta.Hold.Of(o.Full("")), -1)
+	}
 	for _, o := range x.graph.Outputs() {
 		for _, clock := range o.Clocks {
-			if at, ok := former.Clocks[meta.InheritedClock(clock, in.Topic)]; ok && o.Topic == in.Topic {
+			if at, ok := inherited[meta.InheritedClock(clock, in.Topic)]; ok && o.Topic == in.Topic {
 				marks.Set(meta.ClockTime.Of(clock), at)
 			}
 		}
 	}
-	if marks.HasNumbers() {
-		c.Meta.Marks = &marks
+	if !marks.HasNumbers() {
+		return nil
 	}
-	return c, err
+	return &marks
 }
