@@ -22,11 +22,13 @@ import (
 func TestPartsAreNotThoseBeforeAnOpenTransaction(t *testing.T) {
 	store := &state.Decl{Name: "counts"}
 	asked := meta.NameHash(store.Full())
+	keys := graph.Topic{Name: "keys", Repartition: true}
+	clock := meta.InheritedClock("/ticks", keys)
 	c, fake := openFake(t)
 	var offsets kadm.Offsets
 	for topic, names := range map[string][]uint32{"words": {1, asked}, "totals": {2}} {
 		for partition := range int32(2) {
-			m := meta.Meta{PartitionTime: -1}
+			m := meta.Meta{PartitionTime: -1, Clocks: map[meta.Clock]int64{clock: 5}}
 			for _, name := range names {
 				m.Parts = append(m.Parts, meta.Part{Name: name, Retention: int64(partition), Since: -1, Left: -1})
 			}
@@ -40,11 +42,12 @@ func TestPartsAreNotThoseBeforeAnOpenTransaction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	read := func(partition int32) ([]meta.Part, error) {
-		sub := &graph.Sub{Stores: []*state.Decl{store}}
-		starts := upgrade.NewStarts(&graph.Graph{Subs: []*graph.Sub{sub}}, "app", c.Topics.Count, o)
-		clocks, err := starts.Clocks(t.Context(), sub, partition)
-		return clocks.Parts, err
+	read := func(partition int32) (meta.Meta, error) {
+		sub := &graph.Sub{Inputs: []*graph.Input{{Topic: keys}}, Stores: []*state.Decl{store}}
+		writer := &graph.Sub{ID: 1, Inputs: []*graph.Input{{Topic: graph.Topic{Name: "words"}}},
+			Outputs: []*graph.Output{{Topic: keys, Fills: []string{"other"}, Clocks: []string{"/ticks"}}}}
+		starts := upgrade.NewStarts(&graph.Graph{Subs: []*graph.Sub{sub, writer}}, "app", c.Topics.Count, o)
+		return starts.Clocks(t.Context(), sub, partition)
 	}
 	end := commitInTransaction(t, c, "words", fake.TopicInfo("words").TopicID)
 	if got, err := read(0); !errors.Is(err, kerr.UnstableOffsetCommit) || !IsTemporary(err) {
@@ -53,10 +56,12 @@ func TestPartsAreNotThoseBeforeAnOpenTransaction(t *testing.T) {
 	if err := end(); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := read(0); err != nil || len(got) != 0 { // the transaction has committed no metadata
+	if got, err := read(0); err != nil || len(got.Parts)+len(got.Clocks) != 0 { // it has committed no metadata
 		t.Errorf("got %v, %v after the transaction", got, err)
 	}
-	if got, err := read(1); err != nil || len(got) != 1 || got[0].Name != asked || got[0].Retention != 1 {
+	got, err := read(1)
+	hasPart := len(got.Parts) == 1 && got.Parts[0].Name == asked && got.Parts[0].Retention == 1
+	if err != nil || !hasPart || got.Clocks[clock] != 5 {
 		t.Errorf("got %v, %v from the other partition", got, err)
 	}
 }

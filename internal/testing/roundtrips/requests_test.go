@@ -51,8 +51,8 @@ func TestRequestsOfAStartWith512Tasks(t *testing.T) {
 			name    string
 			perTask lookUps
 		}{
-			{"first start", lookUps{offsets: 2, bounds: 6}},
-			{"restart", lookUps{offsets: 2, bounds: 3}},
+			{"first start", lookUps{offsets: 3, bounds: 6}},
+			{"restart", lookUps{offsets: 3, bounds: 3}},
 		} {
 			const perInstance = 32
 			got := countLookUps(w)
