@@ -85,8 +85,8 @@ func (r *row) markOf(owner string) Mark { return Mark{r, owner, NameHash(r.prefi
 // IsZero reports whether k is the zero Mark.
 func (k Mark) IsZero() bool { return k.row == nil }
 
-// IsStoredAs reports whether two marks share one stored number. For example, the ClockLag of a store
-// "newest" and the NewestLag of a topic "time" have one name.
+// IsStoredAs reports whether two marks share one stored number. For example, the ClockLag of a
+// store "newest" and the NewestLag of a topic "time" have one name.
 func (k Mark) IsStoredAs(other Mark) bool { return k.hash == other.hash }
 
 type ownedMark struct {
