@@ -188,7 +188,9 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 		*c.now = max(*c.now, m.TimeOf(c.gate.name))
 	}
 	if !m.HasMarks() {
-		t.newest, t.formerHold = max(t.newest, t.streamTime), min(t.formerHold, m.FormerHold())
+		// The task's stream time may be that of another input's offset, and nudged past all records. If
+		// it counted as read, commits would leave it out, and the next owner's clocks would go back.
+		t.newest, t.formerHold = max(t.newest, m.ResumedTime()), min(t.formerHold, m.FormerHold())
 	}
 	in := t.Sub.Inputs[input]
 	for i := range t.sinks {

@@ -107,3 +107,20 @@ func TestNewOwnerAtLeastOnceTakesNoWatermarkFromAnotherInputOf598abfd(t *testing
 	r.pass(10_500)
 	r.expect("while the writer is at 100", "")
 }
+
+// The new input has no marks, as the offsets of 598abfd, whose stream time counts as read.
+func TestNudgedClockOutlivesADeployThatAddsAnInput(t *testing.T) {
+	old := newRig(t, "a > process > !out", closeIdle(5))
+	old.add(0, 500)
+	old.pass(30)
+	old.expect("after the idle time", "!out 500")
+	old.commit()
+	r := newRig(t, "a > process > !out, b > !other", closeIdle(5))
+	r.committed = old.committed
+	r.reopen()
+	r.commit()
+	r.reopen()
+	if got := r.StreamTime(); got != 530 {
+		t.Errorf("the second owner after the deploy has the stream time %d, want 530", got)
+	}
+}
