@@ -128,6 +128,8 @@ type Observed struct {
 	// WasPausedAtEnd says that a command has asked for all written records to be processed. The next
 	// ones of a slow producer then come after later ones.
 	WasPausedAtEnd bool
+	// HaveInputsChanged says that a deploy has added or removed an input, so ties may have swapped.
+	HaveInputsChanged bool
 	// Timing is nil if results may take any time.
 	Timing *Timing
 }

@@ -3,6 +3,7 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -37,7 +38,11 @@ func (j *judge) judgeOrder() error {
 		return fmt.Errorf("%v (in the reference)", ref.err) // waiting does not mend it, so it is no ErrMissing
 	}
 	var errs []error
+	swapped := map[*node]bool{}
 	for _, n := range j.nodes {
+		if n.follows(func(m *node) bool { return swapped[m] }) { // it has got other records than the reference
+			continue
+		}
 		var err error
 		switch like := j.likeness(n, ref); like {
 		case sameRows:
@@ -45,7 +50,8 @@ func (j *judge) judgeOrder() error {
 		case sameResults, sameSequence:
 			err = j.compare(n, ref, like)
 		}
-		if err != nil {
+		swapped[n] = errors.Is(err, errTie)
+		if err != nil && !swapped[n] {
 			errs = append(errs, fmt.Errorf("%v: %w", n, err))
 		}
 	}
@@ -76,7 +82,11 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 			return fmt.Errorf("it has sent %v, which one log does not give", got)
 		}
 		if want := n.decoded(rest[0].Record); got != want {
-			return fmt.Errorf("it has sent %v where one log gives %v", got, want)
+			err := fmt.Errorf("it has sent %v where one log gives %v", got, want)
+			if j.HaveInputsChanged && j.maySwap(n, rest[0]) {
+				return fmt.Errorf("%w: %w", err, errTie)
+			}
+			return err
 		}
 		if err := checkTime(i, rest[0].burst); err != nil {
 			return err
