@@ -177,7 +177,7 @@ func InTransit(g *graph.Graph, app string, group []Offset) (parts []meta.Part) {
 	}
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
-			chain := topicsLeadingTo(g, in)
+			chain := insertedChain(g, app, group, in)
 			for i := 0; in.Repartition && i < len(group); i++ {
 				writer := &group[i]
 				if isCommitted[partitionKey{in.Full(app), writer.Partition}] || !hasWrittenAny(&writer.Committed, chain) {
@@ -204,21 +204,34 @@ func hasWrittenAny(c *meta.Committed, topics []*graph.Input) bool {
 	return slices.ContainsFunc(topics, func(in *graph.Input) bool { return hasWritten(c, in) })
 }
 
-// topicsLeadingTo returns an input, and all inputs upstream of it. A deploy may insert several
-// repartition topics in a row.
-func topicsLeadingTo(g *graph.Graph, in *graph.Input) []*graph.Input {
+// insertedChain returns some inputs, and the repartition topics that a deploy may have put in a row
+// before them. What a writer has sent to one of these topics reaches the inputs in full.
+func insertedChain(g *graph.Graph, app string, group []Offset, inputs ...*graph.Input) []*graph.Input {
 	return graph.Walk(func(to *graph.Input) []*graph.Input {
-		if !to.Repartition {
-			return nil
-		}
-		return inputsFeeding(g, to.Topic)
-	}, in)
+		// An older topic was read without the next one, so those records never reach the inputs.
+		return slices.DeleteFunc(writersOf(g, to), func(from *graph.Input) bool {
+			topic := from.Full(app)
+			return !from.Repartition || slices.ContainsFunc(group, func(o Offset) bool {
+				return o.Topic == topic && !hasWritten(&o.Committed, to)
+			})
+		})
+	}, inputs...)
+}
+
+// writersOf returns the inputs that feed an input, if that is a repartition topic.
+func writersOf(g *graph.Graph, in *graph.Input) []*graph.Input {
+	if !in.Repartition {
+		return nil
+	}
+	return inputsFeeding(g, in.Topic)
 }
 
 // Handover returns the offset of an input for a command that commits in place of the task. If a
 // deploy has begun and the task has yet to commit, Meta has the clocks that the task would take
-// over from other offsets. The command's commit hides those from the task.
-func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, partition int32) (meta.Committed, error) {
+// over from other offsets. The command's commit hides those from the task. isEmpty says that no
+// partition of the input has unread records.
+func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, partition int32, isEmpty bool) (
+	meta.Committed, error) {
 	c := x.past.At(in.Full(x.app), partition)
 	if c.Next >= 0 {
 		return c, nil
@@ -228,7 +241,8 @@ func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, pa
 		return c, err
 	}
 	// Until some task has committed, no start has accepted the build.
-	chain, isDeploying := topicsLeadingTo(x.graph, in), in.Repartition && len(InTransit(x.graph, x.app, group)) > 0
+	chain := insertedChain(x.graph, x.app, group, in)
+	isDeploying := in.Repartition && len(InTransit(x.graph, x.app, group)) > 0
 	hasBegun := isDeploying || slices.ContainsFunc(group, func(o Offset) bool {
 		return o.Topic == in.Full(x.app) || hasWrittenAny(&o.Committed, chain)
 	})
@@ -238,7 +252,7 @@ func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, pa
 	former, err := x.Clocks(ctx, s, partition)
 	for _, p := range former.Parts {
 		// Otherwise a build that moves the store here from another input would pass for the saved one.
-		if x.leadsToStore(group, chain, p.Name, isDeploying) {
+		if x.leadsToStore(group, chain, p.Name) || isDeploying && x.isYetToHandOver(group, in, p.Name, isEmpty) {
 			p.Left = -1
 			c.Meta.Parts = append(c.Meta.Parts, p)
 		}
@@ -248,17 +262,24 @@ func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, pa
 }
 
 // leadsToStore reports whether the offsets show that a store belongs downstream of chain[0].
-func (x *Starts) leadsToStore(group []Offset, chain []*graph.Input, store uint32, isDeploying bool) bool {
+func (x *Starts) leadsToStore(group []Offset, chain []*graph.Input, store uint32) bool {
 	return slices.ContainsFunc(group, func(o Offset) bool {
 		part := o.Meta.Part(store)
-		if part == nil {
-			return false
-		}
-		at := slices.IndexFunc(chain, func(in *graph.Input) bool { return in.Full(x.app) == o.Topic })
-		hasHandedOver := part.Left >= 0 && hasWrittenAny(&o.Committed, chain)
-		// Only the writers of another topic of the same deploy have committed.
-		isYetToHandOver := isDeploying && at > 0 && !o.Behind(part) && !hasWritten(&o.Committed, chain[0])
-		return at == 0 || hasHandedOver || isYetToHandOver
+		hasHandedOver := part != nil && part.Left >= 0 && hasWrittenAny(&o.Committed, chain)
+		return hasHandedOver || part != nil && o.Topic == chain[0].Full(x.app)
+	})
+}
+
+// isYetToHandOver reports whether a store is complete at an offset upstream of an input. A writer
+// leaves the store behind only when it has taken a record.
+func (x *Starts) isYetToHandOver(group []Offset, in *graph.Input, store uint32, isEmpty bool) bool {
+	upstream := graph.Walk(func(to *graph.Input) []*graph.Input { return writersOf(x.graph, to) }, in)[1:]
+	return slices.ContainsFunc(group, func(o Offset) bool {
+		part := o.Meta.Part(store)
+		isUpstream := slices.ContainsFunc(upstream, func(from *graph.Input) bool { return from.Full(x.app) == o.Topic })
+		// A writer may have fed both the store and the topic, whose records would then count twice.
+		mayRepeat := !isEmpty && hasWritten(&o.Committed, in)
+		return isUpstream && part != nil && !o.Behind(part) && !mayRepeat
 	})
 }
 

@@ -245,10 +245,11 @@ func (r *comparison) findFormerInput(
 	if has, err := r.past.HasRecord(ctx, d, partition); !has || err != nil {
 		return r.findNewTopic(s, slot), false, err
 	}
-	all, err := r.past.All(ctx)
+	all, err := r.past.Group(ctx)
 	if err != nil {
 		return nil, false, err
 	}
+	chain := insertedChain(r.graph, r.app, all, s.Inputs...)
 	for i := range all {
 		part := all[i].Meta.Part(meta.NameHash(d.Full()))
 		if part == nil {
@@ -256,8 +257,7 @@ func (r *comparison) findFormerInput(
 		}
 		// If the old input was committed with the new topic, the topic has the records that the
 		// store lacks.
-		listed = !all[i].Behind(part) ||
-			slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return hasWritten(&all[i], in) })
+		listed = !all[i].Behind(part) || hasWrittenAny(&all[i].Committed, chain)
 		f = &finding{app: r.app, was: part, input: "its former input", next: all[i].Next, time: all[i].Meta.PartitionTime}
 		if !listed {
 			break

@@ -4,12 +4,14 @@ package starts
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -41,7 +43,8 @@ func (w *world) handover(store string) (taskID, meta.Committed) {
 	s := g.Subs[slices.IndexFunc(g.Subs, func(s *graph.Sub) bool {
 		return len(s.Stores) > 0 && s.Stores[0].Name == store
 	})]
-	c, err := w.save().Starts(g, nil).Handover(w.t.Context(), s, s.Inputs[0], 1)
+	m, in := w.save(), s.Inputs[0]
+	c, err := m.Starts(g, nil).Handover(w.t.Context(), s, in, 1, m.Topic(in.Full(app)).Records() == 0)
 	w.ok(err)
 	return taskID{s, 1}, c
 }
@@ -70,28 +73,32 @@ func TestRestoredReaderHoldsTheWatermarksDownstream(t *testing.T) {
 	}
 }
 
+func sideBySide(b *topology.Builder, v build) {
+	windows(v.insert(source(b, "in")), "first")
+	rows := source(b, "rows")
+	if v.isInserted {
+		rows = rows.Repartition("more")
+	}
+	windows(rows, "second")
+}
+
+func inARow(b *topology.Builder, v build) {
+	s := v.insert(source(b, "in"))
+	if v.isInserted {
+		s = s.Repartition("more")
+	}
+	windows(s, "windows")
+}
+
 func TestHandoverCoversAllRepartitionsOfADeploy(t *testing.T) {
-	before := settledWorld(t, func(b *topology.Builder, v build) {
-		windows(v.insert(source(b, "in")), "first")
-		rows := source(b, "rows")
-		if v.isInserted {
-			rows = rows.Repartition("more")
-		}
-		windows(rows, "second")
-	})
+	before := settledWorld(t, sideBySide)
 	x := before.midDeploy()
 	x.expectHandover("first", before)
 	x.expectHandover("second", before)
 }
 
 func TestStoreBehindTwoNewRepartitionsIsSaved(t *testing.T) {
-	before := settledWorld(t, func(b *topology.Builder, v build) {
-		s := v.insert(source(b, "in"))
-		if v.isInserted {
-			s = s.Repartition("more")
-		}
-		windows(s, "windows")
-	})
+	before := settledWorld(t, inARow)
 	x := before.midDeploy()
 	x.expectStoresListed()
 	x.expectHandover("windows", before)
@@ -110,5 +117,93 @@ func TestHandoverLeavesOutAStoreOfAnotherInput(t *testing.T) {
 	delete(w.offsets, local.Partition{Topic: "in", Number: 1})
 	if _, c := w.after(insert).handover("windows"); len(c.Meta.Parts) > 0 {
 		t.Errorf("got the parts %+v, want none", c.Meta.Parts)
+	}
+}
+
+// openReaders opens the tasks that read a topic.
+func (x *instance) openReaders(topic string) (all []*local.Task) {
+	for _, id := range x.tasks {
+		if id.sub.Inputs[0].Name == topic {
+			all = append(all, x.open(id))
+		}
+	}
+	return all
+}
+
+// expectObstacles checks of which stores `savepoint create` warns.
+func (w *world) expectObstacles(stores ...string) {
+	w.t.Helper()
+	got := w.save().Obstacles(w.graph())
+	if !slices.EqualFunc(got, stores, func(why, store string) bool { return strings.Contains(why, "store "+store+" ") }) {
+		w.fail("got the obstacles %q, want those of %q", got, stores)
+	}
+}
+
+func TestIdleWritersHandOverTheirStores(t *testing.T) {
+	before := settledWorld(t, sideBySide)
+	x := before.midDeploy()
+	for _, task := range x.openReaders("rows") {
+		x.commit(task)
+	}
+	x.expectHandover("first", before)
+	x.expectHandover("second", before)
+	x.expectObstacles()
+}
+
+func TestCreateWarnsOfAStoreThatItsBuildCannotRestore(t *testing.T) {
+	before := settledWorld(t, sideBySide)
+	before.expectObstacles()
+	before.after(insert).expectObstacles("first", "second")
+
+	// Records that no commit covers look like those of a build that has fed both store and topic.
+	x := before.midDeploy()
+	for _, task := range x.openReaders("rows") {
+		x.run(task)
+	}
+	x.expectObstacles("second")
+}
+
+func TestCreateDoesNotWarnOfARepartitionAfterAGrowth(t *testing.T) {
+	settledWorld(t, sideBySide).after(grow).after(insert).expectObstacles()
+}
+
+func TestStaleStoreBehindAnOlderRepartitionIsNotSaved(t *testing.T) {
+	w := settledWorld(t, func(b *topology.Builder, v build) {
+		s := source(b, "in")
+		old := s.Repartition("old")
+		windows(old, "other")
+		if v.isInserted {
+			windows(v.insert(old), "stale")
+		} else if !v.lacksSpare {
+			windows(s, "stale")
+		}
+	}).after(removeInput).settled().after(insert)
+	if _, refusal := w.start(); refusal == nil || !strings.Contains(refusal.Error(), `store "stale"`) {
+		t.Errorf("the refusal is %v, want one of store stale", refusal)
+	}
+	group, err := (&local.Group{App: app, Graph: w.graph(), Offsets: w.offsets}).Past().Group(t.Context())
+	w.ok(err)
+	if parts := upgrade.InTransit(w.graph(), app, group); len(parts) > 0 {
+		t.Errorf("got the parts %+v in transit, want none", parts)
+	}
+	if _, c := w.handover("stale"); len(c.Meta.Parts) > 0 {
+		t.Errorf("got the parts %+v, want none", c.Meta.Parts)
+	}
+}
+
+func TestReaderBehindTwoNewRepartitionsOpensAfterTheWriter(t *testing.T) {
+	before := settledWorld(t, inARow)
+	for _, hasMiddleRun := range []bool{false, true} {
+		x := before.midDeploy()
+		for _, id := range x.tasks {
+			if in := id.sub.Inputs[0]; hasMiddleRun && in.Repartition && len(id.sub.Stores) == 0 {
+				task := x.open(id)
+				x.run(task)
+				x.commit(task)
+			}
+		}
+		id, _ := x.handover("windows")
+		x.open(id)
+		x.expectClocks(id, before.storeClocks(), x.committed(id))
 	}
 }

@@ -220,7 +220,7 @@ func (x *instance) expectSameFromSavepoint(early, late []taskID, clocks map[loca
 		}
 		var restored []meta.Committed
 		for _, in := range x.inputs(id) {
-			c, err := saved.Handover(ctx, id.sub, in, id.partition)
+			c, err := saved.Handover(ctx, id.sub, in, id.partition, m.Topic(in.Full(app)).Records() == 0)
 			x.ok(err)
 			restored = append(restored, c)
 		}

@@ -320,12 +320,16 @@ func (w *world) save() *savepoint.Manifest {
 	m := &savepoint.Manifest{Application: app}
 	for name := range w.logs {
 		t := &savepoint.Topic{Name: name}
+		if store, ok := strings.CutSuffix(name, "-changelog"); ok {
+			t.Store = strings.TrimPrefix(store, app+"-")
+		}
 		for n := range w.count(name) {
 			p := local.Partition{Topic: name, Number: n}
 			saved := savepoint.Partition{End: w.end(p), Next: -1}
 			if o, ok := w.offsets[p]; ok {
 				saved.Next, saved.Metadata = o.Next, o.Metadata
 			}
+			saved.Records = saved.End - max(saved.Next, 0)
 			t.Partitions = append(t.Partitions, saved)
 		}
 		m.Topics = append(m.Topics, t)

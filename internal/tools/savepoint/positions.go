@@ -96,7 +96,7 @@ func (p *Plan) findUnopened(ctx context.Context) (err error) {
 			if x.IsRerouted || x.Saved.Committed(partition).Next >= 0 {
 				continue
 			}
-			x.unopened[partition], err = p.starts.Handover(ctx, x.Sub, x.Input, partition)
+			x.unopened[partition], err = p.starts.Handover(ctx, x.Sub, x.Input, partition, x.Saved.Records() == 0)
 			if err != nil {
 				return err
 			}

@@ -14,35 +14,40 @@ import (
 
 // formerInput returns the saved topic that a sub-topology has read directly, and now reads through
 // in, with the partition count of its state. It returns nil for all other inputs.
-func (p *Plan) formerInput(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
-	own, _ := p.Savepoint.Source(sub, in)
+func (m *Manifest) formerInput(g *graph.Graph, sub *graph.Sub, in *graph.Input) (*Topic, int32) {
+	own, _ := m.Source(sub, in)
 	if own.HasOffsets() || !in.Repartition {
 		return nil, 0
 	}
-	for _, out := range p.Client.Graph.Outputs() {
+	for _, out := range g.Outputs() {
 		if serdes := out.Node.Serdes; own == nil && out.Topic == in.Topic && serdes != nil && serdes.Origin != "" {
-			return p.Savepoint.Source(sub, &graph.Input{Topic: graph.Topic{Name: serdes.Origin}})
+			return m.Source(sub, &graph.Input{Topic: graph.Topic{Name: serdes.Origin}})
 		}
 	}
 	// The build that has written the state no longer fits the grown input, so only the one with the
 	// Repartition can restore it.
-	if former := p.Savepoint.Starts(p.Client.Graph, nil).InputBefore(sub, in); former != nil {
-		return p.Savepoint.Source(sub, former)
+	if former := m.Starts(g, nil).InputBefore(sub, in); former != nil {
+		return m.Source(sub, former)
 	}
 	return nil, 0
 }
 
 // isRerouted reports whether the build has put a repartition topic between a grown input and state.
-func (p *Plan) isRerouted(sub *graph.Sub) bool {
+// count returns the present number of partitions of a topic.
+func (m *Manifest) isRerouted(g *graph.Graph, sub *graph.Sub, count func(topic string) int32) bool {
 	return sub.Stateful() && slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool {
-		former, was := p.formerInput(sub, in)
-		return was > 0 && p.Client.Topics.Count(former.Name) > was
+		former, was := m.formerInput(g, sub, in)
+		return was > 0 && count(former.Name) > was
 	})
+}
+
+func (p *Plan) isRerouted(sub *graph.Sub) bool {
+	return p.Savepoint.isRerouted(p.Client.Graph, sub, p.Client.Topics.Count)
 }
 
 // source is Manifest.Source, but a rerouted input has the count and clocks of its former input.
 func (p *Plan) source(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
-	if former, was := p.formerInput(sub, in); was > 0 && p.isRerouted(sub) {
+	if former, was := p.Savepoint.formerInput(p.Client.Graph, sub, in); was > 0 && p.isRerouted(sub) {
 		return former, was
 	}
 	return p.Savepoint.Source(sub, in)

@@ -12,7 +12,6 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -69,21 +68,6 @@ func lacksOffset(d *state.Decl, partition int32) string {
 	return fmt.Sprintf("table %s is restored from %s, and the savepoint has no offset for partition %d. Either its task "+
 		"has not committed yet: run the application, and take another savepoint. Or the topic has grown: %s",
 		d.Name, d.Source, partition, tableRemedy)
-}
-
-// Obstacles returns why checkTable will refuse a new savepoint for the same graph and topics.
-func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
-	for _, sub := range g.Subs {
-		for _, in := range sub.Inputs {
-			t, was := m.Source(sub, in)
-			for _, d := range sub.Stores {
-				if t.Records() > 0 && d.Source == t.Name && was < t.Count() {
-					all = append(all, lacksOffset(d, was))
-				}
-			}
-		}
-	}
-	return all
 }
 
 // checkTable refuses a source topic from which tasks would not get the saved rows.

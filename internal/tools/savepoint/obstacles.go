@@ -1,0 +1,57 @@
+package savepoint
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// Obstacles returns why checkTable or compareStore will refuse a new savepoint for the same graph
+// and topics.
+func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
+	for _, sub := range g.Subs {
+		for _, in := range sub.Inputs {
+			t, was := m.Source(sub, in)
+			for _, d := range sub.Stores {
+				if t.Records() > 0 && d.Source == t.Name && was < t.Count() {
+					all = append(all, lacksOffset(d, was))
+				}
+			}
+		}
+		if m.isRerouted(g, sub, func(topic string) int32 { return m.Topic(topic).Count() }) {
+			continue // the offsets of the former input stand in
+		}
+		for slot, d := range sub.Stores {
+			if d.Source == "" && m.Log(d).Records() > 0 && !m.listsStore(g, sub, slot) {
+				all = append(all, fmt.Sprintf("no input of store %s has an offset that lists it. If this build is being "+
+					"deployed, run it until all tasks have committed, and take another savepoint. Otherwise, %s",
+					d.Name, sameBuild))
+			}
+		}
+	}
+	return all
+}
+
+// listsStore reports whether a restore finds a store in an offset of the inputs that feed it.
+func (m *Manifest) listsStore(g *graph.Graph, sub *graph.Sub, slot int) bool {
+	starts, name := m.Starts(g, nil), meta.NameHash(sub.Stores[slot].Full())
+	for _, in := range sub.Inputs {
+		if !slices.Contains(in.Stores, slot) {
+			continue
+		}
+		t, was := m.Source(sub, in)
+		for partition := range was {
+			c := t.Committed(partition)
+			if c.Next < 0 { // a savepoint gives Handover no error
+				c, _ = starts.Handover(context.Background(), sub, in, partition, t.Records() == 0)
+			}
+			if new(c.Meta.ForInput(sub, in)).Part(name) != nil {
+				return true
+			}
+		}
+	}
+	return false
+}
