@@ -17,4 +17,6 @@ type (
 	sessions interface{ window.SessionSpec }
 	bounds   interface{ store.Bound }
 	duration interface{ time.Duration }
+
+	partitioners interface{ Partitioner }
 )

@@ -32,8 +32,8 @@ func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V]
 // RepartitionAs is Repartition with the partitioner of another client. So the keys of that client
 // reach the state that they had without the repartition topic, if it has the partition count of
 // that state. Do not change the partitioner of a topic that feeds state: its rows do not move.
-func (s Stream[K, V]) RepartitionAs(name string, p Partitioner, opts ...GroupOption) Stream[K, V] {
-	return streamOf[K, V](flowOf(s.s).repartitionAs(name, p.hash, opts))
+func (s Stream[K, V]) RepartitionAs[P partitioners](name string, p P, opts ...GroupOption) Stream[K, V] {
+	return streamOf[K, V](flowOf(s.s).repartitionAs(name, Partitioner(p).hash, opts))
 }
 
 func (f *flow) repartitionAs(name string, hash graph.KeyHash, opts []GroupOption) *flow {
