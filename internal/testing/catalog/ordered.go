@@ -79,7 +79,13 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 		got := n.decoded(r)
 		rest := wanted[groupOf(got)]
 		if len(rest) == 0 {
-			return fmt.Errorf("it has sent %v, which one log does not give", got)
+			err := fmt.Errorf("it has sent %v, which one log does not give", got)
+			// A swap changes the bounds of sessions, so the reference has the result under another name.
+			next, isUnsent := firstOfKey(wanted, got.key)
+			if isUnsent && like == sameSequence && j.HaveInputsChanged && j.maySwap(n, next) {
+				return fmt.Errorf("%w: %w", err, errTie)
+			}
+			return err
 		}
 		if want := n.decoded(rest[0].Record); got != want {
 			err := fmt.Errorf("it has sent %v where one log gives %v", got, want)

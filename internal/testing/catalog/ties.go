@@ -28,6 +28,16 @@ func (j *judge) maySwap(n *node, r result) bool {
 	})
 }
 
+// firstOfKey returns the earliest of the wanted results of a key, in whichever window.
+func firstOfKey(wanted map[rec][]result, key string) (first result, exists bool) {
+	for group, rest := range wanted {
+		if group.key == key && len(rest) > 0 && (!exists || rest[0].step < first.step) {
+			first, exists = rest[0], true
+		}
+	}
+	return first, exists
+}
+
 // sortsTogether reports whether the records of two sources reach the node through the same topic.
 func (n *node) sortsTogether(a, b *node) bool {
 	if n.isSource() {

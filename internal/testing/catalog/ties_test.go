@@ -29,3 +29,24 @@ func TestSwapIsExcusedOnlyForATieAtATopicAfterInputsHaveChanged(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionWithOtherBoundsIsExcusedOnlyForATie(t *testing.T) {
+	const sessions = "Builder.Stream Builder.Stream Stream.Merge Stream.Repartition Stream.GroupByKey " +
+		"Grouped.Sessions Sessions.Count"
+	for records, isExcused := range map[string]bool{"0/a@2 1/a@2": true, "0/a@2 1/a@3": false} {
+		c := example(sessions, records, func(choices []choice) { choices[5].shape = session })
+		c.IsOrdered = true
+		o, err := atRandomSpeeds(c, 0, Hooks{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := c.nodes[len(c.nodes)-1]
+		first := o.Outputs[slices.IndexFunc(o.Outputs, func(r Record) bool { return r.Topic == last.output() })]
+		first.Key = slices.Concat([]byte("a"), bytesOf(epoch+1000), bytesOf(epoch+1000))
+		o.Outputs, o.HaveInputsChanged = []Record{first}, true
+		err = c.newJudge(o).compare(last, c.referenceFor(o.Backlog), sameSequence)
+		if err == nil || errors.Is(err, errTie) != isExcused {
+			t.Errorf("%s: the difference is %v; want it excused: %v", records, err, isExcused)
+		}
+	}
+}
