@@ -22,6 +22,9 @@ func (c *Case) subOf(source *node) *subTopology {
 			continue
 		}
 		found := &subTopology{needsCounts: sub.Stateful() || len(sub.Copartitioned) > 0}
+		for _, d := range sub.Stores {
+			found.hasChangelog = found.hasChangelog || d.Source == ""
+		}
 		for _, in := range sub.Inputs {
 			if !in.Repartition || in.Partitions != 0 {
 				found.fixedInputs = append(found.fixedInputs, in.Name)

@@ -21,6 +21,7 @@ type Growth struct {
 	// on the topics, so that the unchanged build cannot resume.
 	IsStream, HasState bool
 	IsGlobal           bool
+	HasChangelog       bool // some of that state has a changelog topic of its own
 }
 
 // Grows reports whether an input of the case gets more partitions.
@@ -51,7 +52,7 @@ func (c *Case) Growth() (g Growth) {
 		g.IsGlobal = n.out == aGlobal
 		g.IsStream = n.out == aStream && !n.has(viaTopic) && len(g.Topics) == 1
 		if sub := c.subOf(n); sub != nil {
-			g.HasState = sub.needsCounts
+			g.HasState, g.HasChangelog = sub.needsCounts, sub.hasChangelog
 		}
 		g.AwaitsCommit = !n.mayBeReordered()
 	}
@@ -63,8 +64,9 @@ func (c *Case) Growth() (g Growth) {
 
 // subTopology is what a growth must know of one.
 type subTopology struct {
-	needsCounts bool     // it has state, or co-partitioned inputs
-	fixedInputs []string // all but the repartition topics whose counts follow from others
+	needsCounts  bool     // it has state, or co-partitioned inputs
+	hasChangelog bool     // other than an input topic
+	fixedInputs  []string // all but the repartition topics whose counts follow from others
 }
 
 // Growing returns a case with the operators of c and new input, during which a topic grows. It has

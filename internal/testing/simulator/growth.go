@@ -183,8 +183,11 @@ func (s *run) resumeAfterGrowth(r *rand.Rand) error {
 	name := s.shutDown()
 	s.sleep(time.Second) // for the supervisors of the instances that have ended
 	g.isHandled.Store(false)
+	asksForCount := strings.Contains(message, fmt.Sprintf("topology.Partitions(%d) after the source", g.From))
+	// Only a changelog tells the old count. Without one, a start sees just a join whose inputs differ.
+	asksForJoin := !g.HasChangelog && strings.Contains(message, "add Repartition to the stream")
 	switch {
-	case g.IsStream && strings.Contains(message, fmt.Sprintf("topology.Partitions(%d) after the source", g.From)):
+	case g.IsStream && (asksForCount || asksForJoin):
 		s.deployRepartition(r)
 		s.startUp(r, name)
 		s.reached(resumedRepartitioned)
