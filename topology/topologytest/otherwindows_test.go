@@ -119,7 +119,7 @@ func TestOtherWindowsWithOtherInputsOrVersions(t *testing.T) {
 		expectVerdict(t, open(t).Upgrade(salesIn(t, sixths, nil, store.Version(1))), "")
 	})
 	t.Run("a new repartition topic hides nothing", func(t *testing.T) {
-		expectVerdict(t, open(t).Upgrade(salesIn(t, sixths, []string{"a"})), "windows were")
+		expectVerdict(t, open(t).Upgrade(salesIn(t, sixths, []string{"a"})), "windows differ")
 	})
 	t.Run("the offsets of a former input are outdated", func(t *testing.T) {
 		d := open(t, "a")
@@ -138,5 +138,5 @@ func TestOtherWindowsOfACogroupAreRefused(t *testing.T) {
 	}
 	d := startSales(t, every(30*time.Minute))
 	d.Input(purchases).SendAt(winterNoon, "ann", "tea")
-	expectVerdict(t, d.Upgrade(every(10*time.Minute)), `store "counts": windows were`)
+	expectVerdict(t, d.Upgrade(every(10*time.Minute)), `store "counts": its windows differ`)
 }

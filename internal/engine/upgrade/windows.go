@@ -24,7 +24,7 @@ func OtherWindows(d *state.Decl, was *meta.Part) error {
 		return nil
 	}
 	return &Refusal{Err: ErrIncompatible, Subject: StoreSubject(d),
-		Cause: fmt.Sprintf("windows were %s and are %s, so the open ones would lack records",
+		Cause: fmt.Sprintf("its windows differ: they were %s and are %s, so the open ones would lack records",
 			was.Open.Shape, d.Windows.Shape()),
 		Step: "at the cost of the stored rows, declare a new store.Version",
 		Page: "docs/changing.md#other-windows"}

@@ -77,7 +77,7 @@ func TestAnotherTimeZoneIsRefusedWhileADayIsOpen(t *testing.T) {
 		}
 	}
 	utc, east, alias := daily(time.UTC), daily(time.FixedZone("east", 9*3600)), daily(time.FixedZone("alias", 0))
-	const refusal = "windows were daily(UTC) and are daily(east+09:00)"
+	const refusal = "they were daily(UTC) and are daily(east+09:00)"
 	inWorld(t, "start, plan and restore", func(w *world) {
 		w.deploy(utc)
 		w.send("in", "a=x")
