@@ -25,7 +25,7 @@ FAST = -toolexec 'env GOGC=400 GOMEMLIMIT=3GiB'
 FLIGHTS = echo 'Compiling the demo. The first time, this takes a few minutes.' && cd examples && go run $(FAST) ./flights
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live site bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog behaviour slowrace
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live site bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog behaviour slowrace starts
 
 ##@ Daily work
 
@@ -156,6 +156,9 @@ else
 	@cd internal/testing/simulator && go test -tags scenarios -vet=off -count 1 -timeout 0 -run TestSimulation $(WHICH) -histories $(HISTORIES) $(ARGS)
 endif
 simulate: WHICH = $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(HISTORY),-history '$(HISTORY)')
+
+starts: ## each pair of changes of small topologies, with every subset of the tasks committing first
+	@go test -tags scenarios -vet=off -count 1 -timeout 30m ./internal/testing/starts -changes 2
 
 behaviour: ## seeded programs with the latest release and with this code, which must have the same results: PROGRAMS=600 SEED=1
 	@go test -tags scenarios -vet=off -count 1 -timeout 2h -v -run TestProgramsBehaveAsInTheRelease ./internal/testing/behaviour -programs $(or $(PROGRAMS),600) -seed $(SEED) $(ARGS)

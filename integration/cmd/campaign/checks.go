@@ -38,6 +38,7 @@ var allChecks = []check{
 	{"cutovers", "cutovers", true},
 	{"reconcile", "reconcile", true},
 	{"plans", "plans", true},
+	{"starts", "starts", false},
 	{"damage", "damage", true},
 	{"soak", "soak", true},
 	{"bank", "bank", true},

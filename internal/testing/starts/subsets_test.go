@@ -5,6 +5,7 @@ package starts
 import (
 	"context"
 	"errors"
+	"flag"
 	"reflect"
 	"slices"
 	"testing"
@@ -13,8 +14,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
-	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
+
+var changesInARow = flag.Int("changes", 1, "how many changes in a row precede the subsets; make starts has 2")
 
 // forHistories calls visit before a first start, and after each sequence of up to depth changes
 // that is not refused. Between two changes, all tasks run.
@@ -54,9 +56,9 @@ func (w *world) settled() *world {
 	return x.world
 }
 
-// The short form has single changes, and the long one all pairs. A growth follows each subset.
+// "make test" has single changes, and "make starts" all pairs. A growth follows each subset.
 func TestStartIsTheSameWhicheverTasksCommitFirst(t *testing.T) {
-	forShapes(t, func(w *world) { forHistories(w, tier.Pick(1, 2), checkSubsets) })
+	forShapes(t, func(w *world) { forHistories(w, *changesInARow, checkSubsets) })
 }
 
 func checkSubsets(w *world) {
