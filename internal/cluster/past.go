@@ -18,8 +18,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// This file fetches what package upgrade asks for. Offsets keeps the answers, so that each costs
-// one request at most.
+// This file fetches what package upgrade asks for. Offsets caches the group's offsets and the
+// ends of the internal topics, because many rules ask for them.
 
 var _ upgrade.Past = (*Offsets)(nil)
 

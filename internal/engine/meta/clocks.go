@@ -167,8 +167,8 @@ func (m *Meta) HasCalls() bool {
 	return m.Times.Owed.IsSet
 }
 
-// HasUnplacedCalls reports whether there are calls, and Marks.FirstCall cannot tell of which
-// records. That is so after 598abfd.
+// HasUnplacedCalls reports whether calls are in flight for records whose offsets are not known.
+// Release 598abfd did not commit Marks.FirstCall.
 func (m *Meta) HasUnplacedCalls() bool { return !m.HasMarks() && m.HasCalls() }
 
 // FormerHold returns the event time that the input must be taken to be at, by the clocks that

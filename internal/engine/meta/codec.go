@@ -55,6 +55,7 @@ const (
 // time and a map. Kafka Streams ignores the rest. The length is a multiple of four characters
 // without padding, so that more base64 can follow.
 func (m Meta) Encode() string {
+	// Without room, open windows go first: a store that lacks their record is accepted.
 	if text, ok := m.encodeWithOpenWindows(); ok {
 		return text
 	}

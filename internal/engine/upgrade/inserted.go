@@ -17,7 +17,8 @@ import (
 //	the writer commits     the topic, counts (left)
 //	the reader commits     the topic, counts (left)      counts
 //
-// The two commits of a partition come in any order. This file has all rules for the states between.
+// The writer marks counts as left only once it has taken a record. The two commits of a partition
+// come in any order. This file has the rules for the states between; findFormerInput uses them too.
 
 // lostRepartitionOffsets returns the partitions of a repartition topic that have no offset although
 // a task may have read them. The others only wait for the first commit of their reader.

@@ -130,7 +130,7 @@ func (x *instance) openReaders(topic string) (all []*local.Task) {
 	return all
 }
 
-// expectObstacles checks of which stores `savepoint create` warns.
+// expectObstacles checks which stores `savepoint create` warns about.
 func (w *world) expectObstacles(stores ...string) {
 	w.t.Helper()
 	got := w.save().Obstacles(w.graph())
