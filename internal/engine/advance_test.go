@@ -81,8 +81,8 @@ func TestLargestTimeEndsNothing(t *testing.T) {
 			}
 		})
 		r.take(5, math.MaxInt64-1, math.MaxInt64, math.MaxInt64)
-		if r.watermark(math.MaxInt64); r.Next(0) != 4 {
-			t.Errorf("%s: %d records were taken", text, r.Next(0))
+		if r.watermark(math.MaxInt64); r.Inputs().Next(0) != 4 {
+			t.Errorf("%s: %d records were taken", text, r.Inputs().Next(0))
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestStepsSurviveCommitsAndNewOwners(t *testing.T) {
 		times := slices.Sorted(slices.Values(rapid.SliceOfN(rapid.Int64Range(0, 500), 1, 12).Draw(t, "times")))
 		play := func(r *rig, between func()) string {
 			for n := 0; ; n++ {
-				r.add(0, times[r.Position(0):]...)
+				r.add(0, times[r.Inputs().Position(0):]...)
 				if !r.step() {
 					if r.upstream = 1000; !r.ask()() && !r.step() {
 						slices.SortStableFunc(r.sent, func(a, b string) int { return isAside(a) - isAside(b) })

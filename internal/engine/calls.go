@@ -114,7 +114,7 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 	s := t.Sub
 	flow := graph.NewFlow(graph.Parents, s)
 	x := &caller{Caller: c, rivals: make(map[*graph.Node]bool)}
-	x.behind, x.sentFrom = flow.Downstream(nil, n)[1:], slices.Repeat([]int64{Never}, len(t.queues))
+	x.behind, x.sentFrom = flow.Downstream(nil, n)[1:], slices.Repeat([]int64{Never}, len(t.sources))
 	stateful := slices.DeleteFunc(slices.Clone(x.behind), func(m *graph.Node) bool { return !s.KeepsState(m) })
 	sinks, isByKey := s.SharedSinks(n)
 	if isByKey { // waiting for the calls of all keys would let only one run at a time
@@ -251,16 +251,16 @@ func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool)
 	if input = slices.Index(t.inputs, topic); input < 0 {
 		return -1, false
 	}
-	s, ok := t.queues[input].reader.(*skipper)
+	s, ok := t.sources[input].reader.(*skipper)
 	return input, ok && slices.Contains(s.offsets, offset)
 }
 
 // CallOrigins returns, by input, the first offset from which a record at a node may follow, if it
 // is of no input: a timer has sent it, or an operator at a commit.
 func (t *Context) CallOrigins(n *graph.Node) []int64 {
-	all := slices.Clone(t.lastCommit.next)
+	all := t.queues.CommittedOffsets()
 	if i := t.lastTaken - 1; i >= 0 && !t.inTimer.IsOnWall() { // a commit may lie between it and its steps
-		all[i] = min(all[i], max(t.queues[i].next-1, 0))
+		all[i] = min(all[i], max(t.queues.Next(i)-1, 0))
 	}
 	for _, x := range t.agenda.of(CallResults) {
 		for i := 0; i < len(x.calls.sentFrom) && slices.Contains(x.calls.behind, n); i++ {
@@ -310,7 +310,7 @@ func (t *Task) goOn(c *caller) {
 func (t *Task) overtakesCalls(input int) bool {
 	for _, x := range t.agenda.onStream() {
 		for _, c := range x.follows {
-			reach := x.Time.reach(t.queues[input].time)
+			reach := x.Time.reach(t.queues.HeadTime(input).At)
 			if x.kind == PeriodicTimers {
 				reach = max(x.Time.Now(), t.streamTime)
 			}
@@ -320,19 +320,18 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	if t.overtakesOwnKey(from, &t.queues[input]) {
+	if t.overtakesOwnKey(from, t.queues.Head(input).Key) {
 		return true
 	}
 	// A newer record moves the clocks itself. And nudges that begin calls take turns with records.
-	drains := t.drains && t.queues[input].time <= t.newest && t.processedAtNudge != t.processed &&
+	drains := t.drains && t.queues.HeadTime(input).At <= t.newest && t.processedAtNudge != t.processed &&
 		t.anyCaller(func(c *caller) bool { return c.feedsState && !c.IsEmpty() && c.IsStuck() }) == nil
 	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
 }
 
 // overtakesOwnKey reports whether the next record of a source could reach a topic before the result
 // for an earlier record of its key.
-func (t *Task) overtakesOwnKey(source *graph.Node, q *queue) bool {
-	key := q.recs[q.head].Key
+func (t *Task) overtakesOwnKey(source *graph.Node, key []byte) bool {
 	isAhead := func(c *caller) bool { return slices.Contains(c.keyRivals, source) && c.HasKey(key) }
 	return key != nil && t.anyCaller(isAhead) != nil
 }

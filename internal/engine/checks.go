@@ -91,8 +91,8 @@ func (t *Task) findStaleLimit() string {
 	}
 	for _, g := range m.active {
 		at := g.least(func(i int) int64 {
-			if q := &t.queues[i]; q.isOrdered && q.known { // a record that waits counts only at its turn
-				return max(g.lent[i].limit, q.partitionTime)
+			if t.sources[i].isOrdered && t.queues.IsDecoded(i) { // a record that waits counts only at its turn
+				return max(g.lent[i].limit, t.queues.PartitionTime(i))
 			}
 			return t.watermarkOf(g, i)
 		}).At
@@ -121,7 +121,7 @@ func (t *Task) checkRollback(err *error) {
 		if err != nil {
 			t.require(err.Error())
 		}
-		compare("the time of "+t.inputs[o.Input], t.queues[o.Input].partitionTime, m.PartitionTime)
+		compare("the time of "+t.inputs[o.Input], t.queues.PartitionTime(o.Input), m.PartitionTime)
 		all = append(all, m)
 	}
 	lacksTimes := slices.ContainsFunc(all, func(m meta.Meta) bool { return m.Marked().LacksTimes })

@@ -14,7 +14,9 @@ import (
 // HasUncommitted reports whether there is anything to commit. This is so if, since the last commit,
 // records were taken, dropped or sent, control records were passed, or a timer has fired. It is
 // also so before the first commit after CommitFirst, and if Begin has written to a store.
-func (t *Task) HasUncommitted() bool { return (t.hasUncommitted || t.commitFirst) && !t.halt.IsFrozen }
+func (t *Task) HasUncommitted() bool {
+	return (t.hasUncommitted || t.queues.HasUncommitted() || t.commitFirst) && !t.halt.IsFrozen
+}
 
 // Prepare lets operators send what they hold back until a commit. Call it before Flush.
 func (t *Task) Prepare() (err error) {
@@ -129,7 +131,7 @@ func LogHeaders(d *state.Decl, value []byte) []Header {
 	if d.Format == 0 || value == nil {
 		return nil
 	}
-	return []Header{{VersionHeader, []byte{d.Format}}}
+	return []Header{{Key: VersionHeader, Value: []byte{d.Format}}}
 }
 
 // InputOffset is what a commit writes for one input: the offset to go on from, and its metadata.
@@ -143,15 +145,15 @@ type InputOffset struct {
 // the next owner of the task needs to know.
 func (t *Task) Offsets() []InputOffset {
 	t.followMatches()
-	out, remarked := make([]InputOffset, len(t.queues)), t.remarksInput()
-	for i := range t.queues {
+	out, remarked := make([]InputOffset, len(t.sources)), t.remarksInput()
+	for i := range t.sources {
 		m := t.meta(i)
 		t.writeSteps(i, &m)
 		t.writeOpenWindows(&m)
 		if i == remarked {
 			m.Remarks = t.Remarks()
 		}
-		out[i] = InputOffset{Input: i, Next: t.queues[i].next, Metadata: m.Encode()}
+		out[i] = InputOffset{Input: i, Next: t.queues.Next(i), Metadata: m.Encode()}
 	}
 	if invariants.Enabled {
 		t.checks.offered = slices.Clone(out)
@@ -165,6 +167,8 @@ func (t *Task) Committed() (err error) {
 	defer t.recoverError("commit", &err)
 	t.checks.committed = t.checks.offered
 	if t.commitFirst { // what processors wrote when they began belongs to the next commit
+		t.hasUncommitted = t.hasUncommitted || t.queues.HasUncommitted()
+		t.queues.Committed()
 		t.lastCommit, t.commitFirst = t.markCommitted(), false
 		return nil
 	}
@@ -178,6 +182,7 @@ func (t *Task) Committed() (err error) {
 	t.commitLost()
 	t.budgets.commit()
 	t.reviewSamples()
+	t.queues.Committed()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
 	for i := range t.inputParts {
 		f := &t.inputParts[i]
@@ -196,15 +201,12 @@ func (t *Task) Committed() (err error) {
 func (t *Task) CommittedTime() int64 { return t.lastCommit.stream }
 
 // markCommitted notes the present clocks as committed, also in the stores' Keeps. It returns the
-// clocks and offsets to which a later Rollback returns.
+// clocks to which a later Rollback returns.
 func (t *Task) markCommitted() committedTimes {
-	s := committedTimes{stream: t.streamTime, newest: t.newest, taken: t.ahead.taken,
-		steps: t.steps.stepMark}
+	s := committedTimes{stream: t.streamTime, newest: t.newest, steps: t.steps.stepMark}
 	s.trust, t.oldestTaken = t.trust.clone(), Never
-	for i := range t.queues {
-		t.queues[i].commitPlaces()
-		s.partitions = append(s.partitions, t.queues[i].partitionTime)
-		s.next, s.watermarks = append(s.next, t.queues[i].next), append(s.watermarks, t.committableWatermark(i))
+	for i := range t.sources {
+		s.watermarks = append(s.watermarks, t.committableWatermark(i))
 	}
 	for _, c := range t.numbers {
 		c.committed = *c.at
@@ -253,16 +255,10 @@ func (t *Task) Rollback() (err error) {
 	t.resetLimits()
 	t.steps = steps{stepMark: t.lastCommit.steps}
 	t.trust = t.lastCommit.trust.clone()
-	t.ahead.rollback(t.lastCommit.taken)
-	for i := range t.queues {
+	t.queues.Rollback()
+	for i := range t.sources {
 		t.inputParts[i].hasNewRecords = false
-		q := &t.queues[i]
-		*q = queue{
-			partitionTime: t.lastCommit.partitions[i], next: t.lastCommit.next[i], position: t.lastCommit.next[i],
-			end: q.end, idleSince: -1, started: q.started, passed: q.taken(), sourceState: q.sourceState,
-			placing: q.placing,
-		}
-		q.rollBackPlaces()
+		t.sources[i].reader, t.sources[i].surveyed = nil, 0
 	}
 	for _, c := range t.counters {
 		// The dead letters were part of the aborted transaction, so they must be sent again.

@@ -153,7 +153,7 @@ func TestRollback(t *testing.T) {
 		}
 		feed := func(w *world) {
 			for i, all := range texts {
-				at := w.Position(i)
+				at := w.Inputs().Position(i)
 				w.add(i, at, all[at:]...)
 			}
 		}
@@ -233,9 +233,9 @@ func TestRollbackAfterFailure(t *testing.T) {
 	if err := w.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	if w.Position(0) != 1 || w.StreamTime() != 5 || *w.context().Clock("sums") != 5 || w.store.get("a") != "1" ||
+	if w.Inputs().Position(0) != 1 || w.StreamTime() != 5 || *w.context().Clock("sums") != 5 || w.store.get("a") != "1" ||
 		w.HasUncommitted() {
-		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Position(0), w.StreamTime(),
+		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Inputs().Position(0), w.StreamTime(),
 			*w.context().Clock("sums"), w.store.get("a"))
 	}
 	w.add(0, 1, "a=2@50")

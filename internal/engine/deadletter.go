@@ -47,7 +47,7 @@ func (t *Context) SendsDeadLetters() bool {
 // headers for the source and the error are those of Kafka Streams.
 func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause error, r *Rec) {
 	l, h := Letter{Key: r.RawKey, Value: r.RawValue}, slices.Clone(r.Headers)
-	add := func(key, value string) { h = append(h, Header{key, []byte(value)}) }
+	add := func(key, value string) { h = append(h, Header{Key: key, Value: []byte(value)}) }
 	if !r.IsInput() {
 		l, h = r.Sender.Encode(), slices.DeleteFunc(h, describesSource)
 	} else if !slices.ContainsFunc(h, IsCombined) {
@@ -116,8 +116,8 @@ func IsCombined(h Header) bool { return h.Key == CombinedHeader }
 // combinedHeaderOf returns the CombinedHeader of an input record, if it has one. Operators do not
 // see it, but a dead letter without it would count as one record when it is replayed.
 func (t *Context) combinedHeaderOf(r *Rec) []Header {
-	if q := &t.queues[r.Input]; q.len() > 0 && q.recs[q.head].Offset == r.Offset {
-		all := q.recs[q.head].Headers
+	if head := t.queues.Head(r.Input); head != nil && head.Offset == r.Offset {
+		all := head.Headers
 		if i := slices.IndexFunc(all, IsCombined); i >= 0 {
 			return all[i : i+1]
 		}

@@ -91,7 +91,7 @@ func (t *Task) overdueResult(x *Item) (d Delayed, ok bool) {
 	present := func(i int) int64 { return t.presentTime(g, i) }
 	newest, _ := t.ownNewest(g.Lenders(false), present, t.sentBy)
 	watermark := g.least(func(i int) int64 {
-		if t.queues[i].isAtEnd() {
+		if t.queues.IsAtEnd(i) {
 			return newest
 		}
 		return present(i)

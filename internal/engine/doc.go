@@ -6,6 +6,7 @@
 // broker, and package local without one. Beside it in this layer are:
 //
 //	graph      the built topology, and what its operators declare
+//	input      the queues of a task, and which record goes next
 //	meta       what a task stores beside rows: the metadata of offsets and checkpoints
 //	keycheck   samples of keys, for notices
 //	witness    proof that order has changed a read, for a notice
@@ -25,6 +26,7 @@
 //	Restore                  applies changelog records to the stores
 //	Start, Begin             set where each input goes on, and the clocks; call Init
 //	Add, Process             take records, and process them one at a time; results go to Env.Output
+//	Inputs                   has the offsets and sizes of the queues
 //	Wait                     says why Process would do nothing, and until when
 //	Needs, Question, Answer  get the surveys by which clocks move without a record
 //	Punctuate                fires the timers that follow the wall clock

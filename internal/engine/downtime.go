@@ -86,12 +86,11 @@ func (t *Task) awaitBacklog() {
 
 // latestWallTimer returns the time of the latest keyed wall timer that may fire, or Never.
 func (t *Task) latestWallTimer() int64 {
-	return t.backlog.latest(t.Next, func(input int) int64 {
-		// Offsets that a user has chosen may leave much of the backlog unread.
-		if t.AtLimit(input) && t.queues[input].len() == 0 && !t.halt.CutsLog {
+	return t.backlog.latest(t.queues.Next, func(input int) int64 {
+		if t.queues.IsDrained(input) {
 			return NoLimit
 		}
-		return t.Next(input)
+		return t.queues.Next(input)
 	})
 }
 
@@ -105,7 +104,7 @@ func (t *Task) wallItems() []*Item {
 
 // needsOfBacklog asks for surveys until the wait is over.
 func (t *Task) needsOfBacklog(n *Needs) {
-	if t.backlog.isRead(t.Next) {
+	if t.backlog.isRead(t.queues.Next) {
 		mustRepeat := t.backlog.finish()
 		if !mustRepeat {
 			return
@@ -125,9 +124,9 @@ func (t *Task) passBacklog(asked *progress.Barrier, s *progress.Survey) {
 	if asked == nil || asked != t.backlog.barrier || !asked.Pass(s) {
 		return
 	}
-	ends := make([]int64, len(t.queues))
-	for i := range t.queues {
-		if !t.queues[i].started {
+	ends := make([]int64, len(t.sources))
+	for i := range t.sources {
+		if !t.queues.IsStarted(i) {
 			continue
 		}
 		end, ok := s.End(t.partitionOf(i))

@@ -45,7 +45,7 @@ func (e *ending) committed() progress.Round {
 
 // openEnding is called once, before the committed marks are read.
 func (t *Task) openEnding() {
-	t.ending = ending{inputs: make([]endedInput, len(t.queues)), lastTimers: make(map[*graph.Node]*int64),
+	t.ending = ending{inputs: make([]endedInput, len(t.sources)), lastTimers: make(map[*graph.Node]*int64),
 		input:   t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Input }),
 		goal:    t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Goal }),
 		depth:   t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Depth }),
@@ -60,6 +60,7 @@ func (t *Task) openEnding() {
 // calls StepToGoal. After an error, the task must be rolled back or closed.
 func (t *Task) SetRound(r *progress.Round, isPaced bool) (err error) {
 	t.ending.round, t.ending.isPaced = r, isPaced
+	t.queues.ExpectNoMore(r != nil)
 	if r == nil || t.failed != nil || !t.hasBegun {
 		return nil
 	}
@@ -132,7 +133,7 @@ func (t *Task) lendGoal(s *progress.Survey) bool {
 		if !hasEnd || !t.env.Plan.TakesGoal(in.Node, *e.round) {
 			continue
 		}
-		x := endedInput{reached: e.inputs[i].watermark(t.queues[i].next)}
+		x := endedInput{reached: e.inputs[i].watermark(t.queues.Next(i))}
 		if in.HasUpstream() {
 			x.next, x.end = s.WatermarkIn(*e.round, in.Node), end
 		} else {
@@ -152,7 +153,7 @@ func (t *Task) goalOf(x *Item) int64 {
 	}
 	g := x.Time.gate
 	watermark := g.least(func(i int) int64 {
-		return max(t.watermarkOf(g, i), t.ending.inputs[i].watermark(t.queues[i].next))
+		return max(t.watermarkOf(g, i), t.ending.inputs[i].watermark(t.queues.Next(i)))
 	})
 	return min(watermark.At, t.ending.round.Goal)
 }

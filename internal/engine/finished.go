@@ -13,7 +13,7 @@ func (t *Task) Finished(input int, upTo *graph.Node) int64 {
 	if t.failed != nil || t.steps.isUnfinished {
 		return 0
 	}
-	next := t.queues[input].next
+	next := t.queues.Next(input)
 	for _, c := range t.agenda.of(CallResults) {
 		if c.Node == upTo || slices.Contains(c.calls.behind, upTo) {
 			next = min(next, c.calls.firstOrigin(input))

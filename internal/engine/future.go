@@ -49,22 +49,23 @@ func (t *Task) isFuture(at int64) bool {
 }
 
 // noteTaken takes the event time of an input's record into account.
-func (t *Task) noteTaken(input int, at int64) {
+func (t *Task) noteTaken(input int, at int64, hasOtherClock bool) {
 	t.noteLag(input, at)
-	q := &t.queues[input]
-	if q.hasOtherClock {
+	q := &t.sources[input]
+	if hasOtherClock {
 		q.otherTime = max(q.otherTime, at)
 		return
 	}
 	if at > t.trust.present[input] && !t.isFuture(at) {
 		t.trust.present[input] = at
 	}
-	newest := q.partitionTime
+	newest := t.queues.PartitionTime(input)
 	if at <= t.trust.present[input] { // a record of next year does not make those of today old
 		newest = min(newest, max(t.trust.present[input], t.trust.started[input]))
 	}
 	if newest-at <= q.advances.oldAfter {
 		q.advances.noteAdvance(t.env.Wall)
+		t.queues.NoteAdvance(input)
 	}
 }
 
@@ -75,8 +76,8 @@ func (t *Context) noteSent(topic string, at int64) {
 		return
 	}
 	t.trust.sent = at
-	for i := range t.queues {
-		if at <= t.queues[i].partitionTime {
+	for i := range t.sources {
+		if at <= t.queues.PartitionTime(i) {
 			return
 		}
 	}
@@ -90,13 +91,13 @@ func (t *Task) trustedTime(input int) int64 {
 	if t.isFuture(t.trust.sent) {
 		at = max(at, t.trust.sent)
 	}
-	return min(at, t.queues[input].partitionTime)
+	return min(at, t.queues.PartitionTime(input))
 }
 
 // presentTime is trustedTime for a clock of the task itself, for which a time also counts once it
 // has taken it.
 func (t *Task) presentTime(g *gate, input int) int64 {
-	return min(max(t.trustedTime(input), g.taken()), t.queues[input].partitionTime)
+	return min(max(t.trustedTime(input), g.taken()), t.queues.PartitionTime(input))
 }
 
 // taken returns the largest event time that has reached the gate's clock, or an operator upstream
@@ -161,7 +162,7 @@ func (t *Task) addTrust(input int, m *meta.Meta) {
 // IsMisled reports whether an input has records of the present, while a record of the future has
 // moved a clock by which they are judged: in this task, or downstream.
 func (t *Task) IsMisled(input int) bool {
-	if t.trust.present[input] < 0 || !t.isFuture(t.queues[input].partitionTime) {
+	if t.trust.present[input] < 0 || !t.isFuture(t.queues.PartitionTime(input)) {
 		return false
 	}
 	usesStreamTime := firstDue(t.agenda.onStream()) != Never || t.limits.exist && len(t.times) > 0

@@ -18,11 +18,11 @@ func (t *Task) guardInputs() {
 		return
 	}
 	for i, in := range t.Sub.Inputs {
-		t.queues[i].feedsTime = t.env.Plan.FeedsEventTime(in)
+		t.sources[i].feedsTime = t.env.Plan.FeedsEventTime(in)
 	}
 	for i, check := range t.partitionChecks {
 		if check != nil {
-			t.queues[i].guard = keycheck.NewGuard(check, t.Partition, t.env.Partitions(check.Topic))
+			t.sources[i].guard = keycheck.NewGuard(check, t.Partition, t.env.Partitions(check.Topic))
 		}
 	}
 }
@@ -30,7 +30,7 @@ func (t *Task) guardInputs() {
 // stopIfGrown is called before the first misplaced record of an input.
 func (t *Task) stopIfGrown(input int) {
 	if err := t.env.CheckGrowth(t.inputs[input]); err != nil {
-		t.queues[input].guard.Rearm() // the record comes again after a rollback
+		t.sources[input].guard.Rearm() // the record comes again after a rollback
 		t.Fatal(err)
 	}
 }
@@ -41,8 +41,8 @@ func (t *Task) stopIfGrown(input int) {
 // Surveys alone do not protect a clock. The limit after a topic with one writer moves without them,
 // and savepoint catch-up drains repartition topics before it reads the new partitions.
 func (t *Task) MayMissGrowth() bool {
-	for i := range t.queues {
-		if t.queues[i].guard.IsBlind() || t.queues[i].feedsTime {
+	for i := range t.sources {
+		if t.sources[i].guard.IsBlind() || t.sources[i].feedsTime {
 			return true
 		}
 	}

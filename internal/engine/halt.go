@@ -5,10 +5,10 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"iter"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -34,49 +34,27 @@ type Halt struct {
 }
 
 // NoLimit is the limit of an input that has none.
-const NoLimit = math.MaxInt64
+const NoLimit = input.NoLimit
 
+// halt is the part of a Halt that is about more than the inputs.
 type halt struct {
-	Halt
-	isStrict  bool  // an input is stopped
-	restSince int64 // wall clock, ms
+	Rests, Flushes, IsFrozen bool
+	restSince                int64 // wall clock, ms
 }
 
 // SetHalt replaces the last Halt. Records past a limit are dropped from the queues, so mustFetch
 // says that an input has to be fetched again from its Position.
 func (t *Task) SetHalt(h Halt) (mustFetch bool) {
-	hasNewLimits := !slices.Equal(h.Limits, t.halt.Limits) || h.CutsLog != t.halt.CutsLog
-	if hasNewLimits {
-		t.awaited = awaitedRows{} // a round takes the limits of tables for their ends
-		t.order.forgetSurveys()
-	}
-	for i := range t.queues {
-		q := &t.queues[i]
-		limit := int64(NoLimit)
-		if h.Limits != nil {
-			limit = h.Limits[i]
-		}
-		mustFetch = mustFetch || t.AtLimit(i) && limit > q.position
-		if q.sorted != nil && limit != NoLimit { // records before the cursor are done, and cannot come again
-			limit = max(limit, q.sorted.Cursor().Seen)
-			h.Limits[i] = limit // also for the driver, which waits for it
-		}
-		end, pastLimit := q.end, q.pastLimit
-		t.Truncate(i, max(limit, q.next))
-		q.end, q.pastLimit = end, pastLimit
-	}
+	mustFetch, err := t.queues.SetHalt(input.Halt{Limits: h.Limits, Stopped: h.Stopped, CutsLog: h.CutsLog,
+		Levels: h.Levels, Rests: h.Rests, IsFrozen: h.IsFrozen})
+	t.failOn(err)
 	if now := t.env.Wall(); !t.halt.Rests {
 		t.halt.restSince = now
 	} else if !h.Rests {
 		t.postpone(max(0, now-t.halt.restSince))
 		t.awaitBacklog()
 	}
-	t.halt.Halt, t.halt.isStrict = h, slices.Contains(h.Stopped, true)
-	t.hasUncommitted = t.hasUncommitted || t.levels() // see decodeHead
-	for i := 0; hasNewLimits && i < len(t.queues); i++ {
-		t.queues[i].pastLimit = lookahead{}
-		mustFetch = mustFetch || t.AtLimit(i) && t.seeksCut(i) // its next record may have been dropped
-	}
+	t.halt.Rests, t.halt.Flushes, t.halt.IsFrozen = h.Rests, h.Flushes, h.IsFrozen
 	return mustFetch
 }
 
@@ -87,43 +65,23 @@ func (t *Task) postpone(by int64) {
 			tm.due = span.Add(tm.due, by)
 		}
 	}
-	for i := range t.queues {
-		if q := &t.queues[i]; q.quietSince >= 0 {
-			q.quietSince += by
-		}
-		t.queues[i].advances.postpone(by)
-	}
+	t.queues.Postpone(by)
 	for _, g := range t.limits.gates {
 		g.movedAt += by
 	}
 }
 
-// AtLimit reports whether an input was fetched up to its limit.
-func (t *Task) AtLimit(input int) bool {
-	return t.halt.Limits != nil && t.queues[input].position >= t.halt.Limits[input]
-}
-
-// IsStopped reports whether the records in the queue of an input wait for the end of a pause.
-func (t *Task) IsStopped(input int) bool {
-	if t.halt.IsFrozen || !t.halt.isStrict {
-		return t.halt.IsFrozen
+// peek looks for the cut of one input, and reports whether there was one to look at.
+func (t *Task) peek() bool {
+	i := t.queues.NextToPeek()
+	if i < 0 {
+		return false
 	}
-	return t.halt.Stopped[input] && !(t.levels() && t.isBeforeCommonPlace(input))
-}
-
-// withinLimit cuts the arguments of Add.
-func (t *Task) withinLimit(input int, recs []Record, position int64) ([]Record, int64) {
-	if t.halt.Limits == nil {
-		return recs, position
+	for r := t.queues.Unpeeked(i); r != nil; r = t.queues.Unpeeked(i) {
+		t.peekAt(i, r)
 	}
-	limit := t.halt.Limits[input]
-	if q := &t.queues[input]; t.seeksCut(input) {
-		q.pastLimit.add(recs, max(limit, q.position), position)
-	}
-	for len(recs) > 0 && recs[len(recs)-1].Offset >= limit {
-		recs = recs[:len(recs)-1]
-	}
-	return recs, min(position, limit)
+	t.queues.EndPeek(i)
+	return true
 }
 
 // IsFlushed reports whether the item must send all that it holds.

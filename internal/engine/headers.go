@@ -25,7 +25,7 @@ func OwnHeader(name string, value []byte) Header {
 	if own, ok := apicurioNames[name]; ok {
 		name = own
 	}
-	return Header{name, value}
+	return Header{Key: name, Value: value}
 }
 
 // SchemaOf reports whether a header names the schema of the key or the value that came in.

@@ -94,9 +94,9 @@ func (t *Task) noteLag(input int, at int64) {
 	if !t.lags.isUsed {
 		return
 	}
-	q := &t.queues[input]
+	q := &t.sources[input]
 	watermark := q.surveyed
-	if q.isOrdered && at < q.partitionTime {
+	if q.isOrdered && at < t.queues.PartitionTime(input) {
 		watermark = max(watermark, t.trustedTime(input))
 	}
 	// No nudge goes by such a time: see pastOf. A lag of a year would stop all nudges.

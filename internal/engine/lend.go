@@ -29,7 +29,7 @@ func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input in
 		for _, i := range o.inputs {
 			in := t.Sub.Inputs[i]
 			switch _, hasEnd := s.End(t.partitionOf(i)); {
-			case !hasEnd && t.queues[i].started:
+			case !hasEnd && t.queues.IsStarted(i):
 			case in.HasUpstream():
 				m := s.Watermark(in.Node, limit.remote)
 				l := lent{limit: m.At, nudge: -1, by: m.By}
@@ -39,7 +39,7 @@ func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input in
 				give(i, l)
 			case g.goal >= 0:
 				give(i, lent{limit: limit.own, nudge: nudge.own})
-			case t.countsAsRead(i, q.at):
+			case t.queues.CountsAsRead(i, q.at):
 				give(i, lent{limit: min(limit.own, q.most[i]), nudge: min(nudge.own, q.most[i])})
 			}
 		}
@@ -105,10 +105,10 @@ func (t *Task) newestOf(g *gate, lenders []progress.Lender, q *Question, s *prog
 		func(n *graph.Node) int64 { return q.sent[n] })
 	at.remote, idle = -1, Never
 	for _, i := range inputs {
-		if _, hasEnd := s.End(t.partitionOf(i)); !hasEnd && t.queues[i].started {
+		if _, hasEnd := s.End(t.partitionOf(i)); !hasEnd && t.queues.IsStarted(i) {
 			idle = -1
 		}
-		idle = min(idle, t.idleFor(i, q.at))
+		idle = min(idle, t.queues.IdleFor(i, q.at))
 	}
 	for _, l := range lenders {
 		newest, quiet := s.Newest(l, t.Partition)

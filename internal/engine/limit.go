@@ -163,7 +163,7 @@ func (t *Task) bindLimits() {
 		for _, o := range g.origins {
 			m.followsHolds = m.followsHolds || len(o.holds) > 0
 			for _, i := range o.inputs {
-				m.followsRecords = m.followsRecords || t.queues[i].isOrdered
+				m.followsRecords = m.followsRecords || t.sources[i].isOrdered
 			}
 		}
 	}
@@ -193,15 +193,15 @@ func (t *Task) resetLimits() {
 // watermarkOf returns the watermark of an input for a gate. The next record counts: nothing that
 // follows it has more lag behind it than its partition gives it.
 func (t *Task) watermarkOf(g *gate, input int) int64 {
-	switch q := &t.queues[input]; {
-	case !q.started:
+	switch qs := t.queues; {
+	case !qs.IsStarted(input):
 		return Never
-	case !q.isOrdered:
+	case !t.sources[input].isOrdered:
 		return g.lent[input].limit
-	case q.known:
-		return max(g.lent[input].limit, q.partitionTime, q.time)
+	case qs.IsDecoded(input):
+		return max(g.lent[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
 	default:
-		return max(g.lent[input].limit, q.partitionTime)
+		return max(g.lent[input].limit, qs.PartitionTime(input))
 	}
 }
 
@@ -276,7 +276,7 @@ func (t *Task) causeOf(g *gate) progress.Cause {
 // nothing left to read there.
 func (t *Task) Standing(at progress.TopicPartition) (time int64, isQuiet bool) {
 	if i := slices.Index(t.inputs, at.Topic); i >= 0 && at.Partition == t.Partition {
-		return t.queues[i].partitionTime, t.queues[i].isAtEnd()
+		return t.queues.PartitionTime(i), t.queues.IsAtEnd(i)
 	}
 	if t.surveys.last == nil {
 		return -1, false

@@ -79,8 +79,8 @@ func TestBacklogKeepsSomeWatermarks(t *testing.T) {
 	r.add(0, slices.Repeat([]int64{9000}, backlog)...)
 	var times []int64
 	for r.step() {
-		if times = append(times, r.StreamTime()); r.StreamTime() > r.Next(0) {
-			t.Fatalf("the clock is at %d after %d records", r.StreamTime(), r.Next(0))
+		if times = append(times, r.StreamTime()); r.StreamTime() > r.Inputs().Next(0) {
+			t.Fatalf("the clock is at %d after %d records", r.StreamTime(), r.Inputs().Next(0))
 		}
 	}
 	if n := len(slices.Compact(times)); n < 50 || r.StreamTime() != backlog-1 {

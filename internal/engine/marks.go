@@ -130,7 +130,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 		HasLimits: t.limits.exist && !t.env.Plan.HadWatermark(t.Sub)}
 	t.writeMarkedClocks(x)
 	t.writeSourceMarks(input, x)
-	t.queues[input].shareLag(x)
+	t.sources[input].shareLag(x)
 	t.lags.trimMarks(x)
 	owed := int64(Never)
 	if x.HasCalls {
@@ -171,7 +171,7 @@ func (t *Task) committableWatermark(input int) int64 {
 	if i := slices.IndexFunc(t.limits.gates, func(g *gate) bool { return g.input == input }); i >= 0 {
 		return t.limits.gates[i].lent[input].limit
 	}
-	return t.queues[input].partitionTime
+	return t.queues.PartitionTime(input)
 }
 
 // readMarks takes over what writeMarks has added, or what stands for it in the offset of an earlier
@@ -201,7 +201,7 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 		}
 	}
 	for _, g := range t.limits.gates {
-		if in.HasUpstream() && !t.queues[input].isOrdered { // else the stream time may be that of another input
+		if in.HasUpstream() && !t.sources[input].isOrdered { // else the stream time may be that of another input
 			g.lent[input].limit = m.Watermark()
 			if !t.env.Plan.HadWatermark(t.Sub) {
 				g.lent[input].limit = m.OwnWatermark()

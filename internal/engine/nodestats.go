@@ -78,7 +78,7 @@ func (t *Task) totalRecordsIn(n *graph.Node) (sum int64) {
 	}
 	for i, in := range t.Sub.Inputs {
 		if in.Node == n {
-			sum += t.queues[i].taken()
+			sum += t.queues.TakenFrom(i)
 		}
 	}
 	for _, p := range n.Parents {

@@ -3,7 +3,6 @@ package engine
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
@@ -33,7 +32,7 @@ func newLedClock(g *gate) ledClock {
 
 func (t *Task) findLedClocks() {
 	o := t.order
-	o.led, o.lastInput = make([][]ledClock, len(t.queues)), -1
+	o.led, o.lastInput = make([][]ledClock, len(t.sources)), -1
 	for _, g := range t.limits.gates {
 		c := newLedClock(g)
 		for i, in := range t.Sub.Inputs {
@@ -47,7 +46,7 @@ func (t *Task) findLedClocks() {
 // announce moves the clocks towards the place of an input's head, and reports whether that was a
 // step. The task takes the record once it returns false.
 func (t *Task) announce(input int) bool {
-	o, s := t.order, t.stampOf(input)
+	o, s := t.order, t.queues.HeadStamp(input)
 	if o.led == nil {
 		t.findLedClocks()
 	}
@@ -58,13 +57,13 @@ func (t *Task) announce(input int) bool {
 	if isDone || len(o.led[input]) == 0 || !s.IsWatermark() {
 		return false
 	}
-	at := t.promiseOf(input, o.chosen, s.Time)
+	at := t.promiseOf(input, s.Time)
 	if at < 0 {
 		return false
 	}
 	o.stamper.Begin(*s)
-	for i := range t.queues {
-		promise := t.promiseOf(i, o.chosen, at)
+	for i := range t.sources {
+		promise := t.promiseOf(i, at)
 		for _, c := range o.led[input] {
 			c.lent[i].limit = max(c.lent[i].limit, promise)
 		}
@@ -84,36 +83,13 @@ func (t *Task) announce(input int) bool {
 	return false
 }
 
-// slowProducer is from how many ms on the delay of a source keeps limits back, so that its records
-// do not become late. A shorter one may be only the task's own wait for the frontier.
-const slowProducer = 1000
-
-// promiseOf returns the watermark that an input has when a record of some place may go; -1 if that
-// says nothing about it.
-func (t *Task) promiseOf(input int, permit *order.Permit, place int64) int64 {
-	q, in := &t.queues[input], t.Sub.Inputs[input]
-	if waits, _ := t.awaitsRows(input); waits || in.Delay == graph.AnyDelay {
-		return -1
+// promiseOf is input.Queues.Promise with what the task knows of producers and surveys.
+func (t *Task) promiseOf(input int, place int64) int64 {
+	most := int64(Never)
+	if !t.queues.IsSorted(input) && t.queues.Head(input) == nil { // it costs a look at the wall clock
+		most = t.mostAtEnd(input)
 	}
-	switch {
-	case q.pastLimit.hasCut:
-		return max(min(place, q.pastLimit.cut), -1)
-	case !in.IsSorted && q.len() == 0 && t.mostAtEnd(input) < place-slowProducer:
-		return -1
-	case t.halt.CutsLog && in.Repartition && q.len() == 0 && t.AtLimit(input): // its next record may be earlier
-		return -1
-	case !in.IsSorted || !q.started: // its head is later, or its end is confirmed
-		return place
-	case !q.sorted.IsExact(): // a record that waits is older than its place
-		return -1
-	case permit != nil:
-		return min(place, permit.Holds[input])
-	case t.surveys.last != nil: // in a replay
-		return min(place, t.surveys.last.Hold(in))
-	case in.Delay == graph.NoDelay:
-		return place
-	}
-	return -1
+	return t.queues.Promise(input, place, most, t.surveys.last)
 }
 
 // lead lets the clocks of an input go to a time, as far as the holds before them allow.

@@ -70,7 +70,7 @@ func (t *Task) Settled(input int, finished, since int64) int64 {
 		return finished
 	}
 	if o.owed == nil {
-		o.owed, o.from = make(map[[16]byte]debt), t.Next(input)
+		o.owed, o.from = make(map[[16]byte]debt), t.queues.Next(input)
 	}
 	if o.isWhole = o.isWhole || since >= o.from; !o.isWhole {
 		return 0

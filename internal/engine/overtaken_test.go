@@ -6,14 +6,18 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 func TestOvertakenKeysHoldOnlyLaterRecords(t *testing.T) {
-	source, task := new(graph.Node), &Task{queues: []queue{{next: 10}}}
+	source, task := new(graph.Node), new(Task)
 	task.Sub = &graph.Sub{Inputs: []*graph.Input{{Node: source}}}
+	task.queues = newQueues(task.Sub, 0, &Env{Plan: progress.New(new(graph.Graph), nil)})
+	task.Add(0, nil, 10, 10)
 	o := task.context().Overtaken(source)
 	note := func(key int, offset int64, isStale bool) {
-		if task.queues[0].next = offset + 1; o.Wants(isStale) {
+		task.Add(0, nil, offset+1, offset+1)
+		if o.Wants(isStale) {
 			o.Note([16]byte{byte(key), byte(key >> 8)}, offset, isStale)
 		}
 	}

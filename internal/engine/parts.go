@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -159,7 +160,7 @@ func (t *Task) Listed(input int, m meta.Meta) bool {
 // meta returns the metadata for the next commit of an input's offset.
 func (t *Task) meta(input int) meta.Meta {
 	f := &t.inputParts[input]
-	m := meta.Meta{PartitionTime: t.queues[input].partitionTime, TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
+	m := meta.Meta{PartitionTime: t.queues.PartitionTime(input), TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
 		Parts: make([]meta.Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot, Source: f.source}
 	for k, i := range f.parts {
 		p := &t.parts[i]
@@ -190,7 +191,11 @@ func (t *Task) meta(input int) meta.Meta {
 		m.Times.Stream = meta.Some(t.streamTime)
 	}
 	t.writeMarks(input, &m)
-	t.writePlaces(input, &m)
+	hadMarks := m.Marks != nil
+	t.queues.Save(input, &m)
+	if m.Marks != nil && !hadMarks { // marks without this flag would say that the task has no timers
+		m.Marks.HasTimers = t.hasTimers(nil)
+	}
 	t.addTrust(input, &m)
 	t.addSource(input, &m)
 	return m
@@ -198,11 +203,11 @@ func (t *Task) meta(input int) meta.Meta {
 
 // MetaSize returns the length in bytes of the metadata that the next commit writes for an input.
 // With Ordered, it has the longest cursor and places, which are never left out.
-func (t *Task) MetaSize(input int) int {
-	m := t.meta(input)
+func (t *Task) MetaSize(i int) int {
+	m := t.meta(i)
 	if t.order != nil {
 		// The padding stands in for their growth. It is added before encoding, which expands it too.
-		m.TransactionalID += strings.Repeat(" ", placesSize)
+		m.TransactionalID += strings.Repeat(" ", input.SavedSize)
 	}
 	return len(m.Encode())
 }
@@ -233,10 +238,10 @@ func (t *Task) Since(slot int) int64 {
 
 // followMatches brings the anchors as far as their topics have come.
 func (t *Task) followMatches() {
+	t.queues.FollowMatches()
 	for i, in := range t.Sub.Inputs {
 		if in.IsMatch() {
 			a := slices.Index(t.Sub.Inputs, in.Match.Anchor)
-			t.queues[a].partitionTime = max(t.queues[a].partitionTime, t.queues[i].partitionTime)
 			t.inputParts[a].hasNewRecords = t.inputParts[a].hasNewRecords || t.inputParts[i].hasNewRecords
 		}
 	}
@@ -244,7 +249,7 @@ func (t *Task) followMatches() {
 
 // addSource adds to the metadata of an offset what it belongs to.
 func (t *Task) addSource(input int, m *meta.Meta) {
-	m.Source.Offset, m.Source.Anchor, m.Source.TopicID = meta.Some(t.queues[input].next), meta.Number{}, meta.Number{}
+	m.Source.Offset, m.Source.Anchor, m.Source.TopicID = meta.Some(t.queues.Next(input)), meta.Number{}, meta.Number{}
 	switch in := t.Sub.Inputs[input]; {
 	case in.Pattern != nil:
 		m.Source.Anchor = meta.Some(1)

@@ -102,7 +102,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 			return true, nil
 		}
 		if t.fullCaller = t.anyCaller((*caller).IsFull); t.fullCaller != nil {
-			t.isRecordBlocked = t.hasRecords()
+			t.isRecordBlocked = t.queues.HasRecords()
 			return false, nil
 		}
 		t.isRecordBlocked = false
@@ -110,53 +110,43 @@ func (t *Task) process(now int64) (did bool, err error) {
 	if t.looksAhead && t.isDueBy(-1) && t.step(-1) {
 		return true, nil
 	}
-	if t.halt.isStrict && !t.hasRecords() { // so nothing is decoded, which could drop records
+	qs := t.queues
+	if qs.IsHalted() {
 		return t.peek() || t.followAtRest(), nil
 	}
 	if t.timing.left == 0 {
 		t.context().SetWeight(timedEvery)
 	}
-	for i := range t.queues {
-		if !t.isSorted(i) {
+	for i := range t.sources {
+		if !qs.IsSorted(i) && qs.Undecoded(i) != nil {
 			t.decodeHead(i)
 		}
 	}
-	if t.halt.CutsLog {
-		hasPeeked := t.peek()
-		if hasPeeked {
-			return true, nil
-		}
+	if qs.NextToPeek() >= 0 {
+		return t.peek(), nil
 	}
-	i := 0
-	if len(t.queues) > 1 || t.order != nil {
-		var w Wait
-		if i, w = t.choose(now); w.Reason != NoReason {
-			return t.followAtRest(), nil
-		}
-	}
-	q := &t.queues[i]
-	if t.isSorted(i) {
-		t.decodeHead(i)
-		if !q.known { // it was dropped
-			return true, nil
-		}
-	}
-	if !q.known || hasCallers && t.overtakesCalls(i) {
-		t.isRecordBlocked = q.known
+	i := qs.Choose(now)
+	if i < 0 {
 		return t.followAtRest(), nil
 	}
-	isAligned := t.isAligned(i)
-	if isAligned && t.ahead.mustWait(q.time, t.env.AheadRecords) {
+	if qs.IsSorted(i) {
+		t.decodeHead(i)
+		if !qs.IsDecoded(i) { // it was dropped
+			return true, nil
+		}
+	}
+	if !qs.IsDecoded(i) || hasCallers && t.overtakesCalls(i) {
+		t.isRecordBlocked = qs.IsDecoded(i)
+		return t.followAtRest(), nil
+	}
+	if qs.IsTooFarAhead(i) {
 		return t.followAtRest(), nil
 	}
 	if t.order != nil && t.announce(i) {
 		return true, nil
 	}
-	if t.looksAhead && t.stepBefore(q.time) {
+	if t.looksAhead && t.stepBefore(qs.HeadTime(i).At) {
 		return true, nil
-	}
-	if isAligned {
-		t.ahead.take(q.time, t.env.AheadRecords)
 	}
 	t.take(i)
 	return true, nil
@@ -167,24 +157,28 @@ func (t *Task) take(i int) {
 	t.beginStep()
 	t.lastTaken = i + 1
 	if t.order != nil {
-		t.notePlace(i)
+		t.beginPlace(i)
 	}
-	q := &t.queues[i]
-	r := &q.recs[q.head]
+	isOutOfOrder := t.queues.Take(i, *t.nudged)
+	if isOutOfOrder {
+		*t.order.disorderedAt = t.env.Wall()
+	}
+	s, r, time := &t.sources[i], t.queues.Head(i), t.queues.HeadTime(i)
+	at := time.At
 	t.rec = Rec{
-		Time: q.time, NullKey: r.Key == nil, Headers: r.Headers, Input: i, Offset: r.Offset, RawKey: r.Key, RawValue: r.Value,
+		Time: at, NullKey: r.Key == nil, Headers: r.Headers, Input: i, Offset: r.Offset, RawKey: r.Key, RawValue: r.Value,
 	}
 	t.doing.set(&t.rec)
-	q.partitionTime, t.oldestTaken = max(q.partitionTime, q.time), min(t.oldestTaken, q.time)
-	t.noteTaken(i, q.time)
-	if q.sharesLag {
-		q.lag.Note(q.partitionTime - q.time)
+	t.oldestTaken = min(t.oldestTaken, at)
+	t.noteTaken(i, at, time.HasOtherClock)
+	if s.sharesLag {
+		s.lag.Note(t.queues.PartitionTime(i) - at)
 	}
-	if q.time > t.newest {
-		t.newest = q.time
-		t.streamTime = max(t.streamTime, min(q.time, t.limits.least))
+	if at > t.newest {
+		t.newest = at
+		t.streamTime = max(t.streamTime, min(at, t.limits.least))
 		for _, c := range t.taskClocks {
-			*c.now = max(*c.now, min(q.time, *c.limit))
+			*c.now = max(*c.now, min(at, *c.limit))
 		}
 	}
 	if t.timing.weight != 0 {
@@ -194,7 +188,7 @@ func (t *Task) take(i int) {
 		t.traced = t.env.Trace(&t.rec)
 	}
 	if n := len(r.Headers); n == 0 || r.Headers[n-1].Key != ReentryHeader || t.reenter(t.Sub.Inputs[i].Node) {
-		q.reader.Process(&t.rec)
+		s.reader.Process(&t.rec)
 	}
 	t.popHead(i)
 	if t.timing.left--; t.timing.left < 0 {

@@ -18,7 +18,7 @@ func TestHeadersCountAsQueuedMemory(t *testing.T) {
 	w := newWorld(t, 1, func(*world) {})
 	headers := []engine.Header{{Key: "trace", Value: make([]byte, 1000)}}
 	w.Add(0, []engine.Record{{Key: []byte("k"), Value: []byte("v"), Headers: headers}}, 1, 1)
-	if n := w.BufferedBytes(0); n < 1100 {
+	if n := w.Inputs().BufferedBytes(0); n < 1100 {
 		t.Errorf("the record counts as %d bytes", n)
 	}
 }
@@ -108,7 +108,7 @@ func TestMaxIdle(t *testing.T) {
 				t.Error("there is nothing to do")
 			}
 			w.wall += 1000
-			w.add(0, w.Position(0), key+"=1@5")
+			w.add(0, w.Inputs().Position(0), key+"=1@5")
 			if did(w) {
 				t.Error("did not wait after a silence")
 			}
@@ -138,7 +138,7 @@ func TestMaxIdle(t *testing.T) {
 		w.Task = task
 		w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 		for range 2 {
-			w.add(0, w.Position(0), "a=1@2")
+			w.add(0, w.Inputs().Position(0), "a=1@2")
 			if !did(w) {
 				t.Error("waited")
 			}
@@ -188,14 +188,14 @@ func TestTruncatedInput(t *testing.T) {
 		w.run()
 		w.commit()
 		w.Truncate(0, 1)
-		if !w.HasUncommitted() || next(w) != 1 || w.Position(0) != 1 {
-			t.Errorf("moved %v, next %d, position %d: the offset must go back", w.HasUncommitted(), next(w), w.Position(0))
+		if !w.HasUncommitted() || next(w) != 1 || w.Inputs().Position(0) != 1 {
+			t.Errorf("moved %v, next %d, position %d: the offset must go back", w.HasUncommitted(), next(w), w.Inputs().Position(0))
 		}
 		if err := w.Rollback(); err != nil {
 			t.Fatal(err)
 		}
-		if w.Position(0) != 1 {
-			t.Errorf("position %d after an abort", w.Position(0))
+		if w.Inputs().Position(0) != 1 {
+			t.Errorf("position %d after an abort", w.Inputs().Position(0))
 		}
 		w.add(0, 1, "a=new2@2", "a=new3@3")
 		w.run()
@@ -215,8 +215,8 @@ func TestTruncatedInput(t *testing.T) {
 			for i := int64(1); i < from; i++ {
 				want = append(want, fmt.Sprintf("out/-1 a=%d@%d", i, i))
 			}
-			if n := max(0, int(from)-1); w.Buffered(0) != min(n, 3) || w.BufferedBytes(0) != min(n, 3)*102 {
-				t.Errorf("from %d: %d records of %d bytes wait", from, w.Buffered(0), w.BufferedBytes(0))
+			if n := max(0, int(from)-1); w.Inputs().Buffered(0) != min(n, 3) || w.Inputs().BufferedBytes(0) != min(n, 3)*102 {
+				t.Errorf("from %d: %d records of %d bytes wait", from, w.Inputs().Buffered(0), w.Inputs().BufferedBytes(0))
 			}
 			w.run()
 			w.add(0, min(from, 4), "a=new@9")
@@ -239,15 +239,15 @@ func TestPositionsPassControlRecords(t *testing.T) {
 	}
 	// The offsets 40, 43 and 46 are transaction markers.
 	w.Add(0, []engine.Record{rec(42, "a=1@1"), rec(45, "a=2@2")}, 50, 50)
-	if got := w.Lag(0); got != 10 {
+	if got := w.Inputs().Lag(0); got != 10 {
 		t.Errorf("lag %d", got)
 	}
 	if did, _ := w.Process(0); !did || next() != 43 {
 		t.Errorf("next %d after the first record", next())
 	}
 	w.run()
-	if next() != 50 || w.Position(0) != 50 || w.Lag(0) != 0 {
-		t.Errorf("next %d, position %d, lag %d", next(), w.Position(0), w.Lag(0))
+	if next() != 50 || w.Inputs().Position(0) != 50 || w.Inputs().Lag(0) != 0 {
+		t.Errorf("next %d, position %d, lag %d", next(), w.Inputs().Position(0), w.Inputs().Lag(0))
 	}
 	w.commit()
 	if w.HasUncommitted() {
@@ -296,24 +296,6 @@ func TestMaxAhead(t *testing.T) {
 	}
 }
 
-// A queue that is never empty must not keep processed records.
-func TestQueueThatNeverRunsEmpty(t *testing.T) {
-	w := newWorld(t, 1, func(w *world) { w.process = func(*world, *engine.Rec, string, string) {} })
-	w.add(0, 0, "a=1@1")
-	for i := int64(1); i < 2000; i++ {
-		w.add(0, i, "a=1@1")
-		if _, err := w.Process(0); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if n := w.Buffered(0); n != 1 {
-		t.Fatalf("%d wait", n)
-	}
-	if c := engine.QueueCap(w.Task, 0); c > 16 {
-		t.Errorf("room for %d records", c)
-	}
-}
-
 // A task that waits for its inputs must take records in the same order, however they are fetched.
 func TestOrderDoesNotHangOnFetches(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
@@ -356,14 +338,4 @@ func TestOrderDoesNotHangOnFetches(t *testing.T) {
 			rt.Fatalf("at once %q\nin parts %q", whole, parts)
 		}
 	})
-}
-
-func TestQueueAtRestGivesUpTheRoomOfItsBacklog(t *testing.T) {
-	w := newWorld(t, 1, nil)
-	w.add(0, 0, slices.Repeat([]string{"a=1@5"}, 500)...)
-	w.run()
-	w.FreeQueues()
-	if room, taken := engine.QueueCap(w.Task, 0), w.TakenFrom(0); room != 0 || taken != 500 {
-		t.Errorf("the queue has room for %d records, and counts %d as taken", room, taken)
-	}
 }

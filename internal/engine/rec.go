@@ -1,19 +1,12 @@
 package engine
 
-// Header is one header of a record.
-type Header struct {
-	Key   string
-	Value []byte
-}
+import "github.com/kolkstreams/kolk/internal/engine/input"
 
-// Record is a raw record of an input partition. A nil Key or Value is null. The task keeps the
-// slices until it has processed the record.
-type Record struct {
-	Key, Value []byte
-	Headers    []Header
-	Time       int64 // ms
-	Offset     int64
-}
+// Header is one header of a record.
+type Header = input.Header
+
+// Record is a raw record of an input partition.
+type Record = input.Record
 
 // Rec has all properties of a record except its key and value, while the record goes through the
 // operators. Each task has only one Rec. An operator that changes a field for its children must put

@@ -15,7 +15,7 @@ var lossReasons = append([]string{"no_row", "row_newer", "closed", "overflow", "
 // match, and it commits no offset of a topic that lacks its partition.
 func (t *Task) remarksInput() int {
 	for i, in := range t.Sub.Inputs {
-		if t.queues[i].started && !in.IsMatch() {
+		if t.queues.IsStarted(i) && !in.IsMatch() {
 			return i
 		}
 	}

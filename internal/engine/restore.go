@@ -51,11 +51,11 @@ func (t *Task) SourceRow(input int, r *Record, partitionTime int64) (ok bool, er
 	}
 	defer func() { t.rec, t.isRestoring = Rec{Input: -1}, false }()
 	defer t.recoverError("restore", &err)
-	q := &t.queues[input]
-	q.partitionTime = partitionTime
+	reader := t.sources[input].reader
+	t.queues.RestorePartitionTime(input, partitionTime)
 	t.rec, t.node, t.isRestoring = t.record(input, r), t.Sub.Inputs[input].Node, true
 	t.isDecoding = true
-	at, isDecoded := q.reader.Decode(r)
+	at, isDecoded := reader.Decode(r)
 	t.isDecoding = false
 	if !isDecoded {
 		return false, nil
@@ -65,7 +65,7 @@ func (t *Task) SourceRow(input int, r *Record, partitionTime int64) (ok bool, er
 	if t.env.MaxAhead > 0 && partitionTime >= 0 && at > partitionTime {
 		return false, nil
 	}
-	key, value, err := q.reader.Row()
+	key, value, err := reader.Row()
 	if err != nil {
 		t.Fatal(t.recordError("restore", t.node, err))
 	}

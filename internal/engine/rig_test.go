@@ -120,7 +120,7 @@ func cloned(m map[string][]int64) map[string][]int64 {
 // add gives an input records. The last one is at the end of its partition. A record with a negative
 // time is dropped when it is decoded.
 func (r *rig) add(input int, times ...int64) {
-	recs, end := make([]engine.Record, len(times)), r.Position(input)
+	recs, end := make([]engine.Record, len(times)), r.Inputs().Position(input)
 	for i, at := range times {
 		recs[i], end = engine.Record{Time: at, Offset: end}, end+1
 	}

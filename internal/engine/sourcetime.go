@@ -13,14 +13,13 @@ type advances struct {
 	isUsed   bool  // somebody reads wall
 	oldAfter int64 // a record is old if it is further behind its partition
 	wall     int64 // see meta.Marks.Advanced
-	endedAt  int64 // when the input was first at its end since, on the clock of Process
 }
 
 func (t *Task) newAdvances(in *graph.Input) advances {
 	plan := t.env.Plan
 	hasWatermark := t.limits.exist || len(plan.Sinks(t.Sub)) > 0 || plan.IsOneLog()
 	isUsed := !in.IsInternal() && hasWatermark && (t.env.HasOldEnds || t.env.CloseIdle > 0)
-	a := advances{isUsed: isUsed, wall: -1, endedAt: -1}
+	a := advances{isUsed: isUsed, wall: -1}
 	// Idle time must not close a window while records still come for it.
 	if t.env.CloseIdle > 0 {
 		a.oldAfter = plan.LongestLag()
@@ -31,35 +30,8 @@ func (t *Task) newAdvances(in *graph.Input) advances {
 // noteAdvance is called for each record that is not old. That includes one of the same time as the
 // last: event times may be as coarse as a date.
 func (a *advances) noteAdvance(wall func() int64) {
-	a.endedAt = -1
 	if a.isUsed {
 		a.wall = wall()
-	}
-}
-
-// noteEnd is called while the input is at its end.
-func (a *advances) noteEnd(now int64) {
-	if a.endedAt < 0 || a.endedAt > now { // see nudging.noteMove
-		a.endedAt = now
-	}
-}
-
-// postpone leaves a pause out of the idle time.
-func (a *advances) postpone(by int64) {
-	if a.endedAt >= 0 {
-		a.endedAt += by
-	}
-}
-
-// idleFor is like quietFor, but old and dropped records do not restart it.
-func (t *Task) idleFor(input int, now int64) int64 {
-	switch q := &t.queues[input]; {
-	case !q.started:
-		return Never
-	case q.advances.endedAt < 0 || !q.isAtEnd():
-		return -1
-	default:
-		return now - q.advances.endedAt
 	}
 }
 
@@ -68,29 +40,24 @@ func (t *Task) mostAtEnd(input int) int64 {
 	if !t.env.HasOldEnds || t.env.IgnoresDelays {
 		return Never
 	}
-	return progress.MostAtEnd(t.trustedTime(input), t.queues[input].advances.wall, t.env.Wall())
+	return progress.MostAtEnd(t.trustedTime(input), t.sources[input].advances.wall, t.env.Wall())
 }
-
-// NoteOtherClock is called in Reader.Decode if the record's time is not by the clock of its topic.
-// Under TimedBy, a tombstone has only its Kafka timestamp. Operators get that time, but no other
-// partition takes it.
-func (t *Context) NoteOtherClock() { t.queues[t.rec.Input].hasOtherClock = true }
 
 // writeSourceMarks adds the marks that concern only one input.
 func (t *Task) writeSourceMarks(input int, x *meta.Marks) {
-	q, trusted := &t.queues[input], t.trustedTime(input)
+	q, trusted := &t.sources[input], t.trustedTime(input)
 	isRead := t.env.CloseIdle > 0 || progress.IsLive(trusted, q.advances.wall)
 	if q.advances.wall >= 0 && isRead {
 		x.Advanced = meta.Some(q.advances.wall)
 	}
-	if trusted < q.partitionTime && q.partitionTime <= q.otherTime {
+	if at := t.queues.PartitionTime(input); trusted < at && at <= q.otherTime {
 		x.Trusted = meta.Some(trusted)
 	}
 }
 
 // readSourceMarks takes over what writeSourceMarks has added.
 func (t *Task) readSourceMarks(input int, m *meta.Meta) {
-	q := &t.queues[input]
+	q := &t.sources[input]
 	if q.advances.isUsed {
 		q.advances.wall = m.Marked().Advanced.Or(-1)
 	}

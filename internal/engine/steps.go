@@ -140,7 +140,7 @@ func (t *Task) hasRoom() bool {
 	s := &t.steps
 	if !s.isMeasured {
 		s.room, s.isMeasured = math.MaxInt, true
-		for i := range t.queues {
+		for i := range t.sources {
 			s.room = min(s.room, t.meta(i).RoomForBookmarks())
 		}
 	}

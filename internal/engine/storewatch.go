@@ -111,7 +111,7 @@ func (w *storeWatch) floor() int64 {
 	at := w.loadedBy
 	for i, in := range w.task.Sub.Inputs {
 		if hasSource(w.Writes, in) {
-			at = max(at, w.task.queues[i].partitionTime)
+			at = max(at, w.task.queues.PartitionTime(i))
 		}
 	}
 	return at
@@ -121,7 +121,7 @@ func (w *storeWatch) floor() int64 {
 func (w *storeWatch) mayLoad() bool {
 	for _, in := range slices.Concat(w.Reads, w.Writes) {
 		own := slices.IndexFunc(w.task.Sub.Inputs, func(x *graph.Input) bool { return x.Node == in.Node })
-		hasEnded := own >= 0 && w.task.queues[own].next >= w.task.queues[own].source.LoadEnd
+		hasEnded := own >= 0 && w.task.queues.HasLoaded(own)
 		if in.Load != graph.LoadsNothing && !hasEnded {
 			return true
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -49,7 +50,6 @@ type surveys struct {
 	asked         [2]int64         // when the last question with offsets was asked, and the last of any kind
 	pending       [][]pending      // by input, ascending
 	mayNudge      bool             // something has changed since the task last looked for a nudge
-	turn          progress.Turn
 	hasAnyPending bool
 }
 
@@ -62,12 +62,11 @@ type pending struct {
 
 // Question is the state of a task before a survey is asked for.
 type Question struct {
-	at      int64             // on the clock of Process
-	known   []int64           // by input: the records before this offset were on the broker
+	at      int64 // on the clock of Process
+	queues  input.Question
 	times   map[*gate][]int64 // by input: see presentTime
 	most    []int64           // by input: see mostAtEnd
 	sent    map[*graph.Node]int64
-	barrier *progress.Barrier // of the round that waits for rows
 	returns []*progress.Barrier
 	samples []*progress.Barrier
 	backlog *progress.Barrier
@@ -84,12 +83,12 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	t.pin()
 	t.endEmptyHolds()
 	t.noteMoves(now)
-	t.noteQuiet(now)
-	n.StopsRecords = t.needsEnds(now)
+	t.queues.NoteQuiet(now)
+	n.StopsRecords = t.queues.NeedsEnds(now)
 	n.Ends.IsUrgent = n.StopsRecords
 	// This begins the round. Without one, a task that needs a new limit too would wait for ever.
-	round := t.rowRound()
-	n.Survey.IsUrgent = t.needsAheadLimit() || round != nil || t.returnBarriers() != nil
+	round := t.queues.RowRound()
+	n.Survey.IsUrgent = t.queues.NeedsAheadLimit() || round != nil || t.returnBarriers() != nil
 	n.Survey.IsUrgent = n.Survey.IsUrgent || t.ending.round != nil
 	if t.order != nil {
 		t.needsOfOrder(now, &n)
@@ -110,8 +109,8 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 }
 
 func (t *Task) asksWithoutClocks() bool {
-	return t.order != nil || t.env.AheadRecords > 0 || t.meeting > 1 || len(t.returns) > 0 || t.awaitsVerdict() ||
-		slices.ContainsFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
+	return t.order != nil || t.env.AheadRecords > 0 || t.queues.HasMeetings() || len(t.returns) > 0 ||
+		t.awaitsVerdict() || slices.ContainsFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
 }
 
 // needOf returns the need that concerns a gate, and when that was last met.
@@ -162,7 +161,7 @@ func (t *Task) limitAfter(g *gate, lends bool, newest int64) int64 {
 		at := t.watermarkOf(g, i)
 		if all := t.surveys.pending[i]; len(all) > 0 && t.Sub.Inputs[i].HasUpstream() {
 			at = max(at, all[len(all)-1].lent[k].limit)
-		} else if lends && t.queues[i].isAtEnd() {
+		} else if lends && t.queues.IsAtEnd(i) {
 			at = max(at, newest)
 		}
 		return at
@@ -185,15 +184,15 @@ func (t *Task) needsOfNudge(x *Item, n *Needs) {
 
 // Question returns the question for a survey that the driver asks for next. Call Needs before.
 func (t *Task) Question(now int64) *Question {
-	q := &Question{at: now, sent: make(map[*graph.Node]int64), barrier: t.awaited.barrier, returns: t.returnBarriers()}
-	for i := range t.queues {
-		q.known = append(q.known, max(t.queues[i].position, t.queues[i].end))
+	q := &Question{at: now, queues: t.queues.Question(now), sent: make(map[*graph.Node]int64),
+		returns: t.returnBarriers()}
+	for i := range t.sources {
 		q.most = append(q.most, t.mostAtEnd(i))
 	}
 	q.backlog = t.backlog.barrier
 	q.times = make(map[*gate][]int64)
 	for _, g := range t.limits.gates {
-		for i := range t.queues {
+		for i := range t.sources {
 			q.times[g] = append(q.times[g], t.presentTime(g, i))
 		}
 	}
@@ -212,22 +211,15 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
-	if t.surveys.asked[1] = q.at; s.HasOffsets {
+	isNew = t.queues.Answer(q.queues, s)
+	t.surveys.asked[1] = q.at
+	if s.HasOffsets {
 		t.surveys.last, t.surveys.asked[0] = s, q.at
-		isNew = t.passRound(q.barrier, s)
 		isNew = t.passReturns(q.returns, s) || isNew
-		if t.order != nil {
-			isNew = t.answerOrder(q, s) || isNew
-		}
 		t.judgeSamples(q.samples, s)
-		if t.env.AheadRecords > 0 {
-			t.surveys.turn = s.Turn(t.Sub, t.Partition)
-			isNew = t.SetAheadLimit(t.surveys.turn.Until) || isNew
-		}
 	}
-	isNew = t.confirmEnds(q, s) || isNew
 	t.passBacklog(q.backlog, s)
-	next := make([]pending, len(t.queues))
+	next := make([]pending, len(t.sources))
 	for k, g := range t.limits.gates {
 		t.lend(g, q, s, func(i int, l lent) {
 			if next[i].lent == nil {
@@ -286,13 +278,17 @@ func (t *Task) addPending(input int, p pending) (isLater bool) {
 
 // hasReached reports whether the first pending watermarks of an input hold now.
 func (t *Task) hasReached(input int) bool {
-	q, all := &t.queues[input], t.surveys.pending[input]
-	return len(all) > 0 && (!q.started || q.next >= all[0].end && (!all[0].isLent || q.isAtEnd()))
+	qs, all := t.queues, t.surveys.pending[input]
+	if len(all) == 0 {
+		return false
+	}
+	isRead := qs.Next(input) >= all[0].end && (!all[0].isLent || qs.IsAtEnd(input))
+	return isRead || !qs.IsStarted(input)
 }
 
 // hasToFollow reports whether the task has something to do before its next record.
 func (t *Task) hasToFollow() bool {
-	for i := 0; t.surveys.hasAnyPending && i < len(t.queues); i++ {
+	for i := 0; t.surveys.hasAnyPending && i < len(t.sources); i++ {
 		if t.hasReached(i) {
 			return true
 		}
@@ -314,7 +310,7 @@ func (t *Task) takeSurveys() {
 					own.nudge = max(own.nudge, p.lent[k].nudge)
 				}
 				if t.Sub.Inputs[i].HasUpstream() && own.limit != Never {
-					t.queues[i].surveyed = max(t.queues[i].surveyed, own.limit)
+					t.sources[i].surveyed = max(t.sources[i].surveyed, own.limit)
 				}
 			}
 			s.mayNudge = true
@@ -322,9 +318,6 @@ func (t *Task) takeSurveys() {
 		s.hasAnyPending = s.hasAnyPending || len(s.pending[i]) > 0
 	}
 }
-
-// Turn returns for which source partition the task waits if Wait says Alignment.
-func (t *Task) Turn() progress.Turn { return t.surveys.turn }
 
 // findSlack returns by how many ms a limit may hold a clock back before the stores grow much larger
 // than they need to be.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -53,7 +54,7 @@ type Env struct {
 	Plan *progress.Plan
 	// WatchesOrder is set if the task looks for reads that order has changed: see witnesses.go.
 	WatchesOrder bool
-	// HasOldEnds is set if the ends that come with fetches may be out of date: see ends.go.
+	// HasOldEnds is set if the ends that come with fetches may be out of date: see input/ends.go.
 	// That is so with brokers, where the wall clock is real too. So it also turns on the delays of
 	// producers, the distrust of future times, and the wait of wall timers: see mostAtEnd, distrusts
 	// and awaitBacklog.
@@ -70,7 +71,7 @@ type Env struct {
 	// ScratchDir is for the records of sorted inputs that do not fit into memory: see order.NewQueue.
 	ScratchDir string
 	// AheadRecords is how many records of users' topics the task may take past the limit of
-	// SetAheadLimit before it waits for other tasks. 0 means that it never waits.
+	// input.Queues.SetAheadLimit before it waits for other tasks. 0 means that it never waits.
 	AheadRecords    int64
 	TransactionalID string
 	// TopicID returns the id of a topic. It is nil if ids are not known.
@@ -165,16 +166,15 @@ type taskStores struct {
 
 // taskInputs are the partitions that a task reads, by index of the input.
 type taskInputs struct {
-	queues          []queue
+	queues          *input.Queues
+	sources         []source
 	inputs          []string // names of the topics
 	hashes          []uint32 // NameHash of each topic, without matches
 	inputParts      []inputParts
 	partitionChecks []*keycheck.PartitionCheck
-	awaited         awaitedRows
 	order           *ordering // nil unless the topology is Ordered
 	returns         []*returned
 	halt            halt
-	meeting         int // how many inputs have queue.meets
 }
 
 // operators is what the operators have registered with their task. Each Rollback builds them again.
@@ -231,6 +231,7 @@ type activity struct {
 	// belongs to no transaction.
 	isInitializing bool
 	isDecoding     bool // a source is decoding a record; the record has changed nothing yet
+	hasOtherClock  bool // see NoteOtherClock
 	// isRestoring is set while a restore decodes a record that was processed before. If a policy
 	// drops this record, it is not counted, logged or sent again.
 	isRestoring bool
@@ -246,8 +247,12 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	if env.Plan == nil {
 		env.Plan = progress.New(&graph.Graph{Subs: []*graph.Sub{sub}}, nil)
 	}
+	if env.Plan.IsOneLog() && !env.IsReplay {
+		env.MaxIdle = max(env.MaxIdle, 0) // without waiting for fetches there is no order
+	}
 	t := &Task{
 		ID: sub.TaskID(partition), Sub: sub, Partition: partition, taskEnv: taskEnv{env: env},
+		taskInputs: taskInputs{queues: newQueues(sub, partition, &env)},
 		taskStores: taskStores{byName: make(map[string]int), writers: make([]*OperatorTime, len(sub.Stores)),
 			expired: make([]func([]byte), len(sub.Stores)), storeClocks: make([]*taskClock, len(sub.Stores))},
 		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[meta.Clock]*clock),
@@ -264,8 +269,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	}
 	for _, in := range sub.Inputs {
 		topic := in.Full(env.App)
-		t.queues = append(t.queues, queue{partitionTime: -1, idleSince: -1,
-			sourceState: sourceState{isOrdered: env.Plan.IsOrdered(in), quietSince: -1, movedAt: -1}})
+		t.sources = append(t.sources, source{isOrdered: env.Plan.IsOrdered(in)})
 		t.inputs = append(t.inputs, topic)
 		if !in.IsMatch() {
 			t.hashes = append(t.hashes, meta.NameHash(topic))
@@ -326,8 +330,8 @@ func (t *Task) build() (err error) {
 	t.connectClocks()
 	t.bindAgenda()
 	t.yieldAll()
-	for i := range t.queues {
-		if t.queues[i].reader == nil && t.Sub.Inputs[i].Pattern == nil {
+	for i := range t.sources {
+		if t.sources[i].reader == nil && t.Sub.Inputs[i].Pattern == nil {
 			t.failed = fmt.Errorf("task %s: nothing reads input %s", t.ID, t.Sub.Inputs[i].Name)
 			return t.failed
 		}
@@ -396,9 +400,6 @@ func (t *Context) Bound(at serde.Target, s any, bind func() (any, error)) (any, 
 // Env returns what the task received when it was opened.
 func (t *taskEnv) Env() *Env { return &t.env }
 
-// Read registers the reader of an input. Sub.Build calls it once for each input.
-func (t *Context) Read(input int, r Reader) { t.queues[input].reader = t.skipping(input, r) }
-
 // OnExpired registers a function that is called for every entry that a store removes because of its
 // bound, with the encoded key.
 func (t *Context) OnExpired(store string, f func(key []byte)) { t.expired[t.byName[store]] = f }
@@ -415,14 +416,6 @@ func (t *Context) BeforeCommit(f func()) { t.beforeCommit = append(t.beforeCommi
 // OnClose registers a function that is called when the task is closed, and before its operators are
 // built again.
 func (t *Context) OnClose(f func() error) { t.closers = append(t.closers, f) }
-
-// Topic returns the topic of the input record that is being processed; empty in a timer.
-func (t *taskInputs) Topic(r *Rec) string {
-	if r.Input < 0 {
-		return ""
-	}
-	return t.inputs[r.Input]
-}
 
 // Emit sends a record to a topic. If the record cannot be written, the policy of the node that
 // writes the topic decides.
@@ -461,7 +454,7 @@ func (t *Task) Close() (err error) {
 	err = t.closeOperators()
 	defer t.recoverError("close", &err)
 	t.closeGlobals()
-	t.closeSorted()
+	t.queues.Close()
 	for _, s := range t.stores {
 		s.Rollback()
 	}

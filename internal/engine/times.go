@@ -20,7 +20,6 @@ type taskTimes struct {
 	holdsDue   bool  // see meta.Marks
 	setsBack   bool  // a processor may have a meta.SetBackTime
 	looksAhead bool  // something may have to be done before a record
-	ahead      ahead
 	ending     ending
 	trust      trust
 	steps      steps
@@ -30,7 +29,7 @@ type taskTimes struct {
 	marks      markedClocks
 	numbers    []*clock // all of clocks and marks
 	checks     checks
-	lastCommit committedTimes // clocks and offsets at the last commit
+	lastCommit committedTimes // clocks at the last commit
 }
 
 // restored is what the event times of the records restored to a store say.
@@ -40,16 +39,13 @@ type restored struct {
 	newest int64         // largest event time of the records; -1 if there were none
 }
 
-// committedTimes are the clocks and offsets to which Rollback returns.
+// committedTimes are the clocks to which Rollback returns.
 type committedTimes struct {
 	stream     int64
 	newest     int64
 	watermarks []int64
-	taken      int64 // by ahead
 	steps      stepMark
-	partitions []int64
 	trust      trust
-	next       []int64
 }
 
 // clock is a number that is committed with the offsets: see Context.Clock.
@@ -65,10 +61,10 @@ func (t *Task) openTimes() {
 	t.limits.exist = plan.HasLimits(t.Sub)
 	t.noteFormerLimits()
 	t.openLags()
-	t.surveys.pending = make([][]pending, len(t.queues))
+	t.surveys.pending = make([][]pending, len(t.sources))
 	t.nudged = t.markIn(func(x *meta.Marks) *meta.Number { return &x.Nudged })
 	for i, in := range t.Sub.Inputs {
-		t.queues[i].advances, t.queues[i].otherTime = t.newAdvances(in), -1
+		t.sources[i].advances, t.sources[i].otherTime = t.newAdvances(in), -1
 		if in.HasUpstream() && !plan.IsOrdered(in) {
 			t.addGate("input/"+t.inputs[i], in.Node, nil, plan.OfInput(in)).input = i
 		}

@@ -48,7 +48,7 @@ func TestOnlyAnApplicationWaitsForTheRestOfALoad(t *testing.T) {
 	for isReplay, want := range map[bool]int{false: 0, true: 1} {
 		w := newWorld(t, 2, func(w *world) { w.env.MaxIdle, w.env.IsReplay = -1, isReplay })
 		w.Sub.Inputs[1].Load = graph.LoadsAll
-		w.LoadUpTo(1, 5)
+		w.Inputs().LoadUpTo(1, 5)
 		w.Add(1, nil, 2, 5)
 		w.add(0, 0, "k=v@10")
 		w.run()
@@ -87,9 +87,9 @@ func TestWaitAgreesWithProcess(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"add":    func(t *rapid.T) { r.add(input.Draw(t, "input"), time.Draw(t, "at"), time.Draw(t, "at")) },
-			"lag":    func(t *rapid.T) { i := input.Draw(t, "input"); r.Add(i, nil, 0, r.Position(i)+1) },
+			"lag":    func(t *rapid.T) { i := input.Draw(t, "input"); r.Add(i, nil, 0, r.Inputs().Position(i)+1) },
 			"time":   func(t *rapid.T) { r.now += rapid.SampledFrom([]int64{20, 10_000}).Draw(t, "ms") },
-			"limit":  func(t *rapid.T) { r.SetAheadLimit(time.Draw(t, "limit")) },
+			"limit":  func(t *rapid.T) { r.Inputs().SetAheadLimit(time.Draw(t, "limit")) },
 			"survey": func(t *rapid.T) { answer(); r.upstream += time.Draw(t, "by") + 1; answer = r.ask() },
 			"call":   func(*rapid.T) { r.answers++ },
 			"commit": func(*rapid.T) { r.commit() },

@@ -54,7 +54,7 @@ func (t *Task) watchOrder() {
 		for i, in := range t.Sub.Inputs {
 			isUpstream := hasSource(x.Reads, in) || hasSource(x.Writes, in)
 			if isUpstream && !in.HasUpstream() {
-				t.queues[i].sharesLag = true
+				t.sources[i].sharesLag = true
 			}
 		}
 		if w := t.newStoreWatch(x); w != nil {
@@ -91,9 +91,9 @@ func (t *Task) newStoreWatch(x *progress.Exposure) *storeWatch {
 
 // reviewSamples is called after each commit.
 func (t *Task) reviewSamples() {
-	for i := range t.queues {
-		if q := &t.queues[i]; q.sharesLag {
-			q.lag.Age(t.env.Wall(), q.partitionTime)
+	for i := range t.sources {
+		if q := &t.sources[i]; q.sharesLag {
+			q.lag.Age(t.env.Wall(), t.queues.PartitionTime(i))
 		}
 	}
 	for _, w := range t.witnesses.watches {
@@ -125,7 +125,7 @@ func (x *witnesses) barriers() (all []*progress.Barrier) {
 // barrier would pass although records are left.
 func (t *Task) awaitsVerdict() bool {
 	hasBarrier := func(w *storeWatch) bool { return w.barrier != nil }
-	return t.halt.Limits == nil && slices.ContainsFunc(t.witnesses.watches, hasBarrier)
+	return !t.queues.HasLimits() && slices.ContainsFunc(t.witnesses.watches, hasBarrier)
 }
 
 // judgeSamples takes a survey that was asked for after some barriers were made.
@@ -150,7 +150,7 @@ func (t *Task) judgeSamples(asked []*progress.Barrier, s *progress.Survey) {
 }
 
 // shareLag adds the lag of a source to the marks of its offset, if a sample downstream needs it.
-func (q *queue) shareLag(x *meta.Marks) {
+func (q *source) shareLag(x *meta.Marks) {
 	if q.sharesLag && q.lag.Most > 0 {
 		x.Lag = meta.Some(q.lag.Most)
 	}

@@ -218,7 +218,7 @@ func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 		return 0, false
 	}
 	if s.at < 0 && s.fillsTime {
-		s.at = s.task.PartitionTime(rec.Input)
+		s.at = s.task.PartitionTime()
 	}
 	if s.at < 0 {
 		s.task.Drop(s.noTime, rec)

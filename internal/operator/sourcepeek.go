@@ -38,7 +38,7 @@ func (s *Source) Peek(r *engine.Record) (at int64, err error) {
 		return -1, nil
 	}
 	if at < 0 && s.fillsTime {
-		at = s.task.PartitionTime(s.task.Rec().Input)
+		at = s.task.PartitionTime()
 	}
 	return at, nil
 }

@@ -129,7 +129,7 @@ func (d *Driver) hasChosenHop(route *progress.Route) bool {
 // one that the topology has made of the test's records before the last commit.
 func (d *Driver) checkCommitted(route *progress.Route, marks []state.Mark) error {
 	for _, t := range d.tasks {
-		for _, i := range t.Inputs {
+		for _, i := range t.Started {
 			in := t.Sub.Inputs[i]
 			topic, hop := in.Full(Application), cmp.Or(in.Match.Anchor, in).Full(Application)
 			isOnRoute := slices.ContainsFunc(route.Hops, func(h *progress.Hop) bool { return h.Topic == hop })

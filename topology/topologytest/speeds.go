@@ -88,8 +88,8 @@ func (d *Driver) turn(i int) (did bool) {
 	d.running, t.Env().Yield = t, d.opts.yield
 	r := d.speeds
 	speed := r.speed[t.Sub][t.Partition]
-	for _, in := range t.Inputs {
-		l, pos := d.log(t.Sub.Inputs[in].Full(Application)), t.Position(in)
+	for _, in := range t.Started {
+		l, pos := d.log(t.Sub.Inputs[in].Full(Application)), t.Inputs().Position(in)
 		if end := l.end(t.Partition); pos < end {
 			to := min(end, pos+1+int64(r.IntN(speed)))
 			t.Add(in, l.from(t.Partition, pos, to), to, end)

@@ -123,9 +123,9 @@ func compacts(decl *state.Decl) bool {
 
 // feed gives a task the new records of its inputs that it may read.
 func (d *Driver) feed(t *task) {
-	for _, i := range t.Inputs {
+	for _, i := range t.Started {
 		l := d.log(t.Sub.Inputs[i].Full(Application))
-		pos, end := t.Position(i), l.end(t.Partition)
+		pos, end := t.Inputs().Position(i), l.end(t.Partition)
 		for at := pos; at < end; at++ {
 			if e := l.parts[t.Partition][at]; e.sent && e.input >= d.shown {
 				end = at

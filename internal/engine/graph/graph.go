@@ -113,8 +113,8 @@ type Input struct {
 	// Stores and Outputs are what a record of this input can change: indexes of stores, and of
 	// repartition topics in Sub.Outputs. Nil means all.
 	Stores, Outputs []int
-	// AwaitsRows is set for a stream that waits for the rows of a table: see RowRound. The input of
-	// that table has AwaitedOrigins: the inputs from which it is repartitioned.
+	// AwaitsRows is set for a stream that waits for the rows of a table: see input/rows.go. The input
+	// of that table has AwaitedOrigins: the inputs from which it is repartitioned.
 	AwaitsRows     bool
 	AwaitedOrigins []*Input
 	// ChecksPartitions is set if keys must be in the right partition, and may not be. A sample of

@@ -147,8 +147,8 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 		return err
 	}
 	r.tasks = append(r.tasks, t)
-	t.SetQueueMemory(int(r.Memory/8) / len(r.Graph.Inputs()) / int(r.tasksOf(sub)))
-	for _, i := range t.Inputs {
+	t.Inputs().SetQueueMemory(int(r.Memory/8) / len(r.Graph.Inputs()) / int(r.tasksOf(sub)))
+	for _, i := range t.Started {
 		in := sub.Inputs[i]
 		q := &queue{Partition: Partition{in.Full(env.App), partition}, task: t, input: i}
 		if t.byInput[i] = q; in.Repartition {
@@ -158,8 +158,8 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 			}
 		} else if !in.IsInternal() {
 			t.sources = append(t.sources, q)
-			if t.PartitionTime(i) < 0 { // else the offset of the savepoint has the load
-				t.LoadUpTo(i, r.Loads[q.Partition])
+			if t.Inputs().PartitionTime(i) < 0 { // else the offset of the savepoint has the load
+				t.Inputs().LoadUpTo(i, r.Loads[q.Partition])
 			}
 			t.Add(i, nil, r.Ranges[q.Partition].From, -1)
 			if r.Order.Stage != nil {

@@ -35,7 +35,7 @@ func (r *Replay) loadSorted() error {
 		queues := r.queues[in.Full(r.Env.App)]
 		err := r.Unread(in, func(partition int32, rec *engine.Record) error {
 			q := queues[partition]
-			rec.Offset = q.task.Position(q.input)
+			rec.Offset = q.task.Inputs().Position(q.input)
 			q.first = rec.Offset + 1
 			q.task.Add(q.input, []engine.Record{*rec}, q.first, -1)
 			return nil
@@ -57,7 +57,7 @@ func (r *Replay) sendUnsorted(in *graph.Input) error {
 	return r.Unread(in, func(partition int32, rec *engine.Record) error {
 		q := queues[partition]
 		rec.RemoveStamp()
-		r.send(q, *rec, Origin{Due: q.task.PartitionTime(q.input)})
+		r.send(q, *rec, Origin{Due: q.task.Inputs().PartitionTime(q.input)})
 		return r.finish()
 	})
 }
@@ -66,7 +66,7 @@ func (r *Replay) sendUnsorted(in *graph.Input) error {
 func (t *running) nextInLog() (*queue, error) {
 	first, err := t.next()
 	if first != nil {
-		t.place = t.HeadPlace(first.input)
+		t.place = t.Inputs().HeadPlace(first.input)
 	}
 	if err != nil || !t.replay.isOrdered() {
 		return first, err
@@ -81,7 +81,7 @@ func (t *running) nextInLog() (*queue, error) {
 // nextInternal returns the repartition topic with the task's earliest record, or nil.
 func (t *running) nextInternal() (first *queue, least order.Place, err error) {
 	for _, q := range t.internal {
-		hasHead := t.Buffered(q.input) > 0
+		hasHead := t.Inputs().Buffered(q.input) > 0
 		if hasHead && !t.Sub.Inputs[q.input].IsSorted {
 			_, hasHead, err = t.NextTime(q.input)
 		}
@@ -91,7 +91,7 @@ func (t *running) nextInternal() (first *queue, least order.Place, err error) {
 		if !hasHead {
 			continue
 		}
-		if place := t.HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
+		if place := t.Inputs().HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
 			first, least = q, place
 		}
 	}

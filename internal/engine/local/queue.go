@@ -93,7 +93,7 @@ func (t *running) origin() (o Origin) {
 	if first, ok := t.taken[taken{rec.Input, rec.Offset}]; ok {
 		o = first
 	} else if !t.Sub.Inputs[rec.Input].Repartition {
-		o = Origin{Partition: &q.Partition, Offset: rec.Offset, Due: t.PartitionTime(rec.Input)}
+		o = Origin{Partition: &q.Partition, Offset: rec.Offset, Due: t.Inputs().PartitionTime(rec.Input)}
 	} else if i := rec.Offset - q.first; i >= 0 && i < int64(len(q.origins)) {
 		o = q.origins[i]
 	}
@@ -140,8 +140,8 @@ func (r *Replay) send(to *queue, rec engine.Record, from Origin) {
 // deliver gives a record to its task.
 func (r *Replay) deliver(s *sent) {
 	q, t := s.to, s.to.task
-	s.Offset = t.Position(q.input)
-	if t.Buffered(q.input) == 0 {
+	s.Offset = t.Inputs().Position(q.input)
+	if t.Inputs().Buffered(q.input) == 0 {
 		q.origins, q.first = q.origins[:0], s.Offset
 	}
 	q.origins = append(q.origins, s.from)
@@ -188,8 +188,8 @@ func (t *running) next() (first *queue, _ error) {
 	var least order.Place
 	for _, q := range t.sources {
 		at, ok, err := t.NextTime(q.input)
-		for err == nil && !ok && t.Position(q.input) < q.limit {
-			recs, next, fetchErr := t.replay.Fetch(q.Partition, Range{t.Position(q.input), q.limit})
+		for err == nil && !ok && t.Inputs().Position(q.input) < q.limit {
+			recs, next, fetchErr := t.replay.Fetch(q.Partition, Range{t.Inputs().Position(q.input), q.limit})
 			if fetchErr != nil {
 				return nil, fetchErr
 			}
@@ -206,7 +206,7 @@ func (t *running) next() (first *queue, _ error) {
 		if !ok {
 			continue
 		}
-		if place := t.HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
+		if place := t.Inputs().HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
 			first, least, t.head = q, place, at
 		}
 	}
@@ -219,7 +219,7 @@ func (t *running) hasWork() (bool, error) {
 		return true, nil
 	}
 	for _, q := range t.internal {
-		if t.Buffered(q.input) > 0 {
+		if t.Inputs().Buffered(q.input) > 0 {
 			if _, ok, err := t.NextTime(q.input); ok || err != nil {
 				return ok, err
 			}

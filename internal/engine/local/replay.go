@@ -172,13 +172,13 @@ func (r *Replay) begin() error {
 // take processes the next record of a source, or one that has waited at the savepoint.
 func (r *Replay) take(q *queue) error {
 	t := q.task
-	place := t.HeadPlace(q.input)
+	place := t.Inputs().HeadPlace(q.input)
 	r.reach(place)
 	if t.Sub.Inputs[q.input].Repartition {
 		r.wake(t)
 		return r.drain()
 	}
-	behind := t.PartitionTime(q.input) - t.head
+	behind := t.Inputs().PartitionTime(q.input) - t.head
 	r.lag = max(r.lag, behind)
 	// Input that is all out of order must not cause a commit for each record.
 	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
@@ -400,7 +400,7 @@ func (r *Replay) settle() error {
 
 func (r *Replay) end(p Partition) int64 {
 	if all := r.queues[p.Topic]; all != nil {
-		return all[p.Number].task.Position(all[p.Number].input)
+		return all[p.Number].task.Inputs().Position(all[p.Number].input)
 	}
 	if r.group.IsCaughtUp {
 		return max(0, r.group.Offsets[p].Next)

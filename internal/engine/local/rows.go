@@ -61,7 +61,7 @@ func (r *Replay) takeRows(a *awaited, next *queue) error {
 
 // timestamp returns that of the record that running.next has found, or MaxInt64.
 func (q *queue) timestamp() int64 {
-	if n := q.task.Buffered(q.input); n > 0 {
+	if n := q.task.Inputs().Buffered(q.input); n > 0 {
 		return q.timestamps[len(q.timestamps)-n]
 	}
 	return math.MaxInt64

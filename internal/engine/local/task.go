@@ -56,7 +56,7 @@ type Group struct {
 type Task struct {
 	*engine.Task
 	Replica *replica.Replica
-	Inputs  []int // those that have the task's partition
+	Started []int // the inputs that have the task's partition
 }
 
 // Storage is the disk of a task, and its changelogs by index of the store.
@@ -131,7 +131,7 @@ func (g *Group) Open(t *Task, sub *graph.Sub, partition int32, env engine.Env, s
 	}
 	for i, in := range sub.Inputs {
 		if partition < g.Count(in.Full(g.App)) {
-			t.Inputs = append(t.Inputs, i)
+			t.Started = append(t.Started, i)
 		}
 	}
 	if err := g.Seek(t); err != nil {
@@ -144,7 +144,7 @@ func (g *Group) Open(t *Task, sub *graph.Sub, partition int32, env engine.Env, s
 // stores, as an application does.
 func (g *Group) Seek(t *Task) error {
 	starts := g.starts()
-	for _, i := range t.Inputs {
+	for _, i := range t.Started {
 		at, err := starts.Input(t.Env().Context, t.Sub, t.Sub.Inputs[i], t.Partition)
 		if err != nil {
 			return err
@@ -158,9 +158,9 @@ func (g *Group) Seek(t *Task) error {
 // BeginLoads takes the present ends of tables for those of the first start: see
 // topology.Topic.LoadFirst.
 func (g *Group) BeginLoads(t *Task) {
-	for _, i := range t.Inputs {
+	for _, i := range t.Started {
 		if in := t.Sub.Inputs[i]; in.Load != graph.LoadsNothing {
-			t.LoadUpTo(i, g.End(Partition{in.Full(g.App), t.Partition}))
+			t.Inputs().LoadUpTo(i, g.End(Partition{in.Full(g.App), t.Partition}))
 			g.commitOffsets(t)
 		}
 	}
@@ -195,7 +195,7 @@ func (g *Group) commitOffsets(t *Task) { g.noteOffsets(g.Offsets, t, t.Offsets()
 
 func (g *Group) noteOffsets(to map[Partition]Offset, t *Task, offsets []engine.InputOffset) {
 	for _, c := range offsets {
-		if slices.Contains(t.Inputs, c.Input) {
+		if slices.Contains(t.Started, c.Input) {
 			to[Partition{t.Sub.Inputs[c.Input].Full(g.App), t.Partition}] = Offset{c.Next, c.Metadata}
 		}
 	}

@@ -141,7 +141,7 @@ type Turn struct {
 	Slowest TopicPartition
 }
 
-// Turn returns how far a task may read: see engine.Task.SetAheadLimit. The tasks wait for the
+// Turn returns how far a task may read: see input.Queues.SetAheadLimit. The tasks wait for the
 // slowest task whose records meet theirs. The slowest task waits only for the next one. With a
 // retention of an hour:
 //

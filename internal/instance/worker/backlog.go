@@ -129,7 +129,7 @@ func (w *Worker) shareAllowance() {
 		if t.lagStreak.isBacklog() {
 			allowance = max(allowance, min(share, intervalsAhead*surveyor.aheadOf(t.sub, w.interval.limit)))
 		}
-		t.SetAheadRecords(allowance)
+		t.Inputs().SetAheadRecords(allowance)
 	}
 }
 

@@ -62,7 +62,7 @@ func (w *Worker) noteBacklogs(period time.Duration) {
 	for _, t := range w.tasks {
 		var next, lag int64
 		for _, i := range t.inputs {
-			next, lag = next+t.Next(i), lag+t.Lag(i)
+			next, lag = next+t.Inputs().Next(i), lag+t.Inputs().Lag(i)
 		}
 		t.lagStreak.committed(next, next+lag)
 		t.usage.offsets.Store(next)
@@ -88,13 +88,13 @@ func (w *Worker) hasBacklog() bool {
 // awaited returns the partition whose task holds this one back, or "".
 func (t *Task) awaited(w engine.Wait) string {
 	// At the frontier, a task also waits to fetch what the slowest one has just written.
-	awaitsSorted := w.Reason == engine.Unfetched && t.TouchesSorted() && t.sub.Inputs[w.Input].IsSorted
+	awaitsSorted := w.Reason == engine.Unfetched && t.Inputs().TouchesSorted() && t.sub.Inputs[w.Input].IsSorted
 	var by progress.TopicPartition
 	switch {
 	case w.Reason == engine.Alignment:
-		by = t.Turn().Slowest
+		by = t.Inputs().Turn().Slowest
 	case w.Reason == engine.Frontier || awaitsSorted:
-		by = t.Slowest()
+		by = t.Inputs().Slowest()
 	}
 	if by.Topic == "" {
 		return ""

@@ -28,7 +28,9 @@ type caller struct {
 	otherCalls []string // see state.Question
 }
 
-func (c *caller) isTaken() bool { return c.task.HasUncommitted() && c.task.Next(c.input) >= c.next }
+func (c *caller) isTaken() bool {
+	return c.task.HasUncommitted() && c.task.Inputs().Next(c.input) >= c.next
+}
 
 // anyReady reports whether a commit would have the records of a caller.
 func (all *callers) anyReady() bool {
@@ -112,7 +114,7 @@ func (t *Task) Settle(ctx context.Context, m state.Mark, since int64, otherCalls
 		m.Next = t.finished.next(i, otherCalls)
 		e = m.Entry()
 		if e.At = t.Settled(i, m.Next, since); e.At < m.Next {
-			e.Hi = max(e.Hi, t.Next(i)) // the next round begins after all that was noted
+			e.Hi = max(e.Hi, t.Inputs().Next(i)) // the next round begins after all that was noted
 		}
 	})
 	if stuck != nil {
@@ -173,7 +175,7 @@ func (w *Worker) untilAwaited() time.Duration {
 func (w *Worker) hasInputInFlight(t *Task) bool {
 	return slices.ContainsFunc(t.inputs, func(i int) bool {
 		ends, p := w.sink.trail.of(t.topic(i)), int(t.taskID.Partition)
-		return p < len(ends) && ends[p].next.Load() > t.Position(i) && !w.inputs.paused[route{t, i}]
+		return p < len(ends) && ends[p].next.Load() > t.Inputs().Position(i) && !w.inputs.paused[route{t, i}]
 	})
 }
 
@@ -182,7 +184,7 @@ func (t *Task) noteFinished() {
 	t.chosen.Store(t.Chosen())
 	for _, i := range t.inputs {
 		for _, l := range t.finished {
-			l.next[i].Store(min(t.Next(i), max(t.Finished(i, l.upTo), l.next[i].Load())))
+			l.next[i].Store(min(t.Inputs().Next(i), max(t.Finished(i, l.upTo), l.next[i].Load())))
 		}
 	}
 }

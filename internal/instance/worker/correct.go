@@ -66,7 +66,7 @@ func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Corre
 	}
 	offsets := make(map[string]int64)
 	for _, i := range t.inputs {
-		offsets[t.topic(i)] = t.Next(i)
+		offsets[t.topic(i)] = t.Inputs().Next(i)
 	}
 	c, err := decide(offsets)
 	if err != nil || len(c.Slots) == 0 {

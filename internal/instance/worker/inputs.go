@@ -158,13 +158,13 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.epochs[r.input], r.task.activeAt = last.LeaderEpoch, w.clock.uptime()
 		r.task.keys.inputs[r.input].Read(recs)
 		if x := r.task.tombstones[r.input]; x != nil {
-			x.fetched(r.task.Fetched(r.input), p.Records, w.clock.wall())
+			x.fetched(r.task.Inputs().Fetched(r.input), p.Records, w.clock.wall())
 			r.task.checkTombstones(x)
 		}
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs
-		if r.task.HasFetchedEnough(r.input) || w.isLong(r) && !r.task.MustFetch(r.input, w.clock.uptime()) {
+		if r.task.Inputs().HasFetchedEnough(r.input) || w.isLong(r) && !r.task.mustFetch(r.input, w.clock.uptime()) {
 			w.driver.Client().PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
 			w.inputs.paused[r] = true
 		}
@@ -228,7 +228,7 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 		return
 	}
 	t.isOutOfRange = true
-	topic, partition, position := t.topic(input), t.taskID.Partition, t.Position(input)
+	topic, partition, position := t.topic(input), t.taskID.Partition, t.Inputs().Position(input)
 	w.env.Host.Go(func() {
 		offsets, err := w.env.Cluster.Offsets(w.env.Context, false)
 		w.post(func() {
@@ -258,7 +258,7 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 
 // lostInput goes on with the new records of an input that has lost records.
 func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
-	processed := t.Next(input)
+	processed := t.Inputs().Next(input)
 	t.Truncate(input, loss.ResetTo)
 	t.finished.truncate(input, loss.ResetTo)
 	w.env.sent.noteGap()
@@ -278,7 +278,7 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 func (w *Worker) resumeFetching(t *Task) {
 	for _, i := range t.inputs {
 		isShort := t.queuedBytes(i) < w.inputs.most/2
-		if (isShort || t.MustFetch(i, w.clock.uptime())) && !t.HasFetchedEnough(i) {
+		if (isShort || t.mustFetch(i, w.clock.uptime())) && !t.Inputs().HasFetchedEnough(i) {
 			w.unpause(route{t, i})
 		}
 	}
@@ -302,7 +302,7 @@ func (w *Worker) shareQueues() {
 	in, client := &w.inputs, w.driver.Client()
 	in.most = min(max(int(w.env.Limits.Queued)/max(n, 1), leastBytes), pauseBytes)
 	for _, t := range w.tasks {
-		t.SetQueueMemory(2 * in.most) // a queue is long only after a fetch has made it so
+		t.Inputs().SetQueueMemory(2 * in.most) // a queue is long only after a fetch has made it so
 	}
 	if in.fetchEach == 0 {
 		in.fetchAll = client.OptValue(kgo.FetchMaxBytes).(int32)
@@ -326,7 +326,8 @@ func (w *Worker) consume(t *Task) {
 	for _, i := range t.inputs {
 		w.prefetcher.forget(t.topic(i), t.taskID.Partition)
 		// With the epoch the client first finds out whether the broker has lost records.
-		add[t.topic(i)] = map[int32]kgo.Offset{t.taskID.Partition: kgo.NewOffset().At(t.Position(i)).WithEpoch(t.epochs[i])}
+		at := kgo.NewOffset().At(t.Inputs().Position(i)).WithEpoch(t.epochs[i])
+		add[t.topic(i)] = map[int32]kgo.Offset{t.taskID.Partition: at}
 	}
 	w.driver.Client().AddConsumePartitions(add)
 }

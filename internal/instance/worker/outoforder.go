@@ -16,7 +16,7 @@ func (t *Task) outOfOrderNotices() (all []notice.Notice) {
 		return nil
 	}
 	for _, i := range t.inputs {
-		behind := time.Duration(t.MostOutOfOrder(i)) * time.Millisecond
+		behind := time.Duration(t.Inputs().MostOutOfOrder(i)) * time.Millisecond
 		if behind < notableDisorder {
 			continue
 		}

@@ -49,11 +49,11 @@ func (w *Worker) freeQueues() {
 	if now := w.clock.uptime(); now-w.inputs.freedAt >= freeEvery.Milliseconds() {
 		w.inputs.freedAt = now
 		for _, t := range w.tasks {
-			t.FreeQueues()
+			t.Inputs().FreeQueues()
 		}
 	}
 }
 
 func (t *Task) hasQueued() bool {
-	return slices.ContainsFunc(t.inputs, func(i int) bool { return t.Buffered(i) > 0 })
+	return slices.ContainsFunc(t.inputs, func(i int) bool { return t.Inputs().Buffered(i) > 0 })
 }

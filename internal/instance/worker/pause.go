@@ -122,7 +122,7 @@ func (w *Worker) acknowledge() {
 		}
 	}
 	for _, t := range w.tasks {
-		isShort := func(i int) bool { return t.acked.limits[i] != engine.NoLimit && t.Next(i) < t.acked.limits[i] }
+		isShort := func(i int) bool { return t.acked.limits[i] != engine.NoLimit && t.Inputs().Next(i) < t.acked.limits[i] }
 		if !w.isResting() && slices.ContainsFunc(t.inputs, isShort) || t.acked.survey == 0 && t.settles() {
 			continue
 		}
@@ -181,10 +181,11 @@ func (t *Task) acknowledge() (err error) {
 	ack := pause.Ack{Epoch: w.pausing.order.Epoch, Partition: t.taskID.Partition, Next: make(map[string]int64),
 		IsBlocked: w.isFrozen() || !t.retryAt.IsZero()}
 	for _, i := range t.inputs {
-		if w.isResting() && !t.IsStopped(i) || w.isFrozen() || a.limits[i] != engine.NoLimit || w.pausing.stopsLoops {
-			ack.Next[t.topic(i)] = t.Next(i) // the others change all the time
+		isResting := w.isResting() && !t.Inputs().IsStopped(i)
+		if isResting || w.isFrozen() || a.limits[i] != engine.NoLimit || w.pausing.stopsLoops {
+			ack.Next[t.topic(i)] = t.Inputs().Next(i) // the others change all the time
 		}
-		if w.isResting() && t.Buffered(i) > 0 && !w.env.Graph.IsSource(t.sub.Inputs[i]) {
+		if w.isResting() && t.Inputs().Buffered(i) > 0 && !w.env.Graph.IsSource(t.sub.Inputs[i]) {
 			ack.IsBlocked = true
 		}
 	}
@@ -227,7 +228,7 @@ func (t *Task) acknowledge() (err error) {
 // lagInPause returns the lag of an input, which a pause may keep from being fetched.
 func (t *Task) lagInPause(i int) int64 {
 	if t.Worker().pausing.stage == pause.None {
-		return t.Lag(i)
+		return t.Inputs().Lag(i)
 	}
-	return max(t.Lag(i), t.worker.env.Pauses.End(t.topic(i), t.taskID.Partition)-t.Next(i))
+	return max(t.Inputs().Lag(i), t.worker.env.Pauses.End(t.topic(i), t.taskID.Partition)-t.Inputs().Next(i))
 }

@@ -59,7 +59,7 @@ func (w *Worker) hasStarvedInput() bool {
 	return slices.ContainsFunc(w.tasks, func(t *Task) bool {
 		isStarved := func(i int) bool {
 			isAnchor := t.sub.Inputs[i].Pattern != nil
-			return !isAnchor && (t.Buffered(i) == 0 || t.MustFetch(i, now))
+			return !isAnchor && (t.Inputs().Buffered(i) == 0 || t.mustFetch(i, now))
 		}
 		return slices.ContainsFunc(t.inputs, isStarved)
 	})
@@ -74,7 +74,7 @@ func (w *Worker) hasRoom() bool {
 		if i < 0 {
 			continue
 		}
-		isNearPause := t.TouchesSorted() && t.queuedBytes(i) > w.inputs.most/2
+		isNearPause := t.Inputs().TouchesSorted() && t.queuedBytes(i) > w.inputs.most/2
 		if isNearPause || w.inputs.paused[route{t, i}] {
 			return false
 		}
@@ -88,7 +88,7 @@ func (w *Worker) hasRoom() bool {
 func (t *Task) scarcestInput(now int64) int {
 	scarcest := -1
 	for _, i := range t.inputs {
-		hasUnfetched := t.Position(i) < t.Next(i)+t.Lag(i)
+		hasUnfetched := t.Inputs().Position(i) < t.Inputs().Next(i)+t.Inputs().Lag(i)
 		if hasUnfetched && (scarcest < 0 || t.queuedBytes(i) < t.queuedBytes(scarcest)) {
 			scarcest = i
 		}
@@ -106,7 +106,8 @@ func (w *Worker) isLong(r route) bool {
 	if bytes <= w.inputs.most {
 		return false
 	}
-	mayBorrow := bytes <= pauseBytes && !r.task.TouchesSorted() && r.task.scarcestInput(w.clock.uptime()) == r.input
+	mayBorrow := bytes <= pauseBytes && !r.task.Inputs().TouchesSorted() &&
+		r.task.scarcestInput(w.clock.uptime()) == r.input
 	return !mayBorrow || int64(w.queued()) > w.env.Limits.Queued*3/4
 }
 
@@ -123,7 +124,12 @@ func (w *Worker) queued() (bytes int) {
 // queuedBytes returns the memory that the queue of an input takes.
 func (t *Task) queuedBytes(input int) int {
 	if t.sub.Inputs[input].IsSorted { // its records are packed
-		return t.BufferedBytes(input)
+		return t.Inputs().BufferedBytes(input)
 	}
-	return t.BufferedBytes(input) + slotCost*t.Buffered(input)
+	return t.Inputs().BufferedBytes(input) + slotCost*t.Inputs().Buffered(input)
+}
+
+// mustFetch is input.Queues.MustFetch. A task that has failed needs no records.
+func (t *Task) mustFetch(input int, now int64) bool {
+	return !t.Failed() && t.Inputs().MustFetch(input, now)
 }

@@ -11,7 +11,7 @@ var refetchAfter = []time.Duration{25 * time.Millisecond, 100 * time.Millisecond
 func (w *Worker) hurryFetch(t *Task) {
 	position := func() (sum int64) {
 		for _, i := range t.inputs {
-			sum += t.Position(i)
+			sum += t.Inputs().Position(i)
 		}
 		return sum
 	}

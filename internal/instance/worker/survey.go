@@ -57,7 +57,7 @@ func (l *lane) isOverdue(now time.Time) bool {
 // leader must not stop the others. The watermarks stay, so no record becomes late.
 func (w *Worker) endLimits() {
 	for _, t := range w.tasks {
-		t.SetAheadLimit(math.MaxInt64)
+		t.Inputs().SetAheadLimit(math.MaxInt64)
 	}
 	problem := "they cannot be looked up; behind repartition topics, results that go by event time wait, and state grows"
 	if err := w.lanes[wholeSurveys].err; err != nil {
@@ -221,13 +221,13 @@ func (w *Worker) answer(questions map[*Task]*engine.Question, s *progress.Survey
 		if questions[t] == nil || w.state != processing {
 			continue
 		}
-		slowest := t.Turn()
+		slowest := t.Inputs().Turn()
 		hasNew, err := t.Answer(questions[t], s)
 		if err != nil {
 			w.failed(t, err)
 			return false
 		}
-		if isNew = isNew || hasNew; t.Turn().Until != slowest.Until {
+		if isNew = isNew || hasNew; t.Inputs().Turn().Until != slowest.Until {
 			t.wait.since = time.Now() // to wait for a source that moves is no fault
 		}
 		w.resumeFetching(t) // a sorted input may have to be fetched up to the ends of the survey

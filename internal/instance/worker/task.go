@@ -243,13 +243,13 @@ func (t *Task) committed() error {
 	for slot, d := range t.sub.Stores {
 		for i := range t.sub.Inputs {
 			if d.Source != "" && t.topic(i) == d.Source {
-				t.replica.Advance(slot, t.Next(i))
+				t.replica.Advance(slot, t.Inputs().Next(i))
 			}
 		}
 	}
 	for _, i := range t.inputs {
 		if t.sub.Inputs[i].Repartition {
-			t.worker.env.Retention.Processed(t.topic(i), t.taskID.Partition, t.Next(i))
+			t.worker.env.Retention.Processed(t.topic(i), t.taskID.Partition, t.Inputs().Next(i))
 		}
 	}
 	if err := t.Committed(); err != nil || t.HasUncommitted() { // what Init wrote is not committed yet
@@ -350,8 +350,9 @@ func (t *Task) report() report.Task {
 		ID: t.id(), Partition: t.taskID.Partition, Worker: t.Worker().index, Nodes: t.NodeStats(),
 		Dropped: t.Dropped(), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
 	for _, i := range t.inputs {
-		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.lagInPause(i), OutOfOrder: t.OutOfOrder(i)}
-		if at := t.PartitionTime(i); at >= 0 {
+		in := report.Input{Topic: t.topic(i), Records: t.Inputs().TakenFrom(i), Lag: t.lagInPause(i),
+			OutOfOrder: t.Inputs().OutOfOrder(i)}
+		if at := t.Inputs().PartitionTime(i); at >= 0 {
 			in.Time = time.UnixMilli(at)
 		}
 		r.Inputs = append(r.Inputs, in)

@@ -112,7 +112,7 @@ func (o *opener) watchTombstones() {
 			continue
 		}
 		x.passed(c.Meta.PartitionTime, now)
-		x.suspect(o.Next(i), o.Next(i)+o.Lag(i))
+		x.suspect(o.Inputs().Next(i), o.Inputs().Next(i)+o.Inputs().Lag(i))
 		if !x.unchecked.isEmpty() && now-x.unchecked.since > longStop.Milliseconds() {
 			s := x.begin()
 			found, err := o.inspect(ctx, x.topic, s)

@@ -45,24 +45,24 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	})
 	for n, i := range t.inputs {
 		if t.IsMisled(i) {
-			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.PartitionTime(i)))
+			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.Inputs().PartitionTime(i)))
 		}
-		if looksLikeSeconds(t.PartitionTime(i)) && !t.sub.Inputs[i].IsInternal() {
-			r.Notices = append(r.Notices, timeUnitNotice(t.partitionName(i), t.PartitionTime(i)))
+		if looksLikeSeconds(t.Inputs().PartitionTime(i)) && !t.sub.Inputs[i].IsInternal() {
+			r.Notices = append(r.Notices, timeUnitNotice(t.partitionName(i), t.Inputs().PartitionTime(i)))
 		}
 		b, ok := t.worker.env.Cluster.Blocked(t.topic(i), t.taskID.Partition)
-		if !ok || b.Err == nil && t.Position(i) > b.Stable { // the transaction has ended since
+		if !ok || b.Err == nil && t.Inputs().Position(i) > b.Stable { // the transaction has ended since
 			continue
 		}
 		notice, isDue := blockedNotice(t.partitionName(i), b)
 		if isDue {
 			r.Notices = append(r.Notices, notice)
 		}
-		if t.Buffered(i) == 0 {
+		if t.Inputs().Buffered(i) == 0 {
 			r.Waiting = cmp.Or(r.Waiting, notice.Subject+": "+notice.Problem)
 		}
 		// A fetch knows nothing of the records behind an open transaction.
-		if hidden := b.End - t.Next(i) - r.Inputs[n].Lag; hidden > 0 {
+		if hidden := b.End - t.Inputs().Next(i) - r.Inputs[n].Lag; hidden > 0 {
 			r.Inputs[n].Lag += hidden
 			r.Lag += hidden
 		}
@@ -101,7 +101,7 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 			"check whether the tasks that read the table's topic run, or have much lag"
 	case engine.Alignment:
 		slowest := "another partition"
-		if by := t.Turn().Slowest; by.Topic != "" {
+		if by := t.Inputs().Turn().Slowest; by.Topic != "" {
 			slowest = fmt.Sprintf("%s/%d", by.Topic, by.Partition)
 		}
 		return "the task waits because it is far ahead of " + slowest + " in event time",
@@ -109,7 +109,7 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 				"this task goes on when the partition has stood still for a minute"
 	case engine.Frontier:
 		slowest := "a partition upstream"
-		if by := t.Slowest(); by.Topic != "" {
+		if by := t.Inputs().Slowest(); by.Topic != "" {
 			slowest = fmt.Sprintf("%s/%d", by.Topic, by.Partition)
 		}
 		return "the task waits for earlier records of " + slowest + ", because the topology is Ordered",

@@ -104,7 +104,7 @@ func checkSubsets(w *world) {
 }
 
 func (x *instance) offsetsOf(t *local.Task) (all []local.Offset) {
-	for _, i := range t.Inputs {
+	for _, i := range t.Started {
 		all = append(all, x.offsets[local.Partition{Topic: t.Sub.Inputs[i].Full(app), Number: t.Partition}])
 	}
 	return all

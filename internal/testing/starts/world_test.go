@@ -267,7 +267,7 @@ func (x *instance) open(id taskID) *local.Task {
 	x.ok(x.group.Open(t, id.sub, id.partition, engine.Env{App: app, Context: ctx, Log: slog.New(slog.DiscardHandler),
 		Output: x.world, Partitions: x.count, Wall: func() int64 { return 2 * epoch }, MaxIdle: -1,
 		TopicID: func(string) (id [16]byte) { return id }}, storage{x.world, id}))
-	for _, i := range t.Inputs {
+	for _, i := range t.Started {
 		if topic := id.sub.Inputs[i].Full(app); x.firstCounts[topic] == 0 {
 			x.firstCounts[topic] = x.count(topic)
 		}
@@ -277,9 +277,9 @@ func (x *instance) open(id taskID) *local.Task {
 
 // run lets a task process what it can.
 func (x *instance) run(t *local.Task) (n int) {
-	for _, i := range t.Inputs {
+	for _, i := range t.Started {
 		log := x.logs[t.Sub.Inputs[i].Full(app)][t.Partition]
-		t.Add(i, slices.Clone(log[t.Position(i):]), int64(len(log)), int64(len(log)))
+		t.Add(i, slices.Clone(log[t.Inputs().Position(i):]), int64(len(log)), int64(len(log)))
 	}
 	n, err := t.Run(1000)
 	x.ok(errors.Join(err, t.Prepare()))

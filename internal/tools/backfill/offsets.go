@@ -19,7 +19,7 @@ func (x *execution) newOffsets(at recompute.Position) (all []cluster.Offset, _ e
 		if err != nil {
 			return nil, err
 		}
-		for _, i := range t.Inputs {
+		for _, i := range t.Started {
 			o := x.lease.Offsets.At(t.Sub.Inputs[i].Full(x.c.Application), t.Partition)
 			if !o.Known || !overlap(t.Sub.Nodes, x.scope.upstream) {
 				continue

@@ -78,9 +78,9 @@ func tasksOf(r *local.Replay, committed map[string][]meta.Meta) (all []taskFacts
 			return nil, err
 		}
 		x := taskFacts{sub: t.Sub, partition: t.Partition, agenda: agenda, newest: t.StreamTime(), reached: t.StreamTime()}
-		for _, i := range t.Inputs { // the goal may keep the stream time behind the records
-			x.newest = max(x.newest, t.PartitionTime(i))
-			x.inputs = append(x.inputs, inputFacts{t.Sub.Inputs[i], t.PartitionTime(i)})
+		for _, i := range t.Started { // the goal may keep the stream time behind the records
+			x.newest = max(x.newest, t.Inputs().PartitionTime(i))
+			x.inputs = append(x.inputs, inputFacts{t.Sub.Inputs[i], t.Inputs().PartitionTime(i)})
 		}
 		for _, at := range t.ClocksIn(committed[t.ID]) { // a hold may keep it behind these clocks
 			x.reached = max(x.reached, at)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
@@ -20,7 +21,7 @@ func (s *Savepoint) Unread(t *Topic, to *graph.Input) Rows {
 	if wasSorted {
 		rows = func(ctx context.Context, emit Emit) error {
 			read := func(p int32, add func(*engine.Record) error) error { return s.Read(ctx, t, p, add) }
-			return engine.SortUnread(cursors, read, emit)
+			return input.SortUnread(cursors, read, emit)
 		}
 	}
 	if to.IsSorted {

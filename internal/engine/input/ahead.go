@@ -1,4 +1,6 @@
-package engine
+package input
+
+import "github.com/kolkstreams/kolk/internal/engine/progress"
 
 // While one source partition is slow, windows of hours or days cannot close. Tasks that read far
 // ahead of it would fill these windows with more and more records. So a task waits if its next
@@ -16,11 +18,13 @@ package engine
 // would not do: in a topic with few records, a task reads days of event time until it gets the next
 // limit, which takes a commit and requests to the brokers.
 type ahead struct {
-	limit      int64       // event time, ms
-	newest     int64       // latest event time of the records taken
-	taken      int64       // records of users' topics
-	checked    int64       // value of taken at the last call of SetAheadLimit
-	milestones []milestone // ascending; the first is the latest one up to limit
+	limit      int64         // event time, ms
+	newest     int64         // latest event time of the records taken
+	taken      int64         // records of users' topics
+	checked    int64         // value of taken at the last call of SetAheadLimit
+	committed  int64         // value of taken at the last commit
+	turn       progress.Turn // of the last survey
+	milestones []milestone   // ascending; the first is the latest one up to limit
 }
 
 // milestone says how many records had been taken when a certain event time was reached.
@@ -33,14 +37,14 @@ const milestonesKept = 20
 const widestGap = 2000
 
 // checkAfter says after how many records a task needs a new limit in any case, as a multiple of
-// Env.AheadRecords. A task that had nobody to wait for would otherwise never see that another
+// Config.AheadRecords. A task that had nobody to wait for would otherwise never see that another
 // partition has got old records.
 const checkAfter = 10
 
 // SetAheadLimit sets the event time up to which the task may take records without waiting for other
 // tasks. It reports whether this time has changed.
-func (t *Task) SetAheadLimit(limit int64) bool {
-	a := &t.ahead
+func (qs *Queues) SetAheadLimit(limit int64) bool {
+	a := &qs.ahead
 	a.checked = a.taken
 	if limit == a.limit {
 		return false
@@ -52,20 +56,41 @@ func (t *Task) SetAheadLimit(limit int64) bool {
 	return true
 }
 
-// SetAheadRecords changes Env.AheadRecords, but not from or to 0. A lower value must exceed
+// SetAheadRecords changes Config.AheadRecords, but not from or to 0. A lower value must exceed
 // widestGap, or the slowest task could wait for itself.
-func (t *Task) SetAheadRecords(n int64) { t.env.AheadRecords = n }
+func (qs *Queues) SetAheadRecords(n int64) { qs.config.AheadRecords = n }
 
-// needsAheadLimit reports whether the task needs a new limit from SetAheadLimit. It does so before
+// NeedsAheadLimit reports whether the task needs a new limit from SetAheadLimit. It does so before
 // it has to wait for one.
-func (t *Task) needsAheadLimit() bool {
-	a, most := &t.ahead, t.env.AheadRecords
+func (qs *Queues) NeedsAheadLimit() bool {
+	a, most := &qs.ahead, qs.config.AheadRecords
 	return most > 0 && (a.past() >= most/2 || a.taken-a.checked >= checkAfter*most)
 }
 
+// noteTurn takes the limit from a survey with offsets, and reports whether it has changed.
+func (qs *Queues) noteTurn(s *progress.Survey) bool {
+	if qs.config.AheadRecords <= 0 {
+		return false
+	}
+	qs.ahead.turn = s.Turn(qs.config.Sub, qs.config.Partition)
+	return qs.SetAheadLimit(qs.ahead.turn.Until)
+}
+
+// Turn returns for which source partition the task waits if it is too far ahead.
+func (qs *Queues) Turn() progress.Turn { return qs.ahead.turn }
+
+// IsTooFarAhead reports whether the decoded head of an input must wait for the slowest source.
+func (qs *Queues) IsTooFarAhead(input int) bool {
+	return qs.config.AheadRecords > 0 && qs.isTooFarAhead(&qs.all[input])
+}
+
+func (qs *Queues) isTooFarAhead(q *queue) bool {
+	return qs.isAligned(q) && qs.ahead.mustWait(q.time.At, qs.config.AheadRecords)
+}
+
 // isAligned reports whether the records of an input wait for the slowest source.
-func (t *Task) isAligned(input int) bool {
-	return t.env.AheadRecords > 0 && !t.Sub.Inputs[input].HasUpstream() && !t.queues[input].isLoading()
+func (qs *Queues) isAligned(q *queue) bool {
+	return qs.config.AheadRecords > 0 && !q.in.HasUpstream() && !q.isLoading()
 }
 
 // mustWait reports whether the task has taken most records past the limit, and at is past it too.
@@ -91,11 +116,11 @@ func (a *ahead) take(at, most int64) {
 	}
 }
 
-// rollback returns to an earlier count of records taken, because a transaction was aborted.
+// rollback returns to the committed count of records taken, because a transaction was aborted.
 // Otherwise its records would count twice, and the slowest task could wait for itself.
-func (a *ahead) rollback(taken int64) {
-	a.taken, a.newest = taken, 0
-	for n := len(a.milestones); n > 0 && a.milestones[n-1].taken > taken; n-- {
+func (a *ahead) rollback() {
+	a.taken, a.newest = a.committed, 0
+	for n := len(a.milestones); n > 0 && a.milestones[n-1].taken > a.taken; n-- {
 		a.milestones = a.milestones[:n-1]
 	}
 	if n := len(a.milestones); n > 0 {

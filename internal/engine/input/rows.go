@@ -1,4 +1,4 @@
-package engine
+package input
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -24,41 +24,41 @@ type awaitedRows struct {
 
 // awaitsRows reports whether the next record of an input must wait for rows. needsRound is set if
 // no round in step 3 covers the record.
-func (t *Task) awaitsRows(input int) (waits, needsRound bool) {
-	q, a := &t.queues[input], &t.awaited
-	if t.env.IsReplay { // it needs no rounds, since no row is in flight
-		return t.Sub.Inputs[input].AwaitsRows && q.len() > 0 && t.hasAwaitedRows(), false
+func (qs *Queues) awaitsRows(input int) (waits, needsRound bool) {
+	q, a := &qs.all[input], &qs.awaited
+	in := q.in
+	if qs.config.IsReplay { // it needs no rounds, since no row is in flight
+		return in.AwaitsRows && q.len() > 0 && qs.hasAwaitedRows(), false
 	}
-	in := t.Sub.Inputs[input]
-	if !in.AwaitsRows || !t.env.Plan.Races() || q.len() == 0 {
+	if !in.AwaitsRows || !qs.config.Plan.Races() || q.len() == 0 {
 		return false, false
 	}
 	// The first record of the stream shows that the load is over.
 	awaitsLoad := in.AwaitsLoad && q.partitionTime < 0
-	if !awaitsLoad && (in.AwaitsOnlyLoad || t.env.MaxIdle < 0) {
+	if !awaitsLoad && (in.AwaitsOnlyLoad || qs.config.MaxIdle < 0) {
 		return false, false
 	}
 	if a.streams == nil || q.recs[q.head].Offset >= a.streams[input] {
 		return true, true
 	}
 	for i, end := range a.tables {
-		waits = waits || t.queues[i].next < end
+		waits = waits || qs.all[i].next < end
 	}
 	return waits, false
 }
 
-// rowRound returns the barrier that records wait for, or nil.
-func (t *Task) rowRound() *progress.Barrier {
-	a := &t.awaited
-	for i := range t.queues {
-		if _, needs := t.awaitsRows(i); needs && a.barrier == nil {
+// RowRound returns the barrier that records wait for, or nil. It begins a round if one is needed.
+func (qs *Queues) RowRound() *progress.Barrier {
+	a := &qs.awaited
+	for i := range qs.all {
+		if _, needs := qs.awaitsRows(i); needs && a.barrier == nil {
 			var origins []*graph.Input
-			a.noted = nil
-			for k, q := range t.queues {
-				if a.noted = append(a.noted, max(q.position, q.end)); q.started {
-					origins = append(origins, t.Sub.Inputs[k].AwaitedOrigins...)
+			for k := range qs.all {
+				if q := &qs.all[k]; q.started {
+					origins = append(origins, q.in.AwaitedOrigins...)
 				}
 			}
+			a.noted = qs.knownEnds()
 			a.barrier = progress.NewBarrier(stagesOf(origins)...)
 		}
 	}
@@ -79,23 +79,34 @@ func stagesOf(inputs []*graph.Input) [][]*graph.Input {
 }
 
 // passRound reports whether a survey brings the round with a barrier to step 3.
-func (t *Task) passRound(b *progress.Barrier, s *progress.Survey) bool {
-	if b == nil || b != t.awaited.barrier || !b.Pass(s) {
+func (qs *Queues) passRound(b *progress.Barrier, s *progress.Survey) bool {
+	if b == nil || b != qs.awaited.barrier || !b.Pass(s) {
 		return false
 	}
-	tables := make([]int64, len(t.queues))
-	for i, in := range t.Sub.Inputs {
-		if in.AwaitedOrigins == nil || !t.queues[i].started {
+	tables := make([]int64, len(qs.all))
+	for i, in := range qs.config.Sub.Inputs {
+		if in.AwaitedOrigins == nil || !qs.all[i].started {
 			continue
 		}
-		end, ok := s.End(t.partitionOf(i))
-		if tables[i] = end; !ok {
+		end, ok := s.End(qs.all[i].partition)
+		if !ok {
 			return false
 		}
-		if t.halt.Limits != nil {
-			tables[i] = min(end, t.halt.Limits[i])
+		tables[i] = end
+		if qs.halt.Limits != nil {
+			tables[i] = min(end, qs.halt.Limits[i])
 		}
 	}
-	t.awaited = awaitedRows{streams: t.awaited.noted, tables: tables}
+	qs.awaited = awaitedRows{streams: qs.awaited.noted, tables: tables}
 	return true
+}
+
+// hasAwaitedRows reports whether a queue has rows for which streams wait.
+func (qs *Queues) hasAwaitedRows() bool {
+	for i, in := range qs.config.Sub.Inputs {
+		if in.AwaitedOrigins != nil && !in.AwaitsRows && qs.all[i].len() > 0 {
+			return true
+		}
+	}
+	return false
 }

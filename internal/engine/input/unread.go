@@ -1,4 +1,4 @@
-package engine
+package input
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -62,6 +62,3 @@ func earliestOf(queues []*order.Queue) int {
 	}
 	return index
 }
-
-// RemoveStamp removes the header with the place from a record of a repartition topic.
-func (r *Record) RemoveStamp() { takeStamp(r) }

@@ -1,0 +1,102 @@
+package engine
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// decodeHead decodes records until one is not dropped or the queue is empty.
+func (t *Task) decodeHead(i int) {
+	for r := t.queues.Undecoded(i); r != nil; r = t.queues.Undecoded(i) {
+		s := &t.sources[i]
+		t.beginDecoding(i, r)
+		isMisplaced := s.guard.Trips(r.Key)
+		if isMisplaced {
+			t.stopIfGrown(i)
+		}
+		t.isDecoding = true
+		at, ok := s.reader.Decode(r)
+		t.isDecoding = false
+		if ok && t.exceedsMaxAhead(at) {
+			t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
+			ok = false
+		}
+		if ok {
+			t.queues.SetTime(i, t.eventTime(i, at))
+			return
+		}
+		t.popHead(i)
+		if t.queues.IsSorted(i) {
+			return // the next record needs a permit of its own
+		}
+	}
+}
+
+// peekAt tells the queues what time a record past the limit of a pause will have.
+func (t *Task) peekAt(i int, r *Record) {
+	t.beginDecoding(i, r)
+	at, err := t.sources[i].reader.Peek(r)
+	if IsOutage(err) {
+		t.isDecoding = true // so the driver tries again
+		t.Fatal(t.recordError("decode", t.Sub.Inputs[i].Node, err))
+	}
+	switch {
+	case err != nil: // it fails in its turn, and a corrected build may give it any time
+		t.queues.CutAtLastPlace(i)
+	case at < 0 || t.exceedsMaxAhead(at):
+		t.queues.SkipUnpeeked(i)
+	default:
+		t.queues.CutAt(i, t.eventTime(i, at))
+	}
+}
+
+// beginDecoding makes a record of an input the current one.
+func (t *Task) beginDecoding(i int, r *Record) {
+	t.rec, t.hasOtherClock = t.record(i, r), false
+	t.doing.set(&t.rec)
+	t.context().SetNode(t.Sub.Inputs[i].Node)
+}
+
+// record returns the context in which a record is decoded.
+func (t *Task) record(input int, r *Record) Rec {
+	return Rec{Time: r.Time, NullKey: r.Key == nil, Headers: r.Headers, Input: input, Offset: r.Offset, RawKey: r.Key,
+		RawValue: r.Value}
+}
+
+// eventTime returns what the queues need to know of the time that a reader has just returned.
+func (t *Task) eventTime(i int, at int64) input.EventTime {
+	e := input.EventTime{At: at, HasOtherClock: t.hasOtherClock}
+	if t.order == nil {
+		return e
+	}
+	if to, ok := t.queues.Advance(i, e); ok {
+		e.IsFuture = t.isFuture(span.Sub(to, t.env.Leeway))
+	}
+	return e
+}
+
+// exceedsMaxAhead reports whether Env.MaxAhead drops a record with an event time.
+func (t *Task) exceedsMaxAhead(at int64) bool {
+	return t.env.MaxAhead > 0 && at > span.Add(max(t.env.Wall(), 0), t.env.MaxAhead)
+}
+
+// NextTime returns the event time of an input's next record, and whether its queue has one.
+func (t *Task) NextTime(i int) (at int64, ok bool, err error) {
+	if !t.queues.IsDecoded(i) {
+		defer t.recoverError("process", &err)
+		t.decodeHead(i)
+	}
+	return t.queues.HeadTime(i).At, t.queues.IsDecoded(i), nil
+}
+
+// NoteOtherClock is called in Reader.Decode if the record's time is not by the clock of its topic.
+// Under TimedBy, a tombstone has only its Kafka timestamp. Operators get that time, but no other
+// partition takes it.
+func (t *Context) NoteOtherClock() { t.hasOtherClock = true }
+
+// EndSnapshot says that the record which is being decoded is no row of a database's snapshot.
+func (t *Context) EndSnapshot() { t.queues.EndLoad(t.rec.Input, t.rec.Offset) }
+
+// PartitionTime returns the largest event time, in ms, that the partition of the record which is
+// being decoded has had; -1 if it has had none.
+func (t *Context) PartitionTime() int64 { return t.queues.PartitionTime(t.rec.Input) }

@@ -1,0 +1,34 @@
+// Package input decides which record a task takes next. [Queues] has the fetched records of each
+// input, their offsets and places, and all reasons for which a record waits. It knows no task,
+// operator, store or clock: times come as arguments, and it calls nobody back.
+//
+// # The way of a record
+//
+//	Add                 appends a fetch to the queue of an input
+//	Undecoded, SetTime  the task decodes the head of each queue, and says what its time is
+//	Choose              returns the input whose head goes next; if there is none, Wait says why
+//	Take, Pop           come before and after the operators get the head; a dropped one is only popped
+//	Save                adds what a new owner needs to the metadata of an offset; Start reads it
+//	Committed           after the transaction was committed; or
+//	Rollback            after it was aborted
+//
+// The head of a sorted input has its place from its stamp, and is decoded only after Choose.
+// Question and Answer bring the surveys that records wait for.
+//
+// # Invariants
+//
+//   - From one commit to the next, each record is popped once, also across rollbacks and owners.
+//   - Unless a record is late or MaxIdle is negative, the order does not depend on the fetches.
+//   - Wait and Choose go by the same rules, so Wait is never out of date.
+//   - No record at or past the limit of a pause is in a queue.
+//
+// # Files
+//
+//	queues.go, sorted.go, commit.go   records and offsets; what a commit stores
+//	choose.go                         which head is first
+//	place.go                          the time and the place of a record
+//	wait.go, ends.go, permits.go      how long it waits for empty inputs, and for records in flight
+//	rows.go, ahead.go                 how long for the rows of a table, and for slower tasks
+//	promise.go, quiet.go, disorder.go what its turn says of other inputs; idle ones; late records
+//	halt.go, cut.go                   where a pause stops
+package input

@@ -1,0 +1,140 @@
+package input
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// A pause without offsets never passes the frontier, or a savepoint would change results. So that
+// the topics still drain, its sources first go on to the latest place that any of them has taken.
+
+// Halt is what a pause asks of the inputs: see engine.Halt for its fields. The zero Halt asks
+// nothing.
+type Halt struct {
+	Limits   []int64
+	Stopped  []bool
+	CutsLog  bool
+	Levels   bool
+	Rests    bool
+	IsFrozen bool
+}
+
+// NoLimit is the limit of an input that has none.
+const NoLimit = math.MaxInt64
+
+type halt struct {
+	Halt
+	isStrict      bool  // an input is stopped
+	touchesSorted bool  // see progress.Plan.TouchesSorted
+	commonPlace   int64 // see Levels
+}
+
+// SetHalt replaces the last Halt. Records past a limit are dropped from the queues, so mustFetch
+// says that an input has to be fetched again from its Position. It raises a limit of h that lies
+// before records that are done. After an error, call Rollback or Close.
+func (qs *Queues) SetHalt(h Halt) (mustFetch bool, err error) {
+	hasNewLimits := !slices.Equal(h.Limits, qs.halt.Limits) || h.CutsLog != qs.halt.CutsLog
+	if hasNewLimits {
+		qs.awaited = awaitedRows{} // a round takes the limits of tables for their ends
+		qs.frontiers.forgetSurveys()
+	}
+	for i := range qs.all {
+		q := &qs.all[i]
+		limit := int64(NoLimit)
+		if h.Limits != nil {
+			limit = h.Limits[i]
+		}
+		mustFetch = mustFetch || qs.AtLimit(i) && limit > q.position
+		if q.sorted != nil && limit != NoLimit { // records before the cursor are done, and cannot come again
+			limit = max(limit, q.sorted.Cursor().Seen)
+			h.Limits[i] = limit // also for the driver, which waits for it
+		}
+		end, pastLimit := q.end, q.pastLimit
+		err = cmp.Or(err, qs.Truncate(i, max(limit, q.next)))
+		q.end, q.pastLimit = end, pastLimit
+	}
+	qs.halt.Halt, qs.halt.isStrict = h, slices.Contains(h.Stopped, true)
+	qs.hasUncommitted = qs.hasUncommitted || qs.Levels() // see placeHead
+	for i := 0; hasNewLimits && i < len(qs.all); i++ {
+		qs.all[i].pastLimit = lookahead{}
+		mustFetch = mustFetch || qs.AtLimit(i) && qs.seeksCut(i) // its next record may have been dropped
+	}
+	return mustFetch, err
+}
+
+// HasLimits reports whether the Halt has Limits.
+func (qs *Queues) HasLimits() bool { return qs.halt.Limits != nil }
+
+// AtLimit reports whether an input was fetched up to its limit.
+func (qs *Queues) AtLimit(input int) bool {
+	return qs.halt.Limits != nil && qs.all[input].position >= qs.halt.Limits[input]
+}
+
+// IsDrained reports whether an input is done up to a limit that leaves none of its backlog unread.
+// Offsets that a user has chosen may leave much.
+func (qs *Queues) IsDrained(input int) bool {
+	return qs.AtLimit(input) && qs.all[input].len() == 0 && !qs.halt.CutsLog
+}
+
+// IsStopped reports whether the records in the queue of an input wait for the end of a pause.
+func (qs *Queues) IsStopped(input int) bool {
+	if qs.halt.IsFrozen || !qs.halt.isStrict {
+		return qs.halt.IsFrozen
+	}
+	return qs.halt.Stopped[input] && !(qs.Levels() && qs.isBeforeCommonPlace(input))
+}
+
+// IsHalted reports whether an input is stopped, and no other has a record. Nothing may be decoded
+// then, since that could drop records.
+func (qs *Queues) IsHalted() bool { return qs.halt.isStrict && !qs.HasRecords() }
+
+// isPaused reports whether a pause is the reason why an input has no record to take.
+func (qs *Queues) isPaused(input int) bool {
+	q := &qs.all[input]
+	restsAtEnd := qs.halt.Rests && q.position >= q.end
+	return qs.IsStopped(input) || qs.AtLimit(input) || restsAtEnd
+}
+
+// withinLimit cuts the arguments of Add.
+func (qs *Queues) withinLimit(input int, recs []Record, position int64) ([]Record, int64) {
+	if qs.halt.Limits == nil {
+		return recs, position
+	}
+	limit := qs.halt.Limits[input]
+	if q := &qs.all[input]; qs.seeksCut(input) {
+		q.pastLimit.add(recs, max(limit, q.position), position)
+	}
+	for len(recs) > 0 && recs[len(recs)-1].Offset >= limit {
+		recs = recs[:len(recs)-1]
+	}
+	return recs, min(position, limit)
+}
+
+// TouchesSorted reports whether the task reads or writes a sorted topic.
+func (qs *Queues) TouchesSorted() bool { return qs.halt.touchesSorted }
+
+// Levels reports whether stopped sources still go on to the common place, which surveys give.
+func (qs *Queues) Levels() bool { return qs.halt.Levels && qs.halt.isStrict && qs.halt.touchesSorted }
+
+// noteCommonPlace takes a survey with offsets, and reports whether the common place has moved.
+func (qs *Queues) noteCommonPlace(s *progress.Survey) (isLater bool) {
+	if !qs.Levels() {
+		return false
+	}
+	latest := s.LatestPlace(qs.config.Sub)
+	isLater = latest > qs.halt.commonPlace
+	qs.halt.commonPlace = max(qs.halt.commonPlace, latest)
+	return isLater
+}
+
+// isBeforeCommonPlace reports whether a stopped source may have a record that it must still take.
+func (qs *Queues) isBeforeCommonPlace(input int) bool {
+	q := &qs.all[input]
+	if !q.known {
+		return !q.isAtEnd()
+	}
+	return q.headStamp().Time <= qs.halt.commonPlace
+}

@@ -1,0 +1,220 @@
+package input
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/order"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// A task with a sorted input takes a record only with an order.Permit. A round begins with a survey
+// for all records that the task knows of then. Each later survey moves the round's frontier, and
+// gives a permit, until upstream has committed all that it had at the beginning.
+
+// frontiers is what a task knows of the records that are in flight to it. Nothing of it is stored.
+type frontiers struct {
+	areAwaited bool  // records need permits
+	writers    []int // by input: see progress.Plan.Writers
+	rounds     []*round
+	permits    order.Permits
+	chosen     *order.Permit  // for the record that Choose has returned; may be nil
+	slowest    progress.Cause // of the frontier that the oldest round has
+}
+
+type round struct {
+	progress.Frontier
+	Question
+	reached int64 // the frontier of its last permit
+}
+
+const (
+	mostRounds = 8
+	// mostSought is how many bytes go to files in search of a record before the frontier. While a task
+	// upstream is down, all that the others write would.
+	mostSought = 64 << 20
+)
+
+func newFrontiers(c *Config) (f frontiers) {
+	for _, in := range c.Sub.Inputs {
+		f.writers = append(f.writers, c.Plan.Writers(in))
+		f.areAwaited = f.areAwaited || in.IsSorted && !c.IsReplay
+	}
+	return f
+}
+
+// forgetSurveys is called when ends or limits have changed.
+func (f *frontiers) forgetSurveys() { f.rounds, f.permits = nil, order.Permits{} }
+
+// NeedsPermits reports whether there are records that may be taken only after a survey.
+func (qs *Queues) NeedsPermits() bool { return qs.frontiers.areAwaited && qs.HasRecords() }
+
+// AwaitsFrontier reports whether the next record waits for a survey with a later frontier.
+func (qs *Queues) AwaitsFrontier(now int64) bool {
+	_, w := qs.Wait(now)
+	return w.Reason == Frontier
+}
+
+// Slowest returns the partition for which records wait if Wait says Frontier. It is zero before the
+// first survey.
+func (qs *Queues) Slowest() progress.TopicPartition { return qs.frontiers.slowest.TopicPartition }
+
+// permitFor returns the permit for the head of an input, or why that must wait. It returns neither
+// for a record that needs no permit.
+func (qs *Queues) permitFor(input int) (*order.Permit, Wait) {
+	q := &qs.all[input]
+	if q.in.Repartition && (!q.in.IsSorted || q.sorted.IsOverdue()) {
+		return nil, Wait{}
+	}
+	p, toFetch := qs.frontiers.permits.Find(input, q.recs[q.head].Offset, q.headStamp().Time, qs.unfetched)
+	switch {
+	case p != nil:
+		return p, Wait{}
+	case toFetch >= 0:
+		return nil, Wait{Reason: Unfetched, Input: toFetch, Until: never}
+	}
+	return nil, Wait{Reason: Frontier, Until: never}
+}
+
+// unfetched returns a sorted input that may have an earlier record before the end of a permit, or
+// -1.
+func (qs *Queues) unfetched(p *order.Permit) int {
+	for i := range qs.all {
+		q := &qs.all[i]
+		if q.sorted == nil || qs.AtLimit(i) {
+			continue
+		}
+		// A hold says nothing of the results before the end, so these must be in the queue.
+		mayHideResults := p.Holds[i] != never && p.Holds[i] >= 0
+		if q.position < max(p.Ends[i], q.sorted.Cursor().Seen) && (mayHideResults || !qs.knowsHead(i)) {
+			return i
+		}
+	}
+	return -1
+}
+
+// knowsHead reports whether no unfetched record of a sorted input goes before its head.
+// At-least-once, second copies do, and clocks must wait for them.
+func (qs *Queues) knowsHead(input int) bool {
+	q := &qs.all[input]
+	return q.len() > 0 && !qs.config.KeepsAborted && q.sorted.HasAll(qs.frontiers.writers[input])
+}
+
+// MustFetch reports whether an input must be fetched however long its queue is: its earliest record
+// may be among the unfetched ones.
+func (qs *Queues) MustFetch(input int, now int64) bool {
+	q := &qs.all[input]
+	if q.sorted == nil || qs.failed != nil || qs.halt.IsFrozen {
+		return false
+	}
+	if q.len() == 0 {
+		return true
+	}
+	_, w := qs.Wait(now)
+	if w.Reason == Frontier {
+		_, inFiles := q.sorted.Bytes()
+		return !qs.knowsHead(input) && inFiles < mostSought
+	}
+	return w.Reason == Unfetched && w.Input == input
+}
+
+// notePermits takes a survey with offsets, and reports whether a record has waited for it.
+func (qs *Queues) notePermits(question Question, s *progress.Survey) (isNew bool) {
+	if !qs.NeedsPermits() {
+		return false
+	}
+	permit, ok := qs.permitOf(s)
+	if !ok {
+		return false
+	}
+	f, hasWaited := &qs.frontiers, qs.AwaitsFrontier(question.at)
+	f.permits.Drop(qs.isSpent)
+	f.slowest = progress.Cause{}
+	patience, open := int64(qs.patience()), f.rounds
+	if n := len(open); n == 0 || !slices.Equal(open[n-1].known, question.known) {
+		open = append(open, &round{Question: question, reached: order.Beginning})
+	}
+	f.rounds = nil
+	for _, r := range open {
+		if qs.hasTakenAll(r.known) {
+			continue
+		}
+		isFinal := qs.moveFrontier(r, s, permit, question.at-r.at < patience)
+		// With MaxIdle, rounds last long. If all began at once, later records would wait twice.
+		n := len(f.rounds)
+		hasRoom := n == 0 || n < mostRounds && r.at-f.rounds[n-1].at >= patience/(mostRounds-1)
+		if !isFinal && hasRoom {
+			f.rounds = append(f.rounds, r)
+		}
+	}
+	return hasWaited && !qs.AwaitsFrontier(question.at)
+}
+
+// permitOf returns the ends and holds of a survey. ok is false if a leader has not answered.
+func (qs *Queues) permitOf(s *progress.Survey) (p order.Permit, ok bool) {
+	p.Ends, p.Holds = make([]int64, len(qs.all)), slices.Repeat([]int64{never}, len(qs.all))
+	for i := range qs.all {
+		q := &qs.all[i]
+		end, hasEnd := s.End(q.partition)
+		if !hasEnd && q.started {
+			return p, false
+		}
+		if q.in.IsSorted { // confirmEnds sees to the sources
+			p.Ends[i], p.Holds[i] = end, min(s.Hold(q.in), qs.holdOfCut(s, q.in))
+		}
+	}
+	return p, true
+}
+
+// moveFrontier completes a permit for a round, and reports whether it is the last one.
+func (qs *Queues) moveFrontier(r *round, s *progress.Survey, p order.Permit, waitsForSources bool) (isFinal bool) {
+	f, least := &qs.frontiers, progress.Mark{At: never}
+	isFinal = true
+	for i := range qs.all {
+		q := &qs.all[i]
+		if !q.in.IsSorted || !q.started {
+			continue
+		}
+		m, isRead := r.At(s, q.in.Node, waitsForSources && !qs.halt.Rests)
+		if cut := qs.frontierOfCut(s, q.in, waitsForSources); cut.At < m.At {
+			m, isRead = cut, false
+		}
+		isFinal = isFinal && isRead
+		if m.At < least.At {
+			least = m
+		}
+	}
+	if f.slowest.Topic == "" {
+		f.slowest = least.By
+	}
+	// The same frontier with later ends would be of no use.
+	if least.At > r.reached || isFinal {
+		r.reached = least.At
+		p.Known, p.Frontier = r.known, least.At
+		f.permits.Add(&p)
+	}
+	return isFinal
+}
+
+// hasTakenAll reports whether all records before some offsets are done.
+func (qs *Queues) hasTakenAll(offsets []int64) bool {
+	for i := range qs.all {
+		if qs.all[i].next < offsets[i] {
+			return false
+		}
+	}
+	return true
+}
+
+// isSpent reports whether a permit covers no record that is left.
+func (qs *Queues) isSpent(p *order.Permit) bool {
+	for i := range qs.all {
+		q := &qs.all[i]
+		if q.next >= p.Known[i] {
+			continue
+		}
+		if !qs.hasHead(i) || q.headStamp().Time < p.Frontier || qs.unfetched(p) >= 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,199 @@
+package input
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/order"
+)
+
+// This file gives records their times and places: rules 1 and 6 of package order.
+
+// EventTime is what decoding has found out about the time of a record.
+type EventTime struct {
+	At int64 // ms
+	// HasOtherClock is set if At is not by the clock of its topic: see order.Source.Skew.
+	HasOtherClock bool
+	// IsFuture is set if the time that Advance returns is too far past the wall clock for a place.
+	IsFuture bool
+}
+
+// placing is the part of a queue that gives its records places, beside progressed.source.
+type placing struct {
+	rank  uint64      // see order.Place.Source
+	stamp order.Stamp // of the decoded head, unless the input is sorted
+}
+
+func newPlacing(in *graph.Input) placing {
+	rank := uint64(in.Rank) << 32
+	if in.IsMatch() {
+		rank |= uint64(meta.NameHash(in.Name))
+	}
+	return placing{rank: rank}
+}
+
+// Undecoded returns the head of an input if it has no time yet, or nil. Decode it, and then call
+// SetTime or Pop.
+func (qs *Queues) Undecoded(input int) *Record {
+	if q := &qs.all[input]; !q.known && q.head < len(q.recs) {
+		return &q.recs[q.head]
+	}
+	return nil
+}
+
+// SetTime gives the head of an input its event time.
+func (qs *Queues) SetTime(input int, t EventTime) {
+	q := &qs.all[input]
+	q.known, q.time = true, t
+	if qs.isOneLog {
+		qs.placeHead(q)
+	}
+}
+
+func (qs *Queues) placeHead(q *queue) {
+	if !q.in.IsSorted {
+		q.stamp = q.newStamp(q.recs[q.head].Offset, q.time)
+	}
+	if qs.Levels() {
+		qs.hasUncommitted = true // the frontier needs the place at which the source stops
+	}
+}
+
+// IsDecoded reports whether an input has a head with a time.
+func (qs *Queues) IsDecoded(input int) bool { return qs.all[input].known }
+
+// HeadTime returns the time of an input's decoded head.
+func (qs *Queues) HeadTime(input int) EventTime { return qs.all[input].time }
+
+// Advance returns the time to which the next record of an input would move its places under
+// Ordered. ok is false if the record moves none, so that EventTime.IsFuture does not matter.
+func (qs *Queues) Advance(input int, t EventTime) (to int64, ok bool) {
+	q := &qs.all[input]
+	to = q.byOwnClock(t)
+	return to, !q.in.Repartition && to > q.source.Time
+}
+
+// byOwnClock returns an event time by the clock of the topic.
+func (q *queue) byOwnClock(t EventTime) int64 {
+	if t.HasOtherClock {
+		return max(t.At-q.source.Skew, 0)
+	}
+	return t.At
+}
+
+// newStamp returns the stamp for the next record of an input that is not sorted.
+func (q *queue) newStamp(offset int64, t EventTime) order.Stamp {
+	if q.in.Repartition {
+		return order.Unordered()
+	}
+	var flags order.Flags
+	if t.HasOtherClock {
+		flags = order.OtherClock
+	}
+	at := q.byOwnClock(t)
+	// One record of next year would put its partition last for a year, and take all clocks there.
+	if t.IsFuture {
+		at = 0
+	}
+	return order.Stamp{Flags: flags, Place: order.Place{Time: q.source.TimeOf(offset, at), Source: q.rank,
+		Partition: q.partition.Partition, Offset: offset}}
+}
+
+// HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.
+func (qs *Queues) HeadStamp(input int) *order.Stamp { return qs.all[input].headStamp() }
+
+func (q *queue) headStamp() *order.Stamp {
+	if q.in.IsSorted {
+		e, _ := q.sorted.Head()
+		return &e.Stamp
+	}
+	return &q.stamp
+}
+
+// nextPlace returns a time that the next place of an input has at least.
+func (q *queue) nextPlace() int64 {
+	if q.known && !q.in.Repartition {
+		if s := q.headStamp(); s.IsWatermark() {
+			return s.Time
+		}
+	}
+	return q.source.Time
+}
+
+// takePlace is called when the head of a queue is taken.
+func (qs *Queues) takePlace(q *queue) {
+	s := q.headStamp()
+	if !s.IsWatermark() {
+		return
+	}
+	q.source.Time, q.source.Skew = s.Time, q.recs[q.head].Time-q.time.At
+	for i := range qs.all {
+		// Else a topic whose next record is a day later would stop the frontier behind it for a day.
+		if other := &qs.all[i]; other.sorted != nil && other.len() > 0 {
+			other.source.Time = s.Time
+		}
+	}
+}
+
+// startPlaces takes over the place and the load of a committed offset.
+func (q *queue) startPlaces(m *meta.Meta, trusted int64) {
+	q.source = order.Source{Time: trusted}
+	if q.in.Repartition {
+		q.source.Time = order.Beginning
+	}
+	if q.in.Load != graph.LoadsNothing {
+		q.source.LoadEnd = m.LoadEnd(q.partition.Partition, q.end)
+	}
+	if at, ok := m.Marked().Order.Place.Get(); ok {
+		q.source.Time = at
+	} else if q.next < q.source.LoadEnd {
+		q.source.Time = order.Beginning
+	}
+	if skew, ok := m.Marked().Order.Skew.Get(); ok {
+		q.source.Skew = skew
+	}
+}
+
+// savePlaces adds what startPlaces reads, and what frontiers go by.
+func (qs *Queues) savePlaces(q *queue, m *meta.Meta) {
+	if q.in.Load != graph.LoadsNothing {
+		marksOf(m).LoadEnd = meta.Some(q.source.LoadEnd)
+	}
+	hasPlaces := q.in.IsSorted || !q.in.Repartition
+	if !qs.isOneLog || !q.started || !hasPlaces {
+		return
+	}
+	x := &marksOf(m).Order
+	x.Place = meta.Some(q.source.Time)
+	if q.source.Skew != 0 {
+		x.Skew = meta.Some(q.source.Skew)
+	}
+	if next := q.nextPlace(); next > q.source.Time {
+		x.NextPlace = meta.Some(next)
+	}
+	q.pastLimit.writeMarks(x)
+}
+
+// LoadUpTo sets the end of what a table loads first, for a driver that does not know it at Start.
+// Call it before the first record.
+func (qs *Queues) LoadUpTo(input int, end int64) {
+	if q := &qs.all[input]; q.in.Load != graph.LoadsNothing {
+		q.source = order.Source{Time: order.Beginning, LoadEnd: end}
+		q.committed.source = q.source
+	}
+}
+
+// EndLoad says that no record from an offset on is loaded first.
+func (qs *Queues) EndLoad(input int, offset int64) {
+	source := &qs.all[input].source
+	source.LoadEnd = min(source.LoadEnd, offset)
+}
+
+// HasLoaded reports whether all records that an input loads first are done.
+func (qs *Queues) HasLoaded(input int) bool {
+	return qs.all[input].next >= qs.all[input].source.LoadEnd
+}
+
+// isLoading reports whether the head of the queue is loaded first.
+func (q *queue) isLoading() bool {
+	return q.next < q.source.LoadEnd && q.len() > 0 && q.recs[q.head].Offset < q.source.LoadEnd
+}

@@ -1,0 +1,93 @@
+package input
+
+import (
+	"encoding/binary"
+	"slices"
+	"unsafe"
+
+	"github.com/kolkstreams/kolk/internal/engine/order"
+)
+
+// Header is one header of a record.
+type Header struct {
+	Key   string
+	Value []byte
+}
+
+// Record is a raw record of an input partition. A nil Key or Value is null. A queue keeps the
+// slices until the record is popped.
+type Record struct {
+	Key, Value []byte
+	Headers    []Header
+	Time       int64 // ms
+	Offset     int64
+}
+
+// RemoveStamp removes the header with the place from a record of a repartition topic.
+func (r *Record) RemoveStamp() { takeStamp(r) }
+
+// takeStamp removes the header with the stamp from a record of a repartition topic.
+func takeStamp(r *Record) (s order.Stamp, ok bool) {
+	last := len(r.Headers) - 1
+	if last < 0 || r.Headers[last].Key != order.Header {
+		return s, false
+	}
+	s, ok = order.ParseStamp(r.Headers[last].Value)
+	r.Headers = r.Headers[:last:last]
+	return s, ok
+}
+
+// size returns the approximate memory of a record, in bytes.
+func (r *Record) size() int {
+	n := len(r.Key) + len(r.Value) + 100
+	for i := range r.Headers {
+		n += len(r.Headers[i].Key) + len(r.Headers[i].Value) + 40
+	}
+	return n
+}
+
+// appendPayload appends all of a record except its offset.
+func (r *Record) appendPayload(b []byte) []byte {
+	b = appendField(appendField(binary.LittleEndian.AppendUint64(b, uint64(r.Time)), r.Key), r.Value)
+	for _, h := range r.Headers {
+		b = appendField(appendField(b, []byte(h.Key)), h.Value)
+	}
+	return b
+}
+
+// recordOf reads what appendPayload has written. The payload must never change.
+func recordOf(offset int64, payload []byte) Record {
+	r := Record{Offset: offset, Time: int64(binary.LittleEndian.Uint64(payload))}
+	r.Key, payload = cutField(payload[8:])
+	r.Value, payload = cutField(payload)
+	for len(payload) > 0 {
+		var key, value []byte
+		key, payload = cutField(payload)
+		value, payload = cutField(payload)
+		r.Headers = append(r.Headers, Header{unsafe.String(unsafe.SliceData(key), len(key)), value})
+	}
+	r.Headers = slices.Clip(r.Headers)
+	return r
+}
+
+// keyOf returns the key of a payload. recordOf would allocate the headers.
+func keyOf(payload []byte) []byte {
+	key, _ := cutField(payload[8:])
+	return key
+}
+
+// appendField writes the length plus 1, or 0 for a null.
+func appendField(b, field []byte) []byte {
+	if field == nil {
+		return binary.LittleEndian.AppendUint32(b, 0)
+	}
+	return append(binary.LittleEndian.AppendUint32(b, uint32(len(field))+1), field...)
+}
+
+func cutField(b []byte) (field, rest []byte) {
+	n := binary.LittleEndian.Uint32(b)
+	if n == 0 {
+		return nil, b[4:]
+	}
+	return b[4 : n+3 : n+3], b[n+3:]
+}
