@@ -16,6 +16,9 @@ func (qs *Queues) Choose(now int64) int {
 	return qs.chooseOfMany(now)
 }
 
+// chooseOfMany is not inlined, so that Choose is.
+//
+//go:noinline
 func (qs *Queues) chooseOfMany(now int64) int {
 	input, w := qs.choose(now)
 	if w.Reason != NoReason {

@@ -7,7 +7,7 @@
 //	Add                 appends a fetch to the queue of an input
 //	Undecoded, SetTime  the task decodes the head of each queue, and says what its time is
 //	Choose              returns the input whose head goes next; if there is none, Wait says why
-//	Take, Pop           come before and after the operators get the head; a dropped one is only popped
+//	Take, Pop           come before and after the operators get it; a dropped head is only popped
 //	Save                adds what a new owner needs to the metadata of an offset; Start reads it
 //	Committed           after the transaction was committed; or
 //	Rollback            after it was aborted
