@@ -55,20 +55,13 @@ const (
 // time and a map. Kafka Streams ignores the rest. The length is a multiple of four characters
 // without padding, so that more base64 can follow.
 func (m Meta) Encode() string {
-	// Without room, open windows go first: a store that lacks their record is accepted.
-	if text, ok := m.encodeWithOpenWindows(); ok {
-		return text
+	whole, fits := m.dropSpares(m.encodeWhole(), func(b []byte) bool {
+		return base64.StdEncoding.EncodedLen(len(b))+m.roomForPositions() <= MaxMeta
+	})
+	if fits {
+		return base64.StdEncoding.EncodeToString(pad(whole))
 	}
-	if text := base64.StdEncoding.EncodeToString(m.encode(0)); len(text) <= MaxMeta {
-		return text
-	}
-	m.Source.TaskCount = Number{} // it can be guessed, so it must not cost any other field its room
-	if !m.Remarks.isEmpty() {
-		if text := base64.StdEncoding.EncodeToString(m.encode(0)); len(text) <= MaxMeta {
-			return text
-		}
-		m.Remarks = Remarks{}
-	}
+	m.Remarks = Remarks{}
 	for without := 0; ; without = without<<1 | 1 {
 		text := base64.StdEncoding.EncodeToString(m.encode(without))
 		if len(text) <= MaxMeta {
@@ -80,6 +73,24 @@ func (m Meta) Encode() string {
 		}
 	}
 }
+
+// dropSpares takes spares out of m until its encoding fits. b is the present one.
+func (m *Meta) dropSpares(b []byte, fits func([]byte) bool) (_ []byte, ok bool) {
+	for _, drop := range spares {
+		if fits(b) {
+			return b, true
+		}
+		// Metadata that had a spare has left nothing else out, so it can be encoded again in full.
+		hadAny := drop(m)
+		if hadAny {
+			b = m.encodeWhole()
+		}
+	}
+	return b, fits(b)
+}
+
+// encodeWhole leaves nothing out but the positions. The result is not padded.
+func (m *Meta) encodeWhole() []byte { return m.appendOpenWindows(m.encodeUnpadded(0)) }
 
 func (m *Meta) encode(without int) []byte { return pad(m.encodeUnpadded(without)) }
 

@@ -37,6 +37,15 @@ func (m *Meta) appendEntries(all []named, hasRoom bool) []named {
 	return sorted(all)
 }
 
+func (m *Meta) dropSpareEntries() (hadAny bool) {
+	for _, r := range entryFields {
+		if n := r.field(m); n.IsSet && r.room == spare {
+			*n, hadAny = Number{}, true
+		}
+	}
+	return hadAny
+}
+
 // appendClocks is appendEntries for the clocks.
 func (m *Meta) appendClocks(all []named) []named {
 	for _, r := range clockFields {

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"cmp"
-	"encoding/base64"
 	"encoding/binary"
 	"slices"
 
@@ -17,17 +16,36 @@ const openWindowsTag = 15
 // positionSize is the most characters that WithPositions needs for one store.
 const positionSize = 24
 
-// encodeWithOpenWindows returns the whole metadata with Part.Open. ok is false if no part has open
-// windows, or if the field could take the room of any other.
-func (m *Meta) encodeWithOpenWindows() (text string, ok bool) {
+func (m *Meta) hasOpenWindows() bool {
+	return slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Open.Shape != "" })
+}
+
+// roomForPositions returns the characters that open windows must leave free.
+func (m *Meta) roomForPositions() int {
+	if !m.hasOpenWindows() {
+		return 0
+	}
+	return positionSize * len(m.Parts)
+}
+
+func (m *Meta) dropOpenWindows() (hadAny bool) {
+	if !m.hasOpenWindows() {
+		return false
+	}
+	m.Parts = slices.Clone(m.Parts) // they are those of the caller of Encode
+	for i := range m.Parts {
+		m.Parts[i].Open = state.OpenWindows{}
+	}
+	return true
+}
+
+// appendOpenWindows appends the field for Part.Open, if a part has open windows.
+func (m *Meta) appendOpenWindows(b []byte) []byte {
 	var parts []*Part
 	for i := range m.Parts {
 		if m.Parts[i].Open.Shape != "" {
 			parts = append(parts, &m.Parts[i])
 		}
-	}
-	if parts == nil {
-		return "", false
 	}
 	// Decoded parts have another order, and must give the same bytes.
 	slices.SortFunc(parts, func(a, b *Part) int {
@@ -46,8 +64,7 @@ func (m *Meta) encodeWithOpenWindows() (text string, ok bool) {
 		field = binary.AppendVarint(field, p.Open.First-m.PartitionTime)
 		field = binary.AppendVarint(field, p.Open.Last-p.Open.First)
 	}
-	text = base64.StdEncoding.EncodeToString(pad(appendField(m.encodeUnpadded(0), openWindowsTag, field)))
-	return text, len(text)+positionSize*len(m.Parts) <= MaxMeta
+	return appendField(b, openWindowsTag, field)
 }
 
 // decodeOpenWindows ignores the damaged rest of a field.

@@ -3,7 +3,6 @@ package meta
 import (
 	"encoding/base64"
 	"encoding/binary"
-	"slices"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
@@ -31,8 +30,8 @@ func (m *Meta) Position(log uint32) (next int64, ok bool) {
 	return 0, false
 }
 
-// WithPositions adds positions to a result of Encode, if there is room for all of them. Part.Open
-// and Source.TaskCount give way to them.
+// WithPositions adds positions to a result of Encode, if there is room for all of them. The
+// spares of the table give way to them.
 func WithPositions(text string, positions []Position) string {
 	if len(positions) == 0 {
 		return text
@@ -45,18 +44,10 @@ func WithPositions(text string, positions []Position) string {
 	for _, p := range positions {
 		field = binary.AppendUvarint(binary.BigEndian.AppendUint32(field, p.Log), uint64(p.Next))
 	}
-	fits := func() bool {
+	b, fits := m.dropSpares(b, func(b []byte) bool {
 		return base64.StdEncoding.EncodedLen(len(appendField(b, positionsTag, field))) <= MaxMeta
-	}
-	// Metadata with one of the two has left nothing out, so it can be encoded again in full.
-	if !fits() && slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Open.Shape != "" }) {
-		b = m.encodeUnpadded(0)
-	}
-	if !fits() && m.Source.TaskCount.IsSet {
-		m.Source.TaskCount = Number{}
-		b = m.encodeUnpadded(0)
-	}
-	if !fits() {
+	})
+	if !fits {
 		return text
 	}
 	return base64.StdEncoding.EncodeToString(pad(appendField(b, positionsTag, field)))

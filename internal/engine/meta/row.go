@@ -27,9 +27,13 @@ const (
 )
 
 // room says what becomes of a number if the metadata is longer than brokers accept.
-type room bool
+type room uint8
 
-const mayGo, stays room = false, true
+const (
+	mayGo room = iota // with the others of its encoding
+	spare             // before anything else: see spares
+	stays
+)
 
 // home says where a Meta has the numbers of a row. One of the first five fields is set.
 type home struct {

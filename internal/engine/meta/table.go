@@ -11,7 +11,7 @@ var table = []spec{
 	{"/topic", entry, mayGo, newTopicID, metaField(func(m *Meta) *Number { return &m.Source.TopicID })},
 	{"/first", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.Source.FirstCount })},
 	{"/loaded", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.Source.LoadedCount })},
-	{"/tasks", entry, mayGo, dropped, metaField(func(m *Meta) *Number { return &m.Source.TaskCount })},
+	{"/tasks", entry, spare, dropped, metaField(func(m *Meta) *Number { return &m.Source.TaskCount })},
 	{"/began", entry, mayGo, droppedIfMoved, metaField(func(m *Meta) *Number { return &m.Source.Began })},
 	{"/reset", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.SetBy.Reset })},
 	{"/restore", entry, mayGo, newStamp, metaField(func(m *Meta) *Number { return &m.SetBy.Restore })},
@@ -85,3 +85,8 @@ var table = []spec{
 	{"newest:<topic>", mark, mayGo, kept, home{mark: NewestTime, api: "NewestTime"}},
 	{"lag:newest:<topic>", mark, mayGo, kept, home{mark: NewestLag, api: "NewestLag"}},
 }
+
+// spares leave out, in this order, what must not cost any other field its room, nor the positions
+// theirs. A store without open windows is accepted, and the task count can be guessed. Each reports
+// whether the metadata had something to leave out.
+var spares = []func(*Meta) bool{(*Meta).dropOpenWindows, (*Meta).dropSpareEntries}

@@ -92,6 +92,7 @@ func TestRowsAskOnlyForWhatTheirEncodingCanDo(t *testing.T) {
 			"has the name of another row":           seen[key],
 			"is an entry, so it must begin with /":  r.as == entry && r.field != nil && r.name[0] != '/',
 			"is a clock, which is never left out":   isClock && r.room != stays,
+			"is spare, so it must be an entry":      r.room == spare && (r.as != entry || r.field == nil),
 			"is carried, so it needs a clockKind":   r.as == carriedClock && r.clock == 0,
 			"has the home of another encoding":      (r.as == mark) != (r.markField != nil || r.mark != 0),
 			"is a field, so it cannot have owners":  r.hasOwner && (r.field != nil || r.markField != nil),
@@ -131,7 +132,7 @@ func TestPageHasTheTable(t *testing.T) {
 	want := "| Name | Encoding | In package `meta` | May be left out | A restore | A backfill |\n|---|---|---|---|---|---|\n"
 	for _, r := range rows {
 		want += fmt.Sprintf("| `%s` | %s | `%s` | %s | %s | %s |\n", r.name, encodings[r.as], r.api+paths[r.numberIn(m)],
-			map[room]string{mayGo: "yes", stays: "no"}[r.room], r.restore.text,
+			map[room]string{spare: "first", mayGo: "yes", stays: "no"}[r.room], r.restore.text,
 			map[bool]string{false: "keeps it", true: "sets it"}[r.backfill != nil])
 	}
 	text, err := os.ReadFile(page)
