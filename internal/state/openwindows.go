@@ -4,6 +4,7 @@ package state
 // that none of these has a row, or that nothing is known.
 type OpenWindows struct {
 	Shape       string // such as "hopping(1h0m0s,10m0s)" or "daily(Europe/Berlin)"
+	Overlaps    bool   // a record is in several windows, so First and Last do not show all bounds
 	First, Last int64  // the starts of the oldest open window and of the newest one with a row, in ms
 }
 

@@ -60,11 +60,19 @@ func (m *Meta) appendOpenWindows(b []byte) []byte {
 		} else {
 			shape = p.Open.Shape
 			field = append(binary.AppendUvarint(field, uint64(len(shape))), shape...)
+			field = append(field, overlapByte(p.Open))
 		}
 		field = binary.AppendVarint(field, p.Open.First-m.PartitionTime)
 		field = binary.AppendVarint(field, p.Open.Last-p.Open.First)
 	}
 	return appendField(b, openWindowsTag, field)
+}
+
+func overlapByte(open state.OpenWindows) byte {
+	if open.Overlaps {
+		return 1
+	}
+	return 0
 }
 
 // decodeOpenWindows ignores the damaged rest of a field.
@@ -74,7 +82,7 @@ func (m *Meta) decodeOpenWindows(field []byte) {
 	for len(d.Rest) > 0 && !d.IsBad {
 		part := m.Part(uint32(d.Int32()))
 		if shape := d.Counted(); len(shape) > 0 {
-			open.Shape = string(shape)
+			open.Shape, open.Overlaps = string(shape), d.Uvarint() == 1
 		}
 		open.First = m.PartitionTime + d.Varint()
 		open.Last = open.First + d.Varint()

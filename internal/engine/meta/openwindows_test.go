@@ -15,7 +15,8 @@ func TestOpenWindowsTakeOnlySpareRoom(t *testing.T) {
 			p := Part{Name: uint32(i + 1), Format: 1 << 16, Since: -1, Left: -1, Clocks: noClocks}
 			without.Parts = append(without.Parts, p)
 			if i%5 != 4 {
-				p.Open = state.OpenWindows{Shape: fmt.Sprintf("daily(zone%d)", i/2), First: int64(i), Last: 9000}
+				p.Open = state.OpenWindows{Shape: fmt.Sprintf("daily(zone%d)", i/2), Overlaps: i/2%2 == 0,
+					First: int64(i), Last: 9000}
 			}
 			with.Parts = append(with.Parts, p)
 		}

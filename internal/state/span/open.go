@@ -1,10 +1,6 @@
 package span
 
-import (
-	"strings"
-
-	"github.com/kolkstreams/kolk/internal/state"
-)
+import "github.com/kolkstreams/kolk/internal/state"
 
 // OpenAt implements state.Windowing.
 func (w Windows) OpenAt(streamTime, newest int64) state.OpenWindows {
@@ -12,7 +8,7 @@ func (w Windows) OpenAt(streamTime, newest int64) state.OpenWindows {
 	if streamTime < 0 || newest < 0 || newest <= w.Closed(at) {
 		return state.OpenWindows{}
 	}
-	open := state.OpenWindows{Shape: w.Shape(), First: max(0, w.Open(at)), Last: newest}
+	open := state.OpenWindows{Shape: w.Shape(), Overlaps: w.Overlaps(), First: max(0, w.Open(at)), Last: newest}
 	if w.kind == Dated {
 		open.Last, _ = w.calendar.Window(newest) // a row may be from before a change of the zone's rules
 	}
@@ -27,8 +23,7 @@ func (w Windows) Continues(was state.OpenWindows) bool {
 	if was.Shape == "" || was.Shape == w.Shape() {
 		return true
 	}
-	hasOverlapped := strings.HasPrefix(was.Shape, "hopping(") || strings.HasPrefix(was.Shape, "sliding(")
-	if hasOverlapped || w.Overlaps() {
+	if was.Overlaps || w.Overlaps() {
 		return false
 	}
 	return w.Open(was.First) == was.First && w.Open(was.Last) == was.Last

@@ -18,6 +18,7 @@ func TestOpenWindowsOfAnotherZone(t *testing.T) {
 		"same bounds":         {state.OpenWindows{Shape: "daily(x)", First: midnight, Last: midnight + day}, true},
 		"other oldest window": {state.OpenWindows{Shape: "daily(x)", First: midnight - hour, Last: midnight + day}, false},
 		"other newest window": {state.OpenWindows{Shape: "daily(x)", First: midnight, Last: midnight + 23*hour}, false},
+		"they overlapped":     {state.OpenWindows{Shape: "x", Overlaps: true, First: midnight, Last: midnight}, false},
 		"new rules of a zone": {state.OpenWindows{Shape: "daily(UTC)", First: midnight - hour, Last: midnight - hour}, true},
 	} {
 		if got := days.Continues(c.was); got != c.continues {
@@ -28,7 +29,7 @@ func TestOpenWindowsOfAnotherZone(t *testing.T) {
 
 func TestWindowsAreOpenUntilTheirGraceEnds(t *testing.T) {
 	w := NewAligned(time.Hour, 30*time.Minute).WithGrace(time.Hour)
-	want := state.OpenWindows{Shape: "hopping(1h0m0s,30m0s)", First: 10 * hour, Last: 10 * hour}
+	want := state.OpenWindows{Shape: "hopping(1h0m0s,30m0s)", Overlaps: true, First: 10 * hour, Last: 10 * hour}
 	if got := w.OpenAt(12*hour-1, 10*hour); got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
