@@ -34,11 +34,16 @@ func (g *Group) at(p Partition) (meta.Committed, error) {
 	if !ok {
 		return meta.NotCommitted(), nil
 	}
-	m, err := meta.DecodeMeta(o.Metadata)
+	m, err := meta.DecodeMeta(o.Metadata) // not Group.decode: a task changes the maps that it gets
+	return o.committed(&m, err)
+}
+
+// committed returns the offset with the result of decoding its metadata.
+func (o Offset) committed(m *meta.Meta, err error) (meta.Committed, error) {
 	if err != nil {
 		return meta.Committed{Next: o.Next, Meta: meta.Meta{PartitionTime: -1}}, err
 	}
-	return meta.Committed{Next: o.Next, Known: true, Meta: m}, nil
+	return meta.Committed{Next: o.Next, Known: true, Meta: *m}, nil
 }
 
 // Log implements upgrade.Offsets. Topics have no ids here.
@@ -51,12 +56,11 @@ func (p *past) Group(context.Context) ([]upgrade.Offset, error) {
 	}
 	all := make([]upgrade.Offset, 0, len(p.group.Offsets))
 	for at, o := range p.group.Offsets {
-		m, err := p.group.decode(at, o)
+		c, err := o.committed(p.group.decode(at, o))
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, upgrade.Offset{Topic: at.Topic, Partition: at.Number,
-			Committed: meta.Committed{Next: o.Next, Known: true, Meta: *m}})
+		all = append(all, upgrade.Offset{Topic: at.Topic, Partition: at.Number, Committed: c})
 	}
 	slices.SortFunc(all, func(a, b upgrade.Offset) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
