@@ -73,20 +73,3 @@ func (c *Committed) TopicSince(t *graph.Output) int64 {
 	}
 	return c.Since(NameHash(t.Full("")), false)
 }
-
-// InsertedSince reports whether a new repartition topic feeds only parts that the input has fed
-// directly so far. The topic then lacks no more records than they do.
-func (c *Committed) InsertedSince(t *graph.Output) (since int64, isInserted bool) {
-	if len(t.Fills) == 0 || c.Meta.Part(NameHash(t.Full(""))) != nil {
-		return 0, false
-	}
-	since = -1
-	for _, name := range t.Fills {
-		p := c.Meta.Part(NameHash(name))
-		if p == nil || c.Behind(p) {
-			return 0, false
-		}
-		since = max(since, p.Since)
-	}
-	return since, true
-}

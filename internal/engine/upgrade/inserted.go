@@ -18,7 +18,9 @@ import (
 //	the reader commits     the topic, counts (left)      counts
 //
 // The writer marks counts as left only once it has taken a record. The two commits of a partition
-// come in any order. This file has the rules for the states between; findFormerInput uses them too.
+// come in any order. meta.Route says at which of these stages an offset is, and routeTo which topics
+// make up the route. This file has the rules of a start for the stages between, and handover.go
+// those of a savepoint.
 
 // lostRepartitionOffsets returns the partitions of a repartition topic that have no offset although
 // a task may have read them. The others only wait for the first commit of their reader.
@@ -59,11 +61,15 @@ func (o *offsetCheck) hasNoReaderYet(ctx context.Context, s suspect) (bool, erro
 		return false, err
 	}
 	group, err := o.past.Group(ctx)
+	route := meta.RouteOver(s.in.Topic)
 	wasWrittenElsewhere := func(out *graph.Output) bool {
 		return out.Repartition && slices.ContainsFunc(group, func(c Offset) bool {
-			part := c.Meta.Part(meta.NameHash(out.Full("")))
-			// Under at-least-once, the new topic has records before a commit leaves the part behind.
-			return part != nil && (c.Behind(part) || o.isReadWithout(c.Topic, out))
+			stage := route.Stage(&c.Committed, meta.NameHash(out.Full("")))
+			if stage == meta.Direct || stage == meta.Switching {
+				// Under at-least-once, the new topic has records before a commit leaves the part behind.
+				return o.isReadWithout(c.Topic, out)
+			}
+			return stage != meta.Unrelated
 		})
 	}
 	return slices.ContainsFunc(s.sub.Outputs, wasWrittenElsewhere), err
@@ -125,35 +131,13 @@ func addClocksToInherit(to map[meta.Clock]int64, o *graph.Output, writer []meta.
 
 // isNewToWriter reports whether a repartition topic is new to the offsets of a task, and feeds only
 // parts that the task has fed directly so far.
-func isNewToWriter(o *graph.Output, writer []meta.Committed) (isNew bool) {
-	for _, c := range writer {
-		if mayOmitParts(&c.Meta) || c.Meta.Part(meta.NameHash(o.Full(""))) != nil {
-			return false
-		}
-		_, hasFed := c.InsertedSince(o)
-		isNew = isNew || c.Known && (hasFed || len(o.Fills) == 0)
+func isNewToWriter(o *graph.Output, writer []meta.Committed) bool {
+	mayOmitTopic := slices.ContainsFunc(writer, func(c meta.Committed) bool { return mayOmitParts(&c.Meta) })
+	hasFed := func(c meta.Committed) bool {
+		_, isInserted := c.InsertedSince(o)
+		return c.Known && (isInserted || len(o.Fills) == 0)
 	}
-	return isNew
-}
-
-// InputBefore returns the user's topic that has fed the stores of a repartition topic directly. It
-// returns nil if there is none, and once a writer has committed: the clocks of its offsets could
-// then make the records in the new topic late. It needs the offsets of all inputs.
-func (x *Starts) InputBefore(s *graph.Sub, in *graph.Input) *graph.Input {
-	feeders := inputsFeeding(x.graph, in.Topic)
-	if len(feeders) != 1 || feeders[0].IsInternal() {
-		return nil
-	}
-	offsets := x.ofTopic(x.past.At, feeders[0])
-	hasFedStores := slices.ContainsFunc(in.Stores, func(slot int) bool { return lists(offsets, s.Stores[slot].Full()) })
-	if !hasFedStores || lists(offsets, in.Full("")) {
-		return nil
-	}
-	return feeders[0]
-}
-
-func lists(offsets []meta.Committed, part string) bool {
-	return slices.ContainsFunc(offsets, func(c meta.Committed) bool { return c.Meta.Part(meta.NameHash(part)) != nil })
+	return !mayOmitTopic && meta.RouteOver(o.Topic).IsNewTo(writer...) && slices.ContainsFunc(writer, hasFed)
 }
 
 // inputsFeeding returns the inputs whose records reach a topic within their own task.
@@ -169,54 +153,25 @@ func inputsFeeding(g *graph.Graph, topic graph.Topic) (all []*graph.Input) {
 	return all
 }
 
-// InTransit returns the entries of stores that are complete although their offsets say that they
-// were left behind: their writer has committed, and the reader of that partition has not.
-func InTransit(g *graph.Graph, app string, group []Offset) (parts []meta.Part) {
-	isCommitted := make(map[partitionKey]bool)
-	for i := range group {
-		isCommitted[partitionKey{group[i].Topic, group[i].Partition}] = true
-	}
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			chain := insertedChain(g, app, group, in)
-			for i := 0; in.Repartition && i < len(group); i++ {
-				writer := &group[i]
-				if isCommitted[partitionKey{in.Full(app), writer.Partition}] || !hasWrittenAny(&writer.Committed, chain) {
-					continue
-				}
-				for _, slot := range in.Stores {
-					if p := writer.Meta.Part(meta.NameHash(s.Stores[slot].Full())); p != nil {
-						parts = append(parts, *p)
-					}
-				}
-			}
-		}
-	}
-	return parts
-}
-
-// hasWritten reports whether an input is a repartition topic with all results up to an offset.
-func hasWritten(c *meta.Committed, in *graph.Input) bool {
-	topic := c.Meta.Part(meta.NameHash(in.Full("")))
-	return in.Repartition && topic != nil && !c.Behind(topic)
-}
-
-func hasWrittenAny(c *meta.Committed, topics []*graph.Input) bool {
-	return slices.ContainsFunc(topics, func(in *graph.Input) bool { return hasWritten(c, in) })
-}
-
-// insertedChain returns some inputs, and the repartition topics that a deploy may have put in a row
-// before them. What a writer has sent to one of these topics reaches the inputs in full.
-func insertedChain(g *graph.Graph, app string, group []Offset, inputs ...*graph.Input) []*graph.Input {
-	return graph.Walk(func(to *graph.Input) []*graph.Input {
+// routeTo returns the repartition topics among some inputs, and those that a deploy may have put in
+// a row before them. What a writer has sent to one of these topics reaches the inputs in full.
+func routeTo(g *graph.Graph, app string, group []Offset, inputs ...*graph.Input) (route meta.Route) {
+	before := func(to *graph.Input) []*graph.Input {
+		next := meta.RouteOver(to.Topic)
 		// An older topic was read without the next one, so those records never reach the inputs.
 		return slices.DeleteFunc(writersOf(g, to), func(from *graph.Input) bool {
 			topic := from.Full(app)
 			return !from.Repartition || slices.ContainsFunc(group, func(o Offset) bool {
-				return o.Topic == topic && !hasWritten(&o.Committed, to)
+				return o.Topic == topic && !next.IsWritten(&o.Committed)
 			})
 		})
-	}, inputs...)
+	}
+	for _, in := range graph.Walk(before, inputs...) {
+		if in.Repartition {
+			route = append(route, meta.RouteOver(in.Topic)...)
+		}
+	}
+	return route
 }
 
 // writersOf returns the inputs that feed an input, if that is a repartition topic.
@@ -225,85 +180,4 @@ func writersOf(g *graph.Graph, in *graph.Input) []*graph.Input {
 		return nil
 	}
 	return inputsFeeding(g, in.Topic)
-}
-
-// Handover returns the offset of an input for a command that commits in place of the task. If a
-// deploy has begun and the task has yet to commit, Meta has the clocks that the task would take
-// over from other offsets. The command's commit hides those from the task. isEmpty says that no
-// partition of the input has unread records.
-func (x *Starts) Handover(ctx context.Context, s *graph.Sub, in *graph.Input, partition int32, isEmpty bool) (
-	meta.Committed, error) {
-	c := x.past.At(in.Full(x.app), partition)
-	if c.Next >= 0 {
-		return c, nil
-	}
-	group, err := x.past.Group(ctx)
-	if err != nil {
-		return c, err
-	}
-	// Until some task has committed, no start has accepted the build.
-	chain := insertedChain(x.graph, x.app, group, in)
-	isDeploying := in.Repartition && len(InTransit(x.graph, x.app, group)) > 0
-	hasBegun := isDeploying || slices.ContainsFunc(group, func(o Offset) bool {
-		return o.Topic == in.Full(x.app) || hasWrittenAny(&o.Committed, chain)
-	})
-	if !hasBegun {
-		return c, nil
-	}
-	former, err := x.Clocks(ctx, s, partition)
-	for _, p := range former.Parts {
-		// Otherwise a build that moves the store here from another input would pass for the saved one.
-		if x.leadsToStore(group, chain, p.Name) || isDeploying && x.isYetToHandOver(group, in, p.Name, isEmpty) {
-			p.Left = -1
-			c.Meta.Parts = append(c.Meta.Parts, p)
-		}
-	}
-	c.Meta.Marks = x.handedMarks(s, in, former.Clocks)
-	return c, err
-}
-
-// leadsToStore reports whether the offsets show that a store belongs downstream of chain[0].
-func (x *Starts) leadsToStore(group []Offset, chain []*graph.Input, store uint32) bool {
-	return slices.ContainsFunc(group, func(o Offset) bool {
-		part := o.Meta.Part(store)
-		hasHandedOver := part != nil && part.Left >= 0 && hasWrittenAny(&o.Committed, chain)
-		return hasHandedOver || part != nil && o.Topic == chain[0].Full(x.app)
-	})
-}
-
-// isYetToHandOver reports whether a store is complete at an offset upstream of an input. A writer
-// leaves the store behind only when it has taken a record.
-func (x *Starts) isYetToHandOver(group []Offset, in *graph.Input, store uint32, isEmpty bool) bool {
-	upstream := graph.Walk(func(to *graph.Input) []*graph.Input { return writersOf(x.graph, to) }, in)[1:]
-	return slices.ContainsFunc(group, func(o Offset) bool {
-		part := o.Meta.Part(store)
-		isUpstream := slices.ContainsFunc(upstream, func(from *graph.Input) bool { return from.Full(x.app) == o.Topic })
-		// A writer may have fed both the store and the topic, whose records would then count twice.
-		mayRepeat := !isEmpty && hasWritten(&o.Committed, in)
-		return isUpstream && part != nil && !o.Behind(part) && !mayRepeat
-	})
-}
-
-// handedMarks returns the marks for Handover, or nil.
-func (x *Starts) handedMarks(s *graph.Sub, in *graph.Input, inherited map[meta.Clock]int64) *meta.Marks {
-	if !in.Repartition {
-		return nil
-	}
-	// The reader's stores may hold records and timers. Without an offset it holds the watermarks
-	// downstream, so it must go on to do that, or windows would close over those records.
-	marks := meta.Marks{HasTimers: true}
-	for _, o := range s.Outputs {
-		marks.Set(meta.Hold.Of(o.Full("")), -1)
-	}
-	for _, o := range x.graph.Outputs() {
-		for _, clock := range o.Clocks {
-			if at, ok := inherited[meta.InheritedClock(clock, in.Topic)]; ok && o.Topic == in.Topic {
-				marks.Set(meta.ClockTime.Of(clock), at)
-			}
-		}
-	}
-	if !marks.HasNumbers() {
-		return nil
-	}
-	return &marks
 }

@@ -249,7 +249,7 @@ func (r *comparison) findFormerInput(
 	if err != nil {
 		return nil, false, err
 	}
-	chain := insertedChain(r.graph, r.app, all, s.Inputs...)
+	route := routeTo(r.graph, r.app, all, s.Inputs...)
 	for i := range all {
 		part := all[i].Meta.Part(meta.NameHash(d.Full()))
 		if part == nil {
@@ -257,7 +257,7 @@ func (r *comparison) findFormerInput(
 		}
 		// If the old input was committed with the new topic, the topic has the records that the
 		// store lacks.
-		listed = !all[i].Behind(part) || hasWrittenAny(&all[i].Committed, chain)
+		listed = route.Stage(&all[i].Committed, part.Name) != meta.Abandoned
 		f = &finding{app: r.app, was: part, input: "its former input", next: all[i].Next, time: all[i].Meta.PartitionTime}
 		if !listed {
 			break

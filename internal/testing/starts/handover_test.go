@@ -44,7 +44,9 @@ func (w *world) handover(store string) (taskID, meta.Committed) {
 		return len(s.Stores) > 0 && s.Stores[0].Name == store
 	})]
 	m, in := w.save(), s.Inputs[0]
-	c, err := m.Starts(g, nil).Handover(w.t.Context(), s, in, 1, m.Topic(in.Full(app)).Records() == 0)
+	handover, err := m.Starts(g, nil).Handover(w.t.Context())
+	w.ok(err)
+	c, err := handover.At(w.t.Context(), s, in, 1, m.Topic(in.Full(app)).Records() == 0)
 	w.ok(err)
 	return taskID{s, 1}, c
 }

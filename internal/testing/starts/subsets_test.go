@@ -201,6 +201,8 @@ func (x *instance) expectSameFromSavepoint(early, late []taskID, clocks map[loca
 	saved := m.Starts(x.graph(), func(_ context.Context, topic string, n int32, at graph.Start) (int64, error) {
 		return x.beginning(local.Partition{Topic: topic, Number: n}, at), nil
 	})
+	handover, err := saved.Handover(ctx)
+	x.ok(err)
 	answers := func(starts *upgrade.Starts, id taskID) (all []any) {
 		former, err := starts.Clocks(ctx, id.sub, id.partition)
 		x.ok(err)
@@ -222,7 +224,7 @@ func (x *instance) expectSameFromSavepoint(early, late []taskID, clocks map[loca
 		}
 		var restored []meta.Committed
 		for _, in := range x.inputs(id) {
-			c, err := saved.Handover(ctx, id.sub, in, id.partition, m.Topic(in.Full(app)).Records() == 0)
+			c, err := handover.At(ctx, id.sub, in, id.partition, m.Topic(in.Full(app)).Records() == 0)
 			x.ok(err)
 			restored = append(restored, c)
 		}

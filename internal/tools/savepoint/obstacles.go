@@ -7,11 +7,13 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // Obstacles returns why checkTable or compareStore will refuse a new savepoint for the same graph
 // and topics.
 func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
+	handover, _ := m.Starts(g, nil).Handover(context.Background()) // a savepoint gives it no error
 	for _, sub := range g.Subs {
 		for _, in := range sub.Inputs {
 			t, was := m.Source(sub, in)
@@ -25,7 +27,7 @@ func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
 			continue // the offsets of the former input stand in
 		}
 		for slot, d := range sub.Stores {
-			if d.Source == "" && m.Log(d).Records() > 0 && !m.listsStore(g, sub, slot) {
+			if d.Source == "" && m.Log(d).Records() > 0 && !m.listsStore(handover, sub, slot) {
 				all = append(all, fmt.Sprintf("no input of store %s has an offset that lists it. If this build is being "+
 					"deployed, run it until all tasks have committed, and take another savepoint. Otherwise, %s",
 					d.Name, sameBuild))
@@ -36,8 +38,8 @@ func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
 }
 
 // listsStore reports whether a restore finds a store in an offset of the inputs that feed it.
-func (m *Manifest) listsStore(g *graph.Graph, sub *graph.Sub, slot int) bool {
-	starts, name := m.Starts(g, nil), meta.NameHash(sub.Stores[slot].Full())
+func (m *Manifest) listsStore(handover *upgrade.Handover, sub *graph.Sub, slot int) bool {
+	name := meta.NameHash(sub.Stores[slot].Full())
 	for _, in := range sub.Inputs {
 		if !slices.Contains(in.Stores, slot) {
 			continue
@@ -46,7 +48,7 @@ func (m *Manifest) listsStore(g *graph.Graph, sub *graph.Sub, slot int) bool {
 		for partition := range was {
 			c := t.Committed(partition)
 			if c.Next < 0 { // a savepoint gives Handover no error
-				c, _ = starts.Handover(context.Background(), sub, in, partition, t.Records() == 0)
+				c, _ = handover.At(context.Background(), sub, in, partition, t.Records() == 0)
 			}
 			if new(c.Meta.ForInput(sub, in)).Part(name) != nil {
 				return true

@@ -72,7 +72,7 @@ type Position struct {
 	IsRerouted bool `json:"-"`
 
 	lacksRows bool // of its sub-topology; so a saved partition without an offset needs no clocks
-	// unopened has upgrade.Starts.Handover for the saved partitions without an offset.
+	// unopened has upgrade.Handover.At for the saved partitions without an offset.
 	unopened map[int32]meta.Committed
 }
 
@@ -89,14 +89,18 @@ func (x *Position) Committed(partition int32) meta.Committed {
 
 // findUnopened finds the clocks of the tasks that had yet to commit after a deploy. Without them,
 // closed windows would open again.
-func (p *Plan) findUnopened(ctx context.Context) (err error) {
+func (p *Plan) findUnopened(ctx context.Context) error {
+	handover, err := p.starts.Handover(ctx)
+	if err != nil {
+		return err
+	}
 	for _, x := range p.Positions {
 		x.unopened = make(map[int32]meta.Committed)
 		for partition := range x.Was {
 			if x.IsRerouted || x.Saved.Committed(partition).Next >= 0 {
 				continue
 			}
-			x.unopened[partition], err = p.starts.Handover(ctx, x.Sub, x.Input, partition, x.Saved.Records() == 0)
+			x.unopened[partition], err = handover.At(ctx, x.Sub, x.Input, partition, x.Saved.Records() == 0)
 			if err != nil {
 				return err
 			}
