@@ -73,6 +73,48 @@ func TestInsertedRepartitionRestoresASavepointFromItsDeploy(t *testing.T) {
 	}
 }
 
+// Only the writers commit, and that of rows is idle. The first record in the new topics is late.
+func TestSavepointFromADeployOfSeveralRepartitionsIsRestored(t *testing.T) {
+	before := func(b *topology.Builder) {
+		windowsOnInput(b)
+		b.Stream(rows).GroupByKey().Count("changes")
+	}
+	after := func(b *topology.Builder) {
+		countWindows(b.Stream(in).Repartition("keys").Repartition("again"))
+		b.Stream(rows).Repartition("more").GroupByKey().Count("changes")
+	}
+	inWorld(t, 1, func(w *world) {
+		w.guarantee = kolk.AtLeastOnce
+		began := w.now
+		r := w.start("app", before).Ready()
+		w.rounds(3)
+		stopped := w.now
+		w.setRows("row")
+		w.expect(2)
+		w.OK(r.Stop())
+		w.now = began
+		w.rounds(1)
+		w.now = stopped
+		w.rounds(4)
+		var releases []func()
+		for _, name := range []string{"keys", "again", "more"} {
+			releases = append(releases, w.holdFirstCommits("app-"+name+"-repartition", []int32{0}))
+		}
+		c := w.Config("app")
+		c.Workers, c.Guarantee = 5, w.guarantee
+		r = w.Start(builder(after), c)
+		w.Wait(5 * time.Second)
+		_ = r.Stop() // the held commits fail
+		for _, release := range releases {
+			release()
+		}
+		w.command(0, after, "plan")
+		w.command(0, after, "savepoint restore --execute --application copy", w.save(after))
+		w.start("copy", after).Ready()
+		w.expect(2, 2, 2)
+	})
+}
+
 func TestSavepointFromADeployKeepsTheIDsOfADeduplication(t *testing.T) {
 	once := func(s stream) { count(s.Deduplicate("seen", time.Hour, func(k, _ string) string { return k })) }
 	after := func(b *topology.Builder) { once(b.Stream(in).Repartition("keys")) }

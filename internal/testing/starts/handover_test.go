@@ -209,3 +209,47 @@ func TestReaderBehindTwoNewRepartitionsOpensAfterTheWriter(t *testing.T) {
 		x.expectClocks(id, before.storeClocks(), x.committed(id))
 	}
 }
+
+func TestSecondStartAcceptsAnyCommitsOfRepartitionsInARow(t *testing.T) {
+	for name, downstream := range map[string]func(stream){
+		"a store":        func(s stream) { windows(s, "windows") },
+		"an older topic": func(s stream) { windows(s.Repartition("later"), "windows") },
+	} {
+		w := settledWorld(t, func(b *topology.Builder, v build) {
+			s := v.insert(source(b, "in"))
+			if v.isInserted {
+				s = s.Repartition("more")
+			}
+			downstream(s)
+		}).then("before %s", name).after(insert)
+		// The readers of the older topic have their offsets already.
+		tasks := slices.DeleteFunc(w.then("look").mustStart().tasks, func(id taskID) bool {
+			return id.sub.Inputs[0].Name == "later"
+		})
+		for subset := range 1 << len(tasks) {
+			for _, commits := range []bool{true, false} {
+				x := w.then("%b of %v run (commit again: %v)", subset, tasks, commits).mustStart()
+				x.runSubset(tasks, subset, commits)
+				x.then("another instance starts").mustStart()
+			}
+		}
+	}
+}
+
+// runSubset opens the tasks whose bits are set, and lets records go through as far as they can.
+func (x *instance) runSubset(tasks []taskID, subset int, commits bool) {
+	var open []*local.Task
+	for i, id := range tasks {
+		if subset>>i&1 == 1 {
+			open = append(open, x.open(id))
+		}
+	}
+	for range x.graph().Subs {
+		for _, task := range open {
+			x.run(task)
+			if commits {
+				x.commit(task)
+			}
+		}
+	}
+}
