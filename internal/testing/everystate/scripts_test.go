@@ -224,7 +224,7 @@ func (w *releaseWorld) storedByScript(from *everystate.Recording) map[string]str
 	out := make(map[string]string)
 	for name, topic := range from.Topics {
 		p := topic.Partitions[0]
-		out[name+" metadata"] = w.withoutWallClock(exactlyonce.SplitMetadata(p.Metadata))
+		out[name+" metadata"] = w.withoutWallClock(name, 0, exactlyonce.SplitMetadata(p.Metadata))
 		for i, r := range p.Records {
 			key := fmt.Sprintf("%s %q", name, randomKey.ReplaceAll(r.Key, []byte("$1")))
 			switch {

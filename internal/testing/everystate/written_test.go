@@ -109,7 +109,7 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 				out["stamp"] = mark
 			}
 			if strings.HasPrefix(name, app+".") {
-				out[at+" metadata"] = w.withoutWallClock(metadata)
+				out[at+" metadata"] = w.withoutWallClock(name, i, metadata)
 				continue
 			}
 			for _, r := range p.Records {
@@ -156,7 +156,7 @@ func withoutLastVarint(b []byte) []byte {
 
 // withoutWallClock returns the metadata of an offset as text, without the times in its remarks. It
 // checks that this build encodes the same content as the same bytes.
-func (w *releaseWorld) withoutWallClock(stored string) string {
+func (w *releaseWorld) withoutWallClock(topic string, partition int, stored string) string {
 	if stored == "" {
 		return ""
 	}
@@ -165,7 +165,9 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	if meta.WithPositions(m.Encode(), m.Positions) != stored {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
-	m.Source.TaskCount = meta.Number{} // 0.5.0 commits it only for some sources, and reads it for all
+	if !w.hasRecordedTaskCount(topic, partition) {
+		m.Source.TaskCount = meta.Number{} // 0.5.0 commits it only for some sources, and reads it for all
+	}
 	for i := range m.Positions {
 		m.Positions[i].Next = 0 // an offset, which the markers of commits move
 	}
@@ -183,6 +185,16 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	text, err := json.Marshal(m, json.Deterministic(true))
 	w.OK(err)
 	return string(text) + " " + m.Encode() // JSON lacks the marks of owners
+}
+
+// hasRecordedTaskCount reports whether the release has committed /tasks for a partition.
+func (w *releaseWorld) hasRecordedTaskCount(topic string, partition int) bool {
+	recorded, ok := w.recorded.Topics[topic]
+	if !ok || partition >= len(recorded.Partitions) {
+		return false
+	}
+	m, err := meta.DecodeMeta(exactlyonce.SplitMetadata(recorded.Partitions[partition].Metadata))
+	return err == nil && m.Source.TaskCount.IsSet
 }
 
 // storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,
