@@ -63,6 +63,9 @@ func (j *Job) ReadSaved(s *savepoint.Savepoint, topic string,
 
 // StartOf returns the offset of an input at the start. After Span, it also allows for
 // topology.From.
+//
+// That is where the application did begin, so only stored facts count. upgrade.Starts says where a
+// task would begin now: for topology.Latest, that is after the records which it has read since.
 func (j *Job) StartOf(p local.Partition) int64 {
 	began, _ := j.spanned.Began(p)
 	if j.Start == nil {
