@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/grown"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -91,7 +92,7 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 		var next int64
 		if t := s.Topic(r.Topic); s.ID != "" {
 			if next = t.Committed(r.Partition).Next; next < 0 {
-				continue // the new version adds the input
+				continue // the restore says where it begins, and refuses if retention has passed that
 			}
 		}
 		for _, f := range from {
@@ -120,6 +121,7 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 
 // checkDrained refuses unread records between sub-topologies, because the copies begin empty.
 func (p *Start) checkDrained(ctx context.Context, s *savepoint.Savepoint) error {
+	starts := s.Starts(p.r.Old.Graph, p.r.Old.Beginning)
 	for _, name := range p.r.Old.Graph.Between() {
 		t := s.Topic(name)
 		if !t.HasOffsets() {
@@ -130,23 +132,47 @@ func (p *Start) checkDrained(ctx context.Context, s *savepoint.Savepoint) error 
 			}
 			continue
 		}
-		for i := range t.Count() {
-			x := t.Partitions[i]
-			from := max(x.Next, x.Start) // its reader may not have committed yet
-			if from >= x.End {
-				continue
-			}
-			err := p.r.Old.Read(ctx, changelog.Range{Topic: name, Partition: i, From: from, End: x.End},
-				func(r changelog.Record) error {
-					return refuse("%s was unread at the savepoint; take another while the application runs without lag, "+
-						"or after `pause --at end`", engine.RecordName(name, i, r.Offset))
-				})
-			if err != nil {
-				return err
-			}
+		if err := p.checkRead(ctx, starts, t); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// checkRead refuses the records of a topic that the old version had yet to read at the savepoint.
+func (p *Start) checkRead(ctx context.Context, starts *upgrade.Starts, t *savepoint.Topic) error {
+	sub, in := readerOf(p.r.Old.Graph, t.Name)
+	for i := range t.Count() {
+		at, err := starts.Input(ctx, sub, in, i)
+		if err != nil {
+			return err
+		}
+		saved := t.Partitions[i]
+		unread := changelog.Range{Topic: t.Name, Partition: i, From: max(at.Next, saved.Start), End: saved.End}
+		if unread.From >= unread.End {
+			continue
+		}
+		err = p.r.Old.Read(ctx, unread, func(r changelog.Record) error {
+			return refuse("%s was unread at the savepoint; take another while the application runs without lag, "+
+				"or after `pause --at end`", engine.RecordName(t.Name, i, r.Offset))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readerOf returns the input for one of the topics of Graph.Between.
+func readerOf(g *graph.Graph, topic string) (*graph.Sub, *graph.Input) {
+	for _, sub := range g.Subs {
+		for _, in := range sub.Inputs {
+			if !in.IsInternal() && in.Name == topic {
+				return sub, in
+			}
+		}
+	}
+	return nil, nil
 }
 
 // Restore gives the dual run its topics and its state. Call Check before, and Finish afterwards.

@@ -103,6 +103,21 @@ func TestDualRunRefusesUnreadRecordsOfATaskWithoutACommit(t *testing.T) {
 	})
 }
 
+func TestDualRunAcceptsRecordsBeforeTheStartOfATaskWithoutACommit(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in": 2, "between": 2, "out": 1}, func(w *apptest.World) {
+		old := binaryOf(w, "old", func() *topology.Builder {
+			b := topology.New()
+			b.Stream(plainTopic("in")).To(plainTopic("between"))
+			b.Stream(plainTopic("between"), topology.From(topology.Latest)).To(plainTopic("out"))
+			return b
+		})
+		w.Send("between", "a=history", "g=history")
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "between", 1)
+		old.exits(0, "dualrun", "start", "v2", "--savepoint", old.savepoint(), "--sole-writer")
+	})
+}
+
 func TestDualRunNamesRecordsOfATopicWithoutAnyOffset(t *testing.T) {
 	savepointWorld(t, map[string]int32{"in": 1, "between": 1, "out": 1}, func(w *apptest.World) {
 		old := binaryOf(w, "old", func() *topology.Builder {
