@@ -5,10 +5,12 @@ package rescaling
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
@@ -77,11 +79,11 @@ func TestInsertedRepartitionRestoresASavepointFromItsDeploy(t *testing.T) {
 func TestSavepointFromADeployOfSeveralRepartitionsIsRestored(t *testing.T) {
 	before := func(b *topology.Builder) {
 		windowsOnInput(b)
-		b.Stream(rows).GroupByKey().Count("changes")
+		b.Stream(rows).GroupByKey().Count("changes", few)
 	}
 	after := func(b *topology.Builder) {
 		countWindows(b.Stream(in).Repartition("keys").Repartition("again"))
-		b.Stream(rows).Repartition("more").GroupByKey().Count("changes")
+		b.Stream(rows).Repartition("more").GroupByKey().Count("changes", few)
 	}
 	inWorld(t, 1, func(w *world) {
 		w.guarantee = kolk.AtLeastOnce
@@ -134,6 +136,27 @@ func TestSavepointFromADeployKeepsTheIDsOfADeduplication(t *testing.T) {
 		w.command(0, after, "savepoint restore --execute --application copy", w.save(after))
 		w.start("copy", after).Ready()
 		w.expect(1)
+	})
+}
+
+func TestBacklogOfATaskWithoutACommitBeginsAtItsStartPosition(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		w.rounds(1)
+		from := topology.From(topology.At(w.now))
+		declare := func(b *topology.Builder) { count(b.Stream(in, from)) }
+		w.OK(w.start("app", declare).Ready().Stop())
+		_, err := w.Admin.DeleteOffsets(w.T.Context(), "app", kadm.TopicsSet{"in": {1: {}}})
+		w.OK(err)
+		w.grow(4, "in")
+		backlog := regexp.MustCompile(`(?m)^\W*in\W+1\W`)
+		if printed := w.command(0, declare, "savepoint catch-up"); backlog.MatchString(printed) {
+			t.Errorf("want no backlog before the start position, got:\n%s", printed)
+		}
+		w.counts["in"] = 2 // the producer has not learnt of the new partitions
+		w.rounds(1)
+		if printed := w.command(0, declare, "savepoint catch-up"); !backlog.MatchString(printed) {
+			t.Errorf("want a backlog in partition 1, got:\n%s", printed)
+		}
 	})
 }
 

@@ -182,9 +182,14 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 	starts := m.Starts(c.Graph, c.Beginning)
 	for _, in := range inputsOf(c.Graph, m) {
 		out.Until[in.Topic] = make(map[int32]int64)
-		for p, saved := range in.Saved.Partitions {
-			if in.Offsets = append(in.Offsets, max(saved.Next, saved.Start)); int32(p) < in.Was {
-				out.Until[in.Topic][int32(p)] = in.Offsets[p]
+		for p := range in.Partitions {
+			u, err := unreadAt(ctx, starts, in, p)
+			if err != nil {
+				return nil, err
+			}
+			in.Offsets = append(in.Offsets, u.From)
+			if p < in.Was {
+				out.Until[in.Topic][p] = u.From
 			}
 		}
 		err := out.finishLoad(ctx, starts, in)

@@ -14,18 +14,27 @@ import (
 // unreadIn returns what the tasks have yet to read in the old partitions of an input.
 func unreadIn(ctx context.Context, starts *upgrade.Starts, in *savepoint.Position) (all []places.Unread, _ error) {
 	for p := range in.Was {
-		at, err := starts.Input(ctx, in.Sub, in.Input, p)
+		u, err := unreadAt(ctx, starts, in, p)
 		if err != nil {
 			return nil, err
 		}
-		saved, marks := in.Saved.Partitions[p], at.Meta.Marked()
-		if in.Input.Load != graph.LoadsNothing {
-			marks.LoadEnd = meta.Some(at.Meta.LoadEnd(p, saved.End))
-		}
-		r := changelog.Range{Topic: in.Topic, Partition: p, From: max(at.Next, saved.Start), End: saved.End}
-		all = append(all, places.Unread{Range: r, Input: in.Input, Marks: marks})
+		all = append(all, u)
 	}
 	return all, nil
+}
+
+// unreadAt returns what a task has yet to read in a partition, also if it has not committed.
+func unreadAt(ctx context.Context, starts *upgrade.Starts, in *savepoint.Position, p int32) (places.Unread, error) {
+	at, err := starts.Input(ctx, in.Sub, in.Input, p)
+	if err != nil {
+		return places.Unread{}, err
+	}
+	saved, marks := in.Saved.Partitions[p], at.Meta.Marked()
+	if in.Input.Load != graph.LoadsNothing {
+		marks.LoadEnd = meta.Some(at.Meta.LoadEnd(p, saved.End))
+	}
+	r := changelog.Range{Topic: in.Topic, Partition: p, From: max(at.Next, saved.Start), End: saved.End}
+	return places.Unread{Range: r, Input: in.Input, Marks: marks}, nil
 }
 
 // finishLoad raises the limits of a table with LoadFirst to the end of its load. Otherwise the
