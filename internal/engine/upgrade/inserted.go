@@ -18,9 +18,9 @@ import (
 //	the reader commits     the topic, counts (left)      counts
 //
 // The writer marks counts as left only once it has taken a record. The two commits of a partition
-// come in any order. meta.Route says at which of these stages an offset is, and routeTo which topics
-// make up the route. This file has the rules of a start for the stages between, and handover.go
-// those of a savepoint.
+// come in any order. meta.Route says at which of these stages an offset is, and routeTo which
+// topics make up the route. This file has the rules of a start for the stages between, and
+// handover.go those of a savepoint.
 
 // lostRepartitionOffsets returns the partitions of a repartition topic that have no offset although
 // a task may have read them. The others only wait for the first commit of their reader.
