@@ -116,7 +116,9 @@ func (t *Task) bind(of ...*graph.Node) binding {
 	f := progress.NewFormula(of, func(n *graph.Node) bool { return t.holds[n] != nil })
 	b := binding{f, make([]origin, len(f.Terms)), make([]progress.Value, len(f.Terms))}
 	for k, term := range f.Terms {
-		b.origins[k].holds = t.holds[term.Node]
+		if t.env.Plan.HoldsBack(term.Node, of) {
+			b.origins[k].holds = t.holds[term.Node]
+		}
 		for i, in := range t.Sub.Inputs {
 			if in.Node == term.Node {
 				b.origins[k].inputs = append(b.origins[k].inputs, i)

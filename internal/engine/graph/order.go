@@ -182,9 +182,24 @@ func (f *Flow) delayOf(n *Node) (d Delay, reached []*Node) {
 	reached = f.Downstream(stops, f.After[n]...)
 	// Other state turns a delete into an update, which no node drops.
 	if slices.ContainsFunc(reached, func(m *Node) bool { return m.Order != AnyOrder }) {
-		reached = f.Downstream(nil, f.After[n]...)
+		return d, f.Downstream(nil, f.After[n]...)
+	}
+	if stops != nil {
+		reached = slices.DeleteFunc(reached, stops)
 	}
 	return d, reached
+}
+
+// ReachOfTimers returns, for each node whose keyed timers or TTL send results, the nodes that may
+// send these results or what follows from them.
+func (g *Graph) ReachOfTimers() map[*Node][]*Node {
+	f, all := NewFlow(Parents|Repartitions, g.Subs...), make(map[*Node][]*Node)
+	for _, n := range f.Nodes {
+		if delay, reached := f.delayOf(n); delay == ByTimers {
+			all[n] = append(reached, n)
+		}
+	}
+	return all
 }
 
 // findLoads finds the tables whose times cannot be compared with those of their stream.

@@ -28,7 +28,9 @@ type Plan struct {
 	depths  func() depths
 	alignment
 	isOrdered bool // see IsOneLog
-	exposures func() []*Exposure
+	// timerReach is graph.Graph.ReachOfTimers. It is set only in one log.
+	timerReach map[*graph.Node][]*graph.Node
+	exposures  func() []*Exposure
 }
 
 // order describes the records on an edge. Calls change nothing here: their results keep their
@@ -66,6 +68,9 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
 	p.repeats, p.isOrdered = isAtLeastOnce, g.IsOrdered
+	if p.isOrdered {
+		p.timerReach = g.ReachOfTimers()
+	}
 	for _, n := range f.Nodes {
 		if n.Returns != nil {
 			f.Before[n] = streamsOf(n)
@@ -94,6 +99,14 @@ func (p *Plan) Races() bool { return p.tasks != nil }
 
 // IsOneLog reports whether tasks take their records as from one log: see graph.Graph.IsOrdered.
 func (p *Plan) IsOneLog() bool { return p.isOrdered }
+
+// HoldsBack reports whether the hold of a node counts for the outputs of some nodes downstream. In
+// one log, that of deletes ends where they are dropped. Otherwise records of other inputs would
+// overtake what is due downstream, since no record waits for a clock.
+func (p *Plan) HoldsBack(holder *graph.Node, of []*graph.Node) bool {
+	reached, isKnown := p.timerReach[holder]
+	return !isKnown || slices.ContainsFunc(of, func(n *graph.Node) bool { return slices.Contains(reached, n) })
+}
 
 func (p *Plan) addSink(n *graph.Node) {
 	s, of, none := &Sink{Node: n}, []*graph.Node{n}, func(*graph.Node) bool { return false }
