@@ -4,6 +4,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -63,8 +64,8 @@ func parse(t *testing.T, path string) *ast.File {
 var noOperators = strings.Fields("Topic Pattern Match Sets Store SessionStore WithKey WithValue Default NewTopic First " +
 	"JSONTopic OnChange")
 
-// sameOperators only give another argument to the operator of an entry.
-var sameOperators = []string{"RepartitionAs"}
+// optionOf has the operators that only give another argument to that of an entry, and that entry.
+var optionOf = map[string]string{"Stream.RepartitionAs": "Stream.Repartition"}
 
 // exportedOperators returns all other exported functions that are generic, or methods of a generic
 // type.
@@ -88,7 +89,7 @@ func exportedOperators(t *testing.T) (names []string) {
 			isGeneric := len(parts) > 1 || f.Type.TypeParams != nil
 			parts = append(parts[:min(1, len(parts))], f.Name.Name)
 			isOther := func(s string) bool {
-				return !token.IsExported(s) || slices.Contains(noOperators, s) || slices.Contains(sameOperators, s)
+				return !token.IsExported(s) || slices.Contains(noOperators, s)
 			}
 			if isGeneric && !slices.ContainsFunc(parts, isOther) {
 				names = append(names, strings.Join(parts, "."))
@@ -123,9 +124,10 @@ func callsOfEntries(t *testing.T) map[string][]string {
 func TestEveryExportedOperatorHasAnEntry(t *testing.T) {
 	calls, names := callsOfEntries(t), exportedOperators(t)
 	for _, name := range names {
-		i := slices.IndexFunc(entries, func(e entry) bool { return e.name == name })
+		builder := cmp.Or(optionOf[name], name)
+		i := slices.IndexFunc(entries, func(e entry) bool { return e.name == builder })
 		if i < 0 || entries[i].model == nil ||
-			!slices.Contains(calls[`"`+name+`"`], name[strings.Index(name, ".")+1:]) {
+			!slices.Contains(calls[`"`+builder+`"`], name[strings.Index(name, ".")+1:]) {
 			t.Errorf("no entry of the catalog builds %s: add one, with a model", name)
 		}
 	}

@@ -4,7 +4,10 @@ package catalog
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func TestGrowingInputIsPlacedByTheCountOfItsBurstAndNeverLate(t *testing.T) {
@@ -46,5 +49,21 @@ func TestCheckExtraFindsLostAndRepeatedRecords(t *testing.T) {
 		if (err == nil) != c.isRight {
 			t.Errorf("%s with %v: %v", c.kind, c.results, err)
 		}
+	}
+}
+
+// A restore from before the deploy must find the partitions of the rows, and a function hides them.
+func TestGrownStreamOfLibrdkafkaIsRepartitionedAsTheRefusalSays(t *testing.T) {
+	c := example("Builder.Stream Stream.GroupByKey Grouped.Count", "0/a@1")
+	source := c.nodes[0]
+	source.growsTo, source.isForeign = 2, true
+	top, err := c.Build(Hooks{Repartitions: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	inputs := graph.GraphOf(top).Inputs()
+	grown := inputs[slices.IndexFunc(inputs, func(in *graph.Input) bool { return in.Repartition })]
+	if p := grown.Node.Placing("app"); p.IsByValue || p.Hash.Code() != "topology.Librdkafka" {
+		t.Errorf("keys are placed by %+v", p)
 	}
 }

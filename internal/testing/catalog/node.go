@@ -153,6 +153,8 @@ func (n *node) chooseOptions(isOrdered bool) {
 		offer("SourceIsChangelog", n.out == aTable && n.options == nil && n.chance("SourceIsChangelog", 4), 0)
 		offer("written by librdkafka", n.chance("librdkafka", 3) && (n.has(viaTopic) || !n.meetsOthers()), 0)
 		offer("PartitionedAs", n.uses("written by librdkafka") && !n.has(viaTopic) && n.chance("PartitionedAs", 2), 0)
+	case "Stream.Repartition":
+		offer("RepartitionAs", n.chance("RepartitionAs", 3) && !n.meetsOthers(), 0)
 	case "Stream.LeftJoin", "Stream.OuterJoin":
 		offer("UnmatchedLate", n.chance("UnmatchedLate", 4), 0)
 	case "Grouped.Windowed", "Cogrouped.Windowed":
@@ -230,6 +232,7 @@ func (c *Case) followKeys(n *node) {
 			n.root = p.root
 		}
 	}
+	n.isForeign = n.isForeign || n.uses("RepartitionAs")
 	n.isRekeyed = n.isRekeyed || n.has(rekeys)
 	n.isHot = n.isHot || n.uses("HotKeys")
 	n.isExposed = n.isExposed || c.MaxIdle < 0 && (n.hasWriters || len(n.parents) > 1)

@@ -81,6 +81,9 @@ var streamEntries = []entry{
 	{"Split.Rest", kinds{aSplit}, aStream, 0, func(s site) any { return s.arg[split](0).Rest() }, branch},
 
 	{"Stream.Repartition", oneStream, aStream, viaTopic | keepsOrder, func(s site) any {
+		if s.uses("RepartitionAs") {
+			return s.stream().RepartitionAs(s.id, topology.Librdkafka)
+		}
 		return s.stream().Repartition(s.id)
 	}, same},
 	{"Stream.RepartitionBy", oneStream, aStream, viaTopic | keepsOrder, func(s site) any {
