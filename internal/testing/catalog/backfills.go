@@ -65,6 +65,8 @@ func (c *Case) admitsBackfilled(n *node, x Extra) bool {
 	switch {
 	case c.Grows(), x.hasWindows() && mayBeLate, x.Kind == LastEvents && n.isRacy():
 		return false
+	case x.hasWindows() && !n.canJudgeOld() && c.oldAt(n, x) != nil:
+		return false
 	case x.Kind == RankRows:
 		return c.admits(n, CountRows)
 	case x.Kind == RankEvents:
@@ -183,13 +185,18 @@ func largest(records []rec) int64 {
 }
 
 // CheckBackfilled demands that the last result for each key and window is that of an extra which
-// has got the whole of Extra.Tapped. A final result may be corrected, but not repeated.
+// has got the whole of Extra.Tapped. A final result may be corrected, but not repeated. A window
+// that has dropped an old record is left out: it has the record only if the backfill came later.
 func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 	j, n := c.newJudge(o), c.nodeBefore(x)
+	isLossy := c.lossyWindows(x, o.Drops)
 	var input []rec
 	for _, r := range j.topics[x.Tapped()] {
-		input = append(input, decode(r))
+		if !isLossy[extraStart(r.Time)] {
+			input = append(input, decode(r))
+		}
 	}
+	results = slices.DeleteFunc(slices.Clone(results), func(r Record) bool { return x.hasWindows() && isLossy[startIn(r)] })
 	clock := int64(never)
 	for p := range c.partitions {
 		clock = min(clock, j.clock(n, p, always))
@@ -197,13 +204,16 @@ func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 	return x.checkRows(results, input, max(clock, 0)-n.lag-n.delay)
 }
 
+// startIn returns the start of the window in the key of a result.
+func startIn(r Record) int64 { return int64(binary.BigEndian.Uint64(r.Key[len(r.Key)-8:])) }
+
 // checkRows demands the final results of the windows that end by closed.
 func (x Extra) checkRows(results []Record, input []rec, closed int64) error {
 	got := make(map[name]rec)
 	for _, result := range results {
 		r := decode(result)
 		if cut := len(r.key) - 8; x.hasWindows() {
-			start := int64(binary.BigEndian.Uint64(result.Key[cut:]))
+			start := startIn(result)
 			r.name = name{r.key[:cut], start, start + extraWindow}
 		}
 		if x.SendsFinals() && got[r.name] == r {

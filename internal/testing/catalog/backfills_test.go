@@ -5,6 +5,8 @@ package catalog
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // DrawExtra passes over a kind that Build rejects, so no history would fail for that.
@@ -38,6 +40,37 @@ func TestBackfilledFinalsMustBeCompleteAndComeOnce(t *testing.T) {
 		err := Extra{Kind: FinalCounts}.checkRows(c.results, input, c.closed)
 		if (err == nil) != c.isRight {
 			t.Errorf("%s: the verdict is %v", c.name, err)
+		}
+	}
+}
+
+func TestWindowsOfAnExtraMayDropOnlyTheOldRecordsOfAnIdlePartition(t *testing.T) {
+	const early, late = epoch + 7000, epoch + 88_000
+	input := func(partition int32, key string, at int64) Record {
+		return Record{Topic: "in-n00", Partition: partition, Key: []byte(key), Value: bytesOf(1), Time: at}
+	}
+	first, ahead, behind := input(0, "a", epoch), input(1, "b", late), input(0, "a", early)
+	idle := []Burst{{Records: []Record{first, ahead}}, {Records: []Record{behind}}}
+	for _, row := range []struct {
+		name    string
+		kind    ExtraKind
+		bursts  []Burst
+		dropped int64
+		isRight bool
+	}{
+		{"idle", CountWindows, idle, early, true},
+		{"idle, ranked", RankWindows, idle, early, true},
+		{"another record", CountWindows, idle, epoch, false},
+		{"in its own task", FinalCounts, idle, early, false},
+		{"backlog", CountWindows, []Burst{{Records: []Record{first, ahead, behind}}}, early, false},
+	} {
+		c := &Case{partitions: 2, Bursts: row.bursts}
+		c.link(example("Builder.Stream", "0/a@1").draft().choices)
+		c.derive()
+		x := Extra{Kind: row.kind, Name: "extra0", At: "n00"}
+		o := Observed{Extras: []Extra{x}, Drops: []Drop{{x.Name, processor.Late, row.dropped}}}
+		if err := c.newJudge(o).judgeLosses(); (err == nil) != row.isRight {
+			t.Errorf("%s: the verdict is %v", row.name, err)
 		}
 	}
 }

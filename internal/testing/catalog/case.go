@@ -130,6 +130,8 @@ type Observed struct {
 	WasPausedAtEnd bool
 	// HaveInputsChanged says that a deploy has added or removed an input, so ties may have swapped.
 	HaveInputsChanged bool
+	// Extras are those that any build has had.
+	Extras []Extra
 	// Timing is nil if results may take any time.
 	Timing *Timing
 }

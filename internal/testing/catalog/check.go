@@ -98,7 +98,8 @@ func (j *judge) judgeLosses() error {
 		mayDrop := func(n *node) bool { return (id == "" || id == n.id) && (&batch{node: n, judge: j}).mayDrop(d) }
 		switch d.Reason {
 		case processor.Late, processor.Expired, processor.Closed:
-			if !j.AtLeastOnce && !slices.ContainsFunc(j.nodes, mayDrop) {
+			isOldForExtra := slices.ContainsFunc(j.Extras, func(x Extra) bool { return j.dropsOld(x, d) })
+			if !j.AtLeastOnce && !isOldForExtra && !slices.ContainsFunc(j.nodes, mayDrop) {
 				why = "it was within the grace"
 			}
 		case processor.Ahead:

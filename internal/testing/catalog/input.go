@@ -186,10 +186,20 @@ func (c *Case) eachRecord(f func(n *node, burst int, r Record)) {
 	}
 }
 
-// surveyInput finds the newest time, and the records with more lag than the graces allow. A
+// surveyInput finds the newest time, and the records with more lag than the graces allow.
+func (c *Case) surveyInput() {
+	old, hasOld := c.findOld(func(n *node, p int) sources { return n.meet[p] })
+	c.old, c.newest = old, epoch
+	c.eachRecord(func(_ *node, _ int, r Record) { c.newest = max(c.newest, r.Time) })
+	for _, n := range c.nodes {
+		n.getsOld = union(n.before)&hasOld != 0
+	}
+}
+
+// findOld returns the times and the partitions of the records with more lag than the graces allow. A
 // partition may have been at its end before each burst, so the lag also counts from its peers. Once
 // it has had an old record, its times may have stalled, and so it may be at its end within a burst.
-func (c *Case) surveyInput() {
+func (c *Case) findOld(peersOf func(source *node, p int) sources) (old []int64, hasOld sources) {
 	before := make([][64]int64, len(c.Bursts)+1) // by burst
 	c.eachRecord(func(n *node, burst int, r Record) {
 		for i, at := burst+1, n.first+int(r.Partition); i < len(before); i++ {
@@ -197,8 +207,6 @@ func (c *Case) surveyInput() {
 		}
 	})
 	var newest [64]int64
-	var hasOld sources
-	c.old = nil
 	c.eachRecord(func(n *node, burst int, r Record) {
 		at := n.first + int(r.Partition)
 		if hasOld&(1<<at) != 0 {
@@ -206,17 +214,14 @@ func (c *Case) surveyInput() {
 		}
 		reached := newest[at]
 		if !c.isLive { // else no partition is ever idle
-			reached = max(reached, newestOf(n.meet[r.Partition], &before[burst]))
+			reached = max(reached, newestOf(peersOf(n, int(r.Partition)), &before[burst]))
 		}
 		if r.Time+n.lagIn < reached {
-			c.old, hasOld = append(c.old, r.Time), hasOld|1<<at
+			old, hasOld = append(old, r.Time), hasOld|1<<at
 		}
 		newest[at] = max(newest[at], r.Time)
 	})
-	c.newest = max(epoch, newestOf(^sources(0), &newest))
-	for _, n := range c.nodes {
-		n.getsOld = union(n.before)&hasOld != 0
-	}
+	return old, hasOld
 }
 
 func (c *Case) goingOn() (set sources) {
