@@ -347,7 +347,7 @@ func (s *run) observed() catalog.Observed {
 	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce && len(s.Moves) > 0, Took: s.took,
 		WasCutOver: s.wasCutOver.Load(), Backlog: s.backlog(), WasUnsteady: s.wasUnsteady,
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
-		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing()}
+		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(), Extras: s.extras()}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})
