@@ -196,7 +196,8 @@ func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 			input = append(input, decode(r))
 		}
 	}
-	results = slices.DeleteFunc(slices.Clone(results), func(r Record) bool { return x.hasWindows() && isLossy[startIn(r)] })
+	isLeftOut := func(r Record) bool { return x.hasWindows() && isLossy[startIn(r)] }
+	results = slices.DeleteFunc(slices.Clone(results), isLeftOut)
 	clock := int64(never)
 	for p := range c.partitions {
 		clock = min(clock, j.clock(n, p, always))

@@ -9,7 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 )
 
-// The input is drawn before the extras, so partitions that meet in no clock of the case drift apart.
+// The input is drawn before the extras, so partitions that meet in no clock of a case drift apart.
 // The windows of an extra make them meet. An idle partition then takes the time of the others, and
 // its next records are late, as in an application that has always had these windows.
 

@@ -196,7 +196,7 @@ func (c *Case) surveyInput() {
 	}
 }
 
-// findOld returns the times and the partitions of the records with more lag than the graces allow. A
+// findOld returns the times and partitions of the records with more lag than the graces allow. A
 // partition may have been at its end before each burst, so the lag also counts from its peers. Once
 // it has had an old record, its times may have stalled, and so it may be at its end within a burst.
 func (c *Case) findOld(peersOf func(source *node, p int) sources) (old []int64, hasOld sources) {
