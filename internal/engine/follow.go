@@ -25,13 +25,7 @@ func (t *Task) Follow(committed []meta.Committed) {
 			keep.Floor = max(keep.Floor, p.Clocks[slices.Index(meta.ClockSuffixes[:], meta.FloorSuffix)])
 		})
 		if keep.Held != nil {
-			*keep.Held = -1
-			bookmark, _ := meta.BookmarkClocks(t.parts[slot].Name)
-			for _, c := range committed {
-				if at, ok := c.Meta.Clocks[bookmark]; ok {
-					*keep.Held = max(*keep.Held, at)
-				}
-			}
+			*keep.Held = t.committedBookmark(slot).At
 			*keep.CommittedHeld = *keep.Held
 		}
 		// The changelog may have rows of a later commit, whose bookmark keeps windows from expiring.

@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/kolkstreams/kolk/internal/engine/meta"
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
 
 // inheritClocks sets the clocks that have moved here with a new repartition topic: see Env.Former.
 func (t *Task) inheritClocks(input int) {
@@ -10,4 +14,38 @@ func (t *Task) inheritClocks(input int) {
 			*c.now = max(*c.now, at)
 		}
 	}
+}
+
+// inheritBookmark sets the bookmark of a store of Env.Former. The task's own offsets have none, or
+// a stale one.
+func (t *Task) inheritBookmark(slot int) {
+	hasFinal := t.keeps[slot].Held != nil
+	if !hasFinal || t.hasBegun { // Env.Former is older than the task's commits
+		return
+	}
+	b, former := t.context().Bookmark(t.parts[slot].store), t.committedBookmark(slot)
+	*b.At, *b.Count = former.At, former.Count
+}
+
+// inheritSteps goes on with the results that a former task has left between two steps. They would
+// otherwise wait until their clock moves again. The former input may have committed since, without
+// its meta.Step, so only the stores tell.
+func (t *Task) inheritSteps() {
+	if t.steps.isUnfinished || !slices.ContainsFunc(t.agenda.of(HeldResults), t.hasInheritedWork) {
+		return
+	}
+	t.steps.stepMark = stepMark{isUnfinished: true, input: -1}
+	t.lastCommit.steps = t.steps.stepMark
+	t.yieldAll()
+}
+
+func (t *Task) hasInheritedWork(w *Item) bool {
+	p, _ := t.owner(w.Time.name)
+	staysOverdue := w.Overdue != nil // also when no step is left
+	if p == nil || w.Run == nil || staysOverdue {
+		return false
+	}
+	// A restore in the middle of a deploy commits the bookmark in place of the task.
+	isInherited := t.env.Former.Part(p.Name) != nil || t.committedBookmark(t.byName[p.store]).At >= 0
+	return isInherited && w.Due() <= w.Time.Now()
 }

@@ -91,6 +91,7 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	for slot, r := range t.restored {
 		if former := t.env.Former.Part(t.parts[slot].Name); former != nil {
 			t.applyPart(slot, former)
+			t.inheritBookmark(slot)
 		} else if meta.ClocksLost(t.Sub, slot, t.env.Committed) {
 			t.rebuildClocks(slot)
 		}

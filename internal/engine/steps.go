@@ -279,12 +279,19 @@ func (t *Context) Bookmark(store string) Bookmark {
 	b := Bookmark{t.task().clock(name).at, t.task().clock(count).at}
 	if keep, c := t.keeps[slot], t.clocks[name]; keep.Held == nil {
 		keep.Held, keep.CommittedHeld = c.at, &c.committed
-		for i := range t.env.Committed { // the restore comes before Start
-			if at, ok := t.env.Committed[i].Meta.Clocks[name]; ok {
-				c.committed = max(c.committed, at)
-			}
-		}
+		c.committed = t.task().committedBookmark(slot).At // the restore comes before Start
 		*c.at = c.committed
 	}
 	return b
+}
+
+// committedBookmark returns the bookmark of the latest commit that has fed a store.
+func (t *Task) committedBookmark(slot int) meta.Bookmark {
+	latest := t.env.Former.Standing(t.parts[slot].Name)
+	for i := range t.env.Committed {
+		if s := t.env.Committed[i].Meta.Standing(latest.Name); s.Compare(latest) > 0 {
+			latest = s
+		}
+	}
+	return latest.Bookmark
 }

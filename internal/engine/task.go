@@ -80,7 +80,8 @@ type Env struct {
 	// none.
 	Committed []meta.Committed
 	// Former has, in its Parts, the stores whose latest clocks are not in Committed, because other
-	// inputs fed the stores in the version before. See upgrade.Starts.Clocks.
+	// inputs fed the stores in the version before. It has their bookmarks too. See
+	// upgrade.Starts.Clocks.
 	Former meta.Meta
 	// Globals are the open global tables of the process, by store name.
 	Globals map[string]*Global
@@ -351,6 +352,9 @@ func (t *Task) bindAgenda() {
 func (t *Task) Begin() (err error) {
 	defer t.recoverError("open", &err)
 	t.pinForProcessors()
+	if !t.hasBegun {
+		t.inheritSteps()
+	}
 	t.hasBegun, t.isInitializing = true, true
 	defer func() { t.isInitializing = false }()
 	for _, f := range t.begins {

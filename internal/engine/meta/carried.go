@@ -1,9 +1,6 @@
 package meta
 
-import (
-	"fmt"
-	"strings"
-)
+import "strings"
 
 // Clock identifies a number in Meta.Clocks. A task takes the latest value of its inputs, and
 // commits it again with each, also if its release does not know the clock. So a stale value must be
@@ -80,18 +77,3 @@ func SentClock() Clock { return sentClock.of("") }
 
 // IdleClock has the stream time of an idle task, as 598abfd committed it.
 func IdleClock() Clock { return idleClock.of("") }
-
-// BookmarkClocks returns the clocks of a store's engine.Bookmark, by the store's NameHash.
-func BookmarkClocks(part uint32) (at, count Clock) {
-	at = bookmarkClock.of(fmt.Sprintf("%x", part))
-	return at, Clock{at.name + "+"}
-}
-
-// DropBookmarks removes the BookmarkClocks of all stores.
-func (m *Meta) DropBookmarks() {
-	for c := range m.Clocks {
-		if _, ok := bookmarkClock.ownerOf(c); ok {
-			delete(m.Clocks, c)
-		}
-	}
-}

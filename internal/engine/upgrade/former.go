@@ -11,29 +11,33 @@ import (
 
 // Clocks returns, for engine.Env.Former, the clocks of a task that are not in its own offsets. Call
 // it before the restore, since stores expire entries by them.
-func (x *Starts) Clocks(ctx context.Context, s *graph.Sub, partition int32) (out meta.Meta, err error) {
-	out.Parts, err = x.formerParts(ctx, s, partition)
-	if err == nil {
-		out.Clocks, err = x.inheritedClocks(ctx, s, partition)
+func (x *Starts) Clocks(ctx context.Context, s *graph.Sub, partition int32) (meta.Meta, error) {
+	out, err := x.formerParts(ctx, s, partition)
+	if err != nil {
+		return out, err
+	}
+	inherited, err := x.inheritedClocks(ctx, s, partition)
+	for clock, at := range inherited {
+		out.SetClock(clock, at)
 	}
 	return out, err
 }
 
 // formerParts returns the stores of a task that other inputs have fed since the task's own inputs
-// did. The clocks of their operators, and how long the stores kept their entries, are in the
-// committed offsets of those inputs.
+// did. The clocks and bookmarks of their operators, and how long the stores kept their entries, are
+// in the committed offsets of those inputs.
 //
 // Example: a new version puts a repartition topic between an input and a window store. The new
 // topic has no committed offset, so without the clocks closed windows would open again. If the next
 // version goes back to the input, the input's offset lists the store with old clocks.
-func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32) ([]meta.Part, error) {
+func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32) (out meta.Meta, _ error) {
 	previous := x.task(s, partition)
 	if slices.ContainsFunc(previous, func(c meta.Committed) bool { return c.Next >= 0 && !c.Known }) {
-		return nil, nil // another tool has set the offset: the latest clocks may be lost
+		return out, nil // another tool has set the offset: the latest clocks may be lost
 	}
 	r := &comparison{app: x.app}
 	stores := make(map[uint32]*state.Decl)
-	own := make(map[uint32][]int64) // clocks that the task's inputs list, if the stores are complete
+	own := make(map[uint32][]meta.Standing) // what the task's inputs list, if the stores are complete
 	for slot, d := range s.Stores {
 		if d.Source != "" {
 			continue
@@ -42,33 +46,31 @@ func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32)
 		stores[name] = d
 		_, listed := r.findPart(s, partition, previous, name, d.Own, func(in *graph.Input) []int { return in.Stores }, slot)
 		for i := range previous {
-			if p := previous[i].Meta.Part(name); listed && p != nil && slices.Compare(p.Clocks[:], own[name]) >= 0 {
-				own[name] = p.Clocks[:]
+			if m := &previous[i].Meta; listed && m.Part(name) != nil {
+				own[name] = append(own[name], m.Standing(name))
 			}
 		}
 	}
 	if len(stores) == 0 {
-		return nil, nil
+		return out, nil
 	}
 	parts, err := x.partsElsewhere(ctx, s, partition, func(p meta.Part) bool { return stores[p.Name] != nil })
-	// Clocks never go back, so the entry with the largest ones is the latest.
-	slices.SortFunc(parts, func(a, b meta.Part) int { return slices.Compare(b.Clocks[:], a.Clocks[:]) })
-	var out meta.Meta
+	slices.SortFunc(parts, func(a, b meta.Standing) int { return b.Compare(a) })
 	for _, p := range parts {
 		log := x.past.Log(stores[p.Name])
 		isReset := log != 0 && p.Log != 0 && log != p.Log
-		isOld := own[p.Name] != nil && slices.Compare(p.Clocks[:], own[p.Name]) <= 0
+		isOld := slices.ContainsFunc(own[p.Name], func(mine meta.Standing) bool { return mine.Compare(p) >= 0 })
 		if !isReset && !isOld && out.Part(p.Name) == nil {
-			out.Parts = append(out.Parts, p)
+			out.AddStanding(p)
 		}
 	}
-	return out.Parts, err
+	return out, err
 }
 
 // partsElsewhere returns the entries that are asked for in the offsets of one partition of all
 // topics that s does not read.
 func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int32, isAsked func(meta.Part) bool) (
-	out []meta.Part, _ error) {
+	out []meta.Standing, _ error) {
 	group, err := x.past.Group(ctx)
 	resolved := x.graph.Sub(s.ID) // s lacks the matches of patterns if it is that of a standby
 	var former []Offset
@@ -88,7 +90,7 @@ func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int
 	for _, o := range former {
 		for _, p := range o.Meta.Parts {
 			if isAsked(p) {
-				out = append(out, p)
+				out = append(out, o.Meta.Standing(p.Name))
 			}
 		}
 	}

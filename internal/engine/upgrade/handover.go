@@ -95,8 +95,9 @@ func (h *Handover) At(ctx context.Context, s *graph.Sub, in *graph.Input, partit
 	for _, p := range former.Parts {
 		// Otherwise a build that moves the store here from another input would pass for the saved one.
 		if h.leadsToStore(topic, route, p.Name) || isDeploying && h.isYetToHandOver(in, p.Name, isEmpty) {
-			p.Left = -1
-			c.Meta.Parts = append(c.Meta.Parts, p)
+			handed := former.Standing(p.Name)
+			handed.Left = -1
+			c.Meta.AddStanding(handed)
 		}
 	}
 	c.Meta.Marks = x.handedMarks(s, in, former.Clocks)

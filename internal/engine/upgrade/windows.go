@@ -58,11 +58,10 @@ func (r *comparison) findOtherWindows(
 	}
 	// An offset keeps its record when no build reads the input any more. The windows may have closed
 	// since, with another input. That costs requests, so it is asked only now.
-	parts, err := NewStarts(r.graph, r.app, nil, r.past).formerParts(ctx, s, partition)
+	former, err := NewStarts(r.graph, r.app, nil, r.past).formerParts(ctx, s, partition)
 	if err != nil {
 		return nil, err
 	}
-	former := meta.Meta{Parts: parts}
 	latest := former.Part(name)
 	if latest == nil && isOwn {
 		latest = f.was

@@ -192,6 +192,7 @@ type instance struct {
 	group  *local.Group
 	starts *upgrade.Starts
 	tasks  []taskID
+	yield  func(items int, isResumed bool) bool // see engine.Env
 }
 
 type taskID struct {
@@ -265,7 +266,7 @@ func (x *instance) open(id taskID) *local.Task {
 	ctx, t := x.t.Context(), new(local.Task)
 	x.ok(upgrade.Task(ctx, x.graph(), app, id.sub, id.partition, past{x.group.Past(), x.world}, nil, false))
 	x.ok(x.group.Open(t, id.sub, id.partition, engine.Env{App: app, Context: ctx, Log: slog.New(slog.DiscardHandler),
-		Output: x.world, Partitions: x.count, Wall: func() int64 { return 2 * epoch }, MaxIdle: -1,
+		Output: x.world, Partitions: x.count, Wall: func() int64 { return 2 * epoch }, MaxIdle: -1, Yield: x.yield,
 		TopicID: func(string) (id [16]byte) { return id }}, storage{x.world, id}))
 	for _, i := range t.Started {
 		if topic := id.sub.Inputs[i].Full(app); x.firstCounts[topic] == 0 {
@@ -275,12 +276,16 @@ func (x *instance) open(id taskID) *local.Task {
 	return t
 }
 
-// run lets a task process what it can.
-func (x *instance) run(t *local.Task) (n int) {
+func (x *instance) fetch(t *local.Task) {
 	for _, i := range t.Started {
 		log := x.logs[t.Sub.Inputs[i].Full(app)][t.Partition]
 		t.Add(i, slices.Clone(log[t.Inputs().Position(i):]), int64(len(log)), int64(len(log)))
 	}
+}
+
+// run lets a task process what it can.
+func (x *instance) run(t *local.Task) (n int) {
+	x.fetch(t)
 	n, err := t.Run(1000)
 	x.ok(errors.Join(err, t.Prepare()))
 	return n
