@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -104,3 +105,16 @@ func TestRestoreInTheMiddleOfADeployFinishesFinal(t *testing.T) {
 	x.then("restore").expectResults(due)
 }
 
+// A count above 0 would make both halves of a partition skip results that were never sent.
+func TestSplitPartitionSkipsNoFinalResult(t *testing.T) {
+	w, _ := killedBetweenSteps(t, finals)
+	s := w.graph().Subs[0]
+	name, start := meta.NameHash(s.Stores[0].Full()), w.now/minute*minute
+	for partitions, count := range map[int32]int64{2: 1, 4: 0} {
+		x := savepoint.Position{Was: 2, Partitions: partitions, Saved: w.save().Topic("in"), Sub: s, Input: s.Inputs[0]}
+		last := x.Committed(partitions - 1)
+		if got, want := last.Meta.Standing(name).Bookmark, (meta.Bookmark{At: start, Count: count}); got != want {
+			t.Errorf("with %d partitions, got the bookmark %+v, want %+v", partitions, got, want)
+		}
+	}
+}

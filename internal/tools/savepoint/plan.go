@@ -88,7 +88,7 @@ func (p *Plan) Note(format string, args ...any) {
 func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
 	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
 	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.findUnopened,
-		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.compare, p.count} {
+		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.noteRepeatedFinals, p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
 		}

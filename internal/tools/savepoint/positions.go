@@ -79,6 +79,14 @@ type Position struct {
 // Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
 // and so its clocks, from one old partition.
 func (x *Position) Committed(partition int32) meta.Committed {
+	c := x.saved(partition)
+	if x.isSplit() {
+		c.Meta = rewindBookmarks(c.Meta)
+	}
+	return c
+}
+
+func (x *Position) saved(partition int32) meta.Committed {
 	if c, ok := x.unopened[x.origin(partition)]; ok {
 		return c
 	}
