@@ -92,6 +92,10 @@ func TestWhoGetsAFlagThatTheProgramHasToo(t *testing.T) {
 		{"dev", "end", toggle, false, "dev --end", "true", "true"},
 		{"state erase", "except", text, false, "state erase --all-stores --except totals ann", "totals", "[totals]"},
 		{"dualrun cutover", "tolerance", text, false, "dualrun cutover v2 --tolerance 5s", "5s", "1e-09"},
+		// This one is newer than 0.5.0.
+		{"run", "keep-open", toggle, false, "run --until-end --keep-open", "true", "false"},
+		{"run", "keep-open", text, true, "run --until-end --keep-open 5m", "5m", "false"},
+		{"", "keep-open", toggle, false, "-keep-open", "true", "false"},
 		// These are as old as their commands.
 		{"state scan", "limit", text, false, "state scan totals --limit 5", "", "5"},
 		{"reset", "execute", text, false, "reset --execute", "", "true"},

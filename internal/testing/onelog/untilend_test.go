@@ -25,7 +25,8 @@ import (
 
 // batchProcess is one process of run --until-end.
 type batchProcess struct {
-	allowsFuture bool
+	mode    batch.Mode
+	maxIdle time.Duration
 	// onWrite is called when the process has written a record to a topic.
 	onWrite func(p *batchProcess, r *kgo.Record)
 	kill    func() // from then on, nothing reaches the broker
@@ -52,6 +53,7 @@ func (w *world) startBatch(p batchProcess, declare job) *batchProcess {
 	}
 	c := w.Config("app")
 	c.Kafka = []kgo.Opt{kgo.Dialer(dial), kgo.WithHooks(&p)}
+	c.MaxIdle = p.maxIdle
 	app, err := kolk.New(build(w.T, declare), c)
 	w.OK(err)
 	done := make(chan struct{})
@@ -63,7 +65,7 @@ func (w *world) startBatch(p batchProcess, declare job) *batchProcess {
 	}
 	go func() {
 		defer close(done)
-		r, err = batch.Run(ctx, app, p.allowsFuture)
+		r, err = batch.Run(ctx, app, p.mode)
 	}()
 	return &p
 }
@@ -185,7 +187,7 @@ func TestBatchNeedsConsentToPassTheWallClock(t *testing.T) {
 			w.T.Errorf("got %v and %q", err, w.lines())
 		}
 		w.send(in, event{ID: "b", Kind: "order", At: w.at(second)})
-		w.finishBatch([]string{"all=01T01:00:00 2"}, w.startBatch(batchProcess{allowsFuture: true}, declare))
+		w.finishBatch([]string{"all=01T01:00:00 2"}, w.startBatch(batchProcess{mode: batch.CloseAll}, declare))
 	})
 }
 

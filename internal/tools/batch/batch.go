@@ -10,7 +10,7 @@
 //
 // Several processes may run the command together. The first leads. The others work as plain
 // instances and exit with it, or take over if its lease ends early. One that has found more input
-// than the leader waits, and runs afterwards.
+// than the leader waits, and runs afterwards. So does one that disagrees with it about KeepOpen.
 package batch
 
 import (
@@ -33,6 +33,18 @@ import (
 // ErrRefused means that the job must not go on until the user has acted.
 var ErrRefused = errors.New("cannot end the input")
 
+// Mode says how far a job advances event time after it has read its input.
+type Mode int
+
+const (
+	// ClosePast sends all results that wait. It refuses to pass the start of the run.
+	ClosePast Mode = iota
+	// CloseAll sends all results that wait, also those that are due in the future.
+	CloseAll
+	// KeepOpen is for an input that continues. It does not pass the newest record.
+	KeepOpen
+)
+
 // Result describes a job that has finished.
 type Result struct {
 	// Ends has the offsets at which the sources ended when the job began.
@@ -43,29 +55,30 @@ type Result struct {
 
 // job is one call of Run.
 type job struct {
-	app          *kolk.App
-	allowsFuture bool
-	graph        *graph.Graph
-	log          *slog.Logger
-	cluster      *cluster.Cluster
-	pauses       *pause.Client
+	app     *kolk.App
+	mode    Mode
+	maxIdle time.Duration
+	graph   *graph.Graph
+	log     *slog.Logger
+	cluster *cluster.Cluster
+	pauses  *pause.Client
 
 	ends    pause.Offsets
 	endedAt time.Time    // ends includes all records that were written before
 	lease   *pause.Lease // nil while another process leads
 }
 
-// Run runs an App that has not run yet until all results of its present input are committed. Unless
-// allowsFuture is set, it refuses to advance event time past the wall clock.
-func Run(ctx context.Context, app *kolk.App, allowsFuture bool) (Result, error) {
+// Run runs an App that has not run yet until its present input is processed, and the results that
+// the mode makes due are committed.
+func Run(ctx context.Context, app *kolk.App, mode Mode) (Result, error) {
 	settings := host.Of(app).Settings()
 	c, err := cluster.New(settings.Cluster(pause.UntilEnd))
 	if err != nil {
 		return Result{}, err
 	}
 	defer c.Close()
-	j := &job{app: app, allowsFuture: allowsFuture, graph: settings.Graph, log: settings.Log, cluster: c,
-		pauses: pause.NewClient(c)}
+	j := &job{app: app, mode: mode, maxIdle: settings.MaxIdle, graph: settings.Graph, log: settings.Log,
+		cluster: c, pauses: pause.NewClient(c)}
 	defer j.pauses.Close()
 	defer j.release(ctx) // after the instance has stopped, or it would read past the ends
 	var r Result
@@ -148,8 +161,20 @@ func (j *job) finish(ctx context.Context) (Result, error) {
 }
 
 func (j *job) request(end *pause.End) pause.Request {
-	return pause.Request{Holder: pause.UntilEnd, Reason: "run --until-end finishes the present input",
-		At: pause.Offsets{}, Others: j.ends, End: end}
+	return pause.Request{Holder: pause.UntilEnd, Reason: j.reason(), At: pause.Offsets{}, Others: j.ends, End: end}
+}
+
+// reason is that of the job's pause. Processes compare it, so no release may change it.
+func (j *job) reason() string {
+	if j.mode == KeepOpen {
+		return "run --until-end --keep-open processes the present input"
+	}
+	return "run --until-end finishes the present input"
+}
+
+// isCoveredBy reports whether the holder of a pause does all the work of this job.
+func (j *job) isCoveredBy(p pause.Pause) bool {
+	return p.Reason == j.reason() && len(shortOf(p.Others, j.ends)) == 0
 }
 
 // newLease makes a lease that is renewed until release, also while an interrupted instance drains.
@@ -189,7 +214,7 @@ func (j *job) follow(ctx context.Context) (pause.End, error) {
 		}
 		for _, p := range others {
 			isDone := p.End != nil && p.End.IsDone
-			if isDone && wasAtWork[p.Name] && len(shortOf(p.Others, j.ends)) == 0 {
+			if isDone && wasAtWork[p.Name] && j.isCoveredBy(p) {
 				j.ends = p.Others
 				return *p.End, nil
 			}

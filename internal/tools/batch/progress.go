@@ -6,9 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
-	"github.com/kolkstreams/kolk/internal/instance/report"
 )
 
 const reportEvery = 5 * time.Second
@@ -40,35 +38,4 @@ func offsetsLeft(committed cluster.GroupOffsets, ends pause.Offsets) (n int64) {
 		}
 	}
 	return n
-}
-
-// awaitSinks returns when the SQL sinks of the App have written all results. They stop with it.
-func (j *job) awaitSinks(ctx context.Context) error {
-	role, err := j.pauses.Role(ctx)
-	if err != nil || !role.IsLive { // then they write nothing
-		return err
-	}
-	for _, sink := range host.Of(j.app).Snapshot().Sinks {
-		j.log.Info("waiting for a SQL sink to write the last results", "sink", sink.Name)
-		if !j.awaitSink(ctx, sink) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// awaitSink returns false if ctx ends first. The sink itself reports why it cannot go on.
-func (j *job) awaitSink(ctx context.Context, sink report.SinkState) bool {
-	// The last stable offset could be too low: the markers of the last commit may be on their way.
-	ends, err := j.cluster.EndsOf(ctx, cluster.Written, []string{sink.Topic})
-	for err != nil && retry.Sleep(ctx, time.Second) {
-		ends, err = j.cluster.EndsOf(ctx, cluster.Written, []string{sink.Topic})
-	}
-	for retry.Sleep(ctx, 200*time.Millisecond) {
-		written, err := j.cluster.FetchCommitted(ctx, sink.Group(j.cluster.Application), false)
-		if err == nil && offsetsLeft(written, pause.Offsets(ends)) == 0 {
-			return true
-		}
-	}
-	return false
 }

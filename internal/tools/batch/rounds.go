@@ -2,6 +2,7 @@ package batch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -12,34 +13,81 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
-// lead runs all rounds, and returns the last.
-func (j *job) lead(ctx context.Context) (end pause.End, err error) {
+// leastDelay is how long records may take to reach Kafka if MaxIdle is shorter. A service waits as
+// long before it nudges a clock.
+const leastDelay = 10 * time.Second
+
+// lead runs all rounds, waits for the SQL sinks, and returns the last round.
+func (j *job) lead(ctx context.Context) (pause.End, error) {
+	end, err := j.runRounds(ctx)
+	if err == nil {
+		return end, j.awaitSinks(ctx, forEver)
+	}
+	if !errors.Is(err, ErrRefused) {
+		return end, err
+	}
+	// Without this wait, the sinks of a job that is refused each night would never catch up.
+	sinkErr := j.awaitSinks(ctx, stalledAfter)
+	if ctx.Err() != nil {
+		return end, ctx.Err()
+	}
+	if sinkErr != nil {
+		err = fmt.Errorf("%w; also, %v", err, sinkErr)
+	}
+	return end, err
+}
+
+// runRounds returns the last round that it has begun.
+func (j *job) runRounds(ctx context.Context) (end pause.End, err error) {
 	end.Round = progress.FirstRound(0)
 	for {
 		remains, err := j.runRound(ctx, end)
 		if err != nil {
 			return end, err
 		}
-		end.Round.Input = j.inputID()
-		next, isDone, err := end.Round.Next(remains)
-		if err != nil {
+		next, isDone, err := j.nextRound(end.Round, remains)
+		if err != nil || isDone {
 			return end, err
-		}
-		if isDone {
-			return end, j.awaitSinks(ctx)
 		}
 		goal := time.UnixMilli(next.Goal).UTC()
 		// The records since endedAt are unread, however long ago that is by now.
-		if goal.After(j.endedAt) && !j.allowsFuture {
+		if goal.After(j.endedAt) && j.mode == ClosePast {
 			return end, fmt.Errorf("%w: it is read, but the last results need the event time %s, "+
 				"which is after the start of this run, so records that are sent until then could be late; "+
-				"if there will be none, add --allow-future", ErrRefused, goal.Format(time.RFC3339Nano))
+				"if the input continues, add --keep-open; if it has ended, add --allow-future",
+				ErrRefused, goal.Format(time.RFC3339Nano))
 		}
 		if next.Goal > end.Round.Goal {
 			j.log.Info("the input is read; advancing event time", "to", goal)
 		}
 		end.Round = next
 	}
+}
+
+// nextRound is progress.Round.Next for the job's mode.
+//
+// With KeepOpen, one round follows the first. It takes quiet tasks to the newest time of the input,
+// as nudges do in a service. Without it, a timer in a quiet partition would hold back the windows
+// downstream in every run. The round names no input, so a run that ends the input never resumes it.
+func (j *job) nextRound(r progress.Round, tasks []progress.Remains) (next progress.Round, isDone bool, err error) {
+	if j.mode != KeepOpen {
+		r.Input = j.inputID()
+		return r.Next(tasks)
+	}
+	newest := int64(-1)
+	for _, t := range tasks {
+		if t.IsBusy {
+			return r, false, nil
+		}
+		newest = max(newest, t.Newest)
+	}
+	if r.Goal >= 0 {
+		return r, true, nil
+	}
+	// Records of a later time may still be on their way to the quiet partitions.
+	arrived := j.endedAt.Add(-max(j.maxIdle, leastDelay))
+	r.Goal = min(newest, arrived.UnixMilli())
+	return r, r.Goal < 0, nil
 }
 
 // runRound repeats a round until all tasks have reported on it.

@@ -79,7 +79,7 @@ func (j *job) awaitTurn(ctx context.Context) error {
 		}
 		cannotJoin := func(p pause.Pause) bool {
 			isDone := p.End != nil && p.End.IsDone
-			return isDone || len(shortOf(p.Others, j.ends)) > 0
+			return isDone || !j.isCoveredBy(p)
 		}
 		if len(others) > 0 && areAlive && !slices.ContainsFunc(others, cannotJoin) {
 			return "", nil

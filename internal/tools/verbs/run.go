@@ -13,13 +13,14 @@ import (
 func runCommand(e *Env) *cobra.Command {
 	var create int
 	var from []string
-	var untilEnd, allowsFuture bool
+	var untilEnd, allowsFuture, keepsOpen bool
 	cmd := &cobra.Command{
 		Use: "run", Short: "Run an instance until SIGINT or SIGTERM", Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			if allowsFuture && !untilEnd {
-				return exit(Usage, "--allow-future applies only to --until-end; give both, or neither")
+			mode, err := batchMode(untilEnd, allowsFuture, keepsOpen)
+			if err != nil {
+				return err
 			}
 			if e.OwnMain != "" && !untilEnd { // peers would query a server that nobody has started
 				e.logsJSON = false // or the refusal is logged as the end of an instance
@@ -39,7 +40,7 @@ func runCommand(e *Env) *cobra.Command {
 				return err
 			}
 			if untilEnd {
-				return e.runUntilEnd(ctx, t, allowsFuture)
+				return e.runUntilEnd(ctx, t, mode)
 			}
 			app, err := e.newInstance(ctx, t)
 			if err != nil {
@@ -62,6 +63,8 @@ func runCommand(e *Env) *cobra.Command {
 	f.BoolVar(&untilEnd, "until-end", false,
 		"run as a batch job: process the present input, send the last windows and time-outs, and exit")
 	f.BoolVar(&allowsFuture, "allow-future", false, "let --until-end advance event time past the wall clock")
+	f.BoolVar(&keepsOpen, "keep-open", false,
+		"for --until-end on an input that continues: leave open the windows and time-outs that later records may change")
 	return cmd
 }
 

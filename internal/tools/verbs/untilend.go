@@ -12,8 +12,25 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/batch"
 )
 
+// batchMode returns the mode that the flags of run ask for.
+func batchMode(untilEnd, allowsFuture, keepsOpen bool) (mode batch.Mode, err error) {
+	switch {
+	case allowsFuture && keepsOpen:
+		err = exit(Usage, "--allow-future closes all windows, and --keep-open leaves them open; give only one")
+	case allowsFuture && !untilEnd:
+		err = exit(Usage, "--allow-future applies only to --until-end; give both, or neither")
+	case keepsOpen && !untilEnd:
+		err = exit(Usage, "--keep-open applies only to --until-end; give both, or neither")
+	case allowsFuture:
+		mode = batch.CloseAll
+	case keepsOpen:
+		mode = batch.KeepOpen
+	}
+	return mode, err
+}
+
 // runUntilEnd runs an instance as a batch job.
-func (e *Env) runUntilEnd(ctx context.Context, t *Target, allowsFuture bool) error {
+func (e *Env) runUntilEnd(ctx context.Context, t *Target, mode batch.Mode) error {
 	drops := countDrops(&t.Given)
 	if e.OwnMain != "" && t.Given.HTTP.Listen == "" {
 		t.Given.HTTP.URL = "" // the program's server does not run during a command
@@ -22,7 +39,7 @@ func (e *Env) runUntilEnd(ctx context.Context, t *Target, allowsFuture bool) err
 	if err != nil {
 		return err
 	}
-	err = e.runBatch(ctx, app, allowsFuture)
+	err = e.runBatch(ctx, app, mode)
 	// Also after an error, because the next run will not drop these records again.
 	for _, line := range drops.lines(graph.GraphOf(t.Topology).Aliases()) {
 		e.Out.Note("%s", line)
@@ -30,8 +47,8 @@ func (e *Env) runUntilEnd(ctx context.Context, t *Target, allowsFuture bool) err
 	return err
 }
 
-func (e *Env) runBatch(ctx context.Context, app *kolk.App, allowsFuture bool) error {
-	r, err := batch.Run(ctx, app, allowsFuture)
+func (e *Env) runBatch(ctx context.Context, app *kolk.App, mode batch.Mode) error {
+	r, err := batch.Run(ctx, app, mode)
 	if errors.Is(err, batch.ErrRefused) || errors.Is(err, pause.ErrRetired) || errors.Is(err, cluster.ErrOldMember) {
 		return exitError{err, Negative}
 	}
@@ -39,10 +56,15 @@ func (e *Env) runBatch(ctx context.Context, app *kolk.App, allowsFuture bool) er
 		return err
 	}
 	return e.Out.Result(r, func() {
-		e.Out.Say("The input is processed, and all its results are committed.")
+		outcome := "The input is processed, and all its results are committed."
+		reached := "Event time is at %s. Further records for closed windows will be late."
+		if mode == batch.KeepOpen {
+			outcome = "The input is processed, and the results that are due are committed."
+			reached = "Event time has reached %s. Later windows and time-outs stay open for the next run."
+		}
+		e.Out.Say("%s", outcome)
 		if !r.EventTime.IsZero() {
-			e.Out.Say("Event time is at %s. Further records for closed windows will be late.",
-				r.EventTime.Format(time.RFC3339Nano))
+			e.Out.Say(reached, r.EventTime.Format(time.RFC3339Nano))
 		}
 	})
 }
