@@ -17,6 +17,9 @@ import (
 // untilEnd is the command with which some histories end, after their verdict.
 const untilEnd = "run --until-end"
 
+// Its flags.
+const allowFuture, keepOpen = "--allow-future", "--keep-open"
+
 // endsInput reports whether the history ends so. CloseIdle would leave nothing to send. Corrections
 // and callers change the results.
 func (h *History) endsInput() bool {
@@ -32,10 +35,13 @@ func (s *run) endInput() error {
 	if r.IntN(2) == 0 {
 		s.stop(s.application())
 	}
-	if r.IntN(2) == 0 {
-		s.killUntilEnd(r.IntN(pick(r, 10, 60)))
+	if err := s.mayKeepOpen(); err != nil {
+		return fmt.Errorf("after %s %s: %w", untilEnd, keepOpen, err)
 	}
-	c := s.execute(s.newCall(s.application(), untilEnd, "--allow-future"))
+	if r.IntN(2) == 0 {
+		s.killUntilEnd(allowFuture, r.IntN(pick(r, 10, 60)))
+	}
+	c := s.execute(s.newCall(s.application(), untilEnd, allowFuture))
 	if err := c.err(); err != nil {
 		return err
 	}
@@ -48,6 +54,33 @@ func (s *run) endInput() error {
 		}
 		s.endedAt = at.UnixMilli()
 	}
+	if err := s.judgeBatch(); err != nil {
+		return fmt.Errorf("after %s: %w", untilEnd, err)
+	}
+	return nil
+}
+
+// mayKeepOpen runs the command for an input that continues, in half of the histories. Its results
+// are judged as those of a service, so it must send nothing that only the end makes due.
+func (s *run) mayKeepOpen() error {
+	r := rand.New(rand.NewPCG(s.Seed, 1<<33+1))
+	if r.IntN(2) == 0 {
+		return nil
+	}
+	// At least once, a killed run may repeat results, which the verdict excuses only after a move.
+	mayBeKilled := !s.Settings.AtLeastOnce || len(s.Moves) > 0
+	if r.IntN(2) == 0 && mayBeKilled {
+		s.killUntilEnd(keepOpen, r.IntN(pick(r, 10, 30)))
+	}
+	c := s.execute(s.newCall(s.application(), untilEnd, keepOpen))
+	if err := c.err(); err != nil {
+		return err
+	}
+	return s.judgeBatch()
+}
+
+// judgeBatch checks the outputs and the database after the command has exited.
+func (s *run) judgeBatch() error {
 	_, err := s.read(s.outputs)
 	if err == nil {
 		err = s.judge()
@@ -55,15 +88,12 @@ func (s *run) endInput() error {
 	if err == nil && s.has(sinkMove) {
 		err = s.checkSink()
 	}
-	if err != nil {
-		return fmt.Errorf("after %s: %w", untilEnd, err)
-	}
-	return nil
+	return err
 }
 
 // killUntilEnd runs the command, and kills it after some writes.
-func (s *run) killUntilEnd(writes int) {
-	c := s.newCall(s.application(), untilEnd, "--allow-future")
+func (s *run) killUntilEnd(flag string, writes int) {
+	c := s.newCall(s.application(), untilEnd, flag)
 	c.dial = s.net.dialer(c.name)
 	s.net.add(time.Hour, fault{name: "killed batch job", host: c.name, keys: []kmsg.Key{kmsg.Produce, kmsg.EndTxn},
 		spares: writes, times: 1, isLost: true, then: func() {
