@@ -184,9 +184,9 @@ tutorial: ## every block of docs/tutorial.md from an empty directory, with Pytho
 	@.ci/tools java javac mvn python3 venv curl
 	@cd integration && go test -tags drills -vet=off -count 1 -timeout 30m -v ./tutorial $(ARGS)
 
-examples: ## the example programs of a count, a window, a join, a deduplication and a sequence, on a real broker
+examples: ## the example programs of a count, a window, a join, a deduplication and a sequence, and seven nightly runs, on a real broker
 	@.ci/tools java javac mvn cc
-	@cd integration && go test -tags drills -vet=off -count 1 -run TestExamples ./drills
+	@cd integration && go test -tags drills -vet=off -count 1 -run 'TestExamples|TestNightly' ./drills
 
 brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0
 	@.ci/tools java javac mvn
