@@ -61,7 +61,8 @@ func (n *node) barsBackfill() bool {
 func (c *Case) beforeRun() Observed { return Observed{Took: c.CloseIdle} }
 
 func (c *Case) admitsBackfilled(n *node, x Extra) bool {
-	mayBeLate := n.isExposed || n.getsOld || c.CloseIdle > 0
+	hasWrongDates := slices.ContainsFunc(c.nodes, func(m *node) bool { return m.uses("wrong dates") })
+	mayBeLate := n.isExposed || n.getsOld || c.CloseIdle > 0 || hasWrongDates
 	switch {
 	case c.Grows(), x.hasWindows() && mayBeLate, x.Kind == LastEvents && n.isRacy():
 		return false
@@ -95,7 +96,7 @@ func (c *Case) nodeBefore(x Extra) *node {
 
 // IsRepeatable reports whether a recomputation must give an extra the records of Extra.Tapped.
 func (c *Case) IsRepeatable(x Extra, o Observed) bool {
-	mayBeLate := x.hasWindows() && o.WasUnsteady
+	mayBeLate := x.hasWindows() && (o.WasUnsteady || o.WasCutShort || c.isUnawaited(o))
 	return !mayBeLate && !c.newJudge(o).mayDiffer()(c.nodeBefore(x))
 }
 

@@ -24,12 +24,13 @@ type Case struct {
 	// Patience is how long results may take after the last burst, without faults and costs.
 	Patience time.Duration
 
-	nodes      []*node // parents come first
-	partitions int
-	end        int64 // the time of the records that make all others due
-	closesAll  bool  // CloseIdle is longer than the input takes
-	isLive     bool
-	log        []logged // only in the case of a reference
+	nodes       []*node // parents come first
+	partitions  int
+	end         int64 // the time of the records that make all others due
+	closesAll   bool  // CloseIdle is longer than the input takes
+	isLive      bool
+	hasArrivals bool     // see DrawArriving
+	log         []logged // only in the case of a reference
 
 	// derive computes these.
 	references map[int]*reference // by Observed.Backlog; Check adds them
@@ -128,6 +129,12 @@ type Observed struct {
 	// WasPausedAtEnd says that a command has asked for all written records to be processed. The next
 	// ones of a slow producer then come after later ones.
 	WasPausedAtEnd bool
+	// WasCut says that a pause has stopped the inputs at offsets which may be no consistent cut. Joins
+	// and timers then get the remaining records out of order, but none may be lost.
+	WasCut bool
+	// WasCutShort says that such a pause was ended before all tasks had stopped, so records may be
+	// late.
+	WasCutShort bool
 	// HaveInputsChanged says that a deploy has added or removed an input, so ties may have swapped.
 	HaveInputsChanged bool
 	// Timing is nil if results may take any time.

@@ -58,7 +58,8 @@ type judge struct {
 	newest int64 // that of the case, or EndedAt
 	topics map[string][]Record
 	losses []Drop // that may explain a missing result
-	// mayHaveClosed is set if CloseIdle may have been over before the last burst.
+	// mayHaveClosed is set if CloseIdle may have been over before the last burst, or if nothing has
+	// waited for a slow producer.
 	mayHaveClosed bool
 	facts         []facts    // by node
 	reference     *reference // nil unless it is what is judged
@@ -68,7 +69,7 @@ func (c *Case) newJudge(o Observed) *judge {
 	j := &judge{Case: c, Observed: o, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
 	j.newest = max(c.newest, o.EndedAt)
 	j.mayHaveClosed = c.CloseIdle > 0 && (!c.closesAll || o.Took >= c.CloseIdle)
-	j.mayHaveClosed = j.mayHaveClosed || o.WasUnsteady
+	j.mayHaveClosed = j.mayHaveClosed || o.WasUnsteady || o.WasCutShort || c.isUnawaited(o)
 	for _, r := range o.Outputs {
 		j.topics[r.Topic] = append(j.topics[r.Topic], r)
 	}
@@ -102,7 +103,7 @@ func (j *judge) judgeLosses() error {
 				why = "it was within the grace"
 			}
 		case processor.Ahead:
-			if d.Time != importedAt { // the drop has its timestamp
+			if d.Time != importedAt && !j.hasFutureAt(d.Time) { // the drop has its timestamp
 				why = "it is not of the future"
 			}
 		case processor.NoTime, processor.Overflow, processor.Skipped:

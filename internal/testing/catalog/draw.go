@@ -16,7 +16,7 @@ const mostNodes = 24
 func Draw(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 1))
 	d := steered(r, seed)
-	c, w := &Case{IsOrdered: hash("Ordered", seed)%2 == 0}, writer{Rand: r}
+	c, w := &Case{IsOrdered: isOrderedSeed(seed)}, writer{Rand: r}
 	more := r.IntN(6)
 	if c.IsOrdered { // most of a long chain is downstream of held results, and so is not compared
 		more /= 2
@@ -73,6 +73,8 @@ func Draw(seed uint64) *Case {
 	c.derive()
 	return c
 }
+
+func isOrderedSeed(seed uint64) bool { return hash("Ordered", seed)%2 == 0 }
 
 // drawing is a topology that grows.
 type drawing struct {

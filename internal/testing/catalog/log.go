@@ -70,7 +70,8 @@ func (n *node) sources() (all []*node) {
 }
 
 // arrivesInOrder reports whether no record is written after a later one may have been processed.
-// Near the wall clock, the application must wait for a producer that has a steady delay.
+// Near the wall clock, the application must wait for a producer that has a steady delay, or that
+// MaxIdle covers.
 func (c *Case) arrivesInOrder(backlog int) bool {
 	if c.IsLive() {
 		return true
@@ -85,6 +86,7 @@ func (c *Case) asOneLog(backlog int) *Case {
 	d := c.draft()
 	one := &d.Case
 	one.partitions, one.MaxIdle, one.IsOrdered, one.log = 1, 0, true, c.merged(backlog)
+	one.hasArrivals = false
 	one.link(d.choices)
 	for i := range one.Bursts {
 		one.Bursts[i].Records = nil

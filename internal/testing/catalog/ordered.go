@@ -25,7 +25,7 @@ type Timing struct {
 
 // promisesOneLog reports whether results must equal the reference.
 func (j *judge) promisesOneLog() bool {
-	if j.WasPausedAtEnd && j.IsLive() {
+	if j.WasCut || j.WasPausedAtEnd && j.IsLive() {
 		return false
 	}
 	return j.IsOrdered && !j.WasUnordered && !j.AtLeastOnce && !j.mayHaveClosed && j.arrivesInOrder(j.Backlog)

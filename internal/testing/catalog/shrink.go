@@ -40,7 +40,7 @@ func (c *Case) draft() draft {
 	return d
 }
 
-// finish returns nil if Build refuses the draft.
+// finish returns nil if Build refuses the draft, or if it could not be judged.
 func (d draft) finish() *Case {
 	c := &d.Case
 	c.link(d.choices)
@@ -48,6 +48,9 @@ func (d draft) finish() *Case {
 		c.Bursts[i].Records = slices.DeleteFunc(c.Bursts[i].Records, func(r Record) bool {
 			return !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.input() == r.Topic })
 		})
+	}
+	if c.endsWithTimedDelete() {
+		return nil
 	}
 	c.derive()
 	if _, err := c.Build(Hooks{}); err != nil {
@@ -121,17 +124,21 @@ func (n *node) standIns() (found []*node) {
 }
 
 func (c *Case) fewerRecords(yield func(draft) bool) {
-	if c.isLive { // its producers must not pause
+	if c.isLive { // its bursts keep their moments, and steady producers must not pause
 		if d := c.draft(); len(c.Bursts) > 1 {
 			d.Bursts = d.Bursts[:len(d.Bursts)-1]
-			yield(d)
+			if !yield(d) {
+				return
+			}
 		}
-		return
+		if !c.hasArrivals {
+			return
+		}
 	}
 	total := 0
 	for i, b := range c.Bursts {
 		total += len(b.Records)
-		if d := c.draft(); i > 0 {
+		if d := c.draft(); i > 0 && !c.isLive {
 			if d.Bursts = slices.Delete(d.Bursts, i, i+1); !yield(d) {
 				return
 			}
@@ -173,7 +180,7 @@ func (c *Case) simpler(yield func(draft) bool) {
 			return
 		}
 	}
-	if d := c.draft(); c.MaxIdle != 0 || c.CloseIdle != 0 {
+	if d := c.draft(); c.MaxIdle != 0 && !c.hasArrivals || c.CloseIdle != 0 {
 		if d.MaxIdle, d.CloseIdle, d.closesAll = 0, 0, false; !yield(d) {
 			return
 		}

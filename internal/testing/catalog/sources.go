@@ -19,8 +19,8 @@ var sourceEntries = []entry{
 			options = append(options, topology.From(topology.At(time.UnixMilli(readFrom))))
 		}
 		all := s.b.Stream(s.source(), options...)
-		if s.uses("filtered future") {
-			return all.FilterValues(func(v int64) bool { return v != futureValue })
+		if s.uses("filtered future") || s.uses("wrong dates") {
+			return all.FilterValues(func(v int64) bool { return v != futureValue && marksOf(v) != wrongDate })
 		}
 		return all
 	}, read},

@@ -18,6 +18,9 @@ func (c *Case) String() string {
 	if c.isLive {
 		s.WriteString(", near the wall clock")
 	}
+	if c.hasArrivals {
+		s.WriteString(", bursts are moments of arrival")
+	}
 	if c.old != nil {
 		s.WriteString(", some records are older than the graces allow")
 	}

@@ -13,6 +13,9 @@ type variant struct {
 	isVaried bool // it may have the options of chooseVariant
 	isTimed  bool // sources take their times from the values
 	isWide   bool // there are many keys
+
+	isArriving    bool // it is of DrawArriving, so no table is read first
+	hasWrongDates bool
 }
 
 func (v variant) keys() []string {
@@ -99,9 +102,10 @@ func (d *drawing) addPlainLookUp() {
 
 // chooseVariant offers the options that only drawn cases have.
 func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) {
+	mayLoadFirst := n.isOnlyLookedUp() && !n.isArriving
 	if n.isSource() && n.out != aGlobal {
 		// A table whose stream has TimedBy is read first with Ordered, unless it has TimedBy too.
-		offer("without TimedBy", n.isTimed && n.isOnlyLookedUp() && !n.chance("TimedBy", 4), 0)
+		offer("without TimedBy", n.isTimed && mayLoadFirst && !n.chance("TimedBy", 4), 0)
 		offer("TimedBy", n.isTimed && !n.uses("without TimedBy"), 0)
 	}
 	if !n.isVaried {
@@ -114,8 +118,9 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 		offer("From", n.chance("From", 5), 0)
 		offer("MaxAhead", n.isTimed && n.chance("future", 3), 0)
 		offer("filtered future", n.isTimed && !n.uses("MaxAhead") && !n.has(viaTopic) && n.onlyFeedsTopics(), 0)
+		offer("wrong dates", n.isTimed && n.hasWrongDates && !n.meetsClock() && !n.chance("right dates", 3), 0)
 	case "Builder.Table":
-		offer("LoadFirst", !n.isTimed && n.isOnlyLookedUp() && n.chance("LoadFirst", 3), 0)
+		offer("LoadFirst", !n.isTimed && mayLoadFirst && n.chance("LoadFirst", 3), 0)
 	case "Builder.VersionedTable":
 		offer("short history", n.chance("history", 2), 0)
 	case "Stream.SelectKey":

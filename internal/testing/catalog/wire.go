@@ -15,31 +15,93 @@ const (
 	readFrom = epoch - day
 	// futureValue is that of a record whose TimedBy gives future.
 	futureValue, future = -1, epoch + 100*365*day
+	// wrongDate are the marks of a record whose TimedBy gives liveEpoch plus its sum.
+	wrongDate = 1<<31 - 1
 )
+
+// wrongBy is by how many ms a wrong date can be ahead of its Kafka timestamp. MaxAhead allows more.
+var wrongBy = []int64{45_000, 45_000, 70_000, 180_000}
 
 // OnWire returns the records of a burst as a producer writes them. Among them are records that must
 // change no result, and that the models therefore do not know: nulls in streams, and times of the
-// future that MaxAhead or a filter drops.
+// future or wrong dates that MaxAhead or a filter drops.
 func (c *Case) OnWire(burst int) (all []Record) {
-	c.eachRecord(func(n *node, i int, r Record) {
-		if i != burst {
-			return
-		}
-		dice := hash(string(r.Key), uint64(r.Time)) % 8
-		if n.uses("TimedBy") && r.Value != nil {
-			r.Time = importedAt
-		}
-		all = append(all, r)
-		switch {
-		case dice == 0 && n.uses("nulls"):
-			r.Value = nil
-			all = append(all, r)
-		case dice == 1 && (n.uses("MaxAhead") || n.uses("filtered future")):
-			r.Value = bytesOf(futureValue)
-			all = append(all, r)
+	c.eachOnWire(func(i int, forms []Record) {
+		if i == burst {
+			all = append(all, forms...)
 		}
 	})
 	return all
+}
+
+// eachOnWire calls f for each input record, with its Kafka timestamp, and maybe with one after it
+// that must change nothing.
+func (c *Case) eachOnWire(f func(burst int, forms []Record)) {
+	moments, index := c.moments(), -1
+	isWitnessed := c.witnessed()
+	c.eachRecord(func(n *node, burst int, r Record) {
+		index++
+		dice := hash(string(r.Key), uint64(r.Time))
+		r.Time = c.timestampOf(n, r, moments[burst])
+		other := r
+		switch {
+		case dice%8 == 0 && n.uses("nulls"):
+			other.Value = nil
+		case dice%8 == 1 && (n.uses("MaxAhead") || n.uses("filtered future")):
+			other.Value = bytesOf(futureValue)
+		case dice%8 == 2 && n.uses("wrong dates") && isWitnessed[index]:
+			ahead := wrongBy[dice/8%uint64(len(wrongBy))]
+			other.Value = bytesOf(valueOf(wrongDate, uint32(moments[burst]+ahead-liveEpoch)))
+		default:
+			f(burst, []Record{r})
+			return
+		}
+		f(burst, []Record{r, other})
+	})
+}
+
+// witnessed has the indexes of the records whose partitions go on in a later burst, with a later
+// time. Only such a record shows that a date before it was wrong, and not announced early.
+func (c *Case) witnessed() map[int]bool {
+	type seen struct {
+		index, burst int
+		time         int64
+	}
+	all, last, index := map[int]bool{}, map[int]seen{}, 0
+	c.eachRecord(func(n *node, burst int, r Record) {
+		p := n.first + int(r.Partition)
+		if before, ok := last[p]; ok && c.hasArrivals && before.burst < burst && before.time < r.Time {
+			all[before.index] = true
+		}
+		last[p] = seen{index, burst, r.Time}
+		index++
+	})
+	return all
+}
+
+// timestampOf returns the Kafka timestamp of an input record. That of a delete is its time.
+func (c *Case) timestampOf(n *node, r Record, arrival int64) int64 {
+	switch {
+	case !n.uses("TimedBy") || r.Value == nil:
+		return r.Time
+	case !c.hasArrivals:
+		return importedAt
+	case r.Time == backdatedTo:
+		return copiedAt
+	// If the rows of a table were stamped late, nothing would say whether its deletes are too.
+	case n.out == aStream && n.chance("stamped on arrival", 2):
+		return arrival
+	}
+	return r.Time
+}
+
+// hasFutureAt reports whether a record with futureValue has a Kafka timestamp.
+func (c *Case) hasFutureAt(timestamp int64) (has bool) {
+	c.eachOnWire(func(_ int, forms []Record) {
+		r := forms[len(forms)-1]
+		has = has || r.Time == timestamp && decode(r).value == futureValue
+	})
+	return has
 }
 
 // BeforeStart returns records that From must skip. They go before the first burst.
@@ -57,6 +119,9 @@ func bytesOf(v int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(
 // timeOf is the function of TimedBy. No two input records have the same value, so the value stands
 // for the time. Records that are no part of the case have the newest one.
 func (c *Case) timeOf(_ string, v int64) time.Time {
+	if marksOf(v) == wrongDate {
+		return time.UnixMilli(liveEpoch + int64(sumOf(v)))
+	}
 	if at, isKnown := c.times[v]; isKnown {
 		return time.UnixMilli(at)
 	}

@@ -70,7 +70,7 @@ func Draw(seed uint64) *History { return drawWith(seed, "") }
 
 func drawWith(seed uint64, forced string) *History {
 	r := rand.New(rand.NewPCG(seed, 2))
-	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: catalog.Draw(seed)}
+	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: drawCase(seed)}
 	s := &h.Settings
 	s.MoreInstances, s.MoreWorkers, s.MoreBrokers = pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 2)
 	s.Standbys, s.AtLeastOnce, s.OnDisk = pick(r, 0, 0, 1), r.IntN(4) == 0, r.IntN(5) < 2
@@ -108,6 +108,8 @@ func drawWith(seed uint64, forced string) *History {
 	h.drawLostWrites(forced)
 	h.drawWorkerMoves(forced)
 	h.drawChanges(forced)
+	h.fitToArrivals(forced)
+	h.drawOffsets(forced)
 	s.LongIntervals = s.CommitEvery == 0 && !s.AtLeastOnce && seed%4 == 0
 	return h
 }

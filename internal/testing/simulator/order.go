@@ -26,6 +26,9 @@ type ordering struct {
 	isUnordered        atomic.Bool // new builds leave Ordered out
 	wasUnsteady        bool        // see catalog.Observed
 	wasPausedAtEnd     atomic.Bool // likewise
+	wasCut             atomic.Bool // likewise
+	wasCutShort        atomic.Bool // likewise
+	wasDelayNoticed    atomic.Bool // see namesMaxIdle
 	noticed            sync.Map    // the notices of order, by node
 	stateful, compared int         // see Result
 }
@@ -156,6 +159,9 @@ type buildNotice struct {
 func (s *run) collectNotices(in *process) {
 	status := host.Of(in.App).Snapshot()
 	for _, n := range slices.Concat(status.Notices, status.Infos) {
+		if namesMaxIdle(n) {
+			s.wasDelayNoticed.Store(true)
+		}
 		if n.Kind == notice.Order && in.application == s.application() {
 			s.noticed.Store(n.Node, buildNotice{n, in.hooks})
 		}

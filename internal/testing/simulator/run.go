@@ -58,24 +58,25 @@ type run struct {
 	began time.Time
 	net   *network
 
-	producer   *kgo.Client
-	admin      *kadm.Client
-	outputs    *reader
-	database   database
-	versions   versions
-	isUnjudged bool  // see versions
-	endedAt    int64 // see catalog.Observed
-	wasCutOver atomic.Bool
-	wasReset   atomic.Bool
-	oldUntil   atomic.Int64  // until when a notice of old offsets is right, in ms
-	attempts   atomic.Int64  // 0 before the callers: see declareAttempts
-	flaw       catalog.Flaw  // see flawOf
-	changes    sync.Map      // see changeOf
-	took       time.Duration // until the last burst was written
-	isFed      chan struct{} // is closed then
-	times      timetable
-	release    atomic.Pointer[release]
-	growth     growth
+	producer     *kgo.Client
+	admin        *kadm.Client
+	outputs      *reader
+	database     database
+	versions     versions
+	isUnjudged   bool  // see versions
+	endedAt      int64 // see catalog.Observed
+	wasCutOver   atomic.Bool
+	wasReset     atomic.Bool
+	oldUntil     atomic.Int64  // until when a notice of old offsets is right, in ms
+	attempts     atomic.Int64  // 0 before the callers: see declareAttempts
+	flaw         catalog.Flaw  // see flawOf
+	changes      sync.Map      // see changeOf
+	took         time.Duration // until the last burst was written
+	isFed        chan struct{} // is closed then
+	times        timetable
+	release      atomic.Pointer[release]
+	growth       growth
+	inputOffsets inputOffsets
 	ordering
 
 	moving, background sync.WaitGroup
@@ -153,6 +154,7 @@ func (s *run) run() (err error) {
 	if s.ctx.Err() == nil {
 		s.check(s.settle())
 		s.check(s.judgeNotices())
+		s.check(s.judgeSilence())
 		s.compared, s.stateful = s.Case.Strictness(s.observed())
 		s.judgeAtRest()
 	}
@@ -205,6 +207,7 @@ func (s *run) feed() {
 	if !s.has("dual run") && !s.check(s.write(s.Case.BeforeStart())) {
 		return
 	}
+	s.inputOffsets.clear()
 	for i, b := range bursts {
 		if s.Case.IsLive() {
 			s.awaitGrowth(i)
@@ -267,6 +270,10 @@ func (s *run) begin(m Move) {
 	switch m.Kind {
 	case backfillMove:
 		k.do = alone(func(s *run, r *rand.Rand) { s.backfill(r, m.Edit) })
+	case "pause":
+		if s.has(offsetsMove) { // else it could end that pause before all tasks have stopped
+			k.do = alone((*run).pause)
+		}
 	case deployMove:
 		k.do = alone(func(s *run, r *rand.Rand) { s.deploy(r, m.Edit) })
 	}
@@ -347,7 +354,8 @@ func (s *run) observed() catalog.Observed {
 	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce && len(s.Moves) > 0, Took: s.took,
 		WasCutOver: s.wasCutOver.Load(), Backlog: s.backlog(), WasUnsteady: s.wasUnsteady,
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
-		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing()}
+		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(),
+		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load()}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})

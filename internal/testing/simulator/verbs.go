@@ -105,6 +105,7 @@ func (s *run) execute(c *call) *call {
 		line = append(line, "--"+execute)
 	}
 	s.watchPauses(c)
+	s.noteVerb(c.verb)
 	s.tell("%s: %s %s", c.name, c.application, strings.Join(line, " "))
 	c.code, c.text = e.Execute(c.ctx, root, line), strings.TrimSpace(out.Take())
 	if c.endedAt = time.Now(); c.isKilled.Load() {

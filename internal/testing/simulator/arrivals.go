@@ -1,0 +1,69 @@
+//go:build scenarios
+
+package simulator
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+)
+
+// hazards are those of the histories whose records have moments of arrival.
+var hazards = catalog.Hazards{Delays: true, WrongDates: true, TimedDeletes: true}
+
+const delayNotice = "a notice that names a MaxIdle"
+
+func drawCase(seed uint64) *catalog.Case {
+	if catalog.Arrives(seed) {
+		return catalog.DrawArriving(seed, hazards)
+	}
+	return catalog.Draw(seed)
+}
+
+// fitToArrivals takes from a history with arrivals what would leave nothing to compare.
+func (h *History) fitToArrivals(forced string) {
+	if !h.Case.HasArrivals() {
+		return
+	}
+	s := &h.Settings
+	if s.Backlog > len(h.Case.Bursts)/2 && h.Seed%8 > 0 { // else little of the input would be live
+		s.Backlog /= 3
+	}
+	s.StartsUnordered, s.AtLeastOnce = false, s.AtLeastOnce && h.Seed%3 == 0
+	if forced != switchMove {
+		h.leaveOut(switchMove)
+	}
+	if h.Case.MaxIdle == 0 && forced == "" { // see judgeSilence
+		h.Moves, s.MoreInstances = nil, 0
+	}
+}
+
+// verbsAtEnds process all that the inputs have, as `pause --at end` does.
+var verbsAtEnds = []string{"dualrun compare", "dualrun cutover", "savepoint catch-up"}
+
+// noteVerb is called when a verb begins.
+func (s *run) noteVerb(verb string) {
+	mayArrive := s.Case.HasArrivals() && s.times.bursts() < len(s.Case.Bursts)
+	if mayArrive && slices.Contains(verbsAtEnds, verb) {
+		s.wasPausedAtEnd.Store(true)
+	}
+}
+
+func namesMaxIdle(n notice.Notice) bool {
+	return n.Kind == notice.OutOfOrder && strings.Contains(n.Problem+n.Remedy, "MaxIdle")
+}
+
+// judgeSilence finds a look-up that a producer beyond MaxIdle has made wrong without a notice. It
+// judges only histories in which tasks stay in one instance: a notice ends when its task moves.
+func (s *run) judgeSilence() error {
+	if s.ctx.Err() != nil || len(s.Moves) > 0 || s.Settings.MoreInstances > 0 || !s.Case.OutrunsMaxIdle(s.backlog()) {
+		return nil
+	}
+	if s.wasDelayNoticed.Load() {
+		s.reached(delayNotice)
+		return nil
+	}
+	return s.Case.CheckSilence(s.observed())
+}
