@@ -13,7 +13,7 @@ import (
 // ending is a task's part in the end of the input.
 type ending struct {
 	round   *progress.Round // nil unless the input has ended
-	isPaced bool            // see SetRound
+	isPaced bool            // see Goal
 	inputs  []endedInput
 
 	// The last round with a goal, as it is committed.
@@ -55,10 +55,8 @@ func (t *Task) openEnding() {
 	}
 }
 
-// SetRound says that the input has ended, and which round the task is in. Nil means that more input
-// may come. The task needs surveys during a round. With isPaced, it advances only when the driver
-// calls StepToGoal. After an error, the task must be rolled back or closed.
-func (t *Task) SetRound(r *progress.Round, isPaced bool) (err error) {
+// setRound takes over Goal.Round.
+func (t *Task) setRound(r *progress.Round, isPaced bool) (err error) {
 	t.ending.round, t.ending.isPaced = r, isPaced
 	t.queues.ExpectNoMore(r != nil)
 	if r == nil || t.failed != nil || !t.hasBegun {

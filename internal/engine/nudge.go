@@ -276,31 +276,8 @@ func (t *Task) firstNudgeable(g *gate) int64 {
 // NudgedTo returns the latest time to which a nudge has moved a clock, in ms; -1 if none has.
 func (t *Task) NudgedTo() int64 { return *t.nudged }
 
-// Pursue nudges clocks at once to the times that another run of the same input has reached. Sources
-// at their ends, or at the limits of a pause, then hold nothing back. Holds and records on their
-// way still do. goals has times by the name of a store, or as ClocksIn returns them. Nil ends it.
-// The task needs surveys for this.
-func (t *Task) Pursue(goals map[string]int64) {
-	for _, g := range t.limits.gates {
-		if goal := g.find(goals, -1); goal != g.goal {
-			g.goal = goal
-			for i := range g.lent {
-				g.lent[i].nudge, t.surveys.pending[i] = -1, nil
-			}
-		}
-	}
-}
-
 func (t *Task) isPursuing() bool {
 	return slices.ContainsFunc(t.limits.gates, func(g *gate) bool { return g.goal >= 0 })
-}
-
-// Cap keeps watermarks from moving clocks past some times. They are named as for Pursue.
-func (t *Task) Cap(most map[string]int64) {
-	for _, g := range t.limits.gates {
-		g.most = g.find(most, Never)
-	}
-	t.limits.isStale = t.limits.isStale || len(t.limits.active) > 0
 }
 
 // find returns the time for the gate's clock, or none.

@@ -136,11 +136,11 @@ func TestTimeOfAPauseIsNoIdleTime(t *testing.T) {
 		r := newRig(t, "a > hold > !out", closeIdle(100))
 		r.add(0, 500)
 		r.pass(0)
-		r.SetHalt(engine.Halt{Rests: true})
+		r.StopAt(engine.Stop{Stage: engine.Resting})
 		r.pass(1000)
 		r.add(0, times...)
 		r.pass(0)
-		r.SetHalt(engine.Halt{})
+		r.StopAt(engine.Stop{})
 		r.pass(99)
 		r.expect("too early", "")
 		if r.pass(1); len(r.sent) != 1+len(times) {
@@ -149,14 +149,17 @@ func TestTimeOfAPauseIsNoIdleTime(t *testing.T) {
 	}
 }
 
-func TestPursueNudgesAtOnceAndKeepsHolds(t *testing.T) {
+func TestGoalNudgesAtOnceAndKeepsHolds(t *testing.T) {
 	r := newRig(t, "a > hold1 > hold2 > !out")
 	r.take(100, 120)
-	r.SetHalt(engine.Halt{Rests: true})
-	r.Pursue(map[string]int64{"hold1:time": 140, "hold2:time": 500})
+	pursue := func(first, second int64) {
+		r.StopAt(engine.Stop{Stage: engine.Resting,
+			Clocks: engine.Goal{AtLeast: map[string]int64{"hold1:time": first, "hold2:time": second}}})
+	}
+	pursue(140, 500)
 	r.pass(1)
 	r.expect("while the first holds 120", "")
-	r.Pursue(map[string]int64{"hold1:time": 150, "hold2:time": 140})
+	pursue(150, 140)
 	r.pass(1)
 	r.expect("up to the goals", "!out 100")
 }

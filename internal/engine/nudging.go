@@ -24,7 +24,7 @@ type nudging struct {
 	// loses little more than the time in which the task did not run. It ends with a record that is
 	// newer than idleFrom.
 	anchor     int64
-	goal, most int64 // see Pursue and Cap; -1 and Never if there is none
+	goal, most int64 // see Goal.AtLeast and AtMost; -1 and Never if there is none
 }
 
 func (n *nudging) reset() {

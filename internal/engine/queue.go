@@ -54,7 +54,7 @@ func newQueues(sub *graph.Sub, partition int32, env *Env) *input.Queues {
 }
 
 // Inputs returns the queues of the task, for their offsets, sizes and limits. Records come and go
-// only through the task: see Start, Add, Truncate and SetHalt.
+// only through the task: see Start, Add, Truncate and StopAt.
 func (t *Task) Inputs() *input.Queues { return t.queues }
 
 // Read registers the reader of an input. Sub.Build calls it once for each input.

@@ -13,7 +13,7 @@ const (
 	DueFirst           // results, timers or a watermark are due, even without a record
 	NoInput            // all is done: there is no record, and no step or call is under way
 	FirstCommit        // see CommitFirst
-	Paused             // see Halt
+	Paused             // see Stop
 	Calls              // calls in the background are under way
 	Rows               // a stream waits for the rows of a table: see input.Queues.RowRound
 	Alignment          // the task is far ahead of the slowest source: see input.Queues.Turn

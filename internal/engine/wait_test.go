@@ -30,9 +30,9 @@ func TestWaitNamesTheReason(t *testing.T) {
 		"only lag":         {func(w *world) { w.Add(1, nil, 0, 5) }, never(engine.Unfetched, 1)},
 		"lag and a record": {func(w *world) { w.add(0, 0, "k=v@10"); w.Add(1, nil, 0, 5) }, never(engine.Unfetched, 1)},
 		"far ahead":        {both, never(engine.Alignment, 0)},
-		"frozen":           {func(w *world) { both(w); w.SetHalt(engine.Halt{IsFrozen: true}) }, never(engine.Paused, 0)},
-		"resting":          {func(w *world) { w.SetHalt(engine.Halt{Rests: true}) }, never(engine.Paused, 0)},
-		"behind a stopped input": {func(w *world) { both(w); w.SetHalt(engine.Halt{Stopped: []bool{true, false}}) },
+		"frozen":           {func(w *world) { both(w); w.StopAt(engine.Stop{Stage: engine.Frozen}) }, never(engine.Paused, 0)},
+		"resting":          {func(w *world) { w.StopAt(engine.Stop{Stage: engine.Resting}) }, never(engine.Paused, 0)},
+		"behind a stopped input": {func(w *world) { both(w); w.StopAt(engine.Stop{Stopped: []bool{true, false}}) },
 			never(engine.Paused, 0)},
 	} {
 		w := newWorld(t, 2, func(w *world) { w.env.MaxIdle, w.env.AheadRecords = 50, 2 })
@@ -95,9 +95,9 @@ func TestWaitAgreesWithProcess(t *testing.T) {
 			"commit": func(*rapid.T) { r.commit() },
 			"abort":  func(*rapid.T) { r.must(r.Rollback()) },
 			"pause": func(t *rapid.T) {
-				r.SetHalt(engine.Halt{Stopped: rapid.SliceOfN(rapid.Bool(), inputs, inputs).Draw(t, "stopped")})
+				r.StopAt(engine.Stop{Stopped: rapid.SliceOfN(rapid.Bool(), inputs, inputs).Draw(t, "stopped")})
 			},
-			"resume":  func(*rapid.T) { r.SetHalt(engine.Halt{}) },
+			"resume":  func(*rapid.T) { r.StopAt(engine.Stop{}) },
 			"process": func(*rapid.T) { process() },
 			"run": func(t *rapid.T) {
 				for n := 0; process(); n++ {

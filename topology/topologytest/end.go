@@ -96,8 +96,12 @@ func (d *Driver) limitAtEnd(p local.Partition) int64 {
 
 // passRound tells a task the present round.
 func (d *Driver) passRound(t *task) error {
-	t.SetHalt(engine.Halt{Rests: d.ending.round != nil})
-	return t.SetRound(d.ending.round, d.speeds == nil)
+	stop := engine.Stop{Clocks: engine.Goal{Round: d.ending.round, IsPaced: d.speeds == nil}}
+	if d.ending.round != nil {
+		stop.Stage = engine.Resting
+	}
+	_, err := t.StopAt(stop)
+	return err
 }
 
 // runRound runs the tasks until they are at rest, and reports whether the driver may go on.

@@ -11,12 +11,11 @@ import (
 // A pause without offsets never passes the frontier, or a savepoint would change results. So that
 // the topics still drain, its sources first go on to the latest place that any of them has taken.
 
-// Halt is what a pause asks of the inputs: see engine.Halt for its fields. The zero Halt asks
-// nothing.
+// Halt is what a pause asks of the inputs: see engine.Stop. The zero Halt asks nothing.
 type Halt struct {
-	Limits   []int64
+	Limits   []int64 // engine.Stop.Offsets
 	Stopped  []bool
-	CutsLog  bool
+	CutsLog  bool // a user has chosen the Limits, so earlier records may lie behind them
 	Levels   bool
 	Rests    bool
 	IsFrozen bool

@@ -1,17 +1,20 @@
 package local
 
+import "github.com/kolkstreams/kolk/internal/engine"
+
 // caps are the times past which no watermark moves the clocks of a task: see Goal.Clocks.
 type caps struct {
-	byClock map[string]int64
-	latest  int64
+	goal   engine.Goal
+	latest int64 // of goal.AtMost
 }
 
-func (t *running) setCaps(byClock map[string]int64) {
-	t.caps = caps{byClock: byClock, latest: -1}
-	for _, at := range byClock {
+func (t *running) setCaps(goal engine.Goal) error {
+	t.caps = caps{goal: goal, latest: -1}
+	for _, at := range goal.AtMost {
 		t.caps.latest = max(t.caps.latest, at)
 	}
-	t.Cap(byClock)
+	_, err := t.StopAt(engine.Stop{Clocks: goal})
+	return err
 }
 
 // raiseCaps lets the clocks follow the next record of a repartition topic, on the way to a later
@@ -19,7 +22,7 @@ func (t *running) setCaps(byClock map[string]int64) {
 // these records would overtake the timers and expiries that are due before them.
 func (t *running) raiseCaps() error {
 	r := t.replay
-	if r.goal.Before == nil || len(t.caps.byClock) == 0 {
+	if r.goal.Before == nil || len(t.caps.goal.AtMost) == 0 {
 		return nil
 	}
 	q, place, err := t.nextInternal()
@@ -28,13 +31,13 @@ func (t *running) raiseCaps() error {
 		return err
 	}
 	isRaised := false
-	for name, at := range t.caps.byClock {
+	for name, at := range t.caps.goal.AtMost {
 		isRaised = isRaised || at < place.Time
-		t.caps.byClock[name] = place.Time
+		t.caps.goal.AtMost[name] = place.Time
 	}
 	// New caps cost the task a step. If each step set them, it would never take the record.
 	if isRaised {
-		t.setCaps(t.caps.byClock)
+		return t.setCaps(t.caps.goal)
 	}
 	return nil
 }

@@ -56,7 +56,9 @@ const checkEvery, commitEvery = 256, 100_000
 // Advance processes the records up to a goal, and commits.
 func (r *Replay) Advance(to Goal) error {
 	r.goal, r.isCutShort = to, false
-	r.pursue(false)
+	if err := r.pursue(false); err != nil {
+		return err
+	}
 	stages := []int{0}
 	for _, t := range r.tasks {
 		for _, q := range t.sources {
@@ -75,26 +77,31 @@ func (r *Replay) Advance(to Goal) error {
 	if err := r.settle(); err != nil || r.isCutShort {
 		return err
 	}
-	r.pursue(true)
+	if err := r.pursue(true); err != nil {
+		return err
+	}
 	return r.settle()
 }
 
 // pursue gives the tasks the clocks of the goal: only as bounds, or at the end also to be reached.
-func (r *Replay) pursue(isEnding bool) {
+func (r *Replay) pursue(isEnding bool) error {
 	r.isEnding = isEnding
 	for _, t := range r.tasks {
-		var goals map[string]int64
+		var goal engine.Goal
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
-			goals = t.ClocksIn(committed)
+			goal.AtMost = t.ClocksIn(committed)
 		}
 		if r.Order.FreesNewClocks {
-			maps.DeleteFunc(goals, func(_ string, at int64) bool { return at < 0 })
+			maps.DeleteFunc(goal.AtMost, func(_ string, at int64) bool { return at < 0 })
 		}
-		t.setCaps(goals)
-		if t.Pursue(nil); isEnding {
-			t.Pursue(goals)
+		if isEnding {
+			goal.AtLeast = maps.Clone(goal.AtMost) // raiseCaps changes the other
+		}
+		if err := t.setCaps(goal); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 // limit implements Group.Limit.

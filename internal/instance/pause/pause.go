@@ -61,9 +61,9 @@ type Request struct {
 	At     Offsets `json:",omitzero"`
 	Others Offsets `json:",omitzero"`
 	// Clocks has, by store, times to which tasks are nudged once they are at the offsets: see
-	// engine.Task.Pursue.
+	// engine.Goal.AtLeast.
 	Clocks  Offsets `json:",omitzero"`
-	Flushes bool    `json:",omitzero"` // see engine.Halt
+	Flushes bool    `json:",omitzero"` // see engine.Stop
 	NoDrain bool    `json:",omitzero"` // goes to Stopping at once
 	// StopsNone lets the sources run that At lacks.
 	StopsNone bool `json:",omitzero"`
@@ -216,10 +216,16 @@ func (o *Order) OwnsOutputs() bool {
 	return o.Role.IsLive && !slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Name == Cutover })
 }
 
-// CutsLog reports whether a user has chosen offsets. Those that commands choose leave no earlier
-// record unread.
-func (o *Order) CutsLog() bool {
-	return slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Holder == Operator && p.At != nil })
+// Cut says what may lie behind the offsets of the pauses.
+func (o *Order) Cut() engine.Cut {
+	i := slices.IndexFunc(o.Pauses, func(p Pause) bool { return p.Holder == Operator && p.At != nil })
+	switch {
+	case i < 0:
+		return engine.Complete
+	case len(o.Pauses[i].At) == 0:
+		return engine.AtEnds
+	}
+	return engine.Anywhere
 }
 
 // Compares reports whether a verb of a dual run is waiting to compare what two versions hold.

@@ -86,26 +86,36 @@ func (w *Worker) haltTasks() {
 
 // followOrder reports whether the inputs must be fetched again.
 func (t *Task) followOrder() (mustFetch bool) {
+	stop := t.orderedStop()
+	t.acked = acknowledged{limits: stop.Offsets, moved: time.Now()}
+	mustFetch, _ = t.StopAt(stop) // askSurveys reports the error
+	return mustFetch
+}
+
+// orderedStop returns what the pauses ask of the task.
+func (t *Task) orderedStop() engine.Stop {
 	w := t.Worker()
 	p := &w.pausing
-	h := engine.Halt{Rests: w.isResting() || w.isCatchingUp || w.isAdvancing(), IsFrozen: w.isFrozen()}
-	h.CutsLog = p.order.CutsLog()
-	h.Levels = p.stage == pause.Draining && !p.stopsLoops
-	var goals map[string]int64
+	s := engine.Stop{Cut: p.order.Cut(), Levels: p.stage == pause.Draining && !p.stopsLoops,
+		Clocks: engine.Goal{Round: w.round()}}
+	switch {
+	case w.isFrozen():
+		s.Stage = engine.Frozen
+	case w.isResting() || w.isCatchingUp || w.isAdvancing():
+		s.Stage = engine.Resting
+	}
 	if w.isResting() {
-		goals, h.Flushes = p.order.Goals(t.taskID.Partition)
+		s.Clocks.AtLeast, s.Flushes = p.order.Goals(t.taskID.Partition)
 	}
-	t.Pursue(goals)
-	_ = t.SetRound(w.round(), false) // askSurveys reports the error
+	if p.stage == pause.None {
+		return s
+	}
 	for i, in := range t.sub.Inputs {
-		if p.stage > pause.None {
-			isSource := w.env.Graph.IsSource(in)
-			h.Limits = append(h.Limits, p.order.Limit(t.topic(i), t.taskID.Partition, isSource))
-			h.Stopped = append(h.Stopped, p.order.IsNow && isSource || p.stopsLoops && !in.IsInternal())
-		}
+		isSource := w.env.Graph.IsSource(in)
+		s.Offsets = append(s.Offsets, p.order.Limit(t.topic(i), t.taskID.Partition, isSource))
+		s.Stopped = append(s.Stopped, p.order.IsNow && isSource || p.stopsLoops && !in.IsInternal())
 	}
-	t.acked = acknowledged{limits: h.Limits, moved: time.Now()}
-	return t.SetHalt(h)
+	return s
 }
 
 // acknowledge tells the coordinator of a pause when the tasks have done what they can.

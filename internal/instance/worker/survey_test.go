@@ -29,7 +29,7 @@ func TestClockStepsAreNotCountedAsRecords(t *testing.T) {
 	task0.Add(0, []engine.Record{{Key: []byte("a"), Value: []byte("b"), Time: eventTime}}, 1, 1)
 	w.interrupt.Store(true) // process returns after one record or one step
 	w.process()
-	task0.Pursue(map[string]int64{"/tick": eventTime + 5})
+	task0.StopAt(engine.Stop{Clocks: engine.Goal{AtLeast: map[string]int64{"/tick": eventTime + 5}}})
 	ends := progress.EndsOnly(map[progress.TopicPartition]int64{{Topic: "words"}: 1})
 	if _, err := task0.Answer(task0.Question(0), ends); err != nil {
 		t.Fatal(err)

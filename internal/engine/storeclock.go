@@ -8,105 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/input"
-	"github.com/kolkstreams/kolk/internal/state/span"
 )
-
-// Halt is what a pause of the application asks of a task. The zero Halt asks nothing.
-type Halt struct {
-	// Limits has, by input, the first offset that is not taken. The other inputs do not wait for one
-	// that is at its limit. Nil means NoLimit for all.
-	Limits []int64
-	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
-	// next one, so the order is the same as without a pause. It may be nil.
-	Stopped []bool
-	// CutsLog is set if a user has chosen the Limits, so earlier records may lie behind them.
-	CutsLog bool
-	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of
-	// them has taken. The sorted topics can then drain without passing the frontier.
-	Levels bool
-	// Rests stops wall timers and nudges. Their time does not count afterwards.
-	Rests bool
-	// Flushes makes operators send the updates of tables that they hold back.
-	Flushes bool
-	// IsFrozen makes the task do nothing, and have nothing to commit. Commit before setting it.
-	IsFrozen bool
-}
-
-// NoLimit is the limit of an input that has none.
-const NoLimit = input.NoLimit
-
-// halt is the part of a Halt that is about more than the inputs.
-type halt struct {
-	Rests, Flushes, IsFrozen bool
-	restSince                int64 // wall clock, ms
-}
-
-// SetHalt replaces the last Halt. Records past a limit are dropped from the queues, so mustFetch
-// says that an input has to be fetched again from its Position.
-func (t *Task) SetHalt(h Halt) (mustFetch bool) {
-	mustFetch, err := t.queues.SetHalt(input.Halt{Limits: h.Limits, Stopped: h.Stopped, CutsLog: h.CutsLog,
-		Levels: h.Levels, Rests: h.Rests, IsFrozen: h.IsFrozen})
-	t.failOn(err)
-	if now := t.env.Wall(); !t.halt.Rests {
-		t.halt.restSince = now
-	} else if !h.Rests {
-		t.postpone(max(0, now-t.halt.restSince))
-		t.awaitBacklog()
-	}
-	t.halt.Rests, t.halt.Flushes, t.halt.IsFrozen = h.Rests, h.Flushes, h.IsFrozen
-	return mustFetch
-}
-
-// postpone makes all that goes by the wall clock due later, by some ms.
-func (t *Task) postpone(by int64) {
-	for _, tm := range t.timers {
-		if tm.kind.IsOnWall() {
-			tm.due = span.Add(tm.due, by)
-		}
-	}
-	t.queues.Postpone(by)
-	for _, g := range t.limits.gates {
-		g.movedAt += by
-	}
-}
-
-// peek looks for the cut of one input, and reports whether there was one to look at.
-func (t *Task) peek() bool {
-	i := t.queues.NextToPeek()
-	if i < 0 {
-		return false
-	}
-	for r := t.queues.Unpeeked(i); r != nil; r = t.queues.Unpeeked(i) {
-		t.peekAt(i, r)
-	}
-	t.queues.EndPeek(i)
-	return true
-}
-
-// IsFlushed reports whether the item must send all that it holds.
-func (w *Item) IsFlushed() bool { return w.CanFlush && w.task.halt.Flushes }
-
-func (t *Task) nextToFlush() *Item {
-	for _, x := range t.agenda.of(HeldResults) {
-		if x.IsFlushed() && x.Hold() != Never {
-			return x
-		}
-	}
-	return nil
-}
-
-// flush does one step for Halt.Flushes, and reports whether there was one.
-func (t *Task) flush() bool {
-	x := t.nextToFlush()
-	if x != nil {
-		t.beginStep()
-		t.setTimerRec(max(x.Time.Now(), 0))
-		t.hasUncommitted = true
-		x.run()
-	}
-	return x != nil
-}
 
 // StoreClock is the stream time of a store's operator, and when it next has something to send.
 // Delay is how long after its end a window closes.
@@ -153,7 +55,7 @@ func (c StoreClock) Owes(other StoreClock) bool {
 }
 
 // StoreClocks returns the clocks by the names of their stores. That of a processor, with its
-// periodic timers, is named as for Pursue. compared is nil unless two versions are compared, which
+// periodic timers, is named as in a Goal. compared is nil unless two versions are compared, which
 // reads all timers by key and all records that wait for rows.
 func (t *Task) StoreClocks(compared *graph.Graph) (clocks map[string]StoreClock, err error) {
 	if t.failed != nil {
