@@ -54,6 +54,7 @@ var table = []spec{
 	{"calls", mark, stays, kept, markField(func(m *Marks) *Number { return &m.FirstCall })},
 	{"lag", mark, stays, kept, markField(func(m *Marks) *Number { return &m.Lag })},
 	{"lag-from", mark, stays, kept, markField(func(m *Marks) *Number { return &m.LagFrom })},
+	{"overtaken", mark, stays, kept, markField(func(m *Marks) *Number { return &m.Overtaken })},
 	{"nudged", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Nudged })},
 	{"advanced", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Advanced })},
 	{"trusted", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Trusted })},
