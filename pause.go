@@ -30,8 +30,8 @@ func (a *App) Pause(ctx context.Context, reason string) error {
 
 // PauseAt is Pause at offsets, by topic and partition: the first ones that are not processed. Input
 // partitions that are not named pause where they end now. Offsets that have passed are an error.
-// A paused application goes on up to the new offsets. Choose offsets of about the same event time:
-// an input that runs further can make the remaining records of another late.
+// A paused application goes on up to the new offsets. Event time stops at the earliest record that
+// stays unprocessed, so the pause makes no record late.
 func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map[int32]int64) error {
 	if offsets == nil {
 		offsets = make(pause.Offsets)
@@ -49,9 +49,6 @@ func (a *App) pause(ctx context.Context, r pause.Request) error {
 		r, err := c.Plan(ctx, a.graph, r)
 		if err != nil {
 			return err
-		}
-		for _, warning := range r.Warnings(a.graph, a.config.Application) {
-			a.config.Logger.Warn("pausing at offsets", "warning", warning)
 		}
 		p, err := c.StoreInOrder(ctx, a.graph, r, 0)
 		if err == nil {

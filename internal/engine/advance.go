@@ -32,7 +32,7 @@ func (t *Task) follow() {
 	t.takeSurveys()
 	t.computeLimits()
 	t.leadAfterNudges()
-	t.limits.isStale = t.step(-1) || t.flush() || t.followRound() || t.nudge()
+	t.limits.isStale = t.step(-1) || t.flush() || t.followRound() || t.nudge() || t.endOvertaking()
 }
 
 // followAtRest is follow for a task that can take no record. It reports whether that was needed.
@@ -80,7 +80,7 @@ func (t *Task) step(next int64) bool {
 		t.runStreamItems()
 		t.settle()
 	}
-	t.limits.isStale = t.limits.isStale || t.limits.followsHolds || t.limits.exist && next < 0
+	t.limits.isStale = t.limits.isStale || t.limits.followsHolds || t.hasLimits() && next < 0
 	return true
 }
 

@@ -91,7 +91,7 @@ func (t *Task) findStaleLimit() string {
 	}
 	for _, g := range m.active {
 		at := g.least(func(i int) int64 {
-			if t.sources[i].isOrdered && t.queues.IsDecoded(i) { // a record that waits counts only at its turn
+			if t.isInOrder(i) && t.queues.IsDecoded(i) { // a record that waits counts only at its turn
 				return max(g.lent[i].limit, t.queues.PartitionTime(i))
 			}
 			return t.watermarkOf(g, i)

@@ -16,8 +16,8 @@ import (
 
 // OperatorTime is a clock. It is committed with the offsets, so it survives restarts and moves.
 type OperatorTime struct {
-	name string // for Context.Clock; empty if ofTask
-	now  *int64
+	name, store string // for Context.Clock; empty if ofTask
+	now         *int64
 	// received is the largest event time of the clock's records. It is the same variable as now for an
 	// operator of a task without limits, and limit is nil then.
 	received, limit *int64
@@ -33,7 +33,7 @@ type OperatorTime struct {
 // Time returns the clock of the operator that writes a store. suffix is one of meta.ClockSuffixes.
 // The operator must pass it to AddItem.
 func (t *Context) Time(store, suffix string) *OperatorTime {
-	o := &OperatorTime{name: store + suffix, now: t.Clock(store + suffix), nudged: -1}
+	o := &OperatorTime{name: store + suffix, store: store, now: t.Clock(store + suffix), nudged: -1}
 	if o.received = o.now; t.limits.exist {
 		o.received = t.Clock(store + meta.ReceivedSuffix)
 		*o.received = max(*o.received, *o.now)
@@ -237,7 +237,8 @@ func (t *Task) expiresByOperator() bool {
 // noteFormerLimits looks for a clock that was committed behind its records.
 func (t *Task) noteFormerLimits() {
 	for _, c := range t.env.Committed {
-		t.limits.existed = t.limits.existed || c.Meta.ResumedTime() < c.Meta.PartitionTime
+		wasHeld := c.Meta.ResumedTime() < c.Meta.PartitionTime || c.Meta.Marked().Overtaken.IsSet
+		t.limits.existed = t.limits.existed || wasHeld
 	}
 	received := slices.Index(meta.ClockSuffixes[:], meta.ReceivedSuffix)
 	for slot := range t.keeps {

@@ -96,7 +96,7 @@ func (t *Task) noteLag(input int, at int64) {
 	}
 	q := &t.sources[input]
 	watermark := q.surveyed
-	if q.isOrdered && at < t.queues.PartitionTime(input) {
+	if t.isInOrder(input) && at < t.queues.PartitionTime(input) {
 		watermark = max(watermark, t.trustedTime(input))
 	}
 	// No nudge goes by such a time: see pastOf. A lag of a year would stop all nudges.

@@ -17,12 +17,13 @@ type borrowed struct{ own, remote int64 }
 
 // lend calls give with the watermarks that a survey has for the inputs of a gate.
 func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input int, l lent)) {
-	if g.followsTopic && !s.HasOffsets {
+	isNewGate := q.times[g] == nil // see addInputGates
+	if isNewGate || g.followsTopic && !s.HasOffsets {
 		return
 	}
 	limit, _ := t.newestOf(g, g.Lenders(false), q, s)
 	nudge := t.lendForNudge(g, q, s)
-	if !g.HasLimit && nudge.own < 0 {
+	if !g.isLimited() && nudge.own < 0 {
 		return
 	}
 	for _, o := range g.origins {

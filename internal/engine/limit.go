@@ -22,7 +22,8 @@ import (
 type limits struct {
 	exist bool    // see progress.Plan.HasLimits
 	gates []*gate // of all clocks, with a limit or not
-	// existed is set if a limit held a clock back at a commit that the task was restored by.
+	// existed is set if a limit held a clock back at a commit that the task was restored by, or if
+	// records have overtaken others since.
 	existed bool
 	// active are the gates whose limits are computed. least is the least of them.
 	active []*gate
@@ -47,6 +48,8 @@ type gate struct {
 	time   *OperatorTime // nil if there is only a watermark
 	input  int           // whose watermark this is; else -1
 	limit  int64         // ms; Never if there is none
+	// isOvertaken is set while the gate has a limit only for a pause: see overtaking.
+	isOvertaken bool
 	// These are Clock.FollowsTopic, Clock.FollowsRegroup and Clock.HasProcessorBehind.
 	followsTopic, followsRegroup, feedsProcessor bool
 	// follows is set if the clock is nudged even if no other clock waits for it.
@@ -93,6 +96,22 @@ func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.
 	t.limits.gates = append(t.limits.gates, g)
 	return g
 }
+
+func (t *Task) addInputGate(input int) {
+	in := t.Sub.Inputs[input]
+	t.addGate("input/"+t.inputs[input], in.Node, nil, t.env.Plan.OfInput(in)).input = input
+}
+
+// gateOfInput returns the gate that has the watermark of an input, or nil.
+func (t *Task) gateOfInput(input int) *gate {
+	if i := slices.IndexFunc(t.limits.gates, func(g *gate) bool { return g.input == input }); i >= 0 {
+		return t.limits.gates[i]
+	}
+	return nil
+}
+
+// isLimited reports whether the gate follows its watermark now.
+func (g *gate) isLimited() bool { return g.HasLimit || g.isOvertaken }
 
 // gateNamed returns the gate that an earlier build has added, or adds one.
 func (t *Task) gateNamed(name string, n *graph.Node, stores ...string) *gate {
@@ -145,25 +164,33 @@ func (b *binding) least(input func(i int) int64) progress.Value {
 func (t *Task) bindLimits() {
 	m := &t.limits
 	m.active, m.behindCalls, m.followsRecords, m.followsHolds = nil, nil, false, false
+	t.bindOvertaken()
 	for _, g := range m.gates {
-		g.binding = t.bind(g.Inputs...)
+		isOfOperator := g.time != nil && !g.time.ofTask
+		hasOwnLimit := g.HasLimit && (m.exist || !isOfOperator)
+		wasOvertaken := g.isOvertaken
+		g.isOvertaken = !hasOwnLimit && t.overtaking.limitsAll() && (g.time != nil || g.input >= 0)
+		if g.isOvertaken {
+			g.binding = t.bind(g.OwnInputs()...)
+		} else {
+			g.binding = t.bind(g.Inputs...)
+		}
 		t.passNudgesOn(g)
-		if len(g.callers) > 0 {
+		if len(g.callers) > 0 && !g.isOvertaken { // else their holds are part of the watermark
 			m.behindCalls, m.followsRecords = append(m.behindCalls, g), true
 		}
-		isOfOperator := g.time != nil && !g.time.ofTask
-		mayHaveLimit := m.exist || !isOfOperator
-		if !g.HasLimit || !mayHaveLimit {
+		if !hasOwnLimit && !g.isOvertaken {
 			g.limit = Never
 			continue
 		}
-		if m.active = append(m.active, g); g.limit == Never {
+		m.active = append(m.active, g)
+		if g.limit == Never || g.isOvertaken && !wasOvertaken {
 			g.limit = -1
 		}
 		for _, o := range g.origins {
 			m.followsHolds = m.followsHolds || len(o.holds) > 0
 			for _, i := range o.inputs {
-				m.followsRecords = m.followsRecords || t.sources[i].isOrdered
+				m.followsRecords = m.followsRecords || t.isInOrder(i)
 			}
 		}
 	}
@@ -171,13 +198,17 @@ func (t *Task) bindLimits() {
 		t.sinks[i].binding = t.bind(t.sinks[i].Node)
 	}
 	t.looksAhead = m.followsRecords || len(t.agenda.span(KeyedTimers, Expiry)) > 0
-	if m.least, m.isStale = Never, len(m.active) > 0 || m.exist; len(m.active) > 0 {
+	if m.least, m.isStale = Never, len(m.active) > 0 || t.hasLimits(); len(m.active) > 0 {
 		m.least = -1
 	}
 }
 
+// hasLimits reports whether a clock may be behind its records.
+func (t *Task) hasLimits() bool { return t.limits.exist || t.overtaking.hasBegun() }
+
 // resetLimits takes the limits back to the watermarks of the last commit.
 func (t *Task) resetLimits() {
+	t.overtaking.forgetEnd()
 	for _, g := range t.limits.gates {
 		g.limit = Never
 		g.nudging.reset()
@@ -196,10 +227,12 @@ func (t *Task) watermarkOf(g *gate, input int) int64 {
 	switch qs := t.queues; {
 	case !qs.IsStarted(input):
 		return Never
-	case !t.sources[input].isOrdered:
+	case !t.isInOrder(input):
 		return g.lent[input].limit
 	case qs.IsDecoded(input):
 		return max(g.lent[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
+	case g.isOvertaken:
+		return max(g.lent[input].limit, qs.PartitionTime(input), qs.Cut(input))
 	default:
 		return max(g.lent[input].limit, qs.PartitionTime(input))
 	}

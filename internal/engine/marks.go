@@ -168,8 +168,8 @@ func (t *Task) committableWatermark(input int) int64 {
 	if !t.Sub.Inputs[input].HasUpstream() {
 		return -1
 	}
-	if i := slices.IndexFunc(t.limits.gates, func(g *gate) bool { return g.input == input }); i >= 0 {
-		return t.limits.gates[i].lent[input].limit
+	if !t.isInOrder(input) {
+		return t.gateOfInput(input).lent[input].limit
 	}
 	return t.queues.PartitionTime(input)
 }
@@ -180,6 +180,9 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 	t.readSourceMarks(input, m)
 	t.lags.readMarks(m)
 	t.readMarkedClocks(m.Marked())
+	if t.overtaking.hasBegun() {
+		t.addInputGates()
+	}
 	for _, c := range t.taskClocks {
 		if c.latest != nil && *c.latest > meta.LatestAllowed(t.env.Wall(), t.env.MaxAhead) {
 			*c.latest = -1
@@ -201,7 +204,7 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 		}
 	}
 	for _, g := range t.limits.gates {
-		if in.HasUpstream() && !t.sources[input].isOrdered { // else the stream time may be that of another input
+		if in.HasUpstream() && !t.isInOrder(input) { // else the stream time may be that of another input
 			g.lent[input].limit = m.Watermark()
 			if !t.env.Plan.HadWatermark(t.Sub) {
 				g.lent[input].limit = m.OwnWatermark()

@@ -71,7 +71,7 @@ func (t *Task) nudgeableAt(x *Item) int64 {
 // nudgeLimit returns how far a nudge may move a clock.
 func (t *Task) nudgeLimit(g *gate) int64 {
 	return g.least(func(i int) int64 {
-		if t.sources[i].isOrdered {
+		if t.isInOrder(i) {
 			return max(g.lent[i].limit, g.lent[i].nudge, t.presentTime(g, i))
 		}
 		return max(g.lent[i].limit, g.lent[i].nudge)

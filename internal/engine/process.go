@@ -142,6 +142,15 @@ func (t *Task) process(now int64) (did bool, err error) {
 	if qs.IsTooFarAhead(i) {
 		return t.followAtRest(), nil
 	}
+	if t.overtaking.isPossible {
+		if t.awaitsCuts(i) {
+			return t.followAtRest(), nil
+		}
+		hasBegun := t.beginOvertaking(i)
+		if hasBegun {
+			return true, nil
+		}
+	}
 	if t.order != nil && t.announce(i) {
 		return true, nil
 	}

@@ -182,7 +182,7 @@ func (t *Task) resume() {
 	} else {
 		t.runStreamItems()
 	}
-	t.limits.isStale = t.limits.isStale || t.limits.exist || t.surveys.mayNudge
+	t.limits.isStale = t.limits.isStale || t.hasLimits() || t.surveys.mayNudge
 	t.settle()
 }
 

@@ -4,12 +4,14 @@ import (
 	"cmp"
 
 	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Stop says where a task stops, and how far its clocks go there. Pauses, replays and the end of the
-// input all use it. The zero Stop lets the task run.
+// input all use it. An input that stops before its end holds clocks back, as an unread one does:
+// see overtake.go. Only a Goal takes them further. The zero Stop lets the task run.
 type Stop struct {
 	Stage Stage
 	// Offsets has, by input, the first offset that is not taken. Nil means NoLimit for all.
@@ -58,6 +60,8 @@ type Goal struct {
 	// advances only when the driver calls StepToGoal.
 	Round   *progress.Round
 	IsPaced bool
+	// Overtaken is meta.Marks.Overtaken of the other run. Later records move no clock past AtMost.
+	Overtaken meta.Number
 }
 
 // NoLimit is the offset of an input that does not stop.
@@ -75,7 +79,7 @@ type halt struct {
 func (t *Task) StopAt(s Stop) (mustFetch bool, err error) {
 	rests, isFrozen := s.Stage >= Resting, s.Stage == Frozen
 	mustFetch, err = t.queues.SetHalt(input.Halt{Limits: s.Offsets, Stopped: s.Stopped, CutsLog: s.Cut != Complete,
-		Levels: s.Levels, Rests: rests, IsFrozen: isFrozen})
+		CutsAnywhere: s.Cut == Anywhere, Levels: s.Levels, Rests: rests, IsFrozen: isFrozen})
 	t.failOn(err)
 	if now := t.env.Wall(); !t.halt.Rests {
 		t.halt.restSince = now
@@ -84,6 +88,7 @@ func (t *Task) StopAt(s Stop) (mustFetch bool, err error) {
 		t.awaitBacklog()
 	}
 	t.halt.Rests, t.halt.Flushes, t.halt.IsFrozen = rests, s.Flushes, isFrozen
+	t.allowOvertaking(s.Clocks.Overtaken)
 	t.setGoal(s.Clocks)
 	roundErr := t.setRound(s.Clocks.Round, s.Clocks.IsPaced)
 	return mustFetch, cmp.Or(err, roundErr)
@@ -128,6 +133,7 @@ func (t *Task) peek() bool {
 		t.peekAt(i, r)
 	}
 	t.queues.EndPeek(i)
+	t.limits.isStale = t.limits.isStale || t.overtaking.limitsAll() // the cut is a watermark
 	return true
 }
 

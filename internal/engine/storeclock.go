@@ -107,7 +107,7 @@ func (t *Task) clockOfStore(slot int, name string, compared *graph.Graph) StoreC
 		c.Oldest, holders = min(c.Oldest, x.Hold()), append(holders, x.holder)
 		c.SendsWindows = c.SendsWindows || x.ClosesWindows || x.holder.Sends == graph.Finals
 		h := Holder{Now: x.Time.Now(), Due: x.Due(), Waits: cmp.Or(x.Waits, x.Node.Waits), SideWaits: x.SideWaits,
-			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: x.Time.gate.HasLimit}
+			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: x.Time.gate.isLimited()}
 		if x.kind == KeyedTimers {
 			h.Waits = -1
 		}

@@ -105,11 +105,13 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 		}
 	}
 	t.needsOfBacklog(&n)
+	t.needsOfOvertaking(&n)
 	return n, nil
 }
 
 func (t *Task) asksWithoutClocks() bool {
 	return t.order != nil || t.env.AheadRecords > 0 || t.queues.HasMeetings() || len(t.returns) > 0 ||
+		t.overtaking.isPossible || t.overtaking.hasBegun() ||
 		t.awaitsVerdict() || slices.ContainsFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
 }
 
@@ -243,6 +245,8 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 	}
 	t.takeSurveys()
 	isNew = t.lendGoal(s) || isNew
+	canEndLimits := t.answerOvertaking(q, s)
+	t.limits.isStale, isNew = t.limits.isStale || canEndLimits, isNew || canEndLimits
 	if !t.steps.isUnfinished && !t.limits.isStale {
 		x, _ := t.nextNudge()
 		t.limits.isStale, isNew = x != nil, isNew || x != nil
@@ -260,7 +264,7 @@ func (t *Task) addPending(input int, p pending) (isLater bool) {
 		if len(all) > 0 {
 			before = max(before, all[len(all)-1].lent[k].limit)
 		}
-		isLater, g.lent[input].by = isLater || g.HasLimit && p.lent[k].limit > before, p.lent[k].by
+		isLater, g.lent[input].by = isLater || g.isLimited() && p.lent[k].limit > before, p.lent[k].by
 	}
 	switch {
 	case !t.Sub.Inputs[input].HasUpstream():
@@ -305,7 +309,7 @@ func (t *Task) takeSurveys() {
 			p := &s.pending[i][0]
 			for k, g := range t.limits.gates {
 				own := &g.lent[i]
-				t.limits.isStale = t.limits.isStale || g.HasLimit && p.lent[k].limit > own.limit
+				t.limits.isStale = t.limits.isStale || g.isLimited() && p.lent[k].limit > own.limit
 				if own.limit = max(own.limit, p.lent[k].limit); p.asked >= g.movedAt {
 					own.nudge = max(own.nudge, p.lent[k].nudge)
 				}

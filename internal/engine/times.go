@@ -21,6 +21,7 @@ type taskTimes struct {
 	setsBack   bool  // a processor may have a meta.SetBackTime
 	looksAhead bool  // something may have to be done before a record
 	ending     ending
+	overtaking overtaking
 	trust      trust
 	steps      steps
 	backlog    backlog
@@ -66,7 +67,7 @@ func (t *Task) openTimes() {
 	for i, in := range t.Sub.Inputs {
 		t.sources[i].advances, t.sources[i].otherTime = t.newAdvances(in), -1
 		if in.HasUpstream() && !plan.IsOrdered(in) {
-			t.addGate("input/"+t.inputs[i], in.Node, nil, plan.OfInput(in)).input = i
+			t.addInputGate(i)
 		}
 	}
 	for _, s := range plan.Sinks(t.Sub) {
@@ -74,6 +75,7 @@ func (t *Task) openTimes() {
 	}
 	t.addProcessorClocks()
 	t.openEnding()
+	t.openOvertaking()
 }
 
 // Clock returns a number that is committed with the offsets, so it survives restarts and moves.

@@ -78,6 +78,8 @@ func (t *Task) waitForRecord(now int64) Wait {
 		return Wait{Reason: Calls, Until: Never}
 	case t.queues.IsTooFarAhead(i):
 		return Wait{Reason: Alignment, Until: Never}
+	case t.awaitsCuts(i):
+		return Wait{Reason: Unconfirmed, Input: i, Until: Never}
 	}
 	return Wait{}
 }

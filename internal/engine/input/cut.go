@@ -8,10 +8,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-// A user may pause an Ordered topology at any offsets. Clocks must follow the log up to the first
-// record that stays unprocessed, or windows would count late records. They must not pass it, or the
-// pause would make it late. So a source at its limit peeks at its next record, and commits the time
-// of that place: its cut. Until then, other records wait for the source as they do without a pause.
+// A user may pause at any offsets. Clocks must follow the log up to the first record that stays
+// unprocessed, or windows would count late records. They must not pass it, or the pause would make
+// it late. So a source at its limit peeks at its next record. The time of that place is its cut,
+// which it commits with Ordered. Until then, other records wait for the source as they do without a
+// pause.
 
 // mostPeeks is after how many fetches without a usable record a source takes its last place as the
 // cut. Each causes a commit, so a steady flow of them would keep the pause from taking effect.
@@ -59,7 +60,73 @@ func (q *queue) hasUnseen() bool { return max(q.position, q.pastLimit.peeked) < 
 // seeksCut reports whether an input needs the first record past its limit.
 func (qs *Queues) seeksCut(input int) bool {
 	q := &qs.all[input]
-	return qs.halt.CutsLog && qs.isOneLog && q.started && !q.in.Repartition && !q.pastLimit.hasCut
+	return qs.MayBeOvertaken() && !qs.isSingle && q.started && !q.in.Repartition && !q.pastLimit.hasCut
+}
+
+// MayBeOvertaken reports whether records behind the limits count as unread. Without Ordered, the
+// ends of one moment count as the end of the input.
+func (qs *Queues) MayBeOvertaken() bool {
+	return qs.halt.CutsAnywhere || qs.halt.CutsLog && qs.isOneLog
+}
+
+// Cut returns the cut of an input; -1 if it has none.
+func (qs *Queues) Cut(input int) int64 {
+	if a := &qs.all[input].pastLimit; a.hasCut {
+		return a.cut
+	}
+	return -1
+}
+
+// LeastCut returns the time after which a place overtakes a record behind a limit, here or
+// upstream. It is the largest time if there is no such record.
+func (qs *Queues) LeastCut() int64 {
+	least := qs.halt.upstream.least.Or(never)
+	for i := range qs.all {
+		switch q := &qs.all[i]; {
+		case q.pastLimit.hasCut:
+			least = min(least, q.pastLimit.cut)
+		case q.len() == 0 && qs.AtLimit(i) && qs.seeksCut(i) && q.hasUnseen(): // MaxIdle is negative
+			least = min(least, qs.lastPlace(q))
+		}
+	}
+	return least
+}
+
+// lastPlace returns the time of the place that an input has come to.
+func (qs *Queues) lastPlace(q *queue) int64 {
+	if qs.isOneLog {
+		return q.source.Time
+	}
+	return q.partitionTime
+}
+
+// upstreamCuts is what surveys have shown of the tasks upstream during a pause.
+type upstreamCuts struct {
+	least meta.Number // see progress.Survey.Overtaken
+	known []int64     // by input: least holds for the records before this offset
+}
+
+// IsUnsurveyed reports whether the head of an input may have overtaken records upstream, in a
+// commit that no survey has shown.
+func (qs *Queues) IsUnsurveyed(input int) bool {
+	head, known := qs.Head(input), qs.halt.upstream.known
+	return qs.MayBeOvertaken() && head != nil && (known == nil || head.Offset >= known[input])
+}
+
+// noteCuts takes a survey with offsets, and reports whether a record may have waited for it.
+func (qs *Queues) noteCuts(question Question, s *progress.Survey) (isNew bool) {
+	if !qs.MayBeOvertaken() {
+		return false
+	}
+	u := &qs.halt.upstream
+	for i := range qs.all {
+		if in := qs.all[i].in; in.HasUpstream() {
+			u.least = meta.Some(min(u.least.Or(never), s.Overtaken(in.Node)))
+			isNew = isNew || qs.IsUnsurveyed(i) && qs.Head(i).Offset < question.known[i]
+		}
+	}
+	u.known = question.known
+	return isNew
 }
 
 // isCutOff reports whether a pause has ended an input, so that no record waits for it.
@@ -99,13 +166,14 @@ func (qs *Queues) Unpeeked(input int) *Record {
 // CutAt takes the place of the record from Unpeeked as the cut.
 func (qs *Queues) CutAt(input int, t EventTime) {
 	q := &qs.all[input]
-	q.pastLimit.cut, q.pastLimit.hasCut = q.newStamp(q.pastLimit.recs[0].Offset, t).Time, true
+	place := q.newStamp(q.pastLimit.recs[0].Offset, t).Time
+	q.pastLimit.cut, q.pastLimit.hasCut = max(place, qs.lastPlace(q)), true
 }
 
 // CutAtLastPlace is CutAt for a record that may get any time.
 func (qs *Queues) CutAtLastPlace(input int) {
 	q := &qs.all[input]
-	q.pastLimit.cut, q.pastLimit.hasCut = q.source.Time, true
+	q.pastLimit.cut, q.pastLimit.hasCut = qs.lastPlace(q), true
 }
 
 // SkipUnpeeked says that the record from Unpeeked will be dropped, and so gets no place.

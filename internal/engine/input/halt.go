@@ -13,12 +13,14 @@ import (
 
 // Halt is what a pause asks of the inputs: see engine.Stop. The zero Halt asks nothing.
 type Halt struct {
-	Limits   []int64 // engine.Stop.Offsets
-	Stopped  []bool
-	CutsLog  bool // a user has chosen the Limits, so earlier records may lie behind them
-	Levels   bool
-	Rests    bool
-	IsFrozen bool
+	Limits  []int64 // engine.Stop.Offsets
+	Stopped []bool
+	CutsLog bool // a user has chosen the Limits, so earlier records may lie behind them
+	// CutsAnywhere is set if these Limits need not be the ends of one moment.
+	CutsAnywhere bool
+	Levels       bool
+	Rests        bool
+	IsFrozen     bool
 }
 
 // NoLimit is the limit of an input that has none.
@@ -29,16 +31,19 @@ type halt struct {
 	isStrict      bool  // an input is stopped
 	touchesSorted bool  // see progress.Plan.TouchesSorted
 	commonPlace   int64 // see Levels
+	upstream      upstreamCuts
 }
 
 // SetHalt replaces the last Halt. Records past a limit are dropped from the queues, so mustFetch
 // says that an input has to be fetched again from its Position. It raises a limit of h that lies
 // before records that are done. After an error, call Rollback or Close.
 func (qs *Queues) SetHalt(h Halt) (mustFetch bool, err error) {
-	hasNewLimits := !slices.Equal(h.Limits, qs.halt.Limits) || h.CutsLog != qs.halt.CutsLog
+	hasNewLimits := !slices.Equal(h.Limits, qs.halt.Limits) || h.CutsLog != qs.halt.CutsLog ||
+		h.CutsAnywhere != qs.halt.CutsAnywhere
 	if hasNewLimits {
 		qs.awaited = awaitedRows{} // a round takes the limits of tables for their ends
 		qs.frontiers.forgetSurveys()
+		qs.halt.upstream = upstreamCuts{}
 	}
 	for i := range qs.all {
 		q := &qs.all[i]

@@ -30,7 +30,8 @@ func (qs *Queues) Answer(question Question, s *progress.Survey) (isNew bool) {
 		hasCommonPlace := qs.noteCommonPlace(s)
 		hasPermit := qs.notePermits(question, s)
 		hasLimit := qs.noteTurn(s)
-		isNew = hasRows || hasCommonPlace || hasPermit || hasLimit
+		hasCuts := qs.noteCuts(question, s)
+		isNew = hasRows || hasCuts || hasCommonPlace || hasPermit || hasLimit
 	}
 	hasEnds := qs.confirmEnds(question, s)
 	return isNew || hasEnds

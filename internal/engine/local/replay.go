@@ -89,7 +89,7 @@ func (r *Replay) pursue(isEnding bool) error {
 	for _, t := range r.tasks {
 		var goal engine.Goal
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
-			goal.AtMost = t.ClocksIn(committed)
+			goal.AtMost, goal.Overtaken = t.ClocksIn(committed), engine.OvertakenIn(committed)
 		}
 		if r.Order.FreesNewClocks {
 			maps.DeleteFunc(goal.AtMost, func(_ string, at int64) bool { return at < 0 })

@@ -60,3 +60,23 @@ func (s *Survey) Cut(topic *graph.Node) Cut {
 	}
 	return c
 }
+
+// Overtaken returns the least meta.Marks.Overtaken of the tasks upstream of a topic, or Never.
+func (s *Survey) Overtaken(topic *graph.Node) int64 {
+	least := int64(Never)
+	for _, n := range graph.Walk(s.plan.before, s.plan.flow.Before[topic]...) {
+		for _, p := range s.byInput[n] {
+			least = min(least, p.Meta.Marked().Overtaken.Or(Never))
+		}
+	}
+	return least
+}
+
+// OwnInputs is Inputs without the sources whose records move the clock, but reach none of its
+// users.
+func (c *Clock) OwnInputs() []*graph.Node {
+	if c.KeepsOrder {
+		return c.Inputs[:len(c.Inputs)-len(c.leaders)]
+	}
+	return c.Inputs
+}

@@ -97,8 +97,7 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		Others   pause.Offsets `json:"others,omitempty"`
 		PausedAt pause.Offsets `json:"paused_at,omitempty"`
 		Unread   int64         `json:"unread"`
-		Warnings []string      `json:"warnings,omitempty"`
-	}{At: r.At, Others: r.Others, PausedAt: make(pause.Offsets), Warnings: r.Warnings(t.Graph, t.Application)}
+	}{At: r.At, Others: r.Others, PausedAt: make(pause.Offsets)}
 	return e.Apply(&plan, func() {
 		if r.At == nil {
 			e.Out.Say("Pause all instances of %s now.", t.Application)
@@ -106,9 +105,6 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		}
 		e.Out.Say("Pause all instances of %s before these offsets:", t.Application)
 		e.printOffsets(r.At, r.Others)
-		for _, warning := range plan.Warnings {
-			e.Out.Say("Warning: %s.", warning)
-		}
 	}, func() error {
 		p, err := c.StoreInOrder(ctx, t.Graph, r, wait)
 		if err != nil {
