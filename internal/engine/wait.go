@@ -13,7 +13,7 @@ const (
 	DueFirst           // results, timers or a watermark are due, even without a record
 	NoInput            // all is done: there is no record, and no step or call is under way
 	FirstCommit        // see CommitFirst
-	Paused             // see Halt
+	Paused             // see Stop
 	Calls              // calls in the background are under way
 	Rows               // a stream waits for the rows of a table: see input.Queues.RowRound
 	Alignment          // the task is far ahead of the slowest source: see input.Queues.Turn
@@ -78,6 +78,8 @@ func (t *Task) waitForRecord(now int64) Wait {
 		return Wait{Reason: Calls, Until: Never}
 	case t.queues.IsTooFarAhead(i):
 		return Wait{Reason: Alignment, Until: Never}
+	case t.awaitsCuts(i):
+		return Wait{Reason: Unconfirmed, Input: i, Until: Never}
 	}
 	return Wait{}
 }
