@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -66,18 +67,24 @@ func (t *Task) record(input int, r *Record) Rec {
 // eventTime returns what the queues need to know of the time that a reader has just returned.
 func (t *Task) eventTime(i int, at int64) input.EventTime {
 	e := input.EventTime{At: at, HasOtherClock: t.hasOtherClock}
-	if t.order == nil {
-		return e
-	}
-	if to, ok := t.queues.Advance(i, e); ok {
-		e.IsFuture = t.isFuture(span.Sub(to, t.env.Leeway))
+	if t.order != nil {
+		e.Wall = t.wallOfPlaces(e)
 	}
 	return e
 }
 
+// wallOfPlaces returns order.Rules.Wall for a record.
+func (t *Task) wallOfPlaces(e input.EventTime) int64 {
+	needed := span.Sub(e.At, t.env.Leeway+order.ClockSkew)
+	if e.HasOtherClock { // its place may be later than its time
+		needed = Never
+	}
+	return max(t.wallPast(needed)+t.env.Leeway, 1)
+}
+
 // exceedsMaxAhead reports whether Env.MaxAhead drops a record with an event time.
 func (t *Task) exceedsMaxAhead(at int64) bool {
-	return t.env.MaxAhead > 0 && at > span.Add(max(t.env.Wall(), 0), t.env.MaxAhead)
+	return t.env.MaxAhead > 0 && order.ExceedsMaxAhead(at, t.env.Wall(), t.env.MaxAhead)
 }
 
 // NextTime returns the event time of an input's next record, and whether its queue has one.

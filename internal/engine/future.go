@@ -17,7 +17,7 @@ import (
 
 // trust has what the trusted times of a task's inputs are made of, in ms.
 type trust struct {
-	horizon int64    // later times were of the future at the last look at the wall clock
+	wall    int64    // the last reading of the wall clock
 	started []int64  // by input: the trusted time of the offset at which the task was opened
 	present []int64  // by input: the largest time taken since that was not of the future; else -1
 	sent    int64    // the largest time sent to topics
@@ -42,10 +42,17 @@ func (x trust) clone() trust {
 
 // isFuture reports whether an event time is of the future.
 func (t *Task) isFuture(at int64) bool {
-	if at > t.trust.horizon {
-		t.trust.horizon = span.Add(max(t.env.Wall(), 0), meta.ClockSkew)
+	at = span.Sub(at, meta.ClockSkew)
+	return at > t.wallPast(at)
+}
+
+// wallPast returns the wall clock, or its last reading if that has reached a time already. So
+// records seldom cost a look at the clock.
+func (t *Task) wallPast(at int64) int64 {
+	if at > t.trust.wall {
+		t.trust.wall = max(t.env.Wall(), 0)
 	}
-	return at > t.trust.horizon
+	return t.trust.wall
 }
 
 // noteTaken takes the event time of an input's record into account.

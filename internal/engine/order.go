@@ -71,7 +71,7 @@ func (t *Context) stamped(topic string, at int64, headers []Header) []Header {
 	switch reached := max(t.streamTime, *t.nudged); {
 	case t.rec.Input >= 0:
 		s = o.stamper.OfRecord()
-	case t.task().isFuture(span.Sub(reached, t.env.Leeway)): // see eventTime
+	case t.task().isFuture(span.Sub(reached, t.env.Leeway)): // see order.Source.Next
 		s = o.stamper.OfClock(at, order.Beginning)
 	default:
 		s = o.stamper.OfClock(at, reached)

@@ -127,7 +127,7 @@ func NewSource(
 		return nil
 	}
 	s.isDelete, s.repairs = isNil(p.Value), repairsOf(t)
-	s.extract = guarded(t, n, func() { s.at = timeOf(p.Key, p.Value).UnixMilli() })
+	s.extract = guarded(t, n, s.callTimeOf)
 	return s
 }
 
@@ -200,31 +200,17 @@ func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 	if s.check != nil && r.Key != nil && s.check.Due() {
 		s.checkRecord(r)
 	}
-	if s.isSnapshot != nil && !s.isSnapshot(s.port.Value) {
-		s.task.EndSnapshot()
-	}
-	s.at = r.Time
-	switch {
-	case s.timeOf == nil:
-	case !s.port.isNull || s.value.SetNull != nil:
-		if !s.extract(rec) {
-			return 0, false
-		}
-	case slices.ContainsFunc(s.receivers, func(to Receiver) bool { return to.TakesNull }):
-		s.task.NoteOtherClock()
-	default:
-		// The tombstone has only a Kafka timestamp, which must not become the time of the partition.
+	s.noteSnapshotEnd()
+	if s.isUnwantedTombstone() {
 		s.Process(rec) // counts it as dropped
 		return 0, false
 	}
-	if s.at < 0 && s.fillsTime {
-		s.at = s.task.PartitionTime()
-	}
-	if s.at < 0 {
+	at, ok = s.eventTime(r, s.extract)
+	if ok && at < 0 {
 		s.task.Drop(s.noTime, rec)
 		return 0, false
 	}
-	return s.at, true
+	return at, ok
 }
 
 func (s *Source) decode(r *engine.Record) (err error) {

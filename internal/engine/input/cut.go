@@ -99,7 +99,7 @@ func (qs *Queues) Unpeeked(input int) *Record {
 // CutAt takes the place of the record from Unpeeked as the cut.
 func (qs *Queues) CutAt(input int, t EventTime) {
 	q := &qs.all[input]
-	q.pastLimit.cut, q.pastLimit.hasCut = q.newStamp(q.pastLimit.recs[0].Offset, t).Time, true
+	q.pastLimit.cut, q.pastLimit.hasCut = q.turnOf(&q.pastLimit.recs[0], t).Time, true
 }
 
 // CutAtLastPlace is CutAt for a record that may get any time.

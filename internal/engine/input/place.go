@@ -13,14 +13,14 @@ type EventTime struct {
 	At int64 // ms
 	// HasOtherClock is set if At is not by the clock of its topic: see order.Source.Skew.
 	HasOtherClock bool
-	// IsFuture is set if the time that Advance returns is too far past the wall clock for a place.
-	IsFuture bool
+	Wall          int64 // see order.Rules
 }
 
 // placing is the part of a queue that gives its records places, beside progressed.source.
 type placing struct {
-	rank  uint64      // see order.Place.Source
-	stamp order.Stamp // of the decoded head, unless the input is sorted
+	rank     uint64      // see order.Place.Source
+	stamp    order.Stamp // of the decoded head, unless the input is sorted
+	headTurn order.Turn  // of the decoded head of a source
 }
 
 func newPlacing(in *graph.Input) placing {
@@ -28,7 +28,7 @@ func newPlacing(in *graph.Input) placing {
 	if in.IsMatch() {
 		rank |= uint64(meta.NameHash(in.Name))
 	}
-	return placing{rank: rank}
+	return placing{rank: rank, stamp: order.Unordered()}
 }
 
 // Undecoded returns the head of an input if it has no time yet, or nil. Decode it, and then call
@@ -50,8 +50,11 @@ func (qs *Queues) SetTime(input int, t EventTime) {
 }
 
 func (qs *Queues) placeHead(q *queue) {
-	if !q.in.IsSorted {
-		q.stamp = q.newStamp(q.recs[q.head].Offset, q.time)
+	if !q.in.Repartition {
+		r := &q.recs[q.head]
+		q.headTurn = q.turnOf(r, q.time)
+		q.stamp = order.Stamp{Flags: q.headTurn.Flags, Place: order.Place{Time: q.headTurn.Time, Source: q.rank,
+			Partition: q.partition.Partition, Offset: r.Offset}}
 	}
 	if qs.Levels() {
 		qs.hasUncommitted = true // the frontier needs the place at which the source stops
@@ -64,38 +67,10 @@ func (qs *Queues) IsDecoded(input int) bool { return qs.all[input].known }
 // HeadTime returns the time of an input's decoded head.
 func (qs *Queues) HeadTime(input int) EventTime { return qs.all[input].time }
 
-// Advance returns the time to which the next record of an input would move its places under
-// Ordered. ok is false if the record moves none, so that EventTime.IsFuture does not matter.
-func (qs *Queues) Advance(input int, t EventTime) (to int64, ok bool) {
-	q := &qs.all[input]
-	to = q.byOwnClock(t)
-	return to, !q.in.Repartition && to > q.source.Time
-}
-
-// byOwnClock returns an event time by the clock of the topic.
-func (q *queue) byOwnClock(t EventTime) int64 {
-	if t.HasOtherClock {
-		return max(t.At-q.source.Skew, 0)
-	}
-	return t.At
-}
-
-// newStamp returns the stamp for the next record of an input that is not sorted.
-func (q *queue) newStamp(offset int64, t EventTime) order.Stamp {
-	if q.in.Repartition {
-		return order.Unordered()
-	}
-	var flags order.Flags
-	if t.HasOtherClock {
-		flags = order.OtherClock
-	}
-	at := q.byOwnClock(t)
-	// One record of next year would put its partition last for a year, and take all clocks there.
-	if t.IsFuture {
-		at = 0
-	}
-	return order.Stamp{Flags: flags, Place: order.Place{Time: q.source.TimeOf(offset, at), Source: q.rank,
-		Partition: q.partition.Partition, Offset: offset}}
+// turnOf returns the turn of the next record of a source.
+func (q *queue) turnOf(r *Record, t EventTime) order.Turn {
+	times := order.Times{Offset: r.Offset, Timestamp: r.Time, At: t.At, HasOtherClock: t.HasOtherClock}
+	return q.source.Next(times, order.Rules{Wall: t.Wall})
 }
 
 // HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.
@@ -125,7 +100,11 @@ func (qs *Queues) takePlace(q *queue) {
 	if !s.IsWatermark() {
 		return
 	}
-	q.source.Time, q.source.Skew = s.Time, q.recs[q.head].Time-q.time.At
+	if q.in.IsSorted {
+		q.source.Time = s.Time
+	} else {
+		q.source.Take(q.headTurn)
+	}
 	for i := range qs.all {
 		// Else a topic whose next record is a day later would stop the frontier behind it for a day.
 		if other := &qs.all[i]; other.sorted != nil && other.len() > 0 {

@@ -3,6 +3,7 @@ package meta
 import (
 	"math"
 
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
@@ -37,7 +38,7 @@ type Step struct {
 func (m *Meta) IsUnfinished() bool { return m.Step.Done.IsSet && m.Step.Done == m.Times.Stream }
 
 // ClockSkew is by how many ms an event time may be past the wall clock without being of the future.
-const ClockSkew = 60_000
+const ClockSkew = order.ClockSkew
 
 // LatestAllowed returns the latest time that a task with Env.MaxAhead can have committed at a time
 // of the wall clock. A later one is from before MaxAhead was set.

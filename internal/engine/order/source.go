@@ -1,5 +1,10 @@
 package order
 
+import "github.com/kolkstreams/kolk/internal/state/span"
+
+// ClockSkew is by how many ms an event time may be past the wall clock without being of the future.
+const ClockSkew = 60_000
+
 // Source gives the records of a source partition the times of their places. It is committed.
 //
 // The timestamps of a table often say when it was filled, and not since when its rows hold. Such a
@@ -13,8 +18,58 @@ type Source struct {
 	Skew int64
 }
 
-// TimeOf returns the time of the place of the next record. at is its event time, or 0 if that is
-// not trusted.
+// Times are those of a source record, in ms.
+type Times struct {
+	Offset    int64
+	Timestamp int64
+	At        int64 // the event time
+	// HasOtherClock is set for a tombstone under TimedBy, whose At is only its Timestamp.
+	HasOtherClock bool
+}
+
+// Rules has what the place of a record depends on, beside its partition.
+type Rules struct {
+	Wall int64 // the wall clock; with 0, no time is of the future
+}
+
+// isPastWall reports whether a time is more than some ms past the wall clock.
+func (r Rules) isPastWall(at, by int64) bool { return r.Wall > 0 && at > span.Add(r.Wall, by) }
+
+// ExceedsMaxAhead reports whether MaxAhead drops a record with an event time. 0 drops none.
+func ExceedsMaxAhead(at, wall, maxAhead int64) bool {
+	return maxAhead > 0 && at > span.Add(max(wall, 0), maxAhead)
+}
+
+// Turn says when a source record goes.
+type Turn struct {
+	Time int64 // of its place
+	Flags
+	skew int64 // Source.Skew after the record
+}
+
+// Next returns the turn of the next record that is not dropped. Tasks, their peeks and commands all
+// go by it.
+func (s *Source) Next(r Times, rules Rules) Turn {
+	at, turn := r.At, Turn{skew: r.Timestamp - r.At}
+	if r.HasOtherClock {
+		at, turn.Flags = max(r.At-s.Skew, 0), OtherClock
+	}
+	// One record of next year would put its partition last for a year, and take all clocks there.
+	if rules.isPastWall(at, ClockSkew) {
+		at = 0
+	}
+	turn.Time = s.TimeOf(r.Offset, at)
+	return turn
+}
+
+// Take moves past the record for which Next has returned a turn.
+func (s *Source) Take(t Turn) {
+	if t.IsWatermark() {
+		s.Time, s.Skew = t.Time, t.skew
+	}
+}
+
+// TimeOf returns the time of the next place, for an event time that is trusted.
 func (s *Source) TimeOf(offset, at int64) int64 {
 	if offset < s.LoadEnd {
 		// Loaded rows keep their order among themselves, so that the frontier moves during a load.

@@ -2,13 +2,11 @@ package migrate
 
 import (
 	"context"
-	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/places"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -21,24 +19,17 @@ func (t recordTimes) latest(other recordTimes) recordTimes {
 	return recordTimes{max(t.timestamp, other.timestamp), max(t.event, other.event)}
 }
 
-// timesOf returns the times of a record. The event time is -1 if none can be trusted.
+// timesOf returns the times of a record. The event time is at most 0 if none can be trusted.
 func timesOf(catalog *text.Catalog, in *savepoint.Position, r changelog.Record) (recordTimes, error) {
 	if !in.Input.HasOwnTime {
 		return recordTimes{r.Timestamp, r.Timestamp}, nil
 	}
-	rec := engine.Record{Key: r.Key, Value: r.Value, Time: r.Timestamp}
-	for _, h := range r.Headers {
-		rec.Headers = append(rec.Headers, engine.Header(h))
+	times, err := places.TimesOf(catalog, in.Topic, in.Input, r)
+	if err != nil || times.At < 0 || times.HasOtherClock {
+		return recordTimes{r.Timestamp, -1}, err
 	}
-	topic, _ := catalog.Topic(in.Topic)
-	at, err := topic.EventTime(&rec)
-	if engine.IsOutage(err) {
-		return recordTimes{}, err
-	}
-	if err != nil || r.Value == nil || at > time.Now().UnixMilli()+meta.ClockSkew {
-		at = -1
-	}
-	return recordTimes{r.Timestamp, at}, nil
+	var first order.Source
+	return recordTimes{r.Timestamp, first.Next(times, places.Rules()).Time}, nil
 }
 
 // raiseTo raises the limits of an input up to the next records that are later than newest.

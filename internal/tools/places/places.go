@@ -35,35 +35,45 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 	if u.From >= u.End {
 		return nil
 	}
-	topic, _ := r.Catalog.Topic(u.Topic)
-	source, future := u.source(), time.Now().UnixMilli()+meta.ClockSkew
+	source, rules := u.source(), Rules()
 	return r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
-		rec := engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp}
-		for _, h := range x.Headers {
-			rec.Headers = append(rec.Headers, engine.Header(h))
-		}
-		at, err := topic.EventTime(&rec)
-		if engine.IsOutage(err) {
+		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
+		if err != nil || times.At < 0 {
 			return err
-		} else if err != nil || at < 0 {
-			return nil
 		}
-		skew, hasOtherClock := x.Timestamp-at, u.Input.HasOwnTime && x.Value == nil
-		if hasOtherClock {
-			at = max(at-source.Skew, 0)
-		}
-		if at > future {
-			at = 0
-		}
-		place := source.TimeOf(x.Offset, at)
-		if !hasOtherClock {
-			source.Time, source.Skew = place, skew
-		}
-		if !visit(x.Offset, place) {
+		turn := source.Next(times, rules)
+		source.Take(turn)
+		if !visit(x.Offset, turn.Time) {
 			return cluster.ErrStop
 		}
 		return nil
 	})
+}
+
+// Rules returns those by which a task would place a record now.
+func Rules() order.Rules { return order.Rules{Wall: time.Now().UnixMilli()} }
+
+// TimesOf returns the times of a record of an input. At is negative if it has no event time. An
+// error is an outage.
+func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.Record) (order.Times, error) {
+	times := order.Times{Offset: x.Offset, Timestamp: x.Timestamp, At: x.Timestamp}
+	if !in.HasOwnTime {
+		return times, nil
+	}
+	rec := engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp}
+	for _, h := range x.Headers {
+		rec.Headers = append(rec.Headers, engine.Header(h))
+	}
+	t, _ := catalog.Topic(topic)
+	at, err := t.EventTime(&rec)
+	if engine.IsOutage(err) {
+		return times, err
+	}
+	if err != nil {
+		at = -1
+	}
+	times.At, times.HasOtherClock = at, x.Value == nil
+	return times, nil
 }
 
 func (u Unread) source() order.Source {
