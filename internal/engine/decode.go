@@ -9,21 +9,9 @@ import (
 // decodeHead decodes records until one is not dropped or the queue is empty.
 func (t *Task) decodeHead(i int) {
 	for r := t.queues.Undecoded(i); r != nil; r = t.queues.Undecoded(i) {
-		s := &t.sources[i]
-		t.beginDecoding(i, r)
-		isMisplaced := s.guard.Trips(r.Key)
-		if isMisplaced {
-			t.stopIfGrown(i)
-		}
-		t.isDecoding = true
-		at, ok := s.reader.Decode(r)
-		t.isDecoding = false
-		if ok && t.exceedsMaxAhead(at) {
-			t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
-			ok = false
-		}
+		e, ok := t.decodeWithTime(i, r)
 		if ok {
-			t.queues.SetTime(i, t.eventTime(i, at))
+			t.queues.SetTime(i, e)
 			return
 		}
 		t.popHead(i)
@@ -33,18 +21,58 @@ func (t *Task) decodeHead(i int) {
 	}
 }
 
-// peekAt tells the queues what time a record past the limit of a pause will have.
-func (t *Task) peekAt(i int, r *Record) {
+// decodeWithTime decodes the head of an input. ok is false if the record was dropped.
+func (t *Task) decodeWithTime(i int, r *Record) (e input.EventTime, ok bool) {
+	at, ok := t.decode(i, r)
+	if !ok {
+		return e, false
+	}
+	e = t.eventTime(i, at)
+	if e.Behind.HasSeenRecords() { // the reader has another record now
+		_, ok = t.decode(i, r)
+	}
+	return e, ok
+}
+
+// decode is Reader.Decode with the checks of the task.
+func (t *Task) decode(i int, r *Record) (at int64, ok bool) {
+	s := &t.sources[i]
 	t.beginDecoding(i, r)
-	at, err := t.sources[i].reader.Peek(r)
+	isMisplaced := s.guard.Trips(r.Key)
+	if isMisplaced {
+		t.stopIfGrown(i)
+	}
+	t.isDecoding = true
+	at, ok = s.reader.Decode(r)
+	t.isDecoding = false
+	if ok && t.exceedsMaxAhead(at) {
+		t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
+		return at, false
+	}
+	return at, ok
+}
+
+// peekTime is Reader.Peek with MaxAhead. An outage ends the call of Process.
+func (t *Task) peekTime(i int, r *Record) (at int64, err error) {
+	t.beginDecoding(i, r)
+	at, err = t.sources[i].reader.Peek(r)
 	if IsOutage(err) {
 		t.isDecoding = true // so the driver tries again
 		t.Fatal(t.recordError("decode", t.Sub.Inputs[i].Node, err))
 	}
+	if err != nil || t.exceedsMaxAhead(at) {
+		return -1, err
+	}
+	return at, nil
+}
+
+// peekAt tells the queues what time a record past the limit of a pause will have.
+func (t *Task) peekAt(i int, r *Record) {
+	at, err := t.peekTime(i, r)
 	switch {
 	case err != nil: // it fails in its turn, and a corrected build may give it any time
 		t.queues.CutAtLastPlace(i)
-	case at < 0 || t.exceedsMaxAhead(at):
+	case at < 0:
 		t.queues.SkipUnpeeked(i)
 	default:
 		t.queues.CutAt(i, t.eventTime(i, at))
@@ -64,18 +92,26 @@ func (t *Task) record(input int, r *Record) Rec {
 		RawValue: r.Value}
 }
 
-// eventTime returns what the queues need to know of the time that a reader has just returned.
+// eventTime returns what the queues need to know of the time that a reader has just returned. It
+// may peek at the records behind.
 func (t *Task) eventTime(i int, at int64) input.EventTime {
 	e := input.EventTime{At: at, HasOtherClock: t.hasOtherClock}
-	if t.order != nil {
-		e.Wall = t.wallOfPlaces(e)
+	if t.order == nil || t.Sub.Inputs[i].Repartition {
+		return e
 	}
+	e.Wall = t.wallOfPlaces(e)
+	look, behind := t.queues.LookAhead(i, e)
+	for k := 0; look.IsOpen() && k < len(behind); k++ {
+		at, _ := t.peekTime(i, &behind[k]) // the record fails in its turn
+		look.See(input.EventTime{At: at, HasOtherClock: t.hasOtherClock}.Of(&behind[k]))
+	}
+	e.Behind = look.Behind
 	return e
 }
 
 // wallOfPlaces returns order.Rules.Wall for a record.
 func (t *Task) wallOfPlaces(e input.EventTime) int64 {
-	needed := span.Sub(e.At, t.env.Leeway+order.ClockSkew)
+	needed := span.Sub(e.At, t.env.Leeway+order.Tolerance)
 	if e.HasOtherClock { // its place may be later than its time
 		needed = Never
 	}

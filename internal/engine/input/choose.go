@@ -28,7 +28,11 @@ func (qs *Queues) chooseOfMany(now int64) int {
 func (qs *Queues) choose(now int64) (input int, w Wait) {
 	input, isHeld := qs.first()
 	if input >= 0 {
-		return input, qs.waitOf(input, now)
+		w = qs.waitOf(input, now)
+		if w.Reason == NoReason {
+			w = qs.waitForBehind()
+		}
+		return input, w
 	}
 	for i := range qs.all {
 		qs.all[i].idleSince = -1

@@ -103,8 +103,11 @@ func (qs *Queues) knowsHead(input int) bool {
 // may be among the unfetched ones.
 func (qs *Queues) MustFetch(input int, now int64) bool {
 	q := &qs.all[input]
-	if q.sorted == nil || qs.failed != nil || qs.halt.IsFrozen {
+	if qs.failed != nil || qs.halt.IsFrozen {
 		return false
+	}
+	if q.sorted == nil {
+		return qs.awaitsBehind(input)
 	}
 	if q.len() == 0 {
 		return true

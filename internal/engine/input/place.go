@@ -13,7 +13,13 @@ type EventTime struct {
 	At int64 // ms
 	// HasOtherClock is set if At is not by the clock of its topic: see order.Source.Skew.
 	HasOtherClock bool
-	Wall          int64 // see order.Rules
+	Wall          int64        // see order.Rules
+	Behind        order.Behind // see Queues.LookAhead
+}
+
+// Of returns the times of the record that has this event time.
+func (t EventTime) Of(r *Record) order.Times {
+	return order.Times{Offset: r.Offset, Timestamp: r.Time, At: t.At, HasOtherClock: t.HasOtherClock}
 }
 
 // placing is the part of a queue that gives its records places, beside progressed.source.
@@ -69,8 +75,11 @@ func (qs *Queues) HeadTime(input int) EventTime { return qs.all[input].time }
 
 // turnOf returns the turn of the next record of a source.
 func (q *queue) turnOf(r *Record, t EventTime) order.Turn {
-	times := order.Times{Offset: r.Offset, Timestamp: r.Time, At: t.At, HasOtherClock: t.HasOtherClock}
-	return q.source.Next(times, order.Rules{Wall: t.Wall})
+	return q.source.Next(t.Of(r), t.Behind, q.rules(t))
+}
+
+func (q *queue) rules(t EventTime) order.Rules {
+	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows}
 }
 
 // HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.
@@ -86,7 +95,7 @@ func (q *queue) headStamp() *order.Stamp {
 
 // nextPlace returns a time that the next place of an input has at least.
 func (q *queue) nextPlace() int64 {
-	if q.known && !q.in.Repartition {
+	if q.known && !q.in.Repartition && !q.lacksBehind() {
 		if s := q.headStamp(); s.IsWatermark() {
 			return s.Time
 		}

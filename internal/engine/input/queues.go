@@ -127,6 +127,9 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 		clear(q.recs[n:])
 		q.recs, q.head = q.recs[:n], 0
 	}
+	if len(recs) > 0 && q.isTurnOpen() {
+		q.known = false
+	}
 	q.recs = append(q.recs, recs...)
 	for i := range recs {
 		r := &q.recs[len(q.recs)-len(recs)+i]

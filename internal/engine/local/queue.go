@@ -46,7 +46,7 @@ type queue struct {
 
 	limit int64 // of a source: how far it is read now
 
-	timestamps []int64 // of a source: those of its last fetch
+	timestamps []int64 // of a source: ends with those of the records in the queue
 
 	origins []Origin // of a repartition topic, by offset
 	first   int64    // the offset of origins[0]
@@ -188,12 +188,12 @@ func (t *running) next() (first *queue, _ error) {
 	var least order.Place
 	for _, q := range t.sources {
 		at, ok, err := t.NextTime(q.input)
-		for err == nil && !ok && t.Inputs().Position(q.input) < q.limit {
+		for err == nil && (!ok || t.Inputs().IsTurnOpen(q.input)) && t.Inputs().Position(q.input) < q.limit {
 			recs, next, fetchErr := t.replay.Fetch(q.Partition, Range{t.Inputs().Position(q.input), q.limit})
 			if fetchErr != nil {
 				return nil, fetchErr
 			}
-			q.timestamps = q.timestamps[:0]
+			q.timestamps = slices.Delete(q.timestamps, 0, len(q.timestamps)-t.Inputs().Buffered(q.input))
 			for i := range recs {
 				q.timestamps = append(q.timestamps, recs[i].Time)
 			}

@@ -29,7 +29,8 @@ type Times struct {
 
 // Rules has what the place of a record depends on, beside its partition.
 type Rules struct {
-	Wall int64 // the wall clock; with 0, no time is of the future
+	Wall    int64 // the wall clock; with 0, no time is of the future
+	HasRows bool  // see graph.InputOrder
 }
 
 // isPastWall reports whether a time is more than some ms past the wall clock.
@@ -48,12 +49,18 @@ type Turn struct {
 }
 
 // Next returns the turn of the next record that is not dropped. Tasks, their peeks and commands all
-// go by it.
-func (s *Source) Next(r Times, rules Rules) Turn {
-	at, turn := r.At, Turn{skew: r.Timestamp - r.At}
-	if r.HasOtherClock {
+// go by it. behind is the result of LookAhead.
+func (s *Source) Next(r Times, behind Behind, rules Rules) Turn {
+	at, turn := r.At, Turn{}
+	switch {
+	case r.HasOtherClock:
 		at, turn.Flags = max(r.At-s.Skew, 0), OtherClock
+	case behind.hasWitness && behind.witness < at-Tolerance:
+		at = behind.witness
+	case behind.isOpen && behind.seen == 0 && s.hasFastClock(r, rules):
+		at = max(r.Timestamp-s.Skew, s.Time)
 	}
+	turn.skew = r.Timestamp - at
 	// One record of next year would put its partition last for a year, and take all clocks there.
 	if rules.isPastWall(at, ClockSkew) {
 		at = 0
@@ -61,6 +68,17 @@ func (s *Source) Next(r Times, rules Rules) Turn {
 	turn.Time = s.TimeOf(r.Offset, at)
 	return turn
 }
+
+// hasFastClock reports whether the last record of a partition is dated ahead of the wall clock,
+// unlike the records before it. All that come until its time would wait behind it, also those of
+// other callers. A row is left alone: it may be announced early, and must then wait for its time.
+func (s *Source) hasFastClock(r Times, rules Rules) bool {
+	isUnlikeOthers := s.Time >= 0 && r.At-Tolerance > r.Timestamp-s.Skew
+	return isUnlikeOthers && !rules.HasRows && rules.isPastWall(r.At, Tolerance)
+}
+
+// written returns the timestamp of the record that has set Time.
+func (s *Source) written() int64 { return s.Time + s.Skew }
 
 // Take moves past the record for which Next has returned a turn.
 func (s *Source) Take(t Turn) {

@@ -29,7 +29,7 @@ func timesOf(catalog *text.Catalog, in *savepoint.Position, r changelog.Record) 
 		return recordTimes{r.Timestamp, -1}, err
 	}
 	var first order.Source
-	return recordTimes{r.Timestamp, first.Next(times, places.Rules()).Time}, nil
+	return recordTimes{r.Timestamp, first.Next(times, order.Behind{}, places.Rules(in.Input)).Time}, nil
 }
 
 // raiseTo raises the limits of an input up to the next records that are later than newest.

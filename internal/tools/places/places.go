@@ -35,23 +35,58 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 	if u.From >= u.End {
 		return nil
 	}
-	source, rules := u.source(), Rules()
-	return r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
+	s := scan{source: u.source(), rules: Rules(u.Input), visit: visit}
+	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
-		if err != nil || times.At < 0 {
+		if err != nil {
 			return err
 		}
-		turn := source.Next(times, rules)
-		source.Take(turn)
-		if !visit(x.Offset, turn.Time) {
+		s.waiting = append(s.waiting, times)
+		s.place(false)
+		if s.isStopped {
 			return cluster.ErrStop
 		}
 		return nil
 	})
+	if err == nil {
+		s.place(true)
+	}
+	return err
+}
+
+// scan places the records of one partition.
+type scan struct {
+	source    order.Source
+	rules     order.Rules
+	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
+	visit     func(offset, place int64) bool
+	isStopped bool
+}
+
+// place visits the waiting records whose turn is known.
+func (s *scan) place(isAtEnd bool) {
+	for ; len(s.waiting) > 0 && !s.isStopped; s.waiting = s.waiting[1:] {
+		times := s.waiting[0]
+		if times.At < 0 {
+			continue
+		}
+		look := s.source.LookAhead(times, s.rules)
+		for k := 1; look.IsOpen() && k < len(s.waiting); k++ {
+			look.See(s.waiting[k])
+		}
+		if look.IsOpen() && !isAtEnd {
+			return
+		}
+		turn := s.source.Next(times, look.Behind, s.rules)
+		s.source.Take(turn)
+		s.isStopped = !s.visit(times.Offset, turn.Time)
+	}
 }
 
 // Rules returns those by which a task would place a record now.
-func Rules() order.Rules { return order.Rules{Wall: time.Now().UnixMilli()} }
+func Rules(in *graph.Input) order.Rules {
+	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows}
+}
 
 // TimesOf returns the times of a record of an input. At is negative if it has no event time. An
 // error is an outage.

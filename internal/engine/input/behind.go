@@ -1,0 +1,41 @@
+package input
+
+import "github.com/kolkstreams/kolk/internal/engine/order"
+
+// The turn of a few records depends on those behind them: see order.Lookahead. It must not depend
+// on where a fetch ends. So such a head waits for the fetch, and is decoded again after it.
+
+// LookAhead returns the lookahead for the record that is being decoded or peeked at, and the
+// records behind it. Peek at these while it is open, and put the result into EventTime.Behind.
+func (qs *Queues) LookAhead(input int, t EventTime) (order.Lookahead, []Record) {
+	q := &qs.all[input]
+	recs := q.recs[q.head:]
+	if len(recs) == 0 {
+		recs = q.pastLimit.recs
+	}
+	return q.source.LookAhead(t.Of(&recs[0]), q.rules(t)), recs[1:]
+}
+
+// IsTurnOpen reports whether further records of an input may change the turn of its head. A driver
+// that gives Add no ends must fetch them before it calls Process.
+func (qs *Queues) IsTurnOpen(input int) bool { return qs.all[input].isTurnOpen() }
+
+func (q *queue) isTurnOpen() bool { return q.known && q.time.Behind.IsOpen() }
+
+// lacksBehind reports whether the broker has records that may change the turn of the head.
+func (q *queue) lacksBehind() bool { return q.isTurnOpen() && q.position < q.end }
+
+// awaitsBehind reports whether such records can be fetched. No record may go until then.
+func (qs *Queues) awaitsBehind(input int) bool {
+	return qs.all[input].lacksBehind() && !qs.AtLimit(input)
+}
+
+// waitForBehind returns the wait for an input with awaitsBehind, if there is one.
+func (qs *Queues) waitForBehind() Wait {
+	for i := range qs.all {
+		if qs.awaitsBehind(i) {
+			return Wait{Reason: Unfetched, Input: i, Until: never}
+		}
+	}
+	return Wait{}
+}

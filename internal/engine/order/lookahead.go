@@ -1,0 +1,76 @@
+package order
+
+import "github.com/kolkstreams/kolk/internal/state/span"
+
+// A record that is dated later than it was written would hold back the rest of its partition. Its
+// Kafka timestamp alone proves nothing: it may be constant, or the time of an earlier event, and a
+// row may be announced early. The records behind it decide, which a replay has too.
+//
+//	timestamp  event time  place
+//	12:00      12:00       12:00
+//	12:01      15:00       12:02  the next record is earlier, and its timestamp is plausible
+//	12:02      12:02       12:02
+//	12:03      12:30       12:30  it holds no record back
+//	12:40      12:40       12:40
+//
+// So the places of a partition that is sorted by event time do not depend on its timestamps.
+
+const (
+	// Tolerance is by how many ms an event time may be past the timestamp in a plausible record.
+	Tolerance = 5000
+	// mostBehind bounds the records that a task must fetch and decode to place one.
+	mostBehind = 100
+)
+
+// Behind is what the records behind a record say about its turn. The zero value says nothing.
+type Behind struct {
+	witness    int64 // the event time of the record that decides
+	hasWitness bool
+	seen       uint8
+	isOpen     bool
+}
+
+// IsOpen reports whether a further record of the partition may change the turn.
+func (b Behind) IsOpen() bool { return b.isOpen }
+
+// HasSeenRecords reports whether Lookahead.See was called.
+func (b Behind) HasSeenRecords() bool { return b.seen > 0 }
+
+// Lookahead finds the Behind of a record. While it is open, call See for the records that follow.
+type Lookahead struct {
+	Behind
+	of Times
+	// A timestamp is plausible only if it is after this one. A constant one means nothing.
+	writtenAfter int64
+}
+
+// LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
+func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
+	if r.Offset < s.LoadEnd || !s.isSuspect(r, rules) {
+		return Lookahead{}
+	}
+	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: r.Timestamp}
+	if s.Time >= 0 {
+		l.writtenAfter = min(r.Timestamp, s.written())
+	}
+	return l
+}
+
+// isSuspect reports whether a record is dated ahead of its timestamp, in a partition whose
+// timestamps have kept up with its places so far.
+func (s *Source) isSuspect(r Times, rules Rules) bool {
+	latest := span.Add(r.Timestamp, Tolerance)
+	return r.At > latest && s.Time <= latest && !rules.isPastWall(r.At, ClockSkew)
+}
+
+// See takes the times of the next record. At is negative if that will be dropped.
+func (l *Lookahead) See(next Times) {
+	l.seen++
+	hasTime := next.At >= 0 && !next.HasOtherClock
+	isPlausible := next.Timestamp > l.writtenAfter && next.At <= span.Add(next.Timestamp, Tolerance)
+	if hasTime && isPlausible {
+		l.witness, l.hasWitness = next.At, true
+	}
+	hasTimeCome := next.Timestamp >= l.of.At-Tolerance
+	l.isOpen = !l.hasWitness && !hasTimeCome && l.seen < mostBehind
+}
