@@ -96,7 +96,7 @@ func (t *Task) record(input int, r *Record) Rec {
 // may peek at the records behind.
 func (t *Task) eventTime(i int, at int64) input.EventTime {
 	e := input.EventTime{At: at, HasOtherClock: t.hasOtherClock}
-	if t.order == nil || t.Sub.Inputs[i].Repartition {
+	if !t.queues.HasTurns(i) {
 		return e
 	}
 	e.Wall = t.wallOfPlaces(e)

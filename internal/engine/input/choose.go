@@ -26,6 +26,7 @@ func (qs *Queues) chooseOfMany(now int64) int {
 
 // choose returns the input whose head is first, or why it must not be taken yet.
 func (qs *Queues) choose(now int64) (input int, w Wait) {
+	qs.settleTombstones()
 	input, isHeld := qs.first()
 	if input >= 0 {
 		w = qs.waitOf(input, now)
@@ -88,8 +89,8 @@ func (qs *Queues) isBefore(a, b *queue) bool {
 		return first.Compare(&second) < 0
 	case a.isLoading() != b.isLoading():
 		return a.isLoading()
-	case a.time.At != b.time.At:
-		return a.time.At < b.time.At
+	case a.goesAt != b.goesAt:
+		return a.goesAt < b.goesAt
 	}
 	return a.in.HasRows && !b.in.HasRows
 }
@@ -121,7 +122,7 @@ func (qs *Queues) HeadPlace(input int) order.Place {
 		return q.turn()
 	}
 	unread := order.Source{Time: order.Beginning, LoadEnd: q.source.LoadEnd}
-	p := order.Place{Time: unread.TimeOf(q.recs[q.head].Offset, q.time.At)}
+	p := order.Place{Time: unread.TimeOf(q.recs[q.head].Offset, q.goesAt)}
 	if !q.in.HasRows {
 		p.Source = 1
 	}

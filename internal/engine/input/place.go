@@ -11,7 +11,7 @@ import (
 // EventTime is what decoding has found out about the time of a record.
 type EventTime struct {
 	At int64 // ms
-	// HasOtherClock is set if At is not by the clock of its topic: see order.Source.Skew.
+	// HasOtherClock is set if At is not by the clock of its topic: see order.Times.
 	HasOtherClock bool
 	Wall          int64        // see order.Rules
 	Behind        order.Behind // see Queues.LookAhead
@@ -24,18 +24,35 @@ func (t EventTime) Of(r *Record) order.Times {
 
 // placing is the part of a queue that gives its records places, beside progressed.source.
 type placing struct {
-	rank     uint64      // see order.Place.Source
-	stamp    order.Stamp // of the decoded head, unless the input is sorted
-	headTurn order.Turn  // of the decoded head of a source
+	rank      uint64 // see order.Place.Source
+	isOrdered bool
+	// hasTurns is set if the records go through order.Source. Without Ordered, that is only needed
+	// for tombstones.
+	hasTurns, weighsTombstones bool
+
+	// The rest is of the decoded head.
+
+	stamp     order.Stamp // under Ordered, unless the input is sorted
+	goesAt    int64       // without Ordered: the time by which it is compared with other heads
+	headTurn  order.Turn  // with hasTurns
+	isInDoubt bool        // see tombstone.go
 }
 
-func newPlacing(in *graph.Input) placing {
-	rank := uint64(in.Rank) << 32
+func newPlacing(c *Config, in *graph.Input) placing {
+	p := placing{rank: uint64(in.Rank) << 32, stamp: order.Unordered(), isOrdered: c.Plan.IsOneLog(),
+		weighsTombstones: weighsTombstones(c, in)}
 	if in.IsMatch() {
-		rank |= uint64(meta.NameHash(in.Name))
+		p.rank |= uint64(meta.NameHash(in.Name))
 	}
-	return placing{rank: rank, stamp: order.Unordered()}
+	p.hasTurns = !in.Repartition && (p.isOrdered || p.weighsTombstones)
+	return p
 }
+
+// goAt sets the time at which the head of a source goes.
+func (p *placing) goAt(at int64) { p.stamp.Time, p.goesAt = at, at }
+
+// HasTurns reports whether SetTime needs EventTime.Wall and EventTime.Behind for an input.
+func (qs *Queues) HasTurns(input int) bool { return qs.all[input].hasTurns }
 
 // Undecoded returns the head of an input if it has no time yet, or nil. Decode it, and then call
 // SetTime or Pop.
@@ -49,21 +66,23 @@ func (qs *Queues) Undecoded(input int) *Record {
 // SetTime gives the head of an input its event time.
 func (qs *Queues) SetTime(input int, t EventTime) {
 	q := &qs.all[input]
-	q.known, q.time = true, t
-	if qs.isOneLog {
-		qs.placeHead(q)
-	}
-}
-
-func (qs *Queues) placeHead(q *queue) {
-	if !q.in.Repartition {
-		r := &q.recs[q.head]
-		q.headTurn = q.turnOf(r, q.time)
-		q.stamp = order.Stamp{Flags: q.headTurn.Flags, Place: order.Place{Time: q.headTurn.Time, Source: q.rank,
-			Partition: q.partition.Partition, Offset: r.Offset}}
+	q.known, q.time, q.goesAt = true, t, t.At
+	if q.hasTurns {
+		q.placeHead()
 	}
 	if qs.Levels() {
 		qs.hasUncommitted = true // the frontier needs the place at which the source stops
+	}
+}
+
+func (q *queue) placeHead() {
+	r := &q.recs[q.head]
+	q.headTurn = q.turnOf(r, q.time)
+	q.stamp = order.Stamp{Flags: q.headTurn.Flags, Place: order.Place{Time: q.headTurn.Time, Source: q.rank,
+		Partition: q.partition.Partition, Offset: r.Offset}}
+	q.isInDoubt = q.weighsTombstones && q.headTurn.IsInDoubt()
+	if q.isInDoubt {
+		q.goAt(r.Time)
 	}
 }
 
@@ -79,7 +98,7 @@ func (q *queue) turnOf(r *Record, t EventTime) order.Turn {
 }
 
 func (q *queue) rules(t EventTime) order.Rules {
-	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows}
+	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows, IsOrdered: q.isOrdered}
 }
 
 // HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.
@@ -147,6 +166,9 @@ func (qs *Queues) savePlaces(q *queue, m *meta.Meta) {
 		marksOf(m).LoadEnd = meta.Some(q.source.LoadEnd)
 	}
 	hasPlaces := q.in.IsSorted || !q.in.Repartition
+	if !qs.isOneLog && q.hasTurns && q.source.Skew > order.ClockSkew { // a shorter one decides nothing
+		marksOf(m).Order.Skew = meta.Some(q.source.Skew)
+	}
 	if !qs.isOneLog || !q.started || !hasPlaces {
 		return
 	}

@@ -87,7 +87,7 @@ func New(c Config) *Queues {
 	for _, in := range c.Sub.Inputs {
 		qs.all = append(qs.all, queue{
 			in: in, partition: progress.TopicPartition{Topic: in.Full(c.App), Partition: c.Partition},
-			progressed: progressed{partitionTime: -1}, idleSince: -1, placing: newPlacing(in), quiet: newQuiet(),
+			progressed: progressed{partitionTime: -1}, idleSince: -1, placing: newPlacing(&c, in), quiet: newQuiet(),
 		})
 	}
 	if qs.isOneLog {
@@ -192,9 +192,14 @@ func (qs *Queues) Take(input int, reached int64) (isOutOfOrder bool) {
 	if qs.isAligned(q) {
 		qs.ahead.take(q.time.At, qs.config.AheadRecords)
 	}
+	if q.isInDoubt {
+		qs.endDoubt(q)
+	}
 	if qs.isOneLog {
 		isOutOfOrder = qs.noteDisorder(q, reached)
 		qs.takePlace(q)
+	} else if q.hasTurns {
+		q.source.Take(q.headTurn)
 	}
 	q.partitionTime = max(q.partitionTime, q.time.At)
 	return isOutOfOrder

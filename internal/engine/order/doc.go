@@ -6,7 +6,7 @@
 //
 //  1. Each record has a [Place]: the trusted time of its source partition, the source, the offset.
 //     So a record with lag stays behind its predecessor. One with a wrong date holds no other back:
-//     see [Lookahead].
+//     see [Lookahead]. tombstone.go has the rule for a record without a time of its own.
 //  2. The place travels in a header of repartition topics: see [Stamp]. Results inherit it, and
 //     those of a clock take their own time. The records of one writer keep their order, so a
 //     removal cannot overtake its addition. The reader raises a place that goes back.

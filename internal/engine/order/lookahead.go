@@ -14,6 +14,8 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 //	12:40      12:40       12:40
 //
 // So the places of a partition that is sorted by event time do not depend on its timestamps.
+//
+// Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
 
 const (
 	// Tolerance is by how many ms an event time may be past the timestamp in a plausible record.
@@ -46,7 +48,9 @@ type Lookahead struct {
 
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
 func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
-	if r.Offset < s.LoadEnd || !s.isSuspect(r, rules) {
+	mayHideRows := !rules.IsOrdered && r.HasOtherClock && s.isInDoubt(r, rules)
+	mayBeWrong := rules.IsOrdered && r.Offset >= s.LoadEnd && s.isSuspect(r, rules)
+	if !mayHideRows && !mayBeWrong {
 		return Lookahead{}
 	}
 	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: r.Timestamp}
@@ -68,9 +72,9 @@ func (l *Lookahead) See(next Times) {
 	l.seen++
 	hasTime := next.At >= 0 && !next.HasOtherClock
 	isPlausible := next.Timestamp > l.writtenAfter && next.At <= span.Add(next.Timestamp, Tolerance)
-	if hasTime && isPlausible {
+	if hasTime && (isPlausible || l.of.HasOtherClock) {
 		l.witness, l.hasWitness = next.At, true
 	}
-	hasTimeCome := next.Timestamp >= l.of.At-Tolerance
+	hasTimeCome := !l.of.HasOtherClock && next.Timestamp >= l.of.At-Tolerance
 	l.isOpen = !l.hasWitness && !hasTimeCome && l.seen < mostBehind
 }

@@ -83,7 +83,7 @@ const (
 	// SetBack is set if user code upstream gives records earlier times. A clock at the place would
 	// find them all late.
 	SetBack
-	// OtherClock is set if the time is only estimated: see Source.Skew. The places of the records
+	// OtherClock is set if the time is only estimated: see tombstone.go. The places of the records
 	// before it are still watermarks.
 	OtherClock
 )

@@ -12,9 +12,7 @@ const ClockSkew = 60_000
 type Source struct {
 	Time    int64 // of the last place that was taken
 	LoadEnd int64 // the first offset that is not loaded first
-	// Skew is the Kafka timestamp of the last record less its event time. A tombstone under TimedBy
-	// has only a timestamp, which goes less this. In an import, all later rows would wait behind it
-	// otherwise.
+	// Skew is the Kafka timestamp of the record that has set Time, less its event time.
 	Skew int64
 }
 
@@ -31,6 +29,8 @@ type Times struct {
 type Rules struct {
 	Wall    int64 // the wall clock; with 0, no time is of the future
 	HasRows bool  // see graph.InputOrder
+	// IsOrdered is false if the record gets no place, and only the turn of a tombstone matters.
+	IsOrdered bool
 }
 
 // isPastWall reports whether a time is more than some ms past the wall clock.
@@ -45,28 +45,30 @@ func ExceedsMaxAhead(at, wall, maxAhead int64) bool {
 type Turn struct {
 	Time int64 // of its place
 	Flags
-	skew int64 // Source.Skew after the record
+	skew    int64 // Source.Skew after the record
+	pastEnd int64 // of a tombstone in doubt: when the row before it was written; else 0
 }
 
 // Next returns the turn of the next record that is not dropped. Tasks, their peeks and commands all
 // go by it. behind is the result of LookAhead.
 func (s *Source) Next(r Times, behind Behind, rules Rules) Turn {
-	at, turn := r.At, Turn{}
+	at := r.At
 	switch {
 	case r.HasOtherClock:
-		at, turn.Flags = max(r.At-s.Skew, 0), OtherClock
+		return s.nextTombstone(r, behind, rules)
+	case rules.isPastWall(at, ClockSkew):
+		// One record of next year would put its partition last for a year, and take all clocks there.
+		return Turn{Time: s.TimeOf(r.Offset, 0), skew: s.Skew}
 	case behind.hasWitness && behind.witness < at-Tolerance:
 		at = behind.witness
 	case behind.isOpen && behind.seen == 0 && s.hasFastClock(r, rules):
-		at = max(r.Timestamp-s.Skew, s.Time)
+		at = r.Timestamp - s.Skew
 	}
-	turn.skew = r.Timestamp - at
-	// One record of next year would put its partition last for a year, and take all clocks there.
-	if rules.isPastWall(at, ClockSkew) {
-		at = 0
+	// A backdated row says nothing about the delay of its partition.
+	if own := s.ownTime(r.Offset, at); own >= s.Time {
+		return Turn{Time: own, skew: r.Timestamp - at}
 	}
-	turn.Time = s.TimeOf(r.Offset, at)
-	return turn
+	return Turn{Time: s.Time, skew: s.Skew}
 }
 
 // hasFastClock reports whether the last record of a partition is dated ahead of the wall clock,
@@ -78,7 +80,12 @@ func (s *Source) hasFastClock(r Times, rules Rules) bool {
 }
 
 // written returns the timestamp of the record that has set Time.
-func (s *Source) written() int64 { return s.Time + s.Skew }
+func (s *Source) written() int64 {
+	if isLoaded := s.Time < -1; isLoaded {
+		return s.Time - Beginning + s.Skew
+	}
+	return s.Time + s.Skew
+}
 
 // Take moves past the record for which Next has returned a turn.
 func (s *Source) Take(t Turn) {
@@ -88,10 +95,13 @@ func (s *Source) Take(t Turn) {
 }
 
 // TimeOf returns the time of the next place, for an event time that is trusted.
-func (s *Source) TimeOf(offset, at int64) int64 {
+func (s *Source) TimeOf(offset, at int64) int64 { return max(s.Time, s.ownTime(offset, at)) }
+
+// ownTime is TimeOf without regard to the records before.
+func (s *Source) ownTime(offset, at int64) int64 {
 	if offset < s.LoadEnd {
 		// Loaded rows keep their order among themselves, so that the frontier moves during a load.
-		at = Beginning + min(at, -Beginning/2)
+		return Beginning + min(at, -Beginning/2)
 	}
-	return max(s.Time, at)
+	return at
 }

@@ -30,7 +30,8 @@ type Reader struct {
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
-// false. It leaves out those that have no event time.
+// false. It leaves out those that have no event time. A tombstone gets the earliest place that it
+// can have.
 func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int64) bool) error {
 	if u.From >= u.End {
 		return nil
@@ -85,7 +86,7 @@ func (s *scan) place(isAtEnd bool) {
 
 // Rules returns those by which a task would place a record now.
 func Rules(in *graph.Input) order.Rules {
-	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows}
+	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows, IsOrdered: true}
 }
 
 // TimesOf returns the times of a record of an input. At is negative if it has no event time. An

@@ -1,0 +1,111 @@
+//go:build scenarios
+
+package onelog
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// priceOrNone sends the price that each order of tea finds, by the order's ID.
+func priceOrNone(orders stream, prices topology.Table[string, event]) {
+	orders.LeftJoinTable(prices, func(o event, p *event) event {
+		o.Kind = "none"
+		if p != nil {
+			o.Kind = text(p.N)
+		}
+		return o
+	}).Map(func(_ string, o event) (string, string) { return o.ID, o.Kind }).To(out)
+}
+
+// play writes a step of a script, and returns the results that it expects. Its timestamp is now.
+//
+//	tea=1@-60    a row, with its age in minutes
+//	-tea         a tombstone; with an age, that gives its timestamp
+//	?1@-60       an order of tea, which must find this price
+//	start, stop  the application
+func (w *world) play(step string, declare job) (want []string) {
+	step, age, _ := strings.Cut(step, "@")
+	minutes, _ := strconv.Atoi(age)
+	at := time.Now().Add(time.Duration(minutes) * minute)
+	switch key, price, _ := strings.Cut(step, "="); {
+	case step == "start":
+		w.start(kolk.Config{}, declare)
+	case step == "stop":
+		w.OK(w.last.Stop())
+	case step[0] == '-':
+		w.produce(&kgo.Record{Topic: rows.Name(), Key: []byte(step[1:]), Timestamp: at})
+	case step[0] == '?':
+		id := fmt.Sprint(time.Since(w.began))
+		order := record(in, event{ID: id, Ref: "tea", At: at})
+		order.Key = []byte("tea")
+		w.produce(order)
+		want = []string{id + "=" + step[1:]}
+	default:
+		n, _ := strconv.ParseInt(price, 10, 64)
+		w.send(rows, event{ID: key, N: n, At: at})
+	}
+	w.Wait(second)
+	return want
+}
+
+func TestDeleteKeepsItsPlace(t *testing.T) {
+	direct := func(b *topology.Builder) { priceOrNone(b.Stream(in), table(b)) }
+	modes := map[string]job{
+		"plain":   direct,
+		"ordered": ordered(direct),
+		"rekeyed": ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) }),
+	}
+	for _, c := range []struct{ name, modes, script string }{
+		{"in a downtime", "plain ordered rekeyed", "tea=1@-900 start stop ?1 ?1 -tea ?none start"},
+		{"in a downtime with backdated rows", "plain rekeyed",
+			"tea=1@-900 start ?1 stop ?1 jam=1@-800 ?1 -tea ?none jam=2@-700 start"},
+		{"after one backdated row", "rekeyed", "tea=1 ?1 jam=1@-900 ?1 -tea ?none start"},
+		{"in an import", "plain ordered rekeyed",
+			"tea=1@-90 -jam tea=2@-70 -tea tea=3@-50 ?1@-80 ?none@-60 ?3@-40 start"},
+		{"in an import after a restart", "plain",
+			"tea=1@-90 start stop -jam tea=2@-70 ?1@-80 ?2@-60 start"},
+		{"at the end of an import", "ordered rekeyed", "tea=1@-90 ?1@-90 -tea ?none@-90 start"},
+		{"after an import", "plain", "tea=1@-90 ?1@-80 ?1@-70 -tea ?none start"},
+		{"in an import that gives it its time", "plain rekeyed",
+			"tea=1@-90 -tea@-70 tea=2@-50 ?1@-80 ?none@-60 ?2@-40 start"},
+	} {
+		for mode := range strings.FieldsSeq(c.modes) {
+			t.Run(c.name+", "+mode, func(t *testing.T) {
+				inWorld(t, 1, func(w *world) {
+					var want []string
+					for step := range strings.FieldsSeq(c.script) {
+						want = append(want, w.play(step, modes[mode])...)
+					}
+					w.expect(want...)
+				})
+			})
+		}
+	}
+}
+
+func TestReplayGivesDeletesThePlacesOfTheApplication(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) })
+	for name, script := range map[string]string{
+		"downtime": "tea=1@-900 ?1 ?1 -tea ?none start",
+		"import":   "tea=1@-90 -jam tea=2@-70 -tea tea=3@-50 -tea ?1@-80 ?none@-60 ?none@-40 start",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				var want []string
+				for step := range strings.FieldsSeq(script) {
+					want = append(want, w.play(step, declare)...)
+				}
+				w.expect(want...)
+				w.verb(0, declare, "reconcile")
+			})
+		})
+	}
+}
