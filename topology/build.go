@@ -280,7 +280,7 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 			s.Inputs[i].Follows = s.Inputs[input[n.partitionsLike]]
 		}
 		s.Inputs[i].HasPartitioner, s.Inputs[i].HasOwnTime = n.hasPartitioner, n.hasOwnTime
-		s.Inputs[i].IsCaptured, s.Inputs[i].Load = n.isCaptured, n.load
+		s.Inputs[i].IsCaptured, s.Inputs[i].Load, s.Inputs[i].FillsTime = n.isCaptured, n.load, n.fillsTime
 		// kolk itself writes repartition topics, so they can only differ from other topics.
 		s.Inputs[i].ChecksPartitions = !n.topic.Repartition && (s.Stateful() || len(s.Copartitioned) > 0) ||
 			(len(n.peers) > 1 || n.copiesKeys()) && n.spellingStore() != nil

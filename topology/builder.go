@@ -138,7 +138,7 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
 	n := b.addOutlet(t.types, b.number(opSource, o), o).node
 	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &graph.Topic{Name: t.name}, t.partition != nil
-	n.hasOwnTime, n.format, n.load = t.timed != nil, &t.serdes, t.load
+	n.hasOwnTime, n.fillsTime, n.format, n.load = t.timed != nil, o.fillTime, &t.serdes, t.load
 	_, n.isCaptured = t.value.s.(captured)
 	n.byKey, n.placeKey, n.hash, n.run.Serdes = t.byKey, t.placeKey, t.hash, t.forTools()
 	n.setKeys(t.key)

@@ -61,6 +61,7 @@ type topicNode struct {
 	binds          func(ctx context.Context, topic string) error // binds the serdes
 	hasPartitioner bool                                          // partitioned by a function of the user
 	hasOwnTime     bool                                          // a function of the user gives the event times
+	fillsTime      bool                                          // see FillTime
 	isCaptured     bool                                          // see captured
 	placeKey       func(k any, n int) int                        // byKey for a pointer to the key
 	byKey          any                                           // the function of PartitionedByKey, or nil

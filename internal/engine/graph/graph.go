@@ -124,6 +124,8 @@ type Input struct {
 	HasPartitioner bool
 	// HasOwnTime is set if a function of the user gives the records their event times.
 	HasOwnTime bool
+	// FillsTime is set if a record without an event time gets that of its partition.
+	FillsTime bool
 	// IsCaptured is set if the values are change events of a database, which may stand for deletes.
 	IsCaptured bool
 	// Linked is set for a user's topic that has a watermark: see Graph.LinkTopics.

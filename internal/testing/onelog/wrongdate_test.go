@@ -4,10 +4,16 @@ package onelog
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	codecs "github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/places"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -164,5 +170,35 @@ func TestRowThatIsAnnouncedEarlyHidesNoOtherRow(t *testing.T) {
 		w.start(kolk.Config{}, ordered(pricedOrders))
 		w.Wait(2 * second)
 		w.expect(want...)
+	})
+}
+
+func TestCommandsFindThePlacesOfTasks(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		at := func(d time.Duration) time.Time { return w.at(d - hour) }
+		w.produce(
+			written(in, event{At: at(0)}, at(0)),
+			written(in, event{At: at(30 * minute)}, at(second)), // goes with the next one
+			written(in, event{At: at(2 * second)}, at(2*second)),
+			written(in, event{}, at(3*second)),                      // is filled
+			written(in, event{At: w.at(30 * second)}, at(4*second)), // is dropped
+			written(in, event{At: at(20 * minute)}, at(5*second)))   // holds none back
+		declare := ordered(func(b *topology.Builder) { numbers(b.Stream(in, topology.FillTime())) })
+		g := graph.GraphOf(build(w.T, declare))
+		target, err := w.env(declare).Target()
+		w.OK(err)
+		c, err := admin.Open(w.T.Context(), target.Admin())
+		w.OK(err)
+		defer c.Close()
+		reader := places.Reader{Cluster: c.Cluster, Catalog: codecs.New(w.T.Context(), g, "app"), MaxAhead: 1000}
+		var got []int64
+		unread := places.Unread{Range: changelog.Range{Topic: "in", End: 6}, Input: g.Inputs()[0]}
+		w.OK(reader.Scan(w.T.Context(), unread, func(_, place int64) bool {
+			got = append(got, (place-at(0).UnixMilli())/1000)
+			return true
+		}))
+		if want := []int64{0, 2, 2, 2, 1200}; !slices.Equal(got, want) {
+			w.T.Errorf("the places are at %v s, want %v", got, want)
+		}
 	})
 }

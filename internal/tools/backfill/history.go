@@ -91,7 +91,7 @@ func (p *Plan) checkInput(ctx context.Context, in *graph.Input, at recompute.Pos
 
 // firstTime returns the event time of the first record in a range, or engine.Never.
 func (p *Plan) firstTime(ctx context.Context, in *graph.Input, r changelog.Range) (int64, error) {
-	reader := places.Reader{Cluster: p.c.Cluster, Catalog: p.catalog}
+	reader := places.Reader{Cluster: p.c.Cluster, Catalog: p.catalog, MaxAhead: p.o.Env.MaxAhead}
 	return reader.First(ctx, []places.Unread{{Range: r, Input: in}})
 }
 

@@ -27,6 +27,8 @@ type Unread struct {
 type Reader struct {
 	Cluster *cluster.Cluster
 	Catalog *text.Catalog
+	// MaxAhead is that of engine.Env. Without it, a record of the future counts with the last place.
+	MaxAhead int64
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
@@ -36,11 +38,14 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 	if u.From >= u.End {
 		return nil
 	}
-	s := scan{source: u.source(), rules: Rules(u.Input), visit: visit}
+	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, visit: visit}
 	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
 		if err != nil {
 			return err
+		}
+		if order.ExceedsMaxAhead(times.At, s.rules.Wall, r.MaxAhead) {
+			times.At = dropped
 		}
 		s.waiting = append(s.waiting, times)
 		s.place(false)
@@ -59,6 +64,7 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 type scan struct {
 	source    order.Source
 	rules     order.Rules
+	fillsTime bool
 	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
 	visit     func(offset, place int64) bool
 	isStopped bool
@@ -67,13 +73,13 @@ type scan struct {
 // place visits the waiting records whose turn is known.
 func (s *scan) place(isAtEnd bool) {
 	for ; len(s.waiting) > 0 && !s.isStopped; s.waiting = s.waiting[1:] {
-		times := s.waiting[0]
+		times := s.filled(s.waiting[0])
 		if times.At < 0 {
 			continue
 		}
 		look := s.source.LookAhead(times, s.rules)
 		for k := 1; look.IsOpen() && k < len(s.waiting); k++ {
-			look.See(s.waiting[k])
+			look.See(s.filled(s.waiting[k]))
 		}
 		if look.IsOpen() && !isAtEnd {
 			return
@@ -84,15 +90,26 @@ func (s *scan) place(isAtEnd bool) {
 	}
 }
 
+// filled applies FillTime. The last place stands for the time of the partition.
+func (s *scan) filled(times order.Times) order.Times {
+	if s.fillsTime && times.At == noTime {
+		times.At = s.source.Time
+	}
+	return times
+}
+
 // Rules returns those by which a task would place a record now.
 func Rules(in *graph.Input) order.Rules {
 	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows, IsOrdered: true}
 }
 
+// These stand for the event time of a record that has none. FillTime replaces only noTime.
+const noTime, dropped = -1, -2
+
 // TimesOf returns the times of a record of an input. At is negative if it has no event time. An
 // error is an outage.
 func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.Record) (order.Times, error) {
-	times := order.Times{Offset: x.Offset, Timestamp: x.Timestamp, At: x.Timestamp}
+	times := order.Times{Offset: x.Offset, Timestamp: x.Timestamp, At: max(x.Timestamp, noTime)}
 	if !in.HasOwnTime {
 		return times, nil
 	}
@@ -105,10 +122,10 @@ func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.R
 	if engine.IsOutage(err) {
 		return times, err
 	}
+	times.At, times.HasOtherClock = max(at, noTime), x.Value == nil
 	if err != nil {
-		at = -1
+		times.At = dropped
 	}
-	times.At, times.HasOtherClock = at, x.Value == nil
 	return times, nil
 }
 

@@ -83,7 +83,7 @@ func (r *Run) Approach(at Position, catalog *text.Catalog) error {
 				Range: changelog.Range{Topic: p.Topic, Partition: p.Number, From: max(c.Next, x.From), End: x.End}})
 		}
 	}
-	first, err := places.Reader{Cluster: j.c.Cluster, Catalog: catalog}.First(j.ctx, beyond)
+	first, err := places.Reader{Cluster: j.c.Cluster, Catalog: catalog, MaxAhead: j.Env.MaxAhead}.First(j.ctx, beyond)
 	if err != nil {
 		return UnlessDeleted(err)
 	}
