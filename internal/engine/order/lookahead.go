@@ -60,11 +60,12 @@ func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
 	return l
 }
 
-// isSuspect reports whether a record is dated ahead of its timestamp, in a partition whose
-// timestamps have kept up with its places so far.
+// isSuspect reports whether a record is dated ahead of its timestamp. Timestamps mean nothing if the
+// record that has set Time was ahead too, and they have not caught up since.
 func (s *Source) isSuspect(r Times, rules Rules) bool {
 	latest := span.Add(r.Timestamp, Tolerance)
-	return r.At > latest && s.Time <= latest && !rules.isPastWall(r.At, ClockSkew)
+	meansNothing := s.Skew < -Tolerance && s.Time > latest
+	return r.At > latest && !meansNothing && !rules.isPastWall(r.At, ClockSkew)
 }
 
 // See takes the times of the next record. At is negative if that will be dropped.

@@ -60,7 +60,7 @@ func (s *Source) Next(r Times, behind Behind, rules Rules) Turn {
 		// One record of next year would put its partition last for a year, and take all clocks there.
 		return Turn{Time: s.TimeOf(r.Offset, 0), skew: s.Skew}
 	case behind.hasWitness && behind.witness < at-Tolerance:
-		at = behind.witness
+		return Turn{Time: s.TimeOf(r.Offset, behind.witness), skew: s.Skew}
 	case behind.isOpen && behind.seen == 0 && s.hasFastClock(r, rules):
 		at = r.Timestamp - s.Skew
 	}

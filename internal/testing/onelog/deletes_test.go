@@ -25,13 +25,13 @@ func priceOrNone(orders stream, prices topology.Table[string, event]) {
 	}).Map(func(_ string, o event) (string, string) { return o.ID, o.Kind }).To(out)
 }
 
-// play writes a step of a script, and returns the results that it expects. Its timestamp is now.
+// playStep writes a step of a script, and returns the results that it expects. It takes a second.
 //
-//	tea=1@-60    a row, with its age in minutes
-//	-tea         a tombstone; with an age, that gives its timestamp
+//	tea=1@-60    a row, with its time in minutes from now
+//	-tea         a tombstone; a time is its timestamp
 //	?1@-60       an order of tea, which must find this price
 //	start, stop  the application
-func (w *world) play(step string, declare job) (want []string) {
+func (w *world) playStep(step string, declare job) (want []string) {
 	step, age, _ := strings.Cut(step, "@")
 	minutes, _ := strconv.Atoi(age)
 	at := time.Now().Add(time.Duration(minutes) * minute)
@@ -54,6 +54,16 @@ func (w *world) play(step string, declare job) (want []string) {
 	}
 	w.Wait(second)
 	return want
+}
+
+// playScript compares the results of all steps at the end.
+func (w *world) playScript(script string, declare job) {
+	w.T.Helper()
+	var want []string
+	for step := range strings.FieldsSeq(script) {
+		want = append(want, w.playStep(step, declare)...)
+	}
+	w.expect(want...)
 }
 
 func TestDeleteKeepsItsPlace(t *testing.T) {
@@ -80,11 +90,7 @@ func TestDeleteKeepsItsPlace(t *testing.T) {
 		for mode := range strings.FieldsSeq(c.modes) {
 			t.Run(c.name+", "+mode, func(t *testing.T) {
 				inWorld(t, 1, func(w *world) {
-					var want []string
-					for step := range strings.FieldsSeq(c.script) {
-						want = append(want, w.play(step, modes[mode])...)
-					}
-					w.expect(want...)
+					w.playScript(c.script, modes[mode])
 				})
 			})
 		}
@@ -99,11 +105,7 @@ func TestReplayGivesDeletesThePlacesOfTheApplication(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
-				var want []string
-				for step := range strings.FieldsSeq(script) {
-					want = append(want, w.play(step, declare)...)
-				}
-				w.expect(want...)
+				w.playScript(script, declare)
 				w.verb(0, declare, "reconcile")
 			})
 		})

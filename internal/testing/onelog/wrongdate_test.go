@@ -173,6 +173,22 @@ func TestRowThatIsAnnouncedEarlyHidesNoOtherRow(t *testing.T) {
 	})
 }
 
+// The first batch ends with the wrong date, and is all that one fetch gets.
+func TestWrongDateWaitsForTheNextFetch(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) { notWrong(b.Stream(in)).JoinTable(table(b), priceText).To(out) })
+	inWorld(t, 1, func(w *world) {
+		at := func(d time.Duration) time.Time { return w.at(d - hour) }
+		orders := []*kgo.Record{written(in, event{ID: "wrong", At: at(30 * minute)}, at(0)),
+			written(in, event{ID: "tea", At: at(2 * second)}, at(2*second))}
+		for i, r := range orders {
+			w.produce(written(rows, event{ID: "tea", N: int64(i), At: at(time.Duration(i) * minute)}, at(0)), r)
+		}
+		w.start(kolk.Config{Kafka: []kgo.Opt{kgo.FetchMaxPartitionBytes(1)}}, declare)
+		w.Wait(2 * second)
+		w.expect("tea=tea at 0")
+	})
+}
+
 func TestCommandsFindThePlacesOfTasks(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		at := func(d time.Duration) time.Time { return w.at(d - hour) }
