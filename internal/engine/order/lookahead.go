@@ -60,8 +60,8 @@ func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
 	return l
 }
 
-// isSuspect reports whether a record is dated ahead of its timestamp. Timestamps mean nothing if the
-// record that has set Time was ahead too, and they have not caught up since.
+// isSuspect reports whether a record is dated ahead of its timestamp. Timestamps mean nothing if
+// the record that has set Time was ahead too, and they have not caught up since.
 func (s *Source) isSuspect(r Times, rules Rules) bool {
 	latest := span.Add(r.Timestamp, Tolerance)
 	meansNothing := s.Skew < -Tolerance && s.Time > latest
