@@ -166,7 +166,7 @@ func (qs *Queues) Unpeeked(input int) *Record {
 // CutAt takes the place of the record from Unpeeked as the cut.
 func (qs *Queues) CutAt(input int, t EventTime) {
 	q := &qs.all[input]
-	place := q.newStamp(q.pastLimit.recs[0].Offset, t).Time
+	place := q.turnOf(&q.pastLimit.recs[0], t).Time
 	q.pastLimit.cut, q.pastLimit.hasCut = max(place, qs.lastPlace(q)), true
 }
 

@@ -11,25 +11,48 @@ import (
 // EventTime is what decoding has found out about the time of a record.
 type EventTime struct {
 	At int64 // ms
-	// HasOtherClock is set if At is not by the clock of its topic: see order.Source.Skew.
+	// HasOtherClock is set if At is not by the clock of its topic: see order.Times.
 	HasOtherClock bool
-	// IsFuture is set if the time that Advance returns is too far past the wall clock for a place.
-	IsFuture bool
+	Wall          int64        // see order.Rules
+	Behind        order.Behind // see Queues.LookAhead
+}
+
+// Of returns the times of the record that has this event time.
+func (t EventTime) Of(r *Record) order.Times {
+	return order.Times{Offset: r.Offset, Timestamp: r.Time, At: t.At, HasOtherClock: t.HasOtherClock}
 }
 
 // placing is the part of a queue that gives its records places, beside progressed.source.
 type placing struct {
-	rank  uint64      // see order.Place.Source
-	stamp order.Stamp // of the decoded head, unless the input is sorted
+	rank      uint64 // see order.Place.Source
+	isOrdered bool
+	// hasTurns is set if the records go through order.Source. Without Ordered, that is only needed
+	// for tombstones.
+	hasTurns, weighsTombstones bool
+
+	// The rest is of the decoded head.
+
+	stamp     order.Stamp // under Ordered, unless the input is sorted
+	goesAt    int64       // without Ordered: the time by which it is compared with other heads
+	headTurn  order.Turn  // with hasTurns
+	isInDoubt bool        // see tombstone.go
 }
 
-func newPlacing(in *graph.Input) placing {
-	rank := uint64(in.Rank) << 32
+func newPlacing(c *Config, in *graph.Input) placing {
+	p := placing{rank: uint64(in.Rank) << 32, stamp: order.Unordered(), isOrdered: c.Plan.IsOneLog(),
+		weighsTombstones: weighsTombstones(c, in)}
 	if in.IsMatch() {
-		rank |= uint64(meta.NameHash(in.Name))
+		p.rank |= uint64(meta.NameHash(in.Name))
 	}
-	return placing{rank: rank}
+	p.hasTurns = !in.Repartition && (p.isOrdered || p.weighsTombstones)
+	return p
 }
+
+// goAt sets the time at which the head of a source goes.
+func (p *placing) goAt(at int64) { p.stamp.Time, p.goesAt = at, at }
+
+// HasTurns reports whether SetTime needs EventTime.Wall and EventTime.Behind for an input.
+func (qs *Queues) HasTurns(input int) bool { return qs.all[input].hasTurns }
 
 // Undecoded returns the head of an input if it has no time yet, or nil. Decode it, and then call
 // SetTime or Pop.
@@ -43,18 +66,23 @@ func (qs *Queues) Undecoded(input int) *Record {
 // SetTime gives the head of an input its event time.
 func (qs *Queues) SetTime(input int, t EventTime) {
 	q := &qs.all[input]
-	q.known, q.time = true, t
-	if qs.isOneLog {
-		qs.placeHead(q)
-	}
-}
-
-func (qs *Queues) placeHead(q *queue) {
-	if !q.in.IsSorted {
-		q.stamp = q.newStamp(q.recs[q.head].Offset, q.time)
+	q.known, q.time, q.goesAt = true, t, t.At
+	if q.hasTurns {
+		q.placeHead()
 	}
 	if qs.Levels() {
 		qs.hasUncommitted = true // the frontier needs the place at which the source stops
+	}
+}
+
+func (q *queue) placeHead() {
+	r := &q.recs[q.head]
+	q.headTurn = q.turnOf(r, q.time)
+	q.stamp = order.Stamp{Flags: q.headTurn.Flags, Place: order.Place{Time: q.headTurn.Time, Source: q.rank,
+		Partition: q.partition.Partition, Offset: r.Offset}}
+	q.isInDoubt = q.weighsTombstones && q.headTurn.IsInDoubt()
+	if q.isInDoubt {
+		q.goAt(r.Time)
 	}
 }
 
@@ -64,38 +92,13 @@ func (qs *Queues) IsDecoded(input int) bool { return qs.all[input].known }
 // HeadTime returns the time of an input's decoded head.
 func (qs *Queues) HeadTime(input int) EventTime { return qs.all[input].time }
 
-// Advance returns the time to which the next record of an input would move its places under
-// Ordered. ok is false if the record moves none, so that EventTime.IsFuture does not matter.
-func (qs *Queues) Advance(input int, t EventTime) (to int64, ok bool) {
-	q := &qs.all[input]
-	to = q.byOwnClock(t)
-	return to, !q.in.Repartition && to > q.source.Time
+// turnOf returns the turn of the next record of a source.
+func (q *queue) turnOf(r *Record, t EventTime) order.Turn {
+	return q.source.Next(t.Of(r), t.Behind, q.rules(t))
 }
 
-// byOwnClock returns an event time by the clock of the topic.
-func (q *queue) byOwnClock(t EventTime) int64 {
-	if t.HasOtherClock {
-		return max(t.At-q.source.Skew, 0)
-	}
-	return t.At
-}
-
-// newStamp returns the stamp for the next record of an input that is not sorted.
-func (q *queue) newStamp(offset int64, t EventTime) order.Stamp {
-	if q.in.Repartition {
-		return order.Unordered()
-	}
-	var flags order.Flags
-	if t.HasOtherClock {
-		flags = order.OtherClock
-	}
-	at := q.byOwnClock(t)
-	// One record of next year would put its partition last for a year, and take all clocks there.
-	if t.IsFuture {
-		at = 0
-	}
-	return order.Stamp{Flags: flags, Place: order.Place{Time: q.source.TimeOf(offset, at), Source: q.rank,
-		Partition: q.partition.Partition, Offset: offset}}
+func (q *queue) rules(t EventTime) order.Rules {
+	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows, IsOrdered: q.isOrdered}
 }
 
 // HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.
@@ -111,7 +114,7 @@ func (q *queue) headStamp() *order.Stamp {
 
 // nextPlace returns a time that the next place of an input has at least.
 func (q *queue) nextPlace() int64 {
-	if q.known && !q.in.Repartition {
+	if q.known && !q.in.Repartition && !q.lacksBehind() {
 		if s := q.headStamp(); s.IsWatermark() {
 			return s.Time
 		}
@@ -125,7 +128,11 @@ func (qs *Queues) takePlace(q *queue) {
 	if !s.IsWatermark() {
 		return
 	}
-	q.source.Time, q.source.Skew = s.Time, q.recs[q.head].Time-q.time.At
+	if q.in.IsSorted {
+		q.source.Time = s.Time
+	} else {
+		q.source.Take(q.headTurn)
+	}
 	for i := range qs.all {
 		// Else a topic whose next record is a day later would stop the frontier behind it for a day.
 		if other := &qs.all[i]; other.sorted != nil && other.len() > 0 {
@@ -159,6 +166,9 @@ func (qs *Queues) savePlaces(q *queue, m *meta.Meta) {
 		marksOf(m).LoadEnd = meta.Some(q.source.LoadEnd)
 	}
 	hasPlaces := q.in.IsSorted || !q.in.Repartition
+	if !qs.isOneLog && q.hasTurns && q.source.Skew > order.ClockSkew { // a shorter one decides nothing
+		marksOf(m).Order.Skew = meta.Some(q.source.Skew)
+	}
 	if !qs.isOneLog || !q.started || !hasPlaces {
 		return
 	}

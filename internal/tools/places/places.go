@@ -27,43 +27,106 @@ type Unread struct {
 type Reader struct {
 	Cluster *cluster.Cluster
 	Catalog *text.Catalog
+	// MaxAhead is that of engine.Env. Without it, a record of the future counts with the last place.
+	MaxAhead int64
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
-// false. It leaves out those that have no event time.
+// false. It leaves out those that have no event time. A tombstone gets the earliest place that it
+// can have.
 func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int64) bool) error {
 	if u.From >= u.End {
 		return nil
 	}
-	topic, _ := r.Catalog.Topic(u.Topic)
-	source, future := u.source(), time.Now().UnixMilli()+meta.ClockSkew
-	return r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
-		rec := engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp}
-		for _, h := range x.Headers {
-			rec.Headers = append(rec.Headers, engine.Header(h))
-		}
-		at, err := topic.EventTime(&rec)
-		if engine.IsOutage(err) {
+	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, visit: visit}
+	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
+		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
+		if err != nil {
 			return err
-		} else if err != nil || at < 0 {
-			return nil
 		}
-		skew, hasOtherClock := x.Timestamp-at, u.Input.HasOwnTime && x.Value == nil
-		if hasOtherClock {
-			at = max(at-source.Skew, 0)
+		if order.ExceedsMaxAhead(times.At, s.rules.Wall, r.MaxAhead) {
+			times.At = dropped
 		}
-		if at > future {
-			at = 0
-		}
-		place := source.TimeOf(x.Offset, at)
-		if !hasOtherClock {
-			source.Time, source.Skew = place, skew
-		}
-		if !visit(x.Offset, place) {
+		s.waiting = append(s.waiting, times)
+		s.place(false)
+		if s.isStopped {
 			return cluster.ErrStop
 		}
 		return nil
 	})
+	if err == nil {
+		s.place(true)
+	}
+	return err
+}
+
+// scan places the records of one partition.
+type scan struct {
+	source    order.Source
+	rules     order.Rules
+	fillsTime bool
+	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
+	visit     func(offset, place int64) bool
+	isStopped bool
+}
+
+// place visits the waiting records whose turn is known.
+func (s *scan) place(isAtEnd bool) {
+	for ; len(s.waiting) > 0 && !s.isStopped; s.waiting = s.waiting[1:] {
+		times := s.filled(s.waiting[0])
+		if times.At < 0 {
+			continue
+		}
+		look := s.source.LookAhead(times, s.rules)
+		for k := 1; look.IsOpen() && k < len(s.waiting); k++ {
+			look.See(s.filled(s.waiting[k]))
+		}
+		if look.IsOpen() && !isAtEnd {
+			return
+		}
+		turn := s.source.Next(times, look.Behind, s.rules)
+		s.source.Take(turn)
+		s.isStopped = !s.visit(times.Offset, turn.Time)
+	}
+}
+
+// filled applies FillTime. The last place stands for the time of the partition.
+func (s *scan) filled(times order.Times) order.Times {
+	if s.fillsTime && times.At == noTime {
+		times.At = s.source.Time
+	}
+	return times
+}
+
+// Rules returns those by which a task would place a record now.
+func Rules(in *graph.Input) order.Rules {
+	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows, IsOrdered: true}
+}
+
+// These stand for the event time of a record that has none. FillTime replaces only noTime.
+const noTime, dropped = -1, -2
+
+// TimesOf returns the times of a record of an input. At is negative if it has no event time. An
+// error is an outage.
+func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.Record) (order.Times, error) {
+	times := order.Times{Offset: x.Offset, Timestamp: x.Timestamp, At: max(x.Timestamp, noTime)}
+	if !in.HasOwnTime {
+		return times, nil
+	}
+	rec := engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp}
+	for _, h := range x.Headers {
+		rec.Headers = append(rec.Headers, engine.Header(h))
+	}
+	t, _ := catalog.Topic(topic)
+	at, err := t.EventTime(&rec)
+	if engine.IsOutage(err) {
+		return times, err
+	}
+	times.At, times.HasOtherClock = max(at, noTime), x.Value == nil
+	if err != nil {
+		times.At = dropped
+	}
+	return times, nil
 }
 
 func (u Unread) source() order.Source {
