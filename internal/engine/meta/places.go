@@ -6,6 +6,8 @@ import "github.com/kolkstreams/kolk/internal/engine/order"
 type Order struct {
 	Place     Number // of the last record of the input
 	NextPlace Number // of its next record, if that is known and later
+	Least     Number // of the records of a sorted input that wait before the offset LeastEnd
+	LeastEnd  Number
 	Cut       Number // the place of the first record past the offset of a user's pause
 	Peeked    Number // no record from the offset of that pause up to this one has a place
 	Skew      Number // see order.Source
@@ -27,5 +29,6 @@ func (m *Meta) ForgetPlaces() {
 		o := &m.Marks.Order
 		o.Place = Some(order.Beginning)
 		o.NextPlace, o.Cut, o.Peeked = Number{}, Number{}, Number{}
+		o.Least, o.LeastEnd = Number{}, Number{}
 	}
 }

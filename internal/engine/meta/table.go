@@ -63,6 +63,8 @@ var table = []spec{
 	{"end:planned", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.End.Planned })},
 	{"place", mark, stays, placeForgotten, markField(func(m *Marks) *Number { return &m.Order.Place })},
 	{"next place", mark, stays, dropped, markField(func(m *Marks) *Number { return &m.Order.NextPlace })},
+	{"least", mark, mayGo, dropped, markField(func(m *Marks) *Number { return &m.Order.Least })},
+	{"least end", mark, mayGo, dropped, markField(func(m *Marks) *Number { return &m.Order.LeastEnd })},
 	{"cut", mark, stays, dropped, markField(func(m *Marks) *Number { return &m.Order.Cut })},
 	{"peeked", mark, stays, dropped, markField(func(m *Marks) *Number { return &m.Order.Peeked })},
 	{"skew", mark, stays, kept, markField(func(m *Marks) *Number { return &m.Order.Skew })},
