@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // A source partition at its end takes the newest time of the partitions that it meets. It is never
@@ -20,7 +21,8 @@ func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input in
 	if g.followsTopic && !s.HasOffsets {
 		return
 	}
-	limit, _ := t.newestOf(g, g.Lenders(false), q, s)
+	newest, idle := t.newestOf(g, g.Lenders(false), q, s)
+	limit := t.withinMaxIdle(newest, newest, idle, q)
 	nudge := t.lendForNudge(g, q, s)
 	if !g.HasLimit && nudge.own < 0 {
 		return
@@ -67,7 +69,17 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	f.lag = t.updateLag(g, s, min(f.sources.own, f.past))
 	at, mustCommit := g.decide(f)
 	t.hasUncommitted = t.hasUncommitted || mustCommit
-	return at
+	return t.withinMaxIdle(at, f.sources, f.idle, q)
+}
+
+// withinMaxIdle keeps a lent time behind the records that may be on their way. newest and idle are
+// from newestOf.
+func (t *Task) withinMaxIdle(lent, newest borrowed, idle int64, q *Question) borrowed {
+	limited := func(at, newest int64) int64 {
+		reached := max(at, span.Add(newest, max(idle, 0)))
+		return min(at, max(t.queues.MostLent(q.at, reached), -1))
+	}
+	return borrowed{limited(lent.own, newest.own), limited(lent.remote, newest.remote)}
 }
 
 // lendersOfNudge returns those whose time a source takes for a nudge. Rows must not lead a stream.

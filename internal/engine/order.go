@@ -47,7 +47,7 @@ func (o *ordering) reset() {
 
 // beginPlace is called when the head of an input is taken.
 func (t *Task) beginPlace(input int) {
-	t.order.stamper.Begin(*t.queues.HeadStamp(input))
+	t.order.stamper.Begin(t.queues.ChosenStamp(input))
 	for _, x := range t.agenda.span(Expiry, PeriodicTimers) {
 		x.runs = 0
 	}

@@ -61,7 +61,7 @@ func (t *Task) announce(input int) bool {
 	if at < 0 {
 		return false
 	}
-	o.stamper.Begin(*s)
+	o.stamper.Begin(t.queues.ChosenStamp(input))
 	for i := range t.sources {
 		promise := t.promiseOf(i, at)
 		for _, c := range o.led[input] {

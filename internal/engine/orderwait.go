@@ -1,10 +1,15 @@
 package engine
 
+import "github.com/kolkstreams/kolk/internal/engine/input"
+
 // This file says when a task asks for the surveys that its records wait for. Package input has the
 // rules of these waits.
 
 // frontierWait has the number of the last record that has waited for the frontier, and since when.
-type frontierWait struct{ waitsFor, waitsSince int64 }
+type frontierWait struct {
+	waitsFor, waitsSince int64
+	waitHasEnd           bool // its MaxIdle was not over
+}
 
 const (
 	// askAhead is the time between two rounds while records still have a permit, in ms.
@@ -23,10 +28,11 @@ func (t *Task) needsOfOrder(now int64, n *Needs) {
 		return
 	}
 	n.Survey.At = min(n.Survey.At, t.surveys.asked[0]+askAhead)
-	if t.queues.AwaitsFrontier(now) {
+	if _, w := t.queues.Wait(now); w.Reason == input.Frontier {
 		n.Survey.IsUrgent = true
-		if o.waitsFor != t.processed+1 {
-			o.waitsFor, o.waitsSince = t.processed+1, now
+		// Surveys have backed off while MaxIdle ran, so its end counts as a new wait.
+		if hasEnd := w.Until != Never; o.waitsFor != t.processed+1 || hasEnd != o.waitHasEnd {
+			o.waitsFor, o.waitsSince, o.waitHasEnd = t.processed+1, now, hasEnd
 		}
 		n.IsPrompt = now-o.waitsSince < promptFor
 	}

@@ -83,6 +83,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	t.pin()
 	t.endEmptyHolds()
 	t.noteMoves(now)
+	t.queues.NoteWall(now, t.env.Wall())
 	t.queues.NoteQuiet(now)
 	n.StopsRecords = t.queues.NeedsEnds(now)
 	n.Ends.IsUrgent = n.StopsRecords

@@ -32,7 +32,7 @@ type Wait struct {
 	Reason Reason
 	Input  int // for Unfetched, Unconfirmed and MaxIdle
 	// Until is when Process can go on without an event such as a fetch, on the clock of Process: 0 if
-	// it can now, and Never if it needs an event.
+	// it can now, and Never if it needs an event. After MaxIdle, a survey may have to follow.
 	Until int64
 }
 

@@ -293,8 +293,8 @@ func (d *Driver) Advance(by time.Duration) {
 	d.settle()
 }
 
-// idle moves the wall clock to each moment up to until at which a clock may be nudged, and does
-// what is due then.
+// idle moves the wall clock to each moment up to until at which a clock may be nudged or a wait
+// ends, and does what is due then.
 func (d *Driver) idle(until int64) {
 	d.t.Helper()
 	shortest := min(cmp.Or(d.opts.closeIdle, 1000), 1000)
@@ -316,6 +316,21 @@ func (d *Driver) idle(until int64) {
 		if next <= d.wall || isNew && !isFirst {
 			next = max(next, d.wall+pause)
 		}
-		d.wall = min(next, until)
+		waitEnd := d.firstWaitEnd()
+		d.wall = min(next, waitEnd, until)
+		if d.wall == waitEnd && waitEnd < until {
+			d.settle()
+		}
 	}
+}
+
+// firstWaitEnd returns when MaxIdle next ends for a record of an Ordered topology, or engine.Never.
+func (d *Driver) firstWaitEnd() int64 {
+	first := int64(engine.Never)
+	for i := 0; d.graph.IsOrdered && d.opts.maxIdle > 0 && i < len(d.tasks); i++ {
+		if until := d.tasks[i].Wait(d.wall).Until; until > d.wall {
+			first = min(first, until)
+		}
+	}
+	return first
 }

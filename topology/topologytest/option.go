@@ -64,7 +64,7 @@ func ManualCommit() Option { return option(func(o *options) { o.manual = true })
 
 // MaxIdle sets how long a task waits for an input without records, as kolk.Config.MaxIdle does.
 // Driver.Advance lets the time pass. By default tasks do not wait, because every record can be read
-// as soon as it is sent.
+// as soon as it is sent. With Ordered, each record waits as it does in an application.
 func MaxIdle(d time.Duration) Option {
 	return option(func(o *options) { o.maxIdle = d.Milliseconds() })
 }

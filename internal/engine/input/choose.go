@@ -20,6 +20,7 @@ func (qs *Queues) Choose(now int64) int {
 //
 //go:noinline
 func (qs *Queues) chooseOfMany(now int64) int {
+	qs.noteArrivals(now)
 	input, w := qs.choose(now)
 	if w.Reason != NoReason {
 		return -1
@@ -110,6 +111,14 @@ func (q *queue) turn() order.Place {
 		p.Source = math.MaxUint64
 	}
 	return p
+}
+
+// turnTime is the time of turn.
+func (q *queue) turnTime() int64 {
+	if at := q.headStamp().Time; at > order.Beginning || !q.in.Repartition {
+		return at
+	}
+	return q.recs[q.head].Time
 }
 
 // HeadPlace returns the place of an input's next record. Unless the input is sorted, that must be

@@ -20,6 +20,7 @@ func noPlaces() takenPlaces { return takenPlaces{latest: order.Beginning} }
 type disorder struct {
 	behind     int64 // see OutOfOrder
 	mostBehind int64 // see MostOutOfOrder
+	neededIdle int64 // see NeededMaxIdle
 }
 
 // noteDisorder is called when the head of a queue is taken, before takePlace. It has the argument
@@ -41,6 +42,11 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	if s.IsWatermark() {
 		taken.latest = max(taken.latest, s.Time)
 	}
+	// The results of clocks have no path. They come late by design, and no MaxIdle changes that.
+	mayBeOfClock := q.in.Delay != graph.NoDelay && s.Path == 0
+	if passed := max(taken.latest, reached); !mayBeOfClock && s.Time >= 0 && s.Time < passed {
+		q.neededIdle = max(q.neededIdle, qs.idleToCover(s, passed))
+	}
 	if q.in.Delay != graph.NoDelay || s.Time < 0 {
 		return false
 	}
@@ -52,6 +58,23 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	isUntrusted := !q.in.Repartition && !q.time.HasOtherClock && q.time.At > s.Time
 	return isOvertaken || isUntrusted || s.Time < reached
 }
+
+// liveWithin is by how many ms a task may be behind the wall clock for its input to count as live.
+const liveWithin = 60_000
+
+// idleToCover returns a MaxIdle with which a late record would have come before the task passed it.
+func (qs *Queues) idleToCover(late *order.Stamp, passed int64) int64 {
+	needed := passed - late.Time + max(qs.config.MaxIdle, 0)
+	wall := qs.waits.now + qs.waits.toWall
+	if wall-passed > liveWithin { // in an import or after a downtime, its age says nothing
+		return needed
+	}
+	return max(needed, wall-late.Time-qs.waits.waited)
+}
+
+// NeededMaxIdle returns a MaxIdle, in ms, that would have covered all records of an input which a
+// later record or a nudge has passed; 0 if there was none.
+func (qs *Queues) NeededMaxIdle(input int) int64 { return qs.all[input].neededIdle }
 
 // OutOfOrder returns how many records of an input an Ordered task has taken after later ones since
 // it was opened, because they had not reached Kafka then.

@@ -28,6 +28,7 @@
 //	choose.go                         which head is first
 //	place.go                          the time and the place of a record
 //	wait.go, ends.go, permits.go      how long it waits for empty inputs, and for records in flight
+//	maxidle.go, arrivals.go           when that wait ends under Ordered
 //	rows.go, ahead.go                 how long for the rows of a table, and for slower tasks
 //	promise.go, quiet.go, disorder.go what its turn says of other inputs; idle ones; late records
 //	halt.go, cut.go                   where a pause stops

@@ -42,16 +42,24 @@ func (qs *Queues) HasMeetings() bool { return qs.meeting > 1 }
 func (qs *Queues) AllMeet() bool { return qs.meeting == len(qs.all) }
 
 // unconfirmed returns an input whose end must be confirmed before the head of another is taken, or
-// -1.
-func (qs *Queues) unconfirmed(input int) int {
+// -1. began is the waitBegan of that head.
+func (qs *Queues) unconfirmed(input int, began int64) int {
+	if !qs.all[input].meets {
+		return -1
+	}
+	return qs.firstUnconfirmed(input, began)
+}
+
+// firstUnconfirmed is unconfirmed for any head.
+func (qs *Queues) firstUnconfirmed(input int, began int64) int {
 	q := &qs.all[input]
-	for i := 0; q.meets && i < len(qs.all); i++ {
+	for i := range qs.all {
 		other := &qs.all[i]
 		if !other.meets || !other.started || other.len() > 0 || !qs.isAheadOf(q, other) || qs.isCutOff(i) {
 			continue
 		}
 		coversHead := other.confirms != nil && q.recs[q.head].Offset < other.confirms[input]
-		if !coversHead || other.confirmedAt < qs.idleUntil(other) {
+		if !coversHead || other.confirmedAt < qs.idleUntil(other, began) {
 			return i
 		}
 	}
@@ -61,18 +69,21 @@ func (qs *Queues) unconfirmed(input int) int {
 // isAheadOf reports whether the next record of another source may go before the head of q.
 func (qs *Queues) isAheadOf(q, other *queue) bool {
 	if qs.isOneLog {
-		return q.headStamp().Time >= other.source.Time
+		return q.turnTime() >= other.source.Time
 	}
 	return q.time.At > other.partitionTime
 }
 
-// idleUntil returns when records have waited MaxIdle for an input; -1 if they do not wait so. Only
-// a request from then on shows that no record has come meanwhile.
-func (qs *Queues) idleUntil(q *queue) int64 {
-	if q.idleSince >= 0 && qs.config.MaxIdle > 0 {
-		return span.Add(q.idleSince, qs.config.MaxIdle)
+// idleUntil returns when a head has waited MaxIdle for an empty input; noWait if it does not wait
+// so. Only a request from then on shows that no record has come meanwhile.
+func (qs *Queues) idleUntil(empty *queue, began int64) int64 {
+	switch {
+	case qs.waits.areUsed:
+		return qs.endOfWait(began)
+	case empty.idleSince >= 0 && qs.config.MaxIdle > 0:
+		return span.Add(empty.idleSince, qs.config.MaxIdle)
 	}
-	return -1
+	return noWait
 }
 
 // NeedsEnds reports whether a record waits for a survey with the ends of the sources.
@@ -81,7 +92,8 @@ func (qs *Queues) NeedsEnds(now int64) bool {
 		if !qs.all[i].known || qs.IsStopped(i) {
 			continue
 		}
-		if k := qs.unconfirmed(i); k >= 0 && !qs.all[k].hasUnseen() && now >= qs.idleUntil(&qs.all[k]) {
+		began := qs.waitBegan(&qs.all[i], now)
+		if k := qs.unconfirmed(i, began); k >= 0 && !qs.all[k].hasUnseen() && now >= qs.idleUntil(&qs.all[k], began) {
 			return true
 		}
 	}
@@ -97,6 +109,9 @@ func (qs *Queues) confirmEnds(question Question, s *progress.Survey) bool {
 			continue
 		}
 		end, ok := s.End(q.partition)
+		if ok && q.hasNoLeader {
+			qs.waits.restart()
+		}
 		q.noteLeader(ok)
 		if ok {
 			q.end, q.confirms, q.confirmedAt = max(q.end, end), question.known, question.at

@@ -10,6 +10,9 @@ import (
 // A task with a sorted input takes a record only with an order.Permit. A round begins with a survey
 // for all records that the task knows of then. Each later survey moves the round's frontier, and
 // gives a permit, until upstream has committed all that it had at the beginning.
+//
+// With MaxIdle, a round is only for the records whose wait was over at its beginning. Each survey
+// then gives one more permit, for the records that all sources have passed.
 
 // frontiers is what a task knows of the records that are in flight to it. Nothing of it is stored.
 type frontiers struct {
@@ -59,18 +62,25 @@ func (qs *Queues) AwaitsFrontier(now int64) bool {
 func (qs *Queues) Slowest() progress.TopicPartition { return qs.frontiers.slowest.TopicPartition }
 
 // permitFor returns the permit for the head of an input, or why that must wait. It returns neither
-// for a record that needs no permit.
-func (qs *Queues) permitFor(input int) (*order.Permit, Wait) {
+// for a record that needs no permit. began is its waitBegan.
+func (qs *Queues) permitFor(input int, began, now int64) (*order.Permit, Wait) {
 	q := &qs.all[input]
 	if q.in.Repartition && (!q.in.IsSorted || q.sorted.IsOverdue()) {
 		return nil, Wait{}
 	}
-	p, toFetch := qs.frontiers.permits.Find(input, q.recs[q.head].Offset, q.headStamp().Time, qs.unfetched)
+	// A permit may be older than the end of the wait for the task's own sources.
+	if qs.waits.areUsed && qs.firstUnconfirmed(input, began) >= 0 {
+		return nil, Wait{Reason: Frontier, Until: never}
+	}
+	waitEnd := qs.endOfWaitUpstream(began)
+	p, toFetch := qs.frontiers.permits.Find(input, q.recs[q.head].Offset, q.headStamp().Time, waitEnd, qs.unfetched)
 	switch {
 	case p != nil:
 		return p, Wait{}
 	case toFetch >= 0:
 		return nil, Wait{Reason: Unfetched, Input: toFetch, Until: never}
+	case waitEnd > now:
+		return nil, Wait{Reason: Frontier, Until: waitEnd}
 	}
 	return nil, Wait{Reason: Frontier, Until: never}
 }
@@ -129,24 +139,37 @@ func (qs *Queues) notePermits(question Question, s *progress.Survey) (isNew bool
 	f, hasWaited := &qs.frontiers, qs.AwaitsFrontier(question.at)
 	f.permits.Drop(qs.isSpent)
 	f.slowest = progress.Cause{}
-	patience, open := int64(qs.patience()), f.rounds
-	if n := len(open); n == 0 || !slices.Equal(open[n-1].known, question.known) {
-		open = append(open, &round{Question: question, reached: order.Beginning})
+	waitEnd := qs.firstWaitEnd(question.at)
+	open := slices.DeleteFunc(f.rounds, func(r *round) bool { return r.at < waitEnd })
+	n := len(open)
+	coversAll := n > 0 && slices.Equal(open[n-1].known, question.known)
+	if !coversAll && question.at >= waitEnd {
+		frontier := progress.Frontier{HasWaits: qs.waits.areUsed}
+		open = append(open, &round{Frontier: frontier, Question: question, reached: order.Beginning})
 	}
 	f.rounds = nil
 	for _, r := range open {
 		if qs.hasTakenAll(r.known) {
 			continue
 		}
-		isFinal := qs.moveFrontier(r, s, permit, question.at-r.at < patience)
-		// With MaxIdle, rounds last long. If all began at once, later records would wait twice.
-		n := len(f.rounds)
-		hasRoom := n == 0 || n < mostRounds && r.at-f.rounds[n-1].at >= patience/(mostRounds-1)
-		if !isFinal && hasRoom {
+		isFinal := qs.moveFrontier(r, s, permit)
+		if !isFinal && len(f.rounds) < mostRounds {
 			f.rounds = append(f.rounds, r)
 		}
 	}
+	if qs.waits.areUsed {
+		qs.permitPassed(question, s, permit)
+	}
 	return hasWaited && !qs.AwaitsFrontier(question.at)
+}
+
+// firstWaitEnd returns from when on a round is of use to the next record.
+func (qs *Queues) firstWaitEnd(now int64) int64 {
+	input, _ := qs.first()
+	if input < 0 {
+		return noWait
+	}
+	return qs.endOfWaitUpstream(qs.waitBegan(&qs.all[input], now))
 }
 
 // permitOf returns the ends and holds of a survey. ok is false if a leader has not answered.
@@ -166,15 +189,36 @@ func (qs *Queues) permitOf(s *progress.Survey) (p order.Permit, ok bool) {
 }
 
 // moveFrontier completes a permit for a round, and reports whether it is the last one.
-func (qs *Queues) moveFrontier(r *round, s *progress.Survey, p order.Permit, waitsForSources bool) (isFinal bool) {
-	f, least := &qs.frontiers, progress.Mark{At: never}
+func (qs *Queues) moveFrontier(r *round, s *progress.Survey, p order.Permit) (isFinal bool) {
+	least, isFinal := qs.frontierOf(&r.Frontier, s, false)
+	// The same frontier with later ends would be of no use.
+	if least > r.reached || isFinal {
+		r.reached = least
+		p.Known, p.Frontier, p.WaitEnd = r.known, least, r.at
+		qs.frontiers.permits.Add(&p)
+	}
+	return isFinal
+}
+
+// permitPassed completes a permit for the records that all sources have passed.
+func (qs *Queues) permitPassed(question Question, s *progress.Survey, p order.Permit) {
+	p.Known, p.WaitEnd = question.known, never
+	p.Frontier, _ = qs.frontierOf(new(progress.Frontier), s, true)
+	if !qs.isSpent(&p) {
+		qs.frontiers.permits.Add(&p)
+	}
+}
+
+// frontierOf is progress.Frontier.At for all sorted inputs. It notes the first cause of a survey.
+func (qs *Queues) frontierOf(f *progress.Frontier, s *progress.Survey, waitsForSources bool) (at int64, isFinal bool) {
+	least := progress.Mark{At: never}
 	isFinal = true
 	for i := range qs.all {
 		q := &qs.all[i]
 		if !q.in.IsSorted || !q.started {
 			continue
 		}
-		m, isRead := r.At(s, q.in.Node, waitsForSources && !qs.halt.Rests)
+		m, isRead := f.At(s, q.in.Node, waitsForSources)
 		if cut := qs.frontierOfCut(s, q.in, waitsForSources); cut.At < m.At {
 			m, isRead = cut, false
 		}
@@ -183,16 +227,10 @@ func (qs *Queues) moveFrontier(r *round, s *progress.Survey, p order.Permit, wai
 			least = m
 		}
 	}
-	if f.slowest.Topic == "" {
-		f.slowest = least.By
+	if qs.frontiers.slowest.Topic == "" {
+		qs.frontiers.slowest = least.By
 	}
-	// The same frontier with later ends would be of no use.
-	if least.At > r.reached || isFinal {
-		r.reached = least.At
-		p.Known, p.Frontier = r.known, least.At
-		f.permits.Add(&p)
-	}
-	return isFinal
+	return least.At, isFinal
 }
 
 // hasTakenAll reports whether all records before some offsets are done.

@@ -53,8 +53,8 @@ func (qs *Queues) placeHead(q *queue) {
 	if !q.in.IsSorted {
 		q.stamp = q.newStamp(q.recs[q.head].Offset, q.time)
 	}
-	if qs.Levels() {
-		qs.hasUncommitted = true // the frontier needs the place at which the source stops
+	if qs.Levels() || qs.waits.areReported {
+		qs.hasUncommitted = true // the frontier needs the place at which the source stops or waits
 	}
 }
 
@@ -170,7 +170,19 @@ func (qs *Queues) savePlaces(q *queue, m *meta.Meta) {
 	if next := q.nextPlace(); next > q.source.Time {
 		x.NextPlace = meta.Some(next)
 	}
+	if qs.waits.areReported {
+		q.saveLeast(x)
+	}
 	q.pastLimit.writeMarks(x)
+}
+
+// saveLeast adds the place of a sorted input's head. That is no next place: an earlier record may
+// yet be fetched.
+func (q *queue) saveLeast(x *meta.Order) {
+	hasHead := q.in.IsSorted && q.len() > 0
+	if hasHead && q.sorted.IsExact() && q.headStamp().Time > q.source.Time {
+		x.Least, x.LeastEnd = meta.Some(q.headStamp().Time), meta.Some(q.position)
+	}
 }
 
 // LoadUpTo sets the end of what a table loads first, for a driver that does not know it at Start.

@@ -21,6 +21,10 @@ func TestEachRecordComesOnceAndInOrder(t *testing.T) {
 		r := &run{world: newWorld(t, seed)}
 		for range 100 {
 			r.move()
+			if r.isLive {
+				r.pass(r.rand.Int64N(2))
+				r.keepUp()
+			}
 		}
 		r.finish()
 		r.setHalt(input.Halt{})
@@ -45,7 +49,7 @@ func (r *run) move() {
 	case n < 50:
 		r.ask()
 	case n < 55:
-		r.now += r.rand.Int64N(50)
+		r.pass(r.rand.Int64N(50))
 	case n < 63:
 		r.commit()
 	case n < 66:
@@ -61,6 +65,27 @@ func (r *run) move() {
 		for range 1 + r.rand.IntN(3) {
 			r.step()
 		}
+	}
+}
+
+// keepUp often does all that the task can. Random moves alone are too slow to overtake a producer.
+func (r *run) keepUp() {
+	if r.rand.IntN(3) > 0 {
+		return
+	}
+	for partition, x := range r.writers {
+		r.write(partition, r.rand.IntN(len(x.events)+1))
+	}
+	for i, l := range r.logs {
+		if r.rand.IntN(3) > 0 {
+			r.fetch(i, 0, l.end())
+		}
+	}
+	r.step()
+	r.ask()
+	r.answer()
+	r.pass(pick[int64](r.world, 0, 0, 0, 20)) // the answer grows old
+	for r.step() {
 	}
 }
 
@@ -96,6 +121,12 @@ func (r *run) step() bool {
 	}
 	e := r.eventOf(i, r.Head(i))
 	r.checkTurn(e)
+	if r.isLive && r.hasPlace(e) && e.place.Time >= 0 {
+		// Tasks downstream take this time off their own waits.
+		if waited := int64(r.ChosenStamp(i).Waited); waited > r.now-epoch-e.place.Time {
+			r.fatalf("%v has waited %d ms at %d, which is longer than it exists", e, waited, r.now)
+		}
+	}
 	r.Take(i, -1)
 	r.pop(e)
 	return true
@@ -138,6 +169,7 @@ func (r *run) hasPlace(e *event) bool { return !e.isDropped && r.in(e.input).Nam
 // finish gives the task all records, surveys and time that it may wait for. It must then be done
 // with all records before the limits.
 func (r *run) finish() {
+	r.pass(100)
 	for partition, x := range r.writers {
 		r.write(partition, len(x.events))
 	}
@@ -150,7 +182,7 @@ func (r *run) finish() {
 		r.answer()
 		for r.step() {
 		}
-		r.now += 50
+		r.pass(50)
 	}
 	for _, e := range r.events {
 		if !e.isDone && !r.isPastLimit(e) {

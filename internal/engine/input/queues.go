@@ -40,6 +40,7 @@ type Queues struct {
 	expectsNoMore bool // see ExpectNoMore
 	meeting       int  // how many inputs have meets
 	halt          halt
+	waits         recordWaits
 	frontiers     frontiers
 	awaited       awaitedRows
 	ahead         ahead
@@ -67,10 +68,11 @@ type queue struct {
 	committed  committed // what Rollback returns to
 	// position is the offset of the next fetch. end is the last known end of the partition.
 	position, end int64
-	// idleSince is when MaxIdle began to run for this queue. It runs while the queue is empty, its
-	// partition is read to the end, and another queue has records. Otherwise idleSince is -1, also
-	// while records wait for others that are not fetched yet.
+	// idleSince is when MaxIdle began to run for this queue, without Ordered. It runs while the queue
+	// is empty, its partition is read to the end, and another queue has records. Otherwise idleSince
+	// is -1, also while records wait for others that are not fetched yet.
 	idleSince int64
+	arrivals  arrivals
 	pastLimit lookahead // empty unless Halt.CutsLog is set
 
 	sorting
@@ -91,7 +93,7 @@ func New(c Config) *Queues {
 		})
 	}
 	if qs.isOneLog {
-		qs.frontiers = newFrontiers(&c)
+		qs.waits, qs.frontiers = newRecordWaits(&c), newFrontiers(&c)
 		qs.halt.touchesSorted, qs.halt.commonPlace = c.Plan.TouchesSorted(c.Sub), order.Beginning
 	}
 	qs.markCommitted()
@@ -114,6 +116,9 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 	recs, position = qs.withinLimit(input, recs, position)
 	for len(recs) > 0 && recs[0].Offset < q.position {
 		recs = recs[1:]
+	}
+	if q.in.IsSorted && qs.waits.areReported && position > q.position {
+		qs.hasUncommitted = true // see saveLeast
 	}
 	q.position, q.end = max(q.position, position), max(q.end, end)
 	if q.sorted != nil {
@@ -156,6 +161,7 @@ func (qs *Queues) Truncate(input int, from int64) error {
 	}
 	q.position, q.end = from, from // the old end is lost, too: no record must wait for it
 	q.committed.next = min(q.committed.next, from)
+	q.arrivals.truncate(from)
 	if q.sorted != nil {
 		return qs.truncateSorted(q, from)
 	}

@@ -24,6 +24,7 @@ func (qs *Queues) patience() progress.Patience {
 // NoteQuiet notes since when the inputs have been read to their known ends, and since when their
 // times stand still. Call it often.
 func (qs *Queues) NoteQuiet(now int64) {
+	qs.noteArrivals(now)
 	for i := range qs.all {
 		q := &qs.all[i]
 		if q.isAtEnd() {

@@ -1,7 +1,5 @@
 package input
 
-import "github.com/kolkstreams/kolk/internal/state/span"
-
 // Reason says why no record can be taken.
 type Reason uint8
 
@@ -22,7 +20,7 @@ type Wait struct {
 	Reason Reason
 	Input  int // for Unfetched, Unconfirmed and MaxIdle
 	// Until is when the wait ends without an event such as a fetch: 0 if there is no wait, and the
-	// largest time if it needs an event.
+	// largest time if it needs an event. With MaxIdle, a survey may have to follow.
 	Until int64
 }
 
@@ -59,9 +57,12 @@ func (qs *Queues) waitForFetch() Wait {
 
 // waitOf returns why the first of all heads must wait.
 func (qs *Queues) waitOf(input int, now int64) (w Wait) {
+	head := &qs.all[input]
+	began := qs.waitBegan(head, now)
+	qs.waits.noteChosen(began, now, qs.config.MaxIdle)
 	for i := range qs.all { // all of them, so that the wait for every empty queue begins at once
 		if q := &qs.all[i]; !q.known && q.started && !qs.isCutOff(i) && !qs.IsSorted(i) {
-			if until := qs.waitsUntil(q, now); until > max(now, w.Until) {
+			if until := qs.waitsUntil(head, q, began, now); until > max(now, w.Until) {
 				w = Wait{Reason: MaxIdle, Input: i, Until: until}
 			}
 		}
@@ -69,21 +70,22 @@ func (qs *Queues) waitOf(input int, now int64) (w Wait) {
 	switch {
 	case qs.IsStopped(input):
 		return Wait{Reason: Paused, Until: never}
-	case w.Reason == MaxIdle && qs.all[w.Input].idleSince < 0:
+	case w.Reason == MaxIdle && qs.all[w.Input].hasUnseen():
 		w.Reason = Unfetched
 	case w.Reason == NoReason && qs.HasMeetings():
-		if i := qs.unconfirmed(input); i >= 0 {
+		if i := qs.unconfirmed(input, began); i >= 0 {
 			w = Wait{Reason: Unconfirmed, Input: i, Until: never}
 		}
 	}
 	if w.Reason == NoReason && qs.frontiers.areAwaited {
-		qs.frontiers.chosen, w = qs.permitFor(input)
+		qs.frontiers.chosen, w = qs.permitFor(input, began, now)
 	}
 	return w
 }
 
-// waitsUntil returns until when records must wait for an input that is empty and not sorted.
-func (qs *Queues) waitsUntil(q *queue, now int64) int64 {
+// waitsUntil returns until when a head must wait for an input that is empty and not sorted. began
+// is its waitBegan.
+func (qs *Queues) waitsUntil(head, q *queue, began, now int64) int64 {
 	switch {
 	case qs.config.IsReplay: // it has fetched all that its goal allows, which may end within a load
 		return now
@@ -97,10 +99,12 @@ func (qs *Queues) waitsUntil(q *queue, now int64) int64 {
 	case qs.isOneLog && q.in.Repartition:
 		// The topic closes a cycle. Each round trip would stop a backlog for MaxIdle again.
 		return now
-	case q.idleSince < 0:
+	case qs.isOneLog && !qs.isAheadOf(head, q):
+		return now
+	case !qs.isOneLog && q.idleSince < 0:
 		q.idleSince = now
 	}
-	return span.Add(q.idleSince, qs.config.MaxIdle)
+	return qs.idleUntil(q, began)
 }
 
 // ExpectNoMore says whether the input has ended, so that no record waits MaxIdle for another.

@@ -24,7 +24,8 @@ import (
 //	r      a repartition topic, which two tasks write from the partitions of the source "a"
 //	loop   a repartition topic that closes a cycle
 //
-// All records of sources are on the broker from the start.
+// With Ordered and MaxIdle, most worlds are live: each record reaches the broker within
+// MaxIdle of its place. Otherwise all records of sources are there from the start.
 type world struct {
 	*input.Queues
 	t       *testing.T
@@ -36,6 +37,7 @@ type world struct {
 	graph    *graph.Graph
 	surveyor progress.Surveyor
 	now      int64
+	isLive   bool
 	logs     []*log   // by input
 	writers  []writer // of "r"
 	halt     input.Halt
@@ -52,7 +54,8 @@ type event struct {
 	offset    int64
 	time      int64
 	place     order.Place
-	isDropped bool // it cannot be decoded
+	arrival   int64 // when its source partition gets it, on the clock of the queues
+	isDropped bool  // it cannot be decoded
 	isDone    bool
 }
 
@@ -64,13 +67,14 @@ func (e *event) String() string {
 type log struct {
 	events []*event
 	recs   []input.Record
+	toCome int64 // how many of the events have not arrived
 }
 
-func (l *log) end() int64 { return int64(len(l.events)) }
+func (l *log) end() int64 { return int64(len(l.events)) - l.toCome }
 
 func (l *log) append(e *event, headers ...input.Header) {
 	if e != nil {
-		e.offset = l.end()
+		e.offset = int64(len(l.events))
 		l.recs = append(l.recs, input.Record{Offset: e.offset, Time: e.time, Headers: headers})
 	}
 	l.events = append(l.events, e)
@@ -82,10 +86,13 @@ type writer struct {
 	next   int
 }
 
+// epoch is what the clock of the queues shows at the event time 0.
+const epoch = 1000
+
 func pick[T any](w *world, all ...T) T { return all[w.rand.IntN(len(all))] }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: 1000}
+	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: epoch}
 	isOrdered, isReplay := pick(w, true, true, true, false), w.rand.IntN(8) == 0
 	paths := []string{"b > !out"}
 	for _, path := range []string{"c > !out", "r > !out", "loop > !out, b > @loop"} {
@@ -104,10 +111,13 @@ func newWorld(t *testing.T, seed uint64) *world {
 	if isOrdered && !isReplay {
 		w.config.MaxIdle = max(w.config.MaxIdle, 0)
 	}
+	w.isLive = isOrdered && !isReplay && w.config.MaxIdle > 0 && pick(w, true, true, false)
+	w.config.HasOldEnds = w.config.HasOldEnds || w.isLive
 	w.surveyor = progress.Surveyor{Plan: w.config.Plan, Patience: progress.PatienceOf(w.config.MaxIdle, 0)}
-	w.name = fmt.Sprintf("seed %d, %q, Ordered %t, replay %t, MaxIdle %d", seed, paths, isOrdered, isReplay,
-		w.config.MaxIdle)
+	w.name = fmt.Sprintf("seed %d, %q, Ordered %t, replay %t, MaxIdle %d, live %t", seed, paths, isOrdered,
+		isReplay, w.config.MaxIdle, w.isLive)
 	w.fillLogs()
+	w.pass(0)
 	w.offsets = slices.Repeat([]meta.Committed{{Meta: meta.Meta{PartitionTime: -1}}}, len(w.logs))
 	w.start(false)
 	w.commit()
@@ -145,7 +155,7 @@ func (w *world) fillLogs() {
 // draw returns the events of a partition. Their times have ties and lag. The time of a place is the
 // latest one of its partition so far, and rows that are loaded go before all other records.
 func (w *world) draw(i int, source *graph.Input, partition int32) (all []*event) {
-	var at, latest int64
+	var at, latest, arrival int64
 	for n := range w.rand.Int64N(12) {
 		at += w.rand.Int64N(4)
 		e := &event{input: i, offset: -1, time: max(0, at-pick[int64](w, 0, 0, 0, 5)), isDropped: w.rand.IntN(8) == 0}
@@ -155,11 +165,32 @@ func (w *world) draw(i int, source *graph.Input, partition int32) (all []*event)
 		e.place = order.Place{Time: latest, Source: uint64(source.Rank) << 32, Partition: partition, Offset: n}
 		if source.Load == graph.LoadsAll {
 			e.place.Time -= 1000
+		} else if w.isLive {
+			arrival = max(arrival, epoch+latest+pick(w, 0, 0, w.config.MaxIdle/2, w.config.MaxIdle))
 		}
+		e.arrival = arrival
 		all = append(all, e)
 	}
 	w.events = append(w.events, all...)
 	return all
+}
+
+// pass lets some ms pass, in which records arrive.
+func (w *world) pass(ms int64) {
+	w.now += ms
+	for i, l := range w.logs {
+		if w.in(i).Name != "r" {
+			l.toCome = int64(len(l.events) - w.arrived(l.events))
+		}
+	}
+}
+
+// arrived returns how many of the events of a source partition are on the broker.
+func (w *world) arrived(events []*event) int {
+	if i := slices.IndexFunc(events, func(e *event) bool { return e != nil && e.arrival > w.now }); i >= 0 {
+		return i
+	}
+	return len(events)
 }
 
 func (w *world) note(format string, args ...any) {
@@ -184,6 +215,7 @@ func (w *world) start(hasOldEnds bool) {
 	w.forgetOpen()
 	w.Queues, w.answer = input.New(w.config), nil
 	w.FindMeetings(false)
+	w.NoteWall(w.now, w.now-epoch)
 	for i, o := range w.offsets {
 		end := w.logs[i].end()
 		if hasOldEnds && !w.in(i).Repartition {
@@ -239,10 +271,13 @@ func (w *world) fetch(i int, again, n int64) {
 // write lets a task upstream commit its next records.
 func (w *world) write(partition, n int) {
 	x := &w.writers[partition]
-	for ; n > 0 && x.next < len(x.events); n-- {
+	for ; n > 0 && x.next < w.arrived(x.events); n-- {
 		e := x.events[x.next]
 		stamp := order.Stamp{Place: e.place, Writer: int32(partition)}
 		stamp.Path = stamp.Path.Result(0)
+		if w.isLive {
+			stamp.Waited = int32(min(w.now-e.arrival, pick(w, 0, w.config.MaxIdle)))
+		}
 		w.logs[e.input].append(e, input.Header{Key: order.Header, Value: stamp.Append(nil)})
 		x.next++
 		if n == 1 {
@@ -254,7 +289,7 @@ func (w *world) write(partition, n int) {
 
 // ask asks for a survey. w.answer hands it over.
 func (w *world) ask() {
-	w.note("ask")
+	w.note("ask at %d", w.now)
 	question := w.Question(w.now)
 	var all []progress.Partition
 	add := func(in *graph.Input, partition int, next, end int64, m meta.Meta) {
@@ -268,7 +303,7 @@ func (w *world) ask() {
 			m.PartitionTime = x.events[x.next-1].place.Time
 		}
 		m.Marks.Order.Place = meta.Some(m.PartitionTime)
-		add(w.graph.Subs[0].Inputs[0], partition, int64(x.next), int64(len(x.events)), m)
+		add(w.graph.Subs[0].Inputs[0], partition, int64(x.next), int64(w.arrived(x.events)), m)
 	}
 	for i, o := range w.offsets {
 		add(w.in(i), 0, o.Next, w.logs[i].end(), o.Meta)

@@ -10,7 +10,7 @@
 //     those of a clock take their own time. The records of one writer keep their order, so a
 //     removal cannot overtake its addition. The reader raises a place that goes back.
 //  3. A task takes the least place of all its inputs, once a [Permit] shows that no earlier one is
-//     in flight. A record never waits for a clock.
+//     in flight. A record never waits for a clock. It waits once, over all hops, for quiet sources.
 //  4. Before a record, the clocks that its input leads go to its place. So timers and expiry come
 //     first, and lateness does not depend on the other keys of a task.
 //  5. A commit stores the first offset that is not done, and a [Cursor] for the records after it

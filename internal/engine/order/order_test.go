@@ -153,6 +153,23 @@ func TestStoredBytes(t *testing.T) {
 	}
 }
 
+func TestWaitIsAFieldAtTheEndOfTheStamp(t *testing.T) {
+	s := Stamp{Place: Place{Time: 1000}}
+	plain := s.Append(nil)
+	s.Waited = 2000
+	if got, want := fmt.Sprintf("%x", s.Append(nil)), fmt.Sprintf("%xd00f", plain); got != want {
+		t.Errorf("the stamp is %s, want %s", got, want)
+	}
+	if got, ok := ParseStamp(append(s.Append(nil), 9)); got != s || !ok {
+		t.Errorf("with a later field: got %+v, want %+v", got, s)
+	}
+	var stamper Stamper
+	stamper.Begin(s)
+	if before, after := stamper.OfClock(1000, 5000), stamper.OfClock(1001, 5000); before.Waited != 2000 || after.Waited != 0 {
+		t.Errorf("results of a clock have waited %d ms up to the record, and %d after it", before.Waited, after.Waited)
+	}
+}
+
 func TestLoadedRowsComeFirst(t *testing.T) {
 	s := Source{Time: Beginning, LoadEnd: 2}
 	if first, second := s.TimeOf(0, 5000), s.TimeOf(1, 6000); first >= second || second >= -1 {
@@ -175,7 +192,7 @@ func TestOldPermitNeedsLessFetching(t *testing.T) {
 		mayGo        bool
 		toFetch      int
 	}{{9, 0, true, -1}, {10, 0, false, 0}, {9, 1, false, 0}, {9, 1000, false, -1}} {
-		if p, toFetch := ps.Find(0, c.offset, c.time, unfetched); (p != nil) != c.mayGo || toFetch != c.toFetch {
+		if p, toFetch := ps.Find(0, c.offset, c.time, 0, unfetched); (p != nil) != c.mayGo || toFetch != c.toFetch {
 			t.Errorf("%+v: got %v, %d", c, p, toFetch)
 		}
 	}

@@ -10,14 +10,18 @@ type Permit struct {
 	Known    []int64
 	Ends     []int64
 	Frontier int64
+	// WaitEnd is the latest moment, on the task's clock, at which the wait of a record for MaxIdle
+	// may end. The frontier ignores what has reached the sources since.
+	WaitEnd int64
 	// Holds are the times of the oldest results that timers upstream may yet send. They stop clocks,
 	// but no record.
 	Holds []int64
 }
 
-// Covers reports whether the permit is for a record with the time of its place.
-func (p *Permit) Covers(input int, offset, time int64) bool {
-	return time < p.Frontier && offset < p.Known[input]
+// Covers reports whether the permit is for a record with the time of its place, and the end of its
+// wait.
+func (p *Permit) Covers(input int, offset, time, waitEnd int64) bool {
+	return time < p.Frontier && offset < p.Known[input] && waitEnd <= p.WaitEnd
 }
 
 // mostPermits bounds the list. A permit that is left out only makes records wait for a later one.
@@ -33,7 +37,8 @@ type Permits struct {
 // Add adds the permit of a new survey.
 func (ps *Permits) Add(p *Permit) {
 	ps.Drop(func(old *Permit) bool {
-		return old.Frontier <= p.Frontier && slices.Equal(old.Ends, p.Ends) && slices.Equal(old.Known, p.Known)
+		allowsNoMore := old.Frontier <= p.Frontier && old.WaitEnd <= p.WaitEnd
+		return allowsNoMore && slices.Equal(old.Ends, p.Ends) && slices.Equal(old.Known, p.Known)
 	})
 	if len(ps.all) == mostPermits {
 		ps.thinOut()
@@ -65,13 +70,13 @@ func (ps *Permits) Drop(isSpent func(*Permit) bool) {
 
 // Find returns a permit that covers a record, or nil. unfetched returns an input that must be
 // fetched for a permit, or -1. Find returns such an input if only that keeps the record waiting.
-func (ps *Permits) Find(input int, offset, time int64, unfetched func(*Permit) int) (found *Permit, toFetch int) {
-	if p := ps.last; p != nil && p.Covers(input, offset, time) && unfetched(p) < 0 {
+func (ps *Permits) Find(input int, offset, time, waitEnd int64, unfetched func(*Permit) int) (_ *Permit, toFetch int) {
+	if p := ps.last; p != nil && p.Covers(input, offset, time, waitEnd) && unfetched(p) < 0 {
 		return p, -1
 	}
 	toFetch = -1
 	for _, p := range slices.Backward(ps.all) {
-		if !p.Covers(input, offset, time) {
+		if !p.Covers(input, offset, time, waitEnd) {
 			continue
 		}
 		toFetch = unfetched(p)

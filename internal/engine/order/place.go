@@ -3,6 +3,7 @@ package order
 import (
 	"cmp"
 	"encoding/binary"
+	"math"
 	"math/bits"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
@@ -70,6 +71,9 @@ const Header = "kolk.p"
 type Stamp struct {
 	Place
 	Writer int32 // the partition of the task
+	// Waited is for how many ms tasks have known of the source record, up to MaxIdle. The reader waits
+	// that much less for quiet sources.
+	Waited int32
 	Flags
 }
 
@@ -95,7 +99,11 @@ func (f Flags) IsWatermark() bool { return f&(Inexact|OtherClock) == 0 }
 // which a broker may replace.
 func (s *Stamp) Append(b []byte) []byte {
 	b = binary.AppendUvarint(append(b, byte(s.Flags)), uint64(s.Writer))
-	return s.Place.append(b)
+	b = s.Place.append(b)
+	if s.Waited > 0 {
+		b = binary.AppendUvarint(b, uint64(s.Waited))
+	}
+	return b
 }
 
 func readStamp(d *wire.Reader) Stamp {
@@ -109,6 +117,9 @@ const mostWriters = 1 << 20
 func ParseStamp(value []byte) (s Stamp, ok bool) {
 	d := wire.Reader{Rest: value}
 	s = readStamp(&d)
+	if waited, n := binary.Uvarint(d.Rest); n > 0 {
+		s.Waited = int32(min(waited, math.MaxInt32))
+	}
 	return s, !d.IsBad && s.Writer >= 0 && s.Writer < mostWriters
 }
 
@@ -138,5 +149,9 @@ func (s *Stamper) OfClock(at, reached int64) Stamp {
 	if isLoading := s.cause.Time > Beginning && s.cause.Time < 0; isLoading {
 		reached = s.cause.Time
 	}
-	return Stamp{Place: Place{Time: min(at, max(s.cause.Time, reached))}}
+	out := Stamp{Place: Place{Time: min(at, max(s.cause.Time, reached))}}
+	if out.Time <= s.cause.Time { // the wait of a record covers all earlier places
+		out.Waited = s.cause.Waited
+	}
+	return out
 }

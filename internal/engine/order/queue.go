@@ -136,6 +136,7 @@ func (q *Queue) Pop() error {
 	q.cursor.Seen = max(q.cursor.Seen, offset+1)
 	if r != &q.behind {
 		q.cursor.Last = r.head
+		q.cursor.Last.Waited = 0 // a stored cursor has none
 	}
 	q.count--
 	if len(q.peeked) > 0 {

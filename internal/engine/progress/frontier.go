@@ -18,6 +18,17 @@ type Frontier struct {
 	// ends has, by source node, the survey up to whose ends the partitions must be read. For a
 	// repartition topic, it is the first one after all upstream has been read that far.
 	ends map[*graph.Node]*Survey
+	// HasWaits is set if records upstream wait for MaxIdle, so that those ends come late.
+	HasWaits bool
+	steps    map[*graph.Node]*step
+}
+
+// step takes the frontier past a repartition topic whose writers are not done. It keeps the ends of
+// one survey until they are read, since the newest ones always have a new record somewhere.
+type step struct {
+	survey   *Survey
+	upstream Mark // by that survey: all earlier records are before its ends
+	reached  Mark
 }
 
 // At returns the frontier of a sorted topic by a new survey, or Never. isFinal is set if no later
@@ -58,13 +69,54 @@ func (f *Frontier) ofInput(s *Survey, n *graph.Node, waitsForSources bool) (m Ma
 	m.lower(first.places[n].delayed.At, first.places[n].delayed.By)
 	// After a start, the delay of a producer shows only once its first records are committed.
 	m.lower(places.delayed.At, places.delayed.By)
-	for _, p := range places.unread {
-		if end, ok := first.End(p.TopicPartition); !ok || max(p.Next, 0) < end {
-			m.lower(p.place, Cause{TopicPartition: p.TopicPartition})
-			return m, false
+	own, isRead := places.unreadIn(first, m)
+	if f.HasWaits && !isFinal {
+		own = f.stepOn(n, s, m, own)
+	}
+	return own, isFinal && isRead
+}
+
+// stepOn returns the frontier behind a repartition topic. The survey gives upstream for its
+// writers, and own for the topic.
+func (f *Frontier) stepOn(n *graph.Node, s *Survey, upstream, own Mark) Mark {
+	x := f.steps[n]
+	if x == nil {
+		if f.steps == nil {
+			f.steps = make(map[*graph.Node]*step)
+		}
+		x = &step{s, upstream, own}
+		f.steps[n] = x
+	}
+	if m, _ := s.places[n].unreadIn(x.survey, x.upstream); m.At > x.reached.At {
+		x.reached = m
+	}
+	if x.reached.At >= x.upstream.At {
+		x.survey, x.upstream = s, upstream
+	}
+	if own.At < x.reached.At {
+		return x.reached
+	}
+	return own
+}
+
+// unreadIn lowers a mark to the least place that is unread before the ends of a survey.
+func (x *places) unreadIn(s *Survey, m Mark) (_ Mark, isRead bool) {
+	isRead = true
+	for _, p := range x.unread {
+		end, ok := s.End(p.TopicPartition)
+		if !ok {
+			end = Never
+		}
+		if max(p.Next, 0) >= end {
+			continue
+		}
+		m.lower(p.placeBefore(end), Cause{TopicPartition: p.TopicPartition})
+		isRead = false
+		if m.At <= p.place { // the other partitions are no earlier
+			break
 		}
 	}
-	return m, isFinal
+	return m, isRead
 }
 
 // places sums up the partitions of an input for frontiers. Those that a pause ends do not count.
@@ -80,6 +132,16 @@ type places struct {
 type placed struct {
 	*Partition
 	place int64
+}
+
+// placeBefore returns the least time that the unread records before an offset can have. Those of a
+// sorted topic may wait for MaxIdle, long after its last place.
+func (p placed) placeBefore(end int64) int64 {
+	marks := p.Meta.Marked().Order
+	if end <= marks.LeastEnd.Or(-1) {
+		return max(p.place, marks.Least.Or(p.place))
+	}
+	return p.place
 }
 
 func placesOf(partitions []*Partition) *places {
@@ -177,6 +239,13 @@ func (p *Plan) SortedTopics(s *graph.Sub, app string) (names []string) {
 		}
 	}
 	return names
+}
+
+// FeedsOrder reports whether the records of an input reach an operator that depends on their order.
+func (p *Plan) FeedsOrder(in *graph.Input) bool {
+	return slices.ContainsFunc(p.flow.Downstream(nil, in.Node), func(n *graph.Node) bool {
+		return n.Order != graph.AnyOrder
+	})
 }
 
 // Writers returns the number of tasks that write a topic; 0 if that is not known.

@@ -1,0 +1,137 @@
+package input
+
+import (
+	"math"
+
+	"github.com/kolkstreams/kolk/internal/engine/order"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// Under Ordered, MaxIdle belongs to each record. A record that has been in Kafka for MaxIdle is at
+// least that old, so all earlier ones have come if producers are as quick as the user says. Until
+// then it waits for each source partition that has not passed it: in its own task, and upstream of
+// the task's sorted topics. Afterwards it needs ends that were asked for after its wait.
+//
+// With a MaxIdle of 2 s, and an order that is joined after a repartition topic:
+//
+//	0.0 s  the first task learns of the order, which waits for a quiet topic that is merged there
+//	0.5 s  that topic gets a later record, so the order goes on; its stamp says 0.5 s
+//	0.6 s  the second task learns of it, so there its wait has begun at 0.1 s
+//	2.1 s  the wait for the quiet prices is over; the next survey gives the permit
+//
+// Without Ordered, the wait belongs to the empty queue: see queue.idleSince.
+
+// MostWaitAtRest is how long a record waits for sources upstream in a pause, in ms. A pause must
+// drain the repartition topics within seconds, even if MaxIdle is an hour.
+const MostWaitAtRest = 3000
+
+// noWait is the beginning and the end of a wait that is long over.
+const noWait = order.Beginning
+
+// recordWaits is what the queues know of these waits, beside their arrivals. Nothing is stored, so
+// a new owner begins all waits anew.
+type recordWaits struct {
+	areUsed bool // the topology is Ordered, and has a MaxIdle
+	// areReported is set if commits say which places wait here. Records that are due downstream
+	// would wait a second time otherwise, behind later ones.
+	areReported bool
+	now         int64 // at the last Choose
+	toWall      int64 // the wall clock less that of the queues
+	resumedAt   int64 // no wait has begun earlier
+	waited      int64 // by the record that Choose has returned
+}
+
+func newRecordWaits(c *Config) recordWaits {
+	areUsed := c.Plan.IsOneLog() && c.MaxIdle > 0 && !c.IsReplay
+	return recordWaits{areUsed: areUsed, areReported: areUsed && len(c.Plan.SortedTopics(c.Sub, c.App)) > 0,
+		resumedAt: noWait}
+}
+
+// restart begins all waits anew. Producers need time to send what they could not in an outage.
+func (w *recordWaits) restart() { w.resumedAt = never }
+
+func (w *recordWaits) noteTime(now int64) { w.now, w.resumedAt = now, min(w.resumedAt, now) }
+
+// noteChosen takes when the wait of the first head has begun.
+func (w *recordWaits) noteChosen(began, now, wait int64) {
+	w.waited = max(0, min(now-began, wait, math.MaxInt32))
+}
+
+// NoteWall says what the wall clock shows, in ms. Call it often.
+func (qs *Queues) NoteWall(now, wall int64) { qs.waits.toWall = wall - now }
+
+// noteArrivals needs the present time. That of a question is older than what was fetched since.
+func (qs *Queues) noteArrivals(now int64) {
+	qs.waits.noteTime(now)
+	for i := 0; qs.waits.areUsed && i < len(qs.all); i++ {
+		q := &qs.all[i]
+		q.arrivals.note(max(q.position, q.end), q.committed.next, now, qs.config.MaxIdle)
+	}
+}
+
+// waitBegan returns from when the wait of an input's head counts, or noWait.
+func (qs *Queues) waitBegan(q *queue, now int64) int64 {
+	if !qs.waits.areUsed || qs.expectsNoMore {
+		return noWait
+	}
+	// A record may go with a later one that has waited longer. Otherwise a steady flow of old records
+	// would starve all others. Its own time limits that, since the later one may be dated ahead.
+	began := qs.ownWaitBegan(q, now)
+	earliest := began
+	for i := range qs.all {
+		other := &qs.all[i]
+		if other != q && other.len() > 0 {
+			earliest = min(earliest, qs.ownWaitBegan(other, now))
+		}
+		if other.in.IsSorted && other.len() > 0 {
+			earliest = min(earliest, other.arrivals.of(other.next, now))
+		}
+	}
+	if q.headStamp().Time == order.Beginning { // no stamp says how long it has waited in a cycle
+		earliest = noWait
+	}
+	began = min(began, max(earliest, q.turnTime()-qs.waits.toWall))
+	return max(began, min(qs.waits.resumedAt, now))
+}
+
+// ownWaitBegan is waitBegan without regard to other records.
+func (qs *Queues) ownWaitBegan(q *queue, now int64) int64 {
+	var waited int64
+	if q.in.IsSorted {
+		waited = int64(q.headStamp().Waited)
+	}
+	if waited >= qs.config.MaxIdle { // so the oldest permits cover it, which a backlog needs
+		return noWait
+	}
+	return q.arrivals.of(q.recs[q.head].Offset, now) - waited
+}
+
+// endOfWait returns the end of a wait for the task's own sources.
+func (qs *Queues) endOfWait(began int64) int64 { return span.Add(began, qs.config.MaxIdle) }
+
+// endOfWaitUpstream returns the end of a wait for the sources upstream of sorted topics.
+func (qs *Queues) endOfWaitUpstream(began int64) int64 {
+	if qs.halt.Rests && !qs.halt.CutsLog {
+		return min(qs.endOfWait(began), began+MostWaitAtRest)
+	}
+	return qs.endOfWait(began)
+}
+
+// ChosenStamp returns the stamp that the results of the record from Choose inherit.
+func (qs *Queues) ChosenStamp(input int) order.Stamp {
+	s := *qs.all[input].headStamp()
+	s.Waited = int32(qs.waits.waited)
+	return s
+}
+
+// MostLent returns the latest time that a source at its end may take from others, in a survey that
+// was asked for at some moment. A clock would pass records that are on their way otherwise. reached
+// is the newest time of the others, plus the time for which they have been idle. It replaces the
+// wall clock if it is later, so that a clock which is ahead holds no result back for long.
+func (qs *Queues) MostLent(asked, reached int64) int64 {
+	sendsAllDue := qs.halt.Rests && !qs.halt.Levels
+	if !qs.waits.areUsed || sendsAllDue {
+		return never
+	}
+	return max(asked+qs.waits.toWall, reached) - int64(qs.patience())
+}
