@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
@@ -136,8 +137,13 @@ func (w *Worker) acknowledge() {
 // isBusy reports whether a resting task can go on.
 func (t *Task) isBusy() bool {
 	w, a := t.Worker(), &t.acked
-	reason := t.waitsFor(w.clock.uptime()).Reason
-	if reason == engine.Paused || reason != engine.Outage && t.Processed() != a.processed {
+	now := w.clock.uptime()
+	wait := t.waitsFor(now)
+	reason := wait.Reason
+	// Giving up on a short MaxIdle would leave its records in the repartition topics.
+	isForMaxIdle := reason == engine.MaxIdle || reason == engine.Frontier
+	endsSoon := isForMaxIdle && t.Inputs().TouchesSorted() && wait.Until <= now+input.MostWaitAtRest
+	if reason == engine.Paused || endsSoon || reason != engine.Outage && t.Processed() != a.processed {
 		a.processed, a.moved = t.Processed(), time.Now()
 	}
 	if w.round() != nil { // a batch job needs all results, however long calls or an outage take
