@@ -255,5 +255,6 @@ type NoticeHealth struct {
 	Severity                 string // "critical", "warning" or "info"
 	Subject, Problem, Remedy string // as in Notice
 	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.
+	// For the kind out-of-order, it is false below a minute of disorder.
 	WrongResults bool
 }

@@ -49,7 +49,7 @@ func healthOf(s report.Snapshot) Health {
 	}
 	for _, n := range slices.Concat(s.Notices, s.Infos) {
 		h.AllNotices = append(h.AllNotices, NoticeHealth{Kind: string(n.Kind), Severity: n.Kind.Severity(),
-			Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy, WrongResults: n.Kind.MeansWrongResults()})
+			Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy, WrongResults: n.MeansWrongResults()})
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Tasks)) {
 		h.Tasks = append(h.Tasks, taskHealthOf(s.Tasks[id]))

@@ -138,10 +138,10 @@ var (
 	// Subject: `order at operator price (main.go:31)`
 	// See: event-time.md#the-notice-order
 	Order = defineWrong("order", Info)
-	// With `Ordered`, records have reached Kafka after a task with state had processed ones that are
-	// at least a minute later. The notice stays until the task reopens.
+	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names a
+	// `MaxIdle` that would have covered them, and stays until the task reopens.
 	// Subject: `order of input orders/3`
-	// See: event-time.md#importing-old-records
+	// See: time-settings.md#a-slow-producer
 	OutOfOrder = defineWrong("out-of-order", Info)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track

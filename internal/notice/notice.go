@@ -20,7 +20,13 @@ type Notice struct {
 	Task  string `json:",omitzero"`
 	Store string `json:",omitzero"`
 	Node  string `json:",omitzero"`
+	// IsSlight is set for a case of a kind for wrong results that many right programs have. Metrics
+	// leave it out, so it fires no alert.
+	IsSlight bool `json:",omitzero"`
 }
+
+// MeansWrongResults is Kind.MeansWrongResults, except for a slight case.
+func (n Notice) MeansWrongResults() bool { return n.Kind.MeansWrongResults() && !n.IsSlight }
 
 // End returns what ends the notice of a subject.
 func End(subject string) Notice { return Notice{Subject: subject} }

@@ -20,10 +20,13 @@ type noticeID struct {
 }
 
 // NoticesByKind counts the notices of all severities, and those of wrong results that have ended
-// within endedLife.
+// within endedLife. It leaves out slight ones.
 func (s *Snapshot) NoticesByKind() map[notice.Kind]int {
 	counts, lasts := make(map[notice.Kind]int), make(map[noticeID]bool)
 	for _, n := range slices.Concat(s.Notices, s.Infos) {
+		if n.IsSlight {
+			continue
+		}
 		counts[n.Kind]++
 		lasts[noticeID{n.Kind, n.Subject}] = true
 	}
@@ -45,7 +48,7 @@ func (e *endedNotices) add(all ...notice.Notice) {
 		e.ends = make(map[noticeID]time.Time)
 	}
 	for _, n := range all {
-		if n.Kind.MeansWrongResults() {
+		if n.MeansWrongResults() {
 			e.ends[noticeID{n.Kind, n.Subject}] = time.Now()
 		}
 	}

@@ -26,10 +26,11 @@ func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
 		if had && isOver {
 			s.ended.add(old)
 		}
+		isNew := !had || old.IsSlight && !n.IsSlight
 		switch {
 		case n.Problem == "" && had:
 			logs = append(logs, func() { s.log.Info("notice cleared", "subject", n.Subject, "was", old.Problem) })
-		case n.Problem != "" && !had:
+		case n.Problem != "" && isNew:
 			log := s.log.Warn
 			if n.Kind.Severity() == notice.Info {
 				log = s.log.Info

@@ -180,7 +180,7 @@ func TestDisorderWithoutAGapHasNoOrderNotice(t *testing.T) {
 }
 
 func TestImportIntoARunningApplicationHasANotice(t *testing.T) {
-	for behind, want := range map[time.Duration]int{10 * second: 0, time.Hour: 1} {
+	for behind, want := range map[time.Duration]string{10 * second: "after their turn", time.Hour: "up to 1h0m0s behind"} {
 		inWorld(t, 1, func(w *world) {
 			w.start(kolk.Config{}, ordered(pricedOrders))
 			now := time.Now()
@@ -190,8 +190,8 @@ func TestImportIntoARunningApplicationHasANotice(t *testing.T) {
 			w.Wait(3 * second)
 			w.expect("tea=old at 7")
 			got := w.infosOf(notice.OutOfOrder)
-			if len(got) != want || want > 0 && !strings.Contains(got[0].Problem, "up to 1h0m0s behind") {
-				w.T.Errorf("%v behind: got %v, want %d notices", behind, got, want)
+			if len(got) != 1 || !strings.Contains(got[0].Problem, want) || got[0].MeansWrongResults() != (behind > minute) {
+				w.T.Errorf("%v behind: got %v, want a notice with %q", behind, got, want)
 			}
 		})
 	}
