@@ -119,8 +119,15 @@ type Config struct {
 	//
 	// Set MaxIdle if one producer can be behind another, such as a connector that writes a joined
 	// table. Make it longer than that delay. The cost is latency: while an input is idle, the
-	// records of the other inputs are delayed by this time. A record that arrives just as a wait
-	// ends can still overtake an earlier one. See docs/time-settings.md.
+	// records of the other inputs are delayed by this time. See docs/time-settings.md.
+	//
+	// With topology.Builder.Ordered, live results equal those of history if each record reaches
+	// Kafka within MaxIdle of its time. Each record waits this long from when its task knows of it,
+	// or until all partitions that it meets have later records. It waits once, however many
+	// repartition topics follow. -1 counts as zero.
+	//
+	// Without Ordered, the wait belongs to the idle input. A record that arrives just as the wait
+	// ends can overtake an earlier one.
 	//
 	// Zero waits only for records that are already on the broker. A task that merges or joins
 	// inputs asks the leader of an idle partition to confirm its end, so the task stops while that
@@ -130,9 +137,6 @@ type Config struct {
 	// MaxIdle is also how long a partition that has been read to its end holds watermarks back, and
 	// the least time before kolk advances the event time of an idle operator: see
 	// docs/event-time.md.
-	//
-	// With topology.Builder.Ordered, a record may wait this long at each repartition topic for
-	// partitions that are behind or empty. There, -1 counts as zero.
 	//
 	// MaxIdle is like max.task.idle.ms of Kafka Streams, except that time in which no input has
 	// records does not count.

@@ -4,12 +4,13 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 
 // Ordered gives the topology the results of one log in event-time order, whatever the partitions,
 // downtime and crashes. A record is then joined with the row of its time, and timers and expiry
-// come before later records, also downstream of repartition topics. Live records that reach Kafka
-// late can still differ: docs/event-time.md#where-results-can-differ has all such cases.
+// come before later records, also downstream of repartition topics. Live results equal those of
+// history if each record reaches Kafka within kolk.Config.MaxIdle of its time.
+// docs/event-time.md#where-results-can-differ has the exceptions.
 //
-// The price is that a record waits at each repartition topic until no earlier one is in flight:
-// about one commit interval, or as long as a task upstream is down. A record that lags by more than
-// the grace is late whenever the log has closed its window.
+// The price is that a record waits up to MaxIdle for empty partitions, and at each repartition
+// topic until no earlier one is in flight: about one commit interval, or as long as a task upstream
+// is down. A record that lags by more than the grace is late once the log has closed its window.
 //
 // Ordered needs no topic or store. A deploy can add or remove it over existing state.
 func (b *Builder) Ordered() { b.isOrdered = true }

@@ -13,6 +13,8 @@
 package main
 
 import (
+	"time"
+
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
@@ -52,6 +54,7 @@ func enrich() (*topology.Topology, error) {
 func main() {
 	cli.Main(cli.Service{
 		Topology: enrich,
-		Config:   kolk.Config{Application: "enrich", Brokers: []string{"localhost:9092"}, StateDir: "state"},
+		Config: kolk.Config{Application: "enrich", Brokers: []string{"localhost:9092"}, StateDir: "state",
+			MaxIdle: 2 * time.Second}, // longer than any record takes to reach Kafka
 	})
 }

@@ -52,6 +52,7 @@ func withCustomers() (*topology.Topology, error) {
 func main() {
 	cli.Main(cli.Service{
 		Topology: withCustomers,
-		Config:   kolk.Config{Application: "orders", Brokers: []string{"localhost:9092"}, StateDir: "state"},
+		Config: kolk.Config{Application: "orders", Brokers: []string{"localhost:9092"}, StateDir: "state",
+			MaxIdle: 2 * time.Second}, // longer than any record takes to reach Kafka
 	})
 }

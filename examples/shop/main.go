@@ -120,7 +120,7 @@ func total(totals store.KeyValueReader[string, int64]) http.HandlerFunc {
 func service() cli.Service {
 	top, totals, err := shop()
 	return cli.Service{NoSideEffects: true, Topology: func() (*topology.Topology, error) { return top, err },
-		Config: kolk.Config{Application: "shop", StateDir: "state", CloseIdle: time.Minute,
+		Config: kolk.Config{Application: "shop", StateDir: "state", MaxIdle: 2 * time.Second, CloseIdle: time.Minute,
 			Brokers: []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")}, InstanceID: os.Getenv("POD_NAME"),
 			HTTP: kolk.HTTP{Listen: "127.0.0.1:8080", Token: os.Getenv("TOKEN")},
 		},

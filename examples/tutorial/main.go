@@ -43,6 +43,6 @@ func main() {
 	cli.Main(cli.Service{
 		Topology: build,
 		Setup:    setup,
-		Config:   kolk.Config{Application: "sales", StateDir: "state", MaxAhead: time.Minute},
+		Config:   kolk.Config{Application: "sales", StateDir: "state", MaxAhead: time.Minute, MaxIdle: 2 * time.Second},
 	})
 }
