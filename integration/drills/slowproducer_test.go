@@ -22,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -51,7 +52,7 @@ func tradesTopology(app string) (*topology.Topology, error) {
 	b := topology.New()
 	b.DefaultJSON()
 	b.Ordered()
-	out, orders := textTopic(app+"-out"), b.Stream(tradesTopic(app+"-orders"))
+	out, orders := topology.NewTopic(app+"-out", serde.String(), serde.String()), b.Stream(tradesTopic(app+"-orders"))
 	prices := b.Table("prices", tradesTopic(app+"-prices"), store.FiniteKeys(100))
 	orders.Map(func(id string, o trade) (string, trade) { return o.Article, trade{Kind: "bill " + id} }).
 		Repartition("by-article").
