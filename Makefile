@@ -184,7 +184,7 @@ tutorial: ## every block of docs/tutorial.md from an empty directory, with Pytho
 	@.ci/tools java javac mvn python3 venv curl
 	@cd integration && go test -tags drills -vet=off -count 1 -timeout 30m -v ./tutorial $(ARGS)
 
-examples: ## the example programs of a count, a window, a join, a deduplication and a sequence, and seven nightly runs, on a real broker
+examples: ## the example programs of a count, a window, a join, a deduplication and a sequence; a slow producer; and seven nightly runs, on a real broker
 	@.ci/tools java javac mvn cc
 	@cd integration && go test -tags drills -vet=off -count 1 -run 'TestExamples|TestNightly' ./drills
 
