@@ -14,9 +14,14 @@ import (
 // weighsTombstones reports whether the tombstones of an input can go by the other inputs.
 func weighsTombstones(c *Config, in *graph.Input) bool {
 	isJoined := in.HasOwnTime && in.HasRows && len(c.Sub.Inputs) > 1
+	if !c.Plan.IsOneLog() {
+		// The event time of a tombstone is today. In an import, it would fire all timers, and empty
+		// all stores with a TTL.
+		return isJoined && !c.Plan.MayMoveClocks(in)
+	}
 	// Tasks downstream have other inputs, and would get the rows behind the tombstone too late.
 	feedsTopic := slices.ContainsFunc(in.Outputs, func(i int) bool { return c.Sub.Outputs[i].Repartition })
-	return isJoined && !(feedsTopic && c.Plan.IsOneLog())
+	return isJoined && !feedsTopic
 }
 
 // settleTombstones moves the heads that are part of an import to their estimates.

@@ -11,11 +11,16 @@ package order
 //	the next order is of May 1           the tombstone goes first
 //	the next order is of June 1, 9:02    the order goes first
 
+// longestDelay is the skew in ms up to which Ordered keeps the estimate. That is exact for a producer
+// with a steady delay, which the other inputs cannot tell from a backdated row.
+const longestDelay = 12 * 60 * 60 * 1000
+
 // isInDoubt reports whether the turn of a tombstone is for the other inputs to decide. A short skew
 // is the delay of a producer. So is one that is not much longer than the gap between the records.
 func (s *Source) isInDoubt(r Times, rules Rules) bool {
 	gap := r.Timestamp - s.written()
-	isBackdated := s.Skew > ClockSkew && gap <= s.Skew/2
+	isDelay := s.Skew <= ClockSkew || rules.IsOrdered && s.Skew <= longestDelay
+	isBackdated := !isDelay && gap <= s.Skew/2
 	return isBackdated && !s.hasTrueTime(r) && r.Offset >= s.LoadEnd && !rules.isPastWall(r.At, ClockSkew)
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // FeedsEventTime reports whether the records of a user's topic reach another sub-topology that
@@ -14,4 +15,11 @@ func (p *Plan) FeedsEventTime(in *graph.Input) bool {
 		return isRemote && (p.isOrdered || p.hasClock(n))
 	}
 	return !in.Repartition && slices.ContainsFunc(p.flow.Downstream(nil, in.Node), usesTime)
+}
+
+// MayMoveClocks reports whether the event times of a user's topic may move a clock, in its own task
+// or downstream. The history of a versioned table is one too.
+func (p *Plan) MayMoveClocks(in *graph.Input) bool {
+	usesTime := func(n *graph.Node) bool { return p.hasClock(n) || p.flow.StoreOf(n).Layout.Form == state.ByVersion }
+	return slices.ContainsFunc(p.flow.Sub[in.Node].Nodes, usesTime) || p.FeedsEventTime(in)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -78,6 +79,8 @@ func TestDeleteKeepsItsPlace(t *testing.T) {
 		{"in a downtime with backdated rows", "plain rekeyed",
 			"tea=1@-900 start ?1 stop ?1 jam=1@-800 ?1 -tea ?none jam=2@-700 start"},
 		{"after one backdated row", "rekeyed", "tea=1 ?1 jam=1@-900 ?1 -tea ?none start"},
+		{"of a producer with a steady delay", "ordered rekeyed", "tea=1@-5 ?none -tea start"},
+		{"of a producer that is hours behind", "ordered", "tea=1@-600 ?none -tea start"},
 		{"in an import", "plain ordered rekeyed",
 			"tea=1@-90 -jam tea=2@-70 -tea tea=3@-50 ?1@-80 ?none@-60 ?3@-40 start"},
 		{"in an import after a restart", "plain",
@@ -95,6 +98,22 @@ func TestDeleteKeepsItsPlace(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestDeleteInAnImportFiresNoTimeOut(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		kinds(unpaidByTimer(b.Stream(in).LeftJoinTable(table(b), withRow), 10*minute, processor.StreamTime))
+	}
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "tea", Kind: "order", At: w.at(-80 * minute)},
+			event{ID: "oil", Kind: "order", At: w.at(-77 * minute)},
+			event{ID: "tea", Kind: "paid", At: w.at(-75 * minute)},
+			event{ID: "milk", At: w.at(-hour)})
+		for step := range strings.FieldsSeq("tea=1@-90 oil=1@-79 -jam milk=1@-70 start") {
+			w.playStep(step, declare)
+		}
+		w.expect("oil=unpaid")
+	})
 }
 
 func TestReplayGivesDeletesThePlacesOfTheApplication(t *testing.T) {
