@@ -3,8 +3,8 @@ package order
 import "github.com/kolkstreams/kolk/internal/state/span"
 
 // A record that is dated later than it was written would hold back the rest of its partition. Its
-// Kafka timestamp alone proves nothing: it may be constant, or the time of an earlier event, and a
-// row may be announced early. The records behind it decide, which a replay has too.
+// Kafka timestamp alone proves nothing: it may be constant, or the time of an earlier event. The
+// records behind it decide, which a replay has too.
 //
 //	timestamp  event time  place
 //	12:00      12:00       12:00
@@ -14,6 +14,9 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 //	12:40      12:40       12:40
 //
 // So the places of a partition that is sorted by event time do not depend on its timestamps.
+//
+// A row that is looked up keeps its time, because it may be announced early. At an earlier place,
+// joins would find it before it holds, and it would take the clocks of its task to its time.
 //
 // Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
 
@@ -49,7 +52,7 @@ type Lookahead struct {
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
 func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
 	mayHideRows := !rules.IsOrdered && r.HasOtherClock && s.isInDoubt(r, rules)
-	mayBeWrong := rules.IsOrdered && r.Offset >= s.LoadEnd && s.isSuspect(r, rules)
+	mayBeWrong := rules.IsOrdered && !rules.HasRows && r.Offset >= s.LoadEnd && s.isSuspect(r, rules)
 	if !mayHideRows && !mayBeWrong {
 		return Lookahead{}
 	}

@@ -73,10 +73,10 @@ func (s *Source) Next(r Times, behind Behind, rules Rules) Turn {
 
 // hasFastClock reports whether the last record of a partition is dated ahead of the wall clock,
 // unlike the records before it. All that come until its time would wait behind it, also those of
-// other callers. A row is left alone: it may be announced early, and must then wait for its time.
+// other callers.
 func (s *Source) hasFastClock(r Times, rules Rules) bool {
 	isUnlikeOthers := s.Time >= 0 && r.At-Tolerance > r.Timestamp-s.Skew
-	return isUnlikeOthers && !rules.HasRows && rules.isPastWall(r.At, Tolerance)
+	return isUnlikeOthers && rules.isPastWall(r.At, Tolerance)
 }
 
 // written returns the timestamp of the record that has set Time.

@@ -218,6 +218,14 @@ func (n *node) meetsClock() bool {
 	return false
 }
 
+// feedsJoinedTable reports whether the records of a node become rows that a join may look up. A
+// date ahead then counts as announced early, and holds its partition back: docs/event-time.md.
+func (n *node) feedsJoinedTable() bool {
+	return slices.ContainsFunc(n.children, func(m *node) bool {
+		return n.out != aStream && len(m.parents) > 1 || m.feedsJoinedTable()
+	})
+}
+
 // arrivalOf returns the moment at which a record of a time reaches Kafka. It is on the grid, so
 // that a case has few bursts.
 func (w *arrivalWriter) arrivalOf(at int64, by producer) int64 {

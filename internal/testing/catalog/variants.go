@@ -118,7 +118,8 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 		offer("From", n.chance("From", 5), 0)
 		offer("MaxAhead", n.isTimed && n.chance("future", 3), 0)
 		offer("filtered future", n.isTimed && !n.uses("MaxAhead") && !n.has(viaTopic) && n.onlyFeedsTopics(), 0)
-		offer("wrong dates", n.isTimed && n.hasWrongDates && !n.meetsClock() && !n.chance("right dates", 3), 0)
+		mayBeWrong := n.isTimed && n.hasWrongDates && !n.meetsClock() && !n.feedsJoinedTable()
+		offer("wrong dates", mayBeWrong && !n.chance("right dates", 3), 0)
 	case "Builder.Table":
 		offer("LoadFirst", !n.isTimed && mayLoadFirst && n.chance("LoadFirst", 3), 0)
 	case "Builder.VersionedTable":

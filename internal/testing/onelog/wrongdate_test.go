@@ -163,13 +163,18 @@ func TestRowsThatAreAnnouncedEarlyHoldFromTheirTime(t *testing.T) {
 	})
 }
 
-func TestRowThatIsAnnouncedEarlyHidesNoOtherRow(t *testing.T) {
+func TestRowThatIsAnnouncedEarlyWaitsThoughAnotherRowFollows(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
-		w.produce(written(rows, event{ID: "jam", At: w.at(5*minute - hour)}, w.at(-hour)))
-		want := w.pastTrade(atOnce)
+		at := func(d time.Duration) time.Time { return w.at(d - 2*day) }
+		w.produce(
+			written(rows, event{ID: "tea", N: 1, At: at(0)}, at(0)),
+			written(rows, event{ID: "tea", N: 2, At: at(day)}, at(18*hour)),
+			written(rows, event{ID: "jam", At: at(18*hour + 5*minute)}, at(18*hour+5*minute)),
+			written(in, event{ID: "evening", Ref: "tea", At: at(20 * hour)}, at(20*hour)),
+			written(in, event{ID: "morning", Ref: "tea", At: at(32 * hour)}, at(32*hour)))
 		w.start(kolk.Config{}, ordered(pricedOrders))
 		w.Wait(2 * second)
-		w.expect(want...)
+		w.expect("tea=evening at 1", "tea=morning at 2")
 	})
 }
 
