@@ -236,7 +236,8 @@ func (t *Task) Remains() (r progress.Remains, err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
-	r = progress.Remains{Committed: t.ending.committed(), Newest: -1, IsBusy: t.steps.isUnfinished || t.hasCalls()}
+	r = progress.Remains{Committed: t.ending.committed(), Newest: -1, IsBusy: t.steps.isUnfinished || t.hasCalls(),
+		Sub: t.Sub.ID}
 	for _, x := range t.agenda.items {
 		isUnused := x.kind == PeriodicTimers && !t.hasTimers(x.Node)
 		if x.Time == nil || isUnused || r.IsBusy {

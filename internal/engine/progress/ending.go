@@ -43,6 +43,7 @@ type Remains struct {
 	Newest    int64     // of the records that can reach the task's clocks; -1 if there are none
 	IsBusy    bool      `json:",omitzero"` // calls or steps are under way
 	Waiting   []Waiting `json:",omitzero"`
+	Sub       int       `json:",omitzero"` // the ID of the task's sub-topology; 0.5.0 never sets it
 }
 
 // Waiting describes the results that wait in one operator of a task.

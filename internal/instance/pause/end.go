@@ -21,6 +21,8 @@ const UntilEnd = "until-end"
 // End is the part of a request that ends the input.
 type End struct {
 	Round progress.Round
+	// Goals has, by the ID of a sub-topology, a goal that replaces that of Round.
+	Goals map[int]int64 `json:",omitzero"`
 	// IsDone tells the other processes of the command that they may exit.
 	IsDone bool `json:",omitzero"`
 }
@@ -46,6 +48,19 @@ func (o *Order) Round() *progress.Round {
 		return nil
 	}
 	return &p.End.Round
+}
+
+// RoundOf is Round with the goal of a sub-topology.
+func (o *Order) RoundOf(sub int) *progress.Round {
+	if o.Round() == nil {
+		return nil
+	}
+	end := o.Ending().End
+	r := end.Round
+	if goal, ok := end.Goals[sub]; ok {
+		r.Goal = goal
+	}
+	return &r
 }
 
 // IsAdvancing reports whether the input is read to its end, and event time is being advanced.

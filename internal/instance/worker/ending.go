@@ -7,8 +7,14 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-// round returns the round of the end of the input that the tasks are in, or nil.
-func (w *Worker) round() *progress.Round { return cmp.Or(w.pausing.ownRound, w.pausing.order.Round()) }
+// round returns the round of the end of the input that the task is in, or nil.
+func (t *Task) round() *progress.Round {
+	p := &t.Worker().pausing
+	return cmp.Or(p.ownRound, p.order.RoundOf(t.sub.ID))
+}
+
+// isInRound reports whether the tasks are in such a round.
+func (w *Worker) isInRound() bool { return w.pausing.ownRound != nil || w.pausing.order.Round() != nil }
 
 // isAdvancing reports whether timers of the wall clock must rest, also between two rounds.
 func (w *Worker) isAdvancing() bool {

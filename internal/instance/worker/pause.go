@@ -98,7 +98,7 @@ func (t *Task) orderedStop() engine.Stop {
 	w := t.Worker()
 	p := &w.pausing
 	s := engine.Stop{Cut: p.order.Cut(), Levels: p.stage == pause.Draining && !p.stopsLoops,
-		Clocks: engine.Goal{Round: w.round()}}
+		Clocks: engine.Goal{Round: t.round()}}
 	switch {
 	case w.isFrozen():
 		s.Stage = engine.Frozen
@@ -156,7 +156,7 @@ func (t *Task) isBusy() bool {
 	if reason == engine.Paused || endsSoon || reason != engine.Outage && t.Processed() != a.processed {
 		a.processed, a.moved = t.Processed(), time.Now()
 	}
-	if w.round() != nil { // a batch job needs all results, however long calls or an outage take
+	if w.isInRound() { // a batch job needs all results, however long calls or an outage take
 		return reason != engine.Paused || t.waitsForSerde()
 	}
 	switch reason {
@@ -173,7 +173,7 @@ func (t *Task) isBusy() bool {
 // offsets must hold soon, also if surveys fail.
 func (t *Task) settles() bool {
 	p := &t.Worker().pausing
-	hasGivenUp := !t.retryAt.IsZero() && t.Worker().round() == nil
+	hasGivenUp := !t.retryAt.IsZero() && t.round() == nil
 	if p.stage != pause.Draining || p.order.IsNow && time.Since(p.since) >= blockedAfter || hasGivenUp {
 		return false
 	}

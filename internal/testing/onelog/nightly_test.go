@@ -162,6 +162,23 @@ func TestKeepOpenLeavesRecordsTheirTimeToArrive(t *testing.T) {
 	}
 }
 
+// The clicks are live, and the orders are delivered a day late.
+func TestKeepOpenLendsNoTimeToAnUnrelatedPipeline(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		endCounts(b.Stream(other), hour)
+		unpaidOrders(b)
+	}
+	inBatchWorlds(t, declare, func(w *world, declare job) {
+		p := batchProcess{mode: batch.KeepOpen}
+		w.send(other, event{ID: "click", At: w.at(-minute)})
+		w.send(in, event{ID: "never", Kind: "order", At: w.at(-day - 2*hour)},
+			event{ID: "paid", Kind: "order", At: w.at(-day)})
+		w.finishBatch([]string{"never=unpaid"}, w.startBatch(p, declare))
+		w.send(in, event{ID: "paid", Kind: "paid", At: w.at(minute - day)}, event{ID: "later", At: w.at(-hour)})
+		w.finishBatch([]string{"never=unpaid"}, w.startBatch(p, declare))
+	})
+}
+
 func TestBatchThatEndsTheInputRunsAfterOneThatKeepsItOpen(t *testing.T) {
 	slow := func(b *topology.Builder) {
 		s := b.Stream(in).Peek(func(string, event) { <-time.After(8 * second) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
@@ -61,6 +62,9 @@ func (j *job) runRounds(ctx context.Context) (end pause.End, err error) {
 			j.log.Info("the input is read; advancing event time", "to", goal)
 		}
 		end.Round = next
+		if j.mode == KeepOpen && next.Goal >= 0 {
+			end.Goals = ownGoals(j.graph, next.Goal, remains)
+		}
 	}
 }
 
@@ -88,6 +92,32 @@ func (j *job) nextRound(r progress.Round, tasks []progress.Remains) (next progre
 	arrived := j.endedAt.Add(-max(j.maxIdle, leastDelay))
 	r.Goal = min(newest, arrived.UnixMilli())
 	return r, r.Goal < 0, nil
+}
+
+// ownGoals returns the pause.End.Goals that take no sub-topology past the newest time of those that
+// topics connect it with. The input of an unrelated pipeline may be a day ahead, and its time would
+// fire time-outs whose records are yet to be delivered.
+func ownGoals(g *graph.Graph, most int64, tasks []progress.Remains) map[int]int64 {
+	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
+	neighbours := func(s *graph.Sub) (all []*graph.Sub) {
+		for _, n := range s.Nodes {
+			for _, m := range slices.Concat(f.Before[n], f.After[n]) {
+				all = append(all, f.Sub[m])
+			}
+		}
+		return all
+	}
+	goals := make(map[int]int64)
+	for _, s := range g.Subs {
+		connected, newest := graph.Walk(neighbours, s), int64(-1)
+		for _, t := range tasks {
+			if slices.ContainsFunc(connected, func(c *graph.Sub) bool { return c.ID == t.Sub }) {
+				newest = max(newest, t.Newest)
+			}
+		}
+		goals[s.ID] = min(newest, most)
+	}
+	return goals
 }
 
 // runRound repeats a round until all tasks have reported on it.
