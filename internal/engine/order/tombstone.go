@@ -11,8 +11,8 @@ package order
 //	the next order is of May 1           the tombstone goes first
 //	the next order is of June 1, 9:02    the order goes first
 
-// longestDelay is the skew in ms up to which Ordered keeps the estimate. That is exact for a producer
-// with a steady delay, which the other inputs cannot tell from a backdated row.
+// longestDelay is the skew in ms up to which Ordered keeps the estimate. That is exact for a
+// producer with a steady delay, which the other inputs cannot tell from a backdated row.
 const longestDelay = 12 * 60 * 60 * 1000
 
 // isInDoubt reports whether the turn of a tombstone is for the other inputs to decide. A short skew
