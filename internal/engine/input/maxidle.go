@@ -25,6 +25,10 @@ import (
 // drain the repartition topics within seconds, even if MaxIdle is an hour.
 const MostWaitAtRest = 3000
 
+// releasesAtRest is for how many ms of a pause longer waits for a task's own sources still end. The
+// records that are left stay in their topic.
+const releasesAtRest = 2000
+
 // noWait is the beginning and the end of a wait that is long over.
 const noWait = order.Beginning
 
@@ -38,19 +42,25 @@ type recordWaits struct {
 	now         int64 // at the last Choose
 	toWall      int64 // the wall clock less that of the queues
 	resumedAt   int64 // no wait has begun earlier
+	pausedAt    int64 // when a pause has stopped the sources; never if none has
 	waited      int64 // by the record that Choose has returned
 }
 
 func newRecordWaits(c *Config) recordWaits {
 	areUsed := c.Plan.IsOneLog() && c.MaxIdle > 0 && !c.IsReplay
 	return recordWaits{areUsed: areUsed, areReported: areUsed && len(c.Plan.SortedTopics(c.Sub, c.App)) > 0,
-		resumedAt: noWait}
+		resumedAt: noWait, pausedAt: never}
 }
 
 // restart begins all waits anew. Producers need time to send what they could not in an outage.
 func (w *recordWaits) restart() { w.resumedAt = never }
 
-func (w *recordWaits) noteTime(now int64) { w.now, w.resumedAt = now, min(w.resumedAt, now) }
+func (w *recordWaits) noteTime(now int64, isPaused bool) {
+	w.now, w.resumedAt, w.pausedAt = now, min(w.resumedAt, now), min(w.pausedAt, now)
+	if !isPaused {
+		w.pausedAt = never
+	}
+}
 
 // noteChosen takes when the wait of the first head has begun.
 func (w *recordWaits) noteChosen(began, now, wait int64) {
@@ -62,7 +72,7 @@ func (qs *Queues) NoteWall(now, wall int64) { qs.waits.toWall = wall - now }
 
 // noteArrivals needs the present time. That of a question is older than what was fetched since.
 func (qs *Queues) noteArrivals(now int64) {
-	qs.waits.noteTime(now)
+	qs.waits.noteTime(now, qs.halt.isStrict)
 	for i := 0; qs.waits.areUsed && i < len(qs.all); i++ {
 		q := &qs.all[i]
 		q.arrivals.note(max(q.position, q.end), q.committed.next, now, qs.config.MaxIdle)
@@ -107,7 +117,15 @@ func (qs *Queues) ownWaitBegan(q *queue, now int64) int64 {
 }
 
 // endOfWait returns the end of a wait for the task's own sources.
-func (qs *Queues) endOfWait(began int64) int64 { return span.Add(began, qs.config.MaxIdle) }
+func (qs *Queues) endOfWait(began int64) int64 {
+	end := span.Add(began, qs.config.MaxIdle)
+	// Records would fall due one by one for all of MaxIdle, and the pause would not hold until then.
+	outlastsPause := qs.halt.isStrict && end > span.Add(qs.waits.pausedAt, releasesAtRest)
+	if outlastsPause && qs.config.MaxIdle > MostWaitAtRest {
+		return never
+	}
+	return end
+}
 
 // endOfWaitUpstream returns the end of a wait for the sources upstream of sorted topics.
 func (qs *Queues) endOfWaitUpstream(began int64) int64 {

@@ -357,3 +357,24 @@ func TestNoticeTellsOfAPaymentThatANudgeHasPassed(t *testing.T) {
 		}
 	})
 }
+
+func joinedAfterAHop(b *topology.Builder) { delays(rekeyed(b).LeftJoinTable(table(b), withRow)) }
+
+func TestPauseDoesNotWaitForRecordsThatWaitForAQuietTable(t *testing.T) {
+	const maxIdle, n = 30 * second, 70
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{MaxIdle: maxIdle}, ordered(joinedAfterAHop))
+		for i := range n {
+			w.send(in, event{ID: fmt.Sprint("o", i), Ref: "tea"})
+			w.Wait(500 * ms)
+		}
+		asked := time.Now()
+		w.OK(w.last.App.Pause(w.T.Context(), "test"))
+		if took := time.Since(asked); took > 8*second {
+			w.T.Errorf("the pause has taken %v", took)
+		}
+		w.OK(w.last.App.Resume(w.T.Context()))
+		w.Wait(maxIdle)
+		w.expectDelays(n, maxIdle, maxIdle+8*second)
+	})
+}
