@@ -8,7 +8,8 @@ import (
 // arrivals says since when the records of an input are known to be in Kafka. It outlives a
 // Rollback.
 type arrivals struct {
-	all []arrival // ascending in both fields
+	all      []arrival // ascending in both fields
+	surveyed int64     // the end in the last survey; a full queue gets none from fetches
 }
 
 // arrival is for the records before end, from the end of the arrival before it on.
@@ -20,9 +21,12 @@ const (
 	periods = 128
 )
 
+// noteSurvey takes an end that counts from the next call of note.
+func (a *arrivals) noteSurvey(end int64) { a.surveyed = end }
+
 // note takes the known end of the partition. The records before done need no time any longer.
 func (a *arrivals) note(end, done, now, wait int64) {
-	n := len(a.all)
+	n, end := len(a.all), max(end, a.surveyed)
 	switch {
 	case n > 0 && end <= a.all[n-1].end:
 		return
@@ -70,6 +74,7 @@ func (a *arrivals) of(offset, now int64) int64 {
 
 // truncate forgets the records from an offset on. Others may get their offsets.
 func (a *arrivals) truncate(from int64) {
+	a.surveyed = min(a.surveyed, from)
 	if i := a.index(from); i < len(a.all) {
 		a.all[i].end = from
 		a.all = a.all[:i+1]

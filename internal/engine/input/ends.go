@@ -105,10 +105,13 @@ func (qs *Queues) confirmEnds(question Question, s *progress.Survey) bool {
 	waited := qs.NeedsEnds(question.at)
 	for i := range qs.all {
 		q := &qs.all[i]
+		end, ok := s.End(q.partition)
+		if ok && q.started {
+			q.arrivals.noteSurvey(end)
+		}
 		if q.in.HasUpstream() || !q.started {
 			continue
 		}
-		end, ok := s.End(q.partition)
 		if ok && q.hasNoLeader {
 			qs.waits.restart()
 		}

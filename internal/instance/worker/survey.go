@@ -37,6 +37,7 @@ const (
 type lane struct {
 	isOpen    bool          // the answer has not come yet
 	next      time.Time     // do not ask before
+	askedAt   int64         // the uptime at the last request
 	pause     time.Duration // between two urgent requests
 	need      engine.Need   // of all tasks
 	wasUrgent bool
@@ -111,6 +112,9 @@ func (w *Worker) askSurveys() {
 			return
 		}
 		needs.Survey.IsUrgent = needs.Survey.IsUrgent || t.settles()
+		if t.waitsWithFullQueue(uptime) {
+			needs.Ends.At = min(needs.Ends.At, w.lanes[ownEnds].askedAt+askLater.Milliseconds())
+		}
 		t.needs = [lanes]engine.Need{needs.Survey, needs.Ends, {At: engine.Never}}
 		if l := &w.lanes[ownEnds]; needs.StopsRecords && !t.lacksEnds && l.err == nil {
 			l.hurry(ownEnds)
@@ -140,6 +144,13 @@ func (w *Worker) askSurveys() {
 	}
 }
 
+// waitsWithFullQueue reports whether only a survey can tell the task of new records. Their MaxIdle
+// would begin only after that of the queued ones otherwise.
+func (t *Task) waitsWithFullQueue(now int64) bool {
+	isFull := func(i int) bool { return t.Worker().inputs.paused[route{t, i}] }
+	return t.Env().Plan.IsOneLog() && slices.ContainsFunc(t.inputs, isFull) && t.waitsFor(now).Reason == engine.MaxIdle
+}
+
 // hurry ends the back-off of a lane.
 func (l *lane) hurry(index int) {
 	l.next, l.pause = l.next.Add(min(0, shortestPause(index)-l.pause)), shortestPause(index)
@@ -164,7 +175,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 	if l.isOpen = true; l.unanswered.IsZero() {
 		l.unanswered = now
 	}
-	l.questions = questions
+	l.questions, l.askedAt = questions, uptime
 	w.env.Host.Go(func() {
 		var s *progress.Survey
 		var err error

@@ -378,3 +378,20 @@ func TestPauseDoesNotWaitForRecordsThatWaitForAQuietTable(t *testing.T) {
 		w.expectDelays(n, maxIdle, maxIdle+8*second)
 	})
 }
+
+func TestFullQueueDoesNotLengthenTheWait(t *testing.T) {
+	const maxIdle, n = 10 * second, 30
+	for name, declare := range map[string]job{"source": hopping(0), "sorted": ordered(joinedAfterAHop)} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.start(kolk.Config{MaxIdle: maxIdle, Memory: 4 << 20}, declare) // a queue takes three records
+				for i := range n {
+					w.send(in, event{ID: fmt.Sprint("o", i), Ref: "tea", Kind: strings.Repeat("x", 64<<10)})
+					w.Wait(500 * ms)
+				}
+				w.Wait(2 * maxIdle)
+				w.expectDelays(n, maxIdle, maxIdle+2*second)
+			})
+		})
+	}
+}
