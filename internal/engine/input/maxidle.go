@@ -44,6 +44,7 @@ type recordWaits struct {
 	resumedAt   int64 // no wait has begun earlier
 	pausedAt    int64 // when a pause has stopped the sources; never if none has
 	waited      int64 // by the record that Choose has returned
+	lastWaited  int64 // by the record that was taken last
 }
 
 func newRecordWaits(c *Config) recordWaits {
@@ -66,6 +67,8 @@ func (w *recordWaits) noteTime(now int64, isPaused bool) {
 func (w *recordWaits) noteChosen(began, now, wait int64) {
 	w.waited = max(0, min(now-began, wait, math.MaxInt32))
 }
+
+func (w *recordWaits) noteTaken() { w.lastWaited = w.waited }
 
 // NoteWall says what the wall clock shows, in ms. Call it often.
 func (qs *Queues) NoteWall(now, wall int64) { qs.waits.toWall = wall - now }
@@ -133,6 +136,24 @@ func (qs *Queues) endOfWaitUpstream(began int64) int64 {
 		return min(qs.endOfWait(began), began+MostWaitAtRest)
 	}
 	return qs.endOfWait(began)
+}
+
+// dueWithin is for how many ms after the end of its wait a record is still on time.
+const dueWithin = 1000
+
+// LagsByMaxIdle reports whether the task takes its records as soon as MaxIdle lets it. Its lag is no
+// backlog then.
+func (qs *Queues) LagsByMaxIdle(now int64) bool {
+	if !qs.waits.areUsed {
+		return false
+	}
+	input, w := qs.Wait(now)
+	if input < 0 || w.Reason == MaxIdle {
+		return w.Reason == MaxIdle
+	}
+	// If records need not wait, a backlog may well be younger than MaxIdle.
+	needsWholeWait := qs.waits.lastWaited >= qs.config.MaxIdle
+	return needsWholeWait && now-dueWithin < qs.endOfWait(qs.waitBegan(&qs.all[input], now))
 }
 
 // ChosenStamp returns the stamp that the results of the record from Choose inherit.

@@ -204,6 +204,7 @@ func (qs *Queues) Take(input int, reached int64) (isOutOfOrder bool) {
 	if qs.isOneLog {
 		isOutOfOrder = qs.noteDisorder(q, reached)
 		qs.takePlace(q)
+		qs.waits.noteTaken()
 	} else if q.hasTurns {
 		q.source.Take(q.headTurn)
 	}

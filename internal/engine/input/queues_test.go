@@ -126,3 +126,50 @@ func TestEndOfAnEmptySourceIsConfirmedAfterTheWait(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyRecordsThatMaxIdleHoldsAreNoBacklog(t *testing.T) {
+	const maxIdle = 5000
+	// The first input has three records. The second is empty, or has a later record.
+	open := func(isQuiet bool) *Queues {
+		g := sketch.Graph("a > !out, b > !out")
+		g.IsOrdered = true
+		g.PlanOrder()
+		qs := New(Config{Sub: g.Subs[0], Plan: progress.New(g, nil), MaxIdle: maxIdle})
+		for i := range 2 {
+			qs.Start(i, 0, 0, &meta.Meta{PartitionTime: -1}, -1)
+		}
+		for range 3 {
+			addOne(t, qs)
+		}
+		if !isQuiet {
+			if err := qs.Add(1, []Record{{}}, 1, 1); err != nil {
+				t.Fatal(err)
+			}
+			qs.SetTime(1, EventTime{At: 9})
+		}
+		qs.SetTime(0, EventTime{At: 1})
+		qs.Choose(0)
+		return qs
+	}
+	take := func(qs *Queues, now int64) {
+		qs.Take(qs.Choose(now), -1)
+		if err := qs.Pop(0); err != nil {
+			t.Fatal(err)
+		}
+		qs.SetTime(0, EventTime{At: 1})
+	}
+	expect := func(qs *Queues, now int64, want bool) {
+		t.Helper()
+		if got := qs.LagsByMaxIdle(now); got != want {
+			t.Errorf("at %d: got %t", now, got)
+		}
+	}
+	quiet, busy := open(true), open(false)
+	expect(quiet, 100, true)
+	take(quiet, maxIdle)
+	expect(quiet, maxIdle+100, true)
+	expect(quiet, maxIdle+2000, false)
+	take(busy, 100)
+	expect(busy, 200, false)
+	expect(busy, maxIdle, false)
+}

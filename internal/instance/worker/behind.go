@@ -64,6 +64,9 @@ func (w *Worker) noteBacklogs(period time.Duration) {
 		for _, i := range t.inputs {
 			next, lag = next+t.Inputs().Next(i), lag+t.Inputs().Lag(i)
 		}
+		if t.Inputs().LagsByMaxIdle(now) { // longer intervals would only add to the delay
+			lag = 0
+		}
 		t.lagStreak.committed(next, next+lag)
 		t.usage.offsets.Store(next)
 		if !t.lagStreak.isBacklog() {
