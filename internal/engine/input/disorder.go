@@ -44,7 +44,10 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	}
 	// The results of clocks have no path. They come late by design, and no MaxIdle changes that.
 	mayBeOfClock := q.in.Delay != graph.NoDelay && s.Path == 0
-	if passed := max(taken.latest, reached); !mayBeOfClock && s.Time >= 0 && s.Time < passed {
+	passed := max(taken.latest, reached)
+	// A record that is dated ahead takes the last place of its partition, however old. It was not slow.
+	isDatedAhead := !q.time.HasOtherClock && q.time.At > s.Time && (!q.in.Repartition || q.time.At >= passed)
+	if !mayBeOfClock && !isDatedAhead && s.Time >= 0 && s.Time < passed {
 		q.neededIdle = max(q.neededIdle, qs.idleToCover(s, passed))
 	}
 	if q.in.Delay != graph.NoDelay || s.Time < 0 {
@@ -55,7 +58,7 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 		q.mostBehind = max(q.mostBehind, taken.latest-s.Time)
 	}
 	// Once its time has come, a replay gives a record of the future a later place.
-	isUntrusted := !q.in.Repartition && !q.time.HasOtherClock && q.time.At > s.Time
+	isUntrusted := !q.in.Repartition && isDatedAhead
 	return isOvertaken || isUntrusted || s.Time < reached
 }
 

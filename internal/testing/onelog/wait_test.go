@@ -395,3 +395,21 @@ func TestFullQueueDoesNotLengthenTheWait(t *testing.T) {
 		})
 	}
 }
+
+func TestNoticeNamesNoMaxIdleForARecordOfTheFuture(t *testing.T) {
+	for name, declare := range map[string]job{"source": directlyPriced, "sorted": pricedOrders} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.send(in, event{ID: "tea", Ref: "tea", At: w.at(-hour)})
+				w.send(rows, event{ID: "tea", At: w.at(-2 * hour)}, event{ID: "tea", N: 1})
+				w.start(kolk.Config{MaxIdle: usualIdle}, ordered(declare))
+				w.Wait(5 * second)
+				w.send(in, event{ID: "tea", Ref: "tea", At: w.at(day)})
+				w.Wait(5 * second)
+				if got := w.infosOf(notice.OutOfOrder); len(got) > 0 || len(w.lines()) != 2 {
+					w.T.Errorf("got the notices %v, and the results %q", got, w.lines())
+				}
+			})
+		})
+	}
+}
