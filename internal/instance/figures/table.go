@@ -82,9 +82,9 @@ var table = []metric{
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.Lag), in.Topic, p) })
 		}, "topic", "partition"),
 	gauge("kolk_input_lag_seconds",
-		"Age of the last processed record by its event time, or 0 if the input is read to its end.",
+		"Age of the last processed record by its event time, or 0 if the input is read to its end or awaits MaxIdle.",
 		func(v *view) {
-			v.eachInput(func(in report.Input, p string) { v.set(v.lag(in).Seconds(), in.Topic, p) })
+			v.eachInput(func(in report.Input, p string) { v.set(in.Age(v.now).Seconds(), in.Topic, p) })
 		}, "topic", "partition"),
 	counter("kolk_input_out_of_order_records_total",
 		"Records that an Ordered topology has taken after later ones, because they reached Kafka too late.",
@@ -230,15 +230,6 @@ func unitOf(name string) metrics.Unit {
 		}
 	}
 	return ""
-}
-
-// lag returns the age of the last processed record. It is zero at the end of the input: then
-// nothing waits, however old the record is.
-func (v *view) lag(in report.Input) time.Duration {
-	if in.Lag == 0 || in.Time.IsZero() {
-		return 0
-	}
-	return max(0, v.now.Sub(in.Time))
 }
 
 // states adds a series for each state of kolk.State.

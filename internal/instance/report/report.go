@@ -99,7 +99,17 @@ type Input struct {
 	Lag     int64     // offsets from the next one to process to the last known end
 	Time    time.Time // largest event time of the records taken; zero before the first one
 
-	OutOfOrder int64 // see engine.Task.OutOfOrder
+	OutOfOrder    int64 // see engine.Task.OutOfOrder
+	LagsByMaxIdle bool  // see input.Queues.LagsByMaxIdle
+}
+
+// Age returns the age of the last processed record. It is zero if the task could be no further,
+// however old the record is. Alerts and autoscaling would take that for overload.
+func (in Input) Age(now time.Time) time.Duration {
+	if in.Lag == 0 || in.Time.IsZero() || in.LagsByMaxIdle {
+		return 0
+	}
+	return max(0, now.Sub(in.Time))
 }
 
 // Store is the size of a store.

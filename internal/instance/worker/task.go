@@ -349,9 +349,10 @@ func (t *Task) report() report.Task {
 	r := report.Task{
 		ID: t.id(), Partition: t.taskID.Partition, Worker: t.Worker().index, Nodes: t.NodeStats(),
 		Dropped: t.Dropped(), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
+	lagsByMaxIdle := !t.Failed() && t.Inputs().LagsByMaxIdle(t.Worker().clock.uptime())
 	for _, i := range t.inputs {
 		in := report.Input{Topic: t.topic(i), Records: t.Inputs().TakenFrom(i), Lag: t.lagInPause(i),
-			OutOfOrder: t.Inputs().OutOfOrder(i)}
+			OutOfOrder: t.Inputs().OutOfOrder(i), LagsByMaxIdle: lagsByMaxIdle}
 		if at := t.Inputs().PartitionTime(i); at >= 0 {
 			in.Time = time.UnixMilli(at)
 		}

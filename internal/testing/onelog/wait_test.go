@@ -413,3 +413,25 @@ func TestNoticeNamesNoMaxIdleForARecordOfTheFuture(t *testing.T) {
 		})
 	}
 }
+
+func TestLiveRecordsThatWaitShowNoLagInSeconds(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		r := w.start(kolk.Config{MaxIdle: usualIdle}, hopping(1))
+		for i := range 100 {
+			w.send(in, event{ID: fmt.Sprint("o", i)})
+			w.Wait(100 * ms)
+		}
+		var lag int64
+		for _, task := range host.Of(r.App).Snapshot().Tasks {
+			for _, in := range task.Inputs {
+				lag += in.Lag
+				if age := in.Age(time.Now()); age >= usualIdle && in.Topic == "in" {
+					w.T.Errorf("the input lags by %v", age)
+				}
+			}
+		}
+		if lag < 10 {
+			w.T.Errorf("only %d records wait", lag)
+		}
+	})
+}

@@ -85,9 +85,7 @@ func workOf(n engine.NodeStats) nodeWork {
 
 func lagSeconds(t report.TaskStatus) (most float64) {
 	for _, in := range t.Inputs {
-		if in.Lag > 0 && !in.Time.IsZero() {
-			most = max(most, time.Since(in.Time).Seconds())
-		}
+		most = max(most, in.Age(time.Now()).Seconds())
 	}
 	return most
 }
