@@ -45,7 +45,7 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	// The results of clocks have no path. They come late by design, and no MaxIdle changes that.
 	mayBeOfClock := q.in.Delay != graph.NoDelay && s.Path == 0
 	passed := max(taken.latest, reached)
-	// A record that is dated ahead takes the last place of its partition, however old. It was not slow.
+	// A record dated ahead takes the last, maybe old, place of its partition. It is not slow.
 	isDatedAhead := !q.time.HasOtherClock && q.time.At > s.Time && (!q.in.Repartition || q.time.At >= passed)
 	if !mayBeOfClock && !isDatedAhead && s.Time >= 0 && s.Time < passed {
 		q.neededIdle = max(q.neededIdle, qs.idleToCover(s, passed))

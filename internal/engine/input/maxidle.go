@@ -141,8 +141,8 @@ func (qs *Queues) endOfWaitUpstream(began int64) int64 {
 // dueWithin is for how many ms after the end of its wait a record is still on time.
 const dueWithin = 1000
 
-// LagsByMaxIdle reports whether the task takes its records as soon as MaxIdle lets it. Its lag is no
-// backlog then.
+// LagsByMaxIdle reports whether the task takes its records as soon as MaxIdle lets it. Its lag is
+// no backlog then.
 func (qs *Queues) LagsByMaxIdle(now int64) bool {
 	if !qs.waits.areUsed {
 		return false
