@@ -357,3 +357,81 @@ func TestNoticeTellsOfAPaymentThatANudgeHasPassed(t *testing.T) {
 		}
 	})
 }
+
+func joinedAfterAHop(b *topology.Builder) { delays(rekeyed(b).LeftJoinTable(table(b), withRow)) }
+
+func TestPauseDoesNotWaitForRecordsThatWaitForAQuietTable(t *testing.T) {
+	const maxIdle, n = 30 * second, 70
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{MaxIdle: maxIdle}, ordered(joinedAfterAHop))
+		for i := range n {
+			w.send(in, event{ID: fmt.Sprint("o", i), Ref: "tea"})
+			w.Wait(500 * ms)
+		}
+		asked := time.Now()
+		w.OK(w.last.App.Pause(w.T.Context(), "test"))
+		if took := time.Since(asked); took > 8*second {
+			w.T.Errorf("the pause has taken %v", took)
+		}
+		w.OK(w.last.App.Resume(w.T.Context()))
+		w.Wait(maxIdle)
+		w.expectDelays(n, maxIdle, maxIdle+8*second)
+	})
+}
+
+func TestFullQueueDoesNotLengthenTheWait(t *testing.T) {
+	const maxIdle, n = 10 * second, 30
+	for name, declare := range map[string]job{"source": hopping(0), "sorted": ordered(joinedAfterAHop)} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.start(kolk.Config{MaxIdle: maxIdle, Memory: 4 << 20}, declare) // a queue takes three records
+				for i := range n {
+					w.send(in, event{ID: fmt.Sprint("o", i), Ref: "tea", Kind: strings.Repeat("x", 64<<10)})
+					w.Wait(500 * ms)
+				}
+				w.Wait(2 * maxIdle)
+				w.expectDelays(n, maxIdle, maxIdle+2*second)
+			})
+		})
+	}
+}
+
+func TestNoticeNamesNoMaxIdleForARecordOfTheFuture(t *testing.T) {
+	for name, declare := range map[string]job{"source": directlyPriced, "sorted": pricedOrders} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.send(in, event{ID: "tea", Ref: "tea", At: w.at(-hour)})
+				w.send(rows, event{ID: "tea", At: w.at(-2 * hour)}, event{ID: "tea", N: 1})
+				w.start(kolk.Config{MaxIdle: usualIdle}, ordered(declare))
+				w.Wait(5 * second)
+				w.send(in, event{ID: "tea", Ref: "tea", At: w.at(day)})
+				w.Wait(5 * second)
+				if got := w.infosOf(notice.OutOfOrder); len(got) > 0 || len(w.lines()) != 2 {
+					w.T.Errorf("got the notices %v, and the results %q", got, w.lines())
+				}
+			})
+		})
+	}
+}
+
+func TestLiveRecordsThatWaitShowNoLagInSeconds(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		r := w.start(kolk.Config{MaxIdle: usualIdle}, hopping(1))
+		for i := range 100 {
+			w.send(in, event{ID: fmt.Sprint("o", i)})
+			w.Wait(100 * ms)
+		}
+		var lag int64
+		for _, task := range host.Of(r.App).Snapshot().Tasks {
+			for _, in := range task.Inputs {
+				lag += in.Lag
+				if age := in.Age(time.Now()); age >= usualIdle && in.Topic == "in" {
+					w.T.Errorf("the input lags by %v", age)
+				}
+			}
+		}
+		if lag < 10 {
+			w.T.Errorf("only %d records wait", lag)
+		}
+	})
+}
