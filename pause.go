@@ -31,7 +31,8 @@ func (a *App) Pause(ctx context.Context, reason string) error {
 // PauseAt is Pause at offsets, by topic and partition: the first ones that are not processed. Input
 // partitions that are not named pause where they end now. Offsets that have passed are an error.
 // A paused application goes on up to the new offsets. Event time stops at the earliest record that
-// stays unprocessed, so the pause makes no record late.
+// stays unprocessed, so the pause makes no record late. That needs all instances to read the
+// control topic, and PauseAt to return before Resume.
 func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map[int32]int64) error {
 	if offsets == nil {
 		offsets = make(pause.Offsets)

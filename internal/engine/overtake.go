@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
@@ -24,6 +25,7 @@ type overtaking struct {
 	from *int64 // see meta.Marks.Overtaken; -1 if they have none
 	// isPossible is set while a Stop lets records overtake others.
 	isPossible bool
+	isUnheard  bool  // Stop.IsUnheard
 	replayed   int64 // Goal.Overtaken, or Never
 	// until has the limits that show that the overtaken records are done; nil until the first survey
 	// after the Stop.
@@ -47,8 +49,9 @@ func (o *overtaking) limitsAll() bool { return o.hasBegun() && !o.isOver }
 func (o *overtaking) forgetEnd() { o.until, o.isOver = nil, false }
 
 // allowOvertaking is called for each Stop.
-func (t *Task) allowOvertaking(replayed meta.Number) {
-	o := &t.overtaking
+func (t *Task) allowOvertaking(s *Stop) {
+	o, replayed := &t.overtaking, s.Clocks.Overtaken
+	o.isUnheard = s.IsUnheard
 	o.replayed, o.isPossible = replayed.Or(Never), replayed.IsSet || t.queues.MayBeOvertaken()
 	if !o.isPossible {
 		return
@@ -77,16 +80,59 @@ func (t *Task) awaitsCutsOfAny() bool {
 	return false
 }
 
-// beginOvertaking is called before the head of an input is taken, if overtaking is possible. It
-// reports whether it has given the clocks limits, which is a step.
-func (t *Task) beginOvertaking(input int) bool {
-	if t.overtaking.hasBegun() {
+func (t *Task) leastCut() int64 { return min(t.queues.LeastCut(), t.overtaking.replayed) }
+
+// overtakesFirst reports whether the head of an input would be the first record to overtake others.
+func (t *Task) overtakesFirst(input int) bool {
+	o := &t.overtaking
+	return o.isPossible && !o.hasBegun() && t.queues.HeadPlace(input).Time > t.leastCut()
+}
+
+// awaitsHearing reports whether the head of an input must wait for the end of Stop.IsUnheard.
+func (t *Task) awaitsHearing(input int) bool {
+	return t.overtaking.isUnheard && t.overtakesFirst(input)
+}
+
+// limitClocksFor is called before the head of an input is taken, and reports whether it has done a
+// step.
+func (t *Task) limitClocksFor(input int) bool {
+	if t.overtakesFirst(input) {
+		t.beginOvertaking()
+		return true
+	}
+	return t.overtaking.limitsAll() && t.followUpToCut(input)
+}
+
+// joinOvertaking is called after each survey, and reports whether it has given the clocks limits
+// because a task upstream has the mark. That task's records may come only after the pause, as when
+// calls hold them.
+func (t *Task) joinOvertaking() bool {
+	if t.overtaking.hasBegun() || t.halt.IsFrozen || t.queues.UpstreamCut() == Never {
 		return false
 	}
-	cut := min(t.queues.LeastCut(), t.overtaking.replayed)
-	if t.queues.HeadPlace(input).Time <= cut {
+	t.beginOvertaking()
+	return true
+}
+
+// followUpToCut takes the head of an input as its watermark, if that input comes from upstream and
+// has not passed the cut. Clocks would lag behind those of a replay otherwise. It reports whether a
+// watermark has moved, which is a step.
+func (t *Task) followUpToCut(input int) (hasMoved bool) {
+	at := max(t.queues.PartitionTime(input), t.queues.HeadTime(input).At)
+	if !t.Sub.Inputs[input].HasUpstream() || !t.sources[input].isOrdered || at > *t.overtaking.from {
 		return false
 	}
+	for _, g := range t.limits.gates {
+		if own := &g.lent[input].limit; *own < at {
+			*own, hasMoved, t.limits.isStale = at, true, true
+		}
+	}
+	return hasMoved
+}
+
+// beginOvertaking gives the clocks limits.
+func (t *Task) beginOvertaking() {
+	cut := t.leastCut()
 	t.forgetReceived()
 	t.addInputGates()
 	for _, g := range t.limits.gates {
@@ -106,7 +152,6 @@ func (t *Task) beginOvertaking(input int) bool {
 	t.expireByClocks()
 	// At-least-once, tasks downstream could see the record before the mark. So could a standby.
 	t.hasUncommitted, t.commitRequested = true, true
-	return true
 }
 
 // addInputGates gives a watermark to the internal inputs that had no need for one. The task commits
@@ -149,9 +194,14 @@ func (t *Task) forgetReceived() {
 	}
 }
 
-// needsOfOvertaking asks while a record awaits cuts, and until the overtaken records are done.
+// needsOfOvertaking asks while a task upstream may begin to overtake, and until the overtaken
+// records are done.
 func (t *Task) needsOfOvertaking(n *Needs) {
 	n.Survey.IsUrgent = n.Survey.IsUrgent || t.awaitsCutsOfAny()
+	mayJoin := t.queues.MayBeOvertaken() && !t.overtaking.hasBegun()
+	if mayJoin && slices.ContainsFunc(t.Sub.Inputs, (*graph.Input).HasUpstream) {
+		n.Survey.At = min(n.Survey.At, t.surveys.asked[0]+askRelay) // so the pause waits for a survey
+	}
 	if o := &t.overtaking; o.limitsAll() && !o.isPossible {
 		n.Survey.IsUrgent = n.Survey.IsUrgent || o.until == nil
 		n.Survey.At = min(n.Survey.At, t.surveys.asked[0]+askRelay)

@@ -142,12 +142,12 @@ func (t *Task) process(now int64) (did bool, err error) {
 	if qs.IsTooFarAhead(i) {
 		return t.followAtRest(), nil
 	}
-	if t.overtaking.isPossible {
-		if t.awaitsCuts(i) {
-			return t.followAtRest(), nil
-		}
-		hasBegun := t.beginOvertaking(i)
-		if hasBegun {
+	if t.overtaking.isPossible && (t.awaitsCuts(i) || t.awaitsHearing(i)) {
+		return t.followAtRest(), nil
+	}
+	if t.overtaking.isPossible || t.overtaking.hasBegun() {
+		hasStepped := t.limitClocksFor(i)
+		if hasStepped {
 			return true, nil
 		}
 	}

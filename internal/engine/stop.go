@@ -17,6 +17,9 @@ type Stop struct {
 	// Offsets has, by input, the first offset that is not taken. Nil means NoLimit for all.
 	Offsets []int64
 	Cut     Cut
+	// IsUnheard says that a task downstream may not have this Stop yet. No record overtakes another
+	// meanwhile, since it would take the clocks of that task along.
+	IsUnheard bool
 	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
 	// next one, so the order is the same as without a pause. It may be nil.
 	Stopped []bool
@@ -88,7 +91,7 @@ func (t *Task) StopAt(s Stop) (mustFetch bool, err error) {
 		t.awaitBacklog()
 	}
 	t.halt.Rests, t.halt.Flushes, t.halt.IsFrozen = rests, s.Flushes, isFrozen
-	t.allowOvertaking(s.Clocks.Overtaken)
+	t.allowOvertaking(&s)
 	t.setGoal(s.Clocks)
 	roundErr := t.setRound(s.Clocks.Round, s.Clocks.IsPaced)
 	return mustFetch, cmp.Or(err, roundErr)

@@ -246,6 +246,7 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 	}
 	t.takeSurveys()
 	isNew = t.lendGoal(s) || isNew
+	isNew = t.joinOvertaking() || isNew
 	canEndLimits := t.answerOvertaking(q, s)
 	t.limits.isStale, isNew = t.limits.isStale || canEndLimits, isNew || canEndLimits
 	if !t.steps.isUnfinished && !t.limits.isStale {

@@ -80,6 +80,8 @@ func (t *Task) waitForRecord(now int64) Wait {
 		return Wait{Reason: Alignment, Until: Never}
 	case t.awaitsCuts(i):
 		return Wait{Reason: Unconfirmed, Input: i, Until: Never}
+	case t.awaitsHearing(i):
+		return Wait{Reason: Paused, Until: Never}
 	}
 	return Wait{}
 }

@@ -12,7 +12,7 @@ import (
 // unprocessed, or windows would count late records. They must not pass it, or the pause would make
 // it late. So a source at its limit peeks at its next record. The time of that place is its cut,
 // which it commits with Ordered. Until then, other records wait for the source as they do without a
-// pause.
+// pause. Without Ordered they do not wait MaxIdle, and its last place stands in for the cut.
 
 // mostPeeks is after how many fetches without a usable record a source takes its last place as the
 // cut. Each causes a commit, so a steady flow of them would keep the pause from taking effect.
@@ -80,17 +80,21 @@ func (qs *Queues) Cut(input int) int64 {
 // LeastCut returns the time after which a place overtakes a record behind a limit, here or
 // upstream. It is the largest time if there is no such record.
 func (qs *Queues) LeastCut() int64 {
-	least := qs.halt.upstream.least.Or(never)
+	least, skipsMaxIdle := qs.UpstreamCut(), !qs.isOneLog && qs.config.MaxIdle > 0
 	for i := range qs.all {
 		switch q := &qs.all[i]; {
 		case q.pastLimit.hasCut:
 			least = min(least, q.pastLimit.cut)
-		case q.len() == 0 && qs.AtLimit(i) && qs.seeksCut(i) && q.hasUnseen(): // MaxIdle is negative
+		case q.len() == 0 && qs.AtLimit(i) && qs.seeksCut(i) && (q.hasUnseen() || skipsMaxIdle):
+			// No record has waited for its next one, which may be as early as this.
 			least = min(least, qs.lastPlace(q))
 		}
 	}
 	return least
 }
+
+// UpstreamCut is LeastCut for only the tasks upstream, by the surveys since the Halt.
+func (qs *Queues) UpstreamCut() int64 { return qs.halt.upstream.least.Or(never) }
 
 // lastPlace returns the time of the place that an input has come to.
 func (qs *Queues) lastPlace(q *queue) int64 {

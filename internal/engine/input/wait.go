@@ -62,7 +62,7 @@ func (qs *Queues) waitOf(input int, now int64) (w Wait) {
 	qs.waits.noteChosen(began, now, qs.config.MaxIdle)
 	for i := range qs.all { // all of them, so that the wait for every empty queue begins at once
 		if q := &qs.all[i]; !q.known && q.started && !qs.isCutOff(i) && !qs.IsSorted(i) {
-			if until := qs.waitsUntil(head, q, began, now); until > max(now, w.Until) {
+			if until := qs.waitsUntil(head, i, began, now); until > max(now, w.Until) {
 				w = Wait{Reason: MaxIdle, Input: i, Until: until}
 			}
 		}
@@ -85,7 +85,8 @@ func (qs *Queues) waitOf(input int, now int64) (w Wait) {
 
 // waitsUntil returns until when a head must wait for an input that is empty and not sorted. began
 // is its waitBegan.
-func (qs *Queues) waitsUntil(head, q *queue, began, now int64) int64 {
+func (qs *Queues) waitsUntil(head *queue, empty int, began, now int64) int64 {
+	q := &qs.all[empty]
 	switch {
 	case qs.config.IsReplay: // it has fetched all that its goal allows, which may end within a load
 		return now
@@ -95,6 +96,9 @@ func (qs *Queues) waitsUntil(head, q *queue, began, now int64) int64 {
 		q.idleSince = -1
 		return never
 	case qs.expectsNoMore:
+		return now
+	case !qs.isOneLog && qs.AtLimit(empty): // a quiet input would delay the pause: see LeastCut
+		q.idleSince = -1
 		return now
 	case qs.isOneLog && q.in.Repartition:
 		// The topic closes a cycle. Each round trip would stop a backlog for MaxIdle again.

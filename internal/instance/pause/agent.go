@@ -27,7 +27,7 @@ const (
 type Host struct {
 	IsDual     bool   // see the function
 	ConfinedTo string // see the function
-	// Changed is called when there is another order.
+	// Changed is called when there is another order, or IsUnheard may have changed.
 	Changed func()
 	// Backfilled is called with the stamps of backfills whose pauses have ended.
 	Backfilled func(stamps []int64)
@@ -152,7 +152,7 @@ func (a *Agent) refresh() (expired map[string]any) {
 	if o.Role.Generation != before.Role.Generation {
 		a.c.Log.Info("role in a dual run", "writes_real_outputs", o.Role.IsLive)
 	}
-	if o.Epoch != before.Epoch {
+	if o.Epoch != before.Epoch || o.WantsHearing() {
 		a.host.Changed()
 	}
 	if len(o.Backfills) > len(before.Backfills) {

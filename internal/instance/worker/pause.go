@@ -28,6 +28,7 @@ type pausing struct {
 	stage      pause.Stage
 	since      time.Time // when the order came
 	stopsLoops bool
+	isUnheard  bool            // see engine.Stop
 	ownRound   *progress.Round // see Worker.SetRound
 }
 
@@ -53,7 +54,8 @@ func (w *Worker) isFrozen() bool { return w.pausing.stage >= pause.Stopping }
 func (w *Worker) followOrder() {
 	p, o := &w.pausing, w.env.Pauses.Order()
 	stopsLoops := o.IsNow && (p.stopsLoops || o == p.order && time.Since(p.since) >= loopFor)
-	if o == p.order && stopsLoops == p.stopsLoops {
+	isUnheard := o != p.order && o.WantsHearing() || p.isUnheard && w.env.Pauses.IsUnheard(o, p.since)
+	if o == p.order && stopsLoops == p.stopsLoops && isUnheard == p.isUnheard {
 		return
 	}
 	w.reopenBackfilled(o)
@@ -69,6 +71,7 @@ func (w *Worker) followOrder() {
 		p.since = time.Now()
 	}
 	p.order, p.stage, p.stopsLoops = o, o.Stage, stopsLoops
+	p.isUnheard = isUnheard && w.env.Pauses.IsUnheard(o, p.since)
 	w.clock.read()
 	w.haltTasks()
 	if w.isFrozen() {
@@ -98,7 +101,7 @@ func (t *Task) orderedStop() engine.Stop {
 	w := t.Worker()
 	p := &w.pausing
 	s := engine.Stop{Cut: p.order.Cut(), Levels: p.stage == pause.Draining && !p.stopsLoops,
-		Clocks: engine.Goal{Round: w.round()}}
+		IsUnheard: p.isUnheard, Clocks: engine.Goal{Round: w.round()}}
 	switch {
 	case w.isFrozen():
 		s.Stage = engine.Frozen
@@ -134,7 +137,9 @@ func (w *Worker) acknowledge() {
 	}
 	for _, t := range w.tasks {
 		isShort := func(i int) bool { return t.acked.limits[i] != engine.NoLimit && t.Inputs().Next(i) < t.acked.limits[i] }
-		if !w.isResting() && slices.ContainsFunc(t.inputs, isShort) || t.acked.survey == 0 && t.settles() {
+		isAwaited := t.acked.at.IsZero() && w.pausing.order.WantsHearing() && pause.MustHear(t.sub)
+		isOnItsWay := !w.isResting() && !isAwaited && slices.ContainsFunc(t.inputs, isShort)
+		if isOnItsWay || t.acked.survey == 0 && t.settles() {
 			continue
 		}
 		if err := t.acknowledge(); err != nil {

@@ -184,3 +184,50 @@ func TestStoppedTaskGoesOnWithoutItsMark(t *testing.T) {
 	}
 	got.expectLike(want, true, false)
 }
+
+const repartitionedWindows = twoSources + "Stream.Merge Stream.Repartition Stream.GroupByKey " + finalWindows
+
+// The second task gets no record before the pause ends, as behind calls or with a backlog.
+func TestStopHoldsClocksDownstreamBeforeAnyRecordComes(t *testing.T) {
+	for _, isOrdered := range []bool{false, true} {
+		c := example(repartitionedWindows, stoppedRecords)
+		c.IsOrdered = isOrdered
+		_, g := build(t, c)
+		want, got := newStopWorld(t, c, g), newStopWorld(t, c, g)
+		want.finish()
+		got.story, got.fetchesOnlySources = fmt.Sprint("ordered=", isOrdered), true
+		got.stopAt(map[string]int64{c.nodes[0].input(): 1, c.nodes[1].input(): 3})
+		got.run()
+		got.fetchesOnlySources = false
+		got.open()
+		got.stopAt(nil)
+		got.finish()
+		got.expectLike(want, true, false)
+	}
+}
+
+// The second task learns of the offsets after the first has done all that it may.
+func TestNoRecordOvertakesWhileAStopIsUnheard(t *testing.T) {
+	c := example(repartitionedWindows, stoppedRecords)
+	_, g := build(t, c)
+	want, got := newStopWorld(t, c, g), newStopWorld(t, c, g)
+	want.finish()
+	got.at = map[string]int64{c.nodes[0].input(): 1, c.nodes[1].input(): 3}
+	for _, task := range got.tasks {
+		if !task.Sub.Inputs[0].HasUpstream() {
+			stop := got.stopOf(task)
+			stop.IsUnheard = true
+			_, err := task.StopAt(stop)
+			got.ok(err)
+		}
+	}
+	got.run()
+	if at := got.committed(c.nodes[1].input()); at != 1 {
+		t.Errorf("the second source is at offset %d, want 1: only its record of 13 is before the cut", at)
+	}
+	got.stopAt(got.at)
+	got.run()
+	got.stopAt(nil)
+	got.finish()
+	got.expectLike(want, true, false)
+}

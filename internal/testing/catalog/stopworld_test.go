@@ -35,6 +35,8 @@ type stopWorld struct {
 	at    map[string]int64 // the offsets of the pause, or nil
 	wall  int64
 	lost  []string // the records that were too old
+
+	fetchesOnlySources bool
 }
 
 func newStopWorld(t *testing.T, c *Case, g *graph.Graph) *stopWorld {
@@ -105,13 +107,16 @@ func (w *stopWorld) limit(topic string) int64 {
 func (w *stopWorld) stopAt(at map[string]int64) {
 	w.at = at
 	for _, t := range w.tasks {
-		var stop engine.Stop
-		for i := 0; at != nil && i < len(t.Sub.Inputs); i++ {
-			stop.Cut, stop.Offsets = engine.Anywhere, append(stop.Offsets, w.limit(t.Sub.Inputs[i].Full(stopApp)))
-		}
-		_, err := t.StopAt(stop)
+		_, err := t.StopAt(w.stopOf(t))
 		w.ok(err)
 	}
+}
+
+func (w *stopWorld) stopOf(t *local.Task) (stop engine.Stop) {
+	for i := 0; w.at != nil && i < len(t.Sub.Inputs); i++ {
+		stop.Cut, stop.Offsets = engine.Anywhere, append(stop.Offsets, w.limit(t.Sub.Inputs[i].Full(stopApp)))
+	}
+	return stop
 }
 
 // run lets the tasks do all that they can.
@@ -119,6 +124,9 @@ func (w *stopWorld) run() {
 	for quiet := 0; quiet < 3; quiet++ {
 		for _, t := range w.tasks {
 			for _, i := range t.Started {
+				if w.fetchesOnlySources && t.Sub.Inputs[i].HasUpstream() {
+					continue
+				}
 				log := w.logs[t.Sub.Inputs[i].Full(stopApp)]
 				t.Add(i, slices.Clone(log[t.Inputs().Position(i):]), int64(len(log)), int64(len(log)))
 			}

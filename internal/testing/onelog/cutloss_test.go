@@ -56,7 +56,7 @@ func TestPauseAtOffsetsMakesNoRecordLate(t *testing.T) {
 					w.verb(0, declare, "pause --execute")
 					w.send(other, next, last)
 					w.send(in, last)
-					w.verb(0, declare, "pause --wait 1m --execute --at", c.at)
+					w.verb(0, declare, "pause --wait 20s --execute --at", c.at)
 					w.verb(0, declare, "resume --execute")
 					w.Wait(30 * second)
 					w.expect(batchFinals([]event{first, next}, minute)...)
@@ -91,4 +91,20 @@ func TestWindowsOfAPauseAtOffsetsCloseAfterARestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// "other" is quiet until the pause holds, and then gets a record that MaxIdle would have waited for.
+func TestPauseAtOffsetsDoesNotWaitMaxIdleForAQuietInput(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		declare := countingMinutes(bothSources)
+		tea := func(age time.Duration) event { return event{ID: "tea", Ref: "tea", At: w.at(-age)} }
+		w.start(kolk.Config{MaxIdle: 10 * minute}, declare)
+		w.verb(0, declare, "pause --execute")
+		w.send(in, tea(hour), tea(minute))
+		w.verb(0, declare, "pause --at in/0@1 --wait 20s --execute")
+		w.send(other, tea(2*hour), tea(minute))
+		w.verb(0, declare, "resume --execute")
+		w.Wait(11 * minute)
+		w.expect(batchFinals([]event{tea(2 * hour), tea(hour)}, minute)...)
+	})
 }
