@@ -264,9 +264,8 @@ func (c *Case) OutrunsMaxIdle(backlog int) (does bool) {
 }
 
 // isUnawaited reports whether a producer may have been slower than the application has waited for.
-// A command that processes all written records waits for none.
 func (c *Case) isUnawaited(o Observed) bool {
-	return c.OutrunsMaxIdle(o.Backlog) || c.hasArrivals && (o.WasUnordered || o.WasPausedAtEnd)
+	return c.OutrunsMaxIdle(o.Backlog) || c.hasArrivals && o.WasUnordered
 }
 
 // CheckSilence returns an error if a slow producer has changed the result of a look-up. Call it if

@@ -89,7 +89,7 @@ func (s *run) pauseAtOffsets(r *rand.Rand) {
 	for s.times.bursts() < until && sleep(s.isFed, time.Second) {
 	}
 	isConsistent := s.Case.IsOrdered && r.IntN(2) == 0
-	at, err := s.drawCut(r, first, isConsistent)
+	at, mayBeAhead, err := s.drawCut(r, first, isConsistent)
 	if !s.check(err) || at == "" {
 		return
 	}
@@ -98,21 +98,24 @@ func (s *run) pauseAtOffsets(r *rand.Rand) {
 	switch {
 	case c.err() == nil, c.code == killed && wait() == nil:
 		s.reached(pausedAtOffset)
+	case c.code == verbs.CannotTell && !mayBeAhead: // all offsets exist, so the pause must hold in the end
+		s.check(s.command(app, "pause", "--at", at, "--wait 5m"))
 	case c.code != verbs.Negative && !isConsistent:
 		s.wasCutShort.Store(true)
 	}
 	s.sleep(upTo(r, time.Second, 15*time.Second)) // also for longer than a nudge takes
 }
 
-// drawCut returns the argument of --at, for offsets from a burst on.
-func (s *run) drawCut(r *rand.Rand, first int, isConsistent bool) (string, error) {
+// drawCut returns the argument of --at, for offsets from a burst on. mayBeAhead says that some
+// of them may not exist yet.
+func (s *run) drawCut(r *rand.Rand, first int, isConsistent bool) (at string, mayBeAhead bool, _ error) {
 	last := s.times.bursts() - 1
 	ends, err := s.ends(s.topics(isInput))
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	stops := s.Case.DrawStops(r, s.backlog(), first, last, isConsistent)
-	mayBeAhead := !isConsistent && r.IntN(4) == 0 && last < len(s.Case.Bursts)-2
+	mayBeAhead = !isConsistent && r.IntN(4) == 0 && last < len(s.Case.Bursts)-2
 	if !isConsistent { // the partitions that are not named pause at their ends
 		s.wasCut.Store(true)
 		r.Shuffle(len(stops), func(i, j int) { stops[i], stops[j] = stops[j], stops[i] })
@@ -128,5 +131,5 @@ func (s *run) drawCut(r *rand.Rand, first int, isConsistent bool) (string, error
 		all = append(all, fmt.Sprintf("%s/%d@%d", x.Topic, x.Partition, offset))
 	}
 	slices.Sort(all)
-	return strings.Join(all, ","), nil
+	return strings.Join(all, ","), mayBeAhead, nil
 }
