@@ -104,6 +104,12 @@ func (qs *Queues) waitBegan(q *queue, now int64) int64 {
 		earliest = noWait
 	}
 	began = min(began, max(earliest, q.turnTime()-qs.waits.toWall))
+	// A wrong date has the place of a record behind it. It would pass records that are still within
+	// MaxIdle of that place, if it went by its own arrival.
+	hasWitnessPlace := q.known && q.time.Behind.HasSeenRecords() && q.time.At > q.turnTime()
+	if hasWitnessPlace {
+		began = max(began, min(q.turnTime()-qs.waits.toWall, q.arrivals.of(q.position-1, now)))
+	}
 	return max(began, min(qs.waits.resumedAt, now))
 }
 

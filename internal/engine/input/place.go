@@ -102,6 +102,7 @@ func (q *queue) rules(t EventTime) order.Rules {
 }
 
 // HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.
+// Do not change it.
 func (qs *Queues) HeadStamp(input int) *order.Stamp { return qs.all[input].headStamp() }
 
 func (q *queue) headStamp() *order.Stamp {

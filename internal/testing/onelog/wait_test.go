@@ -77,6 +77,23 @@ func TestOrdersWaitForPricesThatAreASecondBehind(t *testing.T) {
 	}
 }
 
+func TestWrongDateWaitsAgainWhenItGetsALaterPlace(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{MaxIdle: usualIdle}, ordered(directlyPriced))
+		w.sendLagged(
+			lagged{rows, event{ID: "tea", N: 1, At: w.at(second)}, 0},
+			lagged{in, event{ID: "tea", Kind: "first", At: w.at(5 * second)}, 0},
+			lagged{in, event{ID: "tea", Kind: "ahead", At: w.at(55 * second)}, -45 * second},
+			lagged{in, event{ID: "tea", Kind: "next", At: w.at(11900 * ms)}, 0},
+			lagged{rows, event{ID: "tea", N: 2, At: w.at(11 * second)}, 1500 * ms})
+		w.Wait(5 * second)
+		w.expect("tea=first at 1", "tea=ahead at 2", "tea=next at 2")
+		if got := w.infosOf(notice.OutOfOrder); len(got) > 0 {
+			w.T.Errorf("got the notices %v", got)
+		}
+	})
+}
+
 func mergedTimeOuts(b *topology.Builder) { kinds(unpaidBySequence(bothSources(b), 6*second)) }
 
 func TestPaymentsWaitForOrdersThatAreASecondBehind(t *testing.T) {
