@@ -140,7 +140,7 @@ func TestKeepOpenSendsYesterdayWhileTodayAndTheMonthAreOpen(t *testing.T) {
 		quiet, busy := keyIn("quiet", 0, 2), keyIn("busy", 1, 2)
 		w.until(day + hour)
 		w.send(in, event{ID: quiet, At: w.at(12 * hour)}, event{ID: busy, At: w.at(day + 30*minute)})
-		commandtest.Words(w.T, w.verb(0, declare, nightly)).Says("has reached 2000-01-02T00:30:00Z")
+		commandtest.Words(w.T, w.verb(0, declare, nightly)).Says("stay open")
 		w.finishBatch([]string{quiet + "=01T00:00:00 1"})
 	})
 }
@@ -160,6 +160,58 @@ func TestKeepOpenLeavesRecordsTheirTimeToArrive(t *testing.T) {
 			w.finishBatch([]string{never + "=unpaid"}, w.startBatch(p, declare))
 		})
 	}
+}
+
+// The second price reaches Kafka after the first run has begun. The filler makes that run try
+// several tails of the orders.
+func TestKeepOpenJoinsNoOrderBeforeAPriceThatIsOnItsWay(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) { notWrong(b.Stream(in)).JoinTable(table(b), priceText).To(out) })
+	filler := func(n int, at time.Time) []event { return slices.Repeat([]event{{ID: "wrong", At: at}}, n) }
+	for name, declare := range map[string]job{"direct": declare, "repartitioned": ordered(pricedUnlessWrong)} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				p := batchProcess{mode: batch.KeepOpen, maxIdle: 2 * second}
+				id := map[string]string{"direct": "tea", "repartitioned": "o"}[name]
+				order := func(at time.Time) event { return event{ID: id, Ref: "tea", At: at} }
+				w.send(rows, event{ID: "tea", N: 1, At: w.at(-hour)})
+				w.send(in, filler(1000, w.at(-minute))...)
+				w.send(in, event{ID: "wrong", At: w.at(365 * day)}, order(w.at(-3*second)), order(w.at(-100*ms)))
+				w.send(in, filler(1100, w.at(-50*ms))...)
+				want := []string{"tea=" + id + " at 1"}
+				w.finishBatch(want, w.startBatch(p, declare), w.startBatch(p, declare))
+				w.send(rows, event{ID: "tea", N: 2, At: w.at(-500 * ms)})
+				w.until(hour)
+				w.finishBatch(append(want, "tea="+id+" at 2"), w.startBatch(p, declare))
+			})
+		})
+	}
+}
+
+func TestKeepOpenLoadsTheNewestRowsFirst(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) {
+		b.Stream(in).JoinTable(b.Table("rows", rows.LoadFirst(), few), priceText).To(out)
+	})
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "tea", At: w.at(-day)})
+		w.send(rows, event{ID: "tea", N: 1})
+		w.finishBatch([]string{"tea=tea at 1"}, w.startBatch(batchProcess{mode: batch.KeepOpen, maxIdle: minute}, declare))
+	})
+}
+
+// The last record closes a window that ends within the 10 s by which quiet tasks stay behind.
+func TestKeepOpenSaysHowFarItHasCome(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) {
+		finals(b.Stream(in).GroupByKey().Windowed(window.Daily(time.UTC)).Count("days"))
+	})
+	inWorld(t, 1, func(w *world) {
+		w.until(5 * second)
+		w.send(in, event{ID: "shop", At: w.at(-hour)}, event{ID: "shop", At: w.at(second)}, event{ID: "shop"})
+		e := w.env(declare)
+		e.Service.Config.MaxIdle = 2 * second
+		commandtest.Words(w.T, commandtest.Run(w.T, e, 0, nightly)).
+			Says("processed up to 2000-01-01T00:00:03").Says("stay open").Lacks("1999")
+		w.finishBatch([]string{"shop=31T00:00:00 1"})
+	})
 }
 
 // The clicks are live, and the orders are delivered a day late.

@@ -41,30 +41,36 @@ const (
 	ClosePast Mode = iota
 	// CloseAll sends all results that wait, also those that are due in the future.
 	CloseAll
-	// KeepOpen is for an input that continues. It does not pass the newest record.
+	// KeepOpen is for an input that continues. It does not pass the newest record, and may leave the
+	// last records unread: see awaitsProducers.
 	KeepOpen
 )
 
 // Result describes a job that has finished.
 type Result struct {
-	// Ends has the offsets at which the sources ended when the job began.
+	// Ends has the offsets up to which the sources are processed.
 	Ends pause.Offsets `json:"ends"`
+	// CutAt is the time up to which they are processed; zero if the job has left no record unread.
+	CutAt time.Time `json:"-"`
 	// EventTime is how far event time was advanced; zero if no operator has a clock that has started.
+	// With KeepOpen it bounds only the nudges of quiet tasks. Records may have moved clocks further.
 	EventTime time.Time `json:"event_time,omitzero"`
 }
 
 // job is one call of Run.
 type job struct {
-	app     *kolk.App
-	mode    Mode
-	maxIdle time.Duration
-	graph   *graph.Graph
-	log     *slog.Logger
-	cluster *cluster.Cluster
-	pauses  *pause.Client
+	app      *kolk.App
+	mode     Mode
+	maxIdle  time.Duration
+	maxAhead time.Duration
+	graph    *graph.Graph
+	log      *slog.Logger
+	cluster  *cluster.Cluster
+	pauses   *pause.Client
 
 	ends    pause.Offsets
-	endedAt time.Time    // ends includes all records that were written before
+	endedAt time.Time    // ends includes all records that were written before, unless it is cut
+	cutAt   time.Time    // see Result
 	lease   *pause.Lease // nil while another process leads
 }
 
@@ -77,8 +83,8 @@ func Run(ctx context.Context, app *kolk.App, mode Mode) (Result, error) {
 		return Result{}, err
 	}
 	defer c.Close()
-	j := &job{app: app, mode: mode, maxIdle: settings.MaxIdle, graph: settings.Graph, log: settings.Log,
-		cluster: c, pauses: pause.NewClient(c)}
+	j := &job{app: app, mode: mode, maxIdle: settings.MaxIdle, maxAhead: settings.MaxAhead,
+		graph: settings.Graph, log: settings.Log, cluster: c, pauses: pause.NewClient(c)}
 	defer j.pauses.Close()
 	defer j.release(ctx) // after the instance has stopped, or it would read past the ends
 	var r Result
@@ -98,6 +104,7 @@ func (j *job) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	j.ends, err = j.pauses.SourceEnds(ctx, j.graph)
 	if err != nil {
 		return err
@@ -109,6 +116,13 @@ func (j *job) prepare(ctx context.Context) error {
 	err = j.awaitTransactions(ctx)
 	if err != nil {
 		return err
+	}
+	if j.awaitsProducers() {
+		j.endedAt = began // a record that has arrived while the ends were taken may be behind them
+		err = j.cutEnds(ctx)
+		if err != nil {
+			return err
+		}
 	}
 	err = j.pauses.Prepare(ctx)
 	if err != nil {
@@ -231,7 +245,7 @@ func (j *job) follow(ctx context.Context) (pause.End, error) {
 // announce says that the job is done. Each process keeps the tasks stopped with a lease of its own,
 // because the leader may exit first.
 func (j *job) announce(ctx context.Context, end pause.End) (Result, error) {
-	r := Result{Ends: j.ends}
+	r := Result{Ends: j.ends, CutAt: j.cutAt}
 	if end.Round.Goal >= 0 {
 		r.EventTime = time.UnixMilli(end.Round.Goal).UTC()
 	}

@@ -88,7 +88,8 @@ func (j *job) nextRound(r progress.Round, tasks []progress.Remains) (next progre
 	if r.Goal >= 0 {
 		return r, true, nil
 	}
-	// Records of a later time may still be on their way to the quiet partitions.
+	// Records of a later time may still be on their way to the quiet partitions. The goal also stays
+	// before the records that cutEnds has left unread.
 	arrived := j.endedAt.Add(-max(j.maxIdle, leastDelay))
 	r.Goal = min(newest, arrived.UnixMilli())
 	return r, r.Goal < 0, nil

@@ -56,15 +56,26 @@ func (e *Env) runBatch(ctx context.Context, app *kolk.App, mode batch.Mode) erro
 		return err
 	}
 	return e.Out.Result(r, func() {
-		outcome := "The input is processed, and all its results are committed."
-		reached := "Event time is at %s. Further records for closed windows will be late."
 		if mode == batch.KeepOpen {
-			outcome = "The input is processed, and the results that are due are committed."
-			reached = "Event time has reached %s. Later windows and time-outs stay open for the next run."
+			e.sayKeptOpen(r)
+			return
 		}
-		e.Out.Say("%s", outcome)
+		e.Out.Say("The input is processed, and all its results are committed.")
 		if !r.EventTime.IsZero() {
-			e.Out.Say(reached, r.EventTime.Format(time.RFC3339Nano))
+			e.Out.Say("Event time is at %s. Further records for closed windows will be late.",
+				r.EventTime.Format(time.RFC3339Nano))
 		}
 	})
+}
+
+// sayKeptOpen names no event time, because each clock has stopped at a time of its own.
+func (e *Env) sayKeptOpen(r batch.Result) {
+	extent := ""
+	if !r.CutAt.IsZero() {
+		extent = " up to " + r.CutAt.Format(time.RFC3339Nano) + " (MaxIdle before the start)"
+	}
+	e.Out.Say("The input is processed%s, and the results that are due are committed.", extent)
+	if !r.EventTime.IsZero() {
+		e.Out.Say("Windows and time-outs that later records may change stay open for the next run.")
+	}
 }
