@@ -4,7 +4,7 @@ package catalog
 
 import "github.com/kolkstreams/kolk/topology"
 
-// This file stands in for newapi.go when package behaviour compiles the catalogue against a release.
+// This file stands in for newapi.go when the catalogue is compiled against a release.
 
 func repartitionAsLibrdkafka(all stream, name string, opts ...topology.GroupOption) stream {
 	return all.RepartitionBy(name, func(k string, _ int64, n int) int { return place(k, n, true) }, opts...)
