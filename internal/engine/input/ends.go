@@ -79,7 +79,7 @@ func (qs *Queues) isAheadOf(q, other *queue) bool {
 func (qs *Queues) idleUntil(empty *queue, began int64) int64 {
 	switch {
 	case qs.waits.areUsed:
-		return qs.endOfWait(began)
+		return qs.endOfWait(max(began, qs.lastSlowArrival(empty)))
 	case empty.idleSince >= 0 && qs.config.MaxIdle > 0:
 		return span.Add(empty.idleSince, qs.config.MaxIdle)
 	}

@@ -87,8 +87,8 @@ func (qs *Queues) waitBegan(q *queue, now int64) int64 {
 	if !qs.waits.areUsed || qs.expectsNoMore {
 		return noWait
 	}
-	// A record may go with a later one that has waited longer. Otherwise a steady flow of old records
-	// would starve all others. Its own time limits that, since the later one may be dated ahead.
+	// A record may go with a later one that has waited longer. Otherwise that one would wait again for
+	// each earlier record. Its own time limits that, since the later one may be dated ahead.
 	began := qs.ownWaitBegan(q, now)
 	earliest := began
 	for i := range qs.all {
@@ -123,6 +123,21 @@ func (qs *Queues) ownWaitBegan(q *queue, now int64) int64 {
 		return noWait
 	}
 	return q.arrivals.of(q.recs[q.head].Offset, now) - waited
+}
+
+// lastSlowArrival returns when the last record of an empty input came, if that took longer than
+// MaxIdle; else noWait. Such an input is behind, and not idle, so waits for it begin anew. Otherwise
+// records would miss the rows of a producer that is slow but never pauses for MaxIdle.
+func (qs *Queues) lastSlowArrival(empty *queue) int64 {
+	if qs.expectsNoMore || empty.taken() == 0 {
+		return noWait
+	}
+	arrived := empty.arrivals.last()
+	wasSlow := empty.source.Time < arrived+qs.waits.toWall-qs.config.MaxIdle
+	if !wasSlow {
+		return noWait
+	}
+	return arrived
 }
 
 // endOfWait returns the end of a wait for the task's own sources.

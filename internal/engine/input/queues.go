@@ -274,7 +274,9 @@ func (qs *Queues) IsAtEnd(input int) bool { return qs.all[input].isAtEnd() }
 func (qs *Queues) PartitionTime(input int) int64 { return qs.all[input].partitionTime }
 
 // TakenFrom returns how many records of an input were taken or dropped since New.
-func (qs *Queues) TakenFrom(input int) int64 { return qs.all[input].passed + int64(qs.all[input].head) }
+func (qs *Queues) TakenFrom(input int) int64 { return qs.all[input].taken() }
+
+func (q *queue) taken() int64 { return q.passed + int64(q.head) }
 
 // Buffered returns how many records of an input wait to be processed.
 func (qs *Queues) Buffered(input int) int {

@@ -230,19 +230,22 @@ func TestBacklogWaitsOnce(t *testing.T) {
 	})
 }
 
-// Each of its records goes before all orders, and waits for the empty table.
-func TestProducerThatIsFarBehindDelaysNoOtherRecord(t *testing.T) {
+// The guarantee does not cover it, but 0.5.0 gets it right.
+func TestOrdersWaitForAProducerThatIsSlowerThanMaxIdleButNeverPauses(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
-		w.start(kolk.Config{MaxIdle: usualIdle}, ordered(func(b *topology.Builder) {
-			delays(bothSources(b).LeftJoinTable(table(b), withRow))
-		}))
-		for i := range 20 {
-			w.send(other, event{ID: "slow", At: time.Now().Add(-hour)})
-			w.send(in, event{ID: fmt.Sprint("o", i)})
-			w.Wait(500 * ms)
+		var all []lagged
+		var want []string
+		for at := second; at <= 20*second; at += second {
+			all = append(all, lagged{rows, event{ID: "tea", N: int64(at / second), At: w.at(at)}, 5 * second})
 		}
+		for at := 6*second + 100*ms; at < 19*second; at += 700 * ms {
+			all = append(all, lagged{in, event{ID: "tea", Kind: at.String(), At: w.at(at)}, 0})
+			want = append(want, fmt.Sprint("tea=", at, " at ", int64(at/second)))
+		}
+		w.start(kolk.Config{MaxIdle: usualIdle}, ordered(directlyPriced))
+		w.sendLagged(all...)
 		w.Wait(5 * second)
-		w.expectDelays(20, usualIdle, usualIdle+500*ms)
+		w.expect(want...)
 	})
 }
 
