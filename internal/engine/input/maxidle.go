@@ -126,7 +126,7 @@ func (qs *Queues) ownWaitBegan(q *queue, now int64) int64 {
 }
 
 // lastSlowArrival returns when the last record of an empty input came, if that took longer than
-// MaxIdle; else noWait. Such an input is behind, and not idle, so waits for it begin anew. Otherwise
+// MaxIdle; else noWait. Such an input is behind, not idle, so waits for it begin anew. Otherwise
 // records would miss the rows of a producer that is slow but never pauses for MaxIdle.
 func (qs *Queues) lastSlowArrival(empty *queue) int64 {
 	if qs.expectsNoMore || empty.taken() == 0 {
