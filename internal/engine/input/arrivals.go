@@ -72,14 +72,6 @@ func (a *arrivals) of(offset, now int64) int64 {
 	return now
 }
 
-// last returns since when the known end is known, or noWait.
-func (a *arrivals) last() int64 {
-	if len(a.all) == 0 {
-		return noWait
-	}
-	return a.all[len(a.all)-1].at
-}
-
 // truncate forgets the records from an offset on. Others may get their offsets.
 func (a *arrivals) truncate(from int64) {
 	a.surveyed = min(a.surveyed, from)

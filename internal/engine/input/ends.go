@@ -43,15 +43,15 @@ func (qs *Queues) AllMeet() bool { return qs.meeting == len(qs.all) }
 
 // unconfirmed returns an input whose end must be confirmed before the head of another is taken, or
 // -1. began is the waitBegan of that head.
-func (qs *Queues) unconfirmed(input int, began int64) int {
+func (qs *Queues) unconfirmed(input int, began, now int64) int {
 	if !qs.all[input].meets {
 		return -1
 	}
-	return qs.firstUnconfirmed(input, began)
+	return qs.firstUnconfirmed(input, began, now)
 }
 
 // firstUnconfirmed is unconfirmed for any head.
-func (qs *Queues) firstUnconfirmed(input int, began int64) int {
+func (qs *Queues) firstUnconfirmed(input int, began, now int64) int {
 	q := &qs.all[input]
 	for i := range qs.all {
 		other := &qs.all[i]
@@ -59,7 +59,7 @@ func (qs *Queues) firstUnconfirmed(input int, began int64) int {
 			continue
 		}
 		coversHead := other.confirms != nil && q.recs[q.head].Offset < other.confirms[input]
-		if !coversHead || other.confirmedAt < qs.idleUntil(other, began) {
+		if !coversHead || other.confirmedAt < qs.idleUntil(other, began, now) {
 			return i
 		}
 	}
@@ -76,10 +76,10 @@ func (qs *Queues) isAheadOf(q, other *queue) bool {
 
 // idleUntil returns when a head has waited MaxIdle for an empty input; noWait if it does not wait
 // so. Only a request from then on shows that no record has come meanwhile.
-func (qs *Queues) idleUntil(empty *queue, began int64) int64 {
+func (qs *Queues) idleUntil(empty *queue, began, now int64) int64 {
 	switch {
 	case qs.waits.areUsed:
-		return qs.endOfWait(max(began, qs.lastSlowArrival(empty)))
+		return qs.endOfWait(max(began, qs.lastSlowArrival(empty, now)))
 	case empty.idleSince >= 0 && qs.config.MaxIdle > 0:
 		return span.Add(empty.idleSince, qs.config.MaxIdle)
 	}
@@ -93,7 +93,8 @@ func (qs *Queues) NeedsEnds(now int64) bool {
 			continue
 		}
 		began := qs.waitBegan(&qs.all[i], now)
-		if k := qs.unconfirmed(i, began); k >= 0 && !qs.all[k].hasUnseen() && now >= qs.idleUntil(&qs.all[k], began) {
+		k := qs.unconfirmed(i, began, now)
+		if k >= 0 && !qs.all[k].hasUnseen() && now >= qs.idleUntil(&qs.all[k], began, now) {
 			return true
 		}
 	}

@@ -128,11 +128,11 @@ func (qs *Queues) ownWaitBegan(q *queue, now int64) int64 {
 // lastSlowArrival returns when the last record of an empty input came, if that took longer than
 // MaxIdle; else noWait. Such an input is behind, not idle, so waits for it begin anew. Otherwise
 // records would miss the rows of a producer that is slow but never pauses for MaxIdle.
-func (qs *Queues) lastSlowArrival(empty *queue) int64 {
+func (qs *Queues) lastSlowArrival(empty *queue, now int64) int64 {
 	if qs.expectsNoMore || empty.taken() == 0 {
 		return noWait
 	}
-	arrived := empty.arrivals.last()
+	arrived := empty.arrivals.of(max(empty.position, empty.end)-1, now)
 	wasSlow := empty.source.Time < arrived+qs.waits.toWall-qs.config.MaxIdle
 	if !wasSlow {
 		return noWait

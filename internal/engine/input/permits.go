@@ -69,7 +69,7 @@ func (qs *Queues) permitFor(input int, began, now int64) (*order.Permit, Wait) {
 		return nil, Wait{}
 	}
 	// A permit may be older than the end of the wait for the task's own sources.
-	if qs.waits.areUsed && qs.firstUnconfirmed(input, began) >= 0 {
+	if qs.waits.areUsed && qs.firstUnconfirmed(input, began, now) >= 0 {
 		return nil, Wait{Reason: Frontier, Until: never}
 	}
 	waitEnd := qs.endOfWaitUpstream(began)

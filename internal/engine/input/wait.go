@@ -73,7 +73,7 @@ func (qs *Queues) waitOf(input int, now int64) (w Wait) {
 	case w.Reason == MaxIdle && qs.all[w.Input].hasUnseen():
 		w.Reason = Unfetched
 	case w.Reason == NoReason && qs.HasMeetings():
-		if i := qs.unconfirmed(input, began); i >= 0 {
+		if i := qs.unconfirmed(input, began, now); i >= 0 {
 			w = Wait{Reason: Unconfirmed, Input: i, Until: never}
 		}
 	}
@@ -108,7 +108,7 @@ func (qs *Queues) waitsUntil(head *queue, empty int, began, now int64) int64 {
 	case !qs.isOneLog && q.idleSince < 0:
 		q.idleSince = now
 	}
-	return qs.idleUntil(q, began)
+	return qs.idleUntil(q, began, now)
 }
 
 // ExpectNoMore says whether the input has ended, so that no record waits MaxIdle for another.
