@@ -50,10 +50,6 @@ type Lost struct {
 // The tags of the fields.
 const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag = 3, 5, 7, 9, 11
 
-func (r Remarks) isEmpty() bool {
-	return len(r.Writes)+len(r.Lost) == 0 && r.Chosen == nil && r.Unjoined == 0 && !r.Predates
-}
-
 func (r Remarks) append(b []byte) []byte {
 	var writes, lost, unjoined []byte
 	for _, topic := range r.Writes {
