@@ -205,7 +205,7 @@ func (c *Case) finestCount() int {
 func (s site) toOldPartitions(all stream) stream {
 	name, count := "grown-"+s.id, topology.Partitions(s.width)
 	if s.isForeign {
-		return repartitionAsLibrdkafka(all, name, count)
+		return s.RepartitionAs(all, name, count)
 	}
 	return all.Repartition(name, count)
 }

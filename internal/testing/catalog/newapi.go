@@ -6,6 +6,7 @@ import "github.com/kolkstreams/kolk/topology"
 
 // This file has the operators that the latest release lacks: see oldapi.go.
 
-func repartitionAsLibrdkafka(all stream, name string, opts ...topology.GroupOption) stream {
+// RepartitionAs hashes as librdkafka does.
+func (site) RepartitionAs(all stream, name string, opts ...topology.GroupOption) stream {
 	return all.RepartitionAs(name, topology.Librdkafka, opts...)
 }
