@@ -200,7 +200,8 @@ func (t *Task) bindLimits() {
 		t.sinks[i].binding = t.bind(t.sinks[i].Node)
 	}
 	t.looksAhead = m.followsRecords || len(t.agenda.span(KeyedTimers, Expiry)) > 0
-	if m.least, m.isStale = Never, len(m.active) > 0 || t.hasLimits(); len(m.active) > 0 {
+	m.least, m.isStale = Never, len(m.active) > 0 || t.hasLimits()
+	if len(m.active) > 0 {
 		m.least = -1
 	}
 }

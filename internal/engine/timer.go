@@ -50,7 +50,8 @@ func (t *Context) Every(every int64, kind Kind, n *graph.Node, f func(now int64)
 	if slices.ContainsFunc(t.timers, isStopped) {
 		t.timers = slices.DeleteFunc(slices.Clone(t.timers), isStopped)
 	}
-	if t.timers = append(t.timers, tm); kind == PeriodicTimers && !t.queues.AllMeet() {
+	t.timers = append(t.timers, tm)
+	if kind == PeriodicTimers && !t.queues.AllMeet() {
 		t.task().findMeetings()
 	}
 	return tm, nil
