@@ -67,7 +67,7 @@ func (t *Task) allowOvertaking(s *Stop) {
 // has overtaken records upstream. A sorted record has such a survey by its permit.
 func (t *Task) awaitsCuts(input int) bool {
 	in := t.Sub.Inputs[input]
-	reliesOnOrder := in.HasUpstream() && !in.IsSorted && t.isInOrder(input)
+	reliesOnOrder := in.HasUpstream() && !in.IsSorted && t.sources[input].isOrdered
 	return reliesOnOrder && t.queues.IsUnsurveyed(input)
 }
 
@@ -107,11 +107,19 @@ func (t *Task) limitClocksFor(input int) bool {
 // because a task upstream has the mark. That task's records may come only after the pause, as when
 // calls hold them.
 func (t *Task) joinOvertaking() bool {
-	if t.overtaking.hasBegun() || t.halt.IsFrozen || t.queues.UpstreamCut() == Never {
+	cut := t.queues.UpstreamCut()
+	if t.halt.IsFrozen || cut == Never {
 		return false
 	}
-	t.beginOvertaking()
-	return true
+	if !t.overtaking.hasBegun() {
+		t.beginOvertaking()
+		return true
+	}
+	// A second writer may overtake later, from an earlier cut. Its records are no watermarks there.
+	if from := max(cut, 0); from < *t.overtaking.from {
+		*t.overtaking.from, t.hasUncommitted = from, true
+	}
+	return false
 }
 
 // followUpToCut takes the head of an input as its watermark, if that input comes from upstream and

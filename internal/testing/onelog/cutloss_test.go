@@ -66,6 +66,37 @@ func TestPauseAtOffsetsMakesNoRecordLate(t *testing.T) {
 	}
 }
 
+// Two tasks each merge two topics. The one with the earlier cut is slow, and so overtakes last.
+func TestPauseAtOffsetsFollowsTheEarliestCutOfTwoWriters(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		more := timed("more")
+		w.Create("more", 1)
+		declare := countingMinutes(func(b *topology.Builder) stream {
+			slow := b.Stream(rows).Merge(b.Stream(more)).Peek(func(_ string, e event) {
+				if e.Kind == "slow" {
+					<-time.After(5 * second)
+				}
+			})
+			return bothSources(b).Repartition("a").Merge(slow.Repartition("b"))
+		})
+		tea := func(age time.Duration) event { return event{ID: "tea", Ref: "tea", At: w.at(-age)} }
+		first, last := tea(6*hour), tea(minute)
+		first.Kind = "slow"
+		w.start(kolk.Config{Workers: 3}, declare)
+		w.Wait(5 * second)
+		w.verb(0, declare, "pause --execute")
+		w.send(in, tea(2*hour), last)
+		w.send(other, tea(3*hour), tea(hour), last)
+		w.send(rows, first, tea(4*hour), last)
+		w.send(more, tea(330*minute), tea(5*hour), last)
+		w.verb(0, declare, "pause --at other/0@1 --at more/0@1 --wait 1m --execute")
+		w.verb(0, declare, "resume --execute")
+		w.Wait(30 * second)
+		counted := []event{first, tea(330 * minute), tea(5 * hour), tea(4 * hour), tea(3 * hour), tea(2 * hour), tea(hour)}
+		w.expect(batchFinals(counted, minute)...)
+	})
+}
+
 // "in" runs past the end of both windows. No record follows, so only the watermark can close them.
 func TestWindowsOfAPauseAtOffsetsCloseAfterARestart(t *testing.T) {
 	inputs := map[string]func(*topology.Builder) stream{
