@@ -124,7 +124,8 @@ type Config struct {
 	// With topology.Builder.Ordered, live results equal those of history if each record reaches
 	// Kafka within MaxIdle of its time. Each record waits this long from when its task knows of it,
 	// or until all partitions that it meets have later records. It waits once, however many
-	// repartition topics follow. -1 counts as zero.
+	// repartition topics follow, and longer only while a slower producer keeps sending to its task.
+	// -1 counts as zero.
 	//
 	// Without Ordered, the wait belongs to the idle input. A record that arrives just as the wait
 	// ends can overtake an earlier one.

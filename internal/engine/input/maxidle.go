@@ -125,6 +125,16 @@ func (qs *Queues) ownWaitBegan(q *queue, now int64) int64 {
 	return q.arrivals.of(q.recs[q.head].Offset, now) - waited
 }
 
+// KnownFor returns for how many ms the task has known of the head that Choose has returned, up to
+// MaxIdle. It is 0 where records have no such wait.
+func (qs *Queues) KnownFor(input int) int64 {
+	if !qs.waits.areUsed {
+		return 0
+	}
+	now := qs.waits.now
+	return min(now-qs.all[input].arrivals.of(qs.Head(input).Offset, now), qs.config.MaxIdle)
+}
+
 // lastSlowArrival returns when the last record of an empty input came, if that took longer than
 // MaxIdle; else noWait. Such an input is behind, not idle, so waits for it begin anew. Otherwise
 // records would miss the rows of a producer that is slow but never pauses for MaxIdle.
@@ -169,12 +179,14 @@ func (qs *Queues) LagsByMaxIdle(now int64) bool {
 		return false
 	}
 	input, w := qs.Wait(now)
-	if input < 0 || w.Reason == MaxIdle {
-		return w.Reason == MaxIdle
+	if input < 0 {
+		return false
 	}
 	// If records need not wait, a backlog may well be younger than MaxIdle.
-	needsWholeWait := qs.waits.lastWaited >= qs.config.MaxIdle
-	return needsWholeWait && now-dueWithin < qs.endOfWait(qs.waitBegan(&qs.all[input], now))
+	needsWait := w.Reason == MaxIdle || qs.waits.lastWaited >= qs.config.MaxIdle
+	// A slow producer can prolong the wait without end, which the alert on lag must show.
+	isOnTime := now-dueWithin < qs.endOfWait(qs.waitBegan(&qs.all[input], now))
+	return needsWait && isOnTime
 }
 
 // ChosenStamp returns the stamp that the results of the record from Choose inherit.

@@ -172,4 +172,23 @@ func TestOnlyRecordsThatMaxIdleHoldsAreNoBacklog(t *testing.T) {
 	take(busy, 100)
 	expect(busy, 200, false)
 	expect(busy, maxIdle, false)
+
+	// The second input delivers a record that is an hour old, just before each wait would end.
+	slow := open(true)
+	slow.NoteWall(0, 3_600_000)
+	for i := range int64(2) {
+		now := (i + 1) * (maxIdle - 100)
+		if err := slow.Add(1, []Record{{Offset: i}}, i+1, i+1); err != nil {
+			t.Fatal(err)
+		}
+		slow.SetTime(1, EventTime{At: 0})
+		slow.Take(slow.Choose(now), -1)
+		if err := slow.Pop(1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, w := slow.Wait(2 * maxIdle); w.Reason != MaxIdle {
+		t.Fatalf("the wait is %+v", w)
+	}
+	expect(slow, 2*maxIdle, false)
 }

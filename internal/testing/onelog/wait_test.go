@@ -94,6 +94,34 @@ func TestWrongDateWaitsAgainWhenItGetsALaterPlace(t *testing.T) {
 	})
 }
 
+// The order has waited for MaxIdle in its task. That must not count as the delay of its producer.
+func TestPriceDoesNotPassTheEndOfAWaitOfASlowOrder(t *testing.T) {
+	direct := func(b *topology.Builder) stream { return b.Stream(in) }
+	for name, c := range map[string]struct {
+		orders func(*topology.Builder) stream
+		prices topic
+	}{
+		"direct":               {direct, rows},
+		"rekeyed orders":       {rekeyed, rows},
+		"repartitioned prices": {direct, rows.Repartitioned()},
+		"merged orders":        {bothSources, rows.Repartitioned()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				hasPrice := func(_ event, price *event) string { return fmt.Sprint(price != nil) }
+				w.start(kolk.Config{MaxIdle: 3 * second}, ordered(func(b *topology.Builder) {
+					c.orders(b).LeftJoinTableWithin("waiting", b.Table("rows", c.prices, few), 5*second, hasPrice).To(out)
+				}))
+				w.sendLagged(
+					lagged{in, event{ID: "tea", Ref: "tea", At: w.at(5 * second)}, 2500 * ms},
+					lagged{rows, event{ID: "tea", At: w.at(11 * second)}, 0})
+				w.Wait(30 * second)
+				w.expect("tea=false")
+			})
+		})
+	}
+}
+
 func mergedTimeOuts(b *topology.Builder) { kinds(unpaidBySequence(bothSources(b), 6*second)) }
 
 func TestPaymentsWaitForOrdersThatAreASecondBehind(t *testing.T) {
