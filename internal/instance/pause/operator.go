@@ -64,7 +64,10 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 		return r, err
 	}
 	for topic, offsets := range r.At {
-		if !slices.Contains(topics, topic) { // a match without an offset may be one that no task reads
+		if slices.Contains(matches, topic) { // a match without an offset may be one that no task reads
+			return r, fmt.Errorf("%w: topic %q has no committed offset yet; try again once a task reads it", ErrOffsets, topic)
+		}
+		if !slices.Contains(topics, topic) {
 			return r, fmt.Errorf("%w: no task reads topic %q; name one of %s", ErrOffsets, topic, strings.Join(topics, ", "))
 		}
 		count := len(r.Others[topic])
