@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -176,12 +177,17 @@ func (c *Case) TopicsOf(x Extra) []Topic {
 }
 
 // InputOf returns one of several batches for the input of an extra. No two records have the same
-// key. They have the oldest time, and so move no clock.
+// key. They are older than all others, and so move no clock.
 func (c *Case) InputOf(x Extra, batch int) (all []Record) {
+	at := c.Oldest()
+	if c.isLive {
+		// They come at any moment. With a recent time, they would be from a producer that is slower
+		// than MaxIdle, for which clocks stay behind the log.
+		at -= time.Minute.Milliseconds()
+	}
 	for i := 0; i < 2 && x.HasInput(); i++ {
 		key := keys[2*batch+i]
-		all = append(all, Record{x.Input(), int32(partitionOf(key, c.partitions)), []byte(key), bytesOf(extraValue),
-			c.Oldest()})
+		all = append(all, Record{x.Input(), int32(partitionOf(key, c.partitions)), []byte(key), bytesOf(extraValue), at})
 	}
 	return all
 }

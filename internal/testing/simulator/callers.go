@@ -111,8 +111,10 @@ func (s *run) timeless(g *graph.Graph) (names []string) {
 		d, inputs := f.StoreOf(n), f.Sub[n].Inputs
 		mayBeNudged := slices.ContainsFunc(f.Downstream(nil, n), func(m *graph.Node) bool { return f.Sub[m] != f.Sub[n] })
 		hasWatermark := len(inputs) > 1 || inputs[0].HasUpstream() || inputs[0].Pattern != nil
-		movesLater := s.Case.CloseIdle > 0 || mayBeNudged || hasWatermark
-		return n.IsProcessor || n.Holds == graph.UntilEventTime || movesLater && max(d.TTL, d.Retention) > 0
+		// Old entries stay while an operator downstream holds results that may still read them.
+		expiresAfterHolds := slices.ContainsFunc(f.Downstream(nil, n), holdsByEventTime)
+		movesLater := s.Case.CloseIdle > 0 || mayBeNudged || hasWatermark || expiresAfterHolds
+		return n.IsProcessor || holdsByEventTime(n) || movesLater && max(d.TTL, d.Retention) > 0
 	}
 	for _, d := range g.Stores() {
 		if d.Read != nil && !d.Derived && !slices.ContainsFunc(f.Upstream(nil, f.Writers[d.Name]...), isTimed) {
@@ -124,6 +126,8 @@ func (s *run) timeless(g *graph.Graph) (names []string) {
 	}
 	return names
 }
+
+func holdsByEventTime(n *graph.Node) bool { return n.Holds == graph.UntilEventTime }
 
 // withAny calls try with instances of the application until it succeeds.
 func (s *run) withAny(r *rand.Rand, try func(*process) error) {
