@@ -22,6 +22,8 @@ type correction struct {
 var corrections = []correction{
 	{"c69c8e81", "a foreign-key join repeats its last result for each earlier update",
 		programs.Name{Family: "shipments", Seed: 2}, followsFromRepeats},
+	{"c69c8e81", "with Ordered, the end of one wait for MaxIdle also releases the records that have only just come",
+		programs.Name{Family: "catalogue", Seed: 145}, followsFromWholeWaits},
 }
 
 // followsFromRepeats excuses the outputs downstream of a foreign-key join. Each key must end with
@@ -44,6 +46,33 @@ func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
 		return slices.ContainsFunc(c.code, func(o *programs.Outcome) bool { return len(o.Results[a.topic]) > 0 })
 	}
 	return a.facet != lastValue && mostResults(c.code, a) <= mostResults(c.release, a)
+}
+
+// followsFromWholeWaits excuses further intermediate results downstream of a foreign-key join. That
+// skips updates which are processed in one moment, as those were that the release let go too early.
+// Each key must end with the same value, and keep all values of a run of the release.
+func followsFromWholeWaits(p programs.Description, c *comparison, a aspect) bool {
+	_, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
+	_, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
+	isOfUpdates := a.facet == records || a.facet == values || a.facet == number
+	if !p.IsOrdered || !p.HasMaxIdle || !hasInner && !hasLeft || !isOfUpdates {
+		return false
+	}
+	return c.holdsInMostRuns(func(o *programs.Outcome) bool {
+		return slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
+			return hasAllValues(o.Results[a.topic][a.key], r.Results[a.topic][a.key])
+		})
+	})
+}
+
+// hasAllValues reports whether results have the values of the released ones, in their order.
+func hasAllValues(results, released []programs.Result) bool {
+	for _, r := range results {
+		if len(released) > 0 && r.Value == released[0].Value {
+			released = released[1:]
+		}
+	}
+	return len(released) == 0
 }
 
 // lacksResultsAndEndsInTime reports whether most runs of the code have fewer results for a key than

@@ -32,6 +32,7 @@ type Description struct {
 	Outputs map[string]Operators
 
 	IsOrdered, HasDowntime, HasTies, HasDeletes bool
+	HasMaxIdle                                  bool
 }
 
 // Operators has the operators and options whose results reach a topic, and for each of them the
@@ -102,6 +103,7 @@ func draw(name Name) *program {
 	p.IsOrdered, p.HasDowntime = name.Seed&1 != 0, name.Seed&2 != 0
 	p.config.Workers = 1 + r.IntN(2)
 	families[i].draw(p, r)
+	p.HasMaxIdle = p.config.MaxIdle > 0
 	p.surveyInput()
 	p.Story += fmt.Sprintf("\n%d workers; steps before the start: %d; during a downtime: [%d, %d)",
 		p.config.Workers, p.backlog, p.downFrom, p.downTo)
