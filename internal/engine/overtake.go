@@ -100,26 +100,38 @@ func (t *Task) limitClocksFor(input int) bool {
 		t.beginOvertaking()
 		return true
 	}
-	return t.overtaking.limitsAll() && t.followUpToCut(input)
+	if !t.overtaking.limitsAll() {
+		return false
+	}
+	t.lowerCut()
+	return t.followUpToCut(input)
+}
+
+// lowerCut lets the mark follow a cut that shows later, but has an earlier time: that of a second
+// writer, or of a source with a backlog. Records after it would count as watermarks otherwise.
+func (t *Task) lowerCut() {
+	o := &t.overtaking
+	if !o.isPossible || t.halt.IsFrozen {
+		return
+	}
+	if from := max(t.leastCut(), 0); from < *o.from {
+		*o.from, t.hasUncommitted, t.commitRequested = from, true, true
+	}
 }
 
 // joinOvertaking is called after each survey, and reports whether it has given the clocks limits
 // because a task upstream has the mark. That task's records may come only after the pause, as when
 // calls hold them.
 func (t *Task) joinOvertaking() bool {
-	cut := t.queues.UpstreamCut()
-	if t.halt.IsFrozen || cut == Never {
+	if t.overtaking.hasBegun() {
+		t.lowerCut()
 		return false
 	}
-	if !t.overtaking.hasBegun() {
-		t.beginOvertaking()
-		return true
+	if t.halt.IsFrozen || t.queues.UpstreamCut() == Never {
+		return false
 	}
-	// A second writer may overtake later, from an earlier cut. Its records are no watermarks there.
-	if from := max(cut, 0); from < *t.overtaking.from {
-		*t.overtaking.from, t.hasUncommitted = from, true
-	}
-	return false
+	t.beginOvertaking()
+	return true
 }
 
 // followUpToCut takes the head of an input as its watermark, if that input comes from upstream and
