@@ -60,16 +60,22 @@ func followsFromWholeWaits(p programs.Description, c *comparison, a aspect) bool
 	}
 	return c.holdsInMostRuns(func(o *programs.Outcome) bool {
 		return slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
-			return hasAllValues(o.Results[a.topic][a.key], r.Results[a.topic][a.key])
+			return addsValues(o.Results[a.topic][a.key], r.Results[a.topic][a.key])
 		})
 	})
 }
 
-// hasAllValues reports whether results have the values of the released ones, in their order.
-func hasAllValues(results, released []programs.Result) bool {
-	for _, r := range results {
+// addsValues reports whether results have the values of the released ones in their order, and some
+// more that repeat no neighbour.
+func addsValues(results, released []programs.Result) bool {
+	if len(released) == 0 || len(results) <= len(released) {
+		return false
+	}
+	for i, r := range results {
 		if len(released) > 0 && r.Value == released[0].Value {
 			released = released[1:]
+		} else if i > 0 && r.Value == results[i-1].Value {
+			return false
 		}
 	}
 	return len(released) == 0
