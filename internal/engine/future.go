@@ -71,7 +71,7 @@ func (t *Task) noteTaken(input int, at int64, hasOtherClock bool) {
 		newest = min(newest, max(t.trust.present[input], t.trust.started[input]))
 	}
 	if newest-at <= q.advances.oldAfter {
-		q.advances.noteAdvance(t.env.Wall, t.queues.KnownFor(input))
+		q.advances.noteAdvance(t.env.Wall, t.queues, input)
 		t.queues.NoteAdvance(input)
 	}
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
@@ -28,11 +29,11 @@ func (t *Task) newAdvances(in *graph.Input) advances {
 }
 
 // noteAdvance is called for each record that is not old. That includes one of the same time as the
-// last: event times may be as coarse as a date. The record has waited some ms for other inputs.
-// If those counted as the producer's delay, clocks would stay behind the records of other inputs.
-func (a *advances) noteAdvance(wall func() int64, waited int64) {
+// last: event times may be as coarse as a date.
+func (a *advances) noteAdvance(wall func() int64, queues *input.Queues, of int) {
 	if a.isUsed {
-		a.wall = wall() - waited
+		// If the record's wait here counted as the producer's delay, clocks would stay behind the log.
+		a.wall = wall() - queues.KnownFor(of)
 	}
 }
 

@@ -125,14 +125,14 @@ func (qs *Queues) ownWaitBegan(q *queue, now int64) int64 {
 	return q.arrivals.of(q.recs[q.head].Offset, now) - waited
 }
 
-// KnownFor returns for how many ms the task has known of the head that Choose has returned, up to
-// MaxIdle. It is 0 where records have no such wait.
+// KnownFor returns for how many ms the task has known of the head that Choose has returned. It is
+// 0 unless records wait for MaxIdle.
 func (qs *Queues) KnownFor(input int) int64 {
 	if !qs.waits.areUsed {
 		return 0
 	}
 	now := qs.waits.now
-	return min(now-qs.all[input].arrivals.of(qs.Head(input).Offset, now), qs.config.MaxIdle)
+	return now - qs.all[input].arrivals.of(qs.Head(input).Offset, now)
 }
 
 // lastSlowArrival returns when the last record of an empty input came, if that took longer than

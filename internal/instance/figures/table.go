@@ -82,7 +82,7 @@ var table = []metric{
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.Lag), in.Topic, p) })
 		}, "topic", "partition"),
 	gauge("kolk_input_lag_seconds",
-		"Age of the last processed record by its event time, or 0 if the input is read to its end or awaits MaxIdle.",
+		"Age of the last processed record by its event time, or 0 if the input is read to its end or within its MaxIdle.",
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) { v.set(in.Age(v.now).Seconds(), in.Topic, p) })
 		}, "topic", "partition"),

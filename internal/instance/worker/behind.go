@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -64,7 +65,9 @@ func (w *Worker) noteBacklogs(period time.Duration) {
 		for _, i := range t.inputs {
 			next, lag = next+t.Inputs().Next(i), lag+t.Inputs().Lag(i)
 		}
-		if t.Inputs().LagsByMaxIdle(now) { // longer intervals would only add to the delay
+		_, wait := t.Inputs().Wait(now)
+		awaitsOthers := wait.Reason == input.MaxIdle || t.Inputs().LagsByMaxIdle(now)
+		if awaitsOthers { // longer intervals would only add to the delay
 			lag = 0
 		}
 		t.lagStreak.committed(next, next+lag)
