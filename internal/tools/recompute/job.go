@@ -7,6 +7,8 @@
 //     and the outputs. Run.Tasks has the clocks, and Run.Gaps says which input was gone.
 //  4. To catch up with a later position, call Run.Extend.
 //
+// Job.Reach says which results the retained input still gives.
+//
 // The package does not judge whether the application had to get the same results: see reconcile.
 package recompute
 

@@ -1,0 +1,88 @@
+package recompute
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// lineage says what the results of a node depend on: records, and the rows that it looks up.
+type lineage struct {
+	*graph.Flow
+	nodes []*graph.Node // those of interest, and all upstream
+}
+
+// newLineage takes the nodes of interest. Without any, all are.
+func newLineage(g *graph.Graph, ends ...*graph.Node) *lineage {
+	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.SharedStores, g.Subs...)
+	if len(ends) == 0 {
+		return &lineage{f, f.Nodes}
+	}
+	return &lineage{f, f.Upstream(nil, ends...)}
+}
+
+// TakesEvents reports whether each record counts at a node, and not only the last one of a key.
+func TakesEvents(n *graph.Node) bool {
+	isStream := func(p *graph.Node) bool { return p.Sends != graph.Updates && !p.GroupsRows }
+	aggregates := n.WrittenStore != "" && !n.ReplacesRows && slices.ContainsFunc(n.Parents, isStream)
+	return aggregates || n.LooksUpRows
+}
+
+// NeedsEachRecord reports whether the compaction of a source changes the results of interest.
+func (f *lineage) NeedsEachRecord(source *graph.Node) bool {
+	return slices.ContainsFunc(f.Downstream(nil, source), func(n *graph.Node) bool {
+		return TakesEvents(n) && slices.Contains(f.nodes, n)
+	})
+}
+
+// tableOf returns the nodes from which a join has its rows.
+func (f *lineage) tableOf(join *graph.Node) []*graph.Node {
+	var writers []*graph.Node
+	for _, store := range join.Lookups {
+		writers = append(writers, f.Writers[store]...)
+	}
+	return f.Upstream(nil, writers...)
+}
+
+// isJoined reports whether a stream looks up rows that come from a source.
+func (f *lineage) isJoined(source *graph.Node) bool {
+	return slices.ContainsFunc(f.Nodes, func(n *graph.Node) bool {
+		return n.LooksUpRows && slices.Contains(f.tableOf(n), source)
+	})
+}
+
+// graceOf returns the grace of a node's operator. Only one of its nodes declares it.
+func (f *lineage) graceOf(n *graph.Node) int64 {
+	grace := n.Grace
+	for _, store := range n.Together {
+		for _, writer := range f.Writers[store] {
+			grace = max(grace, writer.Grace)
+		}
+	}
+	return grace
+}
+
+// closingOf returns the first stream time at which a node with a timed store no longer takes a
+// record of some time.
+func (f *lineage) closingOf(n *graph.Node, at int64) int64 {
+	const far = 1 << 62
+	for _, d := range f.Sub[n].Stores {
+		isOwn := d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name)
+		if !isOwn || d.IsLost == nil || !d.IsLost(at, far) {
+			continue
+		}
+		open := at
+		for step := int64(far / 2); step > 0; step /= 2 {
+			if !d.IsLost(at, open+step) {
+				open += step
+			}
+		}
+		return open + 1
+	}
+	d := f.StoreOf(n)
+	if d.Ends != nil {
+		return span.Add(d.Ends(at), f.graceOf(n)+1)
+	}
+	return span.Add(at+1, d.Retention)
+}

@@ -1,0 +1,309 @@
+package recompute
+
+import (
+	"cmp"
+	"hash/maphash"
+	"slices"
+	"strconv"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// This file finds the causes that only a run shows.
+
+// watch is what a Reach has seen of its run.
+type watch struct {
+	drops    map[string]*drops // by the name of the node
+	sessions map[*state.Decl]*cutSessions
+}
+
+// drops counts the records that a node has dropped.
+type drops struct {
+	byReason map[string]int64
+	lastMiss int64 // the latest event time of a record that has found no row
+}
+
+// cutSessions has the latest end of the sessions that begin before a time.
+type cutSessions struct{ startsBefore, lastEnd int64 }
+
+// Watch adds the Reach to the hooks of a pass. A Reach watches only one pass.
+func (r *Reach) Watch(pass *Pass) {
+	r.watchInputs(pass)
+	r.watchDrops(&pass.Hooks)
+	r.watchSessions(&pass.Hooks)
+}
+
+func (r *Reach) watchInputs(pass *Pass) {
+	thinned, replayed := make(map[string]*thinning), make(map[string]*Cause)
+	for _, c := range r.causes {
+		switch c.Kind {
+		case Compaction:
+			thinned[c.Topic] = r.newThinning(c, pass.Span)
+		case Replay:
+			replayed[c.Topic] = c
+		}
+	}
+	isReplay := func(rec engine.Record) bool {
+		return slices.ContainsFunc(rec.Headers, func(h engine.Header) bool { return h.Key == engine.ReplayHeader })
+	}
+	inner := pass.Fetched
+	pass.Fetched = func(p local.Partition, recs []engine.Record) {
+		if t := thinned[p.Topic]; t != nil {
+			t.see(p.Number, recs)
+		}
+		if c := replayed[p.Topic]; c != nil && slices.ContainsFunc(recs, isReplay) {
+			l := doubted
+			l.keepsLast = true
+			c.find(l)
+		}
+		if inner != nil {
+			inner(p, recs)
+		}
+	}
+}
+
+// thinning finds the time up to which compaction may have removed records of a topic.
+//
+// A removed record is older than the record after its gap. The row of a joined table is missing for
+// longer: until the next record of its key. Compaction removes the oldest records of a key first, so
+// that is the first record of the key after a gap.
+type thinning struct {
+	cause   *Cause
+	timeOf  func(*engine.Record) int64
+	next    []int64 // offset, by partition
+	hasGaps []bool  // by partition
+	// keys has hashes of the keys after the gaps, as long as there is room. It is nil for a stream.
+	keys map[uint64]struct{}
+	room int
+	seed maphash.Seed
+	// sparedFrom is the time from which on min.compaction.lag.ms keeps all records.
+	sparedFrom int64
+	before     int64
+}
+
+func (r *Reach) newThinning(c *Cause, span Span) *thinning {
+	j, count := r.job, r.job.c.Topics.Count(c.Topic)
+	t := &thinning{cause: c, next: make([]int64, count), hasGaps: make([]bool, count), sparedFrom: engine.Never,
+		timeOf: func(rec *engine.Record) int64 { return rec.Time }}
+	for n := range count {
+		p := local.Partition{Topic: c.Topic, Number: n}
+		t.next[n] = j.StartOf(p)
+		if !j.isOnlyCompacted(c.Topic) { // the cause Retention has the first gap
+			t.next[n] = span.Ranges[p].From
+		}
+	}
+	if r.Input[c.Node].HasOwnTime {
+		topic, _ := r.catalog.Topic(c.Topic)
+		t.timeOf = func(rec *engine.Record) int64 {
+			at, err := topic.EventTime(rec)
+			if err != nil {
+				return rec.Time
+			}
+			return at
+		}
+	}
+	if r.isJoined(c.Node) {
+		t.keys, t.room, t.seed = make(map[uint64]struct{}), int(j.Memory/256)/len(j.Inputs), maphash.MakeSeed()
+	}
+	if lag, _ := strconv.ParseInt(j.Setting(c.Topic, "min.compaction.lag.ms"), 10, 64); lag > 0 {
+		t.sparedFrom = j.wall.Load() - lag
+	}
+	return t
+}
+
+func (t *thinning) see(partition int32, recs []engine.Record) {
+	for i := range recs {
+		rec := &recs[i]
+		followsGap := rec.Offset > t.next[partition]
+		t.next[partition] = rec.Offset + 1
+		if followsGap {
+			t.hasGaps[partition] = true
+			if rec.Time > t.sparedFrom { // the setting is newer than the compaction
+				t.sparedFrom = engine.Never
+			}
+		}
+		if !t.hasGaps[partition] {
+			continue
+		}
+		isFirst := t.addKey(rec.Key)
+		if followsGap || isFirst {
+			t.before = max(t.before, t.timeOf(rec)+1, 1)
+		}
+	}
+	if t.before == 0 {
+		return
+	}
+	l := lackBefore(Bound{From: min(t.before, t.sparedFrom)})
+	l.keepsLast = true
+	if t.keys == nil {
+		l.atMost = engine.Never
+	}
+	t.cause.find(l)
+}
+
+// addKey reports whether a joined table may not have had a key since its first gap.
+func (t *thinning) addKey(key []byte) bool {
+	if t.keys == nil {
+		return false
+	}
+	hash := maphash.Bytes(t.seed, key)
+	_, isKnown := t.keys[hash]
+	if !isKnown && len(t.keys) < t.room {
+		t.keys[hash] = struct{}{}
+	}
+	return !isKnown
+}
+
+func (r *Reach) watchDrops(h *local.Hooks) {
+	r.drops = make(map[string]*drops)
+	for _, n := range r.nodes {
+		r.drops[n.Name] = &drops{byReason: make(map[string]int64)}
+	}
+	inner := h.Dropped
+	h.Dropped = func(d engine.Drop, from local.Origin) {
+		if all := r.drops[d.Node]; all != nil {
+			all.byReason[d.Reason]++
+			if d.Reason == "no_row" || d.Reason == "row_newer" {
+				all.lastMiss = max(all.lastMiss, d.Time)
+			}
+		}
+		if inner != nil {
+			inner(d, from)
+		}
+	}
+}
+
+func (r *Reach) watchSessions(h *local.Hooks) {
+	all := make(map[*state.Decl]*cutSessions)
+	for _, n := range r.nodes {
+		if d := r.StoreOf(n); d.Layout.Form == state.BySession {
+			all[d] = &cutSessions{startsBefore: r.Of(n).Starts().From}
+		}
+	}
+	if len(all) == 0 {
+		return
+	}
+	r.sessions = all
+	inner := h.Row
+	h.Row = func(partition int32, d *state.Decl, key, value []byte, at int64) error {
+		if cut := all[d]; cut != nil {
+			if _, start, end, err := d.Split(key); err == nil && start < cut.startsBefore {
+				cut.lastEnd = max(cut.lastEnd, end)
+			}
+		}
+		if inner == nil {
+			return nil
+		}
+		return inner(partition, d, key, value, at)
+	}
+}
+
+// Dropped returns how many records the run has dropped, by the label of the operator and the reason.
+func (r *Reach) Dropped() map[string]map[string]int64 {
+	all := make(map[string]map[string]int64)
+	for _, n := range r.nodes {
+		for reason, count := range r.drops[n.Name].byReason {
+			if all[n.Label()] == nil {
+				all[n.Label()] = make(map[string]int64)
+			}
+			all[n.Label()][reason] += count
+		}
+	}
+	return all
+}
+
+// Conclude looks for records that only the application or only the run has dropped. The run must
+// have advanced to the position.
+func (r *Reach) Conclude(run *Run, at Position) {
+	lost := r.lost(at)
+	ahead := lost["ahead"] // dropped by the application since the start, and not by the run
+	for p := range at {
+		if r.concerns(p) {
+			ahead -= r.job.Saved(r.job.Start, p.Topic).Committed(p.Number).Meta.Lost["ahead"].Records
+		}
+	}
+	for _, d := range r.drops {
+		ahead -= d.byReason["ahead"]
+	}
+	for _, c := range r.causes {
+		n := c.Node
+		switch c.Kind {
+		case Failure:
+			if r.drops[n.Name].byReason["skipped"] > lost["skipped"] && Stops(cmp.Or(n.OnError, r.job.Env.OnProcess)) {
+				c.find(doubted)
+			}
+		case NoLongerAhead:
+			if ahead > 0 {
+				c.find(doubted)
+			}
+		case FewerRows:
+			r.concludeJoin(c, run, at)
+		}
+	}
+}
+
+func (r *Reach) concludeJoin(c *Cause, run *Run, at Position) {
+	n, table := c.Node, r.tableOf(c.Node)
+	var lacksRowsBefore int64
+	for _, l := range r.Of(n) {
+		if (l.Kind == Retention || l.Kind == Compaction) && slices.Contains(table, l.Node) {
+			lacksRowsBefore = max(lacksRowsBefore, l.Times.From)
+		}
+	}
+	// Rows are gone, and more records miss them. So their results are known to be partial.
+	if before := min(lacksRowsBefore, r.excessMissesBefore(n, run, at)); before > 0 {
+		c.find(lackBefore(Bound{before, before}))
+		return
+	}
+	// The log does not show that a row was there before an older record arrived. A new join has no
+	// total to compare with.
+	hasHistory := func(m *graph.Node) bool {
+		return m.WrittenStore != "" && slices.Contains(r.nodes, m) && r.job.SinceOf(m, at) < 0
+	}
+	hasMoreMisses := r.drops[n.Name].byReason["no_row"] > r.lost(at)["no_row"]
+	if hasMoreMisses && slices.ContainsFunc(r.Downstream(nil, n), hasHistory) {
+		c.find(doubted)
+	}
+}
+
+// excessMissesBefore returns a time after all records that have found no row at a join, if they are
+// more than in the application; else 0. A left join tells no times.
+func (r *Reach) excessMissesBefore(join *graph.Node, run *Run, at Position) int64 {
+	missesIn := func(m meta.Meta) int64 { return m.Lost["no_row"].Records + m.Lost["row_newer"].Records }
+	committed := r.job.Goal(at).Clocks
+	var dropped, unjoined int64 // by how many the totals of the run are higher
+	for t := range run.Tasks {
+		if t.Sub != r.Sub[join] {
+			continue
+		}
+		var own []meta.Meta
+		for _, o := range t.Offsets() {
+			m, _ := meta.DecodeMeta(o.Metadata) // the task has just encoded it
+			own = append(own, m)
+		}
+		excess := func(count func(meta.Meta) int64) int64 {
+			return max(totalIn(own, count)-totalIn(committed[t.ID], count), 0)
+		}
+		dropped += excess(missesIn)
+		unjoined += excess(func(m meta.Meta) int64 { return m.Unjoined })
+	}
+	switch last := r.drops[join.Name].lastMiss; {
+	case dropped > 0 && last > 0:
+		return last + 1
+	case unjoined > 0 && last == 0:
+		return engine.Never
+	}
+	return 0
+}
+
+// totalIn returns a total of a task, which any of its offsets may have.
+func totalIn(offsets []meta.Meta, count func(meta.Meta) int64) (total int64) {
+	for _, m := range offsets {
+		total = max(total, count(m))
+	}
+	return total
+}
