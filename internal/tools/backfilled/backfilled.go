@@ -1,0 +1,85 @@
+// Package backfilled tells other commands whether a backfill has replaced a store, when, and from
+// which records.
+//
+// The offsets have the stamp of each store's last backfill. It changes in one transaction with the
+// rows, and savepoints have it too. The control topic has a Note for each stamp. A backfill writes
+// its note before the transaction, so a note means nothing unless a stamp leads to it.
+//
+// A stamp may have no note: 0.5.0 writes none, and a restore under another name brings none along.
+// Notes outlive a reset, because a restore can bring their stamps back.
+package backfilled
+
+import (
+	"context"
+	"encoding/json/v2"
+	"fmt"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Prefix begins the keys of notes in the control topic.
+const Prefix = "backfill/"
+
+// Stamp returns the wall clock, in ms, at the pause of the last backfill of a store. It returns 0
+// if the state at the offsets comes from no backfill.
+func Stamp(d *state.Decl, offsets []meta.Committed) (stamp int64) {
+	clock := meta.BackfillClock(d)
+	for i := range offsets {
+		stamp = max(stamp, offsets[i].Meta.Clocks[clock])
+	}
+	return stamp
+}
+
+// Note says which records a backfill has recomputed.
+type Note struct {
+	Stamp int64 `json:"stamp"`
+	// Inputs has a range for each partition, by the topic's full name.
+	Inputs map[string][]Range `json:"inputs"`
+	// Since is the event time from which on the recomputation had all records; -1 if none was missing.
+	Since int64 `json:"since"`
+	// Earlier has the stamps in the savepoint that the recomputation started from, by the full name
+	// of the store.
+	Earlier  map[string]int64 `json:"earlier,omitempty"`
+	Failures Failures         `json:"failures,omitzero"`
+}
+
+// Range has the offsets from From to End-1. The application was paused at End.
+type Range struct {
+	From int64 `json:"from"`
+	End  int64 `json:"end"`
+}
+
+// Write adds the note to the control topic, which must exist.
+func (n *Note) Write(ctx context.Context, c *cluster.Cluster) error {
+	value, err := json.Marshal(n)
+	if err == nil {
+		_, err = control.Table(c).Write(ctx, map[string][]byte{fmt.Sprint(Prefix, n.Stamp): value})
+	}
+	if err != nil {
+		return fmt.Errorf("note the backfill in %s: %w", control.Topic(c.Application), err)
+	}
+	return nil
+}
+
+// Journal has the notes by their stamps.
+type Journal map[int64]*Note
+
+// Read returns the notes of an application. It leaves out those that it cannot decode.
+func Read(ctx context.Context, c *cluster.Cluster) (Journal, error) {
+	entries, err := control.Read(ctx, c, Prefix)
+	if err != nil {
+		return nil, fmt.Errorf("read the notes of backfills: %w", err)
+	}
+	all := make(Journal)
+	for _, e := range entries {
+		n := new(Note)
+		err := json.Unmarshal(e.Value, n)
+		if err == nil {
+			all[n.Stamp] = n
+		}
+	}
+	return all, nil
+}
