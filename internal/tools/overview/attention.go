@@ -326,7 +326,8 @@ func (t *triage) checkLost() {
 			t.add("lost "+reason, Attention{Severity: notice.Info, Kind: "lost-records", Tasks: tasks[reason],
 				Subject: "dropped records, reason " + reason,
 				Problem: fmt.Sprintf("%d in all, the last at %s", sum.Records, sum.Last.Format(time.RFC3339)),
-				Remedy:  "unless that is meant, results lack these records; docs/errors.md explains the reason"})
+				Remedy: "unless that is meant, results lack these records until a replay or a backfill counts them; " +
+					"the total stays; docs/errors.md explains the reason"})
 		}
 	}
 }
