@@ -30,6 +30,9 @@ type forecast struct {
 	times     map[uint32]map[int32]int64 // stream times, by store and partition
 	routes    map[routeKey]*route
 	lock      string // see meta.Meta.Lock
+	backfills *backfills
+	// inputTimes has the latest event time that was read, by topic.
+	inputTimes map[string]int64
 	// These ask the brokers when a letter first needs them.
 	changelogs func() (kadm.TopicDetails, error)
 	noReentry  func() string
@@ -47,7 +50,7 @@ type input struct {
 
 func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*forecast, error) {
 	f := &forecast{c: c, catalog: catalog, inputs: map[string]input{}, times: map[uint32]map[int32]int64{},
-		routes: map[routeKey]*route{}}
+		routes: map[routeKey]*route{}, inputTimes: map[string]int64{}}
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
 	f.moved = sync.OnceValues(f.whyMoved)
@@ -55,6 +58,7 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	offsets, err := c.Committed(ctx, false)
 	for _, o := range offsets {
 		f.lock = cmp.Or(f.lock, o.Meta.Lock())
+		f.inputTimes[o.Topic] = max(f.inputTimes[o.Topic], o.Meta.PartitionTime)
 		for _, p := range o.Meta.Parts {
 			if f.times[p.Name] == nil {
 				f.times[p.Name] = make(map[int32]int64)
@@ -72,6 +76,7 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	subs := c.Resolved().Subs
 	f.near = graph.NewFlow(graph.Parents, subs...)
 	f.far = graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, subs...)
+	f.backfills = findBackfills(ctx, c, f.far, offsets)
 	for _, s := range subs {
 		for _, in := range s.Inputs {
 			if topic := in.Full(c.Application); !c.Topics.IsMissing(topic) {
@@ -96,6 +101,8 @@ type route struct {
 	isHeld   bool // a replay would be dropped for a cause that lies in the deployment, not in the letter
 	// The stores that drop late records: in the task, and downstream of repartition topics.
 	near, far []*state.Decl
+	lookups   []lookup
+	failed    *graph.Node // nil if it is not known, or if a replay would not pass it
 	// ends has the first node with an effect on each way, unless it takes the record for a duplicate.
 	ends           []*graph.Node
 	isJudged       bool   // ends is known
@@ -201,6 +208,7 @@ func (f *forecast) newRoute(in input, key routeKey) *route {
 	if r.isJudged = true; isCutOff || hasSeenIt(failed) {
 		return r
 	}
+	r.failed, r.lookups = failed, f.lookupsAt(slices.Concat(way, f.far.Downstream(hasSeenIt, first)))
 	hasEffect := func(n *graph.Node) bool {
 		return n.WrittenStore != "" || n.IsProcessor || n.SetsTime || len(f.far.After[n]) == 0 ||
 			f.far.Output[n] != nil && !f.far.Output[n].Repartition

@@ -73,6 +73,7 @@ type Letter struct {
 	enteredAs  string // the engine.ReentryHeader of a replayed record that has failed again
 	isHeld     bool   // see route
 	needsByKey bool   // its key has another partition now, if the topic has grown
+	isCounted  bool   // a backfill has counted its record
 	course     `json:"-"`
 }
 

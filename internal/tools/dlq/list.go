@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 )
 
 // ErrNotFound means that a selected letter does not exist.
@@ -45,6 +46,8 @@ type Listing struct {
 	Risks map[string]int `json:"risks,omitempty"`
 	// NeedsByKey is set if a risky letter, selected or not, may need Options.ByKey.
 	NeedsByKey bool `json:"-"`
+	// Counted is the number of risky letters, selected or not, whose records a backfill has counted.
+	Counted int `json:"-"`
 	// Aliases are those of this build. They are empty without a topology.
 	Aliases graph.Aliases `json:"-"`
 
@@ -97,6 +100,9 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 
 func (x *Listing) noteRisks(l *Letter, isSelected bool) {
 	x.NeedsByKey = x.NeedsByKey || l.needsByKey
+	if l.isCounted {
+		x.Counted++
+	}
 	if isSelected {
 		return
 	}
@@ -230,7 +236,14 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	}
 	isDropped := s.warn(l, r)
 	isMisplaced := s.place(l, id.isBeforeReset, s.ByKey)
-	isRisky := r.isRisky || isMisplaced || len(s.versions) > 0
+	counted := s.warnOfBackfills(l, r, id.isBeforeReset)
+	l.isCounted = counted == backfilled.Yes
+	if counted == backfilled.No && !isDropped {
+		r.warnOfLaterRows(l)
+	}
+	// --state before-reset only says that the record is not read again. It does not accept these.
+	hasOwnRisk := isMisplaced || counted != backfilled.No
+	isRisky := r.isRisky || hasOwnRisk || len(s.versions) > 0
 	l.Warnings = append(l.Warnings, s.versions...)
 	if l.Application == "" && !in.isInternal && !id.isBeforeReset {
 		// It may be the letter of another application, which must not hide ours for the same record.
@@ -241,7 +254,7 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	}
 	claims := func(state string) bool { return s.IsReplay && slices.Contains(s.States, state) }
 	switch seen[id] = true; {
-	case id.isBeforeReset && !(isMisplaced && claims(BeforeReset)):
+	case id.isBeforeReset && !(hasOwnRisk && claims(BeforeReset)):
 		return BeforeReset
 	case isDropped && !(isRisky && claims(Dropped)):
 		return Dropped

@@ -145,8 +145,14 @@ func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
 // would split the state of its key.
 func (e *Env) showRisks(x *dlq.Listing) {
 	advice := letterStates[dlq.Risky]
-	if x.NeedsByKey {
+	switch {
+	case x.Counted == x.States[dlq.Risky]: // their warnings have the next step
+		advice = "a backfill has counted them, so do not replay them"
+	case x.NeedsByKey:
 		advice = "a replay can split the state of a key; if the topic has grown, replay with --by-key"
+	case x.Counted > 0:
+		advice = "a replay can make right results wrong; to send those that no backfill has counted, " +
+			"give their IDs and --state risky"
 	}
 	e.Out.Say("%d %s: %s", x.States[dlq.Risky], dlq.Risky, advice)
 	for _, warning := range slices.Sorted(maps.Keys(x.Risks)) {
