@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -35,6 +36,8 @@ type execution struct {
 	run     *recompute.Run
 	pauses  *pause.Client
 	isSaved bool
+
+	failures backfilled.Failures // of the recomputation
 
 	// These belong to one attempt.
 	stamp    int64
@@ -67,6 +70,7 @@ func (p *Plan) Execute(ctx context.Context) error {
 	}
 	pass := recompute.Pass{Span: p.span, Order: p.job.Live(), Hooks: x.ledger.hooks(), Fetched: p.inputWatch()}
 	pass.Order.FreesNewClocks, pass.Hooks.Dropped = true, p.dropWatch()
+	x.watchFailures(&pass.Hooks)
 	return p.job.Replay(pass, func(run *recompute.Run) error {
 		x.run = run
 		return x.execute(ctx)
@@ -254,6 +258,10 @@ func (x *execution) replace(ctx context.Context) error {
 	offsets, err := x.newOffsets(at)
 	if err := cmp.Or(err, x.checkUpstream(horizons)); err != nil {
 		return err
+	}
+	err = x.writeNote(ctx, at)
+	if err != nil {
+		return passing{err}
 	}
 	err = x.commit(ctx, offsets, horizons)
 	if err != nil {
