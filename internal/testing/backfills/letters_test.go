@@ -1,0 +1,182 @@
+//go:build scenarios
+
+package backfills
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/tools/backfilled"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// letterShop sums orders times prices in "s". Its old build fails for an order of 100.
+type letterShop struct {
+	*world
+	alwaysFails  int64 // an order for which the new build fails too
+	repartitions bool  // before the failure
+	hasCount     bool  // a second store downstream
+}
+
+func (s *letterShop) declare(b build) {
+	orders, alwaysFails := b.Stream(usage), s.alwaysFails
+	if s.repartitions {
+		orders = orders.Repartition("again")
+	}
+	prices := b.Table("prices", topology.NewTopic("customers", serde.String(), serde.String()), few)
+	priced := orders.JoinTable(prices, func(n int64, price string) int64 {
+		if n == alwaysFails || b.isOld && n == 100 {
+			panic("too many")
+		}
+		return n * int64(price[0]-'0')
+	}).GroupByKey()
+	priced.Reduce("s", few, sum).To(output[string, int64](b, ".table"))
+	if s.hasCount {
+		priced.Count("calls", few)
+	}
+}
+
+// withLetter has a price of 2, an order of 1, and the letter of an order of 100. The fix is deployed.
+func withLetter(t *testing.T, name string, s letterShop, body func(*letterShop)) {
+	inWorld(t, name, s.declare, func(w *world) {
+		s.world, w.isOrdered = w, true
+		w.Create("dead", 1)
+		w.change = func(service *verbs.Service) { service.Config.OnProcessError = topology.DeadLetter("dead") }
+		s.put("customers", "2")
+		s.deploy(true)
+		s.put("usage", "1")
+		s.put("usage", "100")
+		s.deploy(false)
+		body(&s)
+	})
+}
+
+func (s *letterShop) deploy(isOld bool) {
+	s.stop()
+	c := s.config()
+	c.OnProcessError = topology.DeadLetter("dead")
+	s.add(c, isOld)
+}
+
+func (s *letterShop) put(topic, value string) {
+	s.now = s.now.Add(time.Minute)
+	s.SendAtOnce(&kgo.Record{Topic: topic, Key: []byte("tea"), Value: []byte(value), Timestamp: s.now})
+	s.Wait(10 * time.Second)
+}
+
+// replays checks how many letters a replay sends, and the total afterwards.
+func (s *letterShop) replays(flags string, sent, total int, texts ...string) {
+	s.T.Helper()
+	s.exits(0, "dlq replay --execute "+flags, append(texts, fmt.Sprintf("Letters sent: %d.", sent))...)
+	s.Wait(20 * time.Second)
+	if got := s.rows("app.table")[`"tea"`]; got != fmt.Sprint(total) {
+		s.T.Errorf("the total is %s, want %d", got, total)
+	}
+}
+
+func (s *letterShop) save() string {
+	dir := s.T.TempDir()
+	s.exits(0, "savepoint create --execute "+dir)
+	return dir
+}
+
+func (s *letterShop) restore(dir string) {
+	s.stop()
+	s.exits(0, "reset --execute")
+	s.exits(0, "savepoint restore --execute "+dir)
+	s.deploy(false)
+}
+
+const isCounted = `counts twice in "s", whose backfill has counted it: dismiss it`
+
+func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
+	for name, shop := range map[string]letterShop{"input": {}, "repartition topic": {repartitions: true}} {
+		withLetter(t, name, shop, func(s *letterShop) {
+			s.exits(0, execute+"s")
+			s.replays("", 0, 202, isCounted, "1 risky: a backfill has counted them, so do not replay them")
+
+			s.deploy(true) // a later letter, whose event time is before the backfill too
+			s.put("usage", "100")
+			s.deploy(false)
+			s.replays("", 1, 402, isCounted)
+		})
+	}
+	withLetter(t, "some stores", letterShop{hasCount: true}, func(s *letterShop) {
+		s.exits(0, execute+"s")
+		s.replays("", 0, 202, `counts twice in "s", whose backfill has counted it: backfill "calls" too, then dismiss it`)
+		s.exits(0, execute+"calls")
+		s.exits(0, "dlq list", `counts twice in "s", "calls", whose backfill has counted it: dismiss it`)
+	})
+	withLetter(t, "in a savepoint", letterShop{}, func(s *letterShop) {
+		s.exits(0, execute+"s")
+		dir := s.save()
+		s.exits(0, execute+"s --start "+dir)
+		s.replays("", 0, 202, isCounted)
+		s.restore(dir)
+		s.replays("--state before-reset", 0, 202, isCounted)
+	})
+	withLetter(t, "no note, as after 0.5.0", letterShop{}, func(s *letterShop) {
+		s.exits(0, execute+"s")
+		for _, r := range s.Read(control.Topic("app")) {
+			if strings.HasPrefix(string(r.Key), backfilled.Prefix) {
+				s.SendAtOnce(&kgo.Record{Topic: r.Topic, Key: r.Key})
+			}
+		}
+		s.replays("", 0, 202, `may count twice in "s"`)
+
+		s.now = time.Now()
+		s.deploy(true)
+		s.put("usage", "100")
+		s.deploy(false)
+		s.replays("", 1, 402)
+	})
+}
+
+func TestLetterThatNoBackfillHasCountedIsReplayed(t *testing.T) {
+	for name, shop := range map[string]letterShop{"input": {}, "repartition topic": {repartitions: true}} {
+		shop.alwaysFails = 7
+		withLetter(t, "failed again in "+name, shop, func(s *letterShop) {
+			s.put("usage", "7")
+			s.exits(0, execute+"s")
+			s.alwaysFails = 0
+			s.deploy(false)
+			s.replays("", 1, 216, isCounted)
+		})
+		withLetter(t, "before the savepoint in "+name, shop, func(s *letterShop) {
+			s.exits(0, execute+"s --start "+s.save())
+			s.replays("", 1, 202)
+		})
+	}
+	withLetter(t, "removed by retention", letterShop{}, func(s *letterShop) {
+		ends, err := s.Admin.ListEndOffsets(s.T.Context(), "usage")
+		s.OK(err)
+		s.put("usage", "3")
+		_, err = s.Admin.DeleteRecords(s.T.Context(), ends.Offsets())
+		s.OK(err)
+		s.exits(0, execute+"s --allow-missing-history")
+		s.replays("", 1, 206)
+	})
+	withLetter(t, "a restore has undone it", letterShop{}, func(s *letterShop) {
+		dir := s.save()
+		s.exits(0, execute+"s")
+		s.restore(dir)
+		s.replays("--state before-reset", 1, 202)
+	})
+}
+
+func TestReplayWarnsOfALaterRow(t *testing.T) {
+	withLetter(t, "price", letterShop{}, func(s *letterShop) {
+		if _, text := s.command(s.T.Context(), "dlq list"); strings.Contains(text, "later row") {
+			s.T.Errorf("no price has changed: %s", text)
+		}
+		s.put("customers", "9")
+		s.replays("", 1, 902, `may join a later row of "prices"`, "backfill instead")
+	})
+}
