@@ -180,3 +180,24 @@ func TestReplayWarnsOfALaterRow(t *testing.T) {
 		s.replays("", 1, 902, `may join a later row of "prices"`, "backfill instead")
 	})
 }
+
+func TestBackfillAfterAReplayCountsOnce(t *testing.T) {
+	withLetter(t, "read", letterShop{}, func(s *letterShop) {
+		s.replays("", 1, 202)
+		s.exits(verbs.Negative, execute+"s", "replayed dead letters")
+	})
+	withLetter(t, "unread", letterShop{}, func(s *letterShop) {
+		s.stop()
+		dir := s.save()
+		s.exits(0, "dlq replay --execute", "Letters sent: 1.")
+		s.exits(verbs.Negative, execute+"s", "has yet to read the copy")
+		s.exits(0, execute+"s --start "+dir) // this one does not count the original
+		s.deploy(false)
+		s.replays("", 0, 202)
+	})
+	withLetter(t, "repartition topic", letterShop{repartitions: true}, func(s *letterShop) {
+		s.replays("", 1, 202)
+		s.exits(0, execute+"s")
+		s.replays("", 0, 202)
+	})
+}

@@ -85,6 +85,9 @@ func (x *execution) execute(ctx context.Context) error {
 	if err == nil {
 		err = x.findCorrectedKeys()
 	}
+	if err == nil {
+		err = x.checkUnreadReplays(ctx)
+	}
 	if err != nil {
 		return err
 	}

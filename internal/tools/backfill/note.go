@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // watchFailures makes some hooks collect the dead letters of the recomputation too.
@@ -46,4 +47,35 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 		}
 	}
 	return note.Write(ctx, x.c.Cluster)
+}
+
+// checkUnreadReplays refuses to count a record whose replayed copy the application has yet to read.
+// The recomputation ends before that copy, so it cannot notice it.
+func (x *execution) checkUnreadReplays(ctx context.Context) error {
+	if len(x.c.DeadLetters) == 0 {
+		return nil
+	}
+	offsets, err := x.c.Offsets(ctx, false)
+	if err != nil {
+		return err
+	}
+	var way []string
+	for _, n := range x.scope.upstream {
+		way = append(way, n.Name)
+	}
+	isCounted := func(node string, r backfilled.Record) bool {
+		in, read := x.job.Inputs[r.Topic], x.span.Ranges[local.Partition{Topic: r.Topic, Number: r.Partition}]
+		if in == nil || in.IsInternal() || r.Offset < read.From || !slices.Contains(way, node) {
+			return false
+		}
+		return x.scope.needsEachRecord(in.Node) && x.failures.Passed(&r, way) == backfilled.Yes
+	}
+	next := func(topic string, n int32) int64 { return offsets.At(topic, n).Next }
+	// Without an answer the backfill goes on: it needs no right to read dead letters.
+	ids, _ := dlq.UnreadReplays(ctx, x.c, isCounted, next)
+	if len(ids) == 0 {
+		return nil
+	}
+	return savepoint.Refuse("dead letter %s was replayed, and the application has yet to read the copy, so the "+
+		"record would count twice; let the application process the replay instead", ids[0])
 }

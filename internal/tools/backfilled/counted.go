@@ -51,7 +51,7 @@ func (j Journal) HasCounted(stamp int64, q *Question) Answer {
 		}
 		return Maybe // a clock was set back
 	}
-	answer := n.Failures.passed(&q.Record, q.Way)
+	answer := n.Failures.Passed(&q.Record, q.Way)
 	if n.mayLack(q) {
 		return min(answer, Maybe)
 	}

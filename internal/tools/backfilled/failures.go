@@ -56,8 +56,8 @@ func (f *Failures) Add(node string, r Record) {
 	f.ByNode[node] = append(f.ByNode[node], failure{r.hash(), r.Time, r.IsInternal})
 }
 
-// passed answers whether a record has passed some nodes without a failure.
-func (f *Failures) passed(r *Record, nodes []string) Answer {
+// Passed answers whether a record has passed some nodes without a failure.
+func (f *Failures) Passed(r *Record, nodes []string) Answer {
 	answer, hash := Yes, r.hash()
 	if f.IsCut {
 		answer = Maybe
