@@ -3,7 +3,7 @@
 // # Protocol
 //
 //  1. Prepare finds the stores downstream, and refuses what cannot be replaced (scope.go), or lacks
-//     history (history.go).
+//     history (history.go). Windows that lack history are left as they are (keeping.go).
 //  2. The recomputation follows the committed offsets until it is close. Its rows and results go
 //     to disk, and so do those of the application (ledger.go).
 //  3. A leased pause drains the application, and a savepoint keeps the old rows. The recomputation
@@ -31,5 +31,7 @@
 //     Otherwise a record would count twice, or a row be subtracted that was never added.
 //   - No clock goes back, so the application sends no final result again. No window that it has
 //     open is closed without its result (settled.go).
+//   - A window whose recomputation is known to be partial is never sent as a final result. It keeps
+//     its rows in all stores downstream too, unless it is older than its store.
 //   - Only differences are written, so a second run writes no row and no result.
 package backfill

@@ -74,7 +74,7 @@ func (p *Plan) readJournal(ctx context.Context) error {
 
 // followsTable reports whether the rows of a store follow from those of tables upstream.
 func (s *store) followsTable() bool {
-	return !slices.ContainsFunc(s.nodes, func(n *graph.Node) bool { return takesEvents(n) || n.ReplacesRows })
+	return !slices.ContainsFunc(s.nodes, func(n *graph.Node) bool { return recompute.TakesEvents(n) || n.ReplacesRows })
 }
 
 // findCorrectedKeys hashes each key for each new entry, so it is first called before the pause.
@@ -198,7 +198,7 @@ func (x *execution) repeat(c *Correction, o owner, present map[string][]byte, at
 	if !slices.ContainsFunc(rows, isPresent) {
 		return staysErased, cmp.Or(x.erase(c, task, together), x.eraseMember(c, o.store))
 	}
-	hasOnlyLastRecord := o.isReplaced && !slices.ContainsFunc(o.nodes, takesEvents)
+	hasOnlyLastRecord := o.isReplaced && !slices.ContainsFunc(o.nodes, recompute.TakesEvents)
 	if hasOnlyLastRecord || o.followsTable() || x.hasKeptHistory(c, o.store, at) {
 		return isRecomputed, nil
 	}
@@ -245,7 +245,7 @@ func (x *execution) hasKeptHistory(c *Correction, s *store, at recompute.Positio
 	isCorrected := c.Store == s.Name || slices.ContainsFunc(x.Corrections, func(other *Correction) bool {
 		return other.Op == correction.Erase && other.Store == s.Name && bytes.Equal(other.key, c.key)
 	})
-	isNew := slices.ContainsFunc(s.nodes, func(n *graph.Node) bool { return x.sinceOf(n, at) >= 0 })
+	isNew := slices.ContainsFunc(s.nodes, func(n *graph.Node) bool { return x.job.SinceOf(n, at) >= 0 })
 	// After a backfill, the offsets no longer show that the store was new.
 	return !isCorrected && !isNew && !meta.IsBackfilled(s.Decl, slices.Collect(maps.Values(at)))
 }

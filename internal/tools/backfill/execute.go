@@ -68,8 +68,9 @@ func (p *Plan) Execute(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pass := recompute.Pass{Span: p.span, Order: p.job.Live(), Hooks: x.ledger.hooks(), Fetched: p.inputWatch()}
-	pass.Order.FreesNewClocks, pass.Hooks.Dropped = true, p.dropWatch()
+	pass := recompute.Pass{Span: p.span, Order: p.job.Live(), Hooks: x.ledger.hooks()}
+	pass.Order.FreesNewClocks = true
+	p.reach.Watch(&pass)
 	x.watchFailures(&pass.Hooks)
 	return p.job.Replay(pass, func(run *recompute.Run) error {
 		x.run = run
@@ -125,7 +126,7 @@ func (x *execution) catchUp(ctx context.Context) error {
 	x.run.Extend(span.Ends)
 	err = together(func() error { return x.run.Approach(at, x.catalog) },
 		func() error { return x.ledger.follow(ctx, cluster.Stable) })
-	return cmp.Or(err, x.refuseMissing())
+	return cmp.Or(err, x.judgeHistory(at))
 }
 
 // approach returns when all tasks run, and the rest is soon recomputed or gets no smaller.
@@ -246,8 +247,9 @@ func (x *execution) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	x.checkDrops(at)
-	if err := cmp.Or(x.refuseMissing(), x.checkClocks(at)); err != nil {
+	x.reach.Conclude(x.run, at)
+	x.Dropped = x.reach.Dropped()
+	if err := cmp.Or(x.judgeHistory(at), x.checkClocks(at)); err != nil {
 		return err
 	}
 	err = x.repeatCorrections(ctx, at)
@@ -259,7 +261,7 @@ func (x *execution) replace(ctx context.Context) error {
 		return err
 	}
 	offsets, err := x.newOffsets(at)
-	if err := cmp.Or(err, x.checkUpstream(horizons)); err != nil {
+	if err := cmp.Or(err, x.checkUpstream(horizons, at)); err != nil {
 		return err
 	}
 	err = x.writeNote(ctx, at)

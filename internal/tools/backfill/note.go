@@ -30,7 +30,7 @@ func (x *execution) watchFailures(h *local.Hooks) {
 
 // writeNote tells later commands which records the new rows have.
 func (x *execution) writeNote(ctx context.Context, at recompute.Position) error {
-	note := backfilled.Note{Stamp: x.stamp, Since: x.since, Failures: x.failures,
+	note := backfilled.Note{Stamp: x.stamp, Since: x.replacedSince(), Failures: x.failures,
 		Inputs: make(map[string][]backfilled.Range), Earlier: make(map[string]int64)}
 	var saved []meta.Committed
 	for topic := range x.job.Inputs {
@@ -68,7 +68,7 @@ func (x *execution) checkUnreadReplays(ctx context.Context) error {
 		if in == nil || in.IsInternal() || r.Offset < read.From || !slices.Contains(way, node) {
 			return false
 		}
-		return x.scope.needsEachRecord(in.Node) && x.failures.Passed(&r, way) == backfilled.Yes
+		return x.reach.NeedsEachRecord(in.Node) && x.failures.Passed(&r, way) == backfilled.Yes
 	}
 	next := func(topic string, n int32) int64 { return offsets.At(topic, n).Next }
 	// Without an answer the backfill goes on: it needs no right to read dead letters.

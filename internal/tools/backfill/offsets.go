@@ -48,12 +48,12 @@ func (x *execution) newOffsets(at recompute.Position) (all []cluster.Offset, _ e
 // replacedIn returns what the recomputation of an offset has for the replaced stores.
 func (x *execution) replacedIn(sub *graph.Sub, recomputed *meta.Meta) meta.Backfill {
 	by := meta.Backfill{Stamp: x.stamp}
-	for _, s := range x.scope.replaced() {
+	for i, s := range x.scope.replaced() {
 		own := partOf(recomputed, s.Decl)
 		if own == nil {
 			continue
 		}
-		filled := meta.Filled{Decl: s.Decl, Since: x.since, Clocks: own.Clocks, Open: own.Open}
+		filled := meta.Filled{Decl: s.Decl, Since: x.Stores[i].newSince(x.since), Clocks: own.Clocks, Open: own.Open}
 		if s.MayLag { // its rows name the Since with which they were written
 			filled.Since = own.Since
 		}

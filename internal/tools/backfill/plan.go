@@ -24,7 +24,7 @@ type Options struct {
 	// SendPast names the outputs that get the events and final results of the past.
 	SendPast      []string
 	SharedOutputs []string
-	// AllowsMissingHistory accepts what Plan.MissingHistory lists.
+	// AllowsMissingHistory accepts what Plan.MissingHistory and Plan.MayBeMissing list.
 	AllowsMissingHistory bool
 	// AllowsErasedHistory lets erased records count again where the rows of their key cannot be kept.
 	AllowsErasedHistory bool
@@ -42,7 +42,9 @@ type Plan struct {
 	Stores         []*StoreReport `json:"stores"`
 	Topics         []*TopicReport `json:"topics"`
 	MissingHistory []string       `json:"missing_history,omitempty"`
-	Corrections    []*Correction  `json:"corrections,omitempty"`
+	// MayBeMissing has the reasons that only Execute can find. It accepts no others.
+	MayBeMissing []string      `json:"may_be_missing,omitempty"`
+	Corrections  []*Correction `json:"corrections,omitempty"`
 	// Dropped counts the records that the recomputation has dropped, by operator and reason.
 	Dropped   map[string]map[string]int64 `json:"dropped,omitempty"`
 	Savepoint string                      `json:"savepoint,omitempty"`
@@ -54,6 +56,7 @@ type Plan struct {
 	scope   *scope
 	catalog *text.Catalog
 	span    recompute.Span
+	reach   *recompute.Reach
 	outputs []*output
 	// since is the event time from which on the recomputation has all records; -1 if none is missing.
 	since int64
@@ -68,6 +71,9 @@ type StoreReport struct {
 	Unchanged int64  `json:"unchanged"`
 	// Expired counts those of Deleted that had left the store already, and were only in its changelog.
 	Expired int64 `json:"-"`
+	// Kept counts the rows of kept windows that differ from the recomputation.
+	Kept int64 `json:"kept,omitempty"`
+	Keeping
 }
 
 // TopicReport says what an output downstream gets.
@@ -79,6 +85,9 @@ type TopicReport struct {
 	Unmatched int64 `json:"unmatched"`
 	// Withheld counts the past results that would bring an erased key back.
 	Withheld int64 `json:"withheld"`
+	// Kept counts the results of kept windows that differ from the recomputation.
+	Kept int64 `json:"kept,omitempty"`
+	Keeping
 }
 
 // output is a topic that gets results.
@@ -95,8 +104,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 		return nil, savepoint.Refuse("under at-least-once, no transaction can replace a store; " +
 			"run the application exactly-once for the backfill")
 	}
-	p := &Plan{o: o, c: c, since: -1, Savepoint: o.Save, catalog: text.New(ctx, c.Resolved(), c.Application),
-		Dropped: make(map[string]map[string]int64)}
+	p := &Plan{o: o, c: c, since: -1, Savepoint: o.Save, catalog: text.New(ctx, c.Resolved(), c.Application)}
 	p.scope, err = newScope(c.Resolved(), o.Stores)
 	if err != nil {
 		return nil, err
@@ -235,7 +243,7 @@ func (p *Plan) findOutputs() error {
 		case p.job.Setting(to.Name, "message.timestamp.type") == "LogAppendTime":
 			out.Gets = "nothing: with LogAppendTime, its events cannot be matched"
 		case slices.Contains(p.o.SendPast, to.Name):
-			out.Gets = "the past results that it lacks"
+			out.Gets = "the past results that it lacks, or has with another value"
 			p.outputs = append(p.outputs, out)
 		default:
 			out.Gets = "no past results without --send-past"
@@ -252,6 +260,23 @@ func (p *Plan) findOutputs() error {
 		ends = append(ends, out.sinks...)
 	}
 	return s.extendUpstream(p.job.Graph, ends)
+}
+
+// Preview returns the arguments of the `reconcile` that compares all that Execute may change.
+func (p *Plan) Preview() []string {
+	args := []string{"reconcile"}
+	for _, s := range p.scope.replaced() {
+		if !s.Layout.IsInternal {
+			args = append(args, "--store", s.Name)
+		}
+	}
+	for _, out := range p.outputs {
+		args = append(args, "--topic", out.Name)
+	}
+	if p.o.Start != nil {
+		args = append(args, "--start", p.o.Start.Dir)
+	}
+	return append(args, "--show", "0")
 }
 
 func (p *Plan) sendsTo(topic string) bool {

@@ -71,11 +71,16 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 		return func(_, _ []row) error { return nil }
 	}
 	report := x.Stores[slices.Index(x.scope.replaced(), s)]
-	*report = StoreReport{Name: s.Name}
+	*report = StoreReport{Name: s.Name, Keeping: report.Keeping}
 	return func(wants, gots []row) error {
 		want, got := lastOr(wants, gots), lastOr(gots, wants)
 		switch {
 		case want.Value == nil && got.Value == nil:
+			return nil
+		case report.keepsRow(s, want):
+			if !sameValue(want, got) && !h.hasExpired(s, want) {
+				report.Kept++
+			}
 			return nil
 		case h.hasExpired(s, want):
 			if got.Value == nil || sameValue(want, got) {
@@ -104,19 +109,30 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 }
 
 func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(row) error) func(want, got []row) error {
-	out.Sent, out.Unmatched, out.Withheld = 0, 0, 0
+	out.Sent, out.Unmatched, out.Withheld, out.Kept = 0, 0, 0, 0
+	codecs, _ := x.catalog.Topic(out.Name)
 	knowsAllKeys := x.knowsAllKeys(out)
+	hasSavedResults := out.HasEvents && x.o.Start != nil && len(x.scope.windowsBefore(out.sinks)) > 0
 	hasValue := func(r row) bool { return r.Value != nil }
 	return func(want, got []row) error {
 		var missing []row
+		var unmatched int64
+		last := lastOr(want, got) // missingEvents overwrites want
 		switch {
 		case len(want) == 0 && !knowsAllKeys:
-			out.Unmatched += int64(len(filter(got, hasValue)))
+			unmatched = int64(len(filter(got, hasValue)))
+		case hasSavedResults && isReplacedSince(want, got):
+			missing = want[len(want)-1:]
 		case out.HasEvents:
 			missing = missingEvents(want, got)
 		default:
 			missing = missingUpdates(want, got)
 		}
+		if differing := unmatched + int64(len(missing)); differing > 0 && out.keepsResult(codecs.Key, last, got) {
+			out.Kept += differing
+			return nil
+		}
+		out.Unmatched += unmatched
 		for _, r := range missing {
 			if erased.withholds(r, got) {
 				out.Withheld++
@@ -161,6 +177,13 @@ func missingUpdates(want, got []row) (missing []row) {
 		}
 	}
 	return missing
+}
+
+// isReplacedSince reports whether a topic has got another final result after those that it had at the
+// savepoint. Without this, a second correction of a result could not be undone.
+func isReplacedSince(want, got []row) bool {
+	n := len(want)
+	return n > 0 && len(got) > n && slices.EqualFunc(want, got[:n], sameValue) && !sameValue(want[n-1], got[len(got)-1])
 }
 
 // missingEvents returns those with one key and time that a topic lacks.

@@ -151,18 +151,6 @@ func (s *scope) checkSinks(g *graph.Graph) error {
 	return nil
 }
 
-// takesEvents reports whether each record counts at a node, and not only the last one of a key.
-func takesEvents(n *graph.Node) bool {
-	isStream := func(p *graph.Node) bool { return !sendsUpdates(p) && !p.GroupsRows }
-	aggregates := n.WrittenStore != "" && !n.ReplacesRows && slices.ContainsFunc(n.Parents, isStream)
-	return aggregates || n.LooksUpRows
-}
-
-// needsEachRecord reports whether the compaction of a source changes the replaced stores.
-func (s *scope) needsEachRecord(source *graph.Node) bool {
-	return overlap(filter(s.Downstream(nil, source), takesEvents), s.upstream)
-}
-
 // shareKeys reports whether two operators get their keys from the same node.
 func (s *scope) shareKeys(a, b []*graph.Node) bool {
 	setsKeys := func(n *graph.Node) bool { return n.Keys == graph.OtherKeys }

@@ -125,7 +125,7 @@ func (x *execution) checkClocks(at recompute.Position) error {
 			var differs bool
 			switch {
 			case n.Sorts():
-				since := x.sinceOf(n, at)
+				since := x.job.SinceOf(n, at)
 				lacksRecords := since >= 0 && h.Due != engine.Never && h.Oldest <= since
 				differs = lacksRecords || own.now() != live.now()
 			case h.SendsWindows:
@@ -162,12 +162,19 @@ func (x *execution) sendsAllOf(n *graph.Node) bool {
 }
 
 // checkUpstream refuses a table upstream that does not have the recomputed rows.
-func (x *execution) checkUpstream(h horizons) error {
+func (x *execution) checkUpstream(h horizons, at recompute.Position) error {
 	if len(x.scope.stores) == len(x.Stores) {
 		return nil
 	}
+	kept := make(map[*store]*Keeping)
+	for _, s := range x.scope.stores {
+		kept[s] = new(x.keepingOf(x.reach.Of(s.nodes...), s.windowedNodes(), at))
+	}
 	return x.ledger.walkStores(func(s *store, want, got row) error {
 		if s.isReplaced || sameValue(want, got) || h.hasExpired(s, want) || x.decodesAlike(s, want, got) {
+			return nil
+		}
+		if kept[s].keepsRow(s, want) { // so do the stores downstream
 			return nil
 		}
 		return savepoint.Refuse("store %q upstream has other rows than the recomputation, so its next updates "+

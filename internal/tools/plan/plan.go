@@ -62,6 +62,8 @@ type Plan struct {
 	Order []string `json:"order,omitempty"`
 	// Delays names the final results and timers that an operator upstream can delay.
 	Delays []string `json:"delays,omitempty"`
+	// Repairs says how far back a backfill can go, by the settings of the inputs.
+	Repairs string `json:"repairs,omitempty"`
 	// Doubt says why a start may be refused although there are no Refusals.
 	Doubt string `json:"doubt,omitempty"`
 	// Heir is the version for which the application has given up the real outputs, if it has.
@@ -119,6 +121,7 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	p.checkRole(ctx)
 	p.Order = describeOrder(cfg.Graph)
 	p.Delays = describeDelays(cfg.Graph)
+	p.Repairs = p.describeRepairs(ctx)
 	p.warn("removed stores", nil, p.checkDeploy(ctx, inv.Topics))
 	p.warn("SQL sinks", nil, p.findSinks(ctx))
 	p.warn("times of tables", nil, p.checkTableTimes(ctx))

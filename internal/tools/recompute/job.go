@@ -141,8 +141,16 @@ func (j *Job) Describe(topics ...string) {
 }
 
 // Setting returns a configuration of a user's topic; empty if the brokers do not tell.
-func (j *Job) Setting(topic, name string) string {
-	rc, _ := j.configs.On(topic, nil)
+func (j *Job) Setting(topic, name string) string { return settingIn(j.configs, topic, name) }
+
+// ReadSettings returns the function Setting for some topics, without a Job.
+func ReadSettings(ctx context.Context, c *admin.Client, topics ...string) func(topic, name string) string {
+	configs, _ := c.Admin.DescribeTopicConfigs(ctx, topics...)
+	return func(topic, name string) string { return settingIn(configs, topic, name) }
+}
+
+func settingIn(configs kadm.ResourceConfigs, topic, name string) string {
+	rc, _ := configs.On(topic, nil)
 	for _, c := range rc.Configs {
 		if c.Key == name {
 			return c.MaybeValue()

@@ -28,6 +28,14 @@ func (j *Job) PositionAt(at func(topic string, n int32) meta.Committed) (Positio
 	return p, nil
 }
 
+// StartPosition returns the position of the savepoint at the start; nil without one.
+func (j *Job) StartPosition() (Position, error) {
+	if j.Start == nil {
+		return nil, nil
+	}
+	return j.PositionAt(func(topic string, n int32) meta.Committed { return j.Saved(j.Start, topic).Committed(n) })
+}
+
 // Began returns the offset at which a start position has let the application begin a partition.
 // It is not known if the input had none, or if 0.4.0 has committed since.
 func (at Position) Began(p local.Partition) (offset int64, isKnown bool) {

@@ -65,16 +65,7 @@ func (c *Cause) find(l lack) { c.isFound, c.lack = true, l }
 // only the first records of the partitions that retention has cut.
 func (j *Job) Reach(at Position, span Span, catalog *text.Catalog, nodes ...*graph.Node) (*Reach, error) {
 	r := &Reach{lineage: newLineage(j.Graph, nodes...), job: j, catalog: catalog}
-	var saved Position
-	if j.Start != nil {
-		saved = make(Position)
-		for p := range at {
-			c := j.Saved(j.Start, p.Topic).Committed(p.Number)
-			in := j.Inputs[p.Topic]
-			c.Meta = c.Meta.ForInput(r.Sub[in.Node], in)
-			saved[p] = c
-		}
-	}
+	saved, _ := j.StartPosition() // without offsets, it has no short store
 	for _, n := range r.nodes {
 		if in := r.Input[n]; in != nil && !in.IsInternal() {
 			if err := r.addInput(in, at, span); err != nil {

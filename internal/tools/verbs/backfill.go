@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/backfill"
 	"github.com/kolkstreams/kolk/internal/tools/output"
@@ -46,10 +47,12 @@ func backfillCommand(e *Env) *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.StringVar(&v.start, "start", "", "recompute from the savepoint in this `directory`, and not from the first records")
-	f.BoolVar(&v.o.AllowsMissingHistory, "allow-missing-history", false, "replace the stores even if history is missing")
+	f.BoolVar(&v.o.AllowsMissingHistory, "allow-missing-history", false,
+		"accept short totals, and windows whose history may be missing")
 	f.BoolVar(&v.o.AllowsErasedHistory, "allow-erased-history", false,
 		"let the erased records of a key count again where its newer rows cannot be kept")
-	f.StringSliceVar(&v.o.SendPast, "send-past", nil, "send this `topic` the past events and final results that it lacks")
+	f.StringSliceVar(&v.o.SendPast, "send-past", nil,
+		"send this `topic` the past events and final results that it lacks, or has with another value")
 	f.StringVar(&v.o.Save, "save", "", "write a savepoint of the old state below this `directory` (default .)")
 	f.BoolVar(&v.noSave, "no-save", false, "write no savepoint of the old state")
 	f.DurationVar(&v.o.MaxPause, "max-pause", 2*time.Minute, "give up, and resume, if the pause takes longer")
@@ -93,11 +96,11 @@ func (v *backfillVerb) backfill(ctx context.Context) error {
 		}
 		defer plan.Close()
 		return v.Apply(plan, func() { v.showPlan(plan) }, func() error {
-			known := len(plan.MissingHistory)
+			known := describeHistory(plan)
 			err := plan.Execute(ctx)
 			bar.End()
 			if err == nil && v.Out.Format != output.JSON {
-				v.showMissing(plan.MissingHistory[known:])
+				v.showHistory(plan, known)
 				v.showResult(plan)
 			}
 			return err
@@ -114,7 +117,14 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	for _, t := range p.Topics {
 		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
 	}
-	v.showMissing(p.MissingHistory)
+	v.showHistory(p, nil)
+	for _, why := range p.MayBeMissing {
+		if v.o.AllowsMissingHistory {
+			v.Out.Say("Accepted if --execute finds it: %s.", why)
+		} else {
+			v.Out.Say("Not checked yet: %s.", why)
+		}
+	}
 	if n := len(p.Corrections); n > 0 {
 		v.Out.Say("Corrections in the journal: %d. Erasures are repeated where their keys are found; "+
 			"values of `state set` are recomputed.", n)
@@ -122,12 +132,52 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	if p.Savepoint != "" {
 		v.Out.Say("The old state goes to the savepoint %s.", p.Savepoint)
 	}
+	if !v.execute {
+		v.Out.Say("To see the differences first, run `%s`.", v.Command(p.Preview()...))
+	}
 }
 
-func (v *backfillVerb) showMissing(reasons []string) {
-	for _, why := range reasons {
-		v.Out.Say("Accepted: %s.", why)
+// showHistory prints the lines about missing history, except those that were printed before.
+func (v *backfillVerb) showHistory(p *backfill.Plan, known []string) {
+	for _, line := range describeHistory(p) {
+		if !slices.Contains(known, line) {
+			v.Out.Say("%s", line)
+		}
 	}
+}
+
+// describeHistory says what is missing, what is kept for that reason, and what is put at risk.
+func describeHistory(p *backfill.Plan) (lines []string) {
+	for _, why := range p.MissingHistory {
+		lines = append(lines, "Accepted: "+why+".")
+	}
+	var atRisk []string
+	describe := func(k backfill.Keeping, name, results, before string) {
+		if k.IsAtRisk {
+			atRisk = append(atRisk, name)
+		}
+		if k.KeptBefore == 0 {
+			return
+		}
+		kept := "all " + results
+		if k.KeptBefore != engine.Never {
+			kept = results + before + time.UnixMilli(k.KeptBefore).UTC().Format("2006-01-02T15:04:05.000Z")
+		}
+		lines = append(lines, fmt.Sprintf("Kept: %s, because %s.", kept, strings.Join(k.KeptBecause, ", and ")))
+		if k.GetsCutWindows {
+			lines = append(lines, "Those of them that are older than their store get partial values in "+name+".")
+		}
+	}
+	for _, s := range p.Stores {
+		describe(s.Keeping, s.Name, "windows of "+s.Name, " that begin before ")
+	}
+	for _, t := range p.Topics {
+		describe(t.Keeping, t.Name, "results in "+t.Name, " from before ")
+	}
+	if len(atRisk) > 0 {
+		lines = append(lines, "Right values may be overwritten with wrong ones in: "+strings.Join(atRisk, ", ")+".")
+	}
+	return lines
 }
 
 func (v *backfillVerb) showResult(p *backfill.Plan) {
@@ -144,9 +194,15 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 		if s.Expired > 0 {
 			v.Out.Say("Rows of %s that had expired already, and were removed from its changelog: %d.", s.Name, s.Expired)
 		}
+		if s.Kept > 0 {
+			v.Out.Say("Rows of %s that were kept, although the recomputation differs: %d.", s.Name, s.Kept)
+		}
 	}
 	for _, t := range p.Topics {
 		v.Out.Say("Records sent to %s: %d.", t.Name, t.Sent)
+		if t.Kept > 0 {
+			v.Out.Say("Results in %s that were kept, although the recomputation differs: %d.", t.Name, t.Kept)
+		}
 		if t.Withheld > 0 {
 			v.Out.Say("Records withheld from %s, because of erased keys: %d.", t.Name, t.Withheld)
 		}

@@ -90,6 +90,9 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 	for _, line := range p.Delays {
 		e.Out.Say("\nDelay: %s", line)
 	}
+	if p.Repairs != "" {
+		e.Out.Say("\nRepairs: %s", p.Repairs)
+	}
 	for _, n := range p.Notices {
 		if n == uncheckedSinks {
 			e.Out.Say("\nTo check the tables of the SQL sinks too, %s.", n.Remedy)

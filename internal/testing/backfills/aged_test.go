@@ -1,0 +1,202 @@
+//go:build scenarios
+
+package backfills
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+const accepting = " --allow-missing-history"
+
+// expire removes the first records of the partitions of usage, as retention does.
+func (w *world) expire(counts ...int64) {
+	var at kadm.Offsets
+	for partition, n := range counts {
+		at.AddOffset("usage", int32(partition), n, -1)
+	}
+	_, err := w.Admin.DeleteRecords(w.T.Context(), at)
+	w.OK(err)
+}
+
+func (w *world) configure(topic, name, value string) {
+	_, err := w.Admin.AlterTopicConfigs(w.T.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+	w.OK(err)
+}
+
+// recentBug runs the build with the bug for two hours of event time, and then the right one.
+func (w *world) recentBug() {
+	w.deploy(true)
+	w.traffic(24)
+	w.deploy(false)
+	w.traffic(3)
+}
+
+func invoices(b build) {
+	b.priced().GroupByKey().Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+}
+
+func TestRepairKeepsTheWindowsThatRetentionHasCut(t *testing.T) {
+	for _, flag := range []string{"", accepting} {
+		inWorld(t, "flag="+flag, metering, func(w *world) {
+			w.begin(false)
+			w.traffic(120)
+			w.recentBug()
+			w.expire(4, 9)
+			const line = "hours periods --send-past app.finals"
+			w.exits(0, "backfill "+line+flag, "Kept: windows of hours that begin before", "Kept: results in app.finals",
+				"or has with another value",
+				"reconcile --store hours --store periods --store top --topic app.finals --topic app.table --show 0")
+			w.exits(verbs.Negative, "reconcile --store hours --store periods --store top --topic app.finals "+
+				"--topic app.table --show 0")
+			w.exits(0, execute+line+flag, "Results in app.finals that were kept", "Rows of periods that were kept")
+			w.equalsTwin(".finals", ".table", "-periods-changelog", "-top-changelog")
+			w.continuesLikeTwin()
+		})
+	}
+}
+
+func TestDisorderAtTheCutKeepsMoreWindows(t *testing.T) {
+	// The minutes of the records, of which retention removes the first.
+	for name, minutes := range map[string][]int{
+		"within the grace": {65, 58, 70, 300, 420},
+		"late":             {190, 20, 200, 420, 540},
+	} {
+		inWorld(t, name, invoices, func(w *world) {
+			w.now = w.now.Truncate(time.Hour)
+			w.begin(false)
+			for _, minute := range minutes {
+				w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("c1"), Value: []byte("1"),
+					Timestamp: w.now.Add(time.Duration(minute) * time.Minute)})
+			}
+			w.Wait(20 * time.Second)
+			first := make([]int64, 2)
+			first[w.Read("usage")[0].Partition] = 1
+			w.expire(first...)
+			defer w.keeps("app.finals")()
+			w.exits(0, execute+"hours --send-past app.finals", "that were kept, although the recomputation differs: 1.")
+		})
+	}
+}
+
+func TestNewStoreSendsNoCutWindow(t *testing.T) {
+	for _, name := range []string{"distinct", "windows", "windows of finals", "slices", "sessions"} {
+		inWorld(t, name, added(operators[name]), func(w *world) {
+			w.history()
+			w.expire(4, 9)
+			w.exits(0, execute+"s --send-past app.finals"+accepting, "get partial values in s")
+			got, want := w.rows("app.finals"), w.rows("ref.finals")
+			maps.DeleteFunc(want, func(key, _ string) bool { return got[key] == "" })
+			if len(got) == 0 || !maps.Equal(got, want) {
+				w.T.Errorf("final results:\n got %q\nwant %q", got, want)
+			}
+			w.continuesLikeTwin()
+		})
+	}
+}
+
+func TestTotalOfCutWindowsNeedsTheFlag(t *testing.T) {
+	inWorld(t, "total", func(b build) {
+		finals := b.priced().GroupByKey().Windowed(hourly).Reduce("hours", sum).Final()
+		finals.To(windowed[int64](b, ".finals"))
+		finals.Map(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).GroupByKey().Reduce("s", few, sum)
+	}, func(w *world) {
+		w.begin(false)
+		w.traffic(60)
+		w.expire(4, 9)
+		defer w.keeps("app.finals")()
+		w.exits(verbs.Negative, "backfill hours", "retention has removed records of usage")
+		w.exits(0, execute+"hours --send-past app.finals"+accepting, "overwritten with wrong ones in: s.", "s 0 1 0 0")
+	})
+}
+
+func TestRepairKeepsTheWindowsOfCompactedRows(t *testing.T) {
+	const why = "compaction may have removed records of customers"
+	for _, c := range []struct {
+		isLeft        bool
+		flag, warning string
+	}{
+		{false, "", "Not checked yet: "},
+		{false, accepting, "Accepted if --execute finds it: "},
+		{true, accepting, "Accepted if --execute finds it: "},
+	} {
+		inWorld(t, fmt.Sprint(c.isLeft, c.flag), func(b build) {
+			customers := b.Table("customers", plans, few)
+			var joined topology.Stream[string, int64]
+			if c.isLeft {
+				joined = b.priced().LeftJoinTable(customers, func(n int64, plan *string) int64 {
+					if plan == nil {
+						return 0
+					}
+					return n
+				})
+			} else {
+				joined = b.priced().JoinTable(customers, withoutPlan)
+			}
+			joined.GroupByKey().Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+		}, func(w *world) {
+			w.configure("customers", "cleanup.policy", "compact")
+			w.begin(false)
+			w.traffic(30)
+			for i := range 6 {
+				w.SendAtOnce(&kgo.Record{Topic: "customers", Key: fmt.Append(nil, "c", i), Value: []byte("other"),
+					Timestamp: w.now.Add(time.Second)})
+			}
+			w.traffic(30)
+			w.recentBug()
+			w.Fake.Compact()
+			const line = "hours --send-past app.finals"
+			w.exits(0, "backfill "+line+c.flag, c.warning+why)
+			w.exits(0, execute+line+c.flag, "Kept: results in app.finals from before")
+			w.equalsTwin(".finals")
+		})
+	}
+}
+
+func TestBackfillIsUndoneFromItsSavepoint(t *testing.T) {
+	factor := int64(1)
+	inWorld(t, "undo", func(b build) {
+		in := b.priced().MapValues(func(n int64) int64 { return n * factor }).GroupByKey()
+		in.Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+		in.Reduce("s", few, sum).To(output[string, int64](b, ".table"))
+	}, func(w *world) {
+		const line = "hours s --send-past app.finals"
+		w.history()
+		w.exits(0, execute+line) // so the results that come back are corrections themselves
+		w.expire(4, 9)
+		dir := w.T.TempDir()
+		factor = 3
+		w.exits(0, "backfill --execute --save "+dir+" "+line+accepting)
+		factor = 1
+		if maps.Equal(w.rows("app.finals"), w.rows("ref.finals")) {
+			w.T.Fatal("the wrong backfill has changed no result")
+		}
+		w.traffic(20)
+		saved, _ := filepath.Glob(dir + "/*")
+		w.exits(0, execute+line+" --start "+saved[0])
+		w.equalsTwin(".finals", ".table", "-s-changelog")
+		w.continuesLikeTwin()
+	})
+}
+
+func TestPlanSaysHowFarBackOneCanRepair(t *testing.T) {
+	inWorld(t, "settings", metering, func(w *world) {
+		w.configure("usage", "retention.ms", "259200000")
+		w.configure("customers", "cleanup.policy", "compact")
+		w.exits(0, "plan", "Repairs: compaction of customers can remove history at any time")
+		w.configure("customers", "min.compaction.lag.ms", "172800000")
+		w.exits(0, "plan", "Repairs: the inputs keep 2 days of history (min.compaction.lag.ms of customers)")
+		w.configure("customers", "min.compaction.lag.ms", "604800000")
+		w.exits(0, "plan", "Repairs: the inputs keep 3 days of history (retention.ms of usage)")
+	})
+}
