@@ -84,7 +84,7 @@ func TestDisorderAtTheCutKeepsMoreWindows(t *testing.T) {
 			first[w.Read("usage")[0].Partition] = 1
 			w.expire(first...)
 			defer w.keeps("app.finals")()
-			w.exits(0, execute+"hours --send-past app.finals", "that were kept, although the recomputation differs: 1.")
+			w.exits(0, execute+"hours --send-past app.finals", "Results in app.finals that were kept")
 		})
 	}
 }
@@ -125,12 +125,14 @@ func TestRepairKeepsTheWindowsOfCompactedRows(t *testing.T) {
 	for _, c := range []struct {
 		isLeft        bool
 		flag, warning string
+		hasLag        bool
 	}{
-		{false, "", "Not checked yet: "},
-		{false, accepting, "Accepted if --execute finds it: "},
-		{true, accepting, "Accepted if --execute finds it: "},
+		{false, "", "Not checked yet: ", false},
+		{false, "", "Not checked yet: ", true},
+		{false, accepting, "Accepted if --execute finds it: ", false},
+		{true, accepting, "Accepted if --execute finds it: ", false},
 	} {
-		inWorld(t, fmt.Sprint(c.isLeft, c.flag), func(b build) {
+		inWorld(t, fmt.Sprint(c.isLeft, c.flag, c.hasLag), func(b build) {
 			customers := b.Table("customers", plans, few)
 			var joined topology.Stream[string, int64]
 			if c.isLeft {
@@ -155,6 +157,11 @@ func TestRepairKeepsTheWindowsOfCompactedRows(t *testing.T) {
 			w.traffic(30)
 			w.recentBug()
 			w.Fake.Compact()
+			if c.hasLag { // the first row of a key could have replaced a removed one, but is too young for that
+				w.configure("customers", "min.compaction.lag.ms", fmt.Sprint((69 * time.Hour).Milliseconds()))
+				w.SendAtOnce(&kgo.Record{Topic: "customers", Key: []byte("new"), Value: []byte("plan"), Timestamp: w.now})
+				w.traffic(3)
+			}
 			const line = "hours --send-past app.finals"
 			w.exits(0, "backfill "+line+c.flag, c.warning+why)
 			w.exits(0, execute+line+c.flag, "Kept: results in app.finals from before")

@@ -1,6 +1,7 @@
 package recompute
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -32,8 +33,9 @@ func HorizonOf(g *graph.Graph, setting func(topic, name string) string) Horizon 
 		if in.IsInternal() || !slices.Contains(f.nodes, in.Node) {
 			continue
 		}
-		limitBy := func(name string) {
-			if ms, err := strconv.ParseInt(setting(in.Name, name), 10, 64); err == nil && ms >= 0 && ms < h.Ms {
+		limitBy := func(name, byDefault string) {
+			ms, err := strconv.ParseInt(cmp.Or(setting(in.Name, name), byDefault), 10, 64)
+			if err == nil && ms >= 0 && ms < h.Ms {
 				h.Ms, h.Topic, h.Setting = ms, in.Name, name
 			}
 		}
@@ -43,13 +45,13 @@ func HorizonOf(g *graph.Graph, setting func(topic, name string) string) Horizon 
 			continue
 		}
 		if policy != "compact" {
-			limitBy("retention.ms")
+			limitBy("retention.ms", "604800000")
 			if size, _ := strconv.ParseInt(setting(in.Name, "retention.bytes"), 10, 64); size > 0 {
 				h.SizeLimited = append(h.SizeLimited, in.Name)
 			}
 		}
 		if policy != "delete" && f.NeedsEachRecord(in.Node) {
-			limitBy("min.compaction.lag.ms")
+			limitBy("min.compaction.lag.ms", "0")
 		}
 	}
 	return h
