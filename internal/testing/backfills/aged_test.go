@@ -89,6 +89,20 @@ func TestDisorderAtTheCutKeepsMoreWindows(t *testing.T) {
 	}
 }
 
+func TestRemovedRecordOfTheFutureBlocksNoRepair(t *testing.T) {
+	inWorld(t, "MaxAhead", invoices, func(w *world) {
+		w.maxAhead = time.Minute
+		w.begin(false)
+		w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("c1"), Value: []byte("1"), Timestamp: time.Now().Add(time.Hour)})
+		w.Wait(time.Second)
+		w.traffic(60)
+		w.recentBug()
+		w.expire(4, 9)
+		w.exits(0, execute+"hours --send-past app.finals")
+		w.equalsTwin(".finals")
+	})
+}
+
 func TestNewStoreSendsNoCutWindow(t *testing.T) {
 	for _, name := range []string{"distinct", "windows", "windows of finals", "slices", "sessions"} {
 		inWorld(t, name, added(operators[name]), func(w *world) {

@@ -16,7 +16,7 @@ type Keeping struct {
 	KeptBefore  int64    `json:"kept_before,omitempty"`
 	KeptBecause []string `json:"kept_because,omitempty"`
 	// GetsCutWindows is set if the store began later than the input does now, and the flag lets it
-	// have the windows from before that, however partial. They are not sent as events or final results.
+	// have its earlier windows, however partial. They are not sent as events or final results.
 	GetsCutWindows bool `json:"gets_cut_windows,omitempty"`
 	// IsAtRisk is set if the flag lets rows be replaced whose recomputation may be wrong.
 	IsAtRisk bool `json:"at_risk,omitempty"`
@@ -25,8 +25,8 @@ type Keeping struct {
 	storeSince  int64 // from when on the application's store has all records; -1 if it always had
 }
 
-// keepingOf returns what is kept under some limits. windowed are the nodes whose windows the rows or
-// results have. Without any, nothing can be kept: a total has no part that is complete.
+// keepingOf returns what is kept under some limits. windowed are the nodes whose windows the rows
+// or results have. Without any, nothing can be kept: a total has no part that is complete.
 func (p *Plan) keepingOf(limits recompute.Limits, windowed []*graph.Node, at recompute.Position) (k Keeping) {
 	boundOf := func(b recompute.Bound) int64 {
 		if p.o.AllowsMissingHistory {

@@ -15,10 +15,7 @@ import (
 func (x *execution) newOffsets(at recompute.Position) (all []cluster.Offset, _ error) {
 	complete := x.completeTopics(at)
 	for t := range x.run.Tasks {
-		recomputed, err := metadataOf(t)
-		if err != nil {
-			return nil, err
-		}
+		recomputed := recompute.MetadataOf(t)
 		for _, i := range t.Started {
 			o := x.lease.Offsets.At(t.Sub.Inputs[i].Full(x.c.Application), t.Partition)
 			if !o.Known || !overlap(t.Sub.Nodes, x.scope.upstream) {

@@ -179,8 +179,8 @@ func missingUpdates(want, got []row) (missing []row) {
 	return missing
 }
 
-// isReplacedSince reports whether a topic has got another final result after those that it had at the
-// savepoint. Without this, a second correction of a result could not be undone.
+// isReplacedSince reports whether a topic has got another final result after those that it had at
+// the savepoint. Without this, a second correction of a result could not be undone.
 func isReplacedSince(want, got []row) bool {
 	n := len(want)
 	return n > 0 && len(got) > n && slices.EqualFunc(want, got[:n], sameValue) && !sameValue(want[n-1], got[len(got)-1])

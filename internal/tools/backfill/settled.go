@@ -91,27 +91,12 @@ func clocksIn(offsets []meta.Meta, d *state.Decl) (latest clocks) {
 	return latest
 }
 
-// metadataOf returns what a task of the recomputation would commit, by input.
-func metadataOf(t *local.Task) (all []meta.Meta, _ error) {
-	for _, o := range t.Offsets() {
-		m, err := meta.DecodeMeta(o.Metadata)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, m)
-	}
-	return all, nil
-}
-
 // checkClocks refuses if an operator has released other results in the recomputation than in the
 // application. They would be lost, or come twice.
 func (x *execution) checkClocks(at recompute.Position) error {
 	committed := x.job.Goal(at).Clocks
 	for t := range x.run.Tasks {
-		recomputed, err := metadataOf(t)
-		if err != nil {
-			return err
-		}
+		recomputed := recompute.MetadataOf(t)
 		held, err := t.StoreClocks(nil)
 		if err != nil {
 			return err

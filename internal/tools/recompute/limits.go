@@ -54,8 +54,8 @@ func (all Limits) Times() (b Bound) {
 	return b
 }
 
-// Of returns the limits of the results of some nodes, such as the writers of a store or the sinks of
-// a topic. It is empty if all results can be recomputed, as far as is known.
+// Of returns the limits of the results of some nodes, such as the writers of a store or the sinks
+// of a topic. It is empty if all results can be recomputed, as far as is known.
 func (r *Reach) Of(nodes ...*graph.Node) (all Limits) {
 	for _, c := range r.causes {
 		if !c.isFound {
@@ -158,7 +158,7 @@ func (r *Reach) through(n *graph.Node, l lack) lack {
 }
 
 // withDisorder returns the times that removed records can have had at the first node that goes by
-// event time. The first retained record was not late there, so no record before it was so much later.
+// event time. The first retained record was not late there, which bounds the times before it.
 func (r *Reach) withDisorder(n *graph.Node, l lack) Bound {
 	return l.times.moved(func(before int64) int64 { return max(before, min(r.closingOf(n, before-1), l.atMost)) })
 }
@@ -170,7 +170,7 @@ func (r *Reach) inWindows(n *graph.Node, records Bound) lack {
 		l.times = records.moved(func(before int64) int64 { return max(before, r.closingOf(n, before-1)-grace) })
 		return l
 	}
-	// The rest of a session begins within the gap, which is part of the grace. Only a run shows its end.
+	// The rest of a session begins within the gap, which Grace includes. Only a run shows its end.
 	l.starts = records.moved(func(before int64) int64 { return span.Add(before, grace) })
 	l.times = Bound{l.starts.Partial, engine.Never}
 	if cut := r.sessions[d]; cut != nil && l.starts.From <= cut.startsBefore {

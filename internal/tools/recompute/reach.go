@@ -26,6 +26,7 @@ type Reach struct {
 	job     *Job
 	catalog *text.Catalog
 	causes  []*Cause
+	cuts    map[string]int64 // by task: the event time at which retention lets its records begin
 	watch
 }
 
@@ -64,7 +65,7 @@ func (c *Cause) find(l lack) { c.isFound, c.lack = true, l }
 // Reach returns the reach of a recomputation of a span, for some nodes or else for all. It reads
 // only the first records of the partitions that retention has cut.
 func (j *Job) Reach(at Position, span Span, catalog *text.Catalog, nodes ...*graph.Node) (*Reach, error) {
-	r := &Reach{lineage: newLineage(j.Graph, nodes...), job: j, catalog: catalog}
+	r := &Reach{lineage: newLineage(j.Graph, nodes...), job: j, catalog: catalog, cuts: make(map[string]int64)}
 	saved, _ := j.StartPosition() // without offsets, it has no short store
 	for _, n := range r.nodes {
 		if in := r.Input[n]; in != nil && !in.IsInternal() {
@@ -168,7 +169,10 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 		if reached == 0 { // the offsets of another program have no times
 			reached = min(begins, j.wall.Load())
 		}
-		first, latest = max(first, min(begins, reached)), max(latest, reached)
+		begins = min(begins, reached)
+		task := r.Sub[in.Node].TaskID(number)
+		r.cuts[task] = max(r.cuts[task], begins)
+		first, latest = max(first, begins), max(latest, reached)
 	}
 	isKeptForever := j.Setting(in.Name, "retention.ms") == "-1" && j.Setting(in.Name, "retention.bytes") == "-1"
 	if first < 0 && isKeptForever {

@@ -69,8 +69,8 @@ func (r *Reach) watchInputs(pass *Pass) {
 // thinning finds the time up to which compaction may have removed records of a topic.
 //
 // A removed record is older than the record after its gap. The row of a joined table is missing for
-// longer: until the next record of its key. Compaction removes the oldest records of a key first, so
-// that is the first record of the key after a gap.
+// longer: until the next record of its key. Compaction removes the oldest records of a key first,
+// so that is the first record of the key after a gap.
 type thinning struct {
 	cause   *Cause
 	timeOf  func(*engine.Record) int64
@@ -202,7 +202,7 @@ func (r *Reach) watchSessions(h *local.Hooks) {
 	}
 }
 
-// Dropped returns how many records the run has dropped, by the label of the operator and the reason.
+// Dropped returns how many records the run has dropped, by operator and reason.
 func (r *Reach) Dropped() map[string]map[string]int64 {
 	all := make(map[string]map[string]int64)
 	for _, n := range r.nodes {
@@ -220,15 +220,6 @@ func (r *Reach) Dropped() map[string]map[string]int64 {
 // have advanced to the position.
 func (r *Reach) Conclude(run *Run, at Position) {
 	lost := r.lost(at)
-	ahead := lost["ahead"] // dropped by the application since the start, and not by the run
-	for p := range at {
-		if r.concerns(p) {
-			ahead -= r.job.Saved(r.job.Start, p.Topic).Committed(p.Number).Meta.Lost["ahead"].Records
-		}
-	}
-	for _, d := range r.drops {
-		ahead -= d.byReason["ahead"]
-	}
 	for _, c := range r.causes {
 		n := c.Node
 		switch c.Kind {
@@ -237,7 +228,7 @@ func (r *Reach) Conclude(run *Run, at Position) {
 				c.find(doubted)
 			}
 		case NoLongerAhead:
-			if ahead > 0 {
+			if r.mayHaveTakenAhead(r.Sub[n], run, at) {
 				c.find(doubted)
 			}
 		case FewerRows:
@@ -280,11 +271,7 @@ func (r *Reach) excessMissesBefore(join *graph.Node, run *Run, at Position) int6
 		if t.Sub != r.Sub[join] {
 			continue
 		}
-		var own []meta.Meta
-		for _, o := range t.Offsets() {
-			m, _ := meta.DecodeMeta(o.Metadata) // the task has just encoded it
-			own = append(own, m)
-		}
+		own := MetadataOf(t)
 		excess := func(count func(meta.Meta) int64) int64 {
 			return max(totalIn(own, count)-totalIn(committed[t.ID], count), 0)
 		}
@@ -298,6 +285,43 @@ func (r *Reach) excessMissesBefore(join *graph.Node, run *Run, at Position) int6
 		return engine.Never
 	}
 	return 0
+}
+
+// mayHaveTakenAhead reports whether the run may have processed a record that MaxAhead has dropped
+// in a sub-topology of the application.
+func (r *Reach) mayHaveTakenAhead(sub *graph.Sub, run *Run, at Position) bool {
+	count := func(m meta.Meta) int64 { return m.Lost["ahead"].Records }
+	committed := r.job.Goal(at).Clocks
+	for t := range run.Tasks {
+		if t.Sub != sub {
+			continue
+		}
+		own := MetadataOf(t)
+		if totalIn(committed[t.ID], count) <= totalIn(own, count) {
+			continue
+		}
+		// The application's total also counts records that retention has removed. One such record
+		// would otherwise block all later repairs.
+		lastDrop := totalIn(committed[t.ID], func(m meta.Meta) int64 { return m.Lost["ahead"].Last })
+		cut, isCut := r.cuts[t.ID]
+		isBeforeCut := lastDrop < cut-r.job.Env.MaxAhead
+		newest := totalIn(own, func(m meta.Meta) int64 { return m.PartitionTime })
+		hasNoSuchRecord := totalIn(own, count) == 0 && newest < lastDrop
+		isRemoved := isBeforeCut || hasNoSuchRecord
+		if !isCut || !isRemoved {
+			return true
+		}
+	}
+	return false
+}
+
+// MetadataOf returns what a task of a run would commit, by input.
+func MetadataOf(t *local.Task) (all []meta.Meta) {
+	for _, o := range t.Offsets() {
+		m, _ := meta.DecodeMeta(o.Metadata) // the task has just encoded it
+		all = append(all, m)
+	}
+	return all
 }
 
 // totalIn returns a total of a task, which any of its offsets may have.
