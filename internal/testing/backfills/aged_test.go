@@ -91,8 +91,10 @@ func TestDisorderAtTheCutKeepsMoreWindows(t *testing.T) {
 
 func TestRemovedRecordOfTheFutureBlocksNoRepair(t *testing.T) {
 	inWorld(t, "MaxAhead", invoices, func(w *world) {
-		w.maxAhead = time.Minute
-		w.begin(false)
+		twin := w.Config("ref")
+		twin.MaxAhead, w.maxAhead = time.Minute, time.Minute
+		w.Start(w.builder("ref", false), twin).Ready()
+		w.deploy(false)
 		w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("c1"), Value: []byte("1"), Timestamp: time.Now().Add(time.Hour)})
 		w.Wait(time.Second)
 		w.traffic(60)
