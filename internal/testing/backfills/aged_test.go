@@ -29,6 +29,22 @@ func (w *world) expire(counts ...int64) {
 	w.OK(err)
 }
 
+// expireFirst removes the first record of usage, if only one partition has any.
+func (w *world) expireFirst() {
+	first := make([]int64, 2)
+	first[w.Read("usage")[0].Partition] = 1
+	w.expire(first...)
+}
+
+// sendAt sends records that are some minutes after w.now, and have that number as their value.
+func (w *world) sendAt(key string, minutes ...int) {
+	for _, minute := range minutes {
+		w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte(key), Value: fmt.Append(nil, minute),
+			Timestamp: w.now.Add(time.Duration(minute) * time.Minute)})
+	}
+	w.Wait(20 * time.Second)
+}
+
 func (w *world) configure(topic, name, value string) {
 	_, err := w.Admin.AlterTopicConfigs(w.T.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
 	w.OK(err)
@@ -75,14 +91,8 @@ func TestDisorderAtTheCutKeepsMoreWindows(t *testing.T) {
 		inWorld(t, name, invoices, func(w *world) {
 			w.now = w.now.Truncate(time.Hour)
 			w.begin(false)
-			for _, minute := range minutes {
-				w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("c1"), Value: []byte("1"),
-					Timestamp: w.now.Add(time.Duration(minute) * time.Minute)})
-			}
-			w.Wait(20 * time.Second)
-			first := make([]int64, 2)
-			first[w.Read("usage")[0].Partition] = 1
-			w.expire(first...)
+			w.sendAt("c1", minutes...)
+			w.expireFirst()
 			defer w.keeps("app.finals")()
 			w.exits(0, execute+"hours --send-past app.finals", "Results in app.finals that were kept")
 		})
@@ -221,5 +231,26 @@ func TestPlanSaysHowFarBackOneCanRepair(t *testing.T) {
 		w.exits(0, "plan", "Repairs: the inputs keep 2 days of history (min.compaction.lag.ms of customers)")
 		w.configure("customers", "min.compaction.lag.ms", "604800000")
 		w.exits(0, "plan", "Repairs: the inputs keep 3 days of history (retention.ms of usage)")
+	})
+}
+
+func TestPartitionThatWasEmptyFromTheStartBlocksNoRepair(t *testing.T) {
+	inWorld(t, "ordered", invoices, func(w *world) {
+		w.isOrdered = true
+		w.produce(20)
+		counts, key := make([]int64, 2), ""
+		for _, r := range w.Read("usage") {
+			counts[r.Partition]++
+			key = string(r.Key)
+		}
+		w.expire(counts...)
+		w.begin(false)
+		w.sendAt(key, 1)
+		w.deploy(true)
+		w.sendAt(key, 190)
+		w.deploy(false)
+		w.sendAt(key, 300, 420)
+		w.exits(0, execute+"hours --send-past app.finals", "Records sent to app.finals: 1.")
+		w.equalsTwin(".finals")
 	})
 }

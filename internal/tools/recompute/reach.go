@@ -166,7 +166,9 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 			return UnlessDeleted(err)
 		}
 		reached := max(at[p].Meta.PartitionTime, 0)
-		if reached == 0 { // the offsets of another program have no times
+		// The offsets of another program have no times. A partition that was empty from the start
+		// has none either, and must not make all windows count as cut.
+		if reached == 0 && begins != engine.Never {
 			reached = min(begins, j.wall.Load())
 		}
 		begins = min(begins, reached)
