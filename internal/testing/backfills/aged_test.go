@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -252,5 +253,17 @@ func TestPartitionThatWasEmptyFromTheStartBlocksNoRepair(t *testing.T) {
 		w.sendAt(key, 300, 420)
 		w.exits(0, execute+"hours --send-past app.finals", "Records sent to app.finals: 1.")
 		w.equalsTwin(".finals")
+	})
+}
+
+func TestStragglersAtTheCutKeepTheWindowsBeyondTheRetention(t *testing.T) {
+	inWorld(t, "stragglers", invoices, func(w *world) {
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(false)
+		w.sendAt("c1", slices.Concat([]int{190}, slices.Repeat([]int{20}, 64), []int{200, 420, 540})...)
+		w.expireFirst()
+		w.configure("usage", "retention.ms", fmt.Sprint(time.Since(w.now.Add(195*time.Minute)).Milliseconds()))
+		defer w.keeps("app.finals")()
+		w.exits(0, execute+"hours --send-past app.finals", "Results in app.finals that were kept")
 	})
 }

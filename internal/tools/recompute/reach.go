@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -182,12 +183,26 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 	}
 	c := r.add(Retention, in.Node, "retention has removed records of %s", in.Name)
 	if first >= 0 {
-		l := lackBefore(Bound{first + 1, first + 1})
+		last := first
+		if late >= sampleSize { // all of a sample may be stragglers
+			last = max(first, min(j.retainedFrom(in.Name), latest))
+		}
+		l := lackBefore(Bound{first + 1, last + 1})
 		l.atMost = latest + 2 // a sliding window begins 1 ms after a record
 		c.Since = first
 		c.find(l)
 	}
 	return nil
+}
+
+// retainedFrom returns the time from which on retention.ms keeps the records of a topic; 0 if it is
+// unlimited or not known.
+func (j *Job) retainedFrom(topic string) int64 {
+	ms, err := strconv.ParseInt(j.Setting(topic, "retention.ms"), 10, 64)
+	if err != nil || ms < 0 {
+		return 0
+	}
+	return j.wall.Load() - ms
 }
 
 // sampleSize is how many records timeOfCut reads.
