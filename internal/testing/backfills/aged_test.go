@@ -267,3 +267,24 @@ func TestStragglersAtTheCutKeepTheWindowsBeyondTheRetention(t *testing.T) {
 		w.exits(0, execute+"hours --send-past app.finals", "Results in app.finals that were kept")
 	})
 }
+
+func TestNewStoreSendsAllWindowsAfterTheCut(t *testing.T) {
+	inWorld(t, "Deduplicate", func(b build) {
+		in := b.Stream(usage).Deduplicate("seen", 2*time.Hour, func(_ string, n int64) int64 { return n }).GroupByKey()
+		in.Count("calls", few)
+		if !b.isOld {
+			in.Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+		}
+	}, func(w *world) {
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(true)
+		w.sendAt("c1", 10, 30, 70, 130, 300, 420)
+		w.deploy(false)
+		w.expireFirst()
+		w.exits(0, execute+"hours --send-past app.finals"+accepting)
+		got, want := slices.Sorted(maps.Values(w.rows("app.finals"))), []string{"130", "300", "70"}
+		if !slices.Equal(got, want) {
+			w.T.Errorf("final results: got %q, want %q", got, want)
+		}
+	})
+}

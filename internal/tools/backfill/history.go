@@ -55,8 +55,7 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 	}
 	var refused []string
 	judge := func(k *Keeping, ends, windowed []*graph.Node) {
-		limits := p.reach.Of(ends...)
-		for _, l := range limits {
+		for _, l := range p.reach.Of(ends...) {
 			p.since = max(p.since, l.Since)
 			// If all windows were kept, the command would succeed, and repair nothing.
 			leavesWindows := len(windowed) > 0 && l.Starts.From <= newest
@@ -66,7 +65,7 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 				refused = appendNew(refused, describe(l.Cause))
 			}
 		}
-		*k = p.keepingOf(limits, windowed, at)
+		*k = p.keepingOf(ends, windowed, at)
 	}
 	for i, s := range p.scope.replaced() {
 		judge(&p.Stores[i].Keeping, s.nodes, s.windowedNodes())

@@ -25,9 +25,10 @@ type Keeping struct {
 	storeSince  int64 // from when on the application's store has all records; -1 if it always had
 }
 
-// keepingOf returns what is kept under some limits. windowed are the nodes whose windows the rows
-// or results have. Without any, nothing can be kept: a total has no part that is complete.
-func (p *Plan) keepingOf(limits recompute.Limits, windowed []*graph.Node, at recompute.Position) (k Keeping) {
+// keepingOf returns what is kept of the results of ends. windowed are the nodes whose windows they
+// have. Without any, nothing can be kept: a total has no part that is complete.
+func (p *Plan) keepingOf(ends, windowed []*graph.Node, at recompute.Position) (k Keeping) {
+	limits := p.reach.Of(ends...)
 	boundOf := func(b recompute.Bound) int64 {
 		if p.o.AllowsMissingHistory {
 			return b.Partial
@@ -53,6 +54,13 @@ func (p *Plan) keepingOf(limits recompute.Limits, windowed []*graph.Node, at rec
 		k.storeSince = min(k.storeSince, p.job.SinceOf(n, at))
 	}
 	k.GetsCutWindows = p.o.AllowsMissingHistory && k.storeSince >= inputSince
+	if k.GetsCutWindows {
+		// The margins protect right results, and a new store has none there. With them, a Deduplicate
+		// of a day would cost it two days of final results.
+		cut := p.reach.WithoutMargins(ends...)
+		k.KeptBefore, k.timesBefore = cut.Starts().Partial, cut.Times().Partial
+		k.IsAtRisk = limits.Starts().From > k.KeptBefore
+	}
 	return k
 }
 

@@ -153,7 +153,7 @@ func (x *execution) checkUpstream(h horizons, at recompute.Position) error {
 	}
 	kept := make(map[*store]*Keeping)
 	for _, s := range x.scope.stores {
-		kept[s] = new(x.keepingOf(x.reach.Of(s.nodes...), s.windowedNodes(), at))
+		kept[s] = new(x.keepingOf(s.nodes, s.windowedNodes(), at))
 	}
 	return x.ledger.walkStores(func(s *store, want, got row) error {
 		if s.isReplaced || sameValue(want, got) || h.hasExpired(s, want) || x.decodesAlike(s, want, got) {

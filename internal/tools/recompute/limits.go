@@ -56,13 +56,20 @@ func (all Limits) Times() (b Bound) {
 
 // Of returns the limits of the results of some nodes, such as the writers of a store or the sinks
 // of a topic. It is empty if all results can be recomputed, as far as is known.
-func (r *Reach) Of(nodes ...*graph.Node) (all Limits) {
+func (r *Reach) Of(nodes ...*graph.Node) Limits { return r.limits(nodes, false) }
+
+// WithoutMargins is like Of, but assumes that the removed records were in order, and have no
+// duplicates among the others.
+func (r *Reach) WithoutMargins(nodes ...*graph.Node) Limits { return r.limits(nodes, true) }
+
+func (r *Reach) limits(nodes []*graph.Node, skipsMargins bool) (all Limits) {
 	for _, c := range r.causes {
 		if !c.isFound {
 			continue
 		}
-		limit := Limit{Cause: c}
-		r.follow(c, func(n *graph.Node, l lack) {
+		limit, first := Limit{Cause: c}, c.lack
+		first.skipsMargins = skipsMargins
+		r.follow(c.Node, first, func(n *graph.Node, l lack) {
 			if !l.keepsLast && slices.Contains(nodes, n) {
 				limit.Starts, limit.Times = limit.Starts.max(l.starts), limit.Times.max(l.times)
 			}
@@ -88,6 +95,8 @@ type lack struct {
 	isInWindows bool
 	// keepsLast is set while no result is wrong, because the last record of each key is right.
 	keepsLast bool
+	// skipsMargins is set if neither disorder nor duplicates move the bounds.
+	skipsMargins bool
 }
 
 func lackBefore(b Bound) lack { return lack{starts: b, times: b} }
@@ -95,9 +104,9 @@ func lackBefore(b Bound) lack { return lack{starts: b, times: b} }
 // doubted is the lack of a cause that may concern any time.
 var doubted = lackBefore(Bound{From: engine.Never})
 
-// follow visits the nodes that a cause reaches, with the lack in their results. It visits a node
+// follow visits the nodes that a lack reaches, with the lack in their results. It visits a node
 // again if another path gives it another lack.
-func (r *Reach) follow(c *Cause, visit func(*graph.Node, lack)) {
+func (r *Reach) follow(from *graph.Node, first lack, visit func(*graph.Node, lack)) {
 	type arrival struct {
 		*graph.Node
 		lack
@@ -116,7 +125,7 @@ func (r *Reach) follow(c *Cause, visit func(*graph.Node, lack)) {
 		}
 		isOnPath[n] = false
 	}
-	enter(c.Node, c.lack)
+	enter(from, first)
 }
 
 // through returns the lack in the results of a node, for a lack in its records or rows.
@@ -135,6 +144,7 @@ func (r *Reach) through(n *graph.Node, l lack) lack {
 	case d.Name == "", onlyDelays:
 		endsWindows := n.Sends == graph.Finals || n.Sends == graph.EachUpdate && !n.GroupsRows
 		l.isInWindows = n.Regroups || l.isInWindows && !endsWindows
+	case d.Layout.IsByID && l.skipsMargins:
 	case hasTimes && (d.Layout.IsByID || d.Ends == nil && d.Layout.Form == state.ByWindow):
 		// Deduplicate and a join of streams compare a record with earlier ones.
 		reach := d.Retention
@@ -160,6 +170,9 @@ func (r *Reach) through(n *graph.Node, l lack) lack {
 // withDisorder returns the times that removed records can have had at the first node that goes by
 // event time. The first retained record was not late there, which bounds the times before it.
 func (r *Reach) withDisorder(n *graph.Node, l lack) Bound {
+	if l.skipsMargins {
+		return l.times
+	}
 	return l.times.moved(func(before int64) int64 { return max(before, min(r.closingOf(n, before-1), l.atMost)) })
 }
 
