@@ -190,7 +190,11 @@ func TestRepairKeepsTheWindowsOfCompactedRows(t *testing.T) {
 				w.traffic(3)
 			}
 			const line = "hours --send-past app.finals"
-			w.exits(0, "backfill "+line+c.flag, c.warning+why)
+			warnings := []string{c.warning + why}
+			if c.flag != "" {
+				warnings = append(warnings, "If it finds one, right values may be overwritten")
+			}
+			w.exits(0, "backfill "+line+c.flag, warnings...)
 			w.exits(0, execute+line+c.flag, "Kept: results in app.finals from before")
 			w.equalsTwin(".finals")
 		})

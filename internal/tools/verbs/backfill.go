@@ -125,6 +125,9 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 			v.Out.Say("Not checked yet: %s.", why)
 		}
 	}
+	if v.o.AllowsMissingHistory && len(p.MayBeMissing) > 0 {
+		v.Out.Say("If it finds one, right values may be overwritten with wrong ones in any of these stores and outputs.")
+	}
 	if n := len(p.Corrections); n > 0 {
 		v.Out.Say("Corrections in the journal: %d. Erasures are repeated where their keys are found; "+
 			"values of `state set` are recomputed.", n)
