@@ -292,3 +292,27 @@ func TestNewStoreSendsAllWindowsAfterTheCut(t *testing.T) {
 		}
 	})
 }
+
+func TestCompactionExcusesNoRecentRecordWithoutARow(t *testing.T) {
+	inWorld(t, "newer row", func(b build) {
+		b.priced().JoinTable(b.Table("customers", plans, few), withoutPlan).
+			GroupByKey().Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+	}, func(w *world) {
+		putRow := func(key string, after time.Duration) {
+			w.SendAtOnce(&kgo.Record{Topic: "customers", Key: []byte(key), Value: []byte("other"),
+				Timestamp: w.now.Add(after)})
+			w.Wait(20 * time.Second)
+		}
+		w.configure("customers", "cleanup.policy", "compact")
+		w.begin(false)
+		for i := range 6 {
+			putRow(fmt.Sprint("c", i), time.Minute)
+		}
+		w.Fake.Compact()
+		w.configure("customers", "min.compaction.lag.ms", fmt.Sprint((71 * time.Hour).Milliseconds()))
+		putRow("new", 6*time.Hour)
+		w.sendAt("new", 300, 420, 540) // the first finds its row only because that has arrived early
+		defer w.keeps("app.finals")()
+		w.exits(verbs.Negative, execute+"hours --send-past app.finals", "finds fewer rows")
+	})
+}

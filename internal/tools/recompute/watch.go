@@ -247,7 +247,11 @@ func (r *Reach) concludeJoin(c *Cause, run *Run, at Position) {
 	}
 	// Rows are gone, and more records miss them. So their results are known to be partial.
 	if before := min(lacksRowsBefore, r.excessMissesBefore(n, run, at)); before > 0 {
-		c.find(lackBefore(Bound{before, before}))
+		b := Bound{before, before}
+		if last := r.drops[n.Name].lastMiss; last >= lacksRowsBefore && last > lastMissIn(at) {
+			b.From = engine.Never // only the run has missed that row, and no removed record explains it
+		}
+		c.find(lackBefore(b))
 		return
 	}
 	// The log does not show that a row was there before an older record arrived. A new join has no
@@ -259,6 +263,14 @@ func (r *Reach) concludeJoin(c *Cause, run *Run, at Position) {
 	if hasMoreMisses && slices.ContainsFunc(r.Downstream(nil, n), hasHistory) {
 		c.find(doubted)
 	}
+}
+
+// lastMissIn returns when a record last found no row in the application, by the wall clock.
+func lastMissIn(at Position) (last int64) {
+	for _, c := range at {
+		last = max(last, c.Meta.Lost["no_row"].Last, c.Meta.Lost["row_newer"].Last)
+	}
+	return last
 }
 
 // excessMissesBefore returns a time after all records that have found no row at a join, if they are
