@@ -40,8 +40,6 @@ type Note struct {
 	Inputs map[string][]Range `json:"inputs"`
 	// Since is the event time from which on the recomputation had all records; -1 if none was missing.
 	Since int64 `json:"since"`
-	// Kept has the start before which windows have kept their rows, by the full name of the store.
-	Kept map[string]int64 `json:"kept,omitempty"`
 	// Earlier has the stamps in the savepoint that the recomputation started from, by the full name
 	// of the store.
 	Earlier  map[string]int64 `json:"earlier,omitempty"`

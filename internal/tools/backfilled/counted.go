@@ -60,9 +60,12 @@ func (j Journal) HasCounted(stamp int64, q *Question) Answer {
 
 // mayLack reports whether missing history may have kept a record within the ranges from its store.
 func (n *Note) mayLack(q *Question) bool {
-	keptBefore, hasKept := n.Kept[q.Store.Full()]
-	mayBeKept := hasKept && q.Time-q.Store.Retention < keptBefore
-	// Retention may have removed the record that caused one in a repartition topic.
-	mayBeRemoved := q.IsInternal && q.Time < n.Since
-	return mayBeKept || mayBeRemoved
+	isWindowed := q.Store.IsLate != nil
+	switch {
+	case n.Since < 0:
+		return false
+	case isWindowed: // a window that began before Since keeps its row
+		return q.Time-q.Store.Retention < n.Since
+	}
+	return q.IsInternal && q.Time < n.Since // retention may have removed the record that caused it
 }
