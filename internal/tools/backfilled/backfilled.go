@@ -64,16 +64,16 @@ func (n *Note) Write(ctx context.Context, c *cluster.Cluster) error {
 	return nil
 }
 
-// Journal has the notes by their stamps.
-type Journal map[int64]*Note
+// Notes has the notes by their stamps.
+type Notes map[int64]*Note
 
 // Read returns the notes of an application. It leaves out those that it cannot decode.
-func Read(ctx context.Context, c *cluster.Cluster) (Journal, error) {
+func Read(ctx context.Context, c *cluster.Cluster) (Notes, error) {
 	entries, err := control.Read(ctx, c, Prefix)
 	if err != nil {
 		return nil, fmt.Errorf("read the notes of backfills: %w", err)
 	}
-	all := make(Journal)
+	all := make(Notes)
 	for _, e := range entries {
 		n := new(Note)
 		err := json.Unmarshal(e.Value, n)

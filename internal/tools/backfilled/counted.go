@@ -26,8 +26,8 @@ type Question struct {
 }
 
 // HasCounted answers for the rows that come from the backfill with a stamp, which may be 0.
-func (j Journal) HasCounted(stamp int64, q *Question) Answer {
-	n, isRestored := j[stamp], stamp < q.RestoredAt
+func (all Notes) HasCounted(stamp int64, q *Question) Answer {
+	n, isRestored := all[stamp], stamp < q.RestoredAt
 	hasFailedLater := isRestored && !q.IsBeforeReset
 	switch {
 	case stamp == 0:
@@ -47,7 +47,7 @@ func (j Journal) HasCounted(stamp int64, q *Question) Answer {
 	}
 	if q.Offset < ranges[q.Partition].From { // retention has removed it, or a savepoint stands for it
 		if earlier := n.Earlier[q.Store.Full()]; earlier < stamp {
-			return j.HasCounted(earlier, q)
+			return all.HasCounted(earlier, q)
 		}
 		return Maybe // a clock was set back
 	}

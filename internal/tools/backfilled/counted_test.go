@@ -31,7 +31,7 @@ func TestDoubtfulRecordIsNotCalledCounted(t *testing.T) {
 		c.note.Inputs = map[string][]Range{"in": {{From: 0, End: 9}}}
 		q := &Question{Record: Record{Topic: "in", Offset: 5, Time: 100, IsInternal: c.isInternal}, Store: c.store,
 			Way: []string{"price"}}
-		if got := (Journal{1000: &c.note}).HasCounted(1000, q); got != c.want {
+		if got := (Notes{1000: &c.note}).HasCounted(1000, q); got != c.want {
 			t.Errorf("%s: got %d, want %d", c.name, got, c.want)
 		}
 	}

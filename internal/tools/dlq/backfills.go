@@ -44,7 +44,7 @@ type backfills struct {
 	stamps     map[*graph.Node]int64    // of the nodes that write a backfilled store
 	ways       map[*graph.Node][]string // likewise: see backfilled.Question
 	restoredAt int64
-	journal    func() backfilled.Journal
+	notes      func() backfilled.Notes
 }
 
 func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offsets []cluster.Offset) *backfills {
@@ -64,7 +64,7 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 			}
 		}
 	}
-	b.journal = sync.OnceValue(func() backfilled.Journal {
+	b.notes = sync.OnceValue(func() backfilled.Notes {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		notes, _ := backfilled.Read(ctx, c.Cluster) // without them, the answer is Maybe
@@ -79,7 +79,7 @@ func (f *forecast) counted(n *graph.Node, l *Letter, isBeforeReset bool) backfil
 	if b.stamps[n] == 0 {
 		return backfilled.No
 	}
-	return b.journal().HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
+	return b.notes().HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
 		Store: f.far.StoreOf(n), Way: b.ways[n], RestoredAt: b.restoredAt, IsBeforeReset: isBeforeReset})
 }
 
