@@ -13,15 +13,27 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
-// watchFailures makes some hooks collect the dead letters of the recomputation too.
+// watchFailures makes some hooks collect the failed records and dead letters of the recomputation.
 func (x *execution) watchFailures(h *local.Hooks) {
-	produced := h.Produced
+	const skipped = "skipped" // the reason of a failure under any policy, with or without a letter
+	add := func(node string, failed backfilled.Record) {
+		if in := x.job.Inputs[failed.Topic]; in != nil && slices.Contains(x.scope.upstream, in.Node) {
+			failed.IsInternal = in.IsInternal()
+			x.failures.Add(node, failed)
+		}
+	}
+	dropped, produced := h.Dropped, h.Produced
+	h.Dropped = func(d engine.Drop, from local.Origin) {
+		if d.Reason == skipped {
+			add(d.Node, backfilled.Record{Topic: d.Topic, Partition: d.Partition, Offset: d.Offset,
+				Key: d.Key, Value: d.Value, Time: d.Time})
+		}
+		dropped(d, from)
+	}
 	h.Produced = func(topic string, partition int32, r engine.Record) error {
 		if slices.Contains(x.c.DeadLetters, topic) {
-			node, failed := dlq.Failure(r)
-			if in := x.job.Inputs[failed.Topic]; in != nil && slices.Contains(x.scope.upstream, in.Node) {
-				failed.IsInternal = in.IsInternal()
-				x.failures.Add(node, failed)
+			if node, reason, failed := dlq.Failure(r); reason != skipped {
+				add(node, failed)
 			}
 		}
 		return produced(topic, partition, r)
@@ -30,20 +42,35 @@ func (x *execution) watchFailures(h *local.Hooks) {
 
 // writeNote tells later commands which records the new rows have.
 func (x *execution) writeNote(ctx context.Context, at recompute.Position) error {
+	hasCorrectedKey := slices.ContainsFunc(x.Corrections, func(c *Correction) bool { return len(c.Outcomes) > 0 })
+	lacksMoreThanStart := slices.ContainsFunc(x.reach.Of(x.scope.writers...), func(l recompute.Limit) bool {
+		return l.Kind != recompute.Retention && l.Kind != recompute.ShortStart // Since stands for these
+	})
 	note := backfilled.Note{Stamp: x.stamp, Since: x.replacedSince(), Failures: x.failures,
-		Inputs: make(map[string][]backfilled.Range), Earlier: make(map[string]int64)}
-	var saved []meta.Committed
-	for topic := range x.job.Inputs {
+		IsDoubted: hasCorrectedKey || lacksMoreThanStart, Inputs: make(map[string][]backfilled.Range),
+		Earlier: make(map[string]int64), Kept: make(map[string]int64)}
+	var saved, present []meta.Committed
+	for topic, in := range x.job.Inputs {
+		start := x.job.Saved(x.o.Start, topic)
+		// After a reset, the savepoint has the offsets of a former repartition topic.
+		isRecreated := in.IsInternal() && start != nil && start.ID != x.c.Topics.HexID(topic)
+		note.IsDoubted = note.IsDoubted || isRecreated
 		for n := range x.c.Topics.Count(topic) {
 			p := local.Partition{Topic: topic, Number: n}
-			from := max(x.span.Ranges[p].From, x.job.StartOf(p))
-			note.Inputs[topic] = append(note.Inputs[topic], backfilled.Range{From: from, End: at[p].Next})
-			saved = append(saved, x.job.Saved(x.o.Start, topic).Committed(n))
+			read := backfilled.Range{End: at[p].Next}
+			if !isRecreated {
+				read.From = max(x.span.Ranges[p].From, x.job.StartOf(p))
+			}
+			note.Inputs[topic] = append(note.Inputs[topic], read)
+			saved, present = append(saved, start.Committed(n)), append(present, at[p])
 		}
 	}
-	for _, s := range x.scope.replaced() {
+	for i, s := range x.scope.replaced() {
 		if stamp := backfilled.Stamp(s.Decl, saved); stamp > 0 {
 			note.Earlier[s.Full()] = stamp
+		}
+		if x.Stores[i].KeptBefore > 0 || hasCorrectedKey {
+			note.Kept[s.Full()] = backfilled.Stamp(s.Decl, present)
 		}
 	}
 	return note.Write(ctx, x.c.Cluster)

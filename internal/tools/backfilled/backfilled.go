@@ -42,8 +42,12 @@ type Note struct {
 	Since int64 `json:"since"`
 	// Earlier has the stamps in the savepoint that the recomputation started from, by the full name
 	// of the store.
-	Earlier  map[string]int64 `json:"earlier,omitempty"`
-	Failures Failures         `json:"failures,omitzero"`
+	Earlier map[string]int64 `json:"earlier,omitempty"`
+	// Kept has the stamps that stores had until this backfill, if it has kept some of their rows.
+	Kept map[string]int64 `json:"kept,omitempty"`
+	// IsDoubted is set if the rows may lack any record of the ranges.
+	IsDoubted bool     `json:"doubted,omitzero"`
+	Failures  Failures `json:"failures,omitzero"`
 }
 
 // Range has the offsets from From to End-1. The application was paused at End.

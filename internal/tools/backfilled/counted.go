@@ -41,15 +41,18 @@ func (all Notes) HasCounted(stamp int64, q *Question) Answer {
 	case q.IsInternal && q.IsBeforeReset && !isRestored: // the note has the offsets of a later topic
 		return Maybe
 	}
+	kept := min(all.before(n, n.Kept, q), Maybe) // it is not known whether the record's row was kept
+	return max(kept, all.inNewRows(n, q))
+}
+
+// inNewRows answers for the rows that a backfill has recomputed.
+func (all Notes) inNewRows(n *Note, q *Question) Answer {
 	ranges := n.Inputs[q.Topic]
 	if int(q.Partition) >= len(ranges) || q.Offset >= ranges[q.Partition].End {
 		return No
 	}
 	if q.Offset < ranges[q.Partition].From { // retention has removed it, or a savepoint stands for it
-		if earlier := n.Earlier[q.Store.Full()]; earlier < stamp {
-			return all.HasCounted(earlier, q)
-		}
-		return Maybe // a clock was set back
+		return all.before(n, n.Earlier, q)
 	}
 	answer := n.Failures.Passed(&q.Record, q.Way)
 	if n.mayLack(q) {
@@ -58,14 +61,26 @@ func (all Notes) HasCounted(stamp int64, q *Question) Answer {
 	return answer
 }
 
-// mayLack reports whether missing history may have kept a record within the ranges from its store.
+// before answers for an earlier backfill that a note refers to.
+func (all Notes) before(n *Note, stamps map[string]int64, q *Question) Answer {
+	stamp := stamps[q.Store.Full()]
+	if stamp >= n.Stamp { // a clock was set back
+		return Maybe
+	}
+	return all.HasCounted(stamp, q)
+}
+
+// mayLack reports whether a store may lack a record that is within the ranges, and has not failed.
 func (n *Note) mayLack(q *Question) bool {
-	isWindowed := q.Store.IsLate != nil
+	d := q.Store
 	switch {
+	case n.IsDoubted:
+		return true
 	case n.Since < 0:
 		return false
-	case isWindowed: // a window that began before Since keeps its row
-		return q.Time-q.Store.Retention < n.Since
+	case d.Layout.Form.Tail() > 0: // a window that began before Since keeps its row
+		mayBeginAnyTime := d.IsLate == nil || d.Layout.Form == state.BySession
+		return mayBeginAnyTime || q.Time-d.Retention < n.Since
 	}
 	return q.IsInternal && q.Time < n.Since // retention may have removed the record that caused it
 }

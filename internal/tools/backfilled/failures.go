@@ -27,7 +27,7 @@ func (r *Record) hash() string {
 // mostFailures keeps a note small. Each start of an instance reads the control topic.
 const mostFailures = 2000
 
-// Failures are the records that became dead letters in a recomputation too.
+// Failures are the records that a recomputation has skipped, or made dead letters.
 type Failures struct {
 	ByNode map[string][]failure `json:"nodes,omitempty"`
 	IsCut  bool                 `json:"cut,omitzero"` // there were more

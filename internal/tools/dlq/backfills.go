@@ -23,15 +23,15 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 )
 
-// Failure returns the node and the input record that a dead letter is about. The caller must set
+// Failure returns the node, the reason and the input record of a dead letter. The caller must set
 // IsInternal. Topic is empty for a record that has waited.
-func Failure(r engine.Record) (node string, failed backfilled.Record) {
+func Failure(r engine.Record) (node, reason string, failed backfilled.Record) {
 	record := changelog.Record{Key: r.Key, Value: r.Value, Timestamp: r.Time}
 	for _, h := range r.Headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader(h))
 	}
 	l := parse(changelog.Range{}, record)
-	return l.Node, l.failed(false)
+	return l.Node, l.Reason, l.failed(false)
 }
 
 func (l *Letter) failed(isInternal bool) backfilled.Record {
