@@ -92,36 +92,81 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 	// A second record does no harm downstream of a window that drops it, or of a row that it replaces.
 	isHarmless := func(n *graph.Node) bool { return n.ReplacesRows || f.loses(n, l) }
 	reached := f.far.Downstream(isHarmless, r.failed)
-	stores := make(map[backfilled.Answer][]string)
+	stores, twice := make(map[backfilled.Answer]names), make(map[backfilled.Answer]names)
 	for _, n := range f.far.Downstream(nil, r.failed) {
-		d := f.far.StoreOf(n)
-		if n.Sends != graph.Updates || d.Name == "" || d.Layout.IsInternal { // no backfill can name it
+		if !f.writesTable(n) {
 			continue
 		}
-		answer, name := f.counted(n, l, isBeforeReset), strconv.Quote(d.Name)
-		countsReplay := slices.Contains(reached, n) && !isHarmless(n)
-		matters := answer == backfilled.No || countsReplay
-		if matters && !slices.Contains(stores[answer], name) {
-			stores[answer] = append(stores[answer], name)
+		answer, name := f.counted(n, l, isBeforeReset), f.far.StoreOf(n).Name
+		stores[answer] = stores[answer].with(name)
+		if slices.Contains(reached, n) && !isHarmless(n) {
+			twice[answer] = twice[answer].with(name)
 		}
 	}
-	list := func(a backfilled.Answer) string { return strings.Join(stores[a], ", ") }
 	switch {
-	case len(stores[backfilled.Yes]) > 0:
-		step := "dismiss it"
-		if lacking := slices.Concat(stores[backfilled.No], stores[backfilled.Maybe]); len(lacking) > 0 {
-			step = fmt.Sprintf("backfill %s too, then dismiss it", strings.Join(lacking, ", "))
-		}
+	case len(twice[backfilled.Yes]) > 0:
+		step := nextStep(stores[backfilled.No], stores[backfilled.Maybe], f.besideTables(r.failed))
 		l.Warnings = append(l.Warnings,
-			fmt.Sprintf("counts twice in %s, whose backfill has counted it: %s", list(backfilled.Yes), step))
+			fmt.Sprintf("counts twice in %s, whose backfill has counted it: %s", twice[backfilled.Yes], step))
 		return backfilled.Yes
-	case len(stores[backfilled.Maybe]) > 0:
+	case len(twice[backfilled.Maybe]) > 0:
 		l.Warnings = append(l.Warnings, fmt.Sprintf("may count twice in %s, whose backfill may have counted it: "+
-			"compare the row of its key with `explain`", list(backfilled.Maybe)))
+			"compare the row of its key with `explain`", twice[backfilled.Maybe]))
 		return backfilled.Maybe
 	}
 	return backfilled.No
 }
+
+// writesTable reports whether a node writes a table that a backfill can name.
+func (f *forecast) writesTable(n *graph.Node) bool {
+	d := f.far.StoreOf(n)
+	return n.Sends == graph.Updates && d.Name != "" && !d.Layout.IsInternal
+}
+
+// besideTables returns the outputs, processors and other ends that a record reaches from a node
+// without passing a table. The backfill of a table gives them nothing.
+func (f *forecast) besideTables(from *graph.Node) (ends names) {
+	for _, n := range f.far.Downstream(f.writesTable, from) {
+		switch out := f.far.Output[n]; {
+		case f.writesTable(n):
+		case out != nil && !out.Repartition:
+			ends = ends.with(cmp.Or(out.Name, n.Label()))
+		case n.IsProcessor || len(f.far.After[n]) == 0:
+			ends = ends.with(n.Label())
+		}
+	}
+	return ends
+}
+
+// nextStep says what must be done before a dead letter can be dismissed without a loss.
+func nextStep(lacking, doubted, ends names) string {
+	var steps []string
+	if len(lacking) > 0 {
+		steps = append(steps, fmt.Sprintf("backfill %s too", lacking))
+	}
+	if len(doubted) > 0 { // another backfill would keep the same rows
+		steps = append(steps, fmt.Sprintf("check %s with `explain`", doubted))
+	}
+	if len(ends) > 0 {
+		steps = append(steps, fmt.Sprintf("get the record to %s yourself", ends))
+	}
+	if len(steps) == 0 {
+		return "dismiss it"
+	}
+	return strings.Join(steps, ", ") + ", then dismiss it"
+}
+
+// names is a list for a warning. It has each name once, in quotes.
+type names []string
+
+func (all names) with(name string) names {
+	if name = strconv.Quote(name); slices.Contains(all, name) {
+		return all
+	}
+	return append(all, name)
+}
+
+func (all names) String() string { return strings.Join(all, ", ") }
 
 // UnreadReplays returns the IDs of the replayed letters whose copies the application has yet to
 // read from users' topics. It looks only for those that selects accepts. next returns a committed

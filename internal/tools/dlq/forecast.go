@@ -102,7 +102,7 @@ type route struct {
 	// The stores that drop late records: in the task, and downstream of repartition topics.
 	near, far []*state.Decl
 	lookups   []lookup
-	failed    *graph.Node // nil if it is not known, or if a replay would not pass it
+	failed    *graph.Node // the source if it is not known; nil if a replay would not pass it
 	// ends has the first node with an effect on each way, unless it takes the record for a duplicate.
 	ends           []*graph.Node
 	isJudged       bool   // ends is known
@@ -182,6 +182,7 @@ func (f *forecast) newRoute(in input, key routeKey) *route {
 	failed := in.nodeNamed(name)
 	if failed == nil {
 		r.warn(true, "this build has no node %q, so it is not known what took the record before", name)
+		r.failed = in.node
 		return r
 	}
 	took := f.tookBefore(in.node, failed, key.reason)
