@@ -86,9 +86,6 @@ func (x *execution) execute(ctx context.Context) error {
 	if err == nil {
 		err = x.findCorrectedKeys()
 	}
-	if err == nil {
-		err = x.checkUnreadReplays(ctx)
-	}
 	if err != nil {
 		return err
 	}
@@ -247,6 +244,7 @@ func (x *execution) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	x.findUnreadReplays(ctx, at)
 	x.reach.Conclude(x.run, at)
 	x.Dropped = x.reach.Dropped()
 	if err := cmp.Or(x.judgeHistory(at), x.checkClocks(at)); err != nil {

@@ -30,6 +30,7 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 	if err != nil {
 		return err
 	}
+	p.nameUnreadReplays(ctx, at)
 	for _, c := range p.reach.Expected() {
 		// Without the flag the others are refused, and the settings give no sign of them.
 		if p.o.AllowsMissingHistory || c.Kind == recompute.Compaction {

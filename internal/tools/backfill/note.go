@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
-	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // watchFailures makes some hooks collect the failed records and dead letters of the recomputation.
@@ -76,33 +76,50 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 	return note.Write(ctx, x.c.Cluster)
 }
 
-// checkUnreadReplays refuses to count a record whose replayed copy the application has yet to read.
-// The recomputation ends before that copy, so it cannot notice it.
-func (x *execution) checkUnreadReplays(ctx context.Context) error {
-	if len(x.c.DeadLetters) == 0 {
+// unreadReplays returns the records within the span whose copies are after a position. The
+// recomputation ends before these copies, so it cannot notice them.
+func (p *Plan) unreadReplays(ctx context.Context, at recompute.Position) []backfilled.Record {
+	if len(p.c.DeadLetters) == 0 {
 		return nil
 	}
-	offsets, err := x.c.Offsets(ctx, false)
-	if err != nil {
-		return err
+	isRead := func(node string, r backfilled.Record) bool {
+		in, read := p.job.Inputs[r.Topic], p.span.Ranges[local.Partition{Topic: r.Topic, Number: r.Partition}]
+		isOnOtherBranch := slices.ContainsFunc(p.scope.Nodes, func(n *graph.Node) bool {
+			return n.Name == node && !slices.Contains(p.scope.upstream, n)
+		})
+		return in != nil && !in.IsInternal() && r.Offset >= read.From && !isOnOtherBranch
 	}
+	next := func(topic string, n int32) int64 {
+		partition := local.Partition{Topic: topic, Number: n}
+		return max(at[partition].Next, p.span.Ranges[partition].From, 0)
+	}
+	err := p.replays.Update(ctx, p.c, p.catalog, isRead, next)
+	if err != nil { // a backfill needs no right to read dead letters, so it goes on
+		p.o.Note("It is not known whether replayed dead letters are still unread, and would count twice: %v.", err)
+	}
+	return p.replays.Originals()
+}
+
+// nameUnreadReplays adds them to the dry run. Only a run shows whether their originals still fail.
+func (p *Plan) nameUnreadReplays(ctx context.Context, at recompute.Position) {
+	unread := p.unreadReplays(ctx, at)
+	for _, c := range p.reach.Expected() {
+		isInTopic := func(r backfilled.Record) bool { return r.Topic == c.Topic }
+		if c.Kind == recompute.Replay && slices.ContainsFunc(unread, isInTopic) {
+			p.MayBeMissing = appendNew(p.MayBeMissing, c.Why)
+		}
+	}
+}
+
+// findUnreadReplays tells the reach of those whose originals the run has counted.
+func (x *execution) findUnreadReplays(ctx context.Context, at recompute.Position) {
 	var way []string
 	for _, n := range x.scope.upstream {
 		way = append(way, n.Name)
 	}
-	isCounted := func(node string, r backfilled.Record) bool {
-		in, read := x.job.Inputs[r.Topic], x.span.Ranges[local.Partition{Topic: r.Topic, Number: r.Partition}]
-		if in == nil || in.IsInternal() || r.Offset < read.From || !slices.Contains(way, node) {
-			return false
+	for _, r := range x.unreadReplays(ctx, at) {
+		if x.failures.Passed(&r, way) == backfilled.Yes {
+			x.reach.FindReplay(r.Topic)
 		}
-		return x.reach.NeedsEachRecord(in.Node) && x.failures.Passed(&r, way) == backfilled.Yes
 	}
-	next := func(topic string, n int32) int64 { return offsets.At(topic, n).Next }
-	// Without an answer the backfill goes on: it needs no right to read dead letters.
-	ids, _ := dlq.UnreadReplays(ctx, x.c, isCounted, next)
-	if len(ids) == 0 {
-		return nil
-	}
-	return savepoint.Refuse("dead letter %s was replayed, and the application has yet to read the copy, so the "+
-		"record would count twice; let the application process the replay instead", ids[0])
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -58,6 +59,7 @@ type Plan struct {
 	span    recompute.Span
 	reach   *recompute.Reach
 	outputs []*output
+	replays dlq.UnreadReplays
 	// since is the event time from which on the recomputation has all records; -1 if none is missing.
 	since int64
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -167,42 +165,3 @@ func (all names) with(name string) names {
 }
 
 func (all names) String() string { return strings.Join(all, ", ") }
-
-// UnreadReplays returns the IDs of the replayed letters whose copies the application has yet to
-// read from users' topics. It looks only for those that selects accepts. next returns a committed
-// offset.
-func UnreadReplays(ctx context.Context, c *admin.Client, selects func(node string, r backfilled.Record) bool,
-	next func(topic string, partition int32) int64) (found []string, _ error) {
-	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
-	if err != nil || entries.End == 0 {
-		return nil, err
-	}
-	g, err := readLedger(ctx, c, entries, math.MaxInt64)
-	ranges, rangesErr := letterRanges(ctx, c, cluster.Stable)
-	if err := cmp.Or(err, rangesErr); err != nil {
-		return nil, err
-	}
-	replayed := make(map[string][]string) // IDs, by input
-	for _, in := range ranges {
-		err := c.Read(ctx, in, func(r changelog.Record) error {
-			l := parse(in, r)
-			m, isSettled := g.settled[l.at]
-			if isSettled && !m.IsDismissed && selects(l.Node, l.failed(false)) {
-				replayed[l.topic] = append(replayed[l.topic], l.ID)
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	unread := func(topic string, partition int32) (from, end int64) { return next(topic, partition), math.MaxInt64 }
-	for _, topic := range slices.Sorted(maps.Keys(replayed)) {
-		ids, err := unreadCopies(ctx, c, topic, setOf(replayed[topic]), unread)
-		if err != nil {
-			return nil, err
-		}
-		found = append(found, ids...)
-	}
-	return found, nil
-}

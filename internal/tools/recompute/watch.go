@@ -56,12 +56,21 @@ func (r *Reach) watchInputs(pass *Pass) {
 			t.see(p.Number, recs)
 		}
 		if c := replayed[p.Topic]; c != nil && slices.ContainsFunc(recs, isReplay) {
-			l := doubted
-			l.keepsLast = true
-			c.find(l)
+			r.FindReplay(p.Topic)
 		}
 		if inner != nil {
 			inner(p, recs)
+		}
+	}
+}
+
+// FindReplay finds the cause Replay in an input, also for a copy that the run does not get to.
+func (r *Reach) FindReplay(topic string) {
+	l := doubted
+	l.keepsLast = true
+	for _, c := range r.causes {
+		if c.Kind == Replay && c.Topic == topic {
+			c.find(l)
 		}
 	}
 }
