@@ -262,11 +262,7 @@ func (x *execution) replace(ctx context.Context) error {
 	if err := cmp.Or(err, x.checkUpstream(horizons, at)); err != nil {
 		return err
 	}
-	err = x.writeNote(ctx, at)
-	if err != nil {
-		return passing{err}
-	}
-	err = x.commit(ctx, offsets, horizons)
+	err = x.commit(ctx, at, offsets, horizons)
 	if err != nil {
 		return passing{err}
 	}
@@ -274,7 +270,7 @@ func (x *execution) replace(ctx context.Context) error {
 }
 
 // commit runs the transaction. The package comment explains the order.
-func (x *execution) commit(ctx context.Context, offsets []cluster.Offset, h horizons) error {
+func (x *execution) commit(ctx context.Context, at recompute.Position, offsets []cluster.Offset, h horizons) error {
 	txn, err := openTransaction(ctx, x.c, x.o)
 	if err != nil {
 		return err
@@ -286,6 +282,8 @@ func (x *execution) commit(ctx context.Context, offsets []cluster.Offset, h hori
 		func(context.Context) error { return x.checkTasks() },
 		func(ctx context.Context) error { return x.writeDifferences(ctx, txn, h) },
 		txn.flush,
+		// Nothing deletes a note, so an attempt that fails earlier must not leave one.
+		func(ctx context.Context) error { return x.writeNote(ctx, at) },
 		x.lease.Check,
 	} {
 		if err := step(ctx); err != nil {

@@ -3,7 +3,7 @@
 //
 // The offsets have the stamp of each store's last backfill. It changes in one transaction with the
 // rows, and savepoints have it too. The control topic has a Note for each stamp. A backfill writes
-// its note before the transaction, so a note means nothing unless a stamp leads to it.
+// its note just before the commit, so a note means nothing unless a stamp leads to it.
 //
 // A stamp may have no note: 0.5.0 writes none, and a restore under another name brings none along.
 // Notes outlive a reset, because a restore can bring their stamps back.
