@@ -23,6 +23,10 @@ type letterShop struct {
 	alwaysFails  int64 // an order for which the new build fails too
 	repartitions bool  // before the failure
 	hasCount     bool  // a second store downstream
+	hasHours     bool  // a windowed store downstream
+	lacksTotal   bool  // there is no store "s"
+	hasSink      bool  // beside the stores
+	renames      bool  // the fix gives the failed operator another name
 }
 
 func (s *letterShop) declare(b build) {
@@ -30,14 +34,31 @@ func (s *letterShop) declare(b build) {
 	if s.repartitions {
 		orders = orders.Repartition("again")
 	}
+	if s.renames {
+		orders = orders.MapValues(func(n int64) int64 {
+			if b.isOld && n == 100 {
+				panic("too many")
+			}
+			return n
+		}, topology.Named(fmt.Sprint("check-", b.isOld)))
+	}
 	prices := b.Table("prices", topology.NewTopic("customers", serde.String(), serde.String()), few)
-	priced := orders.JoinTable(prices, func(n int64, price string) int64 {
+	joined := orders.JoinTable(prices, func(n int64, price string) int64 {
 		if n == alwaysFails || b.isOld && n == 100 {
 			panic("too many")
 		}
 		return n * int64(price[0]-'0')
-	}).GroupByKey()
-	priced.Reduce("s", few, sum).To(output[string, int64](b, ".table"))
+	})
+	if s.hasSink {
+		joined.To(output[string, int64](b, ".finals"))
+	}
+	priced := joined.GroupByKey()
+	if s.hasHours {
+		priced.Windowed(hourly).Reduce("hours", sum)
+	}
+	if !s.lacksTotal {
+		priced.Reduce("s", few, sum).To(output[string, int64](b, ".table"))
+	}
 	if s.hasCount {
 		priced.Count("calls", few)
 	}
@@ -47,6 +68,7 @@ func (s *letterShop) declare(b build) {
 func withLetter(t *testing.T, name string, s letterShop, body func(*letterShop)) {
 	inWorld(t, name, s.declare, func(w *world) {
 		s.world, w.isOrdered = w, true
+		w.now = w.now.Truncate(time.Hour)
 		w.Create("dead", 1)
 		w.change = func(service *verbs.Service) { service.Config.OnProcessError = topology.DeadLetter("dead") }
 		s.put("customers", "2")
@@ -81,6 +103,15 @@ func (s *letterShop) replays(flags string, sent, total int, texts ...string) {
 	}
 }
 
+// retainOnly sends an order, and removes the earlier ones, as retention does.
+func (s *letterShop) retainOnly(order string) {
+	ends, err := s.Admin.ListEndOffsets(s.T.Context(), "usage")
+	s.OK(err)
+	s.put("usage", order)
+	_, err = s.Admin.DeleteRecords(s.T.Context(), ends.Offsets())
+	s.OK(err)
+}
+
 func (s *letterShop) save() string {
 	dir := s.T.TempDir()
 	s.exits(0, "savepoint create --execute "+dir)
@@ -113,6 +144,20 @@ func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 		s.replays("", 0, 202, `counts twice in "s", whose backfill has counted it: backfill "calls" too, then dismiss it`)
 		s.exits(0, execute+"calls")
 		s.exits(0, "dlq list", `counts twice in "s", "calls", whose backfill has counted it: dismiss it`)
+	})
+	withLetter(t, "renamed operator", letterShop{renames: true}, func(s *letterShop) {
+		s.exits(0, execute+"s")
+		s.replays("", 0, 202, isCounted, "so do not replay them")
+	})
+	withLetter(t, "output beside the store", letterShop{hasSink: true}, func(s *letterShop) {
+		s.exits(0, execute+"s")
+		s.replays("", 0, 202, `has counted it: get the record to "app.finals" yourself, then dismiss it`)
+	})
+	withLetter(t, "kept window", letterShop{hasHours: true}, func(s *letterShop) {
+		s.exits(0, execute+"hours s")
+		s.retainOnly("3")
+		s.exits(0, execute+"hours"+accepting, "Kept: ")
+		s.replays("", 0, 208, `counts twice in "s", whose backfill has counted it: check "hours" with `)
 	})
 	withLetter(t, "in a savepoint", letterShop{}, func(s *letterShop) {
 		s.exits(0, execute+"s")
@@ -149,17 +194,22 @@ func TestLetterThatNoBackfillHasCountedIsReplayed(t *testing.T) {
 			s.deploy(false)
 			s.replays("", 1, 216, isCounted)
 		})
+		withLetter(t, "skipped in "+name, shop, func(s *letterShop) {
+			s.put("usage", "7")
+			sendsLetters := s.change
+			s.change = func(service *verbs.Service) { service.Config.OnProcessError = topology.Skip }
+			s.exits(0, execute+"s")
+			s.change, s.alwaysFails = sendsLetters, 0
+			s.deploy(false)
+			s.replays("", 1, 216, isCounted)
+		})
 		withLetter(t, "before the savepoint in "+name, shop, func(s *letterShop) {
 			s.exits(0, execute+"s --start "+s.save())
 			s.replays("", 1, 202)
 		})
 	}
 	withLetter(t, "removed by retention", letterShop{}, func(s *letterShop) {
-		ends, err := s.Admin.ListEndOffsets(s.T.Context(), "usage")
-		s.OK(err)
-		s.put("usage", "3")
-		_, err = s.Admin.DeleteRecords(s.T.Context(), ends.Offsets())
-		s.OK(err)
+		s.retainOnly("3")
 		s.exits(0, execute+"s --allow-missing-history")
 		s.replays("", 1, 206)
 	})
@@ -190,10 +240,20 @@ func TestBackfillAfterAReplayCountsOnce(t *testing.T) {
 		s.stop()
 		dir := s.save()
 		s.exits(0, "dlq replay --execute", "Letters sent: 1.")
-		s.exits(verbs.Negative, execute+"s", "has yet to read the copy")
+		const why = "usage has replayed dead letters"
+		s.exits(0, "backfill --no-save s", "Not checked yet: "+why)
+		s.exits(verbs.Negative, execute+"s", why, "--allow-missing-history")
+		s.exits(0, execute+"s"+accepting, "Accepted: "+why)
 		s.exits(0, execute+"s --start "+dir) // this one does not count the original
 		s.deploy(false)
 		s.replays("", 0, 202)
+	})
+	withLetter(t, "unread and late", letterShop{hasHours: true, lacksTotal: true}, func(s *letterShop) {
+		s.now = s.now.Add(5 * time.Hour)
+		s.put("usage", "3")
+		s.stop()
+		s.exits(0, "dlq replay --execute --state dropped", "Letters sent: 1.")
+		s.exits(0, execute+"hours")
 	})
 	withLetter(t, "repartition topic", letterShop{repartitions: true}, func(s *letterShop) {
 		s.replays("", 1, 202)
