@@ -159,6 +159,11 @@ func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 		s.exits(0, execute+"hours"+accepting, "Kept: ")
 		s.replays("", 0, 208, `counts twice in "s", whose backfill has counted it: check "hours" with `)
 	})
+	withLetter(t, "erased key", letterShop{}, func(s *letterShop) {
+		s.exits(0, erase+"s tea")
+		s.exits(0, execute+"s")
+		s.exits(0, "dlq replay --execute", `may count twice in "s"`, "Letters sent: 0.")
+	})
 	withLetter(t, "in a savepoint", letterShop{}, func(s *letterShop) {
 		s.exits(0, execute+"s")
 		dir := s.save()
