@@ -19,6 +19,10 @@ import (
 func (f *fileJob) judge(v *view, t *tally, isBehind bool) func(*group) error {
 	isClosed, hasFinals := f.closed(v), f.t.upstream.has(isFinal)
 	return func(g *group) error {
+		at := int64(binary.BigEndian.Uint64(g.id()))
+		if f.clock != nil { // else the group has events of any time
+			t.dropReplaced(g, func() diff.Row { return diff.Row{Start: text.Time(at)} })
+		}
 		equal, rest := g.match(false, f.same)
 		t.Equal += equal
 		if f.t.HasEvents {
@@ -27,7 +31,6 @@ func (f *fileJob) judge(v *view, t *tally, isBehind bool) func(*group) error {
 			t.Equal += found
 		}
 		for _, p := range rest {
-			at := int64(binary.BigEndian.Uint64(g.id()))
 			row := diff.Row{Key: f.ids.show(g.id()[8:]), Want: f.values.show(p.want.value), Got: f.values.show(p.got.value)}
 			if f.clock != nil {
 				row.Start = text.Time(at)

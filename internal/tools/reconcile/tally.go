@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
@@ -30,13 +31,16 @@ type tally struct {
 	ignored map[string]int64 // number of rows that are no results to check, by reason
 	moved   int64            // rows that the application has changed while they were read
 
+	backfilled time.Time // see view.lastBackfill
+
 	hasSuspects bool // rows differ without an excuse
 	isUnstable  bool // one of them shows that the target depends on the order
 }
 
 func (v *view) newTally(t *target, wanted string) *tally {
 	return &tally{Report: diff.Report{Name: t.name, Want: wanted, Got: "application"}, target: t, options: &v.Options,
-		doubts: v.doubtsOf(t), ignored: make(map[string]int64), stability: v.newStability(t)}
+		doubts: v.doubtsOf(t), ignored: make(map[string]int64), stability: v.newStability(t),
+		backfilled: v.lastBackfill(t)}
 }
 
 // json decodes a value. It returns nil for an absent one.

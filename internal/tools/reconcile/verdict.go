@@ -26,6 +26,7 @@ func (v *view) judge(t *tally, g *group) {
 		t.leaveOut(tooManyEvents)
 		return
 	}
+	t.dropReplaced(g, func() diff.Row { return t.row(g.id()) })
 	equal, rest := t.match(v, g)
 	cells, twin := g.cells[got], -1
 	if g.isScattered {

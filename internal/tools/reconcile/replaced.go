@@ -1,0 +1,67 @@
+package reconcile
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/tools/backfilled"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+)
+
+// A backfill cannot take a wrong event back. It sends the right one with the same key and time, and
+// a reader that upserts then has only that.
+
+// Replaced returns how many of the first events with one key and time a correction has replaced.
+// wanted is the number of right events. If there are several, no reader can tell which of them a
+// correction stands for.
+//
+// A backfill never repeats the last value, so a repetition is a duplicate and replaces nothing:
+// of 51, 101 and 101, only the 51 is replaced.
+func Replaced[E any](wanted int, sent []E, value func(E) []byte) int {
+	if wanted != 1 || len(sent) == 0 {
+		return 0
+	}
+	n := len(sent) - 1
+	for n > 0 && bytes.Equal(value(sent[n-1]), value(sent[n])) {
+		n--
+	}
+	return n
+}
+
+// byBackfill is the reason for which replaced events are left out.
+const byBackfill = "a backfill has replaced them"
+
+// lastBackfill returns the latest time that a result can have which a backfill has corrected in a
+// topic. It is zero if no store upstream was backfilled.
+func (v *view) lastBackfill(t *target) time.Time {
+	offsets, stamp := slices.Collect(maps.Values(v.after)), int64(0)
+	for n := range t.upstream {
+		if n.WrittenStore != "" {
+			stamp = max(stamp, backfilled.Stamp(v.StoreOf(n), offsets))
+		}
+	}
+	if stamp == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(stamp + meta.ClockSkew)
+}
+
+// dropReplaced takes the replaced events out of a group. row returns its time or its window.
+func (t *tally) dropReplaced(g *group, row func() diff.Row) {
+	if !t.HasEvents || t.isByValue || t.backfilled.IsZero() {
+		return
+	}
+	n := Replaced(len(g.cells[want]), g.cells[got], func(c cell) []byte { return c.value })
+	if n == 0 {
+		return
+	}
+	// The application has sent a later result by itself, so two values for it are a fault.
+	if r := row(); r.Start.After(t.backfilled) || r.End.After(t.backfilled) {
+		return
+	}
+	g.cells[got] = slices.Delete(g.cells[got], 0, n)
+	t.ignored[byBackfill] += int64(n)
+}
