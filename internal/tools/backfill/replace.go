@@ -7,6 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
 // horizons has, by store and partition, the earliest time whose windows have not expired.
@@ -165,9 +166,7 @@ func missingUpdates(want, got []row) (missing []row) {
 
 // missingEvents returns those with one key and time that a topic lacks.
 func missingEvents(want, got []row) []row {
-	if len(want) == 1 && len(got) > 1 { // a reader that upserts has only the last one
-		got = got[len(got)-1:]
-	}
+	got = got[reconcile.Replaced(len(want), got, func(r row) []byte { return r.Value }):]
 	sent := make(map[string]int)
 	for _, r := range got {
 		sent[string(r.Value)]++
