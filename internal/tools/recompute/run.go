@@ -24,6 +24,7 @@ type Pass struct {
 	Hooks local.Hooks
 	// Fetched sees the records of the users' topics before the tasks do. It may be nil.
 	Fetched func(local.Partition, []engine.Record)
+	Skips   []string // records of the users' topics to leave out, besides Env.SkipRecords
 }
 
 // Run is an open recomputation. Advance takes it to a goal within its span.
@@ -39,6 +40,7 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 	c := local.Config{Graph: j.Graph, Env: j.env(), Memory: j.Memory, Ranges: maps.Clone(pass.Span.Ranges),
 		Order: pass.Order, Hooks: pass.Hooks, Overlaps: true, Loads: make(map[local.Partition]int64)}
 	c.Disk = func() (state.Backend, error) { return scratch.New(j.Dir, j.Memory/8) }
+	c.Env.SkipRecords = append(c.Env.SkipRecords, pass.Skips...)
 	var recs []engine.Record
 	done, total := int64(0), pass.Span.Size()
 	c.Fetch = func(p local.Partition, left local.Range) (_ []engine.Record, next int64, err error) {
