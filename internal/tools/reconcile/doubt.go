@@ -26,6 +26,8 @@ type doubt struct {
 	concerns func(diff.Row) bool
 	// before, unless it is 0, narrows it to rows that depend on input up to this event time.
 	before int64
+	// isByTrail is set if only view.trail can narrow it.
+	isByTrail bool
 }
 
 // raise returns the doubt with this node and text. A new one concerns all rows. It has no effect if
@@ -64,6 +66,8 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			x.concerns = isOneSided
 		} else if d.concerns != nil && v.keepsKeys(d.node, t.upstream) && (t.HasSlots || !v.endsInSlots(t.upstream)) {
 			x.concerns = d.concerns
+		} else if d.kind.isOfLetters {
+			x.concerns, x.isByTrail = func(r diff.Row) bool { return v.trail.mayReach(t, r) }, true
 		} else if reach, ok := v.reach(d.node, t); ok && d.before > 0 {
 			sure := time.UnixMilli(d.before + reach).UTC()
 			x.concerns = func(r diff.Row) bool { return r.Start.Before(sure) }

@@ -202,11 +202,31 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 	}
 	if x.target.unfit != "" {
 		x.skip(x.target.name + ": " + x.target.unfit)
-	} else if err := x.compareSent(v, o, x.compareRows(v, theirs)); err != nil {
+	} else if err := x.compareKey(v, o, theirs); err != nil {
 		return err
 	}
 	x.unlistDrops(v)
 	return nil
+}
+
+// compareKey compares the key with the store, and its expired windows with the outputs.
+func (x *explainer) compareKey(v *view, o local.Order, theirs map[place][]byte) error {
+	t, gone := x.compareRows(v, theirs)
+	if t.needsTrail() {
+		j, own := x.subJob(), *x.target
+		own.selects = func(r diff.Row) bool { return text.Plain(r.Key) == x.plain }
+		j.targets = []*target{&own}
+		if !own.hasWindows() { // the period only selects the steps
+			j.Since, j.Until = time.Time{}, time.Time{}
+		}
+		if err := v.trail.follow(j, v, o); err != nil {
+			return err
+		}
+		t, gone = x.compareRows(v, theirs)
+	}
+	x.Doubts = append(x.Doubts, t.Doubts...)
+	x.Differences = append(x.Differences, t.report().Rows...)
+	return x.compareSent(v, o, gone)
 }
 
 // skip says why rows are not compared.
@@ -218,8 +238,8 @@ func (x *explainer) skip(why string) {
 }
 
 // compareRows compares the key with the store, and returns the windows that have left it.
-func (x *explainer) compareRows(v *view, theirs map[place][]byte) (gone []expiredWindow) {
-	t := v.newTally(x.target, "recomputed")
+func (x *explainer) compareRows(v *view, theirs map[place][]byte) (t *tally, gone []expiredWindow) {
+	t = v.newTally(x.target, "recomputed")
 	t.options = &Options{Tolerance: x.Tolerance, Show: -1}
 	for p, value := range x.rows {
 		row := t.row([]byte(p.id))
@@ -235,9 +255,7 @@ func (x *explainer) compareRows(v *view, theirs map[place][]byte) (gone []expire
 			gone = append(gone, expiredWindow{start: row.Start, end: row.End, last: text.Time(at)})
 		}
 	}
-	x.Doubts = append(x.Doubts, t.Doubts...)
-	x.Differences = append(x.Differences, t.report().Rows...)
-	return gone
+	return t, gone
 }
 
 // unlistDrops removes the drops that may not have happened. If the application has dropped some

@@ -70,6 +70,7 @@ type view struct {
 	tasks   []taskFacts
 	lost    []taskLosses
 	records int64 // in the span
+	trail   trail
 
 	// Derived.
 	doubts    []*doubt

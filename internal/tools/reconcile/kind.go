@@ -28,6 +28,7 @@ type kind struct {
 	help   string // is only in the manual
 	// needsDisorder is set if the kind explains nothing where Ordered holds: see view.isDecided.
 	needsDisorder bool
+	isOfLetters   bool // it explains only the rows that dead letters reach: see trail
 
 	format string // of text and remedy
 }

@@ -50,13 +50,13 @@ var (
 	skippedInside = define(kind{name: "skipped_inside", in: withLog,
 		text: "the application skips <record>, which the input does not show",
 		help: useStart})
-	replayedInput = define(kind{name: "replayed_input", in: withLog,
+	replayedInput = define(kind{name: "replayed_input", in: withLog, isOfLetters: true,
 		text:   "<topic> has replayed dead letters, whose originals may pass now",
 		remedy: useSavepoint})
-	replayedInside = define(kind{name: "replayed_inside", in: withLog,
+	replayedInside = define(kind{name: "replayed_inside", in: withLog, isOfLetters: true,
 		text:   "dead letters of <node> may have been replayed, which the input does not show",
 		remedy: "see `dlq list`"})
-	otherLetters = define(kind{name: "other_letters", in: withLog,
+	otherLetters = define(kind{name: "other_letters", in: withLog, isOfLetters: true,
 		text:   "the application has sent other dead letters at <node> than the recomputation",
 		remedy: "see `dlq list`"})
 	moreLosses = define(kind{name: "more_losses", in: withLog, needsDisorder: true,

@@ -74,11 +74,16 @@ func (j *job) readLetters(w *witness) error {
 		j.between(&period)
 		err := j.c.Read(j.ctx, r, func(rec changelog.Record) error {
 			headers := recompute.HeadersOf(&rec)
-			if period.From <= rec.Offset && rec.Offset < period.End {
+			isInPeriod := period.From <= rec.Offset && rec.Offset < period.End
+			if isInPeriod {
 				w.countLetter(rec.Key, headers, -1)
 			}
+			mayHaveCopy := false
 			if hasReplayed {
-				w.doubtReplayOf(rec.Key, headers)
+				mayHaveCopy = w.doubtReplayOf(rec.Key, headers)
+			}
+			if l, ok := w.letterOf(rec.Key, headers); ok && (isInPeriod || mayHaveCopy) {
+				w.trail.add(w.inputs[l.topic], l.topic, rec.Key, rec.Value)
 			}
 			return nil
 		})
@@ -89,13 +94,16 @@ func (j *job) readLetters(w *witness) error {
 	return nil
 }
 
-// doubtReplayOf sees a dead letter that may have been replayed. In a user's topic, doubtReplays
-// would find the copy.
-func (w *witness) doubtReplayOf(key []byte, headers []engine.Header) {
+// doubtReplayOf sees a dead letter that may have been replayed, and reports whether it is of a
+// repartition topic. In a user's topic, doubtReplays would find the copy.
+func (w *witness) doubtReplayOf(key []byte, headers []engine.Header) bool {
 	l, ok := w.letterOf(key, headers)
-	if in := w.inputs[l.topic]; ok && in != nil && in.Repartition {
+	in := w.inputs[l.topic]
+	isInside := ok && in != nil && in.Repartition
+	if isInside {
 		w.doubtLetter(l, replayedInside)
 	}
+	return isInside
 }
 
 // doubtLetters compares the dead letters of both sides.
@@ -103,6 +111,9 @@ func (w *witness) doubtLetters() {
 	for l, more := range w.letters {
 		if more != 0 {
 			w.doubtLetter(l, otherLetters)
+		}
+		if more > 0 { // the record fails only here, so no recomputation shows which rows it has reached
+			w.trail.lose()
 		}
 	}
 }

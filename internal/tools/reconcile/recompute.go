@@ -139,6 +139,7 @@ func (j *job) recomputed(put func(t *target, partition int32, key, value []byte,
 type comparison struct {
 	*witness
 	job    *job
+	order  local.Order
 	rows   *ledger
 	behind map[*target]bool // unread input would change rows of the period
 }
@@ -206,7 +207,7 @@ func (j *job) compare(o local.Order) (_ *comparison, err error) {
 	}); err != nil {
 		return nil, err
 	}
-	return &comparison{w, j, l, behind}, w.homes.findSplits(j.ctx)
+	return &comparison{w, j, o, l, behind}, w.homes.findSplits(j.ctx)
 }
 
 // tallies judges each row. It takes the stability from before, unless that is nil.
@@ -233,7 +234,7 @@ func (c *comparison) tallies(before []*tally) (all []*tally, err error) {
 
 // confirmed is tallies without the differences that depend on the order.
 func (c *comparison) confirmed() ([]*tally, error) {
-	all, err := c.tallies(nil)
+	all, err := c.followed()
 	open := slices.DeleteFunc(slices.Clone(all), func(t *tally) bool { return !t.hasSuspects })
 	if err != nil || len(open) == 0 {
 		return all, err

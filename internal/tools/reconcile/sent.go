@@ -88,9 +88,15 @@ func (x *explainer) compareSent(v *view, o local.Order, gone []expiredWindow) er
 	return nil
 }
 
-func (x *explainer) tallyOutputs(o local.Order, selects func(diff.Row) bool) ([]*tally, error) {
+// subJob returns a job that can have targets of its own.
+func (x *explainer) subJob() *job {
 	j := *x.job
 	j.facts = new(*x.facts)
+	return &j
+}
+
+func (x *explainer) tallyOutputs(o local.Order, selects func(diff.Row) bool) ([]*tally, error) {
+	j := x.subJob()
 	j.Since, j.Until = time.Time{}, time.Time{} // the time of a result may be after the period
 	for _, t := range x.outputs() {
 		t.selects = selects
@@ -104,5 +110,5 @@ func (x *explainer) tallyOutputs(o local.Order, selects func(diff.Row) bool) ([]
 		return nil, err
 	}
 	defer c.rows.Discard()
-	return c.tallies(nil)
+	return c.followed()
 }

@@ -191,9 +191,10 @@ func (w *witness) changed(d *state.Decl, key, value []byte, at int64) {
 // topic of their letters.
 func (w *witness) doubtReplays(topic string, recs []engine.Record) {
 	for i, in := 0, w.inputs[topic]; in != nil && i < len(recs); i++ {
-		if slices.ContainsFunc(recs[i].Headers, func(h engine.Header) bool { return h.Key == "kolk.replay" }) {
+		if slices.ContainsFunc(recs[i].Headers, func(h engine.Header) bool { return h.Key == engine.ReplayHeader }) {
 			d := w.raise(replayedInput, in.Node, topic)
 			w.doubtKey(d, topic, recs[i].Key, -1)
+			w.trail.add(in, topic, recs[i].Key, recs[i].Value)
 		}
 	}
 }
