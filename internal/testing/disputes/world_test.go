@@ -44,17 +44,19 @@ func builder(declare job) *topology.Builder {
 type world struct {
 	*apptest.World
 	maxAhead, closeIdle time.Duration
+	onError             topology.Policy
 }
 
 func inWorld(t *testing.T, body func(w *world)) {
-	apptest.Run(t, map[string]int32{"usage": 1, "prices": 1, "invoices": 1, "wide": 3}, func(w *apptest.World) {
+	topics := map[string]int32{"usage": 1, "prices": 1, "invoices": 1, "dead": 1, "wide": 3}
+	apptest.Run(t, topics, func(w *apptest.World) {
 		body(&world{World: w})
 	})
 }
 
 func (w *world) config() kolk.Config {
 	c := w.Config("app")
-	c.MaxAhead, c.CloseIdle = w.maxAhead, w.closeIdle
+	c.MaxAhead, c.CloseIdle, c.OnProcessError = w.maxAhead, w.closeIdle, w.onError
 	return c
 }
 

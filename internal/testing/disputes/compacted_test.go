@@ -1,0 +1,60 @@
+//go:build scenarios
+
+package disputes
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// compactFirst takes the first record of the prices away, as compaction does.
+func (w *world) compactFirst() {
+	w.truncate("prices", 1)
+	_, err := kadm.NewClient(w.Client).AlterTopicConfigs(w.T.Context(),
+		[]kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "prices")
+	w.OK(err)
+}
+
+func priced(combine func(a, b int64) int64) job {
+	return func(b *topology.Builder) {
+		b.Ordered()
+		b.Stream(usage).JoinTable(b.Table("prices", prices, few), func(n, price int64) int64 { return n * price }).
+			GroupByKey().Reduce("totals", few, combine)
+	}
+}
+
+// The application's total of drops is as large as that of the recomputation, but for another record.
+func TestExplainListsNoDropThatCompactionCauses(t *testing.T) {
+	last := func(_, b int64) int64 { return b }
+	for code, declare := range map[int]job{verbs.CannotTell: priced(add), 0: priced(last)} {
+		inWorld(t, func(w *world) {
+			w.send(prices, "tea", 2, -5*time.Hour)
+			w.send(usage, "gum", 1, -4*time.Hour)
+			w.send(usage, "tea", 50, -3*time.Hour)
+			w.send(prices, "tea", 3, -2*time.Hour)
+			w.send(usage, "tea", 1, -time.Hour)
+			w.run(declare)
+			w.truncate("usage", 1)
+			w.compactFirst()
+			w.command(code, declare, "explain totals tea", "1 changes, 0 dropped records", "Not listed: 1 records")
+		})
+	}
+}
+
+func TestExplainListsRealDropsAfterCompaction(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.send(prices, "tea", 2, -5*time.Hour)
+		w.send(usage, "gum", 1, -4*time.Hour)
+		w.send(usage, "tea", 50, -3*time.Hour)
+		w.send(prices, "tea", 3, -2*time.Hour)
+		w.run(priced(add))
+		w.compactFirst()
+		w.command(0, priced(add), "explain totals gum", "1 dropped records", "no_row")
+		w.command(verbs.CannotTell, priced(add), "explain totals tea", "0 dropped records", "Not listed: 1 records")
+	})
+}
