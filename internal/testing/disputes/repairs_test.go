@@ -117,8 +117,9 @@ func TestOnlyABackfillReplacesAnInvoice(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.billWrongly(sendWindows)
 		w.beside(right, repair)
-		w.send(usage, "c1", 7, time.Hour) // its window is later than the backfill
-		w.send(usage, "c1", 1, 3*time.Hour)
+		w.Wait(4 * time.Hour)
+		w.send(usage, "c1", 7, -2*time.Hour) // its window is later than the backfill
+		w.send(usage, "c1", 1, 0)
 		w.run(right)
 		w.command(0, right, "reconcile --topic invoices")
 		later := w.lastInvoice()

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -24,8 +23,6 @@ type doubt struct {
 	why  string
 	// concerns narrows the doubt to some rows, as far as their keys are those of the node.
 	concerns func(diff.Row) bool
-	// before, unless it is 0, narrows it to rows that depend on input up to this event time.
-	before int64
 	// isByTrail is set if only view.trail can narrow it.
 	isByTrail bool
 }
@@ -57,6 +54,7 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		}
 		own = append(own, doubt{kind: mixedUpdates, why: why, concerns: all})
 	}
+	own = append(own, v.doubtLimits(t)...)
 	for _, d := range v.doubts {
 		if !t.upstream[d.node] {
 			continue
@@ -68,12 +66,8 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			x.concerns = d.concerns
 		} else if d.kind.isOfLetters {
 			x.concerns, x.isByTrail = func(r diff.Row) bool { return v.trail.mayReach(t, r) }, true
-		} else if reach, ok := v.reach(d.node, t); ok && d.before > 0 {
-			sure := time.UnixMilli(d.before + reach).UTC()
-			x.concerns = func(r diff.Row) bool { return r.Start.Before(sure) }
-			if since := sure.Add(time.Second); since.Before(time.Now()) { // a later one would select no result
-				x.why += ", or --since " + since.Format(time.RFC3339)
-			}
+		} else if d.kind == compactedInput {
+			x.endAt(v.uncompactedFrom(t, d.node))
 		}
 		own = append(own, x)
 	}
@@ -203,20 +197,6 @@ func (f *facts) mayDelete(n *graph.Node) bool {
 		s.Value.Type().Kind() == reflect.Pointer)
 }
 
-// reach returns for how many ms a record of a source can change the rows of a target. ok is false
-// if there is no limit.
-func (f *facts) reach(source *graph.Node, t *target) (ms int64, ok bool) {
-	for n := range t.upstream {
-		if d := f.StoreOf(n); f.upstream(n)[source] && d.Name != "" {
-			if d.Layout.Form != state.ByWindow || n.IsProcessor {
-				return 0, false
-			}
-			ms += d.Retention
-		}
-	}
-	return ms, t.hasTimes()
-}
-
 // doubtOperators finds the operators whose results depend on more than other orders can show.
 func (v *view) doubtOperators() {
 	v.doubtDisorder()
@@ -266,12 +246,6 @@ func (v *view) doubtHistory() {
 		if c.Moved() || c.Meta.Foreign {
 			v.raise(movedOffsets, in.Node, p.Topic)
 		}
-		if v.Start == nil && v.hasUnknownStart(p) {
-			v.raise(laterStart, in.Node, p.Topic)
-		}
-		if c.Meta.RestoredAt() != start.Meta.RestoredAt() {
-			v.raise(restored, in.Node)
-		}
 		lacks := func(name string) bool {
 			since := c.Since(meta.NameHash(name), false)
 			return since >= 0 && !in.IsMatch() && since != start.Since(meta.NameHash(name), false)
@@ -297,18 +271,6 @@ func (v *view) doubtHistory() {
 			v.doubtNudges(sub, &c.Meta)
 		}
 	}
-}
-
-// hasUnknownStart reports whether a start position may have skipped records of a partition, and the
-// offsets do not say which.
-func (v *view) hasUnknownStart(p local.Partition) bool {
-	in := v.inputs[p.Topic]
-	if _, isKnown := v.after.Began(p); isKnown || in.Pattern != nil {
-		return false
-	}
-	declared := cmp.Or(in.Match.Anchor, in)
-	c := v.after[local.Partition{Topic: declared.Full(v.Env.App), Number: p.Number}]
-	return declared.Start != graph.Start{} || c.HadStartPosition()
 }
 
 // doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes

@@ -35,8 +35,10 @@ type Explanation struct {
 	Expired int           `json:"expired"`
 	Sent    []diff.Report `json:"sent"`
 	Unsent  int           `json:"unsent"`
-	// Unlisted counts the drops of the recomputation that the application's totals do not confirm.
-	Unlisted int64 `json:"unlisted"`
+	// Unlisted counts the drops of the recomputation that may not have happened. LacksRows is set if
+	// the reason for some is that a joined table has lost rows, and not the application's totals.
+	Unlisted  int64 `json:"unlisted"`
+	LacksRows bool  `json:"lacks_rows,omitzero"`
 }
 
 func (x *Explanation) hasDifferences() bool {
@@ -64,7 +66,7 @@ type Step struct {
 	Node       string         `json:"node,omitzero"`    // that has dropped it
 	Label      string         `json:"-"`                // of Node
 
-	loss taskLoss
+	site dropSite
 }
 
 // place names a row of the key.
@@ -80,11 +82,11 @@ type explainer struct {
 	key        []byte
 	plain      string
 	rows       map[place][]byte
-	moved      map[place]bool  // nil until the recomputation is at the first position
-	isKeyed    map[string]bool // by topic: its records have the keys of the store
-	times      map[place]int64 // the event time of each row
-	drops      map[taskLoss]int64
-	isRuledOut bool // the recomputation has lost more records than the application
+	moved      map[place]bool       // nil until the recomputation is at the first position
+	isKeyed    map[string]bool      // by topic: its records have the keys of the store
+	times      map[place]int64      // the event time of each row
+	drops      map[dropSite][]int64 // their event times
+	isRuledOut bool                 // the recomputation has lost more records than the application
 }
 
 // Explain recomputes one key of the only store in o.Stores. key is as on a command line.
@@ -182,13 +184,14 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 	x.Explanation = Explanation{Store: x.Store, Key: x.Key, IsCompared: x.target.unfit == "",
 		Steps: []Step{}, Differences: []diff.Row{}, Doubts: []string{}}
 	x.rows, x.moved = make(map[place][]byte), nil
-	x.times, x.drops = make(map[place]int64), make(map[taskLoss]int64)
+	x.times, x.drops = make(map[place]int64), make(map[dropSite][]int64)
 	for p := range theirs {
 		x.rows[p] = nil
 	}
 	maps.Copy(x.rows, saved)
 	w := v.newWitness()
-	if err := x.replay(v, o, w.watch(local.Hooks{Step: x.step, Dropped: x.dropped}), w, func(r *recompute.Run) error {
+	step := func(t *local.Task, rec *engine.Rec, from local.Origin) error { return x.step(v, t, rec, from) }
+	if err := x.replay(v, o, w.watch(local.Hooks{Step: step, Dropped: x.dropped}), w, func(r *recompute.Run) error {
 		if err := r.Approach(v.before, x.catalog); err != nil {
 			return err
 		}
@@ -258,19 +261,6 @@ func (x *explainer) compareRows(v *view, theirs map[place][]byte) (t *tally, gon
 	return t, gone
 }
 
-// unlistDrops removes the drops that may not have happened. If the application has dropped some
-// records like that, but fewer, only an equal value shows that this key's were among them.
-func (x *explainer) unlistDrops(v *view) {
-	excess := v.excessLosses(x.target.upstream)
-	x.isRuledOut = len(excess) > 0
-	for loss, total := range excess {
-		if total == 0 || !x.IsConfirmed() {
-			x.Drops, x.Unlisted = x.Drops-x.drops[loss], x.Unlisted+x.drops[loss]
-			x.Steps = slices.DeleteFunc(x.Steps, func(s Step) bool { return s.loss == loss })
-		}
-	}
-}
-
 // add keeps a step, with the value of its record. value is nil without one.
 func (x *explainer) add(s Step, from local.Origin, topic string, value []byte, headers []engine.Header) {
 	if from.Partition != nil {
@@ -284,12 +274,17 @@ func (x *explainer) add(s Step, from local.Origin, topic string, value []byte, h
 	}
 }
 
-func (x *explainer) step(t *local.Task, rec *engine.Rec, from local.Origin) error {
+func (x *explainer) step(v *view, t *local.Task, rec *engine.Rec, from local.Origin) error {
 	if t.StoreNamed(x.Store) == nil {
 		return nil
 	}
 	var steps []Step
 	err := t.Flush(func(d *state.Decl, id, value []byte, at int64) error {
+		if v.seeRow != nil { // the replay no longer gets the rows that are flushed here
+			if err := v.seeRow(t.Partition, d, id, value, at); err != nil {
+				return err
+			}
+		}
 		if d != x.target.store.Decl || !x.isOwn(id) {
 			return nil
 		}
@@ -342,11 +337,11 @@ func (x *explainer) dropped(d engine.Drop, from local.Origin) {
 		return
 	}
 	if x.hasKey(d.Topic, d.Key, d.Headers) || !x.isKeyed[d.Topic] && x.mentionsKey(d) {
-		loss := taskLoss{d.Task, d.Reason}
+		site, at := dropSite{taskLoss{d.Task, d.Reason}, x.named(d.Node)}, max(d.Time, 0)
 		x.Drops++
-		x.drops[loss]++
-		x.add(Step{Time: text.Time(max(d.Time, 0)), Dropped: d.Reason, Node: d.Node, Label: x.named(d.Node).Label(),
-			loss: loss}, from, d.Topic, d.Value, d.Headers)
+		x.drops[site] = append(x.drops[site], at)
+		x.add(Step{Time: text.Time(at), Dropped: d.Reason, Node: d.Node, Label: site.node.Label(), site: site},
+			from, d.Topic, d.Value, d.Headers)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
@@ -71,6 +72,10 @@ type view struct {
 	lost    []taskLosses
 	records int64 // in the span
 	trail   trail
+	// limitsOf is recompute.Reach.Of, and seeRow the hook of that Reach for rows. seeRow may
+	// be nil.
+	limitsOf func(...*graph.Node) recompute.Limits
+	seeRow   func(partition int32, d *state.Decl, key, value []byte, at int64) error
 
 	// Derived.
 	doubts    []*doubt
@@ -79,7 +84,10 @@ type view struct {
 	thinned   []*graph.Node // sources that may have lost records to compaction
 }
 
-func (f *facts) newView() *view { return &view{facts: f, incomplete: make(map[*target]string)} }
+func (f *facts) newView() *view {
+	return &view{facts: f, incomplete: make(map[*target]string),
+		limitsOf: func(...*graph.Node) recompute.Limits { return nil }}
+}
 
 // taskFacts describes a task at the end of a recomputation.
 type taskFacts struct {

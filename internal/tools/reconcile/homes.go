@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/grown"
 )
 
@@ -171,4 +172,18 @@ func (w *witness) splitBefore(t *target) string {
 		return splitKey.say(topic, key, in.partitions[0], in.partitions[1], in.users[i].Label())
 	}
 	return ""
+}
+
+// reach returns for how many ms a record of a source can change the rows of a target. ok is false
+// if there is no limit.
+func (f *facts) reach(source *graph.Node, t *target) (ms int64, ok bool) {
+	for n := range t.upstream {
+		if d := f.StoreOf(n); f.upstream(n)[source] && d.Name != "" {
+			if d.Layout.Form != state.ByWindow || n.IsProcessor {
+				return 0, false
+			}
+			ms += d.Retention
+		}
+	}
+	return ms, t.hasTimes()
 }

@@ -36,13 +36,13 @@ type kindCase struct {
 
 var kindCases = []kindCase{
 	{kind: truncatedInput, declare: hourly, beside: probe{hour: 100}, fact: func(s *scene) {
-		s.gaps[firstWords], s.first["words"] = recompute.Gap{IsTruncated: true}, 1
+		s.limit(recompute.Retention, hourMs)
 	}},
 	{kind: compactedInput, declare: counted, fact: func(s *scene) {
 		s.gaps[firstWords] = recompute.Gap{MayBeThinned: true}
 	}},
 	{kind: laterStart, declare: counted, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Source.FirstCount = meta.Some(2) })
+		s.limit(recompute.UnknownStart, engine.Never)
 	}},
 	{kind: movedOffsets, declare: counted, fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.Source.Offset = meta.Some(7) })
@@ -52,7 +52,7 @@ var kindCases = []kindCase{
 		s.reset = &control.Reset{Time: time.Unix(1, 0)}
 	}},
 	{kind: restored, declare: counted, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.SetClock(meta.RestoredClock(), 1) })
+		s.limit(recompute.Restore, engine.Never)
 	}},
 	{kind: addedStore, declare: counted, fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.PartitionTime = 0 })
@@ -329,7 +329,7 @@ func TestKindAppliesOnlyToItsComparisons(t *testing.T) {
 	for m, want := range map[mode]diff.Verdict{allKeys: diff.CannotTell, withFile: diff.Different,
 		withVersion: diff.Different} {
 		s := newScene(t, m, counted)
-		s.gaps[firstWords] = recompute.Gap{IsTruncated: true}
+		s.limit(recompute.Retention, engine.Never)
 		if v, _ := s.derive().verdict(probe{}); v != want {
 			t.Errorf("mode %04b: %v, want %v", m, v, want)
 		}

@@ -45,6 +45,14 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 	if w != nil {
 		pass.Fetched = w.fetched
 	}
+	if w != nil && j.is(withLog) { // two versions have the same past
+		reach, err := j.source.Reach(v.after, v.Span, j.catalog)
+		if err != nil {
+			return err
+		}
+		reach.Watch(&pass)
+		v.limitsOf, v.seeRow = reach.Of, pass.Hooks.Row
+	}
 	return j.source.Replay(pass, func(r *recompute.Run) error {
 		if w != nil {
 			w.gaps = r.Gaps() // doubtLosses needs to know of retention before the end

@@ -80,6 +80,17 @@ func (s *scene) commit(change func(*meta.Meta)) {
 	s.after[firstWords] = c
 }
 
+// limit says that all that follows from the topic "words" can be recomputed only from a time on.
+func (s *scene) limit(k recompute.Kind, from int64) {
+	source, bound := s.inputs["words"].Node, recompute.Bound{From: from}
+	s.limitsOf = func(of ...*graph.Node) recompute.Limits {
+		if !s.upstream(of...)[source] {
+			return nil
+		}
+		return recompute.Limits{{Cause: &recompute.Cause{Kind: k, Topic: "words", Node: source}, Starts: bound, Times: bound}}
+	}
+}
+
 // advance sets the clock of the store "r" in the application.
 func (s *scene) advance(hour int64) {
 	part := meta.Part{Name: meta.NameHash(s.StoreOf(s.node()).Full()), Since: -1, Left: -1,

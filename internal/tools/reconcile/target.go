@@ -30,6 +30,7 @@ type target struct {
 	log        string      // the topic with its rows
 	store      *text.Store // nil for a topic
 	key, value *text.Codec
+	ends       []*graph.Node // the writers or the sinks
 	upstream   nodes
 	isByTime   bool   // ids have a time appended
 	isByValue  bool   // events have no times: see walk
@@ -103,7 +104,7 @@ func (j *job) allTargets() (all []*target) {
 	for _, s := range j.catalog.Stores() {
 		writers := j.Writers[s.Decl.Name]
 		t := &target{name: "store " + s.Decl.Name, log: s.Changelog, store: s, key: s.Key, value: s.Value,
-			upstream: j.upstream(writers...)}
+			ends: writers, upstream: j.upstream(writers...)}
 		switch {
 		case s.Decl.Layout.IsInternal:
 			t.unfit = "it is an internal store, which is checked through the results downstream"
@@ -138,7 +139,7 @@ func (j *job) topicTarget(name string) *target {
 		topic, _ = j.catalog.Topic(j.Output[sinks[0]].Name)
 	}
 	t := &target{Shape: j.shapeOf(sinks), name: "topic " + name, log: name, key: topic.Key, value: topic.Value,
-		upstream: j.upstream(sinks...)}
+		ends: sinks, upstream: j.upstream(sinks...)}
 	if slices.Contains(j.Tables, name) || j.is(rowByRow) && t.followsRows {
 		t.Shape = t.AsTable()
 		t.isMixed = t.isMixed && (!t.followsRows || j.IsSecondLook) // else the user takes the last event for the row

@@ -23,7 +23,6 @@ type witness struct {
 	timed   map[*graph.Input][]timedNode  // downstream of each repartition topic, in its sub-topology
 	tables  map[string]*tableInput        // by topic
 	read    map[local.Partition]int64     // number of records
-	first   map[string]int64              // by topic: the latest time at which a partition's records begin
 	oldest  map[string]int64              // by topic: the time of its earliest record
 	failed  map[string]int                // records, by topic
 	letters map[letter]int                // how many more the recomputation has than the application
@@ -59,7 +58,7 @@ func byName(a, b local.Partition) int {
 
 func (v *view) newWitness() *witness {
 	w := &witness{view: v, timed: map[*graph.Input][]timedNode{}, tables: v.tableInputs(),
-		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
+		read: map[local.Partition]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
 		room: v.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
 	for _, in := range v.inputs {
@@ -143,9 +142,6 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 		w.homes.see(p, recs)
 	}
 	t := w.tables[p.Topic]
-	if w.read[p] == 0 {
-		w.first[p.Topic] = max(w.first[p.Topic], recs[0].Time)
-	}
 	w.read[p] += int64(len(recs))
 	oldest := slices.MinFunc(recs, func(a, b engine.Record) int { return cmp.Compare(a.Time, b.Time) }).Time
 	if before, ok := w.oldest[p.Topic]; !ok || oldest < before {
@@ -286,14 +282,10 @@ func (w *witness) doubtInputs() {
 				w.raise(thinnedRowsForOne, n, p.Topic, n.Label())
 			}
 		}
-		switch {
-		case isThinned:
+		_, isByRetention := w.limitAt(recompute.Retention, in.Node, in.Node)
+		isStartCompacted := w.gaps[p].IsTruncated && !isByRetention
+		if isThinned || isStartCompacted {
 			w.raise(compactedInput, in.Node, p.Topic)
-		case w.gaps[p].IsTruncated:
-			d := w.raise(truncatedInput, in.Node, p.Topic)
-			if d.before = max(d.before, w.first[p.Topic]); w.read[p] == 0 {
-				d.before = max(d.before, w.after[p].Meta.PartitionTime)
-			}
 		}
 	}
 	for _, name := range w.Env.SkipRecords {

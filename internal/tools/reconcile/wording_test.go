@@ -14,7 +14,7 @@ import (
 func TestNoSinceInTheFutureIsAdvised(t *testing.T) {
 	for first, isAdvised := range map[int64]bool{1: true, time.Now().UnixMilli(): false} {
 		s := newScene(t, withLog, hourly)
-		s.gaps[firstWords], s.first["words"] = recompute.Gap{IsTruncated: true}, first
+		s.limit(recompute.Retention, first+hourMs)
 		s.derive()
 		j := &job{facts: s.facts, source: new(recompute.Job)}
 		var text string

@@ -45,6 +45,8 @@ func explainCommand(e *Env) *cobra.Command {
 			case x.Unsent > 0:
 				return exit(CannotTell, "expired windows were not compared; give a later --since, or compare the outputs: %s",
 					e.Command("reconcile"))
+			case x.Changes+x.Drops == 0 && x.LacksRows:
+				return exit(CannotTell, "a joined table has lost the rows of that time; give --start a later savepoint")
 			case x.Changes+x.Drops == 0 && x.Unlisted > 0:
 				return exit(CannotTell, "the recomputation drops records that the application has not dropped; "+
 					"use the build that it runs")
@@ -82,8 +84,11 @@ func showExplanation(e *Env, x reconcile.Explanation) {
 		e.Out.Say("The first %d are not shown: give --show 0, or --until.", hidden)
 	}
 	if x.Unlisted > 0 {
-		e.Out.Say("Not listed: %d records that the recomputation drops. The application has counted fewer such drops.",
-			x.Unlisted)
+		why := "The application has counted fewer such drops."
+		if x.LacksRows {
+			why = "The rows that the application has joined may be gone."
+		}
+		e.Out.Say("Not listed: %d records that the recomputation drops. %s", x.Unlisted, why)
 	}
 	showSent(e, x)
 	for _, r := range x.Differences {

@@ -1,0 +1,91 @@
+package reconcile
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
+)
+
+// recompute.Reach says which results can still be recomputed. This file turns its limits into
+// doubts. A backfill goes by the same limits, so the windows that it keeps are never "different".
+// The causes that are not named here have doubts that tell keys or tasks apart.
+
+// doubtLimits returns the doubts about the rows of a target whose history is gone.
+func (v *view) doubtLimits(t *target) (own []doubt) {
+	for _, l := range v.limitsOf(t.ends...) {
+		var d doubt
+		switch l.Kind {
+		case recompute.Retention:
+			d = doubt{kind: truncatedInput, why: truncatedInput.say(l.Topic)}
+		case recompute.UnknownStart:
+			d = doubt{kind: laterStart, why: laterStart.say(l.Topic)}
+		case recompute.Restore:
+			d = doubt{kind: restored, why: restored.say()}
+		default:
+			continue
+		}
+		d.endAt(t.completeFrom(l))
+		own = append(own, d)
+	}
+	return own
+}
+
+// completeFrom returns the earliest time of a row that a limit does not concern.
+func (t *target) completeFrom(l recompute.Limit) int64 {
+	switch {
+	case t.hasWindows():
+		return l.Starts.From
+	case t.HasEvents:
+		return l.Times.From
+	}
+	return engine.Never
+}
+
+// uncompactedFrom returns the earliest time of a row that the compaction of a source cannot have
+// changed. Without Ordered there is none: a record may have met a row that was replaced long before.
+// Reach has no limit where the last value of each key is right, but single events may still differ.
+func (v *view) uncompactedFrom(t *target, source *graph.Node) int64 {
+	if l, ok := v.limitAt(recompute.Compaction, source, t.ends...); ok && v.isInOrder(t) {
+		return t.completeFrom(l)
+	}
+	return engine.Never
+}
+
+// limitAt returns the limit of some nodes that has a cause at a source.
+func (v *view) limitAt(k recompute.Kind, source *graph.Node, of ...*graph.Node) (recompute.Limit, bool) {
+	for _, l := range v.limitsOf(of...) {
+		if l.Kind == k && l.Node == source {
+			return l, true
+		}
+	}
+	return recompute.Limit{}, false
+}
+
+// endAt makes a doubt concern the rows that begin before a time.
+func (d *doubt) endAt(from int64) {
+	d.concerns = func(r diff.Row) bool { return from == engine.Never || r.Start.UnixMilli() < from }
+	if from < time.Now().UnixMilli() { // a later one would select no result
+		since := time.UnixMilli(from + 999).UTC() // the format cuts the ms off
+		d.why += ", or --since " + since.Format(time.RFC3339)
+	}
+}
+
+// lostRows returns the event time before which a join at a node, or upstream, may lack rows that
+// the application had. hasLostRecords reports whether records of the streams are gone too.
+func (v *view) lostRows(n *graph.Node) (before int64, hasLostRecords bool) {
+	for _, l := range v.limitsOf(n) {
+		if !slices.Contains([]recompute.Kind{recompute.Retention, recompute.Compaction}, l.Kind) {
+			continue
+		}
+		if v.upstream(n).has(func(join *graph.Node) bool { return v.tableOf(join)[l.Node] }) {
+			before = max(before, l.Times.From)
+		}
+		// The records of a table do not reach the join itself.
+		hasLostRecords = hasLostRecords || slices.Contains(v.Upstream(nil, n), l.Node)
+	}
+	return before, hasLostRecords
+}
