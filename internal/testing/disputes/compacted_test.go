@@ -58,3 +58,25 @@ func TestExplainListsRealDropsAfterCompaction(t *testing.T) {
 		w.command(verbs.CannotTell, priced(add), "explain totals tea", "0 dropped records", "Not listed: 1 records")
 	})
 }
+
+func TestCompactionExcusesOnlyTheWindowsBeforeIt(t *testing.T) {
+	declare := func(factor int64) job {
+		return func(b *topology.Builder) {
+			b.Ordered()
+			billing(prices, factor, sendWindows)(b)
+		}
+	}
+	inWorld(t, func(w *world) {
+		w.send(prices, "tea", 2, -9*time.Hour)
+		w.send(usage, "tea", 50, -8*time.Hour)
+		w.send(prices, "tea", 3, -7*time.Hour+time.Minute)
+		w.send(usage, "tea", 1, -5*time.Hour)
+		w.send(usage, "tea", 1, -time.Hour)
+		w.run(declare(1))
+		w.compactFirst()
+		w.command(verbs.CannotTell, declare(1), "reconcile --topic invoices", "compaction may have removed records of prices",
+			"--since 1999-12-31T17:01:01Z")
+		w.command(0, declare(1), "reconcile --topic invoices --since 1999-12-31T17:01:01Z")
+		w.command(verbs.Negative, declare(2), "reconcile --topic invoices", "6 3")
+	})
+}
