@@ -115,7 +115,10 @@ func TestOnlyABackfillReplacesAnInvoice(t *testing.T) {
 		w.command(verbs.Negative, right, "reconcile --topic invoices", "51")
 	})
 	inWorld(t, func(w *world) {
-		w.billWrongly(sendWindows)
+		w.send(usage, "c1", 1, -3*time.Hour)
+		w.send(usage, "c1", 100, -3*time.Hour)
+		w.send(usage, "c1", 1, -time.Hour)
+		w.run(invoicing(withBug, sendWindows))
 		w.beside(right, repair)
 		w.Wait(4 * time.Hour)
 		w.send(usage, "c1", 7, -2*time.Hour) // its window is later than the backfill
@@ -137,7 +140,7 @@ func TestWindowThatARepairHasKeptIsNotCalledWrong(t *testing.T) {
 		w.beside(right, repair)
 		w.command(verbs.CannotTell, right, "reconcile", "retention has removed records of usage",
 			"--since 1999-12-22T01:00:0")
-		w.command(verbs.CannotTell, right, firstHour, "sent 3", "retention has removed records of usage")
+		w.command(verbs.CannotTell, right, firstHour, "the application has 3", "retention has removed records of usage")
 		w.command(0, right, "reconcile --since 1999-12-22T01:00:00Z")
 		w.command(0, right, wrongHour)
 		w.command(verbs.Negative, invoicing(withBug, sendWindows), "reconcile")
