@@ -4,7 +4,9 @@
 // Equal rows need no excuse. A row that differs is called different only if nothing explains it:
 //
 //   - The application may have changed it meanwhile: see position.go.
-//   - The log may lack something that the application has seen or done: see doubt.go and losses.go.
+//   - The log may lack something that the application has seen or done: see limits.go, doubt.go
+//     and losses.go.
+//   - A backfill may have corrected it: see replaced.go.
 //   - Another order of the partitions may give another value: see order.go.
 //
 // A comparison is equal only if no result was left out. A dual run is judged in the same way: see
