@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -144,5 +146,27 @@ func TestWindowThatARepairHasKeptIsNotCalledWrong(t *testing.T) {
 		w.command(0, right, "reconcile --since 1999-12-22T01:00:00Z")
 		w.command(0, right, wrongHour)
 		w.command(verbs.Negative, invoicing(withBug, sendWindows), "reconcile")
+	})
+}
+
+// 0.4.0 has begun with `run --from latest` on an empty topic, and has not noted where that was.
+func TestStartPositionOfAnEarlierRunRefusesNoBackfill(t *testing.T) {
+	inWorld(t, func(w *world) {
+		buggy := totals(2, topology.From(topology.Latest))
+		w.run(buggy)
+		w.send(usage, "c1", 1, 0)
+		w.run(buggy)
+
+		committed, err := w.Admin.FetchOffsets(w.T.Context(), "app")
+		w.OK(err)
+		at := committed["usage"][0].Offset
+		m, err := meta.DecodeMeta(at.Metadata)
+		w.OK(err)
+		m.Source.Began = meta.Number{}
+		at.Metadata = m.Encode()
+		w.OK(w.Admin.CommitAllOffsets(w.T.Context(), "app", kadm.Offsets{"usage": {0: at}}))
+
+		w.command(verbs.CannotTell, totals(1), "reconcile", "may not have begun at the first record of usage")
+		w.command(0, totals(1), "backfill totals --no-save")
 	})
 }

@@ -1,7 +1,6 @@
 package recompute
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -116,7 +115,8 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 	var hasUnknownStart, isRestored bool
 	for number := range j.c.Topics.Count(in.Name) {
 		p := local.Partition{Topic: in.Name, Number: number}
-		hasUnknownStart = hasUnknownStart || j.hasUnknownStart(in, p, at)
+		_, knowsStart := at.Began(p)
+		hasUnknownStart = hasUnknownStart || j.Start == nil && in.Start != (graph.Start{}) && !knowsStart
 		now, saved := at[p], j.Saved(j.Start, in.Name).Committed(number)
 		isRestored = isRestored || now.Meta.RestoredAt() != saved.Meta.RestoredAt()
 	}
@@ -139,17 +139,6 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 		r.add(NoLongerAhead, n, "records that MaxAhead has dropped are no longer ahead, and could make others late")
 	}
 	return nil
-}
-
-// hasUnknownStart reports whether a start position may have skipped records of a partition, and the
-// offsets do not say which. The position may be that of an earlier build, or of `run --from`.
-func (j *Job) hasUnknownStart(in *graph.Input, p local.Partition, at Position) bool {
-	if _, isKnown := at.Began(p); isKnown || j.Start != nil {
-		return false
-	}
-	declared := cmp.Or(in.Match.Anchor, in)
-	c := at[local.Partition{Topic: declared.Full(j.Env.App), Number: p.Number}]
-	return declared.Start != graph.Start{} || c.HadStartPosition()
 }
 
 // isOnlyCompacted reports whether compaction is all that moves the first offsets of a topic.

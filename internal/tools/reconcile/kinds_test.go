@@ -42,7 +42,7 @@ var kindCases = []kindCase{
 		s.gaps[firstWords] = recompute.Gap{MayBeThinned: true}
 	}},
 	{kind: laterStart, declare: counted, fact: func(s *scene) {
-		s.limit(recompute.UnknownStart, engine.Never)
+		s.commit(func(m *meta.Meta) { m.Source.FirstCount = meta.Some(2) })
 	}},
 	{kind: movedOffsets, declare: counted, fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.Source.Offset = meta.Some(7) })

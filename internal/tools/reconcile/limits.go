@@ -12,7 +12,7 @@ import (
 
 // recompute.Reach says which results can still be recomputed. This file turns its limits into
 // doubts. A backfill goes by the same limits, so the windows that it keeps are never "different".
-// The causes that are not named here have doubts that tell keys or tasks apart.
+// The causes that are not named here have finer or stricter doubts of their own.
 
 // doubtLimits returns the doubts about the rows of a target whose history is gone.
 func (v *view) doubtLimits(t *target) (own []doubt) {
@@ -21,8 +21,6 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 		switch l.Kind {
 		case recompute.Retention:
 			d = doubt{kind: truncatedInput, why: truncatedInput.say(l.Topic)}
-		case recompute.UnknownStart:
-			d = doubt{kind: laterStart, why: laterStart.say(l.Topic)}
 		case recompute.Restore:
 			d = doubt{kind: restored, why: restored.say()}
 		default:
