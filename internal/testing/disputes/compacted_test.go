@@ -59,24 +59,41 @@ func TestExplainListsRealDropsAfterCompaction(t *testing.T) {
 	})
 }
 
-func TestCompactionExcusesOnlyTheWindowsBeforeIt(t *testing.T) {
-	declare := func(factor int64) job {
-		return func(b *topology.Builder) {
-			b.Ordered()
-			billing(prices, factor, sendWindows)(b)
-		}
+func billingInOrder(factor int64) job {
+	return func(b *topology.Builder) {
+		b.Ordered()
+		billing(prices, factor, sendWindows)(b)
 	}
+}
+
+func TestCompactionExcusesOnlyTheWindowsBeforeIt(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.send(prices, "tea", 2, -9*time.Hour)
 		w.send(usage, "tea", 50, -8*time.Hour)
 		w.send(prices, "tea", 3, -7*time.Hour+time.Minute)
 		w.send(usage, "tea", 1, -5*time.Hour)
 		w.send(usage, "tea", 1, -time.Hour)
-		w.run(declare(1))
+		w.run(billingInOrder(1))
 		w.compactFirst()
-		w.command(verbs.CannotTell, declare(1), "reconcile --topic invoices", "compaction may have removed records of prices",
-			"--since 1999-12-31T17:01:01Z")
-		w.command(0, declare(1), "reconcile --topic invoices --since 1999-12-31T17:01:01Z")
-		w.command(verbs.Negative, declare(2), "reconcile --topic invoices", "6 3")
+		w.command(verbs.CannotTell, billingInOrder(1), "reconcile --topic invoices",
+			"compaction may have removed records of prices", "--since 1999-12-31T17:01:01Z")
+		w.command(0, billingInOrder(1), "reconcile --topic invoices --since 1999-12-31T17:01:01Z")
+		w.command(verbs.Negative, billingInOrder(2), "reconcile --topic invoices", "6 3")
+	})
+}
+
+// The price that has replaced the removed one is beyond the application's offsets, as with --end.
+func TestRowThatUnreadInputHasReplacedExcusesAllWindows(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.send(prices, "tea", 2, -9*time.Hour)
+		w.send(prices, "gum", 1, -8*time.Hour)
+		w.send(usage, "tea", 1, -5*time.Hour)
+		w.send(usage, "gum", 1, -time.Hour)
+		w.send(prices, "gum", 1, -time.Minute)
+		w.run(billingInOrder(1))
+		w.send(prices, "tea", 3, 0)
+		w.compactFirst()
+		w.command(verbs.CannotTell, billingInOrder(1), "reconcile --topic invoices",
+			"compaction may have removed records of prices")
 	})
 }

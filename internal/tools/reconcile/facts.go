@@ -72,8 +72,8 @@ type view struct {
 	lost    []taskLosses
 	records int64 // in the span
 	trail   trail
-	// limitsOf is recompute.Reach.Of, and seeRow the hook of that Reach for rows. seeRow may
-	// be nil.
+	// limitsOf is recompute.Reach.Of after withUnread. seeRow is the hook of that Reach for rows,
+	// and may be nil.
 	limitsOf func(...*graph.Node) recompute.Limits
 	seeRow   func(partition int32, d *state.Decl, key, value []byte, at int64) error
 

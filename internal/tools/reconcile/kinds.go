@@ -19,7 +19,8 @@ var (
 		help:   "for windows, the printed `--since`"})
 	compactedInput = define(kind{name: "compacted_input", in: withLog,
 		text:   "compaction may have removed records of <topic>",
-		remedy: useSavepoint})
+		remedy: useSavepoint,
+		help:   "with `Ordered`, the printed `--since`"})
 	laterStart = define(kind{name: "later_start", in: withLog,
 		text:   "the application may not have begun at the first record of <topic>",
 		remedy: useSavepoint})

@@ -32,6 +32,23 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 	return own
 }
 
+// withUnread extends the limits of compaction to all times if the topic has records beyond the span.
+// One of them may have replaced a record of any time, and Reach sees only the span. A running
+// application keeps up with the newest segment, which is never compacted.
+func (v *view) withUnread(all recompute.Limits) recompute.Limits {
+	if v.End == nil && v.isRunning {
+		return all
+	}
+	for p, read := range v.Ranges {
+		for i := range all {
+			if l := &all[i]; l.Kind == recompute.Compaction && l.Topic == p.Topic && read.End < v.Ends[p] {
+				l.Starts.From, l.Times.From = engine.Never, engine.Never
+			}
+		}
+	}
+	return all
+}
+
 // completeFrom returns the earliest time of a row that a limit does not concern.
 func (t *target) completeFrom(l recompute.Limit) int64 {
 	switch {

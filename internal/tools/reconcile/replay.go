@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -51,7 +52,8 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 			return err
 		}
 		reach.Watch(&pass)
-		v.limitsOf, v.seeRow = reach.Of, pass.Hooks.Row
+		v.limitsOf = func(of ...*graph.Node) recompute.Limits { return v.withUnread(reach.Of(of...)) }
+		v.seeRow = pass.Hooks.Row
 	}
 	return j.source.Replay(pass, func(r *recompute.Run) error {
 		if w != nil {
