@@ -76,3 +76,29 @@ func TestReplayOfARecordThatStillIsDroppedExcusesAllKeys(t *testing.T) {
 		w.command(verbs.CannotTell, declare(0), "explain totals all", "has 200", "may have been replayed")
 	})
 }
+
+// The application has the total 11 for c1. The recomputation has 21, or 1 without the letter.
+func TestReplayExcusesAllKeysThatATotalChooses(t *testing.T) {
+	declare := func(poison int64) job {
+		return func(b *topology.Builder) {
+			b.Ordered()
+			b.Stream(usage).Filter(func(_ string, n int64) bool {
+				if n == poison {
+					panic("poison")
+				}
+				return true
+			}).GroupByKey().Reduce("totals", few, add).
+				GroupBy(func(_ string, n int64) (string, int64) { return fmt.Sprint(n), 1 }).Count("sizes", few)
+		}
+	}
+	inWorld(t, func(w *world) {
+		w.onError = topology.DeadLetter("dead")
+		w.send(usage, "c2", 11, -3*time.Second)
+		w.send(usage, "c1", 1, -2*time.Second)
+		w.send(usage, "c1", 10, -time.Second)
+		w.run(declare(10))
+		w.beside(declare(0), "dlq replay --execute")
+		w.command(verbs.CannotTell, declare(0), "reconcile --store sizes", "replayed dead letters")
+		w.command(verbs.CannotTell, declare(0), "explain sizes 11", "has 2", "replayed dead letters")
+	})
+}

@@ -65,7 +65,7 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			x.concerns = isOneSided
 		} else if d.concerns != nil && v.keepsKeys(d.node, t.upstream) && (t.HasSlots || !v.endsInSlots(t.upstream)) {
 			x.concerns = d.concerns
-		} else if d.kind.isOfLetters {
+		} else if d.kind.isOfLetters && !v.mayReachOtherKeys(d, t) {
 			x.concerns, x.isByTrail = func(r diff.Row) bool { return v.trail.mayReach(t, r) }, true
 		} else if d.kind == compactedInput {
 			x.endAt(v.uncompactedFrom(t, d.node))

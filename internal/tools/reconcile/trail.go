@@ -106,6 +106,19 @@ func (t *trail) mayReach(of *target, r diff.Row) bool {
 	return t.reached == nil || t.reached[keyHash(of, r)]
 }
 
+// mayReachOtherKeys reports whether the letters of a doubt may reach keys of a target that neither
+// recomputation changes. That needs a new key behind a total or a lookup. For example, a count is 3
+// with a record and its copy, and 1 without them, but the application has grouped it under 2. And
+// a copy in a repartition topic may have joined a later row than its original does.
+func (f *facts) mayReachOtherKeys(d *doubt, t *target) bool {
+	mayHaveThirdValue := func(n *graph.Node) bool {
+		aggregates := n.Sends == graph.Updates && n.WrittenStore != "" && !n.ReplacesRows
+		joinsLater := d.kind == replayedInside && (joinsTable(n) || len(n.Globals) > 0)
+		return (aggregates || joinsLater || n.IsProcessor) && f.upstream(n)[d.node]
+	}
+	return t.upstream.has(func(n *graph.Node) bool { return !hasOwnKeys(n) && f.upstream(n).has(mayHaveThirdValue) })
+}
+
 // follow finds the keys of a job's targets that the letters reach.
 func (t *trail) follow(j *job, v *view, o local.Order) error {
 	if t.isLost {
