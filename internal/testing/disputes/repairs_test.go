@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
@@ -160,10 +161,11 @@ func TestStartPositionOfAnEarlierRunRefusesNoBackfill(t *testing.T) {
 		committed, err := w.Admin.FetchOffsets(w.T.Context(), "app")
 		w.OK(err)
 		at := committed["usage"][0].Offset
-		m, err := meta.DecodeMeta(at.Metadata)
+		own := exactlyonce.SplitMetadata(at.Metadata)
+		m, err := meta.DecodeMeta(own)
 		w.OK(err)
 		m.Source.Began = meta.Number{}
-		at.Metadata = m.Encode()
+		at.Metadata = m.Encode() + at.Metadata[len(own):]
 		w.OK(w.Admin.CommitAllOffsets(w.T.Context(), "app", kadm.Offsets{"usage": {0: at}}))
 
 		w.command(verbs.CannotTell, totals(1), "reconcile", "may not have begun at the first record of usage")
