@@ -32,8 +32,8 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 	return own
 }
 
-// withUnread extends the limits of compaction to all times if the topic has records beyond the span.
-// One of them may have replaced a record of any time, and Reach sees only the span. A running
+// withUnread extends the limits of compaction to all times if the topic has records beyond the
+// span. Such a record may have replaced one of any time, and Reach sees only the span. A running
 // application keeps up with the newest segment, which is never compacted.
 func (v *view) withUnread(all recompute.Limits) recompute.Limits {
 	if v.End == nil && v.isRunning {
