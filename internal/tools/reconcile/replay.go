@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -44,6 +45,15 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 	pass := recompute.Pass{Span: v.Span, Order: o, Hooks: h}
 	if w != nil {
 		pass.Fetched = w.fetched
+	}
+	if w != nil && j.is(withLog) { // two versions have the same past
+		reach, err := j.source.Reach(v.after, v.Span, j.catalog)
+		if err != nil {
+			return err
+		}
+		reach.Watch(&pass)
+		v.limitsOf = func(of ...*graph.Node) recompute.Limits { return v.withUnread(reach.Of(of...)) }
+		v.seeRow = pass.Hooks.Row
 	}
 	return j.source.Replay(pass, func(r *recompute.Run) error {
 		if w != nil {
