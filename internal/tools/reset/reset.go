@@ -67,6 +67,40 @@ type Plan struct {
 
 // Prepare returns the plan. It changes nothing.
 func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
+	p, err := survey(ctx, c, o)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Control }) {
+		if err := p.findCorrections(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.chooseStarts(ctx, o); err != nil {
+		return nil, err
+	}
+	if p.leavesOffsets() && p.isBlind {
+		p.Notes = append(p.Notes, "Not checked: whether there are offsets of topics that you may not describe. They stay.")
+	}
+	if p.leavesOffsets() && len(p.gone) > 0 {
+		p.Notes = append(p.Notes, "The offsets of these deleted topics stay: "+strings.Join(p.gone, ", ")+".")
+	}
+	for _, topic := range p.inputs {
+		ranges, _ := c.Ranges(ctx, cluster.Stable, topic) // a warning must not stand in the way
+		if !o.IsAtEnd[topic] && !p.IsEmpty() {
+			p.Notes = append(p.Notes, grown.Note(ctx, c, ranges)...)
+		}
+		for _, r := range ranges {
+			if r.From > 0 && !o.IsAtEnd[topic] && !slices.Contains(p.Truncated, topic) {
+				p.Truncated = append(p.Truncated, topic)
+			}
+		}
+	}
+	return p, nil
+}
+
+// survey finds what there is to delete, and the inputs that get the lock.
+func survey(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if err := awaitEmpty(ctx, c, o); err != nil {
 		return nil, err
 	}
@@ -91,11 +125,6 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if err := p.choose(ctx, inv, o); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Control }) {
-		if err := p.findCorrections(ctx); err != nil {
-			return nil, err
-		}
-	}
 	p.inputs = slices.DeleteFunc(c.Resolved().InputTopics(c.Application), c.Topics.IsMissing)
 	for _, o := range offsets {
 		p.inputs = append(p.inputs, o.Topic)
@@ -104,26 +133,6 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	p.inputs = slices.DeleteFunc(slices.Compact(p.inputs), func(topic string) bool {
 		return has(p.Delete, topic) || slices.Contains(p.gone, topic)
 	})
-	if err := p.chooseStarts(ctx, o); err != nil {
-		return nil, err
-	}
-	if p.leavesOffsets() && p.isBlind {
-		p.Notes = append(p.Notes, "Not checked: whether there are offsets of topics that you may not describe. They stay.")
-	}
-	if p.leavesOffsets() && len(p.gone) > 0 {
-		p.Notes = append(p.Notes, "The offsets of these deleted topics stay: "+strings.Join(p.gone, ", ")+".")
-	}
-	for _, topic := range p.inputs {
-		ranges, _ := c.Ranges(ctx, cluster.Stable, topic) // a warning must not stand in the way
-		if !o.IsAtEnd[topic] && !p.IsEmpty() {
-			p.Notes = append(p.Notes, grown.Note(ctx, c, ranges)...)
-		}
-		for _, r := range ranges {
-			if r.From > 0 && !o.IsAtEnd[topic] && !slices.Contains(p.Truncated, topic) {
-				p.Truncated = append(p.Truncated, topic)
-			}
-		}
-	}
 	return p, nil
 }
 
@@ -221,16 +230,8 @@ func (p *Plan) Execute(ctx context.Context) error {
 		return fmt.Errorf("reset: %w", err)
 	}
 	defer leave()
-	// The last transaction of a killed instance could bring offsets back.
-	offsets, err := c.Committed(ctx, true)
-	if err != nil {
-		return fmt.Errorf("reset: %w; `doctor` finds transactions that hang", cmp.Or(context.Cause(ctx), err))
-	}
-	if !slices.EqualFunc(offsets, p.offsets, func(a, b cluster.Offset) bool {
-		return a.Topic == b.Topic && a.Next == b.Next && a.Stamped == b.Stamped
-	}) {
-		return fmt.Errorf("%w: an instance or another command has changed the offsets of %s since the plan was made; "+
-			"if it is still to be reset, run `reset` again", ErrRefused, c.Application)
+	if err := p.checkUnchanged(ctx); err != nil {
+		return err
 	}
 	if err := p.lock(ctx, m); err != nil {
 		return fmt.Errorf("reset: %w; %s", cmp.Or(context.Cause(ctx), err), unfinished)
@@ -250,6 +251,23 @@ func (p *Plan) Execute(ctx context.Context) error {
 }
 
 const unfinished = "if `plan` says that `reset` has not finished, the application cannot start until it is run again"
+
+// checkUnchanged refuses a plan that is out of date. The caller must be the member of the group.
+func (p *Plan) checkUnchanged(ctx context.Context) error {
+	c := p.c
+	// The last transaction of a killed instance could bring offsets back.
+	offsets, err := c.Committed(ctx, true)
+	if err != nil {
+		return fmt.Errorf("reset: %w; `doctor` finds transactions that hang", cmp.Or(context.Cause(ctx), err))
+	}
+	if !slices.EqualFunc(offsets, p.offsets, func(a, b cluster.Offset) bool {
+		return a.Topic == b.Topic && a.Next == b.Next && a.Stamped == b.Stamped
+	}) {
+		return fmt.Errorf("%w: an instance or another command has changed the offsets of %s since the plan was made; "+
+			"if it is still to be reset, run `reset` again", ErrRefused, c.Application)
+	}
+	return nil
+}
 
 // checkACLs refuses a reset that would lock the application and then get stuck.
 func (p *Plan) checkACLs(ctx context.Context) error {
