@@ -7,10 +7,12 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 )
 
+const journalPrefix = "journal/"
+
 // findCorrections prepares a tombstone for each entry of the journal. The new state will not have
 // the corrections, so they must no longer excuse differences.
 func (p *Plan) findCorrections(ctx context.Context) error {
-	entries, err := control.Read(ctx, p.c.Cluster, "journal/")
+	entries, err := control.Read(ctx, p.c.Cluster, journalPrefix)
 	p.Corrections, p.tombstones = len(entries), make(map[string][]byte)
 	for key := range entries {
 		p.tombstones[key] = nil

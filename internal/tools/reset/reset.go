@@ -40,6 +40,8 @@ type Options struct {
 	// Patience is how long static members are waited for. Waits is called before.
 	Patience time.Duration
 	Waits    func(members string)
+
+	isForRestore bool
 }
 
 // Plan is what a reset does.
@@ -173,6 +175,8 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 		switch {
 		case t.Kind == admin.Control || t.Kind == admin.Replayed: // pauses and dead letters outlive a reset
 			p.Keep = append(p.Keep, t)
+		case t.Kind == admin.Trial && o.isForRestore: // they are outputs, and the restore goes on in them
+			p.Keep = append(p.Keep, t)
 		case t.Name == admin.FailuresTopic(p.c.Application) && !p.c.HasTopology() && !slices.Contains(o.Delete, t.Name):
 			p.Keep = append(p.Keep, t) // users may have an output of this name
 		case has(inv.Topics, t.Name) || slices.Contains(o.Delete, t.Name):
@@ -187,7 +191,7 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 	}
 	if len(open) > 0 {
 		return fmt.Errorf("%w: the offsets do not prove that these topics belong to %s alone: %s; give each with "+
-			"--delete TOPIC or --keep TOPIC", ErrRefused, p.c.Application, strings.Join(open, "; "))
+			"--delete TOPIC or --keep TOPIC to `reset`", ErrRefused, p.c.Application, strings.Join(open, "; "))
 	}
 	for _, name := range o.Keep {
 		if has(p.Delete, name) {
@@ -219,7 +223,7 @@ func (p *Plan) Execute(ctx context.Context) error {
 		return nil
 	}
 	if !p.IsEmpty() {
-		if err := p.checkACLs(ctx); err != nil {
+		if err := p.checkACLs(ctx, nil); err != nil {
 			return err
 		}
 	}
@@ -264,18 +268,18 @@ func (p *Plan) checkUnchanged(ctx context.Context) error {
 		return a.Topic == b.Topic && a.Next == b.Next && a.Stamped == b.Stamped
 	}) {
 		return fmt.Errorf("%w: an instance or another command has changed the offsets of %s since the plan was made; "+
-			"if it is still to be reset, run `reset` again", ErrRefused, c.Application)
+			"if it is still to be reset, run the command again", ErrRefused, c.Application)
 	}
 	return nil
 }
 
 // checkACLs refuses a reset that would lock the application and then get stuck.
-func (p *Plan) checkACLs(ctx context.Context) error {
+func (p *Plan) checkACLs(ctx context.Context, more []admin.ACL) error {
 	needs := []admin.ACL{{Resource: "group", Name: p.c.Application, Operations: []string{"READ", "DELETE"}}}
 	for _, t := range p.Delete {
 		needs = append(needs, admin.ACL{Resource: "topic", Name: t.Name, Operations: []string{"DELETE"}})
 	}
-	missing, err := p.c.MissingACLs(ctx, needs)
+	missing, err := p.c.MissingACLs(ctx, append(needs, more...))
 	if err == nil && len(missing) > 0 {
 		return fmt.Errorf("%w: grant %s", ErrRefused, admin.Grants(missing))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
 // RestoreOptions are the options of Prepare. All may be empty.
@@ -36,6 +37,17 @@ type RestoreOptions struct {
 	// Before is called before the first write, when no other restore can come in between.
 	Before   func(context.Context) error
 	Progress func(done, total int64) // of Execute, in records
+	// Old, if set, lets the restore replace the offsets and the state that the application has.
+	Old Old
+}
+
+// Old is the state that a restore replaces.
+type Old interface {
+	// Topics returns the topics that Delete deletes.
+	Topics() []string
+	// Delete deletes the state and the offsets, but leaves a lock on some inputs. So no instance
+	// starts before the restore has committed its own lock.
+	Delete(ctx context.Context, m *solo.Member, inputs []string) error
 }
 
 // Plan is a restore that has passed all checks.
@@ -46,6 +58,8 @@ type Plan struct {
 	Notes       []string    `json:"notes"`
 	IsDone      bool        `json:"done"`     // the same restore has finished, and nothing was committed since
 	IsRepeated  bool        `json:"repeated"` // the changelogs of an interrupted restore are deleted first
+	// Deleted are the topics of RestoreOptions.Old. The plan is made as if they were gone.
+	Deleted []string `json:"delete,omitempty"`
 
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`
@@ -87,13 +101,16 @@ func (p *Plan) Note(format string, args ...any) {
 // every row as Execute will.
 func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
 	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
+	if o.Old != nil {
+		p.Deleted = o.Old.Topics()
+	}
 	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.findUnopened,
 		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.noteRepeatedFinals, p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
 		}
 		if p.IsDone {
-			p.Positions, p.Fills = []*Position{}, []*Fill{}
+			p.Positions, p.Fills, p.Deleted = []*Position{}, []*Fill{}, nil
 			break
 		}
 	}
@@ -203,9 +220,10 @@ func (p *Plan) withoutMarks(f *Fill) Rows {
 	})
 }
 
-// checkTarget refuses an application that has instances, offsets or state.
+// checkTarget refuses an application that has instances, or offsets or state that are to stay.
 func (p *Plan) checkTarget(ctx context.Context) error {
-	const remedy = "restore under a new name with --application, or stop all instances and run `reset` first"
+	const remedy = "restore under a new name with --application; or stop all instances, and use " +
+		"`savepoint restore --replace` or run `reset` first"
 	if p.o.Assumed != 0 { // nothing will be written
 		return p.findRanges(ctx)
 	}
@@ -220,7 +238,7 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 	}
 	p.IsRepeated = false
 	for _, o := range offsets {
-		isLock := o.Meta.Lock() == lockVerb
+		isLock := o.Meta.Lock() == lockVerb && p.o.Old == nil // else it goes with the other offsets
 		isUsed := slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Topic == o.Topic })
 		if p.IsRepeated = p.IsRepeated || isLock; isLock && !isUsed {
 			return Refuse("the restore of another build, which reads %s, has not finished; %s", o.Topic, remedy)
@@ -234,7 +252,7 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 	}
 	if hasState, err := c.HasState(ctx, offsets); err != nil {
 		return err
-	} else if hasState && !p.IsRepeated {
+	} else if hasState && !p.IsRepeated && p.o.Old == nil {
 		return Refuse("the application has committed offsets; %s", remedy)
 	}
 	group, err := c.Group(ctx)
@@ -243,6 +261,9 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 	}
 	if err := cmp.Or(err, p.findRanges(ctx)); err != nil {
 		return err
+	}
+	for _, topic := range p.Deleted {
+		delete(p.ranges, topic)
 	}
 	for _, f := range p.Fills {
 		if !p.IsRepeated && !f.isUsers && wasUsed(p.ranges[f.Topic]) {

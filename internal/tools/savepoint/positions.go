@@ -135,7 +135,7 @@ func (p *Plan) Feeders(f *Fill) []*Position {
 // isSame reports whether offsets mean in a topic what they meant in the savepoint.
 func (p *Plan) isSame(topic string, saved *Topic) bool {
 	return saved != nil && p.Client.ID == p.Savepoint.Cluster && saved.Name == topic &&
-		saved.ID == p.Client.Topics.HexID(topic)
+		saved.ID == p.Client.Topics.HexID(topic) && !slices.Contains(p.Deleted, topic)
 }
 
 func (p *Plan) findOffsets(ctx context.Context) error {

@@ -72,7 +72,7 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 		}
 	}()
 	steps := []func(context.Context) error{
-		x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.unlock,
+		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.unlock,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -81,6 +81,20 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// deleteOld deletes the state that the restore replaces, if there is any.
+func (x *restore) deleteOld(ctx context.Context) error {
+	if x.o.Old == nil {
+		return nil
+	}
+	var inputs []string
+	for _, in := range x.Positions {
+		if len(x.ranges[in.Topic]) > 0 {
+			inputs = append(inputs, in.Topic)
+		}
+	}
+	return x.o.Old.Delete(ctx, x.Member, inputs)
 }
 
 // lock commits a lock for each input that exists.

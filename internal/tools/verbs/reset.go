@@ -29,11 +29,7 @@ func resetCommand(e *Env) *cobra.Command {
 			err := e.withQuietAdmin(cmd.Context(), func(t *Target, c *admin.Client) error {
 				e.noteResetOfRetired(cmd.Context(), c)
 				c = admin.Of(c.Cluster, append(letters, c.DeadLetters...)...)
-				o.Patience = t.SessionTimeout + 5*time.Second
-				o.Waits = func(members string) {
-					e.Out.Note("Waiting up to %v for the sessions of static members to end: %s", o.Patience, members)
-				}
-				p, err := reset.Prepare(cmd.Context(), c, o)
+				p, err := reset.Prepare(cmd.Context(), c, e.withPatience(t, o))
 				if err != nil {
 					return err
 				}
@@ -62,6 +58,15 @@ func resetCommand(e *Env) *cobra.Command {
 		"`where` a topic that the application writes and reads resumes: TOPIC=earliest or TOPIC=latest")
 	cmd.Flags().StringSliceVar(&letters, "dead-letters", nil, "a dead letter `topic` that the settings do not name")
 	return e.writes(cmd)
+}
+
+// withPatience lets a reset wait for the sessions of static members.
+func (e *Env) withPatience(t *Target, o reset.Options) reset.Options {
+	o.Patience = t.SessionTimeout + 5*time.Second
+	o.Waits = func(members string) {
+		e.Out.Note("Waiting up to %v for the sessions of static members to end: %s", o.Patience, members)
+	}
+	return o
 }
 
 func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {

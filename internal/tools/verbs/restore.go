@@ -10,6 +10,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
+	"github.com/kolkstreams/kolk/internal/tools/replace"
+	"github.com/kolkstreams/kolk/internal/tools/reset"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/spf13/cobra"
 )
@@ -18,6 +20,7 @@ func restoreCommand(e *Env) *cobra.Command {
 	var m migrate.Options
 	var from, rows []string
 	var assumed uint16
+	var replaces bool
 	retire := &retirement{Env: e}
 	cmd := e.writes(&cobra.Command{
 		Use: "restore [DIR]", Short: "Fill the empty topics of an application from a savepoint or from rows",
@@ -25,6 +28,9 @@ func restoreCommand(e *Env) *cobra.Command {
 			"--application names the application to fill. The state gets as many partitions as the inputs have now.",
 		Args: cobra.MaximumNArgs(1), Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if replaces && retire.isAsked {
+				return exit(Usage, "--retire is for a new name, and --replace for the same one; give one of them")
+			}
 			ctx, s := cmd.Context(), new(savepoint.Savepoint)
 			m.Funcs, m.Registers = e.Migrations, e.execute
 			o, err := restoreOptions(m, from, rows)
@@ -40,7 +46,11 @@ func restoreCommand(e *Env) *cobra.Command {
 				bar := e.Out.Progress("restoring")
 				o.Progress, o.Assumed, o.IsHeir = bar.Set, int32(assumed), retire.isAsked
 				notes := readTablesWhole(c.Resolved(), s, rows, &o)
-				plan, err := savepoint.Prepare(ctx, c, s, o)
+				prepare := savepoint.Prepare
+				if replaces && assumed == 0 { // --assume-partitions does not look at the old state
+					prepare = replace.Options{Reset: e.withPatience(t, reset.Options{})}.Prepare
+				}
+				plan, err := prepare(ctx, c, s, o)
 				if err != nil {
 					return err
 				}
@@ -75,6 +85,7 @@ func restoreCommand(e *Env) *cobra.Command {
 	})
 	retire.flag(cmd)
 	f := cmd.Flags()
+	f.BoolVar(&replaces, "replace", false, "after all checks, delete the offsets and state that the application has")
 	f.StringSliceVar(&from, "from", nil, "`where` inputs resume: "+restoreFromForms)
 	f.StringSliceVar(&m.Convert, "convert", nil, "apply cli.ConvertValues to this `store`")
 	f.StringSliceVar(&m.ByKey, "by-key", nil, "this `store` of a processor has the keys of its records")
@@ -196,6 +207,11 @@ func (e *Env) showRestore(p *savepoint.Plan) {
 			strings.Join(append([]string{fmt.Sprintf("write %d records", f.Records)}, f.Changes...), ", "))
 	}
 	table.End()
+	if len(p.Deleted) > 0 {
+		e.Out.Say("The present state of %s is deleted first: its offsets, and the topics %s.", p.Application,
+			strings.Join(p.Deleted, ", "))
+		e.Out.Say("Delete its state directories, or the next start sets their stores aside.")
+	}
 	if p.IsRepeated {
 		e.Out.Say("An earlier restore has not finished. Its changelogs are deleted first.")
 	}

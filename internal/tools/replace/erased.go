@@ -1,0 +1,275 @@
+package replace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// A savepoint from before an erasure still has the key. The journal has only its hash, so the key
+// is searched among the saved rows, which are then left out. A restore runs no operator, so that
+// equals the erasure only if two things hold. Otherwise the restore is refused.
+//
+//   - The erasure has changed no state under other keys, such as a sum of the table's rows.
+//   - The application reads no record again that had written the key before the erasure.
+
+// erasures repeats some entries of the journal on the plan of a restore.
+type erasures struct {
+	plan   *savepoint.Plan
+	flow   *graph.Flow
+	stores []*store
+	all    []*erasure
+}
+
+// store is a store that the restore fills.
+type store struct {
+	*state.Decl
+	fill *savepoint.Fill
+	keys *text.Codec // of what Decl.Owner returns
+	// leftOut has the erasures whose rows are left out, by key.
+	leftOut map[string][]*erasure
+}
+
+// erasure is an entry of the journal.
+type erasure struct {
+	correction.Entry
+	in   *store
+	key  []byte          // nil unless the savepoint has records of it
+	rows map[string]bool // the names of its saved rows that have no tombstone
+}
+
+func repeatErasures(ctx context.Context, p *savepoint.Plan, entries []correction.Entry) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	ctx = text.ReadOnly(ctx)
+	x := &erasures{plan: p, flow: graph.NewFlow(graph.Parents|graph.Repartitions, p.Client.Resolved().Subs...)}
+	for _, f := range p.Fills {
+		if f.Sub != nil && f.Decl != nil && f.Decl.Source == "" {
+			at := serde.Target{Topic: graph.Changelog(p.Application, cmp.Or(f.Decl.Layout.Erasure.Like, f.Decl)), Key: true,
+				Use: serde.Owns}
+			x.stores = append(x.stores, &store{Decl: f.Decl, fill: f, keys: text.NewCodec(ctx, f.Decl.OwnerSerde(), at),
+				leftOut: make(map[string][]*erasure)})
+		}
+	}
+	for _, e := range entries {
+		if s := x.store(e.Store); s != nil {
+			x.all = append(x.all, &erasure{Entry: e, in: s, rows: make(map[string]bool)})
+		}
+	}
+	for _, s := range x.stores {
+		if err := x.search(ctx, s); err != nil {
+			return err
+		}
+	}
+	for _, e := range x.all {
+		if err := x.leaveOut(ctx, e); err != nil {
+			return err
+		}
+	}
+	if err := x.checkInputs(ctx); err != nil {
+		return err
+	}
+	for _, s := range x.stores {
+		s.filter()
+	}
+	return nil
+}
+
+// store returns nil if the restore does not fill the store.
+func (x *erasures) store(name string) *store {
+	if i := slices.IndexFunc(x.stores, func(s *store) bool { return s.Name == name }); i >= 0 {
+		return x.stores[i]
+	}
+	return nil
+}
+
+// rows returns the rows of a store, without a migration if that keeps their keys.
+func (x *erasures) rows(s *store) savepoint.Rows {
+	if t := s.fill.Saved; t != nil && t.Role == savepoint.Changelog {
+		return x.plan.Savepoint.Rows(t)
+	}
+	return s.fill.Rows
+}
+
+// search finds the keys that were erased from a store.
+func (x *erasures) search(ctx context.Context, s *store) error {
+	own := slices.DeleteFunc(slices.Clone(x.all), func(e *erasure) bool { return e.in != s })
+	if len(own) == 0 {
+		return nil
+	}
+	return x.rows(s)(ctx, func(_ int32, r *engine.Record) error {
+		key, err := s.Owner(r.Key)
+		if err != nil { // the row belongs to no key
+			return nil
+		}
+		for _, e := range own {
+			if e.isOf(key) && e.covers(s, r.Key) {
+				e.found(key, r)
+			}
+		}
+		return nil
+	})
+}
+
+// isOf reports whether a key, as Decl.Owner has it, is the erased one.
+func (e *erasure) isOf(key []byte) bool {
+	if e.key != nil {
+		return string(key) == string(e.key)
+	}
+	exact := e.Entry
+	exact.Tail = 0 // Owner has cut it off
+	return exact.Concerns(e.Store, key)
+}
+
+// covers reports whether a row of the key is in the erased window, if only one was erased.
+func (e *erasure) covers(s *store, name []byte) bool {
+	if e.Window.IsZero() {
+		return true
+	}
+	_, start, _, err := s.Split(name)
+	return err == nil && start == e.Window.UnixMilli()
+}
+
+func (e *erasure) found(key []byte, r *engine.Record) {
+	if e.key == nil {
+		e.key = append([]byte{}, key...)
+	}
+	if r.Value == nil {
+		delete(e.rows, string(r.Key))
+	} else {
+		e.rows[string(r.Key)] = true
+	}
+}
+
+// refuse names no key: what was erased must not live on in a log.
+func (e *erasure) refuse(format string, args ...any) error {
+	reason := ""
+	if e.Reason != "" {
+		reason = fmt.Sprintf(" (reason %q)", e.Reason)
+	}
+	return savepoint.Refuse("a key was erased from store %q at %s%s, after the savepoint, and %s; use a savepoint from "+
+		"after the erasure; or restore without --replace, which brings erased keys back, and erase them again",
+		e.Store, e.Time.UTC().Format(time.RFC3339), reason, fmt.Sprintf(format, args...))
+}
+
+// hasVisited reports whether the command of an erasure has an entry for a store.
+func (x *erasures) hasVisited(e *erasure, store string) bool {
+	return slices.ContainsFunc(x.all, func(other *erasure) bool {
+		return other.Store == store && other.Command() == e.Command()
+	})
+}
+
+// leaveOut takes the key out of the stores of its operator, and of the tables that follow it.
+func (x *erasures) leaveOut(ctx context.Context, e *erasure) error {
+	if len(e.rows) == 0 {
+		// Such an entry may be of a key in a table upstream, whose window has expired there.
+		if !e.FoundNothing() && e.in.Layout.Erasure.IsMember != nil && e.in.fill.Saved.Records() > 0 {
+			return e.refuse("its saved groups may still have the key")
+		}
+		return nil
+	}
+	e.in.leaveOut(e, e.key)
+	key, err := e.in.keys.Decode(e.key)
+	if err != nil {
+		return fmt.Errorf("read an erased key of store %q: %w", e.Store, err)
+	}
+	changed, regrouped, joined := x.reach(e)
+	for _, n := range changed {
+		for _, s := range x.storesOf(n) {
+			isSameKey := s.keys.Type() == e.in.keys.Type()
+			lacksWindows := !e.Window.IsZero() && s.Layout.Form.Tail() == 0
+			switch {
+			case s == e.in:
+			case slices.Contains(regrouped, n):
+				return e.refuse("store %q has saved rows that follow from it", s.Name)
+			case x.hasVisited(e, s.Name), n.IsProcessor && !isSameKey: // by its own entry, or not at all
+			case n.IsProcessor:
+				err = x.checkLacks(ctx, e, s, key)
+			case slices.Contains(joined, n) || !isSameKey || lacksWindows:
+				return e.refuse("store %q has saved rows that follow from it", s.Name)
+			default:
+				var encoded []byte
+				encoded, err = s.keys.Encode(key)
+				s.leaveOut(e, encoded)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// reach returns the nodes that an erasure has changed or sent a delete to. Of those, regrouped get
+// it under other keys or as an event, and joined may keep a row without the erased one.
+func (x *erasures) reach(e *erasure) (changed, regrouped, joined []*graph.Node) {
+	writers := x.flow.Writers[e.Store]
+	sendsNoDeletes := func(n *graph.Node) bool { return n.DropsDeletes || n.Sends == graph.Finals || n.IsProcessor }
+	isOwn := func(n *graph.Node) bool { return slices.Contains(writers, n) }
+	changed = x.flow.Downstream(func(n *graph.Node) bool {
+		return sendsNoDeletes(n) || isOwn(n) && n.Sends != graph.Updates
+	}, writers...)
+	for _, n := range changed {
+		isOfOperator := isOwn(n) || slices.Contains(n.Together, e.Store)
+		switch {
+		case isOfOperator || n.DropsDeletes || n.Sends == graph.Finals:
+		case n.Keys == graph.OtherKeys || n.Sends != graph.Updates:
+			regrouped = append(regrouped, n)
+		case len(n.Parents) > 1 && !n.OnlyForwards:
+			joined = append(joined, n)
+		}
+	}
+	return changed, x.flow.Downstream(sendsNoDeletes, regrouped...), x.flow.Downstream(sendsNoDeletes, joined...)
+}
+
+// storesOf returns the stores of a node's operator that the restore fills.
+func (x *erasures) storesOf(n *graph.Node) []*store {
+	return slices.DeleteFunc(slices.Clone(x.stores), func(s *store) bool {
+		return !slices.Contains(n.Together, s.Name) && !slices.Contains(x.flow.Writers[s.Name], n)
+	})
+}
+
+// checkLacks refuses a key in another store of a processor. The journal does not say whether the
+// erasure has included that store.
+func (x *erasures) checkLacks(ctx context.Context, e *erasure, s *store, key any) error {
+	encoded, err := s.keys.Encode(key)
+	if err != nil {
+		return err
+	}
+	return x.rows(s)(ctx, func(_ int32, r *engine.Record) error {
+		if owner, err := s.Owner(r.Key); err == nil && string(owner) == string(encoded) {
+			return e.refuse("the journal does not tell whether also from store %q", s.Name)
+		}
+		return nil
+	})
+}
+
+func (s *store) leaveOut(e *erasure, key []byte) {
+	s.leftOut[string(key)] = append(s.leftOut[string(key)], e)
+}
+
+// filter changes the rows that the restore writes.
+func (s *store) filter() {
+	if len(s.leftOut) == 0 {
+		return
+	}
+	s.fill.Changes = append(s.fill.Changes, fmt.Sprintf("leave out erased keys: %d", len(s.leftOut)))
+	s.fill.Rows = s.fill.Rows.Through(func(partition int32, r *engine.Record, emit savepoint.Emit) error {
+		key, err := s.Owner(r.Key)
+		if err == nil && slices.ContainsFunc(s.leftOut[string(key)], func(e *erasure) bool { return e.covers(s, r.Key) }) {
+			return nil
+		}
+		return emit(partition, r)
+	})
+}

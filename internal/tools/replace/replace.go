@@ -1,0 +1,165 @@
+// Package replace restores a savepoint in place of the state that an application has.
+//
+// It plans a reset, and then the restore as if that reset had happened. So all checks of both come
+// before the first deletion. They run as one member of the group, and the restore's lock replaces
+// that of the reset. So no instance starts in between, also not after a kill. The next attempt
+// resets whatever it finds.
+//
+// The journal of corrections stays true. The savepoint has the earlier corrections. Later erasures
+// are repeated on its rows, and later entries of `state set` are cleared.
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/reset"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// Options are those beside the options of the restore.
+type Options struct{ Reset reset.Options }
+
+// Prepare is savepoint.Prepare for an application that may have state. restore must have a Migrate,
+// and no Before.
+func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Savepoint,
+	restore savepoint.RestoreOptions) (p *savepoint.Plan, err error) {
+	erased, undone, err := laterCorrections(ctx, c, s)
+	if err != nil {
+		return nil, err
+	}
+	old, err := reset.PrepareForRestore(ctx, c, o.Reset, undone)
+	if err != nil {
+		return nil, err
+	}
+	migrate := restore.Migrate
+	restore.Old = old
+	restore.Variant += " replace" // a plain restore of the same savepoint has kept the erased keys
+	restore.Migrate = func(ctx context.Context, p *savepoint.Plan) error {
+		if err := migrate(ctx, p); err != nil {
+			return err
+		}
+		return repeatErasures(ctx, p, erased)
+	}
+	restore.Before = func(ctx context.Context) error {
+		if err := old.CheckUnchanged(ctx); err != nil {
+			return err
+		}
+		return checkCreation(ctx, p)
+	}
+	p, err = savepoint.Prepare(ctx, c, s, restore)
+	if err != nil || p.IsDone {
+		return p, err
+	}
+	if err := errors.Join(checkSources(c, c.TopicFaults), old.CheckACLs(ctx, needs(p))); err != nil {
+		return nil, fmt.Errorf("restore %s: %w", c.Application, err)
+	}
+	if len(undone) > 0 {
+		p.Note("Corrections by `state set` that are undone: %d.", len(undone))
+	}
+	notePause(ctx, p)
+	return p, nil
+}
+
+// laterCorrections returns the erasures that the savepoint lacks, and the ids of the other such
+// entries. The savepoint of another application may lack any.
+func laterCorrections(ctx context.Context, c *admin.Client, s *savepoint.Savepoint) (
+	erased []correction.Entry, undone []string, _ error) {
+	journal, err := correction.Journal(ctx, c.Cluster)
+	for _, e := range journal {
+		switch {
+		case s.Application == c.Application && e.Time.Before(s.Created):
+		case e.Op == correction.Erase:
+			erased = append(erased, e)
+		default:
+			undone = append(undone, e.ID)
+		}
+	}
+	return erased, undone, err
+}
+
+// isOptional reports whether the restore does without a topic that it cannot get.
+func isOptional(f *savepoint.Fill) bool { return f.Decl != nil && f.Decl.MayLag && f.Records == 0 }
+
+// needs returns the ACLs without which the restore would fail after the deletion.
+func needs(p *savepoint.Plan) (all []admin.ACL) {
+	need := func(topic, operation string) {
+		all = append(all, admin.ACL{Resource: "topic", Name: topic, Operations: []string{operation}})
+	}
+	for _, f := range p.Fills {
+		if !isOptional(f) {
+			need(f.Topic, "DESCRIBE_CONFIGS")
+		}
+		if f.Records > 0 {
+			need(f.Topic, "WRITE")
+		}
+		if f.Input != nil {
+			need(f.Topic, "READ") // to commit its offsets
+		}
+	}
+	return all
+}
+
+// checkCreation refuses to delete topics that the client may not create again. Brokers tell that
+// only in response to a request that creates topics, which the dry run must not send.
+func checkCreation(ctx context.Context, p *savepoint.Plan) error {
+	c := p.Client
+	internal := admin.InternalTopics(c.Graph, c.Application)
+	var names []string
+	for _, f := range p.Fills {
+		isCreated := slices.Contains(p.Deleted, f.Topic) || c.Topics.IsMissing(f.Topic)
+		if isCreated && slices.Contains(internal, f.Topic) && !isOptional(f) {
+			names = append(names, f.Topic)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return c.Retry(ctx, "ACLs", func() error {
+		responses, err := c.Admin.ValidateCreateTopics(ctx, 1, -1, nil, names...)
+		var missing []admin.ACL
+		for _, r := range responses.Sorted() {
+			if admin.IsDenied(r.Err) {
+				missing = append(missing, admin.ACL{Resource: "topic", Name: r.Topic, Operations: []string{"CREATE"}})
+			}
+		}
+		if len(missing) > 0 {
+			return savepoint.Refuse("the deleted topics could not be created again; grant %s", admin.Grants(missing))
+		}
+		return err
+	})
+}
+
+// checkSources refuses the faults of users' topics that serve as changelogs. The other faults are
+// those of the old state, or savepoint.Prepare has found them.
+func checkSources(c *admin.Client, faults error) error {
+	if joined, ok := faults.(interface{ Unwrap() []error }); ok {
+		var all []error
+		for _, err := range joined.Unwrap() {
+			all = append(all, checkSources(c, err))
+		}
+		return errors.Join(all...)
+	}
+	e, ok := errors.AsType[*changelog.TopicError](faults)
+	if ok && slices.ContainsFunc(c.Graph.Stores(), func(d *state.Decl) bool { return d.Source == e.Topic }) {
+		return savepoint.Refuse("%w", e)
+	}
+	return nil
+}
+
+// notePause says why the restored application will not process. No check depends on it.
+func notePause(ctx context.Context, p *savepoint.Plan) {
+	pauses := pause.NewClient(p.Client.Cluster)
+	defer pauses.Close()
+	all, _ := pauses.List(ctx)
+	if slices.ContainsFunc(all, func(x pause.Pause) bool { return x.Name == pause.Operator }) {
+		p.Note("%s is paused, and stays so until `resume`.", p.Application)
+	}
+}
