@@ -113,7 +113,7 @@ func TestSavepointReplaceKeepsAnInstanceOutMeanwhile(t *testing.T) {
 		dir, done := s.savepoint(), make(chan outcome, 1)
 		s.send(150, 160)
 		w.Slow(kmsg.DeleteTopics, 2*time.Second)
-		go func() { done <- s.call(t.Context(), "savepoint", "restore", dir, "--replace", "--execute") }()
+		go func() { done <- s.call(w.T.Context(), "savepoint", "restore", dir, "--replace", "--execute") }()
 		w.Wait(3 * time.Second)
 		if !s.isRefusedOrRight() {
 			t.Error("an instance has started after the first deletion")
@@ -126,7 +126,7 @@ func TestSavepointReplaceKeepsAnInstanceOutMeanwhile(t *testing.T) {
 func TestSavepointReplaceChecksBeforeItDeletes(t *testing.T) {
 	t.Parallel()
 	withSavedShop(t, func(w *apptest.World, s *savedShop) {
-		dir, broken, reader := s.savepoint(), t.TempDir(), s.provenReadOnly()
+		dir, broken, reader := s.savepoint(), w.T.TempDir(), s.provenReadOnly()
 		s.restore(verbs.Negative, dir).says("savepoint restore --replace")
 		reader.restore(verbs.Usage, dir, "--replace", "--retire")
 		s.whileRunning(func() { reader.restore(verbs.Negative, dir, "--replace").says("stop all instances") })
