@@ -4,9 +4,11 @@ package verbs_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -231,4 +233,64 @@ func TestSavepointReplaceDeletesNothingWithoutTheACLsToRestore(t *testing.T) {
 		b.hasContent(w, want)
 		b.restore(0, dir, "--replace")
 	}, opts...)
+}
+
+// liveRows returns the rows that a task would restore of some stores.
+func liveRows(w *apptest.World, stores []string) map[string]string {
+	rows := make(map[string]string)
+	for _, store := range stores {
+		for _, r := range w.Read("shop-" + store + "-changelog") {
+			name := fmt.Sprintf("%s/%d %q", store, r.Partition, r.Key)
+			rows[name] = string(r.Value)
+			if r.Value == nil {
+				delete(rows, name)
+			}
+		}
+	}
+	return rows
+}
+
+func TestSavepointReplaceLeavesOutWhatTheErasureHasDeleted(t *testing.T) {
+	t.Parallel()
+	for names, declare := range erasable() {
+		stores := strings.Fields(names)
+		if *savepointStride == 0 && !slices.Contains([]string{"top", "list"}, stores[0]) {
+			continue
+		}
+		t.Run(stores[0], func(t *testing.T) {
+			apptest.Run(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w *apptest.World) {
+				r := newStateRig(w, ofStream(declare))
+				instance := r.run("a")
+				for i, value := range strings.Fields("y1 z2") {
+					sendTo(w, 0, time.Duration(i)*time.Second, "gone", value)
+					sendTo(w, 0, time.Duration(i)*time.Second, "gone2", value)
+				}
+				w.Wait(3 * time.Second)
+				dir := r.savepoint()
+				w.Wait(3 * time.Second)
+				erase := []string{"erase", stores[0], "gone"}
+				if stores[0] == "min" {
+					erase = append(erase, "--rows-gone")
+				}
+				r.correct(0, erase...).says("Committed")
+				w.Wait(3 * time.Second)
+				w.OK(instance.Stop())
+				want := liveRows(w, stores)
+				if stores[0] == "list" { // a processor
+					r.restore(verbs.Negative, dir, "--replace").says("does not tell whether also from")
+				} else {
+					r.restore(0, dir, "--replace").says("leave out erased keys: 1")
+				}
+				got := liveRows(w, stores)
+				if stores[0] == "seen" { // a restore clears the values of a deduplication
+					for name := range got {
+						got[name] = want[name]
+					}
+				}
+				if diff := cmp.Diff(want, got); diff != "" {
+					w.T.Errorf("the rows (-erased +restored):\n%s", diff)
+				}
+			})
+		})
+	}
 }
