@@ -91,27 +91,12 @@ func clocksIn(offsets []meta.Meta, d *state.Decl) (latest clocks) {
 	return latest
 }
 
-// metadataOf returns what a task of the recomputation would commit, by input.
-func metadataOf(t *local.Task) (all []meta.Meta, _ error) {
-	for _, o := range t.Offsets() {
-		m, err := meta.DecodeMeta(o.Metadata)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, m)
-	}
-	return all, nil
-}
-
 // checkClocks refuses if an operator has released other results in the recomputation than in the
 // application. They would be lost, or come twice.
 func (x *execution) checkClocks(at recompute.Position) error {
 	committed := x.job.Goal(at).Clocks
 	for t := range x.run.Tasks {
-		recomputed, err := metadataOf(t)
-		if err != nil {
-			return err
-		}
+		recomputed := recompute.MetadataOf(t)
 		held, err := t.StoreClocks(nil)
 		if err != nil {
 			return err
@@ -125,7 +110,7 @@ func (x *execution) checkClocks(at recompute.Position) error {
 			var differs bool
 			switch {
 			case n.Sorts():
-				since := x.sinceOf(n, at)
+				since := x.job.SinceOf(n, at)
 				lacksRecords := since >= 0 && h.Due != engine.Never && h.Oldest <= since
 				differs = lacksRecords || own.now() != live.now()
 			case h.SendsWindows:
@@ -162,12 +147,19 @@ func (x *execution) sendsAllOf(n *graph.Node) bool {
 }
 
 // checkUpstream refuses a table upstream that does not have the recomputed rows.
-func (x *execution) checkUpstream(h horizons) error {
+func (x *execution) checkUpstream(h horizons, at recompute.Position) error {
 	if len(x.scope.stores) == len(x.Stores) {
 		return nil
 	}
+	kept := make(map[*store]*Keeping)
+	for _, s := range x.scope.stores {
+		kept[s] = new(x.keepingOf(x.reach.Of(s.nodes...), s.windowedNodes(), at))
+	}
 	return x.ledger.walkStores(func(s *store, want, got row) error {
 		if s.isReplaced || sameValue(want, got) || h.hasExpired(s, want) || x.decodesAlike(s, want, got) {
+			return nil
+		}
+		if kept[s].keepsRow(s, want) { // so do the stores downstream
 			return nil
 		}
 		return savepoint.Refuse("store %q upstream has other rows than the recomputation, so its next updates "+
