@@ -238,7 +238,10 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 	}
 	p.IsRepeated = false
 	for _, o := range offsets {
-		isLock := o.Meta.Lock() == lockVerb && p.o.Old == nil // else it goes with the other offsets
+		if o.Meta.Lock() == replaceLock && p.o.Old == nil {
+			return Refuse("a restore with --replace has not finished; run it again with --replace")
+		}
+		isLock := o.Meta.Lock() == plainLock && p.o.Old == nil // else it goes with the other offsets
 		isUsed := slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Topic == o.Topic })
 		if p.IsRepeated = p.IsRepeated || isLock; isLock && !isUsed {
 			return Refuse("the restore of another build, which reads %s, has not finished; %s", o.Topic, remedy)

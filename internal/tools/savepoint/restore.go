@@ -24,7 +24,19 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
-const lockVerb = "savepoint restore"
+// The locks of a restore. They differ, because a plain restore must not finish one with --replace:
+// it would bring erased keys back.
+const (
+	plainLock   = "savepoint restore"
+	replaceLock = "savepoint restore --replace"
+)
+
+func (p *Plan) lockVerb() string {
+	if p.o.Old != nil {
+		return replaceLock
+	}
+	return plainLock
+}
 
 // ErrAssumed refuses to execute a plan with RestoreOptions.Assumed.
 var ErrAssumed = Refuse("the partition counts are only assumed; grow the inputs, and leave --assume-partitions out")
@@ -74,10 +86,14 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	steps := []func(context.Context) error{
 		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.unlock,
 	}
+	remedy := "the restore has been run again, or `reset`"
+	if p.o.Old != nil { // a reset would clear the journal
+		remedy = "the restore has been run again with --replace"
+	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
-			return fmt.Errorf("restore %s: %w; no instance starts until the restore has been run again, or `reset`",
-				p.Application, cmp.Or(context.Cause(ctx), err))
+			return fmt.Errorf("restore %s: %w; no instance starts until %s",
+				p.Application, cmp.Or(context.Cause(ctx), err), remedy)
 		}
 	}
 	return nil
@@ -105,7 +121,7 @@ func (x *restore) lock(ctx context.Context) error {
 		for _, slot := range in.Input.Stores {
 			stores = append(stores, meta.NameHash(in.Sub.Stores[slot].Full()))
 		}
-		lock := cluster.Lock(lockVerb, stores)
+		lock := cluster.Lock(x.lockVerb(), stores)
 		for _, r := range x.ranges[in.Topic] {
 			offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: lock})
 		}
