@@ -17,6 +17,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -99,6 +100,9 @@ func needs(p *savepoint.Plan) (all []admin.ACL) {
 		}
 		if f.Records > 0 {
 			need(f.Topic, "WRITE")
+		}
+		if f.Records > 0 && f.Decl != nil && retention.HasAgeLimit(f.Decl) {
+			need(f.Topic, "ALTER_CONFIGS") // to keep the broker from deleting old rows
 		}
 		if f.Input != nil {
 			need(f.Topic, "READ") // to commit its offsets

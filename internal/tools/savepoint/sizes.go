@@ -44,6 +44,9 @@ func (p *Plan) sizeCheck(ctx context.Context, f *Fill) func(*engine.Record) erro
 		}
 		switch most, isSure := limit(); {
 		case size+batchOverhead <= most:
+		case p.o.Old != nil && !f.isUsers: // a failure would come after the old state is deleted
+			return Refuse("the row %.80q has %d bytes, and topic %s may take only batches of up to %d after the restore; "+
+				"raise the setting topic.max.message.bytes", r.Key, size, f.Topic, most)
 		case isSure && !p.Client.Batches().HasRequestLimit(): // else it may fit compressed
 			return Refuse("the row %.80q has %d bytes, and topic %s takes batches of up to %d; %s", r.Key, size, f.Topic,
 				most, sizeRemedy)
