@@ -32,13 +32,16 @@ type Options struct{ Reset reset.Options }
 // and no Before.
 func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Savepoint,
 	restore savepoint.RestoreOptions) (p *savepoint.Plan, err error) {
-	erased, undone, err := laterCorrections(ctx, c, s)
+	old, err := reset.PrepareForRestore(ctx, c, o.Reset)
 	if err != nil {
 		return nil, err
 	}
-	old, err := reset.PrepareForRestore(ctx, c, o.Reset, undone)
+	erased, undone, err := laterCorrections(ctx, c, s) // only now can no instance add to them
 	if err != nil {
 		return nil, err
+	}
+	for _, id := range undone {
+		old.Undo(id)
 	}
 	migrate := restore.Migrate
 	restore.Old = old

@@ -15,20 +15,19 @@ import (
 // group, and says where the inputs go on.
 type ForRestore struct{ plan *Plan }
 
-// PrepareForRestore changes nothing. The reset will clear only the entries of the journal whose ids
-// are in undone.
-func PrepareForRestore(ctx context.Context, c *admin.Client, o Options, undone []string) (*ForRestore, error) {
+// PrepareForRestore changes nothing. It waits for static members to leave the group.
+func PrepareForRestore(ctx context.Context, c *admin.Client, o Options) (*ForRestore, error) {
 	o.isForRestore = true
 	p, err := survey(ctx, c, o)
 	if err != nil {
 		return nil, err
 	}
 	p.tombstones = make(map[string][]byte)
-	for _, id := range undone {
-		p.tombstones[journalPrefix+id] = nil
-	}
 	return &ForRestore{p}, nil
 }
+
+// Undo makes the reset clear an entry of the journal. It keeps all others.
+func (r *ForRestore) Undo(id string) { r.plan.tombstones[journalPrefix+id] = nil }
 
 // Topics implements savepoint.Old.
 func (r *ForRestore) Topics() (names []string) {
