@@ -37,6 +37,8 @@ type world struct {
 	declare  func(*topology.Builder)
 	instance *apptest.Instance
 	log      logtest.Buffer // of the instance
+	// configure, if set, changes the settings of the next instances and commands.
+	configure func(*kolk.Config)
 	// tamper, if set, may change the body of a command's request, or lose the request.
 	tamper func(body string) (string, error)
 }
@@ -60,6 +62,9 @@ func (w *world) builder() *topology.Builder {
 func (w *world) config() kolk.Config {
 	c := w.Config("app")
 	c.HTTP = kolk.HTTP{URL: "http://a", Token: "read", WriteToken: "write", Transport: w}
+	if w.configure != nil {
+		w.configure(&c)
+	}
 	return c
 }
 
@@ -98,7 +103,7 @@ func (w *world) send(hour time.Duration, records string) {
 func (w *world) run(code int, line string, args ...string) commandtest.Printed {
 	w.T.Helper()
 	config := w.config()
-	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+	config.Kafka = append(config.Kafka, kgo.Dialer(w.Net.DialContext))
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder().Build() }}}
 	return commandtest.Words(w.T, commandtest.Run(w.T, e, code, line, args...))

@@ -53,7 +53,7 @@ func (p *Plan) readJournal(ctx context.Context) error {
 	journal, err := correction.Journal(ctx, p.c.Cluster)
 	for _, e := range journal {
 		isKnown := slices.ContainsFunc(p.Corrections, func(c *Correction) bool { return c.ID == e.ID && c.Store == e.Store })
-		isInStart := p.o.Start != nil && e.Time.Before(p.o.Start.Created)
+		isInStart := p.o.Start != nil && p.o.Start.Includes(e)
 		if isKnown || isInStart {
 			continue
 		}

@@ -364,7 +364,7 @@ func (v *view) doubtCorrections() {
 			continue
 		}
 		s, unknown := v.catalog.Store(e.Store)
-		if unknown != nil || v.Start != nil && e.Time.Before(v.Start.Created) {
+		if unknown != nil || v.Start != nil && v.Start.Includes(e) {
 			continue
 		}
 		for _, n := range v.Writers[e.Store] {

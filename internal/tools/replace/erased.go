@@ -18,10 +18,13 @@ import (
 
 // A savepoint from before an erasure still has the key. The journal has only its hash, so the key
 // is searched among the saved rows, which are then left out. A restore runs no operator, so that
-// equals the erasure only if two things hold. Otherwise the restore is refused.
+// equals the erasure only if three things hold. Otherwise the restore is refused.
 //
 //   - The erasure has changed no state under other keys, such as a sum of the table's rows.
 //   - The application reads no record again that had written the key before the erasure.
+//   - It reads no record again that had looked the key up before the erasure.
+//
+// A savepoint from after an erasure lacks the key, but --from and --rows can bring it back.
 
 // erasures repeats some entries of the journal on the plan of a restore.
 type erasures struct {
@@ -43,12 +46,14 @@ type store struct {
 // erasure is an entry of the journal.
 type erasure struct {
 	correction.Entry
+	isEarlier, isSure bool // than the savepoint: see savepoint.Manifest.Order
+
 	in   *store
 	key  []byte          // nil unless the savepoint has records of it
 	rows map[string]bool // the names of its saved rows that have no tombstone
 }
 
-func repeatErasures(ctx context.Context, p *savepoint.Plan, entries []correction.Entry) error {
+func repeatErasures(ctx context.Context, p *savepoint.Plan, entries []*erasure) error {
 	if len(entries) == 0 {
 		return nil
 	}
@@ -63,8 +68,14 @@ func repeatErasures(ctx context.Context, p *savepoint.Plan, entries []correction
 		}
 	}
 	for _, e := range entries {
-		if s := x.store(e.Store); s != nil {
-			x.all = append(x.all, &erasure{Entry: e, in: s, rows: make(map[string]bool)})
+		e.in = x.store(e.Store)
+		isInBuild := slices.ContainsFunc(p.Client.Graph.Stores(), func(d *state.Decl) bool { return d.Name == e.Store })
+		switch {
+		case e.in != nil:
+			x.all = append(x.all, e)
+		case isInBuild || e.FoundNothing():
+		case !e.isEarlier || slices.ContainsFunc(p.Positions, goesBack):
+			return x.refuse(e, "this build lacks that store, so another one may get the key")
 		}
 	}
 	for _, s := range x.stores {
@@ -104,7 +115,9 @@ func (x *erasures) rows(s *store) savepoint.Rows {
 
 // search finds the keys that were erased from a store.
 func (x *erasures) search(ctx context.Context, s *store) error {
-	own := slices.DeleteFunc(slices.Clone(x.all), func(e *erasure) bool { return e.in != s })
+	own := slices.DeleteFunc(slices.Clone(x.all), func(e *erasure) bool {
+		return e.in != s || e.isEarlier && !s.isLoaded() && !e.mayBeLater()
+	})
 	if len(own) == 0 {
 		return nil
 	}
@@ -152,15 +165,47 @@ func (e *erasure) found(key []byte, r *engine.Record) {
 	}
 }
 
-// refuse names no key: what was erased must not live on in a log.
-func (e *erasure) refuse(format string, args ...any) error {
+// String names no key: what was erased must not live on in a log.
+func (e *erasure) String() string {
 	reason := ""
 	if e.Reason != "" {
 		reason = fmt.Sprintf(" (reason %q)", e.Reason)
 	}
-	return savepoint.Refuse("a key was erased from store %q at %s%s, after the savepoint, and %s; use a savepoint from "+
-		"after the erasure; or restore without --replace, which brings erased keys back, and erase them again",
-		e.Store, e.Time.UTC().Format(time.RFC3339), reason, fmt.Sprintf(format, args...))
+	return fmt.Sprintf("a key was erased from store %q at %s%s", e.Store, e.Time.UTC().Format(time.RFC3339), reason)
+}
+
+// refuse says why the restore cannot keep an erasure, and what to do instead.
+func (x *erasures) refuse(e *erasure, format string, args ...any) error {
+	s, why := x.plan.Savepoint, fmt.Sprintf(format, args...)
+	switch {
+	case e.isEarlier:
+		return savepoint.Refuse("%s, before the savepoint, and %s; give no --from before the saved offsets", e, why)
+	case s.Application != x.plan.Application:
+		return savepoint.Refuse("%s, and %s; restore a savepoint of %s from after the erasure", e, why, x.plan.Application)
+	}
+	return savepoint.Refuse("%s, after the savepoint, and %s; start the instances, and repair the wrong stores with "+
+		"`backfill STORE --start %s`, which repeats the erasure", e, why, s.Dir)
+}
+
+// isLoaded reports whether the rows of a store, if it gets any, come from a file of --rows.
+func (s *store) isLoaded() bool { return s.fill.Saved == nil }
+
+// mayBeLater reports whether a saved row would contradict the clocks: the task has read nothing
+// between the erasure and the savepoint. Rows of expired windows outlast an erasure, and tell nothing.
+func (e *erasure) mayBeLater() bool {
+	return !e.isSure && !e.FoundNothing() && e.in.Layout.Form.Tail() == 0
+}
+
+// checkEarlier refuses rows of a key that was erased before the savepoint. They cannot be left out,
+// because they may be from later records.
+func (e *erasure) checkEarlier() error {
+	switch {
+	case len(e.rows) == 0:
+		return nil
+	case e.in.isLoaded():
+		return savepoint.Refuse("%s, and the file of --rows has it; take its rows out of the file", e)
+	}
+	return savepoint.Refuse("%s, at about the time of the savepoint, which still has it; restore a later savepoint", e)
 }
 
 // hasVisited reports whether the command of an erasure has an entry for a store.
@@ -172,10 +217,13 @@ func (x *erasures) hasVisited(e *erasure, store string) bool {
 
 // leaveOut takes the key out of the stores of its operator, and of the tables that follow it.
 func (x *erasures) leaveOut(ctx context.Context, e *erasure) error {
+	if e.isEarlier {
+		return e.checkEarlier()
+	}
 	if len(e.rows) == 0 {
 		// Such an entry may be of a key in a table upstream, whose window has expired there.
 		if !e.FoundNothing() && e.in.Layout.Erasure.IsMember != nil && e.in.fill.Saved.Records() > 0 {
-			return e.refuse("its saved groups may still have the key")
+			return x.refuse(e, "its saved groups may still have the key")
 		}
 		return nil
 	}
@@ -192,12 +240,12 @@ func (x *erasures) leaveOut(ctx context.Context, e *erasure) error {
 			switch {
 			case s == e.in:
 			case slices.Contains(regrouped, n):
-				return e.refuse("store %q has saved rows that follow from it", s.Name)
+				return x.refuse(e, "store %q has saved rows that follow from it", s.Name)
 			case x.hasVisited(e, s.Name), n.IsProcessor && !isSameKey: // by its own entry, or not at all
 			case n.IsProcessor:
 				err = x.checkLacks(ctx, e, s, key)
 			case slices.Contains(joined, n) || !isSameKey || lacksWindows:
-				return e.refuse("store %q has saved rows that follow from it", s.Name)
+				return x.refuse(e, "store %q has saved rows that follow from it", s.Name)
 			default:
 				var encoded []byte
 				encoded, err = s.keys.Encode(key)
@@ -249,7 +297,7 @@ func (x *erasures) checkLacks(ctx context.Context, e *erasure, s *store, key any
 	}
 	return x.rows(s)(ctx, func(_ int32, r *engine.Record) error {
 		if owner, err := s.Owner(r.Key); err == nil && string(owner) == string(encoded) {
-			return e.refuse("the journal does not tell whether also from store %q", s.Name)
+			return x.refuse(e, "the journal does not tell whether also from store %q", s.Name)
 		}
 		return nil
 	})
@@ -257,6 +305,16 @@ func (x *erasures) checkLacks(ctx context.Context, e *erasure, s *store, key any
 
 func (s *store) leaveOut(e *erasure, key []byte) {
 	s.leftOut[string(key)] = append(s.leftOut[string(key)], e)
+}
+
+// leavesOut reports whether the store loses rows to an erasure.
+func (s *store) leavesOut(e *erasure) bool {
+	for _, all := range s.leftOut {
+		if slices.Contains(all, e) {
+			return true
+		}
+	}
+	return false
 }
 
 // filter changes the rows that the restore writes.

@@ -36,7 +36,7 @@ func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Save
 	if err != nil {
 		return nil, err
 	}
-	erased, undone, err := laterCorrections(ctx, c, s) // only now can no instance add to them
+	erased, undone, err := readJournal(ctx, c, s) // only now can no instance add to them
 	if err != nil {
 		return nil, err
 	}
@@ -72,17 +72,18 @@ func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Save
 	return p, nil
 }
 
-// laterCorrections returns the erasures that the savepoint lacks, and the ids of the other such
-// entries. The savepoint of another application may lack any.
-func laterCorrections(ctx context.Context, c *admin.Client, s *savepoint.Savepoint) (
-	erased []correction.Entry, undone []string, _ error) {
+// readJournal returns all erasures, and the ids of the other entries that the savepoint lacks. The
+// savepoint of another application may lack any.
+func readJournal(ctx context.Context, c *admin.Client, s *savepoint.Savepoint) (
+	erased []*erasure, undone []string, _ error) {
 	journal, err := correction.Journal(ctx, c.Cluster)
 	for _, e := range journal {
+		includes, isSure := s.Order(e)
+		isEarlier := includes && s.Application == c.Application
 		switch {
-		case s.Application == c.Application && e.Time.Before(s.Created):
 		case e.Op == correction.Erase:
-			erased = append(erased, e)
-		default:
+			erased = append(erased, &erasure{Entry: e, isEarlier: isEarlier, isSure: isSure, rows: make(map[string]bool)})
+		case !isEarlier:
 			undone = append(undone, e.ID)
 		}
 	}

@@ -2,6 +2,7 @@ package replace
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -16,12 +17,18 @@ import (
 type input struct {
 	*savepoint.Position
 	keys *text.Codec
-	// byKey are the erasures that only a record with the erased key can undo. Any record may undo
-	// those of byAny.
-	byKey, byAny []*erasure
+	// byKey are the hazards of records with the erased key. Any record may cause those of byAny.
+	byKey, byAny []hazard
 }
 
-// checkInputs refuses if a record from before an erasure would write the key again.
+// hazard is what goes wrong if a record from before an erasure reaches some nodes after it.
+type hazard struct {
+	*erasure
+	nodes  []*graph.Node
+	effect string
+}
+
+// checkInputs refuses if a record from before an erasure would write the key again, or miss its row.
 func (x *erasures) checkInputs(ctx context.Context) error {
 	catalog := text.New(ctx, x.plan.Client.Graph, x.plan.Application)
 	for _, position := range x.plan.Positions {
@@ -37,30 +44,63 @@ func (x *erasures) checkInputs(ctx context.Context) error {
 	return nil
 }
 
+func (x *erasures) hazards(e *erasure) []hazard {
+	all := []hazard{{e, x.flow.Writers[e.Store], "bring it back"}}
+	for _, s := range x.stores {
+		// A store that was added after the erasure has no entry of its own.
+		isNew := x.plan.Savepoint.Log(s.Decl) == nil && !x.hasVisited(e, s.Name)
+		if isNew && e.Window.IsZero() && s.keys.Type() == e.in.keys.Type() {
+			all = append(all, hazard{e, x.flow.Writers[s.Name], fmt.Sprintf("bring it to the new store %q", s.Name)})
+		}
+		if s.leavesOut(e) {
+			readers := slices.DeleteFunc(slices.Clone(x.flow.Nodes), func(n *graph.Node) bool {
+				return !slices.Contains(n.Lookups, s.Name)
+			})
+			all = append(all, hazard{e, readers, fmt.Sprintf("no longer find its row in %q", s.Name)})
+		}
+	}
+	return all
+}
+
+// goesBack reports whether --from makes the application read records that the savepoint has counted.
+func goesBack(position *savepoint.Position) bool {
+	for partition, next := range position.Offsets {
+		if next < position.Saved.Committed(int32(partition)).Next {
+			return true
+		}
+	}
+	return false
+}
+
 func (x *erasures) newInput(position *savepoint.Position, keys *text.Codec) *input {
 	in := &input{Position: position, keys: keys}
 	for _, e := range x.all {
-		upstream := x.flow.Upstream(nil, x.flow.Writers[e.Store]...)
-		hiding := slices.DeleteFunc(slices.Clone(upstream), func(n *graph.Node) bool { return !x.hidesKeys(e, n) })
-		showsKeys := keys.Type() == e.in.keys.Type() && !slices.Contains(x.flow.Upstream(nil, hiding...), in.Input.Node)
-		switch {
-		case !slices.Contains(upstream, in.Input.Node):
-		case showsKeys:
-			in.byKey = append(in.byKey, e)
-		case !e.FoundNothing() || len(e.rows) > 0: // else these records had left no row of the key
-			in.byAny = append(in.byAny, e)
+		if e.isEarlier && !goesBack(position) {
+			continue
+		}
+		for _, h := range x.hazards(e) {
+			upstream := x.flow.Upstream(nil, h.nodes...)
+			hiding := slices.DeleteFunc(slices.Clone(upstream), func(n *graph.Node) bool { return !x.hidesKeys(h, n) })
+			showsKeys := keys.Type() == e.in.keys.Type() && !slices.Contains(x.flow.Upstream(nil, hiding...), in.Input.Node)
+			switch {
+			case !slices.Contains(upstream, in.Input.Node):
+			case showsKeys:
+				in.byKey = append(in.byKey, h)
+			case !e.FoundNothing() || len(e.rows) > 0: // else these records had left no row of the key
+				in.byAny = append(in.byAny, h)
+			}
 		}
 	}
 	return in
 }
 
-// hidesKeys reports whether a record of another key can make a node write or send the erased one.
-func (x *erasures) hidesKeys(e *erasure, n *graph.Node) bool {
-	if slices.Contains(x.flow.Writers[e.Store], n) {
-		return n.IsProcessor || e.in.Layout.IsByID
+// hidesKeys reports whether a record of another key can make a node use or send the erased one.
+func (x *erasures) hidesKeys(h hazard, n *graph.Node) bool {
+	if slices.Contains(h.nodes, n) {
+		return n.IsProcessor || h.in.Layout.IsByID || n.Foreign != nil
 	}
 	holdsRecords := n.Holds != graph.HoldsNothing && n.Holds != graph.UntilCommit
-	return n.Keys == graph.OtherKeys || holdsRecords && !x.hasVisited(e, n.WrittenStore)
+	return n.Keys == graph.OtherKeys || holdsRecords && !x.hasVisited(h.erasure, n.WrittenStore)
 }
 
 // read checks the records that the restore writes to an input, or those from its offsets on.
@@ -68,7 +108,7 @@ func (x *erasures) read(ctx context.Context, in *input) error {
 	for _, f := range x.plan.Fills {
 		if f.Input == in.Position && f.Decl == nil {
 			return f.Rows(ctx, func(_ int32, r *engine.Record) error {
-				return in.check(r.Key, func(*erasure) bool { return true }, func() string { return "a record of " + f.Topic })
+				return x.check(in, r.Key, func(hazard) bool { return true }, func() string { return "a record of " + f.Topic })
 			})
 		}
 	}
@@ -84,8 +124,15 @@ func (x *erasures) read(ctx context.Context, in *input) error {
 		if r.From >= r.End {
 			continue
 		}
+		saved, read := in.Saved.Committed(r.Partition).Next, x.readBefore(r)
 		err := x.plan.Client.Read(ctx, r, func(record changelog.Record) error {
-			return in.check(record.Key, func(e *erasure) bool { return e.follows(r, record) },
+			isLater := func(h hazard) bool {
+				if h.isEarlier && record.Offset >= saved {
+					return false
+				}
+				return h.follows(r, record, read[h.Command()])
+			}
+			return x.check(in, record.Key, isLater,
 				func() string { return engine.RecordName(r.Topic, r.Partition, record.Offset) })
 		})
 		if err != nil {
@@ -95,19 +142,30 @@ func (x *erasures) read(ctx context.Context, in *input) error {
 	return nil
 }
 
+// readBefore returns, by command, the offset up to which its entries show that a partition was read.
+func (x *erasures) readBefore(r changelog.Range) map[string]int64 {
+	read := make(map[string]int64)
+	for _, e := range x.all {
+		if e.Partition == r.Partition {
+			read[e.Command()] = max(read[e.Command()], e.Offsets[r.Topic])
+		}
+	}
+	return read
+}
+
 // follows reports whether a record was processed before the erasure. The entry has the offsets of
-// its own task. For other topics, the record's timestamp has to do.
-func (e *erasure) follows(r changelog.Range, record changelog.Record) bool {
+// its own task. For other topics, read is from readBefore. Beyond it, the timestamp has to do.
+func (e *erasure) follows(r changelog.Range, record changelog.Record, read int64) bool {
 	if next, ok := e.Offsets[r.Topic]; ok {
 		return r.Partition == e.Partition && record.Offset < next
 	}
-	return record.Timestamp <= e.Time.UnixMilli()
+	return record.Offset < read || record.Timestamp <= e.Time.UnixMilli()
 }
 
-// check refuses a record that may undo one of the erasures that came after it.
-func (in *input) check(key []byte, isLater func(*erasure) bool, name func() string) error {
+// check refuses a record that is a hazard to one of the erasures that came after it.
+func (x *erasures) check(in *input, key []byte, isLater func(hazard) bool, name func() string) error {
 	if i := slices.IndexFunc(in.byAny, isLater); i >= 0 {
-		return in.byAny[i].refuse("%s may bring it back", name())
+		return x.refuse(in.byAny[i].erasure, "%s may %s", name(), in.byAny[i].effect)
 	}
 	if !slices.ContainsFunc(in.byKey, isLater) {
 		return nil
@@ -119,16 +177,16 @@ func (in *input) check(key []byte, isLater func(*erasure) bool, name func() stri
 		}
 		return nil
 	}
-	for _, e := range in.byKey {
-		if !isLater(e) {
+	for _, h := range in.byKey {
+		if !isLater(h) {
 			continue
 		}
-		encoded, err := e.in.keys.Encode(decoded)
+		encoded, err := h.in.keys.Encode(decoded)
 		if err != nil {
 			return err
 		}
-		if e.isOf(encoded) {
-			return e.refuse("%s would bring it back", name())
+		if h.isOf(encoded) {
+			return x.refuse(h.erasure, "%s would %s", name(), h.effect)
 		}
 	}
 	return nil
