@@ -12,12 +12,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/erase"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // The inputs still have the records of an erased key, and the journal has only its hash. So the
@@ -96,9 +95,7 @@ func (x *execution) findCorrectedKeys() error {
 			if c.key != nil || isElsewhere || !slices.Contains(c.stores, s) {
 				continue
 			}
-			exact := c.Entry
-			exact.Tail = 0 // Owner has cut it off
-			if exact.Concerns(c.Store, key) {
+			if erase.IsOf(c.Entry, key) {
 				c.key, c.keyJSON = append([]byte{}, key...), x.keyJSON(s, key)
 			}
 		}
@@ -107,9 +104,7 @@ func (x *execution) findCorrectedKeys() error {
 }
 
 func (x *execution) keyJSON(s *store, key []byte) string {
-	at := serde.Target{Topic: graph.Changelog(x.c.Application, cmp.Or(s.Layout.Erasure.Like, s.Decl)), Key: true,
-		Use: serde.Owns}
-	value, _ := text.NewCodec(x.job.Env.Context, s.OwnerSerde(), at).JSON(key) // else it has the raw bytes
+	value, _ := erase.Owners(x.job.Env.Context, x.c.Application, s.Decl).JSON(key) // else it has the raw bytes
 	return string(value)
 }
 

@@ -1,7 +1,6 @@
 package replace
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,8 +11,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/erase"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // A savepoint from before an erasure still has the key. The journal has only its hash, so the key
@@ -61,9 +60,7 @@ func repeatErasures(ctx context.Context, p *savepoint.Plan, entries []*erasure) 
 	x := &erasures{plan: p, flow: graph.NewFlow(graph.Parents|graph.Repartitions, p.Client.Resolved().Subs...)}
 	for _, f := range p.Fills {
 		if f.Sub != nil && f.Decl != nil && f.Decl.Source == "" {
-			at := serde.Target{Topic: graph.Changelog(p.Application, cmp.Or(f.Decl.Layout.Erasure.Like, f.Decl)), Key: true,
-				Use: serde.Owns}
-			x.stores = append(x.stores, &store{Decl: f.Decl, fill: f, keys: text.NewCodec(ctx, f.Decl.OwnerSerde(), at),
+			x.stores = append(x.stores, &store{Decl: f.Decl, fill: f, keys: erase.Owners(ctx, p.Application, f.Decl),
 				leftOut: make(map[string][]*erasure)})
 		}
 	}
@@ -140,9 +137,7 @@ func (e *erasure) isOf(key []byte) bool {
 	if e.key != nil {
 		return string(key) == string(e.key)
 	}
-	exact := e.Entry
-	exact.Tail = 0 // Owner has cut it off
-	return exact.Concerns(e.Store, key)
+	return erase.IsOf(e.Entry, key)
 }
 
 // covers reports whether a row of the key is in the erased window, if only one was erased.
