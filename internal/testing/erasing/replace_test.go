@@ -3,6 +3,7 @@
 package erasing
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -119,7 +120,9 @@ func (w *world) setCreated(dir string, at time.Time) {
 	manifest, err := os.ReadFile(path)
 	w.OK(err)
 	created := fmt.Appendf(nil, `"created": %q`, at.UTC().Format(time.RFC3339))
-	w.OK(os.WriteFile(path, regexp.MustCompile(`"created": *"[^"]*"`).ReplaceAll(manifest, created), 0o600))
+	manifest = regexp.MustCompile(`"created": *"[^"]*"`).ReplaceAll(manifest, created)
+	w.OK(os.WriteFile(path, manifest, 0o600))
+	w.OK(os.WriteFile(filepath.Join(dir, "manifest.sha256"), fmt.Appendf(nil, "%x", sha256.Sum256(manifest)), 0o600))
 }
 
 func TestOffsetsOrderAnErasureAndASavepointWhoseClocksDiffer(t *testing.T) {
@@ -171,7 +174,7 @@ func TestErasedKeyDoesNotReachARenamedOrNewStore(t *testing.T) {
 	inWorld(t, 1, counts("totals"), func(w *world) {
 		w.send(0, "ann bo")
 		dir := w.savepoint()
-		w.Send("other", "ann=1")
+		w.SendAtOnce(&kgo.Record{Topic: "other", Key: []byte("ann"), Value: []byte("1"), Timestamp: start})
 		w.send(0, "bo")
 		w.run(0, eraseAnn)
 		w.stop()
@@ -259,10 +262,11 @@ func TestRestoreDeletesNothingThatItCouldNotWriteAgain(t *testing.T) {
 		w.Client = client
 		w.start()
 		half := "ann=" + strings.Repeat("x", 600_000)
-		w.send(0, half)
-		w.send(0, half)
+		w.Send("in", half, half)
+		w.Wait(5 * time.Second)
 		dir := w.savepoint()
-		w.send(0, "bo=x")
+		w.Send("in", "bo=x")
+		w.Wait(5 * time.Second)
 		w.stop()
 		as("ALTER_CONFIGS", true)
 		w.run(3, replace, dir).Says("grant ALTER_CONFIGS on topic app-hours-changelog")
