@@ -186,7 +186,7 @@ func (x *erasures) refuse(e *erasure, format string, args ...any) error {
 func (s *store) isLoaded() bool { return s.fill.Saved == nil }
 
 // mayBeLater reports whether a saved row would contradict the clocks: the task has read nothing
-// between the erasure and the savepoint. Rows of expired windows outlast an erasure, and tell nothing.
+// between the erasure and the savepoint. Expired windows outlast an erasure, and tell nothing.
 func (e *erasure) mayBeLater() bool {
 	return !e.isSure && !e.FoundNothing() && e.in.Layout.Form.Tail() == 0
 }

@@ -28,7 +28,7 @@ type hazard struct {
 	effect string
 }
 
-// checkInputs refuses if a record from before an erasure would write the key again, or miss its row.
+// checkInputs refuses if a record from before an erasure would write the key or miss its row.
 func (x *erasures) checkInputs(ctx context.Context) error {
 	catalog := text.New(ctx, x.plan.Client.Graph, x.plan.Application)
 	for _, position := range x.plan.Positions {
@@ -62,7 +62,7 @@ func (x *erasures) hazards(e *erasure) []hazard {
 	return all
 }
 
-// goesBack reports whether --from makes the application read records that the savepoint has counted.
+// goesBack reports whether --from makes the application read what the savepoint has counted.
 func goesBack(position *savepoint.Position) bool {
 	for partition, next := range position.Offsets {
 		if next < position.Saved.Committed(int32(partition)).Next {
@@ -142,7 +142,7 @@ func (x *erasures) read(ctx context.Context, in *input) error {
 	return nil
 }
 
-// readBefore returns, by command, the offset up to which its entries show that a partition was read.
+// readBefore returns, by command, how far its entries show that a partition was read.
 func (x *erasures) readBefore(r changelog.Range) map[string]int64 {
 	read := make(map[string]int64)
 	for _, e := range x.all {

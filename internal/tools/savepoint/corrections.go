@@ -15,7 +15,7 @@ func (m *Manifest) Includes(e correction.Entry) bool {
 	return includes
 }
 
-// Order is Includes, and says whether that is sure. The two times are from different machines. So if
+// Order is Includes, and says whether that is sure. The two times are from two machines. So if
 // they are close, the offsets of the task decide, unless those are the same.
 func (m *Manifest) Order(e correction.Entry) (includes, isSure bool) {
 	isEarlier := e.Time.Before(m.Created)
