@@ -95,7 +95,7 @@ func lockError(m meta.Meta) error {
 	if verb := m.Lock(); verb != "" {
 		return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
 			Cause: fmt.Sprintf("`%s` has not finished, so the state is incomplete", verb),
-			Step:  "if it was interrupted, run it again",
+			Step:  "if it was interrupted, run the same command line again",
 			Page:  "docs/recovery.md"}
 	}
 	return nil
