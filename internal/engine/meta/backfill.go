@@ -13,9 +13,15 @@ func BackfillClock(d *state.Decl) Clock { return filledClock.of(hashText(d.Full(
 
 // IsBackfilled reports whether some offsets have a BackfillClock. Part.Since of the store then
 // holds alone, however new the repartition topics upstream are.
-func IsBackfilled(d *state.Decl, offsets []Committed) bool {
-	name := BackfillClock(d)
-	return slices.ContainsFunc(offsets, func(c Committed) bool { return c.Meta.Clocks[name] > 0 })
+func IsBackfilled(d *state.Decl, offsets []Committed) bool { return BackfillStamp(d, offsets) > 0 }
+
+// BackfillStamp returns the BackfillClock of a store at some offsets; 0 if they have none.
+func BackfillStamp(d *state.Decl, offsets []Committed) (stamp int64) {
+	clock := BackfillClock(d)
+	for i := range offsets {
+		stamp = max(stamp, offsets[i].Meta.Clocks[clock])
+	}
+	return stamp
 }
 
 // Backfill describes what a backfill has replaced in a task.

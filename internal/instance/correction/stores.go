@@ -108,7 +108,7 @@ func (x *correction) choose(ctx context.Context, catalog *text.Catalog) error {
 }
 
 func (x *correction) targetOf(ctx context.Context, s *text.Store) *target {
-	keys := keysOf(ctx, x.in.Cluster().Application, s.Decl)
+	keys := KeysOf(ctx, x.in.Cluster().Application, s.Decl)
 	return &target{Store: s, slot: slices.Index(x.sub.Stores, s.Decl), keys: keys}
 }
 

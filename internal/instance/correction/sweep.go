@@ -71,7 +71,7 @@ func (x *correction) chooseNamed(ctx context.Context, catalog *text.Catalog) err
 	if err != nil || s.Decl.Layout.Erasure.IsMember == nil || x.Partition == nil {
 		return invalid{fmt.Errorf("store %q has no rows of %q; use the binary of the instances", x.Store, x.Sweep.Table)}
 	}
-	x.main.keys = keysOf(ctx, x.in.Cluster().Application, table.Decl)
+	x.main.keys = KeysOf(ctx, x.in.Cluster().Application, table.Decl)
 	return nil
 }
 
@@ -84,13 +84,13 @@ func (x *correction) note(ctx context.Context) error {
 	return journalError(putInJournal(ctx, x.in.Cluster(), e.ID, e))
 }
 
-// keysOf returns the codec for the keys of the records that write a store.
-func keysOf(ctx context.Context, app string, d *state.Decl) *text.Codec {
+// KeysOf returns the codec for the keys of the records that write a store.
+func KeysOf(ctx context.Context, app string, d *state.Decl) *text.Codec {
 	at := serde.Target{Topic: graph.Changelog(app, cmp.Or(d.Layout.Erasure.Like, d)), Key: true, Use: serde.Owns}
 	return text.NewCodec(ctx, d.OwnerSerde(), at)
 }
 
 // EncodeKey returns a key that the user has typed, as state.Decl.Owner has it.
 func EncodeKey(ctx context.Context, app string, d *state.Decl, key []byte) ([]byte, error) {
-	return encode(keysOf(ctx, app, d), key)
+	return encode(KeysOf(ctx, app, d), key)
 }

@@ -104,7 +104,7 @@ func (x *execution) findCorrectedKeys() error {
 }
 
 func (x *execution) keyJSON(s *store, key []byte) string {
-	value, _ := erase.Owners(x.job.Env.Context, x.c.Application, s.Decl).JSON(key) // else it has the raw bytes
+	value, _ := correction.KeysOf(x.job.Env.Context, x.c.Application, s.Decl).JSON(key) // else it has the raw bytes
 	return string(value)
 }
 

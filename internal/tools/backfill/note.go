@@ -66,11 +66,11 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 		}
 	}
 	for i, s := range x.scope.replaced() {
-		if stamp := backfilled.Stamp(s.Decl, saved); stamp > 0 {
+		if stamp := meta.BackfillStamp(s.Decl, saved); stamp > 0 {
 			note.Earlier[s.Full()] = stamp
 		}
 		if x.Stores[i].KeptBefore > 0 || hasCorrectedKey {
-			note.Kept[s.Full()] = backfilled.Stamp(s.Decl, present)
+			note.Kept[s.Full()] = meta.BackfillStamp(s.Decl, present)
 		}
 	}
 	return note.Write(ctx, x.c.Cluster)

@@ -16,22 +16,10 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Prefix begins the keys of notes in the control topic.
 const Prefix = "backfill/"
-
-// Stamp returns the wall clock, in ms, at the pause of the last backfill of a store. It returns 0
-// if the state at the offsets comes from no backfill.
-func Stamp(d *state.Decl, offsets []meta.Committed) (stamp int64) {
-	clock := meta.BackfillClock(d)
-	for i := range offsets {
-		stamp = max(stamp, offsets[i].Meta.Clocks[clock])
-	}
-	return stamp
-}
 
 // Note says which records a backfill has recomputed.
 type Note struct {

@@ -55,7 +55,7 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 		if n.WrittenStore == "" {
 			continue
 		}
-		if stamp := backfilled.Stamp(flow.StoreOf(n), committed); stamp > 0 {
+		if stamp := meta.BackfillStamp(flow.StoreOf(n), committed); stamp > 0 {
 			b.stamps[n] = stamp
 			for _, above := range flow.Upstream(nil, n) {
 				b.ways[n] = append(b.ways[n], above.Name)

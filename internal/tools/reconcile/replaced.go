@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
@@ -40,7 +39,7 @@ func (v *view) lastBackfill(t *target) time.Time {
 	offsets, stamp := slices.Collect(maps.Values(v.after)), int64(0)
 	for n := range t.upstream {
 		if n.WrittenStore != "" {
-			stamp = max(stamp, backfilled.Stamp(v.StoreOf(n), offsets))
+			stamp = max(stamp, meta.BackfillStamp(v.StoreOf(n), offsets))
 		}
 	}
 	if stamp == 0 {

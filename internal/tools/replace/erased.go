@@ -60,7 +60,7 @@ func repeatErasures(ctx context.Context, p *savepoint.Plan, entries []*erasure) 
 	x := &erasures{plan: p, flow: graph.NewFlow(graph.Parents|graph.Repartitions, p.Client.Resolved().Subs...)}
 	for _, f := range p.Fills {
 		if f.Sub != nil && f.Decl != nil && f.Decl.Source == "" {
-			x.stores = append(x.stores, &store{Decl: f.Decl, fill: f, keys: erase.Owners(ctx, p.Application, f.Decl),
+			x.stores = append(x.stores, &store{Decl: f.Decl, fill: f, keys: correction.KeysOf(ctx, p.Application, f.Decl),
 				leftOut: make(map[string][]*erasure)})
 		}
 	}
