@@ -187,18 +187,18 @@ func largest(records []rec) int64 {
 }
 
 // CheckBackfilled demands that the last result for each key and window is that of an extra which
-// has got the whole of Extra.Tapped. A final result may be corrected, but not repeated. A window
-// that has dropped an old record is left out: it has the record only if the backfill came later.
+// has got the whole of Extra.Tapped. A final result may be corrected, but not repeated. o must have
+// only the drops since the backfill began: their rows are left out, and earlier drops are made good.
 func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 	j, n := c.newJudge(o), c.nodeBefore(x)
-	isLossy := c.lossyWindows(x, o.Drops)
+	isLossy := j.lossyRows(x)
 	var input []rec
 	for _, r := range j.topics[x.Tapped()] {
-		if !isLossy[extraStart(r.Time)] {
+		if !isLossy[x.rowOf(string(r.Key), r.Time)] {
 			input = append(input, decode(r))
 		}
 	}
-	isLeftOut := func(r Record) bool { return x.hasWindows() && isLossy[startIn(r)] }
+	isLeftOut := func(r Record) bool { return x.hasWindows() && isLossy[windowOf(r)] }
 	results = slices.DeleteFunc(slices.Clone(results), isLeftOut)
 	clock := int64(never)
 	for p := range c.partitions {
@@ -207,17 +207,20 @@ func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 	return x.checkRows(results, input, max(clock, 0)-n.lag-n.delay)
 }
 
-// startIn returns the start of the window in the key of a result.
-func startIn(r Record) int64 { return int64(binary.BigEndian.Uint64(r.Key[len(r.Key)-8:])) }
+// windowOf returns the key and the window of an extra's result.
+func windowOf(r Record) name {
+	cut := len(r.Key) - 8
+	start := int64(binary.BigEndian.Uint64(r.Key[cut:]))
+	return name{string(r.Key[:cut]), start, start + extraWindow}
+}
 
 // checkRows demands the final results of the windows that end by closed.
 func (x Extra) checkRows(results []Record, input []rec, closed int64) error {
 	got := make(map[name]rec)
 	for _, result := range results {
 		r := decode(result)
-		if cut := len(r.key) - 8; x.hasWindows() {
-			start := startIn(result)
-			r.name = name{r.key[:cut], start, start + extraWindow}
+		if x.hasWindows() {
+			r.name = windowOf(result)
 		}
 		if x.SendsFinals() && got[r.name] == r {
 			return fmt.Errorf("%v: it has sent %v twice", x, r)

@@ -51,13 +51,26 @@ func (c *Case) dropsOld(x Extra, d Drop) bool {
 // extraStart returns the start of an extra's window.
 func extraStart(at int64) int64 { return at / extraWindow * extraWindow }
 
-// lossyWindows returns the starts of the windows for which an extra has dropped an old record.
-func (c *Case) lossyWindows(x Extra, drops []Drop) map[int64]bool {
-	starts := map[int64]bool{}
-	for _, d := range drops {
-		if c.dropsOld(x, d) {
-			starts[extraStart(d.Time)] = true
+// lossyRows returns the rows of an extra that lack an old record, which it has dropped.
+func (j *judge) lossyRows(x Extra) map[name]bool {
+	rows := map[name]bool{}
+	for _, d := range j.Drops {
+		if !j.dropsOld(x, d) {
+			continue
+		}
+		for _, r := range j.topics[x.Tapped()] {
+			if r.Time == d.Time {
+				rows[x.rowOf(string(r.Key), r.Time)] = true
+			}
 		}
 	}
-	return starts
+	return rows
+}
+
+// rowOf returns the row of an extra with windows to which a record belongs.
+func (x Extra) rowOf(key string, at int64) name {
+	if x.Kind == RankWindows {
+		key = extraGroup
+	}
+	return name{key, extraStart(at), extraStart(at) + extraWindow}
 }

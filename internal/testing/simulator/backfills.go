@@ -290,7 +290,9 @@ func (b *backfill) judgeFilled(x catalog.Extra) error {
 	for _, r := range all {
 		results = append(results, catalog.Record{Key: r.Key, Value: r.Value, Time: r.Timestamp.UnixMilli()})
 	}
-	return b.Case.CheckBackfilled(x, results, b.observed())
+	o := b.observed()
+	o.Drops = o.Drops[b.last.earlierDrops:]
+	return b.Case.CheckBackfilled(x, results, o)
 }
 
 // Unfilled returns an error if too few backfills have succeeded and were judged. A single history

@@ -376,6 +376,9 @@ func (s *run) judge() error {
 
 // dropped notes a drop. An instance that was killed is dead, whatever its goroutines still do.
 func (s *run) dropped(in *process, d kolk.Drop) {
+	if slices.ContainsFunc(s.extras(), func(x catalog.Extra) bool { return x.Name == d.Node }) {
+		s.tell("%s: %s drops a record of %d as %s", in.name, d.Node, d.Time.UnixMilli(), d.Reason)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isLetter := d.Reason == processor.Skipped && s.has(lettersMove) && d.Time.UnixMilli() == s.Case.Oldest()

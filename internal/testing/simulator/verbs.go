@@ -33,6 +33,8 @@ type call struct {
 	flaw catalog.Flaw // in its binary; then it must not succeed
 	// isPlan is set if the verb runs without --execute.
 	isPlan bool
+	// earlierDrops is how many drops the run had noted when the call was made.
+	earlierDrops int
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -47,6 +49,9 @@ func (s *run) newCall(application, verb string, args ...string) *call {
 	c := &call{verb: verb, args: args, dial: s.Dial, ended: make(chan struct{})}
 	c.name, c.application = fmt.Sprint("command", s.calls.Add(1)), application
 	c.ctx, c.cancel = context.WithTimeout(s.ctx, 10*time.Minute)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.earlierDrops = len(s.drops)
 	return c
 }
 
