@@ -72,6 +72,9 @@ type Hooks struct {
 	Work func(node string)
 	// Call is called by the function of each LookUpAsync. After an error the call is tried again.
 	Call func(ctx context.Context, node string) error
+	// Inspect is called for each record of a stream's source, before any node gets it. It may panic.
+	// A build that has it has one more operator there.
+	Inspect func(value int64)
 	// Flaw, unless it is the zero value, makes the build a wrong one.
 	Flaw Flaw
 	// Change, unless it is 0, makes the build another one with the same outputs.

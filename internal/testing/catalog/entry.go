@@ -190,6 +190,9 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 		if n.grows() && hooks.Repartitions {
 			s.made[i] = s.toOldPartitions(s.made[i].(stream))
 		}
+		if n.isSource() && n.out == aStream && hooks.Inspect != nil {
+			s.made[i] = s.made[i].(stream).FilterValues(func(v int64) bool { hooks.Inspect(v); return true })
+		}
 		if n.isTapped {
 			s.tap(s.made[i])
 		}

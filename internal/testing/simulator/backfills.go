@@ -31,7 +31,7 @@ const (
 var (
 	lastingRefusal = regexp.MustCompile(`under at-least-once|rebuild all state with|backfill the stores downstream|` +
 		`--allow-missing-history|after the last rescaling`)
-	// The simulator keeps all input, so these gaps are none.
+	// Until the verdict, the simulator keeps all input. So these gaps are none.
 	harmlessGaps    = regexp.MustCompile(`^((a restore or a dual run has set|compaction may have)[^;]*; )+right totals`)
 	needsRecords    = regexp.MustCompile(`another event time`)
 	upstreamDiffers = regexp.MustCompile(`store "(.+)" upstream has other rows`)
@@ -209,7 +209,7 @@ func (b *backfill) review() {
 // remedy returns the argument that a refusal asks for, if the results must be right with it.
 func (b *backfill) remedy() string {
 	if harmlessGaps.MatchString(b.cause()) {
-		return "--allow-missing-history"
+		return allowMissing
 	}
 	store := b.newStoreUpstream()
 	node, _, _ := strings.Cut(store, "-")
@@ -229,10 +229,7 @@ func (b *backfill) newStoreUpstream() string {
 	return match[1]
 }
 
-func (b *backfill) cause() string {
-	_, cause, _ := strings.Cut(b.last.lastLine(), ": ")
-	return strings.TrimPrefix(cause, "refused: ")
-}
+func (b *backfill) cause() string { return b.last.cause() }
 
 // isPending reports whether another call may succeed where the last one has not.
 func (b *backfill) isPending() bool {
@@ -279,20 +276,21 @@ func (b *backfill) judgeFilled(x catalog.Extra) error {
 	b.note(fmt.Sprint("backfill of ", x.Kind))
 	// The output does not show rows that no later record has updated. execute judges the verdict.
 	b.execute(b.newCall(b.application(), "reconcile", "--store", x.Name, show))
+	return b.checkFilled(x, b.last)
+}
+
+// checkFilled judges the output of an extra that a call has backfilled.
+func (s *run) checkFilled(x catalog.Extra, c *call) error {
 	if !x.NeedsBackfill() {
-		return b.judgeExtra(b.edit, time.Time{})
+		return s.judgeExtra(Edit{Extra: x, Adds: true}, time.Time{})
 	}
-	all, err := b.readAll([]string{x.Output()})
+	results, err := s.readAll([]string{x.Output()})
 	if err != nil {
 		return err
 	}
-	var results []catalog.Record
-	for _, r := range all {
-		results = append(results, catalog.Record{Key: r.Key, Value: r.Value, Time: r.Timestamp.UnixMilli()})
-	}
-	o := b.observed()
-	o.Drops = o.Drops[b.last.earlierDrops:]
-	return b.Case.CheckBackfilled(x, results, o)
+	o := s.observed()
+	o.Drops = o.Drops[c.earlierDrops:]
+	return s.Case.CheckBackfilled(x, plain(results), o)
 }
 
 // Unfilled returns an error if too few backfills have succeeded and were judged. A single history

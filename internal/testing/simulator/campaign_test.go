@@ -59,7 +59,7 @@ func TestSimulation(t *testing.T) {
 	if *histories > 0 && *only == "" {
 		fmt.Print(c.coverage.String())
 	}
-	fmt.Print(c.coverage.Refusals())
+	fmt.Print(c.coverage.Refusals(), c.coverage.AgedCommands())
 	fmt.Printf("%d histories, %d failed; %v of virtual time, %v of CPU time\n", n, len(c.failed), c.took.Round(time.Second),
 		c.cpu.Round(time.Second))
 	compared, stateful := c.coverage.Compared, c.coverage.Stateful
@@ -110,6 +110,9 @@ func hasMove(name string) bool {
 	h, err := simulator.Named(name)
 	if err == nil && h.Settings.Callers {
 		h.Moves = append(h.Moves, simulator.Move{Kind: "callers"})
+	}
+	if err == nil && h.Ages {
+		h.Moves = append(h.Moves, simulator.Move{Kind: simulator.Aged})
 	}
 	return err != nil || slices.ContainsFunc(h.Moves, func(m simulator.Move) bool {
 		return slices.Contains(strings.Split(*withMove, ","), m.Kind)

@@ -17,6 +17,8 @@ type Coverage struct {
 	Stateful, Compared      int // see Result
 	operators, pairs, moves counts
 	tried, worked           counts // commands, and faults of the network
+	aged                    counts // of commands, and not of histories
+	agedHistories           int
 }
 
 type counts map[string]int
@@ -40,7 +42,7 @@ func pairNames(pairs [][2]string) (names []string) {
 
 // Add counts a history.
 func (c *Coverage) Add(h *History, r Result) {
-	moves := slices.Clone(r.Commands)
+	moves := c.addAged(r.Commands)
 	for _, m := range h.Moves {
 		moves = append(moves, m.Kind)
 	}

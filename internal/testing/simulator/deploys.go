@@ -31,6 +31,7 @@ type release struct {
 	extras                    []catalog.Extra
 	declaresNew, repartitions bool // see catalog.Hooks
 	reroutes                  int
+	isAged                    bool // see aging.restart
 }
 
 func (h *History) drawDeploys(r *rand.Rand) {
@@ -71,8 +72,12 @@ func (h *History) firstRelease() *release {
 // hooks returns what decides the shape of a new build.
 func (s *run) hooks(application string) catalog.Hooks {
 	now := s.release.Load()
-	return catalog.Hooks{Change: s.changeOf(application), WithoutOrder: s.isUnordered.Load(), Extras: now.extras,
+	hooks := catalog.Hooks{Change: s.changeOf(application), WithoutOrder: s.isUnordered.Load(), Extras: now.extras,
 		DeclaresNew: now.declaresNew, Repartitions: now.repartitions, Reroutes: now.reroutes}
+	if now.isAged {
+		hooks.Inspect = s.failForPoison
+	}
+	return hooks
 }
 
 // deploy is the move. The input of an extra gets records before and after each deploy.

@@ -31,6 +31,8 @@
 //	changes.go               which histories change the service; refusals by cause
 //	deploys.go, growth.go    deploys of another topology; inputs that get more partitions
 //	backfills.go             backfills of a new store, or of a right one
+//	aging.go, repairs.go     retention and compaction after the verdict; the commands that follow
+//	harm.go                  what those commands may change
 //	copies.go                copies of stores from a peer, which break off at either end
 //	rewrites.go              restores that convert rows, or load them from files
 //	sink.go, database.go     a SQL sink, and what it writes to

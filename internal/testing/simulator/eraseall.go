@@ -6,8 +6,6 @@ import (
 	"encoding/json/v2"
 	"fmt"
 	"math/rand/v2"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -97,12 +95,12 @@ func (s *run) insistOnErase(r *rand.Rand, app string) (erase.Report, error) {
 		})
 	}
 	for attempt := 0; ; attempt++ {
-		lines := strings.Split(s.execute(c).text, "\n")
-		if from, to := slices.Index(lines, "{"), slices.Index(lines, "}"); from >= 0 && to > from {
+		s.execute(c)
+		if text := c.json(); text != nil {
 			var result struct {
 				Plan erase.Report `json:"plan"`
 			}
-			err := json.Unmarshal([]byte(strings.Join(lines[from:to+1], "")), &result)
+			err := json.Unmarshal(text, &result)
 			return result.Plan, err
 		}
 		if attempt == 4 || !s.sleep(15*time.Second) {

@@ -62,7 +62,11 @@ func (s *run) config(application, name string) kolk.Config {
 	if s.has(lettersMove) {
 		c.OnDecodeError = topology.DeadLetter(lettersTopic)
 	}
-	if s.has(correctionMove) || set.Callers || s.has(copyMove) {
+	isAged := s.release.Load().isAged
+	if isAged {
+		c.OnProcessError = topology.DeadLetter(lettersTopic)
+	}
+	if s.has(correctionMove) || set.Callers || s.has(copyMove) || isAged {
 		c.HTTP = kolk.HTTP{URL: "http://" + name, Token: "read", WriteToken: "write", Transport: transport{s, name}}
 	}
 	c.HTTP.CopyStores = s.has(copyMove)

@@ -24,6 +24,7 @@ type History struct {
 	Case     *catalog.Case
 	Settings Settings
 	Moves    []Move
+	Ages     bool // after the verdict, its inputs age, and commands run on them
 }
 
 // Settings are what the case leaves open. Each zero value is the plainest, or the default of kolk.
@@ -69,8 +70,20 @@ func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values)
 func Draw(seed uint64) *History { return drawWith(seed, "") }
 
 func drawWith(seed uint64, forced string) *History {
+	if forced == Aged {
+		return drawAged(seed)
+	}
+	h := drawAround(drawCase(seed), seed, forced)
+	if forced == "" {
+		h.drawAging()
+	}
+	return h
+}
+
+// drawAround draws the settings and the moves for a case.
+func drawAround(c *catalog.Case, seed uint64, forced string) *History {
 	r := rand.New(rand.NewPCG(seed, 2))
-	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: drawCase(seed)}
+	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: c}
 	s := &h.Settings
 	s.MoreInstances, s.MoreWorkers, s.MoreBrokers = pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 2)
 	s.Standbys, s.AtLeastOnce, s.OnDisk = pick(r, 0, 0, 1), r.IntN(4) == 0, r.IntN(5) < 2
@@ -147,7 +160,7 @@ func Named(name string) (*History, error) {
 	if err != nil {
 		return nil, fmt.Errorf("history %q does not begin with a seed: %w", name, err)
 	}
-	if isForced && !slices.ContainsFunc(kinds, func(k kind) bool { return k.name == forced }) {
+	if isForced && forced != Aged && !slices.ContainsFunc(kinds, func(k kind) bool { return k.name == forced }) {
 		return nil, fmt.Errorf("there is no move %q; moves.go lists them", forced)
 	}
 	h := drawWith(seed, forced)
@@ -212,6 +225,9 @@ func (h *History) String() string {
 	}
 	for _, m := range h.Moves {
 		moves = append(moves, fmt.Sprintf("%s after burst %d", m.Kind, m.Burst))
+	}
+	if h.Ages {
+		moves = append(moves, Aged+" after the verdict")
 	}
 	return fmt.Sprintf("%s\nsettings: %s\nmoves: %s", strings.TrimSpace(h.Case.String()), strings.Join(settings, " "),
 		strings.Join(moves, ", "))

@@ -33,6 +33,8 @@ type Cluster struct {
 	IsVirtual bool
 	// SetLeader gives a partition to one of Brokers. It is nil if leaders cannot be chosen.
 	SetLeader func(topic string, partition int32, broker int) error
+	// Compact makes a topic a compacted one, and compacts it now. If it is nil, no history ages.
+	Compact func(topic string) error
 
 	keepAlive func(group, member string) // see network
 }
@@ -67,6 +69,7 @@ type run struct {
 	endedAt      int64 // see catalog.Observed
 	wasCutOver   atomic.Bool
 	wasReset     atomic.Bool
+	hasBug       atomic.Bool   // see poison
 	oldUntil     atomic.Int64  // until when a notice of old offsets is right, in ms
 	attempts     atomic.Int64  // 0 before the callers: see declareAttempts
 	flaw         catalog.Flaw  // see flawOf
@@ -175,6 +178,10 @@ func (s *run) run() (err error) {
 	if s.endsInput() && s.ctx.Err() == nil {
 		s.check(s.endInput())
 	}
+	ages := s.Ages && s.Compact != nil
+	if ages && s.ctx.Err() == nil {
+		s.age()
+	}
 	if s.ctx.Err() != nil {
 		s.tellHealth()
 	}
@@ -182,7 +189,7 @@ func (s *run) run() (err error) {
 	s.net.heal()
 	s.stop("")
 	s.background.Wait()
-	if s.Settings.Callers {
+	if s.Settings.Callers || ages {
 		return nil
 	}
 	return s.judgeStopped()

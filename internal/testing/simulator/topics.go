@@ -30,11 +30,7 @@ func (s *run) createTopics() error {
 		all = append(all, s.Case.TopicsOf(x)...)
 	}
 	for _, t := range all {
-		configs := map[string]*string{"retention.ms": new("-1")}
-		if t.IsCompact { // a century's lag keeps all records for the oracle
-			configs["cleanup.policy"], configs["min.compaction.lag.ms"] = new("compact"), new("3155760000000")
-		}
-		_, err := s.admin.CreateTopic(s.ctx, t.Partitions, -1, configs, t.Name)
+		err := s.createTopic(t)
 		for p := int32(0); p < t.Partitions && s.SetLeader != nil && err == nil; p++ {
 			err = s.SetLeader(t.Name, p, r.IntN(len(s.Brokers)))
 		}
@@ -52,8 +48,7 @@ func (s *run) createTopics() error {
 			continue
 		}
 		names = append(names, t.name)
-		configs := map[string]*string{"retention.ms": new("-1")}
-		if _, err := s.admin.CreateTopic(s.ctx, t.partitions, -1, configs, t.name); err != nil {
+		if err := s.createTopic(catalog.Topic{Name: t.name, Partitions: t.partitions}); err != nil {
 			return fmt.Errorf("create topic %s: %w", t.name, err)
 		}
 	}
@@ -62,6 +57,15 @@ func (s *run) createTopics() error {
 			return err
 		}
 	}
+}
+
+func (s *run) createTopic(t catalog.Topic) error {
+	configs := map[string]*string{"retention.ms": new("-1")}
+	if t.IsCompact { // a century's lag keeps all records for the oracle
+		configs["cleanup.policy"], configs["min.compaction.lag.ms"] = new("compact"), new("3155760000000")
+	}
+	_, err := s.admin.CreateTopic(s.ctx, t.Partitions, -1, configs, t.Name)
+	return err
 }
 
 func (h *History) topics(is func(catalog.Topic) bool) (names []string) {

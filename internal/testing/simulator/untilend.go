@@ -20,10 +20,10 @@ const untilEnd = "run --until-end"
 // Its flags.
 const allowFuture, keepOpen = "--allow-future", "--keep-open"
 
-// endsInput reports whether the history ends so. CloseIdle would leave nothing to send. Corrections
-// and callers change the results.
+// endsInput reports whether the history ends so. CloseIdle would leave nothing to send. Corrections,
+// callers and repairs change the results.
 func (h *History) endsInput() bool {
-	return h.Seed%3 == 0 && h.Case.CloseIdle == 0 && !h.has(correctionMove) && !h.Settings.Callers
+	return h.Seed%3 == 0 && h.Case.CloseIdle == 0 && !h.has(correctionMove) && !h.Settings.Callers && !h.Ages
 }
 
 var eventTimeLine = regexp.MustCompile(`Event time is at (\S+Z)`)
@@ -94,15 +94,7 @@ func (s *run) judgeBatch() error {
 // killUntilEnd runs the command, and kills it after some writes.
 func (s *run) killUntilEnd(flag string, writes int) {
 	c := s.newCall(s.application(), untilEnd, flag)
-	c.dial = s.net.dialer(c.name)
-	s.net.add(time.Hour, fault{name: "killed batch job", host: c.name, keys: []kmsg.Key{kmsg.Produce, kmsg.EndTxn},
-		spares: writes, times: 1, isLost: true, then: func() {
-			s.tell("%s is killed", c.name)
-			c.isKilled.Store(true)
-			s.net.add(time.Hour, fault{name: "killed batch job", host: c.name, isDown: true})
-			c.cancel()
-		}})
-	s.execute(c)
+	s.killAfter(c, "killed batch job", []kmsg.Key{kmsg.Produce, kmsg.EndTxn}, writes)
 }
 
 // setUpUntilEnd gives the instance of the command the SQL sink that all others have.

@@ -69,6 +69,22 @@ func (c *call) lastLine() string {
 	return c.text[strings.LastIndex(c.text, "\n")+1:]
 }
 
+// cause returns the message with which the call has ended.
+func (c *call) cause() string {
+	_, cause, _ := strings.Cut(c.lastLine(), ": ")
+	return strings.TrimPrefix(cause, "refused: ")
+}
+
+// json returns the object that the call has printed with -o json, or nil.
+func (c *call) json() []byte {
+	lines := strings.Split(c.text, "\n")
+	from, to := slices.Index(lines, "{"), slices.Index(lines, "}")
+	if from < 0 || to < from {
+		return nil
+	}
+	return []byte(strings.Join(lines[from:to+1], ""))
+}
+
 // err waits for the end of the call.
 func (c *call) err() error {
 	if <-c.ended; c.code == 0 {
@@ -199,6 +215,19 @@ func (s *run) risk(r *rand.Rand, application, verb string, args ...string) *call
 	case <-isCutOff:
 	}
 	return c
+}
+
+// killAfter runs a call, and kills it after some requests of some kinds. name is that of the fault.
+func (s *run) killAfter(c *call, name string, keys []kmsg.Key, requests int) {
+	c.dial = s.net.dialer(c.name)
+	s.net.add(time.Hour, fault{name: name, host: c.name, keys: keys, spares: requests, times: 1, isLost: true,
+		then: func() {
+			s.tell("%s is killed", c.name)
+			c.isKilled.Store(true)
+			s.net.add(time.Hour, fault{name: name, host: c.name, isDown: true})
+			c.cancel()
+		}})
+	s.execute(c)
 }
 
 // insist is risk, and runs the verb again after a failure. Many refusals hold only for the moment,

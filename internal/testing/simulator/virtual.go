@@ -4,13 +4,16 @@ package simulator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,6 +35,7 @@ func Simulate(t *testing.T, h *History) (r Result) {
 		w.OK(err)
 		c := Cluster{Dial: w.Net.DialContext, IsVirtual: true,
 			keepAlive: func(group, member string) { heartbeat(w, group, member) },
+			Compact:   func(topic string) error { return compactAlone(w, topic) },
 			SetLeader: func(topic string, p int32, broker int) error {
 				return w.Fake.MoveTopicPartition(topic, p, brokers[broker].NodeID)
 			}}
@@ -42,6 +46,42 @@ func Simulate(t *testing.T, h *History) (r Result) {
 		w.Wait(time.Minute) // for what killed instances have left in the background
 	})
 	return r
+}
+
+// compactAlone compacts one topic. kfake cleans all topics at once, and goes by the timestamps of
+// records, which are years old. So the others get settings that keep everything meanwhile.
+func compactAlone(w *apptest.World, topic string) error {
+	ctx := w.T.Context()
+	set := func(name string, configs ...kadm.AlterConfig) error {
+		altered, err := w.Admin.AlterTopicConfigs(ctx, configs, name)
+		if err != nil {
+			return err
+		}
+		return altered[0].Err
+	}
+	topics, err := w.Admin.ListTopics(ctx)
+	if err != nil {
+		return err
+	}
+	others, err := w.Admin.DescribeTopicConfigs(ctx, slices.DeleteFunc(topics.Names(),
+		func(name string) bool { return name == topic })...)
+	keepsAll := map[string]*string{"cleanup.policy": new("delete"), "retention.ms": new("-1")}
+	var undo []func() error
+	for _, other := range others {
+		for _, c := range other.Configs {
+			if value := keepsAll[c.Key]; value != nil && *value != c.MaybeValue() {
+				err = errors.Join(err, set(other.Name, kadm.AlterConfig{Name: c.Key, Value: value}))
+				undo = append(undo, func() error { return set(other.Name, kadm.AlterConfig{Name: c.Key, Value: c.Value}) })
+			}
+		}
+	}
+	err = errors.Join(err, set(topic, kadm.AlterConfig{Name: "cleanup.policy", Value: new("compact")},
+		kadm.AlterConfig{Name: "min.compaction.lag.ms", Value: new("0")}))
+	w.Fake.Compact()
+	for _, restore := range undo {
+		err = errors.Join(err, restore())
+	}
+	return err
 }
 
 // earlyID gets the producer id of a client before its first record. Without transactions the client

@@ -1,0 +1,131 @@
+//go:build scenarios
+
+package catalog
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+// DrawRepairable returns a case whose stores a backfill can mostly replace, which is true of few
+// cases of Draw. It aggregates events, which may have looked up the rows of a table.
+func DrawRepairable(seed uint64) *Case {
+	r := rand.New(rand.NewPCG(seed, 5))
+	d := &drawing{Rand: r, partitions: 1 + r.IntN(usualPartitions)}
+	hasJoin := r.IntN(5) < 2
+	d.extend(func() { d.addAggregate(hasJoin) })
+	if r.IntN(4) == 0 { // its windows depend on state upstream
+		d.extend(func() { d.addWindow(d.lastStream()) })
+	}
+	if r.IntN(4) == 0 {
+		d.extend(d.addAny)
+	}
+	d.vary(false)
+	c := &Case{IsOrdered: hasJoin || r.IntN(2) == 0, partitions: d.partitions}
+	c.link(d.choices)
+	w := writer{Case: c, Rand: r}
+	w.write(oneOf(r, oneGoesOn, allGoOn, allGoOn, nothing))
+	c.derive()
+	return c
+}
+
+func (d *drawing) addAggregate(hasJoin bool) {
+	if hasJoin {
+		d.joinSources("Builder.Table", "Stream.JoinTable", "Stream.JoinTable", "Stream.LeftJoinTable")
+	} else {
+		d.chain(-1, "Builder.Stream")
+	}
+	events := len(d.choices) - 1
+	if d.IntN(2) == 0 {
+		d.addWindow(events)
+		return
+	}
+	d.finish(d.chain(events, oneOf(d.Rand, "Stream.GroupBy", "Stream.GroupByKey")))
+}
+
+// Lineage says what the results of a node are made of.
+type Lineage struct {
+	Node   string // also the name of its main store
+	Output string // empty if it has no topic
+	// Streams and Tables are the input topics upstream.
+	Streams, Tables []string
+	IsTable         bool // its main store, if it has one, has its rows
+	IsEvents        bool // its records do not replace earlier ones with their key
+	// IsWindowed says that each result is of one window, and no total of all time.
+	IsWindowed   bool
+	FollowsTable bool // a table is upstream, so the rows of other keys may change its rows
+}
+
+// Lineages returns those of all nodes.
+func (c *Case) Lineages() (all []Lineage) {
+	for _, n := range c.nodes {
+		all = append(all, n.lineage())
+	}
+	return all
+}
+
+// LineageOf returns the lineage of an extra.
+func (c *Case) LineageOf(x Extra) Lineage {
+	before := c.nodeBefore(x).lineage()
+	return Lineage{Node: x.Name, Output: x.Output(), Streams: before.Streams, Tables: before.Tables,
+		IsWindowed: x.hasWindows()}
+}
+
+func (n *node) lineage() Lineage {
+	l := Lineage{Node: n.id, IsTable: n.out.isTable(), IsEvents: n.out == aStream, IsWindowed: n.isWindowed()}
+	if n.isTapped {
+		l.Output = n.output()
+	}
+	for _, m := range n.upstream() {
+		l.FollowsTable = l.FollowsTable || m != n && (m.out.isTable() || m.out == aRanking || m.out == aWindowRanking)
+		if m.isSource() && m.out == aStream {
+			l.Streams = append(l.Streams, m.input())
+		} else if m.isSource() {
+			l.Tables = append(l.Tables, m.input())
+		}
+	}
+	return l
+}
+
+var windowedKinds = kinds{aWindowStream, aWindowTable, aSlicedTable, aWindowRanking}
+
+func (n *node) isWindowed() bool {
+	passesWindows := n.out == aStream && len(n.parents) == 1 && n.parents[0].isWindowed()
+	return passesWindows || slices.Contains(windowedKinds, n.out)
+}
+
+// Beginnings returns the indexes of the records with which a partition may begin after retention.
+// No removed record is newer than that one by more than the lag which the graces allow. Otherwise
+// nothing would show that its window is partial.
+func (c *Case) Beginnings(partition []Record) (indexes []int) {
+	var newest int64
+	for i, r := range partition {
+		value := decode(r).value
+		at, isKnown := c.times[value]
+		if !isKnown || r.Value == nil || value == futureValue {
+			continue
+		}
+		source := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.input() == r.Topic })]
+		if i > 0 && at+source.lagIn >= newest {
+			indexes = append(indexes, i)
+		}
+		newest = max(newest, at)
+	}
+	return indexes
+}
+
+// CheckSentWindows is CheckBackfilled for an extra whose input is partly gone. It may send no result
+// for a window, but no wrong one.
+func (c *Case) CheckSentWindows(x Extra, results []Record, o Observed) error {
+	isSent := map[name]bool{}
+	for _, r := range results {
+		isSent[windowOf(r)] = true
+	}
+	var input []rec
+	for _, r := range c.newJudge(o).topics[x.Tapped()] {
+		if isSent[x.rowOf(string(r.Key), r.Time)] {
+			input = append(input, decode(r))
+		}
+	}
+	return x.checkRows(results, input, never)
+}

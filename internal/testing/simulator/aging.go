@@ -1,0 +1,159 @@
+//go:build scenarios
+
+package simulator
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+)
+
+// Some histories go on after their verdict, when all rows and results are known to be right. Their
+// inputs age, and commands run on them. See repairs.go for the commands, and harm.go for the rule.
+
+// Aged stands for that part where a move can be forced or chosen.
+const Aged = "aged"
+
+// barAging are the moves after which a recomputation may differ, or the verdict does not hold.
+var barAging = []string{"reset", "dual run", correctionMove}
+
+// drawAged returns a history that ages, with few faults. A savepoint from its middle serves --start.
+func drawAged(seed uint64) *History {
+	c := drawCase(seed)
+	if seed%5 > 0 || c.CloseIdle > 0 {
+		c = catalog.DrawRepairable(seed)
+	}
+	h := drawAround(c, seed, "savepoint")
+	h.Ages, h.Settings.AtLeastOnce, h.Settings.Callers = true, false, false
+	others := 0
+	h.Moves = slices.DeleteFunc(h.Moves, func(m Move) bool {
+		if m.Kind == "savepoint" {
+			return false
+		}
+		others++
+		return others > 2 || slices.Contains(barAging, m.Kind)
+	})
+	return h
+}
+
+// drawAging lets some histories age. That is no move, so the names of shrunk histories do not depend
+// on it. With CloseIdle, results would come without a command.
+func (h *History) drawAging() {
+	hasOtherEnd := h.endsInput() || h.Settings.Callers
+	isBarred := h.Settings.AtLeastOnce || h.Case.CloseIdle > 0 || slices.ContainsFunc(barAging, h.has)
+	h.Ages = !hasOtherEnd && !isBarred && rand.New(rand.NewPCG(h.Seed, 1<<35+81)).IntN(4) == 0
+}
+
+// losses are the input topics from which records are gone.
+type losses struct{ cut, compacted []string }
+
+// ageInputs lets retention cut most streams, and compacts most tables. No instance may run.
+func (s *run) ageInputs(r *rand.Rand) (lost losses, err error) {
+	var streams, tables []string
+	for _, l := range s.Case.Lineages() {
+		streams, tables = append(streams, l.Streams...), append(tables, l.Tables...)
+	}
+	for _, topic := range s.topics(isInput) {
+		isStream := slices.Contains(streams, topic)
+		if r.IntN(6) == 0 || isStream && len(tables) > 0 && r.IntN(3) == 0 {
+			continue
+		}
+		age, list := s.compact, &lost.compacted
+		if isStream {
+			age, list = s.cutPartitions, &lost.cut
+		}
+		records, err := s.readAll([]string{topic})
+		if err != nil {
+			return lost, err
+		}
+		hasLost, err := age(r, topic, records)
+		if err != nil {
+			return lost, fmt.Errorf("age topic %s: %w", topic, err)
+		}
+		if hasLost {
+			*list = append(*list, topic)
+		}
+	}
+	return lost, nil
+}
+
+// cutPartitions removes another number of records from each partition of a topic.
+func (s *run) cutPartitions(r *rand.Rand, topic string, records []*kgo.Record) (hasLost bool, err error) {
+	byPartition := make(map[int32][]*kgo.Record)
+	for _, record := range records {
+		byPartition[record.Partition] = append(byPartition[record.Partition], record)
+	}
+	var firsts kadm.Offsets
+	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
+		beginnings := s.Case.Beginnings(plain(byPartition[p]))
+		if len(beginnings) == 0 || r.IntN(6) == 0 {
+			continue
+		}
+		i := beginnings[min(r.IntN(len(beginnings)), r.IntN(len(beginnings)))]
+		s.tell("retention removes %d of %d records of %s/%d", i, len(byPartition[p]), topic, p)
+		firsts.AddOffset(topic, p, byPartition[p][i].Offset, -1)
+	}
+	if len(firsts) == 0 {
+		return false, nil
+	}
+	deleted, err := s.admin.DeleteRecords(s.ctx, firsts)
+	return true, errors.Join(err, deleted.Error())
+}
+
+func plain(records []*kgo.Record) (all []catalog.Record) {
+	for _, r := range records {
+		all = append(all, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
+			Time: r.Timestamp.UnixMilli()})
+	}
+	return all
+}
+
+// compact leaves the last record of each key in a topic.
+func (s *run) compact(_ *rand.Rand, topic string, records []*kgo.Record) (hasLost bool, err error) {
+	if err := s.Compact(topic); err != nil {
+		return false, err
+	}
+	left, err := s.readAll([]string{topic})
+	s.tell("compaction removes %d of %d records of %s", len(records)-len(left), len(records), topic)
+	return len(left) < len(records), err
+}
+
+const agedNote = "on aged topics, "
+
+// AgedCommands says how many commands have run on aged topics, and how many were refused, by cause.
+func (c *Coverage) AgedCommands() string {
+	var all, refused int
+	var lines string
+	for _, note := range slices.Sorted(maps.Keys(c.aged)) {
+		all += c.aged[note]
+		if strings.Contains(note, refusedFor) {
+			refused += c.aged[note]
+		}
+		lines += fmt.Sprintf("%6d %s\n", c.aged[note], note)
+	}
+	return fmt.Sprintf("%d histories with %d commands on aged topics, of which %d were refused\n%s",
+		c.agedHistories, all, refused, lines)
+}
+
+// addAged counts the commands of a history on aged topics, and returns its other notes.
+func (c *Coverage) addAged(notes []string) (others []string) {
+	for _, note := range notes {
+		if outcome, isAged := strings.CutPrefix(note, agedNote); isAged {
+			c.aged.add([]string{outcome})
+		} else {
+			others = append(others, note)
+		}
+	}
+	if len(others) < len(notes) {
+		c.agedHistories++
+	}
+	return others
+}

@@ -1,0 +1,365 @@
+//go:build scenarios
+
+package simulator
+
+import (
+	"encoding/binary"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+	"github.com/kolkstreams/kolk/internal/tools/reconcile"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+)
+
+const (
+	allowMissing = "--allow-missing-history"
+	// poison is the value of a record that fails while run.hasBug is set.
+	poison = 1<<32 | 100_000
+)
+
+// aging is the part of a history in which commands run on aged topics.
+type aging struct {
+	*run
+	r       *rand.Rand
+	stores  []catalog.Lineage // whose recomputation from all input would change nothing
+	lost    losses
+	shelves map[string]shelf
+	last    snapshot
+}
+
+// age stops the application, ages its inputs, and plays one scene.
+func (s *run) age() {
+	a := &aging{run: s, r: rand.New(rand.NewPCG(s.Seed, 1<<35+82))}
+	a.findStores()
+	s.stop("")
+	if !s.check(s.judgeStopped()) {
+		return
+	}
+	scene := pick(a.r, a.repair, a.repair, a.repair, a.fill, a.replayLetter, a.eraseAndRestore)
+	if len(a.stores) == 0 {
+		scene = pick(a.r, a.fill, a.restoreInPlace)
+	}
+	var err error
+	a.lost, err = s.ageInputs(a.r)
+	if s.check(err) {
+		scene()
+	}
+}
+
+// findStores asks reconcile too, since the models do not know the order that Ordered gives.
+func (a *aging) findStores() {
+	names := a.repeatableStores()
+	if a.Case.IsOrdered && a.judgeWith(catalog.Flaw{}, a.application(), "reconcile").code == 0 {
+		names = a.History.stores()
+	}
+	for _, l := range a.Case.Lineages() {
+		if slices.Contains(names, l.Node) {
+			a.stores = append(a.stores, l)
+		}
+	}
+}
+
+// restart deploys a build that allows corrections and dead letters, and takes the first snapshot.
+func (a *aging) restart(extras ...catalog.Extra) bool {
+	next := *a.release.Load()
+	next.extras, next.isAged = slices.Concat(next.extras, extras), true
+	if !a.has(lettersMove) {
+		a.check(a.createTopic(catalog.Topic{Name: lettersTopic, Partitions: 1}))
+	}
+	if !a.check(a.approve(&next)) {
+		return false
+	}
+	top, err := a.build(a.application())
+	if !a.check(err) {
+		return false
+	}
+	a.shelves = a.findShelves(graph.GraphOf(top))
+	a.startAndWait()
+	a.last = a.snapshot()
+	return a.ctx.Err() == nil
+}
+
+func (a *aging) startAndWait() {
+	a.startUp(a.r, a.application())
+	for end := time.Now().Add(recovery); a.sleep(time.Second); {
+		if _, isCaughtUp := a.progress(); isCaughtUp {
+			break
+		}
+		if time.Now().After(end) {
+			a.check(fmt.Errorf("on aged topics, the application is not ready after %v", recovery))
+		}
+	}
+	a.sleep(staysRight)
+}
+
+var flagNames = regexp.MustCompile(` --(allow-missing-history|send-past|start|replace)\b`)
+
+// count notes how a call has ended, and reports whether it has succeeded. No fault explains an error.
+func (a *aging) count(c *call) bool {
+	name := agedNote + c.verb + strings.Join(slices.Compact(flagNames.FindAllString(" "+strings.Join(c.args, " "), -1)), "")
+	switch {
+	case c.code == 0:
+		a.note(name + " succeeds")
+	case c.code == verbs.CannotTell:
+		a.note(name + " cannot tell")
+	case c.code == verbs.Negative:
+		a.refused(agedNote+c.verb, c.cause())
+	case a.ctx.Err() == nil:
+		a.check(fmt.Errorf("on aged topics, %w", c.err()))
+	}
+	return c.code == 0
+}
+
+// repair recomputes a right store. It asks the verbs that only read before, or afterwards.
+func (a *aging) repair() {
+	if !a.restart() {
+		return
+	}
+	store, asksFirst := pick(a.r, a.stores...), a.r.IntN(2) == 0
+	if asksFirst {
+		a.ask(store)
+	}
+	args := []string{store.Node}
+	manifests, err := filepath.Glob(filepath.Join(a.dir, "savepoint*", "manifest.json"))
+	if a.check(err) && len(manifests) > 0 && a.r.IntN(3) == 0 {
+		args = append(args, "--start", filepath.Dir(pick(a.r, manifests...)))
+	}
+	c, accepted := a.recompute(a.r.IntN(4) > 0, args...)
+	changes := a.newChanges()
+	a.forbid(c, changes, func(x change) bool { return accepted.covers(x.Lineage, a.lost) })
+	if !asksFirst && len(changes) == 0 {
+		a.ask(store)
+	}
+}
+
+var unsentOutputs = regexp.MustCompile(`Output (\S+) gets no past results without`)
+
+// recompute runs backfill as a user does: a dry run first, and with the flag if a refusal offers it.
+// It returns the last call. If that has replaced the stores, it returns the reasons of its dry run.
+func (a *aging) recompute(sendsPast bool, args ...string) (*call, reasons) {
+	args = append(args, "--no-save")
+	for {
+		plan := a.newCall(a.application(), backfillMove, args...)
+		plan.isPlan = true
+		c := a.execute(plan)
+		if unsent := unsentOutputs.FindAllStringSubmatch(plan.text, -1); sendsPast && len(unsent) > 0 {
+			for _, match := range unsent {
+				args = append(args, "--send-past", match[1])
+			}
+			sendsPast = false
+			continue
+		}
+		if plan.code == 0 {
+			c = a.execute(a.newCall(a.application(), backfillMove, args...))
+			a.sleep(staysRight)
+		}
+		if a.count(c) {
+			return c, a.namedReasons(plan, c)
+		}
+		if !strings.Contains(c.cause(), allowMissing) || slices.Contains(args, allowMissing) {
+			return c, nil
+		}
+		args = append(args, allowMissing)
+	}
+}
+
+// namedReasons returns what the flag has accepted, which a dry run must have named.
+func (a *aging) namedReasons(plan, c *call) reasons {
+	named := reasonsOf(plan)
+	for _, reason := range reasonsOf(c) {
+		if !slices.Contains(named, reason) {
+			a.check(fmt.Errorf("backfill has accepted %q, which the dry run has not named:\n%s", reason, plan.text))
+		}
+	}
+	if !slices.Contains(c.args, allowMissing) {
+		return nil
+	}
+	return named
+}
+
+// ask runs reconcile and explain. Neither may call a right row wrong, nor list a drop that never was.
+func (a *aging) ask(store catalog.Lineage) {
+	a.count(a.judgeWith(catalog.Flaw{}, a.application(), "reconcile"))
+	key := a.anyKey(store)
+	if key == "" {
+		return
+	}
+	c := a.execute(a.newCall(a.application(), "explain", store.Node, key, "-o json"))
+	if a.count(c); c.code == verbs.Negative && strings.Contains(c.cause(), "the application has") {
+		a.check(fmt.Errorf("explain calls a right row wrong:\n%s", c.text))
+	}
+	var result struct {
+		Steps []reconcile.Step `json:"steps"`
+	}
+	if text := c.json(); text == nil || !a.check(json.Unmarshal(text, &result)) {
+		return
+	}
+	drops := a.observed().Drops
+	for _, step := range result.Steps {
+		isSame := func(d catalog.Drop) bool { return string(d.Reason) == step.Dropped && d.Time == step.Time.UnixMilli() }
+		// The run notes no drop of a dead letter, and that of a record of the future has another time.
+		if !slices.Contains([]string{"", "skipped", "ahead"}, step.Dropped) && !slices.ContainsFunc(drops, isSame) {
+			a.check(fmt.Errorf("explain lists %s as dropped (%s), but it was not", step.Record, step.Dropped))
+		}
+	}
+}
+
+// anyKey returns a key that has a row in the store of a node, or none.
+func (a *aging) anyKey(store catalog.Lineage) string {
+	keys := make(map[string]bool)
+	for at, value := range a.last {
+		if x := a.shelves[at.topic]; x.store != nil && x.Node == store.Node && value != "" {
+			owner, _ := x.store.Owner([]byte(at.key))
+			keys[string(owner)] = true
+		}
+	}
+	if len(keys) == 0 {
+		return ""
+	}
+	return pick(a.r, slices.Sorted(maps.Keys(keys))...)
+}
+
+// fill deploys a new store, and backfills it.
+func (a *aging) fill() {
+	x := a.Case.DrawBackfilled(a.r, a.extras())
+	if !x.IsAggregate() {
+		a.restoreInPlace()
+		return
+	}
+	a.tell("a deploy adds %v", x)
+	if !a.check(a.createTopic(a.Case.TopicsOf(x)[0])) || !a.restart(x) {
+		return
+	}
+	c, accepted := a.recompute(x.SendsFinals(), x.Name)
+	a.forbid(c, a.newChanges(), noExcuse)
+	l := a.Case.LineageOf(x)
+	if c.code != 0 || accepted.covers(l, a.lost) || !a.Case.IsRepeatable(x, a.observed()) {
+		return
+	}
+	isCut := slices.ContainsFunc(l.Streams, func(topic string) bool { return slices.Contains(a.lost.cut, topic) })
+	// The command cannot know that a topic has lost nothing, and may leave windows out.
+	if !l.IsWindowed || !isCut && len(a.lost.compacted) == 0 && len(accepted) == 0 {
+		a.check(a.checkFilled(x, c))
+		return
+	}
+	results, err := a.readAll([]string{x.Output()})
+	if a.check(err) {
+		a.check(a.Case.CheckSentWindows(x, plain(results), a.observed()))
+	}
+}
+
+// replayLetter lets a record fail, and fixes the bug. Then it follows both runbooks: backfill, and
+// dlq replay. A row that both change has counted the record twice.
+func (a *aging) replayLetter() {
+	store := pick(a.r, a.stores...)
+	if len(store.Streams) == 0 {
+		a.repair()
+		return
+	}
+	if !a.restart() || !a.check(a.failOneRecord(pick(a.r, store.Streams...))) {
+		return
+	}
+	a.newChanges()
+	if c, _ := a.recompute(true, store.Node); c.code != 0 {
+		return
+	}
+	filled := a.newChanges()
+	c := a.execute(a.newCall(a.application(), "dlq replay"))
+	a.count(c)
+	a.sleep(staysRight)
+	a.forbid(c, a.newChanges(), func(x change) bool {
+		return x.Node != store.Node || !slices.ContainsFunc(filled, func(y change) bool { return y.item == x.item })
+	})
+}
+
+// failOneRecord writes a record with the key of the newest one in a topic, and awaits its letter.
+func (a *aging) failOneRecord(topic string) error {
+	records, err := a.readAll([]string{topic})
+	if err != nil || len(records) == 0 {
+		return err
+	}
+	newest := slices.MaxFunc(records, func(x, y *kgo.Record) int { return x.Timestamp.Compare(y.Timestamp) })
+	bad := []*kgo.Record{{Topic: topic, Partition: newest.Partition, Key: newest.Key,
+		Value: binary.BigEndian.AppendUint64(nil, poison), Timestamp: time.UnixMilli(a.Case.Newest())}}
+	a.hasBug.Store(true)
+	defer a.hasBug.Store(false)
+	if err := a.produce(bad); err != nil {
+		return err
+	}
+	if !a.awaitLetters(bad) && a.ctx.Err() == nil {
+		return errors.New("a record that fails has no dead letter")
+	}
+	a.sleep(staysRight)
+	return nil
+}
+
+// failForPoison is the function with the bug.
+func (s *run) failForPoison(value int64) {
+	if value == poison && s.hasBug.Load() {
+		panic("the bug")
+	}
+}
+
+// eraseAndRestore erases a key, which must stay erased through a restore and a backfill.
+func (a *aging) eraseAndRestore() {
+	if !a.restart() {
+		return
+	}
+	store := pick(a.r, a.stores...)
+	key := a.anyKey(store)
+	if key == "" {
+		a.replaceState()
+		return
+	}
+	// What follows a table, and what is in the outputs, has other forms of the key.
+	followsErasure := func(x change) bool { return x.store == nil || x.FollowsTable || x.isOf(key) }
+	c := a.execute(a.newCall(a.application(), "state erase", "--all-stores", key))
+	isErased := a.count(c)
+	a.sleep(staysRight)
+	a.forbid(c, a.newChanges(), followsErasure)
+	if a.replaceState(); !isErased {
+		return
+	}
+	c, accepted := a.recompute(true, store.Node)
+	a.forbid(c, a.newChanges(), func(x change) bool {
+		if x.Node == store.Node && x.isOf(key) && x.before == "" {
+			return strings.Contains(c.text, "is recomputed") || x.FollowsTable
+		}
+		return followsErasure(x) || accepted.covers(x.Lineage, a.lost)
+	})
+}
+
+func (a *aging) restoreInPlace() {
+	if a.restart() {
+		a.replaceState()
+	}
+}
+
+// replaceState restores a new savepoint under the same name. The first run is mostly killed.
+func (a *aging) replaceState() {
+	app, dir := a.shutDown(), filepath.Join(a.dir, Aged)
+	c := a.execute(a.newCall(app, "savepoint create", dir))
+	if a.count(c) {
+		args := []string{dir, "--replace"}
+		if a.r.IntN(4) > 0 {
+			a.killAfter(a.newCall(app, "savepoint restore", args...), "killed command", changes, a.r.IntN(12))
+			a.sleep(30 * time.Second)
+		}
+		c = a.execute(a.newCall(app, "savepoint restore", args...))
+		a.count(c) // if it is refused after a change, the start fails
+	}
+	a.startAndWait()
+	a.forbid(c, a.newChanges(), noExcuse)
+}
