@@ -94,10 +94,15 @@ func (n *node) isWindowed() bool {
 	return passesWindows || slices.Contains(windowedKinds, n.out)
 }
 
-// Beginnings returns the indexes of the records with which a partition may begin after retention.
-// No removed record is newer than that one by more than the lag which the graces allow. Otherwise
-// nothing would show that its window is partial.
-func (c *Case) Beginnings(partition []Record) (indexes []int) {
+// Beginning is a record with which a partition may begin after retention.
+type Beginning struct {
+	Index         int
+	NewestRemoved int64 // the event time of a record before it
+}
+
+// Beginnings returns those of a partition. No removed record is newer than the first one by more
+// than the lag which the graces allow. Otherwise nothing would show that its window is partial.
+func (c *Case) Beginnings(partition []Record) (all []Beginning) {
 	var newest int64
 	for i, r := range partition {
 		value := decode(r).value
@@ -107,11 +112,11 @@ func (c *Case) Beginnings(partition []Record) (indexes []int) {
 		}
 		source := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.input() == r.Topic })]
 		if i > 0 && at+source.lagIn >= newest {
-			indexes = append(indexes, i)
+			all = append(all, Beginning{i, newest})
 		}
 		newest = max(newest, at)
 	}
-	return indexes
+	return all
 }
 
 // CheckSentWindows is CheckBackfilled for an extra whose input is partly gone. It may send no result

@@ -52,41 +52,46 @@ func (h *History) drawAging() {
 	h.Ages = !hasOtherEnd && !isBarred && rand.New(rand.NewPCG(h.Seed, 1<<35+81)).IntN(4) == 0
 }
 
-// losses are the input topics from which records are gone.
-type losses struct{ cut, compacted []string }
+// losses say from which input topics records are gone.
+type losses struct {
+	cut       map[string]int64 // the event time of the newest record that retention has removed
+	compacted map[string]bool
+}
+
+// isCut reports whether retention has removed a record from a topic.
+func (l losses) isCut(topic string) bool {
+	_, isCut := l.cut[topic]
+	return isCut
+}
 
 // ageInputs lets retention cut most streams, and compacts most tables. No instance may run.
-func (s *run) ageInputs(r *rand.Rand) (lost losses, err error) {
+func (s *run) ageInputs(r *rand.Rand) (losses, error) {
+	lost := losses{make(map[string]int64), make(map[string]bool)}
 	var streams, tables []string
 	for _, l := range s.Case.Lineages() {
 		streams, tables = append(streams, l.Streams...), append(tables, l.Tables...)
 	}
 	for _, topic := range s.topics(isInput) {
 		isStream := slices.Contains(streams, topic)
-		if r.IntN(6) == 0 || isStream && len(tables) > 0 && r.IntN(3) == 0 {
+		showsCompactionAlone := isStream && len(tables) > 0 && r.IntN(3) == 0
+		if showsCompactionAlone || r.IntN(8) == 0 {
 			continue
 		}
-		age, list := s.compact, &lost.compacted
-		if isStream {
-			age, list = s.cutPartitions, &lost.cut
-		}
 		records, err := s.readAll([]string{topic})
-		if err != nil {
-			return lost, err
+		if err == nil && isStream {
+			err = lost.cutPartitions(s, r, records)
+		} else if err == nil {
+			err = lost.compact(s, topic, len(records))
 		}
-		hasLost, err := age(r, topic, records)
 		if err != nil {
 			return lost, fmt.Errorf("age topic %s: %w", topic, err)
-		}
-		if hasLost {
-			*list = append(*list, topic)
 		}
 	}
 	return lost, nil
 }
 
 // cutPartitions removes another number of records from each partition of a topic.
-func (s *run) cutPartitions(r *rand.Rand, topic string, records []*kgo.Record) (hasLost bool, err error) {
+func (l losses) cutPartitions(s *run, r *rand.Rand, records []*kgo.Record) error {
 	byPartition := make(map[int32][]*kgo.Record)
 	for _, record := range records {
 		byPartition[record.Partition] = append(byPartition[record.Partition], record)
@@ -97,15 +102,29 @@ func (s *run) cutPartitions(r *rand.Rand, topic string, records []*kgo.Record) (
 		if len(beginnings) == 0 || r.IntN(6) == 0 {
 			continue
 		}
-		i := beginnings[min(r.IntN(len(beginnings)), r.IntN(len(beginnings)))]
-		s.tell("retention removes %d of %d records of %s/%d", i, len(byPartition[p]), topic, p)
-		firsts.AddOffset(topic, p, byPartition[p][i].Offset, -1)
+		b := beginnings[min(r.IntN(len(beginnings)), r.IntN(len(beginnings)))]
+		first := byPartition[p][b.Index]
+		s.tell("retention removes %d of %d records of %s/%d, until %d", b.Index, len(byPartition[p]), first.Topic, p,
+			b.NewestRemoved)
+		firsts.AddOffset(first.Topic, p, first.Offset, -1)
+		l.cut[first.Topic] = max(l.cut[first.Topic], b.NewestRemoved)
 	}
 	if len(firsts) == 0 {
-		return false, nil
+		return nil
 	}
 	deleted, err := s.admin.DeleteRecords(s.ctx, firsts)
-	return true, errors.Join(err, deleted.Error())
+	return errors.Join(err, deleted.Error())
+}
+
+// compact leaves the last record of each key in a topic, which has so many records.
+func (l losses) compact(s *run, topic string, records int) error {
+	if err := s.Compact(topic); err != nil {
+		return err
+	}
+	left, err := s.readAll([]string{topic})
+	s.tell("compaction removes %d of %d records of %s", records-len(left), records, topic)
+	l.compacted[topic] = len(left) < records
+	return err
 }
 
 func plain(records []*kgo.Record) (all []catalog.Record) {
@@ -114,16 +133,6 @@ func plain(records []*kgo.Record) (all []catalog.Record) {
 			Time: r.Timestamp.UnixMilli()})
 	}
 	return all
-}
-
-// compact leaves the last record of each key in a topic.
-func (s *run) compact(_ *rand.Rand, topic string, records []*kgo.Record) (hasLost bool, err error) {
-	if err := s.Compact(topic); err != nil {
-		return false, err
-	}
-	left, err := s.readAll([]string{topic})
-	s.tell("compaction removes %d of %d records of %s", len(records)-len(left), len(records), topic)
-	return len(left) < len(records), err
 }
 
 const agedNote = "on aged topics, "

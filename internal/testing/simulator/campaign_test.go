@@ -22,6 +22,11 @@ import (
 // every command. The long and the short form run a part of it.
 const fixedSet, longSet, shortSet = 300, 100, 10
 
+// agedSet has the histories that the long form adds. They need a repair to keep cut windows (7, 49),
+// a dry run to name compaction (11), explain to list only true drops (16), a replay to hold back what
+// a backfill has counted (19), and an erasure to outlast a restore (5).
+var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+aged"}
+
 var (
 	histories  = flag.Int("histories", 0, "how many histories to run; 0 means a part of the fixed set")
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
@@ -103,7 +108,7 @@ func chosen() []string {
 		}
 		return slices.DeleteFunc(names, func(name string) bool { return *withMove != "" && !hasMove(name) })
 	}
-	return simulator.Seeds(1, tier.Pick(shortSet, longSet))
+	return tier.Pick(simulator.Seeds(1, shortSet), append(simulator.Seeds(1, longSet), agedSet...))
 }
 
 func hasMove(name string) bool {

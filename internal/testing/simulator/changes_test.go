@@ -47,3 +47,18 @@ func TestCampaignFailsIfFewBackfillsSucceed(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsOnAgedTopicsAreCountedOneByOne(t *testing.T) {
+	s := new(run)
+	for _, topic := range []string{"in-n00", "in-n01"} {
+		s.refused(agedNote+backfillMove, "retention has removed records of "+topic+"; do this")
+	}
+	s.note(agedNote + "explain succeeds")
+	var c Coverage
+	c.Add(Draw(1), Result{Commands: s.commands})
+	const want = "1 histories with 3 commands on aged topics, of which 2 were refused\n" +
+		"     2 backfill is refused: retention has removed records of _\n     1 explain succeeds\n"
+	if got := c.AgedCommands(); got != want {
+		t.Errorf("the report is:\n%s", got)
+	}
+}

@@ -3,11 +3,14 @@
 package simulator
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -119,27 +122,89 @@ func (a *aging) forbid(c *call, changes []change, isExcused func(change) bool) {
 
 func noExcuse(change) bool { return false }
 
-var acceptedLine = regexp.MustCompile(`(?m)^Accepted: (.*)$`)
+// start returns when the window of an item begins, or the time of an event. A total has neither.
+func (c change) start() (at int64, ok bool) {
+	switch {
+	case c.IsEvents:
+		return c.time, true
+	case !c.IsWindowed:
+		return 0, false
+	case c.store != nil:
+		_, start, _, err := c.store.Split([]byte(c.key))
+		return start, err == nil
+	}
+	return int64(binary.BigEndian.Uint64([]byte(c.key[len(c.key)-8:]))), true
+}
 
-// reasons are those that a backfill has accepted.
-type reasons []string
+var (
+	acceptedLine = regexp.MustCompile(`(?m)^Accepted: (.*)$`)
+	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
+	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
+)
 
-func reasonsOf(c *call) (all reasons) {
-	for _, match := range acceptedLine.FindAllStringSubmatch(c.text, -1) {
+// reasonsIn returns the reasons for missing history in some lines of a backfill.
+func reasonsIn(c *call, line *regexp.Regexp) (all []string) {
+	for _, match := range line.FindAllStringSubmatch(c.text, -1) {
 		all = append(all, match[1])
 	}
 	return all
 }
 
-// names reports whether a reason names one of the topics upstream that have lost records.
-func (all reasons) names(upstream, lost []string) bool {
-	return slices.ContainsFunc(upstream, func(topic string) bool {
-		return slices.Contains(lost, topic) && strings.Contains(strings.Join(all, "\n"), topic)
+// consent is what a user has agreed to with a backfill. The zero value allows no change.
+type consent struct {
+	lost     losses
+	accepted string           // the reasons, if the flag was given
+	hasStart bool             // a savepoint may have what retention has removed
+	kept     map[string]int64 // by store or output: the command says that it keeps what is earlier
+}
+
+// consentTo returns that of a backfill which has succeeded after a dry run.
+func (a *aging) consentTo(plan, c *call) consent {
+	accepted := reasonsIn(c, acceptedLine)
+	for _, reason := range accepted {
+		if !slices.Contains(reasonsIn(plan, namedLine), reason) {
+			a.check(fmt.Errorf("backfill has accepted %q, which the dry run has not named:\n%s", reason, plan.text))
+		}
+	}
+	if !slices.Contains(c.args, allowMissing) {
+		return consent{}
+	}
+	kept := make(map[string]int64)
+	for _, match := range keptLine.FindAllStringSubmatch(c.text, -1) {
+		kept[match[1]] = math.MaxInt64
+		if before, err := time.Parse(time.RFC3339Nano, match[2]); err == nil {
+			kept[match[1]] = before.UnixMilli()
+		}
+	}
+	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept}
+}
+
+// acceptsCompaction reports whether a node may have other results, since old rows upstream are gone.
+func (u consent) acceptsCompaction(l catalog.Lineage) bool {
+	return slices.ContainsFunc(l.Tables, func(t string) bool {
+		return u.lost.compacted[t] && strings.Contains(u.accepted, t)
 	})
 }
 
-// covers reports whether the results of a node may be wrong. Totals may be short. Windows may be
-// wrong only after compaction, which leaves no sign of the times that it has hit.
-func (all reasons) covers(l catalog.Lineage, lost losses) bool {
-	return all.names(l.Tables, lost.compacted) || !l.IsWindowed && all.names(l.Streams, lost.cut)
+// acceptsRetention reports whether the totals of a node may be short.
+func (u consent) acceptsRetention(l catalog.Lineage) bool {
+	return slices.ContainsFunc(l.Streams, func(t string) bool { return u.lost.isCut(t) && strings.Contains(u.accepted, t) })
+}
+
+// covers reports whether the flag excuses a change. Totals may become short. A window may change only
+// after compaction, and not if retention has cut it, or the command says that it is kept.
+func (u consent) covers(c change) bool {
+	start, hasStart := c.start()
+	name := c.topic
+	if c.store != nil {
+		name = c.store.Name
+	}
+	if hasStart && start < u.kept[name] {
+		return false
+	}
+	if !c.IsWindowed {
+		return u.acceptsCompaction(c.Lineage) || u.acceptsRetention(c.Lineage)
+	}
+	isCut := slices.ContainsFunc(c.Streams, func(t string) bool { return start <= u.lost.cut[t] })
+	return u.acceptsCompaction(c.Lineage) && (!isCut || u.hasStart)
 }

@@ -104,11 +104,14 @@ func (a *aging) startAndWait() {
 	a.sleep(staysRight)
 }
 
-var flagNames = regexp.MustCompile(` --(allow-missing-history|send-past|start|replace)\b`)
-
 // count notes how a call has ended, and reports whether it has succeeded. No fault explains an error.
 func (a *aging) count(c *call) bool {
-	name := agedNote + c.verb + strings.Join(slices.Compact(flagNames.FindAllString(" "+strings.Join(c.args, " "), -1)), "")
+	name := agedNote + c.verb
+	for _, flag := range []string{"--start", "--send-past", allowMissing, "--replace"} {
+		if slices.Contains(c.args, flag) {
+			name += " " + flag
+		}
+	}
 	switch {
 	case c.code == 0:
 		a.note(name + " succeeds")
@@ -136,9 +139,9 @@ func (a *aging) repair() {
 	if a.check(err) && len(manifests) > 0 && a.r.IntN(3) == 0 {
 		args = append(args, "--start", filepath.Dir(pick(a.r, manifests...)))
 	}
-	c, accepted := a.recompute(a.r.IntN(4) > 0, args...)
+	c, user := a.recompute(a.r.IntN(4) > 0, args...)
 	changes := a.newChanges()
-	a.forbid(c, changes, func(x change) bool { return accepted.covers(x.Lineage, a.lost) })
+	a.forbid(c, changes, user.covers)
 	if !asksFirst && len(changes) == 0 {
 		a.ask(store)
 	}
@@ -147,9 +150,9 @@ func (a *aging) repair() {
 var unsentOutputs = regexp.MustCompile(`Output (\S+) gets no past results without`)
 
 // recompute runs backfill as a user does: a dry run first, and with the flag if a refusal offers it.
-// It returns the last call. If that has replaced the stores, it returns the reasons of its dry run.
-func (a *aging) recompute(sendsPast bool, args ...string) (*call, reasons) {
-	args = append(args, "--no-save")
+// Some users give the flag at once. It returns the last call.
+func (a *aging) recompute(sendsPast bool, args ...string) (*call, consent) {
+	args = append(args, "--no-save", pick(a.r, "", "", "", allowMissing))
 	for {
 		plan := a.newCall(a.application(), backfillMove, args...)
 		plan.isPlan = true
@@ -166,27 +169,13 @@ func (a *aging) recompute(sendsPast bool, args ...string) (*call, reasons) {
 			a.sleep(staysRight)
 		}
 		if a.count(c) {
-			return c, a.namedReasons(plan, c)
+			return c, a.consentTo(plan, c)
 		}
 		if !strings.Contains(c.cause(), allowMissing) || slices.Contains(args, allowMissing) {
-			return c, nil
+			return c, consent{}
 		}
 		args = append(args, allowMissing)
 	}
-}
-
-// namedReasons returns what the flag has accepted, which a dry run must have named.
-func (a *aging) namedReasons(plan, c *call) reasons {
-	named := reasonsOf(plan)
-	for _, reason := range reasonsOf(c) {
-		if !slices.Contains(named, reason) {
-			a.check(fmt.Errorf("backfill has accepted %q, which the dry run has not named:\n%s", reason, plan.text))
-		}
-	}
-	if !slices.Contains(c.args, allowMissing) {
-		return nil
-	}
-	return named
 }
 
 // ask runs reconcile and explain. Neither may call a right row wrong, nor list a drop that never was.
@@ -242,15 +231,14 @@ func (a *aging) fill() {
 	if !a.check(a.createTopic(a.Case.TopicsOf(x)[0])) || !a.restart(x) {
 		return
 	}
-	c, accepted := a.recompute(x.SendsFinals(), x.Name)
+	c, user := a.recompute(x.SendsFinals(), x.Name)
 	a.forbid(c, a.newChanges(), noExcuse)
 	l := a.Case.LineageOf(x)
-	if c.code != 0 || accepted.covers(l, a.lost) || !a.Case.IsRepeatable(x, a.observed()) {
+	mayBeShort := user.acceptsCompaction(l) || user.acceptsRetention(l) && !x.SendsFinals()
+	if c.code != 0 || mayBeShort || !a.Case.IsRepeatable(x, a.observed()) {
 		return
 	}
-	isCut := slices.ContainsFunc(l.Streams, func(topic string) bool { return slices.Contains(a.lost.cut, topic) })
-	// The command cannot know that a topic has lost nothing, and may leave windows out.
-	if !l.IsWindowed || !isCut && len(a.lost.compacted) == 0 && len(accepted) == 0 {
+	if !l.IsWindowed || !keptLine.MatchString(c.text) {
 		a.check(a.checkFilled(x, c))
 		return
 	}
@@ -312,7 +300,8 @@ func (s *run) failForPoison(value int64) {
 	}
 }
 
-// eraseAndRestore erases a key, which must stay erased through a restore and a backfill.
+// eraseAndRestore erases a key, which must stay erased through a restore and a backfill. The
+// savepoint may be older than the erasure.
 func (a *aging) eraseAndRestore() {
 	if !a.restart() {
 		return
@@ -320,46 +309,64 @@ func (a *aging) eraseAndRestore() {
 	store := pick(a.r, a.stores...)
 	key := a.anyKey(store)
 	if key == "" {
-		a.replaceState()
+		a.replaceState(a.save(), noExcuse)
 		return
 	}
-	// What follows a table, and what is in the outputs, has other forms of the key.
-	followsErasure := func(x change) bool { return x.store == nil || x.FollowsTable || x.isOf(key) }
+	dir := ""
+	if a.r.IntN(2) == 0 {
+		dir = a.save()
+	}
+	// The outputs have other forms of the key, and rows that follow a table may have other keys.
+	isIndirect := func(x change) bool { return x.store == nil || x.FollowsTable }
 	c := a.execute(a.newCall(a.application(), "state erase", "--all-stores", key))
 	isErased := a.count(c)
 	a.sleep(staysRight)
-	a.forbid(c, a.newChanges(), followsErasure)
-	if a.replaceState(); !isErased {
+	a.forbid(c, a.newChanges(), func(x change) bool { return isIndirect(x) || x.isOf(key) })
+	if !isErased {
 		return
 	}
-	c, accepted := a.recompute(true, store.Node)
+	if dir == "" {
+		a.replaceState(a.save(), noExcuse)
+	} else {
+		a.replaceState(dir, isIndirect)
+	}
+	c, user := a.recompute(true, store.Node)
 	a.forbid(c, a.newChanges(), func(x change) bool {
-		if x.Node == store.Node && x.isOf(key) && x.before == "" {
-			return strings.Contains(c.text, "is recomputed") || x.FollowsTable
+		if x.isOf(key) && !isIndirect(x) {
+			return strings.Contains(c.text, "is recomputed")
 		}
-		return followsErasure(x) || accepted.covers(x.Lineage, a.lost)
+		return isIndirect(x) || user.covers(x)
 	})
 }
 
 func (a *aging) restoreInPlace() {
 	if a.restart() {
-		a.replaceState()
+		a.replaceState(a.save(), noExcuse)
 	}
 }
 
-// replaceState restores a new savepoint under the same name. The first run is mostly killed.
-func (a *aging) replaceState() {
-	app, dir := a.shutDown(), filepath.Join(a.dir, Aged)
-	c := a.execute(a.newCall(app, "savepoint create", dir))
-	if a.count(c) {
-		args := []string{dir, "--replace"}
-		if a.r.IntN(4) > 0 {
-			a.killAfter(a.newCall(app, "savepoint restore", args...), "killed command", changes, a.r.IntN(12))
-			a.sleep(30 * time.Second)
-		}
-		c = a.execute(a.newCall(app, "savepoint restore", args...))
-		a.count(c) // if it is refused after a change, the start fails
+// save returns the directory of a new savepoint, or none if that is refused.
+func (a *aging) save() string {
+	dir := filepath.Join(a.dir, Aged)
+	if !a.count(a.execute(a.newCall(a.application(), "savepoint create", dir))) {
+		return ""
 	}
+	return dir
+}
+
+// replaceState restores a savepoint under the same name. The first run is mostly killed.
+func (a *aging) replaceState(dir string, isExcused func(change) bool) {
+	if dir == "" {
+		return
+	}
+	app := a.shutDown()
+	restore := func() *call { return a.newCall(app, "savepoint restore", dir, "--replace") }
+	if a.r.IntN(4) > 0 {
+		a.killAfter(restore(), "killed command", changes, a.r.IntN(12))
+		a.sleep(30 * time.Second)
+	}
+	c := a.execute(restore())
+	a.count(c) // if it is refused after a change, the start fails
 	a.startAndWait()
-	a.forbid(c, a.newChanges(), noExcuse)
+	a.forbid(c, a.newChanges(), isExcused)
 }
