@@ -119,8 +119,8 @@ func (c *Case) Beginnings(partition []Record) (all []Beginning) {
 	return all
 }
 
-// CheckSentWindows is CheckBackfilled for an extra whose input is partly gone. It may send no result
-// for a window, but no wrong one.
+// CheckSentWindows is CheckBackfilled for an extra whose input is partly gone. It may send no
+// result for a window, but no wrong one.
 func (c *Case) CheckSentWindows(x Extra, results []Record, o Observed) error {
 	isSent := map[name]bool{}
 	for _, r := range results {

@@ -188,7 +188,7 @@ func largest(records []rec) int64 {
 
 // CheckBackfilled demands that the last result for each key and window is that of an extra which
 // has got the whole of Extra.Tapped. A final result may be corrected, but not repeated. o must have
-// only the drops since the backfill began: their rows are left out, and earlier drops are made good.
+// only the drops since the backfill began: their rows are left out. Earlier drops are made good.
 func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 	j, n := c.newJudge(o), c.nodeBefore(x)
 	isLossy := j.lossyRows(x)

@@ -25,7 +25,7 @@ const Aged = "aged"
 // barAging are the moves after which a recomputation may differ, or the verdict does not hold.
 var barAging = []string{"reset", "dual run", correctionMove}
 
-// drawAged returns a history that ages, with few faults. A savepoint from its middle serves --start.
+// drawAged returns a history that ages, with few faults. Its savepoint serves --start.
 func drawAged(seed uint64) *History {
 	c := drawCase(seed)
 	if seed%5 > 0 || c.CloseIdle > 0 {
@@ -44,8 +44,8 @@ func drawAged(seed uint64) *History {
 	return h
 }
 
-// drawAging lets some histories age. That is no move, so the names of shrunk histories do not depend
-// on it. With CloseIdle, results would come without a command.
+// drawAging lets some histories age. That is no move, so the names of shrunk histories do not
+// depend on it. With CloseIdle, results would come without a command.
 func (h *History) drawAging() {
 	hasOtherEnd := h.endsInput() || h.Settings.Callers
 	isBarred := h.Settings.AtLeastOnce || h.Case.CloseIdle > 0 || slices.ContainsFunc(barAging, h.has)

@@ -17,8 +17,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
 
-// The rule for every command on aged topics: no row or result that was right becomes wrong, unless a
-// flag has accepted just that. All were right before the command, so each change needs an excuse.
+// The rule for every command on aged topics: no row or result that was right becomes wrong, unless
+// a flag has accepted just that. All were right before the command, so a change needs an excuse.
 
 // shelf is a topic with the rows or the results of a node.
 type shelf struct {
@@ -179,7 +179,7 @@ func (a *aging) consentTo(plan, c *call) consent {
 	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept}
 }
 
-// acceptsCompaction reports whether a node may have other results, since old rows upstream are gone.
+// acceptsCompaction reports whether a node may have other results for want of old rows.
 func (u consent) acceptsCompaction(l catalog.Lineage) bool {
 	return slices.ContainsFunc(l.Tables, func(t string) bool {
 		return u.lost.compacted[t] && strings.Contains(u.accepted, t)
@@ -188,11 +188,13 @@ func (u consent) acceptsCompaction(l catalog.Lineage) bool {
 
 // acceptsRetention reports whether the totals of a node may be short.
 func (u consent) acceptsRetention(l catalog.Lineage) bool {
-	return slices.ContainsFunc(l.Streams, func(t string) bool { return u.lost.isCut(t) && strings.Contains(u.accepted, t) })
+	return slices.ContainsFunc(l.Streams, func(t string) bool {
+		return u.lost.isCut(t) && strings.Contains(u.accepted, t)
+	})
 }
 
-// covers reports whether the flag excuses a change. Totals may become short. A window may change only
-// after compaction, and not if retention has cut it, or the command says that it is kept.
+// covers reports whether the flag excuses a change. Totals may become short. A window may change
+// only after compaction, and not if retention has cut it, or the command says that it is kept.
 func (u consent) covers(c change) bool {
 	start, hasStart := c.start()
 	name := c.topic

@@ -61,7 +61,9 @@ func (s *run) age() {
 // findStores asks reconcile too, since the models do not know the order that Ordered gives.
 func (a *aging) findStores() {
 	names := a.repeatableStores()
-	if a.Case.IsOrdered && a.judgeWith(catalog.Flaw{}, a.application(), "reconcile").code == 0 {
+	// Without Ordered, reconcile may find the application's order, which a backfill does not repeat.
+	wasOrdered := a.Case.IsOrdered && !a.observed().WasUnordered
+	if wasOrdered && a.judgeWith(catalog.Flaw{}, a.application(), "reconcile").code == 0 {
 		names = a.History.stores()
 	}
 	for _, l := range a.Case.Lineages() {
@@ -104,7 +106,7 @@ func (a *aging) startAndWait() {
 	a.sleep(staysRight)
 }
 
-// count notes how a call has ended, and reports whether it has succeeded. No fault explains an error.
+// count notes how a call has ended, and reports whether it has succeeded. No error is excused.
 func (a *aging) count(c *call) bool {
 	name := agedNote + c.verb
 	for _, flag := range []string{"--start", "--send-past", allowMissing, "--replace"} {
@@ -149,7 +151,7 @@ func (a *aging) repair() {
 
 var unsentOutputs = regexp.MustCompile(`Output (\S+) gets no past results without`)
 
-// recompute runs backfill as a user does: a dry run first, and with the flag if a refusal offers it.
+// recompute runs backfill as a user does: a dry run first, and the flag if a refusal offers it.
 // Some users give the flag at once. It returns the last call.
 func (a *aging) recompute(sendsPast bool, args ...string) (*call, consent) {
 	args = append(args, "--no-save", pick(a.r, "", "", "", allowMissing))
@@ -178,7 +180,7 @@ func (a *aging) recompute(sendsPast bool, args ...string) (*call, consent) {
 	}
 }
 
-// ask runs reconcile and explain. Neither may call a right row wrong, nor list a drop that never was.
+// ask runs reconcile and explain. Neither may call a right row wrong, nor list a false drop.
 func (a *aging) ask(store catalog.Lineage) {
 	a.count(a.judgeWith(catalog.Flaw{}, a.application(), "reconcile"))
 	key := a.anyKey(store)

@@ -20,8 +20,8 @@ const untilEnd = "run --until-end"
 // Its flags.
 const allowFuture, keepOpen = "--allow-future", "--keep-open"
 
-// endsInput reports whether the history ends so. CloseIdle would leave nothing to send. Corrections,
-// callers and repairs change the results.
+// endsInput reports whether the history ends so. CloseIdle would leave nothing to send.
+// Corrections, callers and repairs change the results.
 func (h *History) endsInput() bool {
 	return h.Seed%3 == 0 && h.Case.CloseIdle == 0 && !h.has(correctionMove) && !h.Settings.Callers && !h.Ages
 }
