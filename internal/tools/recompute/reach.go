@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -27,6 +28,7 @@ type Reach struct {
 	job     *Job
 	catalog *text.Catalog
 	causes  []*Cause
+	cuts    map[string]int64 // by task: the event time at which retention lets its records begin
 	watch
 }
 
@@ -65,7 +67,7 @@ func (c *Cause) find(l lack) { c.isFound, c.lack = true, l }
 // Reach returns the reach of a recomputation of a span, for some nodes or else for all. It reads
 // only the first records of the partitions that retention has cut.
 func (j *Job) Reach(at Position, span Span, catalog *text.Catalog, nodes ...*graph.Node) (*Reach, error) {
-	r := &Reach{lineage: newLineage(j.Graph, nodes...), job: j, catalog: catalog}
+	r := &Reach{lineage: newLineage(j.Graph, nodes...), job: j, catalog: catalog, cuts: make(map[string]int64)}
 	saved, _ := j.StartPosition() // without offsets, it has no short store
 	for _, n := range r.nodes {
 		if in := r.Input[n]; in != nil && !in.IsInternal() {
@@ -176,10 +178,15 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 			return UnlessDeleted(err)
 		}
 		reached := max(at[p].Meta.PartitionTime, 0)
-		if reached == 0 { // the offsets of another program have no times
+		// The offsets of another program have no times. A partition that was empty from the start
+		// has none either, and must not make all windows count as cut.
+		if reached == 0 && begins != engine.Never {
 			reached = min(begins, j.wall.Load())
 		}
-		first, latest = max(first, min(begins, reached)), max(latest, reached)
+		begins = min(begins, reached)
+		task := r.Sub[in.Node].TaskID(number)
+		r.cuts[task] = max(r.cuts[task], begins)
+		first, latest = max(first, begins), max(latest, reached)
 	}
 	isKeptForever := j.Setting(in.Name, "retention.ms") == "-1" && j.Setting(in.Name, "retention.bytes") == "-1"
 	if first < 0 && isKeptForever {
@@ -187,12 +194,26 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 	}
 	c := r.add(Retention, in.Node, "retention has removed records of %s", in.Name)
 	if first >= 0 {
-		l := lackBefore(Bound{first + 1, first + 1})
+		last := first
+		if late >= sampleSize { // all of a sample may be stragglers
+			last = max(first, min(j.retainedFrom(in.Name), latest))
+		}
+		l := lackBefore(Bound{first + 1, last + 1})
 		l.atMost = latest + 2 // a sliding window begins 1 ms after a record
 		c.Since = first
 		c.find(l)
 	}
 	return nil
+}
+
+// retainedFrom returns the time from which on retention.ms keeps the records of a topic; 0 if it is
+// unlimited or not known.
+func (j *Job) retainedFrom(topic string) int64 {
+	ms, err := strconv.ParseInt(j.Setting(topic, "retention.ms"), 10, 64)
+	if err != nil || ms < 0 {
+		return 0
+	}
+	return j.wall.Load() - ms
 }
 
 // sampleSize is how many records timeOfCut reads.
