@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -115,7 +118,10 @@ func TestOnlyABackfillReplacesAnInvoice(t *testing.T) {
 		w.command(verbs.Negative, right, "reconcile --topic invoices", "51")
 	})
 	inWorld(t, func(w *world) {
-		w.billWrongly(sendWindows)
+		w.send(usage, "c1", 1, -3*time.Hour)
+		w.send(usage, "c1", 100, -3*time.Hour)
+		w.send(usage, "c1", 1, -time.Hour)
+		w.run(invoicing(withBug, sendWindows))
 		w.beside(right, repair)
 		w.Wait(4 * time.Hour)
 		w.send(usage, "c1", 7, -2*time.Hour) // its window is later than the backfill
@@ -137,9 +143,32 @@ func TestWindowThatARepairHasKeptIsNotCalledWrong(t *testing.T) {
 		w.beside(right, repair)
 		w.command(verbs.CannotTell, right, "reconcile", "retention has removed records of usage",
 			"--since 1999-12-22T01:00:0")
-		w.command(verbs.CannotTell, right, firstHour, "sent 3", "retention has removed records of usage")
+		w.command(verbs.CannotTell, right, firstHour, "the application has 3", "retention has removed records of usage")
 		w.command(0, right, "reconcile --since 1999-12-22T01:00:00Z")
 		w.command(0, right, wrongHour)
 		w.command(verbs.Negative, invoicing(withBug, sendWindows), "reconcile")
+	})
+}
+
+// 0.4.0 has begun with `run --from latest` on an empty topic, and has not noted where that was.
+func TestStartPositionOfAnEarlierRunRefusesNoBackfill(t *testing.T) {
+	inWorld(t, func(w *world) {
+		buggy := totals(2, topology.From(topology.Latest))
+		w.run(buggy)
+		w.send(usage, "c1", 1, 0)
+		w.run(buggy)
+
+		committed, err := w.Admin.FetchOffsets(w.T.Context(), "app")
+		w.OK(err)
+		at := committed["usage"][0].Offset
+		own := exactlyonce.SplitMetadata(at.Metadata)
+		m, err := meta.DecodeMeta(own)
+		w.OK(err)
+		m.Source.Began = meta.Number{}
+		at.Metadata = m.Encode() + at.Metadata[len(own):]
+		w.OK(w.Admin.CommitAllOffsets(w.T.Context(), "app", kadm.Offsets{"usage": {0: at}}))
+
+		w.command(verbs.CannotTell, totals(1), "reconcile", "may not have begun at the first record of usage")
+		w.command(0, totals(1), "backfill totals --no-save")
 	})
 }

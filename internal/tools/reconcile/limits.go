@@ -12,7 +12,7 @@ import (
 
 // recompute.Reach says which results can still be recomputed. This file turns its limits into
 // doubts. A backfill goes by the same limits, so the windows that it keeps are never "different".
-// The causes that are not named here have doubts that tell keys or tasks apart.
+// The causes that are not named here have finer or stricter doubts of their own.
 
 // doubtLimits returns the doubts about the rows of a target whose history is gone.
 func (v *view) doubtLimits(t *target) (own []doubt) {
@@ -21,8 +21,6 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 		switch l.Kind {
 		case recompute.Retention:
 			d = doubt{kind: truncatedInput, why: truncatedInput.say(l.Topic)}
-		case recompute.UnknownStart:
-			d = doubt{kind: laterStart, why: laterStart.say(l.Topic)}
 		case recompute.Restore:
 			d = doubt{kind: restored, why: restored.say()}
 		default:
@@ -32,6 +30,23 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 		own = append(own, d)
 	}
 	return own
+}
+
+// withUnread extends the limits of compaction to all times if the topic has records beyond the
+// span. Such a record may have replaced one of any time, and Reach sees only the span. A running
+// application keeps up with the newest segment, which is never compacted.
+func (v *view) withUnread(all recompute.Limits) recompute.Limits {
+	if v.End == nil && v.isRunning {
+		return all
+	}
+	for p, read := range v.Ranges {
+		for i := range all {
+			if l := &all[i]; l.Kind == recompute.Compaction && l.Topic == p.Topic && read.End < v.Ends[p] {
+				l.Starts.From, l.Times.From = engine.Never, engine.Never
+			}
+		}
+	}
+	return all
 }
 
 // completeFrom returns the earliest time of a row that a limit does not concern.
@@ -46,8 +61,8 @@ func (t *target) completeFrom(l recompute.Limit) int64 {
 }
 
 // uncompactedFrom returns the earliest time of a row that the compaction of a source cannot have
-// changed. Without Ordered there is none: a record may have met a row that was replaced long before.
-// Reach has no limit where the last value of each key is right, but single events may still differ.
+// changed. Without Ordered there is none: a record may have met a row that was long replaced.
+// Reach has no limit where the last value of each key is right, but events may still differ there.
 func (v *view) uncompactedFrom(t *target, source *graph.Node) int64 {
 	if l, ok := v.limitAt(recompute.Compaction, source, t.ends...); ok && v.isInOrder(t) {
 		return t.completeFrom(l)
