@@ -296,3 +296,11 @@ func (c *Case) ComparesLookUp(o Observed) bool {
 	c.exceptBeyondHistory(c.asOneLog(o.Backlog), ref)
 	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.has(looksUp) && j.likeness(n, ref) != unlike })
 }
+
+// hasBackdatedRow reports whether a table must feed no repartition topic. Its next tombstone would
+// then count as one of an import: see "Tombstones" in docs/sources.md.
+func (c *Case) hasBackdatedRow(n *node) bool {
+	isBackdated := func(r Record) bool { return r.Topic == n.input() && r.Time == backdatedTo }
+	return c.hasArrivals && n.isSource() &&
+		slices.ContainsFunc(c.Bursts, func(b Burst) bool { return slices.ContainsFunc(b.Records, isBackdated) })
+}
