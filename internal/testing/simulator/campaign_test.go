@@ -24,8 +24,9 @@ const fixedSet, longSet, shortSet = 300, 100, 10
 
 // agedSet has the histories that the long form adds. They need a repair to keep cut windows (7, 49),
 // a dry run to name compaction (11), explain to list only true drops (16), a replay to hold back what
-// a backfill has counted (19), and an erasure to outlast a restore (5).
-var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+aged"}
+// a backfill has counted (19), an erasure to outlast a restore (5), and reconcile to allow for
+// disorder at a cut (277).
+var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+aged", "277+aged"}
 
 var (
 	histories  = flag.Int("histories", 0, "how many histories to run; 0 means a part of the fixed set")

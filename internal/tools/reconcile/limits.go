@@ -26,7 +26,13 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 		default:
 			continue
 		}
-		d.endAt(t.completeFrom(l))
+		from := t.completeFrom(l)
+		isOfEvents := !t.hasWindows() && from != engine.Never
+		if isOfEvents && l.Kind == recompute.Retention {
+			d.endAtCut(from)
+		} else {
+			d.endAt(from)
+		}
 		own = append(own, d)
 	}
 	return own
@@ -87,6 +93,18 @@ func (d *doubt) endAt(from int64) {
 		since := time.UnixMilli(from + 999).UTC() // the format cuts the ms off
 		d.why += ", or --since " + since.Format(time.RFC3339)
 	}
+}
+
+// usualDisorder is by how many ms a removed record may be newer than the first retained ones.
+// Without a window, no grace bounds that.
+const usualDisorder = 60_000
+
+// endAtCut is endAt for events whose input retention has cut. Those that only the application has
+// sent stay in doubt for longer.
+func (d *doubt) endAtCut(from int64) {
+	d.endAt(from + usualDisorder)
+	isNearCut := d.concerns
+	d.concerns = func(r diff.Row) bool { return r.Start.UnixMilli() < from || r.Want == nil && isNearCut(r) }
 }
 
 // lostRows returns the event time before which a join at a node, or upstream, may lack rows that
