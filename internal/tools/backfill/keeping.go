@@ -91,9 +91,8 @@ func (out *output) keepsResult(keys *text.Codec, last row, got []row) bool {
 	for _, r := range got {
 		at = min(at, r.Time)
 	}
-	key, _ := keys.JSON(last.Key)
-	if start := out.Split(key).Start; !start.IsZero() {
-		at, before = start.UnixMilli(), k.KeptBefore
+	if start, ok := out.WindowStart(keys, last.Key); ok {
+		at, before = start, k.KeptBefore
 	}
 	isCutInStore := getsCutWindows && at <= k.storeSince
 	return at < before && !isCutInStore

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"encoding/binary"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"reflect"
@@ -124,6 +125,25 @@ func (f *flow) writesSessions(sinks []*graph.Node, tail int) bool {
 	return slices.ContainsFunc(f.Upstream(hasWindows, sinks...), func(n *graph.Node) bool {
 		return f.StoreOf(n).Layout.Form == state.BySession
 	})
+}
+
+// HasTimes reports whether each row of a topic has a window, or is an event.
+func (s Shape) HasTimes() bool { return s.HasEvents || s.tail > 0 }
+
+// WindowStart returns the start of the window in a topic's key, in ms. ok is false without one.
+func (s Shape) WindowStart(keys *text.Codec, key []byte) (start int64, ok bool) {
+	if s.tail == 0 || len(key) < 8 {
+		return 0, false
+	}
+	if s.tail != span.TailOf(span.JSONTail{}) { // the other forms end in the start
+		return int64(binary.BigEndian.Uint64(key[len(key)-8:])), true
+	}
+	name, _ := keys.JSON(key)
+	at := s.Split(name).Start
+	if at.IsZero() {
+		return 0, false
+	}
+	return at.UnixMilli(), true
 }
 
 // Split takes the window off the JSON of a topic's key.

@@ -46,7 +46,7 @@ type target struct {
 }
 
 func (t *target) hasWindows() bool { return t.tail > 0 || t.store != nil && t.store.IsWindowed() }
-func (t *target) hasTimes() bool   { return t.HasEvents || t.hasWindows() }
+func (t *target) hasTimes() bool   { return t.Shape.HasTimes() || t.hasWindows() }
 
 func (t *target) hasVersions() bool {
 	return t.store != nil && t.store.Decl.Layout.Form == state.ByVersion
@@ -54,10 +54,13 @@ func (t *target) hasVersions() bool {
 
 // time returns the start of a row's window, or the time of an event.
 func (t *target) time(id []byte) (at int64) {
-	if t.store != nil && !t.isByTime && !t.HasSlots {
-		_, at, _, _ = t.store.Decl.Split(id)
-	} else if len(id) >= 8 {
+	switch {
+	case t.isByTime || t.HasSlots:
 		at = int64(binary.BigEndian.Uint64(id[len(id)-8:]))
+	case t.store != nil:
+		_, at, _, _ = t.store.Decl.Split(id)
+	default:
+		at, _ = t.WindowStart(t.key, id)
 	}
 	if t.isByTime && t.hasVersions() {
 		return ^at
