@@ -6,6 +6,7 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -33,6 +34,7 @@ type ledger struct {
 type mark struct {
 	at          position
 	origin      [16]byte
+	written     int64  // in ms
 	Node        string `json:"node,omitzero"` // see course.scope
 	HasEntered  bool   `json:"entered,omitzero"`
 	IsDismissed bool   `json:"dismissed,omitzero"`
@@ -81,7 +83,7 @@ func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until 
 		var origin []byte
 		key := string(r.Key)
 		if _, err := fmt.Sscanf(key, replayedKey, &at.log, &at.offset, &origin); err == nil && len(origin) == 16 {
-			m := mark{at: at, origin: [16]byte(origin)}
+			m := mark{at: at, origin: [16]byte(origin), written: r.Timestamp}
 			_ = json.Unmarshal(r.Value, &m) // the key alone says that the letter is not sent again
 			g.settled[at] = m
 		} else if _, err := fmt.Sscanf(key, resetKey, &at.log, &at.offset); err == nil {
@@ -99,6 +101,25 @@ func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until 
 		g.covering[g.identity(m.origin, at, m.Node)] = m
 	}
 	return g, nil
+}
+
+// Replays knows which letters were replayed, and when.
+type Replays struct{ ledger *ledger }
+
+// ReadReplays returns the replays of an application.
+func ReadReplays(ctx context.Context, c *admin.Client) (Replays, error) {
+	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Written)
+	if err != nil {
+		return Replays{}, err
+	}
+	g, err := readLedger(ctx, c, entries, math.MaxInt64)
+	return Replays{g}, err
+}
+
+// TimeOf returns when the letter at an offset was replayed. ok is false if it was not.
+func (x Replays) TimeOf(in changelog.Range, offset int64) (at time.Time, ok bool) {
+	m, isSettled := x.ledger.settled[position{logOf(in), offset}]
+	return time.UnixMilli(m.written), isSettled && !m.IsDismissed
 }
 
 // writer is the only writer of an application's ledger: a new one fences the one before.

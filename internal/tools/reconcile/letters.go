@@ -5,8 +5,8 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
@@ -67,8 +67,7 @@ func (j *job) readLetters(w *witness) error {
 	if err != nil || len(ranges) == 0 {
 		return err
 	}
-	_, err = j.c.Ranges(j.ctx, cluster.Written, admin.ReplayedTopic(j.Env.App))
-	hasReplayed := !cluster.IsGone(err)
+	mayBeReplayed := j.readReplays()
 	for _, r := range ranges {
 		period := r
 		j.between(&period)
@@ -79,7 +78,7 @@ func (j *job) readLetters(w *witness) error {
 				w.countLetter(rec.Key, headers, -1)
 			}
 			mayHaveCopy := false
-			if hasReplayed {
+			if mayBeReplayed(r, rec.Offset) {
 				mayHaveCopy = w.doubtReplayOf(rec.Key, headers)
 			}
 			if l, ok := w.letterOf(rec.Key, headers); ok && (isInPeriod || mayHaveCopy) {
@@ -92,6 +91,20 @@ func (j *job) readLetters(w *witness) error {
 		}
 	}
 	return nil
+}
+
+// readReplays returns a function that tells whether a letter may have been replayed since the
+// start. The savepoint has an earlier copy: in its rows, or among its unread records.
+func (j *job) readReplays() func(in changelog.Range, offset int64) bool {
+	replays, err := dlq.ReadReplays(j.ctx, j.c)
+	if err != nil { // a comparison needs no right to read them
+		return func(changelog.Range, int64) bool { return true }
+	}
+	return func(in changelog.Range, offset int64) bool {
+		at, isReplayed := replays.TimeOf(in, offset)
+		isBeforeStart := j.Start != nil && at.Before(j.Start.Created)
+		return isReplayed && !isBeforeStart
+	}
 }
 
 // doubtReplayOf sees a dead letter that may have been replayed, and reports whether it is of a
