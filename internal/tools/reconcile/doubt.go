@@ -56,6 +56,7 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		own = append(own, doubt{kind: mixedUpdates, why: why, concerns: all})
 	}
 	own = append(own, v.doubtLimits(t)...)
+	own = append(own, v.doubtBackfill(t)...)
 	for _, d := range v.doubts {
 		if !t.upstream[d.node] {
 			continue

@@ -30,6 +30,9 @@ var (
 	resetSinceStart = define(kind{name: "reset_since_start", in: withLog,
 		text:   "the application was reset after the savepoint",
 		remedy: "leave out --start, or give a later one"})
+	backfilledSinceStart = define(kind{name: "backfilled_since_start", in: withLog,
+		text:   "a backfill since the savepoint may have corrected results from before it",
+		remedy: "give --start a savepoint from after the backfill"})
 	restored = define(kind{name: "restored", in: withLog,
 		text:   "`savepoint restore` or `dualrun start` has set the application's offsets and state",
 		remedy: "give --start a savepoint from after that"})

@@ -51,6 +51,11 @@ var kindCases = []kindCase{
 		s.Start = new(savepoint.Savepoint)
 		s.reset = &control.Reset{Time: time.Unix(1, 0)}
 	}},
+	{kind: backfilledSinceStart, declare: hourly, beside: probe{hour: 100}, fact: func(s *scene) {
+		s.Start = new(savepoint.Savepoint)
+		s.atStart[firstWords] = meta.Committed{Known: true, Meta: meta.Meta{PartitionTime: hourMs, Marks: new(meta.Marks)}}
+		s.commit(func(m *meta.Meta) { m.Clocks = map[meta.Clock]int64{meta.BackfillClock(s.StoreOf(s.node())): 1} })
+	}},
 	{kind: restored, declare: counted, fact: func(s *scene) {
 		s.limit(recompute.Restore, engine.Never)
 	}},

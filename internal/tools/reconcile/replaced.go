@@ -2,12 +2,14 @@ package reconcile
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
 // A backfill cannot take a wrong event back. It sends the right one with the same key and time, and
@@ -36,16 +38,41 @@ const byBackfill = "a backfill has replaced them"
 // lastBackfill returns the latest time that a result can have which a backfill has corrected in a
 // topic. It is zero if no store upstream was backfilled.
 func (v *view) lastBackfill(t *target) time.Time {
-	offsets, stamp := slices.Collect(maps.Values(v.after)), int64(0)
-	for n := range t.upstream {
-		if n.WrittenStore != "" {
-			stamp = max(stamp, meta.BackfillStamp(v.StoreOf(n), offsets))
-		}
-	}
+	stamp := v.backfillStamp(t, v.after)
 	if stamp == 0 {
 		return time.Time{}
 	}
 	return time.UnixMilli(stamp + meta.ClockSkew)
+}
+
+// backfillStamp returns that of the last backfill upstream of a target; 0 if a position has none.
+func (f *facts) backfillStamp(t *target, at recompute.Position) (stamp int64) {
+	offsets := slices.Collect(maps.Values(at))
+	for n := range t.upstream {
+		if n.WrittenStore != "" {
+			stamp = max(stamp, meta.BackfillStamp(f.StoreOf(n), offsets))
+		}
+	}
+	return stamp
+}
+
+// doubtBackfill is for the windows and events that were over at the start, and that a backfill has
+// corrected since. The recomputation has their old rows, and does not send them again.
+func (v *view) doubtBackfill(t *target) []doubt {
+	isBackfilled := v.Start != nil && v.backfillStamp(t, v.after) > v.backfillStamp(t, v.atStart)
+	if !isBackfilled || !t.hasTimes() || t.isByValue {
+		return nil
+	}
+	reached := int64(-1)
+	for p, c := range v.atStart {
+		if t.upstream[v.inputs[p.Topic].Node] {
+			reached = max(reached, c.Meta.PartitionTime, c.Meta.IdleTime())
+		}
+	}
+	return []doubt{{kind: backfilledSinceStart, why: backfilledSinceStart.say(), concerns: func(r diff.Row) bool {
+		wasOver := cmp.Or(r.End, r.Start).UnixMilli() <= reached
+		return wasOver && (t.store != nil || r.Want == nil)
+	}}}
 }
 
 // dropReplaced takes the replaced events out of a group. row returns its time or its window.
