@@ -38,7 +38,9 @@ func newLedger(p *Plan) *ledger {
 	}
 	for _, out := range p.outputs {
 		k := tableRows
-		if out.HasEvents {
+		if out.HasOnePerKey {
+			k = finals
+		} else if out.HasEvents {
 			k = events
 		}
 		l.topics, l.kinds = append(l.topics, out.Name), append(l.kinds, k)

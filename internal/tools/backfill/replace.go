@@ -130,6 +130,9 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 			missing = missingUpdates(want, got)
 		}
 		if differing := unmatched + int64(len(missing)); differing > 0 && out.keepsResult(codecs.Key, last, got) {
+			if out.HasOnePerKey { // the topic may have a result and its corrections
+				differing = 1
+			}
 			out.Kept += differing
 			return nil
 		}
@@ -187,7 +190,7 @@ func isReplacedSince(want, got []row) bool {
 	return n > 0 && len(got) > n && slices.EqualFunc(want, got[:n], sameValue) && !sameValue(want[n-1], got[len(got)-1])
 }
 
-// missingEvents returns those with one key and time that a topic lacks.
+// missingEvents returns those of a group that a topic lacks.
 func missingEvents(want, got []row) []row {
 	got = got[reconcile.Replaced(len(want), got, func(r row) []byte { return r.Value }):]
 	sent := make(map[string]int)

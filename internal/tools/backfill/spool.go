@@ -18,6 +18,7 @@ const (
 	storeRows kind = iota // a group is the last record of a key in one partition
 	tableRows             // a group has the last record of a key in each partition
 	events                // a group has all records with one key and time
+	finals                // a group has all records with one key, which has their window
 )
 
 // row is a record of a changelog or an output.
@@ -56,6 +57,9 @@ func (s *spool) add(topic int, k kind, r row) error {
 	case events:
 		s.events++
 		order, place = uint64(r.Time)<<16|order>>48, s.events
+	case finals:
+		s.events++
+		place = s.events
 	}
 	key := be.AppendUint64(be.AppendUint16(s.key[:0], uint16(topic)), order)
 	key = append(be.AppendUint16(key, uint16(len(r.Key))), r.Key...)

@@ -12,10 +12,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
-// A backfill cannot take a wrong event back. It sends the right one with the same key and time, and
-// a reader that upserts then has only that.
+// A backfill cannot take a wrong event back. It sends the right one with the same key, and the same
+// window or time. A reader that upserts then has only that.
 
-// Replaced returns how many of the first events with one key and time a correction has replaced.
+// Replaced returns how many of the first events of such a group a correction has replaced.
 // wanted is the number of right events. If there are several, no reader can tell which of them a
 // correction stands for.
 //

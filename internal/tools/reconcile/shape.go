@@ -22,6 +22,9 @@ type Shape struct {
 	// HasSlots is set if the keys are slots of a ranking whose index means nothing. The values of a
 	// key are then compared as a set.
 	HasSlots bool
+	// HasOnePerKey is set if the events are final results under the keys of their windows. A second
+	// one is then about the same window, whatever its time.
+	HasOnePerKey bool
 
 	tail    int  // of a topic: the bytes of a key that are its window
 	isMixed bool // it has updates of a table, and not just its rows
@@ -93,11 +96,13 @@ func sinksOf(g *graph.Graph, topic string) []*graph.Node {
 }
 
 func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
-	hasUpdates, hasOthers, eachCounts := false, len(sinks) > 1, false
+	hasUpdates, hasFinals, hasOthers, eachCounts := false, false, len(sinks) > 1, false
 	for _, n := range f.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
 		if sendsUpdates(n) {
 			hasUpdates = true
-		} else if !isFinal(n) {
+		} else if isFinal(n) {
+			hasFinals = true
+		} else {
 			hasOthers = hasOthers || !hasOwnKeys(n) || n.SendsSeveral || len(f.Before[n]) > 1
 		}
 		eachCounts = eachCounts || n.ShowsChanges || n.Filters || n.Splits
@@ -112,6 +117,7 @@ func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
 			s.tail, s.hasSessions = tail, f.writesSessions(sinks, tail)
 		}
 	}
+	s.HasOnePerKey = hasFinals && !hasUpdates && !hasOthers && s.tail > 0
 	return s
 }
 
