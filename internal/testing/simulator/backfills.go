@@ -32,7 +32,7 @@ var (
 	lastingRefusal = regexp.MustCompile(`under at-least-once|rebuild all state with|backfill the stores downstream|` +
 		`--allow-missing-history|after the last rescaling`)
 	// Until the verdict, the simulator keeps all input. So these gaps are none.
-	harmlessGaps    = regexp.MustCompile(`^((a restore or a dual run has set|compaction may have)[^;]*; )+right totals`)
+	harmlessGaps    = regexp.MustCompile(`^((a restore or a dual run has set|compaction may have)[^;]*; )+right values`)
 	needsRecords    = regexp.MustCompile(`another event time`)
 	upstreamDiffers = regexp.MustCompile(`store "(.+)" upstream has other rows`)
 )

@@ -54,7 +54,7 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 	for _, c := range at {
 		newest = max(newest, c.Meta.PartitionTime)
 	}
-	var refused []string
+	var refused []*recompute.Cause
 	judge := func(k *Keeping, ends, windowed []*graph.Node) {
 		for _, l := range p.reach.Of(ends...) {
 			p.since = max(p.since, l.Since)
@@ -63,7 +63,7 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 			if p.o.AllowsMissingHistory {
 				p.MissingHistory = appendNew(p.MissingHistory, l.Why)
 			} else if !leavesWindows {
-				refused = appendNew(refused, describe(l.Cause))
+				refused = append(refused, l.Cause)
 			}
 		}
 		*k = p.keepingOf(ends, windowed, at)
@@ -78,8 +78,21 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 	if len(refused) == 0 {
 		return nil
 	}
-	return savepoint.Refuse("%s; right totals could be replaced with wrong ones, so give --start a savepoint that "+
-		"covers this, or accept it with --allow-missing-history", strings.Join(refused, "; "))
+	return refuseHistory(refused, "")
+}
+
+// refuseHistory names the causes and the remedies. effect, unless it is empty, follows the causes.
+func refuseHistory(causes []*recompute.Cause, effect string) error {
+	var whys []string
+	which := "that covers this"
+	for _, c := range causes {
+		whys = appendNew(whys, describe(c))
+		if c.Kind == recompute.Restore {
+			which = "from after the restore or the start of the dual run"
+		}
+	}
+	return savepoint.Refuse("%s%s; right values could be replaced with wrong ones, so give --start a savepoint %s, "+
+		"or accept it with --allow-missing-history", strings.Join(whys, "; "), effect, which)
 }
 
 func describe(c *recompute.Cause) string {
