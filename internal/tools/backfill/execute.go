@@ -247,7 +247,7 @@ func (x *execution) replace(ctx context.Context) error {
 	x.findUnreadReplays(ctx, at)
 	x.reach.Conclude(x.run, at)
 	x.Dropped = x.reach.Dropped()
-	if err := cmp.Or(x.judgeHistory(at), x.checkClocks(at)); err != nil {
+	if err := cmp.Or(x.judgeHistory(at), x.checkKept(), x.checkClocks(at)); err != nil {
 		return err
 	}
 	err = x.repeatCorrections(ctx, at)

@@ -2,11 +2,13 @@ package backfill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/tools/grown"
@@ -79,6 +81,48 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 		return nil
 	}
 	return refuseHistory(refused, "")
+}
+
+// checkKept refuses if a named store keeps all its windows. judgeHistory has only times, and cannot
+// tell whether any window begins between the last kept one and the newest record.
+func (x *execution) checkKept() error {
+	open := make(map[*store]*Keeping) // the stores of which no replaced window was seen
+	for i, s := range x.scope.replaced() {
+		if k := &x.Stores[i].Keeping; k.KeptBefore > 0 && slices.Contains(x.o.Stores, s.Name) {
+			open[s] = k
+		}
+	}
+	if len(open) == 0 || x.o.AllowsMissingHistory {
+		return nil
+	}
+	hasKeptRows := make(map[*store]bool)
+	err := x.ledger.walkStores(func(s *store, want, got row) error {
+		switch k := open[s]; {
+		case k == nil, want.Value == nil && got.Value == nil:
+		case k.keepsRow(s, want):
+			hasKeptRows[s] = true
+		default:
+			delete(open, s)
+		}
+		if len(open) == 0 { // the application is paused
+			return cluster.ErrStop
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, cluster.ErrStop) {
+		return err
+	}
+	for _, s := range x.scope.replaced() {
+		if open[s] == nil || !hasKeptRows[s] {
+			continue
+		}
+		var causes []*recompute.Cause
+		for _, l := range x.reach.Of(s.nodes...) {
+			causes = append(causes, l.Cause)
+		}
+		return refuseHistory(causes, ", so all windows of "+s.Name+" would be kept")
+	}
+	return nil
 }
 
 // refuseHistory names the causes and the remedies. effect, unless it is empty, follows the causes.
