@@ -64,6 +64,14 @@ func (p *Plan) keepingOf(ends, windowed []*graph.Node, at recompute.Position) (k
 	return k
 }
 
+// unchangedBefore returns the time before which no window begins that gets another value.
+func (k *Keeping) unchangedBefore() int64 {
+	if k.GetsCutWindows {
+		return 0
+	}
+	return k.KeptBefore
+}
+
 // keepsRow reports whether a row of a store stays as the application has it.
 func (k *Keeping) keepsRow(s *store, r row) bool {
 	if k.KeptBefore == 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -278,7 +279,29 @@ func (p *Plan) Preview() []string {
 	if p.o.Start != nil {
 		args = append(args, "--start", p.o.Start.Dir)
 	}
-	return append(args, "--show", "0")
+	args = append(args, "--show", "0")
+	if since := p.keptInAll(); since > 0 && since != engine.Never {
+		args = append(args, "--since", text.Time(since).Format(time.RFC3339Nano))
+	}
+	return args
+}
+
+// keptInAll returns the time before which Execute changes nothing that Preview compares. It is the
+// earliest of their limits, because a later one would hide changes. What has no times has no limit.
+func (p *Plan) keptInAll() int64 {
+	since := int64(engine.Never)
+	for i, s := range p.scope.replaced() {
+		if !s.Layout.IsInternal {
+			since = min(since, p.Stores[i].unchangedBefore())
+		}
+	}
+	for _, out := range p.outputs {
+		if !out.HasTimes() {
+			return 0
+		}
+		since = min(since, out.unchangedBefore())
+	}
+	return since
 }
 
 func (p *Plan) sendsTo(topic string) bool {
