@@ -49,21 +49,20 @@ func (d *drill) grant(app string) {
 			admin.ACL{Resource: "topic", Name: d.topic(topic), Operations: []string{"WRITE"}})
 	}
 	req := kmsg.NewPtrCreateACLsRequest()
-	var last kmsg.CreateACLsRequestCreation
 	for _, role := range roles {
 		for _, a := range printed.ACLs[role] {
 			for _, operation := range a.Operations {
-				last = kmsg.CreateACLsRequestCreation{Principal: "User:" + d.user(role), Host: "*", ResourceName: a.Name,
+				acl := kmsg.CreateACLsRequestCreation{Principal: "User:" + d.user(role), Host: "*", ResourceName: a.Name,
 					ResourcePatternType: kadm.ACLPatternLiteral, PermissionType: kmsg.ACLPermissionTypeAllow}
 				if a.IsPrefix {
-					last.ResourcePatternType = kadm.ACLPatternPrefixed
+					acl.ResourcePatternType = kadm.ACLPatternPrefixed
 				}
-				d.ok(last.ResourceType.UnmarshalText([]byte(a.Resource)))
-				d.ok(last.Operation.UnmarshalText([]byte(operation)))
+				d.ok(acl.ResourceType.UnmarshalText([]byte(a.Resource)))
+				d.ok(acl.Operation.UnmarshalText([]byte(operation)))
 				if role == admin.Reads && operation != "READ" && !strings.HasPrefix(operation, "DESCRIBE") {
 					d.Fatalf("the verbs that read ask for %s on %s", operation, a.Name)
 				}
-				req.Creations = append(req.Creations, last)
+				req.Creations = append(req.Creations, acl)
 			}
 		}
 	}
@@ -72,12 +71,24 @@ func (d *drill) grant(app string) {
 	for _, r := range resp.Results {
 		d.ok(kerr.ErrorForCode(r.ErrorCode))
 	}
-	d.until(func() error {
-		found, err := d.adm.DescribeACLs(d.Context(), kadm.NewACLs().AnyResource(last.ResourceName).Allow(last.Principal).
-			AllowHosts().Operations(last.Operation).ResourcePatternType(last.ResourcePatternType))
-		d.ok(err)
-		return unless(len(found[0].Described) > 0, "the broker lacks the ACLs")
-	})
+	d.until(func() error { return d.checkACLs(req.Creations) })
+}
+
+// checkACLs returns an error if the broker lacks one of some ACLs. It applies them a while after
+// the controller has responded, and any of them may be from an earlier grant.
+func (d *drill) checkACLs(want []kmsg.CreateACLsRequestCreation) error {
+	all := kadm.NewACLs().AnyResource().Allow().AllowHosts().Operations().ResourcePatternType(kadm.ACLPatternAny)
+	found, err := d.adm.DescribeACLs(d.Context(), all)
+	d.ok(err)
+	d.ok(found[0].Err)
+	for _, w := range want {
+		acl := kadm.DescribedACL{Principal: w.Principal, Host: w.Host, Type: w.ResourceType, Name: w.ResourceName,
+			Pattern: w.ResourcePatternType, Operation: w.Operation, Permission: w.PermissionType}
+		if !slices.Contains(found[0].Described, acl) {
+			return fmt.Errorf("the broker lacks the ACL %v", acl)
+		}
+	}
+	return nil
 }
 
 // open turns to a section of a page of docs/. The next commands must stand there.
