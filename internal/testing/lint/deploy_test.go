@@ -2,9 +2,14 @@ package lint
 
 import (
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 )
 
 func TestManifestsHaveWhatAServiceNeeds(t *testing.T) {
@@ -60,4 +65,76 @@ func TestAutoscalerFitsTheManifestAndTheRules(t *testing.T) {
 	for _, line := range []string{`metricType: AverageValue`, `threshold: "1"`, `ignoreNullValues: "false"`} {
 		find(keda, line)
 	}
+}
+
+const nightlyJob = "deploy/kubernetes/savepoint.yml"
+
+func TestNightlySavepointFitsTheInstancesAndIsRestricted(t *testing.T) {
+	job, instances := read(t, nightlyJob), read(t, "deploy/kubernetes/deployment.yml")
+	for _, pattern := range []string{`image: \S+`, `\{name: KOLK_BROKERS, .*`, `enableServiceLinks: false`} {
+		if line := regexp.MustCompile(pattern).FindString(instances); line == "" || !strings.Contains(job, line) {
+			t.Errorf("savepoint.yml and deployment.yml must have the same line %#q", pattern)
+		}
+	}
+	containers := strings.Count(job, " image: ")
+	for line, want := range map[string]int{
+		"{app: shop}":                            0, // would make the job's pod a member of the Service
+		"concurrencyPolicy: Forbid":              1,
+		"runAsNonRoot: true":                     1,
+		"seccompProfile: {type: RuntimeDefault}": 1,
+		"allowPrivilegeEscalation: false":        containers,
+		"capabilities: {drop: [ALL]}":            containers,
+		"/backup/latest, --execute]":             1,
+	} {
+		if got := strings.Count(job, line); got != want {
+			t.Errorf("savepoint.yml has %#q %d times, want %d", line, got, want)
+		}
+	}
+}
+
+func TestNightlySavepointKeepsTheLatestFinishedOnes(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, script, _ := strings.Cut(read(t, nightlyJob), "- |\n")
+	script, _, _ = strings.Cut(script, "securityContext:")
+	const layout = "20060102T150405Z"
+	night := func(n int) time.Time { return time.Date(2026, 3, n, 3, 0, 0, 0, time.UTC) }
+	volume := t.TempDir()
+	var want []string
+	rotate := func(when string) {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+		cmd.Dir, cmd.Stderr = volume, t.Output()
+		must(cmd.Run())
+		entries, err := os.ReadDir(volume)
+		must(err)
+		var got []string
+		for _, e := range entries {
+			got = append(got, e.Name())
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("%s, the volume has %q, want %q", when, got, want)
+		}
+	}
+	rotate("in the first night")
+
+	for n := range 13 {
+		want = append(want, night(1+n).Format(layout))
+	}
+	want = append(want, "latest", "lost+found")
+	for _, name := range want {
+		must(os.Mkdir(filepath.Join(volume, name), 0o700))
+	}
+	rotate("after a night that failed")
+
+	checksum := filepath.Join(volume, "latest", "manifest.sha256")
+	must(os.WriteFile(checksum, nil, 0o600))
+	must(os.Chtimes(checksum, night(14), night(14)))
+	want = append(want[1:13], night(14).Format(layout), "lost+found")
+	rotate("after a finished savepoint")
+	rotate("at a second attempt")
 }
