@@ -25,6 +25,9 @@ import (
 // negative is the exit code for "different, refused, or in need of attention".
 const negative = 3
 
+// cannotTell is the exit code for a comparison without a verdict.
+const cannotTell = 4
+
 var roles = []admin.Role{admin.Runs, admin.Reads, admin.Writes}
 
 // user is also the password.
@@ -135,7 +138,7 @@ func (d *drill) do(code int, documented string, values ...string) printout {
 		p = d.spawn(admin.Writes, line)
 	}
 	// Under load, a window may close in one version just before the pause of a comparison.
-	for tries := 1; tries < 3 && strings.Contains(d.await(p), "compare again") && p.State().ExitCode() == 4; tries++ {
+	for tries := 1; tries < 3 && strings.Contains(d.await(p), "compare again") && p.State().ExitCode() == cannotTell; tries++ {
 		d.Logf("$ %s\n%s", line, p.output())
 		p = d.spawn(admin.Writes, line)
 	}

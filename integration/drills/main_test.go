@@ -47,7 +47,7 @@ var tasks = []task{
 	{"m", "start at the end", 3, startAtEnd},
 	{"n", "dual run and cut over", 5, dualRun},
 	{"reset", "reset beside a neighbour", 3, reset},
-	{storyID, "change a service under traffic", 6, longStory},
+	{storyID, "change a service under traffic", 7, longStory},
 }
 
 // writingTasks together have all verbs that write.
@@ -156,6 +156,7 @@ func launch(t *testing.T) *kafka.Cluster {
 	c, err := kafka.Launch(t.Context(), kafka.Config{SASL: true, QuickStart: true, Properties: map[string]string{
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config":         users + ";",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+		"log.cleaner.backoff.ms":                                      "500",
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 var storyTables = []string{"accounts", "hourly", "invoices", "best", "totals"}
 
 // The trigger spoils an invoice that is sent twice with the same value, which an upsert would hide.
+// The table resent has the hours for which that is expected.
 const storySchema = `
 	CREATE TABLE accounts (customer TEXT PRIMARY KEY, readings INTEGER, cents INTEGER);
 	CREATE TABLE hourly (customer TEXT, window_start TEXT, window_end TEXT, value INTEGER,
@@ -26,7 +27,9 @@ const storySchema = `
 	CREATE TABLE best (board TEXT, window_start TEXT, slot INTEGER, customer TEXT, cents INTEGER,
 		PRIMARY KEY (board, window_start, slot));
 	CREATE TABLE totals (customer TEXT PRIMARY KEY, value INTEGER);
-	CREATE TRIGGER twice AFTER UPDATE ON invoices WHEN old.value = new.value BEGIN
+	CREATE TABLE resent (first_hour TEXT, last_hour TEXT);
+	CREATE TRIGGER twice AFTER UPDATE ON invoices WHEN old.value = new.value AND NOT EXISTS
+		(SELECT 1 FROM resent WHERE datetime(new.window_start) BETWEEN first_hour AND last_hour) BEGIN
 		UPDATE invoices SET value = 'sent twice' WHERE rowid = new.rowid;
 	END`
 
@@ -46,6 +49,7 @@ type (
 		id, customer string
 		units        int64
 		at           time.Time
+		isLost       bool // retention has removed it, and all its duplicates
 	}
 	price struct {
 		customer string
@@ -58,10 +62,18 @@ type (
 	}
 )
 
-// books has the input without its duplicates, in the order of time.
+func (r reading) hour() hour { return hour{r.customer, r.at.Truncate(time.Hour)} }
+
+// books has the input without its duplicates, in the order of time. A repair corrects the cost of
+// the readings that history or the savepoint lets it reach. All others stay as they were billed.
 type books struct {
-	isRepaired atomic.Bool // bulk usage has got its discount
-	erased     string      // a customer; only the test's goroutine uses it
+	savedAt          time.Time   // the savepoint has all earlier readings
+	hasRightAccounts atomic.Bool // from savedAt on
+
+	// Only the test's goroutine uses these.
+	completeFrom  time.Time // the topics have all readings and prices from then on
+	hasRightHours bool      // in those that begin at completeFrom or later
+	erased        string    // a customer
 
 	mu       sync.Mutex
 	readings []reading
@@ -87,26 +99,46 @@ func (b *books) addPrice(p price) {
 	b.prices = append(b.prices, p)
 }
 
-// cost needs the lock.
-func (b *books) cost(r reading, hasDiscount bool) (cents int64) {
+// retainOnly marks the readings that do not have one of some ids as lost.
+func (b *books) retainOnly(ids []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i, r := range b.readings {
+		b.readings[i].isLost = !slices.Contains(ids, r.id)
+	}
+}
+
+// now returns the time of the latest reading.
+func (b *books) now() time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.readings[len(b.readings)-1].at
+}
+
+// cost needs the lock. Without the fix, bulk usage pays the full price, and a refund does not count.
+func (b *books) cost(r reading, isFixed bool) (cents int64, counts bool) {
+	if r.units < 0 && !isFixed {
+		return 0, false
+	}
 	for _, p := range b.prices {
 		if p.customer == r.customer && !p.since.After(r.at) {
 			cents = r.units * p.cents
 		}
 	}
-	if hasDiscount && r.units >= bulk {
-		return cents / 100
+	if isFixed && r.units >= bulk {
+		return cents / 100, true
 	}
-	return cents
+	return cents, true
 }
 
-// account sums the first n readings of a customer.
-func (b *books) account(customer string, n int, hasDiscount bool) (a account) {
+// account sums the first n readings of a subscriber.
+func (b *books) account(customer string, n int, isRepaired bool) (a account) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, r := range b.readings {
 		if r.customer == customer && a.Readings < n {
-			a = account{a.Readings + 1, a.Cents + b.cost(r, hasDiscount)}
+			cents, _ := b.cost(r, isRepaired && !r.at.Before(b.savedAt))
+			a = account{a.Readings + 1, a.Cents + cents}
 		}
 	}
 	return a
@@ -116,32 +148,51 @@ func (b *books) account(customer string, n int, hasDiscount bool) (a account) {
 func (b *books) rows(flags []string) map[string]string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	rows, accounts, hourly := make(map[string]string), make(map[string]account), make(map[hour]int64)
-	invoices, units := make(map[hour]int64), make(map[string]int64)
-	now := b.readings[len(b.readings)-1].at
+	rows := make(map[string]string)
+	b.addCustomers(rows, flags)
+	b.addHours(rows)
+	return rows
+}
+
+// addCustomers adds the rows without a window. It needs the lock.
+func (b *books) addCustomers(rows map[string]string, flags []string) {
+	accounts, units := make(map[string]account), make(map[string]int64)
 	for _, r := range b.readings {
-		// An erased customer keeps only the invoices, as they were sent.
-		isErased := r.customer == b.erased
-		cents := b.cost(r, b.isRepaired.Load() && !isErased)
-		h := hour{r.customer, r.at.Truncate(time.Hour)}
-		if now.Sub(h.start) >= time.Hour+grace {
-			invoices[h] += cents
-			rows["invoice of "+h.String()] = fmt.Sprint(invoices[h])
+		if r.customer == b.erased {
+			continue
 		}
-		if isErased {
+		if slices.Contains(flags, "--totals") && !r.isLost { // this store is newer than the loss
+			units[r.customer] += r.units
+			rows["units of "+r.customer] = fmt.Sprint(units[r.customer])
+		}
+		cents, counts := b.cost(r, b.hasRightAccounts.Load() && !r.at.Before(b.savedAt))
+		if !counts {
 			continue
 		}
 		a := account{accounts[r.customer].Readings + 1, accounts[r.customer].Cents + cents}
 		accounts[r.customer] = a
-		hourly[h] += cents
-		units[r.customer] += r.units
 		rows["account of "+r.customer] = fmt.Sprint(a.Readings, a.Cents)
-		rows["hour of "+h.String()] = fmt.Sprint(hourly[h])
-		if slices.Contains(flags, "--totals") {
-			rows["units of "+r.customer] = fmt.Sprint(units[r.customer])
-		}
 		if slices.Contains(flags, "--latest") {
 			rows["latest of "+r.customer] = r.id
+		}
+	}
+}
+
+// addHours adds the rows with a window. It needs the lock.
+func (b *books) addHours(rows map[string]string) {
+	hourly, invoices := make(map[hour]int64), make(map[hour]int64)
+	now := b.readings[len(b.readings)-1].at
+	for _, r := range b.readings {
+		// An erased customer keeps only the invoices, as they were sent.
+		h, isErased := r.hour(), r.customer == b.erased
+		cents, counts := b.cost(r, b.hasRightHours && !h.start.Before(b.completeFrom) && !isErased)
+		if counts && now.Sub(h.start) >= time.Hour+grace {
+			invoices[h] += cents
+			rows["invoice of "+h.String()] = fmt.Sprint(invoices[h])
+		}
+		if counts && !isErased {
+			hourly[h] += cents
+			rows["hour of "+h.String()] = fmt.Sprint(hourly[h])
 		}
 	}
 	boards := make(map[hour][]spender)
@@ -157,7 +208,6 @@ func (b *books) rows(flags []string) map[string]string {
 			rows[fmt.Sprintf("rank %d of %v", rank, board)] = fmt.Sprint(s.Customer, " ", s.Cents)
 		}
 	}
-	return rows
 }
 
 func (s *story) compareTables() error {

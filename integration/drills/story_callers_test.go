@@ -120,7 +120,7 @@ func (c *callers) send(ctx context.Context, r reading, nth int) bool {
 // readBack wants an account that includes the nth reading, and is right for the readings it has.
 func (c *callers) readBack(ctx context.Context, customer, token string, nth int) error {
 	var got account
-	wasRepaired := c.books.isRepaired.Load()
+	wasRepaired := c.books.hasRightAccounts.Load()
 	path := "/accounts/" + customer + "?after=" + url.QueryEscape(token)
 	err := wait.For{What: path, Every: 500 * time.Millisecond}.Until(ctx, func() error {
 		err := c.balancer.route(ctx, http.MethodGet, path, nil, &got)

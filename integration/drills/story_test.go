@@ -15,34 +15,42 @@ import (
 const storyID = "story"
 
 // story is the life of one application, the service in the directory meter. Two instances run under
-// one name, with traffic and callers. After each chapter, the database must equal a batch.
+// one name, with traffic and callers. After each chapter, the database must equal a batch. From the
+// third chapter on, the broker has cut the usage and compacted the prices.
 type story struct {
 	*drill
 	books    *books
 	balancer *balancer
 	callers  *callers
 	traffic  *traffic
+	disputed reading
 }
 
 func longStory(d *drill) {
 	s := newStory(d)
 	for _, chapter := range []struct {
-		name string
-		run  func()
+		name   string
+		before func() // runs without traffic, when all input is processed; may be nil
+		run    func()
 	}{
-		{"the first start", s.firstStart},
-		{"a new field", s.addField},
-		{"a new input", s.addInput},
-		{"a rollback", s.rollBack},
-		{"forward again", s.rollForward},
-		{"from 4 to 6 partitions", s.growInput},
-		{"an erased customer", s.eraseCustomer},
-		{"a new aggregate with its history", s.addAggregate},
-		{"a disputed invoice, and the fix of its bug", s.fixBug},
+		{"the first start", nil, s.firstStart},
+		{"a new field", nil, s.addField},
+		{"retention, compaction, and a new input", s.age, s.addInput},
+		{"a rollback", nil, s.rollBack},
+		{"forward again", nil, s.rollForward},
+		{"from 4 to 6 partitions", nil, s.growInput},
+		{"a savepoint, and an erased customer", nil, s.eraseCustomer},
+		{"a poison record, and a wrong invoice", s.meetBugs, s.findLetter},
+		{"the dispute, and the repair", nil, s.repair},
+		{"a restore under the same name", nil, s.restore},
+		{"a new aggregate with the history that is left", nil, s.addAggregate},
 	} {
 		began := time.Now()
 		s.Log("chapter:", chapter.name)
 		s.nextCase()
+		if chapter.before != nil {
+			chapter.before()
+		}
 		s.traffic.start(s.Context())
 		chapter.run()
 		s.audit()
@@ -57,8 +65,10 @@ func newStory(d *drill) *story {
 	for _, name := range append([]string{"usage", "partner", "prices"}, storyTables...) {
 		d.cluster.Topic(d, d.topic(name), 4)
 	}
+	d.settings = []string{"KOLK_ON_PROCESS_ERROR=dead-letter:" + d.cluster.Topic(d, d.topic("dead"), 1)}
 	d.sql(storySchema)
 	s := &story{drill: d, books: new(books), balancer: &balancer{token: d.readToken()}}
+	s.configure("prices", map[string]string{"cleanup.policy": "compact"})
 	s.callers = &callers{books: s.books, balancer: s.balancer}
 	s.traffic = &traffic{books: s.books, callers: s.callers, prefix: d.prefix, producer: s.newProducer()}
 	d.Cleanup(s.traffic.running.Wait)

@@ -16,9 +16,12 @@ import (
 // subscribers take turns, with one reading for each minute of event time.
 const subscribers = 19
 
-// bulkMinutes have the readings that the bug overcharges: two of c5, and one of c7. All are in the
-// history, because the batch could not tell which build has billed one during a deploy.
-var bulkMinutes = []int{5, 5 + 4*subscribers, 7 + 4*subscribers}
+// visitor is a customer who has only extra readings. So no caller waits for one that fails.
+const visitor = "visitor"
+
+// bulkMinutes have two readings of c5 that the bug overcharges. Retention removes the first, and a
+// part of the hour of the second.
+var bulkMinutes = []int{5, 5 + 4*subscribers}
 
 func minute(n int) time.Time { return time.Date(2023, 11, 14, 0, n, 0, 0, time.UTC) }
 
@@ -63,10 +66,8 @@ func (t *traffic) stop() error {
 
 // history writes the first prices, and three hours of usage.
 func (t *traffic) history(ctx context.Context) error {
-	for i := range subscribers {
-		if err := t.setPrice(ctx, fmt.Sprint("c", i), 10); err != nil {
-			return err
-		}
+	if err := t.setAllPrices(ctx, 10); err != nil {
+		return err
 	}
 	return t.steps(ctx, 3*60)
 }
@@ -125,6 +126,23 @@ func (t *traffic) step(ctx context.Context) error {
 	}
 	// A failed request may have written the reading too. Deduplicate then drops one of them.
 	return t.produce(ctx, "usage", r.customer, r.encode())
+}
+
+// extra sends a reading in place of the next one.
+func (t *traffic) extra(ctx context.Context, customer string, units int64) (reading, error) {
+	r := reading{id: fmt.Sprint("r", t.next), customer: customer, units: units, at: minute(t.next)}
+	t.next++
+	t.books.addReading(r)
+	return r, t.produce(ctx, "usage", customer, r.encode())
+}
+
+func (t *traffic) setAllPrices(ctx context.Context, cents int64) error {
+	for i := range subscribers {
+		if err := t.setPrice(ctx, fmt.Sprint("c", i), cents); err != nil {
+			return err
+		}
+	}
+	return t.setPrice(ctx, visitor, cents)
 }
 
 func (t *traffic) setPrice(ctx context.Context, customer string, cents int64) error {

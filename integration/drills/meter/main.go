@@ -34,7 +34,7 @@ var (
 	hasPartner     = flag.Bool("partner", false, "also bill the usage that a partner reports")
 	hasRepartition = flag.Bool("repartition", false, "read the usage through a repartition topic")
 	hasTotals      = flag.Bool("totals", false, "sum the units of each customer")
-	hasDiscount    = flag.Bool("discount", false, "fix the bug that bulk usage pays the full price")
+	isFixed        = flag.Bool("fixed", false, "fix two bugs: bulk usage pays the full price, and refunds fail")
 )
 
 type (
@@ -95,7 +95,7 @@ func meter() (*topology.Topology, error) {
 	if *hasRepartition {
 		usage = usage.Repartition("usage", topology.Partitions(4))
 	}
-	usage = usage.Deduplicate("seen", 24*time.Hour, func(_ string, r reading) string { return r.ID })
+	usage = usage.Deduplicate("seen", 2*time.Hour, func(_ string, r reading) string { return r.ID })
 	if *hasPartner {
 		// Downstream of Deduplicate, which would hide it if a deploy read this topic twice.
 		usage = usage.Merge(b.Stream(readings("partner")))
@@ -130,7 +130,10 @@ func meter() (*topology.Topology, error) {
 }
 
 func bill(r reading, p price) charge {
-	if *hasDiscount && r.Units >= 1000 {
+	if !*isFixed && r.Units < 0 {
+		panic("refunds have no price")
+	}
+	if *isFixed && r.Units >= 1000 {
 		return charge{r.ID, r.Units * p.Cents / 100}
 	}
 	return charge{r.ID, r.Units * p.Cents}
