@@ -9,7 +9,11 @@ cities = {"dock": "Delft", "mill": "Delft", "park": "Gouda"}
 
 if sys.argv[1] == "shops":
     admin = AdminClient(config)
-    topics = [NewTopic(t, 4, config={"retention.ms": "-1"}) for t in ("shops", "orders", "counts", "hourly")]
+    month = str(30 * 24 * 60 * 60 * 1000)
+    topics = [NewTopic("orders", 4, config={"retention.ms": month}),
+              NewTopic("shops", 4, config={"cleanup.policy": "compact", "min.compaction.lag.ms": month}),
+              NewTopic("counts", 4, config={"retention.ms": "-1"}),
+              NewTopic("hourly", 4, config={"retention.ms": "-1"})]
     for created in admin.create_topics(topics).values():
         created.result()
     for shop, city in cities.items():
