@@ -133,7 +133,7 @@ func (s *story) restore() {
 	s.addInstance("shop run")
 	s.addInstance("shop run")
 	s.open("state.md", "Read")
-	s.do(negative, "shop state get totals c7", "totals", "accounts")
+	s.do(negative, "shop state get totals c7", "totals", "accounts").says(`has no such entry`)
 }
 
 // addAggregate gives a new store the history that is left.
