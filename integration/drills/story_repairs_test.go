@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// eraseCustomer comes after the savepoint, and before the backfills and the restore. All of these
-// have the customer's data.
+// eraseCustomer comes after a savepoint, and before the backfills. Both the savepoint and the input
+// still have the customer's data.
 func (s *story) eraseCustomer() {
 	s.ok(s.traffic.stop())
 	s.extra("c5", 2*bulk) // the savepoint has these two with their wrong cost
@@ -73,7 +73,7 @@ func (s *story) repair() {
 
 	s.open("backfill.md", "Outputs")
 	s.do(0, "shop backfill hours --send-past invoices --execute", "hours", "hourly", "invoices", s.topic("invoices")).
-		says(`stays erased`, `(?i)kept|keep`)
+		says(`stays erased`, `^Kept: windows of hourly .*compaction`, `^Results in \S+invoices that were kept`)
 	s.books.hasRightHours = true
 	differs.says(billed, s.invoice(s.disputed))
 	s.explain(0, s.disputed).says(s.invoice(s.disputed), `has the same value`)
@@ -120,16 +120,25 @@ func (s *story) invoice(r reading) string {
 	return `\b` + s.books.rows(s.flags)["invoice of "+r.hour().String()] + `\b`
 }
 
-// restore returns to the savepoint, which has the erased customer and neither repair.
+// restore returns to a savepoint, after which an hour has closed.
 func (s *story) restore() {
-	s.open("savepoints.md", "Restore under the same name")
-	s.do(negative, "shop savepoint restore sp --replace --execute").says(`has members`)
+	first := s.books.now().Truncate(time.Hour)
+	s.open("savepoints.md", "Create")
+	s.do(0, "shop savepoint create sp --execute", " sp ", " later ")
+	s.ok(s.traffic.stop())
+	s.ok(s.traffic.steps(s.Context(), 60))
+	s.traffic.start(s.Context())
+	s.served()
+
 	s.balancer.remove(s.instances...)
 	s.stop()
 	// The hours that have closed since the savepoint get their invoices again.
 	s.sql(fmt.Sprintf("INSERT INTO resent VALUES ('%s', '%s')",
-		s.books.savedAt.Truncate(time.Hour).Format(time.DateTime), s.books.now().Format(time.DateTime)))
-	s.do(0, "shop savepoint restore sp --replace --execute")
+		first.Format(time.DateTime), s.books.now().Format(time.DateTime)))
+	s.open("savepoints.md", "Restore under the same name")
+	const replace = "shop savepoint restore sp --replace --execute"
+	s.do(negative, replace).says(`was erased from store`) // its rankings have the erased customer
+	s.do(0, replace, " sp ", " later ")
 	s.addInstance("shop run")
 	s.addInstance("shop run")
 	s.open("state.md", "Read")

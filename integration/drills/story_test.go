@@ -92,7 +92,7 @@ func (s *story) addField() {
 }
 
 func (s *story) addInput() {
-	s.plan("--partner").lists(`^(\S+) +(?:new|removed)`)
+	s.plan("--partner").lists(`^(\S+) +(?:new|removed)`).says(`^Repairs: the inputs keep 30 days`)
 	s.deploy("shop run")
 	s.traffic.hasPartner.Store(true)
 }
