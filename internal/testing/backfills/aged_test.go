@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,6 +28,22 @@ func (w *world) expire(counts ...int64) {
 	}
 	_, err := w.Admin.DeleteRecords(w.T.Context(), at)
 	w.OK(err)
+}
+
+// expireFirst removes the first record of usage, if only one partition has any.
+func (w *world) expireFirst() {
+	first := make([]int64, 2)
+	first[w.Read("usage")[0].Partition] = 1
+	w.expire(first...)
+}
+
+// sendAt sends records that are some minutes after w.now, and have that number as their value.
+func (w *world) sendAt(key string, minutes ...int) {
+	for _, minute := range minutes {
+		w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte(key), Value: fmt.Append(nil, minute),
+			Timestamp: w.now.Add(time.Duration(minute) * time.Minute)})
+	}
+	w.Wait(20 * time.Second)
 }
 
 func (w *world) configure(topic, name, value string) {
@@ -75,18 +92,28 @@ func TestDisorderAtTheCutKeepsMoreWindows(t *testing.T) {
 		inWorld(t, name, invoices, func(w *world) {
 			w.now = w.now.Truncate(time.Hour)
 			w.begin(false)
-			for _, minute := range minutes {
-				w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("c1"), Value: []byte("1"),
-					Timestamp: w.now.Add(time.Duration(minute) * time.Minute)})
-			}
-			w.Wait(20 * time.Second)
-			first := make([]int64, 2)
-			first[w.Read("usage")[0].Partition] = 1
-			w.expire(first...)
+			w.sendAt("c1", minutes...)
+			w.expireFirst()
 			defer w.keeps("app.finals")()
 			w.exits(0, execute+"hours --send-past app.finals", "Results in app.finals that were kept")
 		})
 	}
+}
+
+func TestRemovedRecordOfTheFutureBlocksNoRepair(t *testing.T) {
+	inWorld(t, "MaxAhead", invoices, func(w *world) {
+		twin := w.Config("ref")
+		twin.MaxAhead, w.maxAhead = time.Minute, time.Minute
+		w.Start(w.builder("ref", false), twin).Ready()
+		w.deploy(false)
+		w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("c1"), Value: []byte("1"), Timestamp: time.Now().Add(time.Hour)})
+		w.Wait(time.Second)
+		w.traffic(60)
+		w.recentBug()
+		w.expire(4, 9)
+		w.exits(0, execute+"hours --send-past app.finals")
+		w.equalsTwin(".finals")
+	})
 }
 
 func TestNewStoreSendsNoCutWindow(t *testing.T) {
@@ -163,7 +190,11 @@ func TestRepairKeepsTheWindowsOfCompactedRows(t *testing.T) {
 				w.traffic(3)
 			}
 			const line = "hours --send-past app.finals"
-			w.exits(0, "backfill "+line+c.flag, c.warning+why)
+			warnings := []string{c.warning + why}
+			if c.flag != "" {
+				warnings = append(warnings, "If it finds one, right values may be overwritten")
+			}
+			w.exits(0, "backfill "+line+c.flag, warnings...)
 			w.exits(0, execute+line+c.flag, "Kept: results in app.finals from before")
 			w.equalsTwin(".finals")
 		})
@@ -205,5 +236,83 @@ func TestPlanSaysHowFarBackOneCanRepair(t *testing.T) {
 		w.exits(0, "plan", "Repairs: the inputs keep 2 days of history (min.compaction.lag.ms of customers)")
 		w.configure("customers", "min.compaction.lag.ms", "604800000")
 		w.exits(0, "plan", "Repairs: the inputs keep 3 days of history (retention.ms of usage)")
+	})
+}
+
+func TestPartitionThatWasEmptyFromTheStartBlocksNoRepair(t *testing.T) {
+	inWorld(t, "ordered", invoices, func(w *world) {
+		w.isOrdered = true
+		w.produce(20)
+		counts, key := make([]int64, 2), ""
+		for _, r := range w.Read("usage") {
+			counts[r.Partition]++
+			key = string(r.Key)
+		}
+		w.expire(counts...)
+		w.begin(false)
+		w.sendAt(key, 1)
+		w.deploy(true)
+		w.sendAt(key, 190)
+		w.deploy(false)
+		w.sendAt(key, 300, 420)
+		w.exits(0, execute+"hours --send-past app.finals", "Records sent to app.finals: 1.")
+		w.equalsTwin(".finals")
+	})
+}
+
+func TestStragglersAtTheCutKeepTheWindowsBeyondTheRetention(t *testing.T) {
+	inWorld(t, "stragglers", invoices, func(w *world) {
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(false)
+		w.sendAt("c1", slices.Concat([]int{190}, slices.Repeat([]int{20}, 64), []int{200, 420, 540})...)
+		w.expireFirst()
+		w.configure("usage", "retention.ms", fmt.Sprint(time.Since(w.now.Add(195*time.Minute)).Milliseconds()))
+		defer w.keeps("app.finals")()
+		w.exits(0, execute+"hours --send-past app.finals", "Results in app.finals that were kept")
+	})
+}
+
+func TestNewStoreSendsAllWindowsAfterTheCut(t *testing.T) {
+	inWorld(t, "Deduplicate", func(b build) {
+		in := b.Stream(usage).Deduplicate("seen", 2*time.Hour, func(_ string, n int64) int64 { return n }).GroupByKey()
+		in.Count("calls", few)
+		if !b.isOld {
+			in.Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+		}
+	}, func(w *world) {
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(true)
+		w.sendAt("c1", 10, 30, 70, 130, 300, 420)
+		w.deploy(false)
+		w.expireFirst()
+		w.exits(0, execute+"hours --send-past app.finals"+accepting)
+		got, want := slices.Sorted(maps.Values(w.rows("app.finals"))), []string{"130", "300", "70"}
+		if !slices.Equal(got, want) {
+			w.T.Errorf("final results: got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestCompactionExcusesNoRecentRecordWithoutARow(t *testing.T) {
+	inWorld(t, "newer row", func(b build) {
+		b.priced().JoinTable(b.Table("customers", plans, few), withoutPlan).
+			GroupByKey().Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+	}, func(w *world) {
+		putRow := func(key string, after time.Duration) {
+			w.SendAtOnce(&kgo.Record{Topic: "customers", Key: []byte(key), Value: []byte("other"),
+				Timestamp: w.now.Add(after)})
+			w.Wait(20 * time.Second)
+		}
+		w.configure("customers", "cleanup.policy", "compact")
+		w.begin(false)
+		for i := range 6 {
+			putRow(fmt.Sprint("c", i), time.Minute)
+		}
+		w.Fake.Compact()
+		w.configure("customers", "min.compaction.lag.ms", fmt.Sprint((71 * time.Hour).Milliseconds()))
+		putRow("new", 6*time.Hour)
+		w.sendAt("new", 300, 420, 540) // the first finds its row only because that has arrived early
+		defer w.keeps("app.finals")()
+		w.exits(verbs.Negative, execute+"hours --send-past app.finals", "finds fewer rows")
 	})
 }
