@@ -3,7 +3,7 @@
 //
 // The offsets have the stamp of each store's last backfill. It changes in one transaction with the
 // rows, and savepoints have it too. The control topic has a Note for each stamp. A backfill writes
-// its note before the transaction, so a note means nothing unless a stamp leads to it.
+// its note just before the commit, so a note means nothing unless a stamp leads to it.
 //
 // A stamp may have no note: 0.5.0 writes none, and a restore under another name brings none along.
 // Notes outlive a reset, because a restore can bring their stamps back.
@@ -42,8 +42,12 @@ type Note struct {
 	Since int64 `json:"since"`
 	// Earlier has the stamps in the savepoint that the recomputation started from, by the full name
 	// of the store.
-	Earlier  map[string]int64 `json:"earlier,omitempty"`
-	Failures Failures         `json:"failures,omitzero"`
+	Earlier map[string]int64 `json:"earlier,omitempty"`
+	// Kept has the stamps that stores had until this backfill, if it has kept some of their rows.
+	Kept map[string]int64 `json:"kept,omitempty"`
+	// IsDoubted is set if the rows may lack any record of the ranges.
+	IsDoubted bool     `json:"doubted,omitzero"`
+	Failures  Failures `json:"failures,omitzero"`
 }
 
 // Range has the offsets from From to End-1. The application was paused at End.
@@ -64,16 +68,16 @@ func (n *Note) Write(ctx context.Context, c *cluster.Cluster) error {
 	return nil
 }
 
-// Journal has the notes by their stamps.
-type Journal map[int64]*Note
+// Notes has the notes by their stamps.
+type Notes map[int64]*Note
 
 // Read returns the notes of an application. It leaves out those that it cannot decode.
-func Read(ctx context.Context, c *cluster.Cluster) (Journal, error) {
+func Read(ctx context.Context, c *cluster.Cluster) (Notes, error) {
 	entries, err := control.Read(ctx, c, Prefix)
 	if err != nil {
 		return nil, fmt.Errorf("read the notes of backfills: %w", err)
 	}
-	all := make(Journal)
+	all := make(Notes)
 	for _, e := range entries {
 		n := new(Note)
 		err := json.Unmarshal(e.Value, n)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,15 +21,15 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 )
 
-// Failure returns the node and the input record that a dead letter is about. The caller must set
+// Failure returns the node, the reason and the input record of a dead letter. The caller must set
 // IsInternal. Topic is empty for a record that has waited.
-func Failure(r engine.Record) (node string, failed backfilled.Record) {
+func Failure(r engine.Record) (node, reason string, failed backfilled.Record) {
 	record := changelog.Record{Key: r.Key, Value: r.Value, Timestamp: r.Time}
 	for _, h := range r.Headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader(h))
 	}
 	l := parse(changelog.Range{}, record)
-	return l.Node, l.failed(false)
+	return l.Node, l.Reason, l.failed(false)
 }
 
 func (l *Letter) failed(isInternal bool) backfilled.Record {
@@ -44,7 +42,7 @@ type backfills struct {
 	stamps     map[*graph.Node]int64    // of the nodes that write a backfilled store
 	ways       map[*graph.Node][]string // likewise: see backfilled.Question
 	restoredAt int64
-	journal    func() backfilled.Journal
+	notes      func() backfilled.Notes
 }
 
 func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offsets []cluster.Offset) *backfills {
@@ -64,7 +62,7 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 			}
 		}
 	}
-	b.journal = sync.OnceValue(func() backfilled.Journal {
+	b.notes = sync.OnceValue(func() backfilled.Notes {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		notes, _ := backfilled.Read(ctx, c.Cluster) // without them, the answer is Maybe
@@ -79,7 +77,7 @@ func (f *forecast) counted(n *graph.Node, l *Letter, isBeforeReset bool) backfil
 	if b.stamps[n] == 0 {
 		return backfilled.No
 	}
-	return b.journal().HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
+	return b.notes().HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
 		Store: f.far.StoreOf(n), Way: b.ways[n], RestoredAt: b.restoredAt, IsBeforeReset: isBeforeReset})
 }
 
@@ -92,72 +90,78 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 	// A second record does no harm downstream of a window that drops it, or of a row that it replaces.
 	isHarmless := func(n *graph.Node) bool { return n.ReplacesRows || f.loses(n, l) }
 	reached := f.far.Downstream(isHarmless, r.failed)
-	stores := make(map[backfilled.Answer][]string)
+	stores, twice := make(map[backfilled.Answer]names), make(map[backfilled.Answer]names)
 	for _, n := range f.far.Downstream(nil, r.failed) {
-		d := f.far.StoreOf(n)
-		if n.Sends != graph.Updates || d.Name == "" || d.Layout.IsInternal { // no backfill can name it
+		if !f.writesTable(n) {
 			continue
 		}
-		answer, name := f.counted(n, l, isBeforeReset), strconv.Quote(d.Name)
-		countsReplay := slices.Contains(reached, n) && !isHarmless(n)
-		matters := answer == backfilled.No || countsReplay
-		if matters && !slices.Contains(stores[answer], name) {
-			stores[answer] = append(stores[answer], name)
+		answer, name := f.counted(n, l, isBeforeReset), f.far.StoreOf(n).Name
+		stores[answer] = stores[answer].with(name)
+		if slices.Contains(reached, n) && !isHarmless(n) {
+			twice[answer] = twice[answer].with(name)
 		}
 	}
-	list := func(a backfilled.Answer) string { return strings.Join(stores[a], ", ") }
 	switch {
-	case len(stores[backfilled.Yes]) > 0:
-		step := "dismiss it"
-		if lacking := slices.Concat(stores[backfilled.No], stores[backfilled.Maybe]); len(lacking) > 0 {
-			step = fmt.Sprintf("backfill %s too, then dismiss it", strings.Join(lacking, ", "))
-		}
+	case len(twice[backfilled.Yes]) > 0:
+		step := nextStep(stores[backfilled.No], stores[backfilled.Maybe], f.besideTables(r.failed))
 		l.Warnings = append(l.Warnings,
-			fmt.Sprintf("counts twice in %s, whose backfill has counted it: %s", list(backfilled.Yes), step))
+			fmt.Sprintf("counts twice in %s, whose backfill has counted it: %s", twice[backfilled.Yes], step))
 		return backfilled.Yes
-	case len(stores[backfilled.Maybe]) > 0:
+	case len(twice[backfilled.Maybe]) > 0:
 		l.Warnings = append(l.Warnings, fmt.Sprintf("may count twice in %s, whose backfill may have counted it: "+
-			"compare the row of its key with `explain`", list(backfilled.Maybe)))
+			"compare the row of its key with `explain`", twice[backfilled.Maybe]))
 		return backfilled.Maybe
 	}
 	return backfilled.No
 }
 
-// UnreadReplays returns the IDs of the replayed letters whose copies the application has yet to
-// read from users' topics. It looks only for those that selects accepts. next returns a committed
-// offset.
-func UnreadReplays(ctx context.Context, c *admin.Client, selects func(node string, r backfilled.Record) bool,
-	next func(topic string, partition int32) int64) (found []string, _ error) {
-	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
-	if err != nil || entries.End == 0 {
-		return nil, err
-	}
-	g, err := readLedger(ctx, c, entries, math.MaxInt64)
-	ranges, rangesErr := letterRanges(ctx, c, cluster.Stable)
-	if err := cmp.Or(err, rangesErr); err != nil {
-		return nil, err
-	}
-	replayed := make(map[string][]string) // IDs, by input
-	for _, in := range ranges {
-		err := c.Read(ctx, in, func(r changelog.Record) error {
-			l := parse(in, r)
-			m, isSettled := g.settled[l.at]
-			if isSettled && !m.IsDismissed && selects(l.Node, l.failed(false)) {
-				replayed[l.topic] = append(replayed[l.topic], l.ID)
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	unread := func(topic string, partition int32) (from, end int64) { return next(topic, partition), math.MaxInt64 }
-	for _, topic := range slices.Sorted(maps.Keys(replayed)) {
-		ids, err := unreadCopies(ctx, c, topic, setOf(replayed[topic]), unread)
-		if err != nil {
-			return nil, err
-		}
-		found = append(found, ids...)
-	}
-	return found, nil
+// writesTable reports whether a node writes a table that a backfill can name.
+func (f *forecast) writesTable(n *graph.Node) bool {
+	d := f.far.StoreOf(n)
+	return n.Sends == graph.Updates && d.Name != "" && !d.Layout.IsInternal
 }
+
+// besideTables returns the outputs, processors and other ends that a record reaches from a node
+// without passing a table. The backfill of a table gives them nothing.
+func (f *forecast) besideTables(from *graph.Node) (ends names) {
+	for _, n := range f.far.Downstream(f.writesTable, from) {
+		switch out := f.far.Output[n]; {
+		case f.writesTable(n):
+		case out != nil && !out.Repartition:
+			ends = ends.with(cmp.Or(out.Name, n.Label()))
+		case n.IsProcessor || len(f.far.After[n]) == 0:
+			ends = ends.with(n.Label())
+		}
+	}
+	return ends
+}
+
+// nextStep says what must be done before a dead letter can be dismissed without a loss.
+func nextStep(lacking, doubted, ends names) string {
+	var steps []string
+	if len(lacking) > 0 {
+		steps = append(steps, fmt.Sprintf("backfill %s too", lacking))
+	}
+	if len(doubted) > 0 { // another backfill would keep the same rows
+		steps = append(steps, fmt.Sprintf("check %s with `explain`", doubted))
+	}
+	if len(ends) > 0 {
+		steps = append(steps, fmt.Sprintf("get the record to %s yourself", ends))
+	}
+	if len(steps) == 0 {
+		return "dismiss it"
+	}
+	return strings.Join(steps, ", ") + ", then dismiss it"
+}
+
+// names is a list for a warning. It has each name once, in quotes.
+type names []string
+
+func (all names) with(name string) names {
+	if name = strconv.Quote(name); slices.Contains(all, name) {
+		return all
+	}
+	return append(all, name)
+}
+
+func (all names) String() string { return strings.Join(all, ", ") }
