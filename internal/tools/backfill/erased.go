@@ -12,12 +12,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/erase"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // The inputs still have the records of an erased key, and the journal has only its hash. So the
@@ -53,7 +52,7 @@ func (p *Plan) readJournal(ctx context.Context) error {
 	journal, err := correction.Journal(ctx, p.c.Cluster)
 	for _, e := range journal {
 		isKnown := slices.ContainsFunc(p.Corrections, func(c *Correction) bool { return c.ID == e.ID && c.Store == e.Store })
-		isInStart := p.o.Start != nil && e.Time.Before(p.o.Start.Created)
+		isInStart := p.o.Start != nil && p.o.Start.Includes(e)
 		if isKnown || isInStart {
 			continue
 		}
@@ -96,9 +95,7 @@ func (x *execution) findCorrectedKeys() error {
 			if c.key != nil || isElsewhere || !slices.Contains(c.stores, s) {
 				continue
 			}
-			exact := c.Entry
-			exact.Tail = 0 // Owner has cut it off
-			if exact.Concerns(c.Store, key) {
+			if erase.IsOf(c.Entry, key) {
 				c.key, c.keyJSON = append([]byte{}, key...), x.keyJSON(s, key)
 			}
 		}
@@ -107,9 +104,7 @@ func (x *execution) findCorrectedKeys() error {
 }
 
 func (x *execution) keyJSON(s *store, key []byte) string {
-	at := serde.Target{Topic: graph.Changelog(x.c.Application, cmp.Or(s.Layout.Erasure.Like, s.Decl)), Key: true,
-		Use: serde.Owns}
-	value, _ := text.NewCodec(x.job.Env.Context, s.OwnerSerde(), at).JSON(key) // else it has the raw bytes
+	value, _ := erase.Owners(x.job.Env.Context, x.c.Application, s.Decl).JSON(key) // else it has the raw bytes
 	return string(value)
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -31,13 +32,16 @@ type Options struct{ Reset reset.Options }
 // and no Before.
 func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Savepoint,
 	restore savepoint.RestoreOptions) (p *savepoint.Plan, err error) {
-	erased, undone, err := laterCorrections(ctx, c, s)
+	old, err := reset.PrepareForRestore(ctx, c, o.Reset)
 	if err != nil {
 		return nil, err
 	}
-	old, err := reset.PrepareForRestore(ctx, c, o.Reset, undone)
+	erased, undone, err := readJournal(ctx, c, s) // only now can no instance add to them
 	if err != nil {
 		return nil, err
+	}
+	for _, id := range undone {
+		old.Undo(id)
 	}
 	migrate := restore.Migrate
 	restore.Old = old
@@ -68,17 +72,18 @@ func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Save
 	return p, nil
 }
 
-// laterCorrections returns the erasures that the savepoint lacks, and the ids of the other such
-// entries. The savepoint of another application may lack any.
-func laterCorrections(ctx context.Context, c *admin.Client, s *savepoint.Savepoint) (
-	erased []correction.Entry, undone []string, _ error) {
+// readJournal returns all erasures, and the ids of the other entries that the savepoint lacks. The
+// savepoint of another application may lack any.
+func readJournal(ctx context.Context, c *admin.Client, s *savepoint.Savepoint) (
+	erased []*erasure, undone []string, _ error) {
 	journal, err := correction.Journal(ctx, c.Cluster)
 	for _, e := range journal {
+		includes, isSure := s.Order(e)
+		isEarlier := includes && s.Application == c.Application
 		switch {
-		case s.Application == c.Application && e.Time.Before(s.Created):
 		case e.Op == correction.Erase:
-			erased = append(erased, e)
-		default:
+			erased = append(erased, &erasure{Entry: e, isEarlier: isEarlier, isSure: isSure, rows: make(map[string]bool)})
+		case !isEarlier:
 			undone = append(undone, e.ID)
 		}
 	}
@@ -99,6 +104,9 @@ func needs(p *savepoint.Plan) (all []admin.ACL) {
 		}
 		if f.Records > 0 {
 			need(f.Topic, "WRITE")
+		}
+		if f.Records > 0 && f.Decl != nil && retention.HasAgeLimit(f.Decl) {
+			need(f.Topic, "ALTER_CONFIGS") // to keep the broker from deleting old rows
 		}
 		if f.Input != nil {
 			need(f.Topic, "READ") // to commit its offsets
