@@ -34,23 +34,21 @@ func (s *story) age() {
 
 func days(n int64) string { return fmt.Sprint(n * (24 * time.Hour).Milliseconds()) }
 
-// cut deletes the oldest records of a topic. As after retention, each partition then begins at
-// another time, between 1:10 and 2:10.
+// cut deletes the oldest records of a topic. As after retention, each partition is cut at another
+// time, between 1:10 and 2:10.
 func (s *story) cut(name string, timeOf func(*kgo.Record) time.Time) {
 	topic, before := s.topic(name), s.records(name)
-	var starts kadm.Offsets
+	isOld := func(r *kgo.Record) bool { return timeOf(r).Before(minute(70 + 20*int(r.Partition))) }
+	starts := make(map[int32]kadm.Offset)
 	for _, r := range before {
-		_, hasStart := starts.Lookup(topic, r.Partition)
-		if !hasStart && !timeOf(r).Before(minute(70+20*int(r.Partition))) {
-			starts.AddOffset(topic, r.Partition, r.Offset, -1)
+		if isOld(r) {
+			starts[r.Partition] = kadm.Offset{Topic: topic, Partition: r.Partition, At: r.Offset + 1}
 		}
 	}
-	deleted, err := s.adm.DeleteRecords(s.Context(), starts)
+	deleted, err := s.adm.DeleteRecords(s.Context(), kadm.Offsets{topic: starts})
 	s.ok(errors.Join(err, deleted.Error()))
 	after := s.records(name)
-	isOld := func(r *kgo.Record) bool { return timeOf(r).Before(minute(70)) }
-	s.ok(unless(slices.ContainsFunc(before, isOld) && !slices.ContainsFunc(after, isOld),
-		"the broker has not cut %s", topic))
+	s.ok(unless(len(starts) > 1 && !slices.ContainsFunc(after, isOld), "the broker has not cut %s", topic))
 	s.Logf("%s keeps %d of %d records", topic, len(after), len(before))
 }
 

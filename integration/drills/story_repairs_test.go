@@ -94,7 +94,7 @@ func (s *story) repair() {
 
 	s.nextCase() // the backfills have counted the poison record
 	s.open("dead-letters.md", "Dead letters")
-	const letter = `^(\S+@\d+) +risky .*counts twice`
+	const letter = `^(\S+@\d+) +risky .*counts? twice`
 	id := s.do(0, "shop dlq list").says(letter).all(letter)[0]
 	s.do(0, "shop dlq replay --execute").says(`Letters sent: 0\.`)
 	s.open("dead-letters.md", "Dismiss a dead letter")
