@@ -126,6 +126,9 @@ func (f *flow) writesSessions(sinks []*graph.Node, tail int) bool {
 	})
 }
 
+// hasJSONWindows reports whether a topic's keys have their windows as members of a JSON object.
+func (s Shape) hasJSONWindows() bool { return s.tail == span.TailOf(span.JSONTail{}) }
+
 // Split takes the window off the JSON of a topic's key.
 func (s Shape) Split(key jsontext.Value) diff.Row {
 	var r text.Row

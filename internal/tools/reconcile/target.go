@@ -56,6 +56,8 @@ func (t *target) hasVersions() bool {
 func (t *target) time(id []byte) (at int64) {
 	if t.store != nil && !t.isByTime && !t.HasSlots {
 		_, at, _, _ = t.store.Decl.Split(id)
+	} else if t.hasJSONWindows() && !t.HasSlots { // the last bytes of such a key are text
+		at = t.decode(id).Start.UnixMilli()
 	} else if len(id) >= 8 {
 		at = int64(binary.BigEndian.Uint64(id[len(id)-8:]))
 	}
