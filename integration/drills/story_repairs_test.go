@@ -90,11 +90,11 @@ func (s *story) repair() {
 	from, until := hourOfReading(s.disputed)
 	s.open("reconcile.md", "Recompute")
 	s.do(0, "shop reconcile --since 2023-11-14 --until 2023-11-15", "2023-11-14", from, "2023-11-15", until).
-		says(`-invoices +equal +[1-9]`)
+		says(`-invoices +equal +[1-9]`, `-hourly +equal +[1-9]`, `-best +equal +[1-9]`)
 
 	s.nextCase() // the backfills have counted the poison record
 	s.open("dead-letters.md", "Dead letters")
-	const letter = `^(\S+@\d+) +risky .*counts? twice`
+	const letter = `^(\S+@\d+) +risky .*counts? twice in "accounts"`
 	id := s.do(0, "shop dlq list").says(letter).all(letter)[0]
 	s.do(0, "shop dlq replay --execute").says(`Letters sent: 0\.`)
 	s.open("dead-letters.md", "Dismiss a dead letter")

@@ -105,7 +105,7 @@ func meter() (*topology.Topology, error) {
 		usage.GroupByKey().Aggregate("totals", serde.Int64(), customers, addUnits).To(topic[int64]("totals"))
 	}
 	prices := topic[price]("prices").TimedBy(func(_ string, p price) time.Time { return p.Since })
-	charges := usage.JoinTable(b.Table("prices", prices, customers), bill).GroupByKey()
+	charges := usage.JoinTable(b.Table("prices", prices, customers), bill, topology.Named("bill")).GroupByKey()
 
 	if *hasLatest {
 		keepAccounts(charges, func(_ string, c charge, a accountWithLatest) accountWithLatest {
