@@ -67,7 +67,7 @@ func (t *Task) allowOvertaking(s *Stop) {
 // has overtaken records upstream. A sorted record has such a survey by its permit.
 func (t *Task) awaitsCuts(input int) bool {
 	in := t.Sub.Inputs[input]
-	reliesOnOrder := in.HasUpstream() && !in.IsSorted && t.isInOrder(input)
+	reliesOnOrder := in.HasUpstream() && !in.IsSorted && t.sources[input].isOrdered
 	return reliesOnOrder && t.queues.IsUnsurveyed(input)
 }
 
@@ -100,14 +100,34 @@ func (t *Task) limitClocksFor(input int) bool {
 		t.beginOvertaking()
 		return true
 	}
-	return t.overtaking.limitsAll() && t.followUpToCut(input)
+	if !t.overtaking.limitsAll() {
+		return false
+	}
+	t.lowerCut()
+	return t.followUpToCut(input)
+}
+
+// lowerCut lets the mark follow a cut that shows later, but has an earlier time: that of a second
+// writer, or of a source with a backlog. Records after it would count as watermarks otherwise.
+func (t *Task) lowerCut() {
+	o := &t.overtaking
+	if !o.isPossible || t.halt.IsFrozen {
+		return
+	}
+	if from := max(t.leastCut(), 0); from < *o.from {
+		*o.from, t.hasUncommitted, t.commitRequested = from, true, true
+	}
 }
 
 // joinOvertaking is called after each survey, and reports whether it has given the clocks limits
 // because a task upstream has the mark. That task's records may come only after the pause, as when
 // calls hold them.
 func (t *Task) joinOvertaking() bool {
-	if t.overtaking.hasBegun() || t.halt.IsFrozen || t.queues.UpstreamCut() == Never {
+	if t.overtaking.hasBegun() {
+		t.lowerCut()
+		return false
+	}
+	if t.halt.IsFrozen || t.queues.UpstreamCut() == Never {
 		return false
 	}
 	t.beginOvertaking()

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
@@ -29,9 +30,10 @@ func (t *Task) newAdvances(in *graph.Input) advances {
 
 // noteAdvance is called for each record that is not old. That includes one of the same time as the
 // last: event times may be as coarse as a date.
-func (a *advances) noteAdvance(wall func() int64) {
+func (a *advances) noteAdvance(wall func() int64, queues *input.Queues, of int) {
 	if a.isUsed {
-		a.wall = wall()
+		// If the record's wait here counted as the producer's delay, clocks would stay behind the log.
+		a.wall = wall() - queues.KnownFor(of)
 	}
 }
 

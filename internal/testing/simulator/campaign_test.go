@@ -22,6 +22,12 @@ import (
 // every command. The long and the short form run a part of it.
 const fixedSet, longSet, shortSet = 300, 100, 10
 
+// agedSet has the histories that the long form adds. They need a repair to keep cut windows (7, 49),
+// a dry run to name compaction (11), explain to list only true drops (16), a replay to hold back what
+// a backfill has counted (19), an erasure to outlast a restore (5), and reconcile to allow for
+// disorder at a cut (277).
+var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+aged", "277+aged"}
+
 var (
 	histories  = flag.Int("histories", 0, "how many histories to run; 0 means a part of the fixed set")
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
@@ -59,7 +65,7 @@ func TestSimulation(t *testing.T) {
 	if *histories > 0 && *only == "" {
 		fmt.Print(c.coverage.String())
 	}
-	fmt.Print(c.coverage.Refusals())
+	fmt.Print(c.coverage.Refusals(), c.coverage.AgedCommands())
 	fmt.Printf("%d histories, %d failed; %v of virtual time, %v of CPU time\n", n, len(c.failed), c.took.Round(time.Second),
 		c.cpu.Round(time.Second))
 	compared, stateful := c.coverage.Compared, c.coverage.Stateful
@@ -103,13 +109,16 @@ func chosen() []string {
 		}
 		return slices.DeleteFunc(names, func(name string) bool { return *withMove != "" && !hasMove(name) })
 	}
-	return simulator.Seeds(1, tier.Pick(shortSet, longSet))
+	return tier.Pick(simulator.Seeds(1, shortSet), append(simulator.Seeds(1, longSet), agedSet...))
 }
 
 func hasMove(name string) bool {
 	h, err := simulator.Named(name)
 	if err == nil && h.Settings.Callers {
 		h.Moves = append(h.Moves, simulator.Move{Kind: "callers"})
+	}
+	if err == nil && h.Ages {
+		h.Moves = append(h.Moves, simulator.Move{Kind: simulator.Aged})
 	}
 	return err != nil || slices.ContainsFunc(h.Moves, func(m simulator.Move) bool {
 		return slices.Contains(strings.Split(*withMove, ","), m.Kind)

@@ -33,6 +33,8 @@ type call struct {
 	flaw catalog.Flaw // in its binary; then it must not succeed
 	// isPlan is set if the verb runs without --execute.
 	isPlan bool
+	// earlierDrops is how many drops the run had noted when the call was made.
+	earlierDrops int
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -47,6 +49,9 @@ func (s *run) newCall(application, verb string, args ...string) *call {
 	c := &call{verb: verb, args: args, dial: s.Dial, ended: make(chan struct{})}
 	c.name, c.application = fmt.Sprint("command", s.calls.Add(1)), application
 	c.ctx, c.cancel = context.WithTimeout(s.ctx, 10*time.Minute)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.earlierDrops = len(s.drops)
 	return c
 }
 
@@ -62,6 +67,22 @@ func (c *call) judges() bool { return c.verb == "reconcile" || c.verb == "dualru
 
 func (c *call) lastLine() string {
 	return c.text[strings.LastIndex(c.text, "\n")+1:]
+}
+
+// cause returns the message with which the call has ended.
+func (c *call) cause() string {
+	_, cause, _ := strings.Cut(c.lastLine(), ": ")
+	return strings.TrimPrefix(cause, "refused: ")
+}
+
+// json returns the object that the call has printed with -o json, or nil.
+func (c *call) json() []byte {
+	lines := strings.Split(c.text, "\n")
+	from, to := slices.Index(lines, "{"), slices.Index(lines, "}")
+	if from < 0 || to < from {
+		return nil
+	}
+	return []byte(strings.Join(lines[from:to+1], ""))
 }
 
 // err waits for the end of the call.
@@ -194,6 +215,19 @@ func (s *run) risk(r *rand.Rand, application, verb string, args ...string) *call
 	case <-isCutOff:
 	}
 	return c
+}
+
+// killAfter runs a call, and kills it after some requests of some kinds. name is that of the fault.
+func (s *run) killAfter(c *call, name string, keys []kmsg.Key, requests int) {
+	c.dial = s.net.dialer(c.name)
+	s.net.add(time.Hour, fault{name: name, host: c.name, keys: keys, spares: requests, times: 1, isLost: true,
+		then: func() {
+			s.tell("%s is killed", c.name)
+			c.isKilled.Store(true)
+			s.net.add(time.Hour, fault{name: name, host: c.name, isDown: true})
+			c.cancel()
+		}})
+	s.execute(c)
 }
 
 // insist is risk, and runs the verb again after a failure. Many refusals hold only for the moment,
