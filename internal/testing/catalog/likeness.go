@@ -25,6 +25,8 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 		return unlike
 	case n.follows(j.mayFlush): // a cut-over sends throttled rows early
 		return unlike
+	case n.follows(j.awaitsNoSlowStream):
+		return unlike
 	case !isDecided && !n.out.isTable() && j.ignoresOrder(n, ref):
 		return sameResults
 	case !isDecided:
@@ -43,6 +45,14 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 		return sameResults
 	}
 	return sameSequence
+}
+
+// awaitsNoSlowStream reports whether rows from a repartition topic can overtake the records of a
+// live stream that the join's own task reads. Only MaxIdle lets them wait for its producer.
+func (j *judge) awaitsNoSlowStream(n *node) bool {
+	hasSteadyDelays := j.isLive && !j.hasArrivals && j.Backlog < len(j.Bursts)-1
+	isMixedLookUp := n.has(looksUp) && len(n.parents) > 1 && !n.parents[0].isRemote && n.parents[1].isRemote
+	return hasSteadyDelays && j.MaxIdle == 0 && isMixedLookUp
 }
 
 // follows reports whether something is true of the node, or of one upstream.

@@ -45,7 +45,7 @@ var verbsAtEnds = []string{"dualrun compare", "dualrun cutover", "savepoint catc
 
 // noteVerb is called when a verb begins.
 func (s *run) noteVerb(verb string) {
-	mayArrive := s.Case.HasArrivals() && s.times.bursts() < len(s.Case.Bursts)
+	mayArrive := s.Case.IsLive() && s.times.bursts() < len(s.Case.Bursts)
 	if mayArrive && slices.Contains(verbsAtEnds, verb) {
 		s.wasPausedAtEnd.Store(true)
 	}
