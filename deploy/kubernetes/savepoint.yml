@@ -1,5 +1,6 @@
 # A savepoint of examples/shop every night, for deployment.yml or statefulset.yml. The volume has the newest one in
-# /backup/latest, and the 13 before it under their times. See ../../docs/savepoints.md.
+# /backup/latest, and the 13 before it in /backup/nightly-TIME. After a night that failed, take the last of those.
+# See ../../docs/savepoints.md.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -43,9 +44,9 @@ spec:
                 - -ec
                 - |
                   if [ -f latest/manifest.sha256 ]; then
-                    mv latest "$(date -u -r latest/manifest.sha256 +%Y%m%dT%H%M%SZ)"
+                    mv latest "nightly-$(date -u -r latest/manifest.sha256 +%Y%m%dT%H%M%SZ)"
                   fi
-                  ls -r | grep '^[0-9]*T[0-9]*Z$' | tail -n +14 | xargs rm -rf
+                  ls -r | grep '^nightly-[0-9]*T[0-9]*Z$' | tail -n +14 | xargs rm -rf
               securityContext:
                 allowPrivilegeEscalation: false
                 capabilities: {drop: [ALL]}

@@ -101,7 +101,7 @@ func TestNightlySavepointKeepsTheLatestFinishedOnes(t *testing.T) {
 	}
 	_, script, _ := strings.Cut(read(t, nightlyJob), "- |\n")
 	script, _, _ = strings.Cut(script, "securityContext:")
-	const layout = "20060102T150405Z"
+	const layout = "nightly-20060102T150405Z"
 	night := func(n int) time.Time { return time.Date(2026, 3, n, 3, 0, 0, 0, time.UTC) }
 	volume := t.TempDir()
 	var want []string
@@ -122,10 +122,11 @@ func TestNightlySavepointKeepsTheLatestFinishedOnes(t *testing.T) {
 	}
 	rotate("in the first night")
 
+	const usersOwn = "20260101T120000Z"
+	want = []string{usersOwn, "latest", "lost+found"}
 	for n := range 13 {
 		want = append(want, night(1+n).Format(layout))
 	}
-	want = append(want, "latest", "lost+found")
 	for _, name := range want {
 		must(os.Mkdir(filepath.Join(volume, name), 0o700))
 	}
@@ -134,7 +135,7 @@ func TestNightlySavepointKeepsTheLatestFinishedOnes(t *testing.T) {
 	checksum := filepath.Join(volume, "latest", "manifest.sha256")
 	must(os.WriteFile(checksum, nil, 0o600))
 	must(os.Chtimes(checksum, night(14), night(14)))
-	want = append(want[1:13], night(14).Format(layout), "lost+found")
+	want = slices.Concat([]string{usersOwn, "lost+found"}, want[4:], []string{night(14).Format(layout)})
 	rotate("after a finished savepoint")
 	rotate("at a second attempt")
 }
