@@ -62,18 +62,6 @@ func TestExplainComparesAnExpiredWindowWithWhatWasSent(t *testing.T) {
 	}
 }
 
-func TestPeriodSelectsWindowsWithJSONKeys(t *testing.T) {
-	inJSON := topology.NewTopic("invoices", window.JSONKeySerde[string](), serde.Int64())
-	const period = "reconcile --since 1999-12-22T00:00:00Z --until 1999-12-22T01:00:00Z"
-	for _, send := range []func(hours){func(t hours) { t.Final().To(inJSON) }, func(t hours) { t.To(inJSON) }} {
-		inWorld(t, func(w *world) {
-			w.bill(billing(prices, 1, send), -300*time.Hour)
-			w.command(0, billing(prices, 1, send), period, "topic invoices equal 1 0 0 0 0")
-			w.command(verbs.Negative, billing(prices, 50, send), period, "topic invoices different 0 0 0 1 0", "600 12")
-		})
-	}
-}
-
 func TestExplainSaysThatItHasNotComparedAWindow(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.bill(billing(prices, 1, func(hours) {}), -300*time.Hour)

@@ -247,7 +247,11 @@ func (x *execution) replace(ctx context.Context) error {
 	x.findUnreadReplays(ctx, at)
 	x.reach.Conclude(x.run, at)
 	x.Dropped = x.reach.Dropped()
-	if err := cmp.Or(x.judgeHistory(at), x.checkKept(), x.checkClocks(at)); err != nil {
+	err = x.judgeHistory(at)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(x.checkKept(), x.checkClocks(at)); err != nil {
 		return err
 	}
 	err = x.repeatCorrections(ctx, at)

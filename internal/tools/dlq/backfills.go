@@ -158,10 +158,11 @@ func nextStep(lacking, doubted, ends names) string {
 type names []string
 
 func (all names) with(name string) names {
-	if name = strconv.Quote(name); slices.Contains(all, name) {
+	quoted := strconv.Quote(name)
+	if slices.Contains(all, quoted) {
 		return all
 	}
-	return append(all, name)
+	return append(all, quoted)
 }
 
 func (all names) String() string { return strings.Join(all, ", ") }
