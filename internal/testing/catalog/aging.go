@@ -5,6 +5,7 @@ package catalog
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 )
 
 // DrawRepairable returns a case whose stores a backfill can mostly replace, which is true of few
@@ -52,8 +53,11 @@ type Lineage struct {
 	IsTable         bool // its main store, if it has one, has its rows
 	IsEvents        bool // its records do not replace earlier ones with their key
 	// IsWindowed says that each result is of one window, and no total of all time.
-	IsWindowed   bool
-	FollowsTable bool // a table is upstream, so the rows of other keys may change its rows
+	IsWindowed bool
+	// FollowsTable says that the rows of a table or ranking reach it under other keys. Rows that are
+	// only looked up do not count: their erasure changes no past event.
+	FollowsTable bool
+	KeyTail      int // the bytes of the window at the end of each key in Output
 }
 
 // Lineages returns those of all nodes.
@@ -76,8 +80,14 @@ func (n *node) lineage() Lineage {
 	if n.isTapped {
 		l.Output = n.output()
 	}
+	if n.out == aWindowTable || n.out == aWindowStream {
+		l.KeyTail = 8
+		if n.windows.shape == session {
+			l.KeyTail = 16
+		}
+	}
+	l.FollowsTable = n.isLedBy((*node).movesRows)
 	for _, m := range n.upstream() {
-		l.FollowsTable = l.FollowsTable || m != n && (m.out.isTable() || m.out == aRanking || m.out == aWindowRanking)
 		if m.isSource() && m.out == aStream {
 			l.Streams = append(l.Streams, m.input())
 		} else if m.isSource() {
@@ -85,6 +95,57 @@ func (n *node) lineage() Lineage {
 		}
 	}
 	return l
+}
+
+// isLedBy reports whether the node, or one whose records reach it, passes a test.
+func (n *node) isLedBy(test func(*node) bool) bool {
+	return test(n) || slices.ContainsFunc(n.leaders(), func(p *node) bool { return p.isLedBy(test) })
+}
+
+// movesKeys reports whether a record may change a result of the node that has another key.
+func (n *node) movesKeys() bool {
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(n.name, suffix) }
+	return n.has(rekeys) || slices.ContainsFunc([]string{".GroupBy", ".Regroup", "JoinForeign"}, hasSuffix)
+}
+
+// movesRows reports whether a row upstream may change a result of the node that has another key.
+func (n *node) movesRows() bool {
+	hasRows := func(m *node) bool { return m.out.isTable() || m.out == aRanking || m.out == aWindowRanking }
+	return n.movesKeys() && n.isLedBy(hasRows)
+}
+
+// MayReach reports whether a record of a stream may change a row or result of a node. The start is
+// that of the result's window, if it has one.
+func (c *Case) MayReach(r Record, l Lineage, key string, start int64) bool {
+	n := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.id == l.Node })]
+	isShifted := n.isLedBy(func(m *node) bool { return m.has(shifts) })
+	hasFixedWindows := l.IsWindowed && !l.IsEvents && n.windows.shape != session
+	if hasFixedWindows && !isShifted && n.windows.end(start) < r.Time {
+		return false
+	}
+	reached := n.keysOf(r)
+	return slices.Contains(reached, key) || slices.Contains(reached, unknownKey)
+}
+
+const unknownKey = ""
+
+// keysOf returns the keys under which a record of a stream may change the results of the node.
+func (n *node) keysOf(r Record) (all []string) {
+	if n.input() == r.Topic {
+		return []string{string(r.Key)}
+	}
+	for _, p := range n.parents {
+		all = append(all, p.keysOf(r)...)
+	}
+	if len(all) == 0 || !n.movesKeys() {
+		return all
+	}
+	// The new key depends on the marks, which a look-up leaves as they are.
+	mayChangeMarks := func(m *node) bool { return !m.isSource() && !m.has(looksUp) }
+	if n.name != "Stream.GroupBy" || n.parents[0].isLedBy(mayChangeMarks) {
+		return []string{unknownKey}
+	}
+	return []string{n.rekey(string(r.Key), decode(r).value)}
 }
 
 var windowedKinds = kinds{aWindowStream, aWindowTable, aSlicedTable, aWindowRanking}

@@ -46,13 +46,13 @@ func (c change) String() string {
 	return fmt.Sprintf("%s/%d has had %x for the key %q, and has %x", c.topic, c.partition, c.before, c.key, c.after)
 }
 
-// isOf reports whether the change is in a store, and of a key.
-func (c change) isOf(key string) bool {
+// owner returns the key of the row or result, without its window.
+func (c change) owner() string {
 	if c.store == nil {
-		return false
+		return c.key[:len(c.key)-c.KeyTail]
 	}
 	owner, _ := c.store.Owner([]byte(c.key))
-	return string(owner) == key
+	return string(owner)
 }
 
 // findShelves returns the outputs of the case and the changelogs of its tables, by topic.
@@ -140,6 +140,8 @@ var (
 	acceptedLine = regexp.MustCompile(`(?m)^Accepted: (.*)$`)
 	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
 	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
+	// recomputedLine names the stores to which an erased key returns.
+	recomputedLine = regexp.MustCompile(`(?m)is recomputed from all its records in (.*?)(?:, and |\.$)`)
 )
 
 // reasonsIn returns the reasons for missing history in some lines of a backfill.
@@ -148,6 +150,12 @@ func reasonsIn(c *call, line *regexp.Regexp) (all []string) {
 		all = append(all, match[1])
 	}
 	return all
+}
+
+// saysRecomputed reports whether a backfill has said that an erased key returns to a store.
+func saysRecomputed(c *call, store string) bool {
+	match := recomputedLine.FindStringSubmatch(c.text)
+	return match != nil && slices.Contains(strings.Split(match[1], ", "), store)
 }
 
 // consent is what a user has agreed to with a backfill. The zero value allows no change.
@@ -195,6 +203,7 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 
 // covers reports whether the flag excuses a change. Totals may become short. A window may change
 // only after compaction, and not if retention has cut it, or the command says that it is kept.
+// Which windows compaction has touched is not known here, so the command's word decides that.
 func (u consent) covers(c change) bool {
 	start, hasStart := c.start()
 	name := c.topic

@@ -188,7 +188,8 @@ func (a *aging) ask(store catalog.Lineage) {
 		return
 	}
 	c := a.execute(a.newCall(a.application(), "explain", store.Node, key, "-o json"))
-	if a.count(c); c.code == verbs.Negative && strings.Contains(c.cause(), "the application has") {
+	a.count(c)
+	if c.code == verbs.Negative && strings.Contains(c.cause(), "the application has") {
 		a.check(fmt.Errorf("explain calls a right row wrong:\n%s", c.text))
 	}
 	var result struct {
@@ -258,27 +259,39 @@ func (a *aging) replayLetter() {
 		a.repair()
 		return
 	}
-	if !a.restart() || !a.check(a.failOneRecord(pick(a.r, store.Streams...))) {
+	if !a.restart() {
 		return
+	}
+	failed, err := a.failOneRecord(pick(a.r, store.Streams...))
+	if !a.check(err) {
+		return
+	}
+	isReached := func(x change) bool {
+		start, _ := x.start()
+		return len(failed) > 0 && a.Case.MayReach(plain(failed)[0], x.Lineage, x.owner(), start)
 	}
 	a.newChanges()
-	if c, _ := a.recompute(true, store.Node); c.code != 0 {
+	c, user := a.recompute(true, store.Node)
+	filled := a.newChanges()
+	if c.code != 0 {
+		a.forbid(c, filled, noExcuse)
 		return
 	}
-	filled := a.newChanges()
-	c := a.execute(a.newCall(a.application(), "dlq replay"))
+	a.forbid(c, filled, func(x change) bool { return user.covers(x) || isReached(x) })
+	c = a.execute(a.newCall(a.application(), "dlq replay"))
 	a.count(c)
 	a.sleep(staysRight)
 	a.forbid(c, a.newChanges(), func(x change) bool {
-		return x.Node != store.Node || !slices.ContainsFunc(filled, func(y change) bool { return y.item == x.item })
+		return isReached(x) && !slices.ContainsFunc(filled, func(y change) bool { return y.item == x.item })
 	})
 }
 
 // failOneRecord writes a record with the key of the newest one in a topic, and awaits its letter.
-func (a *aging) failOneRecord(topic string) error {
+// It returns that record, or none if the topic is empty.
+func (a *aging) failOneRecord(topic string) ([]*kgo.Record, error) {
 	records, err := a.readAll([]string{topic})
 	if err != nil || len(records) == 0 {
-		return err
+		return nil, err
 	}
 	newest := slices.MaxFunc(records, func(x, y *kgo.Record) int { return x.Timestamp.Compare(y.Timestamp) })
 	bad := []*kgo.Record{{Topic: topic, Partition: newest.Partition, Key: newest.Key,
@@ -286,13 +299,13 @@ func (a *aging) failOneRecord(topic string) error {
 	a.hasBug.Store(true)
 	defer a.hasBug.Store(false)
 	if err := a.produce(bad); err != nil {
-		return err
+		return nil, err
 	}
 	if !a.awaitLetters(bad) && a.ctx.Err() == nil {
-		return errors.New("a record that fails has no dead letter")
+		return nil, errors.New("a record that fails has no dead letter")
 	}
 	a.sleep(staysRight)
-	return nil
+	return bad, nil
 }
 
 // failForPoison is the function with the bug.
@@ -318,12 +331,12 @@ func (a *aging) eraseAndRestore() {
 	if a.r.IntN(2) == 0 {
 		dir = a.save()
 	}
-	// The outputs have other forms of the key, and rows that follow a table may have other keys.
-	isIndirect := func(x change) bool { return x.store == nil || x.FollowsTable }
+	// Repeating the erasure may send the key's deletes again, and moves the rows that follow them.
+	isIndirect := func(x change) bool { return x.FollowsTable || x.store == nil && x.owner() == key }
 	c := a.execute(a.newCall(a.application(), "state erase", "--all-stores", key))
 	isErased := a.count(c)
 	a.sleep(staysRight)
-	a.forbid(c, a.newChanges(), func(x change) bool { return isIndirect(x) || x.isOf(key) })
+	a.forbid(c, a.newChanges(), func(x change) bool { return x.FollowsTable || x.owner() == key })
 	if !isErased {
 		return
 	}
@@ -334,8 +347,11 @@ func (a *aging) eraseAndRestore() {
 	}
 	c, user := a.recompute(true, store.Node)
 	a.forbid(c, a.newChanges(), func(x change) bool {
-		if x.isOf(key) && !isIndirect(x) {
-			return strings.Contains(c.text, "is recomputed")
+		switch {
+		case c.code != 0:
+			return false
+		case x.store != nil && x.owner() == key:
+			return saysRecomputed(c, x.store.Name)
 		}
 		return isIndirect(x) || user.covers(x)
 	})
