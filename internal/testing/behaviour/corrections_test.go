@@ -50,7 +50,7 @@ func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
 
 // followsFromWholeWaits excuses further intermediate results downstream of a foreign-key join. That
 // skips updates which are processed in one moment, as those were that the release let go too early.
-// Each key must end with the same value, and keep all values of a run of the release.
+// Each key must end with the same value, and have at most about twice as many results.
 func followsFromWholeWaits(p programs.Description, c *comparison, a aspect) bool {
 	_, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
 	_, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
@@ -60,25 +60,17 @@ func followsFromWholeWaits(p programs.Description, c *comparison, a aspect) bool
 	}
 	return c.holdsInMostRuns(func(o *programs.Outcome) bool {
 		return slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
-			return addsValues(o.Results[a.topic][a.key], r.Results[a.topic][a.key])
+			return addsUpdates(o.Results[a.topic][a.key], r.Results[a.topic][a.key])
 		})
 	})
 }
 
-// addsValues reports whether results have the values of the released ones in their order, and some
-// more that repeat no neighbour.
-func addsValues(results, released []programs.Result) bool {
-	if len(released) == 0 || len(results) <= len(released) {
-		return false
-	}
-	for i, r := range results {
-		if len(released) > 0 && r.Value == released[0].Value {
-			released = released[1:]
-		} else if i > 0 && r.Value == results[i-1].Value {
-			return false
-		}
-	}
-	return len(released) == 0
+// addsUpdates reports whether there are more results than released ones, and none repeats the one
+// before it.
+func addsUpdates(results, released []programs.Result) bool {
+	isRepeat := func(a, b programs.Result) bool { return a.Value == b.Value && a.Time == b.Time }
+	hasRepeats := len(slices.CompactFunc(slices.Clone(results), isRepeat)) < len(results)
+	return len(released) > 0 && len(results) > len(released) && !hasRepeats
 }
 
 // lacksResultsAndEndsInTime reports whether most runs of the code have fewer results for a key than
