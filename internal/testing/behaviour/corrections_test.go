@@ -50,19 +50,42 @@ func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
 
 // followsFromWholeWaits excuses further intermediate results downstream of a foreign-key join. That
 // skips updates which are processed in one moment, as those were that the release let go too early.
-// Each key must end with the same value, and have at most about twice as many results.
+// Each key must end with the same value, and have at most about twice as many results. Final
+// results of such updates come in other batches, so only their average must be in time.
 func followsFromWholeWaits(p programs.Description, c *comparison, a aspect) bool {
-	_, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
-	_, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
-	isOfUpdates := a.facet == records || a.facet == values || a.facet == number
-	if !p.IsOrdered || !p.HasMaxIdle || !hasInner && !hasLeft || !isOfUpdates {
+	inner, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
+	left, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
+	if !p.IsOrdered || !p.HasMaxIdle || !hasInner && !hasLeft {
 		return false
 	}
-	return c.holdsInMostRuns(func(o *programs.Outcome) bool {
-		return slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
+	holdsAgainstARun := func(holds func(o, released *programs.Outcome) bool) bool {
+		return c.holdsInMostRuns(func(o *programs.Outcome) bool {
+			return slices.ContainsFunc(c.release, func(r *programs.Outcome) bool { return holds(o, r) })
+		})
+	}
+	switch a.facet {
+	case records, values, number:
+		return holdsAgainstARun(func(o, r *programs.Outcome) bool {
 			return addsUpdates(o.Results[a.topic][a.key], r.Results[a.topic][a.key])
 		})
-	})
+	case arrival:
+		isFinal := slices.Contains(slices.Concat(inner, left), "WindowTable.Final")
+		return isFinal && holdsAgainstARun(func(o, r *programs.Outcome) bool {
+			return meanAge(o.Results[a.topic]) <= meanAge(r.Results[a.topic])
+		})
+	}
+	return false
+}
+
+// meanAge compares the delays of two outputs: it is the mean of arrival less event time, in ms.
+func meanAge(byKey map[string][]programs.Result) int64 {
+	var sum, n int64
+	for _, results := range byKey {
+		for _, r := range results {
+			sum, n = sum+r.CameAt-r.Time, n+1
+		}
+	}
+	return sum / max(n, 1)
 }
 
 // addsUpdates reports whether there are more results than released ones, and none repeats the one
