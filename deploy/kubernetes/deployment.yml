@@ -33,6 +33,10 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: {matchLabels: {app: shop}}
+      securityContext: # with that of the container, it passes the Pod Security standard "restricted"
+        runAsNonRoot: true
+        runAsUser: 65532 # the user of ../Dockerfile
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: shop
           image: example.com/shop:1 # built by ../Dockerfile
@@ -59,6 +63,9 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: "2", memory: 2Gi}
             # A program without cli.Main should set GOMEMLIMIT to four fifths of the memory limit,

@@ -32,9 +32,12 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: {matchLabels: {app: shop}}
-      securityContext: # lets an image that does not run as root write to the volume
-        fsGroup: 65532
+      securityContext: # with that of the container, it passes the Pod Security standard "restricted"
+        runAsNonRoot: true
+        runAsUser: 65532 # the user of ../Dockerfile
+        fsGroup: 65532 # lets that user write to the volume
         fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: shop
           image: example.com/shop:1 # built by ../Dockerfile
@@ -63,6 +66,9 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: "2", memory: 2Gi}
             # A program without cli.Main should set GOMEMLIMIT to four fifths of the memory limit,

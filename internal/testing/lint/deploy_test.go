@@ -67,24 +67,44 @@ func TestAutoscalerFitsTheManifestAndTheRules(t *testing.T) {
 	}
 }
 
+func TestPodsAreRestrictedAndCanWriteTheirVolumes(t *testing.T) {
+	user := regexp.MustCompile(`(?m)^USER ([1-9]\d*):(\d+)$`).FindStringSubmatch(read(t, "deploy/Dockerfile"))
+	if user == nil {
+		t.Fatal("the Dockerfile lacks a numeric user other than root")
+	}
+	for _, name := range []string{"deployment.yml", "statefulset.yml", "savepoint.yml"} {
+		text := read(t, "deploy/kubernetes/"+name)
+		containers := strings.Count(text, " image: ")
+		claims := strings.Count(text, " accessModes: ") // a new volume belongs to root; all may write to an emptyDir
+		for line, want := range map[string]int{
+			"runAsNonRoot: true":                     1,
+			"runAsUser: " + user[1]:                  1,
+			"fsGroup: " + user[2]:                    claims,
+			"seccompProfile: {type: RuntimeDefault}": 1,
+			"allowPrivilegeEscalation: false":        containers,
+			"capabilities: {drop: [ALL]}":            containers,
+			"hostPath:":                              0,
+		} {
+			if got := strings.Count(text, line); got != want {
+				t.Errorf("%s has %#q %d times, want %d", name, line, got, want)
+			}
+		}
+	}
+}
+
 const nightlyJob = "deploy/kubernetes/savepoint.yml"
 
-func TestNightlySavepointFitsTheInstancesAndIsRestricted(t *testing.T) {
+func TestNightlySavepointFitsTheInstances(t *testing.T) {
 	job, instances := read(t, nightlyJob), read(t, "deploy/kubernetes/deployment.yml")
 	for _, pattern := range []string{`image: \S+`, `\{name: KOLK_BROKERS, .*`, `enableServiceLinks: false`} {
 		if line := regexp.MustCompile(pattern).FindString(instances); line == "" || !strings.Contains(job, line) {
 			t.Errorf("savepoint.yml and deployment.yml must have the same line %#q", pattern)
 		}
 	}
-	containers := strings.Count(job, " image: ")
 	for line, want := range map[string]int{
-		"{app: shop}":                            0, // would make the job's pod a member of the Service
-		"concurrencyPolicy: Forbid":              1,
-		"runAsNonRoot: true":                     1,
-		"seccompProfile: {type: RuntimeDefault}": 1,
-		"allowPrivilegeEscalation: false":        containers,
-		"capabilities: {drop: [ALL]}":            containers,
-		"/backup/latest, --execute]":             1,
+		"{app: shop}":                0, // would make the job's pod a member of the Service
+		"concurrencyPolicy: Forbid":  1,
+		"/backup/latest, --execute]": 1,
 	} {
 		if got := strings.Count(job, line); got != want {
 			t.Errorf("savepoint.yml has %#q %d times, want %d", line, got, want)
