@@ -42,8 +42,10 @@ func (w wanted) value(key string) string {
 // because they are raised afterwards if they are too low.
 func (w wanted) leaveOut(message string) bool {
 	optional := []string{timeAhead, timeBehind, retentionBytes}
-	if w.Common[segmentBytes] == "" && w.Overrides[segmentBytes] == "" {
-		optional = append(optional, segmentBytes)
+	for _, key := range slices.Sorted(maps.Keys(w.preferred())) {
+		if w.Common[key] == "" && w.Overrides[key] == "" { // the user's own value is no mere preference
+			optional = append(optional, key)
+		}
 	}
 	optional = slices.DeleteFunc(optional, func(key string) bool { return w.initial[key] == "" })
 	if len(optional) == 0 {

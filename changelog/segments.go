@@ -8,6 +8,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
+// controlSuffix ends the name of the topic through which operators reach all instances.
+const controlSuffix = "-control-topic"
+
+// preferred returns the defaults that only save room or time. They are left out where a broker
+// refuses them, as some hosted ones do.
+func (s Spec) preferred() map[string]string {
+	switch {
+	case s.Kind == RepartitionTopic:
+		return map[string]string{segmentBytes: "52428800"} // small, so that a purge frees whole segments soon
+	case strings.HasSuffix(s.Name, controlSuffix):
+		// Each start reads the topic, and only closed segments are compacted.
+		return map[string]string{segmentMS: "86400000"}
+	}
+	return nil
+}
+
 // smallSegment is the segment.bytes of new compacted topics. Brokers never compact the newest
 // segment, so with their default a tiny, busy store would replay up to 1 GiB. It is not part of
 // Spec.Config, because an existing topic with other segments is as it should be.

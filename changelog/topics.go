@@ -61,6 +61,7 @@ const (
 	retentionMS     = "retention.ms"
 	retentionBytes  = "retention.bytes"
 	segmentBytes    = "segment.bytes"
+	segmentMS       = "segment.ms"
 	compactionLag   = "min.compaction.lag.ms"
 	deleteRetention = "delete.retention.ms"
 	timeAhead       = "message.timestamp.after.max.ms"
@@ -148,8 +149,8 @@ func (s Spec) defaults() map[string]string {
 	case RepartitionTopic:
 		config[cleanupPolicy] = deleting
 		config[retentionMS] = unlimited
-		config[segmentBytes] = "52428800" // small, so that a purge frees whole segments soon
 	}
+	maps.Copy(config, s.preferred())
 	if s.Kind.deletes() {
 		config[retentionBytes] = unlimited // else the topic inherits log.retention.bytes
 	}

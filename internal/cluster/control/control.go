@@ -17,15 +17,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Topic returns the name of an application's control topic.
+// Topic returns the name of an application's control topic. Package changelog chooses the topic's
+// segment.ms by the suffix.
 func Topic(app string) string { return app + "-control-topic" }
 
 // Table returns the control topic of an application.
 func Table(c *cluster.Cluster) cluster.Table {
-	t := c.Table(Topic(c.Application), "pauses and corrections")
-	// Each start reads the topic, and only closed segments are compacted.
-	t.Overrides = map[string]string{"segment.ms": "86400000"}
-	return t
+	return c.Table(Topic(c.Application), "pauses and corrections")
 }
 
 // ErrHidden means that the brokers do not even say whether the topic exists.
