@@ -109,6 +109,11 @@ func (d *boundedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecT
 	return b, err
 }
 
+// maxResponse is the MaxBytes of a request, as in Java's consumer. The protocol's default is 2 GiB,
+// and MSK Serverless refuses a fetch of over 55 MB. The partition's limit must be reached first: at
+// MaxBytes, kfake would leave out the aborted transactions.
+const maxResponse = 50 << 20
+
 // request returns a fetch request that belongs to no fetch session.
 func (s *source) request(offset int64, size int32) *kmsg.FetchRequest {
 	p := kmsg.NewFetchRequestTopicPartition()
@@ -119,8 +124,8 @@ func (s *source) request(offset int64, size int32) *kmsg.FetchRequest {
 	t.Topic = s.logRange.Topic
 	t.TopicID = s.id
 	t.Partitions = append(t.Partitions, p)
-	// The partition's limit is enough. At MaxBytes, kfake would leave out the aborted transactions.
 	req := kmsg.NewPtrFetchRequest()
+	req.MaxBytes = maxResponse
 	req.MinBytes = 1
 	req.MaxWaitMillis = 0
 	req.IsolationLevel = 1 // read committed

@@ -76,6 +76,7 @@ type Cluster struct {
 	blocked  atomic.Pointer[blockedInputs]
 	resolved atomic.Pointer[graph.Graph]
 
+	epochCheck epochCheck
 	isStarting atomic.Bool // see EndStart
 }
 
@@ -125,6 +126,10 @@ func Open(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		return nil, err
 	}
 	if !c.IsReadOnly {
+		err = c.Retry(ctx, "versions of requests", func() error { return c.epochCheck.lookUp(ctx, c.Client) })
+		if err != nil {
+			return nil, err
+		}
 		c.Fencer = &exactlyonce.Fencer{Client: c.Client, Prefix: cfg.Application + "-", Timeout: cfg.TransactionTimeout}
 	}
 	c.Changelogs, err = changelog.NewReader(changelog.Config{Opts: c.Options("restore"), Stalled: c.stalled,

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 )
 
 // NotCompacted is the DeleteRetention of a topic that is not compacted.
@@ -97,11 +98,7 @@ func LacksRecords(b *kmsg.RecordBatch, offset int64) bool {
 // FetchBatches returns raw batches from r.From on. The first is whole, even if it exceeds maxBytes.
 func FetchBatches(ctx context.Context, leader *kgo.Broker, r changelog.Range, maxBytes int32) (
 	*kmsg.FetchResponseTopicPartition, error) {
-	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = r.Partition, r.From, maxBytes
-	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: r.Topic, TopicID: r.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	resp, err := req.RequestWith(ctx, leader)
+	resp, err := fetch.Request(r, maxBytes).RequestWith(ctx, leader)
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@
 //
 //	admin      read-only access for the tools
 //	control    the topic through which operators reach all instances
+//	fetch      builds the fetch requests that bypass a consumer
 //	markers    finds and repairs transaction markers that the brokers have lost
 //	patterns   finds the topics that streams read by pattern
 //	retention  which records of internal topics the brokers may delete

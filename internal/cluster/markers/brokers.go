@@ -30,6 +30,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -181,12 +183,9 @@ const readUncommitted, readCommitted = 0, 1
 
 func (b Brokers) fetchBatch(ctx context.Context, p partition, v *view, offset int64, isolation int8) (
 	*kmsg.FetchResponseTopicPartition, error) {
-	from := kmsg.NewFetchRequestTopicPartition()
-	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.Index, offset, 1 // one batch
-	req := kmsg.NewPtrFetchRequest()
+	from := changelog.Range{Topic: p.Topic, ID: v.topicID, Partition: p.Index, From: offset}
+	req := fetch.Request(from, 1) // one batch
 	req.IsolationLevel = isolation
-	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: p.Topic, TopicID: v.topicID, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
 	resp, err := req.RequestWith(ctx, b.Client.Broker(int(v.leader)))
 	if err != nil {
 		return nil, err

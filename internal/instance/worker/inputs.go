@@ -325,8 +325,7 @@ func (w *Worker) consume(t *Task) {
 	add := make(map[string]map[int32]kgo.Offset)
 	for _, i := range t.inputs {
 		w.prefetcher.forget(t.topic(i), t.taskID.Partition)
-		// With the epoch the client first finds out whether the broker has lost records.
-		at := kgo.NewOffset().At(t.Inputs().Position(i)).WithEpoch(t.epochs[i])
+		at := w.env.Cluster.ResumeAt(t.Inputs().Position(i), t.epochs[i])
 		add[t.topic(i)] = map[int32]kgo.Offset{t.taskID.Partition: at}
 	}
 	w.driver.Client().AddConsumePartitions(add)

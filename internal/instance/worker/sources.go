@@ -133,7 +133,7 @@ func (w *Worker) fetchAnew(topic string) {
 	client.PurgeTopicsFromConsuming(topic)
 	for p, r := range w.inputs.routes[topic] {
 		w.prefetcher.forget(topic, p)
-		at := kgo.NewOffset().At(r.task.Inputs().Position(r.input)).WithEpoch(r.task.epochs[r.input])
+		at := w.env.Cluster.ResumeAt(r.task.Inputs().Position(r.input), r.task.epochs[r.input])
 		client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: at}})
 	}
 }
