@@ -200,7 +200,8 @@ type Config struct {
 	// Remove a name once the application is past its record. The printed name ends in a hash of the
 	// topic's id, so it skips nothing in a topic that is created again. With
 	// topology.SourceIsChangelog, keep the name until the key has a newer record, because restores
-	// read the record again.
+	// read the record again. A global table skips a named record only if it cannot decode it. Keep
+	// that name until compaction has removed the record.
 	SkipRecords []string
 
 	// SharedOutputs names the output topics that other kolk applications are meant to write too. If
@@ -387,7 +388,7 @@ func (c *Config) validate(g *graph.Graph) error {
 	for _, name := range c.SkipRecords {
 		if topic, _, _, ok := engine.ParseRecordName(name); !ok {
 			f.add("SkipRecords has %q; give topic/partition@offset, as a RecordError prints it", name)
-		} else if !g.Reads(c.Application, topic) {
+		} else if !g.Reads(c.Application, topic) && !g.HasGlobalOf(topic) {
 			f.add("SkipRecords has %q, but no task reads topic %q; give its full name, or remove the entry", name, topic)
 		}
 	}

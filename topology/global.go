@@ -45,7 +45,7 @@ type global struct {
 //
 // A row has the timestamp of its record, even if the topic is TimedBy a function. Records with a
 // null key are dropped and counted. A record that cannot be decoded stops the application; with
-// OnError(Skip) it is left out.
+// OnError(Skip), or if Config.SkipRecords names it, it is left out.
 //
 // A topology may consist of global tables alone: see docs/global-tables.md.
 func (b *Builder) GlobalTable[K comparable, V any](

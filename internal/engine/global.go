@@ -13,6 +13,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
+// GlobalTask stands for the task in what is reported about a global table.
+const GlobalTask = "global"
+
 // Global is an open global table. Many goroutines may use it.
 //
 // Changes come in batches while tasks process records. A record must see the same table from the
@@ -25,6 +28,9 @@ type Global struct {
 	drain   EndDrain
 	version atomic.Int64 // number of the last complete batch
 	applied atomic.Int64 // number of the last batch that queries see
+
+	skipRecords []string // see SetSkips
+	topicID     [16]byte
 
 	switches atomic.Int64           // counts the changes of disk
 	length   atomic.Pointer[length] // as it was last counted
@@ -143,10 +149,18 @@ func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (_
 	}, nil
 }
 
+// SetSkips gives the table Env.SkipRecords, and the id of its topic. Call it before Check.
+//
+// The table skips a named record only if it cannot decode the record. An entry may be meant for a
+// task that reads the same topic, and must then not cost the table a row.
+func (g *Global) SetSkips(names []string, topicID [16]byte) {
+	g.skipRecords, g.topicID = names, topicID
+}
+
 // Check returns the reason to drop a record; empty if the record is a row of the table. A record
-// that cannot be decoded is an error, unless the policy is to skip it. Check gives a row the key
-// under which it is stored.
-func (g *Global) Check(r *Record) (dropped string, err error) {
+// that cannot be decoded is a *RecordError, unless the policy or SetSkips says to skip it. Check
+// gives a row the key under which it is stored.
+func (g *Global) Check(partition int32, r *Record) (dropped string, err error) {
 	if r.Key == nil {
 		return "null_key", nil
 	}
@@ -155,13 +169,24 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 		err = state.CheckRow(key, value)
 	}
 	if err != nil {
-		if err = g.drain.excuse(err); g.Table.Node.OnError.Kind == graph.Skip && !IsOutage(err) {
-			return "skipped", nil
-		}
-		return "", fmt.Errorf("offset %d of topic %s: %w", r.Offset, g.Table.Topic, err)
+		return g.fail(partition, r.Offset, g.drain.excuse(err))
 	}
 	r.Key, r.Value = key, value
 	return "", nil
+}
+
+// fail returns the result of Check for a record that is no valid row.
+func (g *Global) fail(partition int32, offset int64, cause error) (dropped string, err error) {
+	if IsOutage(cause) { // the record is not at fault, so nobody should skip it
+		return "", fmt.Errorf("offset %d of topic %s: %w", offset, g.Table.Topic, cause)
+	}
+	n := g.Table.Node
+	e := &RecordError{Stage: "decode", Task: GlobalTask, Node: n.Name, Alias: n.Alias, Topic: g.Table.Topic,
+		Partition: partition, Offset: offset, TopicID: g.topicID, Err: cause}
+	if n.OnError.Kind == graph.Skip || e.isNamedIn(g.skipRecords) {
+		return "skipped", nil
+	}
+	return "", e
 }
 
 func (g *Global) checkRow(key, value []byte) (rowKey, rowValue []byte, err error) {

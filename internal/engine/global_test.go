@@ -236,18 +236,18 @@ func TestGlobalLookupsWaitForNoOtherReader(t *testing.T) {
 
 func TestGlobalCheck(t *testing.T) {
 	g := newGlobal(t, state.Env{Backend: memstore.New()})
-	if why, err := g.Check(&Record{Value: []byte("x")}); why != "null_key" || err != nil {
+	if why, err := g.Check(0, &Record{Value: []byte("x")}); why != "null_key" || err != nil {
 		t.Errorf("without a key: %q, %v", why, err)
 	}
-	if why, err := g.Check(&Record{Key: []byte("k"), Value: []byte("x")}); why != "" || err != nil {
+	if why, err := g.Check(0, &Record{Key: []byte("k"), Value: []byte("x")}); why != "" || err != nil {
 		t.Errorf("a row: %q, %v", why, err)
 	}
 	bad := &Record{Key: []byte("k"), Value: []byte("bad"), Offset: 7}
-	if _, err := g.Check(bad); err == nil {
+	if _, err := g.Check(0, bad); err == nil {
 		t.Error("what cannot be read is taken")
 	}
 	g.Table.Node.OnError = graph.Policy{Kind: graph.Skip}
-	if why, err := g.Check(bad); why != "skipped" || err != nil {
+	if why, err := g.Check(0, bad); why != "skipped" || err != nil {
 		t.Errorf("what cannot be read, to be skipped: %q, %v", why, err)
 	}
 	g.Close()

@@ -46,13 +46,26 @@ func ParseRecordName(name string) (topic string, partition int32, offset int64, 
 	return topic, int32(p), int64(o), errPartition == nil && errOffset == nil
 }
 
+// isForFormerTopic reports whether an entry of Env.SkipRecords has the hash of another topic id.
+func isForFormerTopic(name string, id [16]byte) bool {
+	return marked.MatchString(name) && !strings.HasSuffix(name, topicMark(id))
+}
+
+// isNamedIn reports whether the entries of Env.SkipRecords name the record.
+func (e *RecordError) isNamedIn(names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		topic, partition, offset, _ := ParseRecordName(name)
+		return topic == e.Topic && partition == e.Partition && offset == e.Offset && !isForFormerTopic(name, e.TopicID)
+	})
+}
+
 // skipping returns a reader that drops the records of an input that Env.SkipRecords names.
 func (t *Context) skipping(input int, r Reader) Reader {
 	var offsets []int64
 	for _, name := range t.env.SkipRecords {
 		switch topic, partition, offset, _ := ParseRecordName(name); {
 		case topic != t.inputs[input] || partition != t.Partition:
-		case marked.MatchString(name) && !strings.HasSuffix(name, topicMark(t.task().topicID(topic))):
+		case isForFormerTopic(name, t.task().topicID(topic)):
 			t.env.Log.Warn("a skip is for a former topic of this name; remove it", "Config.SkipRecords", name)
 		default:
 			offsets = append(offsets, offset)

@@ -51,7 +51,7 @@ func (d *Driver) rollbackGlobals() bool {
 		var gone []engine.Record
 		for p, next := range g.next {
 			for _, r := range d.log(g.Table.Topic).from(int32(p), 0, next) {
-				if why, err := g.Check(&r); why == "" && err == nil {
+				if why, err := g.Check(int32(p), &r); why == "" && err == nil {
 					gone = append(gone, engine.Record{Key: r.Key})
 				}
 			}
@@ -81,7 +81,7 @@ func (d *Driver) feedGlobals() bool {
 					continue
 				}
 				row := e.Record
-				why, err := g.Check(&row)
+				why, err := g.Check(int32(p), &row)
 				if !d.check(err) {
 					return false
 				}

@@ -331,6 +331,11 @@ func (g *Graph) Reads(app, topic string) bool {
 	return len(g.Matching(app, topic)) > 0 || slices.Contains(g.InputTopics(app), topic)
 }
 
+// HasGlobalOf reports whether a global table reads a topic.
+func (g *Graph) HasGlobalOf(topic string) bool {
+	return slices.ContainsFunc(g.Globals, func(t *GlobalTable) bool { return t.Topic == topic })
+}
+
 // Takes reports whether a task or a global table reads a topic of the user.
 func (g *Graph) Takes(app, topic string) bool {
 	inputs, _ := g.UserTopics()

@@ -187,6 +187,7 @@ func (r *Replay) loadGlobal(table *graph.GlobalTable) error {
 	if err != nil {
 		return err
 	}
+	g.SetSkips(r.Env.SkipRecords, [16]byte{})
 	r.Env.Globals[table.Store.Name] = g
 	return replica.Load(backend, host{}.Explain, func(to state.Loader) (_ []byte, err error) {
 		for n := range r.group.Count(table.Topic) {
@@ -196,7 +197,7 @@ func (r *Replay) loadGlobal(table *graph.GlobalTable) error {
 				recs, left.From, err = r.Fetch(p, left)
 				for i := 0; i < len(recs) && err == nil; i++ {
 					var dropped string
-					if dropped, err = g.Check(&recs[i]); err == nil && dropped == "" {
+					if dropped, err = g.Check(n, &recs[i]); err == nil && dropped == "" {
 						err = g.Load(to, &recs[i])
 					}
 				}

@@ -98,6 +98,7 @@ func (t *table) fill(decl *graph.GlobalTable) (err error) {
 	if err != nil {
 		return err
 	}
+	t.SetSkips(env.SkipRecords, env.Cluster.Topics.ID(decl.Topic))
 	t.observer.Opened(t.Global)
 	ends, err := t.list(cluster.Stable)
 	if err != nil {
@@ -258,10 +259,10 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader, l *lates
 // check reports whether a record is a row. Other records are counted if they are new.
 func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, err error) {
 	env := t.g.env
-	why, err := t.Check(r)
+	why, err := t.Check(partition, r)
 	if engine.IsOutage(err) {
 		err = env.Retry(t.g.ctx, ownerOf(t.Table), func() (err error) {
-			why, err = t.Check(r)
+			why, err = t.Check(partition, r)
 			return err
 		})
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // GlobalTask stands for the task in the copies of global tables.
-const GlobalTask = "global"
+const GlobalTask = engine.GlobalTask
 
 // Global takes the reports on a global table.
 type Global struct {

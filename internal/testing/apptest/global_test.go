@@ -209,7 +209,7 @@ func TestGlobalTableFaults(t *testing.T) {
 	Run(t, map[string]int32{"words": 1, "colors": 1, "painted": 1}, func(w *World) {
 		w.Send("colors", "a=12345678", "b=no number")
 		err := w.Start(build(), w.Config("paint")).Failed()
-		if err == nil || !strings.Contains(err.Error(), "offset 1 of topic colors") {
+		if err == nil || !strings.Contains(err.Error(), "record colors/0@1") {
 			t.Errorf("a record that cannot be read: %v", err)
 		}
 		c := w.Config("paint")

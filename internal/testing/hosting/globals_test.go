@@ -4,6 +4,7 @@ package hosting
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"log/slog"
 	"net/http"
@@ -126,6 +127,39 @@ func TestHookWaitsUntilQueriesSeeTheChange(t *testing.T) {
 		close(release)
 		w.Wait(2 * time.Second)
 		v.wantCalls(w.T, "k=on")
+	})
+}
+
+func TestSkipPassesABadRecordOfAGlobalTable(t *testing.T) {
+	apptest.Run(t, topics, func(w *apptest.World) {
+		v, c := newView(store.InMemory()), w.Config("app")
+		v.Stream(in).LeftJoinGlobal(v.table, func(k, _ string) (string, bool) { return k, true },
+			func(value string, _ *string) string { return value }).GroupByKey().Count("counts", few, store.InMemory())
+		r := w.Start(v.Builder, c).Ready()
+		w.SendN(3, func(i int) *kgo.Record {
+			return &kgo.Record{Topic: "flags", Partition: 1, Key: []byte{"abc"[i]}, Value: []byte([]string{"1", "bad", "3"}[i])}
+		})
+		e, ok := errors.AsType[*kolk.RecordError](r.Failed())
+		if !ok || !errors.Is(e, errBug) || !strings.HasPrefix(e.Skip, "flags/1@1:") {
+			w.T.Fatalf("got %v, want the error of flags/1@1", e)
+		}
+		c.SkipRecords = []string{"flags/0@1", "flags/1@2"}
+		wantBug(w.T, w.Start(v.Builder, c).Failed(), "--skip "+e.Skip)
+		v.calls.Reset()
+
+		c.SkipRecords = append(c.SkipRecords, e.Skip)
+		r = w.Start(v.Builder, c).Ready()
+		v.wantCalls(w.T, "a=1 c=3") // an entry costs no valid row
+		if n := r.App.Health().Globals[0].Dropped["skipped"]; n != 1 {
+			w.T.Errorf("%d records count as skipped, want 1", n)
+		}
+		w.Send("in", "a=x")
+		w.Wait(2 * time.Second)
+		w.OK(r.Stop())
+		c.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+		env := v.env(c)
+		env.Service.NoSideEffects = true
+		commandtest.Run(w.T, env, 0, "reconcile")
 	})
 }
 

@@ -87,8 +87,8 @@ func TestPanicOfAGlobalSerdeFollowsThePolicy(t *testing.T) {
 		_, err := r.App.Send(w.T.Context(), flags, "k", "bad")
 		wantBug(w.T, err, "send to topic")
 		w.Send("flags", "k=on", "k=bad")
-		wantBug(w.T, r.Failed(), "offset 1 of topic flags")
-		wantBug(w.T, start(topology.Stop).Failed(), "offset 1 of topic flags")
+		wantBug(w.T, r.Failed(), "record flags/0@1")
+		wantBug(w.T, start(topology.Stop).Failed(), "record flags/0@1")
 		r = start(topology.Skip).Ready()
 		got, _, err := r.App.Store(rows).Get(w.T.Context(), "k")
 		if got != "on" {

@@ -124,6 +124,7 @@ func (c *Changelogs) open(ctx context.Context, s *text.Store, partition int32) (
 		}
 	}
 	if r.global = globals[s.Decl.Name]; r.global != nil {
+		r.global.SetSkips(c.SkipRecords, c.Topics.ID(r.global.Table.Topic))
 		return r, nil
 	}
 	// After the ranges, so that all records before their starts have expired by these clocks.
@@ -223,16 +224,16 @@ func (r *reader) load(ctx context.Context, span changelog.Range) error {
 		for _, h := range in.Headers {
 			rec.Headers = append(rec.Headers, engine.Header{Key: h.Key, Value: h.Value})
 		}
-		if err := r.take(&rec); err != nil {
+		if err := r.take(span.Partition, &rec); err != nil {
 			return fmt.Errorf("read store %q from %v, offset %d: %w", r.Decl.Name, span, in.Offset, err)
 		}
 		return nil
 	})
 }
 
-func (r *reader) take(rec *engine.Record) (err error) {
+func (r *reader) take(partition int32, rec *engine.Record) (err error) {
 	if r.global != nil {
-		if dropped, err := r.global.Check(rec); dropped != "" || err != nil {
+		if dropped, err := r.global.Check(partition, rec); dropped != "" || err != nil {
 			return err
 		}
 		return r.global.Load(r, rec)

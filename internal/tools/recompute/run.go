@@ -180,7 +180,10 @@ func (j *Job) env() engine.Env {
 	}
 	env.SkipRecords = slices.DeleteFunc(slices.Clone(env.SkipRecords), func(name string) bool {
 		topic, _, _, _ := engine.ParseRecordName(name)
-		return j.Inputs[topic] == nil || j.Inputs[topic].Repartition // its offsets are others here
+		if in := j.Inputs[topic]; in != nil {
+			return in.Repartition // its offsets are others here
+		}
+		return !j.Graph.HasGlobalOf(topic)
 	})
 	return env
 }
