@@ -259,7 +259,8 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 			s.Inputs = append(s.Inputs,
 				&graph.Input{Topic: *n.topic, Node: n.run, Partitions: int32(n.partitions), Start: n.start})
 		case sinkNode:
-			s.Outputs = append(s.Outputs, &graph.Output{Topic: *n.topic, Node: n.run, Dynamic: n.dynamic})
+			s.Outputs = append(s.Outputs, &graph.Output{Topic: *n.topic, Node: n.run, Dynamic: n.dynamic,
+				IfCompacted: n.lostDeletesIfCompacted()})
 		}
 	}
 	for _, n := range p.nodes {

@@ -18,14 +18,38 @@ func (b *Builder) updatesAsEvents() (all []notice.Notice) {
 		if n.run.ReplacesRows {
 			matters, describe = (*tableInfo).deletesRows, lostDeletes
 		}
-		for _, from := range graph.Walk(eventSenders, n.parents...) {
-			if from.updatesOf != nil && !from.updatesOf.isFinal() && matters(from.updatesOf) {
-				all = append(all, describe(n.run, from.run))
-				break
-			}
+		if stream := n.tableStream(matters); stream != nil {
+			all = append(all, describe(n.run, stream.run))
 		}
 	}
 	return all
+}
+
+// tableStream returns the Stream of a table whose updates reach n as events, or nil. It considers
+// only the tables for which matters returns true.
+func (n *node) tableStream(matters func(*tableInfo) bool) *node {
+	for _, from := range graph.Walk(eventSenders, n.parents...) {
+		if from.updatesOf != nil && !from.updatesOf.isFinal() && matters(from.updatesOf) {
+			return from
+		}
+	}
+	return nil
+}
+
+// lostDeletesIfCompacted returns the notice for a sink that gets a table's updates without its
+// deletes, or nil. Only the brokers know whether the topic keeps rows or events.
+func (n *node) lostDeletesIfCompacted() *notice.Notice {
+	if n.dynamic || n.topic.Repartition {
+		return nil
+	}
+	stream := n.tableStream((*tableInfo).deletesRows)
+	if stream == nil {
+		return nil
+	}
+	lost := lostDeletes(n.run, stream.run)
+	lost.Problem += " in the compacted topic " + n.topic.Name
+	lost.Remedy = "write the table with its own To; " + lost.Remedy
+	return &lost
 }
 
 func lostDeletes(n, stream *graph.Node) notice.Notice {

@@ -63,6 +63,12 @@ func (c *Cluster) checkState(ctx context.Context, offsets *Offsets, allowMoved b
 		return out, err
 	}
 	out.Result = *found
+	for _, output := range c.Graph.Outputs() {
+		isCompacted := c.Topics.NeedsKeys(output.Full(c.Application))
+		if isCompacted && output.IfCompacted != nil {
+			out.Notices = append(out.Notices, *output.IfCompacted)
+		}
+	}
 	return out, nil
 }
 

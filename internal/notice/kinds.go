@@ -172,7 +172,8 @@ var (
 	// Subject: `updates at operator total (main.go:31)`
 	// See: windows.md#when-results-are-sent
 	AggregatedUpdates = defineWrong("aggregated-updates", Info)
-	// `ToTable` gets the `Stream` of a table, which leaves out deletes. Every start has the notice.
+	// `ToTable` or a compacted output gets the `Stream` of a table, which leaves out deletes. Every
+	// start has the notice.
 	// Subject: `deletes at operator by-mail (main.go:31)`
 	// See: recipes.md#another-key-for-a-table
 	LostDeletes = defineWrong("lost-deletes", Info)

@@ -151,6 +151,8 @@ type Output struct {
 	// repartition topic feeds in its reader. It is empty if the writer may change keys: its time then
 	// says nothing about the reader's records.
 	Clocks []string
+	// IfCompacted is the notice that a start reports if the topic is compacted, or nil.
+	IfCompacted *notice.Notice
 }
 
 // Node is a source, an operator or a sink of the graph.

@@ -24,6 +24,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/metrics/otelproducer"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -44,6 +45,7 @@ type service struct {
 
 func run(t *testing.T, declare func(*topology.Builder), body func(s service)) {
 	apptest.Run(t, map[string]int32{"in": 3, "prices": 3, "out": 1}, func(w *apptest.World) {
+		w.Create("rows", 1, "cleanup.policy", "compact")
 		b, s := topology.New(), service{w: w, config: w.Config("shop")}
 		declare(b)
 		s.config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
@@ -153,6 +155,35 @@ func TestLostDeletesAreInTheGaugeFromTheStartAndInHealthAfterRun(t *testing.T) {
 	if got := ended.noticesOf("lost-deletes"); len(got) != 1 {
 		t.Errorf("after Run, AllNotices has %+v", got)
 	}
+}
+
+func TestOnlyACompactedOutputThatMissesDeletesGetsANotice(t *testing.T) {
+	var b *topology.Builder
+	run(t, func(builder *topology.Builder) {
+		b = builder
+		prices := b.Table("prices", topic("prices"), store.FiniteKeys(100))
+		prices.Stream().SelectKey(byValue).Repartition("by-price").To(topic("rows"))
+
+		prices.Stream().To(topic("out")) // not compacted
+		prices.To(topic("rows"))         // has the deletes
+		events := b.Stream(topic("in"))
+		events.To(topic("rows"))
+		counts := events.GroupByKey().Count("counts", store.FiniteKeys(100)) // deletes no rows
+		counts.Stream().MapValues(func(n int64) string { return fmt.Sprint(n) }).To(topic("rows"))
+	}, func(s service) {
+		const problem = "which leaves out deletes, so deleted rows stay in the compacted topic rows"
+		s.expectGauge("lost-deletes", "info", 1)
+		commandtest.Words(s.w.T, fmt.Sprint(s.noticesOf("lost-deletes"))).Says(problem, "its own To")
+		if h := s.Health(); h.Degraded() {
+			s.w.T.Errorf("Notices has %v", h.Notices)
+		}
+		commandtest.Words(s.w.T, s.get("/metrics")).Says(`kolk_notices{application="shop"} 0 `)
+		for _, command := range []string{"status", "plan"} {
+			e := &verbs.Env{Service: verbs.Service{Config: s.config,
+				Topology: func(*registry.Registry) (*topology.Topology, error) { return b.Build() }}}
+			commandtest.Words(s.w.T, commandtest.Run(s.w.T, e, 0, command)).Says(problem)
+		}
+	})
 }
 
 func TestClosingRecordsGetANoticeThatSaysHowToEndAnInput(t *testing.T) {
