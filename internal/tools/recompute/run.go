@@ -63,7 +63,9 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 	if err == nil {
 		err = errors.Join(use(r), r.Close())
 	}
-	if _, ok := errors.AsType[*engine.RecordError](err); ok && !engine.IsOutage(err) {
+	e, ok := errors.AsType[*engine.RecordError](err)
+	isOfTask := ok && e.Task != engine.GlobalTask // a global table loads its topic whatever the start
+	if isOfTask && !engine.IsOutage(err) {
 		return CannotTell("the recomputation stops: %w; give --start a savepoint from after this record", err)
 	}
 	return err
