@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -21,11 +20,11 @@ func (e *epochCheck) lookUp(ctx context.Context, client *kgo.Client) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "kolk", "1"
 	resp, err := req.RequestWith(ctx, client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
 	if err != nil {
 		return fmt.Errorf("ask a broker which requests it has: %w", err)
+	}
+	if resp.ErrorCode != 0 { // a proxy may refuse the question, and must not prevent the start
+		return nil
 	}
 	e.isMissing = !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == kmsg.OffsetForLeaderEpoch.Int16() && k.MaxVersion >= firstForConsumers
