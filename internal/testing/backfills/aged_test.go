@@ -84,7 +84,7 @@ func TestRepairKeepsTheWindowsThatRetentionHasCut(t *testing.T) {
 }
 
 func TestDisorderAtTheCutKeepsMoreWindows(t *testing.T) {
-	// The minutes of the records, of which retention removes the first.
+	// Each case lists the event times in minutes. Retention removes the first record.
 	for name, minutes := range map[string][]int{
 		"within the grace": {65, 58, 70, 300, 420},
 		"late":             {190, 20, 200, 420, 540},

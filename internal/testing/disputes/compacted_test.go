@@ -28,7 +28,7 @@ func priced(combine func(a, b int64) int64) job {
 	}
 }
 
-// The application's total of drops is as large as that of the recomputation, but for another record.
+// The application and the recomputation each drop one record, but not the same one.
 func TestExplainListsNoDropThatCompactionCauses(t *testing.T) {
 	last := func(_, b int64) int64 { return b }
 	for code, declare := range map[int]job{verbs.CannotTell: priced(add), 0: priced(last)} {

@@ -213,7 +213,8 @@ func TestRestoreKnowsOfAnErasureDuringItsWaitForAStaticMember(t *testing.T) {
 	})
 }
 
-// userWithout has the application's ACLs but for one operation, which is also its name.
+// userWithout adds a user who has all the application's ACLs except one operation. The user is
+// named after that operation.
 func userWithout(operation string, g *graph.Graph) kfake.Opt {
 	var all []kfake.ACL
 	for _, a := range admin.ACLs(g, "app", nil, admin.Writes) {

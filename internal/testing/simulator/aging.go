@@ -148,7 +148,7 @@ func (c *Coverage) AgedCommands() string {
 		}
 		lines += fmt.Sprintf("%6d %s\n", c.aged[note], note)
 	}
-	return fmt.Sprintf("%d histories with %d commands on aged topics, of which %d were refused\n%s",
+	return fmt.Sprintf("%d histories with %d commands on aged topics; %d commands were refused\n%s",
 		c.agedHistories, all, refused, lines)
 }
 

@@ -56,7 +56,7 @@ func TestCommandsOnAgedTopicsAreCountedOneByOne(t *testing.T) {
 	s.note(agedNote + "explain succeeds")
 	var c Coverage
 	c.Add(Draw(1), Result{Commands: s.commands})
-	const want = "1 histories with 3 commands on aged topics, of which 2 were refused\n" +
+	const want = "1 histories with 3 commands on aged topics; 2 commands were refused\n" +
 		"     2 backfill is refused: retention has removed records of _\n     1 explain succeeds\n"
 	if got := c.AgedCommands(); got != want {
 		t.Errorf("the report is:\n%s", got)

@@ -86,7 +86,7 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 // checkKept refuses if a named store keeps all its windows. judgeHistory has only times, and cannot
 // tell whether any window begins between the last kept one and the newest record.
 func (x *execution) checkKept() error {
-	open := make(map[*store]*Keeping) // the stores of which no replaced window was seen
+	open := make(map[*store]*Keeping) // the stores that have shown no replaced window yet
 	for i, s := range x.scope.replaced() {
 		if k := &x.Stores[i].Keeping; k.KeptBefore > 0 && slices.Contains(x.o.Stores, s.Name) {
 			open[s] = k
