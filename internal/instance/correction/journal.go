@@ -17,7 +17,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 )
 
-const journalPrefix = "journal/"
+// JournalPrefix begins the keys of entries in the control topic.
+const JournalPrefix = "journal/"
 
 // Entry is a correction in the journal. It has no value, and only a hash of the key, so that what
 // is erased does not live on here.
@@ -57,7 +58,7 @@ func (e Entry) Concerns(store string, key []byte) bool {
 
 // Journal returns the corrections of an application, the oldest first.
 func Journal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
-	found, err := control.Read(ctx, c, journalPrefix)
+	found, err := control.Read(ctx, c, JournalPrefix)
 	if err != nil {
 		return nil, fmt.Errorf("read the journal of corrections: %w", err)
 	}

@@ -179,7 +179,7 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 		}
 		if c, err = x.change(task); err == nil {
 			e.Rows, e.Offsets = max(x.total(), 1), offsets
-			c.JournalKey = []byte(journalPrefix + e.ID)
+			c.JournalKey = []byte(JournalPrefix + e.ID)
 			c.JournalValue, err = json.Marshal(e)
 		}
 		return c, err
@@ -263,5 +263,5 @@ func putInJournal(ctx context.Context, c *cluster.Cluster, id string, entry any)
 	if err := log.Retry(ctx); err != nil {
 		return err
 	}
-	return log.Put(ctx, map[string]any{journalPrefix + id: entry})
+	return log.Put(ctx, map[string]any{JournalPrefix + id: entry})
 }

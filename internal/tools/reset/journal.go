@@ -5,14 +5,13 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 )
-
-const journalPrefix = "journal/"
 
 // findCorrections prepares a tombstone for each entry of the journal. The new state will not have
 // the corrections, so they must no longer excuse differences.
 func (p *Plan) findCorrections(ctx context.Context) error {
-	entries, err := control.Read(ctx, p.c.Cluster, journalPrefix)
+	entries, err := control.Read(ctx, p.c.Cluster, correction.JournalPrefix)
 	p.Corrections, p.tombstones = len(entries), make(map[string][]byte)
 	for key := range entries {
 		p.tombstones[key] = nil

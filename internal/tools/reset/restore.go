@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
@@ -27,7 +28,7 @@ func PrepareForRestore(ctx context.Context, c *admin.Client, o Options) (*ForRes
 }
 
 // Undo makes the reset clear an entry of the journal. It keeps all others.
-func (r *ForRestore) Undo(id string) { r.plan.tombstones[journalPrefix+id] = nil }
+func (r *ForRestore) Undo(id string) { r.plan.tombstones[correction.JournalPrefix+id] = nil }
 
 // Topics implements savepoint.Old.
 func (r *ForRestore) Topics() (names []string) {
