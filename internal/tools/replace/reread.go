@@ -74,8 +74,9 @@ func goesBack(position *savepoint.Position) bool {
 
 func (x *erasures) newInput(position *savepoint.Position, keys *text.Codec) *input {
 	in := &input{Position: position, keys: keys}
+	rereadsSaved := goesBack(position)
 	for _, e := range x.all {
-		if e.isEarlier && !goesBack(position) {
+		if e.isEarlier && !rereadsSaved {
 			continue
 		}
 		for _, h := range x.hazards(e) {
