@@ -11,11 +11,12 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // watchFailures makes some hooks collect the failed records and dead letters of the recomputation.
 func (x *execution) watchFailures(h *local.Hooks) {
-	const skipped = "skipped" // the reason of a failure under any policy, with or without a letter
+	const skipped = string(processor.Skipped) // any failure, with or without a dead letter
 	add := func(node string, failed backfilled.Record) {
 		if in := x.job.Inputs[failed.Topic]; in != nil && slices.Contains(x.scope.upstream, in.Node) {
 			failed.IsInternal = in.IsInternal()

@@ -137,7 +137,7 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 		}
 		r.add(Replay, n, "%s has replayed dead letters, which count twice if their originals no longer fail", in.Name)
 	}
-	if j.Env.MaxAhead > 0 || r.lost(at)["ahead"] > 0 {
+	if j.Env.MaxAhead > 0 || r.lost(at)[reasonAhead] > 0 {
 		r.add(NoLongerAhead, n, "records that MaxAhead has dropped are no longer ahead, and could make others late")
 	}
 	return nil
@@ -155,7 +155,7 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 	if j.isOnlyCompacted(in.Name) {
 		return nil
 	}
-	first, latest, late := int64(-1), int64(0), r.lost(at)["late"]
+	first, latest, late := int64(-1), int64(0), r.lost(at)[reasonLate]
 	for number := range j.c.Topics.Count(in.Name) {
 		p := local.Partition{Topic: in.Name, Number: number}
 		read := span.Ranges[p]

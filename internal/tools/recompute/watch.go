@@ -11,9 +11,19 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // This file finds the causes that only a run shows.
+
+// Hooks and offsets have the reasons of drops as plain strings.
+const (
+	reasonAhead    = string(processor.Ahead)
+	reasonLate     = string(processor.Late)
+	reasonNoRow    = string(processor.NoRow)
+	reasonRowNewer = string(processor.RowNewer)
+	reasonSkipped  = string(processor.Skipped)
+)
 
 // watch is what a Reach has seen of its run.
 type watch struct {
@@ -38,13 +48,13 @@ func (r *Reach) Watch(pass *Pass) {
 }
 
 func (r *Reach) watchInputs(pass *Pass) {
-	thinned, replayed := make(map[string]*thinning), make(map[string]*Cause)
+	thinned, watchesReplays := make(map[string]*thinning), make(map[string]bool)
 	for _, c := range r.causes {
 		switch c.Kind {
 		case Compaction:
 			thinned[c.Topic] = r.newThinning(c, pass.Span)
 		case Replay:
-			replayed[c.Topic] = c
+			watchesReplays[c.Topic] = true
 		}
 	}
 	isReplay := func(rec engine.Record) bool {
@@ -55,7 +65,7 @@ func (r *Reach) watchInputs(pass *Pass) {
 		if t := thinned[p.Topic]; t != nil {
 			t.see(p.Number, recs)
 		}
-		if c := replayed[p.Topic]; c != nil && slices.ContainsFunc(recs, isReplay) {
+		if watchesReplays[p.Topic] && slices.ContainsFunc(recs, isReplay) {
 			r.FindReplay(p.Topic)
 		}
 		if inner != nil {
@@ -176,7 +186,7 @@ func (r *Reach) watchDrops(h *local.Hooks) {
 	h.Dropped = func(d engine.Drop, from local.Origin) {
 		if all := r.drops[d.Node]; all != nil {
 			all.byReason[d.Reason]++
-			if d.Reason == "no_row" || d.Reason == "row_newer" {
+			if d.Reason == reasonNoRow || d.Reason == reasonRowNewer {
 				all.lastMiss = max(all.lastMiss, d.Time)
 			}
 		}
@@ -233,7 +243,8 @@ func (r *Reach) Conclude(run *Run, at Position) {
 		n := c.Node
 		switch c.Kind {
 		case Failure:
-			if r.drops[n.Name].byReason["skipped"] > lost["skipped"] && Stops(cmp.Or(n.OnError, r.job.Env.OnProcess)) {
+			hasMoreFailures := r.drops[n.Name].byReason[reasonSkipped] > lost[reasonSkipped]
+			if hasMoreFailures && Stops(cmp.Or(n.OnError, r.job.Env.OnProcess)) {
 				c.find(doubted)
 			}
 		case NoLongerAhead:
@@ -268,7 +279,7 @@ func (r *Reach) concludeJoin(c *Cause, run *Run, at Position) {
 	hasHistory := func(m *graph.Node) bool {
 		return m.WrittenStore != "" && slices.Contains(r.nodes, m) && r.job.SinceOf(m, at) < 0
 	}
-	hasMoreMisses := r.drops[n.Name].byReason["no_row"] > r.lost(at)["no_row"]
+	hasMoreMisses := r.drops[n.Name].byReason[reasonNoRow] > r.lost(at)[reasonNoRow]
 	if hasMoreMisses && slices.ContainsFunc(r.Downstream(nil, n), hasHistory) {
 		c.find(doubted)
 	}
@@ -277,7 +288,7 @@ func (r *Reach) concludeJoin(c *Cause, run *Run, at Position) {
 // lastMissIn returns when a record last found no row in the application, by the wall clock.
 func lastMissIn(at Position) (last int64) {
 	for _, c := range at {
-		last = max(last, c.Meta.Lost["no_row"].Last, c.Meta.Lost["row_newer"].Last)
+		last = max(last, c.Meta.Lost[reasonNoRow].Last, c.Meta.Lost[reasonRowNewer].Last)
 	}
 	return last
 }
@@ -285,7 +296,7 @@ func lastMissIn(at Position) (last int64) {
 // excessMissesBefore returns a time after all records that have found no row at a join, if they are
 // more than in the application; else 0. A left join tells no times.
 func (r *Reach) excessMissesBefore(join *graph.Node, run *Run, at Position) int64 {
-	missesIn := func(m meta.Meta) int64 { return m.Lost["no_row"].Records + m.Lost["row_newer"].Records }
+	missesIn := func(m meta.Meta) int64 { return m.Lost[reasonNoRow].Records + m.Lost[reasonRowNewer].Records }
 	committed := r.job.Goal(at).Clocks
 	var dropped, unjoined int64 // by how many the totals of the run are higher
 	for t := range run.Tasks {
@@ -311,7 +322,7 @@ func (r *Reach) excessMissesBefore(join *graph.Node, run *Run, at Position) int6
 // mayHaveTakenAhead reports whether the run may have processed a record that MaxAhead has dropped
 // in a sub-topology of the application.
 func (r *Reach) mayHaveTakenAhead(sub *graph.Sub, run *Run, at Position) bool {
-	count := func(m meta.Meta) int64 { return m.Lost["ahead"].Records }
+	count := func(m meta.Meta) int64 { return m.Lost[reasonAhead].Records }
 	committed := r.job.Goal(at).Clocks
 	for t := range run.Tasks {
 		if t.Sub != sub {
@@ -323,7 +334,7 @@ func (r *Reach) mayHaveTakenAhead(sub *graph.Sub, run *Run, at Position) bool {
 		}
 		// The application's total also counts records that retention has removed. One such record
 		// would otherwise block all later repairs.
-		lastDrop := totalIn(committed[t.ID], func(m meta.Meta) int64 { return m.Lost["ahead"].Last })
+		lastDrop := totalIn(committed[t.ID], func(m meta.Meta) int64 { return m.Lost[reasonAhead].Last })
 		cut, isCut := r.cuts[t.ID]
 		isBeforeCut := lastDrop < cut-r.job.Env.MaxAhead
 		newest := totalIn(own, func(m meta.Meta) int64 { return m.PartitionTime })
