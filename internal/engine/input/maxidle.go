@@ -189,6 +189,15 @@ func (qs *Queues) LagsByMaxIdle(now int64) bool {
 	return needsWait && isOnTime
 }
 
+// IsPacedByMaxIdle is LagsByMaxIdle, and also true while a slow producer prolongs a wait.
+func (qs *Queues) IsPacedByMaxIdle(now int64) bool {
+	if !qs.waits.areUsed {
+		return false
+	}
+	_, w := qs.Wait(now)
+	return w.Reason == MaxIdle || qs.LagsByMaxIdle(now)
+}
+
 // ChosenStamp returns the stamp that the results of the record from Choose inherit.
 func (qs *Queues) ChosenStamp(input int) order.Stamp {
 	s := *qs.all[input].headStamp()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -65,9 +64,7 @@ func (w *Worker) noteBacklogs(period time.Duration) {
 		for _, i := range t.inputs {
 			next, lag = next+t.Inputs().Next(i), lag+t.Inputs().Lag(i)
 		}
-		_, wait := t.Inputs().Wait(now)
-		awaitsOthers := wait.Reason == input.MaxIdle || t.Inputs().LagsByMaxIdle(now)
-		if awaitsOthers { // longer intervals would only add to the delay
+		if t.Inputs().IsPacedByMaxIdle(now) { // longer intervals would only add to the delay
 			lag = 0
 		}
 		t.lagStreak.committed(next, next+lag)
