@@ -119,7 +119,7 @@ func (b *bed) start(c kolk.Config, declare func(*topology.Builder)) (app *kolk.A
 	declare(builder)
 	top, err := builder.Build()
 	b.ok(err)
-	c.Application, c.Workers, c.MinFreeDisk = b.name, 1, 1
+	c.Application, c.Workers, c.MinFreeDisk = b.name, max(c.Workers, 1), 1
 	c.Logger = slog.New(slog.NewTextHandler(b, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	c.KafkaLogger = slog.New(slog.DiscardHandler)
 	app, err = kolk.New(top, c)

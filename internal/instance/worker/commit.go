@@ -81,13 +81,14 @@ func (w *Worker) untilCommit() time.Duration {
 }
 
 // isFull reports whether the worker has used its share of memory for changes that are not
-// committed. It asks only the tasks that may have changed, so that those at rest slow no turn.
+// committed, or what a quota allows. It asks only the tasks that may have changed, so that those at
+// rest slow no turn.
 func (w *Worker) isFull(changed ...*Task) bool {
 	for _, t := range changed {
 		n, _, _ := t.UnwrittenBytes()
 		w.dirty, t.dirty = w.dirty+n-t.dirty, n
 	}
-	return w.dirty > w.env.Limits.Dirty
+	return w.dirty > w.env.Limits.Dirty || w.fillsQuota()
 }
 
 func (w *Worker) forgetDirty(t *Task) { w.dirty, t.dirty = w.dirty-t.dirty, 0 }
@@ -341,6 +342,7 @@ func (w *Worker) resetFailures() {
 func (w *Worker) reportOverdue() {
 	w.env.Observer.Notice(notice.Notice{Kind: notice.Commits, Subject: w.subject(),
 		Problem: fmt.Sprintf("no commit has ended for more than %v", w.env.CommitEvery+overdueAfter),
-		Remedy: "check whether the brokers answer, above all the coordinators of the group and of transactions, " +
+		Remedy: w.sink.quota.hint() +
+			"check whether the brokers answer, above all the coordinators of the group and of transactions, " +
 			"and whether a function takes long; nothing is lost"})
 }

@@ -86,6 +86,7 @@
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets
 //	sink.go, sizes.go, newpartitions.go  producing; oversized records; outputs that grow
+//	volume.go, quota.go                  how much may be unsent; the brokers' quotas
 //	commit.go, partitions.go, drain.go   the commit, and the partitions of its transaction
 //	outcome.go, markers.go, suspend.go   what follows a commit or an abort
 //	open.go, changelogs.go, loads.go     the restore, and the limit on bulk loads

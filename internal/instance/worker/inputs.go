@@ -113,6 +113,9 @@ func (w *Worker) pollWait() time.Duration {
 	if w.hasWork() {
 		wait = min(wait, w.untilCommit(), w.untilAwaited())
 	}
+	if muted := w.untilUnmuted(); muted > 0 { // the tasks may have work, but get no turn
+		return max(min(wait, muted), 0)
+	}
 	if w.reports.hasCommit {
 		wait = min(wait, reportEvery-time.Since(w.reports.last))
 	}

@@ -38,6 +38,7 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 	}
 	defer func() { w.sink.oversized = "" }()
 	w.records, w.sink.flushed, w.addsPartitions = 0, 0, false
+	w.sink.volume.endTransaction()
 	if !w.checkMarkers(out.Kind) {
 		return false
 	}
@@ -132,7 +133,8 @@ func (w *Worker) handleAborted(out exactlyonce.Outcome, isCommit bool) bool {
 		if w.backOff(); !(out.TimedOut && w.reportSlowTimer()) && w.failures >= 5 {
 			w.env.Observer.Notice(notice.Notice{Kind: notice.Commits, Subject: w.subject(),
 				Problem: fmt.Sprintf("%d commits in a row failed, the last with: %v", w.failures, out.Err),
-				Remedy:  w.sink.oversizedHint() + "look at the brokers; nothing is lost, records are processed again"})
+				Remedy: w.sink.quota.hint() + w.sink.oversizedHint() +
+					"look at the brokers; nothing is lost, records are processed again"})
 		}
 	}
 	return true

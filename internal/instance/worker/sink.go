@@ -34,9 +34,11 @@ type sink struct {
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
 	from, to int64
-	// mostUnsent is how many bytes may wait for the brokers; 0 leaves it to the client.
+	// mostUnsent is how much memory may wait for the brokers; 0 leaves it to volume and the client.
 	mostUnsent int64
 	earlySends earlySends
+	volume     volume
+	quota      *quota
 }
 
 const (
@@ -120,10 +122,14 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 // makeRoom waits for the brokers if too much is unsent. A lower limit of the client would also
 // refuse large records.
 func (s *sink) makeRoom() {
-	if s.mostUnsent == 0 {
+	if s.driver == nil {
 		return
 	}
-	if c := s.driver.Client(); c.BufferedProduceBytes()+c.BufferedProduceRecords()*recordCost > s.mostUnsent {
+	client := s.driver.Client()
+	unsent := client.BufferedProduceBytes()
+	lacksMemory := s.mostUnsent > 0 && unsent+client.BufferedProduceRecords()*recordCost > s.mostUnsent
+	isFarAhead := unsent > 2*s.volume.mostUnsent() // as with large records: see keepPace
+	if lacksMemory || isFarAhead {
 		s.flush()
 	}
 }
@@ -134,6 +140,7 @@ func (s *sink) keep(b []byte) []byte {
 		return nil
 	}
 	if s.chunk == nil || cap(s.chunk)-len(s.chunk) < len(b) {
+		s.volume.add(len(s.chunk))
 		s.makeRoom()
 		s.chunk = make([]byte, 0, max(chunkSize, len(b)))
 		s.foreseeStalls()

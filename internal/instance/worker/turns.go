@@ -13,7 +13,7 @@ const runLength = 256
 
 // punctuate runs the timers that are due.
 func (w *Worker) punctuate() {
-	if w.state != processing {
+	if w.state != processing || w.untilUnmuted() > 0 {
 		return
 	}
 	for _, t := range w.tasks {
@@ -38,7 +38,7 @@ func (w *Worker) punctuate() {
 // process takes records through the tasks in turns. It returns when no task can go on, or when
 // something else needs attention. The next call goes on with the next task.
 func (w *Worker) process() {
-	if w.state != processing {
+	if w.state != processing || w.untilUnmuted() > 0 {
 		return
 	}
 	pollAt := w.records + pollRecords // before the queues are empty: see pollAhead
@@ -78,6 +78,9 @@ func (w *Worker) takeTurn(t *Task) bool {
 		}
 		end := w.clock.uptime()
 		w.turns.longest, now = max(w.turns.longest, end-now), end
+		if ok {
+			w.sink.keepPace()
+		}
 		if ok && (w.driver.Err() != nil || w.isFull(t) || n == runLength && w.untilAwaited() == 0) {
 			w.commitNow, ok = true, false
 		}

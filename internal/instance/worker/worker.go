@@ -159,7 +159,7 @@ func New(env *Env, index int) (*Worker, error) {
 	})
 	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), mostUnsent: env.Fit.Unsent(),
 		ages:  newOutputAges(env.Cluster.Topics.OutputRetention, env.Observer.Notice),
-		sizes: sizes{batches: env.Cluster.Batches()}}
+		sizes: sizes{batches: env.Cluster.Batches()}, quota: newQuota(env.Log.With("worker", index))}
 	w.sink.trail.init(env)
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,
@@ -188,7 +188,7 @@ func (w *Worker) clientOptions() []kgo.Opt {
 	}, append(w.env.Cluster.Options(fmt.Sprintf("worker-%d", w.index)),
 		kgo.MetadataMinAge(20*time.Millisecond), // also the wait for markers of the last transaction
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.KeepControlRecords()))
+		kgo.KeepControlRecords(), kgo.WithHooks(w.sink.quota)))
 	opts = w.sink.batches.Options(opts)
 	if len(w.env.Graph.Anchors()) > 0 {
 		// In a session, the client repeats the fetch of a deleted topic without a pause or an error.

@@ -19,6 +19,8 @@ type Link struct {
 	Write time.Duration
 	// Serve is added to every request.
 	Serve time.Duration
+	// Quota, if it is set, limits the bytes that all clients of the link produce.
+	Quota *Quota
 	// Sent, if it is set, is called when a client sends a request. Calls are concurrent.
 	Sent func(clientID string, key kmsg.Key)
 }
@@ -89,7 +91,14 @@ func (l Link) serve(open context.Context, broker net.Conn, requests <-chan packe
 		if err != nil {
 			return
 		}
+		var muted time.Duration
+		if l.Quota != nil && key == kmsg.Produce {
+			muted = l.Quota.throttle(p.frame, frame)
+		}
 		responses <- packet{frame, time.Now().Add(l.RoundTrip / 2)}
+		if muted > 0 && !waitUntil(open, time.Now().Add(muted)) {
+			return
+		}
 	}
 }
 

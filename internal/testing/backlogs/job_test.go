@@ -25,9 +25,10 @@ const (
 )
 
 var (
-	in   = topology.NewTopic("in", serde.String(), serde.String())
-	live = topology.NewTopic("live", serde.String(), serde.String())
-	out  = topology.NewTopic("out", serde.String(), serde.Int64())
+	in     = topology.NewTopic("in", serde.String(), serde.String())
+	live   = topology.NewTopic("live", serde.String(), serde.String())
+	out    = topology.NewTopic("out", serde.String(), serde.Int64())
+	copied = topology.NewTopic("copy", serde.String(), serde.String())
 
 	replicated    = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms}
 	objectStorage = apptest.Link{RoundTrip: 2 * ms, Write: 100 * ms}
