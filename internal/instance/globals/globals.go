@@ -193,7 +193,10 @@ func (g *Tables) addPartitions() {
 
 // fetchFailed returns the errors that end the instance.
 func (g *Tables) fetchFailed(topic string, p int32, err error) error {
-	if loss, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
+	switch fault, loss := cluster.JudgeFetch(err); fault {
+	case cluster.FetchEnded:
+		return nil
+	case cluster.FetchLostData:
 		for _, t := range g.tables {
 			if t.Table.Topic == topic {
 				if err := t.lostRows(loss); err != nil {
@@ -202,16 +205,14 @@ func (g *Tables) fetchFailed(topic string, p int32, err error) error {
 			}
 		}
 		return nil
-	}
-	switch {
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
-		return nil
-	case cluster.IsOutOfRange(err):
+	case cluster.FetchOutOfRange:
 		return fmt.Errorf("global tables: %s/%d: records were deleted before they were read, or the topic was made anew: "+
 			"%w; start again, which copies the topic as it is", topic, p, err)
-	case cluster.IsGone(err) && !errors.Is(err, kerr.UnknownTopicOrPartition):
-		return &changelog.TopicError{Topic: topic, Problem: fmt.Sprintf("it was deleted while a global table follows it (%v)",
-			err), Remedy: "create it again"}
+	case cluster.FetchGone:
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) { // a leader may not know a new partition yet
+			return &changelog.TopicError{Topic: topic, Remedy: "create it again",
+				Problem: fmt.Sprintf("it was deleted while a global table follows it (%v)", err)}
+		}
 	}
 	g.env.Log.Debug("fetch for a global table failed; the client tries again", "topic", topic, "partition", p,
 		"error", err)

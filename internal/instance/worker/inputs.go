@@ -2,7 +2,6 @@ package worker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -198,24 +197,19 @@ func (s *headerSlab) copyOf(headers []kgo.RecordHeader, records int) []engine.He
 // fetchFailed decides about an input that cannot be read. The client repeats a fetch that failed
 // for a temporary reason.
 func (w *Worker) fetchFailed(t *Task, input int, err error) {
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
-		errors.Is(err, kgo.ErrClientClosed) {
-		return
-	}
-	if loss, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
-		w.lostInput(t, input, loss)
-		return
-	}
 	topic, partition := t.topic(input), t.taskID.Partition
-	switch {
-	case cluster.IsOutOfRange(err):
+	switch fault, loss := cluster.JudgeFetch(err); fault {
+	case cluster.FetchEnded:
+	case cluster.FetchLostData:
+		w.lostInput(t, input, loss)
+	case cluster.FetchOutOfRange:
 		w.outOfRange(t, input, err)
-	case cluster.IsGone(err):
+	case cluster.FetchGone:
 		w.env.Host.Fail(&changelog.TopicError{Topic: topic,
 			Problem: fmt.Sprintf("it was deleted while task %s reads it (%v)", t.id(), err),
 			Remedy: "its records are lost; create it again: " +
 				"if the state no longer fits, the next start is refused and says how to go on"})
-	case cluster.IsDenied(err):
+	case cluster.FetchDenied:
 		w.env.Host.Fail(&changelog.TopicError{Topic: topic, Problem: fmt.Sprintf("task %s may not read it (%v)", t.id(), err),
 			Remedy: "grant READ on the topic"})
 	default:
