@@ -78,10 +78,12 @@ func (t *Task) commitKeptCalls() {
 // calling is what a task knows of calls, beside its callers.
 type calling struct {
 	lasting map[*graph.Node]any
-	// isSending is set while a result is sent. sentSince is the CallTime of its record.
-	isSending bool
-	sentSince int64
-	timerOf   *graph.Node // while inTimer is set
+	// isSending is set while a result is sent. sentSince is the CallTime of its record, and
+	// sentArrival the ArrivalTime.
+	isSending   bool
+	sentSince   int64
+	sentArrival int64
+	timerOf     *graph.Node // while inTimer is set
 	// drains is set while a nudge waits for calls. New ones could keep it waiting for ever.
 	drains bool
 	// isRecordBlocked is set if the next record waited for calls when the task last looked.
@@ -237,9 +239,9 @@ func leastSince(callers []*caller) int64 {
 }
 
 // BeginResult is called in Caller.GoOn before a result is sent as the record r. since is the
-// CallTime of its record.
-func (t *Context) BeginResult(r *Rec, since int64) {
-	t.isSending, t.sentSince = true, since
+// CallTime of its record, and arrival the ArrivalTime.
+func (t *Context) BeginResult(r *Rec, since, arrival int64) {
+	t.isSending, t.sentSince, t.sentArrival = true, since, arrival
 	t.task().beginStep()
 	t.doing.set(r)
 	t.hasUncommitted = true

@@ -180,7 +180,7 @@ func (t *Task) Committed() (err error) {
 	}
 	t.commitKeptCalls()
 	t.commitLost()
-	t.budgets.commit()
+	t.commitBudgets()
 	t.reviewSamples()
 	t.queues.Committed()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
@@ -265,7 +265,7 @@ func (t *Task) Rollback() (err error) {
 		c.sent = -1
 		c.open = meta.Lost{} // its records are read again
 	}
-	t.budgets.rollback()
+	t.rollbackBudgets()
 	t.hasUncommitted, t.commitRequested, t.openUnjoined = false, false, 0
 	if err := t.build(); err != nil {
 		return err

@@ -37,6 +37,7 @@ func (t *Task) decodeWithTime(i int, r *Record) (e input.EventTime, ok bool) {
 // decode is Reader.Decode with the checks of the task.
 func (t *Task) decode(i int, r *Record) (at int64, ok bool) {
 	s := &t.sources[i]
+	s.timestamps.note(r.Time)
 	t.beginDecoding(i, r)
 	isMisplaced := s.guard.Trips(r.Key)
 	if isMisplaced {

@@ -29,6 +29,9 @@ type nodeCounters struct {
 	isOwn       bool // the operator itself does
 	busy        time.Duration
 	deadLetters int64
+
+	successes    int64 // see Context.Successes
+	hasSuccesses bool
 }
 
 func (t *Context) countersOf(n *graph.Node) *nodeCounters {

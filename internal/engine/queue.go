@@ -35,6 +35,8 @@ type source struct {
 	reader Reader
 	// surveyed is the latest watermark that surveys have given to an internal input; else 0.
 	surveyed int64
+	// timestamps is for failure budgets. A Rollback returns it to the last commit.
+	timestamps recentTimestamps
 
 	// The rest outlives a Rollback.
 

@@ -28,7 +28,7 @@ func LookUpAsync[K comparable, V, R any](
 	_, blocks := t.Sub.Blocks(n)
 	// A result is sent again after an abort, and the next operators may change it.
 	own, copies := copier[R](t, nil)
-	isConsumed := !copies
+	isConsumed, successes := !copies, t.Successes(n)
 	if !blocks {
 		own = func(result R) R { return result }
 	}
@@ -47,6 +47,7 @@ func LookUpAsync[K comparable, V, R any](
 				fail(r, k, v)
 				return
 			}
+			*successes++
 			result, _ := c.Result.(R) // nil for the zero value of an interface
 			next(r, k, own(result))
 		}

@@ -264,7 +264,7 @@ func (q *callQueue) GoOn() {
 		return
 	}
 	*r = q.ready[0].rec()
-	q.task.BeginResult(r, q.ready[0].row.Since)
+	q.task.BeginResult(r, q.ready[0].row.Since, q.ready[0].arrival)
 	q.sendFirst(r)
 }
 
@@ -278,7 +278,7 @@ func (q *callQueue) load(r *engine.Rec) {
 	for name, value := range q.rows.Range(string(callPrefix(q.loaded)), "\x01") {
 		c, isSkipped := q.parse(name, value), false
 		q.loaded, c.hold, c.input = c.number+1, q.backlogHold, -1
-		q.backlogSince = c.row.Since
+		q.backlogSince, c.arrival = c.row.Since, c.row.Time
 		if c.row.Partition == q.task.Partition { // else a savepoint has moved the row
 			c.input, isSkipped = q.task.Origin(c.row.Topic, c.row.Offset)
 		}
@@ -286,7 +286,7 @@ func (q *callQueue) load(r *engine.Rec) {
 			c.origins = q.backlogOrigins()
 		}
 		if *r = c.rec(); isSkipped && !r.Kept {
-			q.task.BeginResult(r, c.row.Since)
+			q.task.BeginResult(r, c.row.Since, c.arrival)
 			q.rows.Delete(name)
 			q.task.Drop(q.skipped, r)
 			return

@@ -30,6 +30,7 @@ type pendingCall struct {
 	source  struct{ key, value []byte }
 	input   int     // -1 if the record is of none of the task's partitions
 	origins []int64 // then, if it is known: see engine.Context.CallOrigins
+	arrival int64   // see engine.Context.ArrivalTime; not stored, so a row has its event time here
 
 	hold       int64        // the watermark at its arrival, and no earlier than that of the record before
 	behind     *pendingCall // the next one whose result must follow this one's
@@ -63,7 +64,7 @@ func CallsLayout(key, value any) state.Layout {
 }
 
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
-	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input}
+	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input, arrival: t.ArrivalTime()}
 	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.CallTime()
 	if r.NullKey {
 		c.flags |= hasNullKey

@@ -61,6 +61,7 @@ type sideJoin[K comparable, V, V2, R any] struct {
 	join             func(*engine.Rec, V, V2) (R, bool)
 	unmatched        func(*engine.Rec, V) (R, bool) // nil if unmatched records are not sent
 	results          []joinResult[R]
+	successes        *int64 // see engine.Context.Successes
 	keyBuf, valueBuf []byte
 }
 
@@ -78,7 +79,7 @@ func JoinStreams[K comparable, V, V2, R any](
 	s := &sideJoin[K, V, V2, R]{
 		StreamJoin: j, half: h, own: own, other: newPartnerValues(other.Value), isNull: IsNull[V](), join: call2(t, n, join),
 		copier: recordCopier[V]{walker: deep.NewWalker(reflect.TypeFor[V]()), serde: own.Value},
-		watch:  newReuseWatch[V](t, n),
+		watch:  newReuseWatch[V](t, n), successes: t.Successes(n),
 	}
 	if own.RawKey || own.RawValue {
 		repairsOf(t).Wanted.Store(true)
@@ -183,6 +184,7 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 		}
 		s.results = append(s.results, joinResult[R]{p.Time, result})
 	}
+	*s.successes += int64(len(s.results))
 	for i := range s.results {
 		s.waits.work.Finish()
 		x := &s.results[i]
@@ -201,6 +203,7 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 func (s *sideJoin[K, V, V2, R]) sendUnmatched(r *engine.Rec, k K, v V) bool {
 	result, done := s.unmatched(r, v)
 	if done {
+		*s.successes++
 		s.Next(r, k, result)
 		s.waits.task.SetNode(s.half.node)
 	}

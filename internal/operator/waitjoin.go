@@ -27,9 +27,10 @@ func JoinWithin[K comparable, V, V2, R any](
 ) (engine.Receive[K, V], engine.Receive[K, Change[V2]], error) {
 	isNull, nulls, recordsIn := IsNull[V](), t.Counter(n, string(processor.NullValue)), t.OwnRecordsIn(n)
 	nullKeys, noRow := newMisses(t, n, processor.NullKey, !o.IsLeft), newMisses(t, n, processor.NoRow, !o.IsLeft)
-	call, found := call2(t, n, f), new(V2)
+	call, found, successes := call2(t, n, f), new(V2), t.Successes(n)
 	join := func(r *engine.Rec, k K, v V, row *V2) {
 		if result, done := call(r, v, row); done {
+			*successes++
 			next(r, k, result)
 		}
 	}
@@ -57,8 +58,7 @@ func JoinWithin[K comparable, V, V2, R any](
 		return is, nil
 	})
 	release := func(r *engine.Rec, k K) {
-		var none V
-		if key, _, err := encodeRecord(&in, k, none, false, true); err == nil {
+		if key, _, err := encodeRecord(&in, k, *new(V), false, true); err == nil {
 			w.release(r, key)
 		} else if engine.IsOutage(err) { // else no record can wait with this key
 			t.Fail("process", n, r, err)
