@@ -296,6 +296,11 @@ var (
 	// that differ from what kolk would create.
 	// Subject: `global table rates`, `topic <name>`
 	TopicSettings = defineWrong("topic-settings", Warning)
+	// A global table may no longer read its topic. It serves the rows that it has, and catches up when
+	// it may read again.
+	// Subject: `updates of global table rates`
+	// See: global-tables.md#watch-the-lag
+	DeniedTopic = define("denied-topic", Info)
 	// Another application may use the name of an internal topic. Only `plan` and `doctor` look for
 	// that.
 	// Subject: `topic <name>`

@@ -73,6 +73,15 @@ var table = []metric{
 		}),
 	counter("kolk_dropped_records_total", "Records that an operator has dropped.",
 		(*view).dropped, "operator", "partition", "reason"),
+	gauge("kolk_global_lag_records",
+		"Offsets of its topic that a global table has yet to apply. Absent while the brokers do not tell the end.",
+		func(v *view) {
+			for _, g := range v.Globals {
+				if g.HasLag {
+					v.set(float64(g.Lag), g.Store.Name)
+				}
+			}
+		}, "store"),
 	gauge("kolk_input_hottest_key_ratio",
 		"Part of a task's recent records that have the most frequent key of the input, from 0 to 1.",
 		(*view).hottestKeys, "topic", "partition"),

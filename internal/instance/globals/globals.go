@@ -70,6 +70,10 @@ func Open(env *worker.Env, decls []*graph.GlobalTable) (*Tables, error) {
 	if err := g.connect(); err != nil {
 		return g, err
 	}
+	for _, t := range g.tables {
+		t.observer.Measured(0, true) // it was just filled
+	}
+	g.done.Go(func() { g.watchLag(decls) })
 	g.done.Go(g.follow)
 	return g, nil
 }
@@ -166,6 +170,7 @@ func (g *Tables) turn() error {
 		return first
 	}
 	for _, t := range g.tables {
+		t.denial.endIfOver(t)
 		if err := t.take(fetches); err != nil {
 			return fmt.Errorf("global table %q: %w", t.Table.Store.Name, err)
 		}
@@ -213,6 +218,13 @@ func (g *Tables) fetchFailed(topic string, p int32, err error) error {
 			return &changelog.TopicError{Topic: topic, Remedy: "create it again",
 				Problem: fmt.Sprintf("it was deleted while a global table follows it (%v)", err)}
 		}
+	case cluster.FetchDenied:
+		for _, t := range g.tables {
+			if t.Table.Topic == topic {
+				t.denial.note(t, err)
+			}
+		}
+		return nil
 	}
 	g.env.Log.Debug("fetch for a global table failed; the client tries again", "topic", topic, "partition", p,
 		"error", err)

@@ -43,6 +43,7 @@ type table struct {
 	hasLostRows bool
 	visible     atomic.Pointer[[]int64] // next, as far as tasks see the records; nil before the first fetch
 	queried     *queried
+	denial      denial
 
 	changes       changes
 	hasListedRows bool // see notifyOfRows

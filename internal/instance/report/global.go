@@ -28,6 +28,8 @@ type GlobalState struct {
 	Store   Store            // its size is that of the table when it was last open
 	Copies  []RestoreState   // one for each partition that is or was copied
 	Dropped map[string]int64 // records that are not rows, by reason
+	Lag     int64            // offsets of the topic that have yet to reach the table and its hooks
+	HasLag  bool             // else Lag is only a lower bound
 }
 
 // Opened says where the rows are from now on; nil before the table is closed.
@@ -51,6 +53,13 @@ func (g *Global) Dropped(reason string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.state.Dropped[reason]++
+}
+
+// Measured sets the lag of the table.
+func (g *Global) Measured(lag int64, isKnown bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.state.Lag, g.state.HasLag = lag, isKnown
 }
 
 // State returns what is known now.

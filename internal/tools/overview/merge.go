@@ -271,11 +271,13 @@ func (f *facts) stores(tasks []Task) []Store {
 	}
 	for _, m := range f.members {
 		for _, g := range m.report.Globals {
-			restores := append(all[g.Name].Restores, g.Restores...)
-			if g.Entries < all[g.Name].Entries {
-				g = all[g.Name]
+			other := all[g.Name]
+			restores := append(other.Restores, g.Restores...)
+			lag, isUnknown := max(other.Lag, g.Lag), other.LagUnknown || g.LagUnknown
+			if g.Entries < other.Entries {
+				g = other
 			}
-			g.Restores = restores
+			g.Restores, g.Lag, g.LagUnknown = restores, lag, isUnknown
 			all[g.Name] = g
 		}
 	}

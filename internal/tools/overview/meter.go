@@ -215,6 +215,11 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 		}
 	}
 	for i, g := range r.Globals {
+		for _, measured := range w.Globals {
+			if measured.Store.Name == g.Name {
+				r.Globals[i].Lag, r.Globals[i].LagUnknown = measured.Lag, !measured.HasLag
+			}
+		}
 		if first := slices.IndexFunc(m.samples, func(s sample) bool { return s.Globals[g.Name] > 0 }); first >= 0 {
 			s := m.samples[first]
 			r.Globals[i].Growth = perSecond(g.Entries-s.Globals[g.Name], float64(time.Now().Unix()-s.Time))

@@ -195,6 +195,10 @@ type Store struct {
 	Growth   float64   `json:"growth"`         // entries per second
 	Bound    int64     `json:"bound,omitzero"` // declared number of entries
 	Restores []Restore `json:"restores"`       // of a global table
+	// Lag is that of a global table, in the instance that is furthest behind. With LagUnknown it is a
+	// lower bound.
+	Lag        int64 `json:"lag,omitzero"`
+	LagUnknown bool  `json:"lag_unknown,omitzero"`
 }
 
 // NodeStats is the work of a node. Counts begin when a task opens.

@@ -177,11 +177,27 @@ func (v *statusVerb) show(s *overview.Status) error {
 			v.Out.Say("")
 		}
 		v.showTasks(s)
+		v.showGlobals(s)
 		v.showCopies(s)
 		v.showSinks(s)
 		v.showHeld(s)
 		v.showPending(s)
 	})
+}
+
+// showGlobals lists the global tables that are behind their topics, or may be.
+func (v *statusVerb) showGlobals(s *overview.Status) {
+	isCurrent := func(st overview.Store) bool { return st.Lag == 0 && !st.LagUnknown }
+	behind := slices.DeleteFunc(slices.Clone(s.Stores), isCurrent)
+	if len(behind) == 0 || v.Out.Format != output.Text {
+		return
+	}
+	v.Out.Say("")
+	table := v.Out.Table("global table", "lag")
+	for _, st := range behind {
+		table.Row(st.Name, v.lag(st.Lag, st.LagUnknown))
+	}
+	table.End()
 }
 
 // lag marks a lag that the brokers have not told. CSV keeps its number, which scripts parse.

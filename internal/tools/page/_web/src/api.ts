@@ -129,6 +129,8 @@ export interface Store {
   growth: number;
   bound?: number;
   restores: Array<Restore>;
+  lag?: number;
+  lag_unknown?: boolean;
 }
 
 export interface NodeStats {

@@ -91,6 +91,8 @@ function application(topology: Topology, tasks: number) {
     bytes: i * 1e7,
     growth: i,
     bound: 1e6,
+    ...(i === 3 && { global: true, lag: 4321 }),
+    ...(i === 4 && { global: true, lag_unknown: true }),
     restores: [],
   }));
   const status: Status = {
@@ -267,6 +269,7 @@ test("300 nodes in 20 connected sub-topologies are one graph", async () => {
 test("sums say that a task is missing, and a store that it exceeds its bound", async () => {
   await show(page, "Stores");
   await says(page.locator("main"), "without 1 of 500 tasks", "190% of 1,000,000 exceeded", "the 5 highest of 20");
+  await says(page.locator("main"), /store-3 global .*? 4,321 30%/, /store-4 global .*? unknown 40%/);
   await audit(page, "Large stores");
 });
 

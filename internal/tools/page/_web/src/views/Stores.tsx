@@ -1,14 +1,21 @@
 import type { Node, Store } from "../api";
-import { bytes, compact, count, duration, percent, unknown } from "../format";
+import { atLeast, bytes, compact, count, duration, percent, unknown } from "../format";
 import { link } from "../route";
 import { Badge, Card, matcher, Meter, Search } from "../ui/parts";
 import { Plot } from "../ui/Plot";
-import { Table } from "../ui/Table";
+import { type Column, Table } from "../ui/Table";
 import { incomplete, type ViewProps } from "./common";
 
 type Row = Store & { node?: Node };
 
 const perMinute = (n?: number | null) => (n ? `${n > 0 ? "+" : "−"}${compact(Math.abs(n) * 60)}/min` : "steady");
+
+const lag: Column<Row> = {
+  title: "Lag",
+  value: (s) => s.lag,
+  format: count,
+  cell: (s) => (!s.global ? "" : s.lag_unknown && !s.lag ? "unknown" : atLeast(s.lag ?? 0, s.lag_unknown)),
+};
 
 export function Stores({ status, topology, history: { data: history } }: ViewProps) {
   const matches = matcher();
@@ -38,6 +45,7 @@ export function Stores({ status, topology, history: { data: history } }: ViewPro
             { title: "Entries", value: (s) => s.entries, format: count },
             { title: "Size", value: (s) => s.bytes, format: bytes },
             { title: "Growth", value: (s) => s.growth, format: perMinute },
+            ...(status.stores.some((s) => s.global) ? [lag] : []),
             { title: "Bound", value: (s) => s.bound && s.entries / s.bound, cell: bound },
             { title: "Retention", value: (s) => s.node?.retention_seconds, format: duration },
             {
