@@ -8,7 +8,6 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"fmt"
-	"math"
 	"reflect"
 	"regexp"
 	"slices"
@@ -126,8 +125,8 @@ func (d *dialect) marshal(enc *jsontext.Encoder, p any) error {
 		return marshalMessage(enc, m)
 	}
 	v := reflect.ValueOf(p).Elem()
-	if v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)) {
-		return enc.WriteToken(jsontext.Float(v.Float())) // "NaN", "Infinity" or "-Infinity"
+	if v.CanFloat() {
+		return marshalNonFinite(enc, v.Float())
 	}
 	if m := d.mirror(v); m != nil {
 		return json.MarshalEncode(enc, m)

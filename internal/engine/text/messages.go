@@ -1,13 +1,22 @@
 package text
 
 import (
+	"bytes"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
+	"errors"
+	"io"
+	"math"
 	"reflect"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/kolkstreams/kolk/internal/engine"
 )
 
 func marshalMessage(enc *jsontext.Encoder, m proto.Message) error {
@@ -18,16 +27,106 @@ func marshalMessage(enc *jsontext.Encoder, m proto.Message) error {
 	return enc.WriteValue(out)
 }
 
-var messageOptions = json.WithMarshalers(json.MarshalToFunc(marshalMessage))
+// marshalMessageOrRaw writes the bytes of a message that JSON cannot hold, such as an Any of an
+// unknown type. An error would fail the query for all other rows too.
+func marshalMessageOrRaw(enc *jsontext.Encoder, m proto.Message) error {
+	if marshalMessage(enc, m) == nil {
+		return nil
+	}
+	encoded, err := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(m)
+	if err != nil {
+		return err
+	}
+	return enc.WriteValue(Raw(encoded))
+}
+
+// marshalNonFinite writes "NaN", "Infinity" or "-Infinity", and leaves other numbers to the caller.
+func marshalNonFinite[F float32 | float64](enc *jsontext.Encoder, number F) error {
+	if f := float64(number); math.IsNaN(f) || math.IsInf(f, 0) {
+		return enc.WriteToken(jsontext.Float(f))
+	}
+	return errors.ErrUnsupported
+}
+
+var (
+	messageOptions = json.WithMarshalers(json.MarshalToFunc(marshalMessageOrRaw))
+	structOptions  = json.WithMarshalers(json.JoinMarshalers(
+		json.MarshalToFunc(marshalNonFinite[float32]), json.MarshalToFunc(marshalNonFinite[float64])))
+)
 
 // QueryOptions returns the options with which the HTTP API writes the values of a serde. Messages
 // of a schema registry stay Go structs there, because clients rely on that.
 func QueryOptions(serdeName string) json.Options {
-	if strings.Contains(serdeName, "plain-protobuf") {
+	switch {
+	case strings.Contains(serdeName, "plain-protobuf"):
 		return messageOptions
+	case strings.Contains(serdeName, "protobuf"):
+		return structOptions
 	}
 	return json.JoinOptions()
 }
+
+// Loses reports whether Parse would not get the Protobuf messages in src back from shown, which is
+// their JSON.
+func (c *Codec) Loses(src []byte, shown jsontext.Value) bool {
+	isProtobuf := strings.Contains(c.format, "protobuf") || c.goType.Implements(reflect.TypeFor[proto.Message]())
+	if src == nil || !isProtobuf || bytes.Equal(shown, Raw(src)) {
+		return false
+	}
+	// The JSON of a google.protobuf.Value can look like Raw, or like a delete.
+	if _, looksRaw, _ := parseRaw(shown); looksRaw || string(shown) == "null" {
+		return true
+	}
+	v, err := c.Decode(src)
+	return err == nil && hasUnknownFields(v)
+}
+
+// parseWith is Parse, except that it takes the value in whole if shown is still the JSON of whole.
+// So an edit of shown wins, but not another order of members or spelling of numbers.
+func (c *Codec) parseWith(shown jsontext.Value, whole []byte) ([]byte, error) {
+	if whole == nil {
+		return c.Parse(shown)
+	}
+	was, err := c.JSON(whole)
+	if engine.IsOutage(err) { // Parse may succeed, and would lose a part of the value
+		return nil, err
+	}
+	if err != nil || !isSameJSON(was, shown) {
+		return c.Parse(shown)
+	}
+	v, err := c.Decode(whole)
+	if err != nil {
+		return nil, err
+	}
+	return c.Encode(v) // whole may have the schema id of another topic
+}
+
+func isSameJSON(a, b jsontext.Value) bool {
+	a, b = a.Clone(), b.Clone()
+	errA, errB := a.Canonicalize(), b.Canonicalize()
+	return errA == nil && errB == nil && bytes.Equal(a, b)
+}
+
+var errUnknownFields = errors.New("the message has unknown fields")
+
+// hasUnknownFields reports whether a message in v has fields that protojson silently leaves out.
+// The JSON encoder only serves to find the messages behind pointers and in slices.
+func hasUnknownFields(v any) bool {
+	return errors.Is(json.MarshalWrite(io.Discard, v, findUnknownFields), errUnknownFields)
+}
+
+var findUnknownFields = json.WithMarshalers(json.MarshalToFunc(func(enc *jsontext.Encoder, m proto.Message) error {
+	err := protorange.Range(m.ProtoReflect(), func(path protopath.Values) error { // also opens each Any
+		if nested, ok := path.Index(-1).Value.Interface().(protoreflect.Message); ok && len(nested.GetUnknown()) > 0 {
+			return errUnknownFields
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return enc.WriteToken(jsontext.Null)
+}))
 
 // Equal is reflect.DeepEqual, except that it compares Protobuf messages, also in a slice, by their
 // content. Their hidden fields change when they are encoded or decoded.

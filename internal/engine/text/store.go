@@ -31,6 +31,8 @@ type Row struct {
 	End     time.Time      `json:"end,omitzero"`
 	Value   jsontext.Value `json:"value"`
 	Time    time.Time      `json:"time,omitzero"`
+	// Bytes is the encoded value. Only an export has it, and only if Value lacks a part of it.
+	Bytes []byte `json:"bytes,omitzero"`
 }
 
 func newStore(ctx context.Context, d *state.Decl, at serde.Target) *Store {
@@ -91,7 +93,7 @@ func (s *Store) Record(r Row) (key, value []byte, at int64, err error) {
 		err = errors.New("the key is null: give a key")
 	}
 	if err == nil {
-		value, err = s.Value.Parse(r.Value)
+		value, err = s.Value.parseWith(r.Value, r.Bytes)
 	}
 	if err != nil {
 		return nil, nil, 0, s.wrap(err)

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -143,6 +144,9 @@ func Export(ctx context.Context, s *savepoint.Savepoint, store *text.Store, memo
 		row, err := store.Row(key[head:], value, int64(be.Uint64(sorted)))
 		if err != nil && t.Role == savepoint.Changelog { // else it is a skipped record, and has raw bytes
 			return fmt.Errorf("export row %s: %w", row.Key, err)
+		}
+		if store.Value.Loses(value, row.Value) {
+			row.Bytes = bytes.Clone(value)
 		}
 		return visit(row)
 	})
