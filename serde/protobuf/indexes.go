@@ -60,11 +60,15 @@ func (x *indexes) prefix() (b []byte, notice func()) {
 	if isFirst(path) {
 		return []byte{0}, notice
 	}
-	b = binary.AppendVarint(b, int64(len(path)))
+	return longForm(path), notice
+}
+
+func longForm(path []int) []byte {
+	b := binary.AppendVarint(nil, int64(len(path)))
 	for _, i := range path {
 		b = binary.AppendVarint(b, int64(i))
 	}
-	return b, notice
+	return b
 }
 
 // isFirst reports whether path is the first message of a file, which has a short form.
@@ -72,6 +76,8 @@ func isFirst(path []int) bool { return len(path) == 1 && path[0] == 0 }
 
 // deepest is the maximum number of message indexes in a record.
 const deepest = 64
+
+var errNoIndexes = errors.New("no list of message indexes follows the id of the schema")
 
 // cut returns the bytes after the message indexes, or an error if they name another message.
 func (x *indexes) cut(src []byte) ([]byte, error) {
@@ -81,28 +87,33 @@ func (x *indexes) cut(src []byte) ([]byte, error) {
 	got, rest, err := new(sr.ConfluentHeader).DecodeIndex(src, deepest)
 	switch {
 	case err != nil:
-		return nil, errors.New("no list of message indexes follows the id of the schema")
+		return nil, errNoIndexes
 	case slices.Equal(got, x.confluent):
 		return rest, nil
 	case slices.Equal(got, x.legacy):
 		x.readLegacy()
 		return rest, nil
 	}
+	return nil, otherMessage(x.at.Encoding, x.message.ParentFile(), got, x.message.FullName())
+}
+
+// otherMessage returns the error for message indexes that are not those of a wanted message.
+func otherMessage(e usertopic.Encoding, file scope, got []int, wanted ...protoreflect.FullName) error {
 	var confluent, legacy string
-	if x.at.Encoding != usertopic.Legacy {
-		confluent = messageAt(x.message.ParentFile(), got, false)
+	if e != usertopic.Legacy {
+		confluent = messageAt(file, got, false)
 	}
-	if x.at.Encoding != usertopic.Confluent {
-		legacy = messageAt(x.message.ParentFile(), got, true)
+	if e != usertopic.Confluent {
+		legacy = messageAt(file, got, true)
 	}
 	switch {
 	case confluent == "" && legacy == "":
-		return nil, fmt.Errorf("the record names message %v of its schema, which does not exist", got)
-	case confluent == string(x.message.FullName()):
-		return nil, fmt.Errorf("the record is a %s, or a %s if the message indexes count the entries of maps: %s",
+		return fmt.Errorf("the record names message %v of its schema, which does not exist", got)
+	case slices.Contains(wanted, protoreflect.FullName(confluent)):
+		return fmt.Errorf("the record is a %s, or a %s if the message indexes count the entries of maps: %s",
 			confluent, legacy, usertopic.ChooseEncoding)
 	}
-	return nil, fmt.Errorf("the record is a %s", cmp.Or(legacy, confluent))
+	return fmt.Errorf("the record is a %s", cmp.Or(legacy, confluent))
 }
 
 // place returns the message indexes, which identify a message in its file. For example, [2 0] is

@@ -104,20 +104,43 @@ func (f format[M]) Encoder(_, with registry.Schema) (func(dst []byte, v M) ([]by
 	if err != nil {
 		return nil, err
 	}
-	registered, err := find(with, m.FullName())
+	prefix, notice, err := prefixIn(f.at, with, m)
 	if err != nil {
 		return nil, err
 	}
-	if err := holds(registered, m); err != nil {
-		return nil, err
-	}
-	prefix, notice := indexesOf(f.at, registered).prefix()
-	// Maps are written in the order of their keys, so that equal values have equal bytes.
-	options := proto.MarshalOptions{Deterministic: true}
 	return func(dst []byte, v M) ([]byte, error) {
 		notice()
-		return options.MarshalAppend(append(dst, prefix...), v)
+		return sorted.MarshalAppend(append(dst, prefix...), v)
 	}, nil
+}
+
+// sorted writes maps in the order of their keys, so that equal values have equal bytes.
+var sorted = proto.MarshalOptions{Deterministic: true}
+
+// prefixIn returns the results of indexes.prefix for m in a schema, which must hold m.
+func prefixIn(
+	at usertopic.Binding, with registry.Schema, m protoreflect.MessageDescriptor,
+) (prefix []byte, notice func(), err error) {
+	registered, err := find(with, m.FullName())
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := holds(registered, m); err != nil {
+		return nil, nil, err
+	}
+	prefix, notice = indexesOf(at, registered).prefix()
+	return prefix, notice, nil
+}
+
+// checkReads is reads, with a notice for data that m would miss without an error.
+func checkReads(at usertopic.Binding, m, written protoreflect.MessageDescriptor) error {
+	if err := reads(m, written); err != nil {
+		return err
+	}
+	if problem := unread(m, written, map[pair]bool{}); problem != "" {
+		at.Topic.Notice("names", problem, "generate the Go type from the registered schema: fields are matched by number")
+	}
+	return nil
 }
 
 // Decoder implements registry.Format. The writer's message must have the same full name.
@@ -130,11 +153,8 @@ func (f format[M]) Decoder(_, writer registry.Schema) (func(src []byte) (M, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := reads(m, written); err != nil {
+	if err := checkReads(f.at, m, written); err != nil {
 		return nil, err
-	}
-	if problem := unread(m, written, map[pair]bool{}); problem != "" {
-		f.at.Topic.Notice("names", problem, "generate the Go type from the registered schema: fields are matched by number")
 	}
 	indexes := indexesOf(f.at, written)
 	var null M

@@ -30,27 +30,39 @@ func schemaOf(file protoreflect.FileDescriptor) (s registry.Schema, err error) {
 		return s, fmt.Errorf("print %s: %w", file.Path(), err)
 	}
 	for i := range file.Imports().Len() {
-		path := file.Imports().Get(i).Path()
-		if strings.HasPrefix(path, standard) {
-			continue
-		}
-		imported, err := schemaOf(file.Imports().Get(i))
-		if err != nil {
+		if s.References, err = appendReference(s.References, file.Imports().Get(i)); err != nil {
 			return s, err
 		}
-		s.References = append(s.References, registry.Reference{Name: path, Schema: imported})
 	}
 	return s, nil
 }
 
-// find returns the message with this name in a schema.
-func find(s registry.Schema, name protoreflect.FullName) (protoreflect.MessageDescriptor, error) {
+// appendReference appends the reference for an imported file, unless every registry has the file.
+func appendReference(all []registry.Reference, file protoreflect.FileDescriptor) ([]registry.Reference, error) {
+	if strings.HasPrefix(file.Path(), standard) {
+		return all, nil
+	}
+	imported, err := schemaOf(file)
+	return append(all, registry.Reference{Name: file.Path(), Schema: imported}), err
+}
+
+// fileOf parses a schema of a registry.
+func fileOf(s registry.Schema) (protoreflect.FileDescriptor, error) {
 	file, err := parse(mainFile, s, new(protoregistry.Files), true)
 	if err != nil {
 		file, err = parse(mainFile, s, new(protoregistry.Files), false)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", usertopic.ErrSchema, err)
+	}
+	return file, nil
+}
+
+// find returns the message with this name in a schema.
+func find(s registry.Schema, name protoreflect.FullName) (protoreflect.MessageDescriptor, error) {
+	file, err := fileOf(s)
+	if err != nil {
+		return nil, err
 	}
 	if m := within(file, name); m != nil {
 		return m, nil
