@@ -10,14 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"io/fs"
 	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 
-	"github.com/kolkstreams/kolk/integration/maven"
+	"github.com/kolkstreams/kolk/integration/pip"
 )
 
 const duckDB = "2.0.1"
@@ -87,7 +86,7 @@ type verdict struct {
 
 // StartJudge installs DuckDB into the cache unless it is there, and starts it. Its files go to dir.
 func StartJudge(ctx context.Context, dir string) (*Judge, error) {
-	packages, err := installDuckDB(ctx)
+	packages, err := pip.Install(ctx, "duckdb", duckDB)
 	if err != nil {
 		return nil, fmt.Errorf("install DuckDB, which needs python3 with pip: %w", err)
 	}
@@ -98,32 +97,6 @@ func StartJudge(ctx context.Context, dir string) (*Judge, error) {
 		return nil, err
 	}
 	return &Judge{process: p, dir: dir, seed: maphash.MakeSeed(), right: map[verdict]int{}}, nil
-}
-
-func installDuckDB(ctx context.Context) (dir string, err error) {
-	cache, err := maven.CacheDir()
-	if err != nil {
-		return "", err
-	}
-	python, err := command(ctx, "", "python3", "-c", "import sys; print(sys.implementation.cache_tag)")
-	if err != nil {
-		return "", err
-	}
-	dir = filepath.Join(cache, "duckdb-"+duckDB+"-"+python)
-	if _, err := os.Stat(dir); err == nil {
-		return dir, nil
-	}
-	aside := fmt.Sprint(dir, "-installing-", os.Getpid()) // an interrupted one must not look finished
-	defer os.RemoveAll(aside)
-	if _, err := command(ctx, "", "python3", "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target",
-		aside,
-		"duckdb=="+duckDB); err != nil {
-		return "", err
-	}
-	if err := os.Rename(aside, dir); err != nil && !errors.Is(err, fs.ErrExist) {
-		return "", err
-	}
-	return dir, nil
 }
 
 // Close ends DuckDB.
