@@ -1,10 +1,22 @@
 package protobuf
 
 import (
+	"encoding/base64"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
+
+// serialized returns the file whose descriptor a schema has in base64, or nil. Confluent's Python
+// client registers that form. Confluent's registry turns it into text, but Apicurio keeps it.
+func serialized(text string) *descriptorpb.FileDescriptorProto {
+	file := new(descriptorpb.FileDescriptorProto)
+	if b, err := base64.StdEncoding.DecodeString(text); err != nil || len(b) == 0 || proto.Unmarshal(b, file) != nil {
+		return nil
+	}
+	return file
+}
 
 // relax removes from a file what a registry does not check, and what does not matter for the bytes
 // of a message.

@@ -2,6 +2,7 @@ package protobuf_test
 
 import (
 	"cmp"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -34,6 +36,21 @@ func produced[M proto.Message](t *testing.T, schema string, opts ...registry.Opt
 		t.Fatal(err)
 	}
 	return s, &notices
+}
+
+func TestSchemaMayBeADescriptorInBase64(t *testing.T) {
+	descriptor, err := proto.Marshal(protodesc.ToFileDescriptorProto(File_shop_customer_proto))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const record = firstID + "\x00\x0a\x03Ada"
+	s, _ := produced[*Customer](t, base64.StdEncoding.EncodeToString(descriptor))
+	if got, err := s.Decode([]byte(record)); err != nil || got.Name != "Ada" {
+		t.Errorf("read %v, %v", got, err)
+	}
+	if got, err := s.Encode(nil, &Customer{Name: "Ada"}); string(got) != record {
+		t.Errorf("wrote %q, %v", got, err)
+	}
 }
 
 func TestMessageIndexesAfterAMap(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -87,8 +88,24 @@ func parse(
 			return nil, err
 		}
 	}
+	descriptor, err := descriptorOf(path, s.Text, strict)
+	if err != nil {
+		return nil, err
+	}
+	file, err := protodesc.FileOptions{AllowUnresolvable: true}.New(descriptor, resolver{files})
+	if err != nil {
+		return nil, err
+	}
+	return file, files.RegisterFile(file)
+}
+
+func descriptorOf(path, text string, strict bool) (*descriptorpb.FileDescriptorProto, error) {
+	if descriptor := serialized(text); descriptor != nil && !strict {
+		descriptor.Name = &path
+		return descriptor, nil
+	}
 	errs := reporter.NewHandler(nil)
-	tree, err := parser.Parse(path, strings.NewReader(s.Text), errs)
+	tree, err := parser.Parse(path, strings.NewReader(text), errs)
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +119,7 @@ func parse(
 	if _, err := options.InterpretUnlinkedOptions(parsed); err != nil {
 		return nil, err
 	}
-	file, err := protodesc.FileOptions{AllowUnresolvable: true}.New(parsed.FileDescriptorProto(), resolver{files})
-	if err != nil {
-		return nil, err
-	}
-	return file, files.RegisterFile(file)
+	return parsed.FileDescriptorProto(), nil
 }
 
 // resolver finds imported files and types: in the references, and in the standard files of this
