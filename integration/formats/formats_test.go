@@ -42,7 +42,7 @@ import (
 //go:embed pom.xml src
 var files embed.FS
 
-// program is the Java program, which answers one request after another.
+// program is the Java or Python program, which answers one request after another.
 type program struct {
 	t   *testing.T
 	in  io.Writer
@@ -59,7 +59,11 @@ func start(t *testing.T, url string) program {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classpath, "formats.Main", url)
+	return startProgram(t, exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classpath, "formats.Main", url))
+}
+
+func startProgram(t *testing.T, cmd *exec.Cmd) program {
+	t.Helper()
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -93,7 +97,7 @@ func (p program) ask(request ...string) string {
 	}
 	answer, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "ok\t")
 	if !ok {
-		p.t.Fatalf("Java, %s: %s", request[0], line)
+		p.t.Fatalf("request %s: %s", request[0], line)
 	}
 	return answer
 }
@@ -173,7 +177,7 @@ func things() map[string]example {
 
 var rats = cmp.Comparer(func(a, b *big.Rat) bool { return a == b || a != nil && b != nil && a.Cmp(b) == 0 })
 
-func TestRecordsAreThoseOfJava(t *testing.T) {
+func TestRecordsAreThoseOfJavaAndPython(t *testing.T) {
 	r := registry.Start(t)
 	reg, err := kolkregistry.New(r.URL)
 	if err != nil {
@@ -188,6 +192,7 @@ func TestRecordsAreThoseOfJava(t *testing.T) {
 		t.Run("Avro, "+name, func(t *testing.T) { avroAsInJava(t, reg, client, java, strings.ReplaceAll(name, " ", "-"), c) })
 	}
 	t.Run("Protobuf", func(t *testing.T) { protobufAsInJava(t, reg, client, java) })
+	t.Run("several types, with Python", func(t *testing.T) { severalTypesAsInPython(t, reg, startPython(t, r.URL)) })
 }
 
 func avroAsInJava(t *testing.T, reg *kolkregistry.Registry, client *sr.Client, java program, name string, c example) {
@@ -257,13 +262,7 @@ func protobufAsInJava(t *testing.T, reg *kolkregistry.Registry, client *sr.Clien
 		At: &timestamppb.Timestamp{Seconds: 1, Nanos: 2}, Maybe: &maybe,
 		Choice: &Kinds_Nested_{Nested: &Kinds_Nested{Name: "n"}}, Part: &Part{Number: 9},
 	}
-	set, err := proto.Marshal(&descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{
-		protodesc.ToFileDescriptorProto(timestamppb.File_google_protobuf_timestamp_proto),
-		protodesc.ToFileDescriptorProto(File_parts_part_proto), protodesc.ToFileDescriptorProto(File_kinds_proto),
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	set := descriptors(t)
 	for _, v := range []*Kinds{value, {}} {
 		ours, err := topic.Record("k", v)
 		if err != nil {
@@ -302,4 +301,16 @@ func protobufAsInJava(t *testing.T, reg *kolkregistry.Registry, client *sr.Clien
 			t.Errorf("kolk writes\n%x, Java\n%x", ours.Value, theirs)
 		}
 	}
+}
+
+// descriptors returns the .proto files as a FileDescriptorSet.
+func descriptors(t *testing.T) []byte {
+	set, err := proto.Marshal(&descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{
+		protodesc.ToFileDescriptorProto(timestamppb.File_google_protobuf_timestamp_proto),
+		protodesc.ToFileDescriptorProto(File_parts_part_proto), protodesc.ToFileDescriptorProto(File_kinds_proto),
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return set
 }

@@ -25,7 +25,8 @@
 //   - Invalid defaults and aliases in the writer's schema are ignored, as a registry ignores them.
 //
 // If the schema of a topic is a union of records, the Go type has the name of one of them, or a
-// pointer field with the name of each. docs/formats.md has the details.
+// pointer field with the name of each. If each type has its own schema, use OneOf. docs/formats.md
+// has the details.
 //
 // # Values without a Go type
 //

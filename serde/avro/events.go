@@ -91,11 +91,11 @@ func haveCommonField(a, b *node) bool {
 // eventField returns the field of o for the record r, if all its fields are optional records.
 func eventField(types map[string]*node, o, r *node) (found *avro.SchemaField) {
 	for i, f := range o.Fields {
-		records := recordsOf(types, &f.Type)
-		if len(records) != 1 || len(notNull(&f.Type)) != 1 {
+		record := optionalRecord(types, &f.Type)
+		if record == nil {
 			return nil
 		}
-		if slices.Contains(records[0].Aliases, fullName(r)) || found == nil && fold.Equal(f.Name, shortName(r)) {
+		if slices.Contains(record.Aliases, fullName(r)) || found == nil && fold.Equal(f.Name, shortName(r)) {
 			found = &o.Fields[i]
 		}
 	}

@@ -24,7 +24,7 @@ func (plain[M]) Encode(dst []byte, m M) ([]byte, error) {
 	if serde.IsNil(m) {
 		return nil, nil
 	}
-	return sorted.MarshalAppend(notNull(dst), m)
+	return deterministic.MarshalAppend(notNull(dst), m)
 }
 
 func (plain[M]) Decode(src []byte) (M, error) { return unmarshal[M](src, proto.UnmarshalOptions{}) }

@@ -130,6 +130,12 @@ func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
 		return nil, fmt.Errorf("schema of %s for topic %s: %w", b.typeName(), b.at.Topic, err)
 	}
 	s := newBound(b.client, b.format, b.own, b.at.Key)
+	switch f, isOneOf := b.format.(oneOfFormat[T]); {
+	case isOneOf && b.at.Key:
+		return nil, fmt.Errorf("keys of topic %s, type %s: %w", b.at.Topic, b.typeName(), errOneOfKey)
+	case isOneOf && b.at.Use != serde.Owns:
+		return s, b.bindTypes(ctx, f, s)
+	}
 	b.subject = topicSubject(b.at.Topic, b.at.Key)
 	if b.at.Use != serde.Owns {
 		b.subject = b.set.subjectOf(b.at.Topic, b.at.Key, b.name)

@@ -160,7 +160,8 @@ func ByTopic() Option { return func(s *settings) { s.naming = nil } }
 
 // ByRecord names subjects "<type>", with the full name of the type in the schema, like Confluent's
 // RecordNameStrategy. So a topic may hold several types of records. A serde reads those of its own
-// type, by the name without the namespace. Others are failed records.
+// type, by the name without the namespace. Others are failed records. avro.OneOf and protobuf.OneOf
+// read several types.
 func ByRecord() Option { return func(s *settings) { s.naming = &byRecord } }
 
 // ByTopicAndRecord names subjects "<topic>-<type>", like Confluent's TopicRecordNameStrategy. It

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -16,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/kolkstreams/kolk/internal/codec/oneof"
 	"github.com/kolkstreams/kolk/internal/engine"
 )
 
@@ -128,8 +130,9 @@ var findUnknownFields = json.WithMarshalers(json.MarshalToFunc(func(enc *jsontex
 	return enc.WriteToken(jsontext.Null)
 }))
 
-// Equal is reflect.DeepEqual, except that it compares Protobuf messages, also in a slice, by their
-// content. Their hidden fields change when they are encoded or decoded.
+// Equal is reflect.DeepEqual, except that it compares Protobuf messages, also in a slice or in the
+// struct of protobuf.OneOf, by their content. Their hidden fields change when they are encoded or
+// decoded.
 func Equal(a, b any) bool {
 	if reflect.DeepEqual(a, b) {
 		return true
@@ -143,11 +146,35 @@ func Equal(a, b any) bool {
 		return isGenerated && proto.Equal(m, b.(proto.Message))
 	}
 	x, y := reflect.ValueOf(a), reflect.ValueOf(b)
+	if isOneOf(x.Type()) {
+		return equalFields(reflect.Indirect(x), reflect.Indirect(y))
+	}
 	if x.Kind() != reflect.Slice || x.Len() != y.Len() || x.IsNil() != y.IsNil() {
 		return false
 	}
 	for i := range x.Len() {
 		if !Equal(x.Index(i).Interface(), y.Index(i).Interface()) {
+			return false
+		}
+	}
+	return true
+}
+
+// isOneOf reports whether a type fits protobuf.OneOf.
+func isOneOf(t reflect.Type) bool {
+	fields, err := oneof.FieldsOf(t)
+	return err == nil && !slices.ContainsFunc(fields, func(f reflect.StructField) bool {
+		return !f.Type.Implements(reflect.TypeFor[proto.Message]())
+	})
+}
+
+func equalFields(x, y reflect.Value) bool {
+	if !x.IsValid() || !y.IsValid() { // one is a nil pointer
+		return false
+	}
+	for i := range x.NumField() {
+		a, b := x.Field(i), y.Field(i)
+		if a.IsNil() != b.IsNil() || !Equal(a.Interface(), b.Interface()) {
 			return false
 		}
 	}

@@ -102,7 +102,7 @@ var foreign = map[string]rule{
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
 		production: "debezium internal/tools/dev internal/tools/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
-		tests:      "internal/testing/apptest",
+		tests:      "internal/testing/apptest internal/testing/plainproto",
 	},
 	"github.com/twmb/avro":          {production: "serde/avro"},
 	"github.com/dgraph-io":          {production: "internal/state/scratch internal/state/sst store/badgerstore"},

@@ -1,0 +1,309 @@
+package avro
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/avro"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/kolkstreams/kolk/internal/codec/fold"
+	"github.com/kolkstreams/kolk/internal/codec/oneof"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/registry"
+)
+
+// OneOf returns the serde for the values of a topic with several types of records, each with its
+// own schema and subject. T is a struct with a pointer field for each type, or a pointer to such a
+// struct. Exactly one field is set.
+//
+//	type Event struct {
+//		Created *Created `avro:",type-alias=shop.Created"`
+//		Deleted *Deleted `avro:",type-alias=shop.Deleted"`
+//	}
+//	events := avro.OneOf[Event](reg, registry.ByTopicAndRecord())
+//
+// The first type-alias is the full name of the type, and so a part of its subject. Further ones are
+// only read. A field without any reads the type of its name in every namespace, and writes it
+// without one. A record of another type fails. registry.WithSchema takes a JSON array with the
+// schema of each type.
+//
+// Changelogs and repartition topics have one schema for all of T, as with For.
+func OneOf[T any](reg *registry.Registry, opts ...registry.Option) serde.Serde[T] {
+	return registry.Serde(reg, registry.Format[T](oneOf[T]{}), opts...)
+}
+
+// oneOf implements registry.Format. Its own schema is the holder: a record with an optional field
+// for each type, in the order of T.
+type oneOf[T any] struct{ typed[T] }
+
+func (oneOf[T]) BoundTo(at usertopic.Binding) registry.Format[T] { return oneOf[T]{typed[T]{at}} }
+
+func (f oneOf[T]) Own(given registry.Schema) (own registry.Schema, name string, err error) {
+	s, err := oneof.Of[T]()
+	if err == nil && given.Text != "" {
+		given, err = holderOf(s.Fields(), given)
+	}
+	if err == nil {
+		own, name, err = f.typed.Own(given)
+	}
+	if err == nil {
+		_, err = membersOf(s.Fields(), own)
+	}
+	return own, name, err
+}
+
+// Types implements the registry's oneOfFormat.
+func (f oneOf[T]) Types(own registry.Schema) (all []registry.Format[T], chosen func(T) (int, error), err error) {
+	s, members, err := f.members(own)
+	for _, m := range members {
+		all = append(all, oneType[T]{f.typed, m})
+	}
+	return all, s.Chosen, err
+}
+
+func (oneOf[T]) members(own registry.Schema) (s oneof.Struct[T], all []*member, err error) {
+	if s, err = oneof.Of[T](); err == nil {
+		all, err = membersOf(s.Fields(), own)
+	}
+	return s, all, err
+}
+
+func (f oneOf[T]) Encoder(own, with registry.Schema) (func([]byte, T) ([]byte, error), error) {
+	s, err := oneof.Of[T]()
+	if err != nil {
+		return nil, err
+	}
+	encode, err := f.typed.Encoder(own, with)
+	return func(dst []byte, v T) ([]byte, error) {
+		if _, err := s.Chosen(v); err != nil {
+			return dst, err
+		}
+		return encode(dst, v)
+	}, err
+}
+
+// Decoder takes a holder, or the schema of one type. A store reads both if its source is its
+// changelog.
+func (f oneOf[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error), error) {
+	s, members, err := f.members(own)
+	if err != nil {
+		return nil, err
+	}
+	o, w, err := parseBoth(own, writer)
+	if err != nil {
+		return nil, err
+	}
+	r := w.Root()
+	lacking, isHolder := lackingTypes(o.Root(), r)
+	switch m := memberFor(members, r); {
+	case isHolder && fullName(r) == fullName(o.Root()): // first, because T may have the name of a field
+	case m != nil:
+		return oneType[T]{f.typed, m}.Decoder(own, writer)
+	case !isHolder || !f.at.Owned: // in its own topics, T may have had another name
+		return nil, oneof.NoField(cmp.Or(fullName(r), r.Type))
+	}
+	decode, err := f.typed.Decoder(own, writer)
+	if err != nil || len(lacking) == 0 {
+		return decode, err
+	}
+	errLacking := oneof.Lacks(f.at.State, lacking...)
+	return func(src []byte) (T, error) {
+		v, err := decode(src)
+		if err != nil {
+			return v, err
+		}
+		if _, err := s.Chosen(v); err != nil { // Avro has skipped the field that was set
+			return v, errLacking
+		}
+		return v, nil
+	}, nil
+}
+
+// lackingTypes returns the types that the holder r has and the holder o does not have. r counts as
+// a holder if it only has optional records, and o reads one of them.
+func lackingTypes(o, r *node) (names []string, isHolder bool) {
+	all := types(r)
+	for _, f := range r.Fields {
+		record := optionalRecord(all, &f.Type)
+		if record == nil {
+			return nil, false
+		}
+		reads := func(g avro.SchemaField) bool { return g.Name == f.Name || slices.Contains(g.Aliases, f.Name) }
+		if !slices.ContainsFunc(o.Fields, reads) {
+			names = append(names, writtenName(f.Name, record.Aliases, record))
+		}
+	}
+	return names, len(names) < len(r.Fields)
+}
+
+// oneType is the registry.Format of the values in which one field is set.
+type oneType[T any] struct {
+	format typed[T]
+	member *member
+}
+
+func (f oneType[T]) String() string                    { return f.format.String() }
+func (oneType[T]) SameBytes(a, b registry.Schema) bool { return sameBytes(a, b) }
+
+func (f oneType[T]) Own(registry.Schema) (registry.Schema, string, error) { return f.member.schema() }
+
+func (f oneType[T]) Encoder(_, with registry.Schema) (func([]byte, T) ([]byte, error), error) {
+	o, w, err := f.member.held(with)
+	if err != nil {
+		return nil, err
+	}
+	return f.format.encoder(o, w)
+}
+
+func (f oneType[T]) Decoder(_, writer registry.Schema) (func([]byte) (T, error), error) {
+	o, w, err := f.member.held(writer)
+	if err != nil {
+		return nil, err
+	}
+	return f.format.decoder(o, w)
+}
+
+// member is a field of a struct of OneOf.
+type member struct {
+	field   string   // its name in Avro
+	aliases []string // the full names of its type, from the tag
+	record  *node
+}
+
+func newMember(f reflect.StructField) *member {
+	tag := strings.Split(f.Tag.Get("avro"), ",")
+	m := &member{field: cmp.Or(tag[0], f.Name)}
+	for _, option := range tag[1:] {
+		if alias, ok := strings.CutPrefix(option, "type-alias="); ok {
+			m.aliases = append(m.aliases, alias)
+		}
+	}
+	return m
+}
+
+// membersOf pairs the fields of a struct with the records in its holder.
+func membersOf(fields []reflect.StructField, holder registry.Schema) (all []*member, err error) {
+	parsed, err := parse(holder)
+	if err != nil {
+		return nil, err
+	}
+	root := parsed.Root()
+	known := types(root)
+	for i, f := range fields {
+		m := newMember(f)
+		if i < len(root.Fields) && root.Fields[i].Name == m.field {
+			m.record = optionalRecord(known, &root.Fields[i].Type)
+		}
+		if m.record == nil {
+			return nil, fmt.Errorf("field %s is no record in Avro: OneOf needs a record for each field", f.Name)
+		}
+		all = append(all, m)
+	}
+	return all, nil
+}
+
+// holderOf returns the holder for the schemas of WithSchema.
+func holderOf(fields []reflect.StructField, given registry.Schema) (registry.Schema, error) {
+	parsed, err := parse(given)
+	if err != nil {
+		return given, err
+	}
+	union := parsed.Root()
+	records, holder := recordsOf(types(union), union), node{Type: "record", Name: "OneOf"}
+	for _, f := range fields {
+		m := newMember(f)
+		i := slices.IndexFunc(records, m.isFor)
+		if i < 0 {
+			return given, fmt.Errorf("the given schema has no record for field %s: give a JSON array with the "+
+				"schema of each type", f.Name)
+		}
+		holder.Fields = append(holder.Fields, avro.SchemaField{Name: m.field, HasDefault: true,
+			Type: node{Type: "union", Branches: []node{{Type: "null"}, *records[i]}}})
+	}
+	s, err := holder.Schema(anyName)
+	if err != nil {
+		return given, err
+	}
+	return registry.Schema{Text: s.String()}, nil
+}
+
+// optionalRecord returns the record of a union with null, or nil if n is another type.
+func optionalRecord(types map[string]*node, n *node) *node {
+	if records := recordsOf(types, n); len(records) == 1 && len(notNull(n)) == 1 {
+		return records[0]
+	}
+	return nil
+}
+
+// memberFor returns the member that reads a type, or nil. A full name wins over a short one.
+func memberFor(all []*member, r *node) (found *member) {
+	for _, m := range all {
+		if m.isFor(r) && (found == nil || len(m.aliases) > 0) {
+			found = m
+		}
+	}
+	return found
+}
+
+func (m *member) isFor(r *node) bool {
+	if len(m.aliases) > 0 {
+		return r.Type == "record" && slices.Contains(m.aliases, fullName(r))
+	}
+	return r.Type == "record" && fold.Equal(m.field, shortName(r))
+}
+
+// writtenName returns the full name of the type in a field of a holder.
+func writtenName(field string, aliases []string, record *node) string {
+	switch {
+	case fullName(record) != shortName(record): // only a given schema has a namespace
+		return fullName(record)
+	case len(aliases) > 0:
+		return aliases[0]
+	}
+	return field
+}
+
+// schema returns the schema of the member's type alone, and its full name.
+func (m *member) schema() (registry.Schema, string, error) {
+	s, err := m.record.Schema(anyName)
+	if err != nil {
+		return registry.Schema{}, "", err
+	}
+	text, was, name := s.String(), fullName(m.record), writtenName(m.field, m.aliases, m.record)
+	if name != was {
+		dot := strings.LastIndexByte(name, '.')
+		short := name[dot+1:]
+		text = edit{
+			name: func(other string) string {
+				if other == was { // also where the type refers to itself
+					return short
+				}
+				return other
+			},
+			each: func(n object) {
+				if n["name"] == short {
+					delete(n, "aliases")
+					n["namespace"] = name[:max(0, dot)] // the types within inherit it
+				}
+			},
+		}.apply(text)
+	}
+	return registry.Schema{Type: sr.TypeAvro, Text: text}, name, nil
+}
+
+// held returns the member's record and a registered one, each as the only field of a record. Such a
+// record has the bytes of its field, and fits the struct.
+func (m *member) held(registered registry.Schema) (o, r *avro.Schema, err error) {
+	if r, err = parse(registered); err != nil {
+		return nil, nil, err
+	}
+	o, errOwn := holding(m.field, m.record)
+	r, err = holding(m.field, r.Root())
+	return o, r, errors.Join(errOwn, err)
+}

@@ -1,0 +1,79 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// oneOfFormat is a Format whose values have one of several types. Its Decoder takes the schema of
+// each type. Its own schema holds all types, and only changelogs and repartition topics are written
+// with that. So they have one subject, whose versions are all that their records can have.
+type oneOfFormat[T any] interface {
+	// Types returns a Format for each type. Its Own ignores the argument. chosen returns the index
+	// of a value's type.
+	Types(own Schema) (all []Format[T], chosen func(T) (int, error), err error)
+}
+
+var errOneOfKey = errors.New("OneOf is only for values, because Go compares the pointers in a key by their addresses")
+
+// bindTypes binds s to a user's topic. Each type is checked and written as if it were the only one.
+func (b *binder[T]) bindTypes(ctx context.Context, f oneOfFormat[T], s *bound[T]) error {
+	formats, chosen, err := f.Types(b.own)
+	if err == nil {
+		err = b.checkSubjects(formats)
+	}
+	if err != nil {
+		return fmt.Errorf("schema of %s for topic %s: %w", b.typeName(), b.at.Topic, err)
+	}
+	types := make([]*bound[T], len(formats))
+	for i, format := range formats {
+		one := *b
+		one.format = format
+		if types[i], err = one.bind(ctx); err != nil {
+			return err
+		}
+	}
+	s.client = types[0].client
+	if b.at.Use == serde.Reads {
+		return nil
+	}
+	s.encode = func(dst []byte, v T) ([]byte, error) {
+		i, err := chosen(v)
+		if err != nil {
+			return dst, err
+		}
+		if types[i].encode == nil {
+			return dst, types[i].encodeErr
+		}
+		copy(dst[len(dst)-frameSize:], types[i].frame[:]) // Encode has appended the empty frame of s
+		return types[i].encode(dst, v)
+	}
+	return nil
+}
+
+// checkSubjects returns an error if two schemas would be versions of one subject, or if the ids of
+// the topic would belong to two contexts. Messages of one .proto file have the same schema.
+func (b *binder[T]) checkSubjects(formats []Format[T]) error {
+	schemas := make(map[string]Schema) // by subject
+	contexts := make(map[string]bool)
+	for _, format := range formats {
+		own, name, err := format.Own(Schema{})
+		if err != nil {
+			return err
+		}
+		subject := b.set.subjectOf(b.at.Topic, b.at.Key, name)
+		if other, ok := schemas[subject]; ok && !reflect.DeepEqual(other, own) {
+			return fmt.Errorf("%s and another type would share the subject %s: give the serde "+
+				"registry.ByTopicAndRecord or registry.ByRecord, as the topic's other clients have it", name, subject)
+		}
+		schemas[subject], contexts[b.client.of(subject).context] = own, true
+		if len(contexts) > 1 {
+			return fmt.Errorf("subject %s is in another context than the others: name one context for all types", subject)
+		}
+	}
+	return nil
+}
