@@ -21,6 +21,8 @@ type Link struct {
 	Serve time.Duration
 	// Quota, if it is set, limits the bytes that all clients of the link produce.
 	Quota *Quota
+	// More is added to the requests of some kinds.
+	More map[kmsg.Key]time.Duration
 	// Sent, if it is set, is called when a client sends a request. Calls are concurrent.
 	Sent func(clientID string, key kmsg.Key)
 }
@@ -106,9 +108,9 @@ func (l Link) serviceTime(key kmsg.Key) time.Duration {
 	switch key {
 	case kmsg.Produce, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn,
 		kmsg.TxnOffsetCommit, kmsg.OffsetCommit, kmsg.EndTxn:
-		return l.Serve + l.Write
+		return l.Serve + l.More[key] + l.Write
 	}
-	return l.Serve
+	return l.Serve + l.More[key]
 }
 
 // waitUntil reports whether the connection is still open at a time.
