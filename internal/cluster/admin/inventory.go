@@ -77,6 +77,16 @@ func (t Topic) PartName(app string) uint32 {
 	return meta.NameHash(strings.TrimPrefix(t.Name, app))
 }
 
+// LacksTopicIDs reports whether the brokers give their topics no ids.
+func (c *Client) LacksTopicIDs(ctx context.Context) (bool, error) {
+	var found []cluster.Found
+	err := c.Retry(ctx, "topics", func() (err error) {
+		found, err = c.Find(ctx, nil)
+		return err
+	})
+	return slices.ContainsFunc(found, func(f cluster.Found) bool { return f.ID == [16]byte{} }), err
+}
+
 // Inventory is what an application has in the cluster. The lists are sorted.
 type Inventory struct {
 	Topics []Topic  // its own

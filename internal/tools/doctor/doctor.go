@@ -149,7 +149,8 @@ func (x *examiner) brokers(ctx context.Context) error {
 			continue
 		}
 		if v, _ := b.KeyMaxVersion(kmsg.Metadata.Int16()); v < metadataWithIDs {
-			x.add(Problem, name, "older than Kafka 2.8, so a recreated topic goes unnoticed", "upgrade the broker")
+			x.add(Problem, name, "has no topic ids, like Kafka before 2.8, so a recreated topic goes unnoticed",
+				"upgrade the broker, or delete all state directories with each reset, and each restore of a savepoint")
 		} else {
 			x.add(OK, name, "version by its requests: "+plausibleVersion(b.VersionGuess()), "")
 		}

@@ -34,11 +34,16 @@ func resetCommand(e *Env) *cobra.Command {
 					return err
 				}
 				noteAnswersOfReset(cmd.Context(), c, p)
+				mustDelete, err := noteOldDirs(cmd.Context(), c, &p.Notes)
+				if err != nil {
+					return err
+				}
 				return e.Apply(p, func() { e.showReset(t, c, p) }, func() error {
 					err := p.Execute(cmd.Context())
-					if err == nil && !p.IsEmpty() {
-						e.Out.Say("%s is reset. Delete its state directories, or the next start sets their stores aside.",
-							c.Application)
+					if err == nil && mustDelete { // also if an earlier reset has left nothing to delete
+						e.Out.Say("%s is reset. %s", c.Application, oldDirsComeBack)
+					} else if err == nil && !p.IsEmpty() {
+						e.Out.Say("%s is reset. %s", c.Application, oldDirsAreSetAside)
 					}
 					if err == nil && len(p.Undecided) > 0 {
 						e.Out.Say("It cannot start yet: restore a savepoint, or run `reset` with --from.")

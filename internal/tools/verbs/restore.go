@@ -55,8 +55,10 @@ func restoreCommand(e *Env) *cobra.Command {
 					return err
 				}
 				plan.Notes = append(plan.Notes, notes...)
-				noteLetters(ctx, plan)
-				noteAnswersOfRestore(plan)
+				mustDelete, err := noteRisks(ctx, plan)
+				if err != nil {
+					return err
+				}
 				defer retire.close()
 				if err := retire.plan(ctx, t, plan); err != nil {
 					return err
@@ -76,7 +78,7 @@ func restoreCommand(e *Env) *cobra.Command {
 						return plan.Execute(ctx)
 					})
 					if err == nil {
-						e.Out.Say("%s is restored. Start it with: %s", c.Application, e.Command("run"))
+						e.sayRestored(c.Application, mustDelete)
 					}
 					return err
 				})
@@ -138,6 +140,13 @@ func readTablesWhole(g *graph.Graph, s *savepoint.Savepoint, rows []string, o *s
 	return notes
 }
 
+// noteRisks adds to a plan what the operator has to look after.
+func noteRisks(ctx context.Context, p *savepoint.Plan) (mustDeleteDirs bool, err error) {
+	noteLetters(ctx, p)
+	noteAnswersOfRestore(p)
+	return noteOldDirs(ctx, p.Client, &p.Notes)
+}
+
 // noteLetters adds to a plan the dead letters whose records would be missing, or count twice.
 func noteLetters(ctx context.Context, p *savepoint.Plan) {
 	s, ends := p.Savepoint, make(map[string][]int64)
@@ -184,6 +193,14 @@ const restoreFromForms = "[TOPIC=]earliest, latest, saved or a time, or TOPIC/PA
 
 func offsetList(all []int64) string { return strings.Trim(fmt.Sprint(all), "[]") }
 
+func (e *Env) sayRestored(app string, mustDeleteDirs bool) {
+	if mustDeleteDirs {
+		e.Out.Say("%s is restored. %s Then start it with: %s", app, oldDirsComeBack, e.Command("run"))
+	} else {
+		e.Out.Say("%s is restored. Start it with: %s", app, e.Command("run"))
+	}
+}
+
 func (e *Env) showRestore(p *savepoint.Plan) {
 	if p.IsDone {
 		e.Out.Say("This restore has finished before.")
@@ -210,7 +227,9 @@ func (e *Env) showRestore(p *savepoint.Plan) {
 	if len(p.Deleted) > 0 {
 		e.Out.Say("The present state of %s is deleted first: its offsets, and the topics %s.", p.Application,
 			strings.Join(p.Deleted, ", "))
-		e.Out.Say("Delete its state directories, or the next start sets their stores aside.")
+		if !slices.Contains(p.Notes, oldDirsComeBack) {
+			e.Out.Say(oldDirsAreSetAside)
+		}
 	}
 	if p.IsRepeated {
 		e.Out.Say("An earlier restore has not finished. Its changelogs are deleted first.")
