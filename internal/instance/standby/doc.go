@@ -15,7 +15,7 @@
 //
 // The instance reports each standby's grade to the group:
 //
-//   - Warm: a round has taken less than a second.
+//   - Warm: a round has taken less than a second, or slow fetches allow no quicker one: see pace.
 //   - Loading: at first, after an error, and when the standby is 30 s behind.
 //   - Failed: after three errors, on a full disk, or after 5 minutes in which the lag has not
 //     shrunk. Also after 10 s in which the changelogs have records, but no commit has their stream

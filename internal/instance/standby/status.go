@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	warmWithin = time.Second      // a standby is warm once a round has taken less
-	coldAfter  = 30 * time.Second // it loads again when it is so far behind
+	coldAfter  = 30 * time.Second // a warm standby loads again when it is so far behind
 	stuckAfter = 5 * time.Minute  // it has failed if its lag has not shrunk for so long
 	// It has also failed if it has waited so long for the first commit, which a task makes as soon as
 	// it runs, or after so many errors without being warm in between.
@@ -32,6 +31,7 @@ type status struct {
 	isGaining  bool             // the round began with leastLag
 	isQueued   bool             // it waits for a bulk load of others
 	progressAt time.Time        // when it last came closer to being warm
+	pace       pace
 	hurryUntil time.Time
 	failures   int
 	trouble    error    // the last error since a round has finished
@@ -101,17 +101,18 @@ func (b *standby) finished(p *poll, completeAt time.Time) (pause time.Duration) 
 	b.update(func() {
 		now := time.Now()
 		b.CurrentAt, b.CompleteAt, b.trouble = p.began, completeAt, nil
-		isQuick := now.Sub(p.ended) < warmWithin
-		if isQuick && b.State != report.ReplicaWarm {
+		b.pace.add(now.Sub(p.ended), report.States(b.restores))
+		hasCaughtUp := b.pace.hasCaughtUp()
+		if hasCaughtUp && b.State != report.ReplicaWarm {
 			b.State, b.hurryUntil = report.ReplicaWarm, now.Add(hurryFor)
 		}
 		if b.State == report.ReplicaWarm {
 			b.progressAt, b.leastLag, b.failures = now, math.MaxInt64, 0
 		}
 		switch {
-		case isQuick && b.IsWarmUp && now.Before(b.hurryUntil):
+		case hasCaughtUp && b.IsWarmUp && now.Before(b.hurryUntil):
 			pause = hurryEvery
-		case isQuick:
+		case hasCaughtUp:
 			pause = roundEvery
 		}
 	})
@@ -124,6 +125,7 @@ func (b *standby) failed(err error) (pause time.Duration) {
 	b.update(func() {
 		pause = time.Second << min(b.failures, 10)
 		b.failures++
+		b.pace = pace{}
 		b.trouble, b.CurrentAt, b.CompleteAt = err, time.Time{}, time.Time{}
 		switch {
 		case isDiskFull(err):
@@ -179,6 +181,11 @@ func (b *standby) problem() (problem, remedy string) {
 	case b.trouble != nil:
 		return fmt.Sprintf("it cannot follow its changelogs: %v", b.trouble),
 			"check whether the task runs and all brokers answer" + meanwhile
+	case b.pace.isBoundByFetches():
+		return fmt.Sprintf("it does not catch up with its changelogs: it has little to read, but waits %v for its fetches",
+				b.pace.took.Round(time.Second)),
+			"check how quickly the brokers answer fetches; each changelog partition of an instance's standbys needs one, " +
+				"so add instances, or use fewer stores or partitions" + meanwhile
 	}
 	return "it does not catch up with its changelogs",
 		"check whether all brokers answer, and give the instance more CPUs or a faster disk" + meanwhile
