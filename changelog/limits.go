@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // timeLimits are the settings by which a broker refuses timestamps.
@@ -27,6 +28,18 @@ type change struct {
 const showsWithin = 30 * time.Second
 
 var errNoEffect = errors.New("the broker accepted the change, but does not report it")
+
+var errCannotAlter = errors.New("the brokers lack the request IncrementalAlterConfigs")
+
+// cannotAlter reports whether a broker lacks the request that changes a setting. The client has no
+// exported error for that.
+func cannotAlter(ctx context.Context, adm *kadm.Client) bool {
+	brokers, _ := adm.ApiVersions(ctx) // without an answer, the caller reports its own error
+	return slices.ContainsFunc(brokers.Sorted(), func(b kadm.BrokerApiVersions) bool {
+		_, has := b.KeyMaxVersion(kmsg.IncrementalAlterConfigs.Int16())
+		return b.Err == nil && !has
+	})
+}
 
 // value returns the wanted value of a setting. No topic is created with timeDifference, because
 // newer brokers refuse it.
@@ -81,6 +94,10 @@ func (e *ensurer) raise(ctx context.Context, short map[string][]string) error {
 			}
 			set := kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: kadm.StringPtr(w.value(key))}
 			altered, err := e.adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{set}, name)
+			if err != nil && cannotAlter(ctx, e.adm) {
+				w.raised[key] = change{err: errCannotAlter}
+				continue
+			}
 			if err != nil {
 				return fmt.Errorf("setting %s of topic %s: %w", key, name, err)
 			}

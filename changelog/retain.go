@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -100,6 +101,9 @@ func (o OldLog) alter(ctx context.Context, cl *kgo.Client, found *kmsg.MetadataR
 	res.Configs = append(res.Configs, c)
 	req.Resources = append(req.Resources, res)
 	resp, err := req.RequestWith(ctx, cl)
+	if err != nil && cannotAlter(ctx, kadm.NewClient(cl)) {
+		return o.refusal(errCannotAlter, "set it with the tools of your Kafka service")
+	}
 	if err != nil {
 		return fmt.Errorf("set %s of %s: %w", key, o.Topic, err)
 	}
@@ -118,12 +122,16 @@ func (o OldLog) alter(ctx context.Context, cl *kgo.Client, found *kmsg.MetadataR
 		if len(found.Brokers) > 0 {
 			e.broker = net.JoinHostPort(found.Brokers[0].Host, strconv.Itoa(int(found.Brokers[0].Port)))
 		}
-		return &TopicError{o.Topic, fmt.Sprintf("event times of store %q are at %s, "+
-			"so far back that the broker would remove records that it still needs, and %s cannot be set to %s: %v",
-			o.Store, o.At.UTC().Format(time.RFC3339), key, value, err), "allow this client ALTER_CONFIGS on the topic, or " +
-			e.commandFor(o.Topic, key, value)}
+		return o.refusal(err, "allow this client ALTER_CONFIGS on the topic, or "+e.commandFor(o.Topic, key, value))
 	}
 	return nil
+}
+
+func (o OldLog) refusal(cause error, remedy string) error {
+	key, value := o.setting()
+	return &TopicError{o.Topic, fmt.Sprintf("event times of store %q are at %s, "+
+		"so far back that the broker would remove records that it still needs, and %s cannot be set to %s: %v",
+		o.Store, o.At.UTC().Format(time.RFC3339), key, value, cause), remedy}
 }
 
 // protects reports whether a broker has a configuration that protects the records.

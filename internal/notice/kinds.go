@@ -320,8 +320,8 @@ var (
 	SharedOutput = define("shared-output", Info)
 	// kolk cannot raise a changelog's limit of age, or may not delete records that it no longer
 	// needs.
-	// Subject: `changelog <topic>`, `expired records of changelogs`, `processed records of
-	// repartition topics`
+	// Subject: `changelog <topic>`, `compaction of <topic>`, `expired records of changelogs`,
+	// `processed records of repartition topics`
 	Retention = define("retention", Warning)
 	// An output topic has got more partitions, so a key may be in two.
 	// Subject: `output totals`
