@@ -110,7 +110,7 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 			if !r.StalledSince.IsZero() {
 				out = append(out, notice.Notice{Kind: notice.StalledRestore, Task: t.ID, Store: r.Store,
 					Subject: "task " + t.ID, Problem: "the restore of store " + r.Store + " stands still",
-					Remedy: "check whether the changelog's leader answers, and for transactions of a dead instance"})
+					Remedy: "check how quickly the changelog's leader answers, and for transactions of a dead instance"})
 			}
 		}
 		for _, st := range t.Stores {
