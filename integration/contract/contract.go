@@ -29,6 +29,7 @@
 //
 //	count         count per key                              key -> count, one record per input record
 //	count-cached  the same with the contender's usual cache  key -> count, the last per commit or eviction
+//	hop           count behind a repartition topic           key + "+" -> count, one record per input record
 //	hops          count, and again behind each of three      key + "+++" -> count; Kafka Streams only
 //	              repartition topics
 //	window        tumbling windows of 1 minute, grace 10 s;  key + window start (8 bytes, ms) -> count, every update

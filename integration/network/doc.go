@@ -27,10 +27,21 @@
 //
 // A call sends a new key and waits for its committed count, behind no or three repartition topics.
 // kolk answers with Send and a query, Kafka Streams through its output topic. Both callers use the
-// proxy, and make 100 calls a second.
+// proxy, and make 100 calls a second. Kafka Streams also runs with a commit every 10 ms.
 //
-// In the case live, both products count 1,000 new keys a second and write an output topic. The driver
-// connects directly, so all delayed and counted requests are the product's.
+// # Light traffic
+//
+// In the case live, the products count 1,000 new keys a second. In the case hop, they count 100 a
+// second behind a repartition topic. Only kolk runs hop-ordered, which is hop with Ordered. The delay
+// of a record lasts until its count is committed in the output topic, and each count is checked.
+//
+// The driver connects directly, so all delayed and counted requests are the product's. Its producer
+// lingers for 5 ms, so in the case live several records share a request.
+//
+// Before each round of the products, the driver sends the same input while no product runs, and its
+// reader waits at an empty topic. The broker's CPU time for that is subtracted from the runs of the
+// round. The reader's fetches of results thus count for the product. The CPU time of Kafka Streams
+// includes what its JVM still compiles after the warm-up.
 //
 // # Starts
 //

@@ -12,8 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/requests"
 )
 
-// Records a second.
-const callRate, liveRate = 100, 1000
+const callRate = 100 // calls a second
 
 func (r *run) calls(ctx context.Context) error {
 	if !r.isKolk() {
@@ -30,13 +29,6 @@ func (r *run) calls(ctx context.Context) error {
 	}
 	r.recordLatency(called.Median, called.P99)
 	return errors.Join(r.writeProfiles(ctx), r.stop())
-}
-
-func (r *run) live(ctx context.Context) error {
-	// The default of Kafka's producer. A request for each record would keep the broker busy.
-	const linger = 5 * time.Millisecond
-	load := requests.Load{Rate: liveRate, WarmUp: r.warmUp(), Length: r.Length, Meter: r.countRequests}
-	return r.applyLoad(ctx, load, r.cluster.Seeds(), linger)
 }
 
 func (r *run) startUp(ctx context.Context) error {
@@ -69,12 +61,17 @@ func (r *run) recordLatency(median, p99 time.Duration) {
 	r.record(P99, 1000*p99.Seconds())
 }
 
+// newCaller returns a client that sends the input, and reads the committed output.
+func newCaller(seeds []string, linger time.Duration, out string) (*kgo.Client, error) {
+	return kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ProducerLinger(linger),
+		kgo.ConsumeTopics(out), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+}
+
 // callThroughTopics lets use make calls, which check their own answers. Then it stops the product,
 // and checks that the output has no further records.
 func (r *run) callThroughTopics(ctx context.Context, seeds []string, linger time.Duration,
 	use func(requests.Call) (calls int, _ error)) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ProducerLinger(linger),
-		kgo.ConsumeTopics(r.job.Out), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	client, err := newCaller(seeds, linger, r.job.Out)
 	if err != nil {
 		return err
 	}

@@ -19,17 +19,19 @@ import (
 
 // The cases.
 const (
-	Count   = "count"
-	Windows = "windows"
-	Call0   = "call-0"
-	Call3   = "call-3"
-	Live    = "live"
-	Start2  = "start-2"
-	Start16 = "start-16"
+	Count      = "count"
+	Windows    = "windows"
+	Call0      = "call-0"
+	Call3      = "call-3"
+	Live       = "live"
+	Hop        = "hop"
+	HopOrdered = "hop-ordered"
+	Start2     = "start-2"
+	Start16    = "start-16"
 )
 
 // Cases lists all cases.
-var Cases = []string{Count, Windows, Call0, Call3, Live, Start2, Start16}
+var Cases = []string{Count, Windows, Call0, Call3, Live, Hop, HopOrdered, Start2, Start16}
 
 const partitions, workers = 4, 2
 
@@ -37,17 +39,20 @@ const partitions, workers = 4, 2
 type workload struct {
 	scenario                  string // of package contract
 	partitions, workers, hops int
+	lightRate                 int // records a second in a case of light traffic; otherwise zero
 	measure                   func(*run, context.Context) error
 }
 
 var workloads = map[string]workload{
-	Count:   {"count", partitions, workers, 0, (*run).count},
-	Windows: {"revenue-live", partitions, workers, 1, (*run).windows},
-	Call0:   {"count", partitions, workers, 0, (*run).calls},
-	Call3:   {"hops", partitions, workers, 3, (*run).calls},
-	Live:    {"count", partitions, workers, 0, (*run).live},
-	Start2:  {"count", 16, 2, 0, (*run).startUp},
-	Start16: {"count", 16, 16, 0, (*run).startUp},
+	Count:      {"count", partitions, workers, 0, 0, (*run).count},
+	Windows:    {"revenue-live", partitions, workers, 1, 0, (*run).windows},
+	Call0:      {"count", partitions, workers, 0, 0, (*run).calls},
+	Call3:      {"hops", partitions, workers, 3, 0, (*run).calls},
+	Live:       {"count", partitions, workers, 0, 1000, (*run).light},
+	Hop:        {"hop", partitions, workers, 1, 100, (*run).light},
+	HopOrdered: {"hop-ordered", partitions, workers, 1, 100, (*run).light},
+	Start2:     {"count", 16, 2, 0, 0, (*run).startUp},
+	Start16:    {"count", 16, 16, 0, 0, (*run).startUp},
 }
 
 // Options say what to measure.
@@ -55,7 +60,7 @@ type Options struct {
 	Links    []string      // see proxy.ParseLink
 	Cases    []string      // each runs at all Links, unless it names its own, as in "count@2+100"
 	Products []string      // some of Products
-	Base     string        // if set, kolk at this commit is the further product bench.Base
+	Base     string        // a commit, or the absolute path of a contender: the further product bench.Base
 	Runs     int           // of each product in each case
 	Length   time.Duration // of the measured part of a run
 	Nodes    int           // brokers; zero means 1
@@ -112,6 +117,8 @@ type session struct {
 	cluster *kafka.Cluster
 	client  *kgo.Client       // connects directly
 	inputs  map[string]*input // by case
+
+	inputShare float64 // the figure InputShare of the current round of a light case
 }
 
 // Run measures on a cluster of its own. After a run has failed or had a wrong result, the others
@@ -159,11 +166,19 @@ func (s *session) measure(ctx context.Context, trials []trial, products []bench.
 	var report Report
 	var failures []error
 	for _, t := range trials {
+		rivals := slices.DeleteFunc(slices.Clone(products), func(p bench.Contender) bool {
+			return !takesPart(p.Name, t.name)
+		})
 		for n := range s.Runs {
-			for _, product := range products {
-				if !takesPart(product.Name, t.name) {
-					continue
+			// The broker gets cheaper as its JVM compiles, so each round measures the input again.
+			if w := workloads[t.name]; w.lightRate > 0 && len(rivals) > 0 {
+				s.inputShare, err = s.measureInput(ctx, w)
+				if err != nil {
+					return report, errors.Join(append(failures, err)...)
 				}
+				report.add(t, NoProduct, []reading{{InputShare, s.inputShare}})
+			}
+			for _, product := range rivals {
 				readings, err := s.runOnce(ctx, t, product, fmt.Sprint(n+1))
 				for errors.Is(err, errShortInput) {
 					s.inputs[t.name].wanted *= 2

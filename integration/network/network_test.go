@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/integration/bench"
 )
@@ -123,6 +124,30 @@ func TestOptions(t *testing.T) {
 		if _, err := o.trials(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
+	}
+}
+
+func TestProductsRunOnlyTheirCases(t *testing.T) {
+	for product, want := range map[string][]string{
+		bench.Kolk:    Cases,
+		bench.Base:    Cases,
+		bench.Streams: {Count, Windows, Call0, Call3, Live, Hop, Start2, Start16},
+		Streams1s:     {Count, Windows, Live},
+		Streams10ms:   {Call0, Call3},
+	} {
+		got := slices.DeleteFunc(slices.Clone(Cases), func(name string) bool { return !takesPart(product, name) })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s runs %v, want %v", product, got, want)
+		}
+	}
+}
+
+func TestRatesLeaveOutEarlierRequests(t *testing.T) {
+	before := requestCounts{kmsg.Fetch: 10, kmsg.JoinGroup: 2}
+	after := requestCounts{kmsg.Fetch: 50, kmsg.JoinGroup: 2, kmsg.EndTxn: 5}
+	rates := after.ratesSince(before, 2*time.Second)
+	if got, want := rates.String(), "Fetch 20.0, EndTxn 2.5"; got != want || rates.total() != 22.5 {
+		t.Errorf("got %q and a total of %v, want %q and 22.5", got, rates.total(), want)
 	}
 }
 

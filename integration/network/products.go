@@ -4,31 +4,46 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/maven"
 )
 
-// Streams1s is Kafka Streams with a commit interval of 1 s and batches of 256 KiB. It runs Count,
-// Windows and Live.
-const Streams1s = "streams-1s"
+// Kafka Streams with other settings.
+const (
+	Streams1s   = "streams-1s"   // commits every second, and has batches of 256 KiB
+	Streams10ms = "streams-10ms" // commits every 10 ms
+)
 
 // Products lists the products that Options can name.
-var Products = []string{bench.Kolk, bench.Streams, Streams1s}
+var Products = []string{bench.Kolk, bench.Streams, Streams1s, Streams10ms}
 
+func isKolk(product string) bool { return product == bench.Kolk || product == bench.Base }
+
+// takesPart reports whether a product runs a case.
 func takesPart(product, name string) bool {
-	return product != Streams1s || name == Count || name == Windows || name == Live
+	switch product {
+	case Streams1s:
+		return name == Count || name == Windows || name == Live
+	case Streams10ms:
+		return name == Call0 || name == Call3
+	}
+	return isKolk(product) || name != HopOrdered
 }
 
 // build compiles the products into dir.
 func (o Options) build(ctx context.Context, dir string) (all []bench.Contender, _ error) {
 	for _, name := range o.Products {
 		program, args := name, []string(nil)
-		if name == Streams1s {
+		switch name {
+		case Streams1s:
 			// A request has one batch for each partition. With the default of 16 KiB and writes of 100 ms,
 			// flushing a second's output could outlast the transaction timeout of 10 s.
 			program, args = bench.Streams, []string{"--commit-ms", "1000", "--batch-bytes", "262144"}
+		case Streams10ms:
+			program, args = bench.Streams, []string{"--commit-ms", "10"}
 		}
 		built, err := bench.Build(ctx, dir, []string{program}, nil)
 		if err != nil {
@@ -39,6 +54,11 @@ func (o Options) build(ctx context.Context, dir string) (all []bench.Contender, 
 	}
 	if o.Base == "" {
 		return all, nil
+	}
+	if filepath.IsAbs(o.Base) {
+		_, missing := exec.LookPath(o.Base)
+		given, err := bench.Build(ctx, dir, nil, []string{bench.Base + "=" + o.Base})
+		return append(all, given...), errors.Join(missing, err)
 	}
 	base, err := buildBase(ctx, o.Base)
 	return append(all, base), err

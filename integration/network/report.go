@@ -21,6 +21,10 @@ const (
 	WrongWindows = "share of wrong windows"
 	Median       = "median ms"
 	P99          = "p99 ms"
+	ClientShare  = "client CPU %"               // of a core, like the next two
+	BrokerShare  = "broker CPU %"               // beyond InputShare
+	InputShare   = "broker CPU % for the input" // while no product runs
+	Requests     = "requests/s"                 // of all kinds
 	Produces     = "Produce requests/s"
 	Commits      = "commits/s"
 	StartTime    = "start s"

@@ -65,7 +65,7 @@ func (r *run) record(measure string, value float64) {
 	r.readings = append(r.readings, reading{measure, value})
 }
 
-func (r *run) isKolk() bool { return r.product.Name == bench.Kolk || r.product.Name == bench.Base }
+func (r *run) isKolk() bool { return isKolk(r.product.Name) }
 
 func (r *run) keepsProfiles() bool { return r.Profiles != "" && r.isKolk() }
 
@@ -156,14 +156,4 @@ func (r *run) writeProfiles(ctx context.Context) error {
 		_, err := os.Stat(last)
 		return err
 	})
-}
-
-// countRequests returns a function that records the rates of requests since now.
-func (r *run) countRequests() (stop func()) {
-	began, produces, commits := time.Now(), r.proxy.Requests(kmsg.Produce), r.proxy.Requests(kmsg.EndTxn)
-	return func() {
-		seconds := time.Since(began).Seconds()
-		r.record(Produces, float64(r.proxy.Requests(kmsg.Produce)-produces)/seconds)
-		r.record(Commits, float64(r.proxy.Requests(kmsg.EndTxn)-commits)/seconds)
-	}
 }

@@ -32,6 +32,9 @@ func BenchmarkCalls(b *testing.B) {
 					name := fmt.Sprintf("rate=%d/hops=%d/", rate, hops)
 					var peer float64
 					b.Run(name+"streams", func(b *testing.B) { peer = measure(b, c, rate, withStreams(b, c, hops)) })
+					b.Run(name+"streams-10ms", func(b *testing.B) {
+						measure(b, c, rate, withStreams(b, c, hops, "--commit-ms", "10"))
+					})
 					b.Run(name+"kolk", func(b *testing.B) {
 						if p50 := measure(b, c, rate, withKolk(b, c, hops)); peer > 0 {
 							b.ReportMetric(p50/peer, "p50-ratio")
@@ -83,13 +86,13 @@ func withKolk(b *testing.B, c *kafka.Cluster, hops int) Call {
 	return callOf(app)
 }
 
-func withStreams(b *testing.B, c *kafka.Cluster, hops int) Call {
+func withStreams(b *testing.B, c *kafka.Cluster, hops int, args ...string) Call {
 	built, err := bench.Build(b.Context(), b.TempDir(), []string{bench.Streams}, nil)
 	ok(b, err)
 	job, err := bench.NewJob(b.Context(), c, built[0], map[int]string{0: "count", 3: "hops"}[hops], partitions, "in")
 	ok(b, err)
 	job.Threads = 1 // its default
-	p, err := built[0].Start(job.Flags)
+	p, err := built[0].With(nil, args...).Start(job.Flags)
 	ok(b, err)
 	b.Cleanup(func() {
 		ok(b, p.Kill())

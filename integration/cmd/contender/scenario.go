@@ -45,6 +45,10 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 	case "count-cached":
 		out := topology.NewTopic(f.Out, serde.String(), serde.Int64())
 		b.Stream(in).GroupByKey().Count("counts", store.FiniteKeys(keys)).OnCommit().To(out)
+	case "hop":
+		out := topology.NewTopic(f.Out, serde.String(), serde.Int64())
+		b.Stream(in).GroupBy(func(key string, _ []byte) string { return key + "+" }).
+			Count("counts", store.FiniteKeys(keys)).To(out)
 	case "window":
 		out := topology.NewTopic(f.Out, window.KeySerde(serde.String(), minutes), serde.Int64())
 		b.Stream(in).GroupByKey().Windowed(minutes).Count("counts").To(out)
@@ -101,8 +105,8 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			Stream().
 			MapValues(func(t total) int64 { return t.Cents }).To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
-		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, window, join, ssjoin, "+
-			"ssjoin-hour, dedup, avro, tally, tally-ends, tally-hour, regroup, article-count, article-price, "+
+		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, hop, window, join, "+
+			"ssjoin, ssjoin-hour, dedup, avro, tally, tally-ends, tally-hour, regroup, article-count, article-price, "+
 			"revenue and revenue-live", f.Scenario)
 	}
 	return b.Build()

@@ -3,6 +3,7 @@
 //
 //	go run ./cmd/network -links 0,2,10,40,2+10,2+100
 //	go run ./cmd/network -products kolk -against HEAD~1 -cases count,count@2+100
+//	go run ./cmd/network -cases live,hop,hop-ordered -seconds 10 -against /tmp/contender
 //	go run ./cmd/network -products kolk -cases call-3 -runs 1 -seconds 5 -profiles profiles
 package main
 
@@ -26,7 +27,8 @@ func main() {
 	cases := flag.String("cases", strings.Join(network.Cases, ","), "to run; count@40 runs at that link only")
 	products := flag.String("products", strings.Join(network.Products, ","), "to run")
 	seconds := flag.Int("seconds", 15, "of the measured part of a run")
-	flag.StringVar(&o.Base, "against", "", "`commit` of kolk to run as a further product")
+	flag.StringVar(&o.Base, "against", "",
+		"`commit` of kolk to run as a further product, or the absolute path of a program from make contender")
 	flag.IntVar(&o.Runs, "runs", 3, "of each product in each case")
 	flag.IntVar(&o.Nodes, "nodes", 1, "brokers, 1 or 3")
 	flag.StringVar(&o.Profiles, "profiles", "", "`directory` for the CPU, block and heap profiles of kolk's runs")

@@ -31,7 +31,10 @@ public final class Main {
         }
         if (flags.get("guarantee").equals("exactly_once")) {
             config.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
-            config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, Integer.parseInt(flags.getOrDefault("commit-ms", "100")));
+            int commitMs = Integer.parseInt(flags.getOrDefault("commit-ms", "100"));
+            config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, commitMs);
+            // A thread does not commit while it waits for records, which by default takes up to 100 ms.
+            config.put(StreamsConfig.POLL_MS_CONFIG, Math.min(commitMs, 100));
         } // else at_least_once and 30 s, the defaults
         if (flags.containsKey("batch-bytes")) {
             config.put(StreamsConfig.producerPrefix(ProducerConfig.BATCH_SIZE_CONFIG), flags.get("batch-bytes"));

@@ -91,6 +91,9 @@ final class Topologies {
                     .reduce(Long::sum, Materialized.as("sums"))
                     .toStream()
                     .to(out, Produced.with(KEY, COUNT));
+            case "hop" ->
+                input.groupBy((key, value) -> key + "+", Grouped.with(KEY, VALUE))
+                    .count(Materialized.as("counts")).toStream().to(out, Produced.with(KEY, COUNT));
             case "hops" -> {
                 KTable<String, Long> counts = grouped(input).count(Materialized.as("counts"));
                 for (int i = 0; i < 3; i++) {
