@@ -12,6 +12,8 @@ type Query struct {
 	Name    string
 	Differs string // how the work of kolk and Flink differs, if it does
 
+	IsOrdered bool // kolk's query calls Builder.Ordered
+
 	pkg     string // in examples/nexmark
 	updates bool   // kolk's result is the last value of each key, and not all records
 	final   bool   // results wait for a watermark
@@ -37,7 +39,7 @@ var Queries = []Query{
 		Differs: "Flink joins all bids with their window's maximum. kolk keeps only the highest."},
 	{Name: "q8", pkg: "windows", final: true,
 		Differs: "Flink joins two aggregates. kolk has one for persons and auctions."},
-	{Name: "q9", pkg: "joins", updates: true, Differs: keepsBids},
+	{Name: "q9", pkg: "joins", IsOrdered: true, updates: true, Differs: keepsBids},
 	{Name: "q11", pkg: "windows", final: true},
 	{Name: "q12", pkg: "windows", updates: true,
 		Differs: "Both send updates, because a job ends before its window. The judge compares each bidder's total."},

@@ -122,6 +122,7 @@ func q9(j nexmark.Job) {
 		BidTime  int64  `json:"bid_time"`
 		BidExtra string `json:"bid_extra"`
 	}
+	j.Ordered() // otherwise most bids of a backlog overtake their auctions, and wait in a store
 	events := j.Read[event]()
 	bids := nexmark.Only(events, func(e event) *nexmark.Entry { return e.Bid })
 	auctions := nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction })

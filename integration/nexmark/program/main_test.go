@@ -7,6 +7,7 @@ import (
 
 	model "github.com/kolkstreams/kolk/examples/nexmark"
 	"github.com/kolkstreams/kolk/integration/nexmark"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -36,6 +37,19 @@ func TestQueriesEqualSQL(t *testing.T) {
 				t.Errorf("%d rows were compared: %v", rows, err)
 			}
 		})
+	}
+}
+
+// The benchmark page names the queries that use Ordered.
+func TestListSaysWhichQueriesAreOrdered(t *testing.T) {
+	for _, q := range nexmark.Queries {
+		top, err := build(q.Name, model.Job{Events: "events", Side: "side", Results: "results"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := graph.GraphOf(top).IsOrdered; got != q.IsOrdered {
+			t.Errorf("%s: Ordered is %v in examples/nexmark, and %v in nexmark.Queries", q.Name, got, q.IsOrdered)
+		}
 	}
 }
 
