@@ -32,11 +32,12 @@ const (
 var pageText string
 
 var templates = template.Must(template.New("page").Funcs(template.FuncMap{
-	"list":       func(all ...any) []any { return all },
-	"number":     func(n int) string { return number(float64(n)) },
-	"queries":    func() []nexmark.Query { return nexmark.Queries },
-	"pauses":     func() []string { return takeover.Figures },
-	"pauseGroup": takeover.GroupOf,
+	"list":           func(all ...any) []any { return all },
+	"number":         func(n int) string { return number(float64(n)) },
+	"queries":        func() []nexmark.Query { return nexmark.Queries },
+	"orderedQueries": orderedQueries,
+	"pauses":         func() []string { return takeover.Figures },
+	"pauseGroup":     takeover.GroupOf,
 	"runs": func(n int) string {
 		if n == 1 {
 			return "One run"
@@ -44,6 +45,21 @@ var templates = template.Must(template.New("page").Funcs(template.FuncMap{
 		return fmt.Sprintf("Medians of %d runs", n)
 	},
 }).Parse(pageText))
+
+// orderedQueries names the Nexmark queries that use Ordered, as in "q4, q6 and q9".
+func orderedQueries() string {
+	var names []string
+	for _, q := range nexmark.Queries {
+		if q.IsOrdered {
+			names = append(names, q.Name)
+		}
+	}
+	last := len(names) - 1
+	if last < 1 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
 
 // Render writes the pages from the kept results. If a figure is missing, it writes nothing.
 func Render(o Options) error {
@@ -156,7 +172,8 @@ func (p *page) Compare(group, label, name, measure string) string {
 }
 
 var peerNames = map[string]string{
-	bench.Streams: "Kafka Streams", network.Streams1s: "tuned Kafka Streams", flink: "Flink",
+	bench.Streams: "Kafka Streams", network.Streams1s: "tuned Kafka Streams",
+	network.Streams10ms: "Kafka Streams with 10 ms commits", flink: "Flink",
 }
 
 // Against returns two cells: a peer, and the ratio of kolk's cost to the peer's.

@@ -37,8 +37,10 @@ func whole(t *testing.T) figures {
 				"s": v, "CPU s": v, "CPU %": v, "broker CPU %": v}}}}))
 		}
 		for _, call := range strings.Fields("100/hops=0 100/hops=3 1000/hops=0 1000/hops=3") {
-			ok(t, f.addCalls(fmt.Sprintf("goos: linux\nBenchmarkCalls/brokers=1/rate=%s/%s-2  \t   1\t"+
-				"  %.2f broker-CPU-%%\t %v p50-ms\t %v p99-ms\nPASS", call, product, v, 2*v, 3*v)))
+			ok(t, f.addCalls(callsOutput(call, product, v)))
+			if product == bench.Streams {
+				ok(t, f.addCalls(callsOutput(call, network.Streams10ms, v)))
+			}
 		}
 		for _, event := range takeover.Figures {
 			f.add("pause/standbys=1", event, product, v)
@@ -70,8 +72,14 @@ func whole(t *testing.T) figures {
 	return f
 }
 
+func callsOutput(call, product string, v float64) string {
+	return fmt.Sprintf("goos: linux\nBenchmarkCalls/brokers=1/rate=%s/%s-2  \t   1\t"+
+		"  %.2f broker-CPU-%%\t %v p50-ms\t %v p99-ms\nPASS", call, product, v, 2*v, 3*v)
+}
+
 func networkReport() (r network.Report) {
-	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4, network.Streams1s: 4} {
+	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4, network.Streams1s: 4,
+		network.Streams10ms: 4, network.NoProduct: 7} {
 		add := func(link, name string, values map[string]float64) {
 			for measure, value := range values {
 				r.Figures = append(r.Figures,
@@ -83,9 +91,9 @@ func networkReport() (r network.Report) {
 		add("2+100", network.Count, backlog)
 		add("2+10", network.Windows, backlog)
 		add("2+10", network.Windows, map[string]float64{network.WrongWindows: v/2 - 1, network.InputRate: 5000 / v})
-		add("2+10", network.Live, map[string]float64{network.Produces: v})
-		for _, name := range []string{network.Call0, network.Call3, network.Live} {
-			add("2+10", name, map[string]float64{network.Median: 10 * v, network.P99: 20 * v})
+		for _, name := range []string{network.Call0, network.Call3, network.Live, network.Hop, network.HopOrdered} {
+			add("2+10", name, map[string]float64{network.Median: 10 * v, network.P99: 20 * v, network.Requests: 50 * v,
+				network.ClientShare: 3 * v, network.BrokerShare: 4 * v, network.InputShare: v})
 		}
 	}
 	return r
@@ -120,12 +128,12 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 		"Large state: time for a backlog (stream-stream join) | 100 records/s | 1,000 records/s |\n",
 		".\n"+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
-	has(t, page, worst, "in 230 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
+	has(t, page, worst, "in 240 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
 		"One run. Other processes took at most 13 %",
 		"|\n| count | 4 | 8 | 0.50 | 250,000 | 125,000 | 0.50 | 2 | 4 | 0.50 |\n|",
 		"| stream-stream join | 100 (50 to 900) | 1,000 | **10.00 (1.11 to 20.00)** |",
 		"|\n| q6 | 3 | | | 100 | | |\n| q7 | 3 | 600 | 0.005 |", "|\n| geometric mean | | | 0.40 | | | 0.50 |",
-		"|\n| 100 requests/s, 0 hops | 4 | 8 | 0.50 | 6 | 12 | 0.50 | 2 | 4 | 0.50 |\n|",
+		"|\n| 100 requests/s, 0 hops: median latency, ms | 4 | 8 | 0.50 | 8 | 0.50 |\n|",
 		"| kill -9 | 2 | 4 | 0.50 | 7 |", "| Kafka Streams | 5 | 4 | 2 of 3 |", "| 4,057 | 10.6 |")
 	for _, m := range regexp.MustCompile(`\]\(([^#)]+)`).FindAllStringSubmatch(page, -1) {
 		if _, err := os.Stat(filepath.Join("../../docs", m[1])); err != nil && m[1] != "ratios.svg" {
@@ -178,6 +186,23 @@ func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
 	has(t, read(t, o.Root, chartFile), "Beside tuned Kafka Streams")
 }
 
+func TestPageShowsLightTrafficAndShortCommits(t *testing.T) {
+	f := whole(t)
+	f[key("network/hop-ordered@2+10", network.Requests, bench.Kolk)] = []float64{190}
+	f[key("network/call-3@2+10", network.Median, network.Streams10ms)] = []float64{25}
+	f[key("calls/brokers=1/rate=1000/hops=3", "broker-CPU-%", network.Streams10ms)] = []float64{10}
+	o := measured(t, f)
+	ok(t, Render(o))
+	has(t, read(t, o.Root, pageFile),
+		"|\n| count of 1,000 records/s: requests to the broker a second | 100 | 200 | 0.50 |\n|",
+		"|\n| hop at 100 records/s: client's CPU, % of a core | 6 | 12 | 0.50 |\n|",
+		"|\n| hop at 100 records/s: broker's CPU beyond the input, % | 8 | 16 | 0.50 |\n|",
+		"|\n| that hop with `Ordered`: requests to the broker a second | 190 | | |\n|", "consumer take 7 % of a core",
+		"|\n| 3 hops: median latency, ms | 20 | 40 | 0.50 | 25 | 0.80 |\n|", "these ratios are 0.50 and 0.80.",
+		"|\n| 1,000 requests/s, 3 hops: broker's CPU, % | 2 | 4 | 0.50 | 10 | 0.20 |\n\n")
+	has(t, read(t, o.Root, chartFile), "Beside Kafka Streams with 10 ms commits", "Light traffic: requests")
+}
+
 func TestPageShowsOrderedAndRecovery(t *testing.T) {
 	o := measured(t, whole(t))
 	ok(t, Render(o))
@@ -186,7 +211,7 @@ func TestPageShowsOrderedAndRecovery(t *testing.T) {
 		"|\n| join, live: median delay, ms | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
 		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "at a time | 21 |",
 		"| restore from the changelog, s | 2 | 4 |", "| count, backlog: peak MiB | 30 | 2 |")
-	has(t, read(t, o.Root, pageFile), "9 get the price", "6 without it, and 0 with Kafka Streams",
+	has(t, read(t, o.Root, pageFile), "9 get the price", "a race: 6 were right with kolk, and 0 with Kafka",
 		"5,000 MiB of state from a peer in 20 s", "changelog in 50 s", "0.25 s with a standby, and for 0.75 s")
 }
 

@@ -87,7 +87,8 @@ func (o Options) parts() []part {
 		{"peer", o.peerCopy},
 		{"network-count", o.network("2+10", s.NetworkRuns, network.Products, network.Count)},
 		{"network-windows", o.network("2+10", s.NetworkRuns, network.Products, network.Windows)},
-		{"network-latency", o.network("2+10", s.NetworkRuns, both, network.Call0, network.Call3, network.Live)},
+		{"network-calls", o.network("2+10", s.NetworkRuns, network.Products, network.Call0, network.Call3)},
+		{"network-light", o.network("2+10", s.NetworkRuns, both, network.Live, network.Hop, network.HopOrdered)},
 		{"network-slow", o.network("2+100", 1, network.Products, network.Count)},
 		{"bench-counts", o.bench(bench.Count, bench.CountCached, bench.Window)},
 		{"bench-joins", o.bench(bench.Join, bench.StreamJoin)},
@@ -196,7 +197,7 @@ func (o Options) calls(pattern string) driver {
 }
 
 var (
-	callsLine = regexp.MustCompile(`(?m)^BenchmarkCalls/(\S+)/(kolk|streams)(?:-\d+)?[ \t]+1\s(.+)$`)
+	callsLine = regexp.MustCompile(`(?m)^BenchmarkCalls/(\S+)/(kolk|streams|streams-10ms)(?:-\d+)?[ \t]+1\s(.+)$`)
 	buildLine = regexp.MustCompile(`(?m)^(\S+) +(\d+) +([\d.]+) `)
 )
 
