@@ -85,6 +85,7 @@ func (t *Task) Await(ctx context.Context, m state.Mark, otherCalls []string) (re
 	c := &caller{ctx, t, t.inputOf(m), m.Next, make(chan error, 1), otherCalls}
 	return c.result, passing(t.look(ctx, func() {
 		w := t.Worker()
+		w.light.called()
 		switch {
 		case !t.answers.isOpen:
 			c.result <- t.whyClosed()

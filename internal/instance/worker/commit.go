@@ -97,12 +97,13 @@ func (w *Worker) forgetDirty(t *Task) { w.dirty, t.dirty = w.dirty-t.dirty, 0 }
 func (w *Worker) commit() bool { return w.commitWithin(w.ctx) }
 
 func (w *Worker) commitWithin(ctx context.Context) bool {
+	var headStart time.Duration // of the next interval
 	defer func() {
-		w.intervalStart, w.commitNow = time.Now(), false
+		w.intervalStart, w.commitNow = time.Now().Add(-headStart), false
 		w.interval.shorten()
 		w.commitDueAt.Store(0)
 		w.sink.trail.isInTheWay.Store(false)
-		w.timer.Reset(w.env.CommitEvery)
+		w.timer.Reset(w.env.CommitEvery - headStart)
 	}()
 	if w.dropDamaged() { // user code may have recovered the panic of a store
 		return false
@@ -147,8 +148,12 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		w.noteBacklogs(time.Since(w.intervalStart))
 		w.planInterval(elapsed, time.Since(began)+out.Begin)
 	}
+	records := w.records
 	mayContinue := w.handleOutcome(out, true)
 	hasReopened := w.reopenInDoubt()
+	if out.Kind == exactlyonce.Committed && mayContinue {
+		headStart = w.planSleep(records, elapsed, out)
+	}
 	return mayContinue && !hasReopened
 }
 
@@ -244,6 +249,7 @@ func (w *Worker) Rollback() {
 	defer w.gate.use()()
 	w.sink.trail.clear()
 	w.interval.aborted()
+	w.wakeUp()
 	for _, t := range w.tasks {
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(w.rollBack(t)))
 		w.forgetDirty(t)

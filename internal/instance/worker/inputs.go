@@ -82,9 +82,9 @@ func (w *Worker) fetch() {
 		w.setPoll(nil)
 		cancel()
 	}()
-	gathers := len(w.callers.waiting) == 0
+	rest := w.gatherTime()
 	w.gate.open()
-	if rest := time.Until(w.inputs.gatherUntil); gathers && rest > 0 && !retry.Sleep(ctx, rest) {
+	if rest > 0 && !retry.Sleep(ctx, rest) {
 		ctx = nil // with one that has ended, the client would keep its records
 	}
 	fetches := w.driver.Client().PollRecords(ctx, pollRecords)

@@ -138,6 +138,9 @@ func (w *Worker) askSurveys() {
 		if i == wholeSurveys && awaitsCommits && l.err == nil {
 			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
 		}
+		if i == wholeSurveys && w.light.isSteady(now) && now.Before(w.inputs.gatherUntil) && l.err == nil {
+			l.next = w.inputs.gatherUntil // one survey is enough for a commit, and the later the better
+		}
 		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
 			w.ask(i, now, uptime)
 		}
@@ -176,11 +179,15 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 		l.unanswered = now
 	}
 	l.questions, l.askedAt = questions, uptime
+	begins := now
+	if index == wholeSurveys {
+		begins = w.surveyAt(now)
+	}
 	w.env.Host.Go(func() {
 		var s *progress.Survey
 		var err error
 		if index == wholeSurveys {
-			s, err = w.env.Surveyor.Survey(w.env.Context)
+			s, err = w.env.Surveyor.surveyFrom(w.env.Context, begins)
 		} else {
 			s, err = w.env.Cluster.SurveyEnds(w.env.Context, sources)
 		}
@@ -190,8 +197,12 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 		// A task that has just moved may have waited up to slowSurvey on its former worker.
 		wasSlow := time.Since(now) >= outageAfter-slowSurvey
 		wasAway := s == nil || err == nil && wasSlow
+		took := time.Since(begins)
 		w.post(func() {
 			l.questions = nil
+			if index == wholeSurveys {
+				w.light.gotSurvey(took)
+			}
 			if l.isOpen, l.err = false, err; err != nil {
 				w.env.Log.Debug("a survey has failed; trying again", "worker", w.index, "error", err)
 			} else {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -59,7 +60,15 @@ const outageAfter = 5 * time.Second
 // Survey returns what the brokers say now. Callers that wait for the same survey share it. If some
 // leaders do not answer, there is both a survey without their ends and an error.
 func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
+	return m.surveyFrom(ctx, time.Now())
+}
+
+// surveyFrom is Survey for a caller that can wait until a time, so that others share its survey.
+func (m *Surveyor) surveyFrom(ctx context.Context, begins time.Time) (*progress.Survey, error) {
 	called := time.Now()
+	if wait := begins.Sub(called); wait > 0 {
+		retry.Sleep(ctx, wait)
+	}
 	m.turn <- struct{}{}
 	defer func() { <-m.turn }()
 	if m.asked.After(called) {

@@ -65,6 +65,7 @@ type Task struct {
 	// at once.
 	isOwedCommit bool
 	isOutOfRange bool // see Worker.outOfRange
+	isPrompt     bool // see the function of that name
 
 	busy atomic.Int64 // see Busy
 
@@ -118,6 +119,7 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
 		streaks: make([]uint8, len(sub.Stores)), finished: newFinishLines(sub),
+		isPrompt: isPrompt(sub, w.env.Surveyor.Plan.IsOneLog()),
 	}
 	t.worker.bind(w)
 	for i, in := range sub.Inputs {

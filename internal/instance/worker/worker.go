@@ -37,6 +37,7 @@ type Worker struct {
 	inputs inputs
 	commits
 	callers callers
+	light   lightTraffic
 	lanes   [lanes]lane
 	reports reports
 	pausing pausing
@@ -298,6 +299,7 @@ func (w *Worker) start(t *Task) {
 // add makes the worker run a task that is new, or comes from another worker.
 func (w *Worker) add(t *Task) {
 	w.tasks = append(w.tasks, t)
+	w.wakeUp()
 	w.moves.dropLogs(t)
 	w.inputs.add(t)
 	w.shareQueues()

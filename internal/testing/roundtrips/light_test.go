@@ -1,0 +1,239 @@
+//go:build scenarios
+
+package roundtrips
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+const ms = time.Millisecond
+
+var (
+	events = topology.NewTopic("events", serde.String(), serde.String())
+	totals = topology.NewTopic("totals", serde.String(), serde.Int64())
+)
+
+// service counts new keys that come at a steady rate, with brokers at the link 2+10.
+type service struct {
+	rate, workers int
+	isWide        bool // three brokers and twelve partitions, in place of one and four
+	build         func(*topology.Builder)
+}
+
+func countEvents(b *topology.Builder)   { countInto(b.Stream(events)) }
+func countAfterHop(b *topology.Builder) { countInto(b.Stream(events).Repartition("hop")) }
+
+func countInOrder(b *topology.Builder) {
+	b.Ordered()
+	countAfterHop(b)
+}
+
+func countInto(s topology.Stream[string, string]) {
+	s.GroupByKey().Count("counts", store.FiniteKeys(1_000_000), store.InMemory()).To(totals)
+}
+
+// cost is what a service has needed after its warm-up.
+type cost struct {
+	requests map[string]int  // in a second, by name
+	delays   []time.Duration // from the input to the committed result, ascending
+}
+
+func (c cost) allRequests() (sum int) {
+	for n := range maps.Values(c.requests) {
+		sum += n
+	}
+	return sum
+}
+
+func (c cost) median() time.Duration { return c.delays[len(c.delays)/2] }
+
+func (s service) measure(t *testing.T) (c cost) {
+	const warmUp, seconds = 3 * time.Second, 6
+	partitions, ports := int32(4), []int{9092}
+	if s.isWide {
+		partitions, ports = 12, []int{9092, 9093, 9094}
+	}
+	apptest.Run(t, map[string]int32{"events": partitions, "totals": partitions}, func(w *apptest.World) {
+		var mu sync.Mutex
+		requests := make(map[string]int)
+		w.WrapConn = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms, Sent: func(_ string, key kmsg.Key) {
+			mu.Lock()
+			defer mu.Unlock()
+			requests[key.Name()]++
+		}}.Wrap
+		b, config := topology.New(), w.Config("app")
+		s.build(b)
+		config.Workers, config.Memory = s.workers, 512<<20
+		w.Start(b, config).Ready()
+
+		began := time.Now().Add(warmUp)
+		time.AfterFunc(warmUp, func() {
+			mu.Lock()
+			defer mu.Unlock()
+			clear(requests)
+		})
+		time.AfterFunc(warmUp+seconds*time.Second, func() {
+			mu.Lock()
+			defer mu.Unlock()
+			c.requests = make(map[string]int)
+			for name, n := range requests {
+				c.requests[name] = (n + seconds/2) / seconds
+			}
+		})
+		n := s.rate * (seconds + 1 + int(warmUp.Seconds()))
+		for _, r := range exchange(w, n, time.Second/time.Duration(s.rate)) {
+			if r.sent.After(began) && r.sent.Before(began.Add(seconds*time.Second)) {
+				c.delays = append(c.delays, r.delay)
+			}
+		}
+		slices.Sort(c.delays)
+	}, kfake.NumBrokers(len(ports)), kfake.Ports(ports...))
+	t.Logf("%d requests a second; median %v, p99 %v: %v", c.allRequests(), c.median(), c.delays[len(c.delays)*99/100],
+		c.requests)
+	return c
+}
+
+type result struct {
+	sent  time.Time
+	delay time.Duration
+}
+
+// exchange sends n new keys with a gap between them, and waits until each is counted once.
+func exchange(w *apptest.World, n int, gap time.Duration) []result {
+	reader, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+		kgo.ConsumeTopics("totals"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	w.OK(err)
+	defer reader.Close()
+	all, began := make([]result, n), time.Now()
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	sending.Go(func() {
+		for i := range all {
+			w.Client.Produce(w.T.Context(), &kgo.Record{Topic: "events", Key: []byte(strconv.Itoa(i)), Value: []byte{}}, nil)
+			<-time.After(gap)
+		}
+	})
+	ctx, cancel := context.WithTimeout(w.T.Context(), time.Duration(n)*gap+time.Minute)
+	defer cancel()
+	for got := 0; got < n; {
+		fetches := reader.PollFetches(ctx)
+		w.OK(fetches.Err())
+		for _, r := range fetches.Records() {
+			i, _ := strconv.Atoi(string(r.Key))
+			if all[i].delay != 0 || r.Value[len(r.Value)-1] != 1 {
+				w.T.Errorf("key %d was counted twice", i)
+			}
+			sent := began.Add(time.Duration(i) * gap)
+			all[i] = result{sent, time.Since(sent)}
+			got++
+		}
+	}
+	return all
+}
+
+// formerDelay is the median of a worker that fetches each record at once, as in 0.5.0.
+func TestLightTrafficNeedsFewRequests(t *testing.T) {
+	for name, want := range map[string]struct {
+		service
+		requests    int
+		formerDelay time.Duration
+	}{
+		"count":                   {service{1000, 2, false, countEvents}, 160, 106 * ms},
+		"hop":                     {service{100, 2, false, countAfterHop}, 115, 239 * ms},
+		"ordered":                 {service{100, 2, false, countInOrder}, 190, 315 * ms},
+		"wide, ordered":           {service{100, 8, true, countInOrder}, 750, 363 * ms},
+		"wide, ordered, 1 worker": {service{100, 1, true, countInOrder}, 220, 389 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := want.measure(t)
+			if got.allRequests() > want.requests || got.median() > want.formerDelay*115/100 {
+				t.Errorf("want at most %d requests, and 1.15 times %v", want.requests, want.formerDelay)
+			}
+		})
+	}
+}
+
+// longestUntilSeen runs a topology under steady traffic. It returns the longest time from sending a
+// record until seen is called for its key.
+func longestUntilSeen(t *testing.T, build func(b *topology.Builder, seen func(key string)),
+	configure func(*kolk.Config)) (longest time.Duration) {
+	const gap, records = 10 * ms, 300
+	apptest.Run(t, map[string]int32{"events": 1, "rows": 1, "totals": 1}, func(w *apptest.World) {
+		w.WrapConn = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms}.Wrap
+		var began time.Time
+		delays := make([]time.Duration, records)
+		b, config := topology.New(), w.Config("app")
+		build(b, func(key string) {
+			i, _ := strconv.Atoi(key)
+			delays[i] = time.Since(began) - time.Duration(i)*gap
+		})
+		configure(&config)
+		app := w.Start(b, config).Ready()
+		w.Wait(time.Second)
+		began = time.Now()
+		exchange(w, records, gap)
+		w.OK(app.Stop())
+		longest = slices.Max(delays[records/3:])
+	})
+	return longest
+}
+
+func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
+	type builder = *topology.Builder
+	peek := func(s topology.Stream[string, string], seen func(string)) topology.Stream[string, string] {
+		return s.Peek(func(key, _ string) { seen(key) })
+	}
+	plain := func(b builder, seen func(string)) { countInto(peek(b.Stream(events), seen)) }
+	defaults := func(*kolk.Config) {}
+	for name, c := range map[string]struct {
+		build     func(builder, func(string))
+		configure func(*kolk.Config)
+		gathers   bool
+	}{
+		"a count":       {plain, defaults, true},
+		"CommitEvery":   {plain, func(c *kolk.Config) { c.CommitEvery = 100 * ms }, false},
+		"at-least-once": {plain, func(c *kolk.Config) { c.Guarantee = kolk.AtLeastOnce }, false},
+		"MaxIdle":       {plain, func(c *kolk.Config) { c.MaxIdle = 20 * ms }, false},
+		"a Peek at the end": {func(b builder, seen func(string)) {
+			s := b.Stream(events)
+			peek(s, seen)
+			countInto(s)
+		}, defaults, false},
+		"two inputs": {func(b builder, seen func(string)) {
+			rows := topology.NewTopic("rows", serde.String(), serde.String())
+			countInto(peek(b.Stream(events), seen).Merge(b.Stream(rows)))
+		}, defaults, false},
+		"a function that is slow now and then": {func(b builder, seen func(string)) {
+			plain(b, func(key string) {
+				seen(key)
+				if key == "50" {
+					<-time.After(80 * ms)
+				}
+			})
+		}, defaults, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const commit = 36 * ms // no record is processed during one
+			longest := longestUntilSeen(t, c.build, c.configure)
+			if gathers := longest > commit+30*ms; gathers != c.gathers {
+				t.Errorf("a record has waited for %v", longest)
+			}
+		})
+	}
+}
