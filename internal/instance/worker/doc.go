@@ -80,6 +80,7 @@
 //	busy.go, move.go, binding.go         busy time; moving a task; requests that follow it
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
 //	inputs.go, refetch.go, pace.go       fetching
+//	fetchsize.go, light.go               the size of a fetch; fewer requests in light traffic
 //	readahead.go, resumed.go             polling ahead, and the memory of queues
 //	backlog.go, interval.go, behind.go   the commit interval and alignment in a backlog
 //	prefetch.go, coordinator.go          fetching during a commit; who adds partitions

@@ -23,12 +23,13 @@ type inputs struct {
 	paused map[route]bool             // because the queue of the task is long
 	buffer []engine.Record
 	most   int // bytes of records in the queue of an input, before fetching pauses
-	// The client's settings: how many bytes a fetch may take in all, and from a partition.
-	fetchAll, fetchEach int32
-	gatherUntil         time.Time // see Worker.gather
-	freedAt             int64     // uptime; see Worker.freeQueues
-	lastPoll            lastPoll
-	omitted             omissions
+	// The sizes of a fetch by the client's settings, and by the number of inputs.
+	configured, shared fetchSizes
+	expansion          expansion
+	gatherUntil        time.Time // see Worker.gather
+	freedAt            int64     // uptime; see Worker.freeQueues
+	lastPoll           lastPoll
+	omitted            omissions
 }
 
 // route is the task, and its input, that take the records of a partition.
@@ -101,6 +102,7 @@ func (w *Worker) takePolled(fs kgo.Fetches) {
 	maps.Copy(w.inputs.omitted.inputs, w.inputs.paused)
 	w.gather(fs)
 	w.takeFetched(fs)
+	w.fitFetches()
 }
 
 // pollWait returns how long a poll may wait; 0 if there are records to process.
@@ -296,25 +298,12 @@ func (w *Worker) shareQueues() {
 	for _, t := range w.tasks {
 		n += len(t.inputs)
 	}
-	in, client := &w.inputs, w.driver.Client()
+	in := &w.inputs
 	in.most = min(max(int(w.env.Limits.Queued)/max(n, 1), leastBytes), pauseBytes)
 	for _, t := range w.tasks {
 		t.Inputs().SetQueueMemory(2 * in.most) // a queue is long only after a fetch has made it so
 	}
-	if in.fetchEach == 0 {
-		in.fetchAll = client.OptValue(kgo.FetchMaxBytes).(int32)
-		in.fetchEach = client.OptValue(kgo.FetchMaxPartitionBytes).(int32)
-	}
-	// A record that waits keeps the whole answer in memory with which it came. But the broker waits
-	// until it has FetchMinBytes, and one partition must be enough for them.
-	all, each := int32(8*in.most), int32(in.most)
-	if most := int32(w.env.Fit.Fetch()); most > 0 && !w.env.Cluster.HasFetchLimit() {
-		// The client keeps an answer of each broker.
-		brokers := int32(max(1, min(n, len(w.env.Cluster.Client.DiscoveredBrokers()))))
-		all, each = min(all, most/brokers), min(each, most/max(2, brokers))
-	}
-	each = min(in.fetchEach, max(each, client.OptValue(kgo.FetchMinBytes).(int32)))
-	client.UpdateFetchMaxBytes(min(in.fetchAll, max(all, each)), each)
+	w.shareFetches(n)
 }
 
 // consume fetches the inputs of a task from the task's position.

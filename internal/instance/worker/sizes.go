@@ -166,7 +166,6 @@ func (s *sink) isTooLarge(r *kgo.Record) bool {
 //
 // A record that fits without compression is not held to max.request.size: releases have sent it.
 func (s *sink) exceeds(r *kgo.Record, l *sizeLimit) bool {
-	const batchHeader = 61
 	n := size(r)
 	if n+near < l.least {
 		return false

@@ -133,3 +133,26 @@ func TestSourcesShareTheirAllowance(t *testing.T) {
 		j.await(300_000)
 	})
 }
+
+// These records take forty times as much memory in a queue as in a fetch.
+func TestCompressedBacklogIsFetchedOnce(t *testing.T) {
+	run(t, replicated, 4, ms/50, func(j *job) {
+		const n = 400_000
+		j.discard()
+		j.config.Memory = 64 << 20
+		producer, err := kgo.NewClient(kgo.SeedBrokers(j.Fake.ListenAddrs()...), kgo.Dialer(j.Net.DialContext),
+			kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerBatchMaxBytes(64<<10))
+		j.OK(err)
+		defer producer.Close()
+		value := make([]byte, 100)
+		for i := range n {
+			producer.Produce(j.T.Context(), &kgo.Record{Topic: "in", Key: []byte{byte(i)}, Value: value}, nil)
+		}
+		j.OK(producer.Flush(j.T.Context()))
+		j.start()
+		j.await(n)
+		if times := float64(j.fetched.Load()) / n; times > 1.15 {
+			t.Errorf("a record was fetched %.2f times", times)
+		}
+	})
+}
