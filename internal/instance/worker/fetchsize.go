@@ -92,6 +92,26 @@ func (w *Worker) fitFetches() {
 	if len(w.tasks) == 0 {
 		return
 	}
-	sizes := in.shared.within(in.shared.all, in.expansion.fetchFor(in.most/2))
+	sizes := in.shared.within(in.shared.all, in.expansion.fetchFor(w.queueMemory()/2))
 	w.driver.Client().UpdateFetchMaxBytes(sizes.all, sizes.each)
+}
+
+// queueMemory returns how much a queue may take. A few that lag can borrow from the others, as
+// isLong says. With only its own share, a hot partition would need many more round trips.
+func (w *Worker) queueMemory() int {
+	lagging := 0
+	for _, t := range w.tasks {
+		if t.Inputs().TouchesSorted() {
+			return w.inputs.most
+		}
+		for _, i := range t.inputs {
+			if t.Inputs().Lag(i) > 0 {
+				lagging++
+			}
+		}
+	}
+	if lagging == 0 { // all inputs may have a backlog, as at the start
+		return w.inputs.most
+	}
+	return min(max(w.inputs.most, int(w.env.Limits.Queued)*3/4/lagging), pauseBytes)
 }

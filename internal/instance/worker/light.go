@@ -29,6 +29,9 @@ const (
 	// slotEach apart for each worker beyond two, and at most longestSlot.
 	slotEach    = 10 * time.Millisecond
 	longestSlot = 60 * time.Millisecond
+	// askAhead is how long before a slot a worker wakes. If it asked too late, its records would
+	// miss their commit.
+	askAhead = 4 * time.Millisecond
 )
 
 // lightTraffic says whether a worker has steady light traffic, and how long before a commit it must
@@ -107,7 +110,7 @@ func (w *Worker) planSleep(records int, elapsed time.Duration, out exactlyonce.O
 	every, now := w.interval.shortest, time.Now()
 	isEarly := elapsed < every // somebody has wanted the results sooner
 	isLight := records < mostLight && !isEarly && w.maySleep()
-	w.light.committed(isLight, every, out.End)
+	w.light.committed(isLight, every, max(out.Flush, out.End))
 	lead := w.light.lead(every)
 	if lead > every/2 { // little could be saved, and the estimate may be off by as much
 		w.light.end()
@@ -121,7 +124,7 @@ func (w *Worker) planSleep(records int, elapsed time.Duration, out exactlyonce.O
 	}
 	wake := w.nextDue(now.Add(every - headStart)).Add(-lead)
 	if slot := w.surveySlot(); slot > 0 && needsSurveys {
-		wake = wake.Truncate(slot).Add(-time.Millisecond) // in time to ask for that survey
+		wake = beginOfSlot(wake, slot).Add(-askAhead)
 	}
 	w.inputs.gatherUntil = wake
 	return headStart
@@ -161,7 +164,8 @@ func isPrompt(sub *graph.Sub, isOrdered bool) bool {
 		return true
 	}
 	return slices.ContainsFunc(sub.Nodes, func(n *graph.Node) bool {
-		return n.IsProcessor || n.Holds == graph.UntilAnswer || isOnlyForEffects(sub, n)
+		looksUpCurrentRows := len(n.Globals) > 0 // the table does not wait for the task
+		return looksUpCurrentRows || n.IsProcessor || n.Holds == graph.UntilAnswer || isOnlyForEffects(sub, n)
 	})
 }
 
@@ -193,8 +197,12 @@ func (w *Worker) surveyAt(now time.Time) time.Time {
 	if slot <= 0 || !w.light.isSteady(now) {
 		return now
 	}
-	return now.Truncate(slot).Add(slot)
+	return beginOfSlot(now, slot).Add(slot)
 }
+
+// beginOfSlot keeps the monotonic reading, which Truncate drops. Otherwise a worker would sleep for
+// as long as somebody has set the clock back.
+func beginOfSlot(t time.Time, slot time.Duration) time.Time { return t.Add(t.Truncate(slot).Sub(t)) }
 
 // wakeUp ends a sleep, and light traffic with it.
 func (w *Worker) wakeUp() {

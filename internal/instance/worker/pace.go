@@ -22,7 +22,7 @@ func (w *Worker) crowd() int { return len(w.tasks) + w.env.MoreTasks }
 // gather lets records gather before the next poll if this one had few, and has reached the ends.
 // Call it before the tasks get them: a task with a queue waits for something.
 func (w *Worker) gather(fs kgo.Fetches) {
-	if w.crowd() < manyTasks {
+	if w.crowd() < manyTasks || w.light.isSteady(time.Now()) { // then planSleep decides
 		return
 	}
 	records, isBehind := 0, false

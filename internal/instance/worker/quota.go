@@ -101,7 +101,19 @@ func (w *Worker) fillsQuota() bool {
 	case !quota.exists() || w.records == 0:
 		return false
 	case quota.isTight():
-		return quota.mutedFor() > 0 || volume.open+w.dirty > volume.mostThrottled()
+		return quota.mutedFor() > 0 || volume.open+w.loggedDirty() > volume.mostThrottled()
 	}
-	return w.dirty > volume.mostUnsent()
+	return w.dirty > leastUnsent && w.loggedDirty() > volume.mostUnsent()
+}
+
+// loggedDirty returns the part of Worker.dirty that the commit will write to changelogs.
+func (w *Worker) loggedDirty() (bytes int64) {
+	for _, t := range w.tasks {
+		for slot, d := range t.sub.Stores {
+			if t.dirty > 0 && d.Source == "" {
+				bytes += t.Stores()[slot].Stats().Dirty
+			}
+		}
+	}
+	return bytes
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 const ms = time.Millisecond
@@ -219,6 +220,18 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 			rows := topology.NewTopic("rows", serde.String(), serde.String())
 			countInto(peek(b.Stream(events), seen).Merge(b.Stream(rows)))
 		}, defaults, false},
+		"a global table": {func(b builder, seen func(string)) {
+			rows := b.GlobalTable("rows", topology.NewTopic("rows", serde.String(), serde.String()), store.FiniteKeys(1))
+			countInto(peek(b.Stream(events), seen).LeftJoinGlobal(rows, func(key, _ string) (string, bool) { return key, true },
+				func(v string, _ *string) string { return v }))
+		}, defaults, false},
+		"an asynchronous call": {func(b builder, seen func(string)) {
+			call := func(_ context.Context, key, v string) (string, error) {
+				seen(key)
+				return v, nil
+			}
+			countInto(b.Stream(events).LookUpAsync("calls", topology.Calls{AtOnce: 64, Timeout: time.Second}, call))
+		}, defaults, false},
 		"a function that is slow now and then": {func(b builder, seen func(string)) {
 			plain(b, func(key string) {
 				seen(key)
@@ -236,4 +249,24 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A worker with so many tasks also lets records gather between polls.
+func TestWindowsOfManyTasksCloseInLightTraffic(t *testing.T) {
+	apptest.Run(t, map[string]int32{"events": 40, "totals": 1}, func(w *apptest.World) {
+		w.WrapConn = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms}.Wrap
+		b, config := topology.New(), w.Config("app")
+		b.Stream(events).Repartition("hop").GroupByKey().Windowed(window.Tumbling(time.Second).Grace(0)).
+			Count("counts", store.InMemory()).Final().ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
+		config.Memory = 512 << 20
+		w.Start(b, config).Ready()
+		const keys = 200
+		for i := range 3000 {
+			w.Client.Produce(w.T.Context(), &kgo.Record{Topic: "events", Key: []byte(strconv.Itoa(i % keys)), Value: []byte{}}, nil)
+			<-time.After(2 * ms)
+		}
+		if closed := len(w.Read("totals")) / keys; closed < 4 {
+			t.Errorf("%d windows have closed in six seconds", closed)
+		}
+	})
 }
