@@ -108,6 +108,7 @@ var foreign = map[string]rule{
 	"github.com/dgraph-io":          {production: "internal/state/scratch internal/state/sst store/badgerstore"},
 	"github.com/klauspost/compress": {production: "internal/state/sst internal/tools/savepoint"},
 	"github.com/google/flatbuffers": {production: "internal/state/sst"},
+	"github.com/pierrec/lz4":        {production: "internal/cluster"},
 	"golang.org/x/sys":              {production: "internal/state/diskfree internal/state/sst store/badgerstore"},
 	"github.com/tidwall/btree":      {production: "internal/state/rows store/memstore"},
 	"github.com/linkedin/goavro":    {production: "serde/avro"},
