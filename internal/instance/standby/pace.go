@@ -20,6 +20,9 @@ const (
 // records, and a broker serves the fetches of all standbys one after the other. With 96 partitions
 // and 50 ms for a fetch, no round takes less than 4.8 s, however little it reads. Such a round is
 // bound by fetches, and waiting for a quicker one would not shorten the hand-over.
+//
+// Little CPU or bandwidth makes small reads slow too. But then each round leaves less for the next,
+// so a round that is clearly shorter than the former one does not count.
 type pace struct {
 	took       time.Duration // of the last round
 	fetchBound int           // rounds in a row
@@ -33,8 +36,10 @@ func (p *pace) add(took time.Duration, reads []report.RestoreState) {
 			rest -= r.Took
 		}
 	}
+	isSlowInSmallReads := took >= warmWithin && rest < warmWithin
+	hasShrunk := took < p.took*9/10
 	p.took = took
-	if took >= warmWithin && rest < warmWithin {
+	if isSlowInSmallReads && !hasShrunk {
 		p.fetchBound++
 	} else {
 		p.fetchBound = 0

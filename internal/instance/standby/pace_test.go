@@ -17,6 +17,7 @@ func TestSlowRoundsAreWarmOnlyIfNoneCanBeQuicker(t *testing.T) {
 	}
 	const s = time.Second
 	small, large := round{5 * s, 5 * s, 100}, round{5 * s, 5 * s, 50 << 20}
+	little := func(took time.Duration) round { return round{took, took, 100} }
 	for name, test := range map[string]struct {
 		rounds []round
 		want   bool
@@ -24,6 +25,9 @@ func TestSlowRoundsAreWarmOnlyIfNoneCanBeQuicker(t *testing.T) {
 		"quick":                   {[]round{{s / 2, s / 2, 50 << 20}}, true},
 		"slow fetches":            {[]round{large, small, small}, true},
 		"one late fetch":          {[]round{{s / 2, s / 2, 100}, small}, false},
+		"still shrinks":           {[]round{little(8 * s), little(4 * s), little(2 * s)}, false},
+		"shrinks after a stall":   {[]round{little(12 * s), little(12 * s), little(6 * s)}, false},
+		"shrinks no more":         {[]round{little(8 * s), little(4 * s), little(4*s - s/5), little(4 * s)}, true},
 		"backlog":                 {[]round{small, large, large}, false},
 		"slow disk":               {[]round{{5 * s, s / 10, 100}, {5 * s, s / 10, 100}}, false},
 		"would soon be cold anew": {[]round{{16 * s, 16 * s, 100}, {16 * s, 16 * s, 100}}, false},

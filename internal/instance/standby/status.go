@@ -182,10 +182,10 @@ func (b *standby) problem() (problem, remedy string) {
 		return fmt.Sprintf("it cannot follow its changelogs: %v", b.trouble),
 			"check whether the task runs and all brokers answer" + meanwhile
 	case b.pace.isBoundByFetches():
-		return fmt.Sprintf("it does not catch up with its changelogs: it has little to read, but waits %v for its fetches",
+		return fmt.Sprintf("it does not catch up with its changelogs: it has little to read, but needs %v for that",
 				b.pace.took.Round(time.Second)),
-			"check how quickly the brokers answer fetches; each changelog partition of an instance's standbys needs one, " +
-				"so add instances, or use fewer stores or partitions" + meanwhile
+			"check whether the instance lacks CPUs or bandwidth, and how quickly the brokers answer fetches; if those are " +
+				"slow, add instances, or use fewer stores or partitions, because each changelog partition needs one" + meanwhile
 	}
 	return "it does not catch up with its changelogs",
 		"check whether all brokers answer, and give the instance more CPUs or a faster disk" + meanwhile

@@ -70,7 +70,8 @@ func TestStandbysBecomeWarmWithSlowFetches(t *testing.T) {
 	})
 }
 
-func TestStandbyThatFetchesTooSlowlyBlamesTheFetches(t *testing.T) {
+// A standby cannot tell slow fetches from a lack of CPUs.
+func TestStandbyWithSlowSmallRoundsNamesFetchesAndCPUs(t *testing.T) {
 	joinWithSlowFetches(t, 2, 2*time.Second, func(w *rented, second *kolk.App) {
 		notices := func() string { return fmt.Sprint(second.Health().Notices) }
 		for range 40 {
@@ -78,7 +79,7 @@ func TestStandbyThatFetchesTooSlowlyBlamesTheFetches(t *testing.T) {
 				break
 			}
 		}
-		if got := notices(); !strings.Contains(got, "for its fetches") || strings.Contains(got, "CPUs") {
+		if got := notices(); !strings.Contains(got, "answer fetches") || !strings.Contains(got, "lacks CPUs") {
 			w.T.Errorf("notices: %s", got)
 		}
 	})
