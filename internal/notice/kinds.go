@@ -320,9 +320,14 @@ var (
 	SharedOutput = define("shared-output", Info)
 	// kolk cannot raise a changelog's limit of age, or may not delete records that it no longer
 	// needs.
-	// Subject: `changelog <topic>`, `compaction of <topic>`, `expired records of changelogs`,
+	// Subject: `changelog <topic>`, `expired records of changelogs`,
 	// `processed records of repartition topics`
 	Retention = define("retention", Warning)
+	// The brokers ignore `min.compaction.lag.ms`, so a restored versioned store may lack old versions.
+	// Every start has the notice.
+	// Subject: `compaction of <topic>`
+	// See: requirements.md#hosted-and-kafka-compatible-brokers
+	LostVersions = defineWrong("lost-versions", Info)
 	// An output topic has got more partitions, so a key may be in two.
 	// Subject: `output totals`
 	GrownOutput = defineWrong("grown-output", Warning)

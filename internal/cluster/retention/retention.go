@@ -94,12 +94,12 @@ func New(c *cluster.Cluster) *Keeper {
 	return k
 }
 
-// noticeIgnoredLag warns of a broker that accepts min.compaction.lag.ms and forgets it. A lag that
+// noticeIgnoredLag reports a broker that accepts min.compaction.lag.ms and forgets it. A lag that
 // the broker reports is above zero here: changelog.Ensure has raised it, or refused the start.
 func (k *Keeper) noticeIgnoredLag(topic string, log cluster.Changelog) {
 	needsLag := HasAgeLimit(log.Store) && !Expires(log.Store)
 	if needsLag && log.Topic.Partitions > 0 && log.Topic.CompactionLag == 0 {
-		k.notice(notice.Notice{Kind: notice.Retention, Subject: "compaction of " + topic,
+		k.notice(notice.Notice{Kind: notice.LostVersions, Subject: "compaction of " + topic,
 			Problem: "the brokers report no min.compaction.lag.ms, so they may compact old versions away, and a restored " +
 				"store would lack them",
 			Remedy: "use brokers that have this setting, or do without a versioned table (docs/requirements.md)"})

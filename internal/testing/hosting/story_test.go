@@ -4,7 +4,6 @@ package hosting
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"strings"
@@ -25,7 +24,7 @@ import (
 // The cells of the table in docs/requirements.md.
 const (
 	works    = "works"
-	warns    = "warns"
+	noticed  = "notice"
 	refused  = "refused"
 	notTried = ""
 )
@@ -56,7 +55,7 @@ func TestHostedServices(t *testing.T) {
 				onProfile(t, p, 1, func(w *rented) { cells[2] = w.tryWindow() })
 				onProfile(t, p, 1, func(w *rented) { cells[3] = w.tryVersions(0) })
 			}
-			if cells[3] == works || cells[3] == warns {
+			if cells[3] == works || cells[3] == noticed {
 				onProfile(t, p, 1, func(w *rented) { cells[4] = w.tryVersions(threeDays) })
 			}
 			_, row, _ := strings.Cut(string(page), "\n| "+p.Name+" |")
@@ -189,9 +188,15 @@ func (w *rented) tryRecord(age time.Duration, setting string) string {
 		}
 	}
 	w.expect("a record of the age "+age.String(), "totals")
-	if notices := instance.App.Health().Notices; len(notices) > 0 {
-		commandtest.Words(w.T, fmt.Sprint(notices)).Says(setting)
-		return warns
+	health := instance.App.Health()
+	if health.Degraded() {
+		w.T.Errorf("a right program has warnings: %v", health.Notices)
+	}
+	for _, n := range health.AllNotices {
+		if n.Kind == "lost-versions" {
+			w.run("status").Says(setting) // and exits with 0
+			return noticed
+		}
 	}
 	return works
 }
