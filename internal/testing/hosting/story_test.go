@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
-	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -53,16 +54,35 @@ func TestHostedServices(t *testing.T) {
 			onProfile(t, p, 2, func(w *rented) { cells[0], cells[1] = w.story() })
 			if cells[0] == works {
 				onProfile(t, p, 1, func(w *rented) { cells[2] = w.tryWindow() })
-				onProfile(t, p, 1, func(w *rented) { cells[3] = w.tryVersions(0) })
+				onProfile(t, p, 1, func(w *rented) { cells[3] = w.tryVersions(time.Hour, 0, notCreated) })
 			}
 			if cells[3] == works || cells[3] == noticed {
-				onProfile(t, p, 1, func(w *rented) { cells[4] = w.tryVersions(threeDays) })
+				onProfile(t, p, 1, func(w *rented) { cells[4] = w.tryVersions(time.Hour, oldInput, lagNotRaised) })
 			}
 			_, row, _ := strings.Cut(string(page), "\n| "+p.Name+" |")
 			row, _, _ = strings.Cut(row, "\n")
 			want := strings.Join(strings.Fields("| "+strings.Join(cells, " | ")+" |"), " ")
 			if !strings.HasSuffix(row, want) {
 				t.Errorf("the results are %s, and docs/requirements.md has: %s", want, row)
+			}
+		})
+	}
+}
+
+// The cap is two days. A changelog needs the history and a day, and for old input another day.
+func TestLimitsOfAVersionedTableOnEventHubs(t *testing.T) {
+	for _, test := range []struct {
+		history, age time.Duration
+		problem      string
+		want         string
+	}{
+		{24 * time.Hour, 11 * time.Hour, "", works},
+		{time.Minute, 13 * time.Hour, lagNotRaised, refused},
+		{25 * time.Hour, 0, notCreated, refused},
+	} {
+		onProfile(t, apptest.EventHubs, 1, func(w *rented) {
+			if got := w.tryVersions(test.history, test.age, test.problem); got != test.want {
+				w.T.Errorf("history %v, age %v: got %q, want %q", test.history, test.age, got, test.want)
 			}
 		})
 	}
@@ -92,7 +112,7 @@ func (w *rented) story() (result, purge string) {
 	c := w.config()
 	first := w.start(c)
 	if err := first.Started(); err != nil {
-		return w.refusal(err, "cannot be created", "cleanup.policy=compact"), notTried
+		return w.refusal(err, notCreated), notTried
 	}
 	count("start")
 
@@ -141,60 +161,91 @@ func (w *rented) story() (result, purge string) {
 	return works, "yes"
 }
 
-// refusal checks that an error is about a topic, and names a cause.
-func (w *rented) refusal(err error, cause ...string) string {
+// notCreated is the problem of a topic with a forbidden setting. The profiles do not say which it is.
+const notCreated = "cannot be created: INVALID_CONFIG"
+
+// refusal checks that an error is about a changelog, and has a problem, apart from its remedy.
+func (w *rented) refusal(err error, problem string) string {
 	w.T.Helper()
-	if _, ok := errors.AsType[*kolk.TopicError](err); !ok {
-		w.T.Errorf("got no TopicError, but %v", err)
+	e, ok := errors.AsType[*kolk.TopicError](err)
+	if !ok || !strings.HasSuffix(e.Topic, "-changelog") {
+		w.T.Fatalf("got no TopicError of a changelog, but %v", err)
 	}
-	commandtest.Words(w.T, err.Error()).Says(cause...)
+	commandtest.Words(w.T, e.Problem).Says(problem)
 	return refused
 }
 
-const threeDays = 72 * time.Hour
+const (
+	oldInput     = 13 * time.Hour // from 12 hours on, kolk raises the limit of a changelog
+	lagNotRaised = "min.compaction.lag.ms cannot be set to"
+)
 
 func (w *rented) tryWindow() string {
+	var minutes store.WindowHandle[string, int64]
 	w.declare = func(b *topology.Builder) {
 		events := b.Stream(textTopic("dated"))
-		events.GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(time.Minute)).Count("minutes")
+		minutes = events.GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(time.Minute)).Count("minutes").Store()
 		countInto("totals", events)
 	}
-	return w.tryRecord(threeDays, "retention.ms")
+	return w.tryRecords(oldInput, "retention.ms cannot be set to -1", func(app *kolk.App, first time.Time) {
+		var counts []int64
+		for entry, err := range app.Store(minutes).Fetch(w.T.Context(), "k", first, first) {
+			w.OK(err)
+			counts = append(counts, entry.Value)
+		}
+		if !slices.Equal(counts, []int64{2}) {
+			w.T.Errorf("the restored window has %v, want 2", counts)
+		}
+	})
 }
 
-func (w *rented) tryVersions(age time.Duration) string {
+func (w *rented) tryVersions(history, age time.Duration, problem string) string {
+	var versions store.VersionedHandle[string, string]
 	w.declare = func(b *topology.Builder) {
-		rows := b.VersionedTable("rows", topology.NewTopic("dated", serde.String(), serde.String()), few, time.Hour)
+		rows := b.VersionedTable("rows", textTopic("dated"), few, history)
+		versions = rows.Store()
 		countInto("totals", rows.Stream())
 	}
-	return w.tryRecord(age, "min.compaction.lag.ms")
+	return w.tryRecords(age, problem, func(app *kolk.App, first time.Time) {
+		version, _, err := app.Store(versions).AsOf(w.T.Context(), "k", first)
+		if err != nil || version.Value != "first" {
+			w.T.Errorf("the restored older version is %q, want first; error: %v", version.Value, err)
+		}
+	})
 }
 
-// tryRecord has a record of some age counted. An error or a notice must name the setting.
-func (w *rented) tryRecord(age time.Duration, setting string) string {
+// tryRecords sends two records of one key and minute, of about some age. Either Run ends with the
+// problem, or they are counted, and check gets an instance that has started on an empty disk.
+func (w *rented) tryRecords(age time.Duration, problem string, check func(app *kolk.App, first time.Time)) string {
 	w.Create("dated", 1, "message.timestamp.type", "CreateTime", "retention.ms", "-1")
-	w.SendN(1, func(int) *kgo.Record {
-		return &kgo.Record{Topic: "dated", Key: []byte("k"), Value: []byte("x"), Timestamp: time.Now().Add(-age)}
+	first, values := time.Now().Add(-age-time.Minute).Truncate(time.Minute), []string{"first", "second"}
+	w.SendN(len(values), func(i int) *kgo.Record {
+		w.sent["k"]++
+		return &kgo.Record{Topic: "dated", Key: []byte("k"), Value: []byte(values[i]),
+			Timestamp: first.Add(time.Duration(i) * time.Second)}
 	})
-	w.sent["k"]++
 	instance := w.start(w.config())
 	for range 60 {
 		w.Wait(5 * time.Second)
 		if instance.App.Health().State == kolk.Failed {
-			return w.refusal(instance.Stop(), setting)
+			return w.refusal(instance.Stop(), problem)
 		}
 		if len(w.Counts("totals")) > 0 {
 			break
 		}
 	}
-	w.expect("a record of the age "+age.String(), "totals")
+	w.expect("records of the age "+age.String(), "totals")
+	w.OK(instance.Stop())
+	instance = w.start(w.config()).Ready()
+	check(instance.App, first)
+
 	health := instance.App.Health()
 	if health.Degraded() {
 		w.T.Errorf("a right program has warnings: %v", health.Notices)
 	}
 	for _, n := range health.AllNotices {
 		if n.Kind == "lost-versions" {
-			w.run("status").Says(setting) // and exits with 0
+			w.run("status").Says("min.compaction.lag.ms") // and exits with 0
 			return noticed
 		}
 	}
