@@ -10,8 +10,8 @@ import (
 )
 
 // Compression returns the options for a producer that writes lz4 unless the program has chosen a
-// codec. It uses blocks of 64 KiB, as Java does. With the client's own of 4 MiB, each goroutine that
-// writes or reads a batch holds buffers of that size.
+// codec. It uses blocks of 64 KiB, as Java does. With the client's own of 4 MiB, each goroutine
+// that writes or reads a batch holds buffers of that size.
 func (c *Cluster) Compression() []kgo.Opt {
 	choosesCodec := func(o kgo.Opt) bool {
 		name := optionName(o)
