@@ -179,9 +179,11 @@ type member struct {
 func newMember(f reflect.StructField) *member {
 	tag := strings.Split(f.Tag.Get("avro"), ",")
 	m := &member{field: cmp.Or(tag[0], f.Name)}
+	inList := false // of the form type-alias=[a,b]
 	for _, option := range tag[1:] {
-		if alias, ok := strings.CutPrefix(option, "type-alias="); ok {
-			m.aliases = append(m.aliases, alias)
+		if alias, ok := strings.CutPrefix(option, "type-alias="); ok || inList {
+			inList = (inList || strings.HasPrefix(alias, "[")) && !strings.HasSuffix(alias, "]")
+			m.aliases = append(m.aliases, strings.Trim(alias, "[]"))
 		}
 	}
 	return m

@@ -215,3 +215,16 @@ func TestForWritesAStructOfEventsAsOneRecord(t *testing.T) {
 		t.Errorf("wrote %q; subject t-happening exists: %t", got, ok)
 	}
 }
+
+func TestTypeAliasesOfOneOfMayBeAList(t *testing.T) {
+	type event struct {
+		Opened *opened `avro:",type-alias=[com.example.Opened,x.Y,com.example.Begun],alias=[Lost,com.example.Lost]"`
+	}
+	reg, _ := happenings("")
+	s := bind(t, avro.OneOf[event](reg, registry.ByRecord()), writesT)
+	decodesTo(t, s, withID(4, "a"), event{&opened{"a", "web"}})
+	failsWith(t, "the record is a com.example.Lost,")(s.Decode(withID(5, "a")))
+	if got := encode(t, s, event{&opened{"a", "bonn"}}); string(got) != string(withID(2, "a", "bonn")) {
+		t.Errorf("wrote %q", got)
+	}
+}
