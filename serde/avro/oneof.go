@@ -33,7 +33,8 @@ import (
 // without one. A record of another type fails. registry.WithSchema takes a JSON array with the
 // schema of each type.
 //
-// Changelogs and repartition topics have one schema for all of T, as with For.
+// Changelogs and repartition topics have one schema for all of T, as with For. Their records are
+// also read by the name of their type, not by that of the field.
 func OneOf[T any](reg *registry.Registry, opts ...registry.Option) serde.Serde[T] {
 	return registry.Serde(reg, registry.Format[T](oneOf[T]{}), opts...)
 }
@@ -79,6 +80,13 @@ func (f oneOf[T]) Encoder(own, with registry.Schema) (func([]byte, T) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
+	o, w, err := parseBoth(own, with)
+	if err == nil {
+		err = checkSameTypes(slotsOf(o.Root()), slotsOf(w.Root()))
+	}
+	if err != nil {
+		return nil, err
+	}
 	encode, err := f.typed.Encoder(own, with)
 	return func(dst []byte, v T) ([]byte, error) {
 		if _, err := s.Chosen(v); err != nil {
@@ -91,7 +99,7 @@ func (f oneOf[T]) Encoder(own, with registry.Schema) (func([]byte, T) ([]byte, e
 // Decoder takes a holder, or the schema of one type. A store reads both if its source is its
 // changelog.
 func (f oneOf[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error), error) {
-	s, members, err := f.members(own)
+	_, members, err := f.members(own)
 	if err != nil {
 		return nil, err
 	}
@@ -100,46 +108,18 @@ func (f oneOf[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error),
 		return nil, err
 	}
 	r := w.Root()
-	lacking, isHolder := lackingTypes(o.Root(), r)
-	switch m := memberFor(members, r); {
+	slots := slotsOf(r)
+	isHolder := slices.ContainsFunc(slots, func(x slot) bool { return x.readBy(members) != nil })
+	switch m := memberFor(members, fullName(r)); {
 	case isHolder && fullName(r) == fullName(o.Root()): // first, because T may have the name of a field
-	case m != nil:
+	case m != nil && r.Type == "record":
 		return oneType[T]{f.typed, m}.Decoder(own, writer)
+	case f.at.Owned && !isHolder && len(slots) > 0:
+		return nil, oneof.NoField(slots[0].names[0])
 	case !isHolder || !f.at.Owned: // in its own topics, T may have had another name
 		return nil, oneof.NoField(cmp.Or(fullName(r), r.Type))
 	}
-	decode, err := f.typed.Decoder(own, writer)
-	if err != nil || len(lacking) == 0 {
-		return decode, err
-	}
-	errLacking := oneof.Lacks(f.at.State, lacking...)
-	return func(src []byte) (T, error) {
-		v, err := decode(src)
-		if err != nil {
-			return v, err
-		}
-		if _, err := s.Chosen(v); err != nil { // Avro has skipped the field that was set
-			return v, errLacking
-		}
-		return v, nil
-	}, nil
-}
-
-// lackingTypes returns the types that the holder r has and the holder o does not have. r counts as
-// a holder if it only has optional records, and o reads one of them.
-func lackingTypes(o, r *node) (names []string, isHolder bool) {
-	all := types(r)
-	for _, f := range r.Fields {
-		record := optionalRecord(all, &f.Type)
-		if record == nil {
-			return nil, false
-		}
-		reads := func(g avro.SchemaField) bool { return g.Name == f.Name || slices.Contains(g.Aliases, f.Name) }
-		if !slices.ContainsFunc(o.Fields, reads) {
-			names = append(names, writtenName(f.Name, record.Aliases, record))
-		}
-	}
-	return names, len(names) < len(r.Fields)
+	return f.holderDecoder(members, slots)
 }
 
 // oneType is the registry.Format of the values in which one field is set.
@@ -173,6 +153,7 @@ func (f oneType[T]) Decoder(_, writer registry.Schema) (func([]byte) (T, error),
 type member struct {
 	field   string   // its name in Avro
 	aliases []string // the full names of its type, from the tag
+	name    string   // the full name that it is written with
 	record  *node
 }
 
@@ -195,17 +176,20 @@ func membersOf(fields []reflect.StructField, holder registry.Schema) (all []*mem
 	if err != nil {
 		return nil, err
 	}
-	root := parsed.Root()
-	known := types(root)
+	slots := slotsOf(parsed.Root())
 	for i, f := range fields {
 		m := newMember(f)
-		if i < len(root.Fields) && root.Fields[i].Name == m.field {
-			m.record = optionalRecord(known, &root.Fields[i].Type)
+		if len(slots) != len(fields) || slots[i].field != m.field {
+			return nil, errors.New("a field is no record in Avro: OneOf needs a record for each field")
 		}
-		if m.record == nil {
-			return nil, fmt.Errorf("field %s is no record in Avro: OneOf needs a record for each field", f.Name)
-		}
+		m.name, m.record = slots[i].names[0], slots[i].record
 		all = append(all, m)
+	}
+	for i, x := range slots {
+		if x.readBy(all) != all[i] { // its rows would come back in another field, or not at all
+			return nil, fmt.Errorf("field %s shares the type %s with another field: give it its own type-alias, and its "+
+				"own Go type, as in `type Updated Order`", fields[i].Name, x.names[0])
+		}
 	}
 	return all, nil
 }
@@ -217,10 +201,10 @@ func holderOf(fields []reflect.StructField, given registry.Schema) (registry.Sch
 		return given, err
 	}
 	union := parsed.Root()
-	records, holder := recordsOf(types(union), union), node{Type: "record", Name: "OneOf"}
+	records, holder := recordsOf(types(union), union), node{Type: "record", Name: givenHolder}
 	for _, f := range fields {
 		m := newMember(f)
-		i := slices.IndexFunc(records, m.isFor)
+		i := slices.IndexFunc(records, func(r *node) bool { return m.isFor(fullName(r)) })
 		if i < 0 {
 			return given, fmt.Errorf("the given schema has no record for field %s: give a JSON array with the "+
 				"schema of each type", f.Name)
@@ -244,31 +228,24 @@ func optionalRecord(types map[string]*node, n *node) *node {
 }
 
 // memberFor returns the member that reads a type, or nil. A full name wins over a short one.
-func memberFor(all []*member, r *node) (found *member) {
+func memberFor(all []*member, name string) (found *member) {
 	for _, m := range all {
-		if m.isFor(r) && (found == nil || len(m.aliases) > 0) {
+		if m.isFor(name) && (found == nil || len(m.aliases) > 0) {
 			found = m
 		}
 	}
 	return found
 }
 
-func (m *member) isFor(r *node) bool {
+func (m *member) isFor(name string) bool {
 	if len(m.aliases) > 0 {
-		return r.Type == "record" && slices.Contains(m.aliases, fullName(r))
+		return slices.Contains(m.aliases, name)
 	}
-	return r.Type == "record" && fold.Equal(m.field, shortName(r))
+	return isShortFor(m.field, name)
 }
 
-// writtenName returns the full name of the type in a field of a holder.
-func writtenName(field string, aliases []string, record *node) string {
-	switch {
-	case fullName(record) != shortName(record): // only a given schema has a namespace
-		return fullName(record)
-	case len(aliases) > 0:
-		return aliases[0]
-	}
-	return field
+func isShortFor(short, full string) bool {
+	return fold.Equal(short, full[strings.LastIndexByte(full, '.')+1:])
 }
 
 // schema returns the schema of the member's type alone, and its full name.
@@ -277,7 +254,7 @@ func (m *member) schema() (registry.Schema, string, error) {
 	if err != nil {
 		return registry.Schema{}, "", err
 	}
-	text, was, name := s.String(), fullName(m.record), writtenName(m.field, m.aliases, m.record)
+	text, was, name := s.String(), fullName(m.record), m.name
 	if name != was {
 		dot := strings.LastIndexByte(name, '.')
 		short := name[dot+1:]
@@ -305,7 +282,11 @@ func (m *member) held(registered registry.Schema) (o, r *avro.Schema, err error)
 	if r, err = parse(registered); err != nil {
 		return nil, nil, err
 	}
+	return m.heldWith(r.Root())
+}
+
+func (m *member) heldWith(registered *node) (o, r *avro.Schema, err error) {
 	o, errOwn := holding(m.field, m.record)
-	r, err = holding(m.field, r.Root())
+	r, err = holding(m.field, registered)
 	return o, r, errors.Join(errOwn, err)
 }

@@ -198,7 +198,7 @@ func TestStateOfOneOfOutlivesAChangeOfItsTypes(t *testing.T) {
 	failsWith(t, "the record is a com.example.Opened,")(back.Decode(encode(t, next, happening{Opened: &opened{}})))
 
 	type renamed struct {
-		Ended *closed `avro:",alias=Closed"`
+		Ended *closed `avro:",type-alias=com.example.Closed,type-alias=Closed"`
 	}
 	decodesTo(t, bind(t, avro.OneOf[renamed](reg), ownsT), was, renamed{&closed{"a"}})
 
@@ -227,4 +227,90 @@ func TestTypeAliasesOfOneOfMayBeAList(t *testing.T) {
 	if got := encode(t, s, event{&opened{"a", "bonn"}}); string(got) != string(withID(2, "a", "bonn")) {
 		t.Errorf("wrote %q", got)
 	}
+}
+
+func TestStoredRowOfOneOfKeepsItsType(t *testing.T) {
+	type (
+		other closed
+		first struct {
+			Created *closed `avro:",type-alias=shop.Created"`
+			Deleted *other  `avro:",type-alias=shop.Deleted"`
+		}
+		reordered struct {
+			Deleted *other  `avro:",type-alias=shop.Deleted"`
+			Created *closed `avro:",type-alias=shop.Created"`
+		}
+		moved struct {
+			Created *closed `avro:",type-alias=shop.CreatedV2"`
+			Old     *other  `avro:",type-alias=shop.Created"`
+		}
+		replaced struct {
+			Created *closed `avro:",type-alias=shop.CreatedV2"`
+			Deleted *other  `avro:",type-alias=shop.Deleted"`
+		}
+		unrelated struct {
+			Created *closed `avro:",type-alias=post.Created"`
+		}
+	)
+	reg, _ := registrytest.New()
+	old := bind(t, avro.OneOf[first](reg), ownsT)
+	created, deleted := encode(t, old, first{Created: &closed{"a"}}), encode(t, old, first{Deleted: &other{"b"}})
+	for _, src := range [][]byte{framed(), framed(0, 0), framed(0, 2, "a"), framed(1, "a", 1, "b")} {
+		failsWith(t, "exactly one event")(old.Decode(src))
+	}
+
+	turned := bind(t, avro.OneOf[reordered](reg), ownsT)
+	decodesTo(t, turned, created, reordered{Created: &closed{"a"}})
+	decodesTo(t, turned, deleted, reordered{Deleted: &other{"b"}})
+	decodesTo(t, old, encode(t, turned, reordered{Created: &closed{"c"}}), first{Created: &closed{"c"}})
+
+	failsWith(t, "the record is a shop.Created,")(serde.Bind(t.Context(), avro.OneOf[unrelated](reg), ownsT))
+
+	next := bind(t, avro.OneOf[replaced](reg), ownsT) // its schema has the bytes of the first one
+	failsWith(t, "the record is a shop.Created,")(next.Decode(created))
+	v2 := encode(t, next, replaced{Created: &closed{"d"}})
+	failsWith(t, "the record is a shop.CreatedV2,")(old.Decode(v2))
+
+	both := bind(t, avro.OneOf[moved](reg), ownsT)
+	decodesTo(t, both, created, moved{Old: &other{"a"}})
+	decodesTo(t, both, v2, moved{Created: &closed{"d"}})
+}
+
+func TestTypeOfOneOfChangesInAChangelog(t *testing.T) {
+	type (
+		before struct{ Opened *closed }
+		after  struct{ Opened *opened }
+		unfit  struct{ Opened *row[int64] }
+	)
+	reg, _ := registrytest.New()
+	old := bind(t, avro.OneOf[before](reg), ownsT)
+	next := bind(t, avro.OneOf[after](reg), ownsT)
+	decodesTo(t, next, encode(t, old, before{&closed{"a"}}), after{&opened{"a", "web"}})
+	row := encode(t, next, after{&opened{"b", "bonn"}})
+	decodesTo(t, next, row, after{&opened{"b", "bonn"}})
+	decodesTo(t, old, row, before{&closed{"b"}})
+	failsWith(t, "field Opened.v")(serde.Bind(t.Context(), avro.OneOf[unfit](reg), ownsT))
+}
+
+func TestFieldsOfOneOfCannotShareAType(t *testing.T) {
+	type event struct {
+		Closed  *closed `avro:",type-alias=shop.Closed"`
+		Updated *closed
+	}
+	reg, _ := registrytest.New()
+	failsWith(t, "field Updated shares the type shop.Closed")(serde.Bind(t.Context(), avro.OneOf[event](reg), ownsT))
+}
+
+type (
+	tree struct {
+		Leaf   *closed
+		Branch *branch
+	}
+	branch struct{ Parts []tree }
+)
+
+func TestTypeOfOneOfMayContainItsStruct(t *testing.T) {
+	reg, _ := registrytest.New()
+	s, v := bind(t, avro.OneOf[tree](reg), ownsT), tree{Branch: &branch{[]tree{{Leaf: &closed{"a"}}}}}
+	decodesTo(t, s, encode(t, s, v), v)
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"unsafe"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
@@ -85,14 +84,13 @@ func (s Struct[T]) New(field int) (v T) {
 	return v
 }
 
-// Lacks returns the error for a record of an application's own topic that has one of these types,
-// for which the struct has no field. It also gives a notice. The start is not refused, because that
-// would end the older instances of a rolling deploy that adds a type, and forbid its rollback.
-func Lacks(topic *usertopic.Topic, types ...string) error {
-	names := strings.Join(types, " or a ")
-	topic.Notice("type "+types[0], "another build may have written a "+names+", which this build cannot read",
+// Lacks returns the error for a record of an application's own topic that has a type for which the
+// struct has no field. It also gives a notice. The start is not refused, because that would end the
+// older instances of a rolling deploy that adds a type, and forbid its rollback.
+func Lacks(topic *usertopic.Topic, name string) error {
+	topic.Notice("type "+name, "another build may have written a "+name+", which this build cannot read",
 		"keep the field of a type for as long as rows or unread records have that type")
-	return NoField(names)
+	return NoField(name)
 }
 
 // NoField returns the error for a record of a type that the struct does not have.
