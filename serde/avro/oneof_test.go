@@ -1,6 +1,7 @@
 package avro_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -313,4 +314,32 @@ func TestTypeOfOneOfMayContainItsStruct(t *testing.T) {
 	reg, _ := registrytest.New()
 	s, v := bind(t, avro.OneOf[tree](reg), ownsT), tree{Branch: &branch{[]tree{{Leaf: &closed{"a"}}}}}
 	decodesTo(t, s, encode(t, s, v), v)
+}
+
+func TestOneOfOnlyRegistersWhatIsWritten(t *testing.T) {
+	type ignored struct{}
+	type event struct {
+		Lost  *ignored `avro:",type-alias=com.example.Lost"`
+		Noted *closed  `avro:",type-alias=com.example.Noted"`
+	}
+	for _, use := range []serde.Use{serde.Reads, serde.Copies, serde.Unsaid} {
+		reg, fake := happenings("")
+		ctx, cancel := context.WithCancel(t.Context())
+		s, err := serde.Bind(ctx, avro.OneOf[event](reg, registry.ByRecord(), registry.AutoRegister()),
+			serde.Target{Topic: "t", Use: use})
+		cancel()
+		if err != nil {
+			t.Fatal(err)
+		}
+		decodesTo(t, s, withID(5, "a"), event{Lost: &ignored{}})
+		if _, ok := fake.GetSchema("com.example.Noted", 1); ok {
+			t.Errorf("use %d: a type is registered before it is written", use)
+		}
+		if v := (event{Noted: &closed{"a"}}); use == serde.Unsaid {
+			decodesTo(t, s, encode(t, s, v), v)
+		}
+		if got, ok := fake.GetSchema("com.example.Lost", 2); ok {
+			t.Errorf("use %d: the producer's subject has got %s", use, got.Schema.Schema)
+		}
+	}
 }

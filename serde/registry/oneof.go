@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync/atomic"
+	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -29,30 +31,59 @@ func (b *binder[T]) bindTypes(ctx context.Context, f oneOfFormat[T], s *bound[T]
 	if err != nil {
 		return fmt.Errorf("schema of %s for topic %s: %w", b.typeName(), b.at.Topic, err)
 	}
-	types := make([]*bound[T], len(formats))
+	// Otherwise a program that only reads would register its view of a type over that of the producer.
+	register := b.set.register
+	if b.at.Use != serde.Writes {
+		register = registerNone
+	}
+	types := make([]atomic.Pointer[bound[T]], len(formats))
 	for i, format := range formats {
-		one := *b
-		one.format = format
-		if types[i], err = one.bind(ctx); err != nil {
+		one, err := b.bindType(ctx, format, register)
+		if err != nil {
 			return err
 		}
+		types[i].Store(one)
 	}
-	s.client = types[0].client
+	s.client = types[0].Load().client
 	if b.at.Use == serde.Reads {
 		return nil
 	}
+	registersLater := b.at.Use == serde.Unsaid && b.set.register == registerAll
 	s.encode = func(dst []byte, v T) ([]byte, error) {
 		i, err := chosen(v)
 		if err != nil {
 			return dst, err
 		}
-		if types[i].encode == nil {
-			return dst, types[i].encodeErr
+		one := types[i].Load()
+		if one.encode == nil && registersLater {
+			if one, err = b.registerType(ctx, formats[i]); err != nil {
+				return dst, err
+			}
+			types[i].Store(one)
 		}
-		copy(dst[len(dst)-frameSize:], types[i].frame[:]) // Encode has appended the empty frame of s
-		return types[i].encode(dst, v)
+		if one.encode == nil {
+			return dst, one.encodeErr
+		}
+		copy(dst[len(dst)-frameSize:], one.frame[:]) // Encode has appended the empty frame of s
+		return one.encode(dst, v)
 	}
 	return nil
+}
+
+func (b *binder[T]) bindType(ctx context.Context, format Format[T], register register) (*bound[T], error) {
+	one := *b
+	one.format, one.set.register = format, register
+	return one.bind(ctx)
+}
+
+// registerWithin is how long the first record of a type may wait for the registry.
+const registerWithin = 30 * time.Second
+
+// registerType binds a type when it is first written. ctx is that of Bind, and may have ended.
+func (b *binder[T]) registerType(ctx context.Context, format Format[T]) (*bound[T], error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), registerWithin)
+	defer cancel()
+	return b.bindType(ctx, format, registerAll)
 }
 
 // checkSubjects returns an error if two schemas would be versions of one subject, or if the ids of
