@@ -30,7 +30,7 @@ import (
 //
 // Each message is read and written as For does it, and a record with another message fails. The
 // names and the order of the fields do not matter. Only messages of one .proto file can share a
-// subject. registry.WithSchema is not supported.
+// subject. registry.WithSchema is not supported, and registry.ConfluentEncoding is the default.
 //
 // Changelogs and repartition topics have one schema for all of T, which imports the files.
 func OneOf[T any](r *registry.Registry, opts ...registry.Option) serde.Serde[T] {
@@ -40,7 +40,12 @@ func OneOf[T any](r *registry.Registry, opts ...registry.Option) serde.Serde[T] 
 // oneOf implements registry.Format. Its own schema is that of the holder.
 type oneOf[T any] struct{ at usertopic.Binding }
 
-func (oneOf[T]) BoundTo(at usertopic.Binding) registry.Format[T] { return oneOf[T]{at} }
+func (oneOf[T]) BoundTo(at usertopic.Binding) registry.Format[T] {
+	if at.Encoding == usertopic.Either { // the legacy indexes of one message can be Confluent's of another
+		at.Encoding = usertopic.Confluent
+	}
+	return oneOf[T]{at}
+}
 
 func (oneOf[T]) String() string                      { return "protobuf" }
 func (oneOf[T]) Adapts(_, _ registry.Schema) bool    { return false }
@@ -161,12 +166,11 @@ func (f *oneType[T]) Own(registry.Schema) (registry.Schema, string, error) {
 }
 
 func (f *oneType[T]) Encoder(_, with registry.Schema) (func([]byte, T) ([]byte, error), error) {
-	prefix, notice, err := prefixIn(f.at, with, f.message)
+	prefix, _, err := prefixIn(f.at, with, f.message)
 	if err != nil {
 		return nil, err
 	}
 	return func(dst []byte, v T) ([]byte, error) {
-		notice()
 		return deterministic.MarshalAppend(append(dst, prefix...), f.of.Get(v, f.field).(proto.Message))
 	}, nil
 }
@@ -195,8 +199,7 @@ type reader struct {
 type choice struct {
 	prefix []byte
 	field  int
-	err    error  // why the records cannot be read
-	notice func() // may be nil
+	err    error // why the records cannot be read
 }
 
 func newReader(
@@ -237,7 +240,7 @@ func (r *reader) addIndexes(x *indexes, field int, err error) {
 		r.choices = append(r.choices, choice{prefix: longForm(x.confluent), field: field, err: err})
 	}
 	if x.legacy != nil {
-		r.choices = append(r.choices, choice{prefix: longForm(x.legacy), field: field, err: err, notice: x.readLegacy})
+		r.choices = append(r.choices, choice{prefix: longForm(x.legacy), field: field, err: err})
 	}
 }
 
@@ -267,9 +270,6 @@ func (r *reader) cut(src []byte) (field int, message []byte, _ error) {
 		rest, ok := bytes.CutPrefix(src, c.prefix)
 		if !ok {
 			continue
-		}
-		if c.notice != nil {
-			c.notice()
 		}
 		if !r.isHolder {
 			return c.field, rest, c.err

@@ -165,3 +165,21 @@ func TestOneOfAllocatesOnlyTheMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestOneOfDoesNotCountTheEntriesOfMaps(t *testing.T) {
+	type items struct{ Item *Order_Item }
+	const item, other = `message Item { string product = 1; uint32 pieces = 2; }`, `message Other {}`
+	bound := func(nested string) serde.Serde[items] {
+		reg, fake := registrytest.New()
+		fake.SeedSchema("orders-value", 1, 1, sr.Schema{Type: sr.TypeProtobuf,
+			Schema: `syntax = "proto3"; package shop; message Order { map<string, int32> points = 6; ` + nested + `}`})
+		return must(oneOf[items](t, reg, serde.Unsaid))
+	}
+	second := []byte(firstID + "\x04\x00\x02") // the message indexes [0 1]
+	failsWith(t, "the record is a shop.Order.Other")(bound(item + other).Decode(second))
+	s, v := bound(other+item), items{&Order_Item{}}
+	decodesTo(t, s, second, v)
+	if got, err := s.Encode(nil, v); err != nil || string(got) != string(second) {
+		t.Errorf("wrote %q, %v, want %q", got, err, second)
+	}
+}
