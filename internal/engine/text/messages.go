@@ -89,11 +89,11 @@ func (c *Codec) parseWith(shown jsontext.Value, whole []byte) ([]byte, error) {
 	if whole == nil {
 		return c.Parse(shown)
 	}
-	was, err := c.JSON(whole)
-	if engine.IsOutage(err) { // Parse may succeed, and would lose a part of the value
+	isShown, err := c.shows(shown, whole)
+	if err != nil { // Parse may succeed, and would lose a part of the value
 		return nil, err
 	}
-	if err != nil || !isSameJSON(was, shown) {
+	if !isShown {
 		return c.Parse(shown)
 	}
 	v, err := c.Decode(whole)
@@ -101,6 +101,24 @@ func (c *Codec) parseWith(shown jsontext.Value, whole []byte) ([]byte, error) {
 		return nil, err
 	}
 	return c.Encode(v) // whole may have the schema id of another topic
+}
+
+// shows reports whether shown is the JSON of whole. Its only error is an outage.
+func (c *Codec) shows(shown jsontext.Value, whole []byte) (bool, error) {
+	was, err := c.JSON(whole)
+	if engine.IsOutage(err) {
+		return false, err
+	}
+	return err == nil && isSameJSON(was, shown), nil
+}
+
+// IgnoresBytes reports whether a row has Bytes that Record does not use.
+func (s *Store) IgnoresBytes(r Row) (bool, error) {
+	if r.Bytes == nil {
+		return false, nil
+	}
+	isShown, err := s.Value.shows(r.Value, r.Bytes)
+	return !isShown, err
 }
 
 func isSameJSON(a, b jsontext.Value) bool {

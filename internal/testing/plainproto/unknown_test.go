@@ -64,7 +64,10 @@ func TestUnknownTypesAndFieldsSurviveQueriesAndExports(t *testing.T) {
 		}
 		edited := strings.Replace(exported, `"edited",`+knownJSON, `"edited",`+strings.Replace(knownJSON, "true", "false", 1), 1)
 		w.OK(os.WriteFile(file, []byte(edited), 0o600))
-		run("savepoint restore --application two --execute", "--rows", "last="+file, dir)
+		said := run("savepoint restore --application two --execute", "--rows", "last="+file, dir)
+		if n := strings.Count(said, "such as unknown fields: 1."); n != 1 {
+			w.T.Errorf("the restore counts the edited row %d times, want once:\n%s", n, said)
+		}
 		restored := make(map[string]string)
 		for _, r := range w.Read("two-last-changelog") {
 			restored[string(r.Key)] = string(r.Value)

@@ -29,17 +29,22 @@ func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) erro
 	if err != nil {
 		return err
 	}
+	isCounted := false // the rows are read twice
 	f.Rows = func(ctx context.Context, emit savepoint.Emit) error {
 		file, err := os.Open(path)
 		if err != nil {
 			return err
 		}
 		defer file.Close()
-		isEmpty := true
+		isEmpty, ignored := true, 0
 		for line, err := range text.Lines(file) {
 			var r engine.Record
+			var ignoresBytes bool
 			if isEmpty = false; err == nil {
-				r, err = parse(line, store)
+				r, ignoresBytes, err = parse(line, store)
+			}
+			if ignoresBytes {
+				ignored++
 			}
 			if err != nil {
 				return savepoint.Refuse("%s: %w", path, err)
@@ -57,6 +62,11 @@ func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) erro
 				return err
 			}
 		}
+		if ignored > 0 && !isCounted {
+			m.Note(`Rows of %s that lose what only their "bytes" have, such as unknown fields: %d. Their "value" was `+
+				"edited, or the export had other messages or another schema registry.", path, ignored)
+		}
+		isCounted = true
 		if isEmpty {
 			return m.checkEmpty(&was, path)
 		}
@@ -79,24 +89,27 @@ func (m *migration) checkEmpty(f *savepoint.Fill, path string) error {
 		"else give --allow-empty %[2]s", path, f.Decl.Name)
 }
 
-func parse(line text.Line, store *text.Store) (r engine.Record, err error) {
+func parse(line text.Line, store *text.Store) (r engine.Record, ignoresBytes bool, err error) {
 	var row text.Row
 	if err := line.Unmarshal(&row); err != nil {
-		return r, err
+		return r, false, err
 	}
 	if r.Key, r.Value, r.Time, err = store.Record(row); err == nil {
 		err = state.CheckRow(r.Key, r.Value)
+	}
+	if err == nil {
+		ignoresBytes, err = store.IgnoresBytes(row)
 	}
 	if err == nil && r.Time == state.NoTime && store.Decl.TTL > 0 {
 		err = errors.New(`the store has a TTL: give the row the "time" from which it counts`)
 	}
 	if err != nil {
-		return r, line.Wrap(err)
+		return r, false, line.Wrap(err)
 	}
 	if r.Time == state.NoTime { // the clock would make the results of older records look newer
 		r.Time = max(0, store.Decl.Layout.Form.ExpiresBy(row.Start.UnixMilli(), row.End.UnixMilli()))
 	}
-	return r, nil
+	return r, ignoresBytes, nil
 }
 
 // Export calls visit for the rows of a store, in the form that a restore reads. It sorts in a
