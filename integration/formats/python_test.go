@@ -2,6 +2,7 @@ package formats_test
 
 import (
 	"bytes"
+	_ "embed"
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -21,9 +22,14 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
+// pins are the packages that confluent-kafka needs. These versions need Python 3.11.
+//
+//go:embed testdata/pins.txt
+var pins string
+
 func startPython(t *testing.T, url string) program {
 	t.Helper()
-	packages, err := pip.Install(t.Context(), "confluent-kafka[avro,protobuf]", "2.16.2")
+	packages, err := pip.Install(t.Context(), "confluent-kafka[avro,protobuf]", "2.16.2", strings.Fields(pins)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -15,8 +16,9 @@ import (
 )
 
 // Install returns the directory for PYTHONPATH that has a version of a package. name may have
-// extras, as in "confluent-kafka[avro]". Install needs python3 with pip.
-func Install(ctx context.Context, name, version string) (dir string, err error) {
+// extras, as in "confluent-kafka[avro]". pins are the versions of the packages that it needs, such
+// as "idna==3.22". Install needs python3 with pip.
+func Install(ctx context.Context, name, version string, pins ...string) (dir string, err error) {
 	cache, err := maven.CacheDir()
 	if err != nil {
 		return "", err
@@ -26,13 +28,16 @@ func Install(ctx context.Context, name, version string) (dir string, err error) 
 		return "", err
 	}
 	dir = filepath.Join(cache, strings.NewReplacer("[", "-", ",", "-", "]", "").Replace(name)+"-"+version+"-"+tag)
+	if len(pins) > 0 {
+		dir += fmt.Sprintf("-%08x", crc32.ChecksumIEEE([]byte(strings.Join(pins, " "))))
+	}
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}
 	aside := fmt.Sprint(dir, "-installing-", os.Getpid()) // an interrupted one must not look finished
 	defer os.RemoveAll(aside)
-	_, err = python(ctx, "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target", aside, name+"=="+version)
-	if err != nil {
+	args := []string{"-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target", aside, name + "==" + version}
+	if _, err := python(ctx, append(args, pins...)...); err != nil {
 		return "", err
 	}
 	if err := os.Rename(aside, dir); err != nil && !errors.Is(err, fs.ErrExist) {
