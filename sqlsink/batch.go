@@ -28,8 +28,9 @@ type batch struct {
 	done     int   // records that have not failed
 	rows     int64 // statements among them
 
-	endsInDelete bool               // the last statement is the delete of an upsert
-	columnKinds  map[int]columnKind // by column; see fitToColumns
+	endsInDelete  bool         // the last statement is the delete of an upsert
+	declaredTypes []string     // by column; see typeFor
+	isJSON        map[int]bool // by column; see typeFor
 }
 
 // after returns the position after the first n records.
@@ -38,7 +39,7 @@ func (b *batch) after(n int) position { return position{b.at.topicID, b.records[
 // write commits records, as a rule in one transaction.
 func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
-		b := batch{partition: p, records: records, columnKinds: make(map[int]columnKind)}
+		b := batch{partition: p, records: records, isJSON: make(map[int]bool)}
 		b.isBare = p.dialect() == mysql && !p.isTableChecked.Load() || p.unnoted == b.after(1)
 		if err := b.inTurn(ctx, p.conflicts.areRecent(), b.run); err != nil {
 			return b.failed(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json/jsontext"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -15,109 +16,193 @@ const (
 	textColumn columnKind = iota // or any type that is not listed here
 	jsonColumn
 	dateColumn
-	timeColumn
+	timeColumn       // a date with a time
+	clockColumn      // a time of day
+	zonedClockColumn // a time of day with a zone
+	intervalColumn
+	binaryColumn
+	arrayColumn
 )
 
+// columnType is the kind of a column, and that of the elements of an array.
+type columnType struct{ kind, element columnKind }
+
 // fitter is an argument whose form depends on the type of its column.
-type fitter interface{ fit(columnKind) any }
+type fitter interface {
+	fit(columnType) (any, error)
+}
 
 // jsonString is a string from MarshalJSON, with its quotes. Only a JSON column needs them.
 type jsonString string
 
-func (s jsonString) fit(kind columnKind) any {
-	if kind == jsonColumn {
-		return string(s)
+func (s jsonString) fit(t columnType) (any, error) {
+	if t.kind == jsonColumn {
+		return string(s), nil
 	}
-	text, _ := jsontext.AppendUnquote(nil, s) // Marshal has validated it
-	return string(text)
+	text, err := jsontext.AppendUnquote(nil, s)
+	return string(text), err
 }
 
 // embeddedTime is the time of a wrappedTime, in its own zone.
 type embeddedTime time.Time
 
-func (e embeddedTime) fit(kind columnKind) any {
+func (e embeddedTime) fit(t columnType) (any, error) {
 	at := time.Time(e)
-	switch kind {
-	case timeColumn:
-		return at.UTC()
+	switch t.kind {
+	case timeColumn, clockColumn, zonedClockColumn:
+		return at.UTC(), nil
 	case dateColumn: // UTC could move it to another day
-		return at.Format(time.DateOnly)
+		return at.Format(time.DateOnly), nil
 	}
 	// Each driver has its own format for a time, which would differ from the rows of 0.4.0.
-	return at.UTC().Format(time.RFC3339Nano)
+	return at.UTC().Format(time.RFC3339Nano), nil
 }
 
 // fitToColumns replaces each fitter among the arguments of an upsert by what its column takes.
 func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error {
 	for i, arg := range args {
+		if c, ok := arg.(convertible); ok && b.dialect() == sqlite {
+			args[i] = c.usual // any column takes that, so the rows of 0.5.0 have it
+			continue
+		}
 		f, ok := arg.(fitter)
 		if !ok {
 			continue
 		}
-		if _, isKnown := b.columnKinds[i]; !isKnown {
-			name := b.upsert.columns[i].name
-			kind, err := b.upsert.kindOf(ctx, b.dialect(), tx, name)
-			if err != nil {
-				return fmt.Errorf("read the type of column %q: %w", name, err)
-			}
-			b.columnKinds[i] = kind
+		name := b.upsert.columns[i].name
+		t, err := b.typeFor(ctx, tx, i, f)
+		if err != nil {
+			return fmt.Errorf("read the type of column %q: %w", name, err)
 		}
-		args[i] = f.fit(b.columnKinds[i])
+		if args[i], err = f.fit(t); err != nil {
+			return badData{fmt.Errorf("column %q: %w", name, err)}
+		}
 	}
 	return nil
 }
 
-// kindOf must need no privilege beyond those of the upsert itself.
-func (u *upsert) kindOf(ctx context.Context, d dialect, tx session, name string) (columnKind, error) {
-	declared, err := u.typeOf(ctx, d, tx, name)
-	declared = strings.ToLower(declared)
-	switch {
-	case err != nil:
-		return 0, err
-	case declared == "json", declared == "jsonb":
-		return jsonColumn, nil
-	case declared == "date" && d != sqlite: // there it holds a whole time
-		return dateColumn, nil
-	case strings.HasPrefix(declared, "time"), strings.HasPrefix(declared, "datetime"):
-		return timeColumn, nil
-	case d == postgres:
-		return textColumn, nil
-	}
-
-	// In MariaDB and SQLite, JSON is text with a constraint.
-	definition, err := u.definition(ctx, d, tx)
-	isJSON := checksJSON(definition, name)
-	if err != nil {
-		const commandDenied = "1142" // to a user who has grants only for columns
-		if number, _ := codesOf(err); number != commandDenied {
-			return 0, err
+// typeFor returns as much of the type of column i as f needs. It asks once in each transaction, and
+// must need no privilege beyond those of the upsert itself.
+func (b *batch) typeFor(ctx context.Context, tx session, i int, f fitter) (t columnType, err error) {
+	u, d := b.upsert, b.dialect()
+	if b.declaredTypes == nil {
+		if b.declaredTypes, err = u.declaredTypes(ctx, d, tx); err != nil {
+			return t, err
 		}
-		isJSON = declared == "longtext" // MariaDB's JSON is an alias of it
 	}
-	if isJSON {
-		return jsonColumn, nil
+	declared := strings.ToLower(b.declaredTypes[i])
+	if element, isArray := strings.CutSuffix(declared, "[]"); isArray && d == postgres {
+		return columnType{arrayColumn, d.kindOf(element)}, nil
 	}
-	return textColumn, nil
+	t.kind = d.kindOf(declared)
+	if _, hasQuotes := f.(jsonString); !hasQuotes || t.kind != textColumn || d == postgres {
+		return t, nil
+	}
+	if _, isKnown := b.isJSON[i]; !isKnown {
+		isJSON, err := u.isCheckedJSON(ctx, d, tx, u.columns[i].name, declared)
+		if err != nil {
+			return t, err
+		}
+		b.isJSON[i] = isJSON
+	}
+	if b.isJSON[i] {
+		t.kind = jsonColumn
+	}
+	return t, nil
 }
 
-func (u *upsert) typeOf(ctx context.Context, d dialect, tx session, name string) (declared string, err error) {
-	if d == mysql {
-		other := new(any)
-		err = tx.QueryRowContext(ctx, "SHOW COLUMNS FROM "+u.quotedTable(d)+" WHERE Field = ?", name).
-			Scan(other, &declared, other, other, other, other)
-		return declared, err
+// kindOf takes the name of a type in lower case.
+func (d dialect) kindOf(declared string) columnKind {
+	switch {
+	case declared == "json", declared == "jsonb":
+		return jsonColumn
+	case declared == "date" && d != sqlite: // there it holds a whole time
+		return dateColumn
+	case declared == "bytea" && d == postgres:
+		return binaryColumn
+	case declared == "interval" && d == postgres:
+		return intervalColumn
+	case declared == "time with time zone":
+		return zonedClockColumn
+	case declared == "time", declared == "time without time zone", strings.HasPrefix(declared, "time("):
+		return clockColumn
+	case strings.HasPrefix(declared, "time"), strings.HasPrefix(declared, "datetime"):
+		return timeColumn
 	}
-	// PostgreSQL's ON CONFLICT needs SELECT on these columns too.
-	rows, err := tx.QueryContext(ctx, "SELECT "+d.quote("", name)+" FROM "+u.quotedTable(d)+" WHERE 1 = 0")
+	return textColumn
+}
+
+// isCheckedJSON is for MariaDB and SQLite, where JSON is text with a constraint.
+func (u *upsert) isCheckedJSON(ctx context.Context, d dialect, tx session, name, declared string) (bool, error) {
+	definition, err := u.definition(ctx, d, tx)
+	if err == nil {
+		return checksJSON(definition, name), nil
+	}
+	const commandDenied = "1142" // to a user who has grants only for columns
+	if number, _ := codesOf(err); number != commandDenied {
+		return false, err
+	}
+	return declared == "longtext", nil // MariaDB's JSON is an alias of it
+}
+
+// declaredTypes returns the names of the types of the upsert's columns, in one round trip.
+func (u *upsert) declaredTypes(ctx context.Context, d dialect, tx session) ([]string, error) {
+	switch d {
+	case postgres:
+		return u.typesInPostgres(ctx, tx)
+	case mysql:
+		return u.typesInMySQL(ctx, tx)
+	}
+	rows, err := tx.QueryContext(ctx,
+		"SELECT "+d.quote(", ", namesOf(u.columns)...)+" FROM "+u.quotedTable(d)+" WHERE 1 = 0")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer rows.Close()
 	types, err := rows.ColumnTypes()
-	if err != nil {
-		return "", err
+	var declared []string
+	for _, t := range types {
+		declared = append(declared, t.DatabaseTypeName())
 	}
-	return types[0].DatabaseTypeName(), nil
+	return declared, err
+}
+
+// typesInPostgres asks the server, because a driver does not know the array of an enum. coalesce
+// turns a domain into its base type. ON CONFLICT needs SELECT on these columns too.
+func (u *upsert) typesInPostgres(ctx context.Context, tx session) ([]string, error) {
+	declared := make([]string, len(u.columns))
+	var cells []string
+	var to []any
+	for i, c := range u.columns {
+		cells = append(cells, "pg_typeof(coalesce(t."+postgres.quote("", c.name)+", NULL))::text")
+		to = append(to, &declared[i])
+	}
+	err := tx.QueryRowContext(ctx, "SELECT "+strings.Join(cells, ", ")+" FROM (SELECT 1) AS one LEFT JOIN "+
+		u.quotedTable(postgres)+" AS t ON false").Scan(to...)
+	if err != nil {
+		return nil, err
+	}
+	return declared, nil
+}
+
+// typesInMySQL leaves the type of a missing column empty. The statement will name that column.
+func (u *upsert) typesInMySQL(ctx context.Context, tx session) ([]string, error) {
+	rows, err := tx.QueryContext(ctx, "SHOW COLUMNS FROM "+u.quotedTable(mysql))
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	declared, other := make([]string, len(u.columns)), new(any)
+	for rows.Next() {
+		var name, text string
+		if err := rows.Scan(&name, &text, other, other, other, other); err != nil {
+			return nil, err
+		}
+		if i := slices.IndexFunc(u.columns, func(c column) bool { return strings.EqualFold(c.name, name) }); i >= 0 {
+			declared[i] = text
+		}
+	}
+	return declared, rows.Err()
 }
 
 // definition returns the CREATE TABLE statement in MariaDB or SQLite. It is empty for a table of

@@ -139,13 +139,23 @@ func (c column) argument(key, value any) (any, error) {
 			v, path = v.Field(path[0]), path[1:]
 		case c.bound != nil:
 			return c.bound(v.Interface().(windowed)), nil
-		case c.isPlain:
-			return plain(v)
 		default:
-			return exact(v)
+			return c.convert(v)
 		}
 	}
 	return nil, nil
+}
+
+func (c column) convert(v reflect.Value) (any, error) {
+	usualForm := exact
+	if c.isPlain {
+		usualForm = plain
+	}
+	usual, err := usualForm(v)
+	if err != nil {
+		return nil, err
+	}
+	return orConvertible(v, usual), nil
 }
 
 // plain converts an addressable value to a type that all drivers treat alike.

@@ -29,6 +29,9 @@ func rowOf(r *kgo.Record, key, value any, keys ...string) string {
 	}
 	var all []string
 	for i, arg := range args {
+		if c, ok := arg.(convertible); ok {
+			arg = c.usual
+		}
 		if at, ok := arg.(time.Time); ok {
 			arg = at.Format("15:04Z07")
 		}

@@ -50,6 +50,9 @@ type UpsertConfig struct {
 // is no struct is the column "value". Nil pointers are NULL. Nested structs, slices and maps are
 // JSON.
 //
+// In PostgreSQL, a slice also fills an array, and a time.Duration an interval. There and in
+// MariaDB, a time.Duration fills a time of day, and Protobuf's Timestamp a timestamp or a date.
+//
 // A float32 keeps its decimal digits. If a struct's MarshalJSON gives a string, only a JSON column
 // gets the quotes. In MariaDB and SQLite, that includes text with a json_valid check. A struct that
 // embeds time.Time is RFC 3339 in a text column, and keeps its own day in a date column of

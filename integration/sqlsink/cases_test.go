@@ -37,7 +37,7 @@ func TestSink(t *testing.T) {
 			"upsert that merges keys": upsertThatMergesKeys, "upsert of an erased window": upsertOfErasedWindow,
 			"upsert keeps values": upsertKeepsValues, "upsert into a new table": upsertIntoNewTable,
 			"upsert into two databases": upsertIntoTwoDatabases, "two statements": twoStatements,
-			"upsert of a time as text": upsertOfTimeAsText,
+			"upsert of a time as text": upsertOfTimeAsText, "upsert of durations and timestamps": inEachMode(upsertOfTimes),
 		}
 		maps.Copy(all, s.cases)
 		var cases sync.WaitGroup // they mostly wait, so all run at once

@@ -53,7 +53,7 @@ var postgreSQL = database{
 		"repeatable read": deadlocksUnderRepeatableRead, "a serialization failure": besideBusyInstance("40001", "1"),
 		"a deadlock under repeatable read": besideBusyInstance("40P01", "2"), "a lagging replica": laggingReplica,
 		"attached twice": attachedTwice, "an empty registry": emptyRegistry,
-		"upsert of a time as date": upsertOfTimeAsDate},
+		"upsert of a time as date": upsertOfTimeAsDate, "upsert of arrays": inEachMode(upsertOfArrays)},
 }
 
 // onEach runs a test on one database after the other.

@@ -99,7 +99,8 @@ const unprepared = "&default_query_exec_mode=exec"
 
 func behindPooler() database {
 	d := postgreSQL
-	d.name, d.cases = "pgbouncer", map[string]func(*world){"prepared statements": preparedStatements}
+	d.name, d.cases = "pgbouncer", map[string]func(*world){"prepared statements": preparedStatements,
+		"upsert of arrays": inEachMode(upsertOfArrays)}
 	d.start = func(t *testing.T) server {
 		p := postgres.Start(t)
 		url := strings.Replace(p.URL(), ":"+p.Port+"/postgres", ":"+p.Pooler()+"/%s", 1) + unprepared
