@@ -23,14 +23,16 @@ const maxBatch = 512
 type batch struct {
 	*partition
 	records  []*kgo.Record
+	changes  []change // of the first records
 	isLocked bool
 	isBare   bool  // a rollback may not take its offset back
 	done     int   // records that have not failed
 	rows     int64 // statements among them
 
-	endsInDelete  bool         // the last statement is the delete of an upsert
-	declaredTypes []string     // by column; see typeFor
-	isJSON        map[int]bool // by column; see typeFor
+	hasCheckedKeys bool
+	endsInDelete   bool         // the last statement is the delete of an upsert
+	declaredTypes  []string     // by column; see typeFor
+	isJSON         map[int]bool // by column; see typeFor
 }
 
 // after returns the position after the first n records.
@@ -111,7 +113,7 @@ func (b *batch) transactBare(ctx context.Context) (err error) {
 	}
 	if b.isLocked = true; b.unnoted == b.after(1) {
 		b.rows = b.unsure[b.unnoted]
-	} else if _, err := b.execute(ctx, conn, b.records[0]); err != nil {
+	} else if _, err := b.execute(ctx, conn); err != nil {
 		return err
 	}
 	b.done = 1
@@ -223,7 +225,7 @@ func (b *batch) transact(ctx context.Context) error {
 	}
 	b.isLocked = true
 	for isLast := false; b.done < len(b.records) && !isLast; b.done++ {
-		if isLast, err = b.execute(ctx, tx, b.records[b.done]); err != nil {
+		if isLast, err = b.execute(ctx, tx); err != nil {
 			return err
 		}
 	}
@@ -236,52 +238,79 @@ func (b *batch) transact(ctx context.Context) error {
 	return b.dialect().judge(tx.Commit())
 }
 
-// execute writes a record. isLast is set if a rollback may not undo that, so that the transaction
-// must end before another record can fail.
-func (b *batch) execute(ctx context.Context, tx session, r *kgo.Record) (isLast bool, err error) {
+// change is the statement of a record, or the reason why it has none.
+type change struct {
+	query string
+	args  []any // nil if the record writes nothing
+	err   error
+}
+
+// changeAt converts each record once. It must be called in the order of the records.
+func (b *batch) changeAt(ctx context.Context, tx session, i int) change {
+	if i == len(b.changes) {
+		var c change
+		c.query, c.args, c.err = b.convert(ctx, tx, b.records[i])
+		b.changes = append(b.changes, c)
+	}
+	return b.changes[i]
+}
+
+// blameRecord is deferred, and turns a panic into an error of the record.
+func blameRecord(err *error) {
+	if v := recover(); v != nil {
+		*err = badData{fmt.Errorf("panic: %v", v)}
+	}
+}
+
+func (b *batch) convert(ctx context.Context, tx session, r *kgo.Record) (query string, args []any, err error) {
 	if r.Attrs.IsControl() {
-		return false, nil
+		return "", nil, nil
 	}
-	defer func() {
-		if v := recover(); v != nil {
-			err = badData{fmt.Errorf("panic: %v", v)}
-		}
-	}()
+	defer blameRecord(&err)
 	d := b.dialect()
-	if b.upsert != nil && b.rows == 0 { // once in each transaction, since a table may be altered
+	if b.upsert != nil && !b.hasCheckedKeys { // once in each transaction, since a table may be altered
 		if err := b.upsert.check(ctx, d, tx); err != nil {
-			return false, err
+			return "", nil, err
 		}
+		b.hasCheckedKeys = true
 	}
-	query, args, err := b.statement(d, r)
+	query, args, err = b.statement(d, r)
 	switch _, isUnready := errors.AsType[unready](err); {
 	case engine.IsOutage(err):
-		return false, problem{err, "check the schema registry; the sink keeps trying"}
+		return "", nil, problem{err, "check the schema registry; the sink keeps trying"}
 	case isUnready:
-		return false, problem{fmt.Errorf("the record at offset %d waits for its serde: %w", r.Offset, err),
+		return "", nil, problem{fmt.Errorf("the record at offset %d waits for its serde: %w", r.Offset, err),
 			"check the topic's serde, and that its schema registry is that of the producers; the sink keeps trying"}
 	case err != nil:
-		return false, badData{err}
-	case args == nil:
-		return false, nil
+		return "", nil, badData{err}
+	case b.upsert == nil:
+		return query, args, nil
 	}
-	if b.upsert != nil {
-		err = b.fitToColumns(ctx, tx, args)
-		if err != nil {
-			return false, err
-		}
-		b.reportMerge(r, args)
-		b.endsInDelete = query == b.upsert.deletes[d]
+	if err := b.fitToColumns(ctx, tx, args); err != nil {
+		return "", nil, err
 	}
-	result, err := tx.ExecContext(ctx, query, args...)
+	b.reportMerge(r, args)
+	return query, args, nil
+}
+
+// execute writes the next record. isLast is set if a rollback may not undo that, so that the
+// transaction must end before another record can fail.
+func (b *batch) execute(ctx context.Context, tx session) (isLast bool, err error) {
+	c, d := b.changeAt(ctx, tx, b.done), b.dialect()
+	if c.args == nil {
+		return false, c.err
+	}
+	defer blameRecord(&err) // the driver calls methods of the arguments
+	result, err := tx.ExecContext(ctx, c.query, c.args...)
 	if err != nil {
-		return false, b.dialect().judge(err)
+		return false, d.judge(err)
 	}
 	b.rows++
-	if b.dialect() != mysql || b.isBare { // the probe would find the table of offsets
+	b.endsInDelete = b.upsert != nil && c.query == b.upsert.deletes[d]
+	if d != mysql || b.isBare { // the probe would find the table of offsets
 		return false, nil
 	}
-	return b.lacksTransactions(ctx, tx, query, result)
+	return b.lacksTransactions(ctx, tx, c.query, result)
 }
 
 // unready is the error of a serde that cannot be bound or lacks the record's schema.

@@ -61,14 +61,20 @@ func (s *recentRows) add(row []any, r *kgo.Record) (earlier int64, isFirstMerge 
 	if s.hasMerged {
 		return 0, false
 	}
-	s.hash.Reset()
-	for _, cell := range row {
-		fmt.Fprintf(&s.hash, "%v\x00", cell)
-	}
-	now := rowWriter{s.hash.Sum64(), maphash.Bytes(s.hash.Seed(), r.Key), r.Offset}
+	rowHash := hashRow(&s.hash, row)
+	now := rowWriter{rowHash, maphash.Bytes(s.hash.Seed(), r.Key), r.Offset}
 	slot := &s.slots[now.row%uint64(len(s.slots))]
 	last := *slot
 	*slot = now
 	s.hasMerged = last.row == now.row && last.key != now.key
 	return last.offset, s.hasMerged
+}
+
+// hashRow takes the arguments of the key columns. Two hashes may still mean one row.
+func hashRow(h *maphash.Hash, row []any) uint64 {
+	h.Reset()
+	for _, cell := range row {
+		fmt.Fprintf(h, "%v\x00", cell)
+	}
+	return h.Sum64()
 }

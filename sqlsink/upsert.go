@@ -95,7 +95,7 @@ func newUpsert(key, value reflect.Type, c UpsertConfig) (*upsert, error) {
 			"export it and name it in a db tag, embed it if it is a struct, or use sqlsink.New", name)
 	}
 	for _, d := range []dialect{postgres, mysql, sqlite} {
-		u.inserts[d], u.deletes[d] = u.render(d)
+		u.inserts[d], u.deletes[d] = u.renderInsert(d, 1), u.renderDelete(d)
 	}
 	return u, nil
 }

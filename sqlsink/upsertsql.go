@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -26,20 +27,38 @@ func (d dialect) quote(separator string, names ...string) string {
 
 func (u *upsert) quotedTable(d dialect) string { return d.quote(".", strings.Split(u.table, ".")...) }
 
-// render returns the statements for a record and for a tombstone.
-func (u *upsert) render(d dialect) (insert, remove string) {
-	var places, where, set []string
-	for i, c := range u.columns {
-		name, place := d.quote("", c.name), "?"
-		if d == postgres {
-			place = fmt.Sprint("$", i+1)
+// placeholder returns that of argument i, which counts from 0.
+func (d dialect) placeholder(i int) string {
+	if d == postgres {
+		return "$" + strconv.Itoa(i+1)
+	}
+	return "?"
+}
+
+// renderDelete returns the statement for a tombstone.
+func (u *upsert) renderDelete(d dialect) string {
+	var where []string
+	for i, name := range u.keys {
+		where = append(where, d.quote("", name)+" = "+d.placeholder(i))
+	}
+	return "DELETE FROM " + u.quotedTable(d) + " WHERE " + strings.Join(where, " AND ")
+}
+
+// renderInsert returns the statement for a number of records.
+func (u *upsert) renderInsert(d dialect, records int) string {
+	rows, places := make([]string, records), make([]string, len(u.columns))
+	for row := range rows {
+		for i := range places {
+			places[i] = d.placeholder(row*len(places) + i)
 		}
-		switch places = append(places, place); {
-		case i < len(u.keys):
-			where = append(where, name+" = "+place)
-		case d == mysql:
+		rows[row] = strings.Join(places, ", ")
+	}
+	var set []string
+	for _, c := range u.columns[len(u.keys):] {
+		name := d.quote("", c.name)
+		if d == mysql {
 			set = append(set, name+" = VALUES("+name+")")
-		default:
+		} else {
 			set = append(set, name+" = excluded."+name)
 		}
 	}
@@ -56,9 +75,8 @@ func (u *upsert) render(d dialect) (insert, remove string) {
 	default:
 		conflict += "UPDATE SET "
 	}
-	insert = fmt.Sprintf("INSERT INTO %s%s (%s) VALUES (%s) %s%s", u.quotedTable(d), alias,
-		d.quote(", ", namesOf(u.columns)...), strings.Join(places, ", "), conflict, strings.Join(set, ", "))
-	return insert, "DELETE FROM " + u.quotedTable(d) + " WHERE " + strings.Join(where, " AND ")
+	return fmt.Sprintf("INSERT INTO %s%s (%s) VALUES (%s) %s%s", u.quotedTable(d), alias,
+		d.quote(", ", namesOf(u.columns)...), strings.Join(rows, "), ("), conflict, strings.Join(set, ", "))
 }
 
 // needs is a part of the remedy for errors of the database.
