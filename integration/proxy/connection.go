@@ -36,16 +36,20 @@ func readFrame(r *bufio.Reader) (*frame, error) {
 		return nil, err
 	}
 	size := sizeBytes + uint64(binary.BigEndian.Uint32(prefix))
-	class := bits.Len64(size)
-	if class > maxFrameBits {
+	if bits.Len64(size) > maxFrameBits {
 		return nil, fmt.Errorf("a message of %d bytes is too large", size)
 	}
+	return readBytes(r, int(size))
+}
+
+func readBytes(r *bufio.Reader, size int) (*frame, error) {
+	class := bits.Len(uint(size))
 	f, ok := freeFrames[class].Get().(*frame)
 	if !ok {
 		f = &frame{bytes: make([]byte, 1<<class)}
 	}
 	f.bytes = f.bytes[:size]
-	_, err = io.ReadFull(r, f.bytes)
+	_, err := io.ReadFull(r, f.bytes)
 	return f, err
 }
 
@@ -61,18 +65,18 @@ func newPlainSleeper() sleeper { return sleeper{time.Sleep, func() {}} }
 
 // relay passes on each message at the time that schedule returns. When from ends, the messages in
 // flight still arrive. Then it closes both connections.
-func relay(from, to net.Conn, s sleeper, schedule func(message []byte) time.Time) {
+func relay(from, to net.Conn, s sleeper, read func(*bufio.Reader) (*frame, error), schedule func([]byte) time.Time) {
 	defer s.close()
 	inFlight := make(chan *frame, maxInFlight)
 	go func() {
 		defer close(inFlight)
 		r := bufio.NewReader(from)
 		for {
-			f, err := readFrame(r)
+			f, err := read(r)
 			if err != nil {
 				return
 			}
-			f.due = schedule(f.bytes[sizeBytes:])
+			f.due = schedule(f.bytes)
 			inFlight <- f
 		}
 	}()
@@ -107,8 +111,8 @@ func (p *Proxy) serve(client, broker net.Conn, newSleeper func() sleeper) {
 	defer stop()
 	c := &connection{proxy: p, established: time.Now().Add(p.link.Load().RoundTrip)}
 	var responses sync.WaitGroup
-	responses.Go(func() { relay(broker, client, newSleeper(), c.scheduleResponse) })
-	relay(client, broker, newSleeper(), c.scheduleRequest)
+	responses.Go(func() { relay(broker, client, newSleeper(), readFrame, c.scheduleResponse) })
+	relay(client, broker, newSleeper(), readFrame, c.scheduleRequest)
 	responses.Wait()
 }
 
@@ -117,7 +121,7 @@ func (c *connection) scheduleRequest(message []byte) time.Time {
 	arrival := later(time.Now(), c.established).Add(link.RoundTrip / 2)
 	c.busyUntil = later(c.busyUntil, arrival)
 
-	r := kbin.Reader{Src: message}
+	r := kbin.Reader{Src: message[sizeBytes:]}
 	key, version, correlation := r.Int16(), r.Int16(), r.Int32()
 	r.UnsafeNullableString() // the client id
 	request := kmsg.RequestForKey(key)
@@ -136,7 +140,7 @@ func (c *connection) scheduleRequest(message []byte) time.Time {
 
 func (c *connection) scheduleResponse(message []byte) time.Time {
 	due := time.Now().Add(c.proxy.link.Load().RoundTrip / 2)
-	r := kbin.Reader{Src: message}
+	r := kbin.Reader{Src: message[sizeBytes:]}
 	version, isMetadata := c.metadata.LoadAndDelete(r.Int32())
 	if !isMetadata {
 		return due

@@ -62,9 +62,13 @@ func (p *Proxy) Requests(key kmsg.Key) int64 { return p.requests[key].Load() }
 
 // Listen returns a new address on loopback that leads to a broker, which need not run yet.
 func (p *Proxy) Listen(broker string) (string, error) {
+	return p.listen(broker, func(client, broker net.Conn) { p.serve(client, broker, newPreciseSleeper) })
+}
+
+func (p *Proxy) listen(server string, serve func(client, server net.Conn)) (string, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return "", fmt.Errorf("start the proxy of %s: %w", broker, err)
+		return "", fmt.Errorf("start the proxy of %s: %w", server, err)
 	}
 	p.running.Go(func() {
 		<-p.ctx.Done()
@@ -77,19 +81,19 @@ func (p *Proxy) Listen(broker string) (string, error) {
 			if err != nil {
 				return
 			}
-			p.running.Go(func() { p.connect(client, broker) })
+			p.running.Go(func() { p.connect(client, server, serve) })
 		}
 	})
 	return listener.Addr().String(), nil
 }
 
-func (p *Proxy) connect(client net.Conn, addr string) {
-	broker, err := new(net.Dialer).DialContext(p.ctx, "tcp", addr)
+func (p *Proxy) connect(client net.Conn, addr string, serve func(client, server net.Conn)) {
+	server, err := new(net.Dialer).DialContext(p.ctx, "tcp", addr)
 	if err != nil {
 		client.Close()
 		return
 	}
-	p.serve(client, broker, newPreciseSleeper)
+	serve(client, server)
 }
 
 // Close closes all listeners and connections.
