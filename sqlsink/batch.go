@@ -27,9 +27,10 @@ type batch struct {
 	isLocked bool
 	isBare   bool  // a rollback may not take its offset back
 	done     int   // records that have not failed
-	rows     int64 // statements among them
+	rows     int64 // those among them that have written or deleted a row
 
 	hasCheckedKeys bool
+	hasJoined      bool         // a statement has written many rows
 	endsInDelete   bool         // the last statement is the delete of an upsert
 	declaredTypes  []string     // by column; see typeFor
 	isJSON         map[int]bool // by column; see typeFor
@@ -43,9 +44,17 @@ func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
 		b := batch{partition: p, records: records, isJSON: make(map[int]bool)}
 		b.isBare = p.dialect() == mysql && !p.isTableChecked.Load() || p.unnoted == b.after(1)
-		if err := b.inTurn(ctx, p.conflicts.areRecent(), b.run); err != nil {
+		err := b.inTurn(ctx, p.conflicts.areRecent(), b.run)
+		// After a timeout, more round trips would not help, but a shorter transaction does.
+		if errors.Is(err, errJoined) && !errors.Is(err, errTimeout) && ctx.Err() == nil {
+			p.cfg.Log.Debug("a SQL sink writes its records one by one", "sink", p.name, "partition", p.index, "error", err)
+			p.singles.begin()
+			continue
+		}
+		if err != nil {
 			return b.failed(err)
 		}
+		p.singles.commit(b.done, b.hasJoined)
 		p.at, p.limit, records = b.after(b.done), min(p.limit+p.limit/4+1, maxBatch), records[b.done:]
 		p.progress.move(p.at.next, b.rows)
 		if b.rows > 0 {
@@ -224,10 +233,8 @@ func (b *batch) transact(ctx context.Context) error {
 		return err
 	}
 	b.isLocked = true
-	for isLast := false; b.done < len(b.records) && !isLast; b.done++ {
-		if isLast, err = b.execute(ctx, tx); err != nil {
-			return err
-		}
+	if err := b.executeAll(ctx, tx); err != nil {
+		return err
 	}
 	if b.done < len(b.records) {
 		b.records = b.records[:b.done]
@@ -236,6 +243,24 @@ func (b *batch) transact(ctx context.Context) error {
 		}
 	}
 	return b.dialect().judge(tx.Commit())
+}
+
+// executeAll writes the records, or those up to one that must end the transaction.
+func (b *batch) executeAll(ctx context.Context, tx session) error {
+	for isLast := false; b.done < len(b.records) && !isLast; {
+		isWritten, err := b.executeJoined(ctx, tx)
+		if err != nil {
+			return err
+		}
+		if isWritten {
+			continue
+		}
+		if isLast, err = b.execute(ctx, tx); err != nil {
+			return err
+		}
+		b.done++
+	}
+	return nil
 }
 
 // change is the statement of a record, or the reason why it has none.

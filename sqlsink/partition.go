@@ -27,6 +27,7 @@ type partition struct {
 	limit       int                // of records in a transaction
 	unsure      map[position]int64 // rows of the commits from there whose outcome is unknown
 	probes      map[string]probe
+	singles     singles
 	publishedAt time.Time
 
 	lockAskedAt  time.Time

@@ -45,6 +45,9 @@ type UpsertConfig struct {
 // SQLite. A record inserts or updates its row. A tombstone or a nil pointer deletes it. UpsertWith
 // checks names and types, and does no I/O.
 //
+// In PostgreSQL and MariaDB, consecutive records with different keys share a statement, where that
+// gives the same rows.
+//
 // Each exported field of V is a column, also those of embedded structs. Its name is that of its
 // db tag, or of its json tag, or else its own in snake case. The name "-" leaves it out. A V that
 // is no struct is the column "value". Nil pointers are NULL. Nested structs, slices and maps are

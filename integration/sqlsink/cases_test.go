@@ -39,6 +39,13 @@ func TestSink(t *testing.T) {
 			"upsert into two databases": upsertIntoTwoDatabases, "two statements": twoStatements,
 			"upsert of a time as text": upsertOfTimeAsText, "upsert of durations and timestamps": inEachMode(upsertOfTimes),
 		}
+		if s.driver != "sqlite3" {
+			maps.Copy(all, map[string]func(*world){
+				"upsert of many rows": inEachMode(upsertOfManyRows), "upsert with row triggers": upsertWithRowTriggers,
+				"upsert of equal keys":           upsertOfKeysThatOnlyTheDatabaseFindsEqual,
+				"upsert of a bad row among many": upsertOfBadRowAmongMany,
+			})
+		}
 		maps.Copy(all, s.cases)
 		var cases sync.WaitGroup // they mostly wait, so all run at once
 		for name, run := range all {

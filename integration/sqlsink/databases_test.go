@@ -53,7 +53,8 @@ var postgreSQL = database{
 		"repeatable read": deadlocksUnderRepeatableRead, "a serialization failure": besideBusyInstance("40001", "1"),
 		"a deadlock under repeatable read": besideBusyInstance("40P01", "2"), "a lagging replica": laggingReplica,
 		"attached twice": attachedTwice, "an empty registry": emptyRegistry,
-		"upsert of a time as date": upsertOfTimeAsDate, "upsert of arrays": inEachMode(upsertOfArrays)},
+		"upsert of a time as date": upsertOfTimeAsDate, "upsert of arrays": inEachMode(upsertOfArrays),
+		"upsert with an AFTER trigger": afterTriggerSeesNoLaterRow, "upsert of a child first": upsertOfChildBeforeParent},
 }
 
 // onEach runs a test on one database after the other.

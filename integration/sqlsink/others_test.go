@@ -74,7 +74,9 @@ var mariaDB = database{
 		"no engine and an interrupted GET_LOCK":         lockRecovers,
 		"names in other case":                           namesInOtherCase, "a table that ignores case": tableIgnoresCase,
 		"upsert with column grants": upsertWithColumnGrants, "upsert of checked JSON": upsertOfCheckedJSON,
-		"upsert of a time as date": upsertOfTimeAsDate,
+		"upsert of a time as date":     upsertOfTimeAsDate,
+		"upsert without a strict mode": upsertOfNullAmongMany("InnoDB", "?sql_mode=%27%27"),
+		"upsert into MyISAM":           upsertOfNullAmongMany("MyISAM", ""),
 	},
 }
 
