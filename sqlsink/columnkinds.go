@@ -3,6 +3,7 @@ package sqlsink
 import (
 	"context"
 	"encoding/json/jsontext"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -58,6 +59,9 @@ func (e embeddedTime) fit(t columnType) (any, error) {
 	return at.UTC().Format(time.RFC3339Nano), nil
 }
 
+// errTypeQuery marks a failure of typeFor, which may have ended the transaction.
+var errTypeQuery = errors.New("read the type")
+
 // fitToColumns replaces each fitter among the arguments of an upsert by what its column takes.
 func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error {
 	for i, arg := range args {
@@ -72,7 +76,7 @@ func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error 
 		name := b.upsert.columns[i].name
 		t, err := b.typeFor(ctx, tx, i, f)
 		if err != nil {
-			return fmt.Errorf("read the type of column %q: %w", name, err)
+			return fmt.Errorf("%w of column %q: %w", errTypeQuery, name, err)
 		}
 		if args[i], err = f.fit(t); err != nil {
 			return badData{fmt.Errorf("column %q: %w", name, err)}
@@ -145,7 +149,7 @@ func (u *upsert) isCheckedJSON(ctx context.Context, d dialect, tx session, name,
 	return declared == "longtext", nil // MariaDB's JSON is an alias of it
 }
 
-// declaredTypes returns the names of the types of the upsert's columns, in one round trip.
+// declaredTypes returns the names of the types of the upsert's columns.
 func (u *upsert) declaredTypes(ctx context.Context, d dialect, tx session) ([]string, error) {
 	switch d {
 	case postgres:
@@ -167,22 +171,38 @@ func (u *upsert) declaredTypes(ctx context.Context, d dialect, tx session) ([]st
 	return declared, err
 }
 
-// typesInPostgres asks the server, because a driver does not know the array of an enum. coalesce
-// turns a domain into its base type. ON CONFLICT needs SELECT on these columns too.
+// typesInPostgres asks the server, because a driver does not know the array of an enum. The
+// elements of an array need a question of their own, since their type may be a domain.
 func (u *upsert) typesInPostgres(ctx context.Context, tx session) ([]string, error) {
 	declared := make([]string, len(u.columns))
 	var cells []string
 	var to []any
 	for i, c := range u.columns {
-		cells = append(cells, "pg_typeof(coalesce(t."+postgres.quote("", c.name)+", NULL))::text")
-		to = append(to, &declared[i])
+		cells, to = append(cells, u.baseTypeOf(postgres.quote("", c.name))), append(to, &declared[i])
 	}
-	err := tx.QueryRowContext(ctx, "SELECT "+strings.Join(cells, ", ")+" FROM (SELECT 1) AS one LEFT JOIN "+
-		u.quotedTable(postgres)+" AS t ON false").Scan(to...)
-	if err != nil {
+	if err := tx.QueryRowContext(ctx, "SELECT "+strings.Join(cells, ", ")).Scan(to...); err != nil {
+		return nil, err
+	}
+	cells, to = nil, nil
+	for i, c := range u.columns {
+		if strings.HasSuffix(declared[i], "[]") {
+			cells, to = append(cells, u.baseTypeOf(postgres.quote("", c.name)+"[1]")+" || '[]'"), append(to, &declared[i])
+		}
+	}
+	if cells == nil {
+		return declared, nil
+	}
+	if err := tx.QueryRowContext(ctx, "SELECT "+strings.Join(cells, ", ")).Scan(to...); err != nil {
 		return nil, err
 	}
 	return declared, nil
+}
+
+// baseTypeOf returns the SQL for the type of a cell in PostgreSQL. coalesce turns a domain into its
+// base type. WHERE false locks no partition, whereas a join ON false locks all until the commit.
+// ON CONFLICT needs SELECT on these columns too.
+func (u *upsert) baseTypeOf(cell string) string {
+	return "pg_typeof(coalesce((SELECT t." + cell + " FROM " + u.quotedTable(postgres) + " AS t WHERE false), NULL))::text"
 }
 
 // typesInMySQL leaves the type of a missing column empty. The statement will name that column.

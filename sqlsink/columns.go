@@ -163,8 +163,11 @@ func plain(v reflect.Value) (any, error) {
 	switch p := v.Addr().Interface().(type) {
 	case driver.Valuer:
 		value, err := p.Value()
-		if at, ok := value.(time.Time); ok { // as of sql.NullTime
-			value = at.UTC()
+		switch given := value.(type) {
+		case time.Time: // as of sql.NullTime
+			value = given.UTC()
+		case []byte: // the next record may reuse them before this one is written
+			value = slices.Clone(given)
 		}
 		return value, err
 	case *time.Time:

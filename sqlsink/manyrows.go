@@ -52,14 +52,18 @@ func (s *singles) commit(records int, hasJoined bool) {
 // errJoined marks the failure of a statement with many rows.
 var errJoined = errors.New("write many rows at once")
 
+// strictForAllRows begins a statement of MariaDB. Once the trigger of one row has changed a table
+// without transactions, STRICT_TRANS_TABLES would let the bad values of later rows be cut to fit.
+const strictForAllRows = "SET STATEMENT sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES') FOR "
+
 // executeJoined writes the next records in one statement, unless the first must go alone.
 func (b *batch) executeJoined(ctx context.Context, tx session) (isWritten bool, err error) {
 	if !b.mayJoin() {
 		return false, nil
 	}
-	args, end := b.gather(ctx, tx)
+	args, end, err := b.gather(ctx, tx)
 	if args == nil {
-		return false, nil
+		return false, err
 	}
 	d := b.dialect()
 	defer func() {
@@ -83,7 +87,11 @@ func (b *batch) executeJoined(ctx context.Context, tx session) (isWritten bool, 
 		}
 	}
 	rows := len(args) / len(b.upsert.columns)
-	if _, err := tx.ExecContext(ctx, b.upsert.renderInsert(d, rows), args...); err != nil {
+	query := b.upsert.renderInsert(d, rows)
+	if d == mysql {
+		query = strictForAllRows + query
+	}
+	if _, err := tx.ExecContext(ctx, query, args...); err != nil {
 		return false, err
 	}
 	b.done, b.rows = end, b.rows+int64(rows)
@@ -106,7 +114,7 @@ func (b *batch) mayJoin() bool {
 
 // gather returns the arguments of at least two rows, and the index of the record after them. The
 // number of rows is a power of two, because drivers prepare and keep each different statement.
-func (b *batch) gather(ctx context.Context, tx session) (args []any, end int) {
+func (b *batch) gather(ctx context.Context, tx session) (args []any, end int, err error) {
 	u := b.upsert
 	var hash maphash.Hash
 	var keys []uint64
@@ -116,6 +124,9 @@ func (b *batch) gather(ctx context.Context, tx session) (args []any, end int) {
 		c := b.changeAt(ctx, tx, i)
 		if c.args == nil && c.err == nil { // the marker of a Kafka transaction
 			continue
+		}
+		if errors.Is(c.err, errTypeQuery) { // the earlier rows could be written outside the transaction
+			return nil, 0, c.err
 		}
 		if c.query != u.inserts[b.dialect()] { // a delete, or a record that has failed
 			break
@@ -129,10 +140,10 @@ func (b *batch) gather(ctx context.Context, tx session) (args []any, end int) {
 		args, keys, ends = append(args, c.args...), append(keys, key), append(ends, i+1)
 	}
 	if len(ends) < 2 {
-		return nil, 0
+		return nil, 0, nil
 	}
 	rows := 1 << (bits.Len(uint(len(ends))) - 1)
-	return args[:rows*len(u.columns)], ends[rows-1]
+	return args[:rows*len(u.columns)], ends[rows-1], nil
 }
 
 // sizeOf estimates the bytes of arguments in a statement.
@@ -153,21 +164,32 @@ func sizeOf(args []any) (size int) {
 // isSameJoined reports whether a statement with many rows does what one for each row would.
 func (u *upsert) isSameJoined(ctx context.Context, d dialect, tx session) (isSame bool, err error) {
 	if d == mysql {
-		// Otherwise a NULL for a NOT NULL column fails only alone, and becomes 0 among many rows.
-		err = tx.QueryRowContext(ctx, "SELECT @@sql_mode LIKE '%STRICT%'").Scan(&isSame)
+		// MySQL lacks strictForAllRows, and a mode that is not strict takes values which that refuses.
+		err = tx.QueryRowContext(ctx, "SELECT version() LIKE '%MariaDB%' AND @@sql_mode LIKE '%STRICT%'").Scan(&isSame)
 	} else {
-		err = tx.QueryRowContext(ctx, lacksLateTriggers, u.quotedTable(d)).Scan(&isSame)
+		err = tx.QueryRowContext(ctx, actsRowByRow, u.quotedTable(d)).Scan(&isSame)
 	}
 	return isSame, err
 }
 
-// lacksLateTriggers asks PostgreSQL about a table and its partitions. An AFTER trigger runs at the
+// actsRowByRow asks PostgreSQL about a table and its partitions. An AFTER trigger runs at the
 // end of the statement, where it would see and change the rows of later records. So does a foreign
 // key to the same table. A statement trigger would run less often, and a view may hide any of them.
 // The bits of tgtype are 1 for ROW, 2 for BEFORE, 4 for INSERT and 16 for UPDATE.
-const lacksLateTriggers = `WITH RECURSIVE parts (id) AS (
-	SELECT $1::text::regclass::oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = id)
+//
+// A STABLE function, as of a default or a trigger, would miss the earlier rows of its statement. So
+// would one that a function in plain SQL calls, because the planner may inline that.
+// ANY makes the planner use the indexes of the catalogs, which may be large.
+const actsRowByRow = `WITH RECURSIVE parts (id) AS (
+	SELECT $1::text::regclass::oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = id),
+callers (class, id) AS (
+	SELECT classid, objid FROM pg_depend
+		WHERE refclassid = 'pg_class'::regclass AND refobjid = ANY (ARRAY(TABLE parts)) AND deptype = 'a'
+	UNION SELECT 'pg_type'::regclass, atttypid FROM pg_attribute WHERE attrelid = ANY (ARRAY(TABLE parts)))
 SELECT NOT EXISTS (SELECT 1 FROM parts JOIN pg_class c ON c.oid = id WHERE relkind NOT IN ('r', 'p'))
 	AND NOT EXISTS (SELECT 1 FROM parts JOIN pg_trigger ON tgrelid = id
 		WHERE (tgtype & 20) <> 0 AND (tgtype & 3) <> 3 AND tgenabled <> 'D' AND NOT tginitdeferred
-			AND (NOT tgisinternal OR tgconstrrelid IN (SELECT id FROM parts)))`
+			AND (NOT tgisinternal OR tgconstrrelid IN (SELECT id FROM parts)))
+	AND NOT EXISTS (SELECT 1 FROM callers JOIN pg_depend ON classid = class AND objid = id
+		JOIN pg_proc f ON refclassid = 'pg_proc'::regclass AND f.oid = refobjid JOIN pg_language l ON l.oid = prolang
+		WHERE provolatile = 's' OR provolatile = 'v' AND lanname = 'sql')`

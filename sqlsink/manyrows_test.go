@@ -35,7 +35,10 @@ func statementsOf(t *testing.T, pairs ...string) string {
 	}
 	var rows []int
 	for b.done < len(b.records) {
-		args, end := b.gather(t.Context(), nil)
+		args, end, err := b.gather(t.Context(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
 		rows, b.done = append(rows, max(len(args)/2, 1)), max(end, b.done+1)
 	}
 	return fmt.Sprint(rows)

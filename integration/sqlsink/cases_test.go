@@ -44,6 +44,7 @@ func TestSink(t *testing.T) {
 				"upsert of many rows": inEachMode(upsertOfManyRows), "upsert with row triggers": upsertWithRowTriggers,
 				"upsert of equal keys":           upsertOfKeysThatOnlyTheDatabaseFindsEqual,
 				"upsert of a bad row among many": upsertOfBadRowAmongMany,
+				"upsert of reused bytes":         upsertOfValuerWithBuffer,
 			})
 		}
 		maps.Copy(all, s.cases)

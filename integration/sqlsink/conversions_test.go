@@ -79,3 +79,30 @@ func upsertOfArrays(w *world, table string, db *sql.DB) {
 		"SELECT tags::text, moods::text, unset::text, doc::text, notes::text, grid::text, waits::text, times::text, "+
 			"photos[1], lines[1]->>'Cents', mixed::text FROM "+table)
 }
+
+func upsertOfArrayOfDomain(w *world) {
+	w.exec("CREATE DOMAIN span AS interval")
+	w.exec("CREATE DOMAIN wait AS span")
+	w.table("jobs (k text PRIMARY KEY, value wait[])")
+	w.send(0, "a=[90000000000]")
+	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[[]time.Duration](w.out), "jobs", "k"))
+	w.selects("1", "SELECT count(*) FROM jobs")
+	if got := w.query("SELECT value::text FROM jobs", ""); got != "{00:01:30}" {
+		w.Errorf("the table has %s, want {00:01:30}", got)
+	}
+}
+
+// The trigger counts the locks on the other partition, after the sink has asked for the types.
+func upsertLocksOnlyItsPartition(w *world) {
+	w.table("jobs (k text PRIMARY KEY, value interval[]) PARTITION BY LIST (k)")
+	w.table("used PARTITION OF jobs FOR VALUES IN ('a')")
+	w.table("other PARTITION OF jobs DEFAULT")
+	w.trigger("used", "BEFORE", "INSERT INTO copies (k, v) SELECT new.k, count(*) FROM pg_locks "+
+		"WHERE relation = 'other'::regclass AND pid = pg_backend_pid()")
+	w.send(0, "a=[1]")
+	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[[]time.Duration](w.out), "jobs", "k"))
+	w.selects("1", "SELECT count(*) FROM copies")
+	if got := w.query("SELECT v FROM copies", ""); got != "0" {
+		w.Errorf("the sink has %s locks on the other partition", got)
+	}
+}

@@ -54,7 +54,12 @@ var postgreSQL = database{
 		"a deadlock under repeatable read": besideBusyInstance("40P01", "2"), "a lagging replica": laggingReplica,
 		"attached twice": attachedTwice, "an empty registry": emptyRegistry,
 		"upsert of a time as date": upsertOfTimeAsDate, "upsert of arrays": inEachMode(upsertOfArrays),
-		"upsert with an AFTER trigger": afterTriggerSeesNoLaterRow, "upsert of a child first": upsertOfChildBeforeParent},
+		"upsert with an AFTER trigger": afterTriggerSeesNoLaterRow, "upsert of a child first": upsertOfChildBeforeParent,
+		"upsert with a STABLE function":   stableFunctionSeesEarlierRows,
+		"upsert of an array of a domain":  upsertOfArrayOfDomain,
+		"upsert locks only its partition": upsertLocksOnlyItsPartition,
+		"upsert with a failed type query": upsertReportsFailedTypeQuery,
+	},
 }
 
 // onEach runs a test on one database after the other.

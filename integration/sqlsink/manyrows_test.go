@@ -4,8 +4,11 @@ package sqlsink
 
 import (
 	"database/sql"
+	"database/sql/driver"
 	"fmt"
+	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -47,7 +50,8 @@ func (w *world) trigger(table, when, statements string) {
 func upsertOfManyRows(w *world, table string, db *sql.DB) {
 	now := map[string]string{"pgx": "timestamptz DEFAULT statement_timestamp()", "mysql": "datetime(6) DEFAULT now(6)"}
 	w.table(table + " (n serial UNIQUE, k varchar(20) PRIMARY KEY, value int, at " + now[w.driver] + ")")
-	if table == "usual" { // the first mode
+	w.trigger(table, "BEFORE", "INSERT INTO copies (k) VALUES (new.k)") // it must not slow the sink
+	if table == "usual" {                                               // the first mode
 		cl := kafka.Shared(w).Client(w, kgo.TransactionalID(w.name))
 		for _, pairs := range [][]string{differentKeys(300), {"k1", "k1=-1", "k2=-2", "k2=-3", "k3=-4", "k3"}} {
 			w.ok(cl.BeginTransaction())
@@ -88,6 +92,32 @@ func afterTriggerSeesNoLaterRow(w *world) {
 	w.hasRows("a=1 b=2 c=3 d=4")
 }
 
+// A STABLE function sees the table as it was when its statement began.
+func stableFunctionSeesEarlierRows(w *world) {
+	w.send(0, "a=", "b=", "c=", "d=")
+	for table, statements := range map[string][]string{
+		"by_default": {"ALTER TABLE @ ALTER pos SET DEFAULT @_next()"},
+		"by_wrapper": {"CREATE FUNCTION @_wrap() RETURNS int LANGUAGE sql AS 'SELECT @_next()'",
+			"ALTER TABLE @ ALTER pos SET DEFAULT @_wrap()"},
+		"by_domain": {"CREATE DOMAIN @_pos AS int DEFAULT @_next()", "ALTER TABLE @ ALTER pos TYPE @_pos"},
+		"by_trigger": {"CREATE FUNCTION @_set() RETURNS trigger STABLE LANGUAGE plpgsql AS " +
+			"'BEGIN new.pos = @_next(); RETURN new; END'",
+			"CREATE TRIGGER pos BEFORE INSERT ON @ FOR EACH ROW EXECUTE FUNCTION @_set()"},
+	} {
+		w.table(table + " (k text PRIMARY KEY, value text, pos int)")
+		const next = "CREATE FUNCTION @_next() RETURNS int STABLE LANGUAGE sql AS 'SELECT coalesce(max(pos), 0) + 1 FROM @'"
+		for _, statement := range append([]string{next}, statements...) {
+			w.exec(strings.ReplaceAll(statement, "@", table))
+		}
+		_, stop := w.startUpsert(w.db, table)
+		w.selects("4", "SELECT count(*) FROM "+table)
+		stop()
+		if got := w.query("SELECT pos FROM "+table+" ORDER BY k", ""); got != "1 2 3 4" {
+			w.Errorf("%s has the positions %s, want 1 2 3 4", table, got)
+		}
+	}
+}
+
 func upsertOfChildBeforeParent(w *world) {
 	w.table("tree (k text PRIMARY KEY, value text REFERENCES tree)")
 	w.send(0, "a=a", "b=c", "c=a", "d=a")
@@ -126,5 +156,52 @@ func upsertOfNullAmongMany(engine, parameters string) func(*world) {
 		app := w.attach(sqlsink.Upsert(w.open(w.url+parameters), counts, "counts", "k"))
 		w.notice(app, "offset 2 cannot be written")
 		w.selects("a b", "SELECT k FROM counts ORDER BY k")
+	}
+}
+
+// Once a statement has changed a table of MyISAM, STRICT_TRANS_TABLES only warns of a long value.
+// The trigger spares the first record, so that the sink finds no such table.
+func upsertOfLongValueAfterMyISAM(w *world) {
+	w.table("short (k varchar(20) PRIMARY KEY, value varchar(3))")
+	w.exec("CREATE TABLE audit (k text) ENGINE = MyISAM")
+	w.trigger("short", "AFTER", "IF new.k = 'b' THEN INSERT INTO audit VALUES (new.k); END IF")
+	w.send(0, "a=1", "b=2", "c=too long")
+	app, _ := w.startUpsert(w.db, "short")
+	w.await("a=1 b=2", func() string {
+		rows := w.query("SELECT k, value FROM short ORDER BY k", "=")
+		if strings.Contains(rows, "c=") {
+			w.Fatalf("the table has %s", rows)
+		}
+		return rows
+	})
+	w.notice(app, "offset 2 cannot be written")
+}
+
+// Only the second record needs the types. Their query fails, which ends the transaction.
+func upsertReportsFailedTypeQuery(w *world) {
+	w.config.Logger = slog.New(slog.NewTextHandler(&w.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	w.table("jobs (k text PRIMARY KEY)")
+	w.send(0, `a={}`, `b={"Took": 1}`)
+	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[struct{ Took *time.Duration }](w.out), "jobs", "k"))
+	w.logs("a SQL sink begins again")
+	if !w.log.has("read the type of column") || w.log.has("25P02") {
+		w.Error("the first error does not name the query that has failed")
+	}
+}
+
+// buffered returns the same bytes from each call of Value.
+type buffered string
+
+var buffer [8]byte
+
+func (b buffered) Value() (driver.Value, error) { return append(buffer[:0], b...), nil }
+
+func upsertOfValuerWithBuffer(w *world) {
+	w.table("names (k varchar(20) PRIMARY KEY, value " + map[string]string{"pgx": "bytea", "mysql": "blob"}[w.driver] + ")")
+	w.send(0, `a="ann"`, `b="bob"`, `c="cyd"`, `d="dan"`)
+	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[buffered](w.out), "names", "k"))
+	w.selects("4", "SELECT count(*) FROM names")
+	if got, want := w.query("SELECT value FROM names ORDER BY k", ""), "ann bob cyd dan"; got != want {
+		w.Errorf("the table has %s, want %s", got, want)
 	}
 }

@@ -77,6 +77,7 @@ var mariaDB = database{
 		"upsert of a time as date":     upsertOfTimeAsDate,
 		"upsert without a strict mode": upsertOfNullAmongMany("InnoDB", "?sql_mode=%27%27"),
 		"upsert into MyISAM":           upsertOfNullAmongMany("MyISAM", ""),
+		"upsert with a MyISAM trigger": upsertOfLongValueAfterMyISAM,
 	},
 }
 
