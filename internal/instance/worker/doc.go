@@ -31,6 +31,9 @@
 // its Participant. A checkpoint of a task begins after Env.CheckpointEvery, when memory is short,
 // or for a large query. In a backlog, the default interval grows to a second at most.
 //
+// In light traffic, a worker sleeps between a commit and the fetch for the next: see light.go.
+// Under a quota, it waits between transactions: see quota.go.
+//
 // # Round trips
 //
 // Under transaction.version 2 a commit needs three sequential round trips: Produce, TxnOffsetCommit
