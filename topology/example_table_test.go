@@ -175,6 +175,26 @@ func ExampleTable_OnCommit() {
 	// Output: [anna=1000 at 2026-01-01T00:00:00.999Z]
 }
 
+// Send a member's city only when it changes.
+func ExampleTable_SkipUnchanged() {
+	b := topology.New()
+	b.Table("members", members, store.FiniteKeys(1000)).
+		MapValues(func(m member) string { return m.City }).
+		SkipUnchanged().
+		To(moves)
+
+	d := topologytest.Must(b.Build())
+	d.Input(members).Send("m1", member{"Anna", "Graz"})
+	d.Input(members).Send("m1", member{"Anna Berg", "Graz"})
+	d.Input(members).Send("m1", member{"Anna Berg", "Vienna"})
+	for _, r := range d.Output(moves).Take() {
+		fmt.Println(r.Key, r.Value)
+	}
+	// Output:
+	// m1 Graz
+	// m1 Vienna
+}
+
 // Update a scoreboard at most once a minute for each player.
 func ExampleTable_Throttle() {
 	b := topology.New()

@@ -143,6 +143,7 @@ func joinForeign[K comparable, V any, K2 comparable, V2, R any](
 		x.valueSerde, _ = left.value.require(x.registration, "value")
 		x.foreignSerde, _ = right.key.require(x.joinForeign, "key")
 		x.rightSerde, _ = right.value.require(x.joinForeign, "value")
+		x.forTools.SkipsLeftUpdates = left.info.skippers() != nil
 	})
 	return Table[K, R]{to}
 }

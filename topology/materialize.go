@@ -17,6 +17,7 @@ type tableInfo struct {
 	isAlwaysStored bool       // the table is always stored
 	skipsDeletes   bool       // uses old values to avoid needless deletes, if they need no new store
 	onlyDelays     bool       // only delays the rows of its parent
+	skipsUnchanged bool       // see Table.SkipUnchanged
 	untilClosed    bool       // sends each window once, when it closes
 	isWindowLists  bool       // see WindowRanking.Lists
 	// A left or outer join of windowed tables cannot compute old values: the window may already
@@ -143,6 +144,8 @@ func (t *tableInfo) mayStore(name string, o settings) bool {
 		problem, remedy = "the table has a store already, "+t.rows.decl.Name, "use Store to have its handle"
 	case t.onlyDelays:
 		problem, remedy = "what holds back updates only delays the rows of a table", "call Stored on the table before it"
+	case t.skipsUnchanged:
+		problem, remedy = "SkipUnchanged has the same rows as the table before it", "call Stored on the table before it"
 	default:
 		t.node.run.OnDrop = append(t.node.run.OnDrop, o.onDrop...)
 		return true
@@ -283,7 +286,8 @@ func (t *tableInfo) needDeletes() {
 
 // mayForgetRows reports whether t can have sent a row that its state does not show. This happens
 // under at-least-once if a task dies after it sends the row and before it stores it. The next owner
-// may then merge that update with a later one.
+// may then merge that update with a later one. A SkipUnchanged may be the only reason for a store,
+// and no filter must lose a delete because of that store.
 func (t *tableInfo) mayForgetRows(w *wiring) bool {
 	before := func(n *node) []*node {
 		all := slices.Clone(n.parents)
@@ -292,8 +296,11 @@ func (t *tableInfo) mayForgetRows(w *wiring) bool {
 		}
 		return all
 	}
-	merges := func(n *node) bool { return n.mergesUpdates }
-	return w.task.Env().KeepsAborted && slices.ContainsFunc(graph.Walk(before, t.sends), merges)
+	forgets := func(n *node) bool {
+		mayMergeOthers := n.mergesUpdates && w.task.Env().KeepsAborted
+		return mayMergeOthers || n.compared != nil && n.compared.mayDifferFromSent(w)
+	}
+	return slices.ContainsFunc(graph.Walk(before, t.sends), forgets)
 }
 
 // sendsAllDeletes reports whether t sends the delete of a row that it does not know to have sent.

@@ -42,6 +42,7 @@ type node struct {
 	onlyReads     bool              // see valueReaders
 	hasKeyedState bool              // it is a processor with stores, and without PerTask
 	mergesUpdates bool              // which updates of a row it skips depends on timing
+	compared      *tableInfo        // the stored table that it sends, if a SkipUnchanged compares its rows
 	outputs       map[string]output // of a processor, by name
 	formats       formats           // see sendsOwn; nil for most nodes
 	partOf        *node             // the operator whose results the node sends, or nil

@@ -108,6 +108,7 @@ var (
 	opToTable        = &op{"KSTREAM-TOTABLE-", traits{Sends: graph.Updates, Order: graph.RecordOrder, ReplacesRows: true}}
 	opTableFilter    = &op{"KTABLE-FILTER-", eachRow}
 	opTableMapValues = &op{"KTABLE-MAPVALUES-", traits{Sends: graph.Updates, IsRowByRow: true, OnlyMaps: true}}
+	opSkipUnchanged  = &op{"KTABLE-SKIP-UNCHANGED-", traits{Sends: graph.Updates, IsRowByRow: true, ComparesRows: true}}
 	opToStream       = &op{"KTABLE-TOSTREAM-", traits{Sends: graph.EachUpdate, IsPlumbing: true}}
 	opUpdates        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, DropsDeletes: true, IsPlumbing: true}}
 	opChanges        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, ShowsChanges: true}}

@@ -9,8 +9,9 @@ import (
 )
 
 // Table holds the latest value of each key. Operators handle deletes by themselves. Only the
-// function of Changes sees them. Each update is sent at once; OnCommit, Throttle and Suppress send
-// fewer. The zero Table is not part of any topology, and neither is anything derived from it.
+// function of Changes sees them. Each update is sent at once; SkipUnchanged, OnCommit, Throttle and
+// Suppress send fewer. The zero Table is not part of any topology, and neither is anything derived
+// from it.
 type Table[K comparable, V any] struct{ t *table[K, V] }
 
 // Change is an update of a row. Old is nil if the row is new, New is nil if the row is deleted. So

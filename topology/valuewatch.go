@@ -41,7 +41,7 @@ func (p *outlet) fanOut(w *wiring, port *operator.Port, children []operator.Chil
 
 // hasStoredValues reports whether the values of t are those of a store, and not computed from them.
 func (t *tableInfo) hasStoredValues() bool {
-	keepsValues := t.skipsDeletes // it filters or delays
+	keepsValues := t.skipsDeletes || t.skipsUnchanged // it filters or delays
 	return t.stored() || keepsValues && t.parent.hasStoredValues()
 }
 

@@ -201,6 +201,37 @@ func Example_transformingTableFilter() {
 	// ann deleted at 2026-01-01T01:00:00.000Z
 }
 
+func Example_transformingSkipUnchanged() {
+	orders, labels := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("labels")
+	b := topology.New()
+
+	type customer struct {
+		City   string
+		Logins int
+	}
+	customers := topology.JSONTopic[customer]("customers")
+	cities := b.Table("customers", customers, store.FiniteKeys(1000)).
+		MapValues(func(c customer) string { return c.City }).
+		SkipUnchanged()
+	b.Table("orders", orders, store.FiniteKeys(100_000)).
+		JoinForeign("order-city", cities,
+			func(_, customer string) (string, bool) { return customer, true },
+			func(customer, city string) string { return customer + " in " + city }).
+		To(labels)
+
+	d := topologytest.Must(b.Build())
+	d.Input(customers).Send("ann", customer{"Oslo", 1})
+	d.Input(orders).Send("o1", "ann")
+	d.Input(customers).Send("ann", customer{"Oslo", 2}) // sends nothing
+	d.Input(customers).Send("ann", customer{"Rome", 3})
+	for _, r := range d.Output(labels).Take() {
+		fmt.Println(r.Key, r.Value)
+	}
+	// Output:
+	// o1 ann in Oslo
+	// o1 ann in Rome
+}
+
 func Example_transformingToTable() {
 	logins, updates := topology.JSONTopic[string]("logins"), topology.JSONTopic[string]("updates")
 	b := topology.New()

@@ -109,6 +109,9 @@ func Resolve[K comparable, V, V2, R any](
 // hasStableTimes reports whether a left row that is newer than its subscription must have sent
 // another one. A restore from a source computes times anew, and a deploy may add a join.
 func hasStableTimes(s *graph.Sub, resolver *graph.Node) bool {
+	if resolver.Foreign.SkipsLeftUpdates {
+		return false
+	}
 	return len(resolver.Lookups) == 1 && slices.ContainsFunc(s.Stores, func(d *state.Decl) bool {
 		return d.Name == resolver.Lookups[0] && d.Source == ""
 	})

@@ -98,7 +98,7 @@ func (b *originHeaders) add(headers []engine.Header, o origin, row hash128) []en
 func takeOrigin(r *engine.Rec, row hash128) (o origin, ok bool) {
 	for i, h := range slices.Backward(r.Headers) {
 		if h.Key == foreignHeader && len(h.Value) == len(originHeaders{}.value) {
-			ok = !slices.ContainsFunc(r.Headers[i:], func(h engine.Header) bool { return h.Key == engine.ReplayHeader })
+			ok = !slices.ContainsFunc(r.Headers[i:], isReplayHeader)
 			r.Headers = append(r.Headers[:i:i], r.Headers[i+1:]...)
 			return origin{headerTag(binary.BigEndian.Uint64(h.Value), row), int64(binary.BigEndian.Uint64(h.Value[8:]))}, ok
 		}

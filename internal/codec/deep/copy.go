@@ -1,6 +1,6 @@
 // Package deep looks into Go values of any type. It tells what a type has in it, estimates the
-// memory of a value, and copies plain data. It knows no serde: package jsonplan says what a trip
-// through JSON makes of a value.
+// memory of a value, compares values, and copies plain data. It knows no serde: package jsonplan
+// says what a trip through JSON makes of a value.
 //
 // A reference is a pointer, a slice or a map. Plain data are numbers, strings and times, and
 // structs with exported fields, arrays and references of these.

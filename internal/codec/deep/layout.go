@@ -36,10 +36,8 @@ func (w *Walker) layoutOf(t reflect.Type) *layout {
 	switch kind := t.Kind(); {
 	case kind == reflect.Struct:
 		for f := range t.Fields() {
-			// Encoding a Protobuf message writes its size into it, which is no change of the value.
-			isCache := f.Name == "sizeCache" || f.Name == "XXX_sizecache"
 			isFollowed := l.hasRefs && !isPrivatePointer(f)
-			if !isCache && (isFollowed || IsShareable(f.Type)) {
+			if !isSizeCache(f) && (isFollowed || IsShareable(f.Type)) {
 				l.fields = append(l.fields, field{w.layoutOf(f.Type), f.Offset})
 			}
 		}
@@ -52,6 +50,12 @@ func (w *Walker) layoutOf(t reflect.Type) *layout {
 		l.elem = w.layoutOf(t.Elem())
 	}
 	return l
+}
+
+// isSizeCache reports whether a field is where encoding a Protobuf message writes its size, which
+// is no change of the value.
+func isSizeCache(f reflect.StructField) bool {
+	return f.Name == "sizeCache" || f.Name == "XXX_sizecache"
 }
 
 // hasIdentity reports whether a copy may behave differently from the original, or whether other

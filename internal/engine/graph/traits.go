@@ -20,6 +20,11 @@ type Traits struct {
 	// ShowsChanges is set if the events for a table's updates may depend on the old rows too. The last
 	// event of a key then does not stand for those before it.
 	ShowsChanges bool
+	// ComparesRows is set if the node leaves out the updates whose old and new rows are equal.
+	ComparesRows bool
+	// HasUnsureOld is set at or before such a node if an old row may not be the last one sent, even in
+	// a complete store under exactly-once. What the node leaves out then depends on restarts.
+	HasUnsureOld bool
 	// DropsDeletes is set if the events for a table's updates leave its deletes out.
 	DropsDeletes bool
 	// SetsTime is set if the user's function may give a record any event time.
@@ -102,6 +107,8 @@ type ForeignJoin struct {
 	Subscriptions, Responses, Resolver *Node
 	// Keys has the serdes of the keys in these topics, by source.
 	Keys map[*Node]any
+	// SkipsLeftUpdates is set if a left row can get a later time, and yet not subscribe again.
+	SkipsLeftUpdates bool
 }
 
 // Sorts reports whether the node holds records only to send them in the order of event time.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Committed is the committed offset of an input of a task.
@@ -36,6 +37,11 @@ func (c *Committed) Since(name uint32, own bool) int64 {
 	}
 	// The part is new, or another version of the application read on without it.
 	return c.Meta.PartitionTime
+}
+
+// Lacks reports whether a store that the input feeds has missed some of its records.
+func (c *Committed) Lacks(d *state.Decl) bool {
+	return c.Known && c.Since(NameHash(d.Full()), d.Own) >= 0
 }
 
 // HadStartPosition reports whether the input was declared with a start position at the commit.

@@ -128,6 +128,9 @@ func TestNoAllocations(t *testing.T) {
 		{"table", func(b *topology.Builder) {
 			b.Table("t", numbers, store.FiniteKeys(1000)).GroupBy(func(k, v int64) (int64, int64) { return v, k }).Count("by-value", store.FiniteKeys(1000))
 		}},
+		{"unchanged", func(b *topology.Builder) {
+			b.Table("t", numbers, store.FiniteKeys(1000)).MapValues(func(v int64) int64 { return v / 100 }).SkipUnchanged().To(sums)
+		}},
 		{"join", func(b *topology.Builder) {
 			t := b.Table("t", numbers, store.FiniteKeys(1000))
 			b.Stream(numbers).JoinTable(t, func(v, row int64) int64 { return v - row }).To(sums)

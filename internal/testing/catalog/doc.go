@@ -14,7 +14,7 @@
 //
 // Add an entry to the file of its kind. Its traits say what it does with keys and time; graces,
 // input and what is due follow from them. The model often is one that is there: each, aggregate,
-// inWindows, lookUp.
+// inWindows, lookUp. Until a release has the operator, its entry is in newapi.go.
 //
 // # Where to look
 //

@@ -13,7 +13,13 @@ const mostNodes = 24
 
 // Draw returns the case of a seed. The seed also names a pair of neighbours that the topology has,
 // so any len(candidates()) seeds in a row have all pairs.
-func Draw(seed uint64) *Case {
+// One seed of nine also gets an operator that the latest release lacks.
+func Draw(seed uint64) *Case { return drawCase(seed, seed%9 == 3 && len(newEntries) > 0) }
+
+// DrawReleased is Draw without the operators that the latest release lacks.
+func DrawReleased(seed uint64) *Case { return drawCase(seed, false) }
+
+func drawCase(seed uint64, hasNewEntry bool) *Case {
 	r := rand.New(rand.NewPCG(seed, 1))
 	d := steered(r, seed)
 	c, w := &Case{IsOrdered: isOrderedSeed(seed)}, writer{Rand: r}
@@ -56,6 +62,9 @@ func Draw(seed uint64) *Case {
 	hasLoad := c.IsOrdered && hash("load", seed)%12 == 0 // by chance alone, one of a hundred has one
 	if hasLoad {
 		d.extend(d.addPlainLookUp)
+	}
+	if hasNewEntry {
+		d.extend(d.addNewEntry)
 	}
 	d.vary(hasLoad)
 	c.partitions = d.partitions
@@ -237,7 +246,7 @@ func (d *drawing) grow(k kind, depth int) int {
 // entry draws an entry. Those that move records or hold them come more often.
 func (d *drawing) entry(fits func(*entry) bool) *entry {
 	var found []*entry
-	for i := range entries {
+	for i := range releasedEntries {
 		if e := &entries[i]; fits(e) {
 			found = append(found, e)
 			if e.is&(holds|delays|viaTopic) != 0 || e.name == "Stream.Merge" || e.name == "Builder.Stream" {
@@ -264,6 +273,12 @@ func (d *drawing) finish(i int) int {
 // addAny adds an operator, mostly behind the last one.
 func (d *drawing) addAny() {
 	d.finish(d.behind(oneOf(d.Rand, len(d.choices)-1, len(d.choices)-1, d.IntN(len(d.choices)))))
+}
+
+// addNewEntry adds an operator that the latest release lacks, and one that gets its results.
+func (d *drawing) addNewEntry() {
+	e := entryNamed(oneOf(d.Rand, newEntries...).name)
+	d.finish(d.behind(d.add(e, -1, 2)))
 }
 
 func (d *drawing) chain(i int, names ...string) int {

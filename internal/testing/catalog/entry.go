@@ -25,7 +25,12 @@ type entry struct {
 }
 
 var entries = slices.Concat(sourceEntries, streamEntries, orderEntries, joinEntries, aggregateEntries, windowEntries,
-	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries, tableRankingEntries, windowRecordEntries)
+	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries, tableRankingEntries, windowRecordEntries,
+	newEntries)
+
+// releasedEntries are those that the latest release has too. Draw adds the others last, so that
+// a seed otherwise gives the same topology with both.
+var releasedEntries = entries[:len(entries)-len(newEntries)]
 
 func entryNamed(name string) *entry {
 	return &entries[slices.IndexFunc(entries, func(e entry) bool { return e.name == name })]

@@ -8,10 +8,10 @@ import (
 	"sync"
 )
 
-// candidates are the pairs of entries whose types fit.
+// candidates are the pairs of released entries whose types fit.
 var candidates = sync.OnceValue(func() (pairs [][2]*entry) {
-	for i := range entries {
-		for j := range entries {
+	for i := range releasedEntries {
+		for j := range releasedEntries {
 			if slices.ContainsFunc(entries[j].in, entries[i].out.fits) {
 				pairs = append(pairs, [2]*entry{&entries[i], &entries[j]})
 			}
@@ -90,9 +90,9 @@ func (c *Case) OperatorsBefore(topic string) map[string][]string {
 	return between
 }
 
-// AllOperators returns the names of all entries.
-func AllOperators() (names []string) {
-	for _, e := range entries {
+// ReleasedOperators returns the names of the entries that the latest release has.
+func ReleasedOperators() (names []string) {
+	for _, e := range releasedEntries {
 		names = append(names, e.name)
 	}
 	return names

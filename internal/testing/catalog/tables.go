@@ -95,6 +95,28 @@ func changes(b *batch) {
 	}
 }
 
+// onlyChanges sends the updates that change the coarse value of their row. Where the old value
+// may not be the last one sent, it may send the others too, and only the last rows are certain.
+func onlyChanges(b *batch) {
+	project := func(r rec) rec { return r.with(coarse(r.value)) }
+	b.eachRow(func(_ *node, r rec) (rec, bool) { return project(r), true })
+	isUnsure := func(n *node) bool { return n.uses("SourceIsChangelog") || n.out == aTable && n.has(delays|holds) }
+	if b.AtLeastOnce || slices.ContainsFunc(b.upstream(), isUnsure) {
+		b.anyEvents = true
+		return
+	}
+	for _, updates := range byName(b.parent(0).seen) {
+		last := rec{isDelete: true}
+		for _, u := range updates {
+			u = project(u)
+			if !u.isDelete && (last.isDelete || last.value != u.value) {
+				b.send(u)
+			}
+			last = u
+		}
+	}
+}
+
 // fewerUpdates sends some of the updates, and in the end the last one of each row.
 func fewerUpdates(b *batch) {
 	parent := b.parent(0)

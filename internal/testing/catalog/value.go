@@ -47,6 +47,9 @@ func step(v int64) int64               { return valueOf(bits.RotateLeft32(marksO
 
 func stepWithKey(k string, v int64) int64 { return combine(step(v), int64(k[0])) }
 
+// coarse has only two values, so many updates of a row leave it as it is.
+func coarse(v int64) int64 { return valueOf(1<<(score(v)%2), 1) }
+
 // pair is the result of joins. A side that is missing gives other marks.
 func pair(l, r *int64) int64 {
 	h, sum := uint64(0), uint32(0)

@@ -33,6 +33,7 @@ var (
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
 	only       = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
 	withMove   = flag.String("move", "", "run only those of -histories that have one of these moves, with commas between them")
+	withEntry  = flag.String("operator", "", "run only those of -histories that have this operator, such as Table.Filter")
 	forced     = flag.String("force", "", "add this move to each of -histories")
 	failures   = flag.Int("failures", 1, "stop after so many failed histories; 0 means never")
 	shrinkFor  = flag.Duration("shrink", time.Minute, "how long to shrink each failure; 0 means not at all")
@@ -70,7 +71,7 @@ func TestSimulation(t *testing.T) {
 		c.cpu.Round(time.Second))
 	compared, stateful := c.coverage.Compared, c.coverage.Stateful
 	fmt.Printf("with Ordered, %d of %d nodes with state were compared with the reference\n", compared, stateful)
-	if n >= fixedSet && *withMove == "" && compared < stateful*2/5 {
+	if n >= fixedSet && *withMove+*withEntry == "" && compared < stateful*2/5 {
 		t.Error("too few nodes were compared: look for an exception that covers too much")
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.failed)) {
@@ -85,10 +86,10 @@ func TestSimulation(t *testing.T) {
 	if err := c.coverage.Unfilled(); err != nil && *only == "" {
 		t.Error(err)
 	}
-	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only == "" && *withMove+*forced == "" {
+	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only+*withMove+*withEntry+*forced == "" {
 		t.Errorf("these verbs write, and no move has run them with success: %q; add them to moves.go", unused)
 	}
-	if n < 5000 || *withMove != "" { // too few for all pairs, and finding the possible ones takes seconds
+	if n < 5000 || *withMove+*withEntry != "" { // too few for all pairs, and finding the possible ones takes seconds
 		return
 	}
 	if missing := c.coverage.Missing(); len(missing) > 0 {
@@ -107,9 +108,16 @@ func chosen() []string {
 		for i := 0; *forced != "" && i < len(names); i++ {
 			names[i] += "+" + *forced
 		}
-		return slices.DeleteFunc(names, func(name string) bool { return *withMove != "" && !hasMove(name) })
+		return slices.DeleteFunc(names, func(name string) bool {
+			return *withMove != "" && !hasMove(name) || *withEntry != "" && !hasOperator(name)
+		})
 	}
 	return tier.Pick(simulator.Seeds(1, shortSet), append(simulator.Seeds(1, longSet), agedSet...))
+}
+
+func hasOperator(name string) bool {
+	h, err := simulator.Named(name)
+	return err != nil || slices.Contains(h.Case.Operators(), *withEntry)
 }
 
 func hasMove(name string) bool {

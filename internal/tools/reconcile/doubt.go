@@ -74,6 +74,7 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		own = append(own, x)
 	}
 	own = append(own, v.doubtEmptyGroups(t)...)
+	own = append(own, v.doubtUnchanged(t)...)
 	if !v.isWhole(t) && !t.HasEvents && t.upstream.has(v.maySpareUpdates) {
 		own = append(own, doubt{concerns: func(r diff.Row) bool { return r.Want == nil || r.Got == nil },
 			kind: changedBack, why: changedBack.say()})
@@ -174,6 +175,44 @@ func (f *facts) doubtEmptyGroups(t *target) (own []doubt) {
 			}})
 	}
 	return own
+}
+
+// doubtUnchanged is for a SkipUnchanged that skips only what its task has sent. The recomputation
+// starts at other moments than the application's tasks, so it repeats other rows.
+func (v *view) doubtUnchanged(t *target) (own []doubt) {
+	isUnsure := func(n *graph.Node) bool { return n.HasUnsureOld || v.lacksRecords(n) }
+	for _, n := range v.Nodes {
+		if !n.ComparesRows || !t.upstream[n] {
+			continue
+		}
+		if !v.Env.KeepsAborted && !v.upstream(n).has(isUnsure) {
+			continue
+		}
+		showsRepeats := t.HasEvents || t.upstream.has(func(m *graph.Node) bool {
+			return v.upstream(m)[n] && (v.countsUpdates(m) || v.hasClock(m))
+		})
+		// A repeat changes no last value, but it may be all that a topic has of a row since the start.
+		isPartial := !v.isWhole(t)
+		own = append(own, doubt{kind: unchangedRows, why: unchangedRows.say(n.Label()),
+			concerns: func(r diff.Row) bool { return showsRepeats || isPartial && isOneSided(r) }})
+	}
+	return own
+}
+
+// lacksRecords reports whether the store of a node has missed records, now or at the start.
+func (v *view) lacksRecords(n *graph.Node) bool {
+	if n.WrittenStore == "" {
+		return false
+	}
+	d := v.StoreOf(n)
+	for p, after := range v.after {
+		in := v.inputs[p.Topic]
+		isFed := slices.ContainsFunc(in.Stores, func(slot int) bool { return v.Sub[in.Node].Stores[slot].Name == d.Name })
+		if start := v.atStart[p]; isFed && (after.Lacks(d) || start.Lacks(d)) {
+			return true
+		}
+	}
+	return false
 }
 
 // keepsRows reports whether a record that comes twice can change the values of a target, but cannot

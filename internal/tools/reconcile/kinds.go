@@ -76,6 +76,9 @@ var (
 	repeated = define(kind{name: "repeated", in: withLog | withVersion,
 		text: "under at-least-once, a crash makes records count twice",
 		help: "exactly-once"})
+	unchangedRows = define(kind{name: "unchanged_rows", in: withLog | withVersion,
+		text: "<node> sends the first update of each row after a restart, even if it changes nothing",
+		help: "`--store`"})
 	uncommitted = define(kind{name: "uncommitted", in: withLog,
 		text: "under at-least-once, the application may have crashed before it committed the input of these results",
 		help: "a run to the end of the input"})

@@ -99,6 +99,9 @@ var kindCases = []kindCase{
 	{kind: repeated, declare: counted, beside: probe{edit: missing}, fact: func(s *scene) {
 		s.Env.KeepsAborted = true
 	}},
+	{kind: unchangedRows, declare: func(b *topology.Builder) {
+		counts(b.Stream(words)).SkipUnchanged().To(out)
+	}, row: probe{of: "topic out", edit: missing}, beside: probe{of: "topic out"}, fact: addStoreBeforeStart},
 	{kind: uncommitted, declare: func(b *topology.Builder) {
 		b.Stream(words).MapValues(func(string) int64 { return 1 }).To(out)
 	}, row: probe{of: "topic out", edit: extra}, beside: probe{of: "topic out", edit: missing}, fact: func(s *scene) {
@@ -330,6 +333,28 @@ func (c kindCase) check(t *testing.T) {
 	}
 }
 
+func TestCountOfChangesIsInDoubtOnlyIfRestartsMatter(t *testing.T) {
+	for name, c := range map[string]struct {
+		opts []topology.TableOption
+		fact func(*scene)
+		want diff.Verdict
+	}{
+		"complete store":      {nil, func(*scene) {}, diff.Different},
+		"added store":         {nil, addStoreBeforeStart, diff.CannotTell},
+		"at least once":       {nil, func(s *scene) { s.Env.KeepsAborted = true }, diff.CannotTell},
+		"source as changelog": {[]topology.TableOption{topology.SourceIsChangelog()}, func(*scene) {}, diff.CannotTell},
+	} {
+		s := newScene(t, allKeys, func(b *topology.Builder) {
+			counts(b.Table("rows", words, few, c.opts...).SkipUnchanged().Stream())
+		})
+		c.fact(s)
+		v, names := s.derive().verdict(probe{})
+		if v != c.want || slices.Contains(names, unchangedRows.name) != (v == diff.CannotTell) {
+			t.Errorf("%s: %v, with the doubts %q", name, v, names)
+		}
+	}
+}
+
 func TestKindAppliesOnlyToItsComparisons(t *testing.T) {
 	for m, want := range map[mode]diff.Verdict{allKeys: diff.CannotTell, withFile: diff.Different,
 		withVersion: diff.Different} {
@@ -395,6 +420,12 @@ func nudge(s *scene)      { s.commit(func(m *meta.Meta) { m.Marks.Nudged = meta.
 func outliveTTL(s *scene) { s.oldest["words"], s.task().reached = 0, 9*hourMs }
 func sendLate(s *scene) {
 	s.sent(s.inputs[again], engine.Record{Key: keyA}, local.Origin{Due: 9 * hourMs})
+}
+
+func addStoreBeforeStart(s *scene) {
+	s.Start = new(savepoint.Savepoint)
+	s.commit(func(m *meta.Meta) { m.PartitionTime = 0 })
+	s.atStart[firstWords] = s.after[firstWords]
 }
 
 func changeWithOrder(t *tally) {

@@ -15,12 +15,12 @@ import (
 
 func init() {
 	order = (*topology.Builder).Ordered
-	families = append(families, family{"catalogue", 49, drawnCase, catalog.AllOperators()})
+	families = append(families, family{"catalogue", 49, drawnCase, catalog.ReleasedOperators()})
 }
 
 // drawnCase is a case of the catalogue, which decides on Ordered itself.
 func drawnCase(p *program, r *rand.Rand) {
-	c := catalog.Draw(p.Seed)
+	c := catalog.DrawReleased(p.Seed)
 	p.Story, p.IsOrdered, p.patience = c.String(), c.IsOrdered, c.Patience
 	p.config.MaxIdle, p.config.CloseIdle, p.config.MaxAhead = c.MaxIdle, c.CloseIdle, c.MaxAhead
 	callTime := oneOf(r, time.Millisecond, 50*time.Millisecond)

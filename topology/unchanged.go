@@ -1,0 +1,114 @@
+package topology
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/operator"
+)
+
+// SkipUnchanged leaves out the updates that do not change their row. Call MapValues first, to
+// reduce each row to the fields that matter downstream.
+//
+// It has no store of its own, but needs the old values of rows. So a table from a topic or a
+// stream, and the result of a foreign-key join, are then stored, as for Changes.
+//
+// Values are compared by their content, without a serde: also private fields, and what pointers,
+// maps and slices refer to. NaN equals itself, and nil differs from empty. Times are equal if they
+// have the same moment and zone offset. A value with a function, a channel, a lock or a cycle
+// always counts as changed.
+//
+// A skipped update moves no clock, and renews no timestamp or TTL downstream. The TTL of the table
+// itself is renewed, and its expiry is sent. A join looks rows up in the table before
+// SkipUnchanged, and so finds the time of their latest update.
+//
+// Some updates are sent although they change nothing: deletes, corrections, and replayed dead
+// letters. Where the old value may not be the last one sent, a task skips only what it has itself
+// sent, and remembers at least 100,000 rows for that. So it sends each row's first update:
+//
+//   - with kolk.AtLeastOnce, or SourceIsChangelog
+//   - behind OnCommit, Throttle or Suppress
+//   - if a processor has the table's store
+//   - if a deploy has added that store, or given it a new store.Version
+//
+// A MapValues or Filter before SkipUnchanged computes the old value anew. So after a deploy that
+// changes its function, a row keeps the former result downstream until it changes. To have the next
+// update send it, call Stored before SkipUnchanged from the start, or deploy without SkipUnchanged.
+//
+// Build rejects SkipUnchanged on a VersionedTable, and JoinTableWithin or Stored on its result.
+func (t Table[K, V]) SkipUnchanged(opts ...NodeOption) Table[K, V] {
+	if t.t == nil {
+		return t
+	}
+	from, o := t.t, gather(t.t.at.b, opts)
+	out := add[K, operator.Change[V]](from.at.b, from.at.b.number(opSkipUnchanged, o), o, from.at.node)
+	to := newTable(out, from.key, from.value, tableInfo{parent: from.info, skipsUnchanged: true})
+	// The bytes of an input value are not passed on: they may have fields that are not compared.
+	to.fromKey, to.kept.lookup = from.fromKey, from.lookup
+	to.info.attachSkipUnchanged((*outlet)(from.at), (*outlet)(out))
+	return Table[K, V]{to}
+}
+
+// attachSkipUnchanged adds the operator of t between two outlets.
+//
+//go:noinline
+func (t *tableInfo) attachSkipUnchanged(from, out *outlet) {
+	t.parent.needsOld = true
+	from.attach(t.node, func(w *wiring) any {
+		isInDoubt := t.node.run.HasUnsureOld || t.mayForgetRows(w)
+		return operator.SkipUnchanged(w.task, from.types.newPort(), isInDoubt, out.receive(w))
+	})
+	t.node.b.later = append(t.node.b.later, func() {
+		t.checkSkipUnchanged()
+		// A buffer hides that an update is a replayed dead letter, whose old value was never sent.
+		t.node.run.HasUnsureOld = t.isDelayed()
+		for _, base := range t.bases() {
+			base.sends.compared = base
+			base.sends.run.HasUnsureOld = base.mayChangeSilently()
+		}
+	})
+}
+
+// checkSkipUnchanged reports the operators that need every update of t.
+func (t *tableInfo) checkSkipUnchanged() {
+	if v := t.versions(); v != "" {
+		t.node.fault("it would skip updates of the versioned table "+v+", and each update changes the past at its own time",
+			"call Stored before SkipUnchanged, where the last update holds; or read the topic as a plain table")
+	}
+	if t.needsDeletes {
+		t.node.fault("a join can find rows that it never sends, because the other side comes from the same table, "+
+			"and gets its updates earlier", "call SkipUnchanged on the result of the join instead")
+	}
+	for _, n := range t.node.b.nodes {
+		if slices.Contains(n.awaits.skippers(), t) {
+			n.fault("its records wait for updates of a table, which the SkipUnchanged at "+t.node.run.Place+" may leave out",
+				"join the table before SkipUnchanged")
+		}
+	}
+}
+
+// skippers returns the results of SkipUnchanged between t and the stores that have its rows. If
+// there is one, a row of t can get a later time without an update. t may be nil.
+func (t *tableInfo) skippers() (all []*tableInfo) {
+	if t == nil || t.stored() {
+		return nil
+	}
+	if t.skipsUnchanged {
+		all = append(all, t)
+	}
+	for _, side := range t.sides {
+		all = append(all, side.skippers()...)
+	}
+	return append(all, t.parent.skippers()...)
+}
+
+// mayChangeSilently reports whether the store of t can change without an update. A processor may
+// write it. A restore from the source lacks a row if compaction has left only an unread record.
+func (t *tableInfo) mayChangeSilently() bool {
+	mayWrite := func(n *node) bool { return n.run.IsProcessor && n.changes(t.rows.decl) }
+	return t.rows.source != nil || slices.ContainsFunc(t.node.b.nodes, mayWrite)
+}
+
+// mayDifferFromSent reports whether the store of t may have other rows than t has last sent.
+func (t *tableInfo) mayDifferFromSent(w *wiring) bool {
+	return t.sends.run.HasUnsureOld || w.task.Env().KeepsAborted || operator.LacksRecords(w.task, t.rows.decl.Name)
+}
