@@ -92,6 +92,24 @@ func TestSkipUnchangedSeesAChangeInPlace(t *testing.T) {
 	}
 }
 
+func TestSkipUnchangedSkipsANilSliceThatTheStoreReturnsEmpty(t *testing.T) {
+	type list struct{ Items []string }
+	w := run(t, func(b *topology.Builder) {
+		b.Table("l", words, few).MapValues(func(v string) list {
+			if v == "none" {
+				return list{}
+			}
+			return list{[]string{v}}
+		}).WithValue(serde.JSON[list]()).Stored("s").SkipUnchanged().
+			MapValues(func(l list) string { return fmt.Sprint(len(l.Items)) }).To(joinedTopic)
+	})
+	for _, update := range []string{"a=none@1", "a=none@2", "a=x@3", "a=none@4", "a=none@5"} {
+		w.send("words", update)
+		w.commit()
+	}
+	w.wants("joined", "a=0@1 a=1@3 a=0@4")
+}
+
 func TestSkippedUpdateRenewsOnlyTheTTLUpstream(t *testing.T) {
 	w := run(t, func(b *topology.Builder) {
 		rows := initials(b.Table("l", words, store.TTL(10*time.Millisecond)))

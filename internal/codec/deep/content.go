@@ -13,8 +13,9 @@ import (
 // something only to this Content. Only one goroutine may use it.
 //
 // It follows references, and reads private fields too. Numbers count by their bits, so NaN equals
-// itself. Times count by their moment and the offset of their zone. Nil differs from empty. A map
-// counts by a hash of 128 bits, whose seeds are random.
+// itself. Times count by their moment and the offset of their zone. A map counts by a hash of 128
+// bits, whose seeds are random. A nil slice or map equals an empty one, because serdes turn one
+// into the other.
 type Content struct {
 	forms map[reflect.Type]*form
 	bytes []byte
@@ -138,7 +139,8 @@ func (c *Content) addElements(f *form, first unsafe.Pointer, n, depth int) bool 
 
 // addTarget appends what a value that may be nil refers to.
 func (c *Content) addTarget(f *form, v reflect.Value, depth int) bool {
-	if v.IsNil() {
+	hasLength := v.Kind() == reflect.Slice || v.Kind() == reflect.Map
+	if v.IsNil() || hasLength && v.Len() == 0 {
 		c.bytes = append(c.bytes, 0)
 		return true
 	}
