@@ -310,8 +310,11 @@ func (t Table[K, V]) Store() store.KeyValueHandle[K, V] {
 	}
 	if t.t.kept.rows == nil {
 		n, remedy := t.t.at.node, "call Stored with a name before Store"
-		if t.t.info.rows != nil {
+		switch {
+		case t.t.info.rows != nil:
 			remedy = "use VersionedTable.Store: its rows are stored with their history"
+		case t.t.info.skipsUnchanged: // Stored is refused here
+			remedy = "call Store on the table before SkipUnchanged, which has the same rows"
 		}
 		n.b.faults.add(len(n.b.nodes), n.run.Name, "the table is not stored", remedy, caller())
 		return store.KeyValueHandle[K, V]{}

@@ -72,7 +72,7 @@ func (t *tableInfo) attachSkipUnchanged(from, out *outlet) {
 func (t *tableInfo) checkSkipUnchanged() {
 	if v := t.versions(); v != "" {
 		t.node.fault("it would skip updates of the versioned table "+v+", and each update changes the past at its own time",
-			"call Stored before SkipUnchanged, where the last update holds; or read the topic as a plain table")
+			"declare "+v+" as a plain table, without versions")
 	}
 	if t.needsDeletes {
 		t.node.fault("a join can find rows that it never sends, because the other side comes from the same table, "+

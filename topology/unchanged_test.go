@@ -377,6 +377,12 @@ func TestBuildRefusesWhatNeedsSkippedUpdates(t *testing.T) {
 			initials(b.VersionedTable("v", words, few, time.Hour).Table)
 		},
 		"call Stored on the table before it": func(b *topology.Builder) { initials(b.Table("l", words, few)).Stored("s") },
+		"call Store on the table before SkipUnchanged": func(b *topology.Builder) {
+			initials(b.Table("l", words, few)).Store()
+		},
+		"own time; declare v as a plain table": func(b *topology.Builder) {
+			b.VersionedTable("v", words, few, time.Hour).SkipUnchanged()
+		},
 		"join the table before SkipUnchanged": func(b *topology.Builder) {
 			b.Stream(more).JoinTableWithin("w", initials(b.Table("l", words, few)).Filter(keep), time.Hour, concat)
 		},
