@@ -47,6 +47,12 @@ func (oneOf[T]) BoundTo(at usertopic.Binding) registry.Format[T] { return oneOf[
 
 func (f oneOf[T]) Own(given registry.Schema) (own registry.Schema, name string, err error) {
 	s, err := oneof.Of[T]()
+	if err == nil {
+		err = checkTags(s.Fields())
+	}
+	if err == nil && given.Text == "" {
+		err = checkGoTypes(s.Fields())
+	}
 	if err == nil && given.Text != "" {
 		given, err = holderOf(s.Fields(), given)
 	}
@@ -170,6 +176,31 @@ func newMember(f reflect.StructField) *member {
 	return m
 }
 
+// checkTags returns an error if a type-alias stands where a tag has the name of the field.
+func checkTags(fields []reflect.StructField) error {
+	for _, f := range fields {
+		if tag := f.Tag.Get("avro"); strings.HasPrefix(tag, "type-alias=") {
+			return fmt.Errorf("the tag of field %s lacks a comma: write `avro:%q`", f.Name, ","+tag)
+		}
+	}
+	return nil
+}
+
+// checkGoTypes returns an error if a field with a type-alias shares its Go type. A derived schema
+// has one record for each Go type, so the alias would name the type of both fields.
+func checkGoTypes(fields []reflect.StructField) error {
+	for i, f := range fields {
+		for _, earlier := range fields[:i] {
+			hasAlias := len(newMember(earlier).aliases) > 0 || len(newMember(f).aliases) > 0
+			if hasAlias && earlier.Type == f.Type {
+				return fmt.Errorf("fields %s and %s have the same Go type, and a type-alias needs its own: "+
+					"declare one for %[2]s, as in `type Updated Order`", earlier.Name, f.Name)
+			}
+		}
+	}
+	return nil
+}
+
 // membersOf pairs the fields of a struct with the records in its holder.
 func membersOf(fields []reflect.StructField, holder registry.Schema) (all []*member, err error) {
 	parsed, err := parse(holder)
@@ -187,8 +218,8 @@ func membersOf(fields []reflect.StructField, holder registry.Schema) (all []*mem
 	}
 	for i, x := range slots {
 		if x.readBy(all) != all[i] { // its rows would come back in another field, or not at all
-			return nil, fmt.Errorf("field %s shares the type %s with another field: give it its own type-alias, and its "+
-				"own Go type, as in `type Updated Order`", fields[i].Name, x.names[0])
+			return nil, fmt.Errorf("field %s shares the type %s with another field: give it its own type-alias",
+				fields[i].Name, x.names[0])
 		}
 	}
 	return all, nil

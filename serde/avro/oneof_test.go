@@ -94,14 +94,15 @@ func TestEachTypeOfOneOfHasItsSubject(t *testing.T) {
 		decodesTo(t, in, withID(1, "a"), happening{Opened: &opened{"a", "web"}})
 		decodesTo(t, in, withID(4, "a"), happening{Opened: &opened{"a", "web"}})
 		failsWith(t, "the record is a com.example.Lost,")(in.Decode(withID(5, "a")))
-		failsWith(t, "the record is a billing.Closed,")(in.Decode(withID(6, "a")))
+		failsWith(t, "a billing.Closed, for which there is no field: add one")(in.Decode(withID(6, "a")))
 		type (
 			ignored  struct{}
 			ignoring struct{ Lost, Closed *ignored }
 		)
 		decodesTo(t, bind(t, avro.OneOf[ignoring](reg, naming), readsT), withID(5, "a"), ignoring{Lost: &ignored{}})
-		failsWith(t, "0 fields")(out.Encode(nil, happening{}))
-		failsWith(t, "2 fields")(out.Encode(nil, happening{&opened{}, &closed{}}))
+		failsWith(t, "no field of avro_test.happening is set: set exactly one")(out.Encode(nil, happening{}))
+		failsWith(t, "fields Opened and Closed of avro_test.happening are set: set exactly one")(
+			out.Encode(nil, happening{&opened{}, &closed{}}))
 	}
 }
 
@@ -187,7 +188,7 @@ func TestStateOfOneOfOutlivesAChangeOfItsTypes(t *testing.T) {
 	next := bind(t, avro.OneOf[happening](reg), ownsT)
 	decodesTo(t, next, was, happening{Closed: &closed{"a"}})
 	decodesTo(t, next, withID(3, "a"), happening{Closed: &closed{"a"}}) // from a source that is the changelog
-	failsWith(t, "0 fields")(next.Encode(nil, happening{}))
+	failsWith(t, "no field of avro_test.happening is set: set exactly one")(next.Encode(nil, happening{}))
 
 	var notices string
 	ctx := usertopic.WithNotices(t.Context(), func(n notice.Notice) { notices += n.Problem })
@@ -294,12 +295,59 @@ func TestTypeOfOneOfChangesInAChangelog(t *testing.T) {
 }
 
 func TestFieldsOfOneOfCannotShareAType(t *testing.T) {
+	type (
+		oneAlias struct {
+			Closed  *closed `avro:",type-alias=shop.Closed"`
+			Updated *closed
+		}
+		twoAliases struct {
+			Closed  *closed `avro:",type-alias=shop.Closed"`
+			Updated *closed `avro:",type-alias=shop.Updated"`
+		}
+		sameAlias struct {
+			Closed  *closed `avro:",type-alias=shop.Closed"`
+			Updated *opened `avro:",type-alias=shop.Closed"`
+		}
+	)
+	reg, _ := registrytest.New()
+	needsGoType := failsWith(t, "fields Closed and Updated have the same Go type, and a type-alias needs its own: "+
+		"declare one for Updated, as in `type Updated Order`")
+	needsGoType(serde.Bind(t.Context(), avro.OneOf[oneAlias](reg), ownsT))
+	needsGoType(serde.Bind(t.Context(), avro.OneOf[twoAliases](reg), ownsT))
+	failsWith(t, "shares the type shop.Closed with another field: give it its own type-alias")(
+		serde.Bind(t.Context(), avro.OneOf[sameAlias](reg), ownsT))
+}
+
+func TestOneOfNamesAForgottenComma(t *testing.T) {
 	type event struct {
-		Closed  *closed `avro:",type-alias=shop.Closed"`
-		Updated *closed
+		Paid *closed `avro:"type-alias=shop.Paid"`
 	}
 	reg, _ := registrytest.New()
-	failsWith(t, "field Updated shares the type shop.Closed")(serde.Bind(t.Context(), avro.OneOf[event](reg), ownsT))
+	failsWith(t, "field Paid lacks a comma: write `avro:\",type-alias=shop.Paid\"`")(
+		serde.Bind(t.Context(), avro.OneOf[event](reg), ownsT))
+}
+
+func TestForSuggestsOneOfOnlyForAStructOfEvents(t *testing.T) {
+	reg, _ := happenings("")
+	var remedies string
+	ctx := usertopic.WithNotices(t.Context(), func(n notice.Notice) { remedies += n.Remedy })
+	events, err := serde.Bind(ctx, avro.For[happening](reg), readsT)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if decodesTo(t, events, withID(3, "a"), happening{}); !strings.Contains(remedies, "use avro.OneOf") {
+		t.Errorf("the remedy for a struct of events is %q", remedies)
+	}
+
+	type plain struct{ Note *string }
+	remedies = ""
+	notes, err := serde.Bind(ctx, avro.For[plain](reg), readsT)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if decodesTo(t, notes, withID(3, "a"), plain{}); !strings.HasPrefix(remedies, "put the names") {
+		t.Errorf("the remedy for another struct is %q", remedies)
+	}
 }
 
 type (

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/kolkstreams/kolk/internal/codec/fold"
+	"github.com/kolkstreams/kolk/internal/codec/oneof"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 )
 
@@ -203,10 +204,20 @@ func (v *view) record(path string, t reflect.Type, o, r *node) (a, b node) {
 	}
 	if !common && !v.writes && len(o.Fields) > 0 && len(r.Fields) > 0 {
 		v.at.Topic.Notice("names", fmt.Sprintf("no field of %s is read: it has %.300s, and the Go type has %.300s",
-			fullName(r), fieldNames(r), fieldNames(o)), "put the names of the schema into the avro tags of the Go type")
+			fullName(r), fieldNames(r), fieldNames(o)), v.remedyForNames(path, t))
 	}
 	*known = viewed{a, b, v.changes > first}
 	return a, b
+}
+
+// remedyForNames returns the next step for a Go type that has no field in common with its record.
+func (v *view) remedyForNames(path string, t reflect.Type) string {
+	const useTags = "put the names of the schema into the avro tags of the Go type"
+	isTopicValue := path == "" && !v.at.Key && !v.at.Owned
+	if _, err := oneof.FieldsOf(t); err == nil && isTopicValue {
+		return "if each field is for one type of records, use avro.OneOf as the serde; otherwise " + useTags
+	}
+	return useTags
 }
 
 // isFor reports whether two fields belong together by Avro's rules.

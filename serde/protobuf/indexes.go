@@ -94,11 +94,13 @@ func (x *indexes) cut(src []byte) ([]byte, error) {
 		x.readLegacy()
 		return rest, nil
 	}
-	return nil, otherMessage(x.at.Encoding, x.message.ParentFile(), got, x.message.FullName())
+	return nil, otherMessage(x.at.Encoding, x.message.ParentFile(), got, wrongType, x.message.FullName())
 }
 
 // otherMessage returns the error for message indexes that are not those of a wanted message.
-func otherMessage(e usertopic.Encoding, file scope, got []int, wanted ...protoreflect.FullName) error {
+func otherMessage(
+	e usertopic.Encoding, file scope, got []int, unwanted func(name string) error, wanted ...protoreflect.FullName,
+) error {
 	var confluent, legacy string
 	if e != usertopic.Legacy {
 		confluent = messageAt(file, got, false)
@@ -113,8 +115,10 @@ func otherMessage(e usertopic.Encoding, file scope, got []int, wanted ...protore
 		return fmt.Errorf("the record is a %s, or a %s if the message indexes count the entries of maps: %s",
 			confluent, legacy, usertopic.ChooseEncoding)
 	}
-	return fmt.Errorf("the record is a %s", cmp.Or(legacy, confluent))
+	return unwanted(cmp.Or(legacy, confluent))
 }
+
+func wrongType(name string) error { return fmt.Errorf("the record is a %s", name) }
 
 // place returns the message indexes, which identify a message in its file. For example, [2 0] is
 // the first message declared in the third message of the file.

@@ -285,5 +285,5 @@ func (r *reader) cut(src []byte) (field int, message []byte, _ error) {
 	if err != nil {
 		return 0, nil, errNoIndexes
 	}
-	return 0, nil, otherMessage(r.encoding, r.file, got, r.wanted...)
+	return 0, nil, otherMessage(r.encoding, r.file, got, oneof.NoField, r.wanted...)
 }

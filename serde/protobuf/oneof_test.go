@@ -81,11 +81,11 @@ func TestOneOfHasTheRecordsOfFor(t *testing.T) {
 				t.Errorf("wrote %q, %v, want %q", got, err, records[i])
 			}
 		}
-		failsWith(t, "0 fields")(out.Encode(nil, event{}))
+		failsWith(t, "no field of protobuf_test.event is set")(out.Encode(nil, event{}))
 		fewer := must(oneOf[*ofOneFile](t, reg, serde.Reads))
 		decodesTo(t, fewer, records[2], &ofOneFile{Return: &Return{}})
-		failsWith(t, "the record is a shop.Order.Item")(fewer.Decode(records[1]))
-		failsWith(t, "the record is a shop.Customer")(fewer.Decode(records[3]))
+		failsWith(t, "the record is a shop.Order.Item, for which there is no field: add one")(fewer.Decode(records[1]))
+		failsWith(t, "the record is a shop.Customer, for which there is no field: add one")(fewer.Decode(records[3]))
 		failsWith(t, "no list of message indexes")(fewer.Decode(records[2][:5]))
 	}
 }

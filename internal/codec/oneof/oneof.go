@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"unsafe"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
@@ -65,9 +66,23 @@ func (s Struct[T]) Chosen(v T) (field int, err error) {
 		}
 	}
 	if set != 1 {
-		return 0, fmt.Errorf("a record holds one event, and %d fields of %v are set", set, reflect.TypeFor[T]())
+		return 0, s.notOne(v)
 	}
 	return field, nil
+}
+
+// notOne returns the error for a value in which no field is set, or several.
+func (s Struct[T]) notOne(v T) error {
+	var names []string
+	for i, p := range s.pointers(&v) {
+		if p != nil {
+			names = append(names, s.fields[i].Name)
+		}
+	}
+	if len(names) == 0 {
+		return fmt.Errorf("no field of %v is set: set exactly one", reflect.TypeFor[T]())
+	}
+	return fmt.Errorf("fields %s of %v are set: set exactly one", strings.Join(names, " and "), reflect.TypeFor[T]())
 }
 
 // Get returns a field of v.
@@ -95,5 +110,5 @@ func Lacks(topic *usertopic.Topic, name string) error {
 
 // NoField returns the error for a record of a type that the struct does not have.
 func NoField(name string) error {
-	return fmt.Errorf("the record is a %s, for which there is no field", name)
+	return fmt.Errorf("the record is a %s, for which there is no field: add one to the struct of OneOf", name)
 }
