@@ -263,8 +263,20 @@ func (v *view) doubtOperators() {
 		case isTimed && up.has(func(m *graph.Node) bool { return v.isReread(m, isRacy) || v.isLoop(m) }):
 			// The replay reads such a topic from the log, so it does not see the lag of its records.
 			v.raise(lateBySpeed, n, n.Label())
+		case isTimed && isRacy && v.isRetimedAfterRepartition(n):
+			// The witness sees records only with the times that they have in the repartition topic.
+			v.raise(lateBySpeed, n, n.Label())
 		}
 	}
+}
+
+// isRetimedAfterRepartition reports whether a function may change the times of records between a
+// repartition topic and a node.
+func (f *facts) isRetimedAfterRepartition(n *graph.Node) bool {
+	readsRepartition := func(m *graph.Node) bool { return f.Input[m] != nil && f.Input[m].Repartition }
+	return f.upstream(n).has(func(m *graph.Node) bool {
+		return m.SetsTime && f.Sub[m] == f.Sub[n] && f.upstream(m).has(readsRepartition)
+	})
 }
 
 // countsUpdates reports whether a node takes the updates of a table as events. The sink of a user's

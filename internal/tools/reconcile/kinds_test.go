@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -126,6 +127,10 @@ var kindCases = []kindCase{
 	{kind: lateBySpeed, declare: func(b *topology.Builder) {
 		b.Stream(words).To(topic("via"))
 		hours(b.Stream(topic("via")))
+	}},
+	{kind: lateBySpeed, declare: func(b *topology.Builder) {
+		type record = processor.FixedKeyRecord[string, string]
+		hours(shuffled(b).MapRecordValues(func(r record) record { return r }))
 	}},
 	{kind: outOfOrder, declare: ordered(hourly), fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
