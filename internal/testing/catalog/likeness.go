@@ -20,6 +20,7 @@ const (
 // likeness has all that the oracle excuses with Ordered.
 func (j *judge) likeness(n *node, ref *reference) likeness {
 	isDecided := n.isDecided(ref)
+	hasOtherUpdates := n.follows((*node).sendsAtCommits) || n.follows(j.mayRepeatRows)
 	switch {
 	case !n.isTapped:
 		return unlike
@@ -31,9 +32,9 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 		return sameResults
 	case !isDecided:
 		return unlike
-	case n.follows((*node).sendsAtCommits) && n.out.isTable():
+	case hasOtherUpdates && n.out.isTable():
 		return sameRows
-	case n.follows((*node).sendsAtCommits):
+	case hasOtherUpdates:
 		return unlike
 	// If keys have changed, several tasks write each, so their topic has no order.
 	case n.isRekeyed, n.uses("wall timers"), n.follows((*node).mixesDelays), n.follows((*node).mergesGrown):

@@ -100,8 +100,7 @@ func changes(b *batch) {
 func onlyChanges(b *batch) {
 	project := func(r rec) rec { return r.with(coarse(r.value)) }
 	b.eachRow(func(_ *node, r rec) (rec, bool) { return project(r), true })
-	isUnsure := func(n *node) bool { return n.uses("SourceIsChangelog") || n.out == aTable && n.has(delays|holds) }
-	if b.AtLeastOnce || slices.ContainsFunc(b.upstream(), isUnsure) {
+	if b.mayRepeatRows(b.node) {
 		b.anyEvents = true
 		return
 	}
@@ -241,4 +240,11 @@ func joinTables(kind joinKind) func(*batch) {
 			}
 		}
 	}
+}
+
+// mayRepeatRows reports whether n is a SkipUnchanged that sends the first update of each row after
+// its task has started.
+func (j *judge) mayRepeatRows(n *node) bool {
+	isUnsure := func(m *node) bool { return m.uses("SourceIsChangelog") || m.out == aTable && m.has(delays|holds) }
+	return n.name == "Table.SkipUnchanged" && (j.AtLeastOnce || n.follows(isUnsure))
 }
