@@ -13,9 +13,9 @@ import (
 // stream, and the result of a foreign-key join, are then stored, as for Changes.
 //
 // Values are compared by their content, without a serde: also private fields, and what pointers,
-// maps and slices refer to. NaN equals itself, and a nil slice or map equals an empty one. Times
-// are equal if they have the same moment and zone offset. A value with a function, a channel, a
-// lock or a cycle always counts as changed. So does one that the store's serde rounds.
+// maps and slices refer to. NaN equals itself. Except for []byte, a nil slice or map equals an
+// empty one. Times are equal if they have the same moment and zone offset. A value with a function,
+// a channel, a lock or a cycle always counts as changed. So does one that the store's serde rounds.
 //
 // A skipped update moves no clock, and renews no timestamp or TTL downstream. The TTL of the table
 // itself is renewed, and its expiry is sent. A join looks rows up in the table before

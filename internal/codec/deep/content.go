@@ -15,7 +15,7 @@ import (
 // It follows references, and reads private fields too. Numbers count by their bits, so NaN equals
 // itself. Times count by their moment and the offset of their zone. A map counts by a hash of 128
 // bits, whose seeds are random. A nil slice or map equals an empty one, because serdes turn one
-// into the other.
+// into the other. That does not hold for bytes.
 type Content struct {
 	forms map[reflect.Type]*form
 	bytes []byte
@@ -139,8 +139,9 @@ func (c *Content) addElements(f *form, first unsafe.Pointer, n, depth int) bool 
 
 // addTarget appends what a value that may be nil refers to.
 func (c *Content) addTarget(f *form, v reflect.Value, depth int) bool {
-	hasLength := v.Kind() == reflect.Slice || v.Kind() == reflect.Map
-	if v.IsNil() || hasLength && v.Len() == 0 {
+	// Empty bytes differ from none, as in an optional field of Protobuf.
+	isCollection := v.Kind() == reflect.Map || v.Kind() == reflect.Slice && v.Type().Elem().Kind() != reflect.Uint8
+	if v.IsNil() || isCollection && v.Len() == 0 {
 		c.bytes = append(c.bytes, 0)
 		return true
 	}

@@ -36,6 +36,7 @@ func TestContentIsEqualOnlyForEqualData(t *testing.T) {
 		"nil and zero":        {(*int)(nil), new(0), false},
 		"nil and empty":       {[]int(nil), []int{}, true},
 		"nil and empty maps":  {map[int]int(nil), map[int]int{}, true},
+		"no bytes and empty":  {[]byte(nil), []byte{}, false},
 		"nil and one zero":    {[]int(nil), []int{0}, false},
 		"capacity":            {make([]int, 1, 9), []int{0}, true},
 		"arrays":              {[2]string{"a", "b"}, [2]string{"a", "c"}, false},
