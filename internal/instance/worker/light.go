@@ -120,7 +120,7 @@ func (w *Worker) planSleep(records int, elapsed time.Duration, out exactlyonce.O
 	}
 	needsSurveys := w.light.needsSurveys(every)
 	if needsSurveys { // with a single survey, more records miss a commit; this makes up for it
-		headStart = every / 8
+		headStart = min(max(out.Total/4, every/9), every/4)
 	}
 	wake := w.nextDue(now.Add(every - headStart)).Add(-lead)
 	if slot := w.surveySlot(); slot > 0 && needsSurveys {

@@ -5,12 +5,14 @@ package roundtrips
 import (
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,6 +84,11 @@ func (s service) measure(t *testing.T) (c cost) {
 		s.build(b)
 		config.Workers, config.Memory = s.workers, 512<<20
 		w.Start(b, config).Ready()
+		topics, err := w.Admin.ListTopics(w.T.Context())
+		w.OK(err)
+		topics.EachPartition(func(p kadm.PartitionDetail) { // kfake chooses leaders at random
+			w.OK(w.Fake.MoveTopicPartition(p.Topic, p.Partition, p.Partition%int32(len(ports))))
+		})
 
 		began := time.Now().Add(warmUp)
 		time.AfterFunc(warmUp, func() {
@@ -115,7 +122,12 @@ type result struct {
 	delay time.Duration
 }
 
-// exchange sends n new keys with a gap between them, and waits until each is counted once.
+// dueAfter returns when the record i is sent. Equal gaps would lock in phase with the commits.
+func dueAfter(i int, gap time.Duration) time.Duration {
+	return time.Duration(i)*gap + time.Duration(rand.New(rand.NewPCG(1, uint64(i))).Int64N(int64(gap)))
+}
+
+// exchange sends n new keys with a mean gap between them, and waits until each is counted once.
 func exchange(w *apptest.World, n int, gap time.Duration) []result {
 	reader, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
 		kgo.ConsumeTopics("totals"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -126,8 +138,8 @@ func exchange(w *apptest.World, n int, gap time.Duration) []result {
 	defer sending.Wait()
 	sending.Go(func() {
 		for i := range all {
+			<-time.After(time.Until(began.Add(dueAfter(i, gap))))
 			w.Client.Produce(w.T.Context(), &kgo.Record{Topic: "events", Key: []byte(strconv.Itoa(i)), Value: []byte{}}, nil)
-			<-time.After(gap)
 		}
 	})
 	ctx, cancel := context.WithTimeout(w.T.Context(), time.Duration(n)*gap+time.Minute)
@@ -140,7 +152,7 @@ func exchange(w *apptest.World, n int, gap time.Duration) []result {
 			if all[i].delay != 0 || r.Value[len(r.Value)-1] != 1 {
 				w.T.Errorf("key %d was counted twice", i)
 			}
-			sent := began.Add(time.Duration(i) * gap)
+			sent := began.Add(dueAfter(i, gap))
 			all[i] = result{sent, time.Since(sent)}
 			got++
 		}
@@ -182,7 +194,7 @@ func longestUntilSeen(t *testing.T, build func(b *topology.Builder, seen func(ke
 		b, config := topology.New(), w.Config("app")
 		build(b, func(key string) {
 			i, _ := strconv.Atoi(key)
-			delays[i] = time.Since(began) - time.Duration(i)*gap
+			delays[i] = time.Since(began) - dueAfter(i, gap)
 		})
 		configure(&config)
 		app := w.Start(b, config).Ready()
