@@ -46,6 +46,7 @@ type lightTraffic struct {
 	roundTrip time.Duration // at most; smoothed
 	survey    time.Duration // how long one takes; smoothed
 	surveyed  time.Time     // when the last one ended
+	askAt     time.Time     // for the next one
 }
 
 func (l *lightTraffic) isSteady(now time.Time) bool {
@@ -59,6 +60,13 @@ func (l *lightTraffic) end() { l.commits = 0 }
 func (l *lightTraffic) called() { l.commits, l.calledAt = 0, time.Now() }
 
 func (l *lightTraffic) worked(d time.Duration) { l.busy += d }
+
+func (l *lightTraffic) planSurvey(at time.Time) { l.askAt = at }
+
+// postponesSurvey reports whether a survey must wait for askAt. One is enough for each commit.
+func (l *lightTraffic) postponesSurvey(now time.Time) bool {
+	return l.isSteady(now) && now.Before(l.askAt)
+}
 
 func (l *lightTraffic) gotSurvey(took time.Duration) {
 	l.survey, l.surveyed = smooth(l.survey, took), time.Now()
@@ -87,7 +95,7 @@ func (l *lightTraffic) needsSurveys(every time.Duration) bool {
 // lead returns how long it takes to fetch and process the records of an interval.
 func (l *lightTraffic) lead(every time.Duration) time.Duration {
 	lead := max(leastLead, l.roundTrip)
-	if l.needsSurveys(every) { // the fetch runs beside the survey
+	if l.needsSurveys(every) { // the survey begins during the fetch
 		lead = max(lead, l.survey+lead/2)
 	}
 	return lead + l.mostBusy
@@ -120,13 +128,17 @@ func (w *Worker) planSleep(records int, elapsed time.Duration, out exactlyonce.O
 	}
 	needsSurveys := w.light.needsSurveys(every)
 	if needsSurveys { // with a single survey, more records miss a commit; this makes up for it
-		headStart = min(max(out.Total/4, every/9), every/4)
+		headStart = min(max(out.Total/4, every/10), every/4)
 	}
 	wake := w.nextDue(now.Add(every - headStart)).Add(-lead)
+	// A survey helps only with the records that the tasks have when they ask. So let the fetch lead.
+	ask := wake.Add(w.light.roundTrip / 4)
 	if slot := w.surveySlot(); slot > 0 && needsSurveys {
 		wake = beginOfSlot(wake, slot).Add(-askAhead)
+		ask = wake
 	}
 	w.inputs.gatherUntil = wake
+	w.light.planSurvey(ask)
 	return headStart
 }
 

@@ -138,8 +138,8 @@ func (w *Worker) askSurveys() {
 		if i == wholeSurveys && awaitsCommits && l.err == nil {
 			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
 		}
-		if i == wholeSurveys && w.light.isSteady(now) && now.Before(w.inputs.gatherUntil) && l.err == nil {
-			l.next = w.inputs.gatherUntil // one survey is enough for a commit, and the later the better
+		if i == wholeSurveys && w.light.postponesSurvey(now) && l.err == nil {
+			l.next = w.light.askAt
 		}
 		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
 			w.ask(i, now, uptime)

@@ -167,11 +167,11 @@ func TestLightTrafficNeedsFewRequests(t *testing.T) {
 		requests    int
 		formerDelay time.Duration
 	}{
-		"count":                   {service{1000, 2, false, countEvents}, 160, 106 * ms},
+		"count":                   {service{1000, 2, false, countEvents}, 160, 104 * ms},
 		"hop":                     {service{100, 2, false, countAfterHop}, 115, 239 * ms},
 		"ordered":                 {service{100, 2, false, countInOrder}, 190, 315 * ms},
 		"wide, ordered":           {service{100, 8, true, countInOrder}, 750, 363 * ms},
-		"wide, ordered, 1 worker": {service{100, 1, true, countInOrder}, 220, 389 * ms},
+		"wide, ordered, 1 worker": {service{100, 1, true, countInOrder}, 220, 395 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := want.measure(t)
