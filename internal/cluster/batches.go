@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -40,6 +41,8 @@ type Batches struct {
 	request *struct{ kgo.Opt } // each new client applies it anew
 	limits  sync.Map           // by topic, the int32 that the client goes by; it asks once
 	isOpen  sync.Map           // the admitted topics, for the client
+	// hasAdmitted is set if any topic is admitted, for the client's compressor.
+	hasAdmitted atomic.Bool
 
 	admitsAll bool
 	counts    bool // the client would exceed a limit, so IsFull must keep to it
@@ -134,12 +137,14 @@ func (b *Batches) Admit(topic string) {
 	}
 	b.admitted[topic] = &batch{limit: int(b.limit(topic))}
 	b.isOpen.Store(topic, true)
+	b.hasAdmitted.Store(true)
 }
 
 // AdmitAll admits all topics. Call it before the client is made.
 func (b *Batches) AdmitAll() {
 	b.admitsAll, b.counts, b.admitted = true, true, make(map[string]*batch)
 	b.request = nil
+	b.hasAdmitted.Store(true)
 }
 
 // IsFull counts a record, and reports whether the producer must flush before it sends the record.

@@ -12,18 +12,18 @@ import (
 // Compression returns the options for a producer that writes lz4 unless the program has chosen a
 // codec. It uses blocks of 64 KiB, as Java does. With the client's own of 4 MiB, each goroutine
 // that writes or reads a batch holds buffers of that size.
-func (c *Cluster) Compression() []kgo.Opt {
+func (c *Cluster) Compression(b *Batches) []kgo.Opt {
 	choosesCodec := func(o kgo.Opt) bool {
 		name := optionName(o)
-		return name == "ProducerBatchCompression" || name == "WithCompressor"
+		return name == "ProducerBatchCompression" || name == "WithCompressor" || name == "StreamingCompression"
 	}
 	if slices.ContainsFunc(c.Kafka, choosesCodec) {
 		return nil
 	}
-	return []kgo.Opt{kgo.WithCompressor(lz4Compressor{})}
+	return []kgo.Opt{kgo.WithCompressor(lz4Compressor{b})}
 }
 
-type lz4Compressor struct{}
+type lz4Compressor struct{ batches *Batches }
 
 var smallBlocks, largeBlocks = lz4Writers(lz4.Block64Kb), lz4Writers(lz4.Block4Mb)
 
@@ -36,10 +36,12 @@ func lz4Writers(size lz4.BlockSize) *sync.Pool {
 }
 
 // Compress implements kgo.Compressor.
-func (lz4Compressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+func (c lz4Compressor) Compress(
+	dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag,
+) ([]byte, kgo.CompressionCodecType) {
 	writers := smallBlocks
-	// Such a record may fit into its topic only when compressed, and large blocks compress better.
-	if len(src) > 1<<20+batchOverhead {
+	// A record may fit into its topic only when compressed, and large blocks compress better.
+	if c.batches.hasAdmitted.Load() {
 		writers = largeBlocks
 	}
 	w := writers.Get().(*lz4.Writer)

@@ -11,14 +11,15 @@ import (
 
 func TestCompressionHasSmallBlocksUnlessACodecIsChosen(t *testing.T) {
 	var c Cluster
-	client, err := kgo.NewClient(c.Compression()...)
+	batches := c.Batches()
+	client, err := kgo.NewClient(c.Compression(batches)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	compressor := client.OptValue(kgo.WithCompressor).(kgo.Compressor)
-	for size, want := range map[int]byte{100: 4, 500_000: 4, 2_000_000: 7} { // codes of 64 KiB and 4 MiB
-		for range 2 { // the second time with a used writer
+	for _, want := range []byte{4, 7} { // codes of 64 KiB and 4 MiB
+		for _, size := range []int{100, 500_000} {
 			batch := bytes.Repeat([]byte("a"), size)
 			packed, codec := compressor.Compress(new(bytes.Buffer), batch)
 			unpacked, err := kgo.DefaultDecompressor().Decompress(packed, codec)
@@ -26,9 +27,10 @@ func TestCompressionHasSmallBlocksUnlessACodecIsChosen(t *testing.T) {
 				t.Errorf("%d bytes: %d are read, with block code %d: %v", size, len(unpacked), block, err)
 			}
 		}
+		batches.AdmitAll()
 	}
 	c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.ZstdCompression())}
-	if len(c.Compression()) > 0 {
+	if len(c.Compression(batches)) > 0 {
 		t.Error("the program's codec is overridden")
 	}
 }

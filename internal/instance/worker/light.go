@@ -111,8 +111,9 @@ func smooth(mean, sample time.Duration) time.Duration {
 // planSleep follows a successful commit of so many records, whose interval has run for elapsed. It
 // returns how much shorter the next interval is.
 func (w *Worker) planSleep(records int, elapsed time.Duration, out exactlyonce.Outcome) (headStart time.Duration) {
-	// With an interval that the user has set, functions could run much later than they do.
-	if !w.env.AdaptsCommits || w.env.Guarantee != exactlyonce.ExactlyOnce {
+	// With an interval that the user has set, functions could run much later than they do. Another
+	// linger, or at-least-once, means that somebody reads results before their commit.
+	if !w.env.AdaptsCommits || !w.sink.earlySends.isEnabled || w.env.Guarantee != exactlyonce.ExactlyOnce {
 		return 0
 	}
 	every, now := w.interval.shortest, time.Now()

@@ -13,9 +13,14 @@ import (
 // transaction that waits for a few such pauses times out. So a throttled worker commits what it
 // has, and waits between two transactions.
 
-// quotaLasts is how long after the last throttle a worker expects the next. Brokers measure a rate
-// over eleven seconds, so throttles alternate with bursts.
-const quotaLasts = time.Minute
+const (
+	// quotaLasts is how long after the last throttle a worker expects the next. Brokers measure a rate
+	// over eleven seconds, so throttles alternate with bursts.
+	quotaLasts = time.Minute
+	// harmlessPause is too short to endanger a transaction. A quota on requests causes many such
+	// pauses, and smaller transactions would only cause more.
+	harmlessPause = 100 * time.Millisecond
+)
 
 // quota is what the brokers have told a worker's client about their quotas. Any goroutine may use
 // it.
@@ -40,7 +45,7 @@ func (q *quota) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, _ kgo.BrokerE2E) {
 // one pause is missed, or waited for in vain.
 func (q *quota) OnBrokerThrottle(broker kgo.BrokerMetadata, pause time.Duration, _ bool) {
 	now, request := time.Since(q.start), kmsg.Key(q.lastRequest.Load())
-	if request == kmsg.Produce {
+	if request == kmsg.Produce && pause > harmlessPause {
 		q.mutedUntil.Store(max(q.mutedUntil.Load(), int64(now+pause)))
 	}
 	if now < time.Duration(q.quietUntil.Load()) {

@@ -184,7 +184,7 @@ func New(env *Env, index int) (*Worker, error) {
 // clientOptions returns the options of the worker's client. Control records are kept, because they
 // move the position.
 func (w *Worker) clientOptions() []kgo.Opt {
-	opts := slices.Concat(w.env.lingerOptions(), w.env.Cluster.Compression(), []kgo.Opt{
+	opts := slices.Concat(w.env.lingerOptions(), w.env.Cluster.Compression(w.sink.batches), []kgo.Opt{
 		kgo.FetchMaxBytes(8 << 20), kgo.FetchMaxPartitionBytes(1 << 20), kgo.FetchMaxWait(500 * time.Millisecond),
 	}, append(w.env.Cluster.Options(fmt.Sprintf("worker-%d", w.index)),
 		kgo.MetadataMinAge(20*time.Millisecond), // also the wait for markers of the last transaction

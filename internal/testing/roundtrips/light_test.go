@@ -222,6 +222,7 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 		"a count":       {plain, defaults, true},
 		"CommitEvery":   {plain, func(c *kolk.Config) { c.CommitEvery = 100 * ms }, false},
 		"at-least-once": {plain, func(c *kolk.Config) { c.Guarantee = kolk.AtLeastOnce }, false},
+		"linger":        {plain, func(c *kolk.Config) { c.Kafka = []kgo.Opt{kgo.ProducerLinger(0)} }, false},
 		"MaxIdle":       {plain, func(c *kolk.Config) { c.MaxIdle = 20 * ms }, false},
 		"a Peek at the end": {func(b builder, seen func(string)) {
 			s := b.Stream(events)
