@@ -124,7 +124,9 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 	}
 	for name, got := range last {
 		isSame := func(x rec) bool { return x.value == got.value && x.isDelete == got.isDelete }
-		if !slices.ContainsFunc(allowed[name], isSame) {
+		// The reference sends nothing for a row that came and went between two of its commits.
+		isAbsentInBoth := got.isDelete && len(allowed[name]) == 0
+		if !isAbsentInBoth && !slices.ContainsFunc(allowed[name], isSame) {
 			return fmt.Errorf("%w: the row is %v, and one log gives %v", ErrMissing, got, allowed[name])
 		}
 	}
