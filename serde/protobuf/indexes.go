@@ -108,10 +108,11 @@ func otherMessage(
 	if e != usertopic.Confluent {
 		legacy = messageAt(file, got, true)
 	}
+	isWanted := func(name string) bool { return slices.Contains(wanted, protoreflect.FullName(name)) }
 	switch {
 	case confluent == "" && legacy == "":
 		return fmt.Errorf("the record names message %v of its schema, which does not exist", got)
-	case slices.Contains(wanted, protoreflect.FullName(confluent)):
+	case isWanted(confluent), isWanted(legacy) && confluent != "":
 		return fmt.Errorf("the record is a %s, or a %s if the message indexes count the entries of maps: %s",
 			confluent, legacy, usertopic.ChooseEncoding)
 	}

@@ -30,7 +30,9 @@ import (
 //
 // Each message is read and written as For does it, and a record with another message fails. The
 // names and the order of the fields do not matter. Only messages of one .proto file can share a
-// subject. registry.WithSchema is not supported, and registry.ConfluentEncoding is the default.
+// subject. registry.WithSchema is not supported. Message indexes are written as in Java. A record
+// fails if its indexes name different messages in registry.ConfluentEncoding and LegacyEncoding,
+// unless one of these is chosen.
 //
 // Changelogs and repartition topics have one schema for all of T, which imports the files.
 func OneOf[T any](r *registry.Registry, opts ...registry.Option) serde.Serde[T] {
@@ -40,12 +42,7 @@ func OneOf[T any](r *registry.Registry, opts ...registry.Option) serde.Serde[T] 
 // oneOf implements registry.Format. Its own schema is that of the holder.
 type oneOf[T any] struct{ at usertopic.Binding }
 
-func (oneOf[T]) BoundTo(at usertopic.Binding) registry.Format[T] {
-	if at.Encoding == usertopic.Either { // the legacy indexes of one message can be Confluent's of another
-		at.Encoding = usertopic.Confluent
-	}
-	return oneOf[T]{at}
-}
+func (oneOf[T]) BoundTo(at usertopic.Binding) registry.Format[T] { return oneOf[T]{at} }
 
 func (oneOf[T]) String() string                      { return "protobuf" }
 func (oneOf[T]) Adapts(_, _ registry.Schema) bool    { return false }
@@ -166,7 +163,11 @@ func (f *oneType[T]) Own(registry.Schema) (registry.Schema, string, error) {
 }
 
 func (f *oneType[T]) Encoder(_, with registry.Schema) (func([]byte, T) ([]byte, error), error) {
-	prefix, _, err := prefixIn(f.at, with, f.message)
+	at := f.at
+	if at.Encoding == usertopic.Either { // no release has written these records with the legacy indexes
+		at.Encoding = usertopic.Confluent
+	}
+	prefix, _, err := prefixIn(at, with, f.message)
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +240,10 @@ func (r *reader) addIndexes(x *indexes, field int, err error) {
 	if x.confluent != nil {
 		r.choices = append(r.choices, choice{prefix: longForm(x.confluent), field: field, err: err})
 	}
-	if x.legacy != nil {
+	// Python's client counts the entries of maps, and Java's does not. A guess could decode one
+	// message as another.
+	isAmbiguous := r.encoding == usertopic.Either && messageAt(r.file, x.legacy, false) != ""
+	if x.legacy != nil && !isAmbiguous {
 		r.choices = append(r.choices, choice{prefix: longForm(x.legacy), field: field, err: err})
 	}
 }

@@ -166,20 +166,23 @@ func TestOneOfAllocatesOnlyTheMessage(t *testing.T) {
 	}
 }
 
-func TestOneOfDoesNotCountTheEntriesOfMaps(t *testing.T) {
+func TestOneOfDoesNotGuessWhetherIndexesCountMaps(t *testing.T) {
 	type items struct{ Item *Order_Item }
 	const item, other = `message Item { string product = 1; uint32 pieces = 2; }`, `message Other {}`
-	bound := func(nested string) serde.Serde[items] {
+	bound := func(nested string, opts ...registry.Option) serde.Serde[items] {
 		reg, fake := registrytest.New()
 		fake.SeedSchema("orders-value", 1, 1, sr.Schema{Type: sr.TypeProtobuf,
 			Schema: `syntax = "proto3"; package shop; message Order { map<string, int32> points = 6; ` + nested + `}`})
-		return must(oneOf[items](t, reg, serde.Unsaid))
+		return must(oneOf[items](t, reg, serde.Unsaid, opts...))
 	}
-	second := []byte(firstID + "\x04\x00\x02") // the message indexes [0 1]
-	failsWith(t, "the record is a shop.Order.Other")(bound(item + other).Decode(second))
-	s, v := bound(other+item), items{&Order_Item{}}
-	decodesTo(t, s, second, v)
-	if got, err := s.Encode(nil, v); err != nil || string(got) != string(second) {
+	second, v := []byte(firstID+"\x04\x00\x02"), items{&Order_Item{}} // the message indexes [0 1]
+	for _, nested := range []string{item + other, other + item} {
+		failsWith(t, "if the message indexes count the entries of maps")(bound(nested).Decode(second))
+	}
+	decodesTo(t, bound(item), second, v)
+	decodesTo(t, bound(item+other, registry.LegacyEncoding()), second, v)
+	decodesTo(t, bound(other+item, registry.ConfluentEncoding()), second, v)
+	if got, err := bound(other+item).Encode(nil, v); err != nil || string(got) != string(second) {
 		t.Errorf("wrote %q, %v, want %q", got, err, second)
 	}
 }
