@@ -91,7 +91,7 @@ func (q *quota) hint() string {
 
 // untilUnmuted returns how long the worker must wait before it begins a transaction.
 func (w *Worker) untilUnmuted() time.Duration {
-	if !w.driver.OpenSince().IsZero() {
+	if !w.sink.quota.exists() || !w.driver.OpenSince().IsZero() {
 		return 0
 	}
 	return w.sink.quota.mutedFor()

@@ -38,7 +38,7 @@ func clocked(t *testing.T, b *topology.Builder, env engine.Env) *Worker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &Worker{env: &Env{}, sink: &sink{}, clock: clock{start: time.Now()}}
+	w := &Worker{env: &Env{}, sink: &sink{quota: new(quota)}, clock: clock{start: time.Now()}}
 	w.clock.now.Store(eventTime)
 	env.App, env.Context, env.Wall, env.Partitions = "app", t.Context(), w.clock.wall, func(string) int32 { return 1 }
 	task0, err := engine.Open(graph.GraphOf(top).Subs[0], 0, env)

@@ -41,10 +41,11 @@ func TestManyTasksFetchLessAtATime(t *testing.T) {
 		})
 		return all, each
 	}
-	if all, each := fetched(1); all != 8<<20 || each != 1<<20 {
+	// Until it has fetched any, a worker assumes that records take 16 times their size in its queues.
+	if all, each := fetched(1); all != 8<<20 || each != 1<<20/16 {
 		t.Errorf("one task fetches %d bytes, and %d from a partition", all, each)
 	}
-	if all, each := fetched(30); all > 1<<20 || each > 100_000 {
+	if all, each := fetched(30); all > 1<<20 || each > 100_000/16 {
 		t.Errorf("one of 30 tasks fetches %d bytes, and %d from a partition", all, each)
 	}
 	// A broker waits until it can give as many bytes as a fetch wants at least.
