@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,7 +63,7 @@ func ParseBrokers(list string) (addresses []string, demands Protocol, err error)
 
 // HasDialer reports whether the options have kgo.Dialer.
 func HasDialer(opts []kgo.Opt) bool {
-	return slices.ContainsFunc(opts, func(o kgo.Opt) bool { return optionName(o) == "Dialer" })
+	return hasOption(opts, "Dialer")
 }
 
 // ProtocolOf returns the protocol that clients with these options are sure to use.

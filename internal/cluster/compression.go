@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"slices"
 	"sync"
 
 	"github.com/pierrec/lz4/v4"
@@ -13,11 +12,7 @@ import (
 // codec. It uses blocks of 64 KiB, as Java does. With the client's own of 4 MiB, each goroutine
 // that writes or reads a batch holds buffers of that size.
 func (c *Cluster) Compression(b *Batches) []kgo.Opt {
-	choosesCodec := func(o kgo.Opt) bool {
-		name := optionName(o)
-		return name == "ProducerBatchCompression" || name == "WithCompressor" || name == "StreamingCompression"
-	}
-	if slices.ContainsFunc(c.Kafka, choosesCodec) {
+	if hasOption(c.Kafka, "ProducerBatchCompression", "WithCompressor", "StreamingCompression") {
 		return nil
 	}
 	return []kgo.Opt{kgo.WithCompressor(lz4Compressor{b})}

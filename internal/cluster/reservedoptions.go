@@ -73,8 +73,11 @@ func CheckOptions(opts []kgo.Opt) (faults []error) {
 }
 
 // HasFetchLimit reports whether the program has set kgo.FetchMaxBytes.
-func (c *Cluster) HasFetchLimit() bool {
-	return slices.ContainsFunc(c.Kafka, func(o kgo.Opt) bool { return optionName(o) == "FetchMaxBytes" })
+func (c *Cluster) HasFetchLimit() bool { return hasOption(c.Kafka, "FetchMaxBytes") }
+
+// hasOption reports whether one of the named kgo functions has returned one of the options.
+func hasOption(opts []kgo.Opt, names ...string) bool {
+	return slices.ContainsFunc(opts, func(o kgo.Opt) bool { return slices.Contains(names, optionName(o)) })
 }
 
 // optionName returns the name of the kgo function that returned an option. An option of franz-go is
