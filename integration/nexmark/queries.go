@@ -31,7 +31,7 @@ var Queries = []Query{
 	{Name: "q1", pkg: "each"},
 	{Name: "q2", pkg: "each"},
 	{Name: "q3", pkg: "joins", Differs: "Flink keeps all auctions for the join. kolk keeps one only until its seller has come, for 4 s at most."},
-	{Name: "q4", pkg: "joins", updates: true, Differs: keepsBids},
+	{Name: "q4", pkg: "joins", IsOrdered: true, updates: true, Differs: keepsBids},
 	{Name: "q5", pkg: "windows", final: true,
 		Differs: "Flink joins the counts with their maximum. kolk aggregates them again."},
 	{Name: "q6", pkg: "joins", updates: true, final: true, Differs: "Nexmark has no such query for Flink."},
@@ -50,7 +50,7 @@ var Queries = []Query{
 	{Name: "q17", pkg: "reports", updates: true, Differs: formatsDay},
 	{Name: "q18", pkg: "ranks", updates: true},
 	{Name: "q19", pkg: "ranks", updates: true, Differs: asList},
-	{Name: "q20", pkg: "joins", Differs: keepsBids},
+	{Name: "q20", pkg: "joins", IsOrdered: true, Differs: keepsBids},
 	{Name: "q21", pkg: "each", Differs: "Flink uses a regular expression, and kolk strings.Cut."},
 	{Name: "q22", pkg: "each"},
 }

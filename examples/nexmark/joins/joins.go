@@ -93,6 +93,7 @@ func q4(j nexmark.Job) {
 		Category int64 `json:"category"`
 		Average  int64 `json:"average"`
 	}
+	j.Ordered() // fewer bids wait for their auctions in a store
 	sales(j).
 		GroupByKey().
 		Reduce("winners", all, func(a, b sale) sale {
@@ -159,6 +160,7 @@ func q20(j nexmark.Job) {
 		Category     int64  `json:"category"`
 		AuctionExtra string `json:"auction_extra"`
 	}
+	j.Ordered() // fewer bids wait for their auctions in a store
 	events := j.Read[event]()
 	bids := nexmark.Only(events, func(e event) *nexmark.Bid { return e.Bid })
 	auctions := nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction }).
