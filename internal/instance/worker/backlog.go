@@ -35,7 +35,12 @@ func (w *Worker) adaptInterval() {
 	case elapsed < w.interval.shortest: // no commit is due yet, so spare the scan of all tasks
 	case elapsed >= w.interval.limit || !w.mayPostponeCommit():
 		w.interval.shorten()
+	case w.interval.isExtended() && w.extension.isTooHigh(w.countDirty(w.tasks...), elapsed):
+		w.interval.shorten()
 	case elapsed >= w.interval.length:
+		if !w.interval.isExtended() {
+			w.extension.begin(w.countDirty(w.tasks...))
+		}
 		w.interval.extend(elapsed)
 		w.timer.Reset(w.untilCommit())
 		w.commitDueAt.Store(0)

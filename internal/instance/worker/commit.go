@@ -22,6 +22,7 @@ type commits struct {
 	overdueTimer *time.Timer // sets a notice when no commit has ended for long
 
 	interval      interval
+	extension     extensionCost
 	intervalStart time.Time // the current commit interval began here
 	commitNow     bool      // do not wait for the end of the interval
 	// records counts the records since the last commit, and the results, expired entries and timers
@@ -81,14 +82,19 @@ func (w *Worker) untilCommit() time.Duration {
 }
 
 // isFull reports whether the worker has used its share of memory for changes that are not
-// committed, or what a quota allows. It asks only the tasks that may have changed, so that those at
-// rest slow no turn.
+// committed, or what a quota allows.
 func (w *Worker) isFull(changed ...*Task) bool {
+	return w.countDirty(changed...) > w.env.Limits.Dirty || w.fillsQuota()
+}
+
+// countDirty returns the bytes of changes that are not committed. It asks only the tasks that may
+// have changed, so that those at rest slow no turn.
+func (w *Worker) countDirty(changed ...*Task) int64 {
 	for _, t := range changed {
 		n, _, _ := t.UnwrittenBytes()
 		w.dirty, t.dirty = w.dirty+n-t.dirty, n
 	}
-	return w.dirty > w.env.Limits.Dirty || w.fillsQuota()
+	return w.dirty
 }
 
 func (w *Worker) forgetDirty(t *Task) { w.dirty, t.dirty = w.dirty-t.dirty, 0 }
@@ -146,6 +152,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	w.callers.lastCommit = time.Since(began) + 2*out.Begin // the next interval has such a wait too
 	if out.Kind == exactlyonce.Committed {
 		w.noteBacklogs(time.Since(w.intervalStart))
+		w.extension.committed(out)
 		w.planInterval(elapsed, time.Since(began)+out.Begin)
 	}
 	records := w.records

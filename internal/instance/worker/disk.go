@@ -111,12 +111,12 @@ func (env *Env) NewReplica(sub *graph.Sub, partition int32) *replica.Replica {
 }
 
 // memtables returns a task's share of the memory that backends write into. If all stores of the
-// task are in segments, 16 MiB is enough: large segments have databases, and memtables, of their
+// task are in segments, 4 MiB is enough: large segments have databases, and memtables, of their
 // own.
 func (env *Env) memtables(sub *graph.Sub) int64 {
 	share := env.Memory / 4 / int64(max(1, env.Host.StatefulTasks()))
 	if !slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return !d.InMemory && !d.Segmented }) {
-		share = min(share, 16<<20)
+		share = min(share, 4<<20)
 	}
 	return share
 }

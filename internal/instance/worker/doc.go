@@ -86,6 +86,7 @@
 //	fetchsize.go, light.go               the size of a fetch; fewer requests in light traffic
 //	readahead.go, resumed.go             polling ahead, and the memory of queues
 //	backlog.go, interval.go, behind.go   the commit interval and alignment in a backlog
+//	extension.go                         when a longer interval is not worth its memory
 //	prefetch.go, coordinator.go          fetching during a commit; who adds partitions
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets

@@ -39,6 +39,8 @@ func newInterval(every, timeout time.Duration, mayGrow bool) interval {
 // extend postpones the end of an interval that has run for some time, as far as its limit allows.
 func (i *interval) extend(elapsed time.Duration) { i.length = min(elapsed+i.shortest, i.limit) }
 
+func (i *interval) isExtended() bool { return i.length > i.shortest }
+
 // shorten takes all extensions back.
 func (i *interval) shorten() { i.length = i.shortest }
 
