@@ -22,7 +22,7 @@ type StoreClock struct {
 	Oldest int64   `json:",omitzero"`
 	Holder *Holder `json:",omitzero"`
 	// StandIn is set for a processor: a store for which release 598abfd reports the task's time.
-	// Only the commands of 0.4.0 read it, and HasDigest. 0.6.0 can stop writing both.
+	// Only the commands of 0.4.0 read it, and HasDigest.
 	StandIn string `json:",omitzero"`
 	// SendsWindows is set if each window is sent once, when it closes.
 	SendsWindows bool `json:",omitzero"`

@@ -296,7 +296,7 @@ var (
 	// that differ from what kolk would create.
 	// Subject: `global table rates`, `topic <name>`
 	TopicSettings = defineWrong("topic-settings", Warning)
-	// A global table may no longer read its topic. It serves the rows that it has, and catches up when
+	// A global table has lost access to its topic. It serves the rows that it has, and catches up when
 	// it may read again.
 	// Subject: `updates of global table rates`
 	// See: global-tables.md#watch-the-lag
