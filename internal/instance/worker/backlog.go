@@ -23,6 +23,10 @@ const (
 // elapsed returns for how long the current interval has run: see untilCommit.
 func (w *Worker) elapsed() time.Duration { return time.Since(w.intervalStart) - w.driver.Waited() }
 
+func (w *Worker) workDone() workDone {
+	return workDone{elapsed: w.elapsed(), records: w.records, dirty: w.countDirty(w.tasks...)}
+}
+
 // adaptInterval moves the next commit. The worker calls it in each round.
 func (w *Worker) adaptInterval() {
 	if !w.env.AdaptsCommits || w.state != processing {
@@ -35,11 +39,11 @@ func (w *Worker) adaptInterval() {
 	case elapsed < w.interval.shortest: // no commit is due yet, so spare the scan of all tasks
 	case elapsed >= w.interval.limit || !w.mayPostponeCommit():
 		w.interval.shorten()
-	case w.interval.isExtended() && w.extension.isTooHigh(w.countDirty(w.tasks...), elapsed):
+	case w.interval.isExtended() && w.extension.shouldEnd(w.workDone()):
 		w.interval.shorten()
 	case elapsed >= w.interval.length:
 		if !w.interval.isExtended() {
-			w.extension.begin(w.countDirty(w.tasks...))
+			w.extension.begin(w.workDone())
 		}
 		w.interval.extend(elapsed)
 		w.timer.Reset(w.untilCommit())

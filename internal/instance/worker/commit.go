@@ -22,7 +22,7 @@ type commits struct {
 	overdueTimer *time.Timer // sets a notice when no commit has ended for long
 
 	interval      interval
-	extension     extensionCost
+	extension     extension
 	intervalStart time.Time // the current commit interval began here
 	commitNow     bool      // do not wait for the end of the interval
 	// records counts the records since the last commit, and the results, expired entries and timers

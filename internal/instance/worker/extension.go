@@ -9,36 +9,48 @@ import (
 const (
 	// extensionBytes is how many uncommitted changes the extensions of an interval may always add.
 	extensionBytes = 2 << 20
+	// mostlyNew is the share of its early bytes for each record that an interval still adds later,
+	// if few of its records update a row again.
+	mostlyNew = 0.8
 	// workPerWait is how many times as long as a commit waits for the brokers a worker processes
 	// before it commits to save memory.
 	workPerWait = 20
 )
 
-// extensionCost weighs the memory that a longer interval takes against the waits that it saves.
-//
-// The limit of an interval cannot do that. It follows the time of a commit, and a commit of twice
-// as many new rows takes nearly twice as long, so the limit would grow although that saves nothing.
-// Updates of the same rows add no memory, and keep their long intervals.
-type extensionCost struct {
-	dirtyBefore int64         // bytes of changes when the interval was first extended
-	leastWait   time.Duration // of the recent commits
+// workDone is what an interval has done so far.
+type workDone struct {
+	elapsed time.Duration
+	records int
+	dirty   int64 // bytes
 }
 
-// begin is called at the first extension of an interval.
-func (e *extensionCost) begin(dirty int64) { e.dirtyBefore = dirty }
+// extension says when a longer interval is not worth its memory. A longer interval saves waits for
+// the brokers, and changelog records of rows that change again. With near brokers and ever new
+// rows, it saves neither. Its limit still grows then, because a commit takes longer with each row.
+type extension struct {
+	before     workDone      // at the first extension of the interval
+	brokerWait time.Duration // of a commit; smoothed
+}
 
-// committed notes how long a commit has waited for the brokers. Long waits count little, because a
-// large transaction or a busy process also causes them.
-func (e *extensionCost) committed(out exactlyonce.Outcome) {
+func (e *extension) begin(now workDone) { e.before = now }
+
+// committed notes how long a commit has waited for the brokers. A single long wait counts little,
+// because a busy process also causes it.
+func (e *extension) committed(out exactlyonce.Outcome) {
 	wait := out.Begin + out.Flush + out.Offsets + out.End
-	if e.leastWait == 0 || wait < e.leastWait {
-		e.leastWait = wait
+	if e.brokerWait == 0 || wait < e.brokerWait {
+		e.brokerWait = wait
 	} else {
-		e.leastWait += (wait - e.leastWait) / 16
+		e.brokerWait += (wait - e.brokerWait) / 16
 	}
 }
 
-// isTooHigh reports whether an extended interval should end now.
-func (e *extensionCost) isTooHigh(dirty int64, elapsed time.Duration) bool {
-	return dirty-e.dirtyBefore > extensionBytes && elapsed >= workPerWait*e.leastWait
+// shouldEnd reports whether an extended interval should be committed now.
+func (e *extension) shouldEnd(now workDone) bool {
+	added, records := now.dirty-e.before.dirty, now.records-e.before.records
+	if added <= extensionBytes || now.elapsed < workPerWait*e.brokerWait {
+		return false
+	}
+	earlyBytesEach := float64(e.before.dirty) / float64(max(1, e.before.records))
+	return float64(added) >= mostlyNew*earlyBytesEach*float64(records)
 }

@@ -3,6 +3,7 @@
 package backlogs
 
 import (
+	"math/rand/v2"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -25,24 +26,25 @@ func (p *slowProducer) OnProduceRecordBuffered(*kgo.Record) {
 }
 
 func TestIntervalTakesMemoryOnlyWhereThatSavesTime(t *testing.T) {
-	const records = 8000
+	const records, many = 8000, 1_000_000
 	near := apptest.Link{RoundTrip: ms}
 	slowLeaders := apptest.Link{RoundTrip: ms, More: map[kmsg.Key]time.Duration{kmsg.Produce: 100 * ms}}
 	for name, c := range map[string]struct {
 		link   apptest.Link
-		rows   int // of 10 KiB
+		rows   int // of 10 KiB; each record updates one at random
 		isLong bool
 	}{
-		"new rows":               {near, records, false},
-		"new rows, slow writes":  {slowWrites, records, true},
-		"new rows, slow leaders": {slowLeaders, records, true},
-		"the same rows":          {near, 300, true},
+		"new rows":               {near, many, false},
+		"new rows, slow writes":  {slowWrites, many, true},
+		"new rows, slow leaders": {slowLeaders, many, true},
+		"the same rows":          {near, 500, true},
 	} {
 		run(t, c.link, 1, ms/2, func(j *job) {
 			j.config.Memory = 1 << 30
 			j.config.Kafka = append(j.config.Kafka, kgo.WithHooks(&slowProducer{}))
-			j.SendN(records, func(i int) *kgo.Record {
-				return &kgo.Record{Topic: "in", Key: []byte(strconv.Itoa(i % c.rows)), Value: []byte("v")}
+			random := rand.New(rand.NewPCG(1, 1))
+			j.SendN(records, func(int) *kgo.Record {
+				return &kgo.Record{Topic: "in", Key: []byte(strconv.Itoa(random.IntN(c.rows))), Value: []byte("v")}
 			})
 			row := string(make([]byte, 10<<10))
 			j.source().MapValues(func(string) string { return row }).
