@@ -50,6 +50,7 @@ func (r *run) broker(k Kind) (string, error) {
 			// Without the lock, a run that starts meanwhile fails to create its topics.
 			r.Outages.leaders.Lock()
 			defer r.Outages.leaders.Unlock()
+			return r.outageWithOffsets(k, n, down)
 		}
 		return r.outage(k, n, down)
 	})

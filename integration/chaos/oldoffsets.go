@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/internal/testing/oldoffsets"
 )
@@ -46,6 +47,41 @@ func (r *run) oldOffsets() (string, error) {
 	time.Sleep(d)
 	what := fmt.Sprintf("%d offsets were old for %v, and %d tasks ran", len(old), d.Round(time.Second), r.fleet.tasks())
 	return what, errors.Join(err, r.swapOffsets(old, right))
+}
+
+// outageWithOffsets is an outage of the only broker. After a slow restart it can answer with old
+// offsets, and the tasks would wait for ever. The run then does what docs/requirements.md tells an
+// operator: it restarts the broker.
+func (r *run) outageWithOffsets(k Kind, n *kafka.Node, down time.Duration) (string, error) {
+	before, err := r.offsets(false)
+	if err != nil {
+		return "", err
+	}
+	what, err := r.outage(k, n, down)
+	if err != nil {
+		return "", err
+	}
+	after, err := r.offsets(false)
+	if err != nil {
+		return "", err
+	}
+	old := countOlder(after, before)
+	if old == 0 {
+		return what, nil
+	}
+	again, err := r.outage(BrokerStop, n, 0)
+	return fmt.Sprintf("%s; %d offsets were old or missing, so it was restarted: %s", what, old, again), err
+}
+
+// countOlder returns how many offsets of earlier are missing in later, or are lower there.
+func countOlder(later, earlier kadm.OffsetResponses) (n int) {
+	earlier.Each(func(o kadm.OffsetResponse) {
+		now, isFound := later.Lookup(o.Topic, o.Partition)
+		if !isFound || now.At < o.At {
+			n++
+		}
+	})
+	return n
 }
 
 // insist repeats f, since another run may have killed a broker.
