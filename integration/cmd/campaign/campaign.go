@@ -87,7 +87,7 @@ func (c campaign) runCheck(ctx context.Context, k check, r result) result {
 }
 
 // execute runs a command, and appends its output to a log.
-func (c campaign) execute(ctx context.Context, command []string, path string) error {
+func (c campaign) execute(ctx context.Context, command []string, path string) (err error) {
 	log, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
@@ -100,7 +100,14 @@ func (c campaign) execute(ctx context.Context, command []string, path string) er
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(scratch)
+	defer func(campaign context.Context) {
+		hasFailed := err != nil && campaign.Err() == nil
+		if hasFailed { // its log may name files in there, and the failure may not come again
+			_ = os.Remove(scratch) // only if it is empty
+		} else {
+			_ = os.RemoveAll(scratch)
+		}
+	}(ctx)
 	if err := os.Chmod(scratch, 0o755); err != nil { // under root, databases run as another user
 		return err
 	}

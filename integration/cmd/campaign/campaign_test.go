@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 // Each target notes its run. A file makes it fail, and a pipe makes it hang.
 const makefile = `a b c:
 	@echo $@:$(SEED) >>runs
+	@echo $@ >"$$TMPDIR/evidence"
 	@test ! -e $@.fails
 	@if test -p $@.hangs; then cat $@.hangs; fi
 `
@@ -28,6 +30,7 @@ func must(t *testing.T, err error) {
 
 func newCampaign(t *testing.T) campaign {
 	t.Chdir(t.TempDir())
+	t.Setenv("TMPDIR", t.TempDir())
 	must(t, os.WriteFile("Makefile", []byte(makefile), 0o644))
 	return campaign{checks: []check{{"a", "a", true}, {"b", "b", true}, {"c", "c", true}}, dir: "results",
 		source: "one", limit: time.Minute}
@@ -64,6 +67,19 @@ func TestFailureStopsNoOtherCheckAndIsRepeatedWithItsSeed(t *testing.T) {
 	second := expect(t.Context(), t, c, true, `a +passed +0 +\w+ +one .*b +passed +1 +\w+ +two `)
 	if !slices.Equal(second, first[1:2]) {
 		t.Errorf("after %v, the second run has %v", first, second)
+	}
+}
+
+func TestOnlyAFailedCheckKeepsItsTemporaryFiles(t *testing.T) {
+	c := newCampaign(t)
+	must(t, os.WriteFile("b.fails", nil, 0o644))
+	expect(t.Context(), t, c, false, `2 passed, 1 failed`)
+	kept, err := filepath.Glob(filepath.Join(os.TempDir(), "*", "evidence"))
+	if err != nil || len(kept) != 1 {
+		t.Fatalf("kept %v, %v", kept, err)
+	}
+	if text, err := os.ReadFile(kept[0]); string(text) != "b\n" {
+		t.Errorf("kept the file of %q, %v", text, err)
 	}
 }
 
