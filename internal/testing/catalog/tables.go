@@ -246,6 +246,6 @@ func joinTables(kind joinKind) func(*batch) {
 // its task has started.
 func (j *judge) mayRepeatRows(n *node) bool {
 	isUnsure := func(m *node) bool { return m.uses("SourceIsChangelog") || m.out == aTable && m.has(delays|holds) }
-	mayHaveLostRows := j.AtLeastOnce || j.LacksTransactions // a task cannot tell a clean stop
+	mayHaveLostRows := j.AtLeastOnce || j.ResumedAtLeastOnce // a task cannot tell a clean stop
 	return n.name == "Table.SkipUnchanged" && (mayHaveLostRows || n.follows(isUnsure))
 }

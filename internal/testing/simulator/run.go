@@ -67,6 +67,7 @@ type run struct {
 	versions     versions
 	isUnjudged   bool  // see versions
 	endedAt      int64 // see catalog.Observed
+	hasKeptOpen  bool  // a run with --keep-open has started the tasks again
 	wasCutOver   atomic.Bool
 	wasReset     atomic.Bool
 	hasBug       atomic.Bool   // see poison
@@ -362,7 +363,8 @@ func (s *run) observed() catalog.Observed {
 		WasCutOver: s.wasCutOver.Load(), Backlog: s.backlog(), WasUnsteady: s.wasUnsteady,
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
 		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(), Extras: s.extras(),
-		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load(), LacksTransactions: s.Settings.AtLeastOnce}
+		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load(),
+		ResumedAtLeastOnce: s.Settings.AtLeastOnce && s.hasKeptOpen}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})
