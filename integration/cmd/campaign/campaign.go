@@ -100,6 +100,7 @@ func (c campaign) execute(ctx context.Context, command []string, path string) (e
 	if err != nil {
 		return err
 	}
+	// ctx gets a timeout below, and a check that exceeds it has failed. So pass the campaign's own.
 	defer func(campaign context.Context) {
 		hasFailed := err != nil && campaign.Err() == nil
 		if hasFailed { // its log may name files in there, and the failure may not come again

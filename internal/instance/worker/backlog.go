@@ -40,8 +40,10 @@ func (w *Worker) adaptInterval() {
 	case elapsed >= w.interval.limit || !w.mayPostponeCommit():
 		w.interval.shorten()
 	case w.interval.isExtended() && w.extension.shouldEnd(w.workDone()):
+		// Otherwise new rows would pile up in memory until the limit, and save no time.
 		w.interval.shorten()
 	case elapsed >= w.interval.length:
+		// Measured from each extension, a slow growth would never add up to extensionBytes.
 		if !w.interval.isExtended() {
 			w.extension.begin(w.workDone())
 		}
