@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -57,6 +58,15 @@ func (t *Task) beginPlace(input int) {
 func (t *Context) NoteTime(at int64) {
 	if t.order != nil && at < t.rec.Time {
 		*t.order.setsBack = 1
+	}
+}
+
+// NoteMappedTime is NoteTime for a node that maps whole records. from is the time that the record
+// had at that node.
+func (t *Context) NoteMappedTime(n *graph.Node, from, to int64) {
+	t.NoteTime(to)
+	if from != to && t.env.Retimed != nil {
+		t.env.Retimed(n)
 	}
 }
 

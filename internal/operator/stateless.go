@@ -146,7 +146,7 @@ func MapRecord[K comparable, V any, K2 comparable, V2 any](
 			t.Fail("process", n, r, noTime(x.Time))
 			return
 		}
-		t.NoteTime(at)
+		t.NoteMappedTime(n, r.Time, at)
 		previous := *r
 		r.Time, r.NullKey, r.Headers = at, x.NullKey, engine.HeadersOf(&x.Headers)
 		next(r, x.Key, x.Value)
@@ -177,7 +177,7 @@ func MapRecordValues[K comparable, V, V2 any](
 			t.Fail("process", n, r, noTime(x.Time))
 			return
 		}
-		t.NoteTime(at)
+		t.NoteMappedTime(n, r.Time, at)
 		previous := *r
 		r.Time, r.Headers = at, engine.HeadersOf(&x.Headers)
 		next(r, k, x.Value)

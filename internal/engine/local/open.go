@@ -78,6 +78,8 @@ type Hooks struct {
 	Output  func(topic string, r engine.Record) error
 	Sent    func(to *graph.Input, r engine.Record, from Origin)
 	Dropped func(engine.Drop, Origin)
+	// Retimed is engine.Env.Retimed.
+	Retimed func(*graph.Node)
 	// Produced is Output with the partition, which is -1 if any will do.
 	Produced func(topic string, partition int32, r engine.Record) error
 	// Step is called after each record. With it, operators hold nothing back until a commit.
@@ -134,6 +136,7 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 	t := &running{replay: r, byInput: make([]*queue, len(sub.Inputs))}
 	env := r.Env
 	env.Output = t
+	env.Retimed = r.Retimed
 	if r.Dropped != nil {
 		env.Dropped = func(d engine.Drop) { r.Dropped(d, t.origin()) }
 	}

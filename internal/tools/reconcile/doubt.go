@@ -270,12 +270,13 @@ func (v *view) doubtOperators() {
 	}
 }
 
-// isRetimedAfterRepartition reports whether a function may change the times of records between a
-// repartition topic and a node.
-func (f *facts) isRetimedAfterRepartition(n *graph.Node) bool {
-	readsRepartition := func(m *graph.Node) bool { return f.Input[m] != nil && f.Input[m].Repartition }
-	return f.upstream(n).has(func(m *graph.Node) bool {
-		return m.SetsTime && f.Sub[m] == f.Sub[n] && f.upstream(m).has(readsRepartition)
+// isRetimedAfterRepartition reports whether a function has changed the time of a record between a
+// repartition topic and a node. That it could is not enough: most such functions only read the time
+// or set a header, and the doubt would excuse every wrong row downstream.
+func (v *view) isRetimedAfterRepartition(n *graph.Node) bool {
+	readsRepartition := func(m *graph.Node) bool { return v.Input[m] != nil && v.Input[m].Repartition }
+	return v.upstream(n).has(func(m *graph.Node) bool {
+		return v.retimed[m] && v.Sub[m] == v.Sub[n] && v.upstream(m).has(readsRepartition)
 	})
 }
 

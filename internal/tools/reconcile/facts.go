@@ -72,6 +72,7 @@ type view struct {
 	lost    []taskLosses
 	records int64 // in the span
 	trail   trail
+	retimed nodes // those that have changed the time of a record
 	// limitsOf is recompute.Reach.Of after withUnread. seeRow is the hook of that Reach for rows,
 	// and may be nil.
 	limitsOf func(...*graph.Node) recompute.Limits
@@ -85,7 +86,7 @@ type view struct {
 }
 
 func (f *facts) newView() *view {
-	return &view{facts: f, incomplete: make(map[*target]string),
+	return &view{facts: f, incomplete: make(map[*target]string), retimed: make(nodes),
 		limitsOf: func(...*graph.Node) recompute.Limits { return nil }}
 }
 

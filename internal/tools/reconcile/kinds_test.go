@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -131,6 +132,8 @@ var kindCases = []kindCase{
 	{kind: lateBySpeed, declare: func(b *topology.Builder) {
 		type record = processor.FixedKeyRecord[string, string]
 		hours(shuffled(b).MapRecordValues(func(r record) record { return r }))
+	}, fact: func(s *scene) {
+		s.noteRetimed(s.Nodes[slices.IndexFunc(s.Nodes, func(n *graph.Node) bool { return n.SetsTime })])
 	}},
 	{kind: outOfOrder, declare: ordered(hourly), fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
@@ -306,11 +309,14 @@ var kindCases = []kindCase{
 func TestEachKindExplainsOneRowAndNotAnother(t *testing.T) {
 	for _, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
-			i := slices.IndexFunc(kindCases, func(c kindCase) bool { return c.kind == k })
-			if i < 0 {
+			if !slices.ContainsFunc(kindCases, func(c kindCase) bool { return c.kind == k }) {
 				t.Fatal("the kind has no case")
 			}
-			kindCases[i].check(t)
+			for _, c := range kindCases {
+				if c.kind == k {
+					c.check(t)
+				}
+			}
 		})
 	}
 }

@@ -222,6 +222,9 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 	}
 }
 
+// noteRetimed sees the nodes whose functions change the time of a record.
+func (v *view) noteRetimed(n *graph.Node) { v.retimed[n] = true }
+
 // dropped sees records that fail here, and would have stopped the application.
 func (w *witness) dropped(d engine.Drop, from local.Origin) {
 	if w.homes != nil {
@@ -373,6 +376,7 @@ func (w *witness) conclude() {
 func (w *witness) watch(h local.Hooks) local.Hooks {
 	inner, letters := h, w.letterTopics()
 	h.Sent = w.sent
+	h.Retimed = w.noteRetimed
 	if inner.Row != nil {
 		h.Row = func(partition int32, d *state.Decl, key, value []byte, at int64) error {
 			w.changed(d, key, value, at)

@@ -208,6 +208,32 @@ func TestRecordThatIsSetBackBehindAHoldMayBeLate(t *testing.T) {
 	})
 }
 
+func TestFunctionAfterARepartitionThatKeepsTimesExcusesNoRow(t *testing.T) {
+	reconcileShiftedAfterRepartition(t, 0, verbs.Negative)
+}
+
+func TestRecordThatIsSetBackAfterARepartitionMayBeLate(t *testing.T) {
+	reconcileShiftedAfterRepartition(t, -time.Second, verbs.CannotTell)
+}
+
+// reconcileShiftedAfterRepartition checks the exit code of a build with other results.
+func reconcileShiftedAfterRepartition(t *testing.T, shift time.Duration, want int) {
+	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+		type record = processor.FixedKeyRecord[string, string]
+		version := func(change func(string) string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				return seconds(judgedIn(b).Repartition("again").MapRecordValues(func(r record) record {
+					r.Time = r.Time.Add(shift)
+					return r.WithValue(change(r.Value))
+				}))
+			}
+		}
+		w.processes(version(strings.ToLower), w.record("in", 20, "a", "x"), w.record("in", 40, "a", "y"),
+			w.record("in", 60, "a", "z")).ok("reconcile")
+		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(want, "reconcile")
+	})
+}
+
 // The erased id lets a record pass again, under any key.
 func TestErasedIDOfADeduplicationConcernsAllKeys(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
