@@ -66,6 +66,22 @@ func billingInOrder(factor int64) job {
 	}
 }
 
+// The drop is real, but nothing proves it. That must not fail a script that 0.5.0 let pass.
+func TestUnprovenDropDoesNotChangeTheExitCode(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.send(prices, "tea", 2, -300*time.Hour)
+		w.send(prices, "tea", 3, -250*time.Hour)
+		w.send(usage, "tea", 1, -249*time.Hour)
+		w.send(usage, "gum", 1, -240*time.Hour)
+		w.send(prices, "mint", 1, -2*time.Hour)
+		w.send(usage, "tea", 1, -time.Hour)
+		w.run(billingInOrder(1))
+		w.truncate("usage", 1)
+		w.compactFirst()
+		w.command(0, billingInOrder(1), "explain hours gum", "0 dropped records", "Not listed: 1 records")
+	})
+}
+
 func TestCompactionExcusesOnlyTheWindowsBeforeIt(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.send(prices, "tea", 2, -9*time.Hour)

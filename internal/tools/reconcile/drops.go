@@ -28,13 +28,18 @@ var forWantOfRows = []processor.Reason{processor.NoRow, processor.RowNewer, proc
 func (x *explainer) unlistDrops(v *view) {
 	excess := v.excessLosses(x.target.upstream)
 	x.isRuledOut = len(excess) > 0
-	for site := range x.drops {
+	for site, times := range x.drops {
+		// If the application has dropped some records like that, but fewer, only an equal value shows
+		// that this key's were among them.
+		total, isMore := excess[site.taskLoss]
+		isRefuted := isMore && (total == 0 || !x.IsConfirmed())
+		if len(times) > 0 && !isRefuted {
+			x.MayHaveDrops = true
+		}
 		if x.unlist(site, x.mayHaveHadRow(v, site)) > 0 {
 			x.LacksRows = true
 		}
-		// If the application has dropped some records like that, but fewer, only an equal value shows
-		// that this key's were among them.
-		if total, isMore := excess[site.taskLoss]; isMore && (total == 0 || !x.IsConfirmed()) {
+		if isRefuted {
 			x.unlist(site, func(int64) bool { return true })
 		}
 	}

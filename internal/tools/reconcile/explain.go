@@ -39,6 +39,9 @@ type Explanation struct {
 	// the reason for some is that a joined table has lost rows, and not the application's totals.
 	Unlisted  int64 `json:"unlisted"`
 	LacksRows bool  `json:"lacks_rows,omitzero"`
+	// MayHaveDrops is set if the application's totals allow for some of the recomputation's drops,
+	// whether they are listed or not.
+	MayHaveDrops bool `json:"-"`
 }
 
 func (x *Explanation) hasDifferences() bool {

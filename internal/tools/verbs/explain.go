@@ -45,15 +45,15 @@ func explainCommand(e *Env) *cobra.Command {
 			case x.Unsent > 0:
 				return exit(CannotTell, "expired windows were not compared; give a later --since, or compare the outputs: %s",
 					e.Command("reconcile"))
-			case x.Changes+x.Drops == 0 && x.LacksRows:
+			case x.Changes+x.Drops > 0 || x.MayHaveDrops:
+				return nil
+			case x.LacksRows:
 				return exit(CannotTell, "a joined table has lost the rows of that time; give --start a later savepoint")
-			case x.Changes+x.Drops == 0 && x.Unlisted > 0:
+			case x.Unlisted > 0:
 				return exit(CannotTell, "the recomputation drops records that the application has not dropped; "+
 					"use the build that it runs")
-			case x.Changes+x.Drops == 0:
-				return exit(Negative, "no record has changed the key %s of %s, and none was dropped", x.Key, x.Store)
 			}
-			return nil
+			return exit(Negative, "no record has changed the key %s of %s, and none was dropped", x.Key, x.Store)
 		},
 	}
 	p.addFlags(cmd)
