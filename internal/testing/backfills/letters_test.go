@@ -179,7 +179,8 @@ func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 				s.SendAtOnce(&kgo.Record{Topic: r.Topic, Key: r.Key})
 			}
 		}
-		s.replays("", 0, 202, `may count twice in "s"`)
+		s.exits(0, "dlq list", `may count twice in "s"`, "1 waiting") // only a warning, as 0.5.0 sends it
+		s.exits(0, "dlq dismiss --state waiting --execute")
 
 		s.now = time.Now()
 		s.deploy(true)

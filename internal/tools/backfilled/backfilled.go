@@ -69,9 +69,10 @@ func Read(ctx context.Context, c *cluster.Cluster) (Notes, error) {
 	for _, e := range entries {
 		n := new(Note)
 		err := json.Unmarshal(e.Value, n)
-		if err == nil {
-			all[n.Stamp] = n
+		if err != nil { // without its note, a backfill would pass for one of 0.5.0
+			return all, fmt.Errorf("read the note of a backfill: %w", err)
 		}
+		all[n.Stamp] = n
 	}
 	return all, nil
 }

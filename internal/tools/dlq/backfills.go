@@ -42,7 +42,7 @@ type backfills struct {
 	stamps     map[*graph.Node]int64    // of the nodes that write a backfilled store
 	ways       map[*graph.Node][]string // likewise: see backfilled.Question
 	restoredAt int64
-	notes      func() backfilled.Notes
+	notes      func() (backfilled.Notes, error)
 }
 
 func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offsets []cluster.Offset) *backfills {
@@ -62,11 +62,10 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 			}
 		}
 	}
-	b.notes = sync.OnceValue(func() backfilled.Notes {
+	b.notes = sync.OnceValues(func() (backfilled.Notes, error) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		notes, _ := backfilled.Read(ctx, c.Cluster) // without them, the answer is Maybe
-		return notes
+		return backfilled.Read(ctx, c.Cluster)
 	})
 	return b
 }
@@ -77,8 +76,13 @@ func (f *forecast) counted(n *graph.Node, l *Letter, isBeforeReset bool) backfil
 	if b.stamps[n] == 0 {
 		return backfilled.No
 	}
-	return b.notes().HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
+	notes, err := b.notes()
+	answer := notes.HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
 		Store: f.far.StoreOf(n), Way: b.ways[n], RestoredAt: b.restoredAt, IsBeforeReset: isBeforeReset})
+	if err != nil && answer == backfilled.Unnoted { // else a timeout would release a counted letter
+		return backfilled.Maybe
+	}
+	return answer
 }
 
 // warnOfBackfills answers whether a replay would count the record a second time after a backfill.
@@ -101,18 +105,23 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 			twice[answer] = twice[answer].with(name)
 		}
 	}
-	switch {
-	case len(twice[backfilled.Yes]) > 0:
-		step := nextStep(stores[backfilled.No], stores[backfilled.Maybe], f.besideTables(r.failed))
+	if len(twice[backfilled.Yes]) > 0 {
+		doubted := slices.Concat(stores[backfilled.Maybe], stores[backfilled.Unnoted])
+		step := nextStep(stores[backfilled.No], doubted, f.besideTables(r.failed))
 		l.Warnings = append(l.Warnings,
 			fmt.Sprintf("counts twice in %s, whose backfill has counted it: %s", twice[backfilled.Yes], step))
 		return backfilled.Yes
-	case len(twice[backfilled.Maybe]) > 0:
-		l.Warnings = append(l.Warnings, fmt.Sprintf("may count twice in %s, whose backfill may have counted it: "+
-			"compare the row of its key with `explain`", twice[backfilled.Maybe]))
+	}
+	suspects := slices.Concat(twice[backfilled.Maybe], twice[backfilled.Unnoted])
+	if len(suspects) == 0 {
+		return backfilled.No
+	}
+	l.Warnings = append(l.Warnings, fmt.Sprintf("may count twice in %s, whose backfill may have counted it: "+
+		"compare the row of its key with `explain`", suspects))
+	if len(twice[backfilled.Maybe]) > 0 {
 		return backfilled.Maybe
 	}
-	return backfilled.No
+	return backfilled.Unnoted
 }
 
 // writesTable reports whether a node writes a table that a backfill can name.

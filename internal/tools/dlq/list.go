@@ -238,11 +238,12 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	isMisplaced := s.place(l, id.isBeforeReset, s.ByKey)
 	counted := s.warnOfBackfills(l, r, id.isBeforeReset)
 	l.isCounted = counted == backfilled.Yes
-	if counted == backfilled.No && !isDropped {
+	if counted < backfilled.Maybe && !isDropped {
 		r.warnOfLaterRows(l)
 	}
 	// --state before-reset only says that the record is not read again. It does not accept these.
-	hasOwnRisk := isMisplaced || counted != backfilled.No
+	// Unnoted only warns, or a replay that was right with 0.5.0 would send nothing.
+	hasOwnRisk := isMisplaced || counted >= backfilled.Maybe
 	isRisky := r.isRisky || hasOwnRisk || len(s.versions) > 0
 	l.Warnings = append(l.Warnings, s.versions...)
 	if l.Application == "" && !in.isInternal && !id.isBeforeReset {
