@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -269,6 +270,40 @@ func TestStragglersAtTheCutKeepTheWindowsBeyondTheRetention(t *testing.T) {
 		w.configure("usage", "retention.ms", fmt.Sprint(time.Since(w.now.Add(195*time.Minute)).Milliseconds()))
 		defer w.keeps("app.finals")()
 		w.exits(0, execute+"hours --send-past app.finals", "Results in app.finals that were kept")
+	})
+}
+
+func TestFlagRepairsTheWindowsBeforeTheFirstRecordOfASparsePartition(t *testing.T) {
+	inWorld(t, "sparse", invoices, func(w *world) {
+		dense, sparse := "c", "c"
+		for graph.Partition([]byte(sparse), 2) == graph.Partition([]byte(dense), 2) {
+			sparse += "1"
+		}
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(false)
+		w.sendAt(sparse, 5)
+		w.sendAt(dense, 10, 20)
+		w.deploy(true)
+		w.sendAt(dense, 190)
+		w.deploy(false)
+		w.sendAt(sparse, 300, 540)
+		w.sendAt(dense, 540)
+		w.expire(1, 1)
+		w.configure("usage", "retention.ms", fmt.Sprint(time.Since(w.now.Add(25*time.Minute)).Milliseconds()))
+		w.exits(0, execute+"hours --send-past app.finals"+accepting, "Records sent to app.finals: 1.")
+		w.equalsTwin(".finals")
+	})
+}
+
+func TestFlagKeepsTheWindowsOfADensePartitionThatWasCutEarly(t *testing.T) {
+	inWorld(t, "dense", invoices, func(w *world) {
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(false)
+		w.sendAt("c1", 290, 291, 292, 293, 294, 295, 296, 297, 298, 299, 300, 420, 540)
+		w.expireFirst()
+		w.configure("usage", "retention.ms", fmt.Sprint(time.Since(w.now.Add(25*time.Minute)).Milliseconds()))
+		defer w.keeps("app.finals")()
+		w.exits(0, execute+"hours --send-past app.finals"+accepting, "Results in app.finals that were kept")
 	})
 }
 

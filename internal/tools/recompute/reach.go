@@ -156,6 +156,7 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 		return nil
 	}
 	first, latest, late := int64(-1), int64(0), r.lost(at)[reasonLate]
+	var known int64 // before this time, records are known to be missing
 	for number := range j.c.Topics.Count(in.Name) {
 		p := local.Partition{Topic: in.Name, Number: number}
 		read := span.Ranges[p]
@@ -176,6 +177,7 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 		task := r.Sub[in.Node].TaskID(number)
 		r.cuts[task] = max(r.cuts[task], begins)
 		first, latest = max(first, begins), max(latest, reached)
+		known = max(known, j.knownCut(in.Name, read, begins, reached))
 	}
 	isKeptForever := j.Setting(in.Name, "retention.ms") == "-1" && j.Setting(in.Name, "retention.bytes") == "-1"
 	if first < 0 && isKeptForever {
@@ -187,12 +189,33 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 		if late >= sampleSize { // all of a sample may be stragglers
 			last = max(first, min(j.retainedFrom(in.Name), latest))
 		}
-		l := lackBefore(Bound{first + 1, last + 1})
+		l := lackBefore(Bound{known + 1, last + 1})
 		l.atMost = latest + 2 // a sliding window begins 1 ms after a record
 		c.Since = first
 		c.find(l)
 	}
 	return nil
+}
+
+// fewRecords is how many records a sparse partition may well have gone without.
+const fewRecords = 8
+
+// knownCut returns the time before which a partition is known to lack records. Those that it has
+// span the event times from begins to reached.
+//
+// A sparse partition may begin days after its last removed record, and must not make all those days
+// count as cut. If a dense one begins later than retention.ms explains, something else has cut it.
+func (j *Job) knownCut(topic string, read local.Range, begins, reached int64) int64 {
+	retained := j.retainedFrom(topic)
+	if retained <= 0 || retained >= begins || begins >= reached {
+		return begins
+	}
+	rate := float64(read.End-read.From) / float64(reached-begins)
+	isSparse := rate*float64(begins-retained) <= fewRecords
+	if isSparse {
+		return retained
+	}
+	return begins
 }
 
 // retainedFrom returns the time from which on retention.ms keeps the records of a topic; 0 if it is
