@@ -191,6 +191,8 @@ func (t *Task) expireBefore(next int64) (did bool) {
 		t.runItems(t.agenda.of(Expiry), 0)
 		t.settle()
 		t.limits.isStale = t.limits.isStale || t.limits.followsHolds && next < 0
+		// The record may not follow at once: it waits if the deletes have started calls.
+		t.limits.hasOldHolds = t.limits.followsHolds
 	}
 	return did
 }

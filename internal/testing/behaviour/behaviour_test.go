@@ -33,6 +33,10 @@ const (
 	mostRuns = 20
 )
 
+// In this program, expired rows start calls that block the next record. The limits of the task's
+// clocks must move all the same, or an invariant fails.
+var blockedAfterExpiry = programs.Name{Family: "catalogue", Seed: 815878203}
+
 func TestProgramsBehaveAsInTheRelease(t *testing.T) {
 	released, code := buildOf(t, *releaseFlag), buildOf(t, *codeFlag)
 	var total tally
@@ -103,7 +107,7 @@ func choose(t *testing.T, released build) []programs.Description {
 		return released.list(t, *programsFlag, *seedFlag)
 	}
 	if *programFlag == "" {
-		return partOf(released.list(t, usualPrograms, *seedFlag))
+		return append(partOf(released.list(t, usualPrograms, *seedFlag)), released.describe(t, blockedAfterExpiry))
 	}
 	family, seedText, _ := strings.Cut(*programFlag, "/")
 	seed, err := strconv.ParseUint(seedText, 10, 64)
