@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/testing/behaviour/programs"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
 
 // A correction is a wrong result of a release. It excuses the differences that follow from the fix.
@@ -24,6 +25,12 @@ var corrections = []correction{
 		programs.Name{Family: "shipments", Seed: 2}, followsFromRepeats},
 	{"c69c8e81", "with Ordered, the end of one wait for MaxIdle also releases the records that have only just come",
 		programs.Name{Family: "catalogue", Seed: 145}, followsFromWholeWaits},
+	{"c69c8e81", "the repeats of a foreign-key join cause stale responses in the next one",
+		programs.Name{Family: "catalogue", Seed: 815878068}, hasFewerStaleResponses},
+	{"c69c8e81", "records that a wait releases too early share a commit, so OnCommit merges their updates",
+		programs.Name{Family: "catalogue", Seed: 815877769}, followsFromOtherCommits},
+	{"c69c8e81", "records that a wait releases too early overtake those that go round a cycle",
+		programs.Name{Family: "catalogue", Seed: 815877932}, followsFromRaceInCycle},
 }
 
 // followsFromRepeats excuses the outputs downstream of a foreign-key join. Each key must end with
@@ -33,19 +40,54 @@ func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
 	inner, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
 	left, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
 	isDownstream := hasInner || hasLeft || p.Family == "every-state" && strings.HasPrefix(a.key, `"foreign `)
-	seesEveryRow := func(operator string) bool {
-		return operator == "Table.Stream" || operator == "Table.Changes" || strings.Contains(operator, "JoinTable")
-	}
 	everyRowMatters := slices.ContainsFunc(slices.Concat(inner, left), seesEveryRow)
 	switch {
 	case !isDownstream:
 		return false
-	case a.facet == arrival: // a key's first result may be one that is gone
-		return everyRowMatters && lacksResultsAndEndsInTime(c, a)
+	case a.facet == arrival:
+		// A key's first result may be one that is gone. And a result that counted the repeats was wrong,
+		// however early it came.
+		wasWrong := c.holdsInMostRuns(func(o *programs.Outcome) bool {
+			return c.deviates(aspect{lastValue, a.topic, a.key}, o)
+		})
+		return everyRowMatters && (wasWrong || lacksResultsAndEndsInTime(c, a))
 	case everyRowMatters:
 		return slices.ContainsFunc(c.code, func(o *programs.Outcome) bool { return len(o.Results[a.topic]) > 0 })
 	}
 	return a.facet != lastValue && mostResults(c.code, a) <= mostResults(c.release, a)
+}
+
+// seesEveryRow reports whether the intermediate rows of a table matter to an operator.
+func seesEveryRow(operator string) bool {
+	return operator == "Table.Stream" || operator == "Table.Changes" || strings.Contains(operator, "JoinTable")
+}
+
+// hasFewerStaleResponses excuses the count of the responses that a foreign-key join drops because
+// their row has changed since. They are no results.
+func hasFewerStaleResponses(_ programs.Description, c *comparison, a aspect) bool {
+	if a.topic != "" || !strings.HasSuffix(a.key, "-subscription-response-resolver stale") {
+		return false
+	}
+	return c.holdsInMostRuns(func(o *programs.Outcome) bool { return len(o.Drops[a.key]) < len(c.release[0].Drops[a.key]) })
+}
+
+// followsFromOtherCommits excuses which updates OnCommit sends, as the manual leaves that to
+// timing. A table must end with the same rows.
+func followsFromOtherCommits(p programs.Description, _ *comparison, a aspect) bool {
+	after, hasOnCommit := p.Outputs[a.topic]["Table.OnCommit"]
+	if !p.IsOrdered || !p.HasMaxIdle || !hasOnCommit || a.facet == arrival {
+		return false
+	}
+	return a.facet != lastValue || slices.ContainsFunc(after, seesEveryRow)
+}
+
+// followsFromRaceInCycle excuses the results that Ordered does not cover because of a cycle. That
+// of a foreign-key join is left to the stricter followsFromWholeWaits.
+func followsFromRaceInCycle(p programs.Description, _ *comparison, a aspect) bool {
+	_, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
+	_, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
+	isRacing := p.Family == "catalogue" && p.IsOrdered && p.HasMaxIdle && !hasInner && !hasLeft
+	return isRacing && a.facet != arrival && catalog.DrawReleased(p.Seed).FollowsCycle(a.topic)
 }
 
 // followsFromWholeWaits excuses further intermediate results downstream of a foreign-key join. That
