@@ -307,6 +307,19 @@ func TestFlagKeepsTheWindowsOfADensePartitionThatWasCutEarly(t *testing.T) {
 	})
 }
 
+func TestRecordOfTheFutureMakesNoPartitionSparse(t *testing.T) {
+	inWorld(t, "future", invoices, func(w *world) {
+		const century = 100 * 365 * 24 * 60
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(false)
+		w.sendAt("c1", append(slices.Repeat([]int{3000}, 12), century)...)
+		w.expireFirst()
+		w.configure("usage", "retention.ms", fmt.Sprint(time.Since(w.now).Milliseconds()))
+		defer w.keeps("app.finals")()
+		w.exits(0, execute+"hours --send-past app.finals"+accepting, "Results in app.finals that were kept")
+	})
+}
+
 func TestNewStoreSendsAllWindowsAfterTheCut(t *testing.T) {
 	inWorld(t, "Deduplicate", func(b build) {
 		in := b.Stream(usage).Deduplicate("seen", 2*time.Hour, func(_ string, n int64) int64 { return n }).GroupByKey()

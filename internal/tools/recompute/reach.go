@@ -207,6 +207,7 @@ const fewRecords = 8
 // count as cut. If a dense one begins later than retention.ms explains, something else has cut it.
 func (j *Job) knownCut(topic string, read local.Range, begins, reached int64) int64 {
 	retained := j.retainedFrom(topic)
+	reached = min(reached, j.wall.Load()) // else one record that is dated ahead makes it look sparse
 	if retained <= 0 || retained >= begins || begins >= reached {
 		return begins
 	}
