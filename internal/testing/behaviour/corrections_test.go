@@ -52,9 +52,14 @@ func followsFromRepeats(p programs.Description, c *comparison, a aspect) bool {
 		})
 		return everyRowMatters && (wasWrong || lacksResultsAndEndsInTime(c, a))
 	case everyRowMatters:
-		return slices.ContainsFunc(c.code, func(o *programs.Outcome) bool { return len(o.Results[a.topic]) > 0 })
+		return hasResults(c, a.topic)
 	}
 	return a.facet != lastValue && mostResults(c.code, a) <= mostResults(c.release, a)
+}
+
+// hasResults reports whether the code has sent anything to a topic. No correction empties one.
+func hasResults(c *comparison, topic string) bool {
+	return slices.ContainsFunc(c.code, func(o *programs.Outcome) bool { return len(o.Results[topic]) > 0 })
 }
 
 // seesEveryRow reports whether the intermediate rows of a table matter to an operator.
@@ -64,8 +69,9 @@ func seesEveryRow(operator string) bool {
 
 // hasFewerStaleResponses excuses the count of the responses that a foreign-key join drops because
 // their row has changed since. They are no results.
-func hasFewerStaleResponses(_ programs.Description, c *comparison, a aspect) bool {
-	if a.topic != "" || !strings.HasSuffix(a.key, "-subscription-response-resolver stale") {
+func hasFewerStaleResponses(p programs.Description, c *comparison, a aspect) bool {
+	hasSeveralJoins := strings.Count(p.Story, "JoinForeign(") > 1
+	if !hasSeveralJoins || a.topic != "" || !strings.HasSuffix(a.key, "-subscription-response-resolver stale") {
 		return false
 	}
 	return c.holdsInMostRuns(func(o *programs.Outcome) bool { return len(o.Drops[a.key]) < len(c.release[0].Drops[a.key]) })
@@ -73,9 +79,9 @@ func hasFewerStaleResponses(_ programs.Description, c *comparison, a aspect) boo
 
 // followsFromOtherCommits excuses which updates OnCommit sends, as the manual leaves that to
 // timing. A table must end with the same rows.
-func followsFromOtherCommits(p programs.Description, _ *comparison, a aspect) bool {
+func followsFromOtherCommits(p programs.Description, c *comparison, a aspect) bool {
 	after, hasOnCommit := p.Outputs[a.topic]["Table.OnCommit"]
-	if !p.IsOrdered || !p.HasMaxIdle || !hasOnCommit || a.facet == arrival {
+	if !p.IsOrdered || !p.HasMaxIdle || !hasOnCommit || a.facet == arrival || !hasResults(c, a.topic) {
 		return false
 	}
 	return a.facet != lastValue || slices.ContainsFunc(after, seesEveryRow)
@@ -83,11 +89,14 @@ func followsFromOtherCommits(p programs.Description, _ *comparison, a aspect) bo
 
 // followsFromRaceInCycle excuses the results that Ordered does not cover because of a cycle. That
 // of a foreign-key join is left to the stricter followsFromWholeWaits.
-func followsFromRaceInCycle(p programs.Description, _ *comparison, a aspect) bool {
+func followsFromRaceInCycle(p programs.Description, c *comparison, a aspect) bool {
 	_, hasInner := p.Outputs[a.topic]["Table.JoinForeign"]
 	_, hasLeft := p.Outputs[a.topic]["Table.LeftJoinForeign"]
 	isRacing := p.Family == "catalogue" && p.IsOrdered && p.HasMaxIdle && !hasInner && !hasLeft
-	return isRacing && a.facet != arrival && catalog.DrawReleased(p.Seed).FollowsCycle(a.topic)
+	if !isRacing || a.facet == arrival || !hasResults(c, a.topic) {
+		return false
+	}
+	return catalog.DrawReleased(p.Seed).FollowsCycle(a.topic)
 }
 
 // followsFromWholeWaits excuses further intermediate results downstream of a foreign-key join. That
