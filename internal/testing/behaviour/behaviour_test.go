@@ -34,7 +34,7 @@ const (
 )
 
 // In this program, expired rows start calls that block the next record. The limits of the task's
-// clocks must move all the same, or an invariant fails.
+// clocks must still advance, or an invariant fails.
 var blockedAfterExpiry = programs.Name{Family: "catalogue", Seed: 815878203}
 
 func TestProgramsBehaveAsInTheRelease(t *testing.T) {
