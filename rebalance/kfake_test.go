@@ -96,8 +96,12 @@ func (c *cluster) start(name string, cfg Config, opts ...kgo.Opt) *node {
 			}
 			conn, err := c.net.DialContext(ctx, network, addr)
 			n.mu.Lock()
+			defer n.mu.Unlock()
+			if err == nil && n.cut.Load() { // unplug came during the dial
+				conn.Close()
+				return nil, errors.New("unplugged")
+			}
 			n.conns = append(n.conns, conn)
-			n.mu.Unlock()
 			return conn, err
 		}),
 		kgo.ConsumerGroup("app"),

@@ -2,7 +2,7 @@ package apptest
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"net"
 	"sync"
 )
@@ -13,6 +13,8 @@ type Cable struct {
 	off   bool
 	conns []net.Conn
 }
+
+var errUnplugged = errors.New("unplugged")
 
 // Dialer opens a connection to a broker.
 type Dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -32,15 +34,20 @@ func (c *Cable) through(dial Dialer) Dialer {
 		off := c.off
 		c.mu.Unlock()
 		if off {
-			return nil, fmt.Errorf("unplugged")
+			return nil, errUnplugged
 		}
 		conn, err := dial(ctx, network, addr)
-		if err == nil {
-			c.mu.Lock()
-			c.conns = append(c.conns, conn)
-			c.mu.Unlock()
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.off { // Unplug came during the dial, so nothing else would close this connection
+			conn.Close()
+			return nil, errUnplugged
+		}
+		c.conns = append(c.conns, conn)
+		return conn, nil
 	}
 }
 
