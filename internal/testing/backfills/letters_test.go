@@ -125,6 +125,15 @@ func (s *letterShop) restore(dir string) {
 	s.deploy(false)
 }
 
+// replaceNotes overwrites the notes of all backfills. nil deletes them.
+func (s *letterShop) replaceNotes(value []byte) {
+	for _, r := range s.Read(control.Topic("app")) {
+		if strings.HasPrefix(string(r.Key), backfilled.Prefix) {
+			s.SendAtOnce(&kgo.Record{Topic: r.Topic, Key: r.Key, Value: value})
+		}
+	}
+}
+
 const isCounted = `counts twice in "s", whose backfill has counted it: dismiss it`
 
 func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
@@ -174,11 +183,7 @@ func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 	})
 	withLetter(t, "no note, as after 0.5.0", letterShop{}, func(s *letterShop) {
 		s.exits(0, execute+"s")
-		for _, r := range s.Read(control.Topic("app")) {
-			if strings.HasPrefix(string(r.Key), backfilled.Prefix) {
-				s.SendAtOnce(&kgo.Record{Topic: r.Topic, Key: r.Key})
-			}
-		}
+		s.replaceNotes(nil)
 		s.exits(0, "dlq list", `may count twice in "s"`, "1 waiting") // only a warning, as 0.5.0 sends it
 		s.exits(0, "dlq dismiss --state waiting --execute")
 
@@ -187,6 +192,28 @@ func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 		s.put("usage", "100")
 		s.deploy(false)
 		s.replays("", 1, 402)
+	})
+	withLetter(t, "damaged note", letterShop{}, func(s *letterShop) {
+		s.exits(0, execute+"s")
+		s.replaceNotes([]byte("{"))
+		s.replays("", 0, 202, `may count twice in "s"`)
+	})
+	withLetter(t, "damaged note of another backfill", letterShop{}, func(s *letterShop) {
+		s.exits(0, execute+"s")
+		for stamp := range 100 { // notes are read in any order, and one of these should come first
+			key := fmt.Append(nil, backfilled.Prefix, stamp)
+			s.SendAtOnce(&kgo.Record{Topic: control.Topic("app"), Key: key, Value: []byte("{")})
+		}
+		s.replays("", 0, 202, isCounted)
+	})
+}
+
+// 0.5.0 leaves no note of a backfill, and its replay sends every letter.
+func TestLetterIsReplayedAfterABackfillWithoutANote(t *testing.T) {
+	withLetter(t, "before the savepoint", letterShop{}, func(s *letterShop) {
+		s.exits(0, execute+"s --start "+s.save())
+		s.replaceNotes(nil)
+		s.replays("", 1, 202, `may count twice in "s"`)
 	})
 }
 

@@ -59,20 +59,23 @@ func (n *Note) Write(ctx context.Context, c *cluster.Cluster) error {
 // Notes has the notes by their stamps.
 type Notes map[int64]*Note
 
-// Read returns the notes of an application. It leaves out those that it cannot decode.
+// Read returns the notes of an application. If it cannot decode one, it returns the others and an
+// error.
 func Read(ctx context.Context, c *cluster.Cluster) (Notes, error) {
 	entries, err := control.Read(ctx, c, Prefix)
 	if err != nil {
 		return nil, fmt.Errorf("read the notes of backfills: %w", err)
 	}
 	all := make(Notes)
+	var damaged error
 	for _, e := range entries {
 		n := new(Note)
 		err := json.Unmarshal(e.Value, n)
 		if err != nil { // without its note, a backfill would pass for one of 0.5.0
-			return all, fmt.Errorf("read the note of a backfill: %w", err)
+			damaged = fmt.Errorf("read the note of a backfill: %w", err)
+			continue
 		}
 		all[n.Stamp] = n
 	}
-	return all, nil
+	return all, damaged
 }
