@@ -192,7 +192,7 @@ brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; 
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 3h ./versions -versions '$(VERSIONS)' -leaderless '$(LEADERLESS)' -rounds $(ROUNDS)
 
-oldoffsets: ## stalls a real broker until it answers with old offsets; no record may count twice (ARGS='-kafka 4.4.0')
+oldoffsets: ## fences a real broker until it answers with old offsets; no record may count twice (ARGS='-kafka 4.4.0')
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 1h ./oldoffsets $(ARGS)
 

@@ -151,6 +151,7 @@ func (c *Cluster) launch(ctx context.Context, cfg Config, classpath string) erro
 			classpath: classpath,
 			java:      append([]string{"-Xmx" + cfg.Heap}, jvm(cfg.QuickStart)...),
 		}
+		n.controllerAddr = fmt.Sprintf("127.0.0.1:%d", controllers[i])
 		props := properties(n, cfg.Nodes, controllers[i], strings.Join(voters, ","))
 		if cfg.SASL {
 			n.addSASL(props, secured[i])

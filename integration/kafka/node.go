@@ -30,6 +30,7 @@ type Node struct {
 	SASLAddr string // host:port for clients that log in; empty without Config.SASL
 
 	cluster        *Cluster
+	controllerAddr string
 	dir, classpath string
 	java           []string // options
 

@@ -77,13 +77,6 @@ func (b *bed) awaitOffset() (at int64) {
 	return at
 }
 
-// stall outlasts the broker's session, so it loses its partitions and loads them again.
-func (b *bed) stall() {
-	b.ok(b.node.Freeze())
-	<-time.After(11 * time.Second)
-	b.ok(b.node.Thaw())
-}
-
 // pay runs the application for one record, and checks the next sum that it sends.
 func (b *bed) pay(amount, want string, meanwhile func(*kolk.App)) {
 	builder := topology.New()
@@ -142,7 +135,7 @@ func (b *bed) openTransaction() (commit func() bool) {
 	}
 }
 
-// breakLoad stalls the broker during a load, so that it answers during the next one. A transaction
+// breakLoad fences the broker during a load, so that it answers during the next one. A transaction
 // marker then breaks that load off, and the offset stays below committed.
 func (b *bed) breakLoad(committed int64) {
 	isLoading := func() bool { _, err := b.offset(); return err == kerr.CoordinatorLoadInProgress }
@@ -150,11 +143,11 @@ func (b *bed) breakLoad(committed int64) {
 	commit := b.openTransaction()
 	for try := range *tries {
 		b.Log("try", try+1)
-		b.stall()
+		b.ok(b.node.Fence(b.Context()))
 		if !until(8*time.Second, isLoading) {
 			continue
 		}
-		b.stall()
+		b.ok(b.node.Fence(b.Context()))
 		if isRight() {
 			continue
 		}
@@ -168,12 +161,13 @@ func (b *bed) breakLoad(committed int64) {
 }
 
 func TestCoordinatorThatLoadsTwiceDoublesNoRecord(t *testing.T) {
-	// A slow coordinator and a large buffer make the race easier to hit.
+	// A slow coordinator, a large buffer and short fences make the race easier to hit.
 	t.Setenv("JDK_JAVA_OPTIONS", "-XX:CompileCommand=exclude,org.apache.kafka.coordinator.*::* "+
 		"-XX:CompileCommand=exclude,org.apache.kafka.timeline.*::*")
 	b := &bed{T: t, dir: t.TempDir()}
 	c, err := kafka.Launch(t.Context(), kafka.Config{Version: *version, QuickStart: true,
-		Properties: map[string]string{"offsets.topic.num.partitions": "1", "offsets.load.buffer.size": "134217728"}})
+		Properties: map[string]string{"offsets.topic.num.partitions": "1", "offsets.load.buffer.size": "134217728",
+			"broker.heartbeat.interval.ms": "500"}})
 	b.ok(err)
 	defer c.Close()
 	b.seeds, b.node = c.Seeds(), c.Nodes()[0]
