@@ -16,6 +16,8 @@ import (
 // busy.
 const inputLinger = 5 * time.Millisecond
 
+const lightWarmUps = 4
+
 // NoProduct stands in the report for the run that has only the driver's input and reader.
 const NoProduct = "none"
 
@@ -35,6 +37,22 @@ func (r *run) meterLight() (stop func()) {
 		r.record(BrokerShare, max(0, 100*spent.BrokerCPU/seconds-r.inputShare))
 		r.record(OtherCores, spent.OtherCPU/seconds)
 	}
+}
+
+// warmUpLight runs the first light case without a report. On a cold broker, the input alone would
+// take more CPU time than the next run with a product.
+func (s *session) warmUpLight(ctx context.Context, t trial, product bench.Contender) error {
+	if s.isWarmForLight {
+		return nil
+	}
+	s.isWarmForLight = true
+	for range lightWarmUps {
+		_, err := s.runOnce(ctx, t, product, "warm-up")
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // measureInput sends the records of a light case while no product runs, and the reader waits in

@@ -118,7 +118,8 @@ type session struct {
 	client  *kgo.Client       // connects directly
 	inputs  map[string]*input // by case
 
-	inputShare float64 // the figure InputShare of the current round of a light case
+	isWarmForLight bool
+	inputShare     float64 // the figure InputShare of the current round of a light case
 }
 
 // Run measures on a cluster of its own. After a run has failed or had a wrong result, the others
@@ -169,6 +170,12 @@ func (s *session) measure(ctx context.Context, trials []trial, products []bench.
 		rivals := slices.DeleteFunc(slices.Clone(products), func(p bench.Contender) bool {
 			return !takesPart(p.Name, t.name)
 		})
+		if workloads[t.name].lightRate > 0 && len(rivals) > 0 {
+			err := s.warmUpLight(ctx, t, rivals[0])
+			if err != nil {
+				return report, errors.Join(append(failures, err)...)
+			}
+		}
 		for n := range s.Runs {
 			// The broker gets cheaper as its JVM compiles, so each round measures the input again.
 			if w := workloads[t.name]; w.lightRate > 0 && len(rivals) > 0 {

@@ -6,9 +6,9 @@
 //
 // It needs Linux 5.10, CAP_SYS_NICE, and a TMPDIR on a disk, not tmpfs, with room for the largest
 // state twice over. It needs no container, and changes only its own processes and files. It starts
-// its own broker, even if KAFKA is set. The first turn meets that broker cold, so every second run
-// takes the products in reverse order. Do not trust wall times if "other CPU" is above a few
-// percent.
+// its own broker, even if KAFKA is set. The trials latency and tasks warm that broker up first,
+// and every second run takes the products in reverse order. Do not trust wall times if "other CPU"
+// is above a few percent.
 //
 // # Trials
 //

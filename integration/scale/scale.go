@@ -122,6 +122,12 @@ func (s *session) takeTurns(ctx context.Context, report *Report) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.cluster.Close()) }()
+	if p, isNeeded := s.brokerWarmUp(); isNeeded {
+		_, err := s.take(ctx, p, products[0], 0)
+		if err != nil {
+			return fmt.Errorf("warm up the broker: %w", err)
+		}
+	}
 	for run := 1; run <= s.Runs; run++ {
 		for _, p := range s.plans() {
 			for _, c := range products {

@@ -46,9 +46,25 @@ func (o Options) plans() (all []plan) {
 		p.isKolkOnly, p.goLimit, p.container = true, 0, mib
 		add("limits", p)
 	}
-	add("tasks", plan{name: "tasks", scenario: regroup, rows: taskKeys * o.Tasks / 2, partitions: o.Tasks / 2,
-		first: "tasks/start", then: (*turn).tasks})
+	add("tasks", tasksPlan("tasks", o.Tasks/2, (*turn).tasks))
 	return all
+}
+
+func tasksPlan(name string, partitions int, then func(*turn)) plan {
+	return plan{name: name, scenario: regroup, rows: taskKeys * partitions, partitions: partitions,
+		first: name + "/start", then: then}
+}
+
+// brokerWarmUp returns a turn that is not reported, for the trials that compare the broker's CPU
+// time. Without it, the broker's JVM would compile its code for small requests at the cost of the
+// first product.
+func (o Options) brokerWarmUp() (p plan, isNeeded bool) {
+	n := partitions
+	if o.has("tasks") {
+		n = o.Tasks / 2
+	}
+	trickle := func(t *turn) { t.trickle(9*t.WarmUp, false) }
+	return tasksPlan("warm-up", n, trickle), o.has("latency") || o.has("tasks")
 }
 
 // limits returns the limits, after a zero for none.
