@@ -255,6 +255,12 @@ func (in *Instance) shareMemory() {
 func (in *Instance) checkState(ctx context.Context) error {
 	env := in.env
 	found, err := env.Cluster.CheckState(ctx, env.AllowMovedOffsets)
+	if err == nil && errors.Is(errors.Join(found.Faults...), upgrade.ErrMovedOffsets) {
+		err = env.AwaitRightOffsets(ctx, worker.Owner{Name: "the group"})
+		if err == nil {
+			found, err = env.Cluster.CheckState(ctx, env.AllowMovedOffsets)
+		}
+	}
 	if err != nil {
 		return err
 	}

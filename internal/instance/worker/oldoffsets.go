@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -15,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -56,6 +58,59 @@ func (env *Env) LookForOldOffsets(ctx context.Context, committed cluster.GroupOf
 	}
 }
 
+// AwaitRightOffsets is called before the start or a task is refused for moved offsets. It waits
+// while a changelog shows that the offsets are old. The caller must then compare the state again.
+//
+// Offsets from before a deploy lack the stores that it has added, as if an earlier build had run
+// meanwhile. A refusal would advise AllowMovedOffsets, and with that, records would count twice.
+func (env *Env) AwaitRightOffsets(ctx context.Context, who Owner) error {
+	if env.Guarantee != exactlyonce.ExactlyOnce {
+		return nil
+	}
+	defer env.Observer.Notice(notice.End(offsetsOf(who)))
+	within, cancel := context.WithTimeout(ctx, evidenceWithin)
+	defer cancel()
+	err := env.Cluster.FindOldOffsets(within)
+	old, isOld := errors.AsType[*cluster.OldOffsetsError](err)
+	if !isOld { // without evidence, the refusal stands
+		return ctx.Err()
+	}
+	for env.waitForOffsets(ctx, who, old) {
+		err := env.Cluster.CheckAgain(ctx, old)
+		mayPass := cluster.IsOldOffsets(err) || cluster.IsTemporary(err) // the remedy restarts a broker
+		if !mayPass {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+func offsetsOf(who Owner) string { return "offsets of " + who.Name }
+
+// waitForOffsets sets the notice of old offsets, and pauses. It returns false if ctx has ended.
+func (env *Env) waitForOffsets(ctx context.Context, who Owner, old *cluster.OldOffsetsError) bool {
+	waiter := "the task"
+	if who.Task == "" {
+		waiter = "the start"
+	}
+	env.Observer.Notice(notice.Notice{Kind: notice.OldOffsets, Task: who.Task, Subject: offsetsOf(who),
+		Problem: waiter + " waits, because the brokers answer with old offsets: " + old.Evidence,
+		Remedy:  "it resumes by itself when they are right; " + cluster.OldOffsetsRemedy})
+	return retry.Sleep(ctx, askAgainAfter)
+}
+
+// confirmRefusal returns errOffsetsChanged in place of a refusal that came from old offsets.
+func (o *opener) confirmRefusal(refusal error) error {
+	if !errors.Is(refusal, upgrade.ErrMovedOffsets) {
+		return refusal
+	}
+	err := o.env.AwaitRightOffsets(o.ctx, o.logs.Owner)
+	if err == nil {
+		err = o.checkUnchanged()
+	}
+	return cmp.Or(err, refusal)
+}
+
 // confirmOffsets is called when the stores are filled, from whatever source. It waits while the
 // offsets are old. It returns errOffsetsChanged if the brokers answer with other ones: stores and
 // clocks were opened for the first answer, so the task must open again.
@@ -63,8 +118,7 @@ func (o *opener) confirmOffsets() error {
 	if o.env.Guarantee != exactlyonce.ExactlyOnce {
 		return nil
 	}
-	subject := "offsets of " + o.subject()
-	defer o.env.Observer.Notice(notice.End(subject))
+	defer o.env.Observer.Notice(notice.End(offsetsOf(o.logs.Owner)))
 	o.isConfirming.Store(true)
 	defer o.isConfirming.Store(false)
 	logs := o.restoredLogs()
@@ -91,10 +145,7 @@ func (o *opener) confirmOffsets() error {
 		if old == nil {
 			return o.openPositions()
 		}
-		o.env.Observer.Notice(notice.Notice{Kind: notice.OldOffsets, Task: o.id(), Subject: subject,
-			Problem: "the task waits, because the brokers answer with old offsets: " + old.Evidence,
-			Remedy:  "it resumes by itself when they are right; " + cluster.OldOffsetsRemedy})
-		if !retry.Sleep(o.ctx, askAgainAfter) {
+		if !o.env.waitForOffsets(o.ctx, o.logs.Owner, old) {
 			return o.ctx.Err()
 		}
 	}

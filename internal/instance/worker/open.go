@@ -144,7 +144,7 @@ func (o *opener) restore() error {
 	former, err := o.logs.Compare(o.offsets)
 	o.offsets.ForgetGroup()
 	if err != nil {
-		return err
+		return o.confirmRefusal(err)
 	}
 	if err := o.openShapes(); err != nil {
 		return err

@@ -31,6 +31,7 @@ import (
 type job struct {
 	input                                string
 	repartitions, isOrdered, isStateless bool
+	counts                               bool // in a second store
 }
 
 func (j job) builder() *topology.Builder {
@@ -42,6 +43,9 @@ func (j job) builder() *topology.Builder {
 	out := topology.NewTopic("out", serde.String(), serde.String())
 	if j.repartitions {
 		s = s.Repartition("again")
+	}
+	if j.counts {
+		s.GroupByKey().Count("counts", store.FiniteKeys(9))
 	}
 	if j.isStateless {
 		s.To(out)

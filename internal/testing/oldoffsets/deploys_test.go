@@ -1,0 +1,73 @@
+//go:build scenarios
+
+package oldoffsets_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk"
+)
+
+// deployCounts processes the value a, and then starts a build with a second store. It returns the
+// offsets from before that deploy.
+func (w *world) deployCounts() (old []kadm.OffsetResponse) {
+	w.start()
+	old = w.add("a")
+	w.OK(w.app.Stop())
+	w.job.counts = true
+	w.start()
+	return old
+}
+
+func TestStartWaitsOutOffsetsFromBeforeADeploy(t *testing.T) {
+	run(t, job{}, func(w *world) {
+		old := w.deployCounts()
+		right := w.add("b")
+		w.OK(w.app.Stop())
+		w.commit(old)
+		w.start()
+		w.add("c")
+		w.expect("a ab", waits)
+		w.commit(right)
+		w.expect("a ab abc", "")
+	})
+}
+
+func TestTakeoverWaitsOutOffsetsFromBeforeADeploy(t *testing.T) {
+	run(t, job{}, func(w *world) {
+		old := w.deployCounts()
+		first := w.app.Ready()
+		w.config = w.Config("app")
+		w.start()
+		right := w.add("b")
+		first.Cable.Unplug()
+		w.commit(old)
+		w.add("c")
+		w.expect("a ab", waits)
+		w.commit(right)
+		w.expect("a ab abc", "")
+	})
+}
+
+func TestStoreThatMissedRecordsInARollbackIsStillRefused(t *testing.T) {
+	run(t, job{}, func(w *world) {
+		w.deployCounts()
+		w.add("b")
+		w.OK(w.app.Stop())
+		w.job.counts = false
+		w.start()
+		w.add("c")
+		w.OK(w.app.Stop())
+		w.job.counts = true
+		w.start()
+		w.Wait(time.Second)
+		err := w.app.Stop()
+		if !errors.Is(err, kolk.ErrMovedOffsets) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
+}
