@@ -140,7 +140,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	steps.begin(withGroup("comparing state and offsets with the topology"))
-	if err := env.Cluster.Retry(env.Context, "offsets", func() error { return in.checkState(env.Context) }); err != nil {
+	if err := in.checkState(env.Context); err != nil {
 		return nil, err
 	}
 	if err := env.Cluster.CompareShapes(env.Context); err != nil {
@@ -254,18 +254,22 @@ func (in *Instance) shareMemory() {
 // when it is opened, because another version of the application may have run meanwhile.
 func (in *Instance) checkState(ctx context.Context) error {
 	env := in.env
-	found, err := env.Cluster.CheckState(ctx, env.AllowMovedOffsets)
-	if err == nil && errors.Is(errors.Join(found.Faults...), upgrade.ErrMovedOffsets) {
-		err = env.AwaitRightOffsets(ctx, worker.Owner{Name: "the group"})
-		if err == nil {
+	var found cluster.StateCheck
+	compare := func() error {
+		return env.Cluster.Retry(ctx, "offsets", func() (err error) {
 			found, err = env.Cluster.CheckState(ctx, env.AllowMovedOffsets)
-		}
+			if err != nil {
+				return err
+			}
+			return errors.Join(found.Faults...)
+		})
+	}
+	err := compare()
+	if err != nil {
+		err = env.RecheckRefusal(ctx, worker.Owner{Name: "the group"}, err, compare)
 	}
 	if err != nil {
 		return err
-	}
-	if len(found.Faults) > 0 {
-		return errors.Join(found.Faults...)
 	}
 	env.Past, in.isFirst = found.Result, found.IsFirst
 	env.LookForOldOffsets(ctx, found.Committed)

@@ -72,7 +72,7 @@ func (s *startup) watch(ctx context.Context) {
 		}
 		n := notice.Notice{Kind: notice.SlowStart, Subject: subject}
 		isExplained := slices.ContainsFunc(state.Notices, func(n notice.Notice) bool {
-			return n.Kind.Severity() == notice.Critical || n.Kind == notice.Group
+			return n.Kind.Severity() == notice.Critical || n.Kind == notice.Group || n.Kind == notice.OldOffsets
 		})
 		if now := s.now.Load(); !isExplained {
 			n.Problem, n.Remedy = now.problem(ctx)

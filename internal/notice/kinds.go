@@ -47,8 +47,9 @@ var (
 	// A transaction that does not end holds the offsets of the task.
 	// Subject: `inputs of task 0_3`
 	HeldOffsets = define("held-offsets", Warning, "doctor")
-	// The brokers return offsets from before the last commit. The task waits for the right ones.
-	// Subject: `offsets of task 0_3`
+	// The brokers return offsets from before the last commit. The task, or the start, waits for the
+	// right ones.
+	// Subject: `offsets of task 0_3`, `offsets of the group`
 	// See: requirements.md#old-offsets
 	OldOffsets = define("old-offsets", Warning)
 	// The `Init` of a processor has not returned for a minute.

@@ -65,7 +65,7 @@ func (f *finding) err(allow bool) error {
 	if f.others > 0 {
 		gap += fmt.Sprintf(" (%d tasks have such a gap)", f.others+1)
 	}
-	return &Refusal{Err: ErrMovedOffsets, Subject: subject,
+	return &Refusal{Err: ErrMovedOffsets, Subject: subject, isUnlisted: f.was == nil,
 		Cause: "a build without this state has processed " + gap,
 		Step:  "at the cost of the records in between, start once with Config.AllowMovedOffsets",
 		Page:  "docs/changing.md#after-a-rollback"}

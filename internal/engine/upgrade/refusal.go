@@ -16,6 +16,19 @@ type Refusal struct {
 	Cause   string // must read well after a list of subjects, too
 	Step    string // the one next step; if it has a cost, that comes first
 	Page    string // the section of the manual with the other options
+
+	// isUnlisted is set if state exists of which the offsets have no trace.
+	isUnlisted bool
+}
+
+// MayComeFromOldOffsets reports whether an error has only refusals that offsets from before a deploy
+// cause too: they do not list the stores that it has added.
+func MayComeFromOldOffsets(err error) bool {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(joined.Unwrap(), func(e error) bool { return !MayComeFromOldOffsets(e) })
+	}
+	r, ok := err.(*Refusal)
+	return ok && r.isUnlisted
 }
 
 // Problem returns the text without the step and the page.

@@ -23,6 +23,8 @@ import (
 const (
 	// evidenceWithin limits a read of changelogs that holds up other tasks than their own.
 	evidenceWithin = 5 * time.Second
+	// refusalWithin limits the look for old offsets before a refusal.
+	refusalWithin = 30 * time.Second
 	// askAgainAfter is the pause of a task that has old offsets.
 	askAgainAfter = 2 * time.Second
 )
@@ -58,31 +60,33 @@ func (env *Env) LookForOldOffsets(ctx context.Context, committed cluster.GroupOf
 	}
 }
 
-// AwaitRightOffsets is called before the start or a task is refused for moved offsets. It waits
-// while a changelog shows that the offsets are old. The caller must then compare the state again.
+// RecheckRefusal is called when a comparison of state and topology has failed. If a changelog shows
+// that the refusal comes from old offsets, it waits until compare gives another result, and returns
+// that. compare must read the offsets anew.
 //
-// Offsets from before a deploy lack the stores that it has added, as if an earlier build had run
-// meanwhile. A refusal would advise AllowMovedOffsets, and with that, records would count twice.
-func (env *Env) AwaitRightOffsets(ctx context.Context, who Owner) error {
-	if env.Guarantee != exactlyonce.ExactlyOnce {
-		return nil
+// Otherwise the refusal would advise AllowMovedOffsets, and with that, records would count twice.
+func (env *Env) RecheckRefusal(ctx context.Context, who Owner, refusal error, compare func() error) error {
+	if env.Guarantee != exactlyonce.ExactlyOnce || !upgrade.MayComeFromOldOffsets(refusal) {
+		return refusal
+	}
+	within, cancel := context.WithTimeout(ctx, refusalWithin)
+	defer cancel()
+	err := env.Cluster.Retry(within, "check of the offsets", func() error { return env.Cluster.FindOldOffsets(within) })
+	old, isOld := errors.AsType[*cluster.OldOffsetsError](err)
+	if !isOld {
+		if err != nil {
+			env.Log.Warn("could not check whether the brokers answer with old offsets", "error", err)
+		}
+		return compare() // the offsets may have become right just before the check
 	}
 	defer env.Observer.Notice(notice.End(offsetsOf(who)))
-	within, cancel := context.WithTimeout(ctx, evidenceWithin)
-	defer cancel()
-	err := env.Cluster.FindOldOffsets(within)
-	old, isOld := errors.AsType[*cluster.OldOffsetsError](err)
-	if !isOld { // without evidence, the refusal stands
-		return ctx.Err()
-	}
-	for env.waitForOffsets(ctx, who, old) {
-		err := env.Cluster.CheckAgain(ctx, old)
-		mayPass := cluster.IsOldOffsets(err) || cluster.IsTemporary(err) // the remedy restarts a broker
-		if !mayPass {
-			break
+	for upgrade.MayComeFromOldOffsets(refusal) {
+		if !env.waitForOffsets(ctx, who, old) {
+			return ctx.Err()
 		}
+		refusal = compare()
 	}
-	return ctx.Err()
+	return refusal
 }
 
 func offsetsOf(who Owner) string { return "offsets of " + who.Name }
@@ -101,14 +105,14 @@ func (env *Env) waitForOffsets(ctx context.Context, who Owner, old *cluster.OldO
 
 // confirmRefusal returns errOffsetsChanged in place of a refusal that came from old offsets.
 func (o *opener) confirmRefusal(refusal error) error {
-	if !errors.Is(refusal, upgrade.ErrMovedOffsets) {
-		return refusal
-	}
-	err := o.env.AwaitRightOffsets(o.ctx, o.logs.Owner)
-	if err == nil {
-		err = o.checkUnchanged()
-	}
-	return cmp.Or(err, refusal)
+	err := o.env.RecheckRefusal(o.ctx, o.logs.Owner, refusal, func() error {
+		offsets, err := o.stableOffsets()
+		if err == nil {
+			_, err = o.logs.Compare(offsets)
+		}
+		return err
+	})
+	return cmp.Or(err, errOffsetsChanged)
 }
 
 // confirmOffsets is called when the stores are filled, from whatever source. It waits while the

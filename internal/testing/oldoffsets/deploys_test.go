@@ -23,6 +23,15 @@ func (w *world) deployCounts() (old []kadm.OffsetResponse) {
 	return old
 }
 
+func (w *world) expectRefusal() {
+	w.T.Helper()
+	w.Wait(5 * time.Second)
+	err := w.app.Stop()
+	if !errors.Is(err, kolk.ErrMovedOffsets) {
+		w.T.Errorf("got %v, want a refusal", err)
+	}
+}
+
 func TestStartWaitsOutOffsetsFromBeforeADeploy(t *testing.T) {
 	run(t, job{}, func(w *world) {
 		old := w.deployCounts()
@@ -31,7 +40,11 @@ func TestStartWaitsOutOffsetsFromBeforeADeploy(t *testing.T) {
 		w.commit(old)
 		w.start()
 		w.add("c")
+		w.Wait(time.Minute)
 		w.expect("a ab", waits)
+		if notices := w.app.App.Health().Notices; len(notices) != 1 {
+			t.Errorf("one cause has the notices %v", notices)
+		}
 		w.commit(right)
 		w.expect("a ab abc", "")
 	})
@@ -64,10 +77,33 @@ func TestStoreThatMissedRecordsInARollbackIsStillRefused(t *testing.T) {
 		w.OK(w.app.Stop())
 		w.job.counts = true
 		w.start()
-		w.Wait(time.Second)
-		err := w.app.Stop()
-		if !errors.Is(err, kolk.ErrMovedOffsets) {
-			t.Errorf("got %v, want a refusal", err)
-		}
+		w.expectRefusal()
+	})
+}
+
+// The offset of the former input has an old position of the changelog, which proves nothing.
+func TestOffsetMovedByHandIsRefusedAfterAChangeOfInputs(t *testing.T) {
+	run(t, job{}, func(w *world) {
+		w.past()
+		w.job.input = "other"
+		w.start()
+		w.add("c")
+		w.OK(w.app.Stop())
+		w.commit([]kadm.OffsetResponse{{Offset: kadm.Offset{Topic: "other", LeaderEpoch: -1}}})
+		w.start()
+		w.expectRefusal()
+	})
+}
+
+func TestWaitForOffsetsEndsIfTheyAreMovedByHand(t *testing.T) {
+	run(t, job{}, func(w *world) {
+		old := w.deployCounts()
+		w.add("b")
+		w.OK(w.app.Stop())
+		w.commit(old)
+		w.start()
+		w.expect("a ab", waits)
+		w.commit([]kadm.OffsetResponse{{Offset: kadm.Offset{Topic: "in", LeaderEpoch: -1}}})
+		w.expectRefusal()
 	})
 }
