@@ -21,8 +21,8 @@ type Refusal struct {
 	isUnlisted bool
 }
 
-// MayComeFromOldOffsets reports whether an error has only refusals that offsets from before a deploy
-// cause too: they do not list the stores that it has added.
+// MayComeFromOldOffsets reports whether an error has only refusals that offsets from before a
+// deploy cause too: they do not list the stores that it has added.
 func MayComeFromOldOffsets(err error) bool {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		return !slices.ContainsFunc(joined.Unwrap(), func(e error) bool { return !MayComeFromOldOffsets(e) })

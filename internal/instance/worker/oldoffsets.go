@@ -61,8 +61,8 @@ func (env *Env) LookForOldOffsets(ctx context.Context, committed cluster.GroupOf
 }
 
 // RecheckRefusal is called when a comparison of state and topology has failed. If a changelog shows
-// that the refusal comes from old offsets, it waits until compare gives another result, and returns
-// that. compare must read the offsets anew.
+// that the refusal comes from old offsets, it waits for other ones. It returns the last result of
+// compare, which must read the offsets anew.
 //
 // Otherwise the refusal would advise AllowMovedOffsets, and with that, records would count twice.
 func (env *Env) RecheckRefusal(ctx context.Context, who Owner, refusal error, compare func() error) error {
@@ -80,13 +80,14 @@ func (env *Env) RecheckRefusal(ctx context.Context, who Owner, refusal error, co
 		return compare() // the offsets may have become right just before the check
 	}
 	defer env.Observer.Notice(notice.End(offsetsOf(who)))
-	for upgrade.MayComeFromOldOffsets(refusal) {
-		if !env.waitForOffsets(ctx, who, old) {
-			return ctx.Err()
+	for env.waitForOffsets(ctx, who, old) {
+		areRight := env.Cluster.CheckAgain(ctx, old) == nil // the right offsets may be refused too
+		err := compare()
+		if areRight || !upgrade.MayComeFromOldOffsets(err) {
+			return err
 		}
-		refusal = compare()
 	}
-	return refusal
+	return ctx.Err()
 }
 
 func offsetsOf(who Owner) string { return "offsets of " + who.Name }

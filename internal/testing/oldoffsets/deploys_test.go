@@ -107,3 +107,19 @@ func TestWaitForOffsetsEndsIfTheyAreMovedByHand(t *testing.T) {
 		w.expectRefusal()
 	})
 }
+
+func TestWaitEndsIfTheRightOffsetsLackTheStoreToo(t *testing.T) {
+	run(t, job{}, func(w *world) {
+		old, right := w.past()
+		w.job.counts = true
+		w.start()
+		w.Wait(15 * time.Second)
+		w.OK(w.app.Stop())
+		w.Send("app-counts-changelog", "k=1") // from a build of which no offset has a trace
+		w.commit(old)
+		w.start()
+		w.expect("a ab", waits)
+		w.commit(right)
+		w.expectRefusal()
+	})
+}
