@@ -16,6 +16,8 @@ import (
 // busy.
 const inputLinger = 5 * time.Millisecond
 
+// lightWarmUps is the number of runs in warmUpLight. With the default length, they take over a
+// minute.
 const lightWarmUps = 4
 
 // NoProduct stands in the report for the run that has only the driver's input and reader.

@@ -17,7 +17,7 @@ type Refusal struct {
 	Step    string // the one next step; if it has a cost, that comes first
 	Page    string // the section of the manual with the other options
 
-	// isUnlisted is set if state exists of which the offsets have no trace.
+	// isUnlisted is set if a store or repartition topic has records, but the offsets do not list it.
 	isUnlisted bool
 }
 

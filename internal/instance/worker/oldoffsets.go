@@ -25,7 +25,7 @@ const (
 	evidenceWithin = 5 * time.Second
 	// refusalWithin limits the look for old offsets before a refusal.
 	refusalWithin = 30 * time.Second
-	// askAgainAfter is the pause of a task that has old offsets.
+	// askAgainAfter is the pause of a task or a start that has old offsets.
 	askAgainAfter = 2 * time.Second
 )
 

@@ -115,7 +115,7 @@ func TestWaitEndsIfTheRightOffsetsLackTheStoreToo(t *testing.T) {
 		w.start()
 		w.Wait(15 * time.Second)
 		w.OK(w.app.Stop())
-		w.Send("app-counts-changelog", "k=1") // from a build of which no offset has a trace
+		w.Send("app-counts-changelog", "k=1") // neither old nor right lists this store
 		w.commit(old)
 		w.start()
 		w.expect("a ab", waits)
