@@ -56,21 +56,22 @@ func (s *session) remove(ctx context.Context, j job) error {
 const noProcess = -1
 
 // meter holds the processor seconds of a contender, of the brokers and of the machine.
-type meter struct{ own, brokers, machine, driver float64 }
+type meter struct {
+	own, machine, driver float64
+	brokers              JVMTime
+}
 
 // read reads all counters. process is the id of the contender, or noProcess before its start.
 func (s *session) read(pid int) meter {
-	m := meter{own: cpuSeconds(pid), machine: machineSeconds(), driver: cpuSeconds(os.Getpid())}
-	for _, n := range s.cluster.Nodes() {
-		m.brokers += cpuSeconds(n.Pid())
-	}
-	return m
+	return meter{own: cpuSeconds(pid), machine: machineSeconds(), driver: cpuSeconds(os.Getpid()),
+		brokers: BrokerSeconds(s.cluster)}
 }
 
 // spent fills in the processor time between two readings.
 func (r *Result) spent(from, to meter) {
-	r.CPU, r.BrokerCPU = to.own-from.own, to.brokers-from.brokers
-	r.OtherCPU = max(0, to.machine-from.machine-r.CPU-r.BrokerCPU-(to.driver-from.driver))
+	r.CPU, r.BrokerCPU = to.own-from.own, to.brokers.Work-from.brokers.Work
+	compiling, driver := to.brokers.Compiling-from.brokers.Compiling, to.driver-from.driver
+	r.OtherCPU = max(0, to.machine-from.machine-r.CPU-r.BrokerCPU-compiling-driver)
 }
 
 // memory fills in the memory of the process, and the CPU time of its threads.

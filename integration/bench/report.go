@@ -29,7 +29,7 @@ type Result struct {
 	StartCPU  float64 `json:"start_cpu"`  // until running
 	CPU       float64 `json:"cpu"`        // of wall_s
 	TotalCPU  float64 `json:"total_cpu"`  // of the whole life of the process
-	BrokerCPU float64 `json:"broker_cpu"` // of all brokers during wall_s; 0 if they run elsewhere
+	BrokerCPU float64 `json:"broker_cpu"` // of all brokers during wall_s, without JIT; 0 if they run elsewhere
 	OtherCPU  float64 `json:"other_cpu"`  // of everything else on the machine during wall_s
 
 	PeakRSS  float64         `json:"peak_rss_mb"`

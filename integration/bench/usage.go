@@ -7,15 +7,8 @@ import (
 	"time"
 )
 
-// CPUSeconds returns the user and system time of a process so far, without that of the living
-// threads with the given names. The kernel keeps 15 characters of a name.
-func CPUSeconds(pid int, without ...string) float64 {
-	total, threads := cpuSeconds(pid), threadSeconds(pid)
-	for _, name := range without {
-		total -= threads[name]
-	}
-	return total
-}
+// CPUSeconds returns the user and system time of a process so far.
+func CPUSeconds(pid int) float64 { return cpuSeconds(pid) }
 
 // PeakMB returns the most resident memory that a process has had, in MiB, with mapped files.
 func PeakMB(pid int) float64 { return memoryMB(pid, peakResident) }

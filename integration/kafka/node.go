@@ -43,7 +43,7 @@ func jvm(quick bool) []string {
 	if quick {
 		return maven.QuickJVM()
 	}
-	return nil
+	return []string{maven.KeepCompilerThreads}
 }
 
 // format writes the configuration and the metadata of the storage.

@@ -25,7 +25,7 @@ var (
 	jvmOptions = []string{
 		"-Xmx2g", "-XX:+UseParallelGC",
 		"-XX:+UseAdaptiveSizePolicyWithSystemGC", // the heap may shrink between two jobs
-		"-XX:-UseDynamicNumberOfCompilerThreads", // the time of a thread that has ended cannot be left out
+		maven.KeepCompilerThreads,
 		"-Duser.timezone=UTC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"--add-opens=java.base/java.lang=ALL-UNNAMED", "--add-opens=java.base/java.util=ALL-UNNAMED",
 	}
@@ -102,5 +102,5 @@ func (f *flink) run(ctx context.Context, j job) (usage, error) {
 
 // seconds returns the CPU time so far, without that of the JIT compilers.
 func (f *flink) seconds() float64 {
-	return bench.CPUSeconds(f.Pid(), "C1 CompilerThre", "C2 CompilerThre", "Sweeper thread")
+	return bench.JVMSeconds(f.Pid()).Work
 }

@@ -54,12 +54,7 @@ func bounded(b *testing.B) context.Context {
 
 // measure takes each time from when the call was due, and returns the median.
 func measure(b *testing.B, c *kafka.Cluster, rate int, f Call) float64 {
-	brokersCPU := func() (sum float64) {
-		for _, n := range c.Nodes() {
-			sum += bench.CPUSeconds(n.Pid())
-		}
-		return sum
-	}
+	brokersCPU := func() float64 { return bench.BrokerSeconds(c).Work }
 	meter := func() func() {
 		cpu := brokersCPU()
 		return func() { b.ReportMetric(100*(brokersCPU()-cpu)/float64(*seconds), "broker-CPU-%") }
