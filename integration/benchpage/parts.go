@@ -51,8 +51,8 @@ func (o Options) sizes() sizes {
 			NetworkSeconds: 1, NetworkRuns: 1}
 	}
 	return sizes{
-		Records: 10_000_000, Keys: 100_000, BenchRuns: 1,
-		Events: 2_000_000, NexmarkRuns: 1,
+		Records: 5_000_000, Keys: 100_000, BenchRuns: 1,
+		Events: 1_000_000, NexmarkRuns: 1,
 		Rows: 12_000_000, Seconds: 20, StateRuns: 1,
 		Tasks: 512, TaskRuns: 1,
 		PauseKeys: 3_000_000, Rounds: 3,
