@@ -16,8 +16,9 @@
 // CPU is the user and system time of the process during the wall time. The start, which is long for
 // a JVM, and the close are reported apart. Peak memory is resident memory with mapped files; the
 // results file also has it without them. State size is the size of the directory after the close.
-// "other CPU" is the CPU that other processes used, without this program. If it is above a few
-// percent, do not trust the wall times.
+// "broker CPU" leaves out the brokers' JIT compiler, here and in the other drivers. The results file
+// has its time. "other CPU" is the CPU that other processes used, without this program. If it is
+// above a few percent, do not trust the wall times.
 //
 // A run counts only if its committed output equals a batch computation of the input. For counts,
 // this is the last count of each key and window, and under exactly-once also the number of output

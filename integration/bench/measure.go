@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -70,13 +71,14 @@ func (s *session) read(pid int) meter {
 // spent fills in the processor time between two readings.
 func (r *Result) spent(from, to meter) {
 	r.CPU, r.BrokerCPU = to.own-from.own, to.brokers.Work-from.brokers.Work
-	compiling, driver := to.brokers.Compiling-from.brokers.Compiling, to.driver-from.driver
-	r.OtherCPU = max(0, to.machine-from.machine-r.CPU-r.BrokerCPU-compiling-driver)
+	r.BrokerJIT = to.brokers.Compiling - from.brokers.Compiling
+	r.OtherCPU = max(0, to.machine-from.machine-r.CPU-r.BrokerCPU-r.BrokerJIT-(to.driver-from.driver))
 }
 
 // memory fills in the memory of the process, and the CPU time of its threads.
 func (r *Result) memory(pid int) {
 	r.PeakRSS, r.AnonRSS, r.ThreadCPU = memoryMB(pid, peakResident), memoryMB(pid, anonymousResident), threadSeconds(pid)
+	maps.DeleteFunc(r.ThreadCPU, func(_ string, seconds float64) bool { return seconds < 0.05 })
 }
 
 // measure runs a contender over a dataset until everything is committed, and checks the result.

@@ -56,11 +56,6 @@ func threadSeconds(pid int) map[string]float64 {
 		name, _ := os.ReadFile(filepath.Join(t, "comm"))
 		byName[strings.TrimRight(strings.TrimSpace(string(name)), "0123456789#-")] += statSeconds(filepath.Join(t, "stat"))
 	}
-	for name, s := range byName {
-		if s < 0.05 {
-			delete(byName, name)
-		}
-	}
 	return byName
 }
 

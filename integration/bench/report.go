@@ -30,6 +30,7 @@ type Result struct {
 	CPU       float64 `json:"cpu"`        // of wall_s
 	TotalCPU  float64 `json:"total_cpu"`  // of the whole life of the process
 	BrokerCPU float64 `json:"broker_cpu"` // of all brokers during wall_s, without JIT; 0 if they run elsewhere
+	BrokerJIT float64 `json:"broker_jit"` // of their JIT compilers during wall_s
 	OtherCPU  float64 `json:"other_cpu"`  // of everything else on the machine during wall_s
 
 	PeakRSS  float64         `json:"peak_rss_mb"`

@@ -38,7 +38,7 @@ type Node struct {
 	process *child.Process // nil before the first start
 }
 
-// jvm are options for a process that lives for seconds rather than hours.
+// jvm returns the options of a node. A quick one lives for seconds, and any other may be measured.
 func jvm(quick bool) []string {
 	if quick {
 		return maven.QuickJVM()

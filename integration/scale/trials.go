@@ -56,8 +56,8 @@ func tasksPlan(name string, partitions int, then func(*turn)) plan {
 }
 
 // brokerWarmUp returns a turn that is not reported, for the trials that compare the broker's CPU
-// time. Without it, the broker's JVM would compile its code for small requests at the cost of the
-// first product.
+// time. Without it, the first product would meet code for small requests that the broker's JVM has
+// not compiled yet, and which is slower.
 func (o Options) brokerWarmUp() (p plan, isNeeded bool) {
 	n := partitions
 	if o.has("tasks") {
