@@ -128,7 +128,7 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 		"Large state: time for a backlog (stream-stream join) | 100 records/s | 1,000 records/s |\n",
 		".\n"+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
-	has(t, page, worst, "in 240 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
+	has(t, page, worst, "in 240 minutes", "5,000,000 records", "1,000,000 JSON events", "Medians of 3 runs",
 		"One run. Other processes took at most 13 %",
 		"|\n| count | 4 | 8 | 0.50 | 250,000 | 125,000 | 0.50 | 2 | 4 | 0.50 |\n|",
 		"| stream-stream join | 100 (50 to 900) | 1,000 | **10.00 (1.11 to 20.00)** |",
