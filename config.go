@@ -49,7 +49,7 @@ type Config struct {
 	//
 	// With zero, the interval also adapts to a backlog: under ExactlyOnce it grows to at most 1 s
 	// while the lag lasts, and sources that only wait for each other commit early. Any other value
-	// is fixed, even 100 ms. See docs/production.md.
+	// is fixed, even 100 ms, and costs more requests in light traffic. See docs/production.md.
 	//
 	// Under AtLeastOnce, tasks commit at least once a second if several of them write a repartition
 	// topic, or if an operator downstream of one waits for a watermark. Watermarks come from these
