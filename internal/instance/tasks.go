@@ -367,7 +367,8 @@ func (in *Instance) release(released []*worker.Task, commit bool) {
 	in.tasks.mu.Lock()
 	for _, t := range released {
 		delete(in.tasks.going, t)
-		if in.tasks.open[t.TaskID()] == t {
+		// If Stop has begun meanwhile, the worker may have ended first. Stop then closes the task.
+		if in.tasks.open[t.TaskID()] == t && !in.tasks.isEnding {
 			delete(in.tasks.open, t.TaskID())
 		}
 	}

@@ -69,6 +69,14 @@ func (m *mailbox) take() []func() {
 	return f
 }
 
+// takeLast is take for a goroutine that is about to end. Afterwards, post refuses.
+func (m *mailbox) takeLast() []func() {
+	m.mu.Lock()
+	m.hasEnded = true
+	m.mu.Unlock()
+	return m.take()
+}
+
 // setPoll says how to end the poll that begins now, or, with nil, that the poll has ended. If the
 // worker was woken since take, the poll ends at once.
 func (m *mailbox) setPoll(cancel context.CancelFunc) {

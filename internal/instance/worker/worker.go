@@ -69,6 +69,10 @@ func (w *Worker) run() {
 			f()
 		}
 		if w.state == ended || w.ctx.Err() != nil {
+			// Without its release, a task that the instance has stopped waiting for would stay open.
+			for _, f := range w.takeLast() {
+				f()
+			}
 			return
 		}
 		w.clock.read()
