@@ -29,6 +29,19 @@ func (j *judge) isDueAtEnd(n *node, ref *reference, r result) bool {
 	if j.EndedAt == 0 {
 		return false
 	}
-	mayEndEarlier := slices.ContainsFunc(j.nodes, func(m *node) bool { return m.has(holds) && !m.isDecided(ref) })
-	return !mayEndEarlier || r.Time <= j.EndedAt || !n.follows((*node).isPeriodic)
+	return j.isEndDecided(ref) || r.Time <= j.EndedAt || !n.follows((*node).isPeriodic)
+}
+
+// mayComeFromLaterEnd reports whether a result that the reference lacks can come from an expiry or
+// a periodic timer that only the application's end of the input has reached. Time advances for the
+// whole application, so also for the final windows of an extra, which the reference does not have.
+func (j *judge) mayComeFromLaterEnd(n *node, ref *reference, r rec) bool {
+	mayEndLater := !j.isEndDecided(ref) || slices.ContainsFunc(j.Extras, Extra.SendsFinals)
+	isAfterInput := j.Case.newest < r.time && r.time <= j.EndedAt
+	return mayEndLater && isAfterInput && n.follows((*node).isPeriodic)
+}
+
+// isEndDecided reports whether the log decides all results that the nodes of the case hold.
+func (j *judge) isEndDecided(ref *reference) bool {
+	return !slices.ContainsFunc(j.nodes, func(m *node) bool { return m.has(holds) && !m.isDecided(ref) })
 }

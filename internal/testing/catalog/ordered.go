@@ -78,6 +78,9 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 		}
 		got := n.decoded(r)
 		rest := wanted[groupOf(got)]
+		if len(rest) == 0 && j.mayComeFromLaterEnd(n, ref, got) {
+			continue
+		}
 		if len(rest) == 0 {
 			err := fmt.Errorf("it has sent %v, which one log does not give", got)
 			// A swap changes the bounds of sessions, so the reference has the result under another name.
@@ -126,7 +129,8 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 		isSame := func(x rec) bool { return x.value == got.value && x.isDelete == got.isDelete }
 		// The reference sends nothing for a row that came and went between two of its commits.
 		isAbsentInBoth := got.isDelete && len(allowed[name]) == 0
-		if !isAbsentInBoth && !slices.ContainsFunc(allowed[name], isSame) {
+		isAllowed := isAbsentInBoth || slices.ContainsFunc(allowed[name], isSame)
+		if !isAllowed && !j.mayComeFromLaterEnd(n, ref, got) {
 			return fmt.Errorf("%w: the row is %v, and one log gives %v", ErrMissing, got, allowed[name])
 		}
 	}

@@ -204,3 +204,24 @@ func TestOrderIsOpenOnlyWhereRecordsOfACycleMeetOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestAddedFinalWindowsMayTakeTheEndPastAnExpiry(t *testing.T) {
+	c, o := orderedExample(t, "Builder.Table/TTL", "0/a@0")
+	expiry := epoch + 2*c.nodes[0].ttl
+	o.Outputs = append(o.Outputs, Record{Topic: "out-n00", Key: []byte("a"), Time: expiry})
+	finals := []Extra{{Kind: FinalCounts}}
+	for name, test := range map[string]struct {
+		extras  []Extra
+		endedAt int64
+		isRight bool
+	}{
+		"final windows":      {finals, expiry, true},
+		"after the end":      {finals, expiry - 1, false},
+		"no further windows": {[]Extra{{Kind: CountWindows}}, expiry, false},
+	} {
+		o.Extras, o.EndedAt = test.extras, test.endedAt
+		if err := c.Check(o); (err == nil) != test.isRight {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
