@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
@@ -101,6 +103,22 @@ func (a *aging) newChanges() (all []change) {
 	}
 	slices.SortFunc(all, func(x, y change) int { return strings.Compare(x.String(), y.String()) })
 	return all
+}
+
+// followRescale moves the rows of the last snapshot to where a restore into more partitions has
+// put them. former has the topics before it. A row of partition p may go only to p plus a multiple
+// of the former count.
+func (a *aging) followRescale(former kadm.TopicDetails) {
+	for at := range a.snapshot() {
+		count := int32(len(former[at.topic].Partitions))
+		if a.shelves[at.topic].store == nil || count == 0 || at.partition < count {
+			continue
+		}
+		from := at
+		from.partition %= count
+		a.last[at] = a.last[from]
+		delete(a.last, from)
+	}
 }
 
 // isExpiry reports whether a changelog has lost a window that may have left its store before.

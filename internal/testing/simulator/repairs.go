@@ -378,6 +378,8 @@ func (a *aging) replaceState(dir string, isExcused func(change) bool) {
 		return
 	}
 	app := a.shutDown()
+	former, err := a.admin.ListTopics(a.ctx)
+	a.check(err)
 	restore := func() *call { return a.newCall(app, "savepoint restore", dir, "--replace") }
 	if a.r.IntN(4) > 0 {
 		a.killAfter(restore(), "killed command", changes, a.r.IntN(12))
@@ -386,5 +388,6 @@ func (a *aging) replaceState(dir string, isExcused func(change) bool) {
 	c := a.execute(restore())
 	a.count(c) // if it is refused after a change, the start fails
 	a.startAndWait()
+	a.followRescale(former) // the restore catches up with an input that has grown
 	a.forbid(c, a.newChanges(), isExcused)
 }
