@@ -37,8 +37,12 @@ func (j *judge) isDueAtEnd(n *node, ref *reference, r result) bool {
 // whole application, so also for the final windows of an extra, which the reference does not have.
 func (j *judge) mayComeFromLaterEnd(n *node, ref *reference, r rec) bool {
 	mayEndLater := !j.isEndDecided(ref) || slices.ContainsFunc(j.Extras, Extra.SendsFinals)
-	isAfterInput := j.Case.newest < r.time && r.time <= j.EndedAt
-	return mayEndLater && isAfterInput && n.follows((*node).isPeriodic)
+	reached := j.Case.newest
+	for _, sent := range ref.results[n.output()] {
+		reached = max(reached, sent.Time)
+	}
+	isPastReference := reached < r.time && r.time <= j.EndedAt
+	return mayEndLater && isPastReference && n.follows((*node).isPeriodic)
 }
 
 // isEndDecided reports whether the log decides all results that the nodes of the case hold.
