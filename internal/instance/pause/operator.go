@@ -170,11 +170,10 @@ func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
 	}
 	entries, _ := c.log.Entries()
 	for _, p := range parse(entries) {
-		isSame := len(r.At) > 0 && maps.EqualFunc(p.At, r.At, maps.Equal)
 		if p.Name != Operator {
 			continue
 		}
-		if isSame || r.At == nil && p.Stage >= Stopping {
+		if r.repeats(p) || r.At == nil && p.Stage >= Stopping {
 			if !c.log.EndsVoid(pausePrefix + Operator) {
 				p.At = r.At // for Confirm
 				return p, c.log.Keep(ctx, c.seen(Operator), pausePrefix+Operator)

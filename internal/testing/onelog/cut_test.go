@@ -3,6 +3,8 @@
 package onelog
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -134,4 +136,63 @@ func TestPauseFindsItsCutAgainAfterNewOffsetsAndARestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The orders pass the cut before their task hears of the pause. If the prices stopped there, the
+// pause would drain the repartition topic with an old price.
+func TestPauseAtACutThatIsPassedMeanwhileKeepsTheOrder(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		want := w.trade(nil, 200, 50*ms)
+		r := w.start(kolk.Config{Workers: 2}, ordered(func(b *topology.Builder) {
+			b.Stream(in).Peek(func(string, event) { <-time.After(30 * ms) })
+			pricedOrders(b)
+		}))
+		err := r.App.PauseAt(w.T.Context(), "test", map[string]map[int32]int64{in.Name(): {0: 20}, rows.Name(): {0: 20}})
+		if err == nil || !strings.Contains(err.Error(), "is paused there until resume") {
+			t.Errorf("PauseAt returned %v", err)
+		}
+		w.Wait(30 * second)
+		if n := len(w.lines()); n <= 20 || n == len(want) {
+			t.Errorf("%d of %d orders are joined in the pause", n, len(want))
+		}
+		w.OK(r.App.Resume(w.T.Context()))
+		w.Wait(30 * second)
+		w.expect(want...)
+	})
+}
+
+// The command names only an idle topic. The ends of the others are passed before the tasks hear.
+func TestPauseAtOffsetsLooksUpEndsAgainThatArePassedMeanwhile(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		r := w.start(kolk.Config{Workers: 2}, ordered(func(b *topology.Builder) {
+			b.Stream(other).Peek(func(string, event) {})
+			pricedOrders(b)
+		}))
+		paused := make(chan error, 1)
+		at := map[string]map[int32]int64{other.Name(): {0: 0}}
+		go func() { paused <- r.App.PauseAt(w.T.Context(), "test", at) }()
+		want := w.trade(nil, 500, 7*ms)
+		w.OK(<-paused)
+		w.OK(r.App.Resume(w.T.Context()))
+		w.Wait(30 * second)
+		w.expect(want...)
+	})
+}
+
+func TestPauseAtOffsetsIsStoredIfItsContextEndsWhileTheTasksStop(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		r := w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
+			b.Stream(other).Peek(func(string, event) { <-time.After(8 * second) })
+			pricedOrders(b)
+		}))
+		w.send(other, event{ID: "slow"})
+		w.Wait(second)
+		ctx, cancel := context.WithTimeout(w.T.Context(), 4*second)
+		defer cancel()
+		if r.App.PauseAt(ctx, "test", map[string]map[int32]int64{in.Name(): {0: 1}, rows.Name(): {0: 1}}) == nil {
+			t.Error("the pause holds during a slow function")
+		}
+		w.Wait(30 * second)
+		w.expect(w.trade(nil, 3, second)[:1]...)
+	})
 }
