@@ -46,7 +46,7 @@ func (t *Task) decode(i int, r *Record) (at int64, ok bool) {
 	t.isDecoding = true
 	at, ok = s.reader.Decode(r)
 	t.isDecoding = false
-	if ok && t.exceedsMaxAhead(at) {
+	if ok && t.exceedsMaxAhead(i, at) {
 		t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
 		return at, false
 	}
@@ -61,7 +61,7 @@ func (t *Task) peekTime(i int, r *Record) (at int64, err error) {
 		t.isDecoding = true // so the driver tries again
 		t.Fatal(t.recordError("decode", t.Sub.Inputs[i].Node, err))
 	}
-	if err != nil || t.exceedsMaxAhead(at) {
+	if err != nil || t.exceedsMaxAhead(i, at) {
 		return -1, err
 	}
 	return at, nil
@@ -119,9 +119,14 @@ func (t *Task) wallOfPlaces(e input.EventTime) int64 {
 	return max(t.wallPast(needed)+t.env.Leeway, 1)
 }
 
-// exceedsMaxAhead reports whether Env.MaxAhead drops a record with an event time.
-func (t *Task) exceedsMaxAhead(at int64) bool {
-	return t.env.MaxAhead > 0 && order.ExceedsMaxAhead(at, t.env.Wall(), t.env.MaxAhead)
+// exceedsMaxAhead reports whether Env.MaxAhead drops an input's record with an event time.
+func (t *Task) exceedsMaxAhead(i int, at int64) bool {
+	if t.env.MaxAhead <= 0 || !order.ExceedsMaxAhead(at, t.env.Wall(), t.env.MaxAhead) {
+		return false
+	}
+	// The end of the input may pass the wall clock. What tasks upstream then send would be lost.
+	isResultOfEnd := t.Sub.Inputs[i].HasUpstream() && at <= t.ending.furthestGoal()
+	return !isResultOfEnd
 }
 
 // NextTime returns the event time of an input's next record, and whether its queue has one.

@@ -39,6 +39,15 @@ func (in endedInput) watermark(offset int64) int64 {
 
 func (e *ending) hasGoal() bool { return e.round != nil && e.round.Goal >= 0 }
 
+// furthestGoal returns the latest goal that the task knows of, or -1. The committed one counts too,
+// since the results of a run that was killed may still wait in a topic.
+func (e *ending) furthestGoal() int64 {
+	if e.hasGoal() {
+		return max(e.round.Goal, *e.goal)
+	}
+	return *e.goal
+}
+
 func (e *ending) committed() progress.Round {
 	return progress.Round{Input: *e.input, Goal: *e.goal, Depth: int(*e.depth), Planned: *e.planned}
 }

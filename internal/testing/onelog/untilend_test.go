@@ -25,8 +25,9 @@ import (
 
 // batchProcess is one process of run --until-end.
 type batchProcess struct {
-	mode    batch.Mode
-	maxIdle time.Duration
+	mode     batch.Mode
+	maxIdle  time.Duration
+	maxAhead time.Duration
 	// onWrite is called when the process has written a record to a topic.
 	onWrite func(p *batchProcess, r *kgo.Record)
 	kill    func() // from then on, nothing reaches the broker
@@ -53,7 +54,7 @@ func (w *world) startBatch(p batchProcess, declare job) *batchProcess {
 	}
 	c := w.Config("app")
 	c.Kafka = []kgo.Opt{kgo.Dialer(dial), kgo.WithHooks(&p)}
-	c.MaxIdle = p.maxIdle
+	c.MaxIdle, c.MaxAhead = p.maxIdle, p.maxAhead
 	app, err := kolk.New(build(w.T, declare), c)
 	w.OK(err)
 	done := make(chan struct{})
@@ -188,6 +189,16 @@ func TestBatchNeedsConsentToPassTheWallClock(t *testing.T) {
 		}
 		w.send(in, event{ID: "b", Kind: "order", At: w.at(second)})
 		w.finishBatch([]string{"all=01T01:00:00 2"}, w.startBatch(batchProcess{mode: batch.CloseAll}, declare))
+	})
+}
+
+// The time-out of order a is an hour ahead when it passes a repartition topic. Order b has a wrong
+// date, which is earlier than that.
+func TestMaxAheadDropsNoResultOfTheEnd(t *testing.T) {
+	inBatchWorlds(t, batchTimeOuts, func(w *world, declare job) {
+		w.send(in, event{ID: "a", Kind: "order"}, event{ID: "b", Kind: "order", At: w.at(30 * minute)})
+		p := w.startBatch(batchProcess{mode: batch.CloseAll, maxAhead: minute}, declare)
+		w.finishBatch([]string{"all=01T01:00:00 1"}, p)
 	})
 }
 
