@@ -114,6 +114,18 @@ func (n *node) movesRows() bool {
 	return n.movesKeys() && n.isLedBy(hasRows)
 }
 
+// EndsEarly reports whether the records of an input topic end over a minute before those of the
+// case.
+func (c *Case) EndsEarly(topic string) bool {
+	var newest int64
+	c.eachRecord(func(_ *node, _ int, r Record) {
+		if r.Topic == topic {
+			newest = max(newest, r.Time)
+		}
+	})
+	return newest < c.newest-60_000
+}
+
 // MayReach reports whether a record of a stream may change a row or result of a node. The start is
 // that of the result's window, if it has one.
 func (c *Case) MayReach(r Record, l Lineage, key string, start int64) bool {

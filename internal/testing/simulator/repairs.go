@@ -42,6 +42,8 @@ type aging struct {
 // age stops the application, ages its inputs, and plays one scene.
 func (s *run) age() {
 	a := &aging{run: s, r: rand.New(rand.NewPCG(s.Seed, 1<<35+82))}
+	// An abort that still waits would undo a nudge, whose results would then count as changes.
+	s.net.heal()
 	a.findStores()
 	s.stop("")
 	if !s.check(s.judgeStopped()) {
@@ -255,14 +257,17 @@ func (a *aging) fill() {
 // dlq replay. A row that both change has counted the record twice.
 func (a *aging) replayLetter() {
 	store := pick(a.r, a.stores...)
-	if len(store.Streams) == 0 {
+	// The record has the newest time of the case. In a stream that is far behind, it would also close
+	// the windows of other keys.
+	streams := slices.DeleteFunc(slices.Clone(store.Streams), a.Case.EndsEarly)
+	if len(streams) == 0 {
 		a.repair()
 		return
 	}
 	if !a.restart() {
 		return
 	}
-	failed, err := a.failOneRecord(pick(a.r, store.Streams...))
+	failed, err := a.failOneRecord(pick(a.r, streams...))
 	if !a.check(err) {
 		return
 	}
