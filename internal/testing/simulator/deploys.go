@@ -212,12 +212,23 @@ func (s *run) judgeExtra(e Edit, since time.Time) error {
 	return catalog.CheckExtra(x, results, least, most)
 }
 
+// reportsMissingRows asks plan too. An instance looks only at its start, and the old build may
+// have committed the table's first rows after that.
 func (s *run) reportsMissingRows(x catalog.Extra) bool {
 	isOfExtra := func(n notice.Notice) bool { return n.Kind == notice.MissingRows && strings.Contains(n.Subject, x.Name) }
-	return slices.ContainsFunc(s.running(s.application()), func(in *process) bool {
+	isReported := slices.ContainsFunc(s.running(s.application()), func(in *process) bool {
 		status := host.Of(in.App).Snapshot()
 		return slices.ContainsFunc(slices.Concat(status.Notices, status.Infos), isOfExtra)
 	})
+	if isReported {
+		return true
+	}
+	plan := s.execute(s.newCall(s.application(), "plan"))
+	isPlanned := strings.Contains(plan.text, "rows of store "+x.Name)
+	if isPlanned {
+		s.tell("only plan says that %s lacks rows", x.Name)
+	}
+	return isPlanned
 }
 
 // onlyOfCase returns the flag that keeps reconcile from an aggregate without its history.
