@@ -173,7 +173,8 @@ func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
 		if p.Name != Operator {
 			continue
 		}
-		if r.repeats(p) || r.At == nil && p.Stage >= Stopping {
+		hasStopped := r.At == nil && p.Stage >= Stopping
+		if r.repeats(p) || hasStopped {
 			if !c.log.EndsVoid(pausePrefix + Operator) {
 				p.At = r.At // for Confirm
 				return p, c.log.Keep(ctx, c.seen(Operator), pausePrefix+Operator)

@@ -60,10 +60,17 @@ func (c *Client) storeUnlessPassed(ctx context.Context, g *graph.Graph, r Reques
 	}
 	entries, _ := c.log.Entries()
 	// A pause that has yet to drain would take the stopped tasks for drained ones.
-	isDisturbed := func(p Pause) bool { return r.repeats(p) || p.Name != Operator && p.Stage < Stopping }
+	isDisturbed := func(p Pause) bool {
+		isOtherOnItsWay := p.Name != Operator && p.Stage < Stopping
+		return isOtherOnItsWay || r.repeats(p)
+	}
 	if slices.ContainsFunc(parse(entries), isDisturbed) {
 		return c.Store(ctx, r)
 	}
+
+	// A caller that has stopped waiting still expects the pause to be stored.
+	ctx, cancel := outlast(ctx, 2*stopWithin)
+	defer cancel()
 
 	// A pause that drains could itself take an input past its offset.
 	stop := Request{Holder: "pause-at", Reason: r.Reason, NoDrain: true, Within: stopWithin}
@@ -71,19 +78,16 @@ func (c *Client) storeUnlessPassed(ctx context.Context, g *graph.Graph, r Reques
 	defer lease.Release(ctx)  // or it expires
 	_ = lease.Move(ctx, stop) // a task that restores, or has no instance, must not prevent the pause
 
-	// A caller that has stopped waiting still expects the pause to be stored.
-	ctx, cancel := outlast(ctx, stopWithin)
-	defer cancel()
 	committed, err := c.Committed(ctx, false)
 	if err != nil {
 		return Pause{}, err
 	}
-	if passed(r.At, committed) != nil {
+	if passed(r.At, committed) != nil { // TestPauseAtACutThatIsPassedMeanwhileKeepsTheOrder
 		p, err := c.Store(ctx, Request{Holder: r.Holder, Reason: r.Reason})
 		p.At = r.At // for Confirm
 		return p, err
 	}
-	if passed(r.Others, committed) != nil {
+	if passed(r.Others, committed) != nil { // TestPauseAtOffsetsLooksUpEndsAgainThatArePassedMeanwhile
 		again, err := c.Plan(ctx, g, r)
 		if err == nil { // otherwise the old ends are better than no pause
 			r = again
