@@ -52,8 +52,8 @@ type Config struct {
 	// is fixed, even 100 ms, and costs more requests in light traffic. See docs/production.md.
 	//
 	// Under AtLeastOnce, tasks commit at least once a second if several of them write a repartition
-	// topic, or if an operator downstream of one waits for a watermark. Watermarks come from these
-	// commits.
+	// topic, if Ordered sorts one, or if an operator downstream of one waits for a watermark. The
+	// tasks downstream go by these commits.
 	CommitEvery time.Duration
 
 	// CheckpointEvery is the time between two checkpoints. A checkpoint writes committed changes

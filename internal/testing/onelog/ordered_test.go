@@ -85,6 +85,17 @@ func TestPauseInABacklogKeepsTheOrder(t *testing.T) {
 	})
 }
 
+// Sorted records wait for the commits of their writer, which at-least-once makes every 30 s.
+func TestOrderedRecordsOfOneWriterComeSoonAtLeastOnce(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{Guarantee: kolk.AtLeastOnce}, ordered(func(b *topology.Builder) { kinds(rekeyed(b)) }))
+		w.Wait(2 * second)
+		w.send(in, event{ID: "a", Ref: "k", Kind: "first"})
+		w.Wait(4 * second)
+		w.expect("k=first")
+	})
+}
+
 func TestMaxIdleWaitsForAnImportIntoOtherPartitions(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		w.start(kolk.Config{MaxIdle: 5 * second}, ordered(func(b *topology.Builder) { kinds(rekeyed(b)) }))
