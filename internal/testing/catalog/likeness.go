@@ -66,9 +66,12 @@ func (n *node) isDecided(ref *reference) bool {
 
 // goesByItsTask reports whether the documentation of a node lets the other keys of its task change
 // its results. MaxRecords counts them. And after a function that sets times back, a clock goes by
-// its records and not by the log.
+// its records and not by the log. So does the TTL of a table that such records look up.
 func (n *node) goesByItsTask() bool {
-	return n.uses("MaxRecords") || n.has(hasClock) && n.follows(func(m *node) bool { return m.has(shifts) })
+	findsExpiringRows := n.has(looksUp) && len(n.parents) > 1 && n.parents[1].rowTTL > 0
+	goesByTime := n.has(hasClock) || findsExpiringRows
+	isSetBack := goesByTime && n.follows(func(m *node) bool { return m.has(shifts) })
+	return n.uses("MaxRecords") || isSetBack
 }
 
 // sendsAtCommits reports whether the wall clock decides which updates of a table are left out.
