@@ -345,9 +345,11 @@ func (b *bed) run() {
 func (b *bed) unprotected() (topic string) {
 	b.t.Helper()
 	policy, retention, topic := "compact,delete", "97200000", b.app+"-unprotected"
-	_, err := b.adm.CreateTopic(b.t.Context(), 1, 1, map[string]*string{"cleanup.policy": &policy,
-		"retention.ms": &retention}, topic)
+	b.must(b.cluster.CreateTopics(b.t.Context(), 1, topic)) // it waits until the broker knows the topic
+	altered, err := b.adm.AlterTopicConfigs(b.t.Context(),
+		[]kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}, {Name: "retention.ms", Value: &retention}}, topic)
 	b.must(err)
+	b.must(altered[0].Err)
 	b.must(b.cl.ProduceSync(b.t.Context(), &kgo.Record{Topic: topic, Key: []byte("a"), Value: []byte("v"),
 		Timestamp: began}).FirstErr())
 	b.until("the broker to delete old records", func() bool { return b.beginning(topic) == 1 })
