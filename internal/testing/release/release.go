@@ -22,6 +22,7 @@ var commits = map[string]string{
 	"598abfd":  "598abfd1112113cd9b24b0f9dcaf65c268976e74",
 	"0fb7daf8": "0fb7daf8c047c23c8b6245a7a7b56bf3a1b67ed1",
 	"c69c8e81": "c69c8e813deb31f6fece54ec395beb54d8a41c5a",
+	"a8863585": "a886358529089982d98e022de644c0579c373a96",
 }
 
 // quickCompile turns optimisations off for the release's own packages. The others keep their flags,
