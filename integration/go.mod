@@ -14,7 +14,7 @@ require (
 	github.com/kolkstreams/kolk/examples v0.0.0-00010101000000-000000000000
 	github.com/mattn/go-sqlite3 v1.14.55
 	github.com/twmb/avro v1.9.1
-	github.com/twmb/franz-go v1.22.4
+	github.com/twmb/franz-go v1.22.5
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3

@@ -162,7 +162,7 @@ func (c *Cluster) Options(name string) []kgo.Opt {
 		}),
 		kgo.MaxVersions(kversion.V4_4_0()), // the newest that the hand-made requests are tested with
 		kgo.WithLogger(c.clientLogger(name)),
-		kgo.WithHooks(&c.contact, waker{}, new(redialPause)),
+		kgo.WithHooks(&c.contact, new(redialPause)),
 	}
 	if c.Rack != "" {
 		opts = append(opts, kgo.Rack(c.Rack))
