@@ -224,6 +224,11 @@ var table = [...][]row{
 		{err: kerr.TransactionalIDAuthorizationFailed, do: fail, why: "no right to the transactional id"},
 		{err: kerr.ClusterAuthorizationFailed, do: fail, why: "no right to produce idempotently"},
 		{err: kerr.UnknownServerError, do: retry, then: fail, why: "the broker does not give a reason"},
+		// A refused login fails records within milliseconds, which leads here. Without the next three
+		// rows, a short refusal would end the process: TestLoginThatIsRefusedForAMomentIsSurvived.
+		{err: kerr.SaslAuthenticationFailed, do: retry, then: fail, why: "the broker refuses the login"},
+		{err: kerr.UnsupportedSaslMechanism, do: retry, then: fail, why: "the broker refuses the login"},
+		{err: kerr.IllegalSaslState, do: retry, then: fail, why: "the broker refuses the login"},
 		{err: errOtherCode, do: fail, why: "not known to pass by waiting"},
 	},
 
