@@ -93,7 +93,7 @@ func (d *Driver) newClient(hasVersion2 bool) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errOptions, err)
 	}
-	d.cl, d.topics = cl, producedTopics{}
+	d.cl = cl
 	return nil
 }
 

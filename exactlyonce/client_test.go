@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -66,5 +67,23 @@ func TestClientPausesAfterARefusedConnection(t *testing.T) {
 	// A slow machine only makes it longer. Connections to the seed and to the broker may overlap.
 	if n, took := refused.Load(), time.Since(began); n < 20 || took < time.Duration(n)*5*time.Millisecond {
 		t.Errorf("%d connections were refused within %v", n, took)
+	}
+}
+
+// The client sends its first records for a topic a moment before it stores the topic's partitions.
+// If the end of the transaction did not wait for that, it would not reset their sequence numbers,
+// and the broker would refuse the next record. With such a client, about 1 in 130 rounds fails.
+func TestSecondTransactionOfANewTopic(t *testing.T) {
+	for range 60 {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBenchOn(t, new(kfake.VirtualNetwork))
+			c := newCounter(0)
+			c.d = b.open(b.config(), c)
+			for range 2 {
+				c.take(t.Context(), "a")
+				want(t, c.d.Commit(t.Context()), Committed)
+			}
+			c.d.Close()
+		})
 	}
 }

@@ -25,7 +25,6 @@ type Driver struct {
 	produced   int64 // number of records since the last cycle
 	deliveries *deliveries
 	unflushed  *event // why Flush has failed since the last cycle
-	topics     producedTopics
 	producer   producer
 	beginWait  time.Duration // time that Produce has waited for the markers of the previous transaction
 
@@ -134,7 +133,6 @@ func (d *Driver) Produce(ctx context.Context, r *kgo.Record) {
 		return
 	}
 	d.produced++
-	d.topics.add(r.Topic)
 	d.cl.Produce(ctx, r, d.deliveries.report)
 }
 

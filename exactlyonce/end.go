@@ -23,10 +23,6 @@ const endLimit = 10 * time.Second
 // If ctx ends, EndTxn gets stopGrace to be answered, unless a connection has failed.
 func (d *Driver) end(ctx context.Context, req request, try kgo.TransactionEndTry) event {
 	defer afterGrace(ctx, d.cl.Close)()
-	d.topics.awaitMetadata(func(topic string) int32 {
-		leader, _, _ := d.cl.PartitionLeader(topic, 0)
-		return leader
-	})
 	bounded, giveUp := context.WithTimeout(context.WithoutCancel(ctx), endLimit)
 	defer giveUp()
 	cut, report := context.WithCancelCause(context.Background())
