@@ -12,7 +12,7 @@ const redialAfter = 20 * time.Millisecond
 
 // redialPause is a hook that makes a producer wait after a failed connection.
 //
-// In franz-go 1.22.4, a client that needs a producer id connects again at once after an error that
+// In franz-go 1.22.5, a client that needs a producer id connects again at once after an error that
 // it does not know, such as that of a certificate or of a user's dialer.
 type redialPause struct{ client atomic.Pointer[kgo.Client] }
 

@@ -43,7 +43,8 @@ func (p *prefetcher) start(ctx context.Context, room int, poll func(context.Cont
 	}()
 }
 
-// isInterrupted reports whether a poll has only the error of its context or of a closed client.
+// isInterrupted reports whether a poll has only an error without a topic: that of its context, of a
+// closed client, or of a client that gets no metadata. No task has to know of it.
 func isInterrupted(fs kgo.Fetches) bool {
 	return len(fs) == 1 && len(fs[0].Topics) == 1 && fs[0].Topics[0].Topic == ""
 }
