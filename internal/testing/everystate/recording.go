@@ -14,7 +14,7 @@ import (
 )
 
 // Releases are the released commits, oldest first. Each has a directory in testdata.
-var Releases = []string{"098006a", "96d1b14", "598abfd", "0fb7daf8", "c69c8e81"}
+var Releases = []string{"098006a", "96d1b14", "598abfd", "0fb7daf8", "c69c8e81", "a8863585"}
 
 // Latest is the last of Releases.
 var Latest = Releases[len(Releases)-1]

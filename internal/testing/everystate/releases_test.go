@@ -47,7 +47,15 @@ func TestStateOfReleasesOpens(t *testing.T) {
 	}
 }
 
-var everyCase = flag.Bool("all", false, "open every recording with its state directory and without")
+var everyCase = flag.Bool("all", false, "open every recording of every release, with its state directory and without")
+
+// chosenReleases returns the latest release, and with -all the earlier ones too.
+func chosenReleases() []string {
+	if *everyCase {
+		return everystate.Releases
+	}
+	return []string{everystate.Latest}
+}
 
 // isInTier chooses the cases of TestStateOfReleasesOpens. The long tier opens each part of each
 // release, and each moment of the latest.
@@ -114,7 +122,11 @@ func (w *releaseWorld) checkPause(app *kolk.App) {
 // The savepoint has the extension with calls under way. Only the outputs of the recording are used.
 func TestSavepointOfReleasesGoesOn(t *testing.T) {
 	t.Parallel()
-	for _, release := range tier.Pick([]string{everystate.Latest}, everystate.Releases) {
+	releases := chosenReleases()
+	if tier.IsLong() && !*everyCase {
+		releases = append(releases, "598abfd") // the first with savepoints
+	}
+	for _, release := range releases {
 		if everystate.ScopeOf(release) == everystate.BaseOnly {
 			continue
 		}

@@ -22,10 +22,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
 
-// afterScript runs body on what each release has left after a script, with the fixed topology.
+// afterScript runs body on what each chosen release has left after a script, with the fixed topology.
 func afterScript(t *testing.T, script string, body func(w *releaseWorld)) {
 	t.Parallel()
-	for _, release := range everystate.Releases {
+	for _, release := range chosenReleases() {
 		if !everystate.HasScript(release, script) {
 			continue
 		}
@@ -224,7 +224,7 @@ func (w *releaseWorld) storedByScript(from *everystate.Recording) map[string]str
 	out := make(map[string]string)
 	for name, topic := range from.Topics {
 		p := topic.Partitions[0]
-		out[name+" metadata"] = w.withoutWallClock(name, 0, exactlyonce.SplitMetadata(p.Metadata))
+		out[name+" metadata"] = w.withoutWallClock(exactlyonce.SplitMetadata(p.Metadata))
 		for i, r := range p.Records {
 			key := fmt.Sprintf("%s %q", name, randomKey.ReplaceAll(r.Key, []byte("$1")))
 			switch {

@@ -25,10 +25,13 @@ import (
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
 
-// atTrades runs body on what each release has left at one of everystate.TradeMoments.
+// atTrades runs body on what each chosen release has left at one of everystate.TradeMoments.
 func atTrades(t *testing.T, moment string, body func(w *releaseWorld)) {
 	t.Parallel()
-	for _, release := range everystate.Releases[slices.Index(everystate.Releases, "c69c8e81"):] {
+	for _, release := range chosenReleases() {
+		if everystate.IsBefore(release, "c69c8e81") {
+			continue
+		}
 		t.Run(release, func(t *testing.T) {
 			runRelease(t, release, moment, func(w *releaseWorld) {
 				w.driver.Replay(&w.recorded)

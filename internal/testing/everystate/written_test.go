@@ -17,11 +17,12 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/store/badgerstore"
@@ -109,7 +110,7 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 				out["stamp"] = mark
 			}
 			if strings.HasPrefix(name, app+".") {
-				out[at+" metadata"] = w.withoutWallClock(name, i, metadata)
+				out[at+" metadata"] = w.withoutWallClock(metadata)
 				continue
 			}
 			for _, r := range p.Records {
@@ -119,7 +120,7 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 				if strings.HasSuffix(name, "-tracked-rows-changelog") && len(r.Value) > 0 {
 					r.Value = withoutLastVarint(r.Value) // an offset, which the markers of commits move
 				}
-				key, value := fmt.Sprintf("%s %q", at, r.Key), fmt.Sprintf("%q %q at %d", r.Value, r.Headers, r.Time)
+				key, value := fmt.Sprintf("%s %q", at, r.Key), fmt.Sprintf("%q %q at %d", r.Value, w.withoutWait(r.Headers), r.Time)
 				switch {
 				case name == "app-hot-repartition": // one mark for each record that was combined
 					n := uint64(1)
@@ -146,6 +147,24 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 	return out
 }
 
+// withoutWait returns headers without the wait in a stamp, which is of the wall clock. It checks that
+// this build encodes the whole stamp as the same bytes.
+func (w *releaseWorld) withoutWait(headers []kgo.RecordHeader) []kgo.RecordHeader {
+	headers = slices.Clone(headers)
+	for i, h := range headers {
+		if h.Key != order.Header {
+			continue
+		}
+		stamp, ok := order.ParseStamp(h.Value)
+		if again := stamp.Append(nil); !ok || !slices.Equal(again, h.Value) {
+			w.T.Errorf("the stamp %q is written again as %q", h.Value, again)
+		}
+		stamp.Waited = 0
+		headers[i].Value = stamp.Append(nil)
+	}
+	return headers
+}
+
 func withoutLastVarint(b []byte) []byte {
 	end := len(b) - 1
 	for end > 0 && b[end-1] >= 0x80 {
@@ -156,7 +175,7 @@ func withoutLastVarint(b []byte) []byte {
 
 // withoutWallClock returns the metadata of an offset as text, without the times in its remarks. It
 // checks that this build encodes the same content as the same bytes.
-func (w *releaseWorld) withoutWallClock(topic string, partition int, stored string) string {
+func (w *releaseWorld) withoutWallClock(stored string) string {
 	if stored == "" {
 		return ""
 	}
@@ -165,14 +184,8 @@ func (w *releaseWorld) withoutWallClock(topic string, partition int, stored stri
 	if meta.WithPositions(m.Encode(), m.Positions) != stored {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
-	if !w.hasRecordedTaskCount(topic, partition) {
-		m.Source.TaskCount = meta.Number{} // 0.5.0 commits it only for some sources, and reads it for all
-	}
 	for i := range m.Positions {
 		m.Positions[i].Next = 0 // an offset, which the markers of commits move
-	}
-	for i := range m.Parts {
-		m.Parts[i].Open = state.OpenWindows{} // 0.5.0 skips the field, and does not write it
 	}
 	for reason, lost := range m.Lost {
 		m.Lost[reason] = meta.Lost{Records: lost.Records}
@@ -185,16 +198,6 @@ func (w *releaseWorld) withoutWallClock(topic string, partition int, stored stri
 	text, err := json.Marshal(m, json.Deterministic(true))
 	w.OK(err)
 	return string(text) + " " + m.Encode() // JSON lacks the marks of owners
-}
-
-// hasRecordedTaskCount reports whether the release has committed /tasks for a partition.
-func (w *releaseWorld) hasRecordedTaskCount(topic string, partition int) bool {
-	recorded, ok := w.recorded.Topics[topic]
-	if !ok || partition >= len(recorded.Partitions) {
-		return false
-	}
-	m, err := meta.DecodeMeta(exactlyonce.SplitMetadata(recorded.Partitions[partition].Metadata))
-	return err == nil && m.Source.TaskCount.IsSet
 }
 
 // storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,
