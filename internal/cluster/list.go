@@ -40,17 +40,22 @@ type Listing struct {
 // List asks once for an offset of each partition of some topics.
 func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Listing {
 	l, admin := Listing{topics: topics}, kadm.NewClient(client)
-	switch {
-	case len(topics) == 0: // the request would be for all topics of the cluster
-	case b == Stable:
-		l.found, l.err = admin.ListCommittedOffsets(ctx, topics...)
-	case b == Written:
-		l.found, l.err = admin.ListEndOffsets(ctx, topics...)
-	case b == First:
-		l.found, l.err = admin.ListStartOffsets(ctx, topics...)
-	default:
-		l.found, l.err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
+	if len(topics) == 0 { // the request would be for all topics of the cluster
+		return l
 	}
+	l.err = unlessLeaderIsDead(ctx, client, topics, func(ctx context.Context) (err error) {
+		switch b {
+		case Stable:
+			l.found, err = admin.ListCommittedOffsets(ctx, topics...)
+		case Written:
+			l.found, err = admin.ListEndOffsets(ctx, topics...)
+		case First:
+			l.found, err = admin.ListStartOffsets(ctx, topics...)
+		default:
+			l.found, err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
+		}
+		return err
+	})
 	return l
 }
 
@@ -116,9 +121,18 @@ func (c *Cluster) SurveyEnds(ctx context.Context, partitions []progress.TopicPar
 		x.Partition, x.Timestamp = p.Partition, -1
 		topic.Partitions = append(topic.Partitions, x)
 	}
-	var failed error
-	ends := make(map[progress.TopicPartition]int64)
-	for _, shard := range c.Client.RequestSharded(ctx, req) {
+	var ends map[progress.TopicPartition]int64
+	err := unlessLeaderIsDead(ctx, c.Client, slices.Collect(maps.Keys(index)), func(ctx context.Context) (err error) {
+		ends, err = endsIn(c.Client.RequestSharded(ctx, req))
+		return err
+	})
+	return progress.EndsOnly(ends), err
+}
+
+// endsIn returns the offsets in the responses to ListOffsets, and the reason if one is missing.
+func endsIn(shards []kgo.ResponseShard) (ends map[progress.TopicPartition]int64, failed error) {
+	ends = make(map[progress.TopicPartition]int64)
+	for _, shard := range shards {
 		if failed = cmp.Or(failed, shard.Err); shard.Err != nil {
 			continue
 		}
@@ -132,7 +146,7 @@ func (c *Cluster) SurveyEnds(ctx context.Context, partitions []progress.TopicPar
 			}
 		}
 	}
-	return progress.EndsOnly(ends), failed
+	return ends, failed
 }
 
 // endsWithin is how long the answers of some leaders wait for those of others.
