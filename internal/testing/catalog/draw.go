@@ -13,13 +13,13 @@ const mostNodes = 24
 
 // Draw returns the case of a seed. The seed also names a pair of neighbours that the topology has,
 // so any len(candidates()) seeds in a row have all pairs.
-// One seed of nine also gets an operator that the latest release lacks.
-func Draw(seed uint64) *Case { return drawCase(seed, seed%9 == 3 && len(newEntries) > 0) }
+// One seed of nine also gets an operator that is newer than 0.5.0.
+func Draw(seed uint64) *Case { return drawCase(seed, slices.Concat(laterEntries, newEntries)) }
 
 // DrawReleased is Draw without the operators that the latest release lacks.
-func DrawReleased(seed uint64) *Case { return drawCase(seed, false) }
+func DrawReleased(seed uint64) *Case { return drawCase(seed, laterEntries) }
 
-func drawCase(seed uint64, hasNewEntry bool) *Case {
+func drawCase(seed uint64, newer []entry) *Case {
 	r := rand.New(rand.NewPCG(seed, 1))
 	d := steered(r, seed)
 	c, w := &Case{IsOrdered: isOrderedSeed(seed)}, writer{Rand: r}
@@ -63,8 +63,8 @@ func drawCase(seed uint64, hasNewEntry bool) *Case {
 	if hasLoad {
 		d.extend(d.addPlainLookUp)
 	}
-	if hasNewEntry {
-		d.extend(d.addNewEntry)
+	if seed%9 == 3 {
+		d.extend(func() { d.addOneOf(newer) })
 	}
 	d.vary(hasLoad)
 	c.partitions = d.partitions
@@ -246,7 +246,7 @@ func (d *drawing) grow(k kind, depth int) int {
 // entry draws an entry. Those that move records or hold them come more often.
 func (d *drawing) entry(fits func(*entry) bool) *entry {
 	var found []*entry
-	for i := range releasedEntries {
+	for i := range firstEntries {
 		if e := &entries[i]; fits(e) {
 			found = append(found, e)
 			if e.is&(holds|delays|viaTopic) != 0 || e.name == "Stream.Merge" || e.name == "Builder.Stream" {
@@ -275,9 +275,9 @@ func (d *drawing) addAny() {
 	d.finish(d.behind(oneOf(d.Rand, len(d.choices)-1, len(d.choices)-1, d.IntN(len(d.choices)))))
 }
 
-// addNewEntry adds an operator that the latest release lacks, and one that gets its results.
-func (d *drawing) addNewEntry() {
-	e := entryNamed(oneOf(d.Rand, newEntries...).name)
+// addOneOf adds one of some operators, and one that gets its results.
+func (d *drawing) addOneOf(some []entry) {
+	e := entryNamed(oneOf(d.Rand, some...).name)
 	d.finish(d.behind(d.add(e, -1, 2)))
 }
 

@@ -26,11 +26,19 @@ type entry struct {
 
 var entries = slices.Concat(sourceEntries, streamEntries, orderEntries, joinEntries, aggregateEntries, windowEntries,
 	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries, tableRankingEntries, windowRecordEntries,
-	newEntries)
+	laterEntries, newEntries)
 
-// releasedEntries are those that the latest release has too. Draw adds the others last, so that
-// a seed otherwise gives the same topology with both.
-var releasedEntries = entries[:len(entries)-len(newEntries)]
+// firstEntries are those of 0.5.0. A seed draws its topology from them, and Draw adds one of the
+// others at the end. One more entry here would give every seed another topology, and the tests that
+// name a seed would no longer have their case.
+var firstEntries = entries[:len(entries)-len(laterEntries)-len(newEntries)]
+
+// laterEntries are the operators that releases after 0.5.0 have added.
+var laterEntries = []entry{
+	{"Table.SkipUnchanged", oneTable, aTable, 0, func(s site) any {
+		return s.table(0).MapValues(coarse).SkipUnchanged()
+	}, onlyChanges},
+}
 
 func entryNamed(name string) *entry {
 	return &entries[slices.IndexFunc(entries, func(e entry) bool { return e.name == name })]

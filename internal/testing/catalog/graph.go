@@ -55,12 +55,6 @@ func unsortedOutputs(top *topology.Topology) map[string]bool {
 	return outputsBehind(top, func(n *graph.Node) bool { return closesCycle[n] })
 }
 
-// FollowsCycle reports whether an output topic is downstream of a topic that closes a cycle.
-func (c *Case) FollowsCycle(topic string) bool {
-	top, err := c.Build(Hooks{})
-	return err == nil && unsortedOutputs(top)[topic]
-}
-
 // outputsBehind returns the topics that the results of some nodes reach.
 func outputsBehind(top *topology.Topology, isNamed func(*graph.Node) bool) map[string]bool {
 	g := graph.GraphOf(top)

@@ -205,7 +205,7 @@ func (c *Case) finestCount() int {
 func (s site) toOldPartitions(all stream) stream {
 	name, count := "grown-"+s.id, topology.Partitions(s.width)
 	if s.isForeign {
-		return s.RepartitionAs(all, name, count)
+		return all.RepartitionAs(name, topology.Librdkafka, count)
 	}
 	return all.Repartition(name, count)
 }

@@ -8,10 +8,10 @@ import (
 	"sync"
 )
 
-// candidates are the pairs of released entries whose types fit.
+// candidates are the pairs of firstEntries whose types fit.
 var candidates = sync.OnceValue(func() (pairs [][2]*entry) {
-	for i := range releasedEntries {
-		for j := range releasedEntries {
+	for i := range firstEntries {
+		for j := range firstEntries {
 			if slices.ContainsFunc(entries[j].in, entries[i].out.fits) {
 				pairs = append(pairs, [2]*entry{&entries[i], &entries[j]})
 			}
@@ -92,7 +92,7 @@ func (c *Case) OperatorsBefore(topic string) map[string][]string {
 
 // ReleasedOperators returns the names of the entries that the latest release has.
 func ReleasedOperators() (names []string) {
-	for _, e := range releasedEntries {
+	for _, e := range slices.Concat(firstEntries, laterEntries) {
 		names = append(names, e.name)
 	}
 	return names

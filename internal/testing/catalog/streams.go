@@ -82,7 +82,7 @@ var streamEntries = []entry{
 
 	{"Stream.Repartition", oneStream, aStream, viaTopic | keepsOrder, func(s site) any {
 		if s.uses("RepartitionAs") {
-			return s.RepartitionAs(s.stream(), s.id)
+			return s.stream().RepartitionAs(s.id, topology.Librdkafka)
 		}
 		return s.stream().Repartition(s.id)
 	}, same},
