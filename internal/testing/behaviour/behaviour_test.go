@@ -45,6 +45,9 @@ func TestProgramsBehaveAsInTheRelease(t *testing.T) {
 		if *programFlag == "" && total.whole <= total.results/2 {
 			t.Error("most results were not compared in full")
 		}
+		if total.lostDisks > 1 && total.restored == 0 {
+			t.Error("no program has restored a record after the loss of its disk")
+		}
 	})
 	for _, p := range choose(t, released) {
 		t.Run(p.Name.String(), func(t *testing.T) {
@@ -59,6 +62,11 @@ func TestProgramsBehaveAsInTheRelease(t *testing.T) {
 				t.Fatalf("the release does not run the program, so nothing is compared: %v %v", first.Endings, first.Errors)
 			}
 			total.add(p, c)
+			checkAborts(t, p, c)
+			if p.MeasuresDelays() {
+				t.Logf("%v, %s: the median delays in ms are %v, and were %v",
+					p.Name, p.Service, c.code[0].Delays, c.release[0].Delays)
+			}
 			for _, a := range open[:min(len(open), 6)] {
 				t.Error(c.show(a))
 			}
@@ -85,6 +93,16 @@ func judge(
 			c.release = append(c.release, runRelease(len(c.release)))
 		default:
 			c.code = append(c.code, runCode(len(c.code)))
+		}
+	}
+}
+
+// checkAborts fails if a build has committed results without the aborts that the program asks for.
+// The guard would then no longer see a rollback.
+func checkAborts(t *testing.T, p programs.Description, c *comparison) {
+	for _, o := range []*programs.Outcome{c.release[0], c.code[0]} {
+		if p.HasAborts && len(o.Results) > 0 && o.Aborts == 0 {
+			t.Error("no transaction was aborted; adapt abortEverySecond to the requests of a commit")
 		}
 	}
 }
@@ -120,13 +138,31 @@ func choose(t *testing.T, released build) []programs.Description {
 // featuresOf returns what a program adds to a part.
 func featuresOf(p programs.Description) map[string]bool {
 	features := p.Operators()
-	features[fmt.Sprint(p.Family, p.IsOrdered, p.HasDowntime)] = true
+	for _, variant := range p.Variants() {
+		features[p.Family+variant] = true
+	}
+	if p.MeasuresDelays() {
+		features = featuresOfSteady(p)
+	}
 	for _, x := range corrections {
 		if x.example == p.Name {
 			features[x.wrong] = true
 		}
 	}
 	return features
+}
+
+// featuresOfSteady chooses few of the programs with steady traffic, because they are long. Each
+// service runs with Ordered under exactly-once, where a worker has the most reasons to wait. One
+// also runs under at-least-once.
+func featuresOfSteady(p programs.Description) map[string]bool {
+	switch {
+	case !p.IsOrdered:
+		return make(map[string]bool)
+	case p.IsAtLeastOnce:
+		return map[string]bool{"steady under at-least-once": true}
+	}
+	return map[string]bool{p.Service: true}
 }
 
 // partOf returns few programs that have all features of the list.
@@ -159,6 +195,8 @@ type tally struct {
 	programs, runs, results  int
 	whole, partly, corrected int
 	drops, variedDrops       int
+	lostDisks                int
+	aborts, restored         int64 // by the first runs of the code
 }
 
 func (t *tally) add(p programs.Description, c *comparison) {
@@ -167,6 +205,11 @@ func (t *tally) add(p programs.Description, c *comparison) {
 	defer t.mu.Unlock()
 	t.programs++
 	t.runs += len(c.release) + len(c.code)
+	t.aborts += c.code[0].Aborts
+	t.restored += c.code[0].RestoredAfterLoss
+	if p.LosesDisk {
+		t.lostDisks++
+	}
 	for topic, keys := range c.release[0].Results {
 		for key, results := range keys {
 			t.results += len(results)
@@ -196,8 +239,8 @@ func (t *tally) String() string {
 	return fmt.Sprintf("%d programs in %d runs. Of %d results, %s were compared in full, and %s differ by a correction. "+
 		"The others vary between runs of the release: of %s, the values or each key's last value were compared, "+
 		"and %s were left out. Of %d drops, %s were left out. A program runs again only after a difference, "+
-		"so more results could vary.",
+		"so more results could vary. The code had %d aborts, and restored %d records after %d lost disks.",
 		t.programs, t.runs, t.results, share(t.whole, t.results), share(t.corrected, t.results),
 		share(t.partly, t.results), share(t.results-t.whole-t.partly-t.corrected, t.results),
-		t.drops, share(t.variedDrops, t.drops))
+		t.drops, share(t.variedDrops, t.drops), t.aborts, t.restored, t.lostDisks)
 }

@@ -15,7 +15,7 @@ import (
 // An aspect is one thing that is compared.
 type aspect struct {
 	facet facet
-	topic string // empty for drops and endings
+	topic string // empty for drops and endings; for a median delay, a key of Outcome.Delays
 	key   string // of the results; for drops, the node and the reason
 }
 
@@ -29,6 +29,7 @@ const (
 	number       facet = "the number of records"
 	roughNumber  facet = "the rough number of records"
 	arrival      facet = "the arrival"
+	medianDelay  facet = "the median delay"
 	drops        facet = "the times of the drops"
 	numberOfDrop facet = "the number of drops"
 	endings      facet = "the end of Run"
@@ -65,6 +66,8 @@ func (a aspect) of(o *programs.Outcome) string {
 		return fmt.Sprint(len(results))
 	case arrival:
 		return fmt.Sprint(each(func(r programs.Result) string { return fmt.Sprint(r.CameAt) }), " ms")
+	case medianDelay:
+		return fmt.Sprint(o.Delays[a.topic], " ms")
 	case drops:
 		return fmt.Sprint(slices.Sorted(slices.Values(o.Drops[a.key])))
 	case numberOfDrop:
@@ -88,6 +91,9 @@ func (c *comparison) aspects() []aspect {
 					all[aspect{f, topic, key}] = true
 				}
 			}
+		}
+		for of := range o.Delays {
+			all[aspect{medianDelay, of, ""}] = true
 		}
 		for kind := range o.Drops {
 			all[aspect{drops, "", kind}], all[aspect{numberOfDrop, "", kind}] = true, true
@@ -116,8 +122,20 @@ func (c *comparison) deviates(a aspect, o *programs.Outcome) bool {
 			holdsForAll(func(released []programs.Result) bool { return len(released) > 2*len(results)+1 })
 	case arrival:
 		return holdsForAll(func(released []programs.Result) bool { return hasMuchLater(results, released) })
+	case medianDelay:
+		isExcusedBy := func(r *programs.Outcome) bool { return isAboutAsQuick(o, r, a.topic) }
+		return !slices.ContainsFunc(c.release, isExcusedBy)
 	}
 	return a.of(o) != a.of(c.release[0]) && !c.varies(a)
+}
+
+// isAboutAsQuick reports whether a median delay is at most one and a half times that of the release.
+// Five milliseconds more allow for the delays of requests, where the median is near zero. If only
+// one run has the delay, something did not happen in the other, such as the calls of Peek.
+func isAboutAsQuick(o, released *programs.Outcome, of string) bool {
+	delay, isMeasured := o.Delays[of]
+	usual, wasMeasured := released.Delays[of]
+	return isMeasured == wasMeasured && delay <= usual*3/2+5
 }
 
 // hasMuchLater reports whether a result came over a second later than with the release, and a

@@ -8,6 +8,13 @@
 // all input has; the values in any order; the last value; the number of records; and when they
 // came. For each node and reason: the dropped records. For each start: whether Run ended by itself.
 //
+// A third of the programs run with aborted transactions, and a third lose their disk and restore.
+// Both builds get the same failures, so a part of a task that is not rolled back or not restored
+// shows in the committed results.
+//
+// The family steady has a minute of light traffic, under both guarantees. There, the median delay
+// of each output, of a caller and of a Peek may be at most one and a half times that of the release.
+//
 // Each of these is an aspect. While most runs of this code differ in an aspect, both builds run
 // again, with other delays of their requests. If the runs of the release then differ among
 // themselves, the aspect is left out, and the test prints that share. An aspect that still differs
@@ -20,5 +27,11 @@
 //
 //	make behaviour ARGS='-program catalogue/17'
 //
-// The flags -release and -code compare any two releases from 0.4.0 on.
+// The flags -release and -code compare any two releases from 0.4.0 on. Only the latest one can
+// compile the catalogue, so that family is left out for the others.
+//
+// # What it does not see
+//
+// Each program has one instance, so there are no rebalances, standbys or kills: the simulator has
+// those. No program runs a command. Package defaults compares the defaults and flags.
 package behaviour

@@ -28,35 +28,58 @@ func TestDifferencesFailUnlessTheReleaseVaries(t *testing.T) {
 	type runs = []*programs.Outcome
 	plain, dropping, ending := outcomeOf("a b", 200), outcomeOf("a b", 200), outcomeOf("a b", 200)
 	dropping.Drops, ending.Endings = map[string][]int64{"join late": {7}}, []string{"Run ends by itself"}
+	delayed := func(median int64) *programs.Outcome {
+		o := outcomeOf("a b", 200)
+		o.Delays = map[string]int64{"Peek": median}
+		return o
+	}
 	varied := runs{outcomeOf("a c", 200), outcomeOf("b c", 3000), outcomeOf("c", 200)}
 	for name, c := range map[string]struct {
-		operator      string
 		release, code runs
 		want          []facet
 	}{
-		"equal":                  {"", runs{plain}, runs{plain}, nil},
-		"another order":          {"", runs{plain}, runs{outcomeOf("b a", 200)}, []facet{lastValue, records}},
-		"a repeat":               {"", runs{plain}, runs{outcomeOf("a b b", 200)}, []facet{number, records, values}},
-		"a drop":                 {"", runs{plain}, runs{dropping}, []facet{numberOfDrop, drops}},
-		"an end":                 {"", runs{plain}, runs{ending}, []facet{endings}},
-		"a little later":         {"", runs{plain}, runs{outcomeOf("a b", 1200)}, nil},
-		"much later":             {"", runs{plain}, runs{outcomeOf("a b", 1300)}, []facet{arrival}},
-		"much earlier":           {"", runs{outcomeOf("a b", 9000)}, runs{plain}, nil},
-		"within the variation":   {"", varied, runs{outcomeOf("d d c", 3500)}, nil},
-		"another last value":     {"", varied, runs{outcomeOf("a d", 200)}, []facet{lastValue}},
-		"far more than in any":   {"", varied, runs{outcomeOf("c c c c c c", 200)}, []facet{roughNumber}},
-		"a corrected repeat":     {"Table.JoinForeign", runs{outcomeOf("b b", 200)}, runs{outcomeOf("b", 200)}, nil},
-		"a new repeat":           {"Table.JoinForeign", runs{outcomeOf("b", 200)}, runs{outcomeOf("b b", 200)}, []facet{number, records, values}},
-		"more than a correction": {"Table.JoinForeign", runs{plain}, runs{outcomeOf("a", 5000)}, []facet{arrival, lastValue}},
+		"equal":                     {runs{plain}, runs{plain}, nil},
+		"another order":             {runs{plain}, runs{outcomeOf("b a", 200)}, []facet{lastValue, records}},
+		"a repeat":                  {runs{plain}, runs{outcomeOf("a b b", 200)}, []facet{number, records, values}},
+		"a drop":                    {runs{plain}, runs{dropping}, []facet{numberOfDrop, drops}},
+		"an end":                    {runs{plain}, runs{ending}, []facet{endings}},
+		"a little later":            {runs{plain}, runs{outcomeOf("a b", 1200)}, nil},
+		"much later":                {runs{plain}, runs{outcomeOf("a b", 1300)}, []facet{arrival}},
+		"much earlier":              {runs{outcomeOf("a b", 9000)}, runs{plain}, nil},
+		"within the variation":      {varied, runs{outcomeOf("d d c", 3500)}, nil},
+		"another last value":        {varied, runs{outcomeOf("a d", 200)}, []facet{lastValue}},
+		"far more than in any":      {varied, runs{outcomeOf("c c c c c c", 200)}, []facet{roughNumber}},
+		"a median within its ratio": {runs{delayed(100)}, runs{delayed(150)}, nil},
+		"a doubled median":          {runs{delayed(100)}, runs{delayed(200)}, []facet{medianDelay}},
+		"a median near zero":        {runs{delayed(0)}, runs{delayed(2)}, nil},
+		"a sleep before Peek":       {runs{delayed(0)}, runs{delayed(43)}, []facet{medianDelay}},
+		"a shorter median":          {runs{delayed(100)}, runs{delayed(0)}, nil},
+		"no call of Peek":           {runs{delayed(100)}, runs{plain}, []facet{medianDelay}},
 	} {
-		p := programs.Description{Outputs: map[string]programs.Operators{"out": {c.operator: nil}}}
-		_, open := judge("c69c8e81", p, inTurns(c.release...), inTurns(c.code...))
+		_, open := judge("", programs.Description{}, inTurns(c.release...), inTurns(c.code...))
 		var got []facet
 		for _, a := range open {
 			got = append(got, a.facet)
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: the differences are %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestCorrectionExcusesOnlyItsAspectsAndRelease(t *testing.T) {
+	listed := corrections
+	defer func() { corrections = listed }()
+	corrections = []correction{{release: "with repeats", wrong: "results are repeated",
+		excuses: func(_ programs.Description, _ *comparison, a aspect) bool { return a.facet != lastValue }}}
+	for _, c := range []struct {
+		release, values string
+		want            int
+	}{{"with repeats", "b", 0}, {"with repeats", "a", 1}, {"another", "b", 3}} {
+		_, open := judge(c.release, programs.Description{},
+			inTurns(outcomeOf("b b", 200)), inTurns(outcomeOf(c.values, 200)))
+		if len(open) != c.want {
+			t.Errorf("%+v: the differences are %v", c, open)
 		}
 	}
 }

@@ -18,6 +18,11 @@ func (r *run) dial(ctx context.Context, network, address string) (net.Conn, erro
 		return nil, err
 	}
 	longest := [...]time.Duration{100 * time.Microsecond, 10 * time.Millisecond, 2 * time.Millisecond}[r.attempt%3]
+	if r.MeasuresDelays() {
+		// Delays are compared with those of the slowest run of the release. One on a slower network
+		// would excuse a worker that sleeps.
+		longest = time.Millisecond
+	}
 	c := &slowConn{Conn: conn, longest: longest, requests: make(chan request, mostInFlight)}
 	go c.deliver()
 	return c, nil

@@ -49,7 +49,7 @@ func everyState(p *program, r *rand.Rand) {
 				record.Value = nil
 			}
 		}
-		p.steps = append(p.steps, step{pause, records})
+		p.steps = append(p.steps, step{pause: pause, records: records})
 	}
 	p.drawDowntime(r)
 }

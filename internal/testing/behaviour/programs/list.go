@@ -16,21 +16,22 @@ const (
 )
 
 // List describes about n programs from a seed on. It adds later ones until each operator has run
-// with and without Ordered, live and after a downtime, with ties and with deletes.
+// with and without Ordered, live and after a downtime, with ties, with deletes, and with each
+// failure.
 func List(n int, firstSeed uint64) (all []Description, err error) {
 	shares := 0
 	for _, f := range families {
 		shares += f.share
 	}
 	for _, f := range families {
-		missing, count := f.wanted(), max(leastOfAFamily, n*f.share/shares)
+		missing, count := f.wanted(), max(leastOfAFamily, f.least, n*f.share/shares)
 		for i := 0; i < count || len(missing) > 0; i++ {
 			if i == count+mostSeeds {
 				return nil, fmt.Errorf("no program has %q", slices.Sorted(maps.Keys(missing)))
 			}
 			d, before := Describe(Name{f.name, firstSeed + uint64(i)}), len(missing)
 			for operator := range d.Operators() {
-				for _, variant := range d.variants() {
+				for _, variant := range d.Variants() {
 					delete(missing, operator+variant)
 				}
 			}
@@ -46,10 +47,11 @@ func List(n int, firstSeed uint64) (all []Description, err error) {
 
 // wanted returns each of the family's operators with each variant.
 func (f family) wanted() map[string]bool {
-	with := Description{IsOrdered: true, HasDowntime: true, HasTies: true, HasDeletes: true}
+	with := Description{IsOrdered: true, HasDowntime: true, HasTies: true, HasDeletes: true,
+		HasAborts: true, LosesDisk: true}
 	all := make(map[string]bool)
 	for _, operator := range f.operators {
-		for _, variant := range slices.Concat(with.variants(), Description{}.variants()) {
+		for _, variant := range slices.Concat(with.Variants(), Description{}.Variants()) {
 			all[operator+variant] = true
 		}
 	}
@@ -67,13 +69,20 @@ func (d Description) Operators() map[string]bool {
 	return all
 }
 
-func (d Description) variants() []string {
+// Variants names the circumstances in which the program runs its operators.
+func (d Description) Variants() []string {
 	all := []string{fmt.Sprint(", Ordered: ", d.IsOrdered), fmt.Sprint(", a downtime: ", d.HasDowntime)}
 	if d.HasTies {
 		all = append(all, ", ties")
 	}
 	if d.HasDeletes {
 		all = append(all, ", deletes")
+	}
+	if d.HasAborts {
+		all = append(all, ", aborts")
+	}
+	if d.LosesDisk {
+		all = append(all, ", an empty disk")
 	}
 	return all
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// Name identifies a program. The last two bits of the seed choose Ordered and the downtime.
+// Name identifies a program. The last two bits of the seed choose Ordered and the downtime. Each
+// family but steady also gets failures by its seed.
 type Name struct {
 	Family string
 	Seed   uint64
@@ -32,8 +33,16 @@ type Description struct {
 	Outputs map[string]Operators
 
 	IsOrdered, HasDowntime, HasTies, HasDeletes bool
-	HasMaxIdle                                  bool
+	// HasAborts says that transactions are aborted. LosesDisk says that the instance starts once more,
+	// without its state directory.
+	HasAborts, LosesDisk bool
+	// Service names the topology of a program whose delays are measured. It is empty for the others.
+	Service       string
+	IsAtLeastOnce bool
 }
+
+// MeasuresDelays reports whether the outcome has Delays.
+func (d Description) MeasuresDelays() bool { return d.Service != "" }
 
 // Operators has the operators and options whose results reach a topic, and for each of them the
 // operators between it and the topic. Only the catalogue's programs list all of them.
@@ -49,8 +58,13 @@ type program struct {
 	// backlog is the number of steps before the first start. The application is stopped again for
 	// the steps from downFrom up to, but without, downTo.
 	backlog, downFrom, downTo int
+	emptyDiskAt               int           // with LosesDisk, the step before which that happens
 	startAt                   time.Time     // of the wall clock; may be zero
 	patience                  time.Duration // from the last step to the end of a run
+
+	// call is a request to the service, which returns its response. It is nil without a caller.
+	call     func(*kolk.App) (string, error)
+	observer *observer // nil unless the program runs
 }
 
 type topicSpec struct {
@@ -63,6 +77,8 @@ type topicSpec struct {
 type step struct {
 	pause   time.Duration // before the step
 	records []*kgo.Record
+	at      time.Time // if set, the step is written then, and not after its pause
+	hasCall bool      // the caller comes too, if the program has one
 }
 
 // A family draws programs of one kind. p has its name, and says whether it has Ordered.
@@ -72,6 +88,8 @@ type family struct {
 	draw  func(p *program, r *rand.Rand)
 	// operators are those that a list must have in all variants.
 	operators []string
+	// least is the number of programs in a list, whatever the share. Zero means leastOfAFamily.
+	least int
 }
 
 var families = []family{
@@ -84,6 +102,7 @@ var families = []family{
 	{name: "bypass", share: 1, draw: bypass},
 	{name: "closing-records", share: 1, draw: closingRecords},
 	{name: "bad-records", share: 1, draw: badRecords},
+	{name: "steady", least: steadySeeds, draw: steady},
 }
 
 // order calls Builder.Ordered. It is nil in a release without that.
@@ -103,10 +122,12 @@ func draw(name Name) *program {
 	p.IsOrdered, p.HasDowntime = name.Seed&1 != 0, name.Seed&2 != 0
 	p.config.Workers = 1 + r.IntN(2)
 	families[i].draw(p, r)
-	p.HasMaxIdle = p.config.MaxIdle > 0
 	p.surveyInput()
 	p.Story += fmt.Sprintf("\n%d workers; steps before the start: %d; during a downtime: [%d, %d)",
 		p.config.Workers, p.backlog, p.downFrom, p.downTo)
+	if !p.MeasuresDelays() { // a failure would hide the usual delay
+		p.drawFailures()
+	}
 	return p
 }
 

@@ -34,7 +34,7 @@ const (
 func Run(name Name, attempt uint64, stateDir string) (*Outcome, error) {
 	r := &run{program: draw(name), attempt: attempt, knownTopics: make(map[string]bool)}
 	time.Sleep(time.Until(r.startAt))
-	r.observer = newObserver(r.Story)
+	r.observer = newObserver(r.Description)
 	err := r.startBroker()
 	if err != nil {
 		return nil, err
@@ -48,6 +48,12 @@ func Run(name Name, attempt uint64, stateDir string) (*Outcome, error) {
 		if hasDowntime && i == r.downFrom {
 			time.Sleep(settleTime)
 			r.stop()
+		}
+		if r.LosesDisk && i == r.emptyDiskAt {
+			err = r.loseDisk()
+			if err != nil {
+				return nil, err
+			}
 		}
 		if hasDowntime && i == r.downTo {
 			r.start()
@@ -69,22 +75,31 @@ func Run(name Name, attempt uint64, stateDir string) (*Outcome, error) {
 type run struct {
 	*program
 	attempt     uint64
-	observer    *observer
 	network     kfake.VirtualNetwork
 	producer    *kgo.Client
 	knownTopics map[string]bool // to the producer
 	written     int
-	stop        func() // stops the instance, and waits for it
+	instance    *instance // nil while none runs
+}
+
+// instance is an App whose Run was called.
+type instance struct {
+	app     *kolk.App
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 }
 
 const broker = "localhost:9092"
 
 // startBroker starts the broker with the program's topics, and a consumer of the outputs.
 func (r *run) startBroker() error {
-	_, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(r.network.Listen),
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(r.network.Listen),
 		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0"}))
 	if err != nil {
 		return err
+	}
+	if r.HasAborts {
+		r.abortEverySecond(cluster)
 	}
 	client := func(options ...kgo.Opt) (*kgo.Client, error) {
 		return kgo.NewClient(append(options, kgo.SeedBrokers(broker), kgo.Dialer(r.network.DialContext),
@@ -119,7 +134,14 @@ func (r *run) startBroker() error {
 
 // write waits for the moment of a step, and writes its records.
 func (r *run) write(s step) error {
-	time.Sleep(s.pause)
+	if s.at.IsZero() {
+		time.Sleep(s.pause)
+	} else {
+		time.Sleep(time.Until(s.at))
+	}
+	if s.hasCall && r.call != nil && r.instance != nil {
+		go r.callService(r.instance.app)
+	}
 	var sent kgo.FirstErrPromise
 	hasNewTopic := false
 	for _, record := range s.records {
@@ -141,11 +163,16 @@ func (r *run) write(s step) error {
 	return sent.Err()
 }
 
-// start starts an instance, and sets stop.
+func (r *run) callService(app *kolk.App) {
+	sentAt := time.Now()
+	response, err := r.call(app)
+	r.observer.noteResponse(sentAt, response, err)
+}
+
+// start starts an instance, unless Build or New fails.
 func (r *run) start() {
 	defer time.Sleep(settleTime)
 	r.observer.noteCause()
-	r.stop = func() {}
 	top, err := r.build()
 	if err != nil {
 		r.observer.noteEnding("Build fails", err)
@@ -157,8 +184,8 @@ func (r *run) start() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
+	r.instance = &instance{app: app, cancel: cancel}
+	r.instance.running.Go(func() {
 		err := app.Run(ctx)
 		switch {
 		case ctx.Err() == nil:
@@ -169,10 +196,16 @@ func (r *run) start() {
 			r.observer.noteEnding("Run ends at the stop", nil)
 		}
 	})
-	r.stop = func() {
-		cancel()
-		running.Wait()
+}
+
+// stop stops the instance, if there is one, and waits for it.
+func (r *run) stop() {
+	if r.instance == nil {
+		return
 	}
+	r.instance.cancel()
+	r.instance.running.Wait()
+	r.instance = nil
 }
 
 func (r *run) instanceConfig() kolk.Config {
@@ -180,7 +213,8 @@ func (r *run) instanceConfig() kolk.Config {
 	c.Application, c.Brokers, c.Memory, c.MinFreeDisk = application, []string{broker}, 32<<20, 1
 	c.InternalTopics.Config = map[string]string{"retention.ms": "-1"}
 	c.Kafka = []kgo.Opt{kgo.Dialer(r.dial), kgo.DisableClientMetrics()}
-	c.Hooks = &kolk.Hooks{OnDrop: r.observer.noteDrop}
+	c.Hooks = &kolk.Hooks{OnDrop: r.observer.noteDrop, OnCommit: r.observer.noteCommit,
+		OnRestore: r.observer.noteRestore}
 	c.Logger = slog.New(slog.DiscardHandler)
 	if os.Getenv("KOLK_LOG") != "" {
 		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))

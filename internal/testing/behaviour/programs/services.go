@@ -187,9 +187,9 @@ func closingRecords(p *program, r *rand.Rand) {
 
 // badRecords has a record that cannot be decoded, and one at which a function panics.
 func badRecords(p *program, r *rand.Rand) {
-	policies := map[string]topology.Policy{"stop": topology.Stop, "skip": topology.Skip,
+	policies := map[string]topology.Policy{"the default": {}, "skip": topology.Skip,
 		"dead": topology.DeadLetter("dead")}
-	onDecode, onProcess := oneOf(r, "stop", "skip", "dead", "dead"), oneOf(r, "stop", "skip", "dead")
+	onDecode, onProcess := oneOf(r, "the default", "skip", "dead", "dead"), oneOf(r, "the default", "skip", "dead")
 	s := newScript(p, 1, func(b *topology.Builder) {
 		b.Stream(topology.NewTopic("in", serde.String(), serde.JSON[int]())).
 			MapValues(func(n int) string { return fmt.Sprint(100 / n) }).

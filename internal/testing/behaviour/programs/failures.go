@@ -1,0 +1,62 @@
+//go:build scenarios
+
+package programs
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// drawFailures gives a third of the programs aborted transactions, and a third a restart on an
+// empty disk. It has its own random numbers, so that a failure changes nothing else in a program.
+func (p *program) drawFailures() {
+	r := rand.New(rand.NewPCG(p.Seed, 78))
+	p.HasAborts, p.LosesDisk = r.IntN(3) == 0, r.IntN(3) == 0
+	if p.HasAborts {
+		p.Story += "\nevery second transaction is aborted"
+	}
+	if p.LosesDisk {
+		// In the middle, there is state to restore, and there are records left that need it.
+		p.emptyDiskAt = (p.backlog + len(p.steps)) / 2
+		p.Story += fmt.Sprintf("\nthe disk is lost before step %d", p.emptyDiskAt)
+	}
+}
+
+// abortEverySecond makes the broker refuse the offsets of every second transaction of each worker.
+// So nearly every record is rolled back once in each task that it reaches. A single abort would hit
+// only the operators that happen to have work in that moment, and others in each run.
+func (r *run) abortEverySecond(cluster *kfake.Cluster) {
+	commits := make(map[string]int) // by transactional id; only the broker's goroutine uses it
+	cluster.Fault(kfake.Fault{
+		Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.TransactionAbortable, Count: -1,
+		When: func(request kmsg.Request) bool {
+			id := request.(*kmsg.TxnOffsetCommitRequest).TransactionalID
+			commits[id]++
+			return commits[id]%2 == 1
+		},
+	})
+}
+
+// loseDisk deletes the state directory. An instance that runs is stopped before, and started again.
+func (r *run) loseDisk() error {
+	wasRunning := r.instance != nil
+	if wasRunning {
+		time.Sleep(settleTime)
+		r.stop()
+	}
+	err := os.RemoveAll(r.config.StateDir)
+	if err != nil {
+		return err
+	}
+	r.observer.noteLostDisk()
+	if wasRunning {
+		r.start()
+	}
+	return nil
+}
