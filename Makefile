@@ -55,8 +55,10 @@ test: ## the full tests: the long forms, the examples, Chromium, PostgreSQL and 
 race: ## the full tests with the race detector
 	@.ci/test race
 
-apidiff: ## lists exports that no release has, and fails if one of a release has changed
+apidiff: ## lists the exports, defaults and flags that no release has, and fails if one of a release has changed
 	@go test -tags compiler -vet=off -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/testing/lint $(if $(RECORD),-release '$(RECORD)')
+	@KOLKTEST_RECORD='$(RECORD)' go test -vet=off -count 1 -v -run TestDefaultsOfEveryReleaseHold \
+		$$(git ls-files '*testdata/defaults/*' | sed 's,^,./,; s,testdata/.*,,' | sort -u)
 
 vulncheck: ## known vulnerabilities that the library reaches; needs network access to vuln.go.dev
 	@.ci/vulncheck
