@@ -13,28 +13,28 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 )
 
-// probeEvery is how often the leaders are probed while a request for offsets has no answer.
+// probeEvery is how often the leaders are probed while a request for offsets has no response.
 const probeEvery = 200 * time.Millisecond
 
-// unlessLeaderIsDead calls ask, which sends a request to the leaders of some topics. If one of them
-// refuses connections, the context of ask ends early, and the refusal is returned in place of the
-// error of ask. The answers of the other leaders are there by then.
+// unlessLeaderIsDead calls send, which sends a request to the leaders of some topics. If one of
+// them refuses connections, the context of send ends early, and the refusal is returned in place of
+// the error of send. The other leaders have responded by then.
 //
-// franz-go retries such a leader until the metadata names another, and holds all answers back
+// franz-go retries such a leader until the metadata names another, and holds all responses back
 // meanwhile. After a crash, that takes the broker's session timeout, 9 s by default. Without this
 // function, `status` and the tasks of healthy partitions would wait as long.
 func unlessLeaderIsDead(
-	ctx context.Context, client *kgo.Client, topics []string, ask func(context.Context) error,
+	ctx context.Context, client *kgo.Client, topics []string, send func(context.Context) error,
 ) error {
-	asking, cancel := context.WithCancelCause(ctx)
+	sending, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	probes := time.AfterFunc(probeEvery, func() { cancel(awaitRefusal(asking, client, topics)) })
+	probes := time.AfterFunc(probeEvery, func() { cancel(awaitRefusal(sending, client, topics)) })
 	defer probes.Stop()
 
-	err := ask(asking)
-	wasCutShort := asking.Err() != nil && ctx.Err() == nil
+	err := send(sending)
+	wasCutShort := sending.Err() != nil && ctx.Err() == nil
 	if err != nil && wasCutShort {
-		return context.Cause(asking)
+		return context.Cause(sending)
 	}
 	return err
 }
@@ -42,10 +42,9 @@ func unlessLeaderIsDead(
 // awaitRefusal returns the error of a leader that refuses connections, or nil once ctx has ended.
 func awaitRefusal(ctx context.Context, client *kgo.Client, topics []string) error {
 	for ctx.Err() == nil {
-		// A request that is cancelled closes its connection, and so fails the others on it.
-		refusal := probeLeaders(context.WithoutCancel(ctx), client, topics)
-		// Also after a refusal: on a slow link, the other leaders may have answered the probe just
-		// before they answer the request.
+		refusal := probeLeaders(ctx, client, topics)
+		// Also after a refusal: on a slow link, the other leaders may have responded to the probe just
+		// before they respond to the request.
 		retry.Sleep(ctx, probeEvery)
 		if refusal != nil {
 			return refusal
@@ -54,8 +53,8 @@ func awaitRefusal(ctx context.Context, client *kgo.Client, topics []string) erro
 	return nil
 }
 
-// probeLeaders waits until each leader of some topics has answered a request or failed. It returns
-// the error of one to which no connection could be opened, if there is any.
+// probeLeaders waits until each leader of some topics has responded to a request or failed. It
+// returns the error of one to which no connection could be opened, if there is any.
 func probeLeaders(ctx context.Context, client *kgo.Client, topics []string) error {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, topic := range topics {

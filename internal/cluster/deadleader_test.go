@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -73,6 +74,16 @@ func TestLeaderThatRefusesConnectionsDoesNotHoldUpTheOthers(t *testing.T) {
 		_, hasDead := s.End(dead)
 		if !hasHealthy || hasDead {
 			t.Errorf("the survey has the healthy partition: %v; the other: %v", hasHealthy, hasDead)
+		}
+	})
+}
+
+func TestQuietPartitionHasABeginningByTimeBesideADeadLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := openTwoLeaders(t, map[string]bool{"9093": true})
+		offset, err := c.Beginning(t.Context(), "words", 0, graph.Start{At: time.Now().UnixMilli()})
+		if offset != 0 || err != nil {
+			t.Errorf("it begins at %d, %v", offset, err)
 		}
 	})
 }

@@ -43,6 +43,12 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 	if len(topics) == 0 { // the request would be for all topics of the cluster
 		return l
 	}
+	if b > 0 {
+		// This waits for a dead leader. kadm looks up the ends of quiet partitions in a second request,
+		// which it would never send if the first were cut short.
+		l.found, l.err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
+		return l
+	}
 	l.err = unlessLeaderIsDead(ctx, client, topics, func(ctx context.Context) (err error) {
 		switch b {
 		case Stable:
@@ -51,8 +57,6 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 			l.found, err = admin.ListEndOffsets(ctx, topics...)
 		case First:
 			l.found, err = admin.ListStartOffsets(ctx, topics...)
-		default:
-			l.found, err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
 		}
 		return err
 	})
