@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 const (
@@ -44,12 +45,15 @@ func (l *List) AddFields(name string, config any) {
 		if !field.IsExported() {
 			continue
 		}
-		switch value.Kind() {
-		case reflect.Pointer, reflect.Func, reflect.Interface:
-		case reflect.Struct:
-			l.AddFields(name+"."+field.Name, value.Interface())
+		path := name + "." + field.Name
+		switch kind := value.Kind(); {
+		case kind == reflect.Pointer, kind == reflect.Func, kind == reflect.Interface:
+		case kind == reflect.Struct:
+			l.AddFields(path, value.Interface())
+		case value.CanInt() && field.Type != reflect.TypeFor[time.Duration]():
+			l.Add(path, value.Int()) // a String method that the type gets later must not change the line
 		default:
-			l.Add(name+"."+field.Name, value.Interface())
+			l.Add(path, value.Interface())
 		}
 	}
 }
