@@ -200,7 +200,7 @@ oldoffsets: ## fences a real broker until it answers with old offsets; no record
 
 upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
 	@.ci/tools java javac mvn
-	@go test -tags scenarios -vet=off -count 1 -timeout 1h -run TestStateOfReleasesOpens ./internal/testing/everystate -all
+	@go test -tags scenarios -vet=off -count 1 -timeout 1h ./internal/testing/everystate -all
 	@cd integration && go test -vet=off -count 1 -timeout 1h -parallel 3 -v ./upgrade -all
 
 savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitions on a real broker, with 20 kills of each command
