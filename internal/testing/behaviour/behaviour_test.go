@@ -45,7 +45,7 @@ func TestProgramsBehaveAsInTheRelease(t *testing.T) {
 		if *programFlag == "" && total.whole <= total.results/2 {
 			t.Error("most results were not compared in full")
 		}
-		if total.lostDisks > 1 && total.restored == 0 {
+		if *programFlag == "" && total.lostDisks > 0 && total.restored == 0 {
 			t.Error("no program has restored a record after the loss of its disk")
 		}
 	})
@@ -63,6 +63,7 @@ func TestProgramsBehaveAsInTheRelease(t *testing.T) {
 			}
 			total.add(p, c)
 			checkAborts(t, p, c)
+			checkCalls(t, c.release[0])
 			if p.MeasuresDelays() {
 				t.Logf("%v, %s: the median delays in ms are %v, and were %v",
 					p.Name, p.Service, c.code[0].Delays, c.release[0].Delays)
@@ -102,8 +103,16 @@ func judge(
 func checkAborts(t *testing.T, p programs.Description, c *comparison) {
 	for _, o := range []*programs.Outcome{c.release[0], c.code[0]} {
 		if p.HasAborts && len(o.Results) > 0 && o.Aborts == 0 {
-			t.Error("no transaction was aborted; adapt abortEverySecond to the requests of a commit")
+			t.Error("no transaction was aborted; adapt abortTransactions to the requests of a commit")
 		}
+	}
+}
+
+// checkCalls fails if the release does not answer the caller. Both builds would then have the delay
+// of a timeout, which shows nothing.
+func checkCalls(t *testing.T, released *programs.Outcome) {
+	if released.FailedCalls > 0 {
+		t.Errorf("%d calls fail with the release: %.300v", released.FailedCalls, released.Errors[0])
 	}
 }
 
@@ -165,16 +174,19 @@ func featuresOfSteady(p programs.Description) map[string]bool {
 	return map[string]bool{p.Service: true}
 }
 
-// partOf returns few programs that have all features of the list.
+// partOf returns programs that have all features of the list, and take little time together.
 func partOf(all []programs.Description) (part []programs.Description) {
 	missing := make([]map[string]bool, len(all))
 	for i, p := range all {
 		missing[i] = featuresOf(p)
 	}
+	// A program with many outputs takes long, and is more likely to vary and so to run again.
+	const costOfStart = 4
+	worth := func(i int) float64 { return float64(len(missing[i])) / float64(costOfStart+len(all[i].Outputs)) }
 	for {
 		best := 0
 		for i := range all {
-			if len(missing[i]) > len(missing[best]) {
+			if worth(i) > worth(best) {
 				best = i
 			}
 		}
@@ -206,9 +218,10 @@ func (t *tally) add(p programs.Description, c *comparison) {
 	t.programs++
 	t.runs += len(c.release) + len(c.code)
 	t.aborts += c.code[0].Aborts
-	t.restored += c.code[0].RestoredAfterLoss
-	if p.LosesDisk {
+	// A store in memory is restored at each start, so it would not show that the disk was lost.
+	if p.LosesDisk && p.HasOnlyDiskStores {
 		t.lostDisks++
+		t.restored += c.code[0].RestoredAfterLoss
 	}
 	for topic, keys := range c.release[0].Results {
 		for key, results := range keys {
@@ -239,8 +252,8 @@ func (t *tally) String() string {
 	return fmt.Sprintf("%d programs in %d runs. Of %d results, %s were compared in full, and %s differ by a correction. "+
 		"The others vary between runs of the release: of %s, the values or each key's last value were compared, "+
 		"and %s were left out. Of %d drops, %s were left out. A program runs again only after a difference, "+
-		"so more results could vary. The code had %d aborts, and restored %d records after %d lost disks.",
+		"so more results could vary. The code had %d aborts, and restored %d records of stores on disk.",
 		t.programs, t.runs, t.results, share(t.whole, t.results), share(t.corrected, t.results),
 		share(t.partly, t.results), share(t.results-t.whole-t.partly-t.corrected, t.results),
-		t.drops, share(t.variedDrops, t.drops), t.aborts, t.restored, t.lostDisks)
+		t.drops, share(t.variedDrops, t.drops), t.aborts, t.restored)
 }

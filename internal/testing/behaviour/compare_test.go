@@ -129,9 +129,9 @@ func (c *comparison) deviates(a aspect, o *programs.Outcome) bool {
 	return a.of(o) != a.of(c.release[0]) && !c.varies(a)
 }
 
-// isAboutAsQuick reports whether a median delay is at most one and a half times that of the release.
-// Five milliseconds more allow for the delays of requests, where the median is near zero. If only
-// one run has the delay, something did not happen in the other, such as the calls of Peek.
+// isAboutAsQuick reports whether a median delay is at most one and a half times that of the
+// release. Five milliseconds more allow for the delays of requests, where the median is near zero.
+// If only one run has the delay, something did not happen in the other, such as the calls of Peek.
 func isAboutAsQuick(o, released *programs.Outcome, of string) bool {
 	delay, isMeasured := o.Delays[of]
 	usual, wasMeasured := released.Delays[of]

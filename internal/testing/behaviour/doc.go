@@ -13,7 +13,8 @@
 // shows in the committed results.
 //
 // The family steady has a minute of light traffic, under both guarantees. There, the median delay
-// of each output, of a caller and of a Peek may be at most one and a half times that of the release.
+// of each output, of a caller and of a Peek may be at most one and a half times that of the
+// release.
 //
 // Each of these is an aspect. While most runs of this code differ in an aspect, both builds run
 // again, with other delays of their requests. If the runs of the release then differ among

@@ -19,7 +19,7 @@ func (p *program) drawFailures() {
 	r := rand.New(rand.NewPCG(p.Seed, 78))
 	p.HasAborts, p.LosesDisk = r.IntN(3) == 0, r.IntN(3) == 0
 	if p.HasAborts {
-		p.Story += "\nevery second transaction is aborted"
+		p.Story += "\ntransactions are aborted"
 	}
 	if p.LosesDisk {
 		// In the middle, there is state to restore, and there are records left that need it.
@@ -28,16 +28,23 @@ func (p *program) drawFailures() {
 	}
 }
 
-// abortEverySecond makes the broker refuse the offsets of every second transaction of each worker.
-// So nearly every record is rolled back once in each task that it reaches. A single abort would hit
-// only the operators that happen to have work in that moment, and others in each run.
-func (r *run) abortEverySecond(cluster *kfake.Cluster) {
+// abortTransactions makes the broker refuse the offsets of every second transaction of each worker.
+// So most records are rolled back once in each task that they reach. A single abort would hit only
+// the operators that happen to have work in that moment, and others in each run.
+//
+// Some programs have hundreds of transactions, and would take several times as long. So after the
+// first ones, only every tenth is aborted.
+func (r *run) abortTransactions(cluster *kfake.Cluster) {
+	const firstOnes = 40
 	commits := make(map[string]int) // by transactional id; only the broker's goroutine uses it
 	cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.TransactionAbortable, Count: -1,
 		When: func(request kmsg.Request) bool {
 			id := request.(*kmsg.TxnOffsetCommitRequest).TransactionalID
 			commits[id]++
+			if commits[id] > firstOnes {
+				return commits[id]%10 == 1
+			}
 			return commits[id]%2 == 1
 		},
 	})

@@ -30,7 +30,10 @@ type Outcome struct {
 	// were restored after the loss of the disk. They show that the failures have happened, and are not
 	// compared.
 	Aborts, RestoredAfterLoss int64
-	// Endings says how each start has ended. Errors has their texts, which a release may change.
+	// FailedCalls counts the calls of the caller that have returned an error.
+	FailedCalls int
+	// Endings says how each start has ended. Errors has their texts and those of failed calls, which a
+	// release may change.
 	Endings, Errors []string
 }
 
@@ -73,13 +76,21 @@ func (o *observer) noteDelay(of string, delay time.Duration) {
 	o.delays[of] = append(o.delays[of], delay)
 }
 
-// noteResponse notes the response to a call that began at sentAt, as a result of the topic "caller".
-// An error counts without its text, which a release may change.
+// noteResponse notes the response to a call that began at sentAt, as a result of the topic
+// "caller". An error counts without its text, which a release may change.
 func (o *observer) noteResponse(sentAt time.Time, response string, err error) {
 	if err != nil {
 		response = "an error"
+		o.noteFailedCall(err)
 	}
 	o.noteResult(&kgo.Record{Topic: "caller", Value: []byte(response), Timestamp: sentAt})
+}
+
+func (o *observer) noteFailedCall(err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.seen.FailedCalls++
+	o.seen.Errors = append(o.seen.Errors, fmt.Sprintf("%.300q", err))
 }
 
 func (o *observer) noteResult(r *kgo.Record) {

@@ -36,6 +36,7 @@ type Description struct {
 	// HasAborts says that transactions are aborted. LosesDisk says that the instance starts once more,
 	// without its state directory.
 	HasAborts, LosesDisk bool
+	HasOnlyDiskStores    bool
 	// Service names the topology of a program whose delays are measured. It is empty for the others.
 	Service       string
 	IsAtLeastOnce bool

@@ -99,7 +99,7 @@ func (r *run) startBroker() error {
 		return err
 	}
 	if r.HasAborts {
-		r.abortEverySecond(cluster)
+		r.abortTransactions(cluster)
 	}
 	client := func(options ...kgo.Opt) (*kgo.Client, error) {
 		return kgo.NewClient(append(options, kgo.SeedBrokers(broker), kgo.Dialer(r.network.DialContext),

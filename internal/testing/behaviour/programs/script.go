@@ -29,7 +29,7 @@ type script struct {
 
 func newScript(p *program, partitions int32, declare func(*topology.Builder)) *script {
 	p.topics = []topicSpec{{"in", partitions, false}, {"rows", partitions, true}, {"out", 1, false}}
-	p.Outputs["out"] = Operators{}
+	p.Outputs["out"], p.HasOnlyDiskStores = Operators{}, true
 	p.Story = fmt.Sprintf("%s, with %d partitions", p.Family, partitions)
 	p.startAt = time.Date(2001, 1, 1, 0, 10, 0, 0, time.UTC)
 	p.declare(func() *topology.Builder {

@@ -187,9 +187,10 @@ func closingRecords(p *program, r *rand.Rand) {
 
 // badRecords has a record that cannot be decoded, and one at which a function panics.
 func badRecords(p *program, r *rand.Rand) {
-	policies := map[string]topology.Policy{"the default": {}, "skip": topology.Skip,
+	policies := map[string]topology.Policy{"the default": {}, "stop": topology.Stop, "skip": topology.Skip,
 		"dead": topology.DeadLetter("dead")}
-	onDecode, onProcess := oneOf(r, "the default", "skip", "dead", "dead"), oneOf(r, "the default", "skip", "dead")
+	onDecode := oneOf(r, "the default", "stop", "skip", "dead", "dead", "dead")
+	onProcess := oneOf(r, "the default", "stop", "skip", "skip", "dead", "dead")
 	s := newScript(p, 1, func(b *topology.Builder) {
 		b.Stream(topology.NewTopic("in", serde.String(), serde.JSON[int]())).
 			MapValues(func(n int) string { return fmt.Sprint(100 / n) }).
