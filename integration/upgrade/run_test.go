@@ -30,6 +30,7 @@ type run struct {
 	fail context.CancelCauseFunc
 
 	atLeastOnce bool
+	formats     []string // see useRegistry
 	instances   []*instance
 	builds      [everystate.Steps][]string // that may have processed a step
 	unfinished  []int                      // the steps that were sent, and not awaited

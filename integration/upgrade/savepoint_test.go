@@ -55,7 +55,7 @@ func TestSavepoints(t *testing.T) {
 			r := &run{Driver: everystate.NewDriver(ctx, t, c.Name(t), kgo.SeedBrokers(c.Seeds()...)), t: t,
 				ctx: ctx, fail: fail, args: []string{"-brokers", strings.Join(c.Seeds(), ",")}}
 			g := &growth{r, binary, t.TempDir(), kadm.NewClient(c.Client(t)), rand.New(rand.NewPCG(*seed, 0)), kills}
-			g.useRegistry()
+			g.useRegistry("96d1b14")
 			g.Recreate(4, append(everystate.Inputs, "out")...)
 			g.Produce(g.Spread(-1))
 			body(g)

@@ -29,6 +29,9 @@ const tooOld = "598abfd"
 // oldestMember is the oldest release with which main shares a group. Only the latest is promised.
 const oldestMember = "0fb7daf8"
 
+// firstOrdered is the oldest release that can share a group with Ordered.
+const firstOrdered = "c69c8e81"
+
 // upgradeCase is a way from a release to main. body gets the binaries of both.
 type upgradeCase struct {
 	release, name string
@@ -83,7 +86,7 @@ func (c upgradeCase) run(t *testing.T, main string) {
 	r := newRun(t, kafka.Shared(t).Name(t), c.scope, c.atLeastOnce)
 	hasRegistry := c.release != everystate.Releases[0] && c.scope.HasBase()
 	if hasRegistry {
-		r.useRegistry()
+		r.useRegistry(c.release)
 	}
 	c.body(r, old, main)
 	got := r.Output()
@@ -123,6 +126,10 @@ func rollingCases() []upgradeCase {
 		}},
 		{oldestMember, "one-group", both, false, (*run).oneGroup},
 		{oldestMember, "rollback", both, false, (*run).rollBack},
+		{firstOrdered, "one-group", both, false, (*run).oneGroup},
+		{firstOrdered, "rollback", both, false, (*run).rollBack},
+		{firstOrdered, "one-group-with-Ordered", everystate.TradesOnly, false, (*run).oneGroup},
+		{firstOrdered, "rollback-with-Ordered", everystate.TradesOnly, false, (*run).rollBack},
 		{tooOld, "rolling-through-0fb7daf8", both, false, func(r *run, old, main string) {
 			r.rollThrough(old, buildRelease(r.t, "0fb7daf8"), main)
 		}},
