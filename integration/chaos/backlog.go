@@ -64,7 +64,7 @@ func Backlog(ctx context.Context, o Options) (c Comparison, err error) {
 // writeBacklog gives all partitions about as many sales. Those of partition 0 come before all
 // others.
 func (r *run) writeBacklog() error {
-	if err := Create(r.ctx, r.adm, r.job, r.Partitions, r.Replicas); err != nil {
+	if err := Create(r.ctx, r.adm, r.Seeds, r.job, r.Partitions, r.Replicas); err != nil {
 		return err
 	}
 	sales, partitions := r.job.Inputs()[0], int(r.Partitions)

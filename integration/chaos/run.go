@@ -152,7 +152,7 @@ func Run(ctx context.Context, o Options) (c Comparison, err error) {
 
 // prepare creates the topics and starts the first instances.
 func (r *run) prepare() error {
-	if err := Create(r.ctx, r.adm, r.job, r.Partitions, r.Replicas); err != nil {
+	if err := Create(r.ctx, r.adm, r.Seeds, r.job, r.Partitions, r.Replicas); err != nil {
 		return err
 	}
 	if err := produceAll(r.ctx, r.client, r.job.First()); err != nil {
@@ -176,8 +176,9 @@ func (r *run) start() error {
 	return r.fleet.settled(time.Minute)
 }
 
-// Create creates the topics of a job. They keep their records for ever.
-func Create(ctx context.Context, adm *kadm.Client, j Job, partitions int32, replicas int16) error {
+// Create creates the topics of a job. They keep their records for ever. It waits until the brokers
+// at seeds know them, or an instance could end because its topics do not exist.
+func Create(ctx context.Context, adm *kadm.Client, seeds []string, j Job, partitions int32, replicas int16) error {
 	names := j.Inputs()
 	for output := range j.Outputs() {
 		names = append(names, output)
@@ -190,7 +191,7 @@ func Create(ctx context.Context, adm *kadm.Client, j Job, partitions int32, repl
 	if err != nil {
 		return fmt.Errorf("create topics %v: %w", names, err)
 	}
-	return nil
+	return kafka.AwaitTopics(ctx, seeds, partitions, names...)
 }
 
 func (r *run) say(format string, args ...any) {

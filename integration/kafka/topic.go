@@ -30,6 +30,16 @@ func (c *Cluster) CreateTopics(ctx context.Context, partitions int32, topics ...
 	if err != nil {
 		return fmt.Errorf("create topics %v: %w", topics, err)
 	}
+	return AwaitTopics(ctx, c.up(), partitions, topics...)
+}
+
+// AwaitTopics waits until each of some nodes knows new topics, and a leader of each partition.
+func AwaitTopics(ctx context.Context, nodes []string, partitions int32, topics ...string) error {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(nodes...))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
 		t := kmsg.NewMetadataRequestTopic()

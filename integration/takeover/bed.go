@@ -52,7 +52,7 @@ func (b *Bed) Make(ctx context.Context, job string) (err error) {
 		return err
 	}
 	b.adm = kadm.NewClient(b.client)
-	return chaos.Create(ctx, b.adm, b.job, partitions, -1)
+	return chaos.Create(ctx, b.adm, b.Seeds, b.job, partitions, -1)
 }
 
 // Close kills what runs.
