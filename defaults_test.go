@@ -1,33 +1,12 @@
 package kolk
 
 import (
-	"math"
-	"runtime"
 	"runtime/debug"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/testing/cgrouptest"
 	"github.com/kolkstreams/kolk/internal/testing/defaults"
 )
-
-// enterMachine makes the defaults of Workers and Memory independent of the machine that runs the
-// test. It has 16 CPUs. A limit of zero means none.
-func enterMachine(t *testing.T, memoryLimit int64, cpuLimit int) {
-	dir := t.TempDir()
-	err := cgrouptest.Write(dir, memoryLimit, cpuLimit)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv(cgrouptest.Env, dir)
-	t.Setenv("GOMEMLIMIT", "")
-	t.Setenv("GOMAXPROCS", "")
-	goLimit := debug.SetMemoryLimit(math.MaxInt64)
-	procs := runtime.GOMAXPROCS(16)
-	t.Cleanup(func() {
-		debug.SetMemoryLimit(goLimit)
-		runtime.GOMAXPROCS(procs)
-	})
-}
 
 func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 	top, err := counting().Build()
@@ -43,7 +22,7 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 		return app.config
 	}
 	var list defaults.List
-	enterMachine(t, 0, 0)
+	cgrouptest.Enter(t, 0, 0)
 	list.AddFields("Config", filled(Config{}))
 	list.AddFields("with AtLeastOnce, Config", filled(Config{Guarantee: AtLeastOnce}))
 	list.Add("with an InstanceID, Config.SessionTimeout", filled(Config{InstanceID: "a"}).SessionTimeout)
@@ -51,7 +30,7 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 	debug.SetMemoryLimit(4 << 30)
 	list.Add("with a GOMEMLIMIT of 4 GiB, Config.Memory", filled(Config{}).Memory)
 
-	enterMachine(t, 256<<20, 4)
+	cgrouptest.Enter(t, 256<<20, 4)
 	contained := filled(Config{})
 	list.Add("in a container with 256 MiB and 4 CPUs, Config.Memory", contained.Memory)
 	list.Add("in a container with 256 MiB and 4 CPUs, Config.Workers", contained.Workers)

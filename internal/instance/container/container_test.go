@@ -3,7 +3,6 @@ package container_test
 import (
 	"fmt"
 	"math"
-	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -56,27 +55,12 @@ func TestDetect(t *testing.T) {
 }
 
 // enter puts the process into a container on a node with 16 cores.
-func enter(t *testing.T, memory int64, cpus int) {
-	dir := t.TempDir()
-	if err := cgrouptest.Write(dir, memory, cpus); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv(cgrouptest.Env, dir)
-	t.Setenv("GOMEMLIMIT", "")
-	t.Setenv("GOMAXPROCS", "")
-	limit, procs := debug.SetMemoryLimit(math.MaxInt64), runtime.GOMAXPROCS(16)
-	t.Cleanup(func() {
-		debug.SetMemoryLimit(limit)
-		runtime.GOMAXPROCS(procs)
-	})
-}
-
 func TestLimitsOnlyLowerTheDefaults(t *testing.T) {
 	for _, c := range []struct {
 		limit, stores int64
 		cpus, workers int
 	}{{0, 512, 0, 16}, {8192, 512, 32, 16}, {1024, 256, 1, 1}, {256, 64, 0, 8}, {64, 16, 4, 2}} {
-		enter(t, c.limit*mib, c.cpus)
+		cgrouptest.Enter(t, c.limit*mib, c.cpus)
 		f := container.New(0, 0)
 		if f.Stores() != c.stores*mib || f.Workers() != c.workers || debug.SetMemoryLimit(-1) != math.MaxInt64 {
 			t.Errorf("%+v: %d bytes, %d workers, Go's limit %d", c, f.Stores(), f.Workers(), debug.SetMemoryLimit(-1))
@@ -89,7 +73,7 @@ func TestLimitsOnlyLowerTheDefaults(t *testing.T) {
 }
 
 func TestChoicesOfTheProgramStay(t *testing.T) {
-	enter(t, 256*mib, 1)
+	cgrouptest.Enter(t, 256*mib, 1)
 	t.Setenv("GOMEMLIMIT", "off")
 	if container.LimitGo(); debug.SetMemoryLimit(600*mib) != math.MaxInt64 {
 		t.Error("GOMEMLIMIT=off was overridden")
@@ -107,7 +91,7 @@ func TestChoicesOfTheProgramStay(t *testing.T) {
 
 func TestNoticeNamesALimitThatIsEnough(t *testing.T) {
 	many := container.Load{Tasks: 2000, Stateful: 2000, OnDisk: 2000}
-	enter(t, 256*mib, 0)
+	cgrouptest.Enter(t, 256*mib, 0)
 	if n := container.New(0, 0).Notice(container.Load{Tasks: 8, Stateful: 8, OnDisk: 8}); n.Problem != "" {
 		t.Errorf("few tasks: %s", n.Problem)
 	}
@@ -116,7 +100,7 @@ func TestNoticeNamesALimitThatIsEnough(t *testing.T) {
 		t.Fatal(err)
 	}
 	for limit, isSmall := range map[int64]bool{enough: false, enough - 16: true} {
-		enter(t, limit*mib, 0)
+		cgrouptest.Enter(t, limit*mib, 0)
 		if n := container.New(0, 0).Notice(many); (n.Problem != "") != isSmall {
 			t.Errorf("%d of %d MiB: %q", limit, enough, n.Problem)
 		}
@@ -125,7 +109,7 @@ func TestNoticeNamesALimitThatIsEnough(t *testing.T) {
 
 func TestSmallContainerLeavesEnoughForVerbs(t *testing.T) {
 	for limit, want := range map[int64]int64{0: 512, 128: 96, 192: 128, 512: 256, 8192: 512} {
-		enter(t, limit*mib, 1)
+		cgrouptest.Enter(t, limit*mib, 1)
 		if f := container.New(0, 0); f.Command() != want*mib {
 			t.Errorf("%d MiB: a verb has %d bytes", limit, f.Command())
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/instance/container"
+	"github.com/kolkstreams/kolk/internal/testing/cgrouptest"
 )
 
 func TestGoLimitThatRaisesDefaultsHasANotice(t *testing.T) {
@@ -21,7 +22,7 @@ func TestGoLimitThatRaisesDefaultsHasANotice(t *testing.T) {
 		{512, 0, 0, ""},
 	} {
 		t.Run("", func(t *testing.T) {
-			enter(t, c.limit*mib, 0)
+			cgrouptest.Enter(t, c.limit*mib, 0)
 			if c.goLimit > 0 {
 				debug.SetMemoryLimit(c.goLimit * mib)
 			}
