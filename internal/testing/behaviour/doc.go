@@ -8,6 +8,11 @@
 // all input has; the values in any order; the last value; the number of records; and when they
 // came. For each node and reason: the dropped records. For each start: whether Run ended by itself.
 //
+// Each of these is an aspect. While most runs of this code differ in an aspect, both builds run
+// again, with other delays of their requests. If the runs of the release then differ among
+// themselves, the aspect is left out, and the test prints that share. An aspect that still differs
+// after 20 runs of each fails the test. So a change that shows in a minority of runs can pass.
+//
 // A third of the programs run with aborted transactions, and a third lose their disk and restore.
 // Both builds get the same failures, so a part of a task that is not rolled back or not restored
 // shows in the committed results.
@@ -15,11 +20,6 @@
 // The family steady has a minute of light traffic, under both guarantees. There, the median delay
 // of each output, of a caller and of a Peek may be at most one and a half times that of the
 // release.
-//
-// Each of these is an aspect. While most runs of this code differ in an aspect, both builds run
-// again, with other delays of their requests. If the runs of the release then differ among
-// themselves, the aspect is left out, and the test prints that share. An aspect that still differs
-// after 20 runs of each fails the test. So a change that shows in a minority of runs can pass.
 //
 // # After a failure
 //
