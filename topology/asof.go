@@ -86,6 +86,7 @@ func addAsOfJoin[K comparable, V, V2, R any](
 ) (*typedNode[K, R], func(*wiring, engine.Receive[K, V]) engine.Receive[K, V], bool) {
 	b := s.at.b
 	out, ok := addLookupJoin[K, V, V2, R](s, t.Table, what, given, gather(s.at.b, opts))
+	out.run.JoinsAsOf = true
 	if ok && t.rows == nil {
 		out.node.fault("it was given a table without history", "use one that Builder.VersionedTable returned")
 		ok = false

@@ -57,6 +57,13 @@ func (b *Builder) Build() (*Topology, error) {
 	g.ListDownstream()
 	b.awaitRows(g)
 	g.PlanOrder()
+	if b.strict != nil {
+		g.MakeStrict(b.strict)
+		b.refuseMistakes(g)
+	}
+	if len(b.faults) > 0 {
+		return nil, b.faults.sorted()
+	}
 	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates(), b.updatesAsEvents())
 	graph.SetGraph(&t.built, g)
 	b.built = t
@@ -243,6 +250,7 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 	for _, n := range p.nodes {
 		if !slices.Contains(s.Nodes, n.run) {
 			s.Nodes = append(s.Nodes, n.run)
+			n.run.Lookups = nil // a Build that was refused may have set them
 		}
 		n.run.Parents = runs(n)
 		for _, d := range n.lookups {

@@ -12,8 +12,8 @@ import (
 	"github.com/kolkstreams/kolk/store"
 )
 
-// Builder collects the declarations of a topology. Make one with New. Its methods do not panic or
-// return errors: Build reports all mistakes. A Builder is not safe for concurrent use.
+// Builder collects the declarations of a topology. Make one with NewStrict or New. Its methods do
+// not panic or return errors: Build reports all mistakes. A Builder is not safe for concurrent use.
 type Builder struct {
 	nodes    []*node
 	names    map[string]*node
@@ -34,6 +34,7 @@ type Builder struct {
 
 	defaultsToJSON bool
 	isOrdered      bool
+	strict         *graph.Strict // nil with New
 }
 
 type registered struct {
@@ -41,7 +42,8 @@ type registered struct {
 	place string
 }
 
-// New returns an empty Builder.
+// New returns an empty Builder with the defaults of Kafka Streams: records are processed as they
+// arrive, and windows have no grace period. Prefer NewStrict, unless you want that behaviour.
 func New() *Builder {
 	return &Builder{
 		names: make(map[string]*node), numbered: make(map[string]bool), defaults: make(map[reflect.Type]registered),

@@ -50,3 +50,25 @@ func ExampleTopic_LoadFirst() {
 	fmt.Println(d.Output(seen).Map())
 	// Output: map[u1:Anna at /cart]
 }
+
+// An order waits for a price that is still on its way to Kafka.
+func ExampleNewStrict() {
+	prices := topology.NewTopic("prices", serde.String(), serde.String())
+	orders := topology.NewTopic("orders", serde.String(), serde.String())
+	bills := topology.NewTopic("bills", serde.String(), serde.String())
+
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until its record is in Kafka
+	b.Stream(orders).
+		JoinTable(b.Table("prices", prices, store.FiniteKeys(1000)), func(_, price string) string { return price }).
+		To(bills)
+
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.MaxIdle(2*time.Second))
+	d.Input(prices).SendAt(d.At(0), "tea", "2.00")
+	d.Input(orders).SendAt(d.At(10*time.Second), "tea", "a cup")
+	d.Advance(time.Second)
+	d.Input(prices).SendAt(d.At(9*time.Second), "tea", "2.50") // it reaches Kafka after the order
+	d.Advance(5 * time.Second)
+	fmt.Println(d.Output(bills).Map())
+	// Output: map[tea:2.50]
+}

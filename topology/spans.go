@@ -3,6 +3,7 @@ package topology
 import (
 	"fmt"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
@@ -19,9 +20,17 @@ type spans struct {
 	isSliced bool // the store has slices: see Sliced
 }
 
-func (b *Builder) windows(w window.Spec) *spans { return &spans{spec: w, w: span.Of(w)} }
+func (b *Builder) windows(w window.Spec) *spans {
+	if !span.Of(w).HasGrace() {
+		w = w.Grace(b.strict.Grace())
+	}
+	return &spans{spec: w, w: span.Of(w)}
+}
 
 func (b *Builder) sessions(w window.SessionSpec) *spans {
+	if !span.OfSessions(w).HasGrace() {
+		w = w.Grace(b.strict.Grace())
+	}
 	return &spans{sessions: w, s: span.OfSessions(w), session: true}
 }
 
@@ -67,6 +76,15 @@ func (x *spans) String() string {
 		return x.s.String()
 	}
 	return x.w.String()
+}
+
+// describe sets what the graph knows of the windows of an aggregation.
+func (x *spans) describe(n *graph.Node) {
+	grace := x.w.Grace() + x.s.Grace()
+	n.Grace = grace + x.s.Gap()
+	if !x.w.IsRegrouped() {
+		n.Windows = &graph.Windows{Grace: grace, MissesSilently: x.session}
+	}
 }
 
 // closing returns how far stream time must pass the end of a window until the window is closed, in

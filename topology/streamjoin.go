@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -212,6 +213,9 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 		b.faults.add(len(b.nodes), j.name, problem, nameRemedy, o.place)
 		return false
 	}
+	if !j.spec.HasGrace() {
+		j.spec = j.spec.WithGrace(b.strict.Grace())
+	}
 	// If the right stream is missing or belongs to another Builder, sameBuilder reports the fault
 	// below.
 	isForeign := right == nil || right.at.b != b
@@ -244,6 +248,8 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 	fromLeft.nullKeys, fromRight.nullKeys = j.keepLeft, j.keepRight
 	inLeft.main, inRight.main, fromLeft.main, fromRight.main = out, out, out, out
 	inLeft.run.Grace, inRight.run.Grace = j.spec.Grace(), j.spec.Grace()
+	windows := &graph.Windows{Grace: j.spec.Grace(), MissesSilently: true}
+	inLeft.run.Windows, inRight.run.Windows = windows, windows
 	inLeft.uses(stores.left.decl)
 	inRight.uses(stores.right.decl)
 	fromLeft.reads(stores.right.decl)

@@ -3,11 +3,12 @@ package topology
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 )
 
-// SkipUnchanged leaves out the updates that do not change their row. Call MapValues first, to
-// reduce each row to the fields that matter downstream.
+// SkipUnchanged leaves out the updates that do not change their row. To reduce each row to the
+// fields that matter downstream, write MapValues(f).Stored(name).SkipUnchanged().
 //
 // It has no store of its own, but needs the old values of rows. So a table from a topic or a
 // stream, and the result of a foreign-key join, are then stored, as for Changes.
@@ -35,6 +36,8 @@ import (
 // update send it, call Stored before SkipUnchanged from the start, or deploy without SkipUnchanged.
 //
 // Build rejects SkipUnchanged on a VersionedTable, and JoinTableWithin or Stored on its result.
+// With NewStrict, it also rejects it after a function that is not Stored, and before a GroupBy
+// whose aggregate has a TTL.
 func (t Table[K, V]) SkipUnchanged(opts ...NodeOption) Table[K, V] {
 	if t.t == nil {
 		return t
@@ -61,11 +64,25 @@ func (t *tableInfo) attachSkipUnchanged(from, out *outlet) {
 		t.checkSkipUnchanged()
 		// A buffer hides that an update is a replayed dead letter, whose old value was never sent.
 		t.node.run.HasUnsureOld = t.isDelayed()
+		if !t.isDelayed() { // else it compares with what it has itself sent
+			t.node.run.RecomputedBy = t.parent.unstoredFunction()
+		}
 		for _, base := range t.bases() {
 			base.sends.compared = base
 			base.sends.run.HasUnsureOld = base.mayChangeSilently()
 		}
 	})
+}
+
+// unstoredFunction returns the nearest node that computes the old rows of t anew, or nil.
+func (t *tableInfo) unstoredFunction() *graph.Node {
+	for t.skipsUnchanged {
+		t = t.parent
+	}
+	if t.stored() || t.parent == nil && t.sides == nil {
+		return nil
+	}
+	return t.node.run
 }
 
 // checkSkipUnchanged reports the operators that need every update of t.

@@ -58,7 +58,8 @@ func windowTableOf[K comparable, V any](
 	at *typedNode[window.Key[K], operator.Change[V]], key codec[K], value codec[V], rows *windowStore[K, V],
 ) *windowTable[K, V] {
 	t := newWindowTable(at, key, value, rows.spans, tableInfo{rows: rows.storeRef, isAlwaysStored: true})
-	t.kept.rows, at.run.Grace = rows, rows.spans.w.Grace()+rows.spans.s.Gap()+rows.spans.s.Grace()
+	t.kept.rows = rows
+	rows.spans.describe(at.run)
 	t.info.lag.deletes = rows.spans.s.Gap()
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {

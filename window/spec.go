@@ -71,7 +71,8 @@ func Yearly(loc *time.Location) Spec { return spec(span.NewDated(span.Year, loc,
 func (s Spec) Offset(d time.Duration) Spec { return spec(span.Of(s).WithOffset(d)) }
 
 // Grace sets how long a window stays open for late records: it closes when stream time passes its
-// end by d. The default is zero. Records for a closed window are dropped and counted as "late".
+// end by d. The default is that of topology.NewStrict, or else zero. Records for a closed window
+// are dropped and counted as "late".
 func (s Spec) Grace(d time.Duration) Spec { return spec(span.Of(s).WithGrace(d)) }
 
 // Retain keeps each window readable until stream time is d past its start. The default is also the
@@ -91,7 +92,7 @@ type SessionSpec struct{ sessions }
 func Sessions(gap time.Duration) SessionSpec { return SessionSpec{span.NewSessions(gap).Hook()} }
 
 // Grace sets how long a session stays open for late records: it closes when stream time passes its
-// end by more than the gap plus d. The default is zero.
+// end by more than the gap plus d. The default is that of topology.NewStrict, or else zero.
 func (s SessionSpec) Grace(d time.Duration) SessionSpec {
 	return SessionSpec{span.OfSessions(s).WithGrace(d).Hook()}
 }
@@ -137,7 +138,7 @@ func (j JoinSpec) After(d time.Duration) JoinSpec {
 }
 
 // Grace sets how much longer a left or outer join waits for a late partner before it sends a record
-// as unmatched. The default is zero.
+// as unmatched. The default is that of topology.NewStrict, or else zero.
 func (j JoinSpec) Grace(d time.Duration) JoinSpec {
 	return JoinSpec{span.OfJoin(j).WithGrace(d).Hook()}
 }

@@ -25,6 +25,8 @@ type Graph struct {
 	Notices []notice.Notice
 	// IsOrdered is set if tasks take their records as from one log: see topology.Builder.Ordered.
 	IsOrdered bool
+	// Strict is nil unless the topology is of topology.NewStrict.
+	Strict *Strict
 }
 
 // Sub is a sub-topology: nodes that are connected without a topic between them. A task runs a Sub
@@ -130,7 +132,13 @@ type Input struct {
 	IsCaptured bool
 	// Linked is set for a user's topic that has a watermark: see Graph.LinkTopics.
 	Linked bool
+	// DropsWrongDates is set if MaxAhead also goes by the Kafka timestamps: see order.Lookahead.
+	DropsWrongDates bool
+	// Deadlines are set only with Ordered.
+	Deadlines []Deadline
 	InputOrder
+
+	origins []string // see Origins
 }
 
 // Output is a topic that a sub-topology writes.
@@ -166,12 +174,16 @@ type Node struct {
 	// Grace is how long after its end a window or session of the node's store closes, in ms. For a
 	// node that buffers records, it is how far they may be behind.
 	Grace int64
+	// Windows is nil unless the node puts records into windows that have a grace period.
+	Windows *Windows
 	// Parents are the nodes of the same sub-topology that send records to this node.
 	Parents []*Node
 	// OnError is the policy for records that fail here. The zero Policy means the application's.
 	OnError Policy
 	// OnDrop are the policies for records that are dropped here.
 	OnDrop []DropRule
+	// ExpectsNoDrops is set in a topology of NewStrict: see IsUnexpected.
+	ExpectsNoDrops bool
 	// Stores are the names of the stores that a user's processor may open.
 	Stores []string
 	// Globals are the names of the global tables that the node reads.
@@ -196,6 +208,9 @@ type Node struct {
 	Waits int64
 	// TimesOutAfter is how long a pattern that ends with an absence holds a match, in ms; else 0.
 	TimesOutAfter int64
+	// RecomputedBy is set for a SkipUnchanged if it gets its old values from a function upstream, and
+	// not from a store.
+	RecomputedBy *Node
 	// Rows is the table for whose rows the records of the node wait. With GetsUpdates, it is the last
 	// of Parents.
 	Rows *Node

@@ -54,8 +54,14 @@ const (
 type lookUp struct {
 	node          *Node
 	stream, table []*Node
+	store         string
+	writers       []*Node // of the store
 	isVersioned   bool
 }
+
+// readsHistory reports whether the node finds the rows of a record's time in any order. A processor
+// with a versioned store is taken to do so.
+func (x *lookUp) readsHistory() bool { return x.node.JoinsAsOf || x.isVersioned && x.node.IsProcessor }
 
 func (f *Flow) lookUps() (all []lookUp) {
 	for _, n := range f.Nodes {
@@ -71,7 +77,7 @@ func (f *Flow) lookUps() (all []lookUp) {
 			if len(writers) == 0 {
 				continue
 			}
-			x := lookUp{node: n, stream: f.Upstream(nil, parents...),
+			x := lookUp{node: n, stream: f.Upstream(nil, parents...), store: store, writers: writers,
 				isVersioned: f.StoreOf(writers[0]).Layout.Form == state.ByVersion}
 			x.table = slices.DeleteFunc(f.Upstream(nil, writers...), func(m *Node) bool { return slices.Contains(x.stream, m) })
 			all = append(all, x)
@@ -109,8 +115,11 @@ func (g *Graph) PlanOrder() {
 		f.findDelays()
 		for _, x := range lookUps {
 			f.findLoads(x)
+			f.findJoinDeadlines(x)
 		}
+		f.findGraceDeadlines()
 	}
+	f.findOrigins()
 	for _, x := range lookUps {
 		f.awaitLoad(x)
 	}
@@ -158,15 +167,12 @@ func (f *Flow) findDelays() {
 // delayOf returns why an operator may send results after those of later records, and the nodes that
 // these results reach.
 func (f *Flow) delayOf(n *Node) (d Delay, reached []*Node) {
-	hasTimers := slices.ContainsFunc(f.Sub[n].Stores, func(d *state.Decl) bool {
-		return d.Kind == collection.TimersKind && slices.Contains(n.Stores, d.Name)
-	})
 	hasExpiringMembers := func(m *Node) bool {
 		return m.Sends != Updates && slices.Contains(n.Together, m.WrittenStore) && f.StoreOf(m).TTL > 0
 	}
 	var stops func(*Node) bool
 	switch {
-	case hasTimers:
+	case f.hasKeyedTimers(n):
 		d = ByTimers
 	case n.IsProcessor:
 		d = MaybeTimers
@@ -190,6 +196,12 @@ func (f *Flow) delayOf(n *Node) (d Delay, reached []*Node) {
 	return d, reached
 }
 
+func (f *Flow) hasKeyedTimers(n *Node) bool {
+	return slices.ContainsFunc(f.Sub[n].Stores, func(d *state.Decl) bool {
+		return d.Kind == collection.TimersKind && slices.Contains(n.Stores, d.Name)
+	})
+}
+
 // ReachOfTimers returns, for each node whose keyed timers or TTL send results, the nodes that may
 // send these results or what follows from them.
 func (g *Graph) ReachOfTimers() map[*Node][]*Node {
@@ -207,17 +219,28 @@ func (f *Flow) findLoads(x lookUp) {
 	if x.isVersioned { // it finds rows by their times in any order
 		return
 	}
-	isTimed := slices.ContainsFunc(f.inputsAmong(x.stream), func(in *Input) bool { return in.HasOwnTime })
-	rows := slices.DeleteFunc(slices.Clone(x.table), func(n *Node) bool { return !n.ReplacesRows })
-	for _, in := range f.inputsAmong(f.Upstream(nil, rows...)) {
+	isTimed := f.hasTimedStream(x)
+	for _, in := range f.tableSources(x) {
 		switch {
-		case in.HasUpstream() || !slices.Contains(x.table, in.Node):
 		case isTimed && !in.HasOwnTime:
 			in.Load = max(in.Load, LoadsUntimed)
 		case in.IsCaptured:
 			in.Load = max(in.Load, LoadsSnapshot)
 		}
 	}
+}
+
+func (f *Flow) hasTimedStream(x lookUp) bool {
+	return slices.ContainsFunc(f.inputsAmong(x.stream), func(in *Input) bool { return in.HasOwnTime })
+}
+
+// tableSources returns the users' topics whose records become the rows that a node looks up. Those
+// that are only aggregated are not among them.
+func (f *Flow) tableSources(x lookUp) []*Input {
+	rows := slices.DeleteFunc(slices.Clone(x.table), func(n *Node) bool { return !n.ReplacesRows })
+	return slices.DeleteFunc(f.inputsAmong(f.Upstream(nil, rows...)), func(in *Input) bool {
+		return in.HasUpstream() || !slices.Contains(x.table, in.Node)
+	})
 }
 
 // awaitLoad makes a stream wait for loaded rows that pass a repartition topic which is not sorted.

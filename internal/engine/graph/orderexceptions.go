@@ -24,7 +24,48 @@ type OrderException struct {
 
 // OrderExceptions returns an exception for each node whose results depend on an order that Ordered
 // does not decide, or on the results of such a node. Nodes without state are left out.
-func (g *Graph) OrderExceptions() (all []OrderException) {
+func (g *Graph) OrderExceptions() []OrderException {
+	return g.orderExceptions(func(OrderException) bool { return true })
+}
+
+// AdvisedExceptions is OrderExceptions without those that the user need not or cannot act on.
+func (g *Graph) AdvisedExceptions() []OrderException {
+	f := NewFlow(Parents, g.Subs...)
+	return g.orderExceptions(func(x OrderException) bool {
+		switch isDelay := x.Why == HeldResults || x.Why == PeriodicTimers; {
+		case !isDelay:
+			return true
+		case x.Node.JoinsAsOf: // it finds the row of a result's time, whenever that result comes
+			return false
+		case g.Strict == nil:
+			return true
+		}
+		// The comment of topology.NewStrict lists punctuators and the functions of windows instead,
+		// because the graph cannot tell whether they matter.
+		aggregatesWindows := x.Node.Windows != nil && x.Node.Sends == Updates
+		return x.Why == HeldResults && !aggregatesWindows && !f.getsOnlySorted(x)
+	})
+}
+
+// getsOnlySorted reports whether the cause of an exception is an InOrder in the node's own task,
+// whose records meet nothing else on their way or at the node. Their order is what InOrder is for.
+func (f *Flow) getsOnlySorted(x OrderException) bool {
+	n := x.Node
+	between := f.Upstream(func(m *Node) bool { return m == x.Cause }, n)
+	if !x.Cause.Sorts() || !slices.Contains(between, x.Cause) || len(f.inputsAmong(between)) > 0 {
+		return false
+	}
+	for _, d := range f.Sub[n].Stores {
+		isUsed := n.writes(d.Name) || slices.Contains(n.Lookups, d.Name)
+		isShared := slices.ContainsFunc(f.Writers[d.Name], func(m *Node) bool { return !slices.Contains(between, m) })
+		if isUsed && (d.TTL > 0 || isShared) {
+			return false
+		}
+	}
+	return true
+}
+
+func (g *Graph) orderExceptions(counts func(OrderException) bool) (all []OrderException) {
 	f := NewFlow(Parents|Repartitions|Rereads, g.Subs...)
 	shared := NewFlow(Parents|Repartitions|Rereads|SharedStores, g.Subs...)
 	isAnyOrder := func(n *Node) bool { return n.Order == AnyOrder }
@@ -35,8 +76,11 @@ func (g *Graph) OrderExceptions() (all []OrderException) {
 			reached = append(reached, f.expiringFor(reached)...)
 		}
 		for _, n := range shared.Downstream(nil, slices.DeleteFunc(reached, isAnyOrder)...) {
-			if old, ok := found[n]; !isAnyOrder(n) && (!ok || why < old.Why) {
-				found[n] = OrderException{n, why, cause}
+			x := OrderException{n, why, cause}
+			old, isFound := found[n]
+			isWorse := !isFound || why < old.Why
+			if !isAnyOrder(n) && isWorse && counts(x) {
+				found[n] = x
 			}
 		}
 	}

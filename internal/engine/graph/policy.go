@@ -2,6 +2,7 @@ package graph
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -52,3 +53,27 @@ type DropRule struct {
 // Lossy are the reasons to which a DropRule without reasons applies. Records dropped for these
 // reasons are usually lost by mistake.
 var Lossy = []string{"late", "expired", "ahead", "null_key", "null_value", "no_time"}
+
+// DropPolicy returns the policy for the records that a node drops for a reason, and whether the
+// user has declared it.
+func (n *Node) DropPolicy(reason string) (p Policy, isDeclared bool) {
+	p = Policy{Kind: Skip}
+	for _, rule := range n.OnDrop {
+		reasons := rule.Reasons
+		if len(reasons) == 0 {
+			reasons = Lossy
+		}
+		if slices.Contains(reasons, reason) {
+			p, isDeclared = rule.Policy, true
+		}
+	}
+	return p, isDeclared
+}
+
+// IsUnexpected reports whether a single record that a node loses for a reason deserves a notice.
+// That is so if its time was wrong for the topology, and the user has not planned for that.
+func (n *Node) IsUnexpected(reason string) bool {
+	_, isPlanned := n.DropPolicy(reason)
+	isForTime := reason == "late" || reason == "expired" || reason == "ahead"
+	return n.ExpectsNoDrops && isForTime && !isPlanned
+}

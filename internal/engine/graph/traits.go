@@ -35,6 +35,8 @@ type Traits struct {
 	Splits bool
 	// LooksUpRows is set if the node joins events with the rows that a table has at the moment.
 	LooksUpRows bool
+	// JoinsAsOf is set too if it finds the rows that were valid at the times of the events instead.
+	JoinsAsOf bool
 	// ReplacesRows is set if each record becomes the row of its key. NeedsWholeTopic is set too if the
 	// topic of the records is a table, which cannot be read from a later offset.
 	ReplacesRows, NeedsWholeTopic bool

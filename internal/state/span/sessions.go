@@ -12,6 +12,7 @@ type Sessions struct {
 	declared bool
 	retains  bool // Retain was called
 	limits   bool // MaxLength was called
+	hasGrace bool // WithGrace was called
 	gap      time.Duration
 	grace    time.Duration
 	retain   time.Duration
@@ -22,7 +23,10 @@ type Sessions struct {
 func NewSessions(gap time.Duration) Sessions { return Sessions{declared: true, gap: gap} }
 
 // WithGrace returns a copy with another grace.
-func (s Sessions) WithGrace(d time.Duration) Sessions { s.grace = d; return s }
+func (s Sessions) WithGrace(d time.Duration) Sessions { s.grace, s.hasGrace = d, true; return s }
+
+// HasGrace reports whether a grace was declared, which may be zero.
+func (s Sessions) HasGrace() bool { return s.hasGrace }
 
 // WithRetention returns a copy with another retention.
 func (s Sessions) WithRetention(d time.Duration) Sessions { s.retain, s.retains = d, true; return s }
@@ -87,6 +91,7 @@ func (s Sessions) String() string { return trimmings(s.Shape(), s.grace, s.retai
 // Join is the content of a window.JoinSpec. It is comparable.
 type Join struct {
 	declared             bool
+	hasGrace             bool // WithGrace was called
 	before, after, grace time.Duration
 }
 
@@ -102,7 +107,10 @@ func (j Join) WithBefore(d time.Duration) Join { j.before = d; return j }
 func (j Join) WithAfter(d time.Duration) Join { j.after = d; return j }
 
 // WithGrace returns a copy with another grace.
-func (j Join) WithGrace(d time.Duration) Join { j.grace = d; return j }
+func (j Join) WithGrace(d time.Duration) Join { j.grace, j.hasGrace = d, true; return j }
+
+// HasGrace reports whether a grace was declared, which may be zero.
+func (j Join) HasGrace() bool { return j.hasGrace }
 
 // Before returns how much older the right record may be than the left one, in ms. If the result is
 // negative, the right record must be younger by at least this time.

@@ -38,6 +38,7 @@ type Windows struct {
 	kind     Kind
 	retains  bool // Retain was called
 	isAgain  bool // see Regrouped
+	hasGrace bool // WithGrace was called
 	calendar *Calendar
 	size     time.Duration
 	advance  time.Duration
@@ -60,7 +61,10 @@ func NewDated(unit Unit, loc *time.Location, first time.Weekday) Windows {
 }
 
 // WithGrace returns a copy with another grace.
-func (w Windows) WithGrace(d time.Duration) Windows { w.grace = d; return w }
+func (w Windows) WithGrace(d time.Duration) Windows { w.grace, w.hasGrace = d, true; return w }
+
+// HasGrace reports whether a grace was declared, which may be zero.
+func (w Windows) HasGrace() bool { return w.hasGrace }
 
 // WithRetention returns a copy with another retention.
 func (w Windows) WithRetention(d time.Duration) Windows { w.retain, w.retains = d, true; return w }
@@ -291,6 +295,6 @@ func trimmings(shape string, grace, retain time.Duration, retains bool) string {
 // Bare returns the windows without grace and retention. If two results are equal, the windows have
 // the same starts and ends.
 func (w Windows) Bare() Windows {
-	w.grace, w.retain, w.retains, w.isAgain = 0, 0, false, false
+	w.grace, w.retain, w.retains, w.isAgain, w.hasGrace = 0, 0, false, false, false
 	return w
 }

@@ -1,0 +1,138 @@
+package graph
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Mistake is a shape that is known to give wrong results. Build refuses it in a topology of
+// NewStrict, and plan warns of it in any other. Shapes that are only doubtful are OrderExceptions.
+type Mistake struct {
+	Node            *Node
+	Problem, Remedy string
+}
+
+// Mistakes returns those of the graph.
+func (g *Graph) Mistakes() (all []Mistake) {
+	f := NewFlow(Parents|Repartitions, g.Subs...)
+	for _, x := range f.lookUps() {
+		all = slices.Concat(all, f.delayedLookUp(x), f.untimedTables(x))
+	}
+	for _, n := range f.Nodes {
+		switch {
+		case f.aggregatesWithTTL(n):
+			all = append(all, f.delayedExpiry(n)...)
+		case n.ComparesRows:
+			all = slices.Concat(all, recomputedOldValue(n), f.skippedRenewals(n))
+		}
+	}
+	return all
+}
+
+// delayer names the first of some nodes that always sends results later than their event time. It
+// is empty if there is none.
+func delayer(nodes []*Node) string {
+	for _, n := range nodes {
+		switch at := path.Base(n.Place); {
+		case n.Sorts():
+			return "the InOrder at " + at
+		case n.Sends == Finals:
+			return "the Final at " + at
+		case n.TimesOutAfter > 0:
+			return "the timeout of the Sequence at " + at
+		}
+	}
+	return ""
+}
+
+// delayedLookUp finds a join whose table moves on while the records wait upstream.
+func (f *Flow) delayedLookUp(x lookUp) []Mistake {
+	cause := delayer(Walk(f.senders, f.senders(x.node)...))
+	if cause == "" || !x.node.LooksUpRows || x.readsHistory() {
+		return nil
+	}
+	return []Mistake{{x.node,
+		fmt.Sprintf("its records wait for %s, so they would find rows of %s that are newer than they are", cause, x.store),
+		fmt.Sprintf("join before that operator, or write table := b.VersionedTable(%q, topic, bound, history), "+
+			"and join with JoinAsOf(table, f) or LeftJoinAsOf(table, f)", x.store)}}
+}
+
+// untimedTables finds the tables whose Kafka timestamps do not say since when their rows hold.
+func (f *Flow) untimedTables(x lookUp) (all []Mistake) {
+	const orLoadFirst = "; or write topic.LoadFirst(), which gives old records today's rows"
+	for _, in := range f.tableSources(x) {
+		switch table := in.Origins()[0]; {
+		case in.HasOwnTime || in.Load == LoadsAll:
+		case in.IsCaptured:
+			all = append(all, Mistake{x.node,
+				fmt.Sprintf("the Debezium topic %s has no TimedBy, so its rows would have the time at which the connector "+
+					"sent them, and records would miss the changes from just before them", table),
+				"take the time of the change from the database: write topic.TimedBy(func(_ K, c debezium.Change[Row]) " +
+					"time.Time { return c.Time })" + orLoadFirst})
+		case f.hasTimedStream(x):
+			all = append(all, Mistake{x.node,
+				fmt.Sprintf("its stream has TimedBy and the table's topic %s has none, so records would not find the rows "+
+					"that were valid at their event time", table),
+				"say when each row changed: write topic.TimedBy(func(_ K, row V) time.Time { return row.UpdatedAt })" +
+					orLoadFirst})
+		}
+	}
+	return all
+}
+
+// aggregatesWithTTL reports whether a node is an aggregation whose entries have a TTL.
+func (f *Flow) aggregatesWithTTL(n *Node) bool {
+	isAggregate := n.Sends == Updates && n.Order == RecordOrder && !n.ReplacesRows && len(n.Lookups) == 0
+	hasTTL := func(d *state.Decl) bool { return d.TTL > 0 && slices.Contains(n.Together, d.Name) }
+	return isAggregate && slices.ContainsFunc(f.Sub[n].Stores, hasTTL)
+}
+
+// delayedExpiry finds an aggregate that gets held records through a repartition topic. In a backlog
+// its clock stays behind them, so nothing expires.
+func (f *Flow) delayedExpiry(n *Node) []Mistake {
+	var topics []*Node
+	for _, in := range f.inputsAmong(Walk(f.senders, n)) {
+		if in.Repartition {
+			topics = append(topics, in.Node)
+		}
+	}
+	cause := delayer(Walk(f.senders, topics...))
+	if cause == "" {
+		return nil
+	}
+	return []Mistake{{n,
+		fmt.Sprintf("its records wait for %s and then pass a repartition topic, so in a backlog its TTL would not end, "+
+			"and an aggregate would continue where it should restart", cause),
+		"aggregate before that operator, or write Sessions(window.Sessions(ttl)) before the aggregation, " +
+			"in place of the TTL"}}
+}
+
+// recomputedOldValue finds a SkipUnchanged that compares with a value which it may never have sent.
+func recomputedOldValue(n *Node) []Mistake {
+	if n.RecomputedBy == nil {
+		return nil
+	}
+	return []Mistake{{n,
+		fmt.Sprintf("the function at %s is not stored, so after a deploy that changes it, SkipUnchanged would take "+
+			"its new results for unchanged, and never send them", path.Base(n.RecomputedBy.Place)),
+		`write Stored("name").SkipUnchanged()`}}
+}
+
+// skippedRenewals finds a SkipUnchanged whose rows would stop renewing the TTL of their groups. An
+// aggregation of the table's Stream is meant to see only the changes.
+func (f *Flow) skippedRenewals(n *Node) []Mistake {
+	isStream := func(m *Node) bool { return m.Sends == EachUpdate && !m.GroupsRows }
+	downstream := f.Downstream(isStream, n)
+	i := slices.IndexFunc(downstream, f.aggregatesWithTTL)
+	if i < 0 {
+		return nil
+	}
+	return []Mistake{{n,
+		fmt.Sprintf("a skipped update does not renew the TTL of the aggregate %s, which would expire while its rows "+
+			"still exist", downstream[i].Label()),
+		"skip after the aggregation: write table.GroupBy(f).Count(name, bound).SkipUnchanged(), or likewise with " +
+			"Reduce and Aggregate"}}
+}

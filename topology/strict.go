@@ -1,0 +1,79 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// NewStrict returns an empty Builder with safe defaults. maxDelay is the longest time from an event
+// until its record is in Kafka: count the batching, retries and transactions of your slowest
+// producer, such as a connector.
+//
+//	b := topology.NewStrict(2 * time.Second)
+//
+// If your producers keep to that delay, you get the same results live, after an outage and in a
+// replay. A slower producer that can change a result fires the alert for wrong results, and so does
+// the first record that is dropped as late, expired or ahead, unless the operator has an OnDrop for
+// it. Build refuses shapes that are known to give wrong results, and says what to write instead.
+//
+// The cost is latency. A join with a quiet table waits for maxDelay, and so does a read with a
+// token. Final results and the unmatched records of left joins wait a minute more. Zero suits a
+// service that writes all its inputs itself, with Send.
+//
+// # Defaults
+//
+// Explicit settings win, including Grace(0). The command plan prints the values.
+//
+//   - The topology is Ordered, and kolk.Config.MaxIdle is maxDelay.
+//   - kolk.Config.MaxAhead is a minute. A record that is dated further ahead of its Kafka timestamp
+//     is dropped in a backlog too, unless the records around it show that timestamps mean nothing.
+//   - Windows, sessions and joins of streams have a grace period of maxDelay plus a minute.
+//   - New internal topics get at least the replication factor of the inputs, and their
+//     min.insync.replicas if the brokers allow it.
+//
+// Package topologytest takes the order and the grace period, but MaxIdle and MaxAhead only from its
+// options. An application can switch between New and NewStrict by a rolling deploy, and keeps its
+// state.
+//
+// # Limits
+//
+// In these cases a result can be wrong without the alert:
+//
+//   - A partition is out of order by less than maxDelay, and the topology does not allow for that.
+//     Windows do. In place of JoinTable use JoinAsOf, and put InOrder before a processor.
+//   - Compaction has removed old rows of a joined table. plan and the start name such a table.
+//   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable or
+//     functions of yours depend on its order. Nothing remembers that its key's timer has fired or
+//     that its entry has expired.
+//   - A slow row replaces an older one within the wait of JoinTableWithin, or a record is slow by
+//     less than half a second.
+//   - A clock is ahead by less than MaxAhead, or a Kafka timestamp is as wrong as its date.
+//   - A tombstone under TimedBy has no time of its own, so kolk guesses its place. A row that says
+//     "deleted" has one.
+//   - plan names the operator in a line that begins with "Order:". Punctuators are not covered
+//     either, nor is a window function that depends on order downstream of an operator that waits.
+//   - An instance is killed before Prometheus has scraped its notice.
+func NewStrict(maxDelay time.Duration) *Builder {
+	b := New()
+	if maxDelay < 0 || maxDelay > longestDelay {
+		b.faults.add(0, "NewStrict", fmt.Sprintf("the delay is %v", maxDelay),
+			"give the longest time from an event until its record is in Kafka, from zero to a year", caller())
+		maxDelay = 0 // else each window would report its grace period too
+	}
+	roundedUp := (maxDelay + time.Millisecond - 1).Truncate(time.Millisecond)
+	b.isOrdered, b.strict = true, &graph.Strict{MaxDelay: roundedUp}
+	return b
+}
+
+const longestDelay = 366 * 24 * time.Hour
+
+// refuseMistakes reports the shapes that are known to give wrong results as faults.
+func (b *Builder) refuseMistakes(g *graph.Graph) {
+	for _, m := range g.Mistakes() {
+		at := slices.IndexFunc(b.nodes, func(n *node) bool { return n.run == m.Node })
+		b.faults.add(at, m.Node.Label(), m.Problem, m.Remedy, m.Node.Place)
+	}
+}
