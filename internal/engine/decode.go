@@ -31,7 +31,16 @@ func (t *Task) decodeWithTime(i int, r *Record) (e input.EventTime, ok bool) {
 	if e.Behind.HasSeenRecords() { // the reader has another record now
 		_, ok = t.decode(i, r)
 	}
+	if ok && e.Behind.IsWrongDate() {
+		t.dropAhead(i)
+		return e, false
+	}
 	return e, ok
+}
+
+// dropAhead drops the record that has just been decoded.
+func (t *Task) dropAhead(i int) {
+	t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
 }
 
 // decode is Reader.Decode with the checks of the task.
@@ -47,7 +56,7 @@ func (t *Task) decode(i int, r *Record) (at int64, ok bool) {
 	at, ok = s.reader.Decode(r)
 	t.isDecoding = false
 	if ok && t.exceedsMaxAhead(i, at) {
-		t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
+		t.dropAhead(i)
 		return at, false
 	}
 	return at, ok
@@ -70,14 +79,19 @@ func (t *Task) peekTime(i int, r *Record) (at int64, err error) {
 // peekAt tells the queues what time a record past the limit of a pause will have.
 func (t *Task) peekAt(i int, r *Record) {
 	at, err := t.peekTime(i, r)
-	switch {
-	case err != nil: // it fails in its turn, and a corrected build may give it any time
+	if err != nil { // it fails in its turn, and a corrected build may give it any time
 		t.queues.CutAtLastPlace(i)
-	case at < 0:
-		t.queues.SkipUnpeeked(i)
-	default:
-		t.queues.CutAt(i, t.eventTime(i, at))
+		return
 	}
+	var e input.EventTime
+	if at >= 0 {
+		e = t.eventTime(i, at)
+	}
+	if at < 0 || e.Behind.IsWrongDate() { // it will be dropped
+		t.queues.SkipUnpeeked(i)
+		return
+	}
+	t.queues.CutAt(i, e)
 }
 
 // beginDecoding makes a record of an input the current one.

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +28,8 @@ type Counter struct {
 	maxLateness  int64  // see Loss.MaxLateness
 	endedAt      int64  // see Loss.EndedAt
 	followsNudge bool   // see Loss.FollowsNudge
+
+	from *graph.Input // see Loss.Input
 
 	open meta.Lost // the part of records that belongs to the open transaction
 
@@ -66,15 +67,7 @@ func (t *Context) Counter(n *graph.Node, reason string) *Counter {
 			c.recordsIn = &w.records
 		}
 		if n != nil {
-			for _, rule := range n.OnDrop {
-				reasons := rule.Reasons
-				if len(reasons) == 0 {
-					reasons = graph.Lossy
-				}
-				if slices.Contains(reasons, reason) {
-					c.policy = rule.Policy
-				}
-			}
+			c.policy, _ = n.DropPolicy(reason)
 		}
 		t.counters[key] = c
 	}
@@ -109,6 +102,9 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 	}
 	c.maxLateness = max(c.maxLateness, t.streamTime-r.Time)
 	c.followsNudge = c.followsNudge || t.task().isNudgedPast(r.Time)
+	if r.Input >= 0 {
+		c.from = t.Sub.Inputs[r.Input]
+	}
 	if r.Time < *t.ending.goal {
 		c.endedAt = *t.ending.goal
 	}

@@ -24,6 +24,10 @@ type Loss struct {
 	// EndedAt is the event time to which the end of the input has advanced the task, in ms, if an
 	// earlier record was lost since the last call of Losses; else 0.
 	EndedAt int64
+	// Input had the last record that was dropped. It may be nil.
+	Input *graph.Input
+	// HasMaxAhead is set if the task drops records that are dated ahead.
+	HasMaxAhead bool
 }
 
 // Losses returns the losses of all operators, in no particular order. It includes operators that
@@ -35,6 +39,7 @@ func (t *Task) Losses() []Loss {
 			out = append(out, Loss{
 				Node: c.Node, Reason: c.Reason, RecordsIn: t.totalRecordsIn(c.Node), Lost: c.records, MaxLateness: c.maxLateness,
 				WasNudged: t.NudgedTo() >= 0, EndedAt: c.endedAt, FollowsNudge: c.followsNudge,
+				Input: c.from, HasMaxAhead: t.env.MaxAhead > 0,
 			})
 			c.maxLateness, c.endedAt, c.followsNudge = 0, 0, false
 		}

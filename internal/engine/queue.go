@@ -51,7 +51,7 @@ type source struct {
 
 func newQueues(sub *graph.Sub, partition int32, env *Env) *input.Queues {
 	return input.New(input.Config{App: env.App, Sub: sub, Partition: partition, Plan: env.Plan, MaxIdle: env.MaxIdle,
-		CloseIdle: env.CloseIdle, AheadRecords: env.AheadRecords, HasOldEnds: env.HasOldEnds,
+		MaxAhead: env.MaxAhead, CloseIdle: env.CloseIdle, AheadRecords: env.AheadRecords, HasOldEnds: env.HasOldEnds,
 		KeepsAborted: env.KeepsAborted, IsReplay: env.IsReplay, ScratchDir: env.ScratchDir})
 }
 

@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // ReplayHeader has the ID of the letter in a replayed record.
-const ReplayHeader = "kolk.replay"
+const ReplayHeader = input.ReplayHeader
 
 // ReentryHeader is the last header of a replayed dead letter that is meant for one node.
 //

@@ -112,6 +112,8 @@ var (
 // Records.
 var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any partner.
+	// With `NewStrict`, one record that is `late`, `expired` or `ahead` is enough, unless the operator
+	// has an `OnDrop` for it.
 	// Subject: `operator totals (main.go:31), reason late`
 	// See: errors.md#dropped-records
 	Dropped = defineWrong("dropped", Warning)
@@ -140,8 +142,10 @@ var (
 	// See: event-time.md#the-notice-order
 	Order = defineWrong("order", Info)
 	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names a
-	// `MaxIdle` that would have covered them, and stays until the task reopens.
-	// Subject: `order of input orders/3`
+	// `MaxIdle` that would have covered them, and stays until the task reopens. With `NewStrict`, only
+	// records count that can have changed a join or a session. Or kolk has guessed the time of a
+	// tombstone, which fires no alert.
+	// Subject: `order of input orders/3`, `tombstones of input prices/3`
 	// See: time-settings.md#a-slow-producer
 	OutOfOrder = defineWrong("out-of-order", Info)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
@@ -325,7 +329,8 @@ var (
 	// `processed records of repartition topics`
 	Retention = define("retention", Warning)
 	// The brokers ignore `min.compaction.lag.ms`, so a restored versioned store may lack old versions.
-	// Every start has the notice.
+	// Or, with `NewStrict`, compaction can remove rows of a joined table that old records need, which
+	// fires no alert. Every start has the notice.
 	// Subject: `compaction of <topic>`
 	// See: requirements.md#hosted-and-kafka-compatible-brokers
 	LostVersions = defineWrong("lost-versions", Info)

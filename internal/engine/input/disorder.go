@@ -21,6 +21,8 @@ type disorder struct {
 	behind     int64 // see OutOfOrder
 	mostBehind int64 // see MostOutOfOrder
 	neededIdle int64 // see NeededMaxIdle
+	guessed    int64 // see MostGuessed
+	overdue    Overdue
 }
 
 // noteDisorder is called when the head of a queue is taken, before takePlace. It has the argument
@@ -42,13 +44,21 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	if s.IsWatermark() {
 		taken.latest = max(taken.latest, s.Time)
 	}
-	// The results of clocks have no path. They come late by design, and no MaxIdle changes that.
-	mayBeOfClock := q.in.Delay != graph.NoDelay && s.Path == 0
+	// The results of clocks come late by design, and no MaxIdle changes that.
+	mayBeOfClock := q.in.Delay != graph.NoDelay && s.HasNoSource()
 	passed := max(taken.latest, reached)
 	// A record dated ahead takes the last, maybe old, place of its partition. It is not slow.
 	isDatedAhead := !q.time.HasOtherClock && q.time.At > s.Time && (!q.in.Repartition || q.time.At >= passed)
-	if !mayBeOfClock && !isDatedAhead && s.Time >= 0 && s.Time < passed {
-		q.neededIdle = max(q.neededIdle, qs.idleToCover(s, passed))
+	mayBeSlow := !mayBeOfClock && !isDatedAhead && s.Time >= 0
+	if mayBeSlow && s.Time < passed {
+		q.neededIdle = max(q.neededIdle, qs.idleToCover(s.Time, passed))
+	}
+	// Records lose their order in a user's topic that the topology writes itself, and plan says so.
+	if mayBeSlow && len(q.in.Deadlines) > 0 && !q.in.Linked {
+		qs.checkDeadlines(q, passed, isOvertaken)
+	}
+	if q.time.HasOtherClock && q.in.HasRows && s.Time >= 0 {
+		q.guessed = max(q.guessed, q.time.At-s.Time)
 	}
 	if q.in.Delay != graph.NoDelay || s.Time < 0 {
 		return false
@@ -65,14 +75,15 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 // liveWithin is by how many ms a task may be behind the wall clock for its input to count as live.
 const liveWithin = 60_000
 
-// idleToCover returns a MaxIdle with which a late record would have come before the task passed it.
-func (qs *Queues) idleToCover(late *order.Stamp, passed int64) int64 {
-	needed := passed - late.Time + max(qs.config.MaxIdle, 0)
+// idleToCover returns a MaxIdle with which a record of some time would have come before the task
+// passed it.
+func (qs *Queues) idleToCover(late, passed int64) int64 {
+	needed := passed - late + max(qs.config.MaxIdle, 0)
 	wall := qs.waits.now + qs.waits.toWall
 	if wall-passed > liveWithin { // in an import or after a downtime, its age says nothing
 		return needed
 	}
-	return max(needed, wall-late.Time-qs.waits.waited)
+	return max(needed, wall-late-qs.waits.waited)
 }
 
 // NeededMaxIdle returns a MaxIdle, in ms, that would have covered all records of an input which a
@@ -85,3 +96,7 @@ func (qs *Queues) OutOfOrder(input int) int64 { return qs.all[input].behind }
 
 // MostOutOfOrder returns how far the records of OutOfOrder were behind at most, in milliseconds.
 func (qs *Queues) MostOutOfOrder(input int) int64 { return qs.all[input].mostBehind }
+
+// MostGuessed returns by how many ms a tombstone of a joined table has gone before its Kafka
+// timestamp, at most: see tombstone.go of package order.
+func (qs *Queues) MostGuessed(input int) int64 { return qs.all[input].guessed }

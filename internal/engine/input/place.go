@@ -26,6 +26,7 @@ func (t EventTime) Of(r *Record) order.Times {
 type placing struct {
 	rank      uint64 // see order.Place.Source
 	isOrdered bool
+	maxAhead  int64
 	// hasTurns is set if the records go through order.Source. Without Ordered, that is only needed
 	// for tombstones.
 	hasTurns, weighsTombstones bool
@@ -40,7 +41,7 @@ type placing struct {
 
 func newPlacing(c *Config, in *graph.Input) placing {
 	p := placing{rank: uint64(in.Rank) << 32, stamp: order.Unordered(), isOrdered: c.Plan.IsOneLog(),
-		weighsTombstones: weighsTombstones(c, in)}
+		maxAhead: c.MaxAhead, weighsTombstones: weighsTombstones(c, in)}
 	if in.IsMatch() {
 		p.rank |= uint64(meta.NameHash(in.Name))
 	}
@@ -98,7 +99,8 @@ func (q *queue) turnOf(r *Record, t EventTime) order.Turn {
 }
 
 func (q *queue) rules(t EventTime) order.Rules {
-	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows, IsOrdered: q.isOrdered}
+	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows, IsOrdered: q.isOrdered,
+		DropsWrongDates: q.in.DropsWrongDates, MaxAhead: q.maxAhead}
 }
 
 // HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.

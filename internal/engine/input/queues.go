@@ -19,6 +19,7 @@ type Config struct {
 	Plan      *progress.Plan
 
 	MaxIdle, CloseIdle int64
+	MaxAhead           int64
 	AheadRecords       int64
 	HasOldEnds         bool
 	KeepsAborted       bool

@@ -22,6 +22,8 @@ type Remarks struct {
 	Unjoined int64
 	// Predates keeps the result of PredatesWrites once the task has committed Writes.
 	Predates bool
+	// MaxDelay is the argument of topology.NewStrict, in ms. It is absent with topology.New.
+	MaxDelay Number
 }
 
 // PredatesWrites reports whether the tasks behind some offsets ran before they first named their
@@ -48,7 +50,7 @@ type Lost struct {
 }
 
 // The tags of the fields.
-const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag = 3, 5, 7, 9, 11
+const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag, maxDelayTag = 3, 5, 7, 9, 11, 17
 
 func (r Remarks) append(b []byte) []byte {
 	var writes, lost, unjoined []byte
@@ -66,6 +68,9 @@ func (r Remarks) append(b []byte) []byte {
 	b = appendField(appendField(b, chosenTag, r.Chosen.encode()), unjoinedTag, unjoined)
 	if r.Predates {
 		b = appendField(b, predatesTag, []byte{1})
+	}
+	if r.MaxDelay.IsSet {
+		b = appendField(b, maxDelayTag, binary.AppendVarint(nil, r.MaxDelay.Value))
 	}
 	return b
 }

@@ -18,6 +18,14 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // A row that is looked up keeps its time, because it may be announced early. At an earlier place,
 // joins would find it before it holds, and it would take the clocks of its task to its time.
 //
+// With Rules.DropsWrongDates, a record or row that is dated more than MaxAhead past its timestamp
+// is dropped, as it would have been live. One of its neighbours must show that timestamps mean
+// something here:
+//
+//   - The record before it is plausible, and has an earlier timestamp. This covers a device that
+//     uploads many wrong dates at once, and the last record of a quiet partition.
+//   - The next plausible record is earlier than the date, as in the table above.
+//
 // Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
 
 const (
@@ -33,7 +41,11 @@ type Behind struct {
 	hasWitness bool
 	seen       uint8
 	isOpen     bool
+	isWrong    bool
 }
+
+// IsWrongDate reports whether the record is to be dropped as "ahead".
+func (b Behind) IsWrongDate() bool { return b.isWrong }
 
 // IsOpen reports whether a further record of the partition may change the turn.
 func (b Behind) IsOpen() bool { return b.isOpen }
@@ -47,28 +59,58 @@ type Lookahead struct {
 	of Times
 	// A timestamp is plausible only if it is after this one. A constant one means nothing.
 	writtenAfter int64
+	mayDrop      bool // if the witness is earlier
 }
 
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
 func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
+	isFarAhead := rules.isFarAhead(r)
+	if isFarAhead && s.isPlausibleBefore(r) {
+		return Lookahead{Behind: Behind{isWrong: true}}
+	}
+	mayDrop := isFarAhead && !s.meansNothing(r) && !s.isStampedEarly(r, rules)
 	mayHideRows := !rules.IsOrdered && r.HasOtherClock && s.isInDoubt(r, rules)
 	mayBeWrong := rules.IsOrdered && !rules.HasRows && r.Offset >= s.LoadEnd && s.isSuspect(r, rules)
-	if !mayHideRows && !mayBeWrong {
+	if !mayHideRows && !mayBeWrong && !mayDrop {
 		return Lookahead{}
 	}
-	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: r.Timestamp}
+	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: r.Timestamp, mayDrop: mayDrop}
 	if s.Time >= 0 {
 		l.writtenAfter = min(r.Timestamp, s.written())
 	}
 	return l
 }
 
-// isSuspect reports whether a record is dated ahead of its timestamp. Timestamps mean nothing if
-// the record that has set Time was ahead too, and they have not caught up since.
+// isSuspect reports whether a record is dated ahead of its timestamp.
 func (s *Source) isSuspect(r Times, rules Rules) bool {
-	latest := span.Add(r.Timestamp, Tolerance)
-	meansNothing := s.Skew < -Tolerance && s.Time > latest
-	return r.At > latest && !meansNothing && !rules.isPastWall(r.At, ClockSkew)
+	return r.At > span.Add(r.Timestamp, Tolerance) && !s.meansNothing(r) && !rules.isPastWall(r.At, ClockSkew)
+}
+
+// meansNothing reports whether the record that has set Time was ahead of its timestamp too, and the
+// timestamps have not caught up since.
+func (s *Source) meansNothing(r Times) bool {
+	return s.Skew < -Tolerance && s.Time > span.Add(r.Timestamp, Tolerance)
+}
+
+// isFarAhead reports whether a record is dated so far past its timestamp that it may be dropped.
+func (r Rules) isFarAhead(t Times) bool {
+	return r.DropsWrongDates && r.MaxAhead > 0 && t.At > span.Add(t.Timestamp, max(r.MaxAhead, Tolerance))
+}
+
+// hasTaken reports whether a record has set Time. A new partition begins with one of two values.
+func (s *Source) hasTaken() bool { return s.Time != Beginning && s.Time != -1 }
+
+// isPlausibleBefore reports whether the record that has set Time was plausible, and was written
+// before r. With equal timestamps, these may be rounded down, as to the hour.
+func (s *Source) isPlausibleBefore(r Times) bool {
+	return s.hasTaken() && s.Skew >= -Tolerance && s.written() < r.Timestamp
+}
+
+// isStampedEarly reports whether the timestamp of a record is long before that of the record which
+// has set Time. Then the timestamp is what is wrong, as with a producer that takes local time for
+// UTC.
+func (s *Source) isStampedEarly(r Times, rules Rules) bool {
+	return s.hasTaken() && r.Timestamp < s.written()-rules.MaxAhead
 }
 
 // See takes the times of the next record. At is negative if that will be dropped.
@@ -78,6 +120,7 @@ func (l *Lookahead) See(next Times) {
 	isPlausible := next.Timestamp > l.writtenAfter && next.At <= span.Add(next.Timestamp, Tolerance)
 	if hasTime && (isPlausible || l.of.HasOtherClock) {
 		l.witness, l.hasWitness = next.At, true
+		l.isWrong = l.mayDrop && next.At < l.of.At-Tolerance
 	}
 	hasTimeCome := !l.of.HasOtherClock && next.Timestamp >= l.of.At-Tolerance
 	l.isOpen = !l.hasWitness && !hasTimeCome && l.seen < mostBehind

@@ -30,6 +30,10 @@ func (p *Place) Compare(q *Place) int {
 		cmp.Compare(p.Offset, q.Offset), cmp.Compare(p.Path, q.Path))
 }
 
+// HasNoSource reports whether the place is that of a clock's result, or follows from one in a later
+// task, where it has got a path. The first record of the first source looks the same.
+func (p *Place) HasNoSource() bool { return p.Source == 0 && p.Partition == 0 && p.Offset == 0 }
+
 func (p *Place) append(b []byte) []byte {
 	b = binary.AppendVarint(b, p.Time)
 	b = binary.AppendUvarint(b, bits.RotateLeft64(p.Source, 32))

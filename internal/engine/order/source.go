@@ -31,6 +31,9 @@ type Rules struct {
 	HasRows bool  // see graph.InputOrder
 	// IsOrdered is false if the record gets no place, and only the turn of a tombstone matters.
 	IsOrdered bool
+	// DropsWrongDates is that of graph.Input. It needs MaxAhead, in ms.
+	DropsWrongDates bool
+	MaxAhead        int64
 }
 
 // isPastWall reports whether a time is more than some ms past the wall clock.
@@ -61,7 +64,7 @@ func (s *Source) Next(r Times, behind Behind, rules Rules) Turn {
 		return Turn{Time: s.TimeOf(r.Offset, 0), skew: s.Skew}
 	case behind.hasWitness && behind.witness < at-Tolerance:
 		return Turn{Time: s.TimeOf(r.Offset, behind.witness), skew: s.Skew}
-	case behind.isOpen && behind.seen == 0 && s.hasFastClock(r, rules):
+	case behind.isOpen && behind.seen == 0 && !rules.HasRows && s.hasFastClock(r, rules):
 		at = r.Timestamp - s.Skew
 	}
 	// A backdated row says nothing about the delay of its partition.

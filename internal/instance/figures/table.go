@@ -100,6 +100,15 @@ var table = []metric{
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.OutOfOrder), in.Topic, p) })
 		}, "topic", "partition"),
+	counter("kolk_input_overdue_records_total",
+		"Records that took longer than MaxIdle to reach Kafka, and so met a join or a session out of order. Needs Ordered.",
+		func(v *view) {
+			v.eachInput(func(in report.Input, p string) {
+				if in.Overdue >= 0 {
+					v.set(float64(in.Overdue), in.Topic, p)
+				}
+			})
+		}, "topic", "partition"),
 	counter("kolk_input_records_total", "Records that were taken from an input.",
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.Records), in.Topic, p) })

@@ -1,8 +1,10 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -14,6 +16,7 @@ import (
 // Losses makes notices of the records that operators lose. An operator gets a notice if it loses
 // more than a trace of its records, in all tasks of the instance together. Only recent records
 // count. So an old loss does not hide a new one, and the notice ends some time after the loss.
+// Where a loss is unexpected, one record is enough: see graph.Node.IsUnexpected.
 type Losses struct {
 	windows map[lossKey]*lossWindow
 	tasks   map[string]map[lossKey]lossCount // by task: records since the task was opened
@@ -38,11 +41,14 @@ type lossCount struct {
 	wasNudged    bool          // see engine.Loss
 	followsNudge bool          // see engine.Loss
 	endedAt      int64         // see engine.Loss
+	input        *graph.Input  // see engine.Loss
+	hasMaxAhead  bool          // see engine.Loss
 }
 
 func (c lossCount) plus(o lossCount) lossCount {
 	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind), c.wasNudged || o.wasNudged,
-		c.followsNudge || o.followsNudge, max(c.endedAt, o.endedAt)}
+		c.followsNudge || o.followsNudge, max(c.endedAt, o.endedAt), cmp.Or(o.input, c.input),
+		c.hasMaxAhead || o.hasMaxAhead}
 }
 
 // lossWindow counts the records of the current period and of the one before.
@@ -88,8 +94,7 @@ func (c lossCount) matters(goesOn, hasNotice bool) bool {
 var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 	processor.Late: {"came when their time was over",
 		"check whether event times are right; give the operator a longer Grace, or a Deduplicate a longer horizon; " +
-			"raise Config.MaxIdle if a partition gets old records after a pause; " +
-			"set Config.MaxAhead if some records have times in the future"},
+			"raise Config.MaxIdle if a partition gets old records after a pause"},
 	processor.Expired: {"are older than what the store keeps",
 		"check whether event times are right; give the windows a longer Grace, or the table a longer history or TTL"},
 	processor.Ahead: {"have event times further in the future than Config.MaxAhead allows",
@@ -132,12 +137,22 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 		n.Kind = notice.Skipped
 	}
 	why, isLoss := lossReasons[reason]
-	if !isLoss || !c.matters(k.goesOn, hasNotice) {
+	isUnexpected := c.lost > 0 && k.node.IsUnexpected(k.reason)
+	if !isLoss || !isUnexpected && !c.matters(k.goesOn, hasNotice) {
 		return n
 	}
 	c.taken = max(c.taken, c.lost) // a timer can fail more often than records come
 	n.Problem = fmt.Sprintf("%s of the last %d records %s", percent(c.lost, c.taken), c.taken, why.cause)
 	n.Remedy = why.remedy
+	switch {
+	case isUnexpected:
+		n.Problem, n.Remedy = describeUnexpected(reason, c)
+	case reason == processor.Late && !c.hasMaxAhead:
+		n.Remedy += "; set Config.MaxAhead if some records have times in the future"
+	case reason == processor.Late && !k.node.ExpectsNoDrops:
+		n.Remedy += "; if a backlog has records with wrong dates, build the topology with topology.NewStrict, " +
+			"which drops those"
+	}
 	if reason == processor.Late && c.behind > 0 {
 		n.Problem += fmt.Sprintf(", up to %v after the newest", c.behind)
 	}
@@ -153,10 +168,32 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	return n
 }
 
+// describeUnexpected describes the records that a topology of NewStrict has lost for their times.
+func describeUnexpected(reason processor.Reason, c lossCount) (problem, remedy string) {
+	records := fmt.Sprintf("%d of the last %d records", c.lost, c.taken)
+	if c.input != nil {
+		records += ", from " + strings.Join(c.input.Origins(), " or ") + ","
+	}
+	const orAccept = "; to accept that such records are lost, give the operator an OnDrop"
+	switch reason {
+	case processor.Ahead:
+		return records + " had an event time more than MaxAhead past the wall clock or their Kafka timestamp",
+			"put the clock of the producer right, or raise Config.MaxAhead and the grace periods" + orAccept
+	case processor.Expired:
+		return records + " came when the store no longer had their time", lossReasons[reason].remedy + orAccept
+	}
+	return records + " " + lossReasons[reason].cause,
+		"if a producer is that slow, raise the argument of NewStrict; if only some devices are, give the operator a " +
+			"longer Grace, or a Deduplicate a longer horizon" + orAccept
+}
+
 // updateNudgeNotice returns the notice for the first records that a nudge has made late, or its
 // end, if that has changed. A nudge hits rare records, which may never be enough for lossNotice.
 func (w *lossWindow) updateNudgeNotice(k lossKey, c lossCount) []notice.Notice {
 	isDue := processor.Reason(k.reason) == processor.Late && c.followsNudge && !c.matters(k.goesOn, w.hasNotice)
+	if k.node.ExpectsNoDrops { // either lossNotice has the first record, or an OnDrop accepts it
+		isDue = false
+	}
 	if isDue == w.hasNudgeNotice {
 		return nil
 	}
@@ -204,7 +241,7 @@ func (l *Losses) Add(task string, losses []engine.Loss) (changed []notice.Notice
 		c := lossCount{
 			taken: loss.RecordsIn - before[k].taken, lost: loss.Lost - before[k].lost,
 			behind: time.Duration(loss.MaxLateness) * time.Millisecond, wasNudged: loss.WasNudged, endedAt: loss.EndedAt,
-			followsNudge: loss.FollowsNudge,
+			followsNudge: loss.FollowsNudge, input: loss.Input, hasMaxAhead: loss.HasMaxAhead,
 		}
 		before[k] = lossCount{taken: loss.RecordsIn, lost: loss.Lost}
 		w := l.windows[k]

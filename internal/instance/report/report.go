@@ -100,6 +100,7 @@ type Input struct {
 	Time    time.Time // largest event time of the records taken; zero before the first one
 
 	OutOfOrder    int64 // see engine.Task.OutOfOrder
+	Overdue       int64 // see input.Overdue; -1 if the input has no deadline
 	LagsByMaxIdle bool  // see input.Queues.LagsByMaxIdle
 }
 

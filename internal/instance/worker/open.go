@@ -240,7 +240,8 @@ func (o *opener) startInputs() error {
 			return err
 		}
 		o.Start(i, at.Next, end, at.Meta)
-		if at.IsNew || !o.Listed(i, c.Meta) || o.namesFormerOutput(c.Meta.Writes) {
+		hasOldRemarks := o.namesFormerOutput(c.Meta.Writes) || o.HasOtherDelay(i, &c.Meta)
+		if at.IsNew || !o.Listed(i, c.Meta) || hasOldRemarks {
 			o.CommitFirst()
 		}
 		if n := o.MetaSize(i); n > meta.MaxMeta {

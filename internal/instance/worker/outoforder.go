@@ -2,37 +2,110 @@ package worker
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // notableDisorder is far more than live producers usually differ.
 const notableDisorder = time.Minute
 
-// outOfOrderNotices returns a notice for each input whose records came too late for Ordered.
+// outOfOrderNotices returns the notices for the inputs whose records came too late for Ordered.
 func (t *Task) outOfOrderNotices() (all []notice.Notice) {
-	for _, i := range t.inputs {
-		needed := time.Duration(t.Inputs().NeededMaxIdle(i)) * time.Millisecond
-		if needed == 0 {
-			continue
-		}
-		n := notice.Notice{Kind: notice.OutOfOrder, Task: t.id(), Subject: "order of input " + t.partitionName(i)}
-		n.Remedy = fmt.Sprintf("set Config.MaxIdle to at least %v, which would have covered these records",
-			needed.Truncate(time.Second)+time.Second)
-		behind := time.Duration(t.Inputs().MostOutOfOrder(i)) * time.Millisecond
-		switch {
-		case behind >= notableDisorder && len(t.sub.Stores) > 0:
-			n.Problem = fmt.Sprintf("records have reached Kafka up to %v behind those already processed, "+
-				"so their results may differ from a batch", behind.Truncate(time.Second))
-			n.Remedy = "pause the application while you import old records; for a slow producer, " + n.Remedy
-		case t.Env().Plan.FeedsOrder(t.sub.Inputs[i]):
-			n.Problem = "records have reached Kafka after their turn, so their results may differ from a batch"
-			n.IsSlight = true
-		default:
-			continue
-		}
-		all = append(all, n)
+	// A program of topology.New has declared no delay, so any disorder may be right or wrong.
+	describe := t.describeDisorder
+	if t.worker.env.Cluster.Graph.Strict != nil {
+		describe = t.describeOverdue
 	}
-	return all
+	for _, i := range t.inputs {
+		all = append(all, describe(i), t.describeGuess(i))
+	}
+	return slices.DeleteFunc(all, func(n notice.Notice) bool { return n.Problem == "" })
+}
+
+// inputNotice returns a notice about one aspect of an input, without a problem.
+func (t *Task) inputNotice(aspect string, i int) notice.Notice {
+	return notice.Notice{Kind: notice.OutOfOrder, Task: t.id(), Subject: aspect + " of input " + t.partitionName(i)}
+}
+
+// describeDisorder has a problem if the task has passed a record of an input that state depends on.
+func (t *Task) describeDisorder(i int) notice.Notice {
+	n := t.inputNotice("order", i)
+	needed := t.Inputs().NeededMaxIdle(i)
+	if needed == 0 {
+		return n
+	}
+	n.Remedy = fmt.Sprintf("set Config.MaxIdle to at least %v, which would have covered these records", roundUp(needed))
+	behind := time.Duration(t.Inputs().MostOutOfOrder(i)) * time.Millisecond
+	switch {
+	case behind >= notableDisorder && len(t.sub.Stores) > 0:
+		n.Problem = fmt.Sprintf("records have reached Kafka up to %v behind those already processed, "+
+			"so their results may differ from a batch", behind.Truncate(time.Second))
+		n.Remedy = "pause the application while you import old records; for a slow producer, " + n.Remedy
+	case t.Env().Plan.FeedsOrder(t.sub.Inputs[i]):
+		n.Problem = "records have reached Kafka after their turn, so their results may differ from a batch"
+		n.IsSlight = true
+	}
+	return n
+}
+
+// describeOverdue has a problem if a record of an input has broken the declared delay, and has
+// therefore missed a deadline.
+func (t *Task) describeOverdue(i int) notice.Notice {
+	n := t.inputNotice("order", i)
+	x, env := t.Inputs().Overdue(i), t.worker.env
+	if x.Records == 0 {
+		return n
+	}
+	operator := report.OperatorName(x.Deadline.Node)
+	var effect, toSort string
+	switch lag := roundUp(x.Lag); x.Deadline.Kind {
+	case graph.RecordAtJoin:
+		effect = "so they may have found newer rows at " + operator
+		toSort = fmt.Sprintf("use JoinAsOf, with a VersionedTable whose history is at least %v", lag)
+	case graph.RowAtJoin:
+		effect = "so " + operator + " may have joined later records without them"
+		toSort = fmt.Sprintf("use JoinAsOf with a WaitFor of at least %v", lag)
+	case graph.AfterGrace:
+		effect = "so they may have missed their match or session at " + operator
+		toSort = fmt.Sprintf("give the operator a Grace of at least %v", lag)
+	}
+	n.Node = x.Deadline.Node.Name
+	n.Problem = fmt.Sprintf("records of %s have taken up to %v to reach Kafka, and not the declared %v, %s",
+		strings.Join(t.sub.Inputs[i].Origins(), " or "), roundUp(x.NeededIdle), max(env.MaxIdle, 0), effect)
+	if x.Lag > 0 { // a longer delay would end the notice, and leave the results wrong
+		n.Remedy = "they are out of order within their partition, so a longer delay would not help; " + toSort
+		return n
+	}
+	setting := "the argument of NewStrict"
+	if env.MaxIdle != env.Cluster.Graph.Strict.MaxDelay {
+		setting = "Config.MaxIdle"
+	}
+	n.Remedy = fmt.Sprintf("raise %s to at least %v, which would have been enough; if no producer is that slow, "+
+		"look for one whose clock is ahead, or for an import of old records", setting, roundUp(x.NeededIdle))
+	return n
+}
+
+// describeGuess has a problem if a tombstone has gone long before its Kafka timestamp. That is
+// right for every import, so it fires no alert.
+func (t *Task) describeGuess(i int) notice.Notice {
+	n := t.inputNotice("tombstones", i)
+	early := time.Duration(t.Inputs().MostGuessed(i)) * time.Millisecond
+	if early <= notableDisorder {
+		return n
+	}
+	n.IsSlight = true
+	n.Problem = fmt.Sprintf("a tombstone has no event time, so kolk has guessed it from the row before: up to %v before "+
+		"its Kafka timestamp; if that is too early, records of that period have found no row", early.Truncate(time.Second))
+	n.Remedy = "in place of a tombstone, write a row that has its own time and says that it is deleted"
+	return n
+}
+
+// roundUp returns the next whole second after some ms.
+func roundUp(ms int64) time.Duration {
+	return (time.Duration(ms) * time.Millisecond).Truncate(time.Second) + time.Second
 }

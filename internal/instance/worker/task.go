@@ -354,7 +354,10 @@ func (t *Task) report() report.Task {
 	lagsByMaxIdle := !t.Failed() && t.Inputs().LagsByMaxIdle(t.Worker().clock.uptime())
 	for _, i := range t.inputs {
 		in := report.Input{Topic: t.topic(i), Records: t.Inputs().TakenFrom(i), Lag: t.lagInPause(i),
-			OutOfOrder: t.Inputs().OutOfOrder(i), LagsByMaxIdle: lagsByMaxIdle}
+			OutOfOrder: t.Inputs().OutOfOrder(i), Overdue: -1, LagsByMaxIdle: lagsByMaxIdle}
+		if len(t.sub.Inputs[i].Deadlines) > 0 {
+			in.Overdue = t.Inputs().Overdue(i).Records
+		}
 		if at := t.Inputs().PartitionTime(i); at >= 0 {
 			in.Time = time.UnixMilli(at)
 		}

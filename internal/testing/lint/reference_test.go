@@ -130,7 +130,8 @@ func TestErrorsPageListsDropReasons(t *testing.T) {
 func TestErrorsPageListsDeadLetterHeaders(t *testing.T) {
 	header := regexp.MustCompile(`^"((?:__streams\.errors|kolk)\.[a-z._-]+)"$`)
 	var headers []string
-	for _, l := range nodesOf[*ast.BasicLit](t, "internal/engine") {
+	literals := append(nodesOf[*ast.BasicLit](t, "internal/engine"), nodesOf[*ast.BasicLit](t, "internal/engine/input")...)
+	for _, l := range literals {
 		if m := header.FindStringSubmatch(l.Value); m != nil {
 			headers = append(headers, m[1])
 		}

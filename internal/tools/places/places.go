@@ -39,6 +39,7 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 		return nil
 	}
 	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, visit: visit}
+	s.rules.MaxAhead = r.MaxAhead
 	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
 		if err != nil {
@@ -84,6 +85,9 @@ func (s *scan) place(isAtEnd bool) {
 		if look.IsOpen() && !isAtEnd {
 			return
 		}
+		if look.IsWrongDate() {
+			continue
+		}
 		turn := s.source.Next(times, look.Behind, s.rules)
 		s.source.Take(turn)
 		s.isStopped = !s.visit(times.Offset, turn.Time)
@@ -100,7 +104,8 @@ func (s *scan) filled(times order.Times) order.Times {
 
 // Rules returns those by which a task would place a record now.
 func Rules(in *graph.Input) order.Rules {
-	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows, IsOrdered: true}
+	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows, IsOrdered: true,
+		DropsWrongDates: in.DropsWrongDates}
 }
 
 // These stand for the event time of a record that has none. FillTime replaces only noTime.
