@@ -66,6 +66,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 	}
 	g := graph.GraphOf(t).For(c.Application)
 	adaptsCommits := c.CommitEvery == 0
+	c.MaxIdle, c.MaxAhead = g.Strict.Resolve(c.MaxIdle, c.MaxAhead) // commands get theirs from an App too
 	fit := c.fill()
 	if err := c.validate(g); err != nil {
 		return nil, err
@@ -229,7 +230,9 @@ func (a *App) settings() instance.Config {
 			SharedOutputs: slices.Clone(c.SharedOutputs), AllowDroppedFields: c.AllowDroppedFields,
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
-		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys, HTTP: serve.Config(c.HTTP),
+		Internal: cluster.InternalTopics{Replicas: c.InternalTopics.Replicas, Config: c.InternalTopics.Config,
+			FollowsInputs: a.graph.Strict != nil},
+		Standbys: c.Standbys, HTTP: serve.Config(c.HTTP),
 		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.status, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}
 }

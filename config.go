@@ -115,7 +115,8 @@ type Config struct {
 	InternalTopics InternalTopics
 
 	// MaxIdle is how long a task waits for an idle input while another input has records. Waiting
-	// lets the task process the records of all inputs in event-time order.
+	// lets the task process the records of all inputs in event-time order. With topology.NewStrict,
+	// zero means its argument.
 	//
 	// Set MaxIdle if one producer can be behind another, such as a connector that writes a joined
 	// table. Make it longer than that delay. The cost is latency: while an input is idle, the
@@ -145,11 +146,12 @@ type Config struct {
 
 	// MaxAhead drops records whose event time is more than this ahead of the wall clock. Without
 	// it, one producer with a wrong clock can close the windows and expire the state of all others.
-	// Zero, the default, accepts every event time.
+	// Zero means a minute with topology.NewStrict, and otherwise accepts every event time.
 	//
 	// Dropped records are counted under the reason "ahead", and do not move stream time. Use
 	// topology.OnDrop at the source to send them elsewhere. The comparison uses the time of
-	// processing, so a replay can accept a record that was dropped live.
+	// processing, so with topology.New a replay can accept a record that was dropped live. With
+	// NewStrict, a record that is this far ahead of its Kafka timestamp is dropped in a replay too.
 	MaxAhead time.Duration
 
 	// CloseIdle closes the last windows of an idle topic: once no record has come for this long,
@@ -273,7 +275,8 @@ const (
 // checked. If a limit of theirs would lose state, kolk raises it: how long records are kept, or
 // which event times are accepted. kolk alters nothing else.
 type InternalTopics struct {
-	// Replicas is the replication factor. Zero means the broker's default.
+	// Replicas is the replication factor. Zero means the broker's default, and with
+	// topology.NewStrict at least the replication factor of the inputs.
 	Replicas int16
 	// Config is the configuration of all internal topics, such as "min.insync.replicas".
 	// store.Changelog overrides it for one store. New refuses cleanup.policy and

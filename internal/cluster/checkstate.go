@@ -69,6 +69,9 @@ func (c *Cluster) checkState(ctx context.Context, offsets *Offsets, allowMoved b
 			out.Notices = append(out.Notices, *output.IfCompacted)
 		}
 	}
+	if c.Graph.Strict != nil {
+		out.Notices = append(out.Notices, c.shortHistories()...)
+	}
 	return out, nil
 }
 

@@ -83,6 +83,7 @@ type Found struct {
 	Name       string
 	ID         [16]byte
 	Partitions int32
+	Replicas   int16 // of the first partition
 	HasLeaders bool
 	IsDenied   bool // the application may describe the topic, but not read it
 }
@@ -104,6 +105,7 @@ func (c *Cluster) Find(ctx context.Context, names []string) (out []Found, err er
 		if t.Topic != nil && len(t.Partitions) > 0 {
 			out = append(out, Found{Name: *t.Topic, ID: t.TopicID,
 				Partitions: cmp.Or(Pinned(ctx, *t.Topic), int32(len(t.Partitions))),
+				Replicas:   int16(len(t.Partitions[0].Replicas)),
 				HasLeaders: !slices.ContainsFunc(t.Partitions, lacksLeader),
 				IsDenied:   t.AuthorizedOperations&(describe|read) == describe})
 		}

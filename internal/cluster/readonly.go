@@ -11,7 +11,7 @@ func (c *Cluster) ensure(ctx context.Context, specs []changelog.Spec) (changelog
 	if c.IsReadOnly {
 		return changelog.Check(ctx, c.Admin, specs)
 	}
-	return changelog.Ensure(ctx, c.Admin, specs)
+	return c.create(ctx, specs)
 }
 
 // inspectTopics sets Topics and TopicFaults. Operators need to see an application most of all when

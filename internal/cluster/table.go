@@ -33,7 +33,7 @@ func (c *Cluster) Table(topic, content string) Table {
 // Create creates the topic unless it exists, also on a read-only Cluster. It refuses a topic that
 // would lose records.
 func (t *Table) Create(ctx context.Context) error {
-	_, err := changelog.Ensure(ctx, t.c.Admin, []changelog.Spec{t.Spec})
+	_, err := t.c.create(ctx, []changelog.Spec{t.Spec})
 	t.isFound = t.isFound || err == nil
 	return err
 }

@@ -54,6 +54,7 @@ type Topics struct {
 	segments   map[string]int64      // segment.bytes
 	retention  map[string]int64      // see OutputRetention
 	dirty      map[string]float64    // min.cleanable.dirty.ratio
+	lifetimes  map[string]lifetimes
 }
 
 // sizeLimit is the max.message.bytes of a topic; zero if it is not known.
@@ -88,8 +89,8 @@ func newTopics(admin *kadm.Client, app string) *Topics {
 		admin: admin, app: app, logs: make(map[string]Changelog),
 		counts: make(map[string]int32), written: make(map[string]bool), ids: make(map[string][16]byte),
 		unknown: make(map[string]time.Time), tombstones: make(map[string]time.Duration),
-		retention: make(map[string]int64),
-		largest:   make(map[string]int32), times: make(map[string]timeLimits), compacted: make(map[string]bool),
+		retention: make(map[string]int64), lifetimes: make(map[string]lifetimes),
+		largest: make(map[string]int32), times: make(map[string]timeLimits), compacted: make(map[string]bool),
 		stated: make(map[string]sizeLimit), segments: make(map[string]int64), dirty: make(map[string]float64),
 	}
 }
@@ -343,7 +344,7 @@ func (t *Topics) readLimits(ctx context.Context, names ...string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range configs {
-		t.retention[c.Name] = retentionByRecordTime(c.Configs)
+		t.retention[c.Name], t.lifetimes[c.Name] = retentionByRecordTime(c.Configs), lifetimesOf(c.Configs)
 		unlimited := timeLimits{ahead: math.MaxInt64, behind: math.MaxInt64}
 		limits, hasRecordTime := unlimited, true
 		for _, kv := range c.Configs {

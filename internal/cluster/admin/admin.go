@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
@@ -18,6 +19,8 @@ import (
 type Config struct {
 	cluster.Config
 	DeadLetters []string // the topics of the application's error policies; empty names are ignored
+	// MaxIdle and MaxAhead are those of the application, with their defaults.
+	MaxIdle, MaxAhead time.Duration
 }
 
 // Client is a connection to the brokers of an application.

@@ -134,12 +134,13 @@ func (s *session) run(outer context.Context) error {
 }
 
 // ignoreDelays keeps lines of the present time from looking like a slow producer. Results would
-// wait for that, and dev would exit without them.
+// wait for that, and dev would exit without them. They do not wait for the MaxIdle of
+// topology.NewStrict either.
 func ignoreDelays(app *host.Inside) {
 	settings := app.Settings
 	app.Settings = func() instance.Config {
 		c := settings()
-		c.IgnoresDelays = true
+		c.IgnoresDelays, c.MaxIdle = true, 0
 		return c
 	}
 }

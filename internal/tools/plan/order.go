@@ -44,8 +44,8 @@ var loads = [...]string{
 	graph.LoadsAll: "What %s has at the first start is loaded first, because of LoadFirst.",
 }
 
-// describeOrder returns Plan.Order.
-func describeOrder(g *graph.Graph) (lines []string) {
+// DescribeOrder returns Plan.Order.
+func DescribeOrder(g *graph.Graph) (lines []string) {
 	if g.IsOrdered {
 		lines = append(describeExceptions(g), describeLimits(g)...)
 	} else if nodes := g.OrderDependent(); len(nodes) > 0 {
@@ -63,7 +63,7 @@ func describeOrder(g *graph.Graph) (lines []string) {
 func describeExceptions(g *graph.Graph) (lines []string) {
 	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
 	nodes, causes := make(map[string][]*graph.Node), make(map[string][]*graph.Node)
-	for _, x := range g.OrderExceptions() {
+	for _, x := range g.AdvisedExceptions() {
 		format := adviceFor(f, x)
 		nodes[format], causes[format] = append(nodes[format], x.Node), append(causes[format], x.Cause)
 	}

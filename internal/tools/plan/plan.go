@@ -58,6 +58,10 @@ type Plan struct {
 	Stores   []Store  `json:"stores"`
 	Refusals []string `json:"refusals"`
 	Notices  []Notice `json:"notices"`
+	// Settings has the values that follow from topology.NewStrict. It is empty with topology.New.
+	Settings string `json:"settings,omitempty"`
+	// Warnings are about shapes and settings that can give wrong results. No instance has them.
+	Warnings []Notice `json:"warnings,omitempty"`
 	// Order says where results may depend on timing, and which tables are loaded first.
 	Order []string `json:"order,omitempty"`
 	// Delays names the final results and timers that an operator upstream can delay.
@@ -119,7 +123,8 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 		p.notice(t.Collision())
 	}
 	p.checkRole(ctx)
-	p.Order = describeOrder(cfg.Graph)
+	p.warn("replicas of topics", nil, p.checkStrictness(ctx, cfg.Graph, times{cfg.MaxIdle, cfg.MaxAhead}))
+	p.Order = DescribeOrder(cfg.Graph)
 	p.Delays = describeDelays(cfg.Graph)
 	p.Repairs = p.describeRepairs(ctx)
 	p.warn("removed stores", nil, p.checkDeploy(ctx, inv.Topics))

@@ -11,6 +11,7 @@ import (
 // Admin returns how to read the application in Kafka.
 func (t *Target) Admin() admin.Config {
 	c := admin.Config{Config: t.Kafka(), DeadLetters: []string{t.OnDecode.Topic, t.OnProcess.Topic, t.OnProduce.Topic}}
+	c.MaxIdle, c.MaxAhead = t.MaxIdle, t.MaxAhead
 	c.Notice = nil // they are about a start
 	return c
 }

@@ -84,6 +84,9 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 		table.Row(s.Name, s.Verdict, s.Topic)
 	}
 	table.End()
+	if p.Settings != "" {
+		e.Out.Say("\nSettings: %s", p.Settings)
+	}
 	for _, line := range p.Order {
 		e.Out.Say("\nOrder: %s", line)
 	}
@@ -92,6 +95,10 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 	}
 	if p.Repairs != "" {
 		e.Out.Say("\nRepairs: %s", p.Repairs)
+	}
+	for _, w := range p.Warnings {
+		e.Out.Say("\nWarning: %s: %s", w.Subject, w.Problem)
+		e.Out.Say("Remedy: %s", e.hint(w.Remedy))
 	}
 	for _, n := range p.Notices {
 		if n == uncheckedSinks {

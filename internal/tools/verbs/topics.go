@@ -60,7 +60,8 @@ func (e *Env) listTopics(partitions int32) (l topicList, err error) {
 	}
 	cfg := admin.Config{DeadLetters: []string{graph.PolicyOf(c.OnDecodeError).Topic,
 		graph.PolicyOf(c.OnProcessError).Topic, graph.PolicyOf(c.OnProduceError).Topic}}
-	cfg.Application, cfg.Graph, cfg.Internal = c.Application, graph.GraphOf(top), cluster.InternalTopics(c.InternalTopics)
+	cfg.Application, cfg.Graph = c.Application, graph.GraphOf(top)
+	cfg.Internal = cluster.InternalTopics{Replicas: c.InternalTopics.Replicas, Config: c.InternalTopics.Config}
 	l.ACLs = make(map[admin.Role][]admin.ACL)
 	for _, role := range []admin.Role{admin.Runs, admin.Reads, admin.Writes} {
 		l.ACLs[role] = admin.ACLs(cfg.Graph, cfg.Application, cfg.DeadLetters, role)

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/batch"
+	"github.com/kolkstreams/kolk/internal/tools/plan"
 )
 
 // batchMode returns the mode that the flags of run ask for.
@@ -38,6 +39,10 @@ func (e *Env) runUntilEnd(ctx context.Context, t *Target, mode batch.Mode) error
 	app, err := e.newInstance(ctx, t)
 	if err != nil {
 		return err
+	}
+	// All input of a batch job is a backlog, and no notice of order comes in time for it.
+	for _, line := range plan.DescribeOrder(t.Graph) {
+		e.Out.Note("Order: %s", line)
 	}
 	err = e.runBatch(ctx, app, mode)
 	// Also after an error, because the next run will not drop these records again.

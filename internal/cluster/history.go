@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// forever is the age of records that nothing removes, in ms.
+const forever = math.MaxInt64
+
+// longEnough stands for forever in advice. It is about ten years, in ms.
+const longEnough = 3650 * 24 * 60 * 60 * 1000
+
+// lifetimes says from which age on the brokers may remove the records of a topic, in ms.
+type lifetimes struct {
+	retention  int64
+	compaction int64 // for a record whose key has a newer one
+}
+
+func lifetimesOf(configs []kadm.Config) lifetimes {
+	values := make(map[string]string)
+	for _, kv := range configs {
+		values[kv.Key] = kv.MaybeValue()
+	}
+	l, policy := lifetimes{forever, forever}, values["cleanup.policy"]
+	if ms, err := strconv.ParseInt(values["retention.ms"], 10, 64); err == nil && ms >= 0 && policy != "compact" {
+		l.retention = ms
+	}
+	if strings.Contains(policy, "compact") {
+		l.compaction, _ = strconv.ParseInt(values["min.compaction.lag.ms"], 10, 64)
+	}
+	return l
+}
+
+// shortHistories returns a notice for each joined table that compaction may rob of rows which the
+// retained records of its stream need. Nothing is wrong until these are read again or late, so the
+// notice fires no alert.
+func (c *Cluster) shortHistories() (all []notice.Notice) {
+	for _, joined := range c.Resolved().JoinedTopics() {
+		table, isKnown := c.Topics.lifetimesOf(joined.Table)
+		stream, needed := "", int64(0)
+		for _, name := range joined.Streams {
+			if l, _ := c.Topics.lifetimesOf(name); min(l.retention, longEnough) > needed {
+				stream, needed = name, min(l.retention, longEnough)
+			}
+		}
+		if !isKnown || table.compaction >= needed {
+			continue
+		}
+		all = append(all, notice.Notice{Kind: notice.LostVersions, Subject: "compaction of " + joined.Table, IsSlight: true,
+			Problem: fmt.Sprintf("the brokers may remove old rows after %v, sooner than the records of %s that are joined "+
+				"with them; after a downtime or in a replay, a record can then find no row, or a wrong one",
+				time.Duration(table.compaction)*time.Millisecond, stream),
+			Remedy: fmt.Sprintf("keep the table's history for as long as the stream: kafka-configs.sh --bootstrap-server "+
+				"BROKER:9092 --alter --entity-type topics --entity-name %s --add-config min.compaction.lag.ms=%d",
+				joined.Table, needed)})
+	}
+	return all
+}
+
+func (t *Topics) lifetimesOf(topic string) (l lifetimes, isKnown bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l, isKnown = t.lifetimes[topic]
+	return l, isKnown
+}

@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// This file has what plan says of topology.NewStrict: its values, what a program without it risks,
+// and what a switch changes.
+
+const useStrict = "build the topology with topology.NewStrict(maxDelay)"
+
+// times are MaxIdle and MaxAhead of the application, with their defaults.
+type times struct{ maxIdle, maxAhead time.Duration }
+
+// checkStrictness sets Plan.Settings and Plan.Warnings.
+func (p *planner) checkStrictness(ctx context.Context, g *graph.Graph, t times) error {
+	p.Warnings = slices.Concat(mistakes(g), unawaited(g, t), unprotected(g, t), p.describeSwitch(g, t))
+	input, factor, err := p.c.MostReplicatedInput(ctx)
+	if g.Strict != nil {
+		p.Settings = describeSettings(g.Strict, t, p.c.Internal.Replicas, factor)
+	}
+	if err != nil {
+		return err
+	}
+	return p.checkReplicas(ctx, input, factor)
+}
+
+func describeSettings(s *graph.Strict, t times, declared, ofInputs int16) string {
+	replicas := fmt.Sprintf("a replication factor of at least %d", max(ofInputs, 1))
+	if declared > 0 {
+		replicas = fmt.Sprintf("a replication factor of %d", declared)
+	}
+	return fmt.Sprintf("With NewStrict(%v), the topology is Ordered, MaxIdle is %v, and MaxAhead is %v. "+
+		"Windows and joins of streams without a Grace have a grace period of %v. New internal topics get %s.",
+		s.MaxDelay, max(t.maxIdle, 0), t.maxAhead, s.Grace(), replicas)
+}
+
+func operators(g *graph.Graph, nodes ...*graph.Node) string {
+	return "operator " + namesAndPlacesOf(g, nodes)
+}
+
+func mistakes(g *graph.Graph) (all []Notice) {
+	for _, m := range g.Mistakes() {
+		all = append(all, Notice{operators(g, m.Node), m.Problem + "; topology.NewStrict refuses this", m.Remedy})
+	}
+	return all
+}
+
+// unawaited warns of joins and timers that do not wait for a slow producer. With NewStrict, no wait
+// is the user's choice.
+func unawaited(g *graph.Graph, t times) []Notice {
+	nodes := g.NeedsWaits()
+	if len(nodes) == 0 || g.Strict != nil || g.IsOrdered && t.maxIdle > 0 {
+		return nil
+	}
+	return []Notice{{operators(g, nodes...),
+		"without both Ordered and MaxIdle, a record that is slow to reach Kafka is processed after later ones, " +
+			"so a join can find the wrong row, and a timer can fire too early",
+		useStrict + ", which sets both"}}
+}
+
+// unprotected warns of windows that one clock can close too early.
+func unprotected(g *graph.Graph, t times) []Notice {
+	if t.maxAhead == 0 {
+		nodes := g.WindowsWithLessGrace(anyGrace)
+		if len(nodes) == 0 {
+			return nil
+		}
+		return []Notice{{operators(g, nodes...),
+			"without MaxAhead, one record with a date in the future closes its windows, and later records are dropped",
+			useStrict + ", which sets MaxAhead and a grace period that covers it"}}
+	}
+	nodes := g.WindowsWithLessGrace(t.maxAhead.Milliseconds())
+	if len(nodes) == 0 {
+		return nil
+	}
+	remedy := fmt.Sprintf("give it a Grace of at least %v, or lower MaxAhead", t.maxAhead)
+	if g.Strict == nil {
+		remedy += "; or leave both out, and " + useStrict
+	}
+	return []Notice{{operators(g, nodes...),
+		fmt.Sprintf("its grace period is shorter than MaxAhead (%v), so one producer whose clock is a little fast "+
+			"makes the records of the others late", t.maxAhead), remedy}}
+}
+
+// anyGrace is longer than all grace periods, in ms.
+const anyGrace = 1 << 62
+
+// checkReplicas warns of internal topics that have, or would get, fewer replicas than an input.
+func (p *planner) checkReplicas(ctx context.Context, input string, factor int16) error {
+	if factor <= 1 {
+		return nil
+	}
+	var names []string
+	for _, s := range cluster.Specs(p.c.Config, nil) {
+		names = append(names, s.Name)
+	}
+	replicas, err := p.c.Replicas(ctx, names...)
+	if err != nil {
+		return err
+	}
+	isMissingOrSafe := func(topic string) bool { return replicas[topic] == 0 || replicas[topic] >= factor }
+	fewer := slices.DeleteFunc(slices.Clone(names), isMissingOrSafe)
+	problem := fmt.Sprintf("than the input %s, which has %d, so a lost disk can lose state", input, factor)
+	remedy := fmt.Sprintf("set InternalTopics.Replicas to %d, or leave it out and %s", factor, useStrict)
+	if p.c.Graph.Strict != nil {
+		remedy = "leave InternalTopics.Replicas out"
+	}
+	declared, isAnyMissing := p.c.Internal.Replicas, len(replicas) < len(names)
+	switch {
+	case len(fewer) > 0:
+		existing := "add replicas with kafka-reassign-partitions.sh, since kolk changes no existing topic"
+		if p.c.Graph.Strict == nil {
+			existing += "; for new ones, " + remedy
+		}
+		p.Warnings = append(p.Warnings, Notice{fmt.Sprintf("%d of %d internal topics, such as %s", len(fewer),
+			len(names), fewer[0]), "they have fewer replicas " + problem, existing})
+	case !isAnyMissing:
+	case declared > 0 && declared < factor:
+		p.Warnings = append(p.Warnings, Notice{"new internal topics", "they would get fewer replicas " + problem, remedy})
+	case declared == 0 && !p.c.Internal.FollowsInputs && len(replicas) == 0:
+		// An existing topic would show the brokers' default. Asking for it needs the right to create.
+		p.Warnings = append(p.Warnings, Notice{"new internal topics",
+			"they get the brokers' default, which may be fewer replicas " + problem, remedy})
+	}
+	return nil
+}
+
+// describeSwitch says what changes if the tasks have last run with the other constructor.
+func (p *planner) describeSwitch(g *graph.Graph, t times) []Notice {
+	former, hasRun := p.formerDelay()
+	const state = "the state is kept, and a rolling deploy works; "
+	switch {
+	case !hasRun || former.IsSet == (g.Strict != nil):
+		return nil
+	case g.Strict == nil:
+		order := "records are no longer processed in event-time order"
+		if g.IsOrdered {
+			order = "the topology stays Ordered"
+		}
+		return []Notice{{"switch from NewStrict to New", fmt.Sprintf(state+"%s, MaxIdle is %v, and MaxAhead is %v; "+
+			"windows without a Grace lose their grace period, so open ones close at once; wrong dates in a backlog "+
+			"are accepted, and single late records no longer fire the alert", order, max(t.maxIdle, 0), t.maxAhead),
+			"set what you still need yourself: Ordered, MaxIdle, MaxAhead and Grace"}}
+	}
+	return []Notice{{"switch from New to NewStrict", fmt.Sprintf(state+"results and reads with a token can wait "+
+		"for %v; final results and unmatched records wait for a grace period of %v, unless they have their own; "+
+		"records and rows that are dated more than %v ahead are dropped, such as tomorrow's price; "+
+		"the first late record fires the alert; existing topics keep their replicas",
+		max(t.maxIdle, 0), g.Strict.Grace(), t.maxAhead),
+		"check the timeouts of callers, and that no producer dates its records ahead on purpose"}}
+}
+
+// formerDelay returns the argument of NewStrict with which the tasks have last committed, if any.
+func (p *planner) formerDelay() (delay meta.Number, hasRun bool) {
+	if p.offsets == nil {
+		return delay, false
+	}
+	for _, topic := range p.c.Resolved().InputTopics(p.c.Application) {
+		for n := range p.c.Topics.Count(topic) {
+			m := p.offsets.At(topic, n).Meta
+			if m.MaxDelay.IsSet {
+				return m.MaxDelay, true
+			}
+			hasRun = hasRun || len(m.Inputs) > 0 && !m.IsSetByRestore()
+		}
+	}
+	return delay, hasRun
+}
