@@ -7,6 +7,12 @@
 //	table := debezium.Rows(b, orders).ToTable("orders", store.FiniteKeys(10_000_000))
 //	changes := debezium.Changes(b, orders)
 //
+// If a stream looks up the table, give the topic the time of each change in the database. Without
+// it, a row would count from when the connector sent it, so topology.NewStrict refuses the join.
+// The argument of NewStrict must cover the connector's delay.
+//
+//	timed := orders.TimedBy(func(_ int64, c debezium.Change[Order]) time.Time { return c.Time })
+//
 // The key is a struct with all columns of the primary key, or the value of its only column. The row
 // is a struct with the columns that you need. In all formats, a field reads the column that has its
 // name or json tag. Without an exact match, letter case and underscores are ignored.

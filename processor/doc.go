@@ -34,6 +34,11 @@
 // For state that grows with the records of a key, use store.NewMap or store.NewList. For a deadline
 // of each key, use store.NewTimers and Context.Timers.
 //
+// Stream time is shared by the keys of a partition. So punctual devices fire the timers of one that
+// uploads late, unless Stream.InOrder comes before the processor. A record that is later than its
+// wait can still set a timer in the past, which fires at once: compare with Context.StreamTime
+// first.
+//
 // A FixedKeyProcessor cannot change the keys of its records. So the operators behind it need no
 // repartition topic.
 package processor

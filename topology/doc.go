@@ -4,7 +4,7 @@
 //	orders := topology.JSONTopic[Order]("orders")
 //	perCustomer := topology.NewTopic("orders-per-customer", serde.String(), serde.Int64())
 //
-//	b := topology.New()
+//	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 //	b.Stream(orders).
 //		GroupBy(func(_ string, o Order) string { return o.Customer }).
 //		Count("order-counts", store.FiniteKeys(100_000)).
@@ -14,6 +14,9 @@
 // A Builder opens topics as streams and tables. Methods of streams and tables return new streams
 // and tables. Build checks the whole and returns a Topology. A kolk.App runs the Topology, and a
 // topologytest.Driver tests it without a broker. Most methods have an example that runs.
+//
+// [NewStrict] gives safe defaults, and its comment says what they promise and cost. [New] has the
+// defaults of Kafka Streams, with which a backlog can give other results than live traffic.
 //
 // Three rules cover most of the package:
 //
@@ -89,8 +92,10 @@
 // behind a repartition topic, by a slower path, or from an operator that holds them back. So a
 // grace only has to cover how far records are out of order within one partition of the input.
 //
-// Joins with tables, TTLs and timers also depend on the order of records. Builder.Ordered gives
-// them that of one log. docs/event-time.md has this guarantee, its price and its exceptions.
+// Joins with tables, TTLs and timers also depend on the order of records. With NewStrict or
+// Builder.Ordered, they get the records of all partitions in event-time order. That does not sort a
+// partition, and one that many devices or producers share is out of order. Then join with
+// Stream.JoinAsOf, and put Stream.InOrder before a processor or a pattern.
 //
 // Stream time is committed with the offsets. A restart or a move to another instance does not
 // change it. So the same records in the same order give the same results, if none is behind
@@ -112,7 +117,7 @@
 //
 //	rows := b.Stream(orders).
 //		GroupByKey().
-//		Windowed(window.Tumbling(5 * time.Minute).Grace(time.Minute)).
+//		Windowed(window.Tumbling(5 * time.Minute)).
 //		Count("counts")
 //
 //	rows.Final().To(bills)                         // one result per window, when it closes

@@ -2,7 +2,8 @@
 // late records (grace), and how long they can be read afterwards (retention). State that is kept
 // per window needs no other bound.
 //
-//	window.Tumbling(5 * time.Minute).Grace(time.Minute)          // 10:00-10:05, 10:05-10:10, ...
+//	window.Tumbling(5 * time.Minute)                             // 10:00-10:05, 10:05-10:10, ...
+//	window.Tumbling(time.Hour).Grace(10 * time.Minute)           // 10:00-11:00, open until 11:10
 //	window.Hopping(time.Hour, 5 * time.Minute)                   // an hour, one every 5 minutes
 //	window.Daily(berlin)                                         // calendar days
 //	window.Daily(berlin).Offset(18 * time.Hour)                  // days from 18:00 to 18:00
@@ -32,8 +33,9 @@
 //	sessions                      close when stream time passes end + gap + grace
 //
 // A record can be late for one window and in time for another. A late record is dropped and counted
-// as "late"; topology.OnDrop can send it to a topic. The grace is zero unless you set one. Then a
-// record that is one millisecond too late is dropped.
+// as "late"; topology.OnDrop can send it to a topic. Unless you set a grace period, it is the
+// argument of topology.NewStrict plus a minute. With topology.New it is zero, so a record that is
+// one millisecond too late is dropped.
 //
 // A closed window does not change any more. It can be read until stream time is past its start by
 // the retention; for a session, past its end. Stream time is committed with the offsets. So a

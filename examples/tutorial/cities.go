@@ -1,12 +1,15 @@
 package main
 
 import (
+	"time"
+
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
 type shop struct {
-	City string `json:"city"`
+	City  string    `json:"city"`
+	Since time.Time `json:"since"`
 }
 
 type sale struct {
@@ -14,11 +17,13 @@ type sale struct {
 	Order order
 }
 
-var shops = topology.JSONTopic[shop]("shops").Repartitioned()
+var shops = topology.JSONTopic[shop]("shops").
+	Repartitioned().
+	TimedBy(func(_ string, s shop) time.Time { return s.Since })
 
 func byCity(b *topology.Builder, byShop topology.Stream[string, order]) topology.Stream[string, order] {
-	table := b.Table("shops", shops, store.FiniteKeys(10_000))
+	table := b.VersionedTable("shops", shops, store.FiniteKeys(10_000), 365*24*time.Hour)
 	return byShop.
-		JoinTable(table, func(o order, s shop) sale { return sale{s.City, o} }, topology.Named("city")).
+		JoinAsOf(table, func(o order, s shop) sale { return sale{s.City, o} }, topology.Named("city")).
 		Map(func(_ string, s sale) (string, order) { return s.City, s.Order })
 }

@@ -17,7 +17,7 @@ if sys.argv[1] == "shops":
     for created in admin.create_topics(topics).values():
         created.result()
     for shop, city in cities.items():
-        producer.produce("shops", key=shop, value=json.dumps({"city": city}))
+        producer.produce("shops", key=shop, value=json.dumps({"city": city, "since": "2026-01-01T00:00:00Z"}))
     producer.flush()
 
 if sys.argv[1] == "orders":  # one for each shop and minute, from 9:00 to 12:09

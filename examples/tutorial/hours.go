@@ -17,7 +17,7 @@ var hourly = topology.NewTopic("hourly", window.JSONKeySerde[string](), serde.JS
 
 func sumHours(s topology.Stream[string, order]) {
 	s.GroupByKey().
-		Windowed(window.Tumbling(time.Hour).Grace(5*time.Minute)).
+		Windowed(window.Tumbling(time.Hour)).
 		Aggregate("hours", serde.JSON[revenue](), func(_ string, o order, r revenue) revenue {
 			return revenue{r.Orders + 1, r.Cents + o.Cents}
 		}).

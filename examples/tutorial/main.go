@@ -25,9 +25,8 @@ var (
 )
 
 func build() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	b.DefaultJSON()
-	b.Ordered()
 	byShop := b.Stream(orders).
 		Deduplicate("seen", 24*time.Hour, func(id string, _ order) string { return id }).
 		SelectKey(func(_ string, o order) string { return o.Shop }).
@@ -43,6 +42,6 @@ func main() {
 	cli.Main(cli.Service{
 		Topology: build,
 		Setup:    setup,
-		Config:   kolk.Config{Application: "sales", StateDir: "state", MaxAhead: time.Minute, MaxIdle: 2 * time.Second},
+		Config:   kolk.Config{Application: "sales", StateDir: "state"},
 	})
 }

@@ -17,8 +17,8 @@ func TestHourSurvivesALostDisk(t *testing.T) {
 	in, out := d.Input(orders), d.Output(hourly)
 	nine := time.Date(2020, 3, 1, 9, 0, 0, 0, time.UTC)
 
-	d.Input(shops).Send("dock", shop{"Delft"})
-	d.Input(shops).Send("mill", shop{"Delft"})
+	d.Input(shops).Send("dock", shop{"Delft", nine.Add(-time.Hour)})
+	d.Input(shops).Send("mill", shop{"Delft", nine.Add(-time.Hour)})
 	in.Send("a", order{"dock", 300, nine})
 	d.Restart() // state comes back from the changelogs
 	in.Send("b", order{"mill", 500, nine.Add(time.Minute)})

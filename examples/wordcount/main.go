@@ -3,6 +3,7 @@ package main
 
 import (
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/cli"
@@ -17,7 +18,7 @@ var (
 )
 
 func wordCount() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	b.Stream(lines).
 		FlatMapValues(strings.FieldsSeq).
 		GroupBy(func(_, word string) string { return word }).

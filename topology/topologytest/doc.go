@@ -40,6 +40,10 @@
 // application. The wall clock closes no window past the last record, unless the driver has
 // [CloseIdle].
 //
+// A topology of topology.NewStrict is Ordered and has its grace period here too. But records wait
+// for an empty partition only with the option [MaxIdle], and are dropped as ahead only with
+// [MaxAhead].
+//
 // # Differences from an application
 //
 // As in an application, there is one task for each sub-topology and partition, with the same
