@@ -249,7 +249,7 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 	inLeft.main, inRight.main, fromLeft.main, fromRight.main = out, out, out, out
 	inLeft.run.Grace, inRight.run.Grace = j.spec.Grace(), j.spec.Grace()
 	windows := &graph.Windows{Grace: j.spec.Grace(), MissesSilently: true}
-	inLeft.run.Windows, inRight.run.Windows = windows, windows
+	fromLeft.run.Windows, fromRight.run.Windows = windows, windows
 	inLeft.uses(stores.left.decl)
 	inRight.uses(stores.right.decl)
 	fromLeft.reads(stores.right.decl)

@@ -29,7 +29,7 @@ import (
 //
 //   - The topology is Ordered, and kolk.Config.MaxIdle is maxDelay.
 //   - kolk.Config.MaxAhead is a minute. A record that is dated further ahead of its Kafka timestamp
-//     is dropped in a backlog too, unless the records around it show that timestamps mean nothing.
+//     is dropped in a backlog too, if the records around it have plausible times.
 //   - Windows, sessions and joins of streams have a grace period of maxDelay plus a minute.
 //   - New internal topics get at least the replication factor of the inputs, and their
 //     min.insync.replicas if the brokers allow it.
@@ -45,12 +45,13 @@ import (
 //   - A partition is out of order by less than maxDelay, and the topology does not allow for that.
 //     Windows do. In place of JoinTable use JoinAsOf, and put InOrder before a processor.
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.
-//   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable or
-//     functions of yours depend on its order. Nothing remembers that its key's timer has fired or
-//     that its entry has expired.
+//   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable,
+//     intermediate updates or functions of yours depend on its order. Nothing remembers that its
+//     key's timer has fired or that its entry has expired.
 //   - A slow row replaces an older one within the wait of JoinTableWithin, or a record is slow by
 //     less than half a second.
-//   - A clock is ahead by less than MaxAhead, or a Kafka timestamp is as wrong as its date.
+//   - A clock is ahead by less than MaxAhead. Or a wrong date is read when it has passed, and its
+//     Kafka timestamp is as wrong, or no plausible record is among the next hundred.
 //   - A tombstone under TimedBy has no time of its own, so kolk guesses its place. A row that says
 //     "deleted" has one.
 //   - plan names the operator in a line that begins with "Order:". Punctuators are not covered

@@ -110,6 +110,17 @@ func (c *Cluster) withMinInSyncOf(ctx context.Context, input, topic string, fact
 // factor. It is 0 if no input exists.
 func (c *Cluster) MostReplicatedInput(ctx context.Context) (topic string, factor int16, err error) {
 	inputs, _ := c.Graph.UserTopics()
+	if len(c.Graph.Anchors()) > 0 { // internal topics are created before the matches are taken up
+		all, err := c.Find(ctx, nil)
+		if err != nil {
+			return "", 0, err
+		}
+		for _, f := range all {
+			if len(c.Graph.Matching(c.Application, f.Name)) > 0 {
+				inputs = append(inputs, f.Name)
+			}
+		}
+	}
 	replicas, err := c.Replicas(ctx, inputs...)
 	for _, name := range inputs {
 		if replicas[name] > factor {

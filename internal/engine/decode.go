@@ -38,7 +38,20 @@ func (t *Task) decodeWithTime(i int, r *Record) (e input.EventTime, ok bool) {
 	return e, ok
 }
 
-// dropAhead drops the record that has just been decoded.
+// prepareTurn is called under Ordered before the head of an input is taken. It reports whether it
+// has done a step of its own, so that the task must choose again.
+func (t *Task) prepareTurn(i int) bool {
+	// Until its turn, a record could have come that shows the date of this one to be right.
+	if e := t.queues.HeadTime(i); e.Behind.IsWrongIfLast() && order.IsBacklog(e.At, t.env.Wall()) {
+		t.beginDecoding(i, t.queues.Head(i))
+		t.dropAhead(i)
+		t.popHead(i)
+		return true
+	}
+	return t.announce(i)
+}
+
+// dropAhead drops the current record.
 func (t *Task) dropAhead(i int) {
 	t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
 }

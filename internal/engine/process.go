@@ -151,7 +151,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 			return true, nil
 		}
 	}
-	if t.order != nil && t.announce(i) {
+	if t.order != nil && t.prepareTurn(i) {
 		return true, nil
 	}
 	if t.looksAhead && t.stepBefore(qs.HeadTime(i).At) {
@@ -196,8 +196,13 @@ func (t *Task) take(i int) {
 	if t.env.Trace != nil {
 		t.traced = t.env.Trace(&t.rec)
 	}
+	missed := t.queues.Missed()
+	arrivals := t.arrivalsAt(missed)
 	if n := len(r.Headers); n == 0 || r.Headers[n-1].Key != ReentryHeader || t.reenter(t.Sub.Inputs[i].Node) {
 		s.reader.Process(&t.rec)
+	}
+	if len(missed) > 0 {
+		t.countOverdue(i, missed, arrivals)
 	}
 	t.popHead(i)
 	if t.timing.left--; t.timing.left < 0 {

@@ -26,14 +26,13 @@ func (t *Task) remarksInput() int {
 func (t *Task) Remarks() meta.Remarks {
 	return meta.Remarks{Writes: t.env.Writes, Lost: t.lostSoFar(), Chosen: t.Chosen(),
 		Unjoined: t.unjoined + t.openUnjoined, Predates: len(t.env.Writes) > 0 && meta.PredatesWrites(t.env.Committed),
-		MaxDelay: t.env.Plan.MaxDelay()}
+		IsStrict: t.env.Plan.IsStrict()}
 }
 
-// HasOtherDelay reports whether the committed offset of an input names another argument of
-// topology.NewStrict than the next commit will. Without a commit, plan would announce a switch for
-// as long as one task is idle.
-func (t *Task) HasOtherDelay(input int, committed *meta.Meta) bool {
-	return input == t.remarksInput() && committed.MaxDelay != t.env.Plan.MaxDelay()
+// HasSwitched reports whether the committed offset of an input is of the other constructor of
+// topologies. Without a commit, plan would announce a switch for as long as the task is idle.
+func (t *Task) HasSwitched(input int, committed *meta.Meta) bool {
+	return input == t.remarksInput() && committed.IsStrict != t.env.Plan.IsStrict()
 }
 
 // lostSoFar returns the committed totals, with the losses of the open transaction.

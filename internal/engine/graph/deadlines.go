@@ -17,6 +17,9 @@ type Deadline struct {
 	Allowance int64
 	// Others are the sources of the other side of a join with a table. They are in the same task.
 	Others []*Node
+	// IsImmediate is set if a record that does not reach Node while it is being processed never will,
+	// because an operator such as Filter or Deduplicate has removed it.
+	IsImmediate bool
 }
 
 // DeadlineKind says what a late record misses.
@@ -49,20 +52,28 @@ func (f *Flow) senders(n *Node) []*Node {
 	return f.Before[n]
 }
 
-// allowances returns the inputs whose late records reach some nodes, each with the least time for
-// which InOrder waits for them on the way. Final results and suppressed rows are on time however
-// late their records were, so the search ends there.
-func (f *Flow) allowances(to ...*Node) map[*Input]int64 {
+// holdsRows reports whether a node sends final results or suppressed rows. These are on time
+// however late their records were.
+func holdsRows(n *Node) bool { return n.Sends != Events && n.Holds == UntilEventTime }
+
+// allowances returns the inputs whose records reach some nodes, each with the least time for which
+// InOrder or the grace of a Final delays them on the way. The search leaves out the nodes for which
+// skips returns true. skips may be nil.
+func (f *Flow) allowances(skips func(*Node) bool, to ...*Node) map[*Input]int64 {
 	least := make(map[*Node]int64)
 	var visit func(n *Node, wait int64)
 	visit = func(n *Node, wait int64) {
-		isHeld := n.Sends != Events && n.Holds == UntilEventTime
-		if known, isKnown := least[n]; isHeld || isKnown && known <= wait {
+		known, isKnown := least[n]
+		hasShorterWay := isKnown && known <= wait
+		if hasShorterWay || skips != nil && skips(n) {
 			return
 		}
 		least[n] = wait
-		if n.Sorts() {
+		switch {
+		case n.Sorts():
 			wait += n.Grace
+		case n.Sends == Finals && n.Parents[0].Windows != nil:
+			wait += n.Parents[0].Windows.Grace
 		}
 		for _, sender := range f.senders(n) {
 			visit(sender, wait)
@@ -83,45 +94,69 @@ func (f *Flow) allowances(to ...*Node) map[*Input]int64 {
 // findJoinDeadlines gives the inputs of a join's own task their deadlines. A record that was late
 // in a task upstream is late here too: its stamp says so.
 func (f *Flow) findJoinDeadlines(x lookUp) {
-	isElsewhere := func(in *Input, _ int64) bool { return f.Sub[in.Node] != f.Sub[x.node] }
-	streams, tables := f.allowances(f.senders(x.node)...), f.allowances(x.writers...)
-	maps.DeleteFunc(streams, isElsewhere)
-	maps.DeleteFunc(tables, isElsewhere)
-	// A stream that also feeds the table meets its rows in its own order, however late it is.
-	maps.DeleteFunc(tables, func(in *Input, _ int64) bool { return !slices.Contains(x.table, in.Node) })
-	if len(streams) == 0 || len(tables) == 0 {
-		return
+	local := func(inputs map[*Input]int64) map[*Input]int64 {
+		maps.DeleteFunc(inputs, func(in *Input, _ int64) bool { return f.Sub[in.Node] != f.Sub[x.node] })
+		return inputs
 	}
-	rowsMayLag := x.node.Waits + slices.Min(slices.Collect(maps.Values(streams)))
+	// Final results miss a late row too, so the search for its streams skips nothing.
+	streams, tables := local(f.allowances(nil, f.senders(x.node)...)), local(f.allowances(holdsRows, x.writers...))
 	for in := range tables {
-		in.Deadlines = append(in.Deadlines, Deadline{x.node, RowAtJoin, rowsMayLag, sourcesOf(streams)})
+		if others := sourcesBeside(in, streams); len(others) > 0 {
+			mayLag := x.node.Waits + slices.Min(slices.Collect(maps.Values(streams)))
+			in.Deadlines = append(in.Deadlines, Deadline{Node: x.node, Kind: RowAtJoin, Allowance: mayLag, Others: others})
+		}
 	}
 	if x.readsHistory() { // a record that is older than the history is counted as "expired"
 		return
 	}
-	for in := range streams {
-		in.Deadlines = append(in.Deadlines, Deadline{x.node, RecordAtJoin, 0, sourcesOf(tables)})
+	for in := range local(f.allowances(holdsRows, f.senders(x.node)...)) {
+		if others := sourcesBeside(in, tables); len(others) > 0 {
+			in.Deadlines = append(in.Deadlines,
+				Deadline{Node: x.node, Kind: RecordAtJoin, Others: others, IsImmediate: f.reachesAtOnce(in, x.node)})
+		}
 	}
 }
 
-func sourcesOf(inputs map[*Input]int64) (sources []*Node) {
+// sourcesBeside returns the sources of some inputs, without one. An input that feeds both sides of
+// a join meets its own rows in its own order, however late it is.
+func sourcesBeside(own *Input, inputs map[*Input]int64) (sources []*Node) {
 	for in := range inputs {
-		sources = append(sources, in.Node)
+		if in != own {
+			sources = append(sources, in.Node)
+		}
 	}
 	return sources
+}
+
+// reachesAtOnce returns Deadline.IsImmediate.
+func (f *Flow) reachesAtOnce(in *Input, n *Node) bool {
+	mayKeep := func(m *Node) bool { return m.Holds != HoldsNothing }
+	return f.Sub[in.Node] == f.Sub[n] && !slices.ContainsFunc(n.Upstream(), mayKeep)
 }
 
 // findGraceDeadlines gives the inputs upstream of sessions and joins of streams their deadlines.
 func (f *Flow) findGraceDeadlines() {
 	for _, n := range f.Nodes {
-		if n.Windows == nil || !n.Windows.MissesSilently {
+		// With an OnDrop, the user has accepted that records beyond the grace period do not count.
+		_, acceptsLate := n.DropPolicy("late")
+		_, acceptsExpired := n.DropPolicy("expired")
+		if n.Windows == nil || !n.Windows.MissesSilently || acceptsLate || acceptsExpired {
 			continue
 		}
-		for in, wait := range f.allowances(f.senders(n)...) {
-			in.Deadlines = append(in.Deadlines, Deadline{Node: n, Kind: AfterGrace, Allowance: n.Windows.Grace + wait})
+		inputs := f.allowances(holdsRows, f.senders(n)...)
+		// The stamps of held records no longer say how late they were, so tasks upstream must look.
+		isHeldUpstream := slices.ContainsFunc(slices.Collect(maps.Keys(inputs)), (*Input).IsHeldUpstream)
+		for in, wait := range inputs {
+			if isHeldUpstream || f.Sub[in.Node] == f.Sub[n] {
+				in.Deadlines = append(in.Deadlines,
+					Deadline{Node: n, Kind: AfterGrace, Allowance: n.Windows.Grace + wait, IsImmediate: f.reachesAtOnce(in, n)})
+			}
 		}
 	}
 }
+
+// IsHeldUpstream reports whether records of the input may be older than their places by design.
+func (in *Input) IsHeldUpstream() bool { return in.Delay > MaybeTimers }
 
 // findOrigins sets Input.origins.
 func (f *Flow) findOrigins() {

@@ -62,7 +62,10 @@ func (f *Flow) delayedLookUp(x lookUp) []Mistake {
 
 // untimedTables finds the tables whose Kafka timestamps do not say since when their rows hold.
 func (f *Flow) untimedTables(x lookUp) (all []Mistake) {
-	const orLoadFirst = "; or write topic.LoadFirst(), which gives old records today's rows"
+	orLoadFirst := "; or write topic.LoadFirst(), which gives old records today's rows"
+	if x.readsHistory() { // it goes by the times of the rows, whenever they are read
+		orLoadFirst = ""
+	}
 	for _, in := range f.tableSources(x) {
 		switch table := in.Origins()[0]; {
 		case in.HasOwnTime || in.Load == LoadsAll:

@@ -28,7 +28,7 @@ func (g *Graph) WindowsWithLessGrace(ms int64) []*Node {
 		if n.Windows == nil {
 			return true
 		}
-		waits := f.allowances(f.senders(n)...)
+		waits := f.allowances(holdsRows, f.senders(n)...)
 		maps.DeleteFunc(waits, func(in *Input, wait int64) bool { return in.Repartition || n.Windows.Grace+wait >= ms })
 		return len(waits) == 0
 	})

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Strict is what topology.NewStrict has declared. The engine does not ask for it: kolk.New turns it
-// into settings, and Build into fields of nodes and inputs. Its methods accept nil, which stands
+// Strict is what topology.NewStrict has declared. No result depends on it directly: kolk.New turns
+// it into settings, and Build into fields of nodes and inputs. Its methods accept nil, which stands
 // for topology.New.
 type Strict struct {
 	// MaxDelay is the longest time from an event until its record is in Kafka, in whole ms.

@@ -33,39 +33,65 @@ type Overdue struct {
 // Overdue returns that of an input.
 func (qs *Queues) Overdue(input int) Overdue { return qs.all[input].overdue }
 
-// checkDeadlines is called for a head that is no result of a clock, and is not dated ahead. passed
-// is the time that the task has reached, and isOvertaken is set if it has taken a later place.
-func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
+// lateness says how the head of a queue has broken the delay. Its times are in ms.
+type lateness struct {
+	at      int64 // the event time by which it is judged
+	reached int64 // by the task, or by its own partition
+	lag     int64 // see Overdue
+	missed  []*graph.Deadline
+}
+
+// latenessOf reports whether a head has broken the delay. passed is the time that the task has
+// reached, and isOvertaken is set if it has taken a later place.
+func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l lateness, isLate bool) {
 	s := q.headStamp()
 	at, place := min(q.time.At, s.Time), s.Time
-	isHeldUpstream := q.in.Delay > graph.MaybeTimers
 	switch {
 	case s.Flags&order.OtherClock != 0:
-		// The place of a tombstone is an estimate, which may be far too early.
-		at, place = q.time.At, max(q.time.At, place)
-		isOvertaken = place < passed
-	case isHeldUpstream || s.Flags&order.SetBack != 0: // its time is old by design
+		// The place of a tombstone is an estimate. After a snapshot it is far too early, and each
+		// delete would count.
+		at, place, isOvertaken = q.time.At, max(q.time.At, place), false
+	case q.in.IsHeldUpstream() || s.Flags&order.SetBack != 0: // its time is old by design
 		at = place
 	}
-	// A task upstream has passed the record, and the queue has raised its place.
-	isRaised := s.Flags&order.Inexact != 0 && !isHeldUpstream
-	isSlow := isOvertaken || place < passed || isRaised
-	lag, behind := place-at, max(passed, place)-at
-	isUnsorted := lag > qs.config.MaxIdle
-	if !isSlow && !isUnsorted || behind+qs.config.MaxIdle < leastDelay {
+	// A task upstream has passed the record, and the queue has raised its place to keep the order of
+	// that writer.
+	wasPassedUpstream := s.Flags&order.Inexact != 0 && !q.in.IsHeldUpstream()
+	wasPassed := isOvertaken || place < passed || wasPassedUpstream
+	isUnsorted := place-at > qs.config.MaxIdle && !wasPassedUpstream
+	l = lateness{at: at, reached: max(passed, place)}
+	if isUnsorted {
+		l.lag = place - at
+	}
+	isNotable := l.reached-at+qs.config.MaxIdle >= leastDelay
+	return l, (wasPassed || isUnsorted) && isNotable
+}
+
+// checkDeadlines is called for a head that is no result of a clock, and is not dated ahead.
+func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
+	l, isLate := qs.latenessOf(q, passed, isOvertaken)
+	if !isLate || isReplayed(&q.recs[q.head]) { // dlq replay has its own warning
 		return
 	}
-	i := slices.IndexFunc(q.in.Deadlines, func(d graph.Deadline) bool { return qs.misses(&d, at, behind) })
-	if i < 0 || isReplayed(&q.recs[q.head]) { // dlq replay has its own warning
-		return
+	l.missed = qs.late.missed
+	for i := range q.in.Deadlines {
+		if d := &q.in.Deadlines[i]; qs.misses(d, l.at, l.reached-l.at) {
+			l.missed = append(l.missed, d)
+		}
 	}
-	x := &q.overdue
+	qs.late = l
+}
+
+// Missed returns the deadlines that the record of the last Take misses, if it reaches their nodes.
+// Nearly always, there is none.
+func (qs *Queues) Missed() []*graph.Deadline { return qs.late.missed }
+
+// CountOverdue says that the record has reached the node of a deadline from Missed.
+func (qs *Queues) CountOverdue(input int, d *graph.Deadline) {
+	x, l := &qs.all[input].overdue, &qs.late
 	x.Records++
-	x.Deadline = &q.in.Deadlines[i]
-	x.NeededIdle = max(x.NeededIdle, qs.idleToCover(at, max(passed, place)))
-	if isUnsorted && !isRaised {
-		x.Lag = max(x.Lag, lag)
-	}
+	x.Deadline = d
+	x.NeededIdle, x.Lag = max(x.NeededIdle, qs.idleToCover(l.at, l.reached)), max(x.Lag, l.lag)
 }
 
 // misses reports whether a record of some time, which is so many ms behind, has missed a deadline.

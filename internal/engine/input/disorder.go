@@ -29,6 +29,7 @@ type disorder struct {
 // and the result of Take.
 func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	taken, s := &qs.taken, q.headStamp()
+	qs.late.missed = qs.late.missed[:0]
 	if taken.latest == order.Beginning { // a new owner goes on from the places of the last one
 		for i := range qs.all {
 			if qs.all[i].partitionTime >= 0 {

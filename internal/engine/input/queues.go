@@ -46,6 +46,7 @@ type Queues struct {
 	awaited       awaitedRows
 	ahead         ahead
 	taken         takenPlaces
+	late          lateness // of the record that was taken last
 }
 
 // queue holds the fetched records of one input partition. A record is decoded only when it becomes

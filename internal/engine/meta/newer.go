@@ -55,9 +55,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			m.Unjoined, _ = binary.Varint(field)
 		case tag == predatesTag:
 			m.Predates = true
-		case tag == maxDelayTag:
-			ms, n := binary.Varint(field)
-			m.MaxDelay = Number{ms, n > 0}
+		case tag == strictTag:
+			m.IsStrict = true
 		case tag%2 == 0:
 			return Newer("metadata field", uint64(tag))
 		}

@@ -22,8 +22,8 @@ type Remarks struct {
 	Unjoined int64
 	// Predates keeps the result of PredatesWrites once the task has committed Writes.
 	Predates bool
-	// MaxDelay is the argument of topology.NewStrict, in ms. It is absent with topology.New.
-	MaxDelay Number
+	// IsStrict is set by a topology of topology.NewStrict, so that plan can announce a switch.
+	IsStrict bool
 }
 
 // PredatesWrites reports whether the tasks behind some offsets ran before they first named their
@@ -50,7 +50,7 @@ type Lost struct {
 }
 
 // The tags of the fields.
-const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag, maxDelayTag = 3, 5, 7, 9, 11, 17
+const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag, strictTag = 3, 5, 7, 9, 11, 17
 
 func (r Remarks) append(b []byte) []byte {
 	var writes, lost, unjoined []byte
@@ -69,8 +69,8 @@ func (r Remarks) append(b []byte) []byte {
 	if r.Predates {
 		b = appendField(b, predatesTag, []byte{1})
 	}
-	if r.MaxDelay.IsSet {
-		b = appendField(b, maxDelayTag, binary.AppendVarint(nil, r.MaxDelay.Value))
+	if r.IsStrict {
+		b = appendField(b, strictTag, []byte{1})
 	}
 	return b
 }

@@ -19,12 +19,11 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // joins would find it before it holds, and it would take the clocks of its task to its time.
 //
 // With Rules.DropsWrongDates, a record or row that is dated more than MaxAhead past its timestamp
-// is dropped, as it would have been live. One of its neighbours must show that timestamps mean
-// something here:
-//
-//   - The record before it is plausible, and has an earlier timestamp. This covers a device that
-//     uploads many wrong dates at once, and the last record of a quiet partition.
-//   - The next plausible record is earlier than the date, as in the table above.
+// is dropped, as it would have been live. Its neighbours must show that timestamps mean something
+// here. So a plausible record must follow, and either be earlier than the date, as in the table, or
+// have a plausible one before the date too. At the end of a partition, the record before decides
+// alone, but only in a backlog. Live, each record is the last: if timestamps were the scheduled
+// times of flights, one punctual flight would condemn all delayed ones after it.
 //
 // Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
 
@@ -42,7 +41,16 @@ type Behind struct {
 	seen       uint8
 	isOpen     bool
 	isWrong    bool
+	// followsPlausible is set if the record may be dropped, and the one before it was plausible.
+	followsPlausible bool
 }
+
+// IsWrongIfLast reports whether the record is to be dropped if it is still the last of its
+// partition in its turn, and IsBacklog.
+func (b Behind) IsWrongIfLast() bool { return b.followsPlausible && b.seen == 0 }
+
+// IsBacklog reports whether an event time is too old for a record that has just been written.
+func IsBacklog(at, wall int64) bool { return at < wall-ClockSkew }
 
 // IsWrongDate reports whether the record is to be dropped as "ahead".
 func (b Behind) IsWrongDate() bool { return b.isWrong }
@@ -59,22 +67,19 @@ type Lookahead struct {
 	of Times
 	// A timestamp is plausible only if it is after this one. A constant one means nothing.
 	writtenAfter int64
-	mayDrop      bool // if the witness is earlier
+	mayDrop      bool // it is dated far enough ahead for that
 }
 
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
 func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
-	isFarAhead := rules.isFarAhead(r)
-	if isFarAhead && s.isPlausibleBefore(r) {
-		return Lookahead{Behind: Behind{isWrong: true}}
-	}
-	mayDrop := isFarAhead && !s.meansNothing(r) && !s.isStampedEarly(r, rules)
+	mayDrop := rules.isFarAhead(r) && !s.meansNothing(r) && !s.isStampedEarly(r, rules)
 	mayHideRows := !rules.IsOrdered && r.HasOtherClock && s.isInDoubt(r, rules)
 	mayBeWrong := rules.IsOrdered && !rules.HasRows && r.Offset >= s.LoadEnd && s.isSuspect(r, rules)
 	if !mayHideRows && !mayBeWrong && !mayDrop {
 		return Lookahead{}
 	}
 	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: r.Timestamp, mayDrop: mayDrop}
+	l.followsPlausible = mayDrop && s.isPlausibleBefore(r)
 	if s.Time >= 0 {
 		l.writtenAfter = min(r.Timestamp, s.written())
 	}
@@ -120,7 +125,8 @@ func (l *Lookahead) See(next Times) {
 	isPlausible := next.Timestamp > l.writtenAfter && next.At <= span.Add(next.Timestamp, Tolerance)
 	if hasTime && (isPlausible || l.of.HasOtherClock) {
 		l.witness, l.hasWitness = next.At, true
-		l.isWrong = l.mayDrop && next.At < l.of.At-Tolerance
+		isEarlier := next.At < l.of.At-Tolerance
+		l.isWrong = l.mayDrop && (isEarlier || l.followsPlausible)
 	}
 	hasTimeCome := !l.of.HasOtherClock && next.Timestamp >= l.of.At-Tolerance
 	l.isOpen = !l.hasWitness && !hasTimeCome && l.seen < mostBehind

@@ -28,7 +28,7 @@ type Plan struct {
 	depths  func() depths
 	alignment
 	isOrdered bool // see IsOneLog
-	strict    *graph.Strict
+	isStrict  bool
 	// timerReach is graph.Graph.ReachOfTimers. It is set only in one log.
 	timerReach map[*graph.Node][]*graph.Node
 	exposures  func() []*Exposure
@@ -68,7 +68,7 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), subs: g.Subs, tasks: tasks,
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
-	p.repeats, p.isOrdered, p.strict = isAtLeastOnce, g.IsOrdered, g.Strict
+	p.repeats, p.isOrdered, p.isStrict = isAtLeastOnce, g.IsOrdered, g.Strict != nil
 	if p.isOrdered {
 		p.timerReach = g.ReachOfTimers()
 	}
@@ -101,13 +101,8 @@ func (p *Plan) Races() bool { return p.tasks != nil }
 // IsOneLog reports whether tasks take their records as from one log: see graph.Graph.IsOrdered.
 func (p *Plan) IsOneLog() bool { return p.isOrdered }
 
-// MaxDelay returns the value of meta.Remarks.MaxDelay.
-func (p *Plan) MaxDelay() meta.Number {
-	if p.strict == nil {
-		return meta.Number{}
-	}
-	return meta.Some(p.strict.MaxDelay.Milliseconds())
-}
+// IsStrict returns the value of meta.Remarks.IsStrict.
+func (p *Plan) IsStrict() bool { return p.isStrict }
 
 // HoldsBack reports whether the hold of a node counts for the outputs of some nodes downstream. In
 // one log, that of deletes ends where they are dropped. Otherwise records of other inputs would

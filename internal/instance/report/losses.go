@@ -138,7 +138,8 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	}
 	why, isLoss := lossReasons[reason]
 	isUnexpected := c.lost > 0 && k.node.IsUnexpected(k.reason)
-	if !isLoss || !isUnexpected && !c.matters(k.goesOn, hasNotice) {
+	deservesNotice := isUnexpected || c.matters(k.goesOn, hasNotice)
+	if !isLoss || !deservesNotice {
 		return n
 	}
 	c.taken = max(c.taken, c.lost) // a timer can fail more often than records come
@@ -178,7 +179,8 @@ func describeUnexpected(reason processor.Reason, c lossCount) (problem, remedy s
 	switch reason {
 	case processor.Ahead:
 		return records + " had an event time more than MaxAhead past the wall clock or their Kafka timestamp",
-			"put the clock of the producer right, or raise Config.MaxAhead and the grace periods" + orAccept
+			"correct the producer's clock; if the event times are right and the timestamps are early, " +
+				"stamp records when they are sent, or raise Config.MaxAhead" + orAccept
 	case processor.Expired:
 		return records + " came when the store no longer had their time", lossReasons[reason].remedy + orAccept
 	}

@@ -240,7 +240,7 @@ func (o *opener) startInputs() error {
 			return err
 		}
 		o.Start(i, at.Next, end, at.Meta)
-		hasOldRemarks := o.namesFormerOutput(c.Meta.Writes) || o.HasOtherDelay(i, &c.Meta)
+		hasOldRemarks := o.namesFormerOutput(c.Meta.Writes) || o.HasSwitched(i, &c.Meta)
 		if at.IsNew || !o.Listed(i, c.Meta) || hasOldRemarks {
 			o.CommitFirst()
 		}

@@ -72,13 +72,18 @@ func (t *Task) describeOverdue(i int) notice.Notice {
 		toSort = fmt.Sprintf("use JoinAsOf with a WaitFor of at least %v", lag)
 	case graph.AfterGrace:
 		effect = "so they may have missed their match or session at " + operator
-		toSort = fmt.Sprintf("give the operator a Grace of at least %v", lag)
 	}
 	n.Node = x.Deadline.Node.Name
 	n.Problem = fmt.Sprintf("records of %s have taken up to %v to reach Kafka, and not the declared %v, %s",
 		strings.Join(t.sub.Inputs[i].Origins(), " or "), roundUp(x.NeededIdle), max(env.MaxIdle, 0), effect)
-	if x.Lag > 0 { // a longer delay would end the notice, and leave the results wrong
-		n.Remedy = "they are out of order within their partition, so a longer delay would not help; " + toSort
+	switch {
+	case x.Deadline.Kind == graph.AfterGrace:
+		n.Remedy = fmt.Sprintf("give the operator a Grace of at least %v, or an OnDrop to accept such records",
+			roundUp(x.NeededIdle))
+		return n
+	case x.Lag > 0: // a longer delay would end the notice, and leave the results wrong
+		n.Remedy = "they are out of order within their partition, so a longer delay would not help; " + toSort +
+			", unless a producer has only sent old records again"
 		return n
 	}
 	setting := "the argument of NewStrict"
@@ -86,7 +91,8 @@ func (t *Task) describeOverdue(i int) notice.Notice {
 		setting = "Config.MaxIdle"
 	}
 	n.Remedy = fmt.Sprintf("raise %s to at least %v, which would have been enough; if no producer is that slow, "+
-		"look for one whose clock is ahead, or for an import of old records", setting, roundUp(x.NeededIdle))
+		"look for one whose clock is ahead, or for old records that were imported or sent again",
+		setting, roundUp(x.NeededIdle))
 	return n
 }
 

@@ -163,7 +163,7 @@ var wrongShapes = map[string]struct {
 	}, "return row.UpdatedAt }); or write topic.LoadFirst(), which gives old records today's rows"},
 	"versions without TimedBy": {func(b *topology.Builder) {
 		numbers(b.Stream(in).JoinAsOf(b.VersionedTable("rows", untimedRows, few, hour), rowOf))
-	}, "topic.TimedBy("},
+	}, "return row.UpdatedAt })"},
 	"Debezium without TimedBy": {joinCaptured(debezium.JSON[string, event]("rows")), "return c.Time }); or write"},
 }
 
@@ -256,11 +256,11 @@ func TestPlanPrintsTheValuesAndNoAdviceForACorrectService(t *testing.T) {
 func TestPlanWarnsOfUnsafeSettings(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		const waits, ahead, grace = "without both Ordered and MaxIdle", "without MaxAhead", "shorter than MaxAhead (1m0s)"
-		w.plan(directlyPriced, "--max-idle", "2s").Says(waits, "topology.NewStrict(maxDelay)")
+		w.plan(directlyPriced, "--max-idle", "2s").Says(waits, "topology.NewStrict")
 		w.plan(ordered(mergedTimeOuts)).Says(waits)
 		w.plan(ordered(directlyPriced), "--max-idle", "2s").Lacks("Warning:")
 		w.plan(strictWithin(0, directlyPriced)).Lacks("Warning:")
-		w.plan(countsIn(window.Tumbling(hour).Grace(hour))).Says(ahead, "topology.NewStrict(maxDelay)").Lacks(waits)
+		w.plan(countsIn(window.Tumbling(hour).Grace(hour))).Says(ahead, "topology.NewStrict").Lacks(waits)
 		w.plan(countsIn(window.Tumbling(hour).Grace(10*second)), "--max-ahead", "1m").Says(grace, "NewStrict")
 		w.plan(countsIn(window.Tumbling(hour).Grace(minute)), "--max-ahead", "1m").Lacks("Warning:")
 		w.plan(strict(countsIn(window.Tumbling(hour).Grace(0)))).Says(grace)
@@ -299,7 +299,10 @@ func TestNewInternalTopicsAreReplicatedLikeTheInputs(t *testing.T) {
 		want             int
 		wantSync, warned string
 	}{
-		"strict":          {strict(countByMinute), 4, 0, false, 4, "3", ""},
+		"strict": {strict(countByMinute), 4, 0, false, 4, "3", ""},
+		"pattern": {strict(func(b *topology.Builder) {
+			finals(repartitionedByRef(b.StreamMatching(timed("all"), "^in$", 1)).GroupByKey().Windowed(window.Tumbling(hour)).Count("n"))
+		}), 4, 0, false, 4, "3", ""},
 		"higher default":  {strict(countByMinute), 2, 0, false, 3, "1", ""},
 		"setting refused": {strict(countByMinute), 4, 0, true, 4, "1", ""},
 		"explicit":        {strict(countByMinute), 4, 2, false, 2, "1", "leave InternalTopics.Replicas out"},

@@ -89,6 +89,14 @@ func TestSlowRowFiresTheAlertUnlessTheJoinWaitsForIt(t *testing.T) {
 	mergedRows := func(b *topology.Builder) {
 		numbers(b.Stream(in).JoinTable(b.Stream(rows).Merge(b.Stream(other)).Repartition("all").ToTable("t", few), rowOf))
 	}
+	finalsAsOf := func(b *topology.Builder) {
+		closed := b.Stream(in).GroupByKey().Windowed(window.Tumbling(5 * second).Grace(10 * second)).Count("n").Final()
+		numbers(closed.ByKey(endOrderOf).JoinAsOf(history(b), rowOf))
+	}
+	ownCounts := func(b *topology.Builder) {
+		both := b.Stream(in).Merge(b.Stream(rows))
+		numbers(both.JoinTable(both.GroupByKey().Reduce("n", few, mix), rowOf))
+	}
 	for name, c := range map[string]struct {
 		declare job
 		lag     time.Duration
@@ -101,6 +109,9 @@ func TestSlowRowFiresTheAlertUnlessTheJoinWaitsForIt(t *testing.T) {
 		"through a topic":    {repartitionedRows, 40 * second, "records of rows have"},
 		"passed upstream":    {mergedRows, 4 * second, "records of other or rows have"},
 		"as of":              {pricedAsOf(), 40 * second, "may have joined later records without them"},
+		"after a Final":      {finalsAsOf, 40 * second, "records of rows have"},
+		"within its grace":   {finalsAsOf, 8 * second, ""},
+		"on both sides":      {ownCounts, 40 * second, "records of rows have"},
 		"as of, waiting":     {pricedAsOf(topology.WaitFor("waiting", 45*second)), 40 * second, ""},
 		"as of, not so long": {pricedAsOf(topology.WaitFor("waiting", 20*second)), 40 * second, "records of rows have"},
 	} {
@@ -154,12 +165,20 @@ func TestSlowRecordFiresTheAlertOnlyWhereItCanChangeAResult(t *testing.T) {
 			numbers(b.Stream(in).LeftJoin("j", b.Stream(rows), window.Within(10*minute).Grace(grace), withRow))
 		}
 	}
+	visits := func(options ...topology.StateOption) job {
+		return func(b *topology.Builder) {
+			b.Stream(in).GroupByKey().Sessions(window.Sessions(hour)).Count("n", options...)
+		}
+	}
+	firstOfKey := func(b *topology.Builder) {
+		numbers(b.Stream(in).Deduplicate("seen", hour, byID).JoinTable(table(b), rowOf))
+	}
 	for name, c := range map[string]struct {
 		declare          job
 		isBusy, isStatic bool // others write the partition; no row changes
 		says             string
 	}{
-		"join":                 {directlyPriced, false, false, "raise the argument of NewStrict to at least 3m1s"},
+		"join":                 {directlyPriced, false, false, "raise the argument of NewStrict to at least 2m1s"},
 		"join, busy partition": {directlyPriced, true, false, "a longer delay would not help; use JoinAsOf"},
 		"join after a topic":   {pricedOrders, true, false, "records of in have taken"},
 		"static table":         {pricedOrders, true, true, ""},
@@ -167,21 +186,24 @@ func TestSlowRecordFiresTheAlertOnlyWhereItCanChangeAResult(t *testing.T) {
 		"as of, busy":          {pricedAsOf(), true, false, ""},
 		"sum":                  {sums, true, false, ""},
 		"open window":          {countsIn(window.Tumbling(hour)), true, false, ""},
-		"closed window":        {countsIn(window.Tumbling(minute)), true, false, "1 of the last 241 records, from in, came"},
-		"join of streams":      {paid(minute), true, false, "give the operator a Grace of at least 3m"},
+		"closed window":        {countsIn(window.Tumbling(minute)), true, false, "1 of the last 126 records, from in, came"},
+		"join of streams":      {paid(minute), true, false, "give the operator a Grace of at least 2m"},
 		"join with a grace":    {paid(4 * minute), true, false, ""},
+		"sessions":             {visits(), true, false, "give the operator a Grace of at least 2m"},
+		"sessions with OnDrop": {visits(topology.OnDrop(topology.Skip)), true, false, ""},
+		"a duplicate":          {firstOfKey, true, false, ""},
 		"device data":          {fleet, true, false, ""},
 		"device data, quiet":   {fleet, false, false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
 				w.start(kolk.Config{}, strict(c.declare))
-				all := append(w.teaOrders(10500*ms, 11*second, 3*minute), w.price(second, 0))
+				all := append(w.teaOrders(10500*ms, 11*second, 2*minute), w.price(second, 0))
 				if c.isBusy {
-					all = append(all, w.teaOrders(10*second, 250*second, 0)...)
+					all = append(all, w.teaOrders(10*second, 135*second, 0)...)
 				}
 				if !c.isStatic {
-					all = append(all, w.price(20*second, 0), w.price(150*second, 0))
+					all = append(all, w.price(20*second, 0), w.price(100*second, 0))
 				}
 				w.sendLagged(all...)
 				if w.Wait(5 * second); c.says == "" {

@@ -97,7 +97,7 @@ func TestBackfillAndReconcileAgreeWithAWrongDate(t *testing.T) {
 				for range after {
 					w.send(in, event{ID: "ann"})
 				}
-				w.until(2 * minute)
+				w.until(3 * minute)
 				w.verb(0, totals(1), "reconcile --store totals")
 				w.OK(app.Stop())
 				w.start(kolk.Config{}, totals(10))
@@ -141,7 +141,8 @@ func TestNeighboursDecideWhetherADateIsWrong(t *testing.T) {
 		"the first":           {slices.Concat([]times{{1, 60}}, right(2)), 1},
 		"the last":            {slices.Concat(right(0), []times{{1, 60}}), 1},
 		"a quiet partition":   {slices.Concat(right(0), []times{{1, 60}}, right(90)), 1},
-		"an upload":           {slices.Concat(right(0), repeated(150, func(i time.Duration) times { return times{1, 60 + i} })), 150},
+		"an upload":           {slices.Concat(right(0), repeated(32, func(i time.Duration) times { return times{1, 60 + i} }), right(2)), 32},
+		"scheduled times":     {[]times{{0, 0}, {10, 17}, {20, 29}, {30, 42}, {40, 60}, {50, 71}}, 0},
 		"within MaxAhead":     {slices.Concat(right(0), []times{{1, 2}}, right(1)), 0},
 		"constant timestamps": {slices.Concat(repeated(9, func(i time.Duration) times { return times{0, 5 * i} }), right(50)), 0},
 		"local time for UTC":  {repeated(9, func(i time.Duration) times { return times{100 * i, 100*i + 480} }), 0},
@@ -159,4 +160,18 @@ func TestNeighboursDecideWhetherADateIsWrong(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The timestamps are scheduled times. Only the first flight is punctual.
+func TestLiveRecordsWithEarlyTimestampsAreKept(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) { numbers(b.Stream(in)) }))
+		for i, delay := range []time.Duration{0, 70 * second, 80 * second} {
+			scheduled := w.at(time.Duration(i) * 10 * second)
+			w.Wait(time.Until(scheduled.Add(delay)))
+			w.produce(written(in, event{ID: "k", N: int64(i), At: time.Now()}, scheduled))
+		}
+		w.expectNoNotice()
+		w.expect("k=0", "k=1", "k=2")
+	})
 }

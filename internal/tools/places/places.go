@@ -85,7 +85,8 @@ func (s *scan) place(isAtEnd bool) {
 		if look.IsOpen() && !isAtEnd {
 			return
 		}
-		if look.IsWrongDate() {
+		isWrongLast := look.IsWrongIfLast() && order.IsBacklog(times.At, s.rules.Wall)
+		if look.IsWrongDate() || isWrongLast {
 			continue
 		}
 		turn := s.source.Next(times, look.Behind, s.rules)

@@ -8,13 +8,12 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // This file has what plan says of topology.NewStrict: its values, what a program without it risks,
 // and what a switch changes.
 
-const useStrict = "build the topology with topology.NewStrict(maxDelay)"
+const useStrict = "build the topology with topology.NewStrict"
 
 // times are MaxIdle and MaxAhead of the application, with their defaults.
 type times struct{ maxIdle, maxAhead time.Duration }
@@ -135,10 +134,10 @@ func (p *planner) checkReplicas(ctx context.Context, input string, factor int16)
 
 // describeSwitch says what changes if the tasks have last run with the other constructor.
 func (p *planner) describeSwitch(g *graph.Graph, t times) []Notice {
-	former, hasRun := p.formerDelay()
+	wasStrict, hasRun := p.lastRun()
 	const state = "the state is kept, and a rolling deploy works; "
 	switch {
-	case !hasRun || former.IsSet == (g.Strict != nil):
+	case !hasRun || wasStrict == (g.Strict != nil):
 		return nil
 	case g.Strict == nil:
 		order := "records are no longer processed in event-time order"
@@ -158,19 +157,17 @@ func (p *planner) describeSwitch(g *graph.Graph, t times) []Notice {
 		"check the timeouts of callers, and that no producer dates its records ahead on purpose"}}
 }
 
-// formerDelay returns the argument of NewStrict with which the tasks have last committed, if any.
-func (p *planner) formerDelay() (delay meta.Number, hasRun bool) {
+// lastRun reports whether tasks have last committed with NewStrict, and whether they have at all.
+func (p *planner) lastRun() (wasStrict, hasRun bool) {
 	if p.offsets == nil {
-		return delay, false
+		return false, false
 	}
 	for _, topic := range p.c.Resolved().InputTopics(p.c.Application) {
 		for n := range p.c.Topics.Count(topic) {
 			m := p.offsets.At(topic, n).Meta
-			if m.MaxDelay.IsSet {
-				return m.MaxDelay, true
-			}
-			hasRun = hasRun || len(m.Inputs) > 0 && !m.IsSetByRestore()
+			isOfTask := len(m.Inputs) > 0 && !m.IsSetByRestore()
+			wasStrict, hasRun = wasStrict || m.IsStrict, hasRun || isOfTask
 		}
 	}
-	return delay, hasRun
+	return wasStrict, hasRun
 }
