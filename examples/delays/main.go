@@ -4,8 +4,8 @@
 // one number that never changes again.
 //
 // Final sends one result for each airport and hour. It waits until event time has passed the end of
-// the hour by the grace, which is the time that flights may arrive late. Flights that arrive even
-// later are dropped and counted.
+// the hour by the grace, which is the time that flights may arrive late. Here it is ten minutes,
+// in place of the minute or so of NewStrict. Flights that arrive even later are dropped.
 //
 // Days are more difficult than hours. The day of an airport begins at local midnight, and has 23
 // hours when the clocks go forward. window.Daily knows the time zone. Here every flight updates the
@@ -74,7 +74,7 @@ func departed(_ string, f data.Flight) time.Time {
 }
 
 func delays() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	departures := b.Stream(flights).
 		Filter(func(origin string, _ data.Flight) bool { return onPacificTime[origin] }).
 		GroupByKey()

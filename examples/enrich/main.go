@@ -35,8 +35,7 @@ var (
 )
 
 func enrich() (*topology.Topology, error) {
-	b := topology.New()
-	b.Ordered() // a click gets the profile of its time, also in a backlog
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	known := b.Table("profiles", profiles, store.FiniteKeys(200_000))
 	b.Stream(clicks).
 		SelectKey(func(_ string, c click) string { return c.User }).
@@ -54,7 +53,6 @@ func enrich() (*topology.Topology, error) {
 func main() {
 	cli.Main(cli.Service{
 		Topology: enrich,
-		Config: kolk.Config{Application: "enrich", Brokers: []string{"localhost:9092"}, StateDir: "state",
-			MaxIdle: 2 * time.Second}, // longer than any record takes to reach Kafka
+		Config:   kolk.Config{Application: "enrich", Brokers: []string{"localhost:9092"}, StateDir: "state"},
 	})
 }

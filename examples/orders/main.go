@@ -35,8 +35,7 @@ var (
 )
 
 func withCustomers() (*topology.Topology, error) {
-	b := topology.New()
-	b.Ordered() // an order gets the customer of its time, also in a backlog
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	table := b.Table("customers", customers, store.FiniteKeys(100_000))
 	b.Stream(orders).
 		SelectKey(func(_ string, o order) string { return o.Customer }).
@@ -52,7 +51,6 @@ func withCustomers() (*topology.Topology, error) {
 func main() {
 	cli.Main(cli.Service{
 		Topology: withCustomers,
-		Config: kolk.Config{Application: "orders", Brokers: []string{"localhost:9092"}, StateDir: "state",
-			MaxIdle: 2 * time.Second}, // longer than any record takes to reach Kafka
+		Config:   kolk.Config{Application: "orders", Brokers: []string{"localhost:9092"}, StateDir: "state"},
 	})
 }

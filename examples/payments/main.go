@@ -6,8 +6,8 @@
 // again and again.
 //
 // LeftJoin keeps each order until its payment comes. It waits for half an hour of event time, and
-// for one more minute of grace. Then it sends the order once, as unpaid. A restart changes nothing,
-// and old records give the same results.
+// for the grace period of NewStrict, which is about a minute. Then it sends the order once, as
+// unpaid. A restart changes nothing, and old records give the same results.
 //
 // Event time moves with records. So an unpaid order is sent when a later record, of any order in
 // the partition, shows that the time is over.
@@ -58,8 +58,8 @@ func settle(o order, p *payment) status {
 }
 
 func unpaid() (*topology.Topology, error) {
-	halfAnHour := window.Following(30 * time.Minute).Grace(time.Minute)
-	b := topology.New()
+	halfAnHour := window.Following(30 * time.Minute)
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	b.Stream(orders).LeftJoin("paid-orders", b.Stream(payments), halfAnHour, settle).To(statuses)
 	return b.Build()
 }

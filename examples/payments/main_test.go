@@ -29,7 +29,7 @@ func TestUnpaid(t *testing.T) {
 	paid.SendAt(at(30.9), "2", payment{"transfer", 2500})
 	out.Next("2", status{"bert", 500, "transfer"})
 
-	// The third order is reported as unpaid after half an hour and a minute. A payment at
+	// The third order is reported as unpaid after half an hour and the grace period. A payment at
 	// the last moment would have come in time.
 	d.AdvanceEventTime(at(33))
 	out.None()

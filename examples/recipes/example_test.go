@@ -24,9 +24,8 @@ type scan struct {
 var scans = topology.JSONTopic[scan]("scans").TimedBy(func(_ string, s scan) time.Time { return s.At })
 
 func builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.DefaultJSON()
-	b.Ordered()
 	return b
 }
 

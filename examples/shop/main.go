@@ -52,7 +52,7 @@ type (
 )
 
 var (
-	hours = window.Tumbling(time.Hour).Grace(5 * time.Minute)
+	hours = window.Tumbling(time.Hour)
 
 	orders    = topology.NewTopic("orders", serde.String(), serde.JSON[order]())       // by order number
 	payments  = topology.NewTopic("payments", serde.String(), serde.JSON[payment]())   // by order number
@@ -72,11 +72,10 @@ func add(sum, cents int64) int64 { return sum + cents }
 
 // shop returns the topology, and the store with the total of each customer.
 func shop() (*topology.Topology, store.KeyValueHandle[string, int64], error) {
-	b := topology.New()
-	b.Ordered() // an order counts for the region of its time, also in a backlog
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	placed := b.Stream(orders)
 	placed.
-		LeftJoin("paid-orders", b.Stream(payments), window.Following(30*time.Minute).Grace(time.Minute), open).
+		LeftJoin("paid-orders", b.Stream(payments), window.Following(30*time.Minute), open).
 		FilterValues(func(b bill) bool { return b.Cents > 0 }).
 		To(unpaid)
 
@@ -120,7 +119,7 @@ func total(totals store.KeyValueReader[string, int64]) http.HandlerFunc {
 func service() cli.Service {
 	top, totals, err := shop()
 	return cli.Service{NoSideEffects: true, Topology: func() (*topology.Topology, error) { return top, err },
-		Config: kolk.Config{Application: "shop", StateDir: "state", MaxIdle: 2 * time.Second, CloseIdle: time.Minute,
+		Config: kolk.Config{Application: "shop", StateDir: "state", CloseIdle: time.Minute,
 			Brokers: []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")}, InstanceID: os.Getenv("POD_NAME"),
 			HTTP: kolk.HTTP{Listen: "127.0.0.1:8080", Token: os.Getenv("TOKEN")},
 		},

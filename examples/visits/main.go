@@ -35,7 +35,7 @@ type (
 )
 
 var (
-	pauses = window.Sessions(30 * time.Minute).Grace(5 * time.Minute).MaxLength(12 * time.Hour)
+	pauses = window.Sessions(30 * time.Minute).MaxLength(12 * time.Hour)
 
 	clicks = topology.NewTopic("shop-clicks", serde.String(), serde.JSON[click]()) // by visitor
 	visits = topology.NewTopic("visits", window.SessionKeySerde(serde.String()), serde.JSON[visit]())
@@ -49,7 +49,7 @@ func merge(_ string, earlier, later visit) visit {
 }
 
 func sessions() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	b.Stream(clicks).
 		GroupByKey().
 		Sessions(pauses).

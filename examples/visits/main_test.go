@@ -34,10 +34,10 @@ func TestVisits(t *testing.T) {
 	see(12, "bob", 0)
 	d.Restart()          // the disk is lost, with two visitors in the house
 	see(40, "ada", 70)   // half an hour is no pause yet
-	see(46, "bob", 9900) // 34 minutes are, but his first visit can still be told of another click, for five more
+	see(43, "bob", 9900) // 31 minutes are, but his first visit stays open for the grace period
 	out.None()
 
-	d.AdvanceEventTime(d.At(76 * time.Minute))
+	d.AdvanceEventTime(d.At(72 * time.Minute))
 	out.Next(between(d, "bob", 12, 12), visit{1, 0})
 	out.Next(between(d, "ada", 0, 40), visit{3, 570})
 	out.None()
