@@ -2,6 +2,7 @@ package manual
 
 import (
 	"fmt"
+	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk/processor"
@@ -53,20 +54,60 @@ func (w *watch) Init(ctx *processor.Context[string, string]) error {
 	return nil
 }
 
-func (w *watch) Process(_ *processor.Context[string, string], r processor.Record[string, string]) error {
-	w.timers.Set(r.Key, "quiet", r.Time.Add(time.Minute))
+func (w *watch) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	if due := r.Time.Add(time.Minute); due.After(ctx.StreamTime()) { // a timer in the past would fire at once
+		w.timers.Set(r.Key, "quiet", due)
+	}
 	return nil
 }
 
 func Example_processors() {
 	beats, alarms := topology.JSONTopic[string]("beats"), topology.JSONTopic[string]("alarms")
-	b := topology.New()
-	b.Stream(beats).Process("watch", func() *watch { return new(watch) }, deadlines).To(alarms)
+	b := topology.NewStrict(2 * time.Second)
+	b.Stream(beats).
+		InOrder("sorted", 90*time.Second). // how late a machine may upload
+		Process("watch", func() *watch { return new(watch) }, deadlines).
+		To(alarms)
 
 	d := topologytest.Must(b.Build())
 	d.Input(beats).SendAt(d.At(0), "pump", "ok")
-	d.AdvanceEventTime(d.At(2 * time.Minute))
+	d.AdvanceEventTime(d.At(3 * time.Minute))
 	fmt.Println(d.Output(alarms).Map())
 	// Output:
 	// map[pump:quiet]
+}
+
+// The pump beats every 20 s and uploads at once. So does the fan, but it uploads as the case says.
+func TestWatchReportsNoMachineThatUploadsLate(t *testing.T) {
+	for name, c := range map[string]struct {
+		arrival func(second int) int
+		alarms  int
+	}{
+		"80 s late": {func(s int) int { return s + 80 }, 0},
+		"offline for five minutes": {func(s int) int {
+			if s > 100 {
+				return max(s, 400)
+			}
+			return s
+		}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			beats, alarms := topology.JSONTopic[string]("beats"), topology.JSONTopic[string]("alarms")
+			b := topology.NewStrict(2 * time.Second)
+			b.Stream(beats).
+				InOrder("sorted", 90*time.Second).
+				Process("watch", func() *watch { return new(watch) }, deadlines).
+				To(alarms)
+			d := topologytest.Must(b.Build())
+			for now, fan := 0, 0; now < 600; now += 20 {
+				d.Input(beats).SendAt(d.At(time.Duration(now)*time.Second), "pump", "ok")
+				for ; c.arrival(fan) <= now; fan += 20 {
+					d.Input(beats).SendAt(d.At(time.Duration(fan)*time.Second), "fan", "ok")
+				}
+			}
+			if got := d.Output(alarms).Take(); len(got) != c.alarms {
+				t.Errorf("the alarms are %v, want %d", got, c.alarms)
+			}
+		})
+	}
 }

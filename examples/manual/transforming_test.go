@@ -212,6 +212,7 @@ func Example_transformingSkipUnchanged() {
 	customers := topology.JSONTopic[customer]("customers")
 	cities := b.Table("customers", customers, store.FiniteKeys(1000)).
 		MapValues(func(c customer) string { return c.City }).
+		Stored("cities").
 		SkipUnchanged()
 	b.Table("orders", orders, store.FiniteKeys(100_000)).
 		JoinForeign("order-city", cities,
