@@ -91,6 +91,7 @@ func TestDashboardsAndAlertsUseMetricsThatExist(t *testing.T) {
 func TestAlertsHaveARunbook(t *testing.T) {
 	checkRunbooks(t, "kolk.rules.yml")
 	checkRunbooks(t, "kolk.results.yml")
+	checkRunbooks(t, "kolk.inputs.yml")
 }
 
 func checkRunbooks(t *testing.T, file string) {
