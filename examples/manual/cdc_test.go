@@ -32,8 +32,7 @@ var _ = func(orders, parcels topology.Topic[string, string]) {
 	type customer struct{ Country string }
 	customers := debezium.JSON[string, customer]("shop.public.customers").
 		TimedBy(func(_ string, c debezium.Change[customer]) time.Time { return c.Time })
-	b := topology.New()
-	b.Ordered()
+	b := topology.NewStrict(2 * time.Second) // longer than the connector's lag
 	table := debezium.Rows(b, customers).ToTable("customers", store.FiniteKeys(1000))
 	b.Stream(orders).JoinTable(table, func(item string, c *customer) string { return item + " to " + c.Country }).To(parcels)
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-var _ = func() kolk.Config {
+var _ = func() (*topology.Builder, kolk.Config) {
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	config := kolk.Config{
 		Application: "shop",
 		InternalTopics: kolk.InternalTopics{
@@ -15,9 +16,8 @@ var _ = func() kolk.Config {
 			Config:   map[string]string{"min.insync.replicas": "2"},
 		},
 		Standbys:       1,
-		MaxAhead:       time.Minute, // drop records from producers with a wrong clock
 		OnDecodeError:  topology.DeadLetter("bad-orders").AtMost(100, time.Minute),
 		OnProcessError: topology.DeadLetter("bad-orders").AtMost(100, time.Minute),
 	}
-	return config
+	return b, config
 }

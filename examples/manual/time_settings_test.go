@@ -11,16 +11,9 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-var _ = func() []any {
-	b := topology.New()
-	b.Ordered()
-	hours := window.Tumbling(time.Hour).Grace(time.Minute) // for Windowed
-	config := kolk.Config{
-		Application: "shop",
-		MaxAhead:    time.Minute,
-		MaxIdle:     2 * time.Second,
-	}
-	return []any{hours, config}
+var _ = func() *topology.Builder {
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	return b
 }
 
 var _ = func(config *kolk.Config, scans topology.Stream[string, string]) []any {
