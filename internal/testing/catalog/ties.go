@@ -14,17 +14,20 @@ import (
 var errTie = errors.New("it is a tie at a repartition topic")
 
 // maySwap reports whether the cause of a node's result shares its place with a record of another
-// partition, which it meets in a topic before the node.
+// partition, which it meets in a topic upstream, or when one of them is read from such a topic.
 func (j *judge) maySwap(n *node, r result) bool {
 	log := j.merged(j.Backlog)
 	if r.step > len(log) { // idle time has caused it
 		return false
 	}
-	cause := log[r.step-1]
+	cause, ranks := log[r.step-1], j.ranks()
 	return slices.ContainsFunc(log, func(x logged) bool {
 		isOfOtherPartition := x.source != cause.source || x.Partition != cause.Partition
-		return x.place == cause.place && isOfOtherPartition &&
-			n.follows(func(m *node) bool { return m.sortsTogether(x.source, cause.source) })
+		swapsAt := func(m *node) bool {
+			a, b := x.source, cause.source
+			return m.sortsTogether(a, b) || m.mayPass(a, b, ranks) || m.mayPass(b, a, ranks)
+		}
+		return x.place == cause.place && isOfOtherPartition && n.follows(swapsAt)
 	})
 }
 
@@ -45,6 +48,22 @@ func (n *node) sortsTogether(a, b *node) bool {
 	}
 	for i, p := range n.parents {
 		if from := p.sources(); n.crosses(i) && slices.Contains(from, a) && slices.Contains(from, b) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayPass reports whether a record of source a, with an old rank from a topic, can change places
+// with one of source b that reaches the node through another parent. The task keeps an old rank
+// within those of the sources upstream of the topic, so the rank of b must be between them.
+func (n *node) mayPass(a, b *node, ranks map[*node]string) bool {
+	isBelow := func(m *node) bool { return m.isSource() && ranks[m] < ranks[b] }
+	isAbove := func(m *node) bool { return m.isSource() && ranks[m] > ranks[b] }
+	for i, p := range n.parents {
+		bringsOldRank := (n.crosses(i) || p.isRemote) && slices.Contains(p.sources(), a)
+		meetsB := slices.ContainsFunc(n.parents, func(q *node) bool { return q != p && slices.Contains(q.sources(), b) })
+		if bringsOldRank && meetsB && p.follows(isBelow) && p.follows(isAbove) {
 			return true
 		}
 	}

@@ -50,3 +50,31 @@ func TestSessionWithOtherBoundsIsExcusedOnlyForATie(t *testing.T) {
 		}
 	}
 }
+
+// This is history 7318949. The topics of patterns are named "all-", so they have the first ranks.
+func TestSwapWithADirectInputIsExcusedOnlyIfItsRankIsBetweenThoseOfTheTopic(t *testing.T) {
+	const (
+		merged  = "Builder.StreamMatching Builder.Stream Stream.Merge"
+		between = " Builder.StreamMatching Stream.OuterJoin"
+		last    = " Builder.Stream Stream.OuterJoin"
+	)
+	for name, x := range map[string]struct {
+		operators, records string
+		isExcused          bool
+	}{
+		"tie":       {merged + " Stream.Repartition" + between, "0/a@1 4/a@1.5 1/a@2 4/a@2", true},
+		"no tie":    {merged + " Stream.Repartition" + between, "0/a@1 4/a@1.5 1/a@2 4/a@1.9", false},
+		"no topic":  {merged + " Stream.MapValues" + between, "0/a@1 4/a@1.5 1/a@2 4/a@2", false},
+		"last rank": {merged + " Stream.Repartition" + last, "0/a@1 4/a@1.5 1/a@2 4/a@2", false},
+	} {
+		c, o := orderedExample(t, x.operators, x.records)
+		join := c.nodes[len(c.nodes)-1]
+		pairs := slices.DeleteFunc(o.Outputs, func(r Record) bool { return r.Topic != join.output() })
+		pairs[1], pairs[2] = pairs[2], pairs[1]
+		o.Outputs, o.HaveInputsChanged = pairs, true
+		err := c.newJudge(o).compare(join, c.referenceFor(o.Backlog), sameSequence)
+		if err == nil || errors.Is(err, errTie) != x.isExcused {
+			t.Errorf("%s: the difference is %v; want it excused: %v", name, err, x.isExcused)
+		}
+	}
+}
