@@ -13,6 +13,15 @@
 //
 //	timed := orders.TimedBy(func(_ int64, c debezium.Change[Order]) time.Time { return c.Time })
 //
+// JoinTable finds the row of a record's time only if the stream's partitions are in order. If they
+// are not, even by a little, write the changes to a topic of your own, and join with its history.
+// The wait must be a little longer than the connector's delay:
+//
+//	versions := topology.NewTopic("order-versions", serde.Int64(), serde.JSON[Order]())
+//	debezium.Changes(b, timed).MapValues(rowOrDeleted).To(versions) // rowOrDeleted is yours
+//	history := b.VersionedTable("orders", versions, store.FiniteKeys(10_000_000), 30*24*time.Hour)
+//	payments.JoinAsOf(history, f, topology.WaitFor("waiting", 5*time.Second))
+//
 // The key is a struct with all columns of the primary key, or the value of its only column. The row
 // is a struct with the columns that you need. In all formats, a field reads the column that has its
 // name or json tag. Without an exact match, letter case and underscores are ignored.

@@ -16,8 +16,9 @@ import (
 //
 // If your producers keep to that delay, you get the same results live, after an outage and in a
 // replay. A slower producer that can change a result fires the alert for wrong results, and so does
-// the first record that is dropped as late, expired or ahead, unless the operator has an OnDrop for
-// it. Build refuses shapes that are known to give wrong results, and says what to write instead.
+// the first record that is dropped as late, expired or ahead. With an OnDrop for that reason, it
+// takes more than 1 % of the operator's records. Build refuses shapes that are known to give wrong
+// results, and says what to write instead.
 //
 // The cost is latency. A join with a quiet table waits for maxDelay, and so does a read with a
 // token. Final results and the unmatched records of left joins wait a minute more. Zero suits a
@@ -43,7 +44,8 @@ import (
 // In these cases a result can be wrong without the alert:
 //
 //   - A partition is out of order by less than maxDelay, and the topology does not allow for that.
-//     Windows do. In place of JoinTable use JoinAsOf, and put InOrder before a processor.
+//     Windows do. Put InOrder before a processor, and use JoinAsOf: JoinTable reports a record that
+//     finds a newer row, but not one that finds a later delete.
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.
 //   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable,
 //     intermediate updates or functions of yours depend on its order. Nothing remembers that its

@@ -56,7 +56,7 @@ func uploads(start time.Time) (all []upload) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b upload) int { return a.arrives.Compare(b.arrives) })
-	return slices.DeleteFunc(all, func(u upload) bool { return u.arrives.After(at(720)) })
+	return all
 }
 
 // batch computes the lines of all outputs in plain loops.

@@ -29,6 +29,7 @@ type nodeCounters struct {
 	isOwn       bool // the operator itself does
 	busy        time.Duration
 	deadLetters int64
+	newerRows   int64 // see Context.NewerRows
 
 	successes    int64 // see Context.Successes
 	hasSuccesses bool

@@ -197,12 +197,12 @@ func (t *Task) take(i int) {
 		t.traced = t.env.Trace(&t.rec)
 	}
 	missed := t.queues.Missed()
-	arrivals := t.arrivalsAt(missed)
+	before := t.evidenceBefore(missed)
 	if n := len(r.Headers); n == 0 || r.Headers[n-1].Key != ReentryHeader || t.reenter(t.Sub.Inputs[i].Node) {
 		s.reader.Process(&t.rec)
 	}
 	if len(missed) > 0 {
-		t.countOverdue(i, missed, arrivals)
+		t.countOverdue(i, missed, before)
 	}
 	t.popHead(i)
 	if t.timing.left--; t.timing.left < 0 {

@@ -15,13 +15,23 @@ import (
 // and the row counts as deleted.
 type Lookup[K comparable, V any] func(r *engine.Rec, k K) (v V, at int64, ok, done bool)
 
-// Viewed makes a lookup the engine.RowView of a join, and returns it.
+// Viewed makes a lookup the engine.RowView of a join, and returns the lookup for its records.
 func Viewed[K comparable, V any](t *engine.Context, join *graph.Node, lookup Lookup[K, V]) Lookup[K, V] {
 	t.SetRowView(join, func(key any) (row any, ok bool) {
 		row, _, ok, _ = lookup(nil, key.(K))
 		return row, ok
 	})
-	return lookup
+	if !join.CountsNewerRows {
+		return lookup
+	}
+	newer := t.NewerRows(join)
+	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
+		v, at, ok, done := lookup(r, k)
+		if ok && at > r.Time {
+			*newer++
+		}
+		return v, at, ok, done
+	}
 }
 
 // Stored returns the Lookup of a stored table. ttl is that of its rows in ms, or 0. A record may be

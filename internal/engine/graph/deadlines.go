@@ -20,6 +20,8 @@ type Deadline struct {
 	// IsImmediate is set if a record that does not reach Node while it is being processed never will,
 	// because an operator such as Filter or Deduplicate has removed it.
 	IsImmediate bool
+	// AsOf says how to write a RecordAtJoin with JoinAsOf.
+	AsOf string
 }
 
 // DeadlineKind says what a late record misses.
@@ -111,8 +113,8 @@ func (f *Flow) findJoinDeadlines(x lookUp) {
 	}
 	for in := range local(f.allowances(holdsRows, f.senders(x.node)...)) {
 		if others := sourcesBeside(in, tables); len(others) > 0 {
-			in.Deadlines = append(in.Deadlines,
-				Deadline{Node: x.node, Kind: RecordAtJoin, Others: others, IsImmediate: f.reachesAtOnce(in, x.node)})
+			in.Deadlines = append(in.Deadlines, Deadline{Node: x.node, Kind: RecordAtJoin, Others: others,
+				IsImmediate: f.reachesAtOnce(in, x.node), AsOf: x.adviseAsOf()})
 		}
 	}
 }

@@ -184,6 +184,8 @@ type Node struct {
 	OnDrop []DropRule
 	// ExpectsNoDrops is set in a topology of NewStrict: see IsUnexpected.
 	ExpectsNoDrops bool
+	// CountsNewerRows is set for a JoinTable of such a topology: see engine.Context.NewerRows.
+	CountsNewerRows bool
 	// Stores are the names of the stores that a user's processor may open.
 	Stores []string
 	// Globals are the names of the global tables that the node reads.

@@ -56,8 +56,19 @@ func (f *Flow) delayedLookUp(x lookUp) []Mistake {
 	}
 	return []Mistake{{x.node,
 		fmt.Sprintf("its records wait for %s, so they would find rows of %s that are newer than they are", cause, x.store),
-		fmt.Sprintf("join before that operator, or write table := b.VersionedTable(%q, topic, bound, history), "+
-			"and join with JoinAsOf(table, f) or LeftJoinAsOf(table, f)", x.store)}}
+		"join before that operator, or " + x.adviseAsOf()}}
+}
+
+// adviseAsOf says how to write a join so that it finds the row of a record's time.
+func (x *lookUp) adviseAsOf() string {
+	table := fmt.Sprintf("table := b.VersionedTable(%q, topic, bound, history)", x.store+"-history")
+	if x.writers[0].NeedsWholeTopic {
+		return "write " + table + ", and join with JoinAsOf(table, f) or LeftJoinAsOf(table, f)"
+	}
+	// An aggregate or the rows of Debezium have no topic that a VersionedTable could read. Ordered
+	// does not cover the user's topic, so without the wait a backlog would overtake the rows.
+	return "send the rows to a topic of your own with To, write " + table + ", and join with " +
+		`JoinAsOf(table, f, topology.WaitFor("waiting", d)), where d is longer than the rows take to reach that topic`
 }
 
 // untimedTables finds the tables whose Kafka timestamps do not say since when their rows hold.

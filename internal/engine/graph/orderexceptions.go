@@ -1,6 +1,10 @@
 package graph
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
+)
 
 // Disorder is a reason why Ordered does not decide the order of a node's records.
 type Disorder uint8
@@ -33,6 +37,8 @@ func (g *Graph) AdvisedExceptions() []OrderException {
 	f := NewFlow(Parents, g.Subs...)
 	return g.orderExceptions(func(x OrderException) bool {
 		switch isDelay := x.Why == HeldResults || x.Why == PeriodicTimers; {
+		case x.Why == UsersTopic:
+			return !f.isAwaitedHistory(x.Cause)
 		case !isDelay:
 			return true
 		case x.Node.JoinsAsOf: // it finds the row of a result's time, whenever that result comes
@@ -44,6 +50,21 @@ func (g *Graph) AdvisedExceptions() []OrderException {
 		// because the graph cannot tell whether they matter.
 		aggregatesWindows := x.Node.Windows != nil && x.Node.Sends == Updates
 		return x.Why == HeldResults && !aggregatesWindows && !f.getsOnlySorted(x)
+	})
+}
+
+// isAwaitedHistory reports whether a source only fills a versioned table, and all joins with that
+// wait for its watermark. Its order among other inputs does not matter then.
+func (f *Flow) isAwaitedHistory(source *Node) bool {
+	nodes := f.Downstream(nil, source)
+	if !f.Input[source].Linked || len(nodes) != 2 || f.StoreOf(nodes[1]).Layout.Form != state.ByVersion {
+		return false
+	}
+	store := nodes[1].WrittenStore
+	return !slices.ContainsFunc(f.Nodes, func(n *Node) bool {
+		reads := slices.Contains(n.Lookups, store) || slices.Contains(n.Stores, store)
+		waits := n.JoinsAsOf && n.Waits > 0
+		return reads && !waits
 	})
 }
 

@@ -74,6 +74,10 @@ func (n *Node) DropPolicy(reason string) (p Policy, isDeclared bool) {
 // That is so if its time was wrong for the topology, and the user has not planned for that.
 func (n *Node) IsUnexpected(reason string) bool {
 	_, isPlanned := n.DropPolicy(reason)
-	isForTime := reason == "late" || reason == "expired" || reason == "ahead"
-	return n.ExpectsNoDrops && isForTime && !isPlanned
+	return n.ExpectsNoDrops && IsForTime(reason) && !isPlanned
+}
+
+// IsForTime reports whether a reason for drops says that a record was too old or too new.
+func IsForTime(reason string) bool {
+	return reason == "late" || reason == "expired" || reason == "ahead"
 }

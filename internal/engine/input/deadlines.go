@@ -10,7 +10,8 @@ import (
 // A record that takes longer than MaxIdle to reach Kafka shows in one of two ways. Either the task
 // has passed its place, or it is further behind its own partition than MaxIdle. This file finds out
 // whether such a record can have changed a result: see graph.Deadline. It knows no keys, so a row
-// of any key counts.
+// of any key counts. A record that is less far behind its partition can find a newer row too, but
+// that counts only if the join confirms it.
 
 // ReplayHeader has the ID of the letter in a replayed record.
 const ReplayHeader = "kolk.replay"
@@ -23,26 +24,27 @@ const leastDelay = 500
 type Overdue struct {
 	Records  int64
 	Deadline *graph.Deadline // that the last of them has missed
-	// NeededIdle is a MaxIdle that would have covered them all, in ms.
+	// NeededIdle is a MaxIdle that would have covered them all, in ms; 0 if all have kept to it.
 	NeededIdle int64
-	// Lag is by how many ms they were out of order within their own partition, if that is more than
-	// MaxIdle. No wait of the task would have sorted those.
+	// Lag is by how many ms they were out of order within their own partition, if that was the cause.
+	// No wait of the task would have sorted those.
 	Lag int64
 }
 
 // Overdue returns that of an input.
 func (qs *Queues) Overdue(input int) Overdue { return qs.all[input].overdue }
 
-// lateness says how the head of a queue has broken the delay. Its times are in ms.
+// lateness says how late the head of a queue is. Its times are in ms.
 type lateness struct {
-	at      int64 // the event time by which it is judged
-	reached int64 // by the task, or by its own partition
-	lag     int64 // see Overdue
-	missed  []*graph.Deadline
+	at            int64 // the event time by which it is judged
+	reached       int64 // by the task, or by its own partition
+	lag           int64 // see Overdue
+	isWithinDelay bool  // it is only out of order in its partition, by no more than MaxIdle
+	missed        []*graph.Deadline
 }
 
-// latenessOf reports whether a head has broken the delay. passed is the time that the task has
-// reached, and isOvertaken is set if it has taken a later place.
+// latenessOf reports whether a head comes after a later record. passed is the time that the task
+// has reached, and isOvertaken is set if it has taken a later place.
 func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l lateness, isLate bool) {
 	s := q.headStamp()
 	at, place := min(q.time.At, s.Time), s.Time
@@ -59,12 +61,12 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 	wasPassedUpstream := s.Flags&order.Inexact != 0 && !q.in.IsHeldUpstream()
 	wasPassed := isOvertaken || place < passed || wasPassedUpstream
 	isUnsorted := place-at > qs.config.MaxIdle && !wasPassedUpstream
-	l = lateness{at: at, reached: max(passed, place)}
-	if isUnsorted {
+	l = lateness{at: at, reached: max(passed, place), isWithinDelay: !wasPassed && !isUnsorted}
+	if isUnsorted || l.isWithinDelay {
 		l.lag = place - at
 	}
 	isNotable := l.reached-at+qs.config.MaxIdle >= leastDelay
-	return l, (wasPassed || isUnsorted) && isNotable
+	return l, (wasPassed || l.lag > 0) && isNotable
 }
 
 // checkDeadlines is called for a head that is no result of a clock, and is not dated ahead.
@@ -75,7 +77,12 @@ func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
 	}
 	l.missed = qs.late.missed
 	for i := range q.in.Deadlines {
-		if d := &q.in.Deadlines[i]; qs.misses(d, l.at, l.reached-l.at) {
+		d := &q.in.Deadlines[i]
+		canBeConfirmed := d.Kind == graph.RecordAtJoin && d.Node.CountsNewerRows
+		if l.isWithinDelay && !canBeConfirmed {
+			continue
+		}
+		if qs.misses(d, l.at, l.reached-l.at) {
 			l.missed = append(l.missed, d)
 		}
 	}
@@ -86,12 +93,18 @@ func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
 // Nearly always, there is none.
 func (qs *Queues) Missed() []*graph.Deadline { return qs.late.missed }
 
-// CountOverdue says that the record has reached the node of a deadline from Missed.
+// KeptToDelay reports whether that record is only out of order in its partition, by no more than
+// MaxIdle.
+func (qs *Queues) KeptToDelay() bool { return qs.late.isWithinDelay }
+
+// CountOverdue says that the record has missed a deadline from Missed. Call it before Pop.
 func (qs *Queues) CountOverdue(input int, d *graph.Deadline) {
 	x, l := &qs.all[input].overdue, &qs.late
 	x.Records++
-	x.Deadline = d
-	x.NeededIdle, x.Lag = max(x.NeededIdle, qs.idleToCover(l.at, l.reached)), max(x.Lag, l.lag)
+	x.Deadline, x.Lag = d, max(x.Lag, l.lag)
+	if !l.isWithinDelay {
+		x.NeededIdle = max(x.NeededIdle, qs.idleToCover(l.at, l.reached, qs.KnownFor(input)))
+	}
 }
 
 // misses reports whether a record of some time, which is so many ms behind, has missed a deadline.

@@ -52,7 +52,7 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	isDatedAhead := !q.time.HasOtherClock && q.time.At > s.Time && (!q.in.Repartition || q.time.At >= passed)
 	mayBeSlow := !mayBeOfClock && !isDatedAhead && s.Time >= 0
 	if mayBeSlow && s.Time < passed {
-		q.neededIdle = max(q.neededIdle, qs.idleToCover(s.Time, passed))
+		q.neededIdle = max(q.neededIdle, qs.idleToCover(s.Time, passed, qs.waits.waited))
 	}
 	// Records lose their order in a user's topic that the topology writes itself, and plan says so.
 	if mayBeSlow && len(q.in.Deadlines) > 0 && !q.in.Linked {
@@ -77,14 +77,14 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 const liveWithin = 60_000
 
 // idleToCover returns a MaxIdle with which a record of some time would have come before the task
-// passed it.
-func (qs *Queues) idleToCover(late, passed int64) int64 {
+// passed it. waited is the part of its age that it has spent in this task.
+func (qs *Queues) idleToCover(late, passed, waited int64) int64 {
 	needed := passed - late + max(qs.config.MaxIdle, 0)
 	wall := qs.waits.now + qs.waits.toWall
 	if wall-passed > liveWithin { // in an import or after a downtime, its age says nothing
 		return needed
 	}
-	return max(needed, wall-late-qs.waits.waited)
+	return max(needed, wall-late-waited)
 }
 
 // NeededMaxIdle returns a MaxIdle, in ms, that would have covered all records of an input which a

@@ -147,10 +147,14 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	n.Remedy = why.remedy
 	switch {
 	case isUnexpected:
-		n.Problem, n.Remedy = describeUnexpected(reason, c)
+		n.Problem, n.Remedy = describeUntimely(reason, c)
+		n.Remedy += "; to accept up to 1 % of such records, give the operator an OnDrop"
+	case k.node.ExpectsNoDrops && graph.IsForTime(k.reason):
+		n.Problem, n.Remedy = describeUntimely(reason, c)
+		n.Remedy += "; its OnDrop applies, but accepts only up to 1 % without a notice"
 	case reason == processor.Late && !c.hasMaxAhead:
 		n.Remedy += "; set Config.MaxAhead if some records have times in the future"
-	case reason == processor.Late && !k.node.ExpectsNoDrops:
+	case reason == processor.Late:
 		n.Remedy += "; if a backlog has records with wrong dates, build the topology with topology.NewStrict, " +
 			"which drops those"
 	}
@@ -169,24 +173,23 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	return n
 }
 
-// describeUnexpected describes the records that a topology of NewStrict has lost for their times.
-func describeUnexpected(reason processor.Reason, c lossCount) (problem, remedy string) {
+// describeUntimely describes the records that a topology of NewStrict has lost for their times.
+func describeUntimely(reason processor.Reason, c lossCount) (problem, remedy string) {
 	records := fmt.Sprintf("%d of the last %d records", c.lost, c.taken)
 	if c.input != nil {
 		records += ", from " + strings.Join(c.input.Origins(), " or ") + ","
 	}
-	const orAccept = "; to accept that such records are lost, give the operator an OnDrop"
 	switch reason {
 	case processor.Ahead:
 		return records + " had an event time more than MaxAhead past the wall clock or their Kafka timestamp",
 			"correct the producer's clock; if the event times are right and the timestamps are early, " +
-				"stamp records when they are sent, or raise Config.MaxAhead" + orAccept
+				"stamp records when they are sent, or raise Config.MaxAhead"
 	case processor.Expired:
-		return records + " came when the store no longer had their time", lossReasons[reason].remedy + orAccept
+		return records + " came when the store no longer had their time", lossReasons[reason].remedy
 	}
 	return records + " " + lossReasons[reason].cause,
 		"if a producer is that slow, raise the argument of NewStrict; if only some devices are, give the operator a " +
-			"longer Grace, or a Deduplicate a longer horizon" + orAccept
+			"longer Grace, or a Deduplicate a longer horizon"
 }
 
 // updateNudgeNotice returns the notice for the first records that a nudge has made late, or its

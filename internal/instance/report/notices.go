@@ -116,7 +116,7 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 		for _, st := range t.Stores {
 			out = append(out, st.overBound("store "+st.Name+" of task "+t.ID, t.ID, ", or a TTL")...)
 		}
-		if p := t.Slowest; p != nil && p.Cause != AtEnd && time.Since(p.Since) >= slowNotice {
+		if p := t.Slowest; p != nil && p.Cause != AtEnd && time.Since(p.Since) >= slowNotice+p.Expected {
 			n := p.notice()
 			slow[n.Subject] = n
 		}

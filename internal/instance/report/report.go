@@ -128,6 +128,7 @@ type Slow struct {
 	Partition int32
 	Since     time.Time     // when the time of the partition last moved
 	Behind    time.Duration // how far stream time is behind the latest record
+	Expected  time.Duration // for how long the settings alone can keep its time from moving
 	Cause     SlowCause
 }
 

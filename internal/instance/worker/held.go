@@ -87,7 +87,9 @@ func (h heldClock) next(c engine.HeldClock, from source, now time.Time) heldCloc
 func (t *Task) explainHeld(c engine.HeldClock, h heldClock, now time.Time) (by string, slow *report.Slow) {
 	plan, from := t.Env().Plan, h.source
 	partition := fmt.Sprintf("%s/%d", from.Topic, from.Partition)
-	slow = &report.Slow{Topic: from.Topic, Partition: from.Partition, Since: h.since}
+	// A record waits once, and a partition with only old records is then awaited twice as long: see
+	// progress.Patience.IsStalled.
+	slow = &report.Slow{Topic: from.Topic, Partition: from.Partition, Since: h.since, Expected: 3 * t.declaredDelay()}
 	switch {
 	case from.isPaused:
 		return "the pause of the application", nil

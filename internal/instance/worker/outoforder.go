@@ -53,20 +53,19 @@ func (t *Task) describeDisorder(i int) notice.Notice {
 	return n
 }
 
-// describeOverdue has a problem if a record of an input has broken the declared delay, and has
-// therefore missed a deadline.
+// describeOverdue has a problem if a record of an input has missed a deadline.
 func (t *Task) describeOverdue(i int) notice.Notice {
 	n := t.inputNotice("order", i)
 	x, env := t.Inputs().Overdue(i), t.worker.env
 	if x.Records == 0 {
 		return n
 	}
-	operator := report.OperatorName(x.Deadline.Node)
+	operator, origins := report.OperatorName(x.Deadline.Node), strings.Join(t.sub.Inputs[i].Origins(), " or ")
 	var effect, toSort string
 	switch lag := roundUp(x.Lag); x.Deadline.Kind {
 	case graph.RecordAtJoin:
 		effect = "so they may have found newer rows at " + operator
-		toSort = fmt.Sprintf("use JoinAsOf, with a VersionedTable whose history is at least %v", lag)
+		toSort = fmt.Sprintf("use JoinAsOf, with a history of at least %v: %s", lag, x.Deadline.AsOf)
 	case graph.RowAtJoin:
 		effect = "so " + operator + " may have joined later records without them"
 		toSort = fmt.Sprintf("use JoinAsOf with a WaitFor of at least %v", lag)
@@ -75,15 +74,20 @@ func (t *Task) describeOverdue(i int) notice.Notice {
 	}
 	n.Node = x.Deadline.Node.Name
 	n.Problem = fmt.Sprintf("records of %s have taken up to %v to reach Kafka, and not the declared %v, %s",
-		strings.Join(t.sub.Inputs[i].Origins(), " or "), roundUp(x.NeededIdle), max(env.MaxIdle, 0), effect)
+		origins, roundUp(x.NeededIdle), max(env.MaxIdle, 0), effect)
 	switch {
+	case x.NeededIdle == 0:
+		n.Problem = fmt.Sprintf("records of %s are out of order within their partition by up to %v, and %d of them "+
+			"have found a newer row at %s", origins, roundUp(x.Lag), x.Records, operator)
+		n.Remedy = toSort
+		return n
 	case x.Deadline.Kind == graph.AfterGrace:
 		n.Remedy = fmt.Sprintf("give the operator a Grace of at least %v, or an OnDrop to accept such records",
 			roundUp(x.NeededIdle))
 		return n
 	case x.Lag > 0: // a longer delay would end the notice, and leave the results wrong
-		n.Remedy = "they are out of order within their partition, so a longer delay would not help; " + toSort +
-			", unless a producer has only sent old records again"
+		n.Remedy = "they are out of order within their partition, so a longer delay would not help; unless a " +
+			"producer has only sent old records again, " + toSort
 		return n
 	}
 	setting := "the argument of NewStrict"

@@ -33,9 +33,13 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	r.WaitsFor, r.Awaited = wait.Reason, t.awaited(wait)
 	reason, remedy := t.explain(wait)
 	t.wait.isNew = reason != t.wait.reason
+	patience := longWait
+	if wait.Reason == engine.Frontier { // records upstream may be waiting for a quiet input
+		patience += t.declaredDelay()
+	}
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
 		x.reason, x.since, x.processed = reason, now, t.Processed()
-	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= longWait {
+	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= patience {
 		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Waiting, Task: t.id(),
 			Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
 	}
@@ -67,6 +71,15 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 			r.Lag += hidden
 		}
 	}
+}
+
+// declaredDelay returns for how long each record of a topology of NewStrict may wait without
+// anything being wrong. It is zero with New, whose notices must come when they always did.
+func (t *Task) declaredDelay() time.Duration {
+	if t.worker.env.Cluster.Graph.Strict == nil {
+		return 0
+	}
+	return max(t.worker.env.MaxIdle, 0)
 }
 
 // waitsFor is engine.Task.Wait, with the reasons that only the worker knows.

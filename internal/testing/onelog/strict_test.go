@@ -138,7 +138,7 @@ var wrongShapes = map[string]struct {
 }{
 	"InOrder before a join": {func(b *topology.Builder) {
 		numbers(b.Stream(in).InOrder("sorted", minute).Repartition("again").JoinTable(table(b), rowOf))
-	}, `b.VersionedTable("rows", topic, bound, history), and join with JoinAsOf`},
+	}, `b.VersionedTable("rows-history", topic, bound, history), and join with JoinAsOf`},
 	"Final before a join": {func(b *topology.Builder) {
 		closed := b.Stream(in).GroupByKey().Windowed(window.Tumbling(hour)).Count("n").Final()
 		numbers(closed.ByKey(endOrderOf).LeftJoinTable(table(b), withRow))

@@ -179,7 +179,7 @@ func TestSlowRecordFiresTheAlertOnlyWhereItCanChangeAResult(t *testing.T) {
 		says             string
 	}{
 		"join":                 {directlyPriced, false, false, "raise the argument of NewStrict to at least 2m1s"},
-		"join, busy partition": {directlyPriced, true, false, "a longer delay would not help; use JoinAsOf"},
+		"join, busy partition": {directlyPriced, true, false, "a longer delay would not help"},
 		"join after a topic":   {pricedOrders, true, false, "records of in have taken"},
 		"static table":         {pricedOrders, true, true, ""},
 		"as of":                {pricedAsOf(), false, false, ""},
@@ -333,6 +333,87 @@ func TestLateRecordsGetNoAdviceOfAMaxAheadThatIsSet(t *testing.T) {
 			if !strings.Contains(alerts, want) || maxAhead > 0 && strings.Contains(alerts, "MaxAhead") {
 				w.T.Errorf("with a MaxAhead of %v, want the advice %q: %s", maxAhead, want, alerts)
 			}
+		})
+	}
+}
+
+// Each record waits for the quiet tables, which is longer than tasks and partitions usually stand
+// still without a notice.
+func TestWaitForALongDelayGetsNoNotice(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		w.start(kolk.Config{}, strictWithin(80*second, func(b *topology.Builder) {
+			sorted := b.Stream(in).LeftJoinAsOf(history(b), withRow).InOrder("sorted", 10*second).Repartition("again")
+			finals(sorted.Merge(b.Stream(other)).GroupBy(byRef).Windowed(window.Tumbling(10 * second).Grace(0)).Count("n"))
+		}))
+		for i := 0; i < 20 && !w.T.Failed(); i++ {
+			w.send(other, event{ID: keyIn("k", i%2, 2)})
+			w.send(in, event{ID: keyIn("k", 0, 2)})
+			if i%8 == 0 {
+				w.send(in, event{ID: keyIn("k", 1, 2)})
+			}
+			w.Wait(19 * second)
+			w.expectNoNotice()
+		}
+		if len(w.lines()) == 0 {
+			w.T.Error("no window has closed")
+		}
+	})
+}
+
+// jitteryTrade has pairs of orders that swap on their way to Kafka, within the delay. Between the
+// two, the price of a product changes. It returns the prices of the orders' times.
+func (w *world) jitteryTrade(product string) (want []string) {
+	all := []lagged{{rows, event{ID: "tea", At: w.at(0)}, 0}}
+	for i := range time.Duration(4) {
+		at := 10*second + i*5*second
+		all = append(all, lagged{in, event{ID: "tea", At: w.at(at)}, 800 * ms},
+			lagged{rows, event{ID: product, N: int64(i + 1), At: w.at(at + 100*ms)}, second},
+			lagged{in, event{ID: "tea", At: w.at(at + 200*ms)}, 0})
+		want = append(want, fmt.Sprint("tea=", int(i)), fmt.Sprint("tea=", int(i+1)))
+	}
+	w.sendLagged(all...)
+	w.Wait(5 * second)
+	return want
+}
+
+func TestDisorderWithinTheDelayFiresTheAlertOnlyForANewerRowOfItsKey(t *testing.T) {
+	for _, product := range []string{"tea", "jam"} {
+		inWorld(t, 1, func(w *world) {
+			w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+				numbers(b.Stream(in).Repartition("again").JoinTable(b.Stream(rows).ToTable("prices", few), rowOf))
+			}))
+			if w.jitteryTrade(product); product == "jam" {
+				w.expectNoNotice()
+				return
+			}
+			w.expectAlert("records of in are out of order within their partition by up to 1s, and 4 of them",
+				"send the rows to a topic of your own with To", `topology.WaitFor("waiting", d)`)
+		})
+	}
+}
+
+// This is what that notice advises, and what package debezium describes.
+func TestHistoryInAnOwnTopicIsJoinedCorrectly(t *testing.T) {
+	declare := strict(func(b *topology.Builder) {
+		versions := topology.JSONTopic[event]("other")
+		b.Stream(rows).Repartition("rows").To(versions)
+		numbers(b.Stream(in).Repartition("again").
+			JoinAsOf(b.VersionedTable("prices", versions, few, hour), rowOf, topology.WaitFor("waiting", 3*second)))
+	})
+	for _, isLive := range []bool{true, false} {
+		inWorld(t, 2, func(w *world) {
+			w.plan(declare).Lacks("Order:").Lacks("Warning:")
+			if isLive {
+				w.start(kolk.Config{}, declare)
+			}
+			want := w.jitteryTrade("tea")
+			w.send(in, event{ID: "jam"})
+			if w.send(rows, event{ID: "jam"}); !isLive {
+				w.start(kolk.Config{}, declare)
+			}
+			w.Wait(40 * second)
+			w.expect(want...)
+			w.expectNoNotice()
 		})
 	}
 }

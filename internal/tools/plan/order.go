@@ -53,7 +53,9 @@ func DescribeOrder(g *graph.Graph) (lines []string) {
 			"If that matters, as for joins, TTLs and timers, add b.Ordered().", namesOf(g, nodes)))
 	}
 	for _, in := range g.Inputs() {
-		if in.Load != graph.LoadsNothing {
+		// With NewStrict, each line is to be a reason to act, and a snapshot leaves no choice.
+		isInevitable := in.Load == graph.LoadsSnapshot && g.Strict != nil
+		if in.Load != graph.LoadsNothing && !isInevitable {
 			lines = append(lines, fmt.Sprintf(loads[in.Load], in.Name))
 		}
 	}
