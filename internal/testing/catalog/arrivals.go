@@ -92,17 +92,12 @@ type arrivalWriter struct {
 }
 
 func (w *arrivalWriter) writeAll() {
-	most, partitions := mostRecords/2, 0
-	if w.JoinsPairs() {
-		most = mostPaired
-	}
-	w.eachPartition(func(*node, int) { partitions++ })
 	w.burstAt(liveEpoch)
 	for _, n := range w.nodes {
 		if !n.isSource() {
 			continue
 		}
-		by, density := w.drawProducer(n), min(1, float64(most)/float64(partitions*arrivalSteps))
+		by, density := w.drawProducer(n), w.density()
 		if n.out != aStream && w.IntN(3) > 0 { // so its partitions are often empty for longer than MaxIdle
 			density = min(density, 0.25)
 		}
@@ -110,6 +105,21 @@ func (w *arrivalWriter) writeAll() {
 			w.writePartition(n, p, by, density)
 		}
 	}
+	w.finish()
+}
+
+// density returns the part of the steps that can have a record in each partition.
+func (w *arrivalWriter) density() float64 {
+	most, partitions := mostRecords/2, 0
+	if w.JoinsPairs() {
+		most = mostPaired
+	}
+	w.eachPartition(func(*node, int) { partitions++ })
+	return min(1, float64(most)/float64(partitions*arrivalSteps))
+}
+
+// finish gives the case its bursts.
+func (w *arrivalWriter) finish() {
 	before := int64(liveEpoch)
 	for _, moment := range slices.Sorted(maps.Keys(w.bursts)) {
 		w.Bursts = append(w.Bursts, Burst{Pause: ms(moment - before), Records: w.bursts[moment].Records})
@@ -265,7 +275,8 @@ func (c *Case) OutrunsMaxIdle(backlog int) (does bool) {
 
 // isUnawaited reports whether a producer may have been slower than the application has waited for.
 func (c *Case) isUnawaited(o Observed) bool {
-	return c.OutrunsMaxIdle(o.Backlog) || c.hasArrivals && o.WasUnordered
+	hasOvertaken := c.IsStrict() && len(c.lagsInPartitions()) > 0 // which shows in a backlog too
+	return c.OutrunsMaxIdle(o.Backlog) || c.hasArrivals && o.WasUnordered || hasOvertaken
 }
 
 // CheckSilence returns an error if a slow producer has changed the result of a look-up. Call it if

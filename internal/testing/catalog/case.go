@@ -21,6 +21,9 @@ type Case struct {
 	MaxIdle, CloseIdle time.Duration
 	MaxAhead           time.Duration
 	IsOrdered          bool // the topology has Builder.Ordered
+	// MaxDelay is the argument of topology.NewStrict, or 0 with topology.New. MaxIdle is then what
+	// must follow from it: leave it out of the settings.
+	MaxDelay time.Duration
 	// Patience is how long results may take after the last burst, without faults and costs.
 	Patience time.Duration
 
@@ -144,6 +147,8 @@ type Observed struct {
 	HaveInputsChanged bool
 	// Extras are those that any build has had.
 	Extras []Extra
+	// Alerts are the notices of wrong results that instances of a strict case have had.
+	Alerts []Alert
 	// Timing is nil if results may take any time.
 	Timing *Timing
 }

@@ -20,7 +20,7 @@ func (c *Case) Check(o Observed) error {
 	if !j.promisesOneLog() {
 		return j.judgeAll()
 	}
-	return gravest(j.judgeAll(), j.judgeOrder())
+	return gravest(j.judgeAll(), j.judgeOrder(), j.judgeAlerts())
 }
 
 // gravest returns the first error that is not ErrMissing, or else the first one.

@@ -90,7 +90,8 @@ type drawing struct {
 	*rand.Rand
 	partitions int
 	choices    []choice
-	like       *choice // new windows are like its windows
+	like       *choice       // new windows are like its windows
+	maxDelay   time.Duration // see Case
 }
 
 // steered returns a topology with the pair of a seed, unless Build refuses that pair.
@@ -126,7 +127,7 @@ func (d *drawing) extend(change func()) {
 func (d *drawing) try(change func()) bool {
 	before := len(d.choices)
 	change()
-	c := &Case{partitions: d.partitions}
+	c := &Case{partitions: d.partitions, MaxDelay: d.maxDelay, IsOrdered: d.maxDelay > 0}
 	if d.isSmall() {
 		c.link(d.choices)
 		if _, err := c.Build(Hooks{}); err == nil {

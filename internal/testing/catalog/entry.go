@@ -193,8 +193,11 @@ func (s site) windowVia() topology.Topic[inWindow, int64] {
 func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	s := site{b: topology.New(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
 	s.timeOf = c.timeOf
+	if c.IsStrict() {
+		s.b = newStrict(c.MaxDelay)
+	}
 	s.b.DefaultJSON()
-	if c.IsOrdered && !hooks.WithoutOrder {
+	if c.IsOrdered && !c.IsStrict() && !hooks.WithoutOrder {
 		s.b.Ordered()
 	}
 	for i, n := range c.nodes {

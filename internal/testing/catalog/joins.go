@@ -96,7 +96,11 @@ const (
 func (n *node) earlier() int64 { return n.span * int64(n.pick("before", 0, 1, 1)) }
 
 func (s site) within() window.JoinSpec {
-	return window.Following(ms(s.span)).Before(ms(s.earlier())).Grace(ms(s.grace))
+	spec := window.Following(ms(s.span)).Before(ms(s.earlier()))
+	if s.uses("default grace") {
+		return spec
+	}
+	return spec.Grace(ms(s.grace))
 }
 
 func (s site) joining() []topology.StateOption {

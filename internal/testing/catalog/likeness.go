@@ -19,6 +19,20 @@ const (
 
 // likeness has all that the oracle excuses with Ordered.
 func (j *judge) likeness(n *node, ref *reference) likeness {
+	like := j.likenessInOrder(n, ref)
+	switch {
+	case like == unlike || !j.getsSlowRecords(n):
+		return like
+	case j.isAlerted() || n.follows(j.mayDifferSilently):
+		return unlike
+	case n.out.isTable(): // its updates show the order of arrival
+		return sameRows
+	}
+	return sameResults
+}
+
+// likenessInOrder is the likeness of a node whose records have all reached Kafka in time.
+func (j *judge) likenessInOrder(n *node, ref *reference) likeness {
 	isDecided := n.isDecided(ref)
 	hasOtherUpdates := n.follows((*node).sendsAtCommits) || n.follows(j.mayRepeatRows)
 	switch {

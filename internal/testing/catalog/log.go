@@ -23,6 +23,9 @@ func (c *Case) merged(backlog int) (log []logged) {
 		at := &newest[n.first+int(r.Partition)]
 		*at = max(*at, r.Time)
 		x := logged{r, n, *at, burst}
+		if c.IsStrict() { // it promises the results of a batch that is sorted by event time
+			x.place = r.Time
+		}
 		if burst <= backlog && (n.loadsFirst() || n.out == aGlobal) {
 			x.place = always
 		}
@@ -98,6 +101,9 @@ func (c *Case) asOneLog(backlog int) *Case {
 		one.Bursts[burst].Records = append(one.Bursts[burst].Records, x.Record)
 	}
 	one.derive()
+	if c.IsStrict() { // its log is sorted, so no record is old
+		return one
+	}
 	one.old = c.old // rows that are read first make no record old
 	for i, n := range one.nodes {
 		n.getsOld = c.nodes[i].getsOld

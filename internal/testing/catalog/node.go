@@ -249,6 +249,8 @@ func (n *node) followLag() {
 	}
 	n.lag, n.grace = n.lagIn, n.lagIn+n.spare
 	switch {
+	case n.uses("default grace"):
+		n.grace = n.defaultGrace
 	case n.uses("WaitFor"):
 		n.lag, n.grace = 0, max(n.grace, n.parents[1].lag+1)
 	case n.has(closes | sorts):
@@ -308,7 +310,7 @@ func (n *node) followWindows() {
 	}
 	switch {
 	case n.has(makesWindow):
-		n.windows = windows{shape: n.shape, size: n.span, grace: n.grace}
+		n.windows = windows{shape: n.shape, size: n.span, grace: n.grace, hasDefaultGrace: n.uses("default grace")}
 		if n.shape == calendar {
 			n.windows.size = [...]int64{week, day, month}[n.span/grid%3]
 		} else if n.uses("MaxLength") {
@@ -344,8 +346,10 @@ func (c *Case) derive() {
 			c.Topics = append(c.Topics, Topic{Name: name, Partitions: int32(c.partitions), IsOutput: isOutput})
 		}
 		if n.isSource() {
+			// Any other topic of a global table fires the alert.
+			isCompact := n.uses("SourceIsChangelog") || n.out == aGlobal && c.IsStrict()
 			c.Topics = append(c.Topics, Topic{Name: n.input(), Partitions: int32(n.width), IsInput: true,
-				IsStream: n.out == aStream && !n.has(viaTopic), IsCompact: n.uses("SourceIsChangelog")})
+				IsStream: n.out == aStream && !n.has(viaTopic), IsCompact: isCompact})
 		}
 		isToEach := strings.HasSuffix(n.name, ".ToEach")
 		if strings.HasSuffix(n.name, ".To") || isToEach {

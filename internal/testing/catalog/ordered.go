@@ -28,6 +28,9 @@ func (j *judge) promisesOneLog() bool {
 	if j.WasCut || j.WasPausedAtEnd && j.IsLive() {
 		return false
 	}
+	if j.IsStrict() { // likeness knows what a slow producer may change
+		return !j.WasUnsteady
+	}
 	return j.IsOrdered && !j.WasUnordered && !j.AtLeastOnce && !j.mayHaveClosed && j.arrivesInOrder(j.Backlog)
 }
 
@@ -154,7 +157,7 @@ func (j *judge) timeCheck(n *node) func(output, burst int) error {
 		}
 	}
 	return func(output, burst int) error {
-		if j.Timing == nil || burst < 0 || burst == len(j.Bursts) {
+		if j.Timing == nil || j.getsSlowRecords(n) || burst < 0 || burst == len(j.Bursts) {
 			return nil
 		}
 		if over := j.Timing.SentAt[output].Sub(j.Timing.Deadline(burst, held, stages)); over > 0 {

@@ -15,6 +15,9 @@ func (c *Case) String() string {
 	if c.IsOrdered {
 		s.WriteString(", Ordered")
 	}
+	if c.IsStrict() {
+		fmt.Fprintf(&s, " by NewStrict(%v)", c.MaxDelay)
+	}
 	if c.isLive {
 		s.WriteString(", near the wall clock")
 	}
@@ -34,6 +37,13 @@ func (c *Case) String() string {
 				fmt.Fprintf(&s, "\n  %s/%d:", r.Topic, r.Partition)
 			}
 			fmt.Fprintf(&s, " %v", decode(r))
+		}
+		for _, r := range c.OnWire(i) {
+			if c.IsStrict() && hasWrongDate(r) {
+				date := c.timeOf("", decode(r).value).UnixMilli()
+				fmt.Fprintf(&s, "\n  %s/%d: timestamp %s, wrong date %s", r.Topic, r.Partition, clockText(r.Time),
+					clockText(date))
+			}
 		}
 	}
 	return s.String()

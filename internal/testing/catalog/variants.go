@@ -16,6 +16,10 @@ type variant struct {
 
 	isArriving    bool // it is of DrawArriving, so no table is read first
 	hasWrongDates bool
+
+	isStrict     bool     // it is of DrawStrict
+	defaultGrace int64    // that of NewStrict, if the node may leave its grace period out; else 0
+	badInput     BadInput // of a source
 }
 
 func (v variant) keys() []string {
@@ -108,14 +112,19 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 		offer("without TimedBy", n.isTimed && mayLoadFirst && !n.chance("TimedBy", 4), 0)
 		offer("TimedBy", n.isTimed && !n.uses("without TimedBy"), 0)
 	}
+	offer(string(n.badInput), n.badInput != "", 0)
+	offer("default grace", n.defaultGrace > 0 && (n.has(makesWindow) || n.makesPairs()), 0)
 	if !n.isVaried {
 		return
 	}
 	offer(inPlace, inPlaceEntries[n.name] != nil && n.chance(inPlace, 2), 0)
 	switch n.name {
 	case "Builder.Stream":
-		offer("nulls", n.chance("nulls", 3), 0)
+		offer("nulls", n.chance("nulls", 3) && !n.isStrict, 0)
 		offer("From", n.chance("From", 5), 0)
+		if n.isStrict { // all that is dropped would be a second kind of bad input
+			return
+		}
 		offer("MaxAhead", n.isTimed && n.chance("future", 3), 0)
 		offer("filtered future", n.isTimed && !n.uses("MaxAhead") && !n.has(viaTopic) && n.onlyFeedsTopics(), 0)
 		mayBeWrong := n.isTimed && n.hasWrongDates && !n.meetsClock() && !n.feedsJoinedTable()

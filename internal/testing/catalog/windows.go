@@ -105,6 +105,8 @@ type windows struct {
 	offset      int64
 	longest     int64 // of sessions; 0 if they have no MaxLength
 	isRegrouped bool  // records bring their windows
+
+	hasDefaultGrace bool // so the declaration leaves it out
 }
 
 // advance does not divide each size.
@@ -158,11 +160,18 @@ func (w windows) spec() window.Spec {
 	case w.size == month:
 		spec = window.Monthly(berlin)
 	}
-	return spec.Offset(ms(w.offset)).Grace(ms(w.grace))
+	spec = spec.Offset(ms(w.offset))
+	if w.hasDefaultGrace {
+		return spec
+	}
+	return spec.Grace(ms(w.grace))
 }
 
 func (w windows) sessions() window.SessionSpec {
-	spec := window.Sessions(ms(w.size)).Grace(ms(w.grace))
+	spec := window.Sessions(ms(w.size))
+	if !w.hasDefaultGrace {
+		spec = spec.Grace(ms(w.grace))
+	}
 	if w.longest > 0 {
 		return spec.MaxLength(ms(w.longest))
 	}

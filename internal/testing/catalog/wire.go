@@ -34,7 +34,7 @@ func (c *Case) OnWire(burst int) (all []Record) {
 	return all
 }
 
-// eachOnWire calls f for each input record, with its Kafka timestamp, and maybe with one after it
+// eachOnWire calls f for each input record, with its Kafka timestamp, and maybe with others
 // that must change nothing.
 func (c *Case) eachOnWire(f func(burst int, forms []Record)) {
 	moments, index := c.moments(), -1
@@ -45,6 +45,9 @@ func (c *Case) eachOnWire(f func(burst int, forms []Record)) {
 		r.Time = c.timestampOf(n, r, moments[burst])
 		other := r
 		switch {
+		case n.badInput == WrongClock && dice%3 == 0:
+			f(burst, withWrongDates(r, dice/3, isWitnessed[index]))
+			return
 		case dice%8 == 0 && n.uses("nulls"):
 			other.Value = nil
 		case dice%8 == 1 && (n.uses("MaxAhead") || n.uses("filtered future")):
@@ -95,11 +98,13 @@ func (c *Case) timestampOf(n *node, r Record, arrival int64) int64 {
 	return r.Time
 }
 
-// hasFutureAt reports whether a record with futureValue has a Kafka timestamp.
+// hasFutureAt reports whether a record that MaxAhead may drop has a Kafka timestamp.
 func (c *Case) hasFutureAt(timestamp int64) (has bool) {
 	c.eachOnWire(func(_ int, forms []Record) {
-		r := forms[len(forms)-1]
-		has = has || r.Time == timestamp && decode(r).value == futureValue
+		for _, r := range forms {
+			isAhead := decode(r).value == futureValue || c.IsStrict() && hasWrongDate(r)
+			has = has || isAhead && r.Time == timestamp
+		}
 	})
 	return has
 }

@@ -28,6 +28,10 @@ const fixedSet, longSet, shortSet = 300, 100, 10
 // disorder at a cut (277).
 var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+aged", "277+aged"}
 
+// strictSet has more of them. They need the alert for a slow producer at a join (4, 20), and the
+// drop of wrong dates by their Kafka timestamps (18, 24).
+var strictSet = []string{"1+strict", "4+strict", "18+strict", "20+strict", "24+strict"}
+
 var (
 	histories  = flag.Int("histories", 0, "how many histories to run; 0 means a part of the fixed set")
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
@@ -66,7 +70,7 @@ func TestSimulation(t *testing.T) {
 	if *histories > 0 && *only == "" {
 		fmt.Print(c.coverage.String())
 	}
-	fmt.Print(c.coverage.Refusals(), c.coverage.AgedCommands())
+	fmt.Print(c.coverage.Refusals(), c.coverage.AgedCommands(), c.coverage.StrictOutcomes())
 	fmt.Printf("%d histories, %d failed; %v of virtual time, %v of CPU time\n", n, len(c.failed), c.took.Round(time.Second),
 		c.cpu.Round(time.Second))
 	compared, stateful := c.coverage.Compared, c.coverage.Stateful
@@ -112,7 +116,7 @@ func chosen() []string {
 			return *withMove != "" && !hasMove(name) || *withEntry != "" && !hasOperator(name)
 		})
 	}
-	return tier.Pick(simulator.Seeds(1, shortSet), append(simulator.Seeds(1, longSet), agedSet...))
+	return tier.Pick(simulator.Seeds(1, shortSet), slices.Concat(simulator.Seeds(1, longSet), agedSet, strictSet))
 }
 
 func hasOperator(name string) bool {

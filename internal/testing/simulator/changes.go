@@ -25,7 +25,8 @@ func (h *History) drawChanges(forced string) {
 	}
 	h.drawCopies(forced)
 	growsByChance := growth.IntN(12) == 0 && !isOther // growth rules some moves out
-	if growsByChance || forced == growMove {
+	mayGrow := !h.Case.IsStrict()                     // a growth replaces the input
+	if growsByChance && mayGrow || forced == growMove {
 		h.drawGrowth(growth)
 	}
 	deploysByChance := deploys.IntN(8) == 0 && !isOther

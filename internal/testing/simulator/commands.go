@@ -35,6 +35,9 @@ func maybeAlone(do func(*run, *rand.Rand)) func(*run, *rand.Rand) {
 func (s *run) pause(r *rand.Rand) {
 	app := s.application()
 	how := pick(r, "", "--no-drain", "--at end")
+	if how == "--at end" && s.Case.IsStrict() { // see notStrict
+		how = ""
+	}
 	if how == "--at end" {
 		s.wasPausedAtEnd.Store(true)
 	}

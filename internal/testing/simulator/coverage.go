@@ -19,6 +19,7 @@ type Coverage struct {
 	tried, worked           counts // commands, and faults of the network
 	aged                    counts // of commands, and not of histories
 	agedHistories           int
+	strict                  counts // see catalog.StrictOutcome
 }
 
 type counts map[string]int
@@ -52,6 +53,7 @@ func (c *Coverage) Add(h *History, r Result) {
 	c.operators.add(h.Case.Operators())
 	c.pairs.add(pairNames(h.Case.Pairs()))
 	c.moves.add(moves)
+	c.strict.add(r.Strict)
 	var tried, worked []string
 	note := func(name string, hasWorked bool) {
 		if tried = append(tried, name); hasWorked {

@@ -36,7 +36,8 @@ type process struct {
 	isEnding, isKilled     atomic.Bool
 	release                *release
 	hooks                  catalog.Hooks
-	followsGrowth          bool // it has started after an input has grown
+	followsGrowth          bool                     // it has started after an input has grown
+	app                    atomic.Pointer[kolk.App] // for its logger, which may be called before Instance is set
 }
 
 // mostInstances limits the instances of an application that run at a time.
@@ -53,6 +54,9 @@ func (s *run) config(application, name string) kolk.Config {
 		MaxIdle: s.Case.MaxIdle, CloseIdle: s.Case.CloseIdle, MaxAhead: s.Case.MaxAhead, Memory: 8 << 20, MinFreeDisk: 1,
 		StateDir: filepath.Join(s.dir, name), Logger: slog.New(slog.DiscardHandler),
 		Kafka: []kgo.Opt{kgo.DisableClientMetrics()}}
+	if s.Case.IsStrict() { // these must follow from the argument of NewStrict
+		c.MaxIdle, c.MaxAhead = 0, 0
+	}
 	if set.AtLeastOnce {
 		c.Guarantee = kolk.AtLeastOnce
 	}
@@ -165,6 +169,7 @@ func (s *run) start(application, dir string) {
 	}
 	var db *sql.DB
 	in.Instance, err = apptest.Launch(top, c, s.net.dialer(in.name), func(a *kolk.App) {
+		in.app.Store(a)
 		if s.has(sinkMove) {
 			db = s.attachSink(a, in)
 		}
@@ -190,6 +195,7 @@ func (s *run) start(application, dir string) {
 // observe gives the settings of an instance the hooks of the simulator.
 func (s *run) observe(c *kolk.Config, in *process) {
 	s.watchOldOffsets(c, in)
+	s.watchAlerts(c, in)
 	c.Hooks = &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
 	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, in.application}, &s.times))
 	if s.Settings.CommitAfter > 0 && s.Settings.Latency > 0 {

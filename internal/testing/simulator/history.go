@@ -50,6 +50,8 @@ type Settings struct {
 
 	StartsUnordered bool // until a move switches Ordered on
 	QueueMemory     int  // so little that the queues of Ordered go to files
+
+	StartsAfter time.Duration // the last burst, if all bursts are a backlog
 }
 
 // Move is a fault or a command. It begins some time after a burst, and may overlap with others.
@@ -72,6 +74,9 @@ func Draw(seed uint64) *History { return drawWith(seed, "") }
 func drawWith(seed uint64, forced string) *History {
 	if forced == Aged {
 		return drawAged(seed)
+	}
+	if forced == Strict {
+		return drawStrict(seed)
 	}
 	h := drawAround(drawCase(seed), seed, forced)
 	if forced == "" {
@@ -160,7 +165,8 @@ func Named(name string) (*History, error) {
 	if err != nil {
 		return nil, fmt.Errorf("history %q does not begin with a seed: %w", name, err)
 	}
-	if isForced && forced != Aged && !slices.ContainsFunc(kinds, func(k kind) bool { return k.name == forced }) {
+	isMove := slices.ContainsFunc(kinds, func(k kind) bool { return k.name == forced })
+	if isForced && !isMove && forced != Aged && forced != Strict {
 		return nil, fmt.Errorf("there is no move %q; moves.go lists them", forced)
 	}
 	h := drawWith(seed, forced)

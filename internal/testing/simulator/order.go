@@ -31,6 +31,7 @@ type ordering struct {
 	wasDelayNoticed    atomic.Bool // see namesMaxIdle
 	noticed            sync.Map    // the notices of order, by node
 	stateful, compared int         // see Result
+	strictOutcome      catalog.StrictOutcome
 }
 
 // drawOrder adds the moves and settings that put the order of records to the test.
@@ -69,6 +70,9 @@ func (s *run) downtime(r *rand.Rand) {
 	name := s.shutDown()
 	until := s.times.bursts() + 1 + r.IntN(len(s.Case.Bursts))
 	for s.times.bursts() < until && !s.growth.holdsProducer() && sleep(s.isFed, time.Second) {
+	}
+	if s.Case.IsStrict() && r.IntN(2) == 0 {
+		s.sleep(untilDatesPass)
 	}
 	s.startUp(r, name)
 }
@@ -157,6 +161,7 @@ type buildNotice struct {
 
 // collectNotices keeps the notices of order that an instance has.
 func (s *run) collectNotices(in *process) {
+	s.collectAlerts(in, in.App)
 	status := host.Of(in.App).Snapshot()
 	for _, n := range slices.Concat(status.Notices, status.Infos) {
 		if namesMaxIdle(n) {

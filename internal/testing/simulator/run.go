@@ -48,6 +48,7 @@ type Result struct {
 	Took     time.Duration   // on the history's clock
 	// With Ordered: the nodes with state, and those of them that were compared with the reference.
 	Stateful, Compared int
+	Strict             catalog.StrictOutcome // empty unless the history is strict
 }
 
 // run is a history under way.
@@ -100,6 +101,7 @@ type run struct {
 	live          string   // the application that writes the outputs
 	retired       []string // applications that must not start again
 	drops         []catalog.Drop
+	alerts        []catalog.Alert
 	commands      []string
 	hinderedUntil time.Time
 	lastChecks    []func() error
@@ -127,6 +129,7 @@ func Run(h *History, c Cluster, dir string) Result {
 	s.check(s.run())
 	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
 	r.Compared, r.Stateful = s.compared, s.stateful
+	r.Strict = s.strictOutcome
 	if s.isUnjudged {
 		r.Commands = append(r.Commands, "dualrun cutover of versions that differ, so later nodes are not judged")
 	}
@@ -160,6 +163,7 @@ func (s *run) run() (err error) {
 		s.check(s.judgeNotices())
 		s.check(s.judgeSilence())
 		s.compared, s.stateful = s.Case.Strictness(s.observed())
+		s.strictOutcome = s.Case.StrictOutcome(s.observed())
 		s.judgeAtRest()
 	}
 	for _, check := range s.lastChecks {
@@ -238,6 +242,9 @@ func (s *run) feed() {
 			continue
 		}
 		if i == backlog {
+			if i == len(bursts)-1 && s.Settings.StartsAfter > 0 {
+				s.sleep(s.Settings.StartsAfter)
+			}
 			started, due = time.Now(), time.Now()
 			for range 1 + s.Settings.MoreInstances {
 				s.start(s.application(), "")
@@ -356,7 +363,7 @@ func (s *run) progress() (records int64, isCaughtUp bool) {
 
 func (s *run) observed() catalog.Observed {
 	s.mu.Lock()
-	drops := slices.Clone(s.drops)
+	drops, alerts := slices.Clone(s.drops), slices.Clone(s.alerts)
 	s.mu.Unlock()
 	// Without a move, no record is processed twice.
 	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce && len(s.Moves) > 0, Took: s.took,
@@ -364,7 +371,7 @@ func (s *run) observed() catalog.Observed {
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
 		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(), Extras: s.extras(),
 		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load(),
-		ResumedAtLeastOnce: s.Settings.AtLeastOnce && s.hasKeptOpen}
+		ResumedAtLeastOnce: s.Settings.AtLeastOnce && s.hasKeptOpen, Alerts: alerts}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})
