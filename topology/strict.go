@@ -48,16 +48,17 @@ import (
 //     finds a newer row, but not one that finds a later delete.
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.
 //   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable,
-//     intermediate updates or functions of yours depend on its order. Nothing remembers that its
-//     key's timer has fired or that its entry has expired.
-//   - A slow row replaces an older one within the wait of JoinTableWithin, or a record is slow by
-//     less than half a second.
+//     MaxLength, the time of a distinct count, intermediate updates or functions of yours depend on
+//     its order. Nothing remembers that its key's timer has fired or that its entry has expired.
+//   - A row is slow by less than the wait of JoinTableWithin, or any record by less than half a
+//     second.
 //   - A clock is ahead by less than MaxAhead. Or a wrong date is read when it has passed, and its
 //     Kafka timestamp is as wrong, or no plausible record is among the next hundred.
 //   - A tombstone under TimedBy has no time of its own, so kolk guesses its place. A row that says
 //     "deleted" has one.
 //   - plan names the operator in a line that begins with "Order:". Punctuators are not covered
 //     either, nor is a window function that depends on order downstream of an operator that waits.
+//   - Records are processed twice under at-least-once, or a pause or a cut-over ends their wait.
 //   - An instance is killed before Prometheus has scraped its notice.
 func NewStrict(maxDelay time.Duration) *Builder {
 	b := New()

@@ -42,7 +42,7 @@ func (t *Task) decodeWithTime(i int, r *Record) (e input.EventTime, ok bool) {
 // has done a step of its own, so that the task must choose again.
 func (t *Task) prepareTurn(i int) bool {
 	// Until its turn, a record could have come that shows the date of this one to be right.
-	if e := t.queues.HeadTime(i); e.Behind.IsWrongIfLast() && order.IsBacklog(e.At, t.env.Wall()) {
+	if e := t.queues.HeadTime(i); e.Behind.IsWrongInTurn(e.At, t.env.Wall()) {
 		t.beginDecoding(i, t.queues.Head(i))
 		t.dropAhead(i)
 		t.popHead(i)

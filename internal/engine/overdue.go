@@ -8,6 +8,8 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 //     fire the alert, although Deduplicate removes it.
 //   - If it has kept to the delay, and is only out of order in its partition, it must find a newer
 //     row of its own key. Most partitions are a little out of order, and nearly always harmlessly.
+//   - A row misses a join with WaitFor only if the join's own clock has ended the wait. In a
+//     backlog, that clock can be far behind the task.
 
 // NewerRows returns the counter of a join for the records that have found a row which is newer than
 // they are.
@@ -21,20 +23,30 @@ func (t *Task) evidenceAt(d *graph.Deadline) int64 {
 	return t.totalRecordsIn(d.Node)
 }
 
-// evidenceBefore returns evidenceAt for some deadlines, before the operators get the record.
-func (t *Task) evidenceBefore(missed []*graph.Deadline) (counts []int64) {
-	for _, d := range missed {
-		counts = append(counts, t.evidenceAt(d))
-	}
-	return counts
+// suspicion is a deadline that the current record may miss, with evidenceAt before the operators
+// have had the record.
+type suspicion struct {
+	deadline *graph.Deadline
+	evidence int64
 }
 
-// countOverdue is called after the operators have had a record that may miss some deadlines.
-func (t *Task) countOverdue(input int, missed []*graph.Deadline, before []int64) {
-	for i, d := range missed {
-		mayArriveLater := !d.IsImmediate && !t.queues.KeptToDelay()
-		if mayArriveLater || t.evidenceAt(d) > before[i] {
-			t.queues.CountOverdue(input, d)
+// suspicions returns those for the current record.
+func (t *Task) suspicions() (all []suspicion) {
+	for _, d := range t.queues.Missed() {
+		isStillAwaited := d.IsAwaited() && t.reachedBy(d.Node).UnixMilli() < t.rec.Time+d.Node.Waits
+		if !isStillAwaited {
+			all = append(all, suspicion{d, t.evidenceAt(d)})
+		}
+	}
+	return all
+}
+
+// countOverdue is called after the operators have had the record.
+func (t *Task) countOverdue(input int, all []suspicion) {
+	for _, s := range all {
+		needsNoEvidence := !s.deadline.IsImmediate && !t.queues.KeptToDelay()
+		if needsNoEvidence || t.evidenceAt(s.deadline) > s.evidence {
+			t.queues.CountOverdue(input, s.deadline)
 			return
 		}
 	}

@@ -196,13 +196,15 @@ func (t *Task) take(i int) {
 	if t.env.Trace != nil {
 		t.traced = t.env.Trace(&t.rec)
 	}
-	missed := t.queues.Missed()
-	before := t.evidenceBefore(missed)
+	var suspicions []suspicion
+	if len(t.queues.Missed()) > 0 {
+		suspicions = t.suspicions()
+	}
 	if n := len(r.Headers); n == 0 || r.Headers[n-1].Key != ReentryHeader || t.reenter(t.Sub.Inputs[i].Node) {
 		s.reader.Process(&t.rec)
 	}
-	if len(missed) > 0 {
-		t.countOverdue(i, missed, before)
+	if len(suspicions) > 0 {
+		t.countOverdue(i, suspicions)
 	}
 	t.popHead(i)
 	if t.timing.left--; t.timing.left < 0 {

@@ -157,8 +157,27 @@ func (f *Flow) findGraceDeadlines() {
 	}
 }
 
+// dropRereadDeadlines takes the deadlines from the inputs whose records have passed a user's topic
+// that the topology writes itself. They are late by design, and plan says so. A join with WaitFor
+// goes by the watermark of such a topic, so it can still tell.
+func (g *Graph) dropRereadDeadlines(f *Flow) {
+	for _, reread := range g.Inputs() {
+		if reread.IsInternal() || g.IsSource(reread) {
+			continue
+		}
+		for _, in := range f.inputsAmong(f.Downstream(nil, reread.Node)) {
+			in.Deadlines = slices.DeleteFunc(in.Deadlines, func(d Deadline) bool { return !in.Linked || !d.IsAwaited() })
+		}
+	}
+}
+
+// IsAwaited reports whether the deadline is that of a row at a JoinAsOf with WaitFor.
+func (d *Deadline) IsAwaited() bool {
+	return d.Kind == RowAtJoin && d.Node.JoinsAsOf && d.Node.Waits > 0
+}
+
 // IsHeldUpstream reports whether records of the input may be older than their places by design.
-func (in *Input) IsHeldUpstream() bool { return in.Delay > MaybeTimers }
+func (in *Input) IsHeldUpstream() bool { return in.Repartition && in.Delay > MaybeTimers }
 
 // findOrigins sets Input.origins.
 func (f *Flow) findOrigins() {

@@ -118,6 +118,7 @@ func (g *Graph) PlanOrder() {
 			f.findJoinDeadlines(x)
 		}
 		f.findGraceDeadlines()
+		g.dropRereadDeadlines(f)
 	}
 	f.findOrigins()
 	for _, x := range lookUps {

@@ -54,8 +54,7 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	if mayBeSlow && s.Time < passed {
 		q.neededIdle = max(q.neededIdle, qs.idleToCover(s.Time, passed, qs.waits.waited))
 	}
-	// Records lose their order in a user's topic that the topology writes itself, and plan says so.
-	if mayBeSlow && len(q.in.Deadlines) > 0 && !q.in.Linked {
+	if mayBeSlow && len(q.in.Deadlines) > 0 {
 		qs.checkDeadlines(q, passed, isOvertaken)
 	}
 	if q.time.HasOtherClock && q.in.HasRows && s.Time >= 0 {

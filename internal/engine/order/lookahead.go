@@ -22,8 +22,8 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // is dropped, as it would have been live. Its neighbours must show that timestamps mean something
 // here. So a plausible record must follow, and either be earlier than the date, as in the table, or
 // have a plausible one before the date too. At the end of a partition, the record before decides
-// alone, but only in a backlog. Live, each record is the last: if timestamps were the scheduled
-// times of flights, one punctual flight would condemn all delayed ones after it.
+// alone, but not for a record of the present. Live, each record is the last: if timestamps were the
+// scheduled times of flights, one punctual flight would condemn all delayed ones after it.
 //
 // Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
 
@@ -45,12 +45,13 @@ type Behind struct {
 	followsPlausible bool
 }
 
-// IsWrongIfLast reports whether the record is to be dropped if it is still the last of its
-// partition in its turn, and IsBacklog.
-func (b Behind) IsWrongIfLast() bool { return b.followsPlausible && b.seen == 0 }
-
-// IsBacklog reports whether an event time is too old for a record that has just been written.
-func IsBacklog(at, wall int64) bool { return at < wall-ClockSkew }
+// IsWrongInTurn reports whether a record that no later one has judged is to be dropped in its turn.
+// A record that has just been written is neither of the future nor long past.
+func (b Behind) IsWrongInTurn(at, wall int64) bool {
+	isOfFuture := wall > 0 && at > span.Add(wall, Tolerance)
+	isLastOfBacklog := b.seen == 0 && at < wall-ClockSkew
+	return b.followsPlausible && (isOfFuture || isLastOfBacklog)
+}
 
 // IsWrongDate reports whether the record is to be dropped as "ahead".
 func (b Behind) IsWrongDate() bool { return b.isWrong }

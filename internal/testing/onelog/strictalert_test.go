@@ -111,12 +111,15 @@ func TestSlowRowFiresTheAlertUnlessTheJoinWaitsForIt(t *testing.T) {
 		"as of":              {pricedAsOf(), 40 * second, "may have joined later records without them"},
 		"after a Final":      {finalsAsOf, 40 * second, "records of rows have"},
 		"within its grace":   {finalsAsOf, 8 * second, ""},
+		"own topic":          {pricedByOwnTopic, 40 * second, "may have joined later records without them"},
+		"own topic, in time": {pricedByOwnTopic, 1900 * ms, ""},
 		"on both sides":      {ownCounts, 40 * second, "records of rows have"},
 		"as of, waiting":     {pricedAsOf(topology.WaitFor("waiting", 45*second)), 40 * second, ""},
 		"as of, not so long": {pricedAsOf(topology.WaitFor("waiting", 20*second)), 40 * second, "records of rows have"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
+				w.Create("versions", 1)
 				w.start(kolk.Config{}, strict(c.declare))
 				all := append(w.teaOrders(10*second, 70*second, 0), w.price(second, 0), w.price(20*second, c.lag))
 				for _, x := range w.teaOrders(10*second, 70*second, 0) {
@@ -392,16 +395,19 @@ func TestDisorderWithinTheDelayFiresTheAlertOnlyForANewerRowOfItsKey(t *testing.
 	}
 }
 
-// This is what that notice advises, and what package debezium describes.
+// pricedByOwnTopic is what that notice advises, and what package debezium describes.
+func pricedByOwnTopic(b *topology.Builder) {
+	versions := topology.JSONTopic[event]("versions")
+	b.Stream(rows).Repartition("rows").To(versions)
+	numbers(b.Stream(in).Repartition("again").
+		JoinAsOf(b.VersionedTable("prices", versions, few, hour), rowOf, topology.WaitFor("waiting", 3*second)))
+}
+
 func TestHistoryInAnOwnTopicIsJoinedCorrectly(t *testing.T) {
-	declare := strict(func(b *topology.Builder) {
-		versions := topology.JSONTopic[event]("other")
-		b.Stream(rows).Repartition("rows").To(versions)
-		numbers(b.Stream(in).Repartition("again").
-			JoinAsOf(b.VersionedTable("prices", versions, few, hour), rowOf, topology.WaitFor("waiting", 3*second)))
-	})
+	declare := strict(pricedByOwnTopic)
 	for _, isLive := range []bool{true, false} {
 		inWorld(t, 2, func(w *world) {
+			w.Create("versions", 2)
 			w.plan(declare).Lacks("Order:").Lacks("Warning:")
 			if isLive {
 				w.start(kolk.Config{}, declare)

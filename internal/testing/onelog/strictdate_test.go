@@ -175,3 +175,16 @@ func TestLiveRecordsWithEarlyTimestampsAreKept(t *testing.T) {
 		w.expect("k=0", "k=1", "k=2")
 	})
 }
+
+// A restart brings the date within MaxAhead of the wall clock. A replay would drop the record.
+func TestWrongDateAtTheEndIsDroppedBeforeItsTime(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "right"})
+		w.Wait(second)
+		w.send(in, event{ID: "wrong", At: w.at(70 * second)})
+		w.Wait(30 * second)
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) { numbers(b.Stream(in)) }))
+		w.expectAlert("reason ahead")
+		w.expect("right=0")
+	})
+}

@@ -85,8 +85,7 @@ func (s *scan) place(isAtEnd bool) {
 		if look.IsOpen() && !isAtEnd {
 			return
 		}
-		isWrongLast := look.IsWrongIfLast() && order.IsBacklog(times.At, s.rules.Wall)
-		if look.IsWrongDate() || isWrongLast {
+		if look.IsWrongDate() || look.IsWrongInTurn(times.At, s.rules.Wall) {
 			continue
 		}
 		turn := s.source.Next(times, look.Behind, s.rules)
