@@ -85,7 +85,8 @@ func (j *judge) mayDifferSilently(n *node) bool {
 	isThrottled := n.out.isTable() && n.has(holds) && !n.has(closes) // its timers go by the arrival of updates
 	isListed := slices.Contains([]string{"Stream.Sequence", "Stream.Deduplicate", "Stream.ToTable"}, n.name)
 	waitsForSlowRows := strings.HasSuffix(n.name, "JoinTableWithin") && j.getsSlowRecords(n.parents[1])
-	sendsUpdates := !n.isSource() && (strings.HasSuffix(n.name, ".Stream") || strings.HasSuffix(n.name, ".Changes"))
+	isNamedSo := strings.HasSuffix(n.name, ".Stream") || strings.HasSuffix(n.name, ".Changes")
+	sendsUpdates := !n.isSource() && (isNamedSo || n.name == "WindowKeyedTable") // that entry calls Stream
 	showsIntermediates := sendsUpdates && !n.parents[0].isSource()
 	return hasTTL || hasTimers || isThrottled || isListed || n.uses("does not commute") || waitsForSlowRows ||
 		showsIntermediates || j.meetsSlightDisorder(n)
