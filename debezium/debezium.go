@@ -18,7 +18,12 @@
 // The wait must be a little longer than the connector's delay:
 //
 //	versions := topology.NewTopic("order-versions", serde.Int64(), serde.JSON[Order]())
-//	debezium.Changes(b, timed).MapValues(rowOrDeleted).To(versions) // rowOrDeleted is yours
+//	debezium.Changes(b, timed).MapValues(func(c debezium.Change[Order]) Order {
+//		if c.After == nil {
+//			return Order{IsDeleted: true} // the function of the join must check for this
+//		}
+//		return *c.After
+//	}).To(versions)
 //	history := b.VersionedTable("orders", versions, store.FiniteKeys(10_000_000), 30*24*time.Hour)
 //	payments.JoinAsOf(history, f, topology.WaitFor("waiting", 5*time.Second))
 //

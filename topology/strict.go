@@ -44,14 +44,14 @@ import (
 // In these cases a result can be wrong without the alert:
 //
 //   - A partition is out of order by less than maxDelay, and the topology does not allow for that.
-//     Windows do. Put InOrder before a processor, and use JoinAsOf: JoinTable reports a record that
-//     finds a newer row, but not one that finds a later delete.
+//     Windows do. Put InOrder before a processor, and use JoinAsOf: JoinTable reports only a record
+//     that finds a newer row from another input.
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.
 //   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable,
 //     MaxLength, the time of a distinct count, intermediate updates or functions of yours depend on
 //     its order. Nothing remembers that its key's timer has fired or that its entry has expired.
 //   - A row is slow by less than the wait of JoinTableWithin, or any record by less than half a
-//     second.
+//     second. Or it is slow at a session or a join of streams that has an OnDrop for late records.
 //   - A clock is ahead by less than MaxAhead. Or a wrong date is read when it has passed, and its
 //     Kafka timestamp is as wrong, or no plausible record is among the next hundred.
 //   - A tombstone under TimedBy has no time of its own, so kolk guesses its place. A row that says

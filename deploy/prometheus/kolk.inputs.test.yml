@@ -18,7 +18,7 @@ tests:
         exp_alerts: &slow
           - exp_labels: {application: shop, topic: prices, severity: warning}
             exp_annotations:
-              summary: "records of prices took longer than MaxIdle to reach Kafka, so joins or sessions of shop may be wrong"
+              summary: "records of prices reached Kafka too late or out of order, so joins or sessions of shop may be wrong"
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkslowproducer
       - {alertname: KolkSlowProducer, eval_time: 128m, exp_alerts: *slow}
       - {alertname: KolkSlowProducer, eval_time: 131m, exp_alerts: []}

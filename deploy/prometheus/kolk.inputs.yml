@@ -16,7 +16,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "records of {{ $labels.topic }} took longer than MaxIdle to reach Kafka, so joins or sessions of {{ $labels.application }} may be wrong"
+          summary: "records of {{ $labels.topic }} reached Kafka too late or out of order, so joins or sessions of {{ $labels.application }} may be wrong"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkslowproducer
 
       - alert: KolkGlobalTableStuck

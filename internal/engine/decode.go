@@ -41,8 +41,10 @@ func (t *Task) decodeWithTime(i int, r *Record) (e input.EventTime, ok bool) {
 // prepareTurn is called under Ordered before the head of an input is taken. It reports whether it
 // has done a step of its own, so that the task must choose again.
 func (t *Task) prepareTurn(i int) bool {
-	// Until its turn, a record could have come that shows the date of this one to be right.
-	if e := t.queues.HeadTime(i); e.Behind.IsWrongInTurn(e.At, t.env.Wall()) {
+	// The drop waits for the record's turn, because a later record may still show that its date is
+	// right.
+	e := t.queues.HeadTime(i)
+	if e.Behind.MayBeWrongInTurn() && e.Behind.IsWrongInTurn(e.At, t.env.Wall(), t.env.MaxIdle) {
 		t.beginDecoding(i, t.queues.Head(i))
 		t.dropAhead(i)
 		t.popHead(i)

@@ -143,8 +143,9 @@ var (
 	Order = defineWrong("order", Info)
 	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names a
 	// `MaxIdle` that would have covered them, and stays until the task reopens. With `NewStrict`, only
-	// records count that can have changed a join or a session. Or kolk has guessed the time of a
-	// tombstone, which fires no alert.
+	// records count that can have changed a join or a session, and for a partition that is out of
+	// order the notice advises `JoinAsOf`. Or kolk has guessed the time of a tombstone, which fires no
+	// alert.
 	// Subject: `order of input orders/3`, `tombstones of input prices/3`
 	// See: time-settings.md#a-slow-producer
 	OutOfOrder = defineWrong("out-of-order", Info)

@@ -166,7 +166,10 @@ func (g *Graph) dropRereadDeadlines(f *Flow) {
 			continue
 		}
 		for _, in := range f.inputsAmong(f.Downstream(nil, reread.Node)) {
-			in.Deadlines = slices.DeleteFunc(in.Deadlines, func(d Deadline) bool { return !in.Linked || !d.IsAwaited() })
+			in.Deadlines = slices.DeleteFunc(in.Deadlines, func(d Deadline) bool {
+				canTell := in.Linked && d.IsAwaited()
+				return !canTell
+			})
 		}
 	}
 }

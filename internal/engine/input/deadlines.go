@@ -65,8 +65,11 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 	if isUnsorted || l.isWithinDelay {
 		l.lag = place - at
 	}
-	isNotable := l.reached-at+qs.config.MaxIdle >= leastDelay
-	return l, (wasPassed || l.lag > 0) && isNotable
+	provenDelay := l.reached - at
+	if wasPassed {
+		provenDelay += qs.config.MaxIdle // the task has waited that long for it
+	}
+	return l, provenDelay >= leastDelay
 }
 
 // checkDeadlines is called for a head that is no result of a clock, and is not dated ahead.

@@ -21,9 +21,9 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // With Rules.DropsWrongDates, a record or row that is dated more than MaxAhead past its timestamp
 // is dropped, as it would have been live. Its neighbours must show that timestamps mean something
 // here. So a plausible record must follow, and either be earlier than the date, as in the table, or
-// have a plausible one before the date too. At the end of a partition, the record before decides
-// alone, but not for a record of the present. Live, each record is the last: if timestamps were the
-// scheduled times of flights, one punctual flight would condemn all delayed ones after it.
+// have a plausible one before the date too. For the last record of a partition, the one before
+// decides alone, unless the date is of the present. Live, each record is the last: if timestamps
+// were the scheduled times of flights, one punctual flight would condemn all delayed ones after it.
 //
 // Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
 
@@ -45,11 +45,15 @@ type Behind struct {
 	followsPlausible bool
 }
 
+// MayBeWrongInTurn reports whether IsWrongInTurn can be true. It needs no clock.
+func (b Behind) MayBeWrongInTurn() bool { return b.followsPlausible }
+
 // IsWrongInTurn reports whether a record that no later one has judged is to be dropped in its turn.
-// A record that has just been written is neither of the future nor long past.
-func (b Behind) IsWrongInTurn(at, wall int64) bool {
+// A live record is neither of the future nor long past: it takes up to maxIdle to reach Kafka, and
+// may then wait as long again.
+func (b Behind) IsWrongInTurn(at, wall, maxIdle int64) bool {
 	isOfFuture := wall > 0 && at > span.Add(wall, Tolerance)
-	isLastOfBacklog := b.seen == 0 && at < wall-ClockSkew
+	isLastOfBacklog := b.seen == 0 && at < wall-ClockSkew-2*max(maxIdle, 0)
 	return b.followsPlausible && (isOfFuture || isLastOfBacklog)
 }
 

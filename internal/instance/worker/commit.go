@@ -274,6 +274,7 @@ func (w *Worker) release(ctx context.Context, tasks []*Task, commit bool) {
 		}
 	}
 	for _, t := range tasks {
+		w.reportLast(t)
 		w.detach(t)
 	}
 }

@@ -82,10 +82,10 @@ func (t *Task) describeOverdue(i int) notice.Notice {
 		n.Remedy = toSort
 		return n
 	case x.Deadline.Kind == graph.AfterGrace:
-		n.Remedy = fmt.Sprintf("give the operator a Grace of at least %v, or an OnDrop to accept such records",
+		n.Remedy = fmt.Sprintf("give the operator a Grace of at least %v; an OnDrop for late records ends this check",
 			roundUp(x.NeededIdle))
 		return n
-	case x.Lag > 0: // a longer delay would end the notice, and leave the results wrong
+	case x.Lag > max(env.MaxIdle.Milliseconds(), 0): // a longer delay would end the notice, and leave the results wrong
 		n.Remedy = "they are out of order within their partition, so a longer delay would not help; unless a " +
 			"producer has only sent old records again, " + toSort
 		return n

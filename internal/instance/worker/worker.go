@@ -352,6 +352,14 @@ func (w *Worker) report(now bool) {
 	w.reports = reports{last: time.Now()}
 }
 
+// reportLast reports a task of NewStrict that is about to be handed over. Otherwise a record that
+// it has lost since its last report would never fire the alert.
+func (w *Worker) reportLast(t *Task) {
+	if w.env.Cluster.Graph.Strict != nil && slices.Contains(w.tasks, t) {
+		w.env.Observer.Task(t.report())
+	}
+}
+
 // Release hands tasks over and waits: after a commit of all that the worker has done, or without
 // one. ctx ends only the wait. A commit that comes too late is refused, and the worker must know
 // how the commit has ended before its other tasks go on.

@@ -371,7 +371,7 @@ func (w *world) jitteryTrade(product string) (want []string) {
 		at := 10*second + i*5*second
 		all = append(all, lagged{in, event{ID: "tea", At: w.at(at)}, 800 * ms},
 			lagged{rows, event{ID: product, N: int64(i + 1), At: w.at(at + 100*ms)}, second},
-			lagged{in, event{ID: "tea", At: w.at(at + 200*ms)}, 0})
+			lagged{in, event{ID: "tea", At: w.at(at + 600*ms)}, 0})
 		want = append(want, fmt.Sprint("tea=", int(i)), fmt.Sprint("tea=", int(i+1)))
 	}
 	w.sendLagged(all...)
@@ -422,4 +422,18 @@ func TestHistoryInAnOwnTopicIsJoinedCorrectly(t *testing.T) {
 			w.expectNoNotice()
 		})
 	}
+}
+
+// The instance stops before the next of its regular reports.
+func TestLossJustBeforeAHandoverFiresTheAlert(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		isDropped := make(chan bool, 1)
+		hooks := &kolk.Hooks{OnDrop: func(kolk.Drop) { isDropped <- true }}
+		app := w.start(kolk.Config{Hooks: hooks}, strictWithin(0, countsIn(window.Tumbling(minute))))
+		w.Wait(10*second + 10*ms)
+		w.send(in, event{ID: "a", At: w.at(hour)})
+		<-isDropped
+		w.OK(app.Stop())
+		w.expectAlert("reason ahead")
+	})
 }

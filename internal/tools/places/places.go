@@ -85,7 +85,7 @@ func (s *scan) place(isAtEnd bool) {
 		if look.IsOpen() && !isAtEnd {
 			return
 		}
-		if look.IsWrongDate() || look.IsWrongInTurn(times.At, s.rules.Wall) {
+		if look.IsWrongDate() || look.IsWrongInTurn(times.At, s.rules.Wall, 0) {
 			continue
 		}
 		turn := s.source.Next(times, look.Behind, s.rules)
