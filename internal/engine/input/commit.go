@@ -33,6 +33,7 @@ func (qs *Queues) Start(input int, next, end int64, m *meta.Meta, trusted int64)
 	q.next, q.position, q.end, q.partitionTime = next, next, end, m.PartitionTime
 	q.started = q.in.Pattern == nil
 	q.startPlaces(m, trusted)
+	q.noteRestore(m)
 	q.startSorted(m.Cursor, qs.config.ScratchDir)
 	qs.markCommitted()
 }

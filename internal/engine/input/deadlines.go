@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
@@ -74,6 +75,9 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 
 // checkDeadlines is called for a head that is no result of a clock, and is not dated ahead.
 func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
+	for i := range qs.all {
+		passed = max(passed, qs.all[i].restoredTo)
+	}
 	l, isLate := qs.latenessOf(q, passed, isOvertaken)
 	if !isLate || isReplayed(&q.recs[q.head]) { // dlq replay has its own warning
 		return
@@ -126,11 +130,24 @@ func (qs *Queues) misses(d *graph.Deadline, at, behind int64) bool {
 func (qs *Queues) newestOf(sources []*graph.Node) int64 {
 	newest := int64(-1)
 	for i := range qs.all {
-		if q := &qs.all[i]; q.source.Time >= 0 && slices.Contains(sources, q.in.Node) {
+		switch q := &qs.all[i]; {
+		case !slices.Contains(sources, q.in.Node):
+		case q.source.Time >= 0:
 			newest = max(newest, q.partitionTime)
+		case q.restoredTo > 0:
+			newest = max(newest, q.restoredTo)
 		}
 	}
 	return newest
+}
+
+// noteRestore is called when an input starts. After a savepoint was restored, a repartition topic
+// is new and has no place yet, so the stream time of the task stands in for it. Otherwise a slow
+// row that comes before its first record would go unreported.
+func (q *queue) noteRestore(m *meta.Meta) {
+	if q.in.Repartition && q.source.Time < 0 && m.RestoredAt() > 0 {
+		q.restoredTo = max(m.StreamTime(), 0)
+	}
 }
 
 func isReplayed(r *Record) bool {

@@ -23,6 +23,7 @@ type disorder struct {
 	neededIdle int64 // see NeededMaxIdle
 	guessed    int64 // see MostGuessed
 	overdue    Overdue
+	restoredTo int64 // see noteRestore; else 0
 }
 
 // noteDisorder is called when the head of a queue is taken, before takePlace. It has the argument
