@@ -86,7 +86,8 @@ func (j *judge) mayDifferSilently(n *node) bool {
 	isListed := slices.Contains([]string{"Stream.Sequence", "Stream.Deduplicate", "Stream.ToTable"}, n.name)
 	waitsForSlowRows := strings.HasSuffix(n.name, "JoinTableWithin") && j.getsSlowRecords(n.parents[1])
 	isNamedSo := strings.HasSuffix(n.name, ".Stream") || strings.HasSuffix(n.name, ".Changes")
-	sendsUpdates := !n.isSource() && (isNamedSo || n.name == "WindowKeyedTable") // that entry calls Stream
+	callsStream := n.name == "WindowKeyedTable" || strings.HasSuffix(n.name, "Ranking.Slots")
+	sendsUpdates := !n.isSource() && (isNamedSo || callsStream)
 	showsIntermediates := sendsUpdates && !n.parents[0].isSource()
 	return hasTTL || hasTimers || isThrottled || isListed || n.uses("does not commute") || waitsForSlowRows ||
 		showsIntermediates || j.meetsSlightDisorder(n)
