@@ -24,7 +24,7 @@ type Loss struct {
 	// EndedAt is the event time to which the end of the input has advanced the task, in ms, if an
 	// earlier record was lost since the last call of Losses; else 0.
 	EndedAt int64
-	// Input had the last record that was dropped. It may be nil.
+	// Input had the last record that was lost. It may be nil.
 	Input *graph.Input
 	// HasMaxAhead is set if the task drops records that are dated ahead.
 	HasMaxAhead bool
@@ -48,6 +48,7 @@ func (t *Task) Losses() []Loss {
 		if m.drop == nil && !m.harmless {
 			out = append(out, Loss{
 				Node: m.Node, Reason: m.Cause, Forwarded: true, RecordsIn: t.totalRecordsIn(m.Node), Lost: m.Count(),
+				Input: m.from,
 			})
 		}
 	}

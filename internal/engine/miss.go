@@ -17,6 +17,7 @@ type Misses struct {
 	drop  *Counter // nil if such records are sent on
 
 	harmless bool
+	from     *graph.Input // see Loss.Input
 }
 
 // Harmless says that a record without a partner is not lost, and returns m. In a join of two
@@ -55,6 +56,9 @@ func (t *Context) Misses(n *graph.Node, cause, drop string) *Misses {
 // Miss counts a record without a partner. If the join drops such records, Miss calls Drop.
 func (t *Context) Miss(m *Misses, r *Rec) {
 	m.n.Add(1)
+	if r.Input >= 0 {
+		m.from = t.Sub.Inputs[r.Input]
+	}
 	if t.env.Missed != nil {
 		t.env.Missed(t.event(m.Node, m.Cause, r))
 	}

@@ -173,6 +173,9 @@ func TestSlowRecordFiresTheAlertOnlyWhereItCanChangeAResult(t *testing.T) {
 			b.Stream(in).GroupByKey().Sessions(window.Sessions(hour)).Count("n", options...)
 		}
 	}
+	shortHistory := func(b *topology.Builder) {
+		numbers(b.Stream(in).LeftJoinAsOf(b.VersionedTable("history", rows, few, 30*second), withRow))
+	}
 	firstOfKey := func(b *topology.Builder) {
 		numbers(b.Stream(in).Deduplicate("seen", hour, byID).JoinTable(table(b), rowOf))
 	}
@@ -187,6 +190,7 @@ func TestSlowRecordFiresTheAlertOnlyWhereItCanChangeAResult(t *testing.T) {
 		"static table":         {pricedOrders, true, true, ""},
 		"as of":                {pricedAsOf(), false, false, ""},
 		"as of, busy":          {pricedAsOf(), true, false, ""},
+		"beyond the history":   {shortHistory, true, false, "records, from in, came when the store no longer had"},
 		"sum":                  {sums, true, false, ""},
 		"open window":          {countsIn(window.Tumbling(hour)), true, false, ""},
 		"closed window":        {countsIn(window.Tumbling(minute)), true, false, "1 of the last 126 records, from in, came"},
