@@ -51,7 +51,7 @@ import (
 //     MaxLength, the time of a distinct count, intermediate updates or functions of yours depend on
 //     its order. Nothing remembers that its key's timer has fired or that its entry has expired.
 //   - A row is slow by less than the wait of JoinTableWithin, or any record by less than half a
-//     second. Or it is slow at a session or a join of streams that has an OnDrop for late records.
+//     second. Or it is slow at a session or a join of streams with an OnDrop for late or expired.
 //   - A clock is ahead by less than MaxAhead. Or a wrong date is read when it has passed, and its
 //     Kafka timestamp is as wrong, or no plausible record is among the next hundred.
 //   - A tombstone under TimedBy has no time of its own, so kolk guesses its place. A row that says

@@ -29,6 +29,8 @@ type Reader struct {
 	Catalog *text.Catalog
 	// MaxAhead is that of engine.Env. Without it, a record of the future counts with the last place.
 	MaxAhead int64
+	// MaxIdle is that of engine.Env. It says for how long a record counts as live.
+	MaxIdle int64
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
@@ -38,7 +40,8 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 	if u.From >= u.End {
 		return nil
 	}
-	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, visit: visit}
+	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, maxIdle: r.MaxIdle,
+		visit: visit}
 	s.rules.MaxAhead = r.MaxAhead
 	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
@@ -66,6 +69,7 @@ type scan struct {
 	source    order.Source
 	rules     order.Rules
 	fillsTime bool
+	maxIdle   int64
 	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
 	visit     func(offset, place int64) bool
 	isStopped bool
@@ -85,7 +89,7 @@ func (s *scan) place(isAtEnd bool) {
 		if look.IsOpen() && !isAtEnd {
 			return
 		}
-		if look.IsWrongDate() || look.IsWrongInTurn(times.At, s.rules.Wall, 0) {
+		if look.IsWrongDate() || look.IsWrongInTurn(times.At, s.rules.Wall, s.maxIdle) {
 			continue
 		}
 		turn := s.source.Next(times, look.Behind, s.rules)
