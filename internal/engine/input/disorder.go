@@ -52,7 +52,9 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	// A record dated ahead takes the last, maybe old, place of its partition. It is not slow.
 	isDatedAhead := !q.time.HasOtherClock && q.time.At > s.Time && (!q.in.Repartition || q.time.At >= passed)
 	mayBeSlow := !mayBeOfClock && !isDatedAhead && s.Time >= 0
-	if mayBeSlow && s.Time < passed {
+	// The topology writes such a topic itself, so no MaxIdle would make its records come in time.
+	isReread := !q.in.Repartition && q.in.Delay != graph.NoDelay
+	if mayBeSlow && !isReread && s.Time < passed {
 		q.neededIdle = max(q.neededIdle, qs.idleToCover(s.Time, passed, qs.waits.waited))
 	}
 	if mayBeSlow && len(q.in.Deadlines) > 0 {

@@ -441,3 +441,22 @@ func TestLossJustBeforeAHandoverFiresTheAlert(t *testing.T) {
 		w.expectAlert("reason ahead")
 	})
 }
+
+// In a backlog, the stream passes the rows that are still on their way through the user's topic.
+func TestRecordsOfAnOwnTopicGetNoAdviceOfMaxIdle(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.Create("versions", 1)
+		want := w.jitteryTrade("tea")
+		w.send(in, event{ID: "jam"})
+		w.send(rows, event{ID: "jam"})
+		w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
+			versions := topology.JSONTopic[event]("versions")
+			b.Stream(rows).Repartition("rows").To(versions)
+			numbers(b.Stream(in).JoinAsOf(b.VersionedTable("prices", versions, few, hour), rowOf,
+				topology.WaitFor("waiting", 3*second)))
+		}))
+		w.Wait(40 * second)
+		w.expect(want...)
+		w.expectNoNotice()
+	})
+}
