@@ -175,9 +175,10 @@ func (g *Graph) dropRereadDeadlines(f *Flow) {
 }
 
 // IsAwaited reports whether the deadline is that of a row at a JoinAsOf with WaitFor.
-func (d *Deadline) IsAwaited() bool {
-	return d.Kind == RowAtJoin && d.Node.JoinsAsOf && d.Node.Waits > 0
-}
+func (d *Deadline) IsAwaited() bool { return d.Kind == RowAtJoin && d.Node.hasWaitFor() }
+
+// hasWaitFor reports whether the node is a JoinAsOf whose records wait for late rows.
+func (n *Node) hasWaitFor() bool { return n.JoinsAsOf && n.Waits > 0 }
 
 // IsHeldUpstream reports whether records of the input may be older than their places by design.
 func (in *Input) IsHeldUpstream() bool { return in.Repartition && in.Delay > MaybeTimers }

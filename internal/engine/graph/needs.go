@@ -13,9 +13,9 @@ func (g *Graph) NeedsWaits() []*Node {
 	f := NewFlow(Parents|Repartitions, g.Subs...)
 	lookUps := f.lookUps()
 	return slices.DeleteFunc(slices.Clone(f.Nodes), func(n *Node) bool {
-		waitsForRows := n.JoinsAsOf && n.Waits > 0
 		joinsTable := slices.ContainsFunc(lookUps, func(x lookUp) bool { return x.node == n })
-		needsWait := joinsTable && !waitsForRows || f.hasKeyedTimers(n) || n.TimesOutAfter > 0
+		mayMissRows := joinsTable && !n.hasWaitFor()
+		needsWait := mayMissRows || f.hasKeyedTimers(n) || n.TimesOutAfter > 0
 		return !needsWait
 	})
 }

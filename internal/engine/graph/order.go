@@ -65,19 +65,16 @@ func (x *lookUp) readsHistory() bool { return x.node.JoinsAsOf || x.isVersioned 
 
 func (f *Flow) lookUps() (all []lookUp) {
 	for _, n := range f.Nodes {
-		stores, parents := n.Stores, n.Parents
+		stores := n.Stores
 		if n.LooksUpRows {
 			stores = n.Lookups
-		}
-		if n.GetsUpdates && len(parents) > 1 {
-			parents = parents[:len(parents)-1]
 		}
 		for _, store := range stores {
 			writers := slices.DeleteFunc(slices.Clone(f.Writers[store]), func(m *Node) bool { return m.IsProcessor })
 			if len(writers) == 0 {
 				continue
 			}
-			x := lookUp{node: n, stream: f.Upstream(nil, parents...), store: store, writers: writers,
+			x := lookUp{node: n, stream: f.Upstream(nil, f.senders(n)...), store: store, writers: writers,
 				isVersioned: f.StoreOf(writers[0]).Layout.Form == state.ByVersion}
 			x.table = slices.DeleteFunc(f.Upstream(nil, writers...), func(m *Node) bool { return slices.Contains(x.stream, m) })
 			all = append(all, x)

@@ -63,8 +63,7 @@ func (f *Flow) isAwaitedHistory(source *Node) bool {
 	store := nodes[1].WrittenStore
 	return !slices.ContainsFunc(f.Nodes, func(n *Node) bool {
 		reads := slices.Contains(n.Lookups, store) || slices.Contains(n.Stores, store)
-		waits := n.JoinsAsOf && n.Waits > 0
-		return reads && !waits
+		return reads && !n.hasWaitFor()
 	})
 }
 

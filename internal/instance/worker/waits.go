@@ -39,9 +39,12 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	}
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
 		x.reason, x.since, x.processed = reason, now, t.Processed()
-	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= patience {
-		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Waiting, Task: t.id(),
-			Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
+	} else {
+		r.Waiting = reason
+		if remedy != "" && now.Sub(x.since) >= patience {
+			r.Notices = append(r.Notices, notice.Notice{Kind: notice.Waiting, Task: t.id(),
+				Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
+		}
 	}
 	t.CallTroubles(func(n *graph.Node, problem, remedy string) {
 		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Calls, Task: t.id(), Node: n.Name,
