@@ -1,6 +1,6 @@
 // Devices sums the energy that the meters of each site report, and reports meters that fall silent.
 //
-// The problem: device data is untidy, and the results must be those of a batch job all the same.
+// The problem: readings arrive late, twice or with wrong times, but the results must be exact.
 //
 //   - Meters upload late, or go offline and upload afterwards. Many share a partition, so it is out
 //     of order. JoinAsOf finds the site that a meter had at the time of the reading. InOrder sorts

@@ -127,7 +127,7 @@ func TestEachInstanceKnowsTheTotalOfACustomer(t *testing.T) {
 		Application: "shop", Brokers: cluster.ListenAddrs(), Workers: 1, Memory: 32 << 20, MinFreeDisk: 1,
 		HTTP:   kolk.HTTP{Listen: "127.0.0.1:0", Token: "secret"},
 		Logger: slog.New(slog.DiscardHandler),
-		// The orders need not wait for customers, of which the test has none.
+		// The test has no customers, so the orders need not wait for any.
 		MaxIdle: time.Millisecond,
 		Hooks: &kolk.Hooks{OnCommit: func(int, time.Duration, error) {
 			select {
