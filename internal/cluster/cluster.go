@@ -98,7 +98,7 @@ func New(cfg Config) (_ *Cluster, err error) {
 		return nil, fmt.Errorf("kolk: make a Kafka client: %w; check Config.Kafka", err)
 	}
 	c.Admin = kadm.NewClient(c.Client)
-	c.Topics = newTopics(c.Admin, c.Application)
+	c.Topics = newTopics(c.Client, c.Application)
 	return c, nil
 }
 

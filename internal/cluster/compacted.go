@@ -1,15 +1,11 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,22 +20,16 @@ const NotCompacted = math.MaxInt64
 // DeleteRetention returns for how many ms compaction keeps the tombstones of a topic. Without the
 // ACL to ask, and with an error, it returns Kafka's default for a compacted topic.
 func DeleteRetention(ctx context.Context, cl *kgo.Client, topic string) (int64, error) {
-	all, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, topic)
-	described, absent := all.On(topic, nil)
-	err = cmp.Or(err, absent, described.Err)
-	retention := (24 * time.Hour).Milliseconds()
-	if err != nil && !IsDenied(err) {
-		return retention, err
+	const byDefault = int64(24 * time.Hour / time.Millisecond)
+	found, _ := ReadSettings(ctx, cl, topic)
+	switch s := found[topic]; {
+	case s.Err != nil && !IsDenied(s.Err):
+		return byDefault, s.Err
+	case s.Policy.IsKnown && !s.Compacts:
+		return NotCompacted, nil
+	default:
+		return s.DeleteRetentionMs.Or(byDefault), nil
 	}
-	for _, kv := range described.Configs {
-		if kv.Key == "cleanup.policy" && kv.Value != nil && !strings.Contains(*kv.Value, "compact") {
-			return NotCompacted, nil
-		}
-		if ms, err := strconv.ParseInt(kv.MaybeValue(), 10, 64); err == nil && kv.Key == "delete.retention.ms" {
-			retention = ms
-		}
-	}
-	return retention, nil
 }
 
 // WasCompacted reports whether compaction has removed records from the batches of a range. It

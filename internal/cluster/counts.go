@@ -3,10 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -90,17 +86,14 @@ func (p *pastTopics) Find(ctx context.Context, names []string) (map[string]upgra
 }
 
 func (p *pastTopics) Created(ctx context.Context, names []string) (created []string, _ error) {
-	configs, err := p.c.Admin.DescribeTopicConfigs(ctx, names...)
+	found, err := ReadSettings(ctx, p.c.Client, names...)
 	if err != nil {
 		return nil, lookUpError("configurations of topics", "DESCRIBE_CONFIGS", names, err)
 	}
 	// A topic that a broker has created by itself has no retention of its own.
-	isOwnRetention := func(kv kadm.Config) bool {
-		return kv.Key == "retention.ms" && kv.Source == kmsg.ConfigSourceDynamicTopicConfig
-	}
-	for _, topic := range configs {
-		if slices.ContainsFunc(topic.Configs, isOwnRetention) {
-			created = append(created, topic.Name)
+	for _, name := range names {
+		if found[name].RetentionMs.IsOwn {
+			created = append(created, name)
 		}
 	}
 	return created, nil

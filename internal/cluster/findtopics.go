@@ -23,7 +23,7 @@ import (
 // findTopics looks up the user's topics, creates the internal topics that are missing, and checks
 // the others. Its error joins everything that is wrong.
 func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
-	t := newTopics(c.Admin, c.Application)
+	t := newTopics(c.Client, c.Application)
 	t.isImpatient = c.IsReadOnly
 	if err := t.findUserTopics(ctx, c.Graph); err != nil {
 		return nil, err
@@ -255,26 +255,25 @@ func (t *Topics) checkSources(ctx context.Context, g *graph.Graph) error {
 	if len(names) == 0 {
 		return nil
 	}
-	configs, err := t.admin.DescribeTopicConfigs(ctx, names...)
+	found, err := ReadSettings(ctx, t.client, names...)
 	if err != nil {
 		return fmt.Errorf("look up configurations of %v: %w", names, err)
 	}
 	var faults []error
-	for _, c := range configs {
-		if c.Err != nil {
-			faults = append(faults, &changelog.TopicError{Topic: c.Name,
-				Problem: fmt.Sprintf("store %q is restored from it, but its configuration cannot be read: %v", stores[c.Name],
-					c.Err), Remedy: "grant DESCRIBE_CONFIGS on the topic"})
+	for _, name := range names {
+		s := found[name]
+		if s.Err != nil {
+			faults = append(faults, &changelog.TopicError{Topic: name,
+				Problem: fmt.Sprintf("store %q is restored from it, but its configuration cannot be read: %v", stores[name],
+					s.Err), Remedy: "grant DESCRIBE_CONFIGS on the topic"})
 		}
-		for _, kv := range c.Configs {
-			if kv.Key == "cleanup.policy" && kv.MaybeValue() != "compact" {
-				faults = append(faults, &changelog.TopicError{Topic: c.Name,
-					Problem: fmt.Sprintf("store %q is restored from it, but its cleanup.policy is %q: rows would be lost",
-						stores[c.Name], kv.MaybeValue()),
-					Remedy: fmt.Sprintf("topology.SourceIsChangelog needs compaction: run "+alterToCompact, c.Name)})
-			}
-			t.readTombstoneLife(c.Name, kv)
+		if s.Policy.IsKnown && !s.OnlyCompacts() {
+			faults = append(faults, &changelog.TopicError{Topic: name,
+				Problem: fmt.Sprintf("store %q is restored from it, but its cleanup.policy is %q: rows would be lost",
+					stores[name], s.Policy.Text),
+				Remedy: fmt.Sprintf("topology.SourceIsChangelog needs compaction: run "+alterToCompact, name)})
 		}
+		t.readTombstoneLife(name, s)
 	}
 	return errors.Join(faults...)
 }
@@ -287,25 +286,24 @@ func (c *Cluster) CheckGlobals(ctx context.Context) error {
 		tables[g.Topic] = g.Store.Name
 	}
 	names := slices.Sorted(maps.Keys(tables))
-	configs, err := c.Admin.DescribeTopicConfigs(ctx, names...)
+	found, err := ReadSettings(ctx, c.Client, names...)
 	if err != nil {
 		return fmt.Errorf("look up configurations of %v: %w", names, err)
 	}
-	for _, t := range configs {
-		if t.Err != nil {
-			c.Log.Warn("cannot check whether the topic of a global table is compacted", "table", tables[t.Name],
-				"topic", t.Name, "error", t.Err)
+	for _, name := range names {
+		s := found[name]
+		if s.Err != nil {
+			c.Log.Warn("cannot check whether the topic of a global table is compacted", "table", tables[name],
+				"topic", name, "error", s.Err)
 			continue
 		}
-		for _, kv := range t.Configs {
-			c.Topics.readTombstoneLife(t.Name, kv)
-			if v := kv.MaybeValue(); kv.Key == "cleanup.policy" && v != "compact" {
-				c.Notice(notice.Notice{Kind: notice.TopicSettings, Subject: "global table " + tables[t.Name],
-					Store: tables[t.Name],
-					Problem: fmt.Sprintf("its topic %s has cleanup.policy=%s: rows whose records the broker deletes are missing "+
-						"after the next copy", t.Name, v),
-					Remedy: fmt.Sprintf(alterToCompact, t.Name)})
-			}
+		c.Topics.readTombstoneLife(name, s)
+		if s.Policy.IsKnown && !s.OnlyCompacts() {
+			c.Notice(notice.Notice{Kind: notice.TopicSettings, Subject: "global table " + tables[name],
+				Store: tables[name],
+				Problem: fmt.Sprintf("its topic %s has cleanup.policy=%s: rows whose records the broker deletes are missing "+
+					"after the next copy", name, s.Policy.Text),
+				Remedy: fmt.Sprintf(alterToCompact, name)})
 		}
 	}
 	return nil

@@ -3,11 +3,7 @@ package cluster
 import (
 	"fmt"
 	"math"
-	"strconv"
-	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -24,17 +20,13 @@ type lifetimes struct {
 	compaction int64 // for a record whose key has a newer one
 }
 
-func lifetimesOf(configs []kadm.Config) lifetimes {
-	values := make(map[string]string)
-	for _, kv := range configs {
-		values[kv.Key] = kv.MaybeValue()
-	}
-	l, policy := lifetimes{forever, forever}, values["cleanup.policy"]
-	if ms, err := strconv.ParseInt(values["retention.ms"], 10, 64); err == nil && ms >= 0 && policy != "compact" {
+func lifetimesOf(s Settings) lifetimes {
+	l := lifetimes{forever, forever}
+	if ms := s.RetentionMs.Or(-1); ms >= 0 && !s.OnlyCompacts() {
 		l.retention = ms
 	}
-	if strings.Contains(policy, "compact") {
-		l.compaction, _ = strconv.ParseInt(values["min.compaction.lag.ms"], 10, 64)
+	if s.Compacts {
+		l.compaction = s.CompactionLagMs.Or(0)
 	}
 	return l
 }

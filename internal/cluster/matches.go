@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,30 +42,21 @@ func (c *Cluster) FitToMatches(ctx context.Context, names []string) (again []str
 	if len(names) == 0 || len(internal) == 0 {
 		return nil, nil
 	}
-	req := kmsg.NewPtrDescribeConfigsRequest() // kadm would fail for all topics if one is denied
-	for _, name := range names {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{maxMessageBytes}})
-	}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err != nil {
+	found, err := readSomeSettings(ctx, c.Client, []string{maxMessageBytes}, names) // there may be thousands
+	if err != nil && !IsDenied(err) {
 		return nil, fmt.Errorf("look up max.message.bytes of the topics that match a pattern: %w", err)
 	}
 	input, limit := "", int32(0)
-	for _, r := range resp.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); IsTemporary(err) {
-			again = append(again, r.ResourceName)
-		} else if err != nil {
+	for _, name := range names {
+		s := found[name]
+		if IsTemporary(s.Err) {
+			again = append(again, name)
+		} else if s.Err != nil {
 			c.Log.Warn("cannot look up max.message.bytes of an input, so internal topics may refuse its largest records; "+
-				"grant DESCRIBE_CONFIGS on it", "topic", r.ResourceName, "error", err)
+				"grant DESCRIBE_CONFIGS on it", "topic", name, "error", s.Err)
 		}
-		for _, kv := range r.Configs {
-			if kv.Name != maxMessageBytes || kv.Value == nil {
-				continue
-			}
-			if n, _ := strconv.ParseInt(*kv.Value, 10, 32); int32(n) > limit {
-				input, limit = r.ResourceName, int32(n)
-			}
+		if n := s.largestBatch(); n > limit {
+			input, limit = name, n
 		}
 	}
 	isLower := func(name string) bool { return c.Topics.statedLimit(name).bytes < limit }

@@ -22,7 +22,7 @@ func (c *Cluster) inspectTopics(ctx context.Context) error {
 		return faults
 	}
 	if t == nil {
-		t = newTopics(c.Admin, c.Application)
+		t = newTopics(c.Client, c.Application)
 	}
 	c.Topics, c.TopicFaults = t, faults
 	names := slices.Concat(c.Graph.UserTopics())

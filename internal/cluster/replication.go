@@ -78,22 +78,15 @@ func (c *Cluster) defaultReplicas(ctx context.Context, topic string) int16 {
 // withMinInSyncOf returns InternalTopics.Config with the min.insync.replicas of an input, unless
 // the brokers refuse that setting for a new topic, as some hosted ones do.
 func (c *Cluster) withMinInSyncOf(ctx context.Context, input, topic string, factor int16) (map[string]string, error) {
-	configs, err := c.Admin.DescribeTopicConfigs(ctx, input)
+	found, err := ReadSettings(ctx, c.Client, input)
 	if err != nil {
 		return nil, lookUpError("configurations of topics", "DESCRIBE_CONFIGS", []string{input}, err)
 	}
-	least := 0
-	for _, config := range configs {
-		for _, kv := range config.Configs {
-			if kv.Key == minInSync {
-				least, _ = strconv.Atoi(kv.MaybeValue())
-			}
-		}
-	}
+	least := found[input].Get(minInSync).Or(0)
 	if least <= 1 { // the brokers' default is no less
 		return c.Internal.Config, nil
 	}
-	value := strconv.Itoa(least)
+	value := strconv.FormatInt(least, 10)
 	dry, err := c.Admin.ValidateCreateTopics(ctx, 1, factor, map[string]*string{minInSync: &value}, topic)
 	if err != nil {
 		return nil, fmt.Errorf("ask whether topic %s may have %s=%s: %w", topic, minInSync, value, err)

@@ -1,5 +1,7 @@
 package cluster
 
+import "math"
+
 // timeLimits say how far ahead of the broker's clock, and behind it, a topic accepts records.
 type timeLimits struct {
 	ahead, behind       int64  // ms
@@ -8,6 +10,19 @@ type timeLimits struct {
 
 // century is a duration, in ms, that counts as no limit. Some brokers cap durations at 292 years.
 const century = 100 * 365 * 24 * 60 * 60 * 1000
+
+var noTimeLimits = timeLimits{ahead: math.MaxInt64, behind: math.MaxInt64}
+
+func timeLimitsOf(s Settings) timeLimits {
+	limits := noTimeLimits
+	if s.HasAppendTime { // the broker sets the time
+		return limits
+	}
+	for name, setting := range s.all {
+		limits.read(name, setting.Or(century))
+	}
+	return limits
+}
 
 // read takes over a setting of the topic, if it limits timestamps.
 func (x *timeLimits) read(key string, ms int64) {

@@ -9,14 +9,13 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
@@ -27,6 +26,7 @@ import (
 
 // Topics has what the brokers said about topics: partitions, ids and limits.
 type Topics struct {
+	client   *kgo.Client
 	admin    *kadm.Client
 	app      string
 	declared []string             // topics that the topology names
@@ -84,9 +84,9 @@ const (
 	maxBatch     = 64 << 20
 )
 
-func newTopics(admin *kadm.Client, app string) *Topics {
+func newTopics(cl *kgo.Client, app string) *Topics {
 	return &Topics{
-		admin: admin, app: app, logs: make(map[string]Changelog),
+		client: cl, admin: kadm.NewClient(cl), app: app, logs: make(map[string]Changelog),
 		counts: make(map[string]int32), written: make(map[string]bool), ids: make(map[string][16]byte),
 		unknown: make(map[string]time.Time), tombstones: make(map[string]time.Duration),
 		retention: make(map[string]int64), lifetimes: make(map[string]lifetimes),
@@ -337,50 +337,42 @@ func (t *Topics) SetCount(topic string, n int32) {
 // readLimits looks up the largest batch and the record times that each topic accepts. Batches are
 // kept below the limit, so that a broker refuses only the record that is too large.
 func (t *Topics) readLimits(ctx context.Context, names ...string) error {
-	configs, err := t.admin.DescribeTopicConfigs(ctx, names...)
+	found, err := ReadSettings(ctx, t.client, names...)
 	if err != nil {
 		return lookUpError("configurations of topics", "DESCRIBE_CONFIGS", names, err)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, c := range configs {
-		t.retention[c.Name], t.lifetimes[c.Name] = retentionByRecordTime(c.Configs), lifetimesOf(c.Configs)
-		unlimited := timeLimits{ahead: math.MaxInt64, behind: math.MaxInt64}
-		limits, hasRecordTime := unlimited, true
-		for _, kv := range c.Configs {
-			n, err := strconv.ParseInt(kv.MaybeValue(), 10, 64)
-			switch {
-			case kv.Key == "message.timestamp.type":
-				hasRecordTime = kv.MaybeValue() != "LogAppendTime" // else the broker sets the time
-			case kv.Key == "cleanup.policy":
-				t.compacted[c.Name] = strings.Contains(kv.MaybeValue(), "compact")
-			case kv.Key == "min.cleanable.dirty.ratio":
-				t.dirty[c.Name], _ = strconv.ParseFloat(kv.MaybeValue(), 64)
-			case err != nil:
-			case kv.Key == "segment.bytes":
-				t.segments[c.Name] = n
-			case kv.Key == maxMessageBytes && n > 0:
-				t.largest[c.Name] = int32(min(n, math.MaxInt32))
-				isOwn := kv.Source == kmsg.ConfigSourceDynamicTopicConfig
-				t.stated[c.Name] = sizeLimit{bytes: t.largest[c.Name], isCap: isOwn && n <= defaultBatch}
-			default:
-				limits.read(kv.Key, n)
-			}
+	for name, s := range found {
+		t.retention[name], t.lifetimes[name] = retentionByRecordTime(s), lifetimesOf(s)
+		if s.Policy.IsKnown {
+			t.compacted[name] = s.Compacts
 		}
-		if hasRecordTime && limits != unlimited {
-			t.times[c.Name] = limits
+		if ratio := s.Get("min.cleanable.dirty.ratio"); ratio.IsKnown {
+			t.dirty[name], _ = strconv.ParseFloat(ratio.Text, 64)
+		}
+		if n := s.Get("segment.bytes").Or(0); n > 0 {
+			t.segments[name] = n
+		}
+		if n := s.largestBatch(); n > 0 {
+			t.largest[name] = n
+			t.stated[name] = sizeLimit{bytes: n, isCap: s.Get(maxMessageBytes).IsOwn && n <= defaultBatch}
+		}
+		if limits := timeLimitsOf(s); limits != noTimeLimits {
+			t.times[name] = limits
 		}
 	}
 	return nil
 }
 
-// readTombstoneLife takes over how long a topic keeps deletes, if kv says so.
-func (t *Topics) readTombstoneLife(topic string, kv kadm.Config) {
-	if kv.Key != "delete.retention.ms" {
-		return
-	}
-	if ms, err := strconv.ParseInt(kv.MaybeValue(), 10, 64); err == nil && ms >= 0 &&
-		ms < math.MaxInt64/int64(time.Millisecond) {
+// largestBatch returns max.message.bytes; 0 if it is not known.
+func (s Settings) largestBatch() int32 {
+	return int32(min(s.Get(maxMessageBytes).Or(0), math.MaxInt32))
+}
+
+// readTombstoneLife takes over how long a topic keeps deletes, if its settings say so.
+func (t *Topics) readTombstoneLife(topic string, s Settings) {
+	if ms := s.DeleteRetentionMs.Or(-1); ms >= 0 && ms < math.MaxInt64/int64(time.Millisecond) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.tombstones[topic] = max(1, time.Duration(ms)*time.Millisecond) // zero means that it is not known

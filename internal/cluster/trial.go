@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -45,18 +44,15 @@ func (c *Cluster) createLike(ctx context.Context, name, model string) error {
 	if err = cmp.Or(err, found.Error()); err != nil {
 		return err
 	}
-	described, err := c.Admin.DescribeTopicConfigs(ctx, model)
-	configs := make(map[string]*string)
-	for _, d := range described {
-		err = cmp.Or(err, d.Err)
-		for _, kv := range d.Configs {
-			if kv.Source == kmsg.ConfigSourceDynamicTopicConfig && copiedSetting.MatchString(kv.Key) {
-				configs[kv.Key] = kv.Value
-			}
-		}
-	}
-	if err != nil {
+	described, _ := ReadSettings(ctx, c.Client, model)
+	if err := described[model].Err; err != nil {
 		return err
+	}
+	configs := make(map[string]*string)
+	for key, setting := range described[model].all {
+		if setting.IsOwn && copiedSetting.MatchString(key) {
+			configs[key] = &setting.Text
+		}
 	}
 	partitions := found[model].Partitions
 	_, err = c.Admin.CreateTopic(ctx, int32(len(partitions)), int16(partitions.NumReplicas()), configs, name)

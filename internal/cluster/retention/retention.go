@@ -17,13 +17,10 @@
 package retention
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"math"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -329,29 +326,25 @@ func (k *Keeper) Clean(ctx context.Context) {
 func (k *Keeper) readLimit(ctx context.Context, topic string, d *state.Decl) {
 	ctx, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()
-	found, err := k.admin.DescribeTopicConfigs(ctx, topic)
-	described, missing := found.On(topic, nil)
-	if err = cmp.Or(err, missing, described.Err); err != nil {
+	found, _ := cluster.ReadSettings(ctx, k.client, topic)
+	s := found[topic]
+	if err := s.Err; err != nil {
 		k.log.Info("a changelog's limit of age was not read", "topic", topic, "error", err)
 		if cluster.IsTemporary(err) {
 			k.checked = time.Time{}
 		}
 		return
 	}
-	config := make(map[string]string)
-	for _, c := range described.Configs {
-		config[c.Key] = c.MaybeValue()
-	}
-	var limit string
+	var limit cluster.Setting
 	if !Expires(d) {
-		limit = config["min.compaction.lag.ms"]
-	} else if strings.Contains(config["cleanup.policy"], "delete") {
-		limit = config["retention.ms"]
+		limit = s.CompactionLagMs
+	} else if s.Deletes {
+		limit = s.RetentionMs
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.spare[topic] = noLimit
-	if ms, err := strconv.ParseInt(limit, 10, 64); err == nil && ms >= 0 && ms < unlimited.Milliseconds() {
+	if ms := limit.Or(-1); ms >= 0 && ms < unlimited.Milliseconds() {
 		k.spare[topic] = ms - d.Retention
 	}
 }

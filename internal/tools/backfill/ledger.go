@@ -96,7 +96,7 @@ func (l *ledger) readOutputAtStart(ctx context.Context, i int) error {
 	}
 	ranges, err := l.p.c.Ranges(ctx, cluster.Written, topic)
 	for _, r := range ranges {
-		if r.From > 0 || job.MayBeCompacted(topic) {
+		if r.From > 0 || job.Settings(topic).MayCompact() {
 			l.lacksStart[topic] = true
 		}
 		if r.Partition < saved.Count() && err == nil {

@@ -243,7 +243,7 @@ func (p *Plan) findOutputs() error {
 		case !out.HasEvents:
 			out.Gets = "the values that change"
 			p.outputs = append(p.outputs, out)
-		case p.job.Setting(to.Name, "message.timestamp.type") == "LogAppendTime":
+		case p.job.Settings(to.Name).HasAppendTime:
 			out.Gets = "nothing: with LogAppendTime, its events cannot be matched"
 		case slices.Contains(p.o.SendPast, to.Name):
 			out.Gets = "the past results that it lacks, or has with another value"

@@ -67,12 +67,12 @@ type examiner struct {
 	check   string
 	ok      string             // what the check says if it finds nothing
 	topics  []kadm.TopicDetail // all that the application uses, as far as they exist and are visible
-	configs map[string]settings
+	configs map[string]cluster.Settings
 }
 
 // Examine runs all checks. It changes nothing. A check that fails is a finding.
 func Examine(ctx context.Context, c *admin.Client, o Options) *Report {
-	x := &examiner{Options: o, c: c, configs: make(map[string]settings)}
+	x := &examiner{Options: o, c: c, configs: make(map[string]cluster.Settings)}
 	x.Transactions = []markers.Transaction{}
 	for _, check := range []struct {
 		name, ok string
@@ -110,7 +110,7 @@ func (x *examiner) add(level, subject, text, remedy string) {
 	}
 }
 
-// settings are those of a topic or a broker.
+// settings are those of a broker.
 type settings map[string]string
 
 func settingsOf(all kadm.ResourceConfigs, err error) (settings, error) {

@@ -35,7 +35,7 @@ func (x *examiner) topicSettings(ctx context.Context) error {
 		x.add(Problem, t.Name, n.Problem, n.Remedy)
 	}
 	for _, topic := range c.DeadLetters {
-		if strings.Contains(x.configs[topic]["cleanup.policy"], "compact") {
+		if x.configs[topic].Compacts {
 			x.add(Warning, topic, "compaction keeps only the last dead letter of a key", "set cleanup.policy=delete")
 		}
 	}
@@ -73,7 +73,8 @@ func (x *examiner) findTopics(ctx context.Context, inv admin.Inventory) error {
 		found, err := c.Admin.Metadata(ctx, name)
 		if err = cmp.Or(err, found.Topics[name].Err); err == nil {
 			x.topics = append(x.topics, found.Topics[name])
-			x.configs[name], err = settingsOf(c.Admin.DescribeTopicConfigs(ctx, name))
+			described, _ := cluster.ReadSettings(ctx, c.Client, name)
+			x.configs[name], err = described[name], described[name].Err
 		}
 		switch {
 		case cluster.IsDenied(err):
@@ -92,7 +93,7 @@ func (x *examiner) replication(context.Context) error {
 		x.add(Unchecked, "", "no topic was found", "")
 	}
 	for _, t := range x.topics {
-		least := x.configs[t.Topic].number("min.insync.replicas")
+		least := int(x.configs[t.Topic].Get("min.insync.replicas").Or(0))
 		for _, p := range t.Partitions.Sorted() {
 			const remedy = "bring back the brokers that are down"
 			switch name := fmt.Sprintf("%s/%d", t.Topic, p.Partition); {
@@ -113,7 +114,7 @@ func (x *examiner) replication(context.Context) error {
 				x.add(Warning, t.Topic, "min.insync.replicas needs all replicas: writes stop while a broker restarts", three)
 			}
 		}
-		if x.configs[t.Topic]["unclean.leader.election.enable"] == "true" {
+		if x.configs[t.Topic].Get("unclean.leader.election.enable").Text == "true" {
 			x.add(Warning, t.Topic, "an unclean election loses committed records", "set unclean.leader.election.enable=false")
 		}
 	}

@@ -276,17 +276,11 @@ func (x *output) open(name string) (err error) {
 
 // compaction says that the brokers compact a topic, or may do so. It is empty if they do not.
 func (r *Run) compaction(ctx context.Context, topic string) string {
-	all, err := r.New.Admin.DescribeTopicConfigs(ctx, topic)
-	rc, lack := all.On(topic, nil)
-	if err = cmp.Or(err, lack, rc.Err); err != nil {
+	found, _ := cluster.ReadSettings(ctx, r.New.Client.Client, topic)
+	if err := found[topic].Err; err != nil {
 		return fmt.Sprintf("the topic may be compacted, since its settings cannot be read (%v)", err)
 	}
-	for _, c := range rc.Configs {
-		if c.Key == "cleanup.policy" {
-			return reconcile.Compaction(c.MaybeValue())
-		}
-	}
-	return reconcile.Compaction("")
+	return reconcile.Compaction(found[topic])
 }
 
 // chosenTopic returns the codecs of the only sink whose records choose their topics, or else raw.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
@@ -16,7 +17,8 @@ func (p *planner) describeRepairs(ctx context.Context) string {
 	if len(g.Stores()) == 0 || p.c.TopicFaults != nil {
 		return ""
 	}
-	h := recompute.HorizonOf(g, recompute.ReadSettings(ctx, p.c, recompute.UserInputs(g)...))
+	settings, _ := cluster.ReadSettings(ctx, p.c.Client, recompute.UserInputs(g)...)
+	h := recompute.HorizonOf(g, settings)
 	var line string
 	switch {
 	case len(h.Unknown) > 0 && h.Ms == engine.Never:

@@ -1,10 +1,9 @@
 package recompute
 
 import (
-	"cmp"
 	"slices"
-	"strconv"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
@@ -19,9 +18,12 @@ type Horizon struct {
 	Unknown []string
 }
 
+// defaultRetentionMs is Kafka's default of retention.ms.
+const defaultRetentionMs = 7 * 24 * 60 * 60 * 1000
+
 // HorizonOf returns the shortest history of an input that a store depends on. It foretells the
-// causes Retention and Compaction of a Reach. setting is like Job.Setting.
-func HorizonOf(g *graph.Graph, setting func(topic, name string) string) Horizon {
+// causes Retention and Compaction of a Reach.
+func HorizonOf(g *graph.Graph, settings map[string]cluster.Settings) Horizon {
 	var writers []*graph.Node
 	for _, sub := range g.Subs {
 		writers = append(writers, slices.DeleteFunc(slices.Clone(sub.Nodes), func(n *graph.Node) bool {
@@ -33,25 +35,24 @@ func HorizonOf(g *graph.Graph, setting func(topic, name string) string) Horizon 
 		if in.IsInternal() || !slices.Contains(f.nodes, in.Node) {
 			continue
 		}
-		limitBy := func(name, byDefault string) {
-			ms, err := strconv.ParseInt(cmp.Or(setting(in.Name, name), byDefault), 10, 64)
-			if err == nil && ms >= 0 && ms < h.Ms {
+		limitBy := func(name string, ms int64) {
+			if ms >= 0 && ms < h.Ms {
 				h.Ms, h.Topic, h.Setting = ms, in.Name, name
 			}
 		}
-		policy := setting(in.Name, "cleanup.policy")
-		if policy == "" {
+		s := settings[in.Name]
+		if !s.Compacts && !s.Deletes {
 			h.Unknown = append(h.Unknown, in.Name)
 			continue
 		}
-		if policy != "compact" {
-			limitBy("retention.ms", "604800000")
-			if size, _ := strconv.ParseInt(setting(in.Name, "retention.bytes"), 10, 64); size > 0 {
+		if s.Deletes {
+			limitBy("retention.ms", s.RetentionMs.Or(defaultRetentionMs))
+			if s.RetentionBytes.Or(0) > 0 {
 				h.SizeLimited = append(h.SizeLimited, in.Name)
 			}
 		}
-		if policy != "delete" && f.NeedsEachRecord(in.Node) {
-			limitBy("min.compaction.lag.ms", "0")
+		if s.Compacts && f.NeedsEachRecord(in.Node) {
+			limitBy("min.compaction.lag.ms", s.CompactionLagMs.Or(0))
 		}
 	}
 	return h

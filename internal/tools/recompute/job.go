@@ -22,9 +22,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -72,7 +71,7 @@ type Job struct {
 	c       *admin.Client
 	flow    *graph.Flow
 	reader  *changelog.Reader // of the inputs
-	configs kadm.ResourceConfigs
+	topics  map[string]cluster.Settings
 	spanned Position // of the last Span
 	wall    atomic.Int64
 }
@@ -84,7 +83,7 @@ func Open(ctx context.Context, c *admin.Client, o Options) (_ *Job, err error) {
 	}
 	g := c.Resolved()
 	j := &Job{Options: o, Graph: g, Inputs: make(map[string]*graph.Input), ctx: ctx, c: c,
-		flow: graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)}
+		flow: graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...), topics: make(map[string]cluster.Settings)}
 	j.readClock()
 	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
 	j.Env.Partitions = func(topic string) int32 { return c.Topics.Partitions(topic) }
@@ -134,35 +133,18 @@ func skipsOf(c *admin.Client, names []string) (valid []string) {
 	return valid
 }
 
-// Describe asks for the configurations of some topics: see Setting.
+// Describe asks for the Settings of some topics. Those that are known already stay as they are.
 func (j *Job) Describe(topics ...string) {
-	more, _ := j.c.Admin.DescribeTopicConfigs(j.ctx, topics...)
-	j.configs = append(j.configs, more...)
-}
-
-// Setting returns a configuration of a user's topic; empty if the brokers do not tell.
-func (j *Job) Setting(topic, name string) string { return settingIn(j.configs, topic, name) }
-
-// ReadSettings returns the function Setting for some topics, without a Job.
-func ReadSettings(ctx context.Context, c *admin.Client, topics ...string) func(topic, name string) string {
-	configs, _ := c.Admin.DescribeTopicConfigs(ctx, topics...)
-	return func(topic, name string) string { return settingIn(configs, topic, name) }
-}
-
-func settingIn(configs kadm.ResourceConfigs, topic, name string) string {
-	rc, _ := configs.On(topic, nil)
-	for _, c := range rc.Configs {
-		if c.Key == name {
-			return c.MaybeValue()
+	found, _ := cluster.ReadSettings(j.ctx, j.c.Client, topics...)
+	for topic, s := range found {
+		if old, wasAsked := j.topics[topic]; !wasAsked || old.Err != nil {
+			j.topics[topic] = s
 		}
 	}
-	return ""
 }
 
-// MayBeCompacted reports whether a topic is compacted, or the brokers do not tell.
-func (j *Job) MayBeCompacted(topic string) bool {
-	return j.Setting(topic, "cleanup.policy") != "delete"
-}
+// Settings returns those of a user's topic, or of one that was given to Describe.
+func (j *Job) Settings(topic string) cluster.Settings { return j.topics[topic] }
 
 // UserInputs returns the users' topics that tasks and global tables read.
 func UserInputs(g *graph.Graph) (topics []string) {

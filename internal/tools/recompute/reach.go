@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -132,7 +131,7 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 		return err
 	}
 	if r.NeedsEachRecord(n) {
-		if j.MayBeCompacted(in.Name) {
+		if j.Settings(in.Name).MayCompact() {
 			r.add(Compaction, n, "compaction may have removed records of %s", in.Name)
 		}
 		r.add(Replay, n, "%s has replayed dead letters, which count twice if their originals no longer fail", in.Name)
@@ -143,16 +142,12 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 	return nil
 }
 
-// isOnlyCompacted reports whether compaction is all that moves the first offsets of a topic.
-func (j *Job) isOnlyCompacted(topic string) bool {
-	return j.Setting(topic, "cleanup.policy") == "compact"
-}
-
 // addRetention lists the cause for an input. Each partition is cut at another time, and the latest
 // counts, because any of them may have had records of a window.
 func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 	j := r.job
-	if j.isOnlyCompacted(in.Name) {
+	settings := j.Settings(in.Name)
+	if settings.OnlyCompacts() {
 		return nil
 	}
 	first, latest, late := int64(-1), int64(0), r.lost(at)[reasonLate]
@@ -179,7 +174,7 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 		first, latest = max(first, begins), max(latest, reached)
 		known = max(known, j.knownCut(in.Name, read, begins, reached))
 	}
-	isKeptForever := j.Setting(in.Name, "retention.ms") == "-1" && j.Setting(in.Name, "retention.bytes") == "-1"
+	isKeptForever := settings.RetentionMs.Or(0) == -1 && settings.RetentionBytes.Or(0) == -1
 	if first < 0 && isKeptForever {
 		return nil
 	}
@@ -222,8 +217,8 @@ func (j *Job) knownCut(topic string, read local.Range, begins, reached int64) in
 // retainedFrom returns the time from which on retention.ms keeps the records of a topic; 0 if it is
 // unlimited or not known.
 func (j *Job) retainedFrom(topic string) int64 {
-	ms, err := strconv.ParseInt(j.Setting(topic, "retention.ms"), 10, 64)
-	if err != nil || ms < 0 {
+	ms := j.Settings(topic).RetentionMs.Or(-1)
+	if ms < 0 {
 		return 0
 	}
 	return j.wall.Load() - ms

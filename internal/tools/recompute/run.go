@@ -121,7 +121,7 @@ func (r *Run) Gaps() map[local.Partition]Gap {
 	gaps := make(map[local.Partition]Gap)
 	for p, x := range r.Ranges {
 		gaps[p] = Gap{IsTruncated: x.From > r.job.StartOf(p),
-			MayBeThinned: r.read[p] < x.End-x.From && r.job.MayBeCompacted(p.Topic)}
+			MayBeThinned: r.read[p] < x.End-x.From && r.job.Settings(p.Topic).MayCompact()}
 	}
 	return gaps
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"hash/maphash"
 	"slices"
-	"strconv"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -111,7 +110,7 @@ func (r *Reach) newThinning(c *Cause, span Span) *thinning {
 	for n := range count {
 		p := local.Partition{Topic: c.Topic, Number: n}
 		t.next[n] = j.StartOf(p)
-		if !j.isOnlyCompacted(c.Topic) { // the cause Retention has the first gap
+		if !j.Settings(c.Topic).OnlyCompacts() { // the cause Retention has the first gap
 			t.next[n] = span.Ranges[p].From
 		}
 	}
@@ -128,7 +127,7 @@ func (r *Reach) newThinning(c *Cause, span Span) *thinning {
 	if r.isJoined(c.Node) {
 		t.keys, t.room, t.seed = make(map[uint64]struct{}), int(j.Memory/256)/len(j.Inputs), maphash.MakeSeed()
 	}
-	if lag, _ := strconv.ParseInt(j.Setting(c.Topic, "min.compaction.lag.ms"), 10, 64); lag > 0 {
+	if lag := j.Settings(c.Topic).CompactionLagMs.Or(0); lag > 0 {
 		t.sparedFrom = j.wall.Load() - lag
 	}
 	return t

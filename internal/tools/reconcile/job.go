@@ -96,7 +96,7 @@ func withJob(ctx context.Context, c *admin.Client, o Options, m mode, f func(*jo
 		written: make(map[string]bool)}
 	source.Env.Partitions = j.partitions
 	for topic := range j.inputs {
-		j.counts[topic], j.compacted[topic] = c.Topics.Count(topic), source.MayBeCompacted(topic)
+		j.counts[topic], j.compacted[topic] = c.Topics.Count(topic), source.Settings(topic).MayCompact()
 		for n := range j.counts[topic] {
 			j.atStart[local.Partition{Topic: topic, Number: n}] = source.Saved(o.Start, topic).Committed(n)
 		}

@@ -217,7 +217,7 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 	if err != nil {
 		return err
 	}
-	if t.store == nil && j.source.MayBeCompacted(t.log) && (t.HasEvents && t.tail == 0 || j.End != nil) {
+	if t.store == nil && j.source.Settings(t.log).MayCompact() && (t.HasEvents && t.tail == 0 || j.End != nil) {
 		v.incomplete[t] = compactedOutput.say(t.log)
 	}
 	for _, r := range ranges {

@@ -6,8 +6,8 @@ import (
 	"encoding/json/v2"
 	"reflect"
 	"slices"
-	"strings"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -54,12 +54,13 @@ func TableHint(topic string) string {
 	return "; if only the last value of each key counts, give --table " + topic
 }
 
-// Compaction says that a topic with a cleanup.policy is compacted, or may be. It is empty if not.
-func Compaction(policy string) string {
-	if policy == "" {
-		return "the topic may be compacted, since the brokers do not tell its cleanup.policy"
-	} else if strings.Contains(policy, "compact") {
+// Compaction says that a topic is compacted, or may be. It is empty if not.
+func Compaction(s cluster.Settings) string {
+	switch {
+	case s.Compacts:
 		return "the topic is compacted"
+	case s.MayCompact():
+		return "the topic may be compacted, since the brokers do not tell its cleanup.policy"
 	}
 	return ""
 }

@@ -165,7 +165,7 @@ func (j *job) topicTarget(name string) *target {
 		t.unfit = "it has updates of a table under other keys, or among other records"
 	case !isKnown && (j.Start != nil || j.End != nil):
 		t.unfit, t.isGap = "records choose it, so no savepoint says where it ended", true
-	case t.isByTime && j.source.Setting(name, "message.timestamp.type") == "LogAppendTime":
+	case t.isByTime && j.source.Settings(name).HasAppendTime:
 		t.isByTime, t.isByValue = false, true
 		if j.hasPeriod() || j.is(rowByRow) {
 			t.unfit, t.isGap = "the brokers replace the times of its records", true
@@ -224,7 +224,7 @@ func (j *job) add(t *target) {
 	}
 	t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
 	// Compaction explains no other last value, and equal events in another order leave other rows.
-	why := t.WhyLast(Compaction(j.source.Setting(t.log, "cleanup.policy")))
+	why := t.WhyLast(Compaction(j.source.Settings(t.log)))
 	if why != "" && t.HasEvents && !j.is(rowByRow) && (t.hasWindows() || !j.hasPeriod()) {
 		last := *t
 		last.Shape, last.isByTime, last.isByValue, last.compaction = t.AsTable(), false, false, why

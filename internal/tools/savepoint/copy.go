@@ -7,10 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"math"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/state/diskfree"
 )
@@ -71,20 +71,17 @@ func (x *copier) open(ctx context.Context) (err error) {
 		return err
 	}
 	return x.c.Retry(ctx, "topic configurations", func() error {
-		configs, err := x.c.Admin.DescribeTopicConfigs(ctx, names...)
-		values := make(map[[2]string]string)
-		for _, c := range configs {
-			err = cmp.Or(err, c.Err)
-			for _, kv := range c.Configs {
-				values[[2]string{c.Name, kv.Key}] = kv.MaybeValue()
-			}
+		found, err := cluster.ReadSettings(ctx, x.c.Client, names...)
+		for _, name := range names {
+			err = cmp.Or(err, found[name].Err)
 		}
 		if err != nil {
 			return fmt.Errorf("read the configurations of %v, which needs DESCRIBE_CONFIGS: %w", names, err)
 		}
 		for _, l := range x.logs {
-			ms, err := strconv.ParseInt(values[[2]string{l.topic.Name, "delete.retention.ms"}], 10, 40)
-			if err == nil && strings.Contains(values[[2]string{l.topic.Name, "cleanup.policy"}], "compact") {
+			s := found[l.topic.Name]
+			ms := s.DeleteRetentionMs.Or(math.MaxInt64)
+			if s.Compacts && ms < 1<<39 { // 17 years count as no limit, and a far longer time would overflow
 				l.tombstones = time.Duration(max(ms, 1)) * time.Millisecond
 			}
 		}
