@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -73,41 +72,6 @@ func (c *Cluster) checkState(ctx context.Context, offsets *Offsets, allowMoved b
 		out.Notices = append(out.Notices, c.shortHistories()...)
 	}
 	return out, nil
-}
-
-// Lock returns offset metadata at which no release starts, for all partitions of all inputs. It is
-// for a verb that needs several steps to change offsets and state. parts are names for Meta.Parts.
-//
-// Release 96d1b14 knows no locks. It refuses a store with an unknown format. And no task opens if
-// the clocks that it must commit again leave no room for its own metadata.
-func Lock(verb string, parts []uint32) string {
-	m, part := meta.Meta{PartitionTime: -1}, meta.Part{Format: meta.FormatHash("kind=locked"), Since: -1, Left: -1}
-	for i := range part.Clocks {
-		part.Clocks[i] = -1
-	}
-	for _, part.Name = range parts {
-		m.Parts = append(m.Parts, part)
-	}
-	m.SetLock(verb)
-	return m.EncodeFull()
-}
-
-// LocksInCommit is how many locks fit into one batch of __consumer_offsets.
-const LocksInCommit = 200
-
-func lockError(m meta.Meta) error {
-	if IsUndecided(&m) {
-		return &upgrade.Refusal{Err: upgrade.ErrIncompatible, Cause: UndecidedProblem,
-			Step: "run `reset` with --from",
-			Page: "docs/reset.md#a-topic-that-the-application-writes-and-reads"}
-	}
-	if verb := m.Lock(); verb != "" {
-		return &upgrade.Refusal{Err: upgrade.ErrIncompatible,
-			Cause: fmt.Sprintf("`%s` has not finished, so the state is incomplete", verb),
-			Step:  "if it was interrupted, run the same command line again",
-			Page:  "docs/recovery.md"}
-	}
-	return nil
 }
 
 // resetError refuses a table that a reset without the topology has set to its end.

@@ -66,9 +66,6 @@ func (t Topic) Collision() notice.Notice {
 		Remedy:  "give the store or operator another name in one of the two"}
 }
 
-// ResetLock is the cluster.Lock of a reset. Its metadata lists the topics to delete.
-const ResetLock = "reset"
-
 // PartName returns the name under which the offsets of an application list the topic.
 func (t Topic) PartName(app string) uint32 {
 	if t.Kind == Changelog {
@@ -197,7 +194,7 @@ const (
 // claimOf says whether a topic is an internal one of an application, by the offsets of its group.
 func claimOf(app string, offsets []cluster.Offset, t Topic) (c claim) {
 	if i := slices.IndexFunc(offsets, func(o cluster.Offset) bool {
-		return o.Meta.Lock() == ResetLock
+		return cluster.IsDeletionLock(&o.Meta)
 	}); i >= 0 {
 		offsets = []cluster.Offset{{Committed: offsets[i].Committed}} // the others are partly deleted
 	}

@@ -82,15 +82,24 @@ func TestOnlyReplaceFinishesAnInterruptedReplace(t *testing.T) {
 		dir := w.savepoint()
 		w.run(0, eraseAnn)
 		w.stop()
-		fault := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "app-totals-changelog",
-			Err: kerr.InvalidRecord, Count: -1})
-		w.run(1, replace, dir).Says("run again with --replace").Lacks("`reset`")
-		fault.Remove()
-		err := w.Start(w.builder(), w.config()).Started()
-		if !strings.Contains(fmt.Sprint(err), "savepoint restore --replace` has not finished") {
-			w.T.Errorf("the start has returned %v", err)
+		for _, step := range []kfake.Fault{
+			{Keys: []kmsg.Key{kmsg.DeleteTopics}, Err: kerr.TopicDeletionDisabled, Count: -1},
+			{Keys: []kmsg.Key{kmsg.Produce}, Topic: "app-totals-changelog", Err: kerr.InvalidRecord, Count: -1},
+		} {
+			fault := w.Fake.Fault(step)
+			w.run(1, replace, dir).Says("run again with --replace").Lacks("`reset`")
+			fault.Remove()
+			const unfinished = "savepoint restore --replace` has not finished"
+			err := w.Start(w.builder(), w.config()).Started()
+			if !strings.Contains(fmt.Sprint(err), unfinished) {
+				w.T.Errorf("after a failure of %s, the start has returned %v", step.Keys[0].Name(), err)
+			}
+			for _, command := range []string{"plan", "doctor", "backfill totals", "savepoint create " + w.T.TempDir(),
+				"savepoint restore --execute " + dir} {
+				w.run(3, command).Says(unfinished).Lacks("`reset`")
+			}
+			w.run(0, "reset").Says(unfinished)
 		}
-		w.run(3, "savepoint restore --execute", dir).Says("run it again with --replace")
 		w.run(0, replace, dir)
 		w.start()
 		w.expectOnlyBo("1")

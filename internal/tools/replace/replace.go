@@ -2,8 +2,8 @@
 //
 // It plans a reset, and then the restore as if that reset had happened. So all checks of both come
 // before the first deletion. They run as one member of the group, and the restore's lock replaces
-// that of the reset. So no instance starts in between, also not after a kill. The next attempt
-// resets whatever it finds.
+// that of the reset. So no instance starts in between, also not after a kill. Both locks name this
+// command, whose next attempt resets whatever it finds.
 //
 // The journal of corrections stays true. The savepoint has the earlier corrections. Later erasures
 // are repeated on its rows, and later entries of `state set` are cleared.
@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
@@ -26,15 +27,31 @@ import (
 )
 
 // Options are those beside the options of the restore.
-type Options struct{ Reset reset.Options }
+type Options struct {
+	Reset reset.Options
+	// IsDryRun lets the checks run beside the instances: see CheckStopped.
+	IsDryRun bool
+}
+
+// ErrMustStop means that a dry run has passed all checks, except that the group has members.
+var ErrMustStop = errors.New("the instances must stop before --execute")
+
+// CheckStopped returns ErrMustStop for the plan of a dry run that has found members.
+func CheckStopped(p *savepoint.Plan) error {
+	if len(p.MustStop) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the other checks have passed, but %w: group %s has members: %s; stop all instances; %s",
+		ErrMustStop, p.Application, strings.Join(p.MustStop, ", "), reset.StaysMember)
+}
 
 // Prepare is savepoint.Prepare for an application that may have state. restore must have a Migrate,
 // and no Before.
 func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Savepoint,
 	restore savepoint.RestoreOptions) (p *savepoint.Plan, err error) {
-	old, err := reset.PrepareForRestore(ctx, c, o.Reset)
+	old, err := reset.PrepareForRestore(ctx, c, o.Reset, o.IsDryRun)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("restore %s: %w", c.Application, err)
 	}
 	erased, undone, err := readJournal(ctx, c, s) // only now can no instance add to them
 	if err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/grown"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
@@ -44,6 +45,22 @@ type Options struct {
 	isForRestore bool
 }
 
+// refusal returns what the refusals wrap. Those of a restore must not speak of a reset.
+func (o Options) refusal() error {
+	if o.isForRestore {
+		return savepoint.ErrRefused
+	}
+	return ErrRefused
+}
+
+// verb returns the command that finishes an interrupted reset.
+func (o Options) verb() string {
+	if o.isForRestore {
+		return cluster.ReplaceLock
+	}
+	return cluster.ResetLock
+}
+
 // Plan is what a reset does.
 type Plan struct {
 	Groups []string      `json:"groups"`
@@ -60,6 +77,7 @@ type Plan struct {
 	Notes     []string `json:"notes"`
 
 	c          *admin.Client
+	o          Options
 	offsets    cluster.GroupOffsets
 	inputs     []string
 	gone       []string // topics whose offsets have outlived them
@@ -69,9 +87,20 @@ type Plan struct {
 
 // Prepare returns the plan. It changes nothing.
 func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
+	members, err := awaitEmpty(ctx, c, o)
+	if err != nil {
+		return nil, err
+	}
+	if len(members) > 0 {
+		return nil, o.refuseMembers(c, members)
+	}
 	p, err := survey(ctx, c, o)
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(p.offsets, func(x cluster.Offset) bool { return x.Meta.Lock() == cluster.ReplaceLock }) {
+		p.Notes = append(p.Notes, "`"+cluster.ReplaceLock+"` has not finished. Run that again instead, to keep the "+
+			"journal of corrections, so that erased keys stay erased.")
 	}
 	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Control }) {
 		if err := p.findCorrections(ctx); err != nil {
@@ -103,9 +132,6 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 
 // survey finds what there is to delete, and the inputs that get the lock.
 func survey(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
-	if err := awaitEmpty(ctx, c, o); err != nil {
-		return nil, err
-	}
 	offsets, err := c.Committed(ctx, false)
 	if err != nil {
 		return nil, err
@@ -114,7 +140,7 @@ func survey(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{c: c, offsets: offsets, Groups: []string{}, Delete: []admin.Topic{}, Keep: []admin.Topic{},
+	p := &Plan{c: c, o: o, offsets: offsets, Groups: []string{}, Delete: []admin.Topic{}, Keep: []admin.Topic{},
 		Truncated: []string{}, AtEnd: []string{}, Undecided: []string{}, Notes: []string{}}
 	p.isBlind = !c.HasTopology() || len(c.Graph.Anchors()) > 0 || slices.ContainsFunc(c.Graph.Inputs(),
 		func(in *graph.Input) bool { return !in.IsInternal() && c.Topics.IsMissing(in.Name) })
@@ -138,13 +164,13 @@ func survey(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	return p, nil
 }
 
-// awaitEmpty evicts nobody: from outside, a static member that has stopped looks like one that
-// runs.
-func awaitEmpty(ctx context.Context, c *admin.Client, o Options) error {
+// awaitEmpty returns the members that stay in the group. It evicts nobody: from outside, a static
+// member that has stopped looks like one that runs.
+func awaitEmpty(ctx context.Context, c *admin.Client, o Options) ([]string, error) {
 	for waited := time.Duration(0); ; waited += time.Second {
 		g, err := c.Group(ctx)
 		if err != nil || len(g.Members) == 0 || solo.Has(g) { // Execute waits for a verb
-			return err
+			return nil, err
 		}
 		var names []string
 		areStatic := true
@@ -153,16 +179,23 @@ func awaitEmpty(ctx context.Context, c *admin.Client, o Options) error {
 			areStatic = areStatic && m.InstanceID != ""
 		}
 		if !areStatic || waited >= o.Patience {
-			return fmt.Errorf("%w: group %s has members: %s; stop all instances; one that was killed, or that has an "+
-				"InstanceID, stays a member for its session timeout", ErrRefused, c.Application, strings.Join(names, ", "))
+			return names, nil
 		}
 		if waited == 0 {
 			o.Waits(strings.Join(names, ", "))
 		}
 		if !retry.Sleep(ctx, time.Second) {
-			return context.Cause(ctx)
+			return nil, context.Cause(ctx)
 		}
 	}
+}
+
+// StaysMember explains why an instance that no longer runs may be named as a member.
+const StaysMember = "one that was killed, or that has an InstanceID, stays a member for its session timeout"
+
+func (o Options) refuseMembers(c *admin.Client, members []string) error {
+	return fmt.Errorf("%w: group %s has members: %s; stop all instances; %s", o.refusal(), c.Application,
+		strings.Join(members, ", "), StaysMember)
 }
 
 func has(topics []admin.Topic, name string) bool {
@@ -191,7 +224,7 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 	}
 	if len(open) > 0 {
 		return fmt.Errorf("%w: the offsets do not prove that these topics belong to %s alone: %s; give each with "+
-			"--delete TOPIC or --keep TOPIC to `reset`", ErrRefused, p.c.Application, strings.Join(open, "; "))
+			"--delete TOPIC or --keep TOPIC to `reset`", o.refusal(), p.c.Application, strings.Join(open, "; "))
 	}
 	for _, name := range o.Keep {
 		if has(p.Delete, name) {
@@ -268,7 +301,7 @@ func (p *Plan) checkUnchanged(ctx context.Context) error {
 		return a.Topic == b.Topic && a.Next == b.Next && a.Stamped == b.Stamped
 	}) {
 		return fmt.Errorf("%w: an instance or another command has changed the offsets of %s since the plan was made; "+
-			"if it is still to be reset, run the command again", ErrRefused, c.Application)
+			"if its state is still to be deleted, run the command again", p.o.refusal(), c.Application)
 	}
 	return nil
 }
@@ -281,7 +314,7 @@ func (p *Plan) checkACLs(ctx context.Context, more []admin.ACL) error {
 	}
 	missing, err := p.c.MissingACLs(ctx, append(needs, more...))
 	if err == nil && len(missing) > 0 {
-		return fmt.Errorf("%w: grant %s", ErrRefused, admin.Grants(missing))
+		return fmt.Errorf("%w: grant %s", p.o.refusal(), admin.Grants(missing))
 	}
 	return err
 }
@@ -302,7 +335,7 @@ func (p *Plan) locks(ctx context.Context) (locks []kadm.Offset, ids map[string][
 	for _, o := range p.offsets {
 		committed.AddOffset(o.Topic, o.Partition, o.Next, -1)
 		for _, part := range o.Meta.Parts { // a refused start creates again what an earlier attempt has deleted
-			if o.Meta.Lock() == admin.ResetLock && !slices.Contains(parts, part.Name) {
+			if cluster.IsDeletionLock(&o.Meta) && !slices.Contains(parts, part.Name) {
 				parts = append(parts, part.Name)
 			}
 		}
@@ -314,7 +347,7 @@ func (p *Plan) locks(ctx context.Context) (locks []kadm.Offset, ids map[string][
 		}
 		return err
 	})
-	lock, ids := cluster.Lock(admin.ResetLock, parts), make(map[string][16]byte)
+	lock, ids := cluster.DeletionLock(p.o.verb(), parts), make(map[string][16]byte)
 	for _, f := range found {
 		// Such a topic is locked already. If this reset dies, the next one must still find it undecided.
 		if slices.Contains(p.Undecided, f.Name) && slices.Contains(p.offsets.Undecided(), f.Name) {

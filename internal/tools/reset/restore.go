@@ -14,18 +14,32 @@ import (
 
 // ForRestore is a reset that a restore runs as its first step. The restore is the member of the
 // group, and says where the inputs go on.
-type ForRestore struct{ plan *Plan }
+type ForRestore struct {
+	plan    *Plan
+	members []string
+}
 
-// PrepareForRestore changes nothing. It waits for static members to leave the group.
-func PrepareForRestore(ctx context.Context, c *admin.Client, o Options) (*ForRestore, error) {
+// PrepareForRestore changes nothing. It waits for static members to leave the group. Members that
+// stay do not refuse a dry run, so that its checks can come before the downtime.
+func PrepareForRestore(ctx context.Context, c *admin.Client, o Options, isDryRun bool) (*ForRestore, error) {
 	o.isForRestore = true
+	members, err := awaitEmpty(ctx, c, o)
+	if err != nil {
+		return nil, err
+	}
+	if len(members) > 0 && !isDryRun {
+		return nil, o.refuseMembers(c, members)
+	}
 	p, err := survey(ctx, c, o)
 	if err != nil {
 		return nil, err
 	}
 	p.tombstones = make(map[string][]byte)
-	return &ForRestore{p}, nil
+	return &ForRestore{p, members}, nil
 }
+
+// Members implements savepoint.Old.
+func (r *ForRestore) Members() []string { return r.members }
 
 // Undo makes the reset clear an entry of the journal. It keeps all others.
 func (r *ForRestore) Undo(id string) { r.plan.tombstones[correction.JournalPrefix+id] = nil }

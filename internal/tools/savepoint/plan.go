@@ -45,6 +45,8 @@ type RestoreOptions struct {
 type Old interface {
 	// Topics returns the topics that Delete deletes.
 	Topics() []string
+	// Members returns the members that the group has. Only the plan of a dry run may have any.
+	Members() []string
 	// Delete deletes the state and the offsets, but leaves a lock on some inputs. So no instance
 	// starts before the restore has committed its own lock.
 	Delete(ctx context.Context, m *solo.Member, inputs []string) error
@@ -60,6 +62,8 @@ type Plan struct {
 	IsRepeated  bool        `json:"repeated"` // the changelogs of an interrupted restore are deleted first
 	// Deleted are the topics of RestoreOptions.Old. The plan is made as if they were gone.
 	Deleted []string `json:"delete,omitempty"`
+	// MustStop are the members of the group, which have to stop before the restore is executed.
+	MustStop []string `json:"must_stop,omitempty"`
 
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`
@@ -102,7 +106,7 @@ func (p *Plan) Note(format string, args ...any) {
 func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
 	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
 	if o.Old != nil {
-		p.Deleted = o.Old.Topics()
+		p.Deleted, p.MustStop = o.Old.Topics(), o.Old.Members()
 	}
 	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.findUnopened,
 		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.noteRepeatedFinals, p.compare, p.count} {
@@ -238,10 +242,10 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 	}
 	p.IsRepeated = false
 	for _, o := range offsets {
-		if o.Meta.Lock() == replaceLock && p.o.Old == nil {
-			return Refuse("a restore with --replace has not finished; run it again with --replace")
+		if o.Meta.Lock() == cluster.ReplaceLock && p.o.Old == nil {
+			return Refuse("`%s` has not finished; run it again with --replace", cluster.ReplaceLock)
 		}
-		isLock := o.Meta.Lock() == plainLock && p.o.Old == nil // else it goes with the other offsets
+		isLock := o.Meta.Lock() == cluster.RestoreLock && p.o.Old == nil // else it goes with the other offsets
 		isUsed := slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Topic == o.Topic })
 		if p.IsRepeated = p.IsRepeated || isLock; isLock && !isUsed {
 			return Refuse("the restore of another build, which reads %s, has not finished; %s", o.Topic, remedy)
@@ -259,7 +263,8 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 		return Refuse("the application has committed offsets; %s", remedy)
 	}
 	group, err := c.Group(ctx)
-	if slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.Version > 0 }) {
+	hasInstances := slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.Version > 0 })
+	if hasInstances && len(p.MustStop) == 0 {
 		return Refuse("instances of the application run; stop them first")
 	}
 	if err := cmp.Or(err, p.findRanges(ctx)); err != nil {

@@ -24,18 +24,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
-// The locks of a restore. They differ, because a plain restore must not finish one with --replace:
-// it would bring erased keys back.
-const (
-	plainLock   = "savepoint restore"
-	replaceLock = "savepoint restore --replace"
-)
-
 func (p *Plan) lockVerb() string {
 	if p.o.Old != nil {
-		return replaceLock
+		return cluster.ReplaceLock
 	}
-	return plainLock
+	return cluster.RestoreLock
 }
 
 // ErrAssumed refuses to execute a plan with RestoreOptions.Assumed.

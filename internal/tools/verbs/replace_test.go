@@ -50,6 +50,9 @@ func (s *savedShop) isRefusedOrRight() (isRefused bool) {
 	r := s.w.Start(s.Builder(), c)
 	err := r.Started()
 	if errors.Is(err, kolk.ErrIncompatible) {
+		if text := err.Error(); !strings.Contains(text, "`savepoint restore --replace` has not finished") {
+			s.t.Errorf("the refusal names another command: %s", text)
+		}
 		return true
 	}
 	s.w.OK(err)
@@ -131,10 +134,17 @@ func TestSavepointReplaceChecksBeforeItDeletes(t *testing.T) {
 		dir, broken, reader := s.savepoint(), w.T.TempDir(), s.provenReadOnly()
 		s.restore(verbs.Negative, dir).says("savepoint restore --replace")
 		reader.restore(verbs.Usage, dir, "--replace", "--retire")
-		s.whileRunning(func() { reader.restore(verbs.Negative, dir, "--replace").says("stop all instances") })
 		w.OK(os.CopyFS(broken, os.DirFS(dir)))
 		files, _ := filepath.Glob(broken + "/*.zst")
 		w.OK(os.Truncate(files[0], 20))
+		s.whileRunning(func() {
+			reader.restore(verbs.Negative, dir, "--replace").says("stop all instances").lacks("reset refused")
+			dry := []string{"savepoint", "restore", "--replace"}
+			reader.exits(verbs.Negative, append(dry, dir)...).
+				says("deleted first", "shop-totals-changelog", "must stop before --execute").lacks("refused")
+			reader.exits(verbs.Negative, append(dry, dir, "--output", "json")...).says(`"must_stop"`)
+			reader.exits(verbs.Negative, append(dry, broken)...).says("damaged").lacks("must stop")
+		})
 		reader.restore(verbs.Negative, broken, "--replace").says("damaged")
 		reader.ok("savepoint", "restore", dir, "--replace").says("deleted first", "shop-totals-changelog", "Nothing was")
 

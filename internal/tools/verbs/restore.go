@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -48,7 +49,7 @@ func restoreCommand(e *Env) *cobra.Command {
 				notes := readTablesWhole(c.Resolved(), s, rows, &o)
 				prepare := savepoint.Prepare
 				if replaces && assumed == 0 { // --assume-partitions does not look at the old state
-					prepare = replace.Options{Reset: e.withPatience(t, reset.Options{})}.Prepare
+					prepare = replace.Options{Reset: e.withPatience(t, reset.Options{}), IsDryRun: !e.execute}.Prepare
 				}
 				plan, err := prepare(ctx, c, s, o)
 				if err != nil {
@@ -64,10 +65,10 @@ func restoreCommand(e *Env) *cobra.Command {
 					return err
 				}
 				if assumed > 0 && !e.execute {
-					return e.Out.Result(applied{Plan: plan}, func() {
-						e.showRestore(plan)
-						e.Out.Say("Nothing was changed. Grow the inputs, and restore without --assume-partitions.")
-					})
+					return e.showDryRestore(plan, "Grow the inputs, and restore without --assume-partitions.")
+				}
+				if err := replace.CheckStopped(plan); err != nil { // exit code 0 promises scripts that --execute can follow
+					return cmp.Or(e.showDryRestore(plan, "Stop all instances, and add --execute to do this."), err)
 				}
 				return e.Apply(plan, func() { e.showRestore(plan) }, func() error {
 					if assumed > 0 { // before --retire pauses the application, which may run
@@ -199,6 +200,14 @@ func (e *Env) sayRestored(app string, mustDeleteDirs bool) {
 	} else {
 		e.Out.Say("%s is restored. Start it with: %s", app, e.Command("run"))
 	}
+}
+
+// showDryRestore prints a plan that needs another step before --execute.
+func (e *Env) showDryRestore(p *savepoint.Plan, step string) error {
+	return e.Out.Result(applied{Plan: p}, func() {
+		e.showRestore(p)
+		e.Out.Say("Nothing was changed. %s", step)
+	})
 }
 
 func (e *Env) showRestore(p *savepoint.Plan) {

@@ -16,7 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
-	"github.com/kolkstreams/kolk/internal/tools/reset"
+	"github.com/kolkstreams/kolk/internal/tools/replace"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -29,7 +29,7 @@ func savepointCommand(e *Env) *cobra.Command {
 // savepointExit gives refusals their exit code.
 func savepointExit(err error) error {
 	if errors.Is(err, savepoint.ErrRefused) || errors.Is(err, savepoint.ErrDamaged) ||
-		errors.Is(err, cluster.ErrOldMember) || errors.Is(err, reset.ErrRefused) {
+		errors.Is(err, cluster.ErrOldMember) || errors.Is(err, replace.ErrMustStop) {
 		return exitError{err, Negative}
 	}
 	return err
