@@ -41,6 +41,11 @@ type (
 		Wh     int64
 		At     time.Time
 	}
+	// readingID names the meter too, because Deduplicate compares the ids of all keys in a partition.
+	readingID struct {
+		Meter  string
+		Number int64
+	}
 	meter struct {
 		Site  string
 		Since time.Time // when the database changed, not when the connector sent the row
@@ -62,6 +67,8 @@ var (
 
 	deadlines = store.NewTimers("deadlines", serde.String())
 )
+
+func idOf(meter string, r reading) readingID { return readingID{meter, r.Number} }
 
 // watch reports a meter that has taken no reading for silentAfter.
 type watch struct{ timers *store.Timers[string] }
@@ -89,7 +96,7 @@ func build() (*topology.Topology, error) {
 
 	// Deduplicate also drops what is later than its horizon, so InOrder can sort all the rest.
 	sorted := b.Stream(readings, misdated).
-		Deduplicate("seen", maxOffline, func(_ string, r reading) int64 { return r.Number }, misdated).
+		Deduplicate("seen", maxOffline, idOf, misdated).
 		JoinAsOf(sites, func(r reading, m meter) usage { return usage{m.Site, r.Wh} }).
 		InOrder("sorted", maxOffline)
 

@@ -37,7 +37,7 @@ func uploads(start time.Time) (all []upload) {
 			all = append(all, upload{arrives: at(since + 20), id: id, row: row})
 		}
 		for s := 30 + i; s < 720; s += 30 {
-			u := upload{arrives: at(s), id: id, reading: &reading{int64(s), int64(s + 1000*i), at(s)}}
+			u := upload{arrives: at(s), id: id, reading: &reading{int64(s / 30), int64(s + 1000*i), at(s)}}
 			switch {
 			case id == "late":
 				u.arrives = at(s + 100)
