@@ -272,8 +272,14 @@ func TestRecordThatHotKeysCannotCombineBecomesADeadLetter(t *testing.T) {
 		b.Stream(words).GroupBy(func(_, _ string) string { return "all" }, topology.HotKeys()).
 			Reduce("sums", store.FiniteKeys(10), func(sum, v string) string { return sum + panicAtBad(v) }).To(texts)
 		c.OnProcessError = topology.DeadLetter("dead")
-		w.Send("words", "1=a", "2=b", "3=bad", "4=c")
+		// After a commit, "bad" would begin a new partial, and the function would never get it alone.
+		// So the records come in one batch, while no commit is due.
+		c.CommitEvery = 5 * time.Second
 		w.Start(b, c).Ready()
+		w.Wait(time.Second)
+		w.SendN(4, func(i int) *kgo.Record {
+			return &kgo.Record{Topic: "words", Key: fmt.Append(nil, i+1), Value: []byte([]string{"a", "b", "bad", "c"}[i])}
+		})
 		w.Settled("app", "words", "app-sums-repartition")
 		w.wantAppended("all:abc")
 		if dead := w.Read("dead"); len(dead) != 1 || string(dead[0].Key) != "3" || string(dead[0].Value) != "bad" {
