@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -48,6 +49,8 @@ type Config struct {
 	RestoreBytes int
 	// Kept is set by a restore. It replaces the partition counts of existing repartition topics.
 	Kept map[string]int32
+	// Repairs has what the caller knows of the possible repairs: see Cluster.Situation.
+	Repairs repair.Situation
 }
 
 // InternalTopics is how changelogs and repartition topics are created.

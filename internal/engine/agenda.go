@@ -242,6 +242,13 @@ func (t *Task) Agenda() (all []Pending, err error) {
 			all = append(all, Pending{tm.node, tm.kind, max(tm.due, tm.item.Time.Now())})
 		}
 	}
+	// A replay fires no such timer. It must also learn of one that a later record has stopped.
+	for _, n := range t.Sub.Nodes {
+		isListed := func(p Pending) bool { return p.Node == n && p.Kind == PeriodicWallTimers }
+		if c := t.processors[n]; c != nil && c.hasUsedWall && !slices.ContainsFunc(all, isListed) {
+			all = append(all, Pending{n, PeriodicWallTimers, Never})
+		}
+	}
 	return all, nil
 }
 

@@ -115,6 +115,8 @@ type taskClock struct {
 	latest  *int64 // see meta.LatestTime
 	// For a store of an operator that others read: the earlier of this clock and the operator's.
 	forgets int64
+	// hasUsedWall is set once a processor has started a periodic timer of the wall clock.
+	hasUsedWall bool
 }
 
 // lastDone returns the time up to which periodic work had been done at the last commit.

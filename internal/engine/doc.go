@@ -13,6 +13,7 @@
 //	replica    the local stores of a task, and their restore
 //	progress   watermarks, surveys and barriers
 //	upgrade    compares existing state with the topology
+//	repair     which command can repair a store
 //	text       keys, values and rows as JSON
 //	invariants the switch for the checks in tests
 //	local      runs all tasks in one goroutine

@@ -38,6 +38,7 @@ func (t *Context) Every(every int64, kind Kind, n *graph.Node, f func(now int64)
 	tm := &Timer{number: t.lastTimer, every: every, kind: kind, node: n, f: f}
 	if kind == PeriodicWallTimers {
 		tm.due = span.Add(t.env.Wall(), every)
+		t.processors[n].hasUsedWall = true
 	} else {
 		items := t.agenda.of(PeriodicTimers)
 		tm.item = items[slices.IndexFunc(items, func(x *Item) bool { return x.Node == n })]

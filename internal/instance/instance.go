@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/failover"
 	"github.com/kolkstreams/kolk/internal/instance/globals"
@@ -59,6 +60,7 @@ func (cfg *Config) Cluster(process string) cluster.Config {
 		Kafka: cfg.Kafka, Internal: cfg.Internal, CommitEvery: cfg.CommitEvery,
 		TransactionTimeout: cfg.TransactionTimeout, Notice: cfg.Observer.Notice, Log: cfg.Log, KafkaLog: cfg.KafkaLog,
 		AllowDroppedFields: cfg.AllowDroppedFields,
+		Repairs:            repair.Situation{IsAtLeastOnce: cfg.Guarantee == exactlyonce.AtLeastOnce},
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -19,8 +19,10 @@ import (
 // negativeCountNotice returns the function that reports a count of rows below zero, once.
 func negativeCountNotice(t *engine.Context, n *graph.Node) func() {
 	return sync.OnceFunc(func() {
-		usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.NegativeCount, Store: n.WrittenStore,
-			Subject: "counts of store " + n.WrittenStore, Remedy: upgrade.Backfill(n.WrittenStore),
+		env := t.Env()
+		remedy := repair.For(env.Plan.Graph(), repair.Situation{IsAtLeastOnce: env.KeepsAborted}, n.WrittenStore)
+		usertopic.Notice(env.Context, notice.Notice{Kind: notice.NegativeCount, Store: n.WrittenStore,
+			Subject: "counts of store " + n.WrittenStore, Remedy: remedy,
 			Problem: "a count is below zero: it has subtracted rows that it never added, " +
 				"as after a deploy that changes a function upstream, or a crash under at-least-once"})
 	})

@@ -158,7 +158,7 @@ func (s *Survey) Turn(sub *graph.Sub, partition int32) Turn {
 
 func (p *Plan) turns(survey *Survey) map[int][]Turn {
 	all := make(map[int][]Turn)
-	for _, s := range p.subs {
+	for _, s := range p.graph.Subs {
 		if p.Waits(s) {
 			all[s.ID] = p.turnsOf(s, survey)
 		}

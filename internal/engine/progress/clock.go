@@ -113,7 +113,7 @@ func (p *Plan) ofTask(s *graph.Sub, limiting, users []*graph.Node) *Clock {
 
 // WaitsForCommits reports whether any clock or sorted input goes by what other tasks commit.
 func (p *Plan) WaitsForCommits() bool {
-	return slices.ContainsFunc(p.subs, func(s *graph.Sub) bool {
+	return slices.ContainsFunc(p.graph.Subs, func(s *graph.Sub) bool {
 		sorts := slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.IsSorted })
 		hasWatermark := p.HasLimits(s) && slices.ContainsFunc(s.Inputs, (*graph.Input).HasUpstream)
 		return sorts || hasWatermark

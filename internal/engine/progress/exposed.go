@@ -25,7 +25,7 @@ type Exposure struct {
 func (p *Plan) Exposures() []*Exposure { return p.exposures() }
 
 func (p *Plan) findExposures() (all []*Exposure) {
-	for _, s := range p.subs {
+	for _, s := range p.graph.Subs {
 		for _, d := range s.Stores {
 			for _, n := range p.users(s, d.Name) {
 				if x := p.exposure(s, d, n); x != nil {
@@ -96,7 +96,7 @@ func (p *Plan) inputsBefore(accepts func(*graph.Node) bool, nodes ...*graph.Node
 // source record and that of its partition.
 func (p *Plan) keepsPlaces(n *graph.Node) bool {
 	if in := p.flow.Input[n]; in != nil {
-		isSource := (&graph.Graph{Subs: p.subs}).IsSource(in)
+		isSource := (&graph.Graph{Subs: p.graph.Subs}).IsSource(in)
 		return isSource || in.Repartition && n.Foreign == nil
 	}
 	switch {

@@ -17,7 +17,7 @@ type depths struct {
 }
 
 func (p *Plan) findDepths() depths {
-	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, p.subs...)
+	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, p.graph.Subs...)
 	before := func(n *graph.Node) []*graph.Node {
 		if f.Input[n] != nil {
 			return f.Before[n]

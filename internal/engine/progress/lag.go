@@ -90,7 +90,7 @@ func (c *Clock) Grace() (ms int64) {
 // for some operator, in ms. Waits add up, since each keeps the clocks downstream back.
 func (p *Plan) LongestLag() int64 {
 	var kept, waits int64
-	for _, sub := range p.subs {
+	for _, sub := range p.graph.Subs {
 		for _, d := range sub.Stores {
 			kept = max(kept, d.Life())
 		}

@@ -14,8 +14,8 @@ import (
 // Most clocks need no limit. Their records keep the order in which one task has read its sources,
 // so the largest time that they have seen is no later than their watermark.
 type Plan struct {
-	flow *graph.Flow // also leads from a table to a join that waits for it; see also linkReaders
-	subs []*graph.Sub
+	flow  *graph.Flow // also leads from a table to a join that waits for it; see also linkReaders
+	graph *graph.Graph
 	// tasks returns the number of tasks of a sub-topology. It is nil if tasks do not race.
 	tasks  func(*graph.Sub) int32
 	orders map[*graph.Node]order
@@ -62,10 +62,14 @@ type Sink struct {
 // is nil for a driver that takes each record through the whole topology before the next.
 func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan { return NewFor(g, tasks, false) }
 
+// Graph returns the graph of the plan, without the matches of its patterns.
+func (p *Plan) Graph() *graph.Graph { return p.graph }
+
 // NewFor is New for a guarantee. At-least-once, tasks write records again after a crash.
 func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *Plan {
 	g = g.Resolve(nil) // the plan goes by nodes, which the matches of a pattern share
-	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), subs: g.Subs, tasks: tasks,
+	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), graph: g,
+		tasks:  tasks,
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
 	p.repeats, p.isOrdered, p.isStrict = isAtLeastOnce, g.IsOrdered, g.Strict != nil
@@ -169,7 +173,7 @@ func (p *Plan) users(s *graph.Sub, store string) []*graph.Node {
 func (p *Plan) findReaders() {
 	p.readers = make(map[string][]*graph.Node)
 	limits := make(map[*graph.Node][]*graph.Node) // the writers whose deletes wait for a node's output
-	for _, s := range p.subs {
+	for _, s := range p.graph.Subs {
 		for _, d := range s.Stores {
 			if users := p.users(s, d.Name); len(users) > 1 {
 				p.readers[d.Name] = users[1:]

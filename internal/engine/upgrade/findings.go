@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 )
 
 // findRemovedPlacement corrects the cause for a store that only seems to be behind. Without
@@ -23,7 +24,7 @@ func (r *comparison) findRemovedPlacement(f *finding) {
 
 // err returns why the application must not start, or nil if it may. If allow is true, gaps in the
 // state are accepted.
-func (f *finding) err(allow bool) error {
+func (f *finding) err(allow bool, situation func() repair.Situation) error {
 	subject := f.subject()
 	if f.store != nil {
 		subject = StoreSubject(f.store)
@@ -32,11 +33,11 @@ func (f *finding) err(allow bool) error {
 	case f.refusal != nil:
 		return f.refusal
 	case f.kind == formatChanged:
-		return f.formatError(subject)
+		return f.formatError(subject, situation)
 	case f.kind == isNew || allow:
 		return nil
 	case f.diff != "": // see findRemovedPlacement
-		return f.placementError(ErrMovedOffsets, subject)
+		return f.placementError(ErrMovedOffsets, subject, situation())
 	case f.kind == isUnread:
 		return &Refusal{Err: ErrMovedOffsets, Subject: subject,
 			Cause: "unprocessed records are left, which this build would not read",
@@ -71,17 +72,21 @@ func (f *finding) err(allow bool) error {
 		Page:  "docs/changing.md#after-a-rollback"}
 }
 
-func (f *finding) placementError(kind error, subject string) error {
+func (f *finding) placementError(kind error, subject string, s repair.Situation) error {
+	step := "rebuild the state beside the running version, with `dualrun start LABEL --from earliest`"
+	if len(s.Cut) > 0 { // the dual run would be refused
+		step = Reset
+	}
 	return &Refusal{Err: kind, Subject: subject,
 		Cause: f.diff + ", so keys would no longer reach their rows",
-		Step:  "rebuild the state beside the running version, with `dualrun start --from earliest`",
+		Step:  step,
 		Page:  "docs/keys.md#an-application-that-has-state"}
 }
 
-func (f *finding) formatError(subject string) error {
+func (f *finding) formatError(subject string, situation func() repair.Situation) error {
 	switch {
 	case strings.Contains(f.diff, meta.Placements):
-		return f.placementError(ErrIncompatible, subject)
+		return f.placementError(ErrIncompatible, subject, situation())
 	case f.store.Derived: // its operator takes no options for the store
 		return &Refusal{Err: ErrIncompatible, Subject: subject, Cause: f.diff,
 			Step: "at the cost of the stored rows, give the operator another name",

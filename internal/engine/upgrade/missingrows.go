@@ -43,11 +43,11 @@ func (r *comparison) noteMissingRows(out *Result, counts map[string]int32, all [
 			name := aggregate.WrittenStore
 			for i, n := range out.Notices {
 				if n.Kind == notice.NewState && slices.Contains(aggregate.Together, n.Store) {
-					out.Notices[i].Remedy = Backfill(name) // also for its internal stores
+					out.Notices[i].Remedy = r.repair(name) // also for its internal stores
 				}
 			}
 			out.Notices = append(out.Notices, notice.Notice{Kind: notice.MissingRows, Store: name,
-				Subject: "rows of store " + name, Remedy: Backfill(name),
+				Subject: "rows of store " + name, Remedy: r.repair(name),
 				Problem: fmt.Sprintf("it aggregates a table, but lacks the rows that the table had at %s, "+
 					"so their groups are wrong until a backfill", time.UnixMilli(since).UTC().Format(time.RFC3339))})
 		}

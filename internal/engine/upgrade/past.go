@@ -2,9 +2,11 @@ package upgrade
 
 import (
 	"context"
+	"sync"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -12,6 +14,12 @@ import (
 type Past interface {
 	Offsets
 	Logs
+}
+
+// Repairs is what a Past also implements if it can tell which repairs are possible. Only a cluster
+// does.
+type Repairs interface {
+	Situation(ctx context.Context) repair.Situation
 }
 
 // Offsets has the offsets of an application. A cluster, a savepoint and a local.Group each provide
@@ -65,6 +73,16 @@ type Unread struct {
 type history struct {
 	Past
 	app string
+}
+
+// situationIn returns a function that asks for the possible repairs, once and only if it is called.
+func situationIn(ctx context.Context, past Past) func() repair.Situation {
+	return sync.OnceValue(func() repair.Situation {
+		if r, ok := past.(Repairs); ok {
+			return r.Situation(ctx)
+		}
+		return repair.Situation{}
+	})
 }
 
 // Task returns the committed offsets of a task's inputs, by index of the input.

@@ -77,9 +77,3 @@ func Merge(faults []error) (merged []error) {
 
 // StoreSubject returns the Refusal.Subject of a store.
 func StoreSubject(d *state.Decl) string { return fmt.Sprintf("store %q", d.Name) }
-
-// Backfill is the remedy for a store that is new or replaced. It also repairs the stores
-// downstream.
-func Backfill(store string) string {
-	return "once all instances run this build, run `backfill " + store + "` (docs/backfill.md)"
-}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -43,6 +44,8 @@ type comparison struct {
 	app   string
 	past  history
 	allow bool
+	// situation is only for the texts of refusals and notices.
+	situation func() repair.Situation
 	// Only Compare sets the fields below.
 	added map[string]int64 // see Result.Since
 	// formats has the formats of all stores that committed offsets list, by NameHash. The format is 0
@@ -55,14 +58,14 @@ type comparison struct {
 // are accepted.
 func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partition int32, past Past,
 	formats map[string]string, allow bool) error {
-	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow}
+	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow, situation: situationIn(ctx, past)}
 	found, err := r.compareTask(ctx, s, partition, formats)
 	if err != nil {
 		return err
 	}
 	var faults []error
 	for _, f := range found {
-		faults = append(faults, f.err(allow))
+		faults = append(faults, f.err(allow, r.situation))
 	}
 	return errors.Join(Merge(faults)...)
 }
@@ -84,7 +87,8 @@ func Compare(
 func CompareState(
 	ctx context.Context, g *graph.Graph, app string, counts map[string]int32, past Past, allow bool,
 ) (*Result, error) {
-	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow, formats: make(map[uint32]uint64)}
+	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow, situation: situationIn(ctx, past),
+		formats: make(map[uint32]uint64)}
 	r.added = r.since(counts)
 	all, err := r.past.All(ctx)
 	if err != nil {
@@ -116,7 +120,7 @@ func CompareState(
 	}
 	out := &Result{Since: r.added, Notices: slices.Clone(g.Notices)}
 	for _, f := range found {
-		if err := f.err(allow); err != nil {
+		if err := f.err(allow, r.situation); err != nil {
 			out.Faults = append(out.Faults, err)
 		}
 		if f.kind != isNew || f.time < 0 {
@@ -130,10 +134,11 @@ func CompareState(
 		}
 		n := notice.Notice{Kind: notice.NewState, Subject: f.subject(),
 			Problem: fmt.Sprintf("it starts empty, and lacks the records up to %s",
-				time.UnixMilli(f.time).UTC().Format(time.RFC3339)),
-			Remedy: "for the stores downstream: " + Backfill("STORE")}
+				time.UnixMilli(f.time).UTC().Format(time.RFC3339))}
 		if f.store != nil {
-			n.Store, n.Remedy = f.store.Name, Backfill(f.store.Name)
+			n.Store, n.Remedy = f.store.Name, r.repair(f.store.Name)
+		} else if stores := storesAfter(g, f.output); len(stores) > 0 {
+			n.Remedy = "for the stores downstream: " + r.repair(stores...)
 		}
 		out.Notices = append(out.Notices, n)
 	}
@@ -145,6 +150,24 @@ func CompareState(
 	}
 	out.Faults = Merge(out.Faults)
 	return out, nil
+}
+
+func (r *comparison) repair(stores ...string) string {
+	return repair.For(r.graph, r.situation(), stores...)
+}
+
+// storesAfter returns the first stores that the records of a repartition topic reach.
+func storesAfter(g *graph.Graph, out *graph.Output) (stores []string) {
+	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
+	hasStore := func(n *graph.Node) bool { return n.WrittenStore != "" || len(n.Stores) > 0 }
+	for _, n := range f.Downstream(hasStore, out.Node) {
+		for _, name := range append([]string{n.WrittenStore}, n.Stores...) {
+			if name != "" && !slices.Contains(stores, name) {
+				stores = append(stores, name)
+			}
+		}
+	}
+	return stores
 }
 
 // lacksRecords is false for a new repartition topic that takes over from another path to its state.

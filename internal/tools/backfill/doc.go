@@ -2,8 +2,8 @@
 //
 // # Protocol
 //
-//  1. Prepare finds the stores downstream, and refuses what cannot be replaced (scope.go), or lacks
-//     history (history.go). Windows that lack history are left as they are (keeping.go).
+//  1. Prepare finds the stores downstream, and refuses what cannot be replaced (package repair), or
+//     lacks history (history.go). Windows that lack history are left as they are (keeping.go).
 //  2. The recomputation follows the committed offsets until it is close. Its rows and results go
 //     to disk, and so do those of the application (ledger.go).
 //  3. A leased pause drains the application, and a savepoint keeps the old rows. The recomputation
@@ -29,6 +29,7 @@
 //   - Changelogs only get ordinary records. Standbys, old disks and older releases need no rule.
 //   - Nothing is in flight to a replaced store, and the tables upstream have the recomputed rows.
 //     Otherwise a record would count twice, or a row be subtracted that was never added.
+//   - A processor upstream keeps its state, which must be the recomputed one (processors.go).
 //   - No clock goes back, so the application sends no final result again. No window that it has
 //     open is closed without its result (settled.go).
 //   - A window whose recomputation is known to be partial is never sent as a final result. It keeps

@@ -56,19 +56,19 @@ func (p *Plan) readJournal(ctx context.Context) error {
 		if isKnown || isInStart {
 			continue
 		}
-		nodes := p.scope.operatorOf(e.Store)
+		nodes := p.scope.replaces.OperatorOf(e.Store)
 		erasesKey := e.Op == correction.Erase && e.Window.IsZero()
 		c := &Correction{Entry: e, Outcomes: make(map[string]string), keptWindows: make(map[*store][]int64)}
 		c.stores = filter(p.scope.stores, func(s *store) bool {
 			// A store that was added after the erasure has no entry of its own.
 			isSibling := erasesKey && s.isReplaced && !s.followsTable() && p.scope.shareKeys(nodes, s.nodes)
-			return !s.Layout.IsInternal && (s.Name == e.Store || isSibling)
+			return !s.Layout.IsInternal && !s.isOfProcessor && (s.Name == e.Store || isSibling)
 		})
 		if erasesKey || overlap(nodes, p.scope.upstream) {
 			p.Corrections = append(p.Corrections, c)
 		}
 	}
-	return err
+	return cmp.Or(err, p.checkProcessorCorrections())
 }
 
 // followsTable reports whether the rows of a store follow from those of tables upstream.

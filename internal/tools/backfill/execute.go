@@ -251,7 +251,8 @@ func (x *execution) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(x.checkKept(), x.checkClocks(at)); err != nil {
+	err = cmp.Or(x.checkWallTimers(ctx, x.run), x.checkKept(), x.checkClocks(at), x.checkProcessorClocks(at))
+	if err != nil {
 		return err
 	}
 	err = x.repeatCorrections(ctx, at)
@@ -262,8 +263,8 @@ func (x *execution) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	offsets, err := x.newOffsets(at)
-	if err := cmp.Or(err, x.checkUpstream(horizons, at)); err != nil {
+	offsets, err := x.newOffsets(ctx, at)
+	if err := cmp.Or(err, x.checkUpstream(ctx, horizons, at), x.checkProcessorStores(ctx, horizons, at)); err != nil {
 		return err
 	}
 	err = x.commit(ctx, at, offsets, horizons)

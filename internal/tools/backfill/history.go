@@ -169,9 +169,8 @@ func (p *Plan) checkStart() error {
 	if err != nil {
 		return err
 	}
-	for _, n := range p.scope.upstream {
-		d := p.scope.StoreOf(n)
-		if d.Name == "" || d.MayLag {
+	for _, d := range p.job.Graph.Stores() {
+		if d.MayLag || !overlap(p.scope.Writers[d.Name], p.scope.upstream) {
 			continue
 		}
 		for _, c := range saved {

@@ -1,6 +1,7 @@
 package backfill
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -8,11 +9,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
-	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // newOffsets returns the offsets of all inputs, with the metadata that fits the new rows.
-func (x *execution) newOffsets(at recompute.Position) (all []cluster.Offset, _ error) {
+func (x *execution) newOffsets(ctx context.Context, at recompute.Position) (all []cluster.Offset, _ error) {
 	complete := x.completeTopics(at)
 	for t := range x.run.Tasks {
 		recomputed := recompute.MetadataOf(t)
@@ -33,8 +33,7 @@ func (x *execution) newOffsets(at recompute.Position) (all []cluster.Offset, _ e
 			o.Metadata = m.Backfilled(x.replacedIn(t.Sub, &recomputed[i])).Encode()
 			written, err := meta.DecodeMeta(o.Metadata)
 			if err != nil || written.Marked().LacksTimes || len(o.Metadata) > meta.MaxMeta {
-				return nil, savepoint.Refuse("the offsets of %s have no room for the clocks of so many stores; %s",
-					o.Topic, useDualRun)
+				return nil, x.refuseForRebuild(ctx, "the offsets of %s have no room for the clocks of so many stores", o.Topic)
 			}
 			all = append(all, o)
 		}

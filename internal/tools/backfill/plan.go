@@ -3,6 +3,7 @@ package backfill
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,10 +41,12 @@ type Options struct {
 
 // Plan is a backfill that has written nothing yet. Execute fills in the numbers.
 type Plan struct {
-	Offsets        int64          `json:"offsets"` // of the inputs, to be read
-	Stores         []*StoreReport `json:"stores"`
-	Topics         []*TopicReport `json:"topics"`
-	MissingHistory []string       `json:"missing_history,omitempty"`
+	Offsets int64          `json:"offsets"` // of the inputs, to be read
+	Stores  []*StoreReport `json:"stores"`
+	Topics  []*TopicReport `json:"topics"`
+	// Uncorrected has the other outputs of the processors upstream.
+	Uncorrected    []string `json:"uncorrected,omitempty"`
+	MissingHistory []string `json:"missing_history,omitempty"`
 	// MayBeMissing has the reasons that only Execute can find. It accepts no others.
 	MayBeMissing []string      `json:"may_be_missing,omitempty"`
 	Corrections  []*Correction `json:"corrections,omitempty"`
@@ -112,6 +115,9 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkTopology(ctx); err != nil {
+		return nil, err
+	}
 	for _, s := range p.scope.replaced() {
 		if c.Topics.IsMissing(graph.LogTopic(c.Application, s.Decl)) {
 			return nil, notDeployed(s.Name)
@@ -132,6 +138,20 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 	return p, nil
 }
 
+// checkTopology refuses operators and stores that no backfill can handle. fed are the sinks that get
+// results.
+func (p *Plan) checkTopology(ctx context.Context, fed ...*graph.Node) error {
+	if why := p.scope.replaces.Obstacle(fed...); why != "" {
+		return p.refuseForRebuild(ctx, "%s", why)
+	}
+	return nil
+}
+
+// refuseForRebuild returns a refusal that no flag overrides, with the command that can help instead.
+func (p *Plan) refuseForRebuild(ctx context.Context, format string, args ...any) error {
+	return savepoint.Refuse("%s; %s", fmt.Sprintf(format, args...), p.c.Situation(ctx).Rebuild())
+}
+
 // Close removes the scratch files.
 func (p *Plan) Close() { p.job.Close() }
 
@@ -145,7 +165,7 @@ func (p *Plan) prepare(ctx context.Context) error {
 		return err
 	}
 	// The journal comes first, so that the position has the records of all its keys.
-	err = cmp.Or(p.findOutputs(), p.readJournal(ctx))
+	err = cmp.Or(p.findOutputs(ctx), p.readJournal(ctx))
 	if err != nil {
 		return err
 	}
@@ -155,6 +175,10 @@ func (p *Plan) prepare(ctx context.Context) error {
 	}
 	p.span, p.Offsets = span, span.Size()
 	if err := p.checkDeployed(at); err != nil {
+		return err
+	}
+	// This comes before the history, whose refusal recommends a flag that would not help here.
+	if err := p.checkInitialTimers(ctx); err != nil {
 		return err
 	}
 	if p.o.Save != "" {
@@ -224,9 +248,9 @@ func hasFormat(p *meta.Part, d *state.Decl) bool {
 	return meta.SameFormat(p.Format, meta.FormatHash(meta.StoreFormat(d)))
 }
 
-func (p *Plan) findOutputs() error {
+func (p *Plan) findOutputs(ctx context.Context) error {
 	s := p.scope
-	for _, sink := range s.sinks() {
+	for _, sink := range s.replaces.Sinks() {
 		to := s.Output[sink]
 		if slices.ContainsFunc(p.Topics, func(t *TopicReport) bool { return t.Name == to.Name }) {
 			continue
@@ -258,11 +282,13 @@ func (p *Plan) findOutputs() error {
 		}
 	}
 	// What an output gets must be as complete as the stores, also the other side of a join.
-	ends := slices.Clone(s.writers)
+	var fed []*graph.Node
 	for _, out := range p.outputs {
-		ends = append(ends, out.sinks...)
+		fed = append(fed, out.sinks...)
 	}
-	return s.extendUpstream(p.job.Graph, ends)
+	s.extendUpstream(p.job.Graph, slices.Concat(s.writers, fed))
+	p.Uncorrected = s.uncorrectedOutputs()
+	return p.checkTopology(ctx, fed...)
 }
 
 // Preview returns the arguments of the `reconcile` that compares all that Execute may change.

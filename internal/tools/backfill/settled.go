@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -124,13 +125,16 @@ func (x *execution) checkClocks(at recompute.Position) error {
 				differs = true
 			}
 			if differs {
-				return passing{savepoint.Refuse("operator %q is at another event time in task %s than in the "+
-					"recomputation, so results would be lost or repeated; run the command again after newer records",
-					n.Label(), t.ID)}
+				return refuseOtherTime(n, t.ID)
 			}
 		}
 	}
 	return nil
+}
+
+func refuseOtherTime(n *graph.Node, task string) error {
+	return passing{savepoint.Refuse("operator %q is at another event time in task %s than in the recomputation, "+
+		"so results would be lost or repeated; run the command again after newer records", n.Label(), task)}
 }
 
 // followsReplacedWindows reports whether a node gets final results of a replaced store.
@@ -142,12 +146,12 @@ func (x *execution) followsReplacedWindows(n *graph.Node) bool {
 // sendsAllOf reports whether the backfill itself delivers all that a node has sent.
 func (x *execution) sendsAllOf(n *graph.Node) bool {
 	s := x.scope
-	unserved := filter(s.sinks(), func(sink *graph.Node) bool { return !x.sendsTo(s.Output[sink].Name) })
+	unserved := filter(s.replaces.Sinks(), func(sink *graph.Node) bool { return !x.sendsTo(s.Output[sink].Name) })
 	return slices.Contains(s.writers, n) && !overlap(s.Downstream(nil, n), unserved)
 }
 
 // checkUpstream refuses a table upstream that does not have the recomputed rows.
-func (x *execution) checkUpstream(h horizons, at recompute.Position) error {
+func (x *execution) checkUpstream(ctx context.Context, h horizons, at recompute.Position) error {
 	if len(x.scope.stores) == len(x.Stores) {
 		return nil
 	}
@@ -156,15 +160,23 @@ func (x *execution) checkUpstream(h horizons, at recompute.Position) error {
 		kept[s] = new(x.keepingOf(s.nodes, s.windowedNodes(), at))
 	}
 	return x.ledger.walkStores(func(s *store, want, got row) error {
-		if s.isReplaced || sameValue(want, got) || h.hasExpired(s, want) || x.decodesAlike(s, want, got) {
+		if s.isReplaced || s.isOfProcessor || x.isAlike(s, h, want, got) {
 			return nil
 		}
 		if kept[s].keepsRow(s, want) { // so do the stores downstream
 			return nil
 		}
-		return savepoint.Refuse("store %q upstream has other rows than the recomputation, so its next updates "+
-			"would not fit; name it in the command too", s.Name)
+		const differs = "store %q upstream has other rows than the recomputation, so its next updates would not fit"
+		if why := repair.NewScope(x.job.Graph, s.Name).Obstacle(); why != "" {
+			return x.refuseForRebuild(ctx, differs+", and it cannot be replaced, because %s", s.Name, why)
+		}
+		return savepoint.Refuse(differs+"; name it in the command too", s.Name)
 	})
+}
+
+// isAlike reports whether the application can continue with its row in place of the recomputed one.
+func (x *execution) isAlike(s *store, h horizons, want, got row) bool {
+	return sameValue(want, got) || h.hasExpired(s, want) || x.decodesAlike(s, want, got)
 }
 
 // decodesAlike is for rows that another build has written, for example without a new field.

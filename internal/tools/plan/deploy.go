@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -43,7 +45,7 @@ func (p *planner) checkDeploy(ctx context.Context, topics []admin.Topic) error {
 	if err != nil {
 		return err
 	}
-	p.checkReplaced(removed)
+	p.checkReplaced(ctx, removed)
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	for _, r := range removed {
@@ -151,7 +153,8 @@ func (p *planner) hasVerdict(d *state.Decl, verdicts ...string) bool {
 }
 
 // checkReplaced finds the stores that keep what they have computed from a store that starts empty.
-func (p *planner) checkReplaced(removed []removal) {
+func (p *planner) checkReplaced(ctx context.Context, removed []removal) {
+	situation := sync.OnceValue(func() repair.Situation { return p.offsets.Situation(ctx) })
 	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads|graph.SharedStores, p.c.Graph.Subs...)
 	stores := p.c.Graph.Stores()
 	for _, d := range stores {
@@ -171,7 +174,8 @@ func (p *planner) checkReplaced(removed []removal) {
 		for _, kept := range stores {
 			if slices.Contains(downstream, kept.Name) && p.hasVerdict(kept, Kept, Converted) {
 				p.add(Notice{"store " + kept.Name, "the rows are kept, but store " + d.Name +
-					" upstream starts empty, so results can be stale or count twice", upgrade.Backfill(d.Name)})
+					" upstream starts empty, so results can be stale or count twice",
+					repair.For(p.c.Resolved(), situation(), d.Name)})
 			}
 		}
 	}

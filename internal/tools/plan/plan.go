@@ -95,6 +95,7 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 		return nil, err
 	}
 	defer p.c.Close()
+	p.c.Repairs.IsCorrected = p.correctedStores(ctx)
 	if err := p.checkStart(ctx, allowMoved); err != nil {
 		return nil, err
 	}

@@ -3,11 +3,16 @@ package plan
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
@@ -38,7 +43,48 @@ func (p *planner) describeRepairs(ctx context.Context) string {
 	if len(h.Unknown) > 0 {
 		line += "; the settings of " + strings.Join(h.Unknown, ", ") + " are not known"
 	}
-	return line + "."
+	return line + "." + describeBackfills(g)
+}
+
+// describeBackfills names the stores for which a backfill does less than the history allows.
+func describeBackfills(g *graph.Graph) (line string) {
+	var refused, afterProcessor []string
+	for _, d := range g.Stores() {
+		scope := repair.NewScope(g, d.Name)
+		nodes := scope.OperatorOf(d.Name)
+		// The other stores only copy a topic, or hold records for a while.
+		hasResults := slices.ContainsFunc(nodes, func(n *graph.Node) bool {
+			return n.IsProcessor || n.Sends == graph.Updates && !n.NeedsWholeTopic
+		})
+		switch {
+		case !hasResults || d.Layout.IsInternal || d.Derived:
+		case scope.Obstacle() != "":
+			refused = append(refused, d.Name)
+		case slices.ContainsFunc(scope.Flow.Upstream(nil, nodes...), func(n *graph.Node) bool { return n.IsProcessor }):
+			afterProcessor = append(afterProcessor, d.Name)
+		}
+	}
+	if len(afterProcessor) > 0 {
+		line += " Downstream of a processor, any removed record makes all windows need a savepoint: " +
+			strings.Join(afterProcessor, ", ") + "."
+	}
+	if len(refused) > 0 {
+		line += " A backfill cannot replace " + strings.Join(refused, ", ") + "; once input is removed, only a restore " +
+			"of a savepoint with --replace can."
+	}
+	return line
+}
+
+// correctedStores returns repair.Situation.IsCorrected. It reads the journal only if it is called.
+// No start depends on that, so a journal that cannot be read counts as empty.
+func (p *planner) correctedStores(ctx context.Context) func(store string) bool {
+	journal := sync.OnceValue(func() []correction.Entry {
+		entries, _ := correction.Journal(ctx, p.c.Cluster)
+		return entries
+	})
+	return func(store string) bool {
+		return slices.ContainsFunc(journal(), func(e correction.Entry) bool { return e.Store == store && !e.FoundNothing() })
+	}
 }
 
 func daysText(ms int64) string {

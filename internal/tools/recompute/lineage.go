@@ -32,7 +32,7 @@ func TakesEvents(n *graph.Node) bool {
 // NeedsEachRecord reports whether the compaction of a source changes the results of interest.
 func (f *lineage) NeedsEachRecord(source *graph.Node) bool {
 	return slices.ContainsFunc(f.Downstream(nil, source), func(n *graph.Node) bool {
-		return TakesEvents(n) && slices.Contains(f.nodes, n)
+		return (TakesEvents(n) || n.IsProcessor) && slices.Contains(f.nodes, n)
 	})
 }
 

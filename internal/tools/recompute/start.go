@@ -41,7 +41,7 @@ func (j *Job) CheckSavepoint(s *savepoint.Savepoint) error {
 	for _, topic := range slices.Sorted(maps.Keys(j.Inputs)) {
 		in := j.Inputs[topic]
 		switch t, n := j.Saved(s, topic), j.c.Topics.Count(topic); {
-		case t == nil && in.IsMatch():
+		case t == nil && (in.IsMatch() || j.feedsOnlyNewStores(s, in)):
 		case t.Count() != n:
 			return CannotTell("%s has %d partitions, and %d in the savepoint %s; use a later one", topic, n, t.Count(), s.Dir)
 		case !in.IsInternal() && t.ID != j.c.Topics.HexID(topic):
@@ -49,6 +49,16 @@ func (j *Job) CheckSavepoint(s *savepoint.Savepoint) error {
 		}
 	}
 	return s.Verify(j.ctx)
+}
+
+// feedsOnlyNewStores reports whether an input is a repartition topic that was added together with
+// its stores, after a savepoint. If the savepoint has one of them, their records may wait there in
+// a topic of another name, and the recomputation would lose them.
+func (j *Job) feedsOnlyNewStores(s *savepoint.Savepoint, in *graph.Input) bool {
+	isSaved := func(slot int) bool {
+		return j.Saved(s, graph.LogTopic(j.c.Application, j.flow.Sub[in.Node].Stores[slot])) != nil
+	}
+	return in.Repartition && len(in.Stores) > 0 && !slices.ContainsFunc(in.Stores, isSaved)
 }
 
 // ReadSaved visits the records of a topic in a savepoint, which may be nil.

@@ -12,6 +12,7 @@ import (
 func (t *Target) Admin() admin.Config {
 	c := admin.Config{Config: t.Kafka(), DeadLetters: []string{t.OnDecode.Topic, t.OnProcess.Topic, t.OnProduce.Topic}}
 	c.MaxIdle, c.MaxAhead = t.MaxIdle, t.MaxAhead
+	c.Repairs.MayHaveSideEffects = !t.noSideEffects
 	c.Notice = nil // they are about a start
 	return c
 }

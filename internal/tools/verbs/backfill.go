@@ -117,6 +117,9 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	for _, t := range p.Topics {
 		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
 	}
+	for _, topic := range p.Uncorrected {
+		v.Out.Say("Output %s is not corrected: its records come from a processor, and pass none of these stores.", topic)
+	}
 	v.showHistory(p, nil)
 	for _, why := range p.MayBeMissing {
 		if v.o.AllowsMissingHistory {

@@ -86,6 +86,8 @@ type Target struct {
 	Given    kolk.Config        // as Settings returns it
 	Topology *topology.Topology // nil in cmd/kolk
 	Registry *registry.Registry // may be nil
+
+	noSideEffects bool // that of Service
 }
 
 // Kafka returns how to reach the cluster.
@@ -101,7 +103,7 @@ func (e *Env) Target() (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Target{Given: c, Topology: top, Registry: reg}
+	t := &Target{Given: c, Topology: top, Registry: reg, noSideEffects: e.NoSideEffects}
 	if top == nil {
 		top, c.SkipRecords = new(topology.Topology), nil
 		graph.SetGraph(top, new(graph.Graph))

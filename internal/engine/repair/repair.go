@@ -1,0 +1,106 @@
+// Package repair says which command can repair a store. Plans, notices and refusals all take their
+// next step from For, so that none of them recommends a command that would be refused.
+//
+// The commands, in the order of preference:
+//
+//  1. backfill, which only pauses the application. A Scope says whether it can repeat the operators.
+//  2. A dual run from the earliest records. It runs any operator, but needs all input.
+//  3. savepoint restore --replace. It needs a stop, a savepoint, and the input since.
+//
+// The package sends no request. It only has to know whether history may be missing. How much is
+// missing, and for which windows, is the question of recompute.Reach.
+package repair
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// Situation has the facts, beside the topology, that decide which commands are accepted. The zero
+// value says that none is known.
+type Situation struct {
+	// KnowsInputs is set if Cut and IsRestored are valid.
+	KnowsInputs bool
+	// Cut has the users' topics that may lack records which the application has read.
+	Cut []string
+	// IsRestored is set if a restore or the start of a dual run has set the state.
+	IsRestored bool
+
+	IsAtLeastOnce bool
+	// MayHaveSideEffects is set if the service is known to lack cli.Service.NoSideEffects.
+	MayHaveSideEffects bool
+	// IsCorrected reports whether `state erase` or `state set` has changed a store. It may be nil.
+	IsCorrected func(store string) bool
+}
+
+// Restore is the repair that is left when no other is possible.
+const Restore = "stop the instances, and run `savepoint restore --replace SAVEPOINT` with a savepoint from before " +
+	"the affected records"
+
+// For returns the next step for some stores that lack records or have wrong rows. It also repairs
+// the stores downstream.
+func For(g *graph.Graph, s Situation, stores ...string) string {
+	scope := NewScope(g, stores...)
+	if why := scope.Obstacle(); why != "" {
+		return fmt.Sprintf("a backfill is not possible, because %s; %s", why, s.Rebuild())
+	}
+	upstream := scope.Flow.Upstream(nil, scope.Downstream...)
+	flags, explanation := s.historyFlags(scope.Flow, upstream)
+	step := fmt.Sprintf("once all instances run this build, run `backfill %s%s`%s (docs/backfill.md)",
+		strings.Join(stores, " "), flags, explanation)
+	if s.IsAtLeastOnce {
+		step += "; it needs exactly-once"
+	}
+	// Only a run of the processor shows on which clocks it sets timers.
+	if i := slices.IndexFunc(upstream, isProcessor); i >= 0 {
+		step += fmt.Sprintf("; it refuses if processor %q has wall-clock timers", upstream[i].Label())
+	}
+	return step + s.sideEffects()
+}
+
+// historyFlags returns the flags that a backfill needs for the history of some nodes, and the words
+// that explain them.
+func (s Situation) historyFlags(f *graph.Flow, upstream []*graph.Node) (flags, explanation string) {
+	const allow, start = " --allow-missing-history", " --start SAVEPOINT"
+	readsCutTopic := func(n *graph.Node) bool {
+		in := f.Input[n]
+		return in != nil && !in.IsInternal() && slices.Contains(s.Cut, in.Name)
+	}
+	readsGlobalTable := func(n *graph.Node) bool { return len(n.Globals) > 0 }
+	hasCorrectedState := func(n *graph.Node) bool {
+		return n.IsProcessor && s.IsCorrected != nil && slices.ContainsFunc(n.Stores, s.IsCorrected)
+	}
+	switch {
+	case slices.ContainsFunc(upstream, hasCorrectedState):
+		return start + allow, " with a savepoint from after the last erasure, correction or restore"
+	case s.IsRestored: // if it has added partitions, no flag accepts the input from before it
+		return start + allow, " with a savepoint from after the last restore"
+	case slices.ContainsFunc(upstream, readsCutTopic), slices.ContainsFunc(upstream, readsGlobalTable):
+		return allow, ", whose dry run says which history is missing"
+	case !s.KnowsInputs:
+		return "", ", with --start and an earlier savepoint if retention has removed input"
+	}
+	return "", ""
+}
+
+// Rebuild returns the next step for state that a backfill cannot repair.
+func (s Situation) Rebuild() string {
+	if !s.HasAllInput() {
+		return Restore
+	}
+	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.sideEffects()
+}
+
+// HasAllInput reports whether the inputs are known to give all state again. After a restore, the
+// state may have more than they do.
+func (s Situation) HasAllInput() bool { return s.KnowsInputs && len(s.Cut) == 0 && !s.IsRestored }
+
+func (s Situation) sideEffects() string {
+	if !s.MayHaveSideEffects {
+		return ""
+	}
+	return "; it needs NoSideEffects in cli.Service"
+}

@@ -1,0 +1,96 @@
+//go:build scenarios
+
+package backfills
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+var repairCommand = regexp.MustCompile("`(?:app )?((?:backfill|dualrun|savepoint) [^`]+)`")
+
+// stepOf runs a command, and returns the first repair that it recommends for a subject.
+func (w *world) stepOf(line, subject string) string {
+	w.T.Helper()
+	_, text := w.command(w.T.Context(), line)
+	_, rest, _ := strings.Cut(text, subject)
+	found := repairCommand.FindStringSubmatch(rest)
+	if found == nil {
+		w.T.Fatalf("%s recommends nothing for %q: %s", line, subject, text)
+	}
+	return found[1]
+}
+
+// accepts runs the dry run of a recommended command.
+func (w *world) accepts(step, savepoint string) {
+	w.T.Helper()
+	if strings.HasPrefix(step, "savepoint restore") {
+		w.stop()
+	}
+	w.exits(0, strings.NewReplacer("SAVEPOINT", savepoint, "LABEL", "v2").Replace(step))
+}
+
+func TestRecommendedRepairIsAccepted(t *testing.T) {
+	const dualRun, restore = "dualrun start LABEL --from earliest", "savepoint restore --replace SAVEPOINT"
+	afterProcessor := func(b build) {
+		ended := trips(b.Stream(usage), processor.StreamTime, 22*time.Minute)
+		if !b.isOld {
+			ended.GroupByKey().Windowed(hourly).Count("s")
+		}
+	}
+	beforeProcessor := added(func(_ build, in topology.Stream[string, int64]) {
+		differences(in.GroupByKey().Count("s", few).Stream(), pending)
+	})
+	nothing := func(*world) {}
+	cut := func(w *world) { w.expire(2, 2) }
+	for _, c := range []struct {
+		name string
+		job  job
+		age  func(*world)
+		want string
+	}{
+		{"after a processor", afterProcessor, nothing, "backfill s"},
+		{"after a processor, cut", afterProcessor, cut, "backfill s" + accepting},
+		{"after a processor, erased", afterProcessor, func(w *world) {
+			w.sendAt("c1", 1)
+			w.exits(0, erase+"held c1")
+		}, "backfill s --start SAVEPOINT" + accepting},
+		{"total, restored", added(operators["TTL"]), func(w *world) {
+			dir := w.savepoint()
+			w.stop()
+			w.exits(0, "savepoint restore --replace --execute "+dir)
+			w.deploy(true)
+		}, "backfill s --start SAVEPOINT" + accepting},
+		{"before a processor", beforeProcessor, nothing, dualRun},
+		{"before a processor, cut", beforeProcessor, cut, restore},
+	} {
+		inWorld(t, c.name, c.job, func(w *world) {
+			w.deploy(true)
+			w.traffic(30)
+			c.age(w)
+			dir := w.savepoint()
+			w.traffic(5)
+			if got := w.stepOf("plan", "store s:"); got != c.want {
+				w.T.Fatalf("plan recommends %q, want %q", got, c.want)
+			}
+			w.deploy(false)
+			w.traffic(5)
+			if c.want == dualRun || c.want == restore {
+				w.exits(verbs.Negative, "backfill s", c.want)
+			}
+			w.accepts(c.want, dir)
+		})
+	}
+}
+
+func (w *world) savepoint() string {
+	dir := w.T.TempDir() + "/savepoint"
+	w.exits(0, "savepoint create --execute "+dir)
+	return dir
+}
