@@ -32,16 +32,26 @@ func (g *Graph) OrderExceptions() []OrderException {
 	return g.orderExceptions(func(OrderException) bool { return true })
 }
 
+// HarmfulExceptions is OrderExceptions without the nodes whose results a delay does not change.
+// isCovered reports whether the table of a JoinAsOf had the rows of all its records' times.
+func (g *Graph) HarmfulExceptions(isCovered func(join *Node) bool) []OrderException {
+	f := NewFlow(Parents, g.Subs...)
+	return g.orderExceptions(func(x OrderException) bool {
+		findsSameRows := x.delaysJoinAsOf() && isCovered(x.Node)
+		return !findsSameRows && !f.getsOnlySorted(x)
+	})
+}
+
 // AdvisedExceptions is OrderExceptions without those that the user need not or cannot act on.
 func (g *Graph) AdvisedExceptions() []OrderException {
 	f := NewFlow(Parents, g.Subs...)
 	return g.orderExceptions(func(x OrderException) bool {
-		switch isDelay := x.Why == HeldResults || x.Why == PeriodicTimers; {
+		switch {
 		case x.Why == UsersTopic:
 			return !f.isAwaitedHistory(x.Cause)
-		case !isDelay:
+		case !x.isDelay():
 			return true
-		case x.Node.JoinsAsOf: // it finds the row of a result's time, whenever that result comes
+		case x.delaysJoinAsOf():
 			return false
 		case g.Strict == nil:
 			return true
@@ -52,6 +62,13 @@ func (g *Graph) AdvisedExceptions() []OrderException {
 		return x.Why == HeldResults && !aggregatesWindows && !f.getsOnlySorted(x)
 	})
 }
+
+// isDelay reports whether the records of the node only come later than their places.
+func (x OrderException) isDelay() bool { return x.Why == HeldResults || x.Why == PeriodicTimers }
+
+// delaysJoinAsOf reports whether the node finds the row of a result's time, whenever that result
+// comes.
+func (x OrderException) delaysJoinAsOf() bool { return x.isDelay() && x.Node.JoinsAsOf }
 
 // isAwaitedHistory reports whether a source only fills a versioned table, and all joins with that
 // wait for its watermark. Its order among other inputs does not matter then.

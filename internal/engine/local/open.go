@@ -78,8 +78,11 @@ type Hooks struct {
 	Output  func(topic string, r engine.Record) error
 	Sent    func(to *graph.Input, r engine.Record, from Origin)
 	Dropped func(engine.Drop, Origin)
-	// Retimed is engine.Env.Retimed.
+	// Retimed and Missed are those of engine.Env.
 	Retimed func(*graph.Node)
+	Missed  func(engine.Drop)
+	// Wrote gets the key of each record for a user's topic, with its task.
+	Wrote func(sub *graph.Sub, partition int32, topic string, key []byte)
 	// Produced is Output with the partition, which is -1 if any will do.
 	Produced func(topic string, partition int32, r engine.Record) error
 	// Step is called after each record. With it, operators hold nothing back until a commit.
@@ -136,7 +139,7 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 	t := &running{replay: r, byInput: make([]*queue, len(sub.Inputs))}
 	env := r.Env
 	env.Output = t
-	env.Retimed = r.Retimed
+	env.Retimed, env.Missed = r.Retimed, r.Missed
 	if r.Dropped != nil {
 		env.Dropped = func(d engine.Drop) { r.Dropped(d, t.origin()) }
 	}

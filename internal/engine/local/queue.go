@@ -109,13 +109,16 @@ func (t *running) Emit(topic string, partition int32, key, value []byte, at int6
 			partition = t.Partition % int32(len(to))
 		}
 		r.send(to[partition], rec, t.origin())
-	} else if err := r.output(topic, partition, rec); err != nil {
+	} else if err := r.output(&t.Task, topic, partition, rec); err != nil {
 		t.Fatal(err) // no policy may skip the record for this
 	}
 	return nil
 }
 
-func (h *Hooks) output(topic string, partition int32, rec engine.Record) (err error) {
+func (h *Hooks) output(from *Task, topic string, partition int32, rec engine.Record) (err error) {
+	if h.Wrote != nil {
+		h.Wrote(from.Sub, from.Partition, topic, rec.Key)
+	}
 	if h.Output != nil {
 		err = h.Output(topic, rec)
 	}

@@ -59,7 +59,7 @@ func (w *world) billWrongly(send func(hours)) {
 // beside runs a command that must succeed, beside an instance.
 func (w *world) beside(declare job, line string, texts ...string) {
 	w.T.Helper()
-	instance := w.Start(builder(declare), w.config()).Ready()
+	instance := w.Start(w.builder(declare), w.config()).Ready()
 	w.Wait(3 * time.Second)
 	w.command(0, declare, line, texts...)
 	w.Wait(3 * time.Second)

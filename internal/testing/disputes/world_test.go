@@ -34,8 +34,11 @@ var (
 
 func add(a, b int64) int64 { return a + b }
 
-func builder(declare job) *topology.Builder {
+func (w *world) builder(declare job) *topology.Builder {
 	b := topology.New()
+	if w.maxDelay > 0 {
+		b = topology.NewStrict(w.maxDelay)
+	}
 	declare(b)
 	return b
 }
@@ -43,8 +46,10 @@ func builder(declare job) *topology.Builder {
 // world is a broker in virtual time. Its clock begins at 2000-01-01T00:00Z.
 type world struct {
 	*apptest.World
-	maxAhead, closeIdle time.Duration
-	onError             topology.Policy
+	maxAhead, closeIdle  time.Duration
+	maxIdle, commitEvery time.Duration
+	maxDelay             time.Duration // for topology.NewStrict, unless it is zero
+	onError              topology.Policy
 }
 
 func inWorld(t *testing.T, body func(w *world)) {
@@ -57,6 +62,7 @@ func inWorld(t *testing.T, body func(w *world)) {
 func (w *world) config() kolk.Config {
 	c := w.Config("app")
 	c.MaxAhead, c.CloseIdle, c.OnProcessError = w.maxAhead, w.closeIdle, w.onError
+	c.MaxIdle, c.CommitEvery = w.maxIdle, w.commitEvery
 	return c
 }
 
@@ -70,19 +76,19 @@ func (w *world) send(to topic, key string, value int64, at time.Duration) {
 
 // run lets an instance process all input.
 func (w *world) run(declare job) {
-	instance := w.Start(builder(declare), w.config()).Ready()
+	instance := w.Start(w.builder(declare), w.config()).Ready()
 	w.Wait(3*time.Second + 3*w.closeIdle)
 	w.OK(instance.Stop())
 }
 
 // command checks the exit code, and that the output has some texts.
-func (w *world) command(code int, declare job, line string, texts ...string) {
+func (w *world) command(code int, declare job, line string, texts ...string) commandtest.Printed {
 	w.T.Helper()
 	config := w.config()
 	config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
-		Topology: func(*registry.Registry) (*topology.Topology, error) { return builder(declare).Build() }}}
-	commandtest.Words(w.T, commandtest.Run(w.T, e, code, line)).Says(texts...)
+		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder(declare).Build() }}}
+	return commandtest.Words(w.T, commandtest.Run(w.T, e, code, line)).Says(texts...)
 }
 
 // truncate deletes the records of a topic before an offset; -1 stands for its end.

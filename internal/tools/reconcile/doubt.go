@@ -26,6 +26,10 @@ type doubt struct {
 	concerns func(diff.Row) bool
 	// isByTrail is set if only view.trail can narrow it.
 	isByTrail bool
+	// tasks has the partitions of the node's tasks that have given rise to it; nil stands for all.
+	tasks []int32
+	// needsKeys is set if only view.keysOf can narrow it to its tasks.
+	needsKeys bool
 }
 
 // raise returns the doubt with this node and text. A new one concerns all rows. It has no effect if
@@ -61,6 +65,10 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		if !t.upstream[d.node] {
 			continue
 		}
+		tasks, isForAll := v.tasksOf(d)
+		if !isForAll && len(tasks) == 0 {
+			continue
+		}
 		x := doubt{kind: d.kind, why: d.why, concerns: all}
 		if d.kind == closedIdle && v.keepsValues(d.node, t) {
 			x.concerns = isOneSided
@@ -70,6 +78,9 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			x.concerns, x.isByTrail = func(r diff.Row) bool { return v.trail.mayReach(t, r) }, true
 		} else if d.kind == compactedInput {
 			x.endAt(v.uncompactedFrom(t, d.node))
+		}
+		if !isForAll {
+			v.narrowToTasks(&x, t, d.node, tasks)
 		}
 		own = append(own, x)
 	}
@@ -325,7 +336,7 @@ func (v *view) doubtHistory() {
 			}
 		}
 		if c.Meta.IdleTime() > start.Meta.IdleTime() {
-			v.doubtNudges(sub, &c.Meta)
+			v.doubtNudges(sub, p.Number, &c.Meta)
 		}
 	}
 }
@@ -346,18 +357,21 @@ func (v *view) hasUnknownStart(p local.Partition) bool {
 // doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes
 // no further than the watermark, and witness.sent sees the records that are behind that. Only
 // CloseIdle goes past all records.
-func (v *view) doubtNudges(sub *graph.Sub, m *meta.Meta) {
+func (v *view) doubtNudges(sub *graph.Sub, task int32, m *meta.Meta) {
 	newest := int64(-1)
 	for p, c := range v.after {
 		if !v.inputs[p.Topic].HasUpstream() {
 			newest = max(newest, c.Meta.PartitionTime)
 		}
 	}
+	open := slices.DeleteFunc(slices.Clone(sub.Nodes), func(n *graph.Node) bool {
+		return v.hadOnlyTimelyNudges(n, task, m)
+	})
 	if _, isFormer := m.Clocks[meta.IdleClock()]; v.Env.CloseIdle > 0 {
-		v.doubtClocks(sub.Nodes, closedIdle)
+		v.doubtClocks(open, task, closedIdle)
 		return
 	} else if isFormer || m.IdleTime() > newest && !v.is(withVersion) {
-		v.doubtClocks(sub.Nodes, pastAllInput)
+		v.doubtClocks(open, task, pastAllInput)
 		return
 	}
 	// With no topic before it, a node is nudged only while it keeps another clock back. The windows
@@ -373,9 +387,9 @@ func (v *view) doubtNudges(sub *graph.Sub, m *meta.Meta) {
 			}
 		}
 	}
-	v.doubtClocks(slices.DeleteFunc(slices.Clone(sub.Nodes), func(n *graph.Node) bool {
+	v.doubtClocks(slices.DeleteFunc(open, func(n *graph.Node) bool {
 		return !nudged[n] || plan.OfOperator(n).FollowsTopic()
-	}), nudgedClock)
+	}), task, nudgedClock)
 }
 
 // hasClock reports whether a node may go by event time.
@@ -384,11 +398,11 @@ func (f *facts) hasClock(n *graph.Node) bool {
 	return isTimed || n.IsProcessor || f.ttlOf(n) > 0
 }
 
-// doubtClocks doubts those of some nodes that go by event time.
-func (v *view) doubtClocks(nodes []*graph.Node, k *kind) {
+// doubtClocks doubts those of some nodes that go by event time, in one task.
+func (v *view) doubtClocks(nodes []*graph.Node, task int32, k *kind) {
 	for _, n := range nodes {
 		if v.hasClock(n) {
-			v.raise(k, n, n.Label())
+			v.raiseIn(task, k, n, n.Label())
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestOrderIsNoExcuseWhereOrderedHolds(t *testing.T) {
 			if hasDeviated {
 				s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
 			}
-			s.findOrdered()
+			s.findOrdered(nil)
 			if c.fact != nil {
 				c.fact(s)
 			}

@@ -72,6 +72,7 @@ type view struct {
 	lost    []taskLosses
 	records int64 // in the span
 	trail   trail
+	keysOf  taskKeys
 	retimed nodes // those that have changed the time of a record
 	// limitsOf is recompute.Reach.Of after withUnread. seeRow is the hook of that Reach for rows,
 	// and may be nil.
@@ -82,6 +83,7 @@ type view struct {
 	doubts    []*doubt
 	hasTimers nodes         // the processors that may have timers of stream time
 	inOrder   nodes         // those whose records came in the order of the log
+	ends      orderEnds     // why others are not
 	thinned   []*graph.Node // sources that may have lost records to compaction
 }
 

@@ -38,12 +38,9 @@ func totalOf(l engine.Loss, since int64, of ...meta.Meta) (n int64) {
 // recomputation that has come there. A total names no keys, so the doubt concerns all.
 func (w *witness) doubtLosses(lost []taskLosses, at recompute.Position) {
 	committed := w.byTask(at)
-	parted := w.Copied.UnixMilli() - meta.ClockSkew // both versions have the drops before that
 	for _, t := range lost {
-		own := meta.Meta{Remarks: t.totals}
 		for _, l := range t.losses {
-			if !slices.Contains(timedLosses, processor.Reason(l.Reason)) ||
-				totalOf(l, parted, committed[t.id]...) <= totalOf(l, 0, own) || !w.mayLag(l.Node) {
+			if !w.hasLostMore(committed[t.id], t, l) || !w.mayLag(l.Node) {
 				continue
 			}
 			how := "dropped more records as " + l.Reason
@@ -54,6 +51,13 @@ func (w *witness) doubtLosses(lost []taskLosses, at recompute.Position) {
 			w.raise(moreLossesInOne, l.Node, l.Node.Label(), how)
 		}
 	}
+}
+
+// hasLostMore reports whether a task of the application has more of a loss that timing decides.
+func (f *facts) hasLostMore(committed []meta.Meta, than taskLosses, l engine.Loss) bool {
+	parted := f.Copied.UnixMilli() - meta.ClockSkew // both versions have the drops before that
+	return slices.Contains(timedLosses, processor.Reason(l.Reason)) &&
+		totalOf(l, parted, committed...) > totalOf(l, 0, meta.Meta{Remarks: than.totals})
 }
 
 // mayLag reports whether records of several origins meet at a node, and the log still has all that

@@ -13,31 +13,71 @@ import (
 // With Ordered, the log does say in which order partitions were read, and no other order excuses a
 // difference. That holds unless a task upstream has committed that it has deviated from the log.
 
-// findOrdered sets view.inOrder.
-func (v *view) findOrdered() {
+// orderEnds has the nodes at which the order of the log ends.
+type orderEnds struct {
+	inAllTasks nodes
+	deviated   map[*graph.Node][]int32 // by source: the tasks that have not kept to the log
+}
+
+// findOrdered sets view.inOrder. covered has the joins that a delay has not harmed: see asof.go.
+func (v *view) findOrdered(covered nodes) {
 	if !v.graph.IsOrdered || v.Env.KeepsAborted {
 		return
 	}
-	ends := make(nodes)
-	for _, x := range v.graph.OrderExceptions() {
-		ends[x.Node] = true
+	ends := orderEnds{inAllTasks: make(nodes), deviated: make(map[*graph.Node][]int32)}
+	exceptions := v.graph.HarmfulExceptions(func(join *graph.Node) bool { return covered[join] })
+	if v.is(withVersion) { // each version has released held records up to a time of its own
+		exceptions = v.graph.OrderExceptions()
+	}
+	for _, x := range exceptions {
+		ends.inAllTasks[x.Node] = true
 	}
 	for p, c := range v.after {
 		in := v.inputs[p.Topic]
 		if in.Pattern != nil {
 			continue
 		}
-		isKept := in.Delay == graph.NoDelay && v.hasKeptOrder(c.Meta)
+		isKept := v.hasKeptOrder(c.Meta)
 		if v.is(withVersion) {
 			theirs := v.rival[p].Meta
 			isKept = isKept && v.hasKeptOrder(theirs) && recompute.LoadOf(theirs) == recompute.LoadOf(c.Meta)
 		}
-		ends[in.Node] = ends[in.Node] || !isKept
+		if !isKept {
+			ends.deviated[in.Node] = append(ends.deviated[in.Node], p.Number)
+		}
+		for _, n := range v.mindDelay(in, covered) {
+			ends.inAllTasks[n] = true
+		}
 	}
-	v.inOrder = make(nodes)
+	v.ends, v.inOrder = ends, make(nodes)
 	for _, n := range v.Nodes {
-		v.inOrder[n] = !v.upstream(n).has(func(m *graph.Node) bool { return ends[m] })
+		v.inOrder[n] = !v.upstream(n).has(func(m *graph.Node) bool { return ends.inAllTasks[m] || ends.deviated[m] != nil })
 	}
+}
+
+// mindDelay returns the nodes at which order ends because the records of an input may come after
+// their places. No task notes that as a deviation.
+func (f *facts) mindDelay(in *graph.Input, covered nodes) []*graph.Node {
+	if in.Delay == graph.NoDelay {
+		return nil
+	}
+	behind := f.Downstream(nil, in.Node)
+	if !in.IsSorted || !slices.ContainsFunc(behind, func(n *graph.Node) bool { return covered[n] }) {
+		return []*graph.Node{in.Node}
+	}
+	return slices.DeleteFunc(behind, func(n *graph.Node) bool {
+		isStateless := !keepsState(n) && n.Order == graph.AnyOrder && n.Holds == graph.HoldsNothing
+		return isStateless || covered[n]
+	})
+}
+
+// isInOrderAt is view.inOrder for one task of a node. All tasks of other sub-topologies feed it.
+func (v *view) isInOrderAt(n *graph.Node, task int32) bool {
+	return v.inOrder != nil && !v.upstream(n).has(func(m *graph.Node) bool {
+		deviated := v.ends.deviated[m]
+		isOfOthers := v.Sub[m] != v.Sub[n] && deviated != nil
+		return v.ends.inAllTasks[m] || isOfOthers || slices.Contains(deviated, task)
+	})
 }
 
 // hasKeptOrder reports whether a task has gone by the log since the start of the comparison.
@@ -60,9 +100,13 @@ func (v *view) isInOrder(t *target) bool {
 // isDecided reports whether the log also decides which records are late on the way to a target, and
 // which updates are sent. The limits of Ordered leave that open for some nodes.
 func (v *view) isDecided(t *target) bool {
-	return v.isInOrder(t) && !t.upstream.has(func(n *graph.Node) bool {
+	return v.isInOrder(t) && !v.leavesTimingOpen(t.upstream)
+}
+
+func (v *view) leavesTimingOpen(up nodes) bool {
+	return up.has(func(n *graph.Node) bool {
 		mergesUpdates := n.Holds == graph.UntilCommit || n.Holds != graph.HoldsNothing && n.Sends == graph.Updates
-		shiftsTimes := n.SetsTime && t.upstream.has(v.hasClock)
+		shiftsTimes := n.SetsTime && up.has(v.hasClock)
 		return mergesUpdates || shiftsTimes || len(n.Globals) > 0 || v.hasPeriodicTimers(n)
 	})
 }
@@ -70,6 +114,19 @@ func (v *view) isDecided(t *target) bool {
 func (v *view) hasPeriodicTimers(n *graph.Node) bool {
 	isPeriodic := func(p engine.Pending) bool { return p.Node == n && p.Kind == engine.PeriodicTimers }
 	return slices.ContainsFunc(v.tasks, func(t taskFacts) bool { return slices.ContainsFunc(t.agenda, isPeriodic) })
+}
+
+// hadOnlyTimelyNudges reports whether no nudge has taken the clock of a node past a later record of
+// one task. Such a nudge only does early what the place of that record would do. A task notes as a
+// deviation each record that comes after a nudge has passed its place.
+func (v *view) hadOnlyTimelyNudges(n *graph.Node, task int32, m *meta.Meta) bool {
+	// A record whose time was set back is late before its place is. Expired rows have no place.
+	mayBeSetBack := v.upstream(n.Parents...).has(func(up *graph.Node) bool { return up.IsProcessor })
+	followsPlaces := !mayBeSetBack && v.ttlOf(n) <= 0 && !v.leavesTimingOpen(v.upstream(n))
+	// The end of the input and the idle time of 0.3.0 move clocks without such a note.
+	_, isFormer := m.Clocks[meta.IdleClock()]
+	hasEnded := m.Marked().End.Goal.IsSet
+	return v.is(withLog) && v.isInOrderAt(n, task) && followsPlaces && !isFormer && !hasEnded
 }
 
 // outOfOrder returns those of some nodes that are not in inOrder.
@@ -92,7 +149,7 @@ func (v *view) doubtDisorder() {
 		}
 		for _, n := range v.Sub[v.inputs[p.Topic].Node].Nodes {
 			if v.hasClock(n) && !v.isRacy(v.upstream(n)) {
-				v.raise(outOfOrder, n, n.Label())
+				v.raiseIn(p.Number, outOfOrder, n, n.Label())
 			}
 		}
 	}

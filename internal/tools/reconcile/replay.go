@@ -17,7 +17,7 @@ func (v *view) isAhead() bool { return v.Env.KeepsAborted && v.isRunning }
 
 // findRanges sets what a recomputation reads.
 func (j *job) findRanges(v *view) (err error) {
-	v.findOrdered()
+	v.findOrdered(nil)
 	for _, p := range slices.SortedFunc(maps.Keys(v.before), byName) {
 		start, end := j.source.StartOf(p), v.before[p].Next
 		if j.Start != nil && !j.inputs[p.Topic].IsInternal() && start > max(0, end) {

@@ -69,7 +69,8 @@ func newScene(t *testing.T, m mode, declare func(*topology.Builder)) *scene {
 	for _, sub := range s.graph.Subs {
 		s.tasks = append(s.tasks, taskFacts{sub: sub})
 	}
-	s.findOrdered()
+	s.findOrdered(nil)
+	s.asOf = s.newAsOfJoins(s.tables)
 	return s
 }
 
@@ -108,7 +109,7 @@ func (s *scene) task() *taskFacts {
 
 // derive raises the doubts that follow from the facts.
 func (s *scene) derive() *scene {
-	s.findOrdered()
+	s.findOrdered(nil)
 	s.doubtInFlight()
 	s.conclude()
 	s.doubtCopies()

@@ -174,13 +174,21 @@ func (t *tally) needsTrail() bool {
 	return t.Unknown > 0 && slices.ContainsFunc(t.doubts, func(d doubt) bool { return d.isByTrail })
 }
 
-// followed is tallies, with the doubts about dead letters narrowed to the keys that they reach.
+// followed is tallies, with the doubts about dead letters and about single tasks narrowed to the
+// keys that they reach.
 func (c *comparison) followed() ([]*tally, error) {
 	all, err := c.tallies(nil)
-	if err != nil || !slices.ContainsFunc(all, (*tally).needsTrail) {
+	needsTrail, needsKeys := slices.ContainsFunc(all, (*tally).needsTrail), slices.ContainsFunc(all, (*tally).needsKeys)
+	if err != nil || !needsTrail && !needsKeys {
 		return all, err
 	}
-	if err := c.trail.follow(c.job, c.view, c.order); err != nil {
+	if needsTrail {
+		err = c.trail.follow(c.job, c.view, c.order)
+	}
+	if needsKeys && err == nil {
+		err = c.keysOf.find(c.job, c.view, c.order)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return c.tallies(nil)

@@ -138,7 +138,7 @@ func (f *facts) positionOfRival(cut Cut) recompute.Position {
 func (v *view) doubtIdleClocks(at recompute.Position) {
 	for _, p := range slices.SortedFunc(maps.Keys(at), byName) {
 		if c := at[p]; c.Meta.IdleTime() >= 0 {
-			v.doubtNudges(v.Sub[v.inputs[p.Topic].Node], &c.Meta)
+			v.doubtNudges(v.Sub[v.inputs[p.Topic].Node], p.Number, &c.Meta)
 		}
 	}
 }

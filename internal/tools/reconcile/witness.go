@@ -32,6 +32,7 @@ type witness struct {
 	// keepsLag has the repartition topics whose records have no more lag than the sources have shown.
 	keepsLag map[*graph.Input]bool
 	homes    *homes // may be nil
+	asOf     asOfJoins
 
 	isOver    bool  // the recomputation has gone beyond the application
 	hasUnread bool  // and has found records there
@@ -61,6 +62,7 @@ func (v *view) newWitness() *witness {
 		read: map[local.Partition]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
 		room: v.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
+	w.asOf = v.newAsOfJoins(w.tables)
 	for _, in := range v.inputs {
 		w.keepsLag[in] = v.Start == nil && !v.upstream(in.Node).has(func(n *graph.Node) bool {
 			return n.IsProcessor || n.SetsTime
@@ -151,10 +153,12 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 	for i := 0; t != nil && i < len(recs); i++ {
 		r := &recs[i]
 		if t.newest = max(t.newest, r.Time); t.values == nil {
+			w.asOf.seeRow(p, r, true)
 			continue
 		}
 		key, value := maphash.Bytes(w.seed, r.Key), maphash.Bytes(w.seed, r.Value)
 		old, had := t.values[key]
+		w.asOf.seeRow(p, r, had && old != value || w.Start != nil)
 		if t.values[key] = value; int64(len(t.values)) > w.Memory/256/int64(len(w.tables)) {
 			t.values = nil
 			for _, n := range w.outOfOrder(t.joins) {
@@ -309,7 +313,7 @@ func (w *witness) doubtTasks() {
 		if slices.ContainsFunc(clocks[t.sub.TaskID(t.partition)], func(m meta.Meta) bool {
 			return max(t.newest, m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
 		}) {
-			w.doubtClocks(t.sub.Nodes, laterStreamTime)
+			w.doubtClocks(t.sub.Nodes, t.partition, laterStreamTime)
 		}
 		for _, p := range t.agenda {
 			switch {
@@ -355,6 +359,7 @@ func (w *witness) hadRecords(n *graph.Node, until int64) bool {
 
 // conclude adds the doubts that follow from a whole recomputation.
 func (w *witness) conclude() {
+	w.findOrdered(w.coveredJoins())
 	w.doubtInputs()
 	w.doubtTasks()
 	if w.is(withLog) { // two versions have the same past
@@ -377,6 +382,7 @@ func (w *witness) watch(h local.Hooks) local.Hooks {
 	inner, letters := h, w.letterTopics()
 	h.Sent = w.sent
 	h.Retimed = w.noteRetimed
+	h.Missed = w.asOf.seeMiss
 	if inner.Row != nil {
 		h.Row = func(partition int32, d *state.Decl, key, value []byte, at int64) error {
 			w.changed(d, key, value, at)
