@@ -5,11 +5,12 @@ import "github.com/kolkstreams/kolk/internal/engine"
 // caps are the times past which no watermark moves the clocks of a task: see Goal.Clocks.
 type caps struct {
 	goal   engine.Goal
-	latest int64 // of goal.AtMost
+	latest int64            // of goal.AtMost
+	passed map[string]int64 // see Goal.Passed; may be nil
 }
 
 func (t *running) setCaps(goal engine.Goal) error {
-	t.caps = caps{goal: goal, latest: -1}
+	t.caps.goal, t.caps.latest = goal, -1
 	for _, at := range goal.AtMost {
 		t.caps.latest = max(t.caps.latest, at)
 	}
@@ -32,8 +33,14 @@ func (t *running) raiseCaps() error {
 	}
 	isRaised := false
 	for name, at := range t.caps.goal.AtMost {
-		isRaised = isRaised || at < place.Time
-		t.caps.goal.AtMost[name] = place.Time
+		to := place.Time
+		// The place of a delayed record moves no clock. The application then waits for a survey, and
+		// may not have closed the windows that the surveys of a replay would.
+		if passed, isKnown := t.caps.passed[name]; isKnown {
+			to = max(at, min(to, passed))
+		}
+		isRaised = isRaised || at < to
+		t.caps.goal.AtMost[name] = to
 	}
 	// New caps cost the task a step. If each step set them, it would never take the record.
 	if isRaised {

@@ -48,6 +48,9 @@ type Goal struct {
 	// Before, unless it is nil, is the time of the first place that only a later goal has. An Ordered
 	// replay leaves the records from there on to that goal, and with them the Clocks.
 	Before *int64
+	// Passed, unless it is nil, is like Clocks, but from after the records that were then in
+	// repartition topics have been processed. With Before, clocks follow these records up to it.
+	Passed map[string][]meta.Meta
 }
 
 // How many steps lie between two looks at memory and context, and between two commits.
@@ -96,6 +99,10 @@ func (r *Replay) pursue(isEnding bool) error {
 		}
 		if isEnding {
 			goal.AtLeast = maps.Clone(goal.AtMost) // raiseCaps changes the other
+		}
+		t.caps.passed = nil
+		if committed, ok := r.goal.Passed[t.ID]; ok {
+			t.caps.passed = t.ClocksIn(committed)
 		}
 		if err := t.setCaps(goal); err != nil {
 			return err

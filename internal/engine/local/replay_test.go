@@ -14,12 +14,14 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/memstore"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 const keys, memory = 20_000, 1 << 20
@@ -215,5 +217,53 @@ func TestRankOrdersWhatAWatermarkMakesDue(t *testing.T) {
 	}
 	if sent[1] != "ad" || sent[-1] != "da" {
 		t.Errorf("by rank it has sent %q, and against it %q", sent[1], sent[-1])
+	}
+}
+
+// InOrder delays the records, so the clock of the windows goes by surveys, and may lag.
+func TestClocksFollowRecordsInFlightNoFurtherThanTheApplication(t *testing.T) {
+	b, text := topology.New(), serde.String()
+	b.Ordered()
+	b.Stream(topology.NewTopic("in", text, text)).InOrder("sorted", 0).Repartition("moved").GroupByKey().
+		Windowed(window.Tumbling(time.Second)).Count("counts").Final().
+		ByKey(func(window.Key[string], int64) string { return "" }).To(topology.NewTopic("out", text, text))
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _ := config(t)
+	c.Graph, c.Env.Partitions = graph.GraphOf(top), func(string) int32 { return 1 }
+	c.Fetch = func(_ local.Partition, r local.Range) ([]engine.Record, int64, error) {
+		return []engine.Record{{Key: []byte("k"), Value: []byte("x"), Time: 1000 * r.From, Offset: r.From}}, r.From + 1, nil
+	}
+	in := local.Partition{Topic: "in"}
+	// run returns the number of closed windows, and the clocks.
+	run := func(records int64, goal local.Goal) (closed int, clocks map[string][]meta.Meta) {
+		c.Ranges, goal.Offsets = map[local.Partition]local.Range{in: {End: records}}, map[local.Partition]int64{in: records}
+		c.Output = func(string, engine.Record) error { closed++; return nil }
+		r, err := local.Open(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = r.Advance(goal)
+		clocks = make(map[string][]meta.Meta)
+		for task := range r.Tasks {
+			for _, o := range task.Offsets() {
+				m, decodeErr := meta.DecodeMeta(o.Metadata)
+				clocks[task.ID], err = append(clocks[task.ID], m), errors.Join(err, decodeErr)
+			}
+		}
+		if err := errors.Join(err, r.Close()); err != nil {
+			t.Fatal(err)
+		}
+		return closed, clocks
+	}
+	_, early := run(2, local.Goal{})
+	want, lagging := run(5, local.Goal{})
+	_, all := run(9, local.Goal{})
+	early["0_0"] = all["0_0"] // only the task of the windows lags
+	got, _ := run(9, local.Goal{Clocks: early, Passed: lagging, Before: new(int64(engine.Never))})
+	if got != want || want != 4 {
+		t.Errorf("%d windows are closed, and %d in the application; want 4", got, want)
 	}
 }

@@ -75,8 +75,15 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 // different places, so a record beyond these offsets may be earlier than some before them. The run
 // then stops before the earliest such record of its span.
 func (r *Run) Approach(at Position, catalog *text.Catalog) error {
+	return r.ApproachWithin(at, nil, catalog)
+}
+
+// ApproachWithin is Approach, and takes no clock past those of a later position: one from after the
+// records that were in repartition topics have been processed. passed may be nil.
+func (r *Run) ApproachWithin(at, passed Position, catalog *text.Catalog) error {
 	j := r.job
 	goal := j.Goal(at)
+	goal.Passed = j.Goal(passed).Clocks
 	if !j.Graph.IsOrdered {
 		return r.Advance(goal)
 	}

@@ -195,7 +195,7 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 	w := v.newWitness()
 	step := func(t *local.Task, rec *engine.Rec, from local.Origin) error { return x.step(v, t, rec, from) }
 	if err := x.replay(v, o, w.watch(local.Hooks{Step: step, Dropped: x.dropped}), w, func(r *recompute.Run) error {
-		if err := r.Approach(v.before, x.catalog); err != nil {
+		if err := r.ApproachWithin(v.before, v.passed, x.catalog); err != nil {
 			return err
 		}
 		x.moved = make(map[place]bool)

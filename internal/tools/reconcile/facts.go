@@ -58,6 +58,7 @@ type view struct {
 
 	// Read from Kafka.
 	before, after recompute.Position // see position.go
+	passed        recompute.Position // between them, with the repartition topics passed; may be nil
 	rival         recompute.Position // of the other version of a dual run
 	isRunning     bool
 	unreadInputs  nodes              // under at-least-once, those of a stopped application

@@ -26,6 +26,7 @@ import (
 //
 // The rows have all that follows from the first offsets, and nothing beyond the second. So a row
 // that the records between them do not write has one right value. All other rows are left out.
+// A window counts as closed in the rows only if the clocks at the end of step 1 have closed it.
 
 func (j *job) position(stable bool) (recompute.Position, error) {
 	at := func(topic string, n int32) meta.Committed { return j.source.Saved(j.End, topic).Committed(n) }
@@ -139,7 +140,12 @@ func (j *job) awaitRepartitions(v *view) error {
 		left, err := j.c.Ranges(j.ctx, cluster.Written, topics...)
 		for moved := time.Now(); err == nil; {
 			was := slices.Clone(left)
-			if left, err = j.unread(left); !slices.Equal(was, left) {
+			v.passed, err = j.position(false)
+			if err != nil {
+				return err
+			}
+			left, err = j.unreadAt(v.passed, left)
+			if !slices.Equal(was, left) {
 				moved = time.Now()
 			}
 			if len(left) == 0 || !v.isRunning || time.Since(moved) > patience {
@@ -160,11 +166,15 @@ func (j *job) awaitRepartitions(v *view) error {
 }
 
 // unread returns the rest of the ranges that have records beyond the committed offsets.
-func (j *job) unread(ranges []changelog.Range) (left []changelog.Range, _ error) {
+func (j *job) unread(ranges []changelog.Range) ([]changelog.Range, error) {
 	now, err := j.position(false)
 	if err != nil {
 		return nil, err
 	}
+	return j.unreadAt(now, ranges)
+}
+
+func (j *job) unreadAt(now recompute.Position, ranges []changelog.Range) (left []changelog.Range, _ error) {
 	for _, r := range ranges {
 		if r.From = max(r.From, now[partitionOf(r)].Next); r.From >= r.End {
 			continue

@@ -189,7 +189,7 @@ func (j *job) compare(o local.Order) (_ *comparison, err error) {
 		return nil, err
 	}
 	if err := j.replay(v, o, w.watch(hooks), w, func(r *recompute.Run) error {
-		if err := r.Approach(v.before, j.catalog); err != nil {
+		if err := r.ApproachWithin(v.before, v.passed, j.catalog); err != nil {
 			return err
 		}
 		w.doubtLosses(lossesOf(r), v.before)
