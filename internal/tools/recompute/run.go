@@ -127,8 +127,9 @@ type Gap struct {
 func (r *Run) Gaps() map[local.Partition]Gap {
 	gaps := make(map[local.Partition]Gap)
 	for p, x := range r.Ranges {
-		gaps[p] = Gap{IsTruncated: x.From > r.job.StartOf(p),
-			MayBeThinned: r.read[p] < x.End-x.From && r.job.Settings(p.Topic).MayCompact()}
+		settings, isTruncated := r.job.Settings(p.Topic), x.From > r.job.StartOf(p)
+		hasGaps := r.read[p] < x.End-x.From || isTruncated && settings.OnlyCompacts()
+		gaps[p] = Gap{IsTruncated: isTruncated, MayBeThinned: hasGaps && settings.MayCompact()}
 	}
 	return gaps
 }

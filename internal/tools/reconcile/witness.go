@@ -289,9 +289,7 @@ func (w *witness) doubtInputs() {
 				w.raise(thinnedRowsForOne, n, p.Topic, n.Label())
 			}
 		}
-		_, isByRetention := w.limitAt(recompute.Retention, in.Node, in.Node)
-		isStartCompacted := w.gaps[p].IsTruncated && !isByRetention
-		if isThinned || isStartCompacted {
+		if isThinned {
 			w.raise(compactedInput, in.Node, p.Topic)
 		}
 	}
