@@ -234,12 +234,14 @@ func TestClocksFollowRecordsInFlightNoFurtherThanTheApplication(t *testing.T) {
 	c, _ := config(t)
 	c.Graph, c.Env.Partitions = graph.GraphOf(top), func(string) int32 { return 1 }
 	c.Fetch = func(_ local.Partition, r local.Range) ([]engine.Record, int64, error) {
-		return []engine.Record{{Key: []byte("k"), Value: []byte("x"), Time: 1000 * r.From, Offset: r.From}}, r.From + 1, nil
+		rec := engine.Record{Key: []byte("k"), Value: []byte("x"), Time: 1000 * r.From, Offset: r.From}
+		return []engine.Record{rec}, r.From + 1, nil
 	}
 	in := local.Partition{Topic: "in"}
 	// run returns the number of closed windows, and the clocks.
 	run := func(records int64, goal local.Goal) (closed int, clocks map[string][]meta.Meta) {
-		c.Ranges, goal.Offsets = map[local.Partition]local.Range{in: {End: records}}, map[local.Partition]int64{in: records}
+		c.Ranges = map[local.Partition]local.Range{in: {End: records}}
+		goal.Offsets = map[local.Partition]int64{in: records}
 		c.Output = func(string, engine.Record) error { closed++; return nil }
 		r, err := local.Open(c)
 		if err != nil {

@@ -4,10 +4,10 @@
 //  1. Open a Job. It starts from empty state at the first retained records, or from a savepoint.
 //  2. Get the application's Position, and the Span of the input up to there.
 //  3. In Job.Replay, advance the Run to the Goal of that position. Hooks get the changelog records
-//     and the outputs. Run.Tasks has the clocks, and Run.Gaps says which input was gone.
+//     and the outputs. Run.Tasks has the clocks.
 //  4. To catch up with a later position, call Run.Extend.
 //
-// Job.Reach says which results the retained input still gives.
+// Job.Reach says which input is gone, and which results the rest still gives.
 //
 // The package does not judge whether the application had to get the same results: see reconcile.
 package recompute

@@ -23,6 +23,7 @@ import (
 // every cause. Of follows those that were found through the operators (limits.go).
 type Reach struct {
 	*lineage
+	*Inputs
 	job     *Job
 	catalog *text.Catalog
 	causes  []*Cause
@@ -65,7 +66,8 @@ func (c *Cause) find(l lack) { c.isFound, c.lack = true, l }
 // Reach returns the reach of a recomputation of a span, for some nodes or else for all. It reads
 // only the first records of the partitions that retention has cut.
 func (j *Job) Reach(at Position, span Span, catalog *text.Catalog, nodes ...*graph.Node) (*Reach, error) {
-	r := &Reach{lineage: newLineage(j.Graph, nodes...), job: j, catalog: catalog, cuts: make(map[string]int64)}
+	r := &Reach{lineage: newLineage(j.Graph, nodes...), Inputs: j.FindInputs(span), job: j, catalog: catalog,
+		cuts: make(map[string]int64)}
 	saved, _ := j.StartPosition() // without offsets, it has no short store
 	for _, n := range r.nodes {
 		if in := r.Input[n]; in != nil && !in.IsInternal() {
@@ -113,15 +115,14 @@ func (r *Reach) addOperator(n *graph.Node, saved Position) {
 
 func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 	j, n := r.job, in.Node
-	var hasUnknownStart, isRestored bool
+	var isRestored bool
 	for number := range j.c.Topics.Count(in.Name) {
 		p := local.Partition{Topic: in.Name, Number: number}
-		_, knowsStart := at.Began(p)
-		hasUnknownStart = hasUnknownStart || j.Start == nil && in.Start != (graph.Start{}) && !knowsStart
 		now, saved := at[p], j.Saved(j.Start, in.Name).Committed(number)
 		isRestored = isRestored || now.Meta.RestoredAt() != saved.Meta.RestoredAt()
 	}
-	if hasUnknownStart {
+	// A position that only the offsets show may have skipped nothing, so it refuses no backfill.
+	if r.MissingOf(in.Name).HasUnknownStart && in.Start != (graph.Start{}) {
 		r.add(UnknownStart, n, "the application may not have begun at the first record of %s", in.Name).find(doubted)
 	}
 	if isRestored {
@@ -154,10 +155,10 @@ func (r *Reach) addRetention(in *graph.Input, at Position, span Span) error {
 	var known int64 // before this time, records are known to be missing
 	for number := range j.c.Topics.Count(in.Name) {
 		p := local.Partition{Topic: in.Name, Number: number}
-		read := span.Ranges[p]
-		if read.From <= j.StartOf(p) {
+		if !r.isCut(p) {
 			continue
 		}
+		read := span.Ranges[p]
 		begins, err := r.timeOfCut(in, p, read, late)
 		if err != nil {
 			return UnlessDeleted(err)

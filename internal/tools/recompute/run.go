@@ -30,13 +30,12 @@ type Pass struct {
 // Run is an open recomputation. Advance takes it to a goal within its span.
 type Run struct {
 	*local.Replay
-	job  *Job
-	read map[local.Partition]int64 // number of records
+	job *Job
 }
 
 // Replay opens a recomputation, calls use, and closes it.
 func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
-	r := &Run{job: j, read: make(map[local.Partition]int64)}
+	r := &Run{job: j}
 	c := local.Config{Graph: j.Graph, Env: j.env(), Memory: j.Memory, Ranges: maps.Clone(pass.Span.Ranges),
 		Order: pass.Order, Hooks: pass.Hooks, Overlaps: true, Loads: make(map[local.Partition]int64)}
 	c.Disk = func() (state.Backend, error) { return scratch.New(j.Dir, j.Memory/8) }
@@ -45,7 +44,6 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 	done, total := int64(0), pass.Span.Size()
 	c.Fetch = func(p local.Partition, left local.Range) (_ []engine.Record, next int64, err error) {
 		recs, next, err = j.fetch(recs[:0], p, left, j.Memory/8/int64(len(c.Ranges)))
-		r.read[p] += int64(len(recs))
 		if pass.Fetched != nil {
 			pass.Fetched(p, recs)
 		}
@@ -113,25 +111,6 @@ func (r *Run) Extend(ends map[local.Partition]int64) (isLonger bool) {
 		}
 	}
 	return isLonger
-}
-
-// Gap says which history of a partition is missing.
-type Gap struct {
-	IsTruncated bool // retention has removed records after the start
-	// MayBeThinned is set if the topic may be compacted, and some offsets had no record. Transaction
-	// markers look the same.
-	MayBeThinned bool
-}
-
-// Gaps returns the gap of each partition. MayBeThinned is valid at the end of the span.
-func (r *Run) Gaps() map[local.Partition]Gap {
-	gaps := make(map[local.Partition]Gap)
-	for p, x := range r.Ranges {
-		settings, isTruncated := r.job.Settings(p.Topic), x.From > r.job.StartOf(p)
-		hasGaps := r.read[p] < x.End-x.From || isTruncated && settings.OnlyCompacts()
-		gaps[p] = Gap{IsTruncated: isTruncated, MayBeThinned: hasGaps && settings.MayCompact()}
-	}
-	return gaps
 }
 
 // fetch appends the first records of a range to recs, up to a share of the memory.

@@ -42,16 +42,17 @@ type cutSessions struct{ startsBefore, lastEnd int64 }
 // Watch adds the Reach to the hooks of a pass. A Reach watches only one pass.
 func (r *Reach) Watch(pass *Pass) {
 	r.watchInputs(pass)
+	r.Inputs.Watch(pass)
 	r.watchDrops(&pass.Hooks)
 	r.watchSessions(&pass.Hooks)
 }
 
 func (r *Reach) watchInputs(pass *Pass) {
-	thinned, watchesReplays := make(map[string]*thinning), make(map[string]bool)
+	watchesReplays := make(map[string]bool)
 	for _, c := range r.causes {
 		switch c.Kind {
 		case Compaction:
-			thinned[c.Topic] = r.newThinning(c, pass.Span)
+			r.watchGaps(c.Topic, r.newThinning(c).see)
 		case Replay:
 			watchesReplays[c.Topic] = true
 		}
@@ -61,9 +62,6 @@ func (r *Reach) watchInputs(pass *Pass) {
 	}
 	inner := pass.Fetched
 	pass.Fetched = func(p local.Partition, recs []engine.Record) {
-		if t := thinned[p.Topic]; t != nil {
-			t.see(p.Number, recs)
-		}
 		if watchesReplays[p.Topic] && slices.ContainsFunc(recs, isReplay) {
 			r.FindReplay(p.Topic)
 		}
@@ -90,10 +88,8 @@ func (r *Reach) FindReplay(topic string) {
 // longer: until the next record of its key. Compaction removes the oldest records of a key first,
 // so that is the first record of the key after a gap.
 type thinning struct {
-	cause   *Cause
-	timeOf  func(*engine.Record) int64
-	next    []int64 // offset, by partition
-	hasGaps []bool  // by partition
+	cause  *Cause
+	timeOf func(*engine.Record) int64
 	// keys has hashes of the keys after the gaps, as long as there is room. It is nil for a stream.
 	keys map[uint64]struct{}
 	room int
@@ -103,17 +99,9 @@ type thinning struct {
 	before     int64
 }
 
-func (r *Reach) newThinning(c *Cause, span Span) *thinning {
-	j, count := r.job, r.job.c.Topics.Count(c.Topic)
-	t := &thinning{cause: c, next: make([]int64, count), hasGaps: make([]bool, count), sparedFrom: engine.Never,
-		timeOf: func(rec *engine.Record) int64 { return rec.Time }}
-	for n := range count {
-		p := local.Partition{Topic: c.Topic, Number: n}
-		t.next[n] = j.StartOf(p)
-		if !j.Settings(c.Topic).OnlyCompacts() { // the cause Retention has the first gap
-			t.next[n] = span.Ranges[p].From
-		}
-	}
+func (r *Reach) newThinning(c *Cause) *thinning {
+	j := r.job
+	t := &thinning{cause: c, sparedFrom: engine.Never, timeOf: func(rec *engine.Record) int64 { return rec.Time }}
 	if r.Input[c.Node].HasOwnTime {
 		topic, _ := r.catalog.Topic(c.Topic)
 		t.timeOf = func(rec *engine.Record) int64 {
@@ -133,28 +121,16 @@ func (r *Reach) newThinning(c *Cause, span Span) *thinning {
 	return t
 }
 
-func (t *thinning) see(partition int32, recs []engine.Record) {
-	for i := range recs {
-		rec := &recs[i]
-		followsGap := rec.Offset > t.next[partition]
-		t.next[partition] = rec.Offset + 1
-		if followsGap {
-			t.hasGaps[partition] = true
-			if rec.Time > t.sparedFrom { // the setting is newer than the compaction
-				t.sparedFrom = engine.Never
-			}
-		}
-		if !t.hasGaps[partition] {
-			continue
-		}
-		isFirst := t.addKey(rec.Key)
-		if followsGap || isFirst {
-			t.before = max(t.before, t.timeOf(rec)+1, 1)
-		}
-	}
-	if t.before == 0 {
+// see sees the records of a partition from its first gap on.
+func (t *thinning) see(rec *engine.Record, followsGap bool) {
+	isFirst := t.addKey(rec.Key)
+	if !followsGap && !isFirst {
 		return
 	}
+	if followsGap && rec.Time > t.sparedFrom { // the setting is newer than the compaction
+		t.sparedFrom = engine.Never
+	}
+	t.before = max(t.before, t.timeOf(rec)+1, 1)
 	l := lackBefore(Bound{From: min(t.before, t.sparedFrom)})
 	l.keepsLast = true
 	if t.keys == nil {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -311,7 +310,7 @@ func (v *view) doubtHistory() {
 		if c.Moved() || c.Meta.Foreign {
 			v.raise(movedOffsets, in.Node, p.Topic)
 		}
-		if v.Start == nil && v.hasUnknownStart(p) {
+		if v.missingOf(p.Topic).HasUnknownStart {
 			v.raise(laterStart, in.Node, p.Topic)
 		}
 		lacks := func(name string) bool {
@@ -339,19 +338,6 @@ func (v *view) doubtHistory() {
 			v.doubtNudges(sub, p.Number, &c.Meta)
 		}
 	}
-}
-
-// hasUnknownStart reports whether a start position may have skipped records of a partition, and the
-// offsets do not say which. Unlike recompute.UnknownStart, it includes a position that only the
-// offsets show. That one may have skipped nothing, and must not make a backfill be refused.
-func (v *view) hasUnknownStart(p local.Partition) bool {
-	in := v.inputs[p.Topic]
-	if _, isKnown := v.after.Began(p); isKnown || in.Pattern != nil {
-		return false
-	}
-	declared := cmp.Or(in.Match.Anchor, in)
-	c := v.after[local.Partition{Topic: declared.Full(v.Env.App), Number: p.Number}]
-	return declared.Start != graph.Start{} || c.HadStartPosition()
 }
 
 // doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes

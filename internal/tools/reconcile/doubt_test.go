@@ -208,7 +208,7 @@ func TestVersionsMayHaveSeenOtherRowsOfACompactedTable(t *testing.T) {
 	w.mode, w.tables = withVersion, w.tableInputs()
 	w.Ranges = map[local.Partition]local.Range{p: {End: 2}}
 	for _, read := range []int64{2, 1} {
-		w.gaps = map[local.Partition]recompute.Gap{p: {MayBeThinned: read < 2}}
+		w.lack("rows", recompute.Missing{MayBeThinned: read < 2})
 		w.doubtInputs()
 		if got := w.doubtsOf(&target{upstream: w.upstream(w.Writers["counts"]...)}); len(got) != int(2-read) {
 			t.Errorf("%d of 2 records are left, and there are %d doubts", read, len(got))

@@ -6,7 +6,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -68,13 +67,14 @@ type view struct {
 	journal       []correction.Entry // of `state set` and `state erase`
 
 	// Found by the recomputation.
-	gaps    map[local.Partition]recompute.Gap
 	tasks   []taskFacts
 	lost    []taskLosses
 	records int64 // in the span
 	trail   trail
 	keysOf  taskKeys
 	retimed nodes // those that have changed the time of a record
+	// missingOf is recompute.Inputs.MissingOf.
+	missingOf func(topic string) recompute.Missing
 	// limitsOf is recompute.Reach.Of after withUnread. seeRow is the hook of that Reach for rows,
 	// and may be nil.
 	limitsOf func(...*graph.Node) recompute.Limits
@@ -90,7 +90,8 @@ type view struct {
 
 func (f *facts) newView() *view {
 	return &view{facts: f, incomplete: make(map[*target]string), retimed: make(nodes),
-		limitsOf: func(...*graph.Node) recompute.Limits { return nil }}
+		missingOf: func(string) recompute.Missing { return recompute.Missing{} },
+		limitsOf:  func(...*graph.Node) recompute.Limits { return nil }}
 }
 
 // taskFacts describes a task at the end of a recomputation.

@@ -41,10 +41,10 @@ var kindCases = []kindCase{
 		s.limit(recompute.Retention, hourMs)
 	}},
 	{kind: compactedInput, declare: counted, fact: func(s *scene) {
-		s.gaps[firstWords] = recompute.Gap{MayBeThinned: true}
+		s.lack("words", recompute.Missing{MayBeThinned: true})
 	}},
 	{kind: laterStart, declare: counted, fact: func(s *scene) {
-		s.commit(func(m *meta.Meta) { m.Source.FirstCount = meta.Some(2) })
+		s.lack("words", recompute.Missing{HasUnknownStart: true})
 	}},
 	{kind: movedOffsets, declare: counted, fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.Source.Offset = meta.Some(7) })
@@ -287,10 +287,10 @@ var kindCases = []kindCase{
 	}},
 	{kind: thinnedForOne, declare: counted, fact: func(s *scene) {
 		s.compacted["words"] = true
-		s.gaps[firstWords] = recompute.Gap{MayBeThinned: true}
+		s.lack("words", recompute.Missing{MayBeThinned: true})
 	}},
 	{kind: thinnedRowsForOne, declare: joined, fact: func(s *scene) {
-		s.gaps[firstRows] = recompute.Gap{MayBeThinned: true}
+		s.lack("rows", recompute.Missing{MayBeThinned: true})
 	}},
 	{kind: moreLossesInOne, declare: joined, fact: loseRecord},
 	{kind: copyByTiming, declare: func(b *topology.Builder) {

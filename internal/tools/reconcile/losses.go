@@ -64,8 +64,8 @@ func (f *facts) hasLostMore(committed []meta.Meta, than taskLosses, l engine.Los
 // the application's totals count.
 func (w *witness) mayLag(n *graph.Node) bool {
 	up := w.upstream(n)
-	for p, gap := range w.gaps {
-		if in := w.inputs[p.Topic]; in != nil && up[in.Node] && gap.IsTruncated {
+	for topic, in := range w.inputs {
+		if up[in.Node] && w.missingOf(topic).IsCut {
 			return false
 		}
 	}

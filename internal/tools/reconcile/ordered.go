@@ -50,8 +50,9 @@ func (v *view) findOrdered(covered nodes) {
 		}
 	}
 	v.ends, v.inOrder = ends, make(nodes)
+	isEnd := func(n *graph.Node) bool { return ends.inAllTasks[n] || ends.deviated[n] != nil }
 	for _, n := range v.Nodes {
-		v.inOrder[n] = !v.upstream(n).has(func(m *graph.Node) bool { return ends.inAllTasks[m] || ends.deviated[m] != nil })
+		v.inOrder[n] = !v.upstream(n).has(isEnd)
 	}
 }
 

@@ -45,27 +45,34 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 	pass := recompute.Pass{Span: v.Span, Order: o, Hooks: h}
 	if w != nil {
 		pass.Fetched = w.fetched
-	}
-	if w != nil && j.is(withLog) { // two versions have the same past
-		reach, err := j.source.Reach(v.after, v.Span, j.catalog)
-		if err != nil {
+		if err := j.watchReach(v, &pass); err != nil {
 			return err
 		}
-		reach.Watch(&pass)
-		v.limitsOf = func(of ...*graph.Node) recompute.Limits { return v.withUnread(reach.Of(of...)) }
-		v.seeRow = pass.Hooks.Row
 	}
-	return j.source.Replay(pass, func(r *recompute.Run) error {
-		if w != nil {
-			w.gaps = r.Gaps() // doubtLosses needs to know of retention before the end
-		}
-		return run(r)
-	})
+	return j.source.Replay(pass, run)
+}
+
+// watchReach lets a view know what a pass can still recompute.
+func (j *job) watchReach(v *view, pass *recompute.Pass) error {
+	if !j.is(withLog) { // two versions have the same past, so the times of its limits are of no use
+		inputs := j.source.FindInputs(v.Span)
+		inputs.Watch(pass)
+		v.missingOf = inputs.MissingOf
+		return nil
+	}
+	reach, err := j.source.Reach(v.after, v.Span, j.catalog)
+	if err != nil {
+		return err
+	}
+	reach.Watch(pass)
+	v.limitsOf = func(of ...*graph.Node) recompute.Limits { return v.withUnread(reach.Of(of...)) }
+	v.missingOf, v.seeRow = reach.MissingOf, pass.Hooks.Row
+	return nil
 }
 
 // finish gathers the facts at the end of a recomputation, and lets the witness conclude.
 func (j *job) finish(w *witness, r *recompute.Run) (err error) {
-	w.gaps, w.lost = r.Gaps(), lossesOf(r)
+	w.lost = lossesOf(r)
 	w.tasks, err = tasksOf(r.Replay, j.byTask(w.after))
 	if err == nil && j.is(withLog) {
 		err = cmp.Or(j.readJournal(w.view), j.readLetters(w))

@@ -51,7 +51,7 @@ func newScene(t *testing.T, m mode, declare func(*topology.Builder)) *scene {
 	declare(b)
 	b.Stream(topic("others")).GroupByKey().Count("apart", few)
 	s := &scene{witness: witnessOf(t, b), t: t, onTally: func(*tally) {}}
-	s.mode, s.homes, s.gaps = m, new(homes), map[local.Partition]recompute.Gap{}
+	s.mode, s.homes = m, new(homes)
 	s.before, s.after, s.Ranges = recompute.Position{}, recompute.Position{}, map[local.Partition]local.Range{}
 	for name := range s.inputs {
 		s.counts[name] = 2
@@ -79,6 +79,12 @@ func (s *scene) commit(change func(*meta.Meta)) {
 	c := s.after[firstWords]
 	change(&c.Meta)
 	s.after[firstWords] = c
+}
+
+// lack says what one topic lacks.
+func (v *view) lack(topic string, m recompute.Missing) {
+	all := map[string]recompute.Missing{topic: m}
+	v.missingOf = func(topic string) recompute.Missing { return all[topic] }
 }
 
 // limit says that all that follows from the topic "words" can be recomputed only from a time on.

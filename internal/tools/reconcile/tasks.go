@@ -66,8 +66,8 @@ func (v *view) narrowToTasks(d *doubt, t *target, n *graph.Node, tasks []int32) 
 		}
 		return
 	}
-	// Unless a task writes only keys that it has read, it may have added a record of any key. That can
-	// replace the last value of another task, but takes none of its events away.
+	// Unless a task writes only keys that it has read, it may have added a record of any key. That
+	// can replace the last value of another task, but takes none of its events away.
 	hasReadKeys := v.Start == nil && !t.upstream.has(func(m *graph.Node) bool {
 		isRepartition := v.Input[m] != nil && v.Input[m].IsInternal()
 		return v.Sub[m] == sub && (m.Keys != graph.SameKeys || m.IsProcessor || isRepartition)

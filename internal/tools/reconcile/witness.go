@@ -267,7 +267,7 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 func (w *witness) doubtInputs() {
 	for _, p := range slices.SortedFunc(maps.Keys(w.Ranges), byName) {
 		r, in, t := w.Ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
-		isThinned := w.gaps[p].MayBeThinned
+		isThinned := w.missingOf(p.Topic).MayBeThinned
 		if isThinned && w.mayBeThinned(in) {
 			w.thinned = append(w.thinned, in.Node)
 			for _, n := range w.mindCompaction(in) {
