@@ -65,8 +65,10 @@ type identity struct {
 }
 
 func (g *ledger) identity(origin [16]byte, at position, node string) identity {
-	return identity{origin, at.offset < g.resets[at.log], node}
+	return identity{origin, g.isBeforeReset(at), node}
 }
+
+func (g *ledger) isBeforeReset(at position) bool { return at.offset < g.resets[at.log] }
 
 func ledgerTable(c *admin.Client, app string) cluster.Table {
 	return c.Table(admin.ReplayedTopic(app), "replayed dead letters")

@@ -65,16 +65,17 @@ type Letter struct {
 	State       string         `json:"state"`
 	Warnings    []string       `json:"warnings"` // what a replay would do
 
-	record     changelog.Record
-	at         position
-	topic      string // of Source
-	partition  int32
-	offset     int64
-	enteredAs  string // the engine.ReentryHeader of a replayed record that has failed again
-	isHeld     bool   // see route
-	needsByKey bool   // its key has another partition now, if the topic has grown
-	isCounted  bool   // a backfill has counted its record
-	course     `json:"-"`
+	record        changelog.Record
+	at            position
+	topic         string // of Source
+	partition     int32
+	offset        int64
+	enteredAs     string // the engine.ReentryHeader of a replayed record that has failed again
+	isHeld        bool   // see route
+	needsByKey    bool   // its key has another partition now, if the topic has grown
+	isCounted     bool   // a backfill has counted its record
+	isBeforeReset bool   // or before a restore with --replace
+	course        `json:"-"`
 }
 
 // course is how a letter is sent.

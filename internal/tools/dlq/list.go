@@ -48,6 +48,10 @@ type Listing struct {
 	NeedsByKey bool `json:"-"`
 	// Counted is the number of risky letters, selected or not, whose records a backfill has counted.
 	Counted int `json:"-"`
+	// Held describes the letters in the state NoSource that an operator has sent, selected or not.
+	Held HeldLetters `json:"-"`
+	// IsRestored is set if the state of the application comes from a savepoint.
+	IsRestored bool `json:"-"`
 	// Aliases are those of this build. They are empty without a topology.
 	Aliases graph.Aliases `json:"-"`
 
@@ -69,7 +73,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 		return nil, err
 	}
 	out := &Listing{Letters: []Letter{}, Sources: map[string]int{}, Warnings: map[string]int{}, States: map[string]int{},
-		Risks: map[string]int{}, Aliases: c.Graph.Aliases(), scanner: s}
+		Risks: map[string]int{}, IsRestored: s.backfills.restoredAt > 0, Aliases: c.Graph.Aliases(), scanner: s}
 	missing := setOf(slices.Concat(o.IDs, o.Except))
 	s.passed = func(id string) { delete(missing, id) }
 	err = s.scan(ctx, entries, func(l *Letter) error {
@@ -78,6 +82,9 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 		}
 		if l.State == Risky {
 			out.noteRisks(l, o.selects(l))
+		}
+		if l.State == NoSource && l.Sender != "" {
+			out.Held.add(out.Aliases.Label(l.Sender), l.isBeforeReset)
 		}
 		if out.States[l.State]++; !o.selects(l) {
 			return nil
@@ -197,6 +204,7 @@ func (s *scanner) scan(ctx context.Context, entries changelog.Range, visit func(
 				s.Progress(done+r.Offset-in.From, total)
 			}
 			l := parse(in, r)
+			l.isBeforeReset = g.isBeforeReset(l.at)
 			if s.passed(l.ID); len(only) > 0 && !only[l.ID] {
 				return nil
 			}

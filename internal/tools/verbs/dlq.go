@@ -122,6 +122,10 @@ var letterStates = map[string]string{
 	dlq.Foreign:  "they belong to other applications",
 }
 
+// lettersBeforeRestore names both cases, because nothing records where a restore has resumed.
+const lettersBeforeRestore = "after a restore, records from before the savepoint are not read again, so replay their " +
+	"dead letters by ID, with --state before-reset; later ones are read again, unless --from has skipped them"
+
 // showLetterCounts gives no advice for the states in plain.
 func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
 	if len(x.States) == 0 {
@@ -131,13 +135,29 @@ func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
 		e.Out.Say("These are the first %d of %d dead letters; --show 0 prints all.", len(x.Letters), x.Selected)
 	}
 	for _, state := range dlq.States {
-		if n := x.States[state]; n > 0 && slices.Contains(plain, state) {
+		switch n := x.States[state]; {
+		case n == 0:
+		case slices.Contains(plain, state):
 			e.Out.Say("%d %s", n, state)
-		} else if n > 0 && state == dlq.Risky {
+		case state == dlq.Risky:
 			e.showRisks(x)
-		} else if n > 0 {
+		case state == dlq.NoSource:
+			e.showWithoutSource(x)
+		case state == dlq.BeforeReset && x.IsRestored:
+			e.Out.Say("%d %s: %s", n, state, lettersBeforeRestore)
+		default:
 			e.Out.Say("%d %s: %s", n, state, letterStates[state])
 		}
+	}
+}
+
+// showWithoutSource tells the letters of former inputs from those that an operator has held back.
+func (e *Env) showWithoutSource(x *dlq.Listing) {
+	if n := x.States[dlq.NoSource] - x.Held.Count(); n > 0 {
+		e.Out.Say("%d %s: %s", n, dlq.NoSource, letterStates[dlq.NoSource])
+	}
+	for _, line := range x.Held.Describe() {
+		e.Out.Say("%s", e.hint(line))
 	}
 }
 
