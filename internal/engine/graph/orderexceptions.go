@@ -53,11 +53,9 @@ func (g *Graph) AdvisedExceptions() []OrderException {
 			return true
 		case x.delaysJoinAsOf():
 			return false
-		case g.Strict == nil:
-			return true
 		}
-		// The comment of topology.NewStrict lists punctuators and the functions of windows instead,
-		// because the graph cannot tell whether they matter.
+		// The manual and the comment of topology.NewStrict list punctuators and the functions of
+		// windows instead, because the graph cannot tell whether they matter.
 		aggregatesWindows := x.Node.Windows != nil && x.Node.Sends == Updates
 		return x.Why == HeldResults && !aggregatesWindows && !f.getsOnlySorted(x)
 	})

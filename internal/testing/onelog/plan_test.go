@@ -34,7 +34,7 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 			[]string{"cover folded: timing decides when the held results of watch ("}},
 		"window": {ordered(func(b *topology.Builder) {
 			endCounts(unpaidByTimer(rekeyed(b), minute, processor.StreamTime), hour)
-		}), []string{"sums and counts in windows are not affected"}},
+		}), nil},
 		"OnCommit": {ordered(func(b *topology.Builder) { table(b).OnCommit().To(other) }),
 			[]string{"Commits decide which updates"}},
 		"distinct with a TTL": {ordered(func(b *topology.Builder) {

@@ -246,7 +246,10 @@ func TestPlanPrintsTheValuesAndNoAdviceForACorrectService(t *testing.T) {
 			Says("With NewStrict(2s), the topology is Ordered, MaxIdle is 2s, and MaxAhead is 2m0s.",
 				"a grace period of 1m2s", "a replication factor of at least 1").
 			Lacks("Order:").Lacks("Warning:").Lacks("Notice:")
-		w.plan(ordered(fleet)).Lacks("Settings:").Lacks("use JoinAsOf")
+		w.plan(ordered(fleet)).Lacks("Settings:").Lacks("Order:")
+		w.plan(ordered(func(b *topology.Builder) { // nothing tells that a processor has no punctuator
+			b.Stream(in).ProcessValues("pass", func() relay { return relay{} }).Stream.GroupByKey().Count("n", few)
+		})).Lacks("Order:")
 		w.plan(strict(func(b *topology.Builder) {
 			b.Stream(in).InOrder("sorted", minute).GroupByKey().Count("failures", store.TTL(hour))
 		})).Says("Order: Ordered does not cover failures")

@@ -20,12 +20,10 @@ var disorders = [...]string{
 	graph.InCycle: "a cycle of sub-topologies, closed by %s, is read as records arrive; " +
 		"use functions that give the same result in any order",
 	graph.HeldResults: "timing decides when the held results of %s meet other state; " +
-		"sums and counts in windows are not affected by that; in a join, JoinAsOf finds the row of a result's time",
+		"in a join, JoinAsOf finds the row of a result's time",
 	graph.GlobalRows: "a global table gives %s its rows of the moment; use a Table for those of a record's time",
 	graph.Calls:      "the calls of %s get the answers of the moment; use a Table for those of a record's time",
 	graph.UsersTopic: "records lose their order in %s, which the topology writes and reads; use Repartition",
-	graph.PeriodicTimers: "if periodic timers of %s send results, timing decides when these meet other state; " +
-		"without such timers, order is kept",
 }
 
 // These take the place of disorders for a join with a table, which no choice of functions helps.
