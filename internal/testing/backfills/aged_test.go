@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -337,6 +338,33 @@ func TestNewStoreSendsAllWindowsAfterTheCut(t *testing.T) {
 		got, want := slices.Sorted(maps.Values(w.rows("app.finals"))), []string{"130", "300", "70"}
 		if !slices.Equal(got, want) {
 			w.T.Errorf("final results: got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestNewStoreIsNotSaidToKeepWindowsThatItNeverHad(t *testing.T) {
+	inWorld(t, "retention", func(b build) {
+		in := b.Stream(usage).GroupByKey()
+		in.Count("calls", few)
+		if !b.isOld {
+			in.Windowed(hourly).Reduce("hours", sum).Final().To(windowed[int64](b, ".finals"))
+		}
+	}, func(w *world) {
+		w.now = w.now.Truncate(time.Hour)
+		w.begin(true)
+		w.sendAt("c1", 10, 30, 300, 420)
+		w.deploy(false)
+		w.expireFirst()
+		const line = execute + "hours --send-past app.finals"
+		code, text := w.command(w.T.Context(), line)
+		if code != 0 || strings.Contains(strings.ToLower(text), "kept") {
+			w.T.Errorf("exit code %d: %s", code, text)
+		}
+		for _, want := range []string{"Not filled: windows of hours that begin before", "Not filled: results in app.finals",
+			"Results in app.finals that are left out, because their history may be incomplete: 1."} {
+			if !strings.Contains(text, want) {
+				w.T.Errorf("the output lacks %q: %s", want, text)
+			}
 		}
 	})
 }

@@ -157,7 +157,8 @@ func (c change) start() (at int64, ok bool) {
 var (
 	acceptedLine = regexp.MustCompile(`(?m)^Accepted: (.*)$`)
 	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
-	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
+	keptLine     = regexp.MustCompile(
+		`(?m)^(?:Kept|Not filled): (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
 	// recomputedLine names the stores to which an erased key returns.
 	recomputedLine = regexp.MustCompile(`(?m)is recomputed from all its records in (.*?)(?:, and |\.$)`)
 )

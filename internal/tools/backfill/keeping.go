@@ -64,6 +64,10 @@ func (p *Plan) keepingOf(ends, windowed []*graph.Node, at recompute.Position) (k
 	return k
 }
 
+// IsOfNewStore reports whether the store began after the kept windows. They lack their rows then,
+// and do not get them.
+func (k *Keeping) IsOfNewStore() bool { return k.KeptBefore > 0 && k.storeSince >= k.KeptBefore }
+
 // unchangedBefore returns the time before which no window begins that gets another value.
 func (k *Keeping) unchangedBefore() int64 {
 	if k.GetsCutWindows {

@@ -79,6 +79,8 @@ type StoreReport struct {
 	Expired int64 `json:"-"`
 	// Kept counts the rows of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`
+	// Absent counts those of Kept that only the recomputation has.
+	Absent int64 `json:"-"`
 	Keeping
 }
 
@@ -93,6 +95,8 @@ type TopicReport struct {
 	Withheld int64 `json:"withheld"`
 	// Kept counts the results of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`
+	// Absent counts those of Kept that only the recomputation has.
+	Absent int64 `json:"-"`
 	Keeping
 }
 

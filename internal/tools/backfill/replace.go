@@ -79,8 +79,12 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 		case want.Value == nil && got.Value == nil:
 			return nil
 		case report.keepsRow(s, want):
-			if !sameValue(want, got) && !h.hasExpired(s, want) {
-				report.Kept++
+			if sameValue(want, got) || h.hasExpired(s, want) {
+				return nil
+			}
+			report.Kept++
+			if got.Value == nil {
+				report.Absent++
 			}
 			return nil
 		case h.hasExpired(s, want):
@@ -110,7 +114,7 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 }
 
 func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(row) error) func(want, got []row) error {
-	out.Sent, out.Unmatched, out.Withheld, out.Kept = 0, 0, 0, 0
+	out.Sent, out.Unmatched, out.Withheld, out.Kept, out.Absent = 0, 0, 0, 0, 0
 	codecs, _ := x.catalog.Topic(out.Name)
 	knowsAllKeys := x.knowsAllKeys(out)
 	hasSavedResults := out.HasEvents && x.o.Start != nil && len(x.scope.windowsBefore(out.sinks)) > 0
@@ -134,6 +138,9 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 				differing = 1
 			}
 			out.Kept += differing
+			if !slices.ContainsFunc(got, hasValue) {
+				out.Absent += differing
+			}
 			return nil
 		}
 		out.Unmatched += unmatched

@@ -169,7 +169,11 @@ func describeHistory(p *backfill.Plan) (lines []string) {
 		if k.KeptBefore != engine.Never {
 			kept = results + before + time.UnixMilli(k.KeptBefore).UTC().Format("2006-01-02T15:04:05.000Z")
 		}
-		lines = append(lines, fmt.Sprintf("Kept: %s, because %s.", kept, strings.Join(k.KeptBecause, ", and ")))
+		label := "Kept"
+		if k.IsOfNewStore() {
+			label = "Not filled"
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s, because %s.", label, kept, strings.Join(k.KeptBecause, ", and ")))
 		if k.GetsCutWindows {
 			lines = append(lines, "Those of them that are older than their store get partial values in "+name+".")
 		}
@@ -200,15 +204,11 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 		if s.Expired > 0 {
 			v.Out.Say("Rows of %s that had expired already, and were removed from its changelog: %d.", s.Name, s.Expired)
 		}
-		if s.Kept > 0 {
-			v.Out.Say("Rows of %s that were kept, although the recomputation differs: %d.", s.Name, s.Kept)
-		}
+		v.showKept("Rows of "+s.Name, &s.Keeping, s.Kept, s.Absent)
 	}
 	for _, t := range p.Topics {
 		v.Out.Say("Records sent to %s: %d.", t.Name, t.Sent)
-		if t.Kept > 0 {
-			v.Out.Say("Results in %s that were kept, although the recomputation differs: %d.", t.Name, t.Kept)
-		}
+		v.showKept("Results in "+t.Name, &t.Keeping, t.Kept, t.Absent)
 		if t.Withheld > 0 {
 			v.Out.Say("Records withheld from %s, because of erased keys: %d.", t.Name, t.Withheld)
 		}
@@ -228,6 +228,18 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 		v.Out.Say("Results under other keys may include records of erased keys (docs/backfill.md#erased-keys).")
 	}
 	v.Out.Say("The stores are replaced. The pause took %v.", time.Duration(p.PausedMs)*time.Millisecond)
+}
+
+// showKept counts what differs from the recomputation in the windows that were not replaced. A new
+// store has kept only the rows that it had.
+func (v *backfillVerb) showKept(what string, k *backfill.Keeping, kept, absent int64) {
+	if k.IsOfNewStore() && absent > 0 {
+		v.Out.Say("%s that are left out, because their history may be incomplete: %d.", what, absent)
+		kept -= absent
+	}
+	if kept > 0 {
+		v.Out.Say("%s that were kept, although the recomputation differs: %d.", what, kept)
+	}
 }
 
 // byCommand groups the entries of the journal by the command that has made them, the oldest first.
