@@ -9,8 +9,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/repair"
 )
 
-// Situation returns Config.Repairs, with what the brokers tell of the inputs. It only serves advice,
-// so a request that fails leaves those facts unknown.
+// Situation returns Config.Repairs, with what the brokers tell of the inputs. It only serves
+// advice, so a request that fails leaves those facts unknown.
 func (c *Cluster) Situation(ctx context.Context) repair.Situation {
 	offsets, err := c.Offsets(ctx, false)
 	if err != nil {

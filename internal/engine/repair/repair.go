@@ -3,7 +3,7 @@
 //
 // The commands, in the order of preference:
 //
-//  1. backfill, which only pauses the application. A Scope says whether it can repeat the operators.
+//  1. backfill, which only pauses the application. A Scope says whether the topology allows it.
 //  2. A dual run from the earliest records. It runs any operator, but needs all input.
 //  3. savepoint restore --replace. It needs a stop, a savepoint, and the input since.
 //
@@ -70,11 +70,8 @@ func (s Situation) historyFlags(f *graph.Flow, upstream []*graph.Node) (flags, e
 		return in != nil && !in.IsInternal() && slices.Contains(s.Cut, in.Name)
 	}
 	readsGlobalTable := func(n *graph.Node) bool { return len(n.Globals) > 0 }
-	hasCorrectedState := func(n *graph.Node) bool {
-		return n.IsProcessor && s.IsCorrected != nil && slices.ContainsFunc(n.Stores, s.IsCorrected)
-	}
 	switch {
-	case slices.ContainsFunc(upstream, hasCorrectedState):
+	case slices.ContainsFunc(upstream, s.hasCorrectedState):
 		return start + allow, " with a savepoint from after the last erasure, correction or restore"
 	case s.IsRestored: // if it has added partitions, no flag accepts the input from before it
 		return start + allow, " with a savepoint from after the last restore"
@@ -86,17 +83,31 @@ func (s Situation) historyFlags(f *graph.Flow, upstream []*graph.Node) (flags, e
 	return "", ""
 }
 
+// hasCorrectedState reports whether a node is a processor whose stores a command has changed. No
+// recomputation from before that gives its results again.
+func (s Situation) hasCorrectedState(n *graph.Node) bool {
+	return n.IsProcessor && s.IsCorrected != nil && slices.ContainsFunc(n.Stores, s.IsCorrected)
+}
+
+// CanBackfill reports whether a backfill can replace a store, given its history. It is For's choice
+// of the command, for a message that must be short.
+func CanBackfill(g *graph.Graph, s Situation, store string) bool {
+	scope := NewScope(g, store)
+	upstream := scope.Flow.Upstream(nil, scope.Downstream...)
+	return scope.Obstacle() == "" && !slices.ContainsFunc(upstream, s.hasCorrectedState)
+}
+
 // Rebuild returns the next step for state that a backfill cannot repair.
 func (s Situation) Rebuild() string {
-	if !s.HasAllInput() {
+	if !s.hasAllInput() {
 		return Restore
 	}
 	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.sideEffects()
 }
 
-// HasAllInput reports whether the inputs are known to give all state again. After a restore, the
+// hasAllInput reports whether the inputs are known to give all state again. After a restore, the
 // state may have more than they do.
-func (s Situation) HasAllInput() bool { return s.KnowsInputs && len(s.Cut) == 0 && !s.IsRestored }
+func (s Situation) hasAllInput() bool { return s.KnowsInputs && len(s.Cut) == 0 && !s.IsRestored }
 
 func (s Situation) sideEffects() string {
 	if !s.MayHaveSideEffects {

@@ -43,13 +43,28 @@ func TestBackfillRepairsWhereAnErasureRefusesTheRestore(t *testing.T) {
 		w.send(0, "x=bo")
 		w.stop()
 		hasBug = false
-		w.run(3, replace, nightly).Says("backfill STORE --start " + nightly)
+		w.run(3, replace, nightly).Says("backfill STORE --start "+nightly, "can replace totals, hours, top")
 		w.start()
 		w.run(0, "backfill totals hours --no-save --execute --start", nightly).Says("stays erased")
 		w.Wait(5 * time.Second)
 		w.run(0, "state scan totals").Says("bo 3 ", "cy 1 ").Lacks("ann")
 		w.run(0, "state scan hours").Says("bo ", "cy ").Lacks("ann")
 		w.run(0, "state scan top").Says(`"bo","Units":3`, `"cy","Units":1`).Lacks("ann")
+	})
+}
+
+func TestRestoreRecommendsNoBackfillThatIsRefused(t *testing.T) {
+	inWorld(t, 1, func(b *topology.Builder) {
+		b.Stream(in).GroupBy(func(_, v string) string { return v }).Count("totals", many).
+			GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).Count("customers", many).
+			Throttle("rarely", time.Minute)
+	}, func(w *world) {
+		w.send(0, "x=ann x=bo")
+		nightly := w.savepoint()
+		w.run(0, eraseAnn)
+		w.stop()
+		w.run(3, "backfill totals --start", nightly).Says("buffers records")
+		w.run(3, replace, nightly).Says("restore a savepoint from after the erasure").Lacks("backfill STORE")
 	})
 }
 

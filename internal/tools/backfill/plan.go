@@ -142,8 +142,8 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 	return p, nil
 }
 
-// checkTopology refuses operators and stores that no backfill can handle. fed are the sinks that get
-// results.
+// checkTopology refuses operators and stores that no backfill can handle. fed are the sinks that
+// get results.
 func (p *Plan) checkTopology(ctx context.Context, fed ...*graph.Node) error {
 	if why := p.scope.replaces.Obstacle(fed...); why != "" {
 		return p.refuseForRebuild(ctx, "%s", why)
@@ -151,7 +151,7 @@ func (p *Plan) checkTopology(ctx context.Context, fed ...*graph.Node) error {
 	return nil
 }
 
-// refuseForRebuild returns a refusal that no flag overrides, with the command that can help instead.
+// refuseForRebuild returns a refusal that no flag overrides, with the command that can help.
 func (p *Plan) refuseForRebuild(ctx context.Context, format string, args ...any) error {
 	return savepoint.Refuse("%s; %s", fmt.Sprintf(format, args...), p.c.Situation(ctx).Rebuild())
 }

@@ -30,7 +30,8 @@ func (p *Plan) checkInitialTimers(ctx context.Context) error {
 	return p.job.WithoutRecords(func(run *recompute.Run) error { return p.checkWallTimers(ctx, run) })
 }
 
-// checkWallTimers refuses a processor that has used the wall clock. No recomputation fires its timers.
+// checkWallTimers refuses a processor that has used the wall clock. No recomputation fires such
+// timers.
 func (p *Plan) checkWallTimers(ctx context.Context, run *recompute.Run) error {
 	processors := p.scope.processors()
 	if len(processors) == 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 )
 
@@ -95,11 +96,16 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 	isHarmless := func(n *graph.Node) bool { return n.ReplacesRows || f.loses(n, l) }
 	reached := f.far.Downstream(isHarmless, r.failed)
 	stores, twice := make(map[backfilled.Answer]names), make(map[backfilled.Answer]names)
+	ends := f.besideTables(r.failed)
 	for _, n := range f.far.Downstream(nil, r.failed) {
 		if !f.writesTable(n) {
 			continue
 		}
 		answer, name := f.counted(n, l, isBeforeReset), f.far.StoreOf(n).Name
+		if answer == backfilled.No && !f.canBackfill(n) {
+			ends = ends.with(name)
+			continue
+		}
 		stores[answer] = stores[answer].with(name)
 		if slices.Contains(reached, n) && !isHarmless(n) {
 			twice[answer] = twice[answer].with(name)
@@ -107,7 +113,7 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 	}
 	if len(twice[backfilled.Yes]) > 0 {
 		doubted := slices.Concat(stores[backfilled.Maybe], stores[backfilled.Unnoted])
-		step := nextStep(stores[backfilled.No], doubted, f.besideTables(r.failed))
+		step := nextStep(stores[backfilled.No], doubted, ends)
 		l.Warnings = append(l.Warnings,
 			fmt.Sprintf("counts twice in %s, whose backfill has counted it: %s", twice[backfilled.Yes], step))
 		return backfilled.Yes
@@ -128,6 +134,17 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 func (f *forecast) writesTable(n *graph.Node) bool {
 	d := f.far.StoreOf(n)
 	return n.Sends == graph.Updates && d.Name != "" && !d.Layout.IsInternal
+}
+
+// canBackfill reports whether a node writes a table whose backfill would be accepted. It remembers
+// the answer, because each letter asks.
+func (f *forecast) canBackfill(n *graph.Node) bool {
+	can, isKnown := f.backfillable[n]
+	if !isKnown {
+		can = f.writesTable(n) && repair.CanBackfill(f.c.Resolved(), f.c.Repairs, n.WrittenStore)
+		f.backfillable[n] = can
+	}
+	return can
 }
 
 // besideTables returns the outputs, processors and other ends that a record reaches from a node

@@ -26,11 +26,12 @@ type forecast struct {
 	catalog *text.Catalog
 	inputs  map[string]input
 	// near stays within a task. far also goes through the topics that have a watermark.
-	near, far *graph.Flow
-	times     map[uint32]map[int32]int64 // stream times, by store and partition
-	routes    map[routeKey]*route
-	lock      string // see meta.Meta.Lock
-	backfills *backfills
+	near, far    *graph.Flow
+	times        map[uint32]map[int32]int64 // stream times, by store and partition
+	routes       map[routeKey]*route
+	lock         string // see meta.Meta.Lock
+	backfills    *backfills
+	backfillable map[*graph.Node]bool // see canBackfill
 	// inputTimes has the latest event time that was read, by topic.
 	inputTimes map[string]int64
 	// These ask the brokers when a letter first needs them.
@@ -50,7 +51,7 @@ type input struct {
 
 func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*forecast, error) {
 	f := &forecast{c: c, catalog: catalog, inputs: map[string]input{}, times: map[uint32]map[int32]int64{},
-		routes: map[routeKey]*route{}, inputTimes: map[string]int64{}}
+		routes: map[routeKey]*route{}, inputTimes: map[string]int64{}, backfillable: map[*graph.Node]bool{}}
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
 	f.moved = sync.OnceValues(f.whyMoved)

@@ -1,10 +1,10 @@
 package dlq
 
-import "fmt"
+import (
+	"fmt"
 
-// restoreStep is the repair for a letter that has no input record to send again.
-const restoreStep = "to process their input again, fix the cause, and run `savepoint restore DIR --replace` with a " +
-	"savepoint from before them"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
+)
 
 // HeldLetters counts the letters of records that an operator has held back, or that its timer has
 // sent. They name that operator in place of a topic and an offset.
@@ -37,7 +37,7 @@ func (h *HeldLetters) Describe() (lines []string) {
 				"and cannot be replayed; %s", g.count, NoSource, g.operators, step))
 		}
 	}
-	describe(h.present, restoreStep)
+	describe(h.present, "to process their input again, fix the cause, "+repair.Restore)
 	// The restore may have been done for these letters. It must not be advised for ever.
 	describe(h.beforeReset, "they are from before a reset or a restore; if that has read their input again, dismiss them")
 	return lines

@@ -13,6 +13,8 @@ import (
 type lookup struct {
 	table  string
 	latest int64 // the event time of its latest input
+	// canBackfill is set if a backfill can join the record with the row of its time.
+	canBackfill bool
 }
 
 // lookupsAt returns the tables that some nodes join.
@@ -24,13 +26,13 @@ func (f *forecast) lookupsAt(nodes []*graph.Node) (all []lookup) {
 	}
 	for _, n := range nodes {
 		for _, table := range n.Globals { // no offset says when it has changed
-			add(lookup{table, math.MaxInt64})
+			add(lookup{table: table, latest: math.MaxInt64})
 		}
 		for _, table := range n.Lookups {
 			writers := f.far.Writers[table]
 			hasHistory := len(writers) > 0 && f.far.StoreOf(writers[0]).Layout.Form == state.ByVersion
 			if n.LooksUpRows && !hasHistory {
-				add(lookup{table, f.latestInput(writers)})
+				add(lookup{table, f.latestInput(writers), slices.ContainsFunc(f.far.Downstream(nil, n), f.canBackfill)})
 			}
 		}
 	}
@@ -52,9 +54,13 @@ func (f *forecast) latestInput(nodes []*graph.Node) int64 {
 // the present one.
 func (r *route) warnOfLaterRows(l *Letter) {
 	for _, x := range r.lookups {
-		if x.latest > l.record.Timestamp {
-			l.Warnings = append(l.Warnings,
-				fmt.Sprintf("may join a later row of %q: if that is wrong, backfill instead", x.table))
+		if x.latest <= l.record.Timestamp {
+			continue
 		}
+		step := "do not replay it"
+		if x.canBackfill {
+			step = "backfill instead"
+		}
+		l.Warnings = append(l.Warnings, fmt.Sprintf("may join a later row of %q: if that is wrong, %s", x.table, step))
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -178,8 +180,29 @@ func (x *erasures) refuse(e *erasure, format string, args ...any) error {
 	case s.Application != x.plan.Application:
 		return savepoint.Refuse("%s, and %s; restore a savepoint of %s from after the erasure", e, why, x.plan.Application)
 	}
+	stores := x.backfillable()
+	if len(stores) == 0 {
+		return savepoint.Refuse("%s, after the savepoint, and %s; restore a savepoint from after the erasure", e, why)
+	}
 	return savepoint.Refuse("%s, after the savepoint, and %s; start the instances, and repair the wrong stores with "+
-		"`backfill STORE --start %s`, which repeats the erasure", e, why, s.Dir)
+		"`backfill STORE --start %s`, which repeats the erasure, and can replace %s", e, why, s.Dir,
+		strings.Join(stores, ", "))
+}
+
+// backfillable returns the stores that a backfill from the savepoint can replace.
+func (x *erasures) backfillable() (names []string) {
+	isErasedSince := func(store string) bool {
+		return slices.ContainsFunc(x.all, func(e *erasure) bool {
+			return e.Store == store && !e.isEarlier && !e.FoundNothing()
+		})
+	}
+	g, situation := x.plan.Client.Resolved(), repair.Situation{IsCorrected: isErasedSince}
+	for _, s := range x.stores {
+		if !s.Layout.IsInternal && repair.CanBackfill(g, situation, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // isLoaded reports whether the rows of a store, if it gets any, come from a file of --rows.

@@ -169,11 +169,12 @@ func describeHistory(p *backfill.Plan) (lines []string) {
 		if k.KeptBefore != engine.Never {
 			kept = results + before + time.UnixMilli(k.KeptBefore).UTC().Format("2006-01-02T15:04:05.000Z")
 		}
-		label := "Kept"
-		if k.IsOfNewStore() {
-			label = "Not filled"
+		// Scripts look for "Kept:" to learn that a repair is incomplete, so a new store has it too.
+		line := fmt.Sprintf("Kept: %s, because %s.", kept, strings.Join(k.KeptBecause, ", and "))
+		if k.IsOfNewStore() && !k.GetsCutWindows {
+			line += " They are older than their store, so they are not filled."
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s, because %s.", label, kept, strings.Join(k.KeptBecause, ", and ")))
+		lines = append(lines, line)
 		if k.GetsCutWindows {
 			lines = append(lines, "Those of them that are older than their store get partial values in "+name+".")
 		}
