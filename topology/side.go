@@ -54,7 +54,7 @@ func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R,
 	out.node.lagsBy(from.info.deleteLag().deletes)
 	event := func(k K, old, now *V) R { return f(k, Change[V]{old, now}) }
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
-		return operator.ChangeEvents(w.task, out.run, event, out.receive(w))
+		return operator.ChangeEvents(w.task, out.run, event, from.info.sendsAllDeletes(w), out.receive(w))
 	})
 	return out
 }

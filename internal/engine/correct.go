@@ -35,6 +35,7 @@ func (t *Task) correctWith(change func() error) error {
 	defer t.context().SetCorrecting(false)
 	before := t.Dropped()["skipped"]
 	err := t.inOneStep(change)
+	t.rec.IsErasure = false // Prepare also sends the updates of other keys
 	if err == nil {
 		err = t.Prepare()
 	}
@@ -77,6 +78,7 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) error {
 			e.End = d.Ends(e.Start)
 		}
 		t.setTimerRec(max(e.At, 0))
+		t.rec.IsErasure = value == nil
 		t.edited(d.Name, e)
 	}
 	return nil
@@ -86,7 +88,9 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) error {
 func (t *Task) erase(slot int, rows []state.Found) {
 	own := t.erasers[t.Sub.Stores[slot].Name]
 	for _, row := range rows {
-		if t.setTimerRec(max(row.At, 0)); own != nil {
+		t.setTimerRec(max(row.At, 0))
+		t.rec.IsErasure = true
+		if own != nil {
 			own(row.Key)
 		} else {
 			t.stores[slot].(state.Eraser).Erase(row)

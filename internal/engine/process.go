@@ -177,6 +177,9 @@ func (t *Task) take(i int) {
 	t.rec = Rec{
 		Time: at, NullKey: r.Key == nil, Headers: r.Headers, Input: i, Offset: r.Offset, RawKey: r.Key, RawValue: r.Value,
 	}
+	if len(r.Headers) > 0 && t.Sub.Inputs[i].Repartition {
+		t.rec.Headers, t.rec.IsErasure = CutErasure(r.Headers)
+	}
 	t.doing.set(&t.rec)
 	t.oldestTaken = min(t.oldestTaken, at)
 	t.noteTaken(i, at, time.HasOtherClock)
@@ -203,6 +206,7 @@ func (t *Task) take(i int) {
 	if n := len(r.Headers); n == 0 || r.Headers[n-1].Key != ReentryHeader || t.reenter(t.Sub.Inputs[i].Node) {
 		s.reader.Process(&t.rec)
 	}
+	t.rec.IsErasure = false // what is due now does not follow from it
 	if len(suspicions) > 0 {
 		t.countOverdue(i, suspicions)
 	}

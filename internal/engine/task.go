@@ -423,30 +423,6 @@ func (t *Context) BeforeCommit(f func()) { t.beforeCommit = append(t.beforeCommi
 // built again.
 func (t *Context) OnClose(f func() error) { t.closers = append(t.closers, f) }
 
-// Emit sends a record to a topic. If the record cannot be written, the policy of the node that
-// writes the topic decides.
-func (t *Context) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
-	t.hasUncommitted = true
-	t.noteSent(topic, at)
-	if t.order != nil {
-		headers = t.stamped(topic, at, headers)
-	}
-	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
-		t.Fail("produce", t.writer(topic), &t.rec, err)
-	}
-}
-
-// writer returns the node that writes a topic. If no node is declared for the topic, it is the node
-// whose code runs.
-func (t *Context) writer(topic string) *graph.Node {
-	for _, out := range t.Sub.Outputs {
-		if out.Full(t.env.App) == topic {
-			return out.Node
-		}
-	}
-	return t.node
-}
-
 // RequestCommit requests a commit after the record that is being processed.
 func (t *Context) RequestCommit() { t.commitRequested = true }
 

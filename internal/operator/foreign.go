@@ -134,7 +134,8 @@ func NewSubscriber[K comparable, V any, K2 comparable](
 
 // Receive handles an update of the left table. Updates must have their old values.
 func (s *Subscriber[K, V, K2]) Receive(r *engine.Rec, k K, c Change[V]) {
-	if !c.HasOld && !c.HasNew && !s.MayForgetRows {
+	mayHaveOtherResult := s.MayForgetRows || r.IsErasure
+	if !c.HasOld && !c.HasNew && !mayHaveOtherResult {
 		return // there was no row before either
 	}
 	var oldKey, newKey foreignKey
@@ -147,7 +148,7 @@ func (s *Subscriber[K, V, K2]) Receive(r *engine.Rec, k K, c Change[V]) {
 	}
 	headers := r.Headers
 	r.Headers = withoutAgain(headers)
-	s.subscribe(r, k, c, oldKey, newKey, !done, known && !s.MayForgetRows)
+	s.subscribe(r, k, c, oldKey, newKey, !done, known && !mayHaveOtherResult)
 	r.Headers = headers
 }
 
@@ -257,7 +258,7 @@ func (s *Subscriber[K, V, K2]) subscription(r *engine.Rec, k K, row Row[V]) (sub
 
 // subscribe sends the subscriptions that follow from the change of a row. known is false if the row
 // may have a result that oldKey does not show: the old foreign key could not be determined, or see
-// MayForgetRows.
+// MayForgetRows and engine.Rec.IsErasure.
 func (s *Subscriber[K, V, K2]) subscribe(
 	r *engine.Rec, k K, c Change[V], oldKey, newKey foreignKey, failed, known bool,
 ) {

@@ -36,6 +36,7 @@ type bufferedRow[K comparable, V any] struct {
 	time   int64
 
 	fingerprint uint64 // of change.Old, for checkReuse
+	isErasure   bool   // for one of the updates
 }
 
 // NewCommitBuffer returns a CommitBuffer whose Next is not set yet. key is the serde by whose bytes
@@ -122,7 +123,7 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 		case err == nil:
 			h.byName[name] = len(h.rows)
 		}
-		h.rows = append(h.rows, bufferedRow[K, V]{k, name, c, r.Time, 0})
+		h.rows = append(h.rows, bufferedRow[K, V]{k, name, c, r.Time, 0, r.IsErasure})
 		return
 	}
 	row := &h.rows[i]
@@ -136,6 +137,7 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 		}
 	}
 	row.change.New, row.change.HasNew, row.time = c.New, c.HasNew, r.Time
+	row.isErasure = row.isErasure || r.IsErasure
 }
 
 // Flush sends the held updates, in the order in which the rows first changed. The updates have no
@@ -151,10 +153,10 @@ func (h *CommitBuffer[K, V]) Flush() {
 		} else if h.byName[row.name] == i { // else the key could not be encoded
 			delete(h.byName, row.name)
 		}
-		if h.skipsAbsent && !row.change.HasOld && !row.change.HasNew {
+		if h.skipsAbsent && !row.change.HasOld && !row.change.HasNew && !row.isErasure {
 			continue
 		}
-		r.Time, r.NullKey, r.Headers = row.time, false, nil
+		r.Time, r.NullKey, r.Headers, r.IsErasure = row.time, false, nil, row.isErasure
 		checkReuse(h.watch, &row.fingerprint, row.change.Old)
 		h.Next(r, row.key, row.change)
 		*r = previous

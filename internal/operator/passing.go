@@ -112,7 +112,7 @@ func (s *SentRows[K, V]) begin(k K, keys serde.Serde[K]) {
 func (s *SentRows[K, V]) end() { s.open = slices.Delete(s.open, len(s.open)-1, len(s.open)) }
 
 // Send returns a function that sets the old values of the join's updates, and passes them to next.
-// It passes the delete of a row that was never sent only if sendsAll is set.
+// It passes the delete of a row that was never sent only if sendsAll is set, or for an erasure.
 func (s *SentRows[K, V]) Send(sendsAll bool, next engine.Receive[K, Change[V]]) engine.Receive[K, Change[V]] {
 	return func(r *engine.Rec, k K, c Change[V]) {
 		if sent := s.find(k); sent != nil {
@@ -121,7 +121,7 @@ func (s *SentRows[K, V]) Send(sendsAll bool, next engine.Receive[K, Change[V]]) 
 				sent.Value, _, sent.Exists, _ = s.Rows(nil, k)
 			}
 		}
-		if c.HasOld || c.HasNew || sendsAll {
+		if c.HasOld || c.HasNew || sendsAll || r.IsErasure {
 			next(r, k, c)
 		}
 	}

@@ -25,7 +25,7 @@ type Suppression[K comparable, V any] struct {
 	MaxBytes     int64         // 0 means no limit
 	StopFull     bool          // a full buffer stops the application; otherwise the oldest rows are sent early
 	// PassesAbsent means that a delete without an old value does not wait, unless its row does. Such
-	// deletes come for any key, and would fill the buffer.
+	// deletes come for any key, and would fill the buffer. For an erasure, that always holds.
 	PassesAbsent bool
 }
 
@@ -64,7 +64,7 @@ func Suppress[K comparable, V any](
 		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait, Last: x.lastDue})
 	t.EraseWith(s.Store, func(key []byte) { // it is a delete, which must not get lost
 		t.SetNode(n)
-		x.send(t.Rec(), key)
+		x.send(t.Rec(), key, true)
 	})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		rec, key, change = r, k, c
@@ -102,12 +102,15 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 	}
 	update.Old = s.bytes(c.Old, (c.HasOld || c.OldIsInitial) && !(s.Sessions && c.HasNew))
 	update.New = s.bytes(c.New, c.HasNew)
+	isErasure := r.IsErasure
 	if earlier, ok := s.rows.Find(key); ok {
+		_, replacesErasure := engine.CutErasure(earlier.Headers)
+		isErasure = isErasure || replacesErasure
 		if update.Prior, update.Since = earlier.Prior, earlier.Since; s.Since == nil {
 			// Behind a limit, the first update may be from a fast partition, and this one from a slow one.
 			update.Since = min(update.Since, max(r.Time, s.time.Now()))
 		}
-	} else if s.PassesAbsent && !c.HasOld && !c.HasNew {
+	} else if (s.PassesAbsent || isErasure) && !c.HasOld && !c.HasNew {
 		return false
 	} else if s.Since != nil {
 		update.Prior, update.Since = update.Old, s.Since(k)
@@ -115,6 +118,9 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 		// Kafka Streams takes the old value of the changelog. Then a new window seems to have had its
 		// initial value, and a session that gets another value seems to be new.
 		update.Prior, update.Since = s.bytes(c.Old, c.HasOld), r.Time
+	}
+	if isErasure {
+		update.Headers = engine.MarkErasure(update.Headers)
 	}
 	s.rows.Put(key, &update)
 	return true
@@ -176,7 +182,7 @@ func (s *suppressor[K, V]) release(r *engine.Rec) {
 	before := s.task.SetWeight(1)
 	for s.isDue() && !s.work.Yield() {
 		row, _ := s.rows.First()
-		s.send(r, row.Name)
+		s.send(r, row.Name, false)
 	}
 	s.task.SetWeight(before)
 }
@@ -218,7 +224,8 @@ func (s *suppressor[K, V]) limits() string {
 }
 
 // send removes a row from the buffer and sends it, with the time and headers of its last update.
-func (s *suppressor[K, V]) send(r *engine.Rec, key []byte) {
+// isErased is set if the row is being erased from the buffer.
+func (s *suppressor[K, V]) send(r *engine.Rec, key []byte, isErased bool) {
 	update := s.rows.Take(key)
 	if update.New == nil && !s.SendsDeletes {
 		return
@@ -232,7 +239,9 @@ func (s *suppressor[K, V]) send(r *engine.Rec, key []byte) {
 	if s.SendsOld {
 		c.Old, c.HasOld = s.value(key, update.Prior)
 	}
-	saved := r.Keep(update.Time, update.Headers)
+	headers, isErasure := engine.CutErasure(update.Headers)
+	saved := r.Keep(update.Time, headers)
+	r.IsErasure = isErasure || isErased
 	s.next(r, k, c)
 	*r = saved
 	s.task.SetNode(s.node)

@@ -164,7 +164,10 @@ func deriveRows[K comparable, V, V2 any](
 				out.New, out.HasNew = none, false
 			}
 		}
-		if skipAbsent && to.Old && !to.AllDeletes && to.Rows != nil && !out.HasNew {
+		isDelete := !out.HasNew
+		erases := isDelete && r.IsErasure
+		mayBeSkipped := isDelete && to.Old && !to.AllDeletes && !erases
+		if skipAbsent && mayBeSkipped && to.Rows != nil {
 			if _, _, had := to.Rows.Lookup(k); !had {
 				return
 			}
@@ -173,7 +176,8 @@ func deriveRows[K comparable, V, V2 any](
 		case to.Rows != nil:
 			t.SetNode(n)
 			var admitted bool
-			if out.Old, out.HasOld, admitted = update(k, out.New, out.HasNew, r.Time); !admitted {
+			out.Old, out.HasOld, admitted = update(k, out.New, out.HasNew, r.Time)
+			if !admitted && !erases {
 				t.Drop(expired, r)
 				return
 			}
@@ -182,7 +186,7 @@ func deriveRows[K comparable, V, V2 any](
 				out.Old, out.HasOld = old, true
 			}
 		}
-		if (skipAbsent || !done) && to.Old && !to.AllDeletes && !out.HasNew && !out.HasOld {
+		if (skipAbsent || !done) && mayBeSkipped && !out.HasOld {
 			return // there was no row before either
 		}
 		next(r, k, out)
@@ -262,9 +266,9 @@ func Updates[K comparable, V any](next engine.Receive[K, V]) engine.Receive[K, C
 }
 
 // ChangeEvents turns the updates of a table into a stream of results of f. f gets nil for a missing
-// value.
+// value. allDeletes is that of the table's DerivedTable.
 func ChangeEvents[K comparable, V, R any](
-	t *engine.Context, n *graph.Node, f func(k K, oldValue, newValue *V) R, next engine.Receive[K, R],
+	t *engine.Context, n *graph.Node, f func(k K, oldValue, newValue *V) R, allDeletes bool, next engine.Receive[K, R],
 ) engine.Receive[K, Change[V]] {
 	var values Copies[V]
 	call := call2(t, n, func(k K, c Change[V]) R {
@@ -278,6 +282,10 @@ func ChangeEvents[K comparable, V, R any](
 		return f(k, oldValue, newValue)
 	})
 	return func(r *engine.Rec, k K, c Change[V]) {
+		// Such a delete is meant for outputs. After a Filter, f may rely on getting one of the values.
+		if r.IsErasure && !c.HasOld && !c.HasNew && !allDeletes {
+			return
+		}
 		if v, done := call(r, k, c); done {
 			next(r, k, v)
 		}

@@ -120,10 +120,12 @@ func joinUpdates[K comparable, V, V2, R any](
 			t.Miss(noRow, r)
 		}
 		// Without a partner there normally is no joined row, neither before nor after the update.
-		// There are three exceptions: this side keeps its rows without a partner; the partner may
-		// have been deleted too; or a function has failed for the partner since the rows were
-		// joined.
-		if !ok && !(keep && (c.HasOld || c.HasNew)) && !((side.SendsDeletes || !done) && !c.HasNew) {
+		// The exceptions: this side keeps its rows without a partner; the partner may have been
+		// deleted too; a function has failed for the partner since the rows were joined; or an
+		// earlier build has found a partner, which counts only for an erasure.
+		standsAlone := keep && (c.HasOld || c.HasNew)
+		mayHaveLostPartner := (side.SendsDeletes || !done) && !c.HasNew
+		if !ok && !standsAlone && !mayHaveLostPartner && !r.IsErasure {
 			return
 		}
 		if walker != nil {
@@ -153,8 +155,8 @@ func joinUpdates[K comparable, V, V2, R any](
 }
 
 // StoreRows stores the rows of a join and sets the old values of updates to the stored ones. An
-// update of a window that has expired in the store is dropped. Without a store StoreRows returns
-// next.
+// update of a window that has expired in the store is dropped, except for the delete of an erasure.
+// Without a store StoreRows returns next.
 func StoreRows[K comparable, V any](
 	t *engine.Context, n *graph.Node, to DerivedTable[K, V], next engine.Receive[K, Change[V]],
 ) engine.Receive[K, Change[V]] {
@@ -165,7 +167,8 @@ func StoreRows[K comparable, V any](
 	return func(r *engine.Rec, k K, c Change[V]) {
 		t.SetNode(n)
 		var done bool
-		if c.Old, c.HasOld, done = update(k, c.New, c.HasNew, r.Time); !done {
+		c.Old, c.HasOld, done = update(k, c.New, c.HasNew, r.Time)
+		if erases := r.IsErasure && !c.HasNew; !done && !erases {
 			t.Drop(expired, r)
 			return
 		}

@@ -39,7 +39,7 @@ func SkipUnchanged(t *engine.Context, in *Port, isInDoubt bool, next any) any {
 		}
 		isUnchanged := isEqual && isRepeat
 		// A correction or a replayed dead letter may be meant to repair what is downstream.
-		if !isUnchanged || t.IsCorrecting() || slices.ContainsFunc(r.Headers, isReplayHeader) {
+		if !isUnchanged || t.IsCorrecting() || r.IsErasure || slices.ContainsFunc(r.Headers, isReplayHeader) {
 			send(r)
 		}
 	})

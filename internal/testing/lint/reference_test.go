@@ -132,7 +132,8 @@ func TestErrorsPageListsDeadLetterHeaders(t *testing.T) {
 	var headers []string
 	literals := append(nodesOf[*ast.BasicLit](t, "internal/engine"), nodesOf[*ast.BasicLit](t, "internal/engine/input")...)
 	for _, l := range literals {
-		if m := header.FindStringSubmatch(l.Value); m != nil {
+		// kolk.erasure is for repartition topics: kolk adds it to no letter.
+		if m := header.FindStringSubmatch(l.Value); m != nil && m[1] != "kolk.erasure" {
 			headers = append(headers, m[1])
 		}
 	}

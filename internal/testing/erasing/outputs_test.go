@@ -1,0 +1,163 @@
+//go:build scenarios
+
+package erasing
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+type (
+	table = topology.Table[string, string]
+	// narrow is a filter that passes all rows in the first build, and those without "trial" in the next.
+	narrow = func(table) table
+)
+
+var out = topology.NewTopic("out", serde.String(), serde.String())
+
+func both(a, b string) string { return a + "+" + b }
+
+func either(a string, b *string) string {
+	if b == nil {
+		return a
+	}
+	return both(a, *b)
+}
+
+// refersTo is the foreign key of a value such as "ann:trial".
+func refersTo(_, v string) (string, bool) {
+	k, _, _ := strings.Cut(v, ":")
+	return k, true
+}
+
+// narrowed runs two builds of a topology. plans reads "in", and orders reads "other".
+func narrowed(t *testing.T, isOrdered bool, declare func(plans, orders table, filter narrow) table, body func(*world)) {
+	isNarrow := false
+	inWorld(t, 2, func(b *topology.Builder) {
+		if isOrdered {
+			b.Ordered()
+		}
+		plans, orders, passesAll := b.Table("plans", in, many), b.Table("orders", other, many), !isNarrow
+		plans.Store()
+		orders.Store()
+		declare(plans, orders, func(rows table) table {
+			return rows.Filter(func(_, v string) bool { return passesAll || !strings.Contains(v, "trial") })
+		}).To(out)
+	}, func(w *world) {
+		w.send(0, "ann=ann:trial bo=bo:paid cy=cy:trial")
+		for _, k := range []string{"ann", "o1"} {
+			w.SendAtOnce(&kgo.Record{Topic: "other", Key: []byte(k), Value: []byte("ann:trial"), Timestamp: start})
+		}
+		w.passTime(1)
+		w.stop()
+		isNarrow = true
+		w.start()
+		body(w)
+	})
+}
+
+// passTime moves the clocks of both partitions to an hour.
+func (w *world) passTime(hour time.Duration) { w.send(hour, "a=a b=b c=c d=d") }
+
+// rowsOf returns the last values of some keys in the output.
+func (w *world) rowsOf(keys string) string {
+	last := make(map[string]string)
+	for _, r := range w.Read("out") {
+		if len(r.Headers) > 0 {
+			w.T.Errorf("a record of %s has the headers %q", r.Key, r.Headers)
+		}
+		last[string(r.Key)] = string(r.Value)
+	}
+	var all []string
+	for k := range strings.FieldsSeq(keys) {
+		if last[k] != "" {
+			all = append(all, k+"="+last[k])
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+func TestErasureReachesTheOutputOfANarrowedFilter(t *testing.T) {
+	for _, x := range []struct {
+		name, erase, keys, want string
+		declare                 func(plans, orders table, filter narrow) table
+	}{
+		{"filter", "--all-stores ann", "ann bo", "bo=bo:paid", func(plans, _ table, filter narrow) table { return filter(plans) }},
+		{"operators that hold rows before it", "plans ann", "ann", "", func(plans, _ table, filter narrow) table {
+			return filter(plans.Throttle("slow", time.Minute).OnCommit())
+		}},
+		{"operators that hold rows after it", "plans ann", "ann", "", func(plans, _ table, filter narrow) table {
+			return filter(filter(plans).OnCommit().SkipUnchanged().Throttle("slow", time.Minute))
+		}},
+		{"join without the partner", "orders ann", "ann", "", func(plans, orders table, filter narrow) table {
+			return orders.Join(filter(plans), both)
+		}},
+		{"join of a table with itself", "plans ann", "ann", "", func(plans, _ table, filter narrow) table {
+			return filter(plans).Join(filter(plans), both)
+		}},
+		{"left join before it", "plans ann", "ann", "", func(plans, orders table, filter narrow) table {
+			return filter(orders.LeftJoin(plans, either))
+		}},
+		{"left table of a foreign-key join", "orders o1", "o1", "", func(plans, orders table, filter narrow) table {
+			return filter(orders).JoinForeign("fk", plans, refersTo, both)
+		}},
+		{"partner of a row that is filtered out", "plans ann", "o1", "", func(plans, orders table, filter narrow) table {
+			return filter(orders).LeftJoinForeign("fk", plans, refersTo, either)
+		}},
+		{"result of a foreign-key join", "plans ann", "o1", "", func(plans, orders table, filter narrow) table {
+			return filter(orders.JoinForeign("fk", plans, refersTo, both).Stored("joined"))
+		}},
+		{"aggregate, with Ordered", "plans ann", "trial", "", func(plans, _ table, filter narrow) table {
+			return filter(plans.GroupBy(func(k, v string) (string, string) { return strings.TrimPrefix(v, k+":"), v + "," }).
+				Reduce("members", many, both, func(all, v string) string { return strings.Replace(all, v, "", 1) }))
+		}},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			narrowed(t, strings.HasSuffix(x.name, "Ordered"), x.declare, func(w *world) {
+				if got := w.rowsOf(x.keys); !strings.Contains(got, "ann:trial") {
+					t.Fatalf("before the erasure, the output has %q", got)
+				}
+				w.run(0, "state erase --execute "+x.erase)
+				w.passTime(2)
+				if got := w.rowsOf(x.keys); got != x.want {
+					t.Errorf("the output has %q, want %q", got, x.want)
+				}
+			})
+		})
+	}
+}
+
+func TestOnlyAnErasureDeletesARowThatAFilterLeavesOut(t *testing.T) {
+	var events []string
+	narrowed(t, false, func(plans, _ table, filter narrow) table {
+		rows := filter(plans)
+		rows.Changes(func(k string, c topology.Change[string]) string {
+			if c.Old == nil && c.New == nil {
+				events = append(events, k)
+			}
+			return k
+		}).Peek(func(_, _ string) {})
+		return rows.OnCommit()
+	}, func(w *world) {
+		before := len(w.Read("out"))
+		w.send(2, "di=trial")
+		w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("di"), Timestamp: start})
+		w.run(0, "state set plans cy trial --execute")
+		w.run(0, "state erase plans ann --execute")
+		w.Wait(5 * time.Second)
+		var got []string
+		for _, r := range w.Read("out")[before:] {
+			got = append(got, fmt.Sprintf("%s=%s", r.Key, r.Value))
+		}
+		if fmt.Sprint(got) != "[ann=]" || len(events) > 0 {
+			t.Errorf("the output got %v, want only the delete of ann; Changes got no value for %v", got, events)
+		}
+	})
+}
