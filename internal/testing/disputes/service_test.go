@@ -202,6 +202,8 @@ func TestStrictServiceWithTimersGetsAVerdict(t *testing.T) {
 		w.send(prices, quiet, 1, -time.Minute)
 		w.send(prices, busy, 1, -time.Minute)
 		w.serve(metering(1), func() {
+			w.send(usage, busy, 300, 0)
+			w.send(usage, busy, 400, -time.Hour) // it is dropped, and so makes no window late
 			w.traffic()
 			w.send(prices, busy, 2, -time.Second)
 			w.send(usage, busy, 100, 0)

@@ -64,6 +64,9 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		if !t.upstream[d.node] {
 			continue
 		}
+		if d.kind == pastGrace && v.hasCountedAll(d.node) {
+			continue
+		}
 		tasks, isForAll := v.tasksOf(d)
 		if !isForAll && len(tasks) == 0 {
 			continue

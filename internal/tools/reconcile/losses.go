@@ -101,9 +101,7 @@ func (v *view) doubtAhead(at recompute.Position) {
 // doubtUncountedAhead is for a task whose totals may be incomplete. The only other trace of a drop
 // is that the recomputation has taken a later record than the application.
 func (v *view) doubtUncountedAhead(t taskFacts, committed []meta.Meta) {
-	// Long metadata leaves all remarks out.
-	hasRemarks := slices.ContainsFunc(committed, func(m meta.Meta) bool { return len(m.Writes)+len(m.Lost) > 0 })
-	isCounted := hasRemarks && hasTotals(committed)
+	isCounted := hasRemarks(committed) && hasTotals(committed)
 	if v.Env.MaxAhead <= 0 || isCounted || v.isAhead() {
 		return
 	}
@@ -168,12 +166,18 @@ func (v *view) mayHaveHadRows(t *target) bool {
 // keepsValues reports whether an early clock at a node cannot have changed the values of a target.
 // That holds for fixed windows that have dropped no record, if no other state follows them.
 func (v *view) keepsValues(n *graph.Node, t *target) bool {
-	d := v.StoreOf(n)
-	hasFixedWindows := d.IsLate != nil && d.Layout.Form == state.ByWindow && !d.Layout.IsByID && d.WindowEnds == nil
 	feedsState := t.upstream.has(func(m *graph.Node) bool {
 		return m != n && v.upstream(m)[n] && !isFinal(m) && (keepsState(m) || m.Order != graph.AnyOrder)
 	})
-	if !hasFixedWindows || feedsState || t.isAsked || !v.is(withLog) || v.isAhead() {
+	return !feedsState && !t.isAsked && v.hasDroppedNoLate(n)
+}
+
+// hasDroppedNoLate reports whether a node has fixed windows, and the totals of its tasks show that
+// no record has missed one in the application.
+func (v *view) hasDroppedNoLate(n *graph.Node) bool {
+	d := v.StoreOf(n)
+	hasFixedWindows := d.IsLate != nil && d.Layout.Form == state.ByWindow && !d.Layout.IsByID && d.WindowEnds == nil
+	if !hasFixedWindows || !v.is(withLog) || v.isAhead() {
 		return false
 	}
 	isCounted, committed := false, v.byTask(v.after)
@@ -189,4 +193,28 @@ func (v *view) keepsValues(n *graph.Node, t *target) bool {
 		}
 	}
 	return isCounted
+}
+
+// hasCountedAll reports whether all records of a node have reached their windows, both in the
+// application and in the recomputation. Then it does not matter which could have been late.
+func (v *view) hasCountedAll(n *graph.Node) bool {
+	committed := v.byTask(v.after)
+	mayHaveDropped := func(task taskLosses) bool {
+		if task.sub != v.Sub[n] {
+			return false
+		}
+		isUnknown := !hasRemarks(committed[task.id]) && hasTakenRecords(committed[task.id])
+		hasLate := task.totals.Lost[string(processor.Late)].Records > 0
+		return isUnknown || hasLate
+	}
+	return v.hasDroppedNoLate(n) && !slices.ContainsFunc(v.lost, mayHaveDropped)
+}
+
+// hasRemarks reports whether the offsets of a task have remarks. Long metadata leaves them all out.
+func hasRemarks(committed []meta.Meta) bool {
+	return slices.ContainsFunc(committed, func(m meta.Meta) bool { return len(m.Writes)+len(m.Lost) > 0 })
+}
+
+func hasTakenRecords(committed []meta.Meta) bool {
+	return slices.ContainsFunc(committed, func(m meta.Meta) bool { return m.PartitionTime >= 0 })
 }
