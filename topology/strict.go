@@ -58,7 +58,8 @@ import (
 //     "deleted" has one.
 //   - plan names the operator in a line that begins with "Order:". Punctuators are not covered
 //     either, nor is a window function that depends on order downstream of an operator that waits.
-//   - Records are processed twice under at-least-once, or a pause or a cut-over ends their wait.
+//   - Records are processed twice under at-least-once. Or a pause at offsets, as that of a
+//     cut-over, leaves a slow record behind.
 //   - An instance is killed before Prometheus has scraped its notice.
 func NewStrict(maxDelay time.Duration) *Builder {
 	b := New()

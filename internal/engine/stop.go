@@ -26,7 +26,12 @@ type Stop struct {
 	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of
 	// them has taken. The sorted topics can then drain without passing the frontier.
 	Levels bool
-	Clocks Goal
+	// KeepsWaits says that no record and no clock goes on before its wait for MaxIdle is over,
+	// although the task rests. The records that still wait stay in their topic.
+	KeepsWaits bool
+	// AwaitsAll says that the pause lasts until the waits for MaxIdle are over.
+	AwaitsAll bool
+	Clocks    Goal
 	// Flushes makes operators send the updates of tables that they hold back.
 	Flushes bool
 }
@@ -82,7 +87,8 @@ type halt struct {
 func (t *Task) StopAt(s Stop) (mustFetch bool, err error) {
 	rests, isFrozen := s.Stage >= Resting, s.Stage == Frozen
 	mustFetch, err = t.queues.SetHalt(input.Halt{Limits: s.Offsets, Stopped: s.Stopped, CutsLog: s.Cut != Complete,
-		CutsAnywhere: s.Cut == Anywhere, Levels: s.Levels, Rests: rests, IsFrozen: isFrozen})
+		CutsAnywhere: s.Cut == Anywhere, Levels: s.Levels, KeepsWaits: s.KeepsWaits, AwaitsAll: s.AwaitsAll,
+		Rests: rests, IsFrozen: isFrozen})
 	t.failOn(err)
 	if now := t.env.Wall(); !t.halt.Rests {
 		t.halt.restSince = now

@@ -19,6 +19,8 @@ type Halt struct {
 	// CutsAnywhere is set if these Limits need not be the ends of one moment.
 	CutsAnywhere bool
 	Levels       bool
+	KeepsWaits   bool
+	AwaitsAll    bool
 	Rests        bool
 	IsFrozen     bool
 }

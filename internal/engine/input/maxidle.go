@@ -22,7 +22,8 @@ import (
 // Without Ordered, the wait belongs to the empty queue: see queue.idleSince.
 
 // MostWaitAtRest is how long a record waits for sources upstream in a pause, in ms. A pause must
-// drain the repartition topics within seconds, even if MaxIdle is an hour.
+// drain the repartition topics within seconds, even if MaxIdle is an hour. Halt.KeepsWaits
+// lifts this limit.
 const MostWaitAtRest = 3000
 
 // releasesAtRest is for how many ms of a pause longer waits for a task's own sources still end. The
@@ -155,7 +156,7 @@ func (qs *Queues) endOfWait(began int64) int64 {
 	end := span.Add(began, qs.config.MaxIdle)
 	// Records would fall due one by one for all of MaxIdle, and the pause would not hold until then.
 	outlastsPause := qs.halt.isStrict && end > span.Add(qs.waits.pausedAt, releasesAtRest)
-	if outlastsPause && qs.config.MaxIdle > MostWaitAtRest {
+	if outlastsPause && qs.config.MaxIdle > MostWaitAtRest && !qs.halt.AwaitsAll {
 		return never
 	}
 	return end
@@ -163,7 +164,7 @@ func (qs *Queues) endOfWait(began int64) int64 {
 
 // endOfWaitUpstream returns the end of a wait for the sources upstream of sorted topics.
 func (qs *Queues) endOfWaitUpstream(began int64) int64 {
-	if qs.halt.Rests && !qs.halt.CutsLog {
+	if qs.halt.Rests && !qs.halt.CutsLog && !qs.halt.KeepsWaits {
 		return min(qs.endOfWait(began), began+MostWaitAtRest)
 	}
 	return qs.endOfWait(began)
@@ -210,7 +211,7 @@ func (qs *Queues) ChosenStamp(input int) order.Stamp {
 // is the newest time of the others, plus the time for which they have been idle. It replaces the
 // wall clock if it is later, so that a clock which is ahead holds no result back for long.
 func (qs *Queues) MostLent(asked, reached int64) int64 {
-	sendsAllDue := qs.halt.Rests && !qs.halt.Levels
+	sendsAllDue := qs.halt.Rests && !qs.halt.Levels && !qs.halt.KeepsWaits
 	if !qs.waits.areUsed || sendsAllDue {
 		return never
 	}

@@ -25,6 +25,14 @@ func (o *Order) backfillsBy(next *Order) []int64 {
 	return ended
 }
 
+// AwaitAll lets a pause that holds drain again, until the records that wait for MaxIdle are
+// processed. The sources stay stopped.
+func (l *Lease) AwaitAll(ctx context.Context) error {
+	r := l.pause.Load().Request
+	r.AwaitsAll = true
+	return l.Move(ctx, r)
+}
+
 // Reconfirm has all tasks acknowledge the pause of a backfill again, and checks that none has
 // committed since it first held. From now on, Check does not wait for stable offsets.
 func (l *Lease) Reconfirm(ctx context.Context) error {

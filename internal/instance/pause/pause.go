@@ -70,6 +70,9 @@ type Request struct {
 	End       *End `json:",omitzero"` // set if the input ends at the offsets
 	// Backfill is the stamp of a backfill that may replace stores during the pause: see backfill.go.
 	Backfill int64 `json:",omitzero"`
+	// AwaitsAll keeps a pause without offsets draining while records wait for MaxIdle. 0.6.0
+	// ignores it, and leaves them in their topics.
+	AwaitsAll bool `json:",omitzero"`
 	// Within, unless it is 0, is how long a lease without offsets may take to hold.
 	Within time.Duration `json:"-"`
 
@@ -231,6 +234,11 @@ func (o *Order) Cut() engine.Cut {
 // Compares reports whether a verb of a dual run is waiting to compare what two versions hold.
 func (o *Order) Compares() bool {
 	return slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Holder == Cutover && p.At != nil })
+}
+
+// AwaitsAll reports whether the tasks drain for a request with AwaitsAll.
+func (o *Order) AwaitsAll() bool {
+	return o.Stage == Draining && slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.AwaitsAll })
 }
 
 // Limit returns the first offset of an input that is not processed, or engine.NoLimit.

@@ -27,6 +27,7 @@ type pausing struct {
 	order      *pause.Order // nil before the first
 	stage      pause.Stage
 	since      time.Time // when the order came
+	tookRecord time.Time // when a resting task last did
 	stopsLoops bool
 	isUnheard  bool            // see engine.Stop
 	ownRound   *progress.Round // see Worker.SetRound
@@ -91,7 +92,11 @@ func (w *Worker) haltTasks() {
 // followOrder reports whether the inputs must be fetched again.
 func (t *Task) followOrder() (mustFetch bool) {
 	stop := t.orderedStop()
-	t.acked = acknowledged{limits: stop.Offsets, moved: time.Now()}
+	moved := t.acked.moved // the end of loopFor gives a blocked task no more time
+	if moved.Before(t.Worker().pausing.since) {
+		moved = time.Now()
+	}
+	t.acked = acknowledged{limits: stop.Offsets, processed: t.Processed(), moved: moved}
 	mustFetch, _ = t.StopAt(stop) // askSurveys reports the error
 	return mustFetch
 }
@@ -100,8 +105,11 @@ func (t *Task) followOrder() (mustFetch bool) {
 func (t *Task) orderedStop() engine.Stop {
 	w := t.Worker()
 	p := &w.pausing
-	s := engine.Stop{Cut: p.order.Cut(), Levels: p.stage == pause.Draining && !p.stopsLoops,
-		IsUnheard: p.isUnheard, Clocks: engine.Goal{Round: t.round()}}
+	s := engine.Stop{Cut: p.order.Cut(), AwaitsAll: p.order.AwaitsAll(), IsUnheard: p.isUnheard,
+		Clocks: engine.Goal{Round: t.round()}}
+	// A slow row may come at any time of a wait. The records behind it cannot go on without it.
+	s.Levels = p.stage == pause.Draining && (!p.stopsLoops || s.AwaitsAll)
+	s.KeepsWaits = p.stage != pause.None && t.Env().Plan.IsStrict()
 	switch {
 	case w.isFrozen():
 		s.Stage = engine.Frozen
@@ -128,10 +136,10 @@ func (w *Worker) acknowledge() {
 		return
 	}
 	if w.isResting() {
-		if slices.ContainsFunc(w.tasks, (*Task).isBusy) || w.hasWork() && !w.commit() {
+		if w.hasBusyTask() || w.hasWork() && !w.commit() {
 			return
 		}
-		if w.hasWork() || slices.ContainsFunc(w.tasks, (*Task).isBusy) { // the commit has failed, or has left steps
+		if w.hasWork() || w.hasBusyTask() { // the commit has failed, or has left steps
 			return
 		}
 	}
@@ -149,29 +157,56 @@ func (w *Worker) acknowledge() {
 	}
 }
 
-// isBusy reports whether a resting task can go on.
-func (t *Task) isBusy() bool {
-	w, a := t.Worker(), &t.acked
+// hasBusyTask reports whether a resting task can go on. It looks at all of them each time. The
+// patience with each would begin only after that with the one before it otherwise.
+func (w *Worker) hasBusyTask() bool {
 	now := w.clock.uptime()
-	wait := t.waitsFor(now)
-	reason := wait.Reason
+	for _, t := range w.tasks {
+		t.noteMove(t.waitsFor(now), now)
+	}
+	return slices.ContainsFunc(w.tasks, (*Task).isBusy)
+}
+
+// noteMove begins the patience with a resting task anew, unless it is blocked.
+func (t *Task) noteMove(wait engine.Wait, now int64) {
+	p, a := &t.Worker().pausing, &t.acked
+	hasTaken := wait.Reason != engine.Outage && t.Processed() != a.processed
+	if hasTaken {
+		p.tookRecord = time.Now()
+	}
 	// Giving up on a short MaxIdle would leave its records in the repartition topics.
-	isForMaxIdle := reason == engine.MaxIdle || reason == engine.Frontier
-	endsSoon := isForMaxIdle && t.Inputs().TouchesSorted() && wait.Until <= now+input.MostWaitAtRest
-	if reason == engine.Paused || endsSoon || reason != engine.Outage && t.Processed() != a.processed {
+	isForMaxIdle := wait.Reason == engine.MaxIdle || wait.Reason == engine.Frontier
+	endsInTime := wait.Until <= now+input.MostWaitAtRest || p.order.AwaitsAll() && wait.Until != engine.Never
+	isAwaited := isForMaxIdle && endsInTime && t.Inputs().TouchesSorted()
+	if hasTaken || isAwaited || wait.Reason == engine.Paused {
 		a.processed, a.moved = t.Processed(), time.Now()
 	}
+}
+
+// isBusy reports whether a resting task can go on.
+func (t *Task) isBusy() bool {
+	w := t.Worker()
+	p, reason := &w.pausing, t.waitsFor(w.clock.uptime()).Reason
 	if w.isInRound() { // a batch job needs all results, however long calls or an outage take
 		return reason != engine.Paused || t.waitsForSerde()
 	}
+	stillFor := time.Since(t.acked.moved)
 	switch reason {
 	case engine.Paused:
 		return false
 	case engine.NoReason, engine.DueFirst:
 		return true
+	case engine.Outage:
+		return stillFor < blockedAfter
+	case engine.Calls:
+		return stillFor < blockedAfter || p.order.WantsResults && time.Since(p.since) < callsFor
+	case engine.Frontier: // the task upstream may be this worker's, and have yet to commit
+		stillFor = min(stillFor, time.Since(p.tookRecord))
 	}
-	return time.Since(a.moved) < blockedAfter ||
-		reason == engine.Calls && w.pausing.order.WantsResults && time.Since(w.pausing.since) < callsFor
+	if p.order.AwaitsAll() { // an earlier record may have its wait upstream
+		return stillFor < blockedAfter+max(w.env.MaxIdle, 0)
+	}
+	return stillFor < blockedAfter
 }
 
 // settles reports whether a pause waits until a survey moves no clock of the task. One without

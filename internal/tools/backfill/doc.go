@@ -6,8 +6,9 @@
 //     lacks history (history.go). Windows that lack history are left as they are (keeping.go).
 //  2. The recomputation follows the committed offsets until it is close. Its rows and results go
 //     to disk, and so do those of the application (ledger.go).
-//  3. A leased pause drains the application, and a savepoint keeps the old rows. The recomputation
-//     advances to the paused offsets and clocks, and repeats erasures (erased.go).
+//  3. A leased pause drains the application, also of records that wait for MaxIdle (waits.go). A
+//     savepoint keeps the old rows. The recomputation advances to the paused offsets and clocks,
+//     and repeats erasures (erased.go).
 //  4. A transaction takes the group's offsets: the same positions, with new clocks (offsets.go).
 //     Brokers accept those from a producer that is no member, but only in a transaction.
 //  5. All tasks acknowledge the pause again, and no offset may have changed since step 3.

@@ -43,6 +43,8 @@ type execution struct {
 	stamp    int64
 	lease    *pause.Lease
 	pausedAt time.Time
+	// hasAwaited is set if the pause was prolonged for records that wait for MaxIdle.
+	hasAwaited bool
 }
 
 // Execute replaces the stores. After an error, all of them are replaced or none is, and the
@@ -118,10 +120,14 @@ func (x *execution) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	waiting, err := x.firstWaitingPlace(ctx, at)
+	if err != nil {
+		return err
+	}
 	// A partition with a backlog must not count as read to its end. It would not hold the watermark
 	// back, so a new operator would close the windows that the backlog belongs to.
 	x.run.Extend(span.Ends)
-	err = together(func() error { return x.run.Approach(at, x.catalog) },
+	err = together(func() error { return x.run.ApproachBefore(at, waiting, x.catalog) },
 		func() error { return x.ledger.follow(ctx, cluster.Stable) })
 	return cmp.Or(err, x.judgeHistory(at))
 }
@@ -191,10 +197,16 @@ func (x *execution) pauseAndSave(ctx context.Context) error {
 
 func (x *execution) pause(ctx context.Context) (err error) {
 	x.o.Note("Pausing %s.", x.c.Application)
-	x.pausedAt = time.Now()
+	x.pausedAt, x.hasAwaited = time.Now(), false
 	x.stamp = x.pausedAt.UnixMilli()
 	x.lease, err = x.pauses.Take(ctx, pause.Request{Holder: holder, Backfill: x.stamp, Within: x.o.MaxPause,
 		Reason: "it replaces " + strings.Join(x.o.Stores, ", ")})
+	if err == nil {
+		err = x.awaitRecords(ctx)
+	}
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return cmp.Or(x.refuseShortPause(ctx), err)
+	}
 	if errors.Is(err, pause.ErrEnded) {
 		return passing{err}
 	}
@@ -213,9 +225,19 @@ func (x *execution) replaceInTime(ctx context.Context) error {
 	})
 	err := x.replace(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("the pause has taken longer than --max-pause %v; raise it: %v", x.o.MaxPause, err)
+		next := "raise it"
+		if x.hasAwaited {
+			next = fmt.Sprintf("records have waited for MaxIdle, so give --max-pause %v", x.o.longerPause())
+		}
+		return fmt.Errorf("the pause has taken longer than --max-pause %v; %s: %v", x.o.MaxPause, next, err)
 	}
 	return err
+}
+
+func (x *execution) pausedPosition() (recompute.Position, error) {
+	return x.job.PositionAt(func(topic string, n int32) meta.Committed {
+		return x.lease.Offsets.At(topic, n).Committed
+	})
 }
 
 // replace does all that needs the pause.
@@ -223,9 +245,7 @@ func (x *execution) replace(ctx context.Context) error {
 	if err := x.checkPositions(ctx); err != nil {
 		return err
 	}
-	at, err := x.job.PositionAt(func(topic string, n int32) meta.Committed {
-		return x.lease.Offsets.At(topic, n).Committed
-	})
+	at, err := x.pausedPosition()
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ type Options struct {
 	Save        string
 	MinFreeDisk int64
 	MaxPause    time.Duration
+	MaxIdle     time.Duration // of the instances; the recomputation has none
 	// Note gets a sentence for each step.
 	Note func(format string, args ...any)
 }
@@ -212,7 +213,7 @@ func (p *Plan) position(ctx context.Context) (recompute.Position, recompute.Span
 	if err != nil {
 		return nil, recompute.Span{}, err
 	}
-	span, err := p.job.Span(at, p.job.Graph.IsOrdered) // see recompute.Run.Approach
+	span, err := p.job.Span(at, p.job.Graph.IsOrdered) // see recompute.Run.approach
 	return at, span, err
 }
 

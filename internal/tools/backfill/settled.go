@@ -46,15 +46,20 @@ func (x *execution) checkTasks() error {
 	return nil
 }
 
-// checkDrained refuses records in flight, which the recomputation has counted already.
-func (x *execution) checkDrained(ctx context.Context, at recompute.Position) error {
+// rangesUpstream returns the partitions whose records reach a replaced store.
+func (x *execution) rangesUpstream(ctx context.Context) ([]changelog.Range, error) {
 	var topics []string
 	for topic, in := range x.job.Inputs {
 		if slices.Contains(x.scope.upstream, in.Node) {
 			topics = append(topics, topic)
 		}
 	}
-	ranges, err := x.c.Ranges(ctx, cluster.Written, topics...)
+	return x.c.Ranges(ctx, cluster.Written, topics...)
+}
+
+// checkDrained refuses records in flight, which the recomputation has counted already.
+func (x *execution) checkDrained(ctx context.Context, at recompute.Position) error {
+	ranges, err := x.rangesUpstream(ctx)
 	for i := 0; i < len(ranges) && err == nil; i++ {
 		r := ranges[i]
 		c, isKnown := at[local.Partition{Topic: r.Topic, Number: r.Partition}]

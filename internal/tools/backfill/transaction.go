@@ -47,7 +47,8 @@ func openTransaction(ctx context.Context, c *admin.Client, o Options) (_ *transa
 	// With these versions, the client and the requests below speak transaction.version 1, which all
 	// brokers accept.
 	t.client, err = kgo.NewClient(append(t.batches.Options(c.Options("backfill")), kgo.MaxVersions(kversion.V3_7_0()),
-		kgo.TransactionalID(t.id), kgo.TransactionTimeout(o.MaxPause), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.TransactionalID(t.id), kgo.TransactionTimeout(o.transactionTimeout()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MaxBufferedRecords(50_000), kgo.MaxBufferedBytes(int(max(o.Memory/16, 16<<20))))...)
 	if err != nil {
 		return nil, err

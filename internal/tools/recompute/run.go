@@ -69,16 +69,21 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 	return err
 }
 
-// Approach advances to a position from which the run will continue. Ordered tasks commit at
-// different places, so a record beyond these offsets may be earlier than some before them. The run
-// then stops before the earliest such record of its span.
-func (r *Run) Approach(at Position, catalog *text.Catalog) error {
-	return r.ApproachWithin(at, nil, catalog)
-}
-
-// ApproachWithin is Approach, and takes no clock past those of a later position: one from after the
+// ApproachWithin is approach, and takes no clock past those of a later position: one from after the
 // records that were in repartition topics have been processed. passed may be nil.
 func (r *Run) ApproachWithin(at, passed Position, catalog *text.Catalog) error {
+	return r.approach(at, passed, engine.Never, catalog)
+}
+
+// ApproachBefore is approach, and also stops an Ordered run before the places of some time.
+func (r *Run) ApproachBefore(at Position, before int64, catalog *text.Catalog) error {
+	return r.approach(at, nil, before, catalog)
+}
+
+// approach advances to a position from which the run will continue. Ordered tasks commit at
+// different places, so a record beyond these offsets may be earlier than some before them. The run
+// then stops before the earliest such record of its span.
+func (r *Run) approach(at, passed Position, before int64, catalog *text.Catalog) error {
 	j := r.job
 	goal := j.Goal(at)
 	goal.Passed = j.Goal(passed).Clocks
@@ -96,7 +101,7 @@ func (r *Run) ApproachWithin(at, passed Position, catalog *text.Catalog) error {
 	if err != nil {
 		return UnlessDeleted(err)
 	}
-	goal.Before = &first
+	goal.Before = new(min(first, before))
 	return r.Advance(goal)
 }
 

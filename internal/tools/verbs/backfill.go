@@ -76,6 +76,7 @@ func (v *backfillVerb) backfill(ctx context.Context) error {
 	return v.withAdmin(ctx, func(t *Target, c *admin.Client) error {
 		o := v.o
 		o.Memory, o.Env, o.SharedOutputs, o.MinFreeDisk = t.Fit.Command(), replayEnv(t), t.SharedOutputs, t.MinFreeDisk
+		o.MaxIdle = t.MaxIdle
 		defer v.limitMemory(o.Memory)()
 		err := c.LimitFetches(o.Memory)
 		if err != nil {
