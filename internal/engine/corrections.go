@@ -1,11 +1,15 @@
 package engine
 
-import "github.com/kolkstreams/kolk/internal/state"
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
+)
 
 // corrections lets a correction reach the groups of closed windows.
 type corrections struct {
 	isActive bool
 	members  map[string]func(row state.Found, key []byte) // by store
+	risks    map[*graph.Node]graph.ErasureRisks           // filled by the first erasure that needs them
 }
 
 // IsCorrecting reports whether the present update follows from a correction, and not from a record.
@@ -13,6 +17,23 @@ func (t *Context) IsCorrecting() bool { return t.corrections.isActive }
 
 // SetCorrecting is for an operator that gets a correction through a repartition topic.
 func (t *Context) SetCorrecting(is bool) { t.corrections.isActive = is }
+
+// ErasesUnsent reports whether an erasure makes a node delete a row that it seems never to have
+// sent. keepsRow is set if the node's input still has a row, as an aggregate of the erased key may.
+func (t *Context) ErasesUnsent(n *graph.Node, keepsRow bool) bool {
+	c := &t.corrections
+	risks, isKnown := c.risks[n]
+	if !isKnown {
+		if c.risks == nil {
+			c.risks = make(map[*graph.Node]graph.ErasureRisks)
+		}
+		risks = t.env.Plan.Graph().ErasureRisksOf(n)
+		c.risks[n] = risks
+	}
+	// Another branch may just have written that row, and the delete would remove it.
+	mayHitRightRow := keepsRow && risks.SharesOutput
+	return !mayHitRightRow && !risks.CountsJoins
+}
 
 // erasureHeader carries Rec.IsErasure through a repartition topic or a store. It is the first
 // header, so that other records cost no search.

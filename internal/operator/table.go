@@ -165,7 +165,7 @@ func deriveRows[K comparable, V, V2 any](
 			}
 		}
 		isDelete := !out.HasNew
-		erases := isDelete && r.IsErasure
+		erases := isDelete && r.IsErasure && t.ErasesUnsent(n, c.HasNew)
 		mayBeSkipped := isDelete && to.Old && !to.AllDeletes && !erases
 		if skipAbsent && mayBeSkipped && to.Rows != nil {
 			if _, _, had := to.Rows.Lookup(k); !had {

@@ -125,7 +125,8 @@ func joinUpdates[K comparable, V, V2, R any](
 		// earlier build has found a partner, which counts only for an erasure.
 		standsAlone := keep && (c.HasOld || c.HasNew)
 		mayHaveLostPartner := (side.SendsDeletes || !done) && !c.HasNew
-		if !ok && !standsAlone && !mayHaveLostPartner && !r.IsErasure {
+		erases := r.IsErasure && t.ErasesUnsent(n, c.HasNew)
+		if !ok && !standsAlone && !mayHaveLostPartner && !erases {
 			return
 		}
 		if walker != nil {
@@ -168,7 +169,8 @@ func StoreRows[K comparable, V any](
 		t.SetNode(n)
 		var done bool
 		c.Old, c.HasOld, done = update(k, c.New, c.HasNew, r.Time)
-		if erases := r.IsErasure && !c.HasNew; !done && !erases {
+		erases := r.IsErasure && !c.HasNew
+		if !done && !erases {
 			t.Drop(expired, r)
 			return
 		}

@@ -134,6 +134,44 @@ func TestErasureReachesTheOutputOfANarrowedFilter(t *testing.T) {
 	}
 }
 
+// Both branches get the update of the group. The one that leaves it out must not delete it.
+func TestErasureKeepsTheRowThatAnotherBranchHasSent(t *testing.T) {
+	inWorld(t, 1, func(b *topology.Builder) {
+		totals := b.Table("customers", in, many).GroupBy(func(_, country string) (string, string) { return country, "" }).
+			Count("totals", many)
+		for _, region := range []string{"de", "us"} {
+			totals.Filter(func(country string, _ int64) bool { return country == region }).
+				MapValues(func(n int64) string { return fmt.Sprint(n) }).OnCommit().To(out)
+		}
+	}, func(w *world) {
+		w.send(0, "ann=de bo=de cy=us di=us")
+		w.run(0, "state erase --execute customers ann")
+		w.run(0, "state erase --execute customers cy")
+		w.Wait(5 * time.Second)
+		if got := w.rowsOf("de us"); got != "de=1 us=1" {
+			t.Errorf("the output has %q, want de=1 us=1", got)
+		}
+	})
+}
+
+func TestErasureOfARowThatWasNeverJoinedSendsNoEvent(t *testing.T) {
+	inWorld(t, 1, func(b *topology.Builder) {
+		plans := b.Table("plans", in, many)
+		plans.Store()
+		paid := plans.Filter(func(_, v string) bool { return v == "paid" })
+		b.Table("orders", other, many).LeftJoin(paid, either).Stream().To(out)
+	}, func(w *world) {
+		w.SendAtOnce(&kgo.Record{Topic: "other", Key: []byte("ann"), Value: []byte("tea"), Timestamp: start})
+		w.send(0, "ann=trial")
+		before := len(w.Read("out"))
+		w.run(0, "state erase --execute plans ann")
+		w.Wait(5 * time.Second)
+		if after := len(w.Read("out")); before == 0 || after != before {
+			t.Errorf("the output had %d events, and has %d after the erasure", before, after)
+		}
+	})
+}
+
 func TestOnlyAnErasureDeletesARowThatAFilterLeavesOut(t *testing.T) {
 	var events []string
 	narrowed(t, false, func(plans, _ table, filter narrow) table {
