@@ -32,7 +32,8 @@ type Situation struct {
 	IsAtLeastOnce bool
 	// MayHaveSideEffects is set if the service is known to lack cli.Service.NoSideEffects.
 	MayHaveSideEffects bool
-	// IsCorrected reports whether `state erase` or `state set` has changed a store. It may be nil.
+	// IsCorrected reports whether `state erase` or `state set` has changed a store. It is nil
+	// in an instance, whose start does not read the journal.
 	IsCorrected func(store string) bool
 }
 
@@ -51,14 +52,14 @@ func For(g *graph.Graph, s Situation, stores ...string) string {
 	flags, explanation := s.historyFlags(scope.Flow, upstream)
 	step := fmt.Sprintf("once all instances run this build, run `backfill %s%s`%s (docs/backfill.md)",
 		strings.Join(stores, " "), flags, explanation)
-	if s.IsAtLeastOnce {
-		step += "; it needs exactly-once"
-	}
 	// Only a run of the processor shows on which clocks it sets timers.
 	if i := slices.IndexFunc(upstream, isProcessor); i >= 0 {
 		step += fmt.Sprintf("; it refuses if processor %q has wall-clock timers", upstream[i].Label())
+		if s.IsCorrected == nil {
+			step += ", and needs --start after an erasure there"
+		}
 	}
-	return step + s.sideEffects()
+	return step + s.Conditions()
 }
 
 // historyFlags returns the flags that a backfill needs for the history of some nodes, and the words
@@ -70,13 +71,16 @@ func (s Situation) historyFlags(f *graph.Flow, upstream []*graph.Node) (flags, e
 		return in != nil && !in.IsInternal() && slices.Contains(s.Cut, in.Name)
 	}
 	readsGlobalTable := func(n *graph.Node) bool { return len(n.Globals) > 0 }
+	isCut := slices.ContainsFunc(upstream, readsCutTopic)
 	switch {
 	case slices.ContainsFunc(upstream, s.hasCorrectedState):
 		return start + allow, " with a savepoint from after the last erasure, correction or restore"
 	case s.IsRestored: // if it has added partitions, no flag accepts the input from before it
 		return start + allow, " with a savepoint from after the last restore"
-	case slices.ContainsFunc(upstream, readsCutTopic), slices.ContainsFunc(upstream, readsGlobalTable):
-		return allow, ", whose dry run says which history is missing"
+	case isCut && slices.ContainsFunc(upstream, isProcessor): // with empty state, it gives other results
+		return start + allow, " with the oldest savepoint whose input is still there"
+	case isCut, slices.ContainsFunc(upstream, readsGlobalTable):
+		return allow, ", at the cost of the missing history in all stores that its dry run lists"
 	case !s.KnowsInputs:
 		return "", ", with --start and an earlier savepoint if retention has removed input"
 	}
@@ -99,15 +103,23 @@ func CanBackfill(g *graph.Graph, s Situation, store string) bool {
 
 // Rebuild returns the next step for state that a backfill cannot repair.
 func (s Situation) Rebuild() string {
-	if !s.hasAllInput() {
+	if !s.KnowsInputs || s.LacksInput() {
 		return Restore
 	}
 	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.sideEffects()
 }
 
-// hasAllInput reports whether the inputs are known to give all state again. After a restore, the
-// state may have more than they do.
-func (s Situation) hasAllInput() bool { return s.KnowsInputs && len(s.Cut) == 0 && !s.IsRestored }
+// LacksInput reports whether it is known that the inputs may not give all state again. After a
+// restore, the state may have more than they do.
+func (s Situation) LacksInput() bool { return len(s.Cut) > 0 || s.IsRestored }
+
+// Conditions returns the settings that a backfill needs first, as the end of a step.
+func (s Situation) Conditions() string {
+	if s.IsAtLeastOnce {
+		return "; switch to exactly-once first" + s.sideEffects()
+	}
+	return s.sideEffects()
+}
 
 func (s Situation) sideEffects() string {
 	if !s.MayHaveSideEffects {

@@ -74,7 +74,7 @@ func (f *finding) err(allow bool, situation func() repair.Situation) error {
 
 func (f *finding) placementError(kind error, subject string, s repair.Situation) error {
 	step := "rebuild the state beside the running version, with `dualrun start LABEL --from earliest`"
-	if len(s.Cut) > 0 { // the dual run would be refused
+	if s.LacksInput() {
 		step = Reset
 	}
 	return &Refusal{Err: kind, Subject: subject,

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -71,4 +72,18 @@ func Journal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
 		}
 	}
 	return all, nil
+}
+
+// Corrected returns repair.Situation.IsCorrected. It reads the journal once, and only if it is
+// called. That serves only advice, so a journal that cannot be read soon counts as empty.
+func Corrected(ctx context.Context, c *cluster.Cluster) func(store string) bool {
+	journal := sync.OnceValue(func() []Entry {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		entries, _ := Journal(ctx, c)
+		return entries
+	})
+	return func(store string) bool {
+		return slices.ContainsFunc(journal(), func(e Entry) bool { return e.Store == store && !e.FoundNothing() })
+	}
 }

@@ -56,7 +56,8 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 		want string
 	}{
 		{"after a processor", afterProcessor, nothing, "backfill s"},
-		{"after a processor, cut", afterProcessor, cut, "backfill s" + accepting},
+		{"after a processor, cut", afterProcessor, cut, "backfill s --start SAVEPOINT" + accepting},
+		{"total, cut", added(operators["count"]), cut, "backfill s" + accepting},
 		{"after a processor, erased", afterProcessor, func(w *world) {
 			w.sendAt("c1", 1)
 			w.exits(0, erase+"held c1")

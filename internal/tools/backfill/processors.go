@@ -55,22 +55,26 @@ func (p *Plan) checkWallTimers(ctx context.Context, run *recompute.Run) error {
 // checkProcessorCorrections refuses if a command has changed the state of a processor since the
 // start. The recomputation would send results for the erased or replaced rows, also after that.
 func (p *Plan) checkProcessorCorrections() error {
-	for _, s := range p.scope.stores {
-		c := p.correctionOf(s)
-		if s.isOfProcessor && c != nil && !p.o.AllowsErasedHistory {
-			return savepoint.Refuse("a key of store %q was erased or set at %s, which the recomputation of processor %q "+
-				"cannot repeat; give --start a savepoint from after that, or accept it with --allow-erased-history",
-				s.Name, c.Time.UTC().Format(time.RFC3339), s.nodes[0].Label())
+	if p.o.AllowsErasedHistory {
+		return nil
+	}
+	for _, n := range p.scope.processors() {
+		for _, store := range n.Stores {
+			if c := p.correctionOf(store); c != nil {
+				return savepoint.Refuse("a key of store %q was erased or set at %s, which the recomputation of processor "+
+					"%q cannot repeat; give --start a savepoint from after that, or accept it with --allow-erased-history",
+					store, c.Time.UTC().Format(time.RFC3339), n.Label())
+			}
 		}
 	}
 	return nil
 }
 
 // correctionOf returns the last correction since the start that has changed a store, or nil.
-func (p *Plan) correctionOf(s *store) (last *Correction) {
+func (p *Plan) correctionOf(store string) (last *Correction) {
 	for _, c := range p.Corrections {
 		isLater := last == nil || c.Time.After(last.Time)
-		if c.Store == s.Name && !c.FoundNothing() && isLater {
+		if c.Store == store && !c.FoundNothing() && isLater {
 			last = c
 		}
 	}
@@ -117,7 +121,7 @@ func clockOf(processor *graph.Node, offsets []meta.Meta) int64 {
 func (x *execution) checkProcessorStores(ctx context.Context, h horizons, at recompute.Position) error {
 	// The other stores are known to differ, and a flag has accepted the reason.
 	compared := filter(x.scope.stores, func(s *store) bool {
-		return s.isOfProcessor && len(x.reach.Of(s.nodes...)) == 0 && x.correctionOf(s) == nil
+		return s.isOfProcessor && len(x.reach.Of(s.nodes...)) == 0 && x.correctionOf(s.Name) == nil
 	})
 	if len(compared) == 0 {
 		return nil

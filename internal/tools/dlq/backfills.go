@@ -141,7 +141,8 @@ func (f *forecast) writesTable(n *graph.Node) bool {
 func (f *forecast) canBackfill(n *graph.Node) bool {
 	can, isKnown := f.backfillable[n]
 	if !isKnown {
-		can = f.writesTable(n) && repair.CanBackfill(f.c.Resolved(), f.c.Repairs, n.WrittenStore)
+		can = f.writesTable(n) && !f.situation.IsAtLeastOnce &&
+			repair.CanBackfill(f.c.Resolved(), f.situation, n.WrittenStore)
 		f.backfillable[n] = can
 	}
 	return can

@@ -14,7 +14,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -32,6 +34,7 @@ type forecast struct {
 	lock         string // see meta.Meta.Lock
 	backfills    *backfills
 	backfillable map[*graph.Node]bool // see canBackfill
+	situation    repair.Situation
 	// inputTimes has the latest event time that was read, by topic.
 	inputTimes map[string]int64
 	// These ask the brokers when a letter first needs them.
@@ -52,6 +55,8 @@ type input struct {
 func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*forecast, error) {
 	f := &forecast{c: c, catalog: catalog, inputs: map[string]input{}, times: map[uint32]map[int32]int64{},
 		routes: map[routeKey]*route{}, inputTimes: map[string]int64{}, backfillable: map[*graph.Node]bool{}}
+	f.situation = c.Repairs
+	f.situation.IsCorrected = correction.Corrected(ctx, c.Cluster)
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
 	f.moved = sync.OnceValues(f.whyMoved)

@@ -22,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -95,7 +96,7 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 		return nil, err
 	}
 	defer p.c.Close()
-	p.c.Repairs.IsCorrected = p.correctedStores(ctx)
+	p.c.Repairs.IsCorrected = correction.Corrected(ctx, p.c.Cluster)
 	if err := p.checkStart(ctx, allowMoved); err != nil {
 		return nil, err
 	}

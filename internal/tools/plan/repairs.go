@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/repair"
-	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
@@ -73,18 +71,6 @@ func describeBackfills(g *graph.Graph) (line string) {
 			"of a savepoint with --replace can."
 	}
 	return line
-}
-
-// correctedStores returns repair.Situation.IsCorrected. It reads the journal only if it is called.
-// No start depends on that, so a journal that cannot be read counts as empty.
-func (p *planner) correctedStores(ctx context.Context) func(store string) bool {
-	journal := sync.OnceValue(func() []correction.Entry {
-		entries, _ := correction.Journal(ctx, p.c.Cluster)
-		return entries
-	})
-	return func(store string) bool {
-		return slices.ContainsFunc(journal(), func(e correction.Entry) bool { return e.Store == store && !e.FoundNothing() })
-	}
 }
 
 func daysText(ms int64) string {

@@ -185,8 +185,8 @@ func (x *erasures) refuse(e *erasure, format string, args ...any) error {
 		return savepoint.Refuse("%s, after the savepoint, and %s; restore a savepoint from after the erasure", e, why)
 	}
 	return savepoint.Refuse("%s, after the savepoint, and %s; start the instances, and repair the wrong stores with "+
-		"`backfill STORE --start %s`, which repeats the erasure, and can replace %s", e, why, s.Dir,
-		strings.Join(stores, ", "))
+		"`backfill STORE --start %s`, which repeats the erasure, and can replace %s%s", e, why, s.Dir,
+		strings.Join(stores, ", "), x.plan.Client.Repairs.Conditions())
 }
 
 // backfillable returns the stores that a backfill from the savepoint can replace.
