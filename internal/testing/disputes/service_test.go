@@ -216,3 +216,31 @@ func TestStrictServiceWithTimersGetsAVerdict(t *testing.T) {
 		}
 	})
 }
+
+// Without Ordered, the other orders of the partitions would not recognize the wrong date.
+func TestRecordWithAWrongDateIsNoExcuse(t *testing.T) {
+	inTwoPartitions(t, func(w *world) {
+		began := time.Now()
+		timed := usage.TimedBy(func(_ string, n int64) time.Time { return began.Add(time.Duration(n) * time.Second) })
+		summing := func(factor int64) job {
+			return func(b *topology.Builder) {
+				b.Stream(timed).InOrder("sorted", time.Second).
+					Map(func(_ string, n int64) (string, int64) { return "site", n * factor }).
+					GroupByKey().Windowed(hour).Reduce("energy", add)
+			}
+		}
+		send := func(key string, ahead int64) { w.send(usage, key, int64(time.Since(began).Seconds())+ahead, 0) }
+		w.maxDelay, w.closeIdle = 2*time.Second, 10*time.Second
+		w.serve(summing(1), func() {
+			send(quiet, 0)
+			for _, ahead := range []int64{0, 70, 0, 0, 0} {
+				send(busy, ahead)
+				w.Wait(time.Second)
+			}
+			w.Wait(80 * time.Second)
+			send(busy, 0)
+		})
+		w.command(0, summing(1), "reconcile")
+		w.command(verbs.Negative, summing(2), "reconcile")
+	})
+}

@@ -67,12 +67,13 @@ type view struct {
 	journal       []correction.Entry // of `state set` and `state erase`
 
 	// Found by the recomputation.
-	tasks   []taskFacts
-	lost    []taskLosses
-	records int64 // in the span
-	trail   trail
-	keysOf  taskKeys
-	retimed nodes // those that have changed the time of a record
+	tasks    []taskFacts
+	lost     []taskLosses
+	records  int64 // in the span
+	trail    trail
+	keysOf   taskKeys
+	misdated []engine.Drop // see noteMisdated; without their bytes
+	retimed  nodes         // those that have changed the time of a record
 	// missingOf is recompute.Inputs.MissingOf.
 	missingOf func(topic string) recompute.Missing
 	// limitsOf is recompute.Reach.Of after withUnread. seeRow is the hook of that Reach for rows,

@@ -98,6 +98,33 @@ func (v *view) doubtAhead(at recompute.Position) {
 	}
 }
 
+// noteMisdated notes a record that a source has dropped for its date. Only Ordered recognizes such
+// a record once its time has come. An order that ranks partitions would count it, and so make the
+// results seem to depend on the order.
+func (v *view) noteMisdated(d engine.Drop) {
+	in := v.inputs[d.Topic]
+	if in != nil && in.DropsWrongDates && len(v.misdated) < mostLetters {
+		v.misdated = append(v.misdated, engine.Drop{Task: d.Task, Topic: d.Topic, Partition: d.Partition, Offset: d.Offset})
+	}
+}
+
+// misdatedIn returns the records that an order must skip, because the application has dropped them.
+func (v *view) misdatedIn(o local.Order) (names []string) {
+	if !o.RanksPartitions() || !v.is(withLog) {
+		return nil
+	}
+	isConfirmed := make(map[string]bool)
+	for _, t := range v.lost {
+		isConfirmed[t.id] = v.hasEqualTotals(taskLoss{t.id, ahead.Reason})
+	}
+	for _, d := range v.misdated {
+		if isConfirmed[d.Task] {
+			names = append(names, engine.RecordName(d.Topic, d.Partition, d.Offset))
+		}
+	}
+	return names
+}
+
 // doubtUncountedAhead is for a task whose totals may be incomplete. The only other trace of a drop
 // is that the recomputation has taken a later record than the application.
 func (v *view) doubtUncountedAhead(t taskFacts, committed []meta.Meta) {

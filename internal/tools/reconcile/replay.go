@@ -43,7 +43,9 @@ func (j *job) lastGoal(v *view) local.Goal {
 // replay opens a recomputation, and calls run. w may be nil.
 func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func(*recompute.Run) error) error {
 	pass := recompute.Pass{Span: v.Span, Order: o, Hooks: h}
-	if w != nil {
+	if w == nil {
+		pass.Skips = v.misdatedIn(o)
+	} else {
 		pass.Fetched = w.fetched
 		if err := j.watchReach(v, &pass); err != nil {
 			return err

@@ -234,6 +234,9 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 	if w.homes != nil {
 		w.homes.forget(d)
 	}
+	if d.Reason == ahead.Reason && !w.isOver {
+		w.noteMisdated(d)
+	}
 	if d.Reason != "skipped" || w.isOver {
 		return
 	}
