@@ -57,7 +57,9 @@ type Lineage struct {
 	// FollowsTable says that the rows of a table or ranking reach it under other keys. Rows that are
 	// only looked up do not count: their erasure changes no past event.
 	FollowsTable bool
-	KeyTail      int // the bytes of the window at the end of each key in Output
+	// A processor is upstream; one with timers of stream time is.
+	FollowsProcessor, FollowsTimers bool
+	KeyTail                         int // the bytes of the window at the end of each key in Output
 }
 
 // Lineages returns those of all nodes.
@@ -70,9 +72,11 @@ func (c *Case) Lineages() (all []Lineage) {
 
 // LineageOf returns the lineage of an extra.
 func (c *Case) LineageOf(x Extra) Lineage {
-	before := c.nodeBefore(x).lineage()
+	n := c.nodeBefore(x)
+	before := n.lineage()
 	return Lineage{Node: x.Name, Output: x.Output(), Streams: before.Streams, Tables: before.Tables,
-		IsWindowed: x.hasWindows()}
+		IsWindowed: x.hasWindows(), FollowsProcessor: n.follows((*node).isProcessor),
+		FollowsTimers: n.follows((*node).hasTimers)}
 }
 
 func (n *node) lineage() Lineage {
@@ -88,6 +92,8 @@ func (n *node) lineage() Lineage {
 	}
 	l.FollowsTable = n.isLedBy((*node).movesRows)
 	for _, m := range n.upstream() {
+		l.FollowsProcessor = l.FollowsProcessor || m != n && m.isProcessor()
+		l.FollowsTimers = l.FollowsTimers || m != n && m.hasTimers()
 		if m.isSource() && m.out == aStream {
 			l.Streams = append(l.Streams, m.input())
 		} else if m.isSource() {

@@ -81,7 +81,7 @@ func (j *judge) mayDifferSilently(n *node) bool {
 		return false
 	}
 	hasTTL := n.ttl > 0 || slices.ContainsFunc(n.parents, func(p *node) bool { return p.rowTTL > 0 })
-	hasTimers := slices.ContainsFunc([]string{"timers", "time-outs", "Every", "store with a TTL"}, n.uses)
+	hasTimers := n.hasTimers() || n.uses("store with a TTL")
 	isThrottled := n.out.isTable() && n.has(holds) && !n.has(closes) // its timers go by the arrival of updates
 	isListed := slices.Contains([]string{"Stream.Sequence", "Stream.Deduplicate", "Stream.ToTable"}, n.name)
 	waitsForSlowRows := strings.HasSuffix(n.name, "JoinTableWithin") && j.getsSlowRecords(n.parents[1])

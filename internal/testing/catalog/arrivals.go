@@ -299,12 +299,10 @@ func (c *Case) CheckSilence(o Observed) error {
 // ComparesLookUp reports whether Check compares a look-up with the reference. It runs nothing.
 func (c *Case) ComparesLookUp(o Observed) bool {
 	j := c.newJudge(o)
-	top, err := c.Build(Hooks{})
+	ref, err := c.exceptions(o.Backlog)
 	if err != nil || !j.promisesOneLog() {
 		return false
 	}
-	ref := &reference{excepted: c.exceptedOutputs(top), unsorted: unsortedOutputs(top)}
-	c.exceptBeyondHistory(c.asOneLog(o.Backlog), ref)
 	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.has(looksUp) && j.likeness(n, ref) != unlike })
 }
 

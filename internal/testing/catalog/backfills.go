@@ -54,7 +54,7 @@ func (c *Case) DrawBackfilled(r *rand.Rand, others []Extra) (x Extra) {
 // barsBackfill is true for the most frequent causes of a refusal. It only guides the draw.
 func (n *node) barsBackfill() bool {
 	isNamed := func(part string) bool { return strings.Contains(n.name, part) }
-	return slices.ContainsFunc([]string{"Matching", "Process", "Async", "Within", "Throttle", "Suppress"}, isNamed)
+	return slices.ContainsFunc([]string{"Matching", "Async", "Within", "Throttle", "Suppress"}, isNamed)
 }
 
 // beforeRun stands for a run that is not over, and so may yet outlast CloseIdle.
@@ -83,13 +83,25 @@ func (n *node) isRacy() bool {
 // mayDiffer returns a function that reports whether a recomputation may rightly give a node other
 // results than the application did.
 func (j *judge) mayDiffer() func(*node) bool {
-	depends := make(map[*node]bool)
+	depends, isDecided := make(map[*node]bool), j.decidedInService()
 	for _, n := range j.nodes {
 		// Without results, the models do not see which rows a lookup finds, or which expire.
 		isUnknown := len(j.Outputs) == 0 && n.isRacy() && (n.has(looksUp) || n.ttl > 0)
-		depends[n] = j.dependsOnOrder(n) || isUnknown || j.Grows() && n.has(needsKey)
+		needsOrder := j.dependsOnOrder(n) || isUnknown
+		depends[n] = needsOrder && !isDecided(n) || j.Grows() && n.has(needsKey)
 	}
 	return func(n *node) bool { return n.follows(func(m *node) bool { return depends[m] }) }
+}
+
+// decidedInService returns a function that reports whether Ordered decides the results of a node,
+// so that a recomputation must repeat them. It is false outside the cases of DrawService: their
+// stores are chosen before the run, and other histories have moves that end the guarantee.
+func (j *judge) decidedInService() func(*node) bool {
+	if !j.isService || !j.promisesOneLog() {
+		return func(*node) bool { return false }
+	}
+	ref, err := j.exceptions(j.Backlog)
+	return func(n *node) bool { return err == nil && j.likeness(n, ref) != unlike }
 }
 
 func (c *Case) nodeBefore(x Extra) *node {

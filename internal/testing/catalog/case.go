@@ -33,6 +33,7 @@ type Case struct {
 	closesAll   bool  // CloseIdle is longer than the input takes
 	isLive      bool
 	hasArrivals bool     // see DrawArriving
+	isService   bool     // see DrawService
 	log         []logged // only in the case of a reference
 
 	// derive computes these.

@@ -36,6 +36,7 @@
 //	extras.go, growth.go what a deploy adds or removes; inputs that get more partitions
 //	backfills.go         extras that get their history; what a recomputation must repeat
 //	aging.go             cases for repairs; what results are made of; where retention may cut
+//	services.go          cases for repairs with a processor, a quiet table and a long MaxIdle
 //	check.go             the verdict
 //	shrink.go, story.go  for the report of a failure
 package catalog

@@ -36,6 +36,17 @@ func (c *Case) referenceFor(backlog int) *reference {
 	return c.references[backlog]
 }
 
+// exceptions returns a reference without results, which is enough for likeness. It runs nothing.
+func (c *Case) exceptions(backlog int) (*reference, error) {
+	top, err := c.Build(Hooks{})
+	if err != nil {
+		return nil, err
+	}
+	ref := &reference{excepted: c.exceptedOutputs(top), unsorted: unsortedOutputs(top)}
+	c.exceptBeyondHistory(c.asOneLog(backlog), ref)
+	return ref, nil
+}
+
 // firstFailure is a topologytest.TB. After a failure, the driver does nothing.
 type firstFailure struct {
 	err      error

@@ -124,7 +124,7 @@ func bytesOf(v int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(
 // timeOf is the function of TimedBy. No two input records have the same value, so the value stands
 // for the time. Records that are no part of the case have the newest one.
 func (c *Case) timeOf(_ string, v int64) time.Time {
-	if marksOf(v) == wrongDate {
+	if marksOf(v) == wrongDate || marksOf(v) == trafficMarks {
 		return time.UnixMilli(liveEpoch + int64(sumOf(v)))
 	}
 	if at, isKnown := c.times[v]; isKnown {

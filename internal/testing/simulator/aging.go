@@ -31,6 +31,11 @@ func drawAged(seed uint64) *History {
 	if seed%5 > 0 || c.CloseIdle > 0 {
 		c = catalog.DrawRepairable(seed)
 	}
+	return drawAgedAround(c, seed, barAging)
+}
+
+// drawAgedAround is drawAround for a history that ages. It leaves some kinds of moves out.
+func drawAgedAround(c *catalog.Case, seed uint64, barred []string) *History {
 	h := drawAround(c, seed, "savepoint")
 	h.Ages, h.Settings.AtLeastOnce, h.Settings.Callers = true, false, false
 	others := 0
@@ -39,7 +44,7 @@ func drawAged(seed uint64) *History {
 			return false
 		}
 		others++
-		return others > 2 || slices.Contains(barAging, m.Kind)
+		return others > 2 || slices.Contains(barred, m.Kind)
 	})
 	return h
 }
@@ -74,7 +79,9 @@ func (s *run) ageInputs(r *rand.Rand) (losses, error) {
 	for _, topic := range s.topics(isInput) {
 		isStream := slices.Contains(streams, topic)
 		showsCompactionAlone := isStream && len(tables) > 0 && r.IntN(3) == 0
-		if showsCompactionAlone || r.IntN(8) == 0 {
+		// A processor's state needs all its input, so few backfills through one would succeed.
+		isSpared := s.Case.IsService() && r.IntN(3) == 0
+		if showsCompactionAlone || isSpared || r.IntN(8) == 0 {
 			continue
 		}
 		records, err := s.readAll([]string{topic})

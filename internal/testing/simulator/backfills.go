@@ -27,14 +27,22 @@ const (
 	filledRight = "backfill of a right store"
 )
 
+// The rows of the move in Coverage.Shapes.
+const (
+	moveRuns   = "the move backfill runs"
+	moveJudged = "the move backfill succeeds, and is judged"
+)
+
 // The refusals that the manual lists.
 var (
-	lastingRefusal = regexp.MustCompile(`under at-least-once|rebuild all state with|backfill the stores downstream|` +
-		`--allow-missing-history|after the last rescaling`)
+	lastingRefusal = regexp.MustCompile(`under at-least-once|rebuild all state with|savepoint restore --replace|` +
+		`backfill the stores downstream|--allow-missing-history|after the last rescaling`)
 	// Until the verdict, the simulator keeps all input. So these gaps are none.
 	harmlessGaps    = regexp.MustCompile(`^((a restore or a dual run has set|compaction may have)[^;]*; )+right values`)
 	needsRecords    = regexp.MustCompile(`another event time`)
 	upstreamDiffers = regexp.MustCompile(`store "(.+)" upstream has other rows`)
+	// Its next step is that of a lasting refusal. But it needs a reason why the results may differ.
+	processorDiffers = regexp.MustCompile(`of processor ".+" has other rows`)
 )
 
 var sentRecords = regexp.MustCompile(`Records sent to (\S+): [1-9]`)
@@ -77,6 +85,8 @@ type backfill struct {
 	deployedAt time.Time
 	args       []string
 	last       *call
+	// metTraffic is set if input still came when a call succeeded.
+	metTraffic bool
 }
 
 func (s *run) backfill(r *rand.Rand, e Edit) {
@@ -91,6 +101,7 @@ func (s *run) backfill(r *rand.Rand, e Edit) {
 	if !hasStore {
 		return
 	}
+	s.noteShapes(moveRuns, b.args[0], sleep(s.isFed, 0))
 	if r.IntN(8) == 0 {
 		defer s.startUp(r, s.shutDown())
 	}
@@ -130,7 +141,7 @@ func (b *backfill) prepare(r *rand.Rand) bool {
 	if len(stores) == 0 {
 		return false
 	}
-	b.args = []string{pick(r, stores...), pick(r, "--no-save", "--save "+filepath.Join(b.dir, backfillMove))}
+	b.args = []string{b.pickStore(r, stores), pick(r, "--no-save", "--save "+filepath.Join(b.dir, backfillMove))}
 	if x.SendsFinals() {
 		b.args = append(b.args, "--send-past", x.Output())
 	}
@@ -194,16 +205,24 @@ func (b *backfill) review() {
 	if b.last.code == verbs.Negative {
 		b.refused(backfillMove, b.cause())
 	}
-	for _, match := range sentRecords.FindAllStringSubmatch(b.last.text, -1) {
-		// After a reset, the outputs also have the results of the first run.
-		if slices.Contains(b.topics(isOutput), match[1]) && !b.wasReset.Load() {
-			b.check(fmt.Errorf("backfill has changed right results in %s:\n%s", match[1], b.last.text))
-		}
+	b.metTraffic = b.metTraffic || b.last.code == 0 && sleep(b.isFed, 0)
+	if !b.wasReset.Load() { // else the outputs also have the results of the first run
+		b.check(b.checkUnsent(b.last))
 	}
 	if arg := b.remedy(); arg != "" && !slices.Contains(b.args, arg) {
 		b.args = append(slices.Clone(b.args), arg)
 		b.again()
 	}
+}
+
+// checkUnsent finds a backfill which says that it has sent records to an output of the case.
+func (s *run) checkUnsent(c *call) error {
+	for _, match := range sentRecords.FindAllStringSubmatch(c.text, -1) {
+		if slices.Contains(s.topics(isOutput), match[1]) {
+			return fmt.Errorf("backfill has changed right results in %s:\n%s", match[1], c.text)
+		}
+	}
+	return nil
 }
 
 // remedy returns the argument that a refusal asks for, if the results must be right with it.
@@ -241,7 +260,7 @@ func (b *backfill) isPending() bool {
 func (b *backfill) judge() error {
 	if b.isPending() {
 		b.again()
-		b.sleep(staysRight)
+		b.sleep(b.settlingTime())
 	}
 	_, err := b.read(b.outputs)
 	if err != nil {
@@ -251,6 +270,8 @@ func (b *backfill) judge() error {
 	isRepeatable := !b.edit.Adds || b.Case.IsRepeatable(x, b.observed())
 	mayDiffer := !isRepeatable || b.newStoreUpstream() != ""
 	switch {
+	case processorDiffers.MatchString(b.cause()) && isRepeatable && !b.wasReset.Load() && !b.wasCutOver.Load():
+		return fmt.Errorf("no result depends on order, but %w", b.last.err())
 	case !b.isPending():
 	case needsRecords.MatchString(b.cause()), upstreamDiffers.MatchString(b.cause()) && mayDiffer:
 		b.refused(backfillMove, "also at the end, "+b.cause())
@@ -261,6 +282,7 @@ func (b *backfill) judge() error {
 	switch {
 	case !b.edit.Adds && isFilled:
 		b.reached(filledRight)
+		b.noteShapes(moveJudged, b.args[0], b.metTraffic)
 	case !b.edit.Adds, !isRepeatable, b.wasReset.Load(), b.wasCutOver.Load():
 	case isFilled:
 		return b.judgeFilled(x)
@@ -273,6 +295,7 @@ func (b *backfill) judge() error {
 // judgeFilled demands the results and the store of an application that has always had an extra.
 func (b *backfill) judgeFilled(x catalog.Extra) error {
 	b.reached(filledNew)
+	b.noteShapes(moveJudged, x.Name, b.metTraffic)
 	b.note(fmt.Sprint("backfill of ", x.Kind))
 	// The output does not show rows that no later record has updated. execute judges the verdict.
 	b.execute(b.newCall(b.application(), "reconcile", "--store", x.Name, show))

@@ -3,6 +3,7 @@
 package simulator_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -20,7 +21,7 @@ import (
 
 // Each set is the seeds from 1 on. The campaign runs the fixed set, which is large enough to reach
 // every command. The long and the short form run a part of it.
-const fixedSet, longSet, shortSet = 300, 100, 10
+const fixedSet, longSet, shortSet = simulator.FixedSet, 100, 10
 
 // agedSet has the histories that the long form adds. They need a repair to keep cut windows (7, 49),
 // a dry run to name compaction (11), explain to list only true drops (16), a replay to hold back what
@@ -70,7 +71,8 @@ func TestSimulation(t *testing.T) {
 	if *histories > 0 && *only == "" {
 		fmt.Print(c.coverage.String())
 	}
-	fmt.Print(c.coverage.Refusals(), c.coverage.AgedCommands(), c.coverage.StrictOutcomes())
+	fmt.Print(c.coverage.Refusals(), c.coverage.AgedCommands(), c.coverage.Shapes(), c.coverage.Steps(),
+		c.coverage.StrictOutcomes())
 	fmt.Printf("%d histories, %d failed; %v of virtual time, %v of CPU time\n", n, len(c.failed), c.took.Round(time.Second),
 		c.cpu.Round(time.Second))
 	compared, stateful := c.coverage.Compared, c.coverage.Stateful
@@ -87,7 +89,7 @@ func TestSimulation(t *testing.T) {
 	if err := c.coverage.Undecided(); err != nil {
 		t.Error(err)
 	}
-	if err := c.coverage.Unfilled(); err != nil && *only == "" {
+	if err := errors.Join(c.coverage.Unfilled(), c.coverage.Unrepaired()); err != nil && *only == "" {
 		t.Error(err)
 	}
 	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only+*withMove+*withEntry+*forced == "" {

@@ -19,6 +19,7 @@ type Coverage struct {
 	tried, worked           counts // commands, and faults of the network
 	aged                    counts // of commands, and not of histories
 	agedHistories           int
+	shapes, steps           counts // see Shapes and Steps
 	strict                  counts // see catalog.StrictOutcome
 }
 
@@ -34,6 +35,22 @@ func (c *counts) add(names []string) {
 	}
 }
 
+func (c counts) names() []string { return slices.Sorted(maps.Keys(c)) }
+
+// addWith counts the notes that have a prefix, without it. It returns the others.
+func (c *counts) addWith(prefix string, notes []string) (others []string) {
+	var names []string
+	for _, note := range notes {
+		if name, hasPrefix := strings.CutPrefix(note, prefix); hasPrefix {
+			names = append(names, name)
+		} else {
+			others = append(others, note)
+		}
+	}
+	c.add(names)
+	return others
+}
+
 func pairNames(pairs [][2]string) (names []string) {
 	for _, p := range pairs {
 		names = append(names, p[0]+" > "+p[1])
@@ -44,6 +61,8 @@ func pairNames(pairs [][2]string) (names []string) {
 // Add counts a history.
 func (c *Coverage) Add(h *History, r Result) {
 	moves := c.addAged(r.Commands)
+	moves = c.shapes.addWith(shapeNote, moves)
+	moves = c.steps.addWith(stepNote, moves)
 	for _, m := range h.Moves {
 		moves = append(moves, m.Kind)
 	}

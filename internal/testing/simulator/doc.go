@@ -33,6 +33,8 @@
 //	backfills.go             backfills of a new store, or of a right one
 //	aging.go, repairs.go     retention and compaction after the verdict; the commands that follow
 //	harm.go                  what those commands may change
+//	services.go              repairs with a processor, a long MaxIdle and traffic; counts by shape
+//	steps.go                 the next steps that commands name, and which refusals they may meet
 //	copies.go                copies of stores from a peer, which break off at either end
 //	rewrites.go              restores that convert rows, or load them from files
 //	sink.go, database.go     a SQL sink, and what it writes to

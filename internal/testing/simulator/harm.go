@@ -97,7 +97,7 @@ func (a *aging) newChanges() (all []change) {
 	maps.Copy(either, before)
 	for at := range either {
 		c := change{at, a.shelves[at.topic], before[at], a.last[at]}
-		if c.before != c.after && !a.isExpiry(c) {
+		if c.before != c.after && !a.isExpiry(c) && !catalog.IsOfTraffic(c.key) {
 			all = append(all, c)
 		}
 	}
@@ -127,7 +127,11 @@ func (a *aging) isExpiry(c change) bool {
 		return false
 	}
 	_, start, end, err := c.store.Split([]byte(c.key))
-	return err == nil && c.store.Layout.Form.ExpiresBy(start, end)+c.store.Retention <= a.Case.Newest()
+	newest := a.Case.Newest()
+	if a.traffic != nil {
+		newest = time.Now().UnixMilli()
+	}
+	return err == nil && c.store.Layout.Form.ExpiresBy(start, end)+c.store.Retention <= newest
 }
 
 // forbid fails the history if a call has made a change that has no excuse.

@@ -72,6 +72,9 @@ func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values)
 func Draw(seed uint64) *History { return drawWith(seed, "") }
 
 func drawWith(seed uint64, forced string) *History {
+	if isService(seed, forced) {
+		return drawService(seed)
+	}
 	if forced == Aged {
 		return drawAged(seed)
 	}

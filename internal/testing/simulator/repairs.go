@@ -37,6 +37,7 @@ type aging struct {
 	lost    losses
 	shelves map[string]shelf
 	last    snapshot
+	traffic *traffic // nil if there is none
 }
 
 // age stops the application, ages its inputs, and plays one scene.
@@ -53,11 +54,33 @@ func (s *run) age() {
 	if len(a.stores) == 0 {
 		scene = pick(a.r, a.fill, a.restoreInPlace)
 	}
+	if s.Case.IsService() { // retention spares this one, so it serves the steps that need one
+		s.check(s.command(s.application(), "savepoint create", filepath.Join(s.dir, "savepoint-at-verdict")))
+	}
 	var err error
 	a.lost, err = s.ageInputs(a.r)
 	if s.check(err) {
 		scene()
 	}
+	a.traffic.end()
+	s.followSteps()
+}
+
+// restartInTraffic is restart. Most cases with a long MaxIdle get traffic from then on.
+func (a *aging) restartInTraffic(extras ...catalog.Extra) bool {
+	if a.Case.WaitsLong() && a.r.IntN(4) > 0 {
+		a.traffic = a.startTraffic()
+	}
+	return a.restart(extras...)
+}
+
+// pickLineage returns one of the stores.
+func (a *aging) pickLineage() catalog.Lineage {
+	var names []string
+	for _, l := range a.stores {
+		names = append(names, l.Node)
+	}
+	return a.stores[slices.Index(names, a.pickStore(a.r, names))]
 }
 
 // findStores asks reconcile too, since the models do not know the order that Ordered gives.
@@ -91,6 +114,10 @@ func (a *aging) restart(extras ...catalog.Extra) bool {
 	}
 	a.shelves = a.findShelves(graph.GraphOf(top))
 	a.startAndWait()
+	if a.traffic.flows() {
+		a.sleep(a.Case.LastDue())
+	}
+	a.followSteps()
 	a.last = a.snapshot()
 	return a.ctx.Err() == nil
 }
@@ -98,15 +125,24 @@ func (a *aging) restart(extras ...catalog.Extra) bool {
 func (a *aging) startAndWait() {
 	a.startUp(a.r, a.application())
 	for end := time.Now().Add(recovery); a.sleep(time.Second); {
-		if _, isCaughtUp := a.progress(); isCaughtUp {
+		// In traffic, some records always wait.
+		if _, isCaughtUp := a.progress(); isCaughtUp || a.traffic.flows() && a.isReady() {
 			break
 		}
 		if time.Now().After(end) {
 			a.check(fmt.Errorf("on aged topics, the application is not ready after %v", recovery))
 		}
 	}
-	a.sleep(staysRight)
+	a.sleep(a.settlingTime())
 }
+
+func (a *aging) isReady() bool {
+	return !slices.ContainsFunc(a.running(a.application()), func(in *process) bool { return !in.App.Health().Ready })
+}
+
+// waitingRecords is in the refusal of a backfill whose pause has not outlasted the records that
+// wait for MaxIdle. The default of --max-pause is enough for all cases.
+var waitingRecords = regexp.MustCompile(`in flight|--max-pause`)
 
 // count notes how a call has ended, and reports whether it has succeeded. No error is excused.
 func (a *aging) count(c *call) bool {
@@ -116,25 +152,39 @@ func (a *aging) count(c *call) bool {
 			name += " " + flag
 		}
 	}
+	if a.ctx.Err() != nil {
+		return false
+	}
+	store, outcome := "", " is refused"
+	if c.verb == backfillMove || c.verb == "explain" {
+		store = c.args[0]
+	}
 	switch {
 	case c.code == 0:
-		a.note(name + " succeeds")
+		outcome = " succeeds"
+		a.note(name + outcome)
 	case c.code == verbs.CannotTell:
-		a.note(name + " cannot tell")
+		outcome = " cannot tell"
+		a.note(name + outcome)
 	case c.code == verbs.Negative:
 		a.refused(agedNote+c.verb, c.cause())
-	case a.ctx.Err() == nil:
+		if a.Case.WaitsLong() && waitingRecords.MatchString(c.cause()) {
+			a.check(fmt.Errorf("no record waits for long, but %w", c.err()))
+		}
+	default:
 		a.check(fmt.Errorf("on aged topics, %w", c.err()))
 	}
+	a.noteShapes(agedNote+c.verb+outcome, store, a.traffic.flows())
+	a.followSteps()
 	return c.code == 0
 }
 
 // repair recomputes a right store. It asks the verbs that only read before, or afterwards.
 func (a *aging) repair() {
-	if !a.restart() {
+	if !a.restartInTraffic() {
 		return
 	}
-	store, asksFirst := pick(a.r, a.stores...), a.r.IntN(2) == 0
+	store, asksFirst := a.pickLineage(), a.r.IntN(2) == 0
 	if asksFirst {
 		a.ask(store)
 	}
@@ -146,6 +196,10 @@ func (a *aging) repair() {
 	c, user := a.recompute(a.r.IntN(4) > 0, args...)
 	changes := a.newChanges()
 	a.forbid(c, changes, user.covers)
+	// The snapshots cannot judge the results of traffic, which change all the time.
+	if a.traffic.flows() && user.accepted == "" {
+		a.check(a.checkUnsent(c))
+	}
 	if !asksFirst && len(changes) == 0 {
 		a.ask(store)
 	}
@@ -170,7 +224,7 @@ func (a *aging) recompute(sendsPast bool, args ...string) (*call, consent) {
 		}
 		if plan.code == 0 {
 			c = a.execute(a.newCall(a.application(), backfillMove, args...))
-			a.sleep(staysRight)
+			a.sleep(a.settlingTime())
 		}
 		if a.count(c) {
 			return c, a.consentTo(plan, c)
@@ -233,7 +287,7 @@ func (a *aging) fill() {
 		return
 	}
 	a.tell("a deploy adds %v", x)
-	if !a.check(a.createTopic(a.Case.TopicsOf(x)[0])) || !a.restart(x) {
+	if !a.check(a.createTopic(a.Case.TopicsOf(x)[0])) || !a.restartInTraffic(x) {
 		return
 	}
 	c, user := a.recompute(x.SendsFinals(), x.Name)
@@ -242,6 +296,13 @@ func (a *aging) fill() {
 	mayBeShort := user.acceptsCompaction(l) || user.acceptsRetention(l) && !x.SendsFinals()
 	if c.code != 0 || mayBeShort || !a.Case.IsRepeatable(x, a.observed()) {
 		return
+	}
+	a.noteShapes(agedNote+"a new store is compared with a batch", x.Name, a.traffic.flows())
+	if a.traffic.flows() { // the batch must have its records too
+		a.traffic.end()
+		a.sleep(a.settlingTime())
+		_, err := a.read(a.outputs)
+		a.check(err)
 	}
 	if !l.IsWindowed || !keptLine.MatchString(c.text) {
 		a.check(a.checkFilled(x, c))
@@ -256,7 +317,7 @@ func (a *aging) fill() {
 // replayLetter lets a record fail, and fixes the bug. Then it follows both runbooks: backfill, and
 // dlq replay. A row that both change has counted the record twice.
 func (a *aging) replayLetter() {
-	store := pick(a.r, a.stores...)
+	store := a.pickLineage()
 	// The record has the newest time of the case. In a stream that is far behind, it would also close
 	// the windows of other keys.
 	streams := slices.DeleteFunc(slices.Clone(store.Streams), a.Case.EndsEarly)
@@ -285,7 +346,7 @@ func (a *aging) replayLetter() {
 	a.forbid(c, filled, func(x change) bool { return user.covers(x) || isReached(x) })
 	c = a.execute(a.newCall(a.application(), "dlq replay"))
 	a.count(c)
-	a.sleep(staysRight)
+	a.sleep(a.settlingTime())
 	a.forbid(c, a.newChanges(), func(x change) bool {
 		return isReached(x) && !slices.ContainsFunc(filled, func(y change) bool { return y.item == x.item })
 	})
@@ -309,7 +370,7 @@ func (a *aging) failOneRecord(topic string) ([]*kgo.Record, error) {
 	if !a.awaitLetters(bad) && a.ctx.Err() == nil {
 		return nil, errors.New("a record that fails has no dead letter")
 	}
-	a.sleep(staysRight)
+	a.sleep(a.settlingTime())
 	return bad, nil
 }
 
@@ -323,10 +384,10 @@ func (s *run) failForPoison(value int64) {
 // eraseAndRestore erases a key, which must stay erased through a restore and a backfill. The
 // savepoint may be older than the erasure.
 func (a *aging) eraseAndRestore() {
-	if !a.restart() {
+	if !a.restartInTraffic() {
 		return
 	}
-	store := pick(a.r, a.stores...)
+	store := a.pickLineage()
 	key := a.anyKey(store)
 	if key == "" {
 		a.replaceState(a.save(), noExcuse)
@@ -340,7 +401,7 @@ func (a *aging) eraseAndRestore() {
 	isIndirect := func(x change) bool { return x.FollowsTable || x.store == nil && x.owner() == key }
 	c := a.execute(a.newCall(a.application(), "state erase", "--all-stores", key))
 	isErased := a.count(c)
-	a.sleep(staysRight)
+	a.sleep(a.settlingTime())
 	a.forbid(c, a.newChanges(), func(x change) bool { return x.FollowsTable || x.owner() == key })
 	if !isErased {
 		return
@@ -363,7 +424,7 @@ func (a *aging) eraseAndRestore() {
 }
 
 func (a *aging) restoreInPlace() {
-	if a.restart() {
+	if a.restartInTraffic() {
 		a.replaceState(a.save(), noExcuse)
 	}
 }

@@ -82,6 +82,7 @@ type run struct {
 	release      atomic.Pointer[release]
 	growth       growth
 	inputOffsets inputOffsets
+	steps        steps
 	ordering
 
 	moving, background sync.WaitGroup
@@ -103,6 +104,7 @@ type run struct {
 	drops         []catalog.Drop
 	alerts        []catalog.Alert
 	commands      []string
+	savepoints    []*call // that have created one
 	hinderedUntil time.Time
 	lastChecks    []func() error
 }
@@ -155,6 +157,9 @@ func (s *run) run() (err error) {
 	}
 	defer s.outputs.client.Close()
 
+	if s.Ages || s.has(backfillMove) {
+		s.noteShapes(drawn, "", true)
+	}
 	s.feed()
 	close(s.isFed)
 	s.moving.Wait()
@@ -171,6 +176,7 @@ func (s *run) run() (err error) {
 			s.check(check())
 		}
 	}
+	s.followSteps()
 	r := s.correction.Load()
 	if r != nil && s.ctx.Err() == nil {
 		s.correct(r)
@@ -329,7 +335,7 @@ func (s *run) settle() error {
 		if hasNew || records != progress || isCaughtUp != wasCaughtUp {
 			verdict, changed, progress, wasCaughtUp = sync.OnceValue(s.judge), time.Now(), records, isCaughtUp
 		}
-		wait := staysRight
+		wait := s.settlingTime()
 		if !isCaughtUp {
 			wait = s.Case.Patience + recovery
 		} else if time.Since(changed) >= wait && errors.Is(verdict(), catalog.ErrMissing) { // a verdict is costly

@@ -33,6 +33,9 @@ type call struct {
 	flaw catalog.Flaw // in its binary; then it must not succeed
 	// isPlan is set if the verb runs without --execute.
 	isPlan bool
+	// isStep is set if another call has named it. Only follow judges it then.
+	isStep    bool
+	situation situation // in which it has begun
 	// earlierDrops is how many drops the run had noted when the call was made.
 	earlierDrops int
 
@@ -125,14 +128,32 @@ func (s *run) execute(c *call) *call {
 	if cmd, _, _ := root.Find(strings.Fields(c.verb)); cmd.Flag(execute) != nil && !c.isPlan {
 		line = append(line, "--"+execute)
 	}
+	c.situation = s.situation()
 	s.watchPauses(c)
-	s.noteVerb(c.verb)
+	if !c.isStep {
+		s.noteVerb(c.verb)
+	}
 	s.tell("%s: %s %s", c.name, c.application, strings.Join(line, " "))
 	c.code, c.text = e.Execute(c.ctx, root, line), strings.TrimSpace(out.Take())
 	if c.endedAt = time.Now(); c.isKilled.Load() {
 		c.code, c.text = killed, "it was killed"
 	}
 	s.tell("  %s: %s exits with %d: %.400s", c.name, c.verb, c.code, c.lastLine())
+	if c.isStep {
+		return c
+	}
+	s.steps.noteReplacing(c)
+	s.steps.collect(c)
+	s.noteOutcome(c)
+	if c.judges() && s.ctx.Err() == nil {
+		s.noteDoubts(c)
+		s.check(s.judgeVerdict(c))
+	}
+	return c
+}
+
+// noteOutcome notes how a call has ended, and the savepoint that it has created.
+func (s *run) noteOutcome(c *call) {
 	switch {
 	case c.isPlan:
 	case c.flaw != catalog.Flaw{}:
@@ -142,11 +163,11 @@ func (s *run) execute(c *call) *call {
 	default:
 		s.note(fmt.Sprintf("%s exits with %d", c.verb, c.code))
 	}
-	if c.judges() && s.ctx.Err() == nil {
-		s.noteDoubts(c)
-		s.check(s.judgeVerdict(c))
+	if c.verb == "savepoint create" && c.code == 0 {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.savepoints = append(s.savepoints, c)
 	}
-	return c
 }
 
 // killed is the exit code after SIGKILL.
