@@ -140,21 +140,23 @@ func TestDelayBeforeJoinAsOfIsNoExcuse(t *testing.T) {
 
 // A nudge releases a record before a backdated row comes, which the recomputation takes first.
 func TestDelayBeforeJoinAsOfExcusesABackdatedRow(t *testing.T) {
-	inTwoPartitions(t, func(w *world) {
-		declare := pricedAsOf(false)
-		w.closeIdle = 15 * time.Second
-		w.serve(declare(1), func() {
-			w.send(prices, busy, 1, -30*time.Minute)
-			w.send(usage, quiet, 1, 0)
-			w.send(usage, busy, 1, 0)
-			w.Wait(40 * time.Second)
-			w.send(prices, busy, 2, 0)
-			w.send(prices, busy, 3, -time.Minute)
-			w.Wait(time.Second)
-			w.send(usage, busy, 1, 0)
+	for _, backdated := range []int64{3, 2} { // 2 repeats the last value, with an earlier time
+		inTwoPartitions(t, func(w *world) {
+			declare := pricedAsOf(false)
+			w.closeIdle = 15 * time.Second
+			w.serve(declare(1), func() {
+				w.send(prices, busy, 1, -30*time.Minute)
+				w.send(usage, quiet, 1, 0)
+				w.send(usage, busy, 1, 0)
+				w.Wait(40 * time.Second)
+				w.send(prices, busy, 2, 0)
+				w.send(prices, busy, backdated, -time.Minute)
+				w.Wait(time.Second)
+				w.send(usage, busy, 1, 0)
+			})
+			w.command(verbs.CannotTell, declare(1), "reconcile --topic invoices", "rows of prices have changed")
 		})
-		w.command(verbs.CannotTell, declare(1), "reconcile --topic invoices", "rows of prices have changed")
-	})
+	}
 }
 
 var (

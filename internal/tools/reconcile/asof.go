@@ -92,7 +92,7 @@ func (w *witness) coveredJoins() nodes {
 			oldest, hasMissed := w.asOf.oldestMiss[n.Name]
 			isBeforeHistory := oldest < in.newest-w.historyOf(n)
 			mayHaveHadRow := hasMissed && (isBeforeHistory || in.hasBackdatedRow)
-			covered[n] = !in.hasBackdatedChange && !mayHaveHadRow && !w.hasMissedMore(n)
+			covered[n] = !in.hasBackdatedChange && !mayHaveHadRow && !w.mayHaveMissedMore(n)
 		}
 	}
 	return covered
@@ -103,10 +103,13 @@ func (f *facts) historyOf(join *graph.Node) int64 {
 	return f.StoreOf(f.Writers[join.Lookups[0]][0]).Retention
 }
 
-// hasMissedMore reports whether more records have found no row at a join in the application.
-func (v *view) hasMissedMore(join *graph.Node) bool {
+// mayHaveMissedMore reports whether more records may have found no row at a join in the application.
+func (v *view) mayHaveMissedMore(join *graph.Node) bool {
 	committed := v.byTask(v.after)
 	return slices.ContainsFunc(v.lost, func(t taskLosses) bool {
+		if t.sub == v.Sub[join] && hasLeftOutRemarks(committed[t.id]) {
+			return true
+		}
 		return slices.ContainsFunc(t.losses, func(l engine.Loss) bool {
 			return l.Node == join && v.hasLostMore(committed[t.id], t, l)
 		})

@@ -230,9 +230,8 @@ func (v *view) hasCountedAll(n *graph.Node) bool {
 		if task.sub != v.Sub[n] {
 			return false
 		}
-		isUnknown := !hasRemarks(committed[task.id]) && hasTakenRecords(committed[task.id])
 		hasLate := task.totals.Lost[string(processor.Late)].Records > 0
-		return isUnknown || hasLate
+		return hasLeftOutRemarks(committed[task.id]) || hasLate
 	}
 	return v.hasDroppedNoLate(n) && !slices.ContainsFunc(v.lost, mayHaveDropped)
 }
@@ -242,6 +241,8 @@ func hasRemarks(committed []meta.Meta) bool {
 	return slices.ContainsFunc(committed, func(m meta.Meta) bool { return len(m.Writes)+len(m.Lost) > 0 })
 }
 
-func hasTakenRecords(committed []meta.Meta) bool {
-	return slices.ContainsFunc(committed, func(m meta.Meta) bool { return m.PartitionTime >= 0 })
+// hasLeftOutRemarks reports whether a task has taken records, but its offsets tell of no drops.
+func hasLeftOutRemarks(committed []meta.Meta) bool {
+	hasTakenRecords := slices.ContainsFunc(committed, func(m meta.Meta) bool { return m.PartitionTime >= 0 })
+	return hasTakenRecords && !hasRemarks(committed)
 }

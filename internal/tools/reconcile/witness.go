@@ -158,7 +158,8 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 		}
 		key, value := maphash.Bytes(w.seed, r.Key), maphash.Bytes(w.seed, r.Value)
 		old, had := t.values[key]
-		w.asOf.seeRow(p, r, had && old != value || w.Start != nil)
+		// Even the same value may replace a row: a backdated one falls between two earlier values.
+		w.asOf.seeRow(p, r, had || w.Start != nil)
 		if t.values[key] = value; int64(len(t.values)) > w.Memory/256/int64(len(w.tables)) {
 			t.values = nil
 			for _, n := range w.outOfOrder(t.joins) {
