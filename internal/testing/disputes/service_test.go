@@ -145,6 +145,7 @@ func TestDelayBeforeJoinAsOfExcusesABackdatedRow(t *testing.T) {
 			declare := pricedAsOf(false)
 			w.closeIdle = 15 * time.Second
 			w.serve(declare(1), func() {
+				w.send(prices, quiet, 1, -30*time.Minute) // a record without a row would be an excuse too
 				w.send(prices, busy, 1, -30*time.Minute)
 				w.send(usage, quiet, 1, 0)
 				w.send(usage, busy, 1, 0)
