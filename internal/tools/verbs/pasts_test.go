@@ -203,6 +203,9 @@ func TestRecordThatIsSetBackBehindAHoldMayBeLate(t *testing.T) {
 		}
 		w.processes(version(strings.ToLower), w.record("in", 20, "b", "old"), w.record("in", 21, "a", "x"),
 			w.record("in", 40, "a", "y"), w.record("in", 60, "a", "z"))
+		// The totals show that the record was not late after all, so it excuses nothing.
+		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.Negative, "reconcile")
+		w.processes(version(strings.ToLower), w.record("in", 61, "a", "old"), w.record("in", 80, "a", "z"))
 		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.CannotTell, "reconcile").
 			says("records came later than the grace")
 	})
