@@ -75,7 +75,8 @@ func (d *drawing) liveService() *Case {
 	return c
 }
 
-// addService adds a stream with an aggregate. The look-up is upstream or downstream of the processor.
+// addService adds a stream with an aggregate. The look-up is upstream or downstream of the
+// processor.
 func (d *drawing) addService(hasProcessor, hasTable bool, grouping string) {
 	events := d.chain(-1, "Builder.Stream")
 	looksUpFirst := d.IntN(2) == 0

@@ -157,8 +157,8 @@ func (c *Coverage) Shapes() string {
 	return b.String()
 }
 
-// Unrepaired returns an error if too few backfills of the move have succeeded and were judged, among
-// those of one shape.
+// Unrepaired returns an error if too few backfills of the move have succeeded and were judged,
+// among those of one shape.
 func (c *Coverage) Unrepaired() error {
 	for _, shape := range shapes[1:] {
 		all, judged := c.shapes[moveRuns+"\t"+shape], c.shapes[moveJudged+"\t"+shape]

@@ -103,7 +103,7 @@ func (f *facts) historyOf(join *graph.Node) int64 {
 	return f.StoreOf(f.Writers[join.Lookups[0]][0]).Retention
 }
 
-// mayHaveMissedMore reports whether more records may have found no row at a join in the application.
+// mayHaveMissedMore reports whether a join may have found fewer rows in the application.
 func (v *view) mayHaveMissedMore(join *graph.Node) bool {
 	committed := v.byTask(v.after)
 	return slices.ContainsFunc(v.lost, func(t taskLosses) bool {
