@@ -46,8 +46,8 @@ type Plan struct {
 	Stores  []*StoreReport `json:"stores"`
 	Topics  []*TopicReport `json:"topics"`
 	// Uncorrected has the other outputs of the processors upstream.
-	Uncorrected    []string `json:"uncorrected,omitempty"`
-	MissingHistory []string `json:"missing_history,omitempty"`
+	Uncorrected    []Uncorrected `json:"uncorrected,omitempty"`
+	MissingHistory []string      `json:"missing_history,omitempty"`
 	// MayBeMissing has the reasons that only Execute can find. It accepts no others.
 	MayBeMissing []string      `json:"may_be_missing,omitempty"`
 	Corrections  []*Correction `json:"corrections,omitempty"`
@@ -292,7 +292,7 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 		fed = append(fed, out.sinks...)
 	}
 	s.extendUpstream(p.job.Graph, slices.Concat(s.writers, fed))
-	p.Uncorrected = s.uncorrectedOutputs()
+	p.Uncorrected = p.uncorrectedOutputs()
 	return p.checkTopology(ctx, fed...)
 }
 

@@ -3,12 +3,14 @@ package backfill
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -150,14 +152,33 @@ func (x *execution) checkProcessorStores(ctx context.Context, h horizons, at rec
 		differing.Name, differing.nodes[0].Label(), x.c.Situation(ctx).Rebuild())
 }
 
-// uncorrectedOutputs returns the outputs that get results of the processors upstream, and nothing
-// from the backfill. A bug in a processor stays in them.
-func (s *scope) uncorrectedOutputs() (names []string) {
-	for _, n := range s.records.Downstream(nil, s.processors()...) {
-		out := s.Output[n]
-		if out != nil && !out.Repartition && !slices.Contains(s.downstream, n) {
-			names = appendNew(names, cmp.Or(out.Name, n.Label()))
+// Uncorrected is an output that gets results of a processor upstream, and nothing from the
+// backfill. A bug in the processor stays there.
+type Uncorrected struct {
+	Name string `json:"name"`
+	// Step is what repairs it.
+	Step string `json:"step"`
+}
+
+func (p *Plan) uncorrectedOutputs() (all []Uncorrected) {
+	s := p.scope
+	results := s.records.Downstream(nil, s.processors()...)
+	isTable := func(n *graph.Node) bool { return n.WrittenStore != "" && sendsUpdates(n) }
+	canBeNamed := func(n *graph.Node) bool {
+		return isTable(n) && slices.Contains(results, n) && repair.CanBackfill(p.job.Graph, p.c.Repairs, n.WrittenStore)
+	}
+	for _, sink := range results {
+		out := s.Output[sink]
+		if out == nil || out.Repartition || slices.Contains(s.downstream, sink) {
+			continue
+		}
+		u := Uncorrected{Name: cmp.Or(out.Name, sink.Label()), Step: repair.Restore}
+		if tables := filter(s.records.Upstream(isTable, sink), canBeNamed); len(tables) > 0 {
+			u.Step = fmt.Sprintf("name store %q too", tables[0].WrittenStore)
+		}
+		if !slices.Contains(all, u) {
+			all = append(all, u)
 		}
 	}
-	return names
+	return all
 }

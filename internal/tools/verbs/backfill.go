@@ -118,8 +118,9 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	for _, t := range p.Topics {
 		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
 	}
-	for _, topic := range p.Uncorrected {
-		v.Out.Say("Output %s is not corrected: its records come from a processor, and pass none of these stores.", topic)
+	for _, out := range p.Uncorrected {
+		v.Out.Say("Output %s is not corrected, because it is not downstream of these stores. If it is wrong too, %s.",
+			out.Name, v.hint(out.Step))
 	}
 	v.showHistory(p, nil)
 	for _, why := range p.MayBeMissing {
@@ -160,7 +161,7 @@ func describeHistory(p *backfill.Plan) (lines []string) {
 	}
 	var atRisk []string
 	describe := func(k backfill.Keeping, name, results, before string) {
-		if k.IsAtRisk {
+		if k.IsAtRisk && !slices.Contains(atRisk, name) { // an output may have the name of its store
 			atRisk = append(atRisk, name)
 		}
 		if k.KeptBefore == 0 {
