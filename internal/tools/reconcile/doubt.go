@@ -64,7 +64,7 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		if !t.upstream[d.node] {
 			continue
 		}
-		if d.kind == pastGrace && v.hasCountedAll(d.node) {
+		if d.kind == pastGrace && (v.isDecidedAt(d.node) || v.hasCountedAll(d.node)) {
 			continue
 		}
 		tasks, isForAll := v.tasksOf(d)

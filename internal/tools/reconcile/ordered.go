@@ -104,6 +104,12 @@ func (v *view) isDecided(t *target) bool {
 	return v.isInOrder(t) && !v.leavesTimingOpen(t.upstream)
 }
 
+// isDecidedAt is isDecided for one node. An end of order further downstream does not change which
+// records are late here.
+func (v *view) isDecidedAt(n *graph.Node) bool {
+	return v.inOrder[n] && !v.leavesTimingOpen(v.upstream(n))
+}
+
 func (v *view) leavesTimingOpen(up nodes) bool {
 	return up.has(func(n *graph.Node) bool {
 		mergesUpdates := n.Holds == graph.UntilCommit || n.Holds != graph.HoldsNothing && n.Sends == graph.Updates
