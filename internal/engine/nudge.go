@@ -95,7 +95,8 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 		case g.isStanding && !t.halt.Rests && g.movedTo() <= g.seen:
 			due, limit := t.nudgeableAt(x), t.nudgeLimit(g)
 			if limit != Never {
-				limit = min(limit, g.ceiling)
+				// Without g.most, a replay that waits for a long pause would pass the application's clock.
+				limit = min(limit, g.ceiling, g.most)
 			}
 			if due > limit && t.holdsBehindLog(x, limit) {
 				due = limit
