@@ -203,8 +203,11 @@ func (p *process) output() string {
 // spawn gives a line to a shell that finds no other program than the present build of shop. Each
 // process gets an empty disk.
 func (d *drill) spawn(role admin.Role, line string) *process {
-	words := append([]string{d.programs[d.serviceDir()], "--prefix=" + d.prefix, "--database=" + d.database()}, d.flags...)
-	if d.id != storyID {
+	words := append([]string{d.programs[d.serviceDir()]}, d.flags...)
+	if d.id != devicesID {
+		words = append(words, "--prefix="+d.prefix, "--database="+d.database())
+	}
+	if d.serviceDir() == "shop" {
 		words = append(words, "--risks="+d.service.url, fmt.Sprint("--refunds=", d.build.hasRefunds),
 			fmt.Sprint("--cap=", d.build.cap), fmt.Sprint("--accounts=", d.build.hasAccounts))
 	}

@@ -40,7 +40,7 @@ type drill struct {
 
 	// For the next process:
 	build    build    // of the shop
-	flags    []string // stand for a build of the meter
+	flags    []string // stand for a build of the meter, or of the example
 	settings []string
 
 	instances []*process

@@ -48,6 +48,7 @@ var tasks = []task{
 	{"n", "dual run and cut over", 5, dualRun},
 	{"reset", "reset beside a neighbour", 3, reset},
 	{storyID, "change a service under traffic", 7, longStory},
+	{devicesID, "keep the example with device data right", 0, deviceUpkeep}, // takes no command from docs/
 }
 
 // writingTasks together have all verbs that write.
@@ -69,7 +70,7 @@ func TestDrills(t *testing.T) {
 		all.Go(func() {
 			k := &killer{verbs: make(map[string]*victim)}
 			verdict := map[bool]string{true: "ok", false: "FAIL"}[s.repeat(t, task, k)]
-			fmt.Printf("%-4s  %-5s  %s\n%s", verdict, task.id, task.name, k)
+			fmt.Printf("%-4s  %-7s  %s\n%s", verdict, task.id, task.name, k)
 		})
 	}
 	all.Wait()
@@ -77,8 +78,11 @@ func TestDrills(t *testing.T) {
 
 // serviceDir is the directory of the task's service.
 func (t task) serviceDir() string {
-	if t.id == storyID {
+	switch t.id {
+	case storyID:
 		return "meter"
+	case devicesID:
+		return devicesDir
 	}
 	return "shop"
 }
@@ -92,7 +96,11 @@ func buildServices(t *testing.T, chosen []task) map[string]string {
 			continue
 		}
 		programs[dir] = filepath.Join(t.TempDir(), "shop")
-		build := exec.CommandContext(t.Context(), "go", "build", "-tags", "drills", "-o", programs[dir], "./"+dir)
+		args := []string{"build", "-tags", "drills", "-o", programs[dir], "./" + dir}
+		if dir == devicesDir {
+			args = []string{"build", "-C", dir, "-o", programs[dir], editDevices(t)}
+		}
+		build := exec.CommandContext(t.Context(), "go", args...)
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("build %s: %v\n%s", dir, err, out)
 		}
@@ -108,7 +116,7 @@ func choose(t *testing.T) (chosen []task) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		i := slices.IndexFunc(tasks, func(t task) bool { return t.id == id })
 		if i < 0 {
-			t.Fatalf("there is no drill %q; give letters from a to n, reset or story", id)
+			t.Fatalf("there is no drill %q; give letters from a to n, reset, story or devices", id)
 		}
 		chosen = append(chosen, tasks[i])
 	}
@@ -129,7 +137,7 @@ func (s *site) repeat(t *testing.T, task task, k *killer) bool {
 					t.Cleanup(func() { passed[i] = !t.Failed() })
 					d := s.newDrill(t, task, name+"-", name+"-shop")
 					d.killer, d.random = k, rand.New(rand.NewPCG(*seed, uint64(first+i)))
-					if task.id == storyID { // has its own input and batch
+					if task.serviceDir() != "shop" { // has its own input and batch
 						task.run(d)
 						return
 					}

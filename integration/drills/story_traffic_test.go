@@ -44,11 +44,6 @@ type traffic struct {
 	err      error
 }
 
-// newProducer has Java's partitioner, and the partition counts of this moment.
-func (s *story) newProducer() *kgo.Client {
-	return s.cluster.Client(s, kgo.ProducerLinger(0), kgo.MetadataMinAge(100*time.Millisecond))
-}
-
 func (t *traffic) start(ctx context.Context) {
 	t.stopping.Store(false)
 	t.running.Go(func() {
