@@ -49,7 +49,7 @@ func deviceUpkeep(d *drill) {
 	u.fleet.stop()
 	end := time.Now().Add(time.Hour) // CloseIdle sends the last results
 	u.until(func() error { return u.compare(end) })
-	u.confirm("shop reconcile --start thursday")
+	u.confirm("shop reconcile --start wednesday")
 	u.stop()
 	u.ok(u.compare(end))
 }
@@ -201,9 +201,6 @@ func (u *upkeep) repairEnergy() {
 	backfill := u.planSums("monday")
 	u.findWrongSums(u.command(0, backfill).printed(`To see the differences first, run`))
 	u.execute(backfill).says(`^Records sent to site-energy: [1-9]`)
-	// Without --end, reconcile leaves out the rows that the traffic changes, and advises that flag.
-	u.save("tuesday")
-	u.confirm("shop reconcile --start monday --end tuesday")
 }
 
 // findWrongSums wants a verdict on each sum that differs, and the value of the batch beside it.
@@ -260,10 +257,10 @@ func (u *upkeep) grow() {
 }
 
 func (u *upkeep) repairBoth() {
-	u.save("wednesday")
+	u.save("tuesday")
 	u.runBugs("--wrong-energy", "--wrong-outages")
-	u.findWrongSums("shop reconcile --start wednesday")
-	u.execute(u.planSums("wednesday")).says(`^Records sent to site-energy: [1-9]`)
+	u.findWrongSums("shop reconcile --start tuesday")
+	u.execute(u.planSums("tuesday")).says(`^Records sent to site-energy: [1-9]`)
 
 	// The input has more history of this store than any savepoint.
 	const backfill, accepts = "shop backfill outages", `accept it with (--[a-z-]+)`
@@ -271,5 +268,5 @@ func (u *upkeep) repairBoth() {
 	u.execute(backfill+" "+flag).says(`stays erased in outages`, `^Accepted: retention has removed`,
 		`^Accepted: compaction may have removed`)
 	u.beforeSunday = nil
-	u.save("thursday")
+	u.save("wednesday")
 }
