@@ -54,9 +54,7 @@ func (s *run) age() {
 	if len(a.stores) == 0 {
 		scene = pick(a.r, a.fill, a.restoreInPlace)
 	}
-	if s.Case.IsService() { // retention spares this one, so it serves the steps that need one
-		s.check(s.command(s.application(), "savepoint create", filepath.Join(s.dir, "savepoint-at-verdict")))
-	}
+	a.saveAtVerdict()
 	var err error
 	a.lost, err = s.ageInputs(a.r)
 	if s.check(err) {
@@ -64,6 +62,16 @@ func (s *run) age() {
 	}
 	a.traffic.end()
 	s.followSteps()
+}
+
+// saveAtVerdict creates a savepoint that retention spares, for the next steps that need one. In a
+// service, repair may give it to --start too, because a processor needs all its input otherwise.
+func (a *aging) saveAtVerdict() {
+	name := "verdict"
+	if a.Case.IsService() {
+		name = "savepoint-at-verdict"
+	}
+	a.check(a.command(a.application(), "savepoint create", filepath.Join(a.dir, name)))
 }
 
 // restartInTraffic is restart. Most cases with a long MaxIdle get traffic from then on.
