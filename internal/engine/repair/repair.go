@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Situation has the facts, beside the topology, that decide which commands are accepted. The zero
@@ -46,7 +47,7 @@ const Restore = "stop the instances, and run `savepoint restore --replace SAVEPO
 func For(g *graph.Graph, s Situation, stores ...string) string {
 	scope := NewScope(g, stores...)
 	if why := scope.Obstacle(); why != "" {
-		return fmt.Sprintf("a backfill is not possible, because %s; %s", why, s.Rebuild())
+		return fmt.Sprintf("a backfill is not possible, because %s; %s", why, s.Rebuild(g))
 	}
 	upstream := scope.Flow.Upstream(nil, scope.Downstream...)
 	flags, explanation := s.historyFlags(scope.Flow, upstream)
@@ -102,9 +103,22 @@ func CanBackfill(g *graph.Graph, s Situation, store string) bool {
 }
 
 // Rebuild returns the next step for state that a backfill cannot repair.
-func (s Situation) Rebuild() string {
-	if !s.KnowsInputs || s.LacksInput() {
+func (s Situation) Rebuild(g *graph.Graph) string {
+	between := g.Between()
+	topics := strings.Join(between, ", ")
+	// A dual run has its own copies of these topics, so it cannot restore a table from one.
+	restoresFromCopy := slices.ContainsFunc(g.Stores(), func(d *state.Decl) bool {
+		return slices.Contains(between, d.Source)
+	})
+	needsRestore := !s.KnowsInputs || s.LacksInput() || restoresFromCopy
+	switch {
+	case needsRestore && len(between) > 0: // only the user knows who has written the later records
+		return Restore + "; it asks where to resume " + topics + ", which the topology writes and reads"
+	case needsRestore:
 		return Restore
+	case len(between) > 0:
+		return "if no other producer writes " + topics +
+			", rebuild all state with `dualrun start LABEL --from earliest --sole-writer`" + s.sideEffects()
 	}
 	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.sideEffects()
 }

@@ -47,6 +47,10 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 	beforeProcessor := added(func(_ build, in topology.Stream[string, int64]) {
 		differences(in.GroupByKey().Count("s", few).Stream(), pending)
 	})
+	readAgain := func(b build) {
+		added(operators["count"])(b)
+		b.Stream(output[string, int64](b, ".table")).GroupByKey().Count("updates", few)
+	}
 	nothing := func(*world) {}
 	cut := func(w *world) { w.expire(2, 2) }
 	for _, c := range []struct {
@@ -70,6 +74,7 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 		}, "backfill s --start SAVEPOINT" + accepting},
 		{"before a processor", beforeProcessor, nothing, dualRun},
 		{"before a processor, cut", beforeProcessor, cut, restore},
+		{"an output is read again", readAgain, nothing, dualRun + " --sole-writer"},
 	} {
 		inWorld(t, c.name, c.job, func(w *world) {
 			w.deploy(true)
@@ -82,7 +87,7 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 			}
 			w.deploy(false)
 			w.traffic(5)
-			if c.want == dualRun || c.want == restore {
+			if !strings.HasPrefix(c.want, "backfill") {
 				w.exits(verbs.Negative, "backfill s", c.want)
 			}
 			w.accepts(c.want, dir)

@@ -154,7 +154,7 @@ func (p *Plan) checkTopology(ctx context.Context, fed ...*graph.Node) error {
 
 // refuseForRebuild returns a refusal that no flag overrides, with the command that can help.
 func (p *Plan) refuseForRebuild(ctx context.Context, format string, args ...any) error {
-	return savepoint.Refuse("%s; %s", fmt.Sprintf(format, args...), p.c.Situation(ctx).Rebuild())
+	return savepoint.Refuse("%s; %s", fmt.Sprintf(format, args...), p.c.Situation(ctx).Rebuild(p.c.Resolved()))
 }
 
 // Close removes the scratch files.

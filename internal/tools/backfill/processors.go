@@ -149,7 +149,7 @@ func (x *execution) checkProcessorStores(ctx context.Context, h horizons, at rec
 	}
 	return savepoint.Refuse("store %q of processor %q has other rows than the recomputation, so results could be lost "+
 		"or repeated; unless newer records will replace those rows, %s",
-		differing.Name, differing.nodes[0].Label(), x.c.Situation(ctx).Rebuild())
+		differing.Name, differing.nodes[0].Label(), x.c.Situation(ctx).Rebuild(x.c.Resolved()))
 }
 
 // Uncorrected is an output that gets results of a processor upstream, and nothing from the
