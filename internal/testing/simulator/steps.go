@@ -17,16 +17,17 @@ import (
 // must not be refused, except for a reason in acceptedRefusals. Steps wait until no move is under
 // way, because a fault would explain any refusal.
 
-// acceptedRefusal is one that the command which has named a step could not rule out.
+// acceptedRefusal is one that the command which has named a step has announced.
 type acceptedRefusal struct {
-	why   string
-	step  string // how the step begins
-	cause *regexp.Regexp
+	why       string
+	announced string // is in the text of that command
+	cause     string // is in the refusal
 }
 
 var acceptedRefusals = []acceptedRefusal{
-	// The step begins with "stop the instances", which the simulator leaves out.
-	{"the instances still run", "savepoint restore", regexp.MustCompile(`the other checks have passed`)},
+	// The simulator lets the instances run.
+	{"the instances must stop first", "stop the instances, and run", "the other checks have passed"},
+	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
 }
 
 // step is a command that another has named.
@@ -162,7 +163,7 @@ func (s *run) follow(x step) (outcome string) {
 		return "accepted"
 	}
 	for _, a := range acceptedRefusals {
-		if c.code == verbs.Negative && strings.HasPrefix(x.words, a.step) && a.cause.MatchString(c.text) {
+		if c.code == verbs.Negative && strings.Contains(x.by.text, a.announced) && strings.Contains(c.text, a.cause) {
 			return "refused, because " + a.why
 		}
 	}
