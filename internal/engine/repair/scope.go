@@ -72,6 +72,8 @@ func (s *Scope) operatorObstacle(ends []*graph.Node) string {
 			why = "calls a service, whose past responses are not known"
 		case n.Order == graph.ClockOrder:
 			why = "buffers records, and timing decides which"
+		case s.mayMissExpiry(n):
+			why = "has a TTL, and timing decides when records from a processor reach it"
 		case n.Foreign != nil && isDownstream:
 			why = "is part of a foreign-key join"
 		case in != nil && (in.Pattern != nil || in.IsMatch()):
@@ -82,6 +84,14 @@ func (s *Scope) operatorObstacle(ends []*graph.Node) string {
 		return fmt.Sprintf("operator %q %s", n.Label(), why)
 	}
 	return ""
+}
+
+// mayMissExpiry reports whether a node has a TTL, and gets the results of a processor through a
+// repartition topic. A recomputation can then continue a row that the application has let expire.
+func (s *Scope) mayMissExpiry(n *graph.Node) bool {
+	isRemoteProcessor := func(m *graph.Node) bool { return m.IsProcessor && s.Flow.Sub[m] != s.Flow.Sub[n] }
+	hasTTL := n.WrittenStore != "" && s.Flow.StoreOf(n).TTL > 0
+	return hasTTL && slices.ContainsFunc(s.Flow.Upstream(nil, n), isRemoteProcessor)
 }
 
 func (s *Scope) storeObstacle() string {

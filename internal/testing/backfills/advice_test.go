@@ -47,6 +47,10 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 	beforeProcessor := added(func(_ build, in topology.Stream[string, int64]) {
 		differences(in.GroupByKey().Count("s", few).Stream(), pending)
 	})
+	// A recomputation would miss the expiry of some rows.
+	expiresAfterProcessor := added(func(b build, in topology.Stream[string, int64]) {
+		operators["TTL"](b, differences(in, pending))
+	})
 	readAgain := func(b build) {
 		added(operators["count"])(b)
 		b.Stream(output[string, int64](b, ".table")).GroupByKey().Count("updates", few)
@@ -74,6 +78,7 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 		}, "backfill s --start SAVEPOINT" + accepting},
 		{"before a processor", beforeProcessor, nothing, dualRun},
 		{"before a processor, cut", beforeProcessor, cut, restore},
+		{"TTL after a processor", expiresAfterProcessor, nothing, dualRun},
 		{"an output is read again", readAgain, nothing, dualRun + " --sole-writer"},
 	} {
 		inWorld(t, c.name, c.job, func(w *world) {
