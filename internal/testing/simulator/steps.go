@@ -17,7 +17,8 @@ import (
 // must not be refused, except for a reason in acceptedRefusals. Steps wait until no move is under
 // way, because a fault would explain any refusal.
 
-// acceptedRefusal is one that the command which has named a step has announced.
+// acceptedRefusal is one that the command which has named a step has announced, or which
+// depends on the savepoint that the user chooses.
 type acceptedRefusal struct {
 	why       string
 	announced string // is in the text of that command
@@ -28,6 +29,7 @@ var acceptedRefusals = []acceptedRefusal{
 	// The simulator lets the instances run.
 	{"the instances must stop first", "stop the instances, and run", "the other checks have passed"},
 	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
+	{"the savepoint is older than an erasure", "--replace SAVEPOINT", "restore a savepoint from after the erasure"},
 }
 
 // step is a command that another has named.
