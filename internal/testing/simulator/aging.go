@@ -88,7 +88,7 @@ func (s *run) ageInputs(r *rand.Rand) (losses, error) {
 		if err == nil && isStream {
 			err = lost.cutPartitions(s, r, records)
 		} else if err == nil {
-			err = lost.compact(s, topic, len(records))
+			err = lost.compact(s, topic, records)
 		}
 		if err != nil {
 			return lost, fmt.Errorf("age topic %s: %w", topic, err)
@@ -123,15 +123,32 @@ func (l losses) cutPartitions(s *run, r *rand.Rand, records []*kgo.Record) error
 	return errors.Join(err, deleted.Error())
 }
 
-// compact leaves the last record of each key in a topic, which has so many records.
-func (l losses) compact(s *run, topic string, records int) error {
+// compact leaves the last record of each key in a topic, which has these records.
+func (l losses) compact(s *run, topic string, records []*kgo.Record) error {
+	// Kafka does not clean the active segment, which has the last record of a partition. kfake spares
+	// only the commit marker after it, so no later record would show what a tombstone has deleted.
+	if endsWithTombstone(records) {
+		forever := []kadm.AlterConfig{{Name: "delete.retention.ms", Value: new("3155760000000")}}
+		if _, err := s.admin.AlterTopicConfigs(s.ctx, forever, topic); err != nil {
+			return err
+		}
+	}
 	if err := s.Compact(topic); err != nil {
 		return err
 	}
 	left, err := s.readAll([]string{topic})
-	s.tell("compaction removes %d of %d records of %s", records-len(left), records, topic)
-	l.compacted[topic] = len(left) < records
+	s.tell("compaction removes %d of %d records of %s", len(records)-len(left), len(records), topic)
+	l.compacted[topic] = len(left) < len(records)
 	return err
+}
+
+// endsWithTombstone reports whether the last record of any partition has no value.
+func endsWithTombstone(records []*kgo.Record) bool {
+	last := make(map[int32]*kgo.Record)
+	for _, r := range records {
+		last[r.Partition] = r
+	}
+	return slices.ContainsFunc(records, func(r *kgo.Record) bool { return r.Value == nil && r == last[r.Partition] })
 }
 
 func plain(records []*kgo.Record) (all []catalog.Record) {

@@ -161,8 +161,8 @@ func (c change) start() (at int64, ok bool) {
 var (
 	acceptedLine = regexp.MustCompile(`(?m)^Accepted: (.*)$`)
 	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
-	keptLine     = regexp.MustCompile(
-		`(?m)^(?:Kept|Not filled): (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
+	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
+	atRiskLine   = regexp.MustCompile(`(?m)^Right values may be overwritten with wrong ones in: (.*)\.$`)
 	// recomputedLine names the stores to which an erased key returns.
 	recomputedLine = regexp.MustCompile(`(?m)is recomputed from all its records in (.*?)(?:, and |\.$)`)
 )
@@ -187,6 +187,7 @@ type consent struct {
 	accepted string           // the reasons, if the flag was given
 	hasStart bool             // a savepoint may have what retention has removed
 	kept     map[string]int64 // by store or output: the command says that it keeps what is earlier
+	atRisk   []string         // the dry run says that right values in these may be overwritten
 }
 
 // consentTo returns that of a backfill which has succeeded after a dry run.
@@ -207,7 +208,11 @@ func (a *aging) consentTo(plan, c *call) consent {
 			kept[match[1]] = before.UnixMilli()
 		}
 	}
-	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept}
+	var atRisk []string
+	if match := atRiskLine.FindStringSubmatch(plan.text); match != nil {
+		atRisk = strings.Split(match[1], ", ")
+	}
+	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept, atRisk}
 }
 
 // acceptsCompaction reports whether a node may have other results for want of old rows.
@@ -225,7 +230,8 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 }
 
 // covers reports whether the flag excuses a change. Totals may become short. A window may change
-// only after compaction, and not if retention has cut it, or the command says that it is kept.
+// only after compaction or downstream of a processor, and not if retention has cut it, or the
+// command says that it is kept.
 // Which windows compaction has touched is not known here, so the command's word decides that.
 func (u consent) covers(c change) bool {
 	start, hasStart := c.start()
@@ -240,5 +246,9 @@ func (u consent) covers(c change) bool {
 		return u.acceptsCompaction(c.Lineage) || u.acceptsRetention(c.Lineage)
 	}
 	isCut := slices.ContainsFunc(c.Streams, func(t string) bool { return start <= u.lost.cut[t] })
+	// A processor may carry a removed record into any later window, and the dry run must warn of that.
+	if c.FollowsProcessor && !isCut && u.acceptsRetention(c.Lineage) && slices.Contains(u.atRisk, name) {
+		return true
+	}
 	return u.acceptsCompaction(c.Lineage) && (!isCut || u.hasStart)
 }
