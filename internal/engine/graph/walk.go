@@ -135,3 +135,15 @@ func (f *Flow) StoreOf(n *Node) *state.Decl {
 	}
 	return new(state.Decl)
 }
+
+// TTLOf returns the TTL of a node's operator in ms, or 0. A distinct count has it on the store of
+// its members.
+func (f *Flow) TTLOf(n *Node) int64 {
+	ttl := f.StoreOf(n).TTL
+	for _, d := range f.Sub[n].Stores {
+		if ttl <= 0 && n.WrittenStore != "" && slices.Contains(n.Together, d.Name) {
+			ttl = d.TTL
+		}
+	}
+	return ttl
+}

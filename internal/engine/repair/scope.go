@@ -90,7 +90,7 @@ func (s *Scope) operatorObstacle(ends []*graph.Node) string {
 // repartition topic. A recomputation can then continue a row that the application has let expire.
 func (s *Scope) mayMissExpiry(n *graph.Node) bool {
 	isRemoteProcessor := func(m *graph.Node) bool { return m.IsProcessor && s.Flow.Sub[m] != s.Flow.Sub[n] }
-	hasTTL := n.WrittenStore != "" && s.Flow.StoreOf(n).TTL > 0
+	hasTTL := n.WrittenStore != "" && s.Flow.TTLOf(n) > 0
 	return hasTTL && slices.ContainsFunc(s.Flow.Upstream(nil, n), isRemoteProcessor)
 }
 

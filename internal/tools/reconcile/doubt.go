@@ -368,7 +368,7 @@ func (v *view) doubtNudges(sub *graph.Sub, task int32, m *meta.Meta) {
 	plan, nudged := progress.New(v.graph, nil), make(nodes)
 	for _, n := range sub.Nodes {
 		behind := v.withLinks.Downstream(nil, n)
-		holds := n.Holds == graph.UntilEventTime || v.hasTimers[n] || v.ttlOf(n) > 0
+		holds := n.Holds == graph.UntilEventTime || v.hasTimers[n] || v.TTLOf(n) > 0
 		isAwaited := slices.ContainsFunc(behind[1:], func(m *graph.Node) bool { return v.hasClock(m) || isFinal(m) })
 		for _, m := range behind {
 			if holds && isAwaited && v.Sub[m] == sub && !plan.OfOperator(n).FollowsTopic() {
@@ -384,7 +384,7 @@ func (v *view) doubtNudges(sub *graph.Sub, task int32, m *meta.Meta) {
 // hasClock reports whether a node may go by event time.
 func (f *facts) hasClock(n *graph.Node) bool {
 	_, isTimed := recompute.GraceOf(f.Flow, n)
-	return isTimed || n.IsProcessor || f.ttlOf(n) > 0
+	return isTimed || n.IsProcessor || f.TTLOf(n) > 0
 }
 
 // doubtClocks doubts those of some nodes that go by event time, in one task.

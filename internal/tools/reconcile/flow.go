@@ -87,18 +87,6 @@ func (f *flow) rowsOf(n *graph.Node) nodes {
 	return f.upstream(slices.DeleteFunc(writers, func(m *graph.Node) bool { return m == n })...)
 }
 
-// ttlOf returns the TTL of a node's operator in ms, or 0. A distinct count has it on the store of
-// its members.
-func (f *flow) ttlOf(n *graph.Node) int64 {
-	ttl := f.StoreOf(n).TTL
-	for _, d := range f.Sub[n].Stores {
-		if ttl <= 0 && n.WrittenStore != "" && slices.Contains(n.Together, d.Name) {
-			ttl = d.TTL
-		}
-	}
-	return ttl
-}
-
 func (f *flow) named(name string) *graph.Node {
 	if i := slices.IndexFunc(f.Nodes, func(n *graph.Node) bool { return n.Name == name }); i >= 0 {
 		return f.Nodes[i]

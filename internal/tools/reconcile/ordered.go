@@ -129,7 +129,7 @@ func (v *view) hasPeriodicTimers(n *graph.Node) bool {
 func (v *view) hadOnlyTimelyNudges(n *graph.Node, task int32, m *meta.Meta) bool {
 	// A record whose time was set back is late before its place is. Expired rows have no place.
 	mayBeSetBack := v.upstream(n.Parents...).has(func(up *graph.Node) bool { return up.IsProcessor })
-	followsPlaces := !mayBeSetBack && v.ttlOf(n) <= 0 && !v.leavesTimingOpen(v.upstream(n))
+	followsPlaces := !mayBeSetBack && v.TTLOf(n) <= 0 && !v.leavesTimingOpen(v.upstream(n))
 	// The end of the input and the idle time of 0.3.0 move clocks without such a note.
 	_, isFormer := m.Clocks[meta.IdleClock()]
 	hasEnded := m.Marked().End.Goal.IsSet

@@ -332,7 +332,7 @@ func (w *witness) doubtTasks() {
 		// Before a deploy added a repartition topic, no watermark kept the clocks behind its records.
 		latest := max(t.reached, t.newest)
 		for _, n := range t.sub.Nodes {
-			switch ttl := w.ttlOf(n); {
+			switch ttl := w.TTLOf(n); {
 			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, latest-ttl):
 			case w.inOrder[n]: // nudges decide when expired rows are deleted
 				w.doubtExpiry(n)
