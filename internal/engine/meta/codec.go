@@ -74,6 +74,10 @@ func (m Meta) Encode() string {
 	}
 }
 
+// IsLong reports whether Encode may have left the remarks of decoded metadata out. It errs towards
+// true, because the other fields that Encode has left out no longer add to the length.
+func (m Meta) IsLong() bool { return m.Forgot || len(m.Encode()) > MaxMeta/4 }
+
 // dropSpares takes spares out of m until its encoding fits. b is the present one.
 func (m *Meta) dropSpares(b []byte, fits func([]byte) bool) (_ []byte, ok bool) {
 	for _, drop := range spares {

@@ -138,6 +138,24 @@ func TestDelayBeforeJoinAsOfIsNoExcuse(t *testing.T) {
 	}
 }
 
+// The task of the join writes no topic of the user, so its offsets have no remarks.
+func TestDelayBeforeJoinAsOfIsNoExcuseForARegroupedSum(t *testing.T) {
+	declare := ordered(func(factor int64) job {
+		return func(b *topology.Builder) {
+			b.Stream(usage).InOrder("sorted", 10*time.Second).
+				JoinAsOf(b.VersionedTable("prices", prices, few, time.Hour), multiply).
+				Map(func(_ string, n int64) (string, int64) { return "site", n * factor }).
+				GroupByKey().Reduce("sums", few, add)
+		}
+	})
+	inTwoPartitions(t, func(w *world) {
+		w.maxIdle = time.Second
+		w.serve(declare(1), w.trafficWithPrices)
+		w.command(0, declare(1), "reconcile")
+		w.command(verbs.Negative, declare(2), "reconcile").Lacks("unknown")
+	})
+}
+
 // A nudge releases a record before a backdated row comes, which the recomputation takes first.
 func TestDelayBeforeJoinAsOfExcusesABackdatedRow(t *testing.T) {
 	for _, backdated := range []int64{3, 2} { // 2 repeats the last value, with an earlier time

@@ -241,8 +241,11 @@ func hasRemarks(committed []meta.Meta) bool {
 	return slices.ContainsFunc(committed, func(m meta.Meta) bool { return len(m.Writes)+len(m.Lost) > 0 })
 }
 
-// hasLeftOutRemarks reports whether a task has taken records, but its offsets tell of no drops.
+// hasLeftOutRemarks reports whether a task has taken records, and may have dropped some of which
+// its offsets do not tell.
 func hasLeftOutRemarks(committed []meta.Meta) bool {
 	hasTakenRecords := slices.ContainsFunc(committed, func(m meta.Meta) bool { return m.PartitionTime >= 0 })
-	return hasTakenRecords && !hasRemarks(committed)
+	// A task that only writes repartition topics has no remarks until it drops a record.
+	hadRoom := hasTotals(committed) && !slices.ContainsFunc(committed, meta.Meta.IsLong)
+	return hasTakenRecords && !hasRemarks(committed) && !hadRoom
 }
