@@ -105,22 +105,32 @@ func CanBackfill(g *graph.Graph, s Situation, store string) bool {
 // Rebuild returns the next step for state that a backfill cannot repair.
 func (s Situation) Rebuild(g *graph.Graph) string {
 	between := g.Between()
-	topics := strings.Join(between, ", ")
 	// A dual run has its own copies of these topics, so it cannot restore a table from one.
 	restoresFromCopy := slices.ContainsFunc(g.Stores(), func(d *state.Decl) bool {
 		return slices.Contains(between, d.Source)
 	})
-	needsRestore := !s.KnowsInputs || s.LacksInput() || restoresFromCopy
 	switch {
-	case needsRestore && len(between) > 0: // only the user knows who has written the later records
-		return Restore + "; it asks where to resume " + topics + ", which the topology writes and reads"
-	case needsRestore:
-		return Restore
+	case !s.KnowsInputs, s.LacksInput(), restoresFromCopy:
+		return s.Reprocess(g)
 	case len(between) > 0:
-		return "if no other producer writes " + topics +
+		return "if no other producer writes " + strings.Join(between, ", ") +
 			", rebuild all state with `dualrun start LABEL --from earliest --sole-writer`" + s.sideEffects()
 	}
 	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.sideEffects()
+}
+
+// Reprocess returns Restore, with what that command will ask for. Unlike a dual run, it sends past
+// events to the outputs again.
+func (s Situation) Reprocess(g *graph.Graph) string {
+	step := Restore
+	if between := g.Between(); len(between) > 0 { // only the user knows who has written the later records
+		step += "; it asks where to resume " + strings.Join(between, ", ") + ", which the topology writes and reads"
+	}
+	isCorrected := func(d *state.Decl) bool { return s.IsCorrected != nil && s.IsCorrected(d.Name) }
+	if slices.ContainsFunc(g.Stores(), isCorrected) {
+		step += "; it refuses a savepoint from before an erasure that it cannot repeat"
+	}
+	return step
 }
 
 // LacksInput reports whether it is known that the inputs may not give all state again. After a

@@ -89,7 +89,7 @@ func TestSimulation(t *testing.T) {
 	if err := c.coverage.Undecided(); err != nil {
 		t.Error(err)
 	}
-	if err := errors.Join(c.coverage.Unfilled(), c.coverage.Unrepaired()); err != nil && *only == "" {
+	if err := errors.Join(c.coverage.Unfilled(), c.coverage.Unrepaired(), c.coverage.Unfollowed()); err != nil && *only == "" {
 		t.Error(err)
 	}
 	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only+*withMove+*withEntry+*forced == "" {

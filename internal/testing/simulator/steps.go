@@ -17,8 +17,7 @@ import (
 // must not be refused, except for a reason in acceptedRefusals. Steps wait until no move is under
 // way, because a fault would explain any refusal.
 
-// acceptedRefusal is one that the command which has named a step has announced, or which
-// depends on the savepoint that the user chooses.
+// acceptedRefusal is one that the command which has named a step has announced.
 type acceptedRefusal struct {
 	why       string
 	announced string // is in the text of that command
@@ -29,7 +28,7 @@ var acceptedRefusals = []acceptedRefusal{
 	// The simulator lets the instances run.
 	{"the instances must stop first", "stop the instances, and run", "the other checks have passed"},
 	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
-	{"the savepoint is older than an erasure", "--replace SAVEPOINT", "restore a savepoint from after the erasure"},
+	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", "restore a savepoint from after the erasure"},
 }
 
 // step is a command that another has named.
@@ -211,6 +210,21 @@ func (s *run) newestSavepoint() string {
 		}
 	}
 	return ""
+}
+
+// Unfollowed returns an error if most next steps were not tried. Few histories show nothing.
+func (c *Coverage) Unfollowed() error {
+	var all, untried int
+	for note, count := range c.steps {
+		all += count
+		if strings.Contains(note, "not tried") {
+			untried += count
+		}
+	}
+	if all >= 50 && untried > all/2 {
+		return fmt.Errorf("%d of %d next steps were not tried", untried, all)
+	}
+	return nil
 }
 
 // Steps says in how many histories a command has named another, and what has come of that.

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
@@ -115,6 +116,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 		return nil, savepoint.Refuse("under at-least-once, no transaction can replace a store; " +
 			"run the application exactly-once for the backfill")
 	}
+	c.Repairs.IsCorrected = correction.Corrected(ctx, c.Cluster)
 	p := &Plan{o: o, c: c, since: -1, Savepoint: o.Save, catalog: text.New(ctx, c.Resolved(), c.Application)}
 	p.scope, err = newScope(c.Resolved(), o.Stores)
 	if err != nil {

@@ -172,7 +172,7 @@ func (p *Plan) uncorrectedOutputs() (all []Uncorrected) {
 		if out == nil || out.Repartition || slices.Contains(s.downstream, sink) {
 			continue
 		}
-		u := Uncorrected{Name: cmp.Or(out.Name, sink.Label()), Step: repair.Restore}
+		u := Uncorrected{Name: cmp.Or(out.Name, sink.Label()), Step: p.c.Repairs.Reprocess(p.job.Graph)}
 		if tables := filter(s.records.Upstream(isTable, sink), canBeNamed); len(tables) > 0 {
 			u.Step = fmt.Sprintf("name store %q too", tables[0].WrittenStore)
 		}
