@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -51,6 +52,9 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 	expiresAfterProcessor := added(func(b build, in topology.Stream[string, int64]) {
 		operators["TTL"](b, differences(in, pending))
 	})
+	distinctAfterProcessor := added(func(_ build, in topology.Stream[string, int64]) {
+		differences(in, pending).GroupByKey().CountDistinct("s", store.TTL(time.Hour), func(n int64) int64 { return n })
+	})
 	readAgain := func(b build) {
 		added(operators["count"])(b)
 		b.Stream(output[string, int64](b, ".table")).GroupByKey().Count("updates", few)
@@ -79,6 +83,7 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 		{"before a processor", beforeProcessor, nothing, dualRun},
 		{"before a processor, cut", beforeProcessor, cut, restore},
 		{"TTL after a processor", expiresAfterProcessor, nothing, dualRun},
+		{"distinct count with a TTL after a processor", distinctAfterProcessor, nothing, dualRun},
 		{"an output is read again", readAgain, nothing, dualRun + " --sole-writer"},
 	} {
 		inWorld(t, c.name, c.job, func(w *world) {
@@ -96,6 +101,33 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 				w.exits(verbs.Negative, "backfill s", c.want)
 			}
 			w.accepts(c.want, dir)
+		})
+	}
+}
+
+func TestRestoreWarnsOfPartialWindowsInANewStore(t *testing.T) {
+	type stream = topology.Stream[string, int64]
+	for _, c := range []struct {
+		name    string
+		declare func(build, stream)
+		warns   bool
+	}{
+		{"windows", operators["distinct"], true},
+		{"sessions", operators["sessions"], true},
+		{"duplicates", func(b build, in stream) {
+			in.Deduplicate("s", time.Hour, func(_ string, n int64) int64 { return n }).To(output[string, int64](b, ".table"))
+		}, false},
+	} {
+		inWorld(t, c.name, added(c.declare), func(w *world) {
+			w.deploy(true)
+			w.traffic(5)
+			dir := w.savepoint()
+			w.deploy(false)
+			_, plan := w.command(w.T.Context(), "savepoint restore --replace "+dir)
+			warns := strings.Contains(plan, "get partial results")
+			if !strings.Contains(plan, "Store s is not in the savepoint") || warns != c.warns {
+				w.T.Errorf("want a warning of partial windows: %v; got %s", c.warns, plan)
+			}
 		})
 	}
 }

@@ -27,7 +27,8 @@ func (p *Plan) compare(context.Context) error {
 		case f.Saved == nil && len(f.Changes) == 0 && p.Savepoint.ID != "":
 			added = append(added, f.Decl)
 			p.Note("Store %s is not in the savepoint, and starts empty.", f.Decl.Name)
-			if f.Decl.Ends != nil {
+			hasFixedWindows := f.Decl.Ends != nil && !f.Decl.Layout.IsByID
+			if hasFixedWindows || f.Decl.Layout.Form == state.BySession {
 				p.Note("The windows of %s that were open at the savepoint get partial results, also as final ones.", f.Decl.Name)
 			}
 		}
