@@ -190,7 +190,7 @@ examples: ## the example programs of a count, a window, a join, a deduplication 
 	@.ci/tools java javac mvn cc
 	@cd integration && go test -tags drills -vet=off -count 1 -run 'TestExamples|TestNightly' ./drills
 
-brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0; a copy under a quota
+brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0; a copy and a restore under a quota
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 3h ./versions -versions '$(VERSIONS)' -leaderless '$(LEADERLESS)' -rounds $(ROUNDS)
 

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 )
 
 // metadataAge is the maximum age of cached metadata, as long as no request has failed.
@@ -48,20 +50,16 @@ func (r *Reader) fetch(s *source, offset int64, size int32) fetched {
 	if s.ratio > maxGrowth { // ask only for what will be decompressed
 		size = max(1, int32(float64(unpack.limit)/s.ratio))
 	}
-	resp, err := s.request(offset, size).RequestWith(r.ctx, r.client.Broker(int(s.leader)))
-	if err == nil {
-		err = codeError(resp.ErrorCode)
-	}
+	answer, err := r.limits.Of(s.leader).Send(r.ctx, r.client.Broker(int(s.leader)), fetch.Request{
+		Topic: s.logRange.Topic, TopicID: s.id, Partition: s.logRange.Partition, Offset: offset,
+		MaxBytes: size, ReadsCommitted: true})
 	if err != nil {
-		s.located, s.stale = false, true
+		if !errors.Is(err, fetch.ErrThrottled) { // a throttle says nothing against the leader
+			s.located, s.stale = false, true
+		}
 		nothing.err, nothing.final = fmt.Errorf("asking broker %d: %w", s.leader, err), final(err)
 		return nothing
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		nothing.err = fmt.Errorf("broker %d did not answer for the partition", s.leader)
-		return nothing
-	}
-	answer := &resp.Topics[0].Partitions[0]
 	if err := codeError(answer.ErrorCode); err != nil {
 		if errors.Is(err, kerr.OffsetOutOfRange) {
 			err = r.outOfRange(s, offset)
@@ -107,30 +105,6 @@ func (d *boundedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecT
 	b, err := d.Decompressor.Decompress(src, codec)
 	d.in, d.out = d.in+len(src), d.out+len(b)
 	return b, err
-}
-
-// maxResponse is the MaxBytes of a request, as in Java's consumer. The protocol's default is 2 GiB,
-// and MSK Serverless refuses a fetch of over 55 MB. The partition's limit must be reached first: at
-// MaxBytes, kfake would leave out the aborted transactions.
-const maxResponse = 50 << 20
-
-// request returns a fetch request that belongs to no fetch session.
-func (s *source) request(offset int64, size int32) *kmsg.FetchRequest {
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition = s.logRange.Partition
-	p.FetchOffset = offset
-	p.PartitionMaxBytes = size
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic = s.logRange.Topic
-	t.TopicID = s.id
-	t.Partitions = append(t.Partitions, p)
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes = maxResponse
-	req.MinBytes = 1
-	req.MaxWaitMillis = 0
-	req.IsolationLevel = 1 // read committed
-	req.Topics = append(req.Topics, t)
-	return req
 }
 
 // locate finds the leader of the partition. It returns ErrRecreated if the topic has another id

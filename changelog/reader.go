@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 )
 
 // FromStart is the value of Range.From for a store without a checkpoint. The restore then reads the
@@ -77,7 +79,7 @@ type Config struct {
 	// much once they are decompressed. Zero means 8 MiB; the minimum is 1 MiB.
 	//
 	// A fetch asks for 1 MiB, or for up to 4 MiB if there are few restores. A larger batch is
-	// still fetched.
+	// still fetched. Fetches become smaller while a quota of the broker throttles them.
 	FetchBytes int
 	// StallAfter is how long the position may stand still before Stalled is called. While the
 	// position does not move, Stalled is called again after every StallAfter. Zero means 300 ms.
@@ -108,6 +110,7 @@ type Reader struct {
 	ctx    context.Context  // cancelled by Close
 	cancel context.CancelFunc
 	slots  chan struct{}  // has one element for each fetch in memory
+	limits fetch.Limits   // what the quotas of the brokers allow
 	active atomic.Int64   // number of running restores
 	wg     sync.WaitGroup // running fetches
 	gate   sync.Mutex     // guards wg.Add against Close

@@ -2,9 +2,12 @@ package changelog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 )
 
 // Restore passes the committed records of a range to apply, in their order, until the position
@@ -69,8 +72,16 @@ func (s *restore) run(ctx context.Context, apply func([]Record) error) error {
 			return err
 		}
 		pending = nil
-		if got.err != nil {
+		// A throttle is over once the broker answers. If the position then stays, the cause is
+		// another one, and the error must not blame the quota.
+		if got.err != nil || errors.Is(s.trouble, fetch.ErrThrottled) {
 			s.trouble = got.err
+		}
+		if errors.Is(got.err, fetch.ErrThrottled) {
+			// The client waits out the pause. The slot is kept, or the restore would queue behind all
+			// others, and seem to stand still for that long.
+			pending = s.start(s.position)
+			continue
 		}
 		if got.next == s.position {
 			s.release()

@@ -3,9 +3,11 @@
 package versions
 
 import (
+	"context"
 	"crypto/rand"
 	"flag"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,10 +18,21 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/wait"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
 var throttled = flag.Int("throttled", 200_000, "records of 1 kB that are copied under a quota of 1 MB/s")
+
+// setQuota limits the bytes a second of all clients with an id.
+func (b *bed) setQuota(clientID, key string, rate float64) {
+	b.Helper()
+	altered, err := b.adm.AlterClientQuotas(b.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new(clientID)}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: key, Value: rate}}}})
+	b.ok(err)
+	b.ok(altered[0].Err)
+}
 
 func TestCopyUnderAQuota(t *testing.T) {
 	const clientID, partitions = "throttled", 12
@@ -31,11 +44,7 @@ func TestCopyUnderAQuota(t *testing.T) {
 		rand.Read(records[i].Value) // a quota counts compressed bytes
 	}
 	b.ok(b.cl.ProduceSync(t.Context(), records...).FirstErr())
-	altered, err := b.adm.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new(clientID)}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e6}}}})
-	b.ok(err)
-	b.ok(altered[0].Err)
+	b.setQuota(clientID, "producer_byte_rate", 1e6)
 
 	var failures atomic.Int64
 	countFailure := func(_ int, _ time.Duration, err error) {
@@ -68,4 +77,83 @@ func TestCopyUnderAQuota(t *testing.T) {
 	if took < least/2 {
 		t.Error("the quota has not applied")
 	}
+}
+
+// Another consumer takes half of a fetch quota of 500 kB/s. The rest carries 8 MB of state in 32 s,
+// but never lets a fetch of 4 MiB through.
+func TestRestoreUnderAQuota(t *testing.T) {
+	const clientID, rowCount, rowBytes, within = "throttled", 160, 50_000, time.Minute
+	b := newBed(t, kafka.Start(t, 1))
+	b.ok(b.cluster.CreateTopics(t.Context(), 1, "in", "other"))
+	for i := range rowCount {
+		row := &kgo.Record{Topic: "in", Key: []byte(strconv.Itoa(i)), Value: noise(rowBytes)}
+		b.ok(b.cl.ProduceSync(t.Context(), row).FirstErr())
+	}
+	var rows store.KeyValueHandle[string, string]
+	start := func() (*kolk.App, func() error) {
+		return b.start(kolk.Config{Brokers: b.cluster.Seeds(), StateDir: t.TempDir(), Memory: 512 << 20,
+			Kafka: []kgo.Opt{kgo.ClientID(clientID)}}, func(builder *topology.Builder) {
+			rows = builder.Table("rows", texts("in"), store.FiniteKeys(rowCount)).Store()
+		})
+	}
+	_, stop := start()
+	wait.For{What: "the table", Limit: patience, Every: time.Second}.RequireTrue(t, func() bool {
+		offsets, _ := b.adm.FetchOffsets(t.Context(), b.name)
+		return offsets["in"][0].At == rowCount
+	})
+	b.ok(stop())
+
+	b.setQuota(clientID, "consumer_byte_rate", 500_000)
+	consumed, stopOther := b.consumeSteadily(clientID, "other", 250_000)
+	defer stopOther()
+	wait.For{What: "the other consumer to fill the quota's window", Limit: patience, Every: time.Second}.
+		RequireTrue(t, func() bool { return consumed.Load() >= 12*250_000 })
+
+	began := time.Now()
+	app, stop := start()
+	ctx, cancel := context.WithTimeout(t.Context(), within)
+	defer cancel()
+	if err := app.WaitReady(ctx); err != nil {
+		t.Fatalf("not restored after %v: %v; notices: %v", within, err, app.Health().Notices)
+	}
+	took := time.Since(began)
+	t.Logf("restored in %v", took)
+	for i := range rowCount {
+		value, _, err := app.Store(rows).Get(t.Context(), strconv.Itoa(i))
+		if err != nil || len(value) != rowBytes {
+			t.Fatalf("row %d has %d bytes; error: %v", i, len(value), err)
+		}
+	}
+	b.ok(stop())
+	if took < 10*time.Second {
+		t.Error("the quota has not applied")
+	}
+}
+
+// noise returns bytes that cannot be compressed.
+func noise(n int) []byte {
+	b := make([]byte, n)
+	rand.Read(b)
+	return b
+}
+
+// consumeSteadily writes some bytes a second to a topic, and reads them with a client id.
+func (b *bed) consumeSteadily(clientID, topic string, rate int) (bytes *atomic.Int64, stop func()) {
+	bytes = new(atomic.Int64)
+	ctx, cancel := context.WithCancel(b.Context())
+	consumer := b.cluster.Client(b, kgo.ClientID(clientID), kgo.ConsumeTopics(topic))
+	var running sync.WaitGroup
+	running.Go(func() {
+		tick := time.NewTicker(time.Second / 10)
+		defer tick.Stop()
+		for ; ctx.Err() == nil; <-tick.C {
+			b.cl.Produce(ctx, &kgo.Record{Topic: topic, Value: noise(rate / 10)}, nil)
+		}
+	})
+	running.Go(func() {
+		for ctx.Err() == nil {
+			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { bytes.Add(int64(len(r.Value))) })
+		}
+	})
+	return bytes, func() { cancel(); running.Wait() }
 }

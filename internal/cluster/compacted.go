@@ -88,13 +88,10 @@ func LacksRecords(b *kmsg.RecordBatch, offset int64) bool {
 // FetchBatches returns raw batches from r.From on. The first is whole, even if it exceeds maxBytes.
 func FetchBatches(ctx context.Context, leader *kgo.Broker, r changelog.Range, maxBytes int32) (
 	*kmsg.FetchResponseTopicPartition, error) {
-	resp, err := fetch.Request(r, maxBytes).RequestWith(ctx, leader)
+	got, err := fetch.Send(ctx, leader,
+		fetch.Request{Topic: r.Topic, TopicID: r.ID, Partition: r.Partition, Offset: r.From, MaxBytes: maxBytes})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("fetch %s: %w", r, err)
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("the leader's response lacks %s, and has error code %d", r, resp.ErrorCode)
-	}
-	got := &resp.Topics[0].Partitions[0]
 	return got, kerr.ErrorForCode(got.ErrorCode)
 }

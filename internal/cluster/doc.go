@@ -8,7 +8,7 @@
 //   - [Table] creates, reads and writes a small compacted topic.
 //   - [Cluster.Retry] repeats a request, with a policy of package retry.
 //
-// Only the packages changelog and exactlyonce, which import nothing of kolk, have their own.
+// Only the packages changelog and exactlyonce, which do not import this one, have their own.
 //
 // Answers have errors by partition. A partition without an answer is never at offset 0, at its end,
 // or without a committed offset. Say that "orders/1" has no leader: [Listing.At] gives the task of

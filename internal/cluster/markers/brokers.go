@@ -30,7 +30,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -179,21 +178,19 @@ func (b Brokers) describeProducers(ctx context.Context, leader int32, parts []pa
 }
 
 // The isolation levels of a fetch.
-const readUncommitted, readCommitted = 0, 1
+const readUncommitted, readCommitted = false, true
 
-func (b Brokers) fetchBatch(ctx context.Context, p partition, v *view, offset int64, isolation int8) (
+func (b Brokers) fetchBatch(ctx context.Context, p partition, v *view, offset int64, readsCommitted bool) (
 	*kmsg.FetchResponseTopicPartition, error) {
-	from := changelog.Range{Topic: p.Topic, ID: v.topicID, Partition: p.Index, From: offset}
-	req := fetch.Request(from, 1) // one batch
-	req.IsolationLevel = isolation
-	resp, err := req.RequestWith(ctx, b.Client.Broker(int(v.leader)))
-	if err != nil {
-		return nil, err
+	const oneBatch = 1
+	got, err := fetch.Send(ctx, b.Client.Broker(int(v.leader)), fetch.Request{Topic: p.Topic, TopicID: v.topicID,
+		Partition: p.Index, Offset: offset, MaxBytes: oneBatch, ReadsCommitted: readsCommitted})
+	if _, isCode := errors.AsType[*kerr.Error](err); isCode {
+		// The code says nothing about the partition. If it ended the attempts, a known outcome would
+		// count as unknown.
+		return nil, fmt.Errorf("%w: %v", errNoAnswer, err)
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errNoAnswer
-	}
-	return &resp.Topics[0].Partitions[0], nil
+	return got, err
 }
 
 // isAborted reports whether readers skip a record. It returns an error while they cannot reach it.

@@ -70,6 +70,9 @@ func sees(upper, lower string) bool {
 // standAlone are the packages that know Kafka, and nothing else of kolk.
 const standAlone = "changelog exactlyonce rebalance"
 
+// fetcher sends all hand-made fetches, also those of changelog. So it must stand alone too.
+const fetcher = "internal/cluster/fetch"
+
 // rule says which packages may import a module, in their production code and, further ones, in
 // their tests.
 type rule struct{ production, tests string }
@@ -173,7 +176,8 @@ func objection(name, imported string, test bool) string {
 	if imported == module || strings.HasPrefix(imported, module+"/") {
 		switch in := short(imported); {
 		case test:
-		case permits(name, standAlone):
+		case name == "changelog" && in == fetcher:
+		case permits(name, standAlone), name == fetcher:
 			return in + ", but must import nothing of kolk"
 		case !sees(layerOf(name), layerOf(in)):
 			return in + ", whose layer " + layerOf(in) + " is not below " + layerOf(name)
@@ -278,6 +282,8 @@ func TestObjections(t *testing.T) {
 		{"internal/cluster", module + "/internal/instance/report", false, false},
 		{"internal/tools/verbs", module + "/topology/topologytest", false, false},
 		{"changelog", module + "/internal/state", false, false},
+		{"changelog", module + "/" + fetcher, false, true},
+		{fetcher, module + "/internal/notice", false, false},
 		{"internal/engine/replica", "github.com/twmb/franz-go/pkg/kgo", false, false},
 		{"topology", "github.com/twmb/franz-go/pkg/kgo", false, true},
 		{"topology", "github.com/twmb/franz-go/pkg/kadm", false, false},
