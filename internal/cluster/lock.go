@@ -52,6 +52,18 @@ func encodeLock(verb, format string, parts []uint32) string {
 	return m.EncodeFull()
 }
 
+// WithoutPadding returns a Lock or a DeletionLock for brokers that take less metadata than Apache
+// Kafka does by default. Release 96d1b14 may start in spite of it, but no later one.
+func WithoutPadding(lock string) (string, error) {
+	padded, err := meta.DecodeMeta(lock)
+	if err != nil {
+		return "", fmt.Errorf("decode a lock: %w", err)
+	}
+	m := meta.Meta{PartitionTime: padded.PartitionTime, Parts: padded.Parts}
+	m.SetLock(padded.Lock())
+	return m.Encode(), nil
+}
+
 // LocksInCommit is how many locks fit into one batch of __consumer_offsets.
 const LocksInCommit = 200
 

@@ -41,6 +41,36 @@ func (w *World) LimitProduce(maxBytes int) {
 		When: func(req kmsg.Request) bool { return len(req.AppendTo(nil)) > maxBytes }})
 }
 
+// LimitOffsetMetadata makes the broker refuse a commit in which an offset has more metadata.
+func (w *World) LimitOffsetMetadata(maxBytes int) {
+	w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit, kmsg.TxnOffsetCommit}, Count: -1,
+		Err: kerr.OffsetMetadataTooLarge, When: func(req kmsg.Request) bool { return longestMetadata(req) > maxBytes }})
+}
+
+// longestMetadata returns the length of the longest metadata of an offset in a commit.
+func longestMetadata(commit kmsg.Request) (bytes int) {
+	note := func(metadata *string) {
+		if metadata != nil {
+			bytes = max(bytes, len(*metadata))
+		}
+	}
+	switch req := commit.(type) {
+	case *kmsg.OffsetCommitRequest:
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				note(p.Metadata)
+			}
+		}
+	case *kmsg.TxnOffsetCommitRequest:
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				note(p.Metadata)
+			}
+		}
+	}
+	return bytes
+}
+
 // Bits of the attributes of a batch.
 const (
 	codecBits     = 0x07

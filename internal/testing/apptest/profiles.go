@@ -115,6 +115,7 @@ func limitAsEventHubs(w *World) {
 	w.DefaultToAppendTime()
 	w.LimitTimestamps(90*day, time.Hour)
 	w.LimitProduce(eventHubsRequest)
+	w.LimitOffsetMetadata(1024)
 	w.RefuseCompression()
 	// kolk purges only topics with unlimited retention, for which the service has no DeleteRecords.
 	w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.PolicyViolation, Count: -1})

@@ -97,11 +97,17 @@ func (w *rented) dial(ctx context.Context, network, addr string) (net.Conn, erro
 // run runs a command that must succeed.
 func (w *rented) run(line string, args ...string) commandtest.Printed {
 	w.T.Helper()
+	return w.exits(0, line, args...)
+}
+
+// exits runs a command that must end with an exit code.
+func (w *rented) exits(code int, line string, args ...string) commandtest.Printed {
+	w.T.Helper()
 	c := w.config()
 	c.Kafka = append(c.Kafka, kgo.Dialer(w.dial))
 	e := &verbs.Env{Service: verbs.Service{Config: c, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder().Build() }}}
-	return commandtest.Words(w.T, commandtest.Run(w.T, e, 0, line, args...))
+	return commandtest.Words(w.T, commandtest.Run(w.T, e, code, line, args...))
 }
 
 // send writes a record with a value of some bytes for each of n keys.

@@ -371,9 +371,9 @@ func (p *Plan) lock(ctx context.Context, m *solo.Member) error {
 	if err != nil {
 		return fmt.Errorf("find the partitions of the inputs: %w", err)
 	}
-	if err := m.Commit(ctx, locks, func(topic string) [16]byte { return ids[topic] }); err != nil {
-		return fmt.Errorf("lock the offsets of %q, which needs READ on topics and group, and offset.metadata.max.bytes "+
-			"of 4096: %w", slices.Sorted(maps.Keys(ids)), err)
+	if err := m.CommitLocks(ctx, locks, func(topic string) [16]byte { return ids[topic] }); err != nil {
+		return fmt.Errorf("lock the offsets of %q, which needs READ on topics and group: %w",
+			slices.Sorted(maps.Keys(ids)), err)
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func (x *restore) lock(ctx context.Context) error {
 			offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: lock})
 		}
 	}
-	return x.Commit(ctx, offsets, x.topicID)
+	return x.CommitLocks(ctx, offsets, x.topicID)
 }
 
 // deleteUndecided deletes the locks that a reset has left on topics which this build does not read.

@@ -155,6 +155,28 @@ func (m *Member) Commit(ctx context.Context, offsets []kadm.Offset, topicID func
 	return nil
 }
 
+// CommitLocks is Commit for offsets with a cluster.Lock. If the brokers refuse its length, as those
+// of Event Hubs do, it commits the locks without their padding.
+func (m *Member) CommitLocks(ctx context.Context, locks []kadm.Offset, topicID func(string) [16]byte) error {
+	err := m.Commit(ctx, locks, topicID)
+	if !errors.Is(err, kerr.OffsetMetadataTooLarge) {
+		return err
+	}
+	short, longest := slices.Clone(locks), 0
+	for i, o := range locks {
+		short[i].Metadata, err = cluster.WithoutPadding(o.Metadata)
+		if err != nil {
+			return err
+		}
+		longest = max(longest, len(short[i].Metadata))
+	}
+	err = m.Commit(ctx, short, topicID)
+	if errors.Is(err, kerr.OffsetMetadataTooLarge) {
+		return fmt.Errorf("%w; raise the brokers' offset.metadata.max.bytes to at least %d", err, longest)
+	}
+	return err
+}
+
 // DeleteTopics returns when a broker no longer knows the topics. Only Name and ID count.
 func (m *Member) DeleteTopics(ctx context.Context, topics []cluster.Found) error {
 	for _, t := range topics {
