@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -16,6 +17,8 @@ type Progress struct {
 	older    mark // start of the measurement of the rate
 	newer    mark // replaces older after rateWindow
 	finished time.Time
+	// earlierStall is the StalledSince of the last call of Restore, until the position moves.
+	earlierStall time.Time
 	// written returns the part of the rows that is written; nil without a bulk load. The pointer
 	// keeps Progress comparable.
 	written *func() float64
@@ -136,8 +139,13 @@ func (p *Progress) begin(logRange Range) {
 	if from < 0 && p.state.Topic != "" { // planned
 		from = p.state.From
 	}
+	// After ErrStalled, callers try again from the same position. The stall goes on then.
+	p.earlierStall = time.Time{}
+	if was := p.state; was.Topic == logRange.Topic && was.Partition == logRange.Partition && was.Position == from {
+		p.earlierStall = was.StalledSince
+	}
 	p.state = State{Topic: logRange.Topic, Partition: logRange.Partition, From: from, Position: from, End: logRange.End,
-		Started: now, load: bulkLoad{isUsed: p.written != nil}}
+		Started: now, StalledSince: p.earlierStall, load: bulkLoad{isUsed: p.written != nil}}
 	p.older = mark{at: now}
 	p.newer = p.older
 }
@@ -155,7 +163,7 @@ func (p *Progress) moved(position int64, records int, bytes int64) {
 	p.state.Position = position
 	p.state.Records += int64(records)
 	p.state.Bytes += bytes
-	p.state.StalledSince = time.Time{}
+	p.state.StalledSince, p.earlierStall = time.Time{}, time.Time{}
 	p.measure(time.Now(), float64(p.state.Records))
 }
 
@@ -170,7 +178,7 @@ func (p *Progress) measure(now time.Time, records float64) {
 func (p *Progress) stalled(since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.StalledSince = since
+	p.state.StalledSince = cmp.Or(p.earlierStall, since)
 }
 
 // done is called when the position has reached the end.

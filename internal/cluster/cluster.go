@@ -47,6 +47,8 @@ type Config struct {
 	AllowDroppedFields bool
 	// RestoreBytes is changelog.Config.FetchBytes for Changelogs.
 	RestoreBytes int
+	// RestoreThrottled is called when a quota makes the client of Changelogs pause. It may be nil.
+	RestoreThrottled func(broker int32, pause time.Duration)
 	// Kept is set by a restore. It replaces the partition counts of existing repartition topics.
 	Kept map[string]int32
 	// Repairs has what the caller knows of the possible repairs: see Cluster.Situation.
@@ -137,7 +139,7 @@ func Open(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		}
 		c.Fencer = &exactlyonce.Fencer{Client: c.Client, Prefix: cfg.Application + "-", Timeout: cfg.TransactionTimeout}
 	}
-	c.Changelogs, err = changelog.NewReader(changelog.Config{Opts: c.Options("restore"), Stalled: c.stalled,
+	c.Changelogs, err = changelog.NewReader(changelog.Config{Opts: c.restoreOptions(), Stalled: c.stalled,
 		FetchBytes: cfg.RestoreBytes})
 	if err != nil {
 		return nil, err

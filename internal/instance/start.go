@@ -26,6 +26,7 @@ func (cfg *Config) startingCluster(process string) cluster.Config {
 	c := cfg.Cluster(process)
 	c.IsStarting = true
 	c.RestoreBytes = int(cfg.Fit.Restore())
+	c.RestoreThrottled = cfg.Observer.RestoreThrottled
 	return c
 }
 

@@ -26,7 +26,7 @@ var (
 	// Subject: `functions of the topology`
 	// See: services.md#a-function-that-does-not-return
 	Hang = define("hang", Critical)
-	// The restore of a store, or the copy of a global table, makes no progress.
+	// The restore of a store, or the copy of a global table, has made no progress for a minute.
 	// Subject: `task 0_3`, `global table rates`
 	StalledRestore = define("stalled-restore", Critical, "doctor")
 )

@@ -92,7 +92,8 @@ func (s *Status) keepOrderNotices(r Task) (logs []func()) {
 	return logs
 }
 
-// slowNotice is how long a partition may hold a task back, without moving, before it gets a notice.
+// slowNotice is how long a restore, or a partition that holds a task back, may stand still before
+// it gets a notice.
 const slowNotice = time.Minute
 
 // findNotices returns the notices that follow from the tasks and the global tables. Nobody sets or
@@ -107,10 +108,10 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 			out = append(out, t.LargeEntry)
 		}
 		for _, r := range t.Restores {
-			if !r.StalledSince.IsZero() {
-				out = append(out, notice.Notice{Kind: notice.StalledRestore, Task: t.ID, Store: r.Store,
+			if r.standsStill() {
+				out = append(out, s.throttles.explain(notice.Notice{Kind: notice.StalledRestore, Task: t.ID, Store: r.Store,
 					Subject: "task " + t.ID, Problem: "the restore of store " + r.Store + " stands still",
-					Remedy: "check how quickly the changelog's leader answers, and for transactions of a dead instance"})
+					Remedy: "check how quickly the changelog's leader answers, and for transactions of a dead instance"}))
 			}
 		}
 		for _, st := range t.Stores {
@@ -125,10 +126,10 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 		subject := "global table " + g.Store.Name
 		out = append(out, g.Store.overBound(subject, "", "")...)
 		for _, r := range g.Copies {
-			if !r.StalledSince.IsZero() {
-				out = append(out, notice.Notice{Kind: notice.StalledRestore, Subject: subject, Store: r.Store,
+			if r.standsStill() {
+				out = append(out, s.throttles.explain(notice.Notice{Kind: notice.StalledRestore, Subject: subject, Store: r.Store,
 					Problem: fmt.Sprintf("the copy of partition %d of topic %s stands still", r.Partition, r.Topic),
-					Remedy:  "check whether the topic's leader answers, and for transactions that nobody ends"})
+					Remedy:  "check whether the topic's leader answers, and for transactions that nobody ends"}))
 			}
 		}
 	}

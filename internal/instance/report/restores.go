@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Restore is the restore of a store, or the copy of a partition of a global table.
@@ -17,6 +19,12 @@ type Restore struct {
 type RestoreState struct {
 	Store string
 	changelog.State
+}
+
+// standsStill reports whether the restore needs a notice. StalledSince alone is set after a moment,
+// to begin the search for a dead producer's transaction. A distant or busy broker takes longer.
+func (r RestoreState) standsStill() bool {
+	return !r.StalledSince.IsZero() && time.Since(r.StalledSince) >= slowNotice
 }
 
 // States returns the states of the restores of a task, or of the copies of a global table.
@@ -94,4 +102,48 @@ func (s *Status) logProgress() {
 	default:
 		s.log.Info("not ready yet", "reason", reason)
 	}
+}
+
+// RestoreThrottled is called when a quota pauses the client that restores and standbys share.
+func (s *Status) RestoreThrottled(broker int32, pause time.Duration) {
+	s.mu.Lock()
+	isDue := s.now.throttles.add(pause)
+	s.mu.Unlock()
+	if isDue {
+		s.log.Warn("a quota of the brokers slows restores or standbys down", "broker", broker, "pause", pause,
+			"remedy", fetch.QuotaRemedy)
+	}
+}
+
+const (
+	// logThrottlesEvery is the least time between two lines in the log about a quota.
+	logThrottlesEvery = time.Minute
+	// throttleLasts is how long a quota counts as the cause of a stall after its last pause. A
+	// restore that it still holds back has its next pause within moments.
+	throttleLasts = 10 * time.Second
+)
+
+// throttles is what the brokers have told restores about their quotas.
+type throttles struct{ pausedUntil, loggedAt time.Time }
+
+// add notes a pause that begins now, and reports whether it should be logged.
+func (t *throttles) add(pause time.Duration) (isDue bool) {
+	now := time.Now()
+	if until := now.Add(pause); until.After(t.pausedUntil) {
+		t.pausedUntil = until
+	}
+	if now.Sub(t.loggedAt) < logThrottlesEvery {
+		return false
+	}
+	t.loggedAt = now
+	return true
+}
+
+// explain names the quota in the notice of a restore that stands still, if restores are throttled.
+func (t *throttles) explain(n notice.Notice) notice.Notice {
+	if time.Since(t.pausedUntil) < throttleLasts {
+		n.Problem += ", and a quota of the brokers throttles restores"
+		n.Remedy = fetch.QuotaRemedy
+	}
+	return n
 }

@@ -28,6 +28,8 @@ type Snapshot struct {
 	Infos []notice.Notice
 	ended []noticeID // see NoticesByKind
 
+	throttles throttles // of restores
+
 	Tasks    map[string]TaskStatus // by id; also while they are restored
 	Replicas map[string]Replica    // by task
 	Copies   []Copy

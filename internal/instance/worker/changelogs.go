@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -48,10 +49,13 @@ func (c *Changelogs) wait(what string, f func() error) error {
 
 // reportWait sets a notice for a task that has not been opened for long.
 func (c *Changelogs) reportWait(err error) {
+	remedy := "check whether all brokers answer, and look for hanging transactions"
+	if errors.Is(err, fetch.ErrThrottled) {
+		remedy = fetch.QuotaRemedy
+	}
 	c.Env.Observer.Notice(notice.Notice{Kind: notice.Unopened, Subject: c.Owner.Name, Task: c.Owner.Task,
 		Problem: fmt.Sprintf("it cannot be opened yet: %v", err),
-		Remedy: "check whether all brokers answer, and look for hanging transactions; " +
-			"the task is opened as soon as it can be"})
+		Remedy:  remedy + "; the task is opened as soon as it can be"})
 }
 
 // Compare refuses state that does not fit the topology: another version of the application may have

@@ -21,6 +21,8 @@ type Link struct {
 	Serve time.Duration
 	// Quota, if it is set, limits the bytes that all clients of the link produce.
 	Quota *Quota
+	// FetchQuota, if it is set, limits the bytes that they fetch.
+	FetchQuota *Quota
 	// More is added to the requests of some kinds.
 	More map[kmsg.Key]time.Duration
 	// Sent, if it is set, is called when a client sends a request. Calls are concurrent.
@@ -96,6 +98,9 @@ func (l Link) serve(open context.Context, broker net.Conn, requests <-chan packe
 		var muted time.Duration
 		if l.Quota != nil && key == kmsg.Produce {
 			muted = l.Quota.throttle(p.frame, frame)
+		}
+		if l.FetchQuota != nil && key == kmsg.Fetch {
+			frame, muted = l.FetchQuota.throttleFetch(p.frame, frame)
 		}
 		responses <- packet{frame, time.Now().Add(l.RoundTrip / 2)}
 		if muted > 0 && !waitUntil(open, time.Now().Add(muted)) {

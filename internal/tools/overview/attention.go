@@ -247,13 +247,14 @@ func (t *triage) checkTasks() {
 		}
 	}
 	t.checkBottlenecks(isSlipping)
+	hasStalled := t.stalledRestores()
 	for _, task := range slices.SortedStableFunc(slices.Values(t.s.Tasks), causesFirst) {
 		switch {
 		case task.State == "unowned" && len(t.members) > 0:
 			t.addOf(task, "", Attention{Severity: notice.Critical, Kind: "unowned", Problem: "no instance runs it",
 				Remedy:  "a move takes seconds; if this lasts, look for missing topics and for instances of different builds",
 				Command: t.command("doctor")})
-		case slices.ContainsFunc(task.Restores, func(r Restore) bool { return r.StalledSeconds > 0 }): // it has a notice
+		case hasStalled[task.ID]: // its notice says more
 		case task.State == "restoring":
 			t.addOf(task, "", Attention{Severity: notice.Info, Kind: "restore", Problem: "it is being restored" + Progress(task),
 				Remedy: "wait; a restart would not be faster"})
@@ -262,6 +263,20 @@ func (t *triage) checkTasks() {
 		}
 		t.checkHotKey(task, isSlipping[task.ID])
 	}
+}
+
+// stalledRestores returns the tasks with the notice that a restore stands still.
+// Restore.StalledSeconds does not tell, since the notice begins later.
+func (t *triage) stalledRestores() map[string]bool {
+	tasks := make(map[string]bool)
+	for _, m := range t.members {
+		for _, n := range m.report.Notices {
+			if n.Kind == notice.StalledRestore && n.Task != "" {
+				tasks[t.taskID(&m, n.Task).String()] = true
+			}
+		}
+	}
+	return tasks
 }
 
 // Progress says how far the slowest restore of a task is, as in ", 62 %, 4m0s left".

@@ -76,6 +76,9 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 						Problem: "the restore of store sums stands still"})
 			})
 		},
+		"restoring; info restore task 0_0 (and 499 more)": func(f *facts, _, _ *member) { // too short for a notice
+			eachTask(f, func(_ *instanceReport, t *Task) { t.State, t.Restores = "restoring", []Restore{{StalledSeconds: 2}} })
+		},
 		"degraded; critical unowned task 0_1 (and 249 more): doctor": func(f *facts, _, _ *member) {
 			f.members = f.members[:1]
 		},
