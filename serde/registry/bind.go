@@ -113,6 +113,8 @@ type binder[T any] struct {
 	own     Schema
 	name    string // full name of the type in own
 	subject string
+	// mayBeUnused is set for a type of an output of OneOf, until its first record.
+	mayBeUnused bool
 }
 
 func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
@@ -167,7 +169,7 @@ func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
 		err = b.writeWith(ctx, s, with)
 	}
 	mayOnlyDecode := b.set.isReadOnly || b.at.Use == serde.Unsaid || b.at.Use == serde.Copies && !b.at.Key
-	if m, ok := errors.AsType[*MismatchError](err); ok && mayOnlyDecode || errors.Is(err, errDryRun) {
+	if m, ok := errors.AsType[*MismatchError](err); ok && mayOnlyDecode || isWithheld(err) {
 		s.encodeErr, err = m, nil // the serde can still decode; Encode returns the error
 	}
 	return s, err
@@ -327,7 +329,11 @@ func (b *binder[T]) writer(ctx context.Context) (s sr.SubjectSchema, err error) 
 		if b.set.trial != "" && !owned {
 			b.subject += "-" + b.set.trial
 		}
-		if err := b.setVersions(ctx, b.own.References, true); err != nil {
+		err := b.setVersions(ctx, b.own.References, true)
+		if errors.Is(err, errLater) {
+			err = b.checkBeforeImports(ctx)
+		}
+		if err != nil {
 			return s, err
 		}
 		return b.registerSchema(ctx, b.subject, b.own)
@@ -397,8 +403,12 @@ func (b *binder[T]) howToRegister() string {
 // registerSchema registers a schema and returns it with its id. If the registry refuses the schema,
 // the error names the field that does not fit the latest version, where possible.
 func (b *binder[T]) registerSchema(ctx context.Context, subject string, s Schema) (sr.SubjectSchema, error) {
-	id, err := b.register(ctx, subject, s)
-	if err == nil || errors.Is(err, errDryRun) {
+	register := b.client.register
+	if b.mayBeUnused {
+		register = b.client.registerIfNew
+	}
+	id, err := register(ctx, subject, s.wire(), b.set.isDryRun)
+	if err == nil || isWithheld(err) {
 		return sr.SubjectSchema{Subject: subject, ID: id, Schema: s.wire()}, err
 	}
 	if err = requestError("register a schema in subject "+subject, err); !isRefused(err) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"sync/atomic"
-	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -38,7 +37,9 @@ func (b *binder[T]) bindTypes(ctx context.Context, f oneOfFormat[T], s *bound[T]
 	}
 	types := make([]atomic.Pointer[bound[T]], len(formats))
 	for i, format := range formats {
-		one, err := b.bindType(ctx, format, register)
+		binder := b.forType(format, register)
+		binder.mayBeUnused = true
+		one, err := binder.bind(ctx)
 		if err != nil {
 			return err
 		}
@@ -48,7 +49,8 @@ func (b *binder[T]) bindTypes(ctx context.Context, f oneOfFormat[T], s *bound[T]
 	if b.at.Use == serde.Reads {
 		return nil
 	}
-	registersLater := b.at.Use == serde.Unsaid && b.set.register == registerAll
+	registersLater := b.at.Use != serde.Copies && b.set.register == registerAll
+	pending := make([]registration, len(formats))
 	s.encode = func(dst []byte, v T) ([]byte, error) {
 		i, err := chosen(v)
 		if err != nil {
@@ -56,10 +58,10 @@ func (b *binder[T]) bindTypes(ctx context.Context, f oneOfFormat[T], s *bound[T]
 		}
 		one := types[i].Load()
 		if one.encode == nil && registersLater {
-			if one, err = b.registerType(ctx, formats[i]); err != nil {
+			if err := b.registerType(ctx, formats[i], &types[i], &pending[i]); err != nil {
 				return dst, err
 			}
-			types[i].Store(one)
+			one = types[i].Load()
 		}
 		if one.encode == nil {
 			return dst, one.encodeErr
@@ -70,20 +72,31 @@ func (b *binder[T]) bindTypes(ctx context.Context, f oneOfFormat[T], s *bound[T]
 	return nil
 }
 
-func (b *binder[T]) bindType(ctx context.Context, format Format[T], register register) (*bound[T], error) {
+// forType returns a binder for one of the types.
+func (b *binder[T]) forType(format Format[T], register register) *binder[T] {
 	one := *b
 	one.format, one.set.register = format, register
-	return one.bind(ctx)
+	return &one
 }
 
-// registerWithin is how long the first record of a type may wait for the registry.
-const registerWithin = 30 * time.Second
-
-// registerType binds a type when it is first written. ctx is that of Bind, and may have ended.
-func (b *binder[T]) registerType(ctx context.Context, format Format[T]) (*bound[T], error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), registerWithin)
-	defer cancel()
-	return b.bindType(ctx, format, registerAll)
+// registerType binds a type when it is first written, and stores the result in to. ctx is that of
+// Bind, and may have ended.
+func (b *binder[T]) registerType(
+	ctx context.Context, format Format[T], to *atomic.Pointer[bound[T]], pending *registration,
+) error {
+	register := func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), registerWithin)
+		defer cancel()
+		one, err := b.forType(format, registerAll).bind(ctx)
+		if err == nil {
+			to.Store(one)
+		}
+		return err
+	}
+	if b.at.Use == serde.Writes {
+		return pending.await(register)
+	}
+	return register() // the caller is no task: it can wait, and would not try again
 }
 
 // checkSubjects returns an error if two schemas would be versions of one subject, or if the ids of

@@ -18,9 +18,10 @@
 //     under the topic's name. All schemas that a changelog has ever had must be readable, because
 //     old rows may still have them.
 //
-// While the application runs, it only sends requests for schema ids that are new to it. If the
-// registry does not know an id, nor a moment later, the record has failed, and the error policy of
-// the source decides. If the registry does not answer, or denies access, the record waits.
+// While the application runs, it only sends requests for schema ids that are new to it, and for
+// what AutoRegister leaves to a first record. If the registry does not know an id, nor a moment
+// later, the record has failed, and the error policy of the source decides. If the registry does
+// not answer, or denies access, the record waits.
 //
 // # Keys
 //
@@ -132,6 +133,11 @@ const latest = -1
 // AutoRegister registers schemas that the registry does not have, also for topics that do not
 // belong to the application. It is meant for development. In production, schemas should be
 // registered where their changes are reviewed.
+//
+// For an output of avro.OneOf or protobuf.OneOf, the start registers only in subjects that do not
+// exist yet. It asks whether the others would take the schema of their type, and the first record
+// of that type registers it. If the registry is down or refuses then, the task waits, with a
+// notice.
 func AutoRegister() Option { return func(s *settings) { s.register = registerAll } }
 
 // NeverRegister registers no schemas, not even for changelogs and repartition topics. They must be

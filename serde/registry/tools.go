@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -26,19 +27,27 @@ func forTools(ctx context.Context, c *client, set settings) (*client, settings) 
 // errDryRun ends a Bind at the point where it would register a schema.
 var errDryRun error = &MismatchError{Err: errors.New("a dry run registers no schema")}
 
+// isWithheld reports whether a schema is only not registered because this Bind must not do that.
+func isWithheld(err error) bool { return errors.Is(err, errDryRun) || errors.Is(err, errLater) }
+
 // register returns the id of a new schema. A dry run only asks whether the registry would take it.
-func (b *binder[T]) register(ctx context.Context, subject string, s Schema) (int, error) {
-	if !b.set.isDryRun {
-		return b.client.sr.RegisterSchema(ctx, subject, s.wire(), -1, -1)
+func (c *client) register(ctx context.Context, subject string, s sr.Schema, isDryRun bool) (int, error) {
+	if isDryRun {
+		return 0, cmp.Or(c.checkCompatible(ctx, subject, s), errDryRun)
 	}
+	return c.sr.RegisterSchema(ctx, subject, s, -1, -1)
+}
+
+// checkCompatible returns the error with which the subject would refuse a schema.
+func (c *client) checkCompatible(ctx context.Context, subject string, s sr.Schema) error {
 	const asOnRegistering = -2 // the subject's compatibility level says which versions count
-	got, err := b.client.sr.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, asOnRegistering, s.wire())
+	got, err := c.sr.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, asOnRegistering, s)
 	switch {
 	case isMissing(err) || err == nil && got.Is:
-		return 0, errDryRun
+		return nil
 	case err != nil:
-		return 0, err
+		return err
 	}
 	why := "the schema is incompatible with its subject: " + strings.Join(got.Messages, "; ")
-	return 0, &sr.ResponseError{StatusCode: http.StatusConflict, ErrorCode: http.StatusConflict, Message: why}
+	return &sr.ResponseError{StatusCode: http.StatusConflict, ErrorCode: http.StatusConflict, Message: why}
 }
