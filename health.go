@@ -255,6 +255,7 @@ type NoticeHealth struct {
 	Severity                 string // "critical", "warning" or "info"
 	Subject, Problem, Remedy string // as in Notice
 	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.
-	// For the kind out-of-order, it is false below a minute of disorder.
+	// For the kind out-of-order, it is false below a minute of disorder. For the kind serde, it is
+	// false for an encryption rule.
 	WrongResults bool
 }

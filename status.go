@@ -48,7 +48,7 @@ func healthOf(s report.Snapshot) Health {
 		h.Notices = append(h.Notices, Notice{n.Subject, n.Problem, n.Remedy})
 	}
 	for _, n := range slices.Concat(s.Notices, s.Infos) {
-		h.AllNotices = append(h.AllNotices, NoticeHealth{Kind: string(n.Kind), Severity: n.Kind.Severity(),
+		h.AllNotices = append(h.AllNotices, NoticeHealth{Kind: string(n.Kind), Severity: n.Severity(),
 			Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy, WrongResults: n.MeansWrongResults()})
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Tasks)) {

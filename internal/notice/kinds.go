@@ -159,9 +159,11 @@ var (
 	// Subject: `keys of store totals`
 	// See: keys.md#times-in-keys
 	KeyZone = defineWrong("key-zone", Info)
-	// Records do not fit their Go type in names, encoding or precision. The notice stays until the
-	// next start.
-	// Subject: `values of topic orders: names`
+	// Records do not fit their Go type in names, encoding or precision. Or the schema of an output
+	// has an encryption rule that kolk does not apply, which has the severity `info` and fires no
+	// alert. The notice stays until the next start.
+	// Subject: `values of topic orders: names`, `values of topic cards: encryption in subject
+	// cards-value`
 	// See: formats.md
 	Serde = defineWrong("serde", Warning)
 	// One key has at least half of the records of a busy task.

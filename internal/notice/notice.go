@@ -20,13 +20,21 @@ type Notice struct {
 	Task  string `json:",omitzero"`
 	Store string `json:",omitzero"`
 	Node  string `json:",omitzero"`
-	// IsSlight is set for a case of a kind for wrong results that many right programs have. Metrics
-	// leave it out, so it fires no alert.
+	// IsSlight is set for a case of a kind for wrong results that right programs can have. Metrics
+	// leave it out, so it fires no alert. Its line in the log has the level of its kind.
 	IsSlight bool `json:",omitzero"`
 }
 
 // MeansWrongResults is Kind.MeansWrongResults, except for a slight case.
 func (n Notice) MeansWrongResults() bool { return n.Kind.MeansWrongResults() && !n.IsSlight }
+
+// Severity is Kind.Severity, except for a slight case, which is Info.
+func (n Notice) Severity() string {
+	if n.IsSlight {
+		return Info
+	}
+	return n.Kind.Severity()
+}
 
 // End returns what ends the notice of a subject.
 func End(subject string) Notice { return Notice{Subject: subject} }

@@ -92,7 +92,8 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	c.clock++
 	began := c.clock
 	c.mu.Unlock()
-	s, err := (&binder[T]{unbound: u.usedAs(at.Use, b.topic).boundTo(at, b.topic), at: at}).bind(ctx)
+	u = u.usedAs(at.Use, b.topic).boundTo(at, b.topic)
+	s, err := (&binder[T]{unbound: u, at: at, notices: b.topic}).bind(ctx)
 	if _, ok := errors.AsType[*serde.Outage](err); ok && last != nil {
 		s, err = last, nil
 	}
@@ -110,6 +111,7 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 type binder[T any] struct {
 	unbound[T]
 	at      serde.Target
+	notices *usertopic.Topic
 	own     Schema
 	name    string // full name of the type in own
 	subject string
@@ -164,9 +166,14 @@ func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
 			return nil, err
 		}
 	}
+	subject := b.subject // in a dual run, writer may change it
 	with, err := b.writer(ctx)
 	if err == nil {
 		err = b.writeWith(ctx, s, with)
+	}
+	willWrite := b.at.Use == serde.Writes && !b.set.isReadOnly && (err == nil || isWithheld(err))
+	if willWrite {
+		b.warnOfEncryption(ctx, subject, with.Version)
 	}
 	mayOnlyDecode := b.set.isReadOnly || b.at.Use == serde.Unsaid || b.at.Use == serde.Copies && !b.at.Key
 	if m, ok := errors.AsType[*MismatchError](err); ok && mayOnlyDecode || isWithheld(err) {

@@ -14,6 +14,8 @@
 //     not exist yet.
 //   - For a topic that is written, the subject must have the schema of the Go type, or a version
 //     with the same fields. The application registers nothing without AutoRegister.
+//     It applies none of the subject's rules. If one of them asks for encryption, plan and the
+//     start give a notice, and the data is written unencrypted.
 //   - Changelogs and repartition topics belong to the application, which registers their schemas
 //     under the topic's name. All schemas that a changelog has ever had must be readable, because
 //     old rows may still have them.

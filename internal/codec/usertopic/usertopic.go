@@ -71,6 +71,16 @@ func (t *Topic) Notice(about, problem, remedy string) {
 
 // NoticeOf is Notice with another kind.
 func (t *Topic) NoticeOf(kind notice.Kind, about, problem, remedy string) {
+	t.set(notice.Notice{Kind: kind}, about, problem, remedy)
+}
+
+// SlightNotice is Notice for a case that fires no alert: see notice.Notice.IsSlight.
+func (t *Topic) SlightNotice(about, problem, remedy string) {
+	t.set(notice.Notice{Kind: notice.Serde, IsSlight: true}, about, problem, remedy)
+}
+
+// set gives n its texts, and sends it.
+func (t *Topic) set(n notice.Notice, about, problem, remedy string) {
 	if t == nil {
 		return
 	}
@@ -83,8 +93,8 @@ func (t *Topic) NoticeOf(kind notice.Kind, about, problem, remedy string) {
 	if t.Key {
 		what = "keys"
 	}
-	n := notice.Notice{Kind: kind, Subject: what + " of topic " + t.Name + ": " + about, Problem: problem,
-		Remedy: remedy + "; this notice stays until the next start"}
+	n.Subject, n.Problem = what+" of topic "+t.Name+": "+about, problem
+	n.Remedy = remedy + "; this notice stays until the next start"
 	t.notices, t.abouts = append(t.notices, n), append(t.abouts, about)
 	for _, l := range t.listeners {
 		l.send(n)

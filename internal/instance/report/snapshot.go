@@ -119,7 +119,7 @@ func (s *Status) Snapshot() Snapshot {
 	}
 	for _, n := range append(out.findNotices(), set...) {
 		n.Remedy = s.Reword(n.Remedy)
-		if n.Kind.Severity() == notice.Info {
+		if n.Severity() == notice.Info {
 			out.Infos = append(out.Infos, n)
 		} else {
 			out.Notices = append(out.Notices, n)

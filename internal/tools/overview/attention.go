@@ -98,7 +98,7 @@ var (
 
 // notice adds a notice of a member. Some kinds join the problems that the other checks find.
 func (t *triage) notice(m *member, n notice.Notice) {
-	a := Attention{Severity: n.Kind.Severity(), Kind: "notice", Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
+	a := Attention{Severity: n.Severity(), Kind: "notice", Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
 		Instances: []string{m.id()}, Node: n.Node}
 	if words := n.Kind.Command(); words != nil {
 		a.Command = t.command(words...)
