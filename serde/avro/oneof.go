@@ -120,6 +120,8 @@ func (f oneOf[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error),
 	case isHolder && fullName(r) == fullName(o.Root()): // first, because T may have the name of a field
 	case m != nil && r.Type == "record":
 		return oneType[T]{f.typed, m}.Decoder(own, writer)
+	case r.Type == "union":
+		return nil, oneof.ErrUnion
 	case f.at.Owned && !isHolder && len(slots) > 0:
 		return nil, oneof.NoField(slots[0].names[0])
 	case !isHolder || !f.at.Owned: // in its own topics, T may have had another name

@@ -391,3 +391,22 @@ func TestOneOfOnlyRegistersWhatIsWritten(t *testing.T) {
 		}
 	}
 }
+
+func TestOneOfNamesAUnionOfReferences(t *testing.T) {
+	reg, fake := happenings("")
+	fake.SeedSchema("t-value", 1, 7, sr.Schema{Schema: `["com.example.Opened","com.example.Closed"]`,
+		References: []sr.SchemaReference{
+			{Name: "com.example.Opened", Subject: "com.example.Opened", Version: 2},
+			{Name: "com.example.Closed", Subject: "com.example.Closed", Version: 1}}})
+	src := withID(7, 1, "a")
+	namesUnion := failsWith(t, "the schema is a union of types, and OneOf needs a schema for each type: use avro.For")
+	namesUnion(bind(t, avro.OneOf[happening](reg, registry.ByRecord()), readsT).Decode(src))
+	namesUnion(serde.Bind(t.Context(), avro.OneOf[happening](reg), readsT))
+	namesUnion(serde.Bind(t.Context(), avro.OneOf[happening](reg), writesT))
+
+	advised, v := avro.For[happening](reg), happening{Closed: &closed{"a"}}
+	decodesTo(t, bind(t, advised, readsT), src, v)
+	if got := encode(t, bind(t, advised, writesT), v); string(got) != string(src) {
+		t.Errorf("For wrote %q, want %q", got, src)
+	}
+}

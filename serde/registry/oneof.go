@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync/atomic"
 
+	"github.com/kolkstreams/kolk/internal/codec/oneof"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -25,7 +26,7 @@ var errOneOfKey = errors.New("OneOf is only for values, because Go compares the 
 func (b *binder[T]) bindTypes(ctx context.Context, f oneOfFormat[T], s *bound[T]) error {
 	formats, chosen, err := f.Types(b.own)
 	if err == nil {
-		err = b.checkSubjects(formats)
+		err = b.checkSubjects(ctx, formats)
 	}
 	if err != nil {
 		return fmt.Errorf("schema of %s for topic %s: %w", b.typeName(), b.at.Topic, err)
@@ -101,7 +102,7 @@ func (b *binder[T]) registerType(
 
 // checkSubjects returns an error if two schemas would be versions of one subject, or if the ids of
 // the topic would belong to two contexts. Messages of one .proto file have the same schema.
-func (b *binder[T]) checkSubjects(formats []Format[T]) error {
+func (b *binder[T]) checkSubjects(ctx context.Context, formats []Format[T]) error {
 	schemas := make(map[string]Schema) // by subject
 	contexts := make(map[string]bool)
 	for _, format := range formats {
@@ -111,6 +112,9 @@ func (b *binder[T]) checkSubjects(formats []Format[T]) error {
 		}
 		subject := b.set.subjectOf(b.at.Topic, b.at.Key, name)
 		if other, ok := schemas[subject]; ok && !reflect.DeepEqual(other, own) {
+			if b.hasUnion(ctx, subject) { // other subjects would not help then
+				return fmt.Errorf("subject %s: %w", subject, oneof.ErrUnion)
+			}
 			return fmt.Errorf("%s and another type would share the subject %s: give the serde "+
 				"registry.ByTopicAndRecord or registry.ByRecord, as the topic's other clients have it", name, subject)
 		}
@@ -120,4 +124,18 @@ func (b *binder[T]) checkSubjects(formats []Format[T]) error {
 		}
 	}
 	return nil
+}
+
+// hasUnion reports whether the latest schema of a subject is a union; false if a request fails.
+func (b *binder[T]) hasUnion(ctx context.Context, subject string) bool {
+	c := b.client.of(subject)
+	s, err := c.version(ctx, subject, latest)
+	if err != nil {
+		return false
+	}
+	writer, err := c.resolve(ctx, s.Schema, 0)
+	if err == nil && writer.Type == b.own.Type {
+		_, err = b.format.Decoder(b.own, writer)
+	}
+	return errors.Is(err, oneof.ErrUnion)
 }

@@ -6,6 +6,7 @@
 package oneof
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -107,6 +108,10 @@ func Lacks(topic *usertopic.Topic, name string) error {
 		"keep the field of a type for as long as rows or unread records have that type")
 	return NoField(name)
 }
+
+// ErrUnion is the error for a topic that has all its types in one Avro schema.
+var ErrUnion = errors.New("the schema is a union of types, and OneOf needs a schema for each type: " +
+	"use avro.For with the same struct")
 
 // NoField returns the error for a record of a type that the struct does not have.
 func NoField(name string) error {
