@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/cdc"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -56,7 +57,7 @@ func (e events[T]) DecodeWith(src []byte, header func(string) []byte) (v T, err 
 	case e.isKey && e.hasSchemaHeader(header) && !jsontext.Value(src).IsValid():
 		err = errors.New("the key is no JSON, and a header names its schema: read Avro with debezium.Avro")
 	default:
-		err = e.reader.JSON(src, &v)
+		err = wire.OrGlue(src, e.reader.JSON(src, &v))
 	}
 	return v, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/lenient"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
 
 // JSON returns a serde that uses encoding/json/v2. Decode ignores unknown members. Encode sorts map
@@ -133,7 +134,7 @@ func (u *userJSON[T]) WrappedSerde() any   { return u.Serde }
 
 func (u *userJSON[T]) Decode(src []byte) (v T, err error) {
 	err = u.reader.Decode(src, &v)
-	return v, err
+	return v, wire.OrGlue(src, err)
 }
 
 // Bind binds the declared serde, so that leniency does not reach a store.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -83,7 +84,7 @@ func (o *singleObject[T]) Encode(dst []byte, v T) ([]byte, error) {
 func (o *singleObject[T]) Decode(src []byte) (v T, err error) {
 	f, rest, err := avro.SingleObjectFingerprint(src)
 	if err != nil {
-		return v, fmt.Errorf("serde: %w", err)
+		return v, fmt.Errorf("serde: %w", wire.OrGlue(src, err))
 	}
 	decode := o.decoders[f]
 	if decode == nil {

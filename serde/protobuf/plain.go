@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -51,5 +52,5 @@ func unmarshal[M proto.Message](src []byte, options proto.UnmarshalOptions) (nul
 		return null, fmt.Errorf("protobuf: read %s: the bytes seem to begin with a schema id; "+
 			"read values of a schema registry with protobuf.For", descriptor.FullName())
 	}
-	return null, fmt.Errorf("protobuf: read %s: %w", descriptor.FullName(), err)
+	return null, fmt.Errorf("protobuf: read %s: %w", descriptor.FullName(), wire.OrGlue(src, err))
 }

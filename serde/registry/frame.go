@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -43,8 +44,8 @@ func unframe(src []byte) (id schemaID, rest []byte, err error) {
 	case len(src) < frameSize:
 		return id, nil, fmt.Errorf("%w: there are only %d bytes", ErrNotFramed, len(src))
 	case src[0] != 0:
-		return id, nil, fmt.Errorf("%w: the first byte is %#x, not 0; the producer may write plain JSON or text",
-			ErrNotFramed, src[0])
+		why := fmt.Errorf("the first byte is %#x, not 0; the producer may write plain JSON or text", src[0])
+		return id, nil, fmt.Errorf("%w: %w", ErrNotFramed, wire.OrGlue(src, why))
 	}
 	number := binary.BigEndian.Uint32(src[1:])
 	// Ids count from 1. A registry does not answer for a negative one, and a task would wait for ever.
