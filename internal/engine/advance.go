@@ -49,7 +49,7 @@ func (t *Task) followAtRest() bool {
 func (t *Task) stepBefore(next int64) bool {
 	if t.limits.followsRecords {
 		t.computeLimits()
-	} else if !t.isDueBy(next) {
+	} else if !t.isDueBy(next) && !t.wouldSkipTimer(next) {
 		return false
 	}
 	return t.step(next)
@@ -59,6 +59,24 @@ func (t *Task) stepBefore(next int64) bool {
 func (t *Task) isDueBy(next int64) bool {
 	for _, x := range t.agenda.span(KeyedTimers, Expiry) {
 		if due := x.Due(); due <= x.Time.reach(next) && due != Never && !x.waitsForCalls() {
+			return true
+		}
+	}
+	return false
+}
+
+// wouldSkipTimer reports whether, with Ordered, a record of a time would take the clock of a
+// periodic timer past a time at which that is due. The row of a table can, if the other input is a
+// repartition topic. Without a step, the timer would fire only once, wherever the limit stands.
+func (t *Task) wouldSkipTimer(next int64) bool {
+	if t.order == nil {
+		return false
+	}
+	for _, x := range t.agenda.of(PeriodicTimers) {
+		due := x.Due()
+		// A timer that has not fired yet, or that replaces itself, is due at any time.
+		hasFixedTime := due > x.Time.Now() && x.Time.Now() >= 0
+		if hasFixedTime && due < x.Time.reach(next) && !x.waitsForCalls() {
 			return true
 		}
 	}

@@ -199,7 +199,8 @@ func (t *Task) bindLimits() {
 	for i := range t.sinks {
 		t.sinks[i].binding = t.bind(t.sinks[i].Node)
 	}
-	t.looksAhead = m.followsRecords || len(t.agenda.span(KeyedTimers, Expiry)) > 0
+	keepsTimesOfTimers := t.order != nil && len(t.agenda.of(PeriodicTimers)) > 0
+	t.looksAhead = m.followsRecords || keepsTimesOfTimers || len(t.agenda.span(KeyedTimers, Expiry)) > 0
 	m.least, m.isStale = Never, len(m.active) > 0 || t.hasLimits()
 	if len(m.active) > 0 {
 		m.least = -1

@@ -99,3 +99,19 @@ func TestRowExpiresOnTimeWhenADeployAddsARepartition(t *testing.T) {
 		}
 	}
 }
+
+// The other task shows that time has reached 03:30, and the next row takes the clock there.
+func TestRowOfATableLetsAPunctuatorSkipNoTick(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		early, late := keyIn("early", 0, 2), keyIn("late", 1, 2)
+		w.send(rows, event{ID: early, At: w.at(5*second - hour)}, event{ID: early, At: w.at(10*minute - hour)})
+		w.send(in, event{ID: early, At: w.at(10*second - hour)}, event{ID: late, At: w.at(210*second - hour)})
+		w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
+			joined := b.Stream(in).Repartition("moved").
+				JoinTable(b.Table("rows", rows, store.FiniteKeys(10)), func(e, _ event) event { return e })
+			kinds(joined.Process("tick", func() minuteTicker { return minuteTicker{} }).Stream)
+		}))
+		w.Wait(5 * second)
+		w.expect("tick=00:10", "tick=01:00", "tick=02:00", "tick=03:00", "tick=03:30")
+	})
+}
