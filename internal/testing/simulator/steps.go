@@ -28,7 +28,7 @@ var acceptedRefusals = []acceptedRefusal{
 	// The simulator lets the instances run.
 	{"the instances must stop first", "stop the instances, and run", "the other checks have passed"},
 	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
-	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", "restore a savepoint from after the erasure"},
+	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", ", after the savepoint, and "},
 }
 
 // step is a command that another has named.
