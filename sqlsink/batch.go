@@ -45,6 +45,9 @@ func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 		b := batch{partition: p, records: records, isJSON: make(map[int]bool)}
 		b.isBare = p.dialect() == mysql && !p.isTableChecked.Load() || p.unnoted == b.after(1)
 		err := b.inTurn(ctx, p.conflicts.areRecent(), b.run)
+		if errors.Is(err, errLockRefused) {
+			continue
+		}
 		// After a timeout, more round trips would not help, but a shorter transaction does.
 		if errors.Is(err, errJoined) && !errors.Is(err, errTimeout) && ctx.Err() == nil {
 			p.cfg.Log.Debug("a SQL sink writes its records one by one", "sink", p.name, "partition", p.index, "error", err)
@@ -232,6 +235,11 @@ func (b *batch) transact(ctx context.Context) error {
 	if err := b.lock(ctx, tx, end); err != nil {
 		return err
 	}
+	if b.needsTypes() {
+		if err := b.types.read(ctx, tx, b.upsert); err != nil {
+			return err
+		}
+	}
 	b.isLocked = true
 	if err := b.executeAll(ctx, tx); err != nil {
 		return err
@@ -326,7 +334,7 @@ func (b *batch) execute(ctx context.Context, tx session) (isLast bool, err error
 		return false, c.err
 	}
 	defer blameRecord(&err) // the driver calls methods of the arguments
-	result, err := tx.ExecContext(ctx, c.query, c.args...)
+	result, err := tx.ExecContext(ctx, b.types.mark(c.query), c.args...)
 	if err != nil {
 		return false, d.judge(err)
 	}

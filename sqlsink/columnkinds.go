@@ -59,7 +59,7 @@ func (e embeddedTime) fit(t columnType) (any, error) {
 	return at.UTC().Format(time.RFC3339Nano), nil
 }
 
-// errTypeQuery marks a failure of typeFor, which may have ended the transaction.
+// errTypeQuery marks a failed query for types, which may have ended the transaction.
 var errTypeQuery = errors.New("read the type")
 
 // fitToColumns replaces each fitter among the arguments of an upsert by what its column takes.
@@ -67,6 +67,11 @@ func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error 
 	for i, arg := range args {
 		if c, ok := arg.(convertible); ok && b.dialect() == sqlite {
 			args[i] = c.usual // any column takes that, so the rows of 0.5.0 have it
+			continue
+		}
+		isSettled := b.dialect() == sqlite || b.hasWarnedOfDate.Load() // a date of SQLite holds a whole time
+		if m, ok := arg.(localMidnight); ok && isSettled {
+			args[i] = time.Time(m)
 			continue
 		}
 		f, ok := arg.(fitter)
@@ -78,6 +83,7 @@ func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error 
 		if err != nil {
 			return fmt.Errorf("%w of column %q: %w", errTypeQuery, name, err)
 		}
+		b.checkDate(i, t, arg)
 		if args[i], err = f.fit(t); err != nil {
 			return badData{fmt.Errorf("column %q: %w", name, err)}
 		}
@@ -85,12 +91,12 @@ func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error 
 	return nil
 }
 
-// typeFor returns as much of the type of column i as f needs. It asks once in each transaction, and
-// must need no privilege beyond those of the upsert itself.
+// typeFor returns as much of the type of column i as f needs. It asks at most once in a transaction,
+// and must need no privilege beyond those of the upsert itself.
 func (b *batch) typeFor(ctx context.Context, tx session, i int, f fitter) (t columnType, err error) {
 	u, d := b.upsert, b.dialect()
 	if b.declaredTypes == nil {
-		if b.declaredTypes, err = u.declaredTypes(ctx, d, tx); err != nil {
+		if b.declaredTypes, err = b.readDeclaredTypes(ctx, tx); err != nil {
 			return t, err
 		}
 	}
@@ -149,11 +155,12 @@ func (u *upsert) isCheckedJSON(ctx context.Context, d dialect, tx session, name,
 	return declared == "longtext", nil // MariaDB's JSON is an alias of it
 }
 
-// declaredTypes returns the names of the types of the upsert's columns.
-func (u *upsert) declaredTypes(ctx context.Context, d dialect, tx session) ([]string, error) {
+// readDeclaredTypes returns the names of the types of the upsert's columns.
+func (b *batch) readDeclaredTypes(ctx context.Context, tx session) ([]string, error) {
+	u, d := b.upsert, b.dialect()
 	switch d {
 	case postgres:
-		return u.typesInPostgres(ctx, tx)
+		return b.types.names(ctx, tx, u)
 	case mysql:
 		return u.typesInMySQL(ctx, tx)
 	}

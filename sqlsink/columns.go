@@ -138,7 +138,8 @@ func (c column) argument(key, value any) (any, error) {
 		case len(path) > 0:
 			v, path = v.Field(path[0]), path[1:]
 		case c.bound != nil:
-			return c.bound(v.Interface().(windowed)), nil
+			w := v.Interface().(windowed)
+			return boundArgument(w, c.bound(w)), nil
 		default:
 			return c.convert(v)
 		}
@@ -165,13 +166,13 @@ func plain(v reflect.Value) (any, error) {
 		value, err := p.Value()
 		switch given := value.(type) {
 		case time.Time: // as of sql.NullTime
-			value = given.UTC()
+			value = inUTC(given)
 		case []byte: // the next record may reuse them before this one is written
 			value = slices.Clone(given)
 		}
 		return value, err
 	case *time.Time:
-		return p.UTC(), nil // SQLite compares times as text
+		return inUTC(*p), nil // SQLite compares times as text
 	case *big.Rat: // the decimals of Avro and Debezium, whose own text is a fraction
 		digits, isExact := p.FloatPrec()
 		if !isExact {

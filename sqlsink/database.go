@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // The sink's own statements have no placeholders, because those differ between drivers. Their
@@ -179,19 +180,37 @@ func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
 	if p.dialect() == postgres { // the context of a frozen process does not end
 		first = append(first, fmt.Sprint("SET LOCAL idle_in_transaction_session_timeout = ", p.timeout.Milliseconds()))
 	}
-	if p.conflicts.needLock() && (p.dialect() == postgres || p.dialect() == mysql) {
+	if p.needsTypes() {
+		first = append(first, p.types.lockStatement(p.upsert)...)
+	}
+	needsAll := p.conflicts.needLock() && (p.dialect() == postgres || p.dialect() == mysql)
+	if needsAll {
 		first = append(first,
 			"SELECT topic_partition FROM "+p.table+" "+p.whereSink()+" ORDER BY topic_partition FOR UPDATE")
+	}
+	if p.needsTypes() && !needsAll { // one round trip, which makes up for that of the types
+		result, err := tx.ExecContext(ctx, strings.Join(append(first, p.move(p.at, to)), "; "))
+		if err != nil {
+			return p.lockFailed(err)
+		}
+		return p.checkMove(result, nil, p.at)
 	}
 	for _, statement := range first {
 		if _, err := tx.ExecContext(ctx, statement); err != nil {
 			if _, state := codesOf(err); state == "40001" && p.dialect() == postgres {
 				p.conflicts.giveUpLock()
 			}
-			return fmt.Errorf("lock the offsets in table %s: %w", p.table, err)
+			return p.lockFailed(err)
 		}
 	}
 	return p.update(ctx, tx, p.at, to)
+}
+
+func (p *partition) lockFailed(err error) error {
+	if !p.needsTypes() {
+		return fmt.Errorf("lock the offsets in table %s: %w", p.table, err)
+	}
+	return fmt.Errorf("lock table %s and the offset in table %s: %w", p.upsert.table, p.table, p.types.lockFailed(err))
 }
 
 // expect locks the offset in MySQL, and returns an error unless it is at a position.
@@ -216,8 +235,13 @@ type session interface {
 }
 
 func (p *partition) update(ctx context.Context, tx session, from, to position) error {
-	var n int64
 	result, err := tx.ExecContext(ctx, p.move(from, to))
+	return p.checkMove(result, err, from)
+}
+
+// checkMove takes the outcome of the statement of move.
+func (p *partition) checkMove(result sql.Result, err error, from position) error {
+	var n int64
 	if err == nil {
 		n, err = result.RowsAffected()
 	}

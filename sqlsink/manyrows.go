@@ -26,6 +26,9 @@ const (
 	maxArguments = 8192
 	// maxStatementBytes fits a max_allowed_packet of 1 MiB, even if every byte is escaped.
 	maxStatementBytes = 256 << 10
+	// minJoined is the fewest records in a transaction of PostgreSQL that are worth actsRowByRow. That
+	// costs the server more than several rows do, and must be asked in each transaction.
+	minJoined = 16
 	// maxSingles bounds how many records go alone after a failure.
 	maxSingles = 32 * maxBatch
 )
@@ -91,7 +94,7 @@ func (b *batch) executeJoined(ctx context.Context, tx session) (isWritten bool, 
 	if d == mysql {
 		query = strictForAllRows + query
 	}
-	if _, err := tx.ExecContext(ctx, query, args...); err != nil {
+	if _, err := tx.ExecContext(ctx, b.types.mark(query), args...); err != nil {
 		return false, err
 	}
 	b.done, b.rows = end, b.rows+int64(rows)
@@ -105,7 +108,7 @@ func (b *batch) mayJoin() bool {
 		return false
 	}
 	if b.dialect() != mysql {
-		return b.dialect() == postgres
+		return b.dialect() == postgres && len(b.records) >= minJoined
 	}
 	// Only a rollback takes back the rows before a bad one. A record that goes alone renews the probe.
 	last := b.probes[b.upsert.inserts[mysql]]

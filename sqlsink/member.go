@@ -39,12 +39,13 @@ type member struct {
 	turns    chan struct{} // has an element for each use of the database
 	alone    chan struct{} // has an element for a use that others wait for
 
-	knownDialect   atomic.Int32
-	isTableChecked atomic.Bool               // in MySQL, the table of offsets is known to have transactions
-	unansweredAt   atomic.Pointer[time.Time] // when a question first failed while the database worked
-	conflicts      conflicts
-	owned          owned
-	total          atomic.Int32 // partitions of the topic
+	knownDialect    atomic.Int32
+	isTableChecked  atomic.Bool               // in MySQL, the table of offsets is known to have transactions
+	unansweredAt    atomic.Pointer[time.Time] // when a question first failed while the database worked
+	conflicts       conflicts
+	owned           owned
+	hasWarnedOfDate atomic.Bool
+	total           atomic.Int32 // partitions of the topic
 
 	mu       sync.Mutex
 	subjects map[concern]string // of the notices

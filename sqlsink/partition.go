@@ -28,6 +28,7 @@ type partition struct {
 	unsure      map[position]int64 // rows of the commits from there whose outcome is unknown
 	probes      map[string]probe
 	singles     singles
+	types       tableTypes
 	publishedAt time.Time
 
 	lockAskedAt  time.Time

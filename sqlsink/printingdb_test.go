@@ -50,6 +50,7 @@ func (d *printingDB) ExecContext(_ context.Context, text string, args []driver.N
 		values = append(values, arg.Value)
 	}
 	if len(values) > 0 {
+		text, _, _ = strings.Cut(text, " /*")
 		fmt.Println(strings.Replace(text, " ON ", "\nON ", 1), values)
 	}
 	return driver.RowsAffected(1), nil
@@ -61,6 +62,8 @@ func (d *printingDB) QueryContext(_ context.Context, text string, _ []driver.Nam
 	switch {
 	case text == "SELECT version()":
 		return &resultRow{"PostgreSQL"}, nil
+	case strings.HasPrefix(text, "SELECT ARRAY[pg_typeof("):
+		return &resultRow{"{25,20}"}, nil
 	case strings.HasPrefix(text, "SELECT topic_id, next_offset "):
 		return new(d.offset), nil
 	}

@@ -46,7 +46,7 @@ type UpsertConfig struct {
 // checks names and types, and does no I/O.
 //
 // In PostgreSQL and MariaDB, consecutive records with different keys share a statement, where that
-// gives the same rows.
+// gives the same rows. You may change the type of a column while the sink runs.
 //
 // Each exported field of V is a column, also those of embedded structs. Its name is that of its
 // db tag, or of its json tag, or else its own in snake case. The name "-" leaves it out. A V that
@@ -55,6 +55,10 @@ type UpsertConfig struct {
 //
 // In PostgreSQL, a slice also fills an array, and a time.Duration an interval. There and in
 // MariaDB, a time.Duration fills a time of day, and Protobuf's Timestamp a timestamp or a date.
+//
+// A time.Time is written in UTC, so a date column gets its date in UTC. East of UTC, a local
+// midnight is then the day before, and the sink logs one warning. The same holds for the bounds of
+// daily windows.
 //
 // A float32 keeps its decimal digits. If a struct's MarshalJSON gives a string, only a JSON column
 // gets the quotes. In MariaDB and SQLite, that includes text with a json_valid check. A struct that

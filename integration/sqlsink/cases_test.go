@@ -48,12 +48,17 @@ func TestSink(t *testing.T) {
 			})
 		}
 		maps.Copy(all, s.cases)
-		var cases sync.WaitGroup // they mostly wait, so all run at once
-		for name, run := range all {
-			cases.Go(func() { t.Run(name, func(t *testing.T) { run(newWorld(t, s, 1)) }) })
-		}
-		cases.Wait()
+		runAtOnce(t, s, all)
 	})
+}
+
+// runAtOnce is for cases that mostly wait.
+func runAtOnce(t *testing.T, s server, all map[string]func(*world)) {
+	var cases sync.WaitGroup
+	for name, run := range all {
+		cases.Go(func() { t.Run(name, func(t *testing.T) { run(newWorld(t, s, 1)) }) })
+	}
+	cases.Wait()
 }
 
 func abortedAndDeleted(w *world) {

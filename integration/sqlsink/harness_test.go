@@ -87,10 +87,12 @@ func (j *journal) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (j *journal) has(words string) bool {
+func (j *journal) has(words string) bool { return j.count(words) > 0 }
+
+func (j *journal) count(words string) int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return strings.Contains(string(j.text), words)
+	return strings.Count(string(j.text), words)
 }
 
 func (w *world) logs(words string) {

@@ -7,6 +7,7 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,12 @@ func differentKeys(n int) (pairs []string) {
 		pairs = append(pairs, fmt.Sprint("k", i, "=", i))
 	}
 	return pairs
+}
+
+// sendMany adds tombstones that delete nothing, because PostgreSQL gets the records of a small
+// transaction one by one in any case.
+func (w *world) sendMany(pairs ...string) {
+	w.send(0, append(pairs, slices.Repeat([]string{"0"}, 16)...)...)
 }
 
 // trigger runs the statements of PL/pgSQL or MariaDB for each row of the table.
@@ -67,7 +74,7 @@ func upsertOfManyRows(w *world, table string, db *sql.DB) {
 }
 
 func upsertWithRowTriggers(w *world) {
-	w.send(0, "a=1", "b=2", "c=3", "a=4", "b=5", "a=6", "c", "c=7", "d=8")
+	w.sendMany("a=1", "b=2", "c=3", "a=4", "b=5", "a=6", "c", "c=7", "d=8")
 	for when, want := range map[string]string{
 		"BEFORE": "a=1 b=2 c=3 a=4 a=4 b=5 b=5 a=6 a=6 c=7 d=8", // an update begins as an insert
 		"AFTER":  "a=1 b=2 c=3 a=4 b=5 a=6 c=7 d=8",
@@ -87,14 +94,14 @@ func afterTriggerSeesNoLaterRow(w *world) {
 	w.table("parent (k text PRIMARY KEY, value text) PARTITION BY HASH (k)")
 	w.table("part PARTITION OF parent FOR VALUES WITH (MODULUS 1, REMAINDER 0)")
 	w.trigger("part", "AFTER", "INSERT INTO copies (k, v) SELECT new.k, count(*) FROM parent")
-	w.send(0, "a=", "b=", "c=", "d=")
+	w.sendMany("a=", "b=", "c=", "d=")
 	w.startUpsert(w.db, "parent")
 	w.hasRows("a=1 b=2 c=3 d=4")
 }
 
 // A STABLE function sees the table as it was when its statement began.
 func stableFunctionSeesEarlierRows(w *world) {
-	w.send(0, "a=", "b=", "c=", "d=")
+	w.sendMany("a=", "b=", "c=", "d=")
 	for table, statements := range map[string][]string{
 		"by_default": {"ALTER TABLE @ ALTER pos SET DEFAULT @_next()"},
 		"by_wrapper": {"CREATE FUNCTION @_wrap() RETURNS int LANGUAGE sql AS 'SELECT @_next()'",
@@ -120,14 +127,14 @@ func stableFunctionSeesEarlierRows(w *world) {
 
 func upsertOfChildBeforeParent(w *world) {
 	w.table("tree (k text PRIMARY KEY, value text REFERENCES tree)")
-	w.send(0, "a=a", "b=c", "c=a", "d=a")
+	w.sendMany("a=a", "b=c", "c=a", "d=a")
 	app, _ := w.startUpsert(w.db, "tree")
 	w.notice(app, "offset 1 cannot be written")
 }
 
 func upsertOfKeysThatOnlyTheDatabaseFindsEqual(w *world) {
 	w.table("prices (k decimal(9, 1) PRIMARY KEY, value text)")
-	w.send(0, "2=a", "1=b", "1.0=c", "3=d", "1.00=e", "4=f")
+	w.sendMany("2=a", "1=b", "1.0=c", "3=d", "1.00=e", "4=f")
 	app, _ := w.startUpsert(w.db, "prices")
 	w.selects("e a d f", "SELECT value FROM prices ORDER BY k")
 	w.measures(app, "kolk_sink_retries_total", "0")
@@ -177,7 +184,7 @@ func upsertOfLongValueAfterMyISAM(w *world) {
 	w.notice(app, "offset 2 cannot be written")
 }
 
-// Only the second record needs the types. Their query fails, which ends the transaction.
+// A column is missing, so the query for the types fails, which ends the transaction.
 func upsertReportsFailedTypeQuery(w *world) {
 	w.config.Logger = slog.New(slog.NewTextHandler(&w.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	w.table("jobs (k text PRIMARY KEY)")
@@ -198,7 +205,7 @@ func (b buffered) Value() (driver.Value, error) { return append(buffer[:0], b...
 
 func upsertOfValuerWithBuffer(w *world) {
 	w.table("names (k varchar(20) PRIMARY KEY, value " + map[string]string{"pgx": "bytea", "mysql": "blob"}[w.driver] + ")")
-	w.send(0, `a="ann"`, `b="bob"`, `c="cyd"`, `d="dan"`)
+	w.sendMany(`a="ann"`, `b="bob"`, `c="cyd"`, `d="dan"`)
 	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[buffered](w.out), "names", "k"))
 	w.selects("4", "SELECT count(*) FROM names")
 	if got, want := w.query("SELECT value FROM names ORDER BY k", ""), "ann bob cyd dan"; got != want {

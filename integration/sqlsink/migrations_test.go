@@ -1,0 +1,235 @@
+//go:build unix
+
+package sqlsink
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/sqlsink"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// These cases have servers of their own, since those of TestSink have no connections to spare.
+func TestUpsertFollowsTheTypesOfItsColumns(t *testing.T) {
+	t.Parallel()
+	onEach(t, func(t *testing.T, s server) {
+		all := make(map[string]func(*world))
+		if s.driver != "sqlite3" {
+			all["a local midnight"], all["a daily window"] = upsertOfLocalMidnight, upsertOfDailyWindowAsDate
+		}
+		if s.driver == "pgx" {
+			all["after ALTER"], all["during ALTER"] = upsertAfterAlter(""), upsertDuringAlter("")
+			all["after ALTER of a key"] = upsertAfterAlterOfKey
+			all["during CREATE INDEX and ALTER"] = upsertDuringIndexAndAlter
+			all["small transactions"] = smallTransactionsReadNoCatalogs
+		}
+		if s.name == "PostgreSQL" { // the pooler allows no other mode, setting or user
+			all["after ALTER with cached descriptions"] = upsertAfterAlter("&default_query_exec_mode=cache_describe")
+			all["during ALTER under repeatable read"] = upsertDuringAlter(repeatableRead)
+			all["after ALTER with column grants"] = upsertAfterAlterWithColumnGrants
+		}
+		runAtOnce(t, s, all)
+	})
+}
+
+type product struct {
+	Price, Weight float64
+	Sold          time.Time
+}
+
+const (
+	productsTable = "products (k text PRIMARY KEY, price int, weight real, sold date)"
+	widenProducts = "ALTER TABLE products ALTER price TYPE numeric(12, 2), ALTER weight TYPE double precision, " +
+		"ALTER sold TYPE timestamptz"
+	roundProduct = `={"Price": 4, "Weight": 1, "Sold": "2026-03-01T00:00:00Z"}`
+	exactProduct = `={"Price": 19.99, "Weight": 1234567.89, "Sold": "2026-03-01T09:30:15Z"}`
+	exactRow     = "19.99 1234567.89 2026-03-01 09:30:15+00"
+)
+
+// startProducts gives the sink one connection, so that it meets the statements that it has prepared.
+func (w *world) startProducts(url string) *kolk.App {
+	db := w.open(url)
+	db.SetMaxOpenConns(1)
+	return w.attach(sqlsink.UpsertWith(db, topology.JSONTopic[product](w.out),
+		sqlsink.UpsertConfig{Table: "products", Key: []string{"k"}, Timeout: time.Minute}))
+}
+
+// sendAndAwait returns when the sink has written the records.
+func (w *world) sendAndAwait(pairs ...string) {
+	w.Helper()
+	records := w.records(0, pairs...)
+	w.ok(w.client.ProduceSync(w.Context(), records...).FirstErr())
+	w.selects(fmt.Sprint(records[len(records)-1].Offset+1), "SELECT next_offset FROM kolk_sink_offsets")
+}
+
+func (w *world) hasProducts(want string) {
+	w.Helper()
+	if got := w.query("SELECT DISTINCT price::text, weight::text, sold::text FROM products", " "); got != want {
+		w.Errorf("the table has %s, want %s", got, want)
+	}
+}
+
+func upsertAfterAlter(parameters string) func(*world) {
+	return func(w *world) {
+		w.table(productsTable)
+		app := w.startProducts(w.url + parameters)
+		many := func(value string) (pairs []string) {
+			for i := range 32 {
+				pairs = append(pairs, fmt.Sprint("k", i, value))
+			}
+			return pairs
+		}
+		w.sendAndAwait("k0" + roundProduct)
+		w.sendAndAwait(many(roundProduct)...)
+		w.exec(widenProducts)
+		w.exec("DELETE FROM products WHERE k <> 'k0'")
+		w.sendAndAwait("k0" + exactProduct)
+		w.hasProducts(exactRow)
+		w.sendAndAwait(many(exactProduct)...)
+		w.hasProducts(exactRow)
+		w.measures(app, "kolk_sink_retries_total", "0")
+	}
+}
+
+// The migration holds its locks until the sink waits for one. After a tombstone, the sink does not
+// look for an emptied table, so it waits inside its transaction.
+func (w *world) migrateWhileSinkWaits(before, after string, pairs ...string) {
+	w.Helper()
+	w.sendAndAwait("old"+roundProduct, "absent")
+	migration := must(w.db.Begin())
+	defer migration.Rollback()
+	must(migration.Exec(before))
+	w.send(0, pairs...)
+	w.selects("1", "SELECT count(*) FROM pg_locks WHERE relation = 'products'::regclass AND NOT granted "+
+		"AND database = (SELECT oid FROM pg_database WHERE datname = current_database())")
+	if after != "" {
+		_, err := migration.Exec(after)
+		w.ok(err)
+	}
+	w.ok(migration.Commit())
+	w.selects(fmt.Sprint(2+len(pairs)), "SELECT next_offset FROM kolk_sink_offsets")
+}
+
+func upsertDuringAlter(parameters string) func(*world) {
+	return func(w *world) {
+		w.table(productsTable)
+		w.startProducts(w.url + parameters)
+		w.migrateWhileSinkWaits(widenProducts, "", "old", "new"+exactProduct)
+		w.hasProducts(exactRow)
+	}
+}
+
+// A sink that held a weaker lock while it waited would deadlock with the migration.
+func upsertDuringIndexAndAlter(w *world) {
+	w.table(productsTable)
+	app := w.startProducts(w.url)
+	w.migrateWhileSinkWaits("CREATE INDEX ON products (price)", widenProducts, "old", "new"+exactProduct)
+	w.hasProducts(exactRow)
+	w.measures(app, "kolk_sink_retries_total", "0")
+}
+
+// Such a user may not lock the table.
+func upsertAfterAlterWithColumnGrants(w *world) {
+	w.table(productsTable)
+	w.exec("CREATE TABLE kolk_sink_offsets (sink text, topic text, topic_partition int, topic_id text, next_offset bigint)")
+	user := w.query("SELECT current_schema()", "")
+	for _, statement := range []string{"CREATE USER @ PASSWORD 'secret'", "GRANT USAGE ON SCHEMA @ TO @",
+		"GRANT ALL ON kolk_sink_offsets TO @", "GRANT ALL (k, price, weight, sold) ON products TO @"} {
+		w.exec(strings.ReplaceAll(statement, "@", user))
+	}
+	as := must(url.Parse(w.url))
+	as.User = url.UserPassword(user, "secret")
+	app := w.startProducts(as.String())
+	w.sendAndAwait("a" + roundProduct)
+	w.exec(widenProducts)
+	w.sendAndAwait("a" + exactProduct)
+	w.hasProducts(exactRow)
+	w.measures(app, "kolk_sink_retries_total", "0")
+}
+
+// The delete must not round its key to the old type, and the duration must take its new form.
+func upsertAfterAlterOfKey(w *world) {
+	w.table("waits (k int PRIMARY KEY, value bigint)")
+	db := w.open(w.url)
+	db.SetMaxOpenConns(1)
+	type key struct{ K float64 }
+	waits := topology.NewTopic(w.out, serde.JSON[key](), serde.JSON[time.Duration]())
+	w.attach(sqlsink.UpsertWith(db, waits, sqlsink.UpsertConfig{Table: "waits", Key: []string{"k"}}))
+	w.sendAndAwait(`{"K": 1}=0`, `{"K": 2}`)
+	w.exec("ALTER TABLE waits ALTER k TYPE numeric, ALTER value TYPE interval USING '0'")
+	w.sendAndAwait(`{"K": 1.5}`, `{"K": 2.5}=90000000000`)
+	if got, want := w.query("SELECT k, value FROM waits ORDER BY k", "="), "1=00:00:00 2.5=00:01:30"; got != want {
+		w.Errorf("the table has %s, want %s", got, want)
+	}
+}
+
+// costlyQueries counts the queries for triggers, and for the names of types.
+type costlyQueries struct{ atomic.Int64 }
+
+func (c *costlyQueries) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+func (c *costlyQueries) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+	if strings.Contains(q.SQL, "pg_trigger") || strings.Contains(q.SQL, "pg_typeof(coalesce") {
+		c.Add(1)
+	}
+	return ctx
+}
+
+func smallTransactionsReadNoCatalogs(w *world) {
+	w.table("waits (k text PRIMARY KEY, value interval)")
+	c, queries := must(pgx.ParseConfig(w.url)), new(costlyQueries)
+	c.Tracer = queries
+	db := stdlib.OpenDB(*c)
+	w.Cleanup(func() { db.Close() })
+	w.attach(sqlsink.Upsert(db, topology.JSONTopic[time.Duration](w.out), "waits", "k"))
+	for range 10 {
+		w.sendAndAwait("a=1", "b=2")
+	}
+	if n := queries.Load(); n != 1 {
+		w.Errorf("10 transactions of two records have sent %d costly queries, want one for the names of the types", n)
+	}
+}
+
+func upsertOfLocalMidnight(w *world) {
+	w.table("bills (id varchar(20) PRIMARY KEY, sent timestamptz, due date)")
+	type bill struct{ Sent, Due time.Time }
+	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[bill](w.out), "bills", "id"))
+	warnings := func() int { return w.log.count("as the day before") }
+	w.sendAndAwait(`a={"Sent": "2026-03-02T00:00:00+01:00", "Due": "2026-03-01T00:00:00-05:00"}`)
+	if warnings() > 0 {
+		w.Error("there is a warning, although no date has moved")
+	}
+	const moved = `={"Sent": "2026-03-02T00:00:00+01:00", "Due": "2026-03-01T00:00:00+01:00"}`
+	w.sendAndAwait("b"+moved, "c"+moved)
+	w.sendAndAwait("d" + moved)
+	w.selects("2026-03-01 2026-02-28 2026-02-28 2026-02-28",
+		"SELECT CAST(due AS char(10)) FROM bills WHERE sent = "+w.utc("23:00:00")+" ORDER BY id")
+	if warnings() != 1 || !w.log.has("column=due") || !w.log.has("embeds time.Time") {
+		w.Errorf("there are %d warnings, want one with the column and the remedy", warnings())
+	}
+}
+
+func upsertOfDailyWindowAsDate(w *world) {
+	w.table("days (shop varchar(20), window_start date, window_end date, value int, " +
+		"PRIMARY KEY (shop, window_start, window_end))")
+	days := topology.NewTopic(w.out, window.JSONKeySerde[string](), serde.Int64())
+	start := time.Date(2026, 3, 1, 0, 0, 0, 0, time.FixedZone("Berlin", 3600))
+	w.ok(w.client.ProduceSync(w.Context(), must(days.Record(window.Of("a", start, start.AddDate(0, 0, 1)), 1))).FirstErr())
+	w.attach(sqlsink.Upsert(w.db, days, "days", "shop", "window_start", "window_end"))
+	w.selects("2026-02-28", "SELECT CAST(window_start AS char(10)) FROM days")
+	if w.log.count("as the day before") != 1 || !w.log.has("a timestamp type") {
+		w.Error("want one warning with the remedy")
+	}
+}
