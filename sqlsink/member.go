@@ -44,6 +44,7 @@ type member struct {
 	unansweredAt    atomic.Pointer[time.Time] // when a question first failed while the database worked
 	conflicts       conflicts
 	owned           owned
+	budget          budget
 	hasWarnedOfDate atomic.Bool
 	total           atomic.Int32 // partitions of the topic
 
@@ -70,7 +71,8 @@ func (m *member) groupName() string { return report.SinkState{Name: m.name}.Grou
 
 func (m *member) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	c := &cluster.Cluster{Config: m.cfg.Cluster("sqlsink")}
-	return kgo.NewClient(append(c.Options(m.name), opts...)...)
+	defaults := []kgo.Opt{kgo.FetchMaxPartitionBytes(minFetch)} // first, so that the program's options win
+	return kgo.NewClient(slices.Concat(defaults, c.Options(m.name), opts)...)
 }
 
 func (m *member) run(ctx context.Context) {

@@ -116,12 +116,12 @@ func (p *partition) succeed() {
 
 // follow copies records until something fails.
 func (p *partition) follow(ctx context.Context) error {
-	cl, err := p.client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.KeepControlRecords()) // the offset must pass markers, or their deletion would look like a loss
+	fetcher, err := p.newFetcher()
 	if err != nil {
 		return p.ofKafka(err)
 	}
-	defer cl.Close()
+	defer fetcher.close()
+	cl := fetcher.cl
 	before := p.at
 	if err := p.locate(ctx, cl); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (p *partition) follow(ctx context.Context) error {
 			p.reportRival()
 		}
 		end := p.progress.lastEnd()
-		records, err := p.poll(ctx, cl)
+		records, err := p.poll(ctx, fetcher)
 		for !p.mayWrite() && ctx.Err() == nil { // the records may be those of another version
 			retry.Sleep(ctx, time.Second)
 		}
@@ -157,14 +157,33 @@ func (p *partition) follow(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		fetcher.written()
 		p.succeed()
 	}
 }
 
-func (p *partition) poll(ctx context.Context, cl *kgo.Client) (_ []*kgo.Record, err error) {
+// poll returns the next records, once there is memory for them.
+func (p *partition) poll(ctx context.Context, f *fetcher) ([]*kgo.Record, error) {
+	for {
+		records, end, err := p.pollOnce(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		isKept := f.keep(records, end)
+		if isKept {
+			return f.next(p.limit), nil
+		}
+		if err := f.wait(ctx, p.topic, p.index, p.at.next); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// pollOnce also returns the last stable offset, as of the fetch.
+func (p *partition) pollOnce(ctx context.Context, f *fetcher) (_ []*kgo.Record, end int64, err error) {
 	poll, cancel := context.WithTimeout(ctx, checkEvery)
 	defer cancel()
-	fetches := cl.PollRecords(poll, p.limit)
+	fetches := f.poll(poll, p.limit)
 	if err = fetches.Err(); errors.Is(err, context.DeadlineExceeded) {
 		err = ctx.Err()
 	}
@@ -177,7 +196,13 @@ func (p *partition) poll(ctx context.Context, cl *kgo.Client) (_ []*kgo.Record, 
 			err = kerr.UnknownTopicID
 		}
 	})
-	return fetches.Records(), p.ofKafka(err)
+	fetches.EachPartition(func(part kgo.FetchTopicPartition) {
+		end = part.LastStableOffset
+		if end < 0 { // a broker without transactions
+			end = part.HighWatermark
+		}
+	})
+	return fetches.Records(), end, p.ofKafka(err)
 }
 
 func idText(id [16]byte) string { return fmt.Sprintf("%x", id) }
