@@ -214,6 +214,9 @@ func (u *upsert) baseTypeOf(cell string) string {
 
 // typesInMySQL leaves the type of a missing column empty. The statement will name that column.
 func (u *upsert) typesInMySQL(ctx context.Context, tx session) ([]string, error) {
+	if err := u.lockInMySQL(ctx, tx); err != nil {
+		return nil, err
+	}
 	rows, err := tx.QueryContext(ctx, "SHOW COLUMNS FROM "+u.quotedTable(mysql))
 	if err != nil {
 		return nil, err

@@ -113,3 +113,17 @@ func (u *upsert) renderTypeIDs() string {
 		"LEFT JOIN (SELECT %s FROM %s WHERE false OFFSET 0) AS t ON true",
 		strings.Join(ids, ", "), postgres.quote(", ", namesOf(u.columns)...), u.quotedTable(postgres))
 }
+
+// lockInMySQL keeps ALTER TABLE out until the commit, and locks no row. SHOW COLUMNS does not wait
+// for a migration, so an argument could otherwise get the form of the old type. A user who may write
+// but not read goes without the lock.
+func (u *upsert) lockInMySQL(ctx context.Context, tx session) error {
+	_, err := tx.ExecContext(ctx, "SELECT 1 FROM "+u.quotedTable(mysql)+" WHERE 1 = 0 FOR UPDATE")
+	if err == nil {
+		return nil
+	}
+	if number, _ := codesOf(err); slices.Contains([]string{"1044", "1142", "1143"}, number) { // access denied
+		return nil
+	}
+	return err
+}

@@ -35,6 +35,9 @@ func TestUpsertFollowsTheTypesOfItsColumns(t *testing.T) {
 			all["during CREATE INDEX and ALTER"] = upsertDuringIndexAndAlter
 			all["small transactions"] = smallTransactionsReadNoCatalogs
 		}
+		if s.driver == "mysql" {
+			all["during ALTER"] = upsertDuringAlterInMariaDB
+		}
 		if s.name == "PostgreSQL" { // the pooler allows no other mode, setting or user
 			all["after ALTER with cached descriptions"] = upsertAfterAlter("&default_query_exec_mode=cache_describe")
 			all["during ALTER under repeatable read"] = upsertDuringAlter(repeatableRead)
@@ -172,6 +175,25 @@ func upsertAfterAlterOfKey(w *world) {
 	w.sendAndAwait(`{"K": 1.5}`, `{"K": 2.5}=90000000000`)
 	if got, want := w.query("SELECT k, value FROM waits ORDER BY k", "="), "1=00:00:00 2.5=00:01:30"; got != want {
 		w.Errorf("the table has %s, want %s", got, want)
+	}
+}
+
+// The form of a duration depends on its column. In a text column, the old form would be no error.
+func upsertDuringAlterInMariaDB(w *world) {
+	w.table("waits (k varchar(20) PRIMARY KEY, value time)")
+	w.attach(sqlsink.UpsertWith(w.db, topology.JSONTopic[time.Duration](w.out),
+		sqlsink.UpsertConfig{Table: "waits", Key: []string{"k"}, Timeout: time.Minute}))
+	w.sendAndAwait("absent") // see migrateWhileSinkWaits
+	migration := must(w.db.Conn(w.Context()))
+	defer migration.Close()
+	must(migration.ExecContext(w.Context(), "LOCK TABLES waits WRITE"))
+	w.send(0, "a=90000000000")
+	w.selects("1", "SELECT count(*) FROM information_schema.processlist WHERE db = database() AND state LIKE 'Waiting for%'")
+	must(migration.ExecContext(w.Context(), "ALTER TABLE waits MODIFY value text"))
+	must(migration.ExecContext(w.Context(), "UNLOCK TABLES"))
+	w.selects("1", "SELECT count(*) FROM waits")
+	if got := w.query("SELECT value FROM waits", ""); got != "90000000000" {
+		w.Errorf("the table has %s, want 90000000000", got)
 	}
 }
 
