@@ -91,8 +91,8 @@ func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error 
 	return nil
 }
 
-// typeFor returns as much of the type of column i as f needs. It asks at most once in a transaction,
-// and must need no privilege beyond those of the upsert itself.
+// typeFor returns as much of the type of column i as f needs. It asks at most once in a
+// transaction, and must need no privilege beyond those of the upsert itself.
 func (b *batch) typeFor(ctx context.Context, tx session, i int, f fitter) (t columnType, err error) {
 	u, d := b.upsert, b.dialect()
 	if b.declaredTypes == nil {

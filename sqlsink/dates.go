@@ -22,9 +22,9 @@ func inUTC(at time.Time) any {
 	return utc
 }
 
-// boundArgument returns a bound of a window. A key has no zone, so this infers a local midnight from
-// a window of whole days, give or take a change of the clocks. Midnight is from 11:00 UTC on in the
-// zones east of UTC, and before that in nearly all others.
+// boundArgument returns a bound of a window. A key has no zone, so this infers a local midnight
+// from a window of whole days, give or take a change of the clocks. Midnight is from 11:00 UTC on
+// in the zones east of UTC, and before that in nearly all others.
 func boundArgument(w windowed, bound time.Time) any {
 	const day = 24 * time.Hour
 	length := w.End().Sub(w.Start())

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Each partition has a client, and a broker sends it at least one whole batch, whatever it asks for.
-// So small fetches alone do not bound the memory of a backlog. A partition may keep a fetch only if
-// it gets a share of the sink's budget. Otherwise it drops the records, waits in line, and fetches
-// them again.
+// Each partition has a client, and a broker sends it at least one whole batch, whatever it asks
+// for. So small fetches alone do not bound the memory of a backlog. A partition may keep a fetch
+// only if it gets a share of the sink's budget. Otherwise it drops the records, waits in line, and
+// fetches them again.
 
 const (
 	// fetchBudget is for the records of all partitions of a sink.
@@ -86,7 +86,8 @@ func (b *budget) change(edit func()) {
 	}
 }
 
-// expansion is a hook of a client, and measures how much larger records are in memory than in a fetch.
+// expansion is a hook of a client, and measures how much larger records are in memory than in a
+// fetch.
 type expansion struct{ fetched, memory atomic.Int64 }
 
 func (e *expansion) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.FetchBatchMetrics) {
@@ -142,8 +143,8 @@ func (f *fetcher) poll(ctx context.Context, limit int) kgo.Fetches {
 	return f.cl.PollRecords(ctx, max(2*limit-len(f.queue), 1))
 }
 
-// keep queues the records of a poll, given the last stable offset that came with them. If it returns
-// false, the caller must call wait.
+// keep queues the records of a poll, given the last stable offset that came with them. If it
+// returns false, the caller must call wait.
 func (f *fetcher) keep(records []*kgo.Record, end int64) bool {
 	if len(records) == 0 {
 		if len(f.queue) == 0 { // the partition is idle
@@ -182,7 +183,7 @@ func (f *fetcher) keep(records []*kgo.Record, end int64) bool {
 func (f *fetcher) next(limit int) []*kgo.Record {
 	n := min(limit, len(f.queue))
 	records := f.queue[:n]
-	f.queue = append([]*kgo.Record(nil), f.queue[n:]...) // a copy, or written records would stay in memory
+	f.queue = append([]*kgo.Record(nil), f.queue[n:]...) // a copy frees written records
 	return records
 }
 
@@ -237,8 +238,8 @@ func (f *fetcher) wait(ctx context.Context, topic string, index int32, next int6
 	return ctx.Err()
 }
 
-// written takes the news that the records of next are in the database. A partition that has caught up must
-// not keep its share while it waits for records.
+// written takes the news that the records of next are in the database. A partition that has caught
+// up must not keep its share while it waits for records.
 func (f *fetcher) written() {
 	if f.isAtEnd && len(f.queue) == 0 {
 		f.release()

@@ -11,8 +11,9 @@ import (
 
 // A prepared statement of PostgreSQL keeps the types that its parameters had at first, also after
 // ALTER TABLE. So 19.99 would pass through an integer on its way to a column that is now numeric.
-// Drivers and poolers find a prepared statement by its text. Therefore each transaction of an upsert
-// locks the table, reads the types of its columns, and ends its statements with a hash of those.
+// Drivers and poolers find a prepared statement by its text. Therefore each transaction of an
+// upsert locks the table, reads the types of its columns, and ends its statements with a hash of
+// those.
 //
 // The lock comes first. No migration can then commit between the question and the rows, and a text
 // is only ever prepared with the types of its hash.
@@ -34,9 +35,9 @@ func (m *member) needsTypes() bool { return m.upsert != nil && m.dialect() == po
 var errLockRefused = errors.New("LOCK TABLE is refused")
 
 // lockStatement returns nothing if the server has refused it. The question for the types also keeps
-// ALTER TABLE out, but it is second best. Its lock is weaker than that of a write, so it can deadlock
-// with a migration that first creates an index. And above READ COMMITTED its snapshot is from before
-// the wait, so a delete would find no row in a table that the migration has rewritten.
+// ALTER TABLE out, but it is second best. Its lock is weaker than that of a write, so it can
+// deadlock with a migration that first creates an index. And above READ COMMITTED its snapshot is
+// from before the wait, so a delete would find no row in a table that the migration has rewritten.
 func (t *tableTypes) lockStatement(u *upsert) []string {
 	if t.isLockRefused {
 		return nil
@@ -44,8 +45,8 @@ func (t *tableTypes) lockStatement(u *upsert) []string {
 	return []string{"LOCK TABLE ONLY " + u.quotedTable(postgres) + " IN ROW EXCLUSIVE MODE"}
 }
 
-// lockFailed takes the error of the statements that begin a transaction, and marks a refusal. A user
-// with grants only for columns may write, but not lock.
+// lockFailed takes the error of the statements that begin a transaction, and marks a refusal. A
+// user with grants only for columns may write, but not lock.
 func (t *tableTypes) lockFailed(err error) error {
 	_, state := codesOf(err)
 	isRefusal := slices.Contains([]string{"42501", "42809", "0A000"}, state) // no grant, no table, no such feature
@@ -100,10 +101,10 @@ func (t *tableTypes) names(ctx context.Context, tx session, u *upsert) ([]string
 	return declared, err
 }
 
-// renderTypeIDs returns the question for the ids of the columns' types. A name would not do, since a
-// migration may replace an enum by another of the same name. It reads no catalog and no row, and its
-// result keeps its type, as that of a prepared statement must. Without OFFSET 0, the planner would
-// merge the subquery into the join, and lock all partitions.
+// renderTypeIDs returns the question for the ids of the columns' types. A name would not do, since
+// a migration may replace an enum by another of the same name. It reads no catalog and no row, and
+// its result keeps its type, as that of a prepared statement must. Without OFFSET 0, the planner
+// would merge the subquery into the join, and lock all partitions.
 func (u *upsert) renderTypeIDs() string {
 	var ids []string
 	for _, c := range u.columns {
@@ -115,8 +116,8 @@ func (u *upsert) renderTypeIDs() string {
 }
 
 // lockInMySQL keeps ALTER TABLE out until the commit, and locks no row. SHOW COLUMNS does not wait
-// for a migration, so an argument could otherwise get the form of the old type. A user who may write
-// but not read goes without the lock.
+// for a migration, so an argument could otherwise get the form of the old type. A user who may
+// write but not read goes without the lock.
 func (u *upsert) lockInMySQL(ctx context.Context, tx session) error {
 	_, err := tx.ExecContext(ctx, "SELECT 1 FROM "+u.quotedTable(mysql)+" WHERE 1 = 0 FOR UPDATE")
 	if err == nil {

@@ -71,10 +71,10 @@ var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
 
 // New checks the configuration, and does no I/O.
 //
-// With pgx, add default_query_exec_mode=exec to the database's URL, or restart the service after you
-// change the type of a column. By default, pgx prepares a statement once for each connection, and
-// keeps converting to the old type: 19.99 becomes 19 in a column that was an integer. UpsertWith
-// needs no such setting.
+// With pgx, add default_query_exec_mode=exec to the database's URL, or restart the service after
+// you change the type of a column. By default, pgx prepares a statement once for each connection,
+// and keeps converting to the old type: 19.99 becomes 19 in a column that was an integer.
+// UpsertWith needs no such setting.
 func New[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Config[K, V]) (*Sink, error) {
 	s := &Sink{db: db, name: c.Name, topic: t.Name(), table: c.OffsetsTable, timeout: c.Timeout}
 	s.statement = func(_ dialect, r *kgo.Record) (string, []any, error) { return c.statement(t, r) }
