@@ -26,8 +26,11 @@ const (
 	maxShare = fetchBudget / (maxTransactions + 2)
 	// freeShare needs no budget, so that light traffic does not wait for the backlogs of others.
 	freeShare = 128 << 10
-	// shareLasts is how long a partition keeps its share while others wait.
+	// shareLasts is how long a partition keeps its share while others wait. Its waits for Kafka do
+	// not count, or a slow fetch would lose the share before its records arrive, again and again.
 	shareLasts = 2 * time.Second
+	// slowestFetch is how long a partition with a backlog keeps its share without getting a record.
+	slowestFetch = time.Minute
 
 	// The size of a fetch counts compressed bytes. The least is odd, to tell it from a program's own.
 	minFetch, maxFetch = 64<<10 + 1, 1 << 20
@@ -113,7 +116,8 @@ type fetcher struct {
 	left       int64         // records of the current fetch that are still in the client
 	isAtEnd    bool          // the last poll has reached the end of the partition
 	need, held int64         // of the budget
-	heldSince  time.Time
+	heldSince  time.Time     // moves on by each wait for Kafka
+	waited     time.Duration // for Kafka, since the last record
 }
 
 // newFetcher returns one with a client of its own, which the caller must close.
@@ -140,21 +144,26 @@ func (f *fetcher) poll(ctx context.Context, limit int) kgo.Fetches {
 	if len(f.queue) > 0 {
 		ctx = nil // the client does not wait then
 	}
-	return f.cl.PollRecords(ctx, max(2*limit-len(f.queue), 1))
+	began := time.Now()
+	fetches := f.cl.PollRecords(ctx, max(2*limit-len(f.queue), 1))
+	took := time.Since(began)
+	f.heldSince, f.waited = f.heldSince.Add(took), f.waited+took
+	return fetches
 }
 
 // keep queues the records of a poll, given the last stable offset that came with them. If it
 // returns false, the caller must call wait.
 func (f *fetcher) keep(records []*kgo.Record, end int64) bool {
 	if len(records) == 0 {
-		if len(f.queue) == 0 { // the partition is idle
+		expectsRecords := !f.isAtEnd && f.waited < slowestFetch
+		if len(f.queue) == 0 && !expectsRecords {
 			f.release()
 			f.resize(minFetch)
 		}
 		f.left = 0
 		return true
 	}
-	f.queue = append(f.queue, records...)
+	f.queue, f.waited = append(f.queue, records...), 0
 	f.isAtEnd = records[len(records)-1].Offset+1 >= end
 	if f.left > 0 {
 		f.left -= int64(len(records))
@@ -222,7 +231,8 @@ func (f *fetcher) reserve() bool {
 
 func (f *fetcher) resize(size int32) {
 	if !f.hasOwnSize {
-		f.cl.UpdateFetchMaxBytes(f.cl.OptValue(kgo.FetchMaxBytes).(int32), size)
+		ofRequest := f.cl.OptValue(kgo.FetchMaxBytes).(int32)
+		f.cl.UpdateFetchMaxBytes(ofRequest, min(size, ofRequest)) // some brokers refuse a larger one
 	}
 }
 
@@ -230,7 +240,7 @@ func (f *fetcher) resize(size int32) {
 func (f *fetcher) wait(ctx context.Context, topic string, index int32, next int64) error {
 	f.cl.PauseFetchTopics(topic)
 	f.cl.SetOffsets(map[string]map[int32]kgo.EpochOffset{topic: {index: {Epoch: -1, Offset: next}}})
-	f.queue, f.left = nil, 0
+	f.queue, f.left, f.isAtEnd = nil, 0, false
 	f.release()
 	f.budget.take(ctx, f.need)
 	f.held, f.heldSince = f.need, time.Now()

@@ -6,6 +6,7 @@ import (
 	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -42,7 +43,7 @@ func TestFetchesFitTheirRecordsUnlessTheProgramHasSetTheirSize(t *testing.T) {
 		"a compressed backlog": {nil, 4, farBehind, 50 << 20, maxFetch / 4},
 		"light traffic":        {nil, 1, 1, 50 << 20, minFetch},
 		"a partition's size":   {[]kgo.Opt{kgo.FetchMaxPartitionBytes(64 << 10)}, 1, farBehind, 50 << 20, 64 << 10},
-		"a request's size":     {[]kgo.Opt{kgo.FetchMaxBytes(100_000)}, 1, farBehind, 100_000, maxFetch},
+		"a request's size":     {[]kgo.Opt{kgo.FetchMaxBytes(100_000)}, 1, farBehind, 100_000, 100_000},
 	} {
 		f := testFetcher(t, testMember(c.opts...))
 		f.expansion.OnFetchBatchRead(kgo.BrokerMetadata{}, "", 0,
@@ -82,6 +83,27 @@ func TestShareGoesToThoseWhoWait(t *testing.T) {
 	f.heldSince = f.heldSince.Add(-2 * shareLasts)
 	if f.keep(fetchOf(1000), farBehind) || len(b.waiting) > 0 {
 		t.Error("a partition keeps its share for longer than shareLasts")
+	}
+}
+
+func TestSlowFetchKeepsItsShareUnlessNothingComes(t *testing.T) {
+	for took, isKept := range map[time.Duration]bool{3 * shareLasts: true, 2 * slowestFetch: false} {
+		synctest.Test(t, func(t *testing.T) {
+			m := testMember()
+			f, b := testFetcher(t, m), &m.budget
+			f.keep(fetchOf(fetchMemory), 1)
+			if err := f.wait(t.Context(), "rows", 0, 0); err != nil {
+				t.Fatal(err)
+			}
+			b.tryTake(fetchBudget - f.held)
+			b.waiting = []*claim{{f.held, make(chan struct{})}}
+			ctx, cancel := context.WithTimeout(t.Context(), took)
+			defer cancel()
+			f.keep(f.poll(ctx, maxBatch).Records(), 0)
+			if got := f.keep(fetchOf(fetchMemory), 1); got != isKept {
+				t.Errorf("a fetch that takes %v is kept: %v, want %v", took, got, isKept)
+			}
+		})
 	}
 }
 
