@@ -69,8 +69,7 @@ func (b *batch) fitToColumns(ctx context.Context, tx session, args []any) error 
 			args[i] = c.usual // any column takes that, so the rows of 0.5.0 have it
 			continue
 		}
-		isSettled := b.dialect() == sqlite || b.hasWarnedOfDate.Load() // a date of SQLite holds a whole time
-		if m, ok := arg.(localMidnight); ok && isSettled {
+		if m, ok := arg.(localMidnight); ok && !b.mayWarnOfDate(i) {
 			args[i] = time.Time(m)
 			continue
 		}

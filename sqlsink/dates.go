@@ -52,9 +52,22 @@ func findMidnight(arg any) (_ localMidnight, ok bool) {
 	return m, ok
 }
 
+// mayWarnOfDate reports whether a local midnight is worth a question for the type of column i. In
+// MariaDB, that would otherwise cost each transaction two round trips.
+func (b *batch) mayWarnOfDate(i int) bool {
+	if b.dialect() == sqlite { // its dates hold a whole time
+		return false
+	}
+	_, holdsTimes := b.timeColumns.Load(i)
+	return !holdsTimes && !b.hasWarnedOfDate.Load()
+}
+
 // checkDate warns, once for a sink, if the argument for column i becomes the day before.
 func (b *batch) checkDate(i int, t columnType, arg any) {
 	takesDates := t.kind == dateColumn || t.element == dateColumn
+	if _, isMidnight := arg.(localMidnight); isMidnight && !takesDates && b.dialect() == mysql {
+		b.timeColumns.Store(i, true)
+	}
 	if !takesDates || b.hasWarnedOfDate.Load() {
 		return
 	}

@@ -46,6 +46,7 @@ type member struct {
 	owned           owned
 	budget          budget
 	hasWarnedOfDate atomic.Bool
+	timeColumns     sync.Map     // in MySQL, the indexes of columns that have taken a local midnight whole
 	total           atomic.Int32 // partitions of the topic
 
 	mu       sync.Mutex
