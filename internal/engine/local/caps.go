@@ -18,6 +18,35 @@ func (t *running) setCaps(goal engine.Goal) error {
 	return err
 }
 
+// freeNewClocks lets the clocks for which a goal has no time go up to another, which may be Never.
+func freeNewClocks(goal engine.Goal, upTo int64) {
+	for name, at := range goal.AtMost {
+		if at >= 0 {
+			continue
+		}
+		delete(goal.AtLeast, name)
+		if upTo == engine.Never {
+			delete(goal.AtMost, name)
+		} else {
+			goal.AtMost[name] = upTo
+		}
+	}
+}
+
+// backlogTime returns the least time of the sources that have records beyond the goal, or Never.
+// With Ordered, clocks follow the records and not a watermark. So a new clock would follow a task
+// that is ahead, and close the windows that the backlog of another belongs to.
+func (r *Replay) backlogTime() int64 {
+	least := int64(engine.Never)
+	for p, at := range r.goal.Times {
+		hasBacklog := r.queues[p.Topic] == nil && max(r.goal.Offsets[p], 0) < r.Ranges[p].End
+		if hasBacklog && r.isOrdered() {
+			least = min(least, at)
+		}
+	}
+	return least
+}
+
 // raiseCaps lets the clocks follow the next record of a repartition topic, on the way to a later
 // goal. The committed clocks lack the records that were still in flight. If they stayed the caps,
 // these records would overtake the timers and expiries that are due before them.

@@ -41,6 +41,8 @@ type Replay struct {
 // Goal says how far a Replay goes.
 type Goal struct {
 	Offsets map[Partition]int64
+	// Times has the event time of each partition at its offset. Only FreesNewClocks needs it.
+	Times map[Partition]int64
 	// Clocks has, by task, committed offsets whose clocks the replay comes to, and does not pass by a
 	// watermark. So the end of a range closes the windows that the application has closed, and no
 	// other.
@@ -89,16 +91,17 @@ func (r *Replay) Advance(to Goal) error {
 // pursue gives the tasks the clocks of the goal: only as bounds, or at the end also to be reached.
 func (r *Replay) pursue(isEnding bool) error {
 	r.isEnding = isEnding
+	backlog := r.backlogTime()
 	for _, t := range r.tasks {
 		var goal engine.Goal
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
 			goal.AtMost, goal.Overtaken = t.ClocksIn(committed), engine.OvertakenIn(committed)
 		}
-		if r.Order.FreesNewClocks {
-			maps.DeleteFunc(goal.AtMost, func(_ string, at int64) bool { return at < 0 })
-		}
 		if isEnding {
 			goal.AtLeast = maps.Clone(goal.AtMost) // raiseCaps changes the other
+		}
+		if r.Order.FreesNewClocks {
+			freeNewClocks(goal, backlog)
 		}
 		t.caps.passed = nil
 		if committed, ok := r.goal.Passed[t.ID]; ok {

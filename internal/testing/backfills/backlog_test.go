@@ -43,3 +43,34 @@ func TestBacklogKeepsTheWindowsOfANewStoreOpen(t *testing.T) {
 		}
 	})
 }
+
+// With Ordered, a clock follows the records of the task that is ahead.
+func TestBacklogOfATaskWithoutAnyRecordKeepsTheWindowsOpen(t *testing.T) {
+	hours := added(func(b build, in topology.Stream[string, int64]) {
+		all := in.GroupBy(func(string, int64) string { return "all" })
+		all.Windowed(hourly).Reduce("s", sum).Final().To(windowed[int64](b, ".finals"))
+	})
+	for _, isOrdered := range []bool{false, true} {
+		inWorld(t, fmt.Sprint("ordered=", isOrdered), hours, func(w *world) {
+			const first, second = "a", "d" // in different partitions
+			w.isOrdered = isOrdered
+			w.deploy(true)
+			w.use(first, 1)
+			early, late := w.now, w.now.Add(5*time.Hour)
+			w.now = late
+			w.use(first, 1)
+			w.deploy(false)
+			w.stop()
+			w.now = early
+			w.use(second, 100)
+			w.exits(0, execute+"s --send-past app.finals")
+			w.deploy(false)
+			w.now = late
+			w.traffic(1)
+			got := slices.Collect(maps.Values(w.rows("app.finals")))
+			if !slices.Equal(got, []string{"101"}) {
+				w.T.Errorf("the first hour has %v, want 101", got)
+			}
+		})
+	}
+}

@@ -71,10 +71,12 @@ func LoadOf(m meta.Meta) int64 {
 
 // Goal returns how far a recomputation must go to be at a position.
 func (j *Job) Goal(at Position) local.Goal {
-	g := local.Goal{Offsets: map[local.Partition]int64{}, Clocks: map[string][]meta.Meta{}}
+	g := local.Goal{Offsets: map[local.Partition]int64{}, Times: map[local.Partition]int64{},
+		Clocks: map[string][]meta.Meta{}}
 	for p, c := range at {
 		task := j.flow.Sub[j.Inputs[p.Topic].Node].TaskID(p.Number)
 		g.Offsets[p], g.Clocks[task] = c.Next, append(g.Clocks[task], c.Meta)
+		g.Times[p] = c.Meta.PartitionTime
 	}
 	return g
 }
