@@ -1,6 +1,9 @@
 package local
 
-import "github.com/kolkstreams/kolk/internal/engine"
+import (
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
 
 // caps are the times past which no watermark moves the clocks of a task: see Goal.Clocks.
 type caps struct {
@@ -33,15 +36,27 @@ func freeNewClocks(goal engine.Goal, upTo int64) {
 	}
 }
 
-// backlogTime returns the least time of the sources that have records beyond the goal, or Never.
-// With Ordered, clocks follow the records and not a watermark. So a new clock would follow a task
-// that is ahead, and close the windows that the backlog of another belongs to.
-func (r *Replay) backlogTime() int64 {
+// backlogTime returns the least time of the sources upstream of a sub-topology that have records
+// beyond the goal, or Never. With Ordered, clocks follow the records and not a watermark. So a new
+// clock would follow a task that is ahead, and close the windows that another's backlog belongs to.
+func (r *Replay) backlogTime(sub *graph.Sub) int64 {
 	least := int64(engine.Never)
-	for p, at := range r.goal.Times {
-		hasBacklog := r.queues[p.Topic] == nil && max(r.goal.Offsets[p], 0) < r.Ranges[p].End
-		if hasBacklog && r.isOrdered() {
-			least = min(least, at)
+	// With Before, the replay stops at the backlog by itself, and a cap would confuse raiseCaps.
+	if !r.isOrdered() || r.goal.Before != nil {
+		return least
+	}
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.SharedStores, r.Graph.Subs...)
+	for _, n := range flow.Upstream(nil, sub.Nodes...) {
+		in := flow.Input[n]
+		if in == nil || in.Repartition {
+			continue
+		}
+		topic := in.Full(r.Env.App)
+		for number := range r.group.Count(topic) {
+			p := Partition{topic, number}
+			if max(r.goal.Offsets[p], 0) < r.Ranges[p].End {
+				least = min(least, r.goal.Times[p])
+			}
 		}
 	}
 	return least

@@ -63,7 +63,8 @@ type Order struct {
 	// IsLazy does not bring them up to date on the way, as if a partition lagged far behind.
 	IsLazy bool
 	// FreesNewClocks lets a clock follow its watermark if the goal has no time for it. The operator
-	// then closes the windows of the past, although it has got no record in the application.
+	// then closes the windows of the past, although it has got no record in the application. The
+	// clock does not pass a backlog upstream.
 	FreesNewClocks bool
 	// Rows and Streams are users' topics. A record of Rows goes first, whatever its event time, if its
 	// timestamp says that it was written before the next records of all Streams.

@@ -91,7 +91,6 @@ func (r *Replay) Advance(to Goal) error {
 // pursue gives the tasks the clocks of the goal: only as bounds, or at the end also to be reached.
 func (r *Replay) pursue(isEnding bool) error {
 	r.isEnding = isEnding
-	backlog := r.backlogTime()
 	for _, t := range r.tasks {
 		var goal engine.Goal
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
@@ -101,7 +100,7 @@ func (r *Replay) pursue(isEnding bool) error {
 			goal.AtLeast = maps.Clone(goal.AtMost) // raiseCaps changes the other
 		}
 		if r.Order.FreesNewClocks {
-			freeNewClocks(goal, backlog)
+			freeNewClocks(goal, r.backlogTime(t.Sub))
 		}
 		t.caps.passed = nil
 		if committed, ok := r.goal.Passed[t.ID]; ok {

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -73,4 +76,28 @@ func TestBacklogOfATaskWithoutAnyRecordKeepsTheWindowsOpen(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBacklogOfAnotherTopicKeepsNoWindowOpen(t *testing.T) {
+	customers := topology.NewTopic("customers", serde.String(), serde.String())
+	hours := added(func(b build, in topology.Stream[string, int64]) {
+		all := in.GroupBy(func(string, int64) string { return "all" })
+		all.Windowed(hourly).Reduce("s", sum).Final().To(windowed[int64](b, ".finals"))
+	})
+	inWorld(t, "ordered", func(b build) {
+		hours(b)
+		b.Stream(customers).GroupByKey().Count("changes", few)
+	}, func(w *world) {
+		w.isOrdered = true
+		w.deploy(true)
+		early := w.now
+		w.use("a", 1)
+		w.now = early.Add(5 * time.Hour)
+		w.use("a", 1)
+		w.deploy(false)
+		w.stop()
+		unread := &kgo.Record{Topic: "customers", Key: []byte("a"), Value: []byte("new"), Timestamp: early}
+		w.OK(w.Client.ProduceSync(w.T.Context(), unread).FirstErr())
+		w.exits(0, execute+"s --send-past app.finals", "Records sent to app.finals: 1.")
+	})
 }
