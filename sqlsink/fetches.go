@@ -29,7 +29,7 @@ const (
 	// shareLasts is how long a partition keeps its share while others wait. Its waits for Kafka do
 	// not count, or a slow fetch would lose the share before its records arrive, again and again.
 	shareLasts = 2 * time.Second
-	// slowestFetch is how long a partition with a backlog keeps its share without getting a record.
+	// slowestFetch is how long a partition keeps its share at most, with those waits.
 	slowestFetch = time.Minute
 
 	// The size of a fetch counts compressed bytes. The least is odd, to tell it from a program's own.
@@ -116,8 +116,8 @@ type fetcher struct {
 	left       int64         // records of the current fetch that are still in the client
 	isAtEnd    bool          // the last poll has reached the end of the partition
 	need, held int64         // of the budget
-	heldSince  time.Time     // moves on by each wait for Kafka
-	waited     time.Duration // for Kafka, since the last record
+	heldSince  time.Time
+	waited     time.Duration // for Kafka, since then
 }
 
 // newFetcher returns one with a client of its own, which the caller must close.
@@ -146,8 +146,7 @@ func (f *fetcher) poll(ctx context.Context, limit int) kgo.Fetches {
 	}
 	began := time.Now()
 	fetches := f.cl.PollRecords(ctx, max(2*limit-len(f.queue), 1))
-	took := time.Since(began)
-	f.heldSince, f.waited = f.heldSince.Add(took), f.waited+took
+	f.waited += time.Since(began)
 	return fetches
 }
 
@@ -155,7 +154,7 @@ func (f *fetcher) poll(ctx context.Context, limit int) kgo.Fetches {
 // returns false, the caller must call wait.
 func (f *fetcher) keep(records []*kgo.Record, end int64) bool {
 	if len(records) == 0 {
-		expectsRecords := !f.isAtEnd && f.waited < slowestFetch
+		expectsRecords := !f.isAtEnd && !f.hasShareExpired()
 		if len(f.queue) == 0 && !expectsRecords {
 			f.release()
 			f.resize(minFetch)
@@ -163,7 +162,7 @@ func (f *fetcher) keep(records []*kgo.Record, end int64) bool {
 		f.left = 0
 		return true
 	}
-	f.queue, f.waited = append(f.queue, records...), 0
+	f.queue = append(f.queue, records...)
 	f.isAtEnd = records[len(records)-1].Offset+1 >= end
 	if f.left > 0 {
 		f.left -= int64(len(records))
@@ -212,7 +211,7 @@ func (f *fetcher) reserve() bool {
 		f.release()
 		return true
 	}
-	if time.Since(f.heldSince) > shareLasts {
+	if f.hasShareExpired() {
 		f.release()
 	}
 	// Fetches vary in size, and one that is a little larger is not worth fetching again.
@@ -223,10 +222,15 @@ func (f *fetcher) reserve() bool {
 		return false
 	}
 	if f.held == 0 {
-		f.heldSince = time.Now()
+		f.heldSince, f.waited = time.Now(), 0
 	}
 	f.held = f.need
 	return true
+}
+
+func (f *fetcher) hasShareExpired() bool {
+	age := time.Since(f.heldSince)
+	return age-f.waited > shareLasts || age > slowestFetch
 }
 
 func (f *fetcher) resize(size int32) {
@@ -243,7 +247,7 @@ func (f *fetcher) wait(ctx context.Context, topic string, index int32, next int6
 	f.queue, f.left, f.isAtEnd = nil, 0, false
 	f.release()
 	f.budget.take(ctx, f.need)
-	f.held, f.heldSince = f.need, time.Now()
+	f.held, f.heldSince, f.waited = f.need, time.Now(), 0
 	f.cl.ResumeFetchTopics(topic)
 	return ctx.Err()
 }
