@@ -65,7 +65,7 @@ func (b *batch) mayWarnOfDate(i int) bool {
 // checkDate warns, once for a sink, if the argument for column i becomes the day before.
 func (b *batch) checkDate(i int, t columnType, arg any) {
 	takesDates := t.kind == dateColumn || t.element == dateColumn
-	if _, isMidnight := arg.(localMidnight); isMidnight && !takesDates && b.dialect() == mysql {
+	if _, isMidnight := arg.(localMidnight); isMidnight && t.kind == timeColumn && b.dialect() == mysql {
 		b.timeColumns.Store(i, true)
 	}
 	if !takesDates || b.hasWarnedOfDate.Load() {
