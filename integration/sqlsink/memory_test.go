@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// fetched counts the partitions of which a client has read a batch.
+// fetched counts the partitions that have delivered at least one batch.
 type fetched struct {
 	seen  sync.Map
 	count atomic.Int32

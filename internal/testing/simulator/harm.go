@@ -231,8 +231,8 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 
 // covers reports whether the flag excuses a change. Totals may become short. A window may change
 // only after compaction or downstream of a processor, and not if retention has cut it, or the
-// command says that it is kept.
-// Which windows compaction has touched is not known here, so the command's word decides that.
+// command says that it is kept. Which windows compaction has touched is not known here, so the
+// command's word decides that.
 func (u consent) covers(c change) bool {
 	start, hasStart := c.start()
 	name := c.topic

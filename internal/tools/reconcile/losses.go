@@ -241,8 +241,8 @@ func hasRemarks(committed []meta.Meta) bool {
 	return slices.ContainsFunc(committed, func(m meta.Meta) bool { return len(m.Writes)+len(m.Lost) > 0 })
 }
 
-// hasLeftOutRemarks reports whether a task has taken records, and may have dropped some of which
-// its offsets do not tell.
+// hasLeftOutRemarks reports whether the offsets of a task may lack its totals of dropped records.
+// A task that has taken no record has dropped none.
 func hasLeftOutRemarks(committed []meta.Meta) bool {
 	hasTakenRecords := slices.ContainsFunc(committed, func(m meta.Meta) bool { return m.PartitionTime >= 0 })
 	// A task that only writes repartition topics has no remarks until it drops a record.
