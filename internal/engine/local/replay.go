@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -91,6 +92,7 @@ func (r *Replay) Advance(to Goal) error {
 // pursue gives the tasks the clocks of the goal: only as bounds, or at the end also to be reached.
 func (r *Replay) pursue(isEnding bool) error {
 	r.isEnding = isEnding
+	backlogs := make(map[*graph.Sub]int64) // all tasks of a sub-topology have the same
 	for _, t := range r.tasks {
 		var goal engine.Goal
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
@@ -100,7 +102,10 @@ func (r *Replay) pursue(isEnding bool) error {
 			goal.AtLeast = maps.Clone(goal.AtMost) // raiseCaps changes the other
 		}
 		if r.Order.FreesNewClocks {
-			freeNewClocks(goal, r.backlogTime(t.Sub))
+			if _, isKnown := backlogs[t.Sub]; !isKnown {
+				backlogs[t.Sub] = r.backlogTime(t.Sub)
+			}
+			freeNewClocks(goal, backlogs[t.Sub])
 		}
 		t.caps.passed = nil
 		if committed, ok := r.goal.Passed[t.ID]; ok {
