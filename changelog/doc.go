@@ -1,5 +1,5 @@
-// Package changelog manages the internal topics of kolk in Kafka. It creates and checks them, and
-// it restores stores from them.
+// Package changelog manages kolk's internal topics in Kafka, and applications do not import it. It
+// creates and checks the topics, and it restores stores from them.
 //
 // # Changelogs
 //

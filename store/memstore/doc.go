@@ -1,4 +1,4 @@
-// Package memstore is kolk's own backend in memory, which applications do not use directly. It
+// Package memstore is kolk's own backend in memory, and applications do not import it. It
 // keeps the rows of stores that are declared with store.InMemory, and those of tests.
 //
 // A checkpoint is a new root of copy-on-write trees. So the time to apply a checkpoint depends only

@@ -1,4 +1,4 @@
-// Package storetest tests kolk's own stores and backends, and applications do not use it. Its
+// Package storetest tests kolk's own stores and backends, and applications do not import it. Its
 // functions take internal types, so the code below compiles only inside kolk. To test a topology,
 // use package topologytest.
 //
