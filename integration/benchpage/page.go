@@ -117,6 +117,16 @@ func (r ratio) String() string {
 	return fmt.Sprintf("%.2f", r.Value)
 }
 
+// InPlainWords names a ratio for README.md, whose reader has not seen the page's terms. The usual
+// worst ratio has a description, and any other has the label of its row on the page.
+func (r ratio) InPlainWords() string {
+	isCallersCost := strings.HasPrefix(r.Name, "calls/") && r.Measure == "broker-CPU-%"
+	if isCallersCost && strings.HasSuffix(r.Name, "/hops=3") {
+		return "broker CPU while callers wait for results that pass three repartition topics"
+	}
+	return fmt.Sprintf("%s (%s)", r.Group, r.Label)
+}
+
 func byValue(a, b ratio) int { return cmp.Compare(a.Value, b.Value) }
 
 func (p *page) render(readme string) (map[string]string, error) {
@@ -251,12 +261,20 @@ func (p *page) WorstBeside(peer string) *ratio {
 	return new(slices.MaxFunc(ratios, byValue))
 }
 
-// Both returns two cells: the medians of kolk and of Kafka Streams, with their unit.
-func (p *page) Both(name, measure string) string {
-	ours, _ := p.cell(name, measure, bench.Kolk)
-	theirs, _ := p.cell(name, measure, bench.Streams)
-	unit := unitOf(measure)
-	return fmt.Sprintf("%s %s | %s %s", number(ours), unit, number(theirs), unit)
+// Headline returns three cells for README.md: the medians of kolk, of Kafka Streams and of a tuned
+// Kafka Streams, with their unit. A case has at most one tuned variant.
+func (p *page) Headline(name, measure string) string {
+	withUnit := func(product string) string {
+		median, _ := p.cell(name, measure, product)
+		return number(median) + " " + unitOf(measure)
+	}
+	tuned := "not measured"
+	for _, product := range []string{network.Streams1s, network.Streams10ms} {
+		if len(p.Figures[key(name, measure, product)]) > 0 {
+			tuned = withUnit(product)
+		}
+	}
+	return withUnit(bench.Kolk) + " | " + withUnit(bench.Streams) + " | " + tuned
 }
 
 // unitOf returns the unit of a measure. The drivers end a measure's name with it, as in "p50-ms",

@@ -124,8 +124,9 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	ok(t, Render(o))
 	const worst = "The worst ratio is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
 	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"| ", "commit abc1234, on 2 CPUs.",
-		"| 250,000 records/s | 125,000 records/s |\n", "| 2 MiB | 4 MiB |\n", "| 20 ms | 40 ms |\n",
-		"Large state: time for a backlog (stream-stream join) | 100 records/s | 1,000 records/s |\n",
+		"| 2,000 records/s | 1,000 records/s | 1,000 records/s |\n", "| 2 MiB | 4 MiB | not measured |\n",
+		"| 20 ms | 40 ms | 40 ms |\n",
+		"Large state: time for a backlog (stream-stream join) | 100 records/s | 1,000 records/s | not measured |\n",
 		".\n"+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
 	has(t, page, worst, "in 240 minutes", "5,000,000 records", "1,000,000 JSON events", "Medians of 3 runs",
@@ -150,7 +151,7 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 
 func TestReadmeHasTheWorstResultInItsUnit(t *testing.T) {
 	for want, k := range map[string]string{
-		"| 90 % of a core | 4 % of a core |":     key("calls/brokers=1/rate=100/hops=3", "broker-CPU-%", bench.Kolk),
+		"topics | 90 % of a core | 4 % of a core | 4 % of a core |": key("calls/brokers=1/rate=100/hops=3", "broker-CPU-%", bench.Kolk),
 		"| 90 s | 4 s |":                         key("pause/standbys=1", takeover.Figures[0], bench.Kolk),
 		"| 90 s per million | 8 s per million |": key("bench/join", "CPU s/M", bench.Kolk),
 	} {
