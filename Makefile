@@ -29,18 +29,8 @@ FLIGHTS = echo 'Compiling the demo. The first time, this takes a few minutes.' &
 
 ##@ Daily work
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^##@ / { printf "%s%s:\n", n++ ? "\n" : "", substr($$0, 5) } \
-		/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
-build: ## compile everything, in all modules
-	@.ci/each go build ./...
-
-fmt: ## format everything with the toolchain's gofmt
-	@"$$(go env GOROOT)/bin/gofmt" -w .
-
-lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases, and other tests that start the compiler; promtool for the alerts
-	@.ci/lint
+demo: ## the flights job with an embedded broker (KAFKA=host:port: on that cluster)
+	@$(FLIGHTS)
 
 # The tests of topology are the largest by far, and compile in about half the time without inlining. They run apart,
 # so that the other packages find topology in the cache as the demo has compiled it.
@@ -49,59 +39,60 @@ short: ## the quick tests: those of "go test ./...", compiled faster and without
 		KOLKTEST_LONG=0 go test $(FAST) -vet=off $$(echo "$$packages" | grep -v /kolk/topology)
 	@KOLKTEST_LONG=0 go test $(FAST) -vet=off -gcflags='-l -dwarf=false' ./topology/...
 
+fmt: ## format everything with the toolchain's gofmt
+	@"$$(go env GOROOT)/bin/gofmt" -w .
+
+lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases, and other tests that start the compiler; promtool for the alerts
+	@.ci/lint
+
 test: ## the full tests: the long forms, the examples, Chromium, PostgreSQL and a real Apache Kafka (KAFKA=host:port: on that one); -race where goroutines meet
 	@.ci/test test
 
-race: ## the full tests with the race detector
-	@.ci/test race
+help: ## list the targets
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s:\n", n++ ? "\n" : "", substr($$0, 5) } \
+		/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Now and then
+
+build: ## compile everything, in all modules
+	@.ci/each go build ./...
+
+live: ## the demo with its web UI, until Ctrl-C: LISTEN=localhost:8080
+	@$(FLIGHTS) -live '$(or $(LISTEN),localhost:8080)'
+
+site: ## the manual as a web site with search, in bin/site/html; needs Python
+	@.ci/site
+
+bundle: ## format and build the web UI, after a change of its sources
+	@.ci/page bundle
+
+cover: ## test coverage of the library, by package
+	@go test -tags scenarios -count 1 -timeout 1h -cover ./...
 
 apidiff: ## lists the exports, defaults and flags that no release has, and fails if one of a release has changed
 	@go test -tags compiler -vet=off -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/testing/lint $(if $(RECORD),-release '$(RECORD)')
 	@KOLKTEST_RECORD='$(RECORD)' go test -vet=off -count 1 -v -run TestDefaultsOfEveryReleaseHold \
 		$$(git ls-files '*testdata/defaults/*' | sed 's,^,./,; s,testdata/.*,,' | sort -u)
 
-vulncheck: ## known vulnerabilities that the library reaches; needs network access to vuln.go.dev
-	@.ci/vulncheck
-
-cover: ## test coverage of the library, by package
-	@go test -tags scenarios -count 1 -timeout 1h -cover ./...
-
-fuzz: ## every fuzz target for FUZZTIME=10s
-	@.ci/fuzz $(FUZZTIME)
-
-demo: ## the flights job with an embedded broker (KAFKA=host:port: on that cluster)
-	@$(FLIGHTS)
-
-live: ## the demo with its web page, until Ctrl-C: LISTEN=localhost:8080
-	@$(FLIGHTS) -live '$(or $(LISTEN),localhost:8080)'
-
-site: ## the manual as a web site with search, in bin/site/html; needs Python
-	@.ci/site
-
-bundle: ## format and build the web page, after a change of its sources
-	@.ci/page bundle
-
-page: ## the web page in Chromium, against three instances; leaves screenshots in internal/tools/page/_web/build/shots
-	@.ci/page test
-
 clean: ## remove what builds and tests left here and in Go's test cache; jars stay in KOLK_CACHE
 	@rm -rf bin integration/bin integration/results*.json cover*.html
 	@go clean -testcache
 
-##@ Releases
+##@ The campaign, and other long checks
 
 campaign: ## the long checks with new seeds, for hours; resumes (ONLY=simulate,chaos selects; KEEP=1: passes of earlier commits count; NEW=1: start over)
 	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium)
 	@cd integration && go build -o ../bin/campaign ./cmd/campaign
 	@[ ! -t 0 ] || export NO_SUDO=1; bin/campaign -only '$(ONLY)' $(if $(KEEP),-keep) $(if $(NEW),-new)
 
-release: ## check, commit and tag the version in version.go; pushes nothing (CHECKS='vulncheck lint test race campaign')
-	@CHECKS='$(CHECKS)' .ci/release
+race: ## the full tests with the race detector
+	@.ci/test race
 
-installs: ## go get, README's program and go install, from a local module proxy with the last commit; README's steps from an older Go (REVISION=tag: that one)
-	@.ci/installs $(REVISION)
+fuzz: ## every fuzz target for FUZZTIME=10s
+	@.ci/fuzz $(FUZZTIME)
 
-##@ Long runs and measurements
+page: ## the web UI in Chromium, against three instances; leaves screenshots in internal/tools/page/_web/build/shots
+	@.ci/page test
 
 properties: ## the library's property tests with other cases: SEED=1
 	@KOLKTEST_SEED=$(SEED) go test -tags scenarios -vet=off -count 1 -timeout 1h \
@@ -119,36 +110,6 @@ measuring: ## the tests of the measuring and judging tools, and of the test serv
 
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
 	@cd integration && go run ./cmd/parity
-
-bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records RUNS=3 (BASE=commit: kolk against that commit; steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1; ARGS=-h: more)
-	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
-
-network: ## kolk and Kafka Streams through a delaying proxy, 30 minutes for each link: LINKS=2+10 (ms of a round trip + of a write; also 0,2,10,40,2+100) CASES=count,windows,call-0,call-3,live,hop,hop-ordered,start-2,start-16 (count@40: at that link) PRODUCTS=kolk,streams,streams-1s,streams-10ms RUNS=3 SECONDS=15 NODES=1 (BASE=commit: also kolk at that commit, or BASE=/path of make contender; PROFILES=dir)
-	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/network -nodes $(NODES) $(if $(LINKS),-links '$(LINKS)') $(if $(CASES),-cases '$(CASES)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(RUNS),-runs $(RUNS)) $(if $(SECONDS),-seconds $(SECONDS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
-
-scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka Streams: TRIALS=restore,updates,zipf,latency,window,join,dedup,sizes,limits,nexmark,tasks,peer PRODUCTS=kolk,streams KEYS=12000000 RUNS=3 (BASE=commit: also kolk at that commit; PROFILES=dir; ARGS=-h: more)
-	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/scale $(if $(TRIALS),-trials '$(TRIALS)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(KEYS),-keys $(KEYS)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
-
-buildtime: ## CPU seconds to rebuild examples/shop of 0.2.0 after an edit, against a program without a topology: RUNS=3
-	@.ci/buildtime $(RUNS)
-
-benchpage: ## measure a clean commit for about two hours, and write docs/benchmarks.md, its chart and README's figures; resumes (PARTS=calls,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)
-	@$(if $(RENDER),,.ci/tools java javac mvn python3 pip)
-	@cd integration && go run ./cmd/benchpage $(if $(PARTS),-parts '$(PARTS)') $(if $(RENDER),-render) $(if $(TINY),-tiny) $(if $(RESULTS),-results '$(abspath $(RESULTS))')
-
-nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=250000 events RUNS=3 (BASE=commit: kolk against that commit; ARGS=-kolk: without Flink; ARGS=-h: more)
-	@.ci/tools java javac mvn python3 pip
-	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(BASE),-against '$(BASE)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
-
-growth: ## how the CPU time of an event grows with longer lists, more windows and more events: N=100000 RUNS=3
-	@.ci/tools java javac mvn python3 pip
-	@cd integration && go run ./cmd/nexmark -growth -events $(or $(N),100000) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
-
-contender: ## build kolk's program for the benchmark at OUT=path
-	@cd integration && go build -o '$(abspath $(OUT))' ./cmd/contender
 
 simulate: ## random applications and faults in virtual time: HISTORIES=5000 with new seeds, or from SEED=n; HISTORY=name runs one; KAFKA_HISTORIES=50 on a real broker (ARGS: see CONTRIBUTING.md)
 ifdef KAFKA_HISTORIES
@@ -221,24 +182,12 @@ reconcile: ## reconcile finds planted faults in 3 million records, and a wrong f
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v -skip Costs ./reconcile -records 3000000 $(ARGS)
 	go test -tags scenarios -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/tools/verbs -topologies 200
 
-statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys; time, pause and memory of a backfill of 10 million records
-	@.ci/tools java javac mvn
-	@cd integration && go test -vet=off -count 1 -timeout 2h -v -run Costs ./reconcile -keys 1000000,10000000 -backfill-keys 1000000 $(ARGS)
-
 damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed; 1,000 power losses
 	go test -count=1 -timeout 30m -run 'TestRandomDamage|TestPowerLoss' ./store/badgerstore -damage 500 -crashes 1000
-
-verify: ## time and memory of "state verify" for 5 million rows, beside an instance and after its kill (Linux)
-	@.ci/tools java javac mvn
-	@cd integration && go test -vet=off -count 1 -timeout 30m -v ./verify -rows 5000000
 
 bank: ## examples/bank with 50 clients that retry, through 50 kills and moves (ARGS=-epochs: past the last epoch of a producer id)
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -count 1 -timeout 1h -v ./requests -kills 50 -seed $(SEED) $(ARGS)
-
-calls: ## time from Send to the answer, beside Kafka Streams with commits every 100 and 10 ms (ARGS='-bench Calls/brokers=1': a part)
-	@.ci/tools java javac mvn
-	@cd integration && go test -vet=off -timeout 1h -run '^$$' -benchtime 1x -bench Calls ./requests $(ARGS)
 
 plans: ## 3,000 random histories of a group; time and size of a plan for 200 instances and 5,000 tasks
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000
@@ -250,6 +199,54 @@ cutovers: ## pause, resume, dualrun start and cutover, killed at each of their r
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/smoke -kills $(or $(KILLS),4) -seed $(SEED)
+
+soak: ## ever new keys for a minute at an hour of event time a second (ARGS=-h: more), then a virtual week of checkpoints: fails if state, disk or CPU time grow
+	@cd integration && go run ./cmd/soak -seed $(SEED) $(ARGS)
+	go test -count=1 -timeout 60m -v -run TestOldStoreCosts ./store/badgerstore -hours 168
+
+##@ Measurements
+
+bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records RUNS=3 (BASE=commit: kolk against that commit; steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1; ARGS=-h: more)
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
+
+network: ## kolk and Kafka Streams through a delaying proxy, 30 minutes for each link: LINKS=2+10 (ms of a round trip + of a write; also 0,2,10,40,2+100) CASES=count,windows,call-0,call-3,live,hop,hop-ordered,start-2,start-16 (count@40: at that link) PRODUCTS=kolk,streams,streams-1s,streams-10ms RUNS=3 SECONDS=15 NODES=1 (BASE=commit: also kolk at that commit, or BASE=/path of make contender; PROFILES=dir)
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/network -nodes $(NODES) $(if $(LINKS),-links '$(LINKS)') $(if $(CASES),-cases '$(CASES)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(RUNS),-runs $(RUNS)) $(if $(SECONDS),-seconds $(SECONDS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
+
+scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka Streams: TRIALS=restore,updates,zipf,latency,window,join,dedup,sizes,limits,nexmark,tasks,peer PRODUCTS=kolk,streams KEYS=12000000 RUNS=3 (BASE=commit: also kolk at that commit; PROFILES=dir; ARGS=-h: more)
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/scale $(if $(TRIALS),-trials '$(TRIALS)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(KEYS),-keys $(KEYS)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
+
+buildtime: ## CPU seconds to rebuild examples/shop of 0.2.0 after an edit, against a program without a topology: RUNS=3
+	@.ci/buildtime $(RUNS)
+
+benchpage: ## measure a clean commit for about two hours, and write docs/benchmarks.md, its chart and README's figures; resumes (PARTS=calls,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)
+	@$(if $(RENDER),,.ci/tools java javac mvn python3 pip)
+	@cd integration && go run ./cmd/benchpage $(if $(PARTS),-parts '$(PARTS)') $(if $(RENDER),-render) $(if $(TINY),-tiny) $(if $(RESULTS),-results '$(abspath $(RESULTS))')
+
+nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=250000 events RUNS=3 (BASE=commit: kolk against that commit; ARGS=-kolk: without Flink; ARGS=-h: more)
+	@.ci/tools java javac mvn python3 pip
+	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(BASE),-against '$(BASE)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
+
+growth: ## how the CPU time of an event grows with longer lists, more windows and more events: N=100000 RUNS=3
+	@.ci/tools java javac mvn python3 pip
+	@cd integration && go run ./cmd/nexmark -growth -events $(or $(N),100000) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
+
+contender: ## build kolk's program for the benchmark at OUT=path
+	@cd integration && go build -o '$(abspath $(OUT))' ./cmd/contender
+
+statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys; time, pause and memory of a backfill of 10 million records
+	@.ci/tools java javac mvn
+	@cd integration && go test -vet=off -count 1 -timeout 2h -v -run Costs ./reconcile -keys 1000000,10000000 -backfill-keys 1000000 $(ARGS)
+
+verify: ## time and memory of "state verify" for 5 million rows, beside an instance and after its kill (Linux)
+	@.ci/tools java javac mvn
+	@cd integration && go test -vet=off -count 1 -timeout 30m -v ./verify -rows 5000000
+
+calls: ## time from Send to the answer, beside Kafka Streams with commits every 100 and 10 ms (ARGS='-bench Calls/brokers=1': a part)
+	@.ci/tools java javac mvn
+	@cd integration && go test -vet=off -timeout 1h -run '^$$' -benchtime 1x -bench Calls ./requests $(ARGS)
 
 history: ## final results of two hours of orders, and their join with changing prices, by kolk and Kafka Streams, compared with a batch: MODE=cases, years or delay measures more; MODE=cost or cost-live: what Ordered costs (ARGS=-h: more)
 	@.ci/tools java javac mvn
@@ -263,6 +260,13 @@ takeover: ## seconds from kill -9 to the first record processed elsewhere, commi
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/takeover $(if $(RUNS),-times $(RUNS)) $(ARGS)
 
-soak: ## ever new keys for a minute at an hour of event time a second (ARGS=-h: more), then a virtual week of checkpoints: fails if state, disk or CPU time grow
-	@cd integration && go run ./cmd/soak -seed $(SEED) $(ARGS)
-	go test -count=1 -timeout 60m -v -run TestOldStoreCosts ./store/badgerstore -hours 168
+##@ Releases
+
+release: ## check, commit and tag the version in version.go; pushes nothing (CHECKS='vulncheck lint test race campaign')
+	@CHECKS='$(CHECKS)' .ci/release
+
+installs: ## go get, README's program and go install, from a local module proxy with the last commit; README's steps from an older Go (REVISION=tag: that one)
+	@.ci/installs $(REVISION)
+
+vulncheck: ## known vulnerabilities that the library reaches; needs network access to vuln.go.dev
+	@.ci/vulncheck
