@@ -53,10 +53,19 @@ func commandSections(parent, plain *cobra.Command) (text string) {
 		if same, _, err := plain.Find(path); err == nil && !same.Hidden {
 			also = " Also in `kolk`."
 		}
-		text += fmt.Sprintf("\n## %s\n\n    %s %s\n\n%s.%s\n%s",
-			strings.Join(path, " "), parent.CommandPath(), cmd.Use, cmd.Short, also, flagTable(cmd.LocalFlags()))
+		text += fmt.Sprintf("\n## %s\n\n    %s %s\n\n%s.%s\n%s%s", strings.Join(path, " "), parent.CommandPath(),
+			cmd.Use, cmd.Short, also, longHelp(cmd), flagTable(cmd.LocalFlags()))
 	}
 	return text
+}
+
+// longHelp returns what --help says about a command before its flags. The text is not Markdown, so
+// it goes into a fence.
+func longHelp(cmd *cobra.Command) string {
+	if cmd.Long == "" {
+		return ""
+	}
+	return "\n```\n" + strings.TrimSpace(cmd.Long) + "\n```\n"
 }
 
 func TestFlagsPageFitsTheCommands(t *testing.T) {
