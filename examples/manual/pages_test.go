@@ -74,7 +74,7 @@ func TestPagesShowWhatTheirExamplesPrint(t *testing.T) {
 var opensOtherwise = []string{"changing", "event_time", "hot_keys", "testing", "time_settings"}
 
 // The examples of joins_test.go belong to docs/joins.md.
-func TestPagesHaveExamplesFirstAndLimitsLast(t *testing.T) {
+func TestPagesHaveExamplesFirst(t *testing.T) {
 	for path, source := range readAll(t, "*_test.go") {
 		if !exampleFunc.MatchString(source) {
 			continue
@@ -88,10 +88,6 @@ func TestPagesHaveExamplesFirstAndLimitsLast(t *testing.T) {
 		}
 		if strings.Count(before, "\n## ") > 1 && !slices.Contains(opensOtherwise, subject) {
 			t.Errorf("%s must show an example with its output before its second section", name)
-		}
-		_, limits, _ := strings.Cut(page, "\n## Limits\n")
-		if strings.Contains(limits, "\n## ") {
-			t.Errorf("%s: Limits must be the last section", name)
 		}
 	}
 }

@@ -77,7 +77,7 @@ func replayLetters(d *drill) {
 	d.start("shop")
 	d.joined()
 
-	d.open("dead-letters.md", "Dead letters")
+	d.open("errors.md", "Dead letters")
 	d.do(0, "shop dlq list").lists(`waiting .* (c\d+) .*refunds have no price`, "c1", "c2", "c4").
 		lists(`waiting .* (x\d+) .*400 Bad Request`, first, second)
 	d.do(0, "shop dlq replay").lists(` (c\d+) .*late.*hourly`, "c1")

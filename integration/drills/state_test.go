@@ -174,7 +174,7 @@ func exportAndLoad(d *drill) {
 func pause(d *drill) {
 	d.running(2)
 	d.underLoad(func() {
-		d.open("pause.md", "Pause")
+		d.open("which-tool.md", "Pause")
 		d.do(0, "shop pause --reason 'database upgrade' --execute")
 		before := d.read()
 		sent := d.sent()
@@ -190,7 +190,7 @@ func pause(d *drill) {
 		d.exits(d.spawn(admin.Reads, "shop resume"), 0).says("Add --execute")
 		d.ok(unless(d.read() == before, "results were sent during the pause"))
 
-		d.open("pause.md", "Pause")
+		d.open("which-tool.md", "Pause")
 		d.do(0, "shop resume --execute")
 	})
 }

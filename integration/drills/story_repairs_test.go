@@ -48,7 +48,7 @@ func (s *story) extra(customer string, units int64) reading {
 
 func (s *story) findLetter() {
 	s.until(func() error { return unless(len(s.records("dead")) > 0, "there is no dead letter") })
-	s.open("dead-letters.md", "Dead letters")
+	s.open("errors.md", "Dead letters")
 	s.do(0, "shop dlq list").lists(`waiting .* (\w+) .*"units".*refunds have no price`, visitor)
 }
 
@@ -93,11 +93,11 @@ func (s *story) repair() {
 		says(`-invoices +equal +[1-9]`, `-hourly +equal +[1-9]`, `-best +equal +[1-9]`)
 
 	s.nextCase() // the backfills have counted the poison record
-	s.open("dead-letters.md", "Dead letters")
+	s.open("errors.md", "Dead letters")
 	const letter = `^(\S+@\d+) +risky .*counts? twice in "accounts"`
 	id := s.do(0, "shop dlq list").says(letter).all(letter)[0]
 	s.do(0, "shop dlq replay --execute").says(`Letters sent: 0\.`)
-	s.open("dead-letters.md", "Dismiss a dead letter")
+	s.open("errors.md", "Dismiss a dead letter")
 	s.do(0, "shop dlq dismiss dead/0@17 --execute", "dead/0@17", id)
 }
 

@@ -91,10 +91,10 @@ func TestLinksOfReleasesLeadSomewhere(t *testing.T) {
 
 func TestBrokenLinksAreFound(t *testing.T) {
 	for link, want := range map[string]string{
-		"docs/reset.md":         "",
-		"docs/reset.md#limits":  "",
-		"docs/reset.md#missing": "there is no such section",
-		"docs/missing.md":       "there is no such file",
+		"docs/reset.md":                  "",
+		"docs/recovery.md#deleted-input": "",
+		"docs/reset.md#missing":          "there is no such section",
+		"docs/missing.md":                "there is no such file",
 	} {
 		if got := linkFault(t, link); got != want {
 			t.Errorf("%s: got %q, want %q", link, got, want)

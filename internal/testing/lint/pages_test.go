@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -29,7 +30,7 @@ func pages(t *testing.T) []string {
 		t.Fatalf("%d pages, %v", len(docs), err)
 	}
 	return append(docs, "README.md", "DESIGN.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md",
-		"examples/README.md")
+		"examples/README.md", "internal/stored-formats.md", "internal/savepoint-format.md")
 }
 
 // unindented returns a text without tabs at the beginnings of its lines.
@@ -77,8 +78,12 @@ func TestIndexListsEachPageOnce(t *testing.T) {
 	index := read(t, "docs/README.md")
 	for _, page := range pages(t) {
 		name, ok := strings.CutPrefix(page, "docs/")
-		if n := strings.Count(index, "("+name); ok && name != "README.md" && n != 1 {
-			t.Errorf("docs/README.md has %d links to %s, want 1", n, name)
+		want := 1
+		if name == "README.md" || slices.Contains(stubs, name) {
+			want = 0
+		}
+		if n := strings.Count(index, "("+name); ok && n != want {
+			t.Errorf("docs/README.md has %d links to %s, want %d", n, name, want)
 		}
 	}
 }

@@ -86,7 +86,7 @@ func TestRefusalsHaveOneCauseAndOneStep(t *testing.T) {
 
 func TestMalformedRefusalsAreFound(t *testing.T) {
 	for code, want := range map[string]int{
-		`Refusal{Cause: "a", Step: "b", Page: "docs/reset.md#limits"}`:           0,
+		`Refusal{Cause: "a", Step: "b", Page: "docs/recovery.md#deleted-input"}`: 0,
 		`Refusal{Cause: "a; b", Step: "c" + ", or d", Page: "docs/reset.md#no"}`: 3,
 		`upgrade.Refusal{Step: "go back"}`:                                       3,
 		`fmt.Errorf("%w: a; b", upgrade.ErrIncompatible)`:                        1,
