@@ -1,7 +1,7 @@
 // Package shape describes the JSON that encoding/json/v2 writes for a Go type, and says whether one
 // type reads all that another has written.
 //
-// The JSON form of a Type is a stored format: see docs/stored-formats.md.
+// The JSON form of a Type is a stored format: see internal/stored-formats.md.
 package shape
 
 import (

@@ -1,6 +1,6 @@
 // Package meta has all that the engine stores beside rows: the metadata of committed offsets, and
 // the record that ends a checkpoint. It owns every name and number in them. Their layouts are in
-// docs/stored-formats.md, and each released layout keeps its reader here.
+// internal/stored-formats.md, and each released layout keeps its reader here.
 //
 // The metadata of an offset lets a new owner go on as the old one did. It has:
 //   - the event times of the task and its operators, so that lateness is judged as before

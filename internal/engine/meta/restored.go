@@ -30,7 +30,7 @@ type Restore struct {
 
 // rule is what a restore does with a number.
 type rule struct {
-	text string // for docs/stored-formats.md
+	text string // for internal/stored-formats.md
 	// apply returns the new number; nil if it stays. saved is the offset that it comes from.
 	apply func(was Number, saved int64, to *Restore) Number
 }

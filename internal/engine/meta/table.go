@@ -1,7 +1,7 @@
 package meta
 
 // table has a row for each name in offset metadata. Encode, DecodeMeta, Restored and Backfilled go
-// by it, and `go test ./internal/engine/meta -update` writes it into docs/stored-formats.md.
+// by it, and `go test ./internal/engine/meta -update` writes it into internal/stored-formats.md.
 //
 // A released row keeps its name and its encoding for ever. A new fact is best an entry or a mark:
 // releases that do not know it drop it, so it is never stale. Its absence must be safe.

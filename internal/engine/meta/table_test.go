@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the table of names in docs/stored-formats.md")
+var update = flag.Bool("update", false, "rewrite the table of names in internal/stored-formats.md")
 
 // numbersIn returns the paths of all fields of the type Number in a struct, by their addresses.
 func numbersIn(v reflect.Value, path string, into map[*Number]string) map[*Number]string {
@@ -125,7 +125,7 @@ func TestEachFieldKeepsAbsentApartFromAllValues(t *testing.T) {
 }
 
 func TestPageHasTheTable(t *testing.T) {
-	const page, begin = "../../../docs/stored-formats.md", "./internal/engine/meta -update -->\n"
+	const page, begin = "../../stored-formats.md", "./internal/engine/meta -update -->\n"
 	m := &Meta{Marks: new(Marks)}
 	paths := numbersIn(reflect.ValueOf(m), "", make(map[*Number]string))
 	encodings := map[encoding]string{entry: "entry", clock: "clock", carriedClock: "carried clock", mark: "mark"}

@@ -175,7 +175,7 @@ func (w *releaseWorld) finishPayments(more ...string) {
 	}
 }
 
-// If this test fails, see docs/stored-formats.md.
+// If this test fails, see internal/stored-formats.md.
 func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 	t.Parallel()
 	for name, script := range everystate.Scripts {

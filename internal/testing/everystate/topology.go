@@ -1,5 +1,5 @@
 // Package everystate has an application with every kind of state, its input, and recordings of what
-// each release stored for it. Tests across releases use it: see docs/stored-formats.md.
+// each release stored for it. Tests across releases use it: see internal/stored-formats.md.
 package everystate
 
 // This file is compiled against every release, so it uses only the API of the first.

@@ -34,7 +34,7 @@ import (
 func init() { invariants.Enabled = false }
 
 // A rollback and a rolling deploy need the last release to read what is written today. If this test
-// fails, see docs/stored-formats.md.
+// fails, see internal/stored-formats.md.
 func TestStateIsWrittenAsByTheLastRelease(t *testing.T) {
 	t.Parallel()
 	for _, name := range tier.Pick([]string{"app", "tables", "sorted"}, []string{"app", "tables", "sorted", "stopped", "calls"}) {

@@ -1,6 +1,6 @@
 // Package savepoint copies the offsets, clocks and state of an application to a directory, and from
-// there to empty topics. docs/savepoint-format.md describes the files. Package migrate changes the
-// rows on their way back.
+// there to empty topics. internal/savepoint-format.md describes the files. Package migrate changes
+// the rows on their way back.
 //
 // Commits record no changelog positions, so only an application that stands still has a consistent
 // state. Create copies the changelogs beforehand, and their tails during a pause. It then reads
