@@ -26,7 +26,7 @@
 //   - [github.com/kolkstreams/kolk/serde] encodes keys and values.
 //   - [github.com/kolkstreams/kolk/store] bounds and reads state.
 //   - [github.com/kolkstreams/kolk/window] defines windows, if you use any.
-//   - [github.com/kolkstreams/kolk/cli] adds settings from the environment, the web page and the
+//   - [github.com/kolkstreams/kolk/cli] adds settings from the environment, the web UI and the
 //     commands for operators. Call cli.Main, or cli.New and cli.RunCommand in your own main.
 //   - [github.com/kolkstreams/kolk/topology/topologytest] tests a topology without a broker.
 //
@@ -38,7 +38,7 @@
 //
 //   - [App.Health] says how each task is, and lists problems with their remedies.
 //   - [App.Live], [App.Ready] and [App.Started] answer the probes of an orchestrator.
-//   - [App.Metrics] returns figures for Prometheus and OpenTelemetry.
+//   - [App.Metrics] returns the metrics for Prometheus and OpenTelemetry.
 //   - [App.Store] reads state, in this instance and in others.
 //   - [App.Send] writes a record to an input, and returns a token to read its result.
 //
@@ -54,6 +54,12 @@
 //   - [*RecordError]: a record has failed, and the policy is topology.Stop.
 //   - [*TopicError]: a topic is missing or wrong.
 //
-// Brokers that go away do not end Run, once one has answered. If none answers in the first minute,
-// or the brokers refuse the login, Run returns [ErrUnreachable].
+// Aborted transactions do not end Run. If the broker times one out, or refuses the producer's
+// epoch, kolk opens a new producer, returns to the last commit and processes the records again. If
+// the outcome of a commit is unknown, kolk finds it out from the brokers. When such errors keep
+// coming back, transactions probably outlast Config.TransactionTimeout. Results stay correct, but
+// the work is repeated, so speed up a slow function, check the brokers or raise the timeout.
+//
+// Brokers that go away do not end Run either, once one has responded. If none responds in the first
+// minute, or the brokers refuse the login, Run returns [ErrUnreachable].
 package kolk
