@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -20,8 +19,8 @@ var (
 )
 
 func buildTakings() (*topology.Topology, error) {
-	b := topology.New()
-	sums := b.Stream(receipts, topology.OnError(topology.Skip)).GroupByKey().
+	b := topology.NewStrict(2 * time.Second)
+	sums := b.Stream(receipts).GroupByKey().
 		Reduce("sums", store.FiniteKeys(100), func(sum, cents int) int { return sum + cents })
 	sums.To(takings)
 	takingsStore = sums.Store()
@@ -45,25 +44,10 @@ func TestReceiptsAreSummedByShop(t *testing.T) {
 	in.Send("dock", 50)
 	out.Next("dock", 150)
 	out.None()
-}
 
-func TestStoreHasTheTakings(t *testing.T) {
-	d := newDriver(t)
-	d.Input(receipts).Send("dock", 100)
-
-	sum, ok, err := d.Store(takingsStore).Get(t.Context(), "dock")
-	if sum != 100 || !ok || err != nil {
-		t.Errorf("got %d, %v, %v", sum, ok, err)
-	}
-}
-
-func TestUndecodableReceiptIsSkipped(t *testing.T) {
-	d := newDriver(t)
-	d.Input(receipts).SendBytes([]byte("dock"), []byte("no number"))
-
-	d.Output(takings).None()
-	if drops := d.Drops(processor.Skipped); len(drops) != 1 {
-		t.Errorf("skipped: %v", drops)
+	sum, _, err := d.Store(takingsStore).Get(t.Context(), "dock")
+	if sum != 150 || err != nil {
+		t.Errorf("the store has %d, %v", sum, err)
 	}
 }
 
@@ -102,7 +86,7 @@ func TestBacklogGivesTheSameTakings(t *testing.T) {
 }
 
 func Example_testingTime() {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(receipts).GroupByKey().
 		Windowed(window.Tumbling(time.Hour)).
 		Reduce("hours", func(sum, cents int) int { return sum + cents }).
@@ -113,16 +97,17 @@ func Example_testingTime() {
 	in, out := d.Input(receipts), d.Output(takings)
 	in.SendAt(d.At(10*time.Minute), "dock", 100)
 	in.SendAt(d.At(50*time.Minute), "dock", 50)
-	fmt.Println("first hour open:", out.Map())
-
 	d.AdvanceEventTime(d.At(time.Hour))
-	fmt.Println("first hour closed:", out.Map())
+	fmt.Println("within the grace period:", out.Map())
+
+	d.AdvanceEventTime(d.At(62 * time.Minute))
+	fmt.Println("after the grace period:", out.Map())
 
 	in.SendAt(d.At(70*time.Minute), "dock", 7)
 	d.End()
 	fmt.Println("end of input:", out.Map())
 	// Output:
-	// first hour open: map[]
-	// first hour closed: map[dock:150]
+	// within the grace period: map[]
+	// after the grace period: map[dock:150]
 	// end of input: map[dock:7]
 }

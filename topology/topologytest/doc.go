@@ -19,9 +19,14 @@
 //	}
 //
 // [Input.Send] sends a record, processes it, and commits. When Send returns, everything that
-// follows from the record has happened, behind repartition topics too. If the topology reads a
-// topic that it also writes, this is included. With [ManualCommit] the test decides when to commit,
-// and can lose what is not committed.
+// follows from the record has happened, even downstream of repartition topics and of topics that
+// the topology both writes and reads. With [ManualCommit] the test decides when to commit, and can
+// lose what is not committed.
+//
+// The driver logs likely mistakes, which `go test -v` shows: for example, a change of a value that
+// another branch sees, or a processor whose state is split over tasks. They fail no test, some only
+// show with several partitions, and [Must] logs nothing. To notice unintended changes of a
+// topology, compare the text of Topology.Describe with a golden file.
 //
 // # Time
 //
@@ -29,30 +34,32 @@
 // the driver, and [Input.Send] makes each further record one millisecond later. [Input.SendAt] sets
 // the event time; use [Driver.At] for it. Only event time closes windows, expires rows and makes
 // records late, and each partition has its own. [Driver.AdvanceEventTime] moves it in all
-// partitions without a record. To see the last windows and time-outs, call [Driver.End]:
+// partitions without a record. To see the last windows and timeouts, call [Driver.End]:
 //
 //	in.SendAt(d.At(0), "bonn", order)
 //	d.End()
 //	out.Next(window.Of("bonn", d.At(0), d.At(5*time.Minute)), 1)
 //
 // The wall clock moves only when the test calls [Driver.Advance]. This fires the processors' timers
-// of wall-clock time. After 10 seconds of it, an operator without records is nudged as in an
-// application. The wall clock closes no window past the last record, unless the driver has
-// [CloseIdle].
+// of wall-clock time. After 10 seconds of it, the stream time of an operator without records
+// advances to its watermark, as in an application. The wall clock closes no window past the last
+// record, unless the driver has [CloseIdle].
 //
-// A topology of topology.NewStrict is Ordered and has its grace period here too. But records wait
-// for an empty partition only with the option [MaxIdle], and are dropped as ahead only with
-// [MaxAhead].
+// The driver does not read a kolk.Config. A topology of topology.NewStrict is Ordered and has its
+// grace period here too. But records wait for an empty partition only with the option [MaxIdle],
+// and are dropped as ahead only with [MaxAhead].
 //
 // # Differences from an application
 //
 // As in an application, there is one task for each sub-topology and partition, with the same
 // queues, clocks, timers, stores and commits. The partition of a record is chosen from its encoded
-// key. Three things are different:
+// key, by the partitioner that its topic declares. So PartitionedAs simulates a producer such as
+// Python's, but no test can show that your real producers differ from the declaration. Three things
+// are different:
 //
 //   - All tasks share one transaction.
 //   - Records in a repartition topic are read immediately. An application reads them after the
-//     commit.
+//     commit. So a test says nothing about latency or load.
 //   - The tasks run in a fixed order, so a test always has the same result.
 //
 // # Failures
@@ -84,7 +91,8 @@
 //	}
 //
 // Final results of windows, sessions and joins are the same for every seed. But which of several
-// records is the last one behind a repartition topic may differ, unless the topology is Ordered.
+// records is the last one downstream of a repartition topic may differ, unless the topology is
+// Ordered.
 //
 // Give a history times before the driver's start, such as d.At(-24*time.Hour). A record that is
 // more than a minute ahead of the wall clock moves no watermark if a filter drops it.

@@ -29,7 +29,7 @@ type option func(*options)
 func (f option) set(o *options) { f(o) }
 
 // Partitions sets the number of partitions of all your topics. The default is 1. Repartition topics
-// follow, as in an application.
+// follow, as in an application. Use several: with one, a test cannot notice a missing Repartition.
 func Partitions(n int) Option {
 	return option(func(o *options) {
 		o.partitions = int32(n)

@@ -30,7 +30,53 @@ registry and state directory are not used. Records come from FILE or standard in
 
   {"topic": "orders", "key": "ann", "value": {"cents": 250}, "time": "2026-03-01T18:00:00Z"}
 
-Only "value" is required, and "topic" if there are several inputs. dev ends when all lines are processed.`
+Only "value" is required, and null makes it a tombstone. "topic" is needed if there are several inputs and no
+--topic. "time" is the Kafka timestamp, in ISO 8601 with a zone or in ms since 1970. Without it, a line gets the
+last time that a line gave, or else the present. A line may also have "headers", an object of strings, and a
+"partition". A bad line ends dev with exit code 2, unless you type it in a terminal.
+
+dev ends when all lines are processed. It prints each committed record as topic, key and value, or with
+--output json in the form of the input. Dead letters, the first drops of each kind and a summary go to standard
+error. The summary names the operators that still wait, and --end makes them send their results. Wall-clock
+timers and CloseIdle need --serve, and such timers only fire once the input is processed. If a record fails in a
+long file or a backlog, the results of earlier lines can be missing too, because they shared its transaction.
+
+The order of lines
+
+Lines are processed in the order of the file, whatever their times. But with --end and a topology of NewStrict or
+Ordered, dev writes all lines first and reads them as a backlog, as run --until-end would. Event time then decides
+the order across topics, so give each line a time: if times are equal, all rows come before the events. dev reads
+no backlog from a terminal, or if a source has a From that could skip lines.
+
+Keys and values as JSON
+
+All commands use these forms, whatever the serde:
+
+  String, Bytes, UUID       a string
+  numbers                   a number, exact in all 64 bits, or "NaN", "Infinity" or "-Infinity"
+  JSON of an input topic    whatever a producer may write
+  other JSON, Avro,         the JSON of the Go type; names may have any letter case, and unknown ones are
+  JSON Schema               refused
+  Protobuf                  Protobuf's JSON mapping
+  Debezium                  {"op": "c", "after": {...}}; with debezium.JSON also the connector's event
+  window keys               {"key": "ann", "start": "2026-03-01T18:00:00Z", "end": "2026-03-01T19:00:00Z"}
+  your own serdes           the JSON of the Go type, with its unexported fields and, as in Avro, those that are
+                            tagged json:"-"
+  any bytes                 {"$base64": "/w=="}, which bypasses the serde
+
+avro.Generic takes bytes as strings in base64, and timestamps as numbers in the schema's unit. If a record has a
+decimal, a fixed or a time of day, give all of it as $base64.
+
+What differs from production
+
+Your functions and Service.Setup run, with all their side effects. There is one worker, under exactly-once, and
+state is in a temporary directory. Of the settings, only the application's name, Memory, MaxAhead, CloseIdle,
+TransactionTimeout, the error policies, Logger and Hooks apply. MaxIdle does not, and no certificate is opened.
+The broker and the web UI listen on loopback, without credentials. A schema registry in memory takes the schemas
+of your types; use --schema for a serde that has none. Topics of ToEach are created at their first record, and
+are printed as bytes if ToEach is used with several Topics.
+
+go build -tags kolk_nodev leaves this command and its broker out of the binary.`
 
 func devCommand(e *Env) *cobra.Command {
 	d := &devRun{e: e}
