@@ -240,7 +240,7 @@ func (a *App) settings() instance.Config {
 // WaitReady waits until all tasks of this instance are restored and run. A new instance also waits
 // for the warm-ups of the group: see Health.Ready. WaitReady returns an error if ctx ends, or if
 // the App stops or fails. It also returns nil in a retired version, which must be able to start
-// for the way back from a cut-over.
+// for the rollback of a cut-over.
 func (a *App) WaitReady(ctx context.Context) error {
 	for {
 		s := a.status.Snapshot()
@@ -286,17 +286,18 @@ func (a *App) Store[R any](h store.Queryable[R]) R {
 }
 
 // Handle adds a handler to the built-in server, under a pattern of http.ServeMux such as
-// "GET /customers/{id}". Config.HTTP says who may ask. Call Handle before Run, which returns an
-// error if two patterns conflict.
+// "GET /customers/{id}". Config.HTTP says who may send requests. Call Handle before Run, which
+// returns an error if two patterns conflict. App.Handler does not serve these handlers, so in a
+// server of your own, add them to your own mux.
 func (a *App) Handle(pattern string, h http.Handler) {
 	a.routes = append(a.routes, serve.Route{Pattern: pattern, Handler: serve.Logged(h, a.config.Logger)})
 }
 
-// Handler returns the handler with which other instances read the state of this one, and people
-// with curl: the stores at /stores, and Health at /health. Mount it in a server of yours if
-// Config.HTTP.Listen is empty, and set Config.HTTP.URL. It answers everybody whom Token and
-// Authorize of Config.HTTP let pass. For an App of cli.New, it also serves the web page, metrics
-// and probes. It works under any prefix, with http.StripPrefix: see docs/embedding.md.
+// Handler returns the handler through which other instances, and people with curl, read the state
+// of this one: the stores at /stores, and Health at /health. If Config.HTTP.Listen is empty, mount
+// it in your own server, under any prefix with http.StripPrefix, and set Config.HTTP.URL to that
+// address. It responds to everybody whom Token and Authorize of Config.HTTP let pass. For an App of
+// cli.New, it also serves the web UI, metrics and probes.
 func (a *App) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/health", a.healthHandler())

@@ -1,6 +1,6 @@
 // Package cli adds what a topology needs in production: settings from the environment, probes,
-// metrics, the web page, and the commands for operators, such as status, plan and reset.
-// docs/cli.md lists the commands.
+// metrics, the web UI, and the commands for operators, such as status, plan and reset. The command
+// help lists them all.
 //
 // Describe the application in a [Service]. A new program leaves its main function to [Main], which
 // also handles signals and logs with zerolog:
@@ -16,6 +16,27 @@
 //	err = app.Run(ctx)
 //
 // A program that already uses cobra takes [Commands] in place of RunCommand.
+//
+// This package links cobra, Prometheus' client and the broker of the command dev. A program that
+// only calls kolk.New links none of them, and has no web UI. Operate it with the separate program
+// cmd/kolk, whose status then lacks rates, versions, sinks and the record that ended an instance.
+//
+// # Flags of your own
+//
+// Declare your flags with package flag, or as persistent flags of your cobra root. The commands
+// parse them before they build the topology, and one dash works as well as two.
+//
+// Avoid the names of kolk's flags. If a name clashes, the age of kolk's flag decides who gets the
+// value, so that a new release never takes a flag from you:
+//
+//   - If kolk's flag is newer than 0.5.0, only yours gets it.
+//   - If it came with 0.5.0, both get it, or the one that accepts it. If only one of the two flags
+//     takes a value, yours gets it: with your own -end DATE, `dev --end 2026-12-31` sets yours.
+//     With RunCommand or Service.Subcommand, these flags count as older.
+//   - If it is older, or belongs to backfill, kolk's gets it. Under Main and RunCommand yours does
+//     too, if all commands have that flag or if no command is given.
+//
+// If a cobra root calls SetGlobalNormalizationFunc, kolk's flags always win.
 package cli
 
 import (
@@ -44,9 +65,9 @@ type Service struct {
 	// settings.
 	TopologyWithRegistry func(*registry.Registry) (*topology.Topology, error)
 
-	// Setup is called before an instance runs, as to add handlers. Only New and the commands run, dev
-	// and savepoint catch-up call it, and `plan --sinks`, which never runs the App. ctx ends when the
-	// instance is told to stop. Setup may be nil.
+	// Setup is called before an instance runs, for example to add handlers or to attach a SQL sink.
+	// Only New and the commands run, dev and savepoint catch-up call it, and `plan --sinks`, which
+	// never runs the App. ctx ends when the instance is told to stop. Setup may be nil.
 	Setup func(ctx context.Context, app *kolk.App) error
 
 	// NoSideEffects declares that the functions of the topology change nothing outside kolk: they send
@@ -80,7 +101,8 @@ func Main(s Service) {
 }
 
 // Commands returns the commands, to be added to a cobra command of yours. If the program starts its
-// instances with New, set Service.Subcommand to the name of that cobra command.
+// instances with New, set Service.Subcommand to the name of that cobra command. Exit with
+// ExitCode of the error that cobra returns.
 func Commands(s Service) []*cobra.Command {
 	if s.Subcommand != "" {
 		return embeddedEnv(s).Commands()

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// The exit codes beside 0. docs/cli.md lists them.
+// The exit codes beside 0. The help of the root command lists them.
 const (
-	Failed     = 1 // the verb could not do its work
+	Failed     = 1 // the command could not do its work
 	Usage      = 2 // wrong arguments or settings
 	Negative   = 3 // different, refused, not found, or in need of attention
 	CannotTell = 4

@@ -22,8 +22,24 @@ import (
 
 const aboutSettings = `Settings come from --properties, then from variables such as KOLK_BROKERS, then from flags.
 Each setting of docs/settings.md that is no secret has a flag: state.dir is --state-dir.
+Secrets have none, because other users of a machine can list the arguments of a process.
+Give every command the same settings as the instances. The commands that kolk suggests in its messages
+repeat only --properties, --brokers and --application.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 different, refused or in need of attention, 4 cannot tell.`
+Commands that only read are safe while the application runs. If a command that writes is interrupted,
+run it again.
+
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 different, refused or in need of attention, 4 cannot tell.
+A dry run exits with 0, and something that is not found gives 3.`
+
+const aboutOutput = `Results go to standard output, and logs and progress to standard error. An instance logs JSON
+unless that is a terminal, where NO_COLOR applies. In a script, check the exit code first, because an
+error can leave standard output empty.
+
+With --output json, names are in snake_case, except inside your keys and values. state get, state scan,
+dev and status --watch print JSON Lines. Commands that write print {"executed": ..., "plan": ...}, except
+doctor and dualrun compare. Only JSON has the exact text: tables and CSV escape control characters, and
+CSV puts a ' before text that a spreadsheet would take for a formula. CSV has only the table.`
 
 const aboutManual = `The manual is docs/ in kolk's source; printed paths such as docs/changing.md refer to it.
 The module is not published. To find its directory, run this in the module of your program:
@@ -62,7 +78,7 @@ func (e *Env) Root(name string) *cobra.Command {
 		root.Long = "Without a command, " + name + " runs an instance of its application."
 	}
 	root.Use, root.SilenceErrors = name, true
-	root.Long += "\n\n" + aboutSettings + "\n\n" + aboutManual
+	root.Long += "\n\n" + aboutSettings + "\n\n" + aboutOutput + "\n\n" + aboutManual
 	root.PersistentFlags().AddFlagSet(e.sharedFlags("o"))
 	_ = root.RegisterFlagCompletionFunc("output", // the flag exists
 		cobra.FixedCompletions([]string{"table", "json", "csv"}, cobra.ShellCompDirectiveNoFileComp))

@@ -10,12 +10,20 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
+const aboutRun = `Runs an instance of the application. SIGINT or SIGTERM stops it gracefully, and a second signal
+ends it at once. Nothing listens without --listen or the setting http.listen.`
+
+const aboutEmbeddedRun = `This program has its own main, so run needs --until-end. To start an instance, run the
+program without a command. That instance takes its settings from variables: use KOLK_SKIP_RECORDS in place
+of --skip. In place of --create and --from, use kolk.CreateTopics and topology.From in the code.`
+
 func runCommand(e *Env) *cobra.Command {
 	var create int
 	var from []string
 	var untilEnd, allowsFuture, keepsOpen bool
 	cmd := &cobra.Command{
 		Use: "run", Short: "Run an instance until SIGINT or SIGTERM", Annotations: needsTopology,
+		Long: aboutRun + "\n\n" + aboutUntilEnd,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			mode, err := batchMode(untilEnd, allowsFuture, keepsOpen)
@@ -50,7 +58,7 @@ func runCommand(e *Env) *cobra.Command {
 		},
 	}
 	if e.OwnMain != "" {
-		cmd.Short = "Run a batch job, with --until-end"
+		cmd.Short, cmd.Long = "Run a batch job, with --until-end", aboutEmbeddedRun+"\n\n"+aboutUntilEnd
 	}
 	f := cmd.Flags()
 	f.Var(setting{e, "http-listen"}, "listen", "serve the web UI, probes, metrics and queries at this `address`")
@@ -61,10 +69,10 @@ func runCommand(e *Env) *cobra.Command {
 		"first start of streams, as `[topic=]position`: earliest, latest, an age such as 2h, or a time")
 	f.IntVar(&create, "create", 0, "create missing topics with `n` partitions, for development")
 	f.BoolVar(&untilEnd, "until-end", false,
-		"run as a batch job: process the present input, send the last windows and time-outs, and exit")
+		"run as a batch job: process the present input, send the last windows and timeouts, and exit")
 	f.BoolVar(&allowsFuture, "allow-future", false, "let --until-end advance event time past the wall clock")
 	f.BoolVar(&keepsOpen, "keep-open", false,
-		"for --until-end on an input that continues: leave open the windows and time-outs that later records may change")
+		"for --until-end on an input that continues: leave open the windows and timeouts that later records may change")
 	return cmd
 }
 

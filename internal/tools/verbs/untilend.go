@@ -13,6 +13,47 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/plan"
 )
 
+const aboutUntilEnd = `A batch job: --until-end
+
+The run processes the input that is there at its start, sends the last windows and timeouts, and exits.
+Newer records stay for the next run, and a second run over the same input sends nothing. At the end, it
+prints how many records it has dropped. A record that was processed again after a failure counts again there.
+
+Use this only for input that has ended, because further records for the closed windows are dropped as late.
+Event time advances in the whole application, so a timer of 30 days in one branch expires a TTL of 7 days in
+another. Wall-clock timers do not fire: what a processor holds for one is only sent in the next run.
+
+Windows that end after the start of the run are only closed with --allow-future. Their results are then dated
+in the future, and MaxAhead can drop them in a task that has missed the run, as after a kill. To rule that
+out, set a MaxAhead that reaches past those windows.
+
+The run has no time limit. It waits for calls to services, for brokers, for open transactions in its inputs
+and for attached SQL sinks, and it waits MaxIdle for an empty topic that the application itself writes. It
+pauses the application at the end of the input, so it needs the ACLs of the command pause.
+
+Several processes can share the job, and exit together. Running instances take part, and continue afterwards.
+A process that finds more input than the first one runs after it, and its records are late for the windows
+that the first has closed. A process also runs afterwards if only one of the two has --keep-open.
+
+A nightly job: --until-end --keep-open
+
+Windows, sessions and timeouts that later records may change stay open, and a later run sends them. Only
+records advance event time, and CloseIdle does not count the time between runs.
+
+Quiet partitions follow the newest record of the topics that the topology connects them with, but only up to
+MaxIdle (at least 10 seconds) before the start of the run. With NewStrict or Ordered, the records of the last
+MaxIdle stay for the next run, because earlier ones may still be on their way. So MaxIdle, which is the argument
+of NewStrict, must cover your slowest producer. Otherwise that producer's records can be out of order or late in
+the next run, a join can miss its rows, and timeouts can fire falsely.
+
+Exit codes of --until-end
+
+  0  The input is processed, and attached SQL sinks have caught up. --output json prints the offsets and the
+     event time that were reached. With --keep-open, that is the time of the quiet partitions.
+  1  The run has failed or was interrupted. Run it again, and it resumes. After a kill, it first waits 15 s.
+  3  A window ends after the start of the run: add --keep-open or --allow-future. Or the application is paused
+     or retired, or an instance runs too old a release of kolk.`
+
 // batchMode returns the mode that the flags of run ask for.
 func batchMode(untilEnd, allowsFuture, keepsOpen bool) (mode batch.Mode, err error) {
 	switch {
