@@ -49,7 +49,7 @@ type Config struct {
 	//
 	// With zero, the interval also adapts to a backlog: under ExactlyOnce it grows to at most 1 s
 	// while the lag lasts, and sources that only wait for each other commit early. Any other value
-	// is fixed, even 100 ms, and costs more requests in light traffic. See docs/production.md.
+	// is fixed, even 100 ms, and costs more requests in light traffic.
 	//
 	// Under AtLeastOnce, tasks commit at least once a second if several of them write a repartition
 	// topic, if Ordered sorts one, or if an operator downstream of one waits for a watermark. The
@@ -65,8 +65,6 @@ type Config struct {
 
 	// Workers is the number of goroutines that run tasks. Each has its own Kafka client. Zero means
 	// GOMAXPROCS, or fewer in a small container.
-	//
-	// See docs/containers.md.
 	Workers int
 
 	// Memory limits, in bytes, what all stores together add to the process: caches, memtables,
@@ -116,29 +114,32 @@ type Config struct {
 
 	// MaxIdle is how long a task waits for an idle input while another input has records. Waiting
 	// lets the task process the records of all inputs in event-time order. With topology.NewStrict,
-	// zero means its argument.
+	// zero means its argument, so you need not set MaxIdle.
 	//
-	// Set MaxIdle if one producer can be behind another, such as a connector that writes a joined
-	// table. Make it longer than that delay. The cost is latency: while an input is idle, the
-	// records of the other inputs are delayed by this time. See docs/time-settings.md.
+	// Make it longer than your slowest producer takes from an event to Kafka, including batching,
+	// retries and transactions. Add how far a producer's clock can be ahead. The cost is latency:
+	// while an input is idle, the records of the other inputs are delayed by this time.
 	//
-	// With topology.Builder.Ordered, live results equal those of history if each record reaches
-	// Kafka within MaxIdle of its time. Each record waits this long from when its task knows of it,
-	// or until all partitions that it meets have later records. It waits once, however many
-	// repartition topics follow, and longer only while a slower producer keeps sending to its task.
-	// -1 counts as zero.
+	// With NewStrict or topology.Builder.Ordered, you get the same results live as when you
+	// reprocess the input, if every record reaches Kafka within MaxIdle of its event time. Each
+	// record waits this long from when its task knows of it, or until all partitions that it meets
+	// have later records. So a whole backlog waits only once. The wait is not repeated after a
+	// repartition topic, but it is after a restart and after a topic of your own. It lasts longer
+	// only while a slower producer keeps sending to the record's task. -1 counts as zero.
 	//
-	// Without Ordered, the wait belongs to the idle input. A record that arrives just as the wait
-	// ends can overtake an earlier one.
+	// Without Ordered, the wait belongs to the idle input, and is no guarantee: a record that
+	// arrives just as the wait ends can overtake an earlier one. To allow for a slow producer at one
+	// operator instead, use topology.WaitFor, a grace period, or InOrder after a Merge.
 	//
 	// Zero waits only for records that are already on the broker. A task that merges or joins
 	// inputs asks the leader of an idle partition to confirm its end, so the task stops while that
 	// partition has no leader. -1 never waits, and may lose results. Records of open transactions
 	// are not waited for.
 	//
-	// MaxIdle is also how long a partition that has been read to its end holds watermarks back, and
-	// the least time before kolk advances the event time of an idle operator: see
-	// docs/event-time.md.
+	// MaxIdle is also how long a partition that has been read to its end holds the watermark back.
+	// After that it takes the time of the other partitions, so older records that it still gets can
+	// be late. A partition without a leader is never idle, so a broker outage makes no record late.
+	// kolk also waits at least MaxIdle before it advances the stream time of an idle operator.
 	//
 	// MaxIdle is like max.task.idle.ms of Kafka Streams, except that time in which no input has
 	// records does not count.
@@ -149,9 +150,15 @@ type Config struct {
 	// Zero means a minute with topology.NewStrict, and otherwise accepts every event time.
 	//
 	// Dropped records are counted under the reason "ahead", and do not move stream time. Use
-	// topology.OnDrop at the source to send them elsewhere. The comparison uses the time of
-	// processing, so with topology.New a replay can accept a record that was dropped live. With
-	// NewStrict, a record that is this far ahead of its Kafka timestamp is dropped in a replay too.
+	// topology.OnDrop at the source to send them elsewhere. A Filter is no substitute, because its
+	// task's timers and TTLs still see the time.
+	//
+	// With NewStrict, a record that is this far ahead of its Kafka timestamp is dropped in a backlog
+	// too. With topology.New, only the wall clock counts, so the record is accepted if you reprocess
+	// it after its date. To drop it then, make TimedBy return the zero time for it, without FillTime.
+	//
+	// A record that is ahead by less than MaxAhead is accepted. It can delay the rest of its
+	// partition, and reads with a token, until its time has come.
 	MaxAhead time.Duration
 
 	// CloseIdle closes the last windows of an idle topic: once no record has come for this long,
@@ -173,9 +180,10 @@ type Config struct {
 	// transactions do not count as unread. It is also idle once the input partitions of an operator
 	// that waits for it have been read to their ends. The stream time of an idle operator
 	// advances like the wall clock. That releases final windows and sessions, rows of Suppress and
-	// Throttle, time-outs of ThenNot and unmatched records of joins. It also expires entries with a
+	// Throttle, timeouts of ThenNot and unmatched records of joins. It also expires entries with a
 	// TTL, and fires stream-time timers. An operator still waits while one upstream holds records
-	// back, even across a repartition topic.
+	// back, even across a repartition topic. With NewStrict or Ordered, stream time stays at least
+	// MaxIdle behind the wall clock, or CloseIdle if that is shorter.
 	//
 	// The new stream time is committed, so closed windows stay closed after a restart or a task
 	// migration. Time in which the task does not run does not count: an application that was down
@@ -184,8 +192,8 @@ type Config struct {
 	// Idle time counts from the last record that may have been in time. Records that the source
 	// drops do not restart it, and neither do records that are too old for every operator. A record
 	// is too old if it is further behind the newest of its partition than the topology's longest
-	// grace, retention or TTL, plus the waits of its operators. Idle time is committed every 10
-	// seconds while a result waits. After a restart, it continues from there once the partitions
+	// grace period, retention or TTL, plus the waits of its operators. Idle time is committed every
+	// 10 seconds while a result waits. After a restart, it continues from there once the partitions
 	// have been idle for CloseIdle again.
 	CloseIdle time.Duration
 

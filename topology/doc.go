@@ -34,7 +34,7 @@
 //
 // The function of a join may change its argument and return it: other calls of the same join do not
 // see the change. But branches and overlapping windows share the pointers, maps and slices in a
-// value. See docs/values.md.
+// value, so copy those before you change them.
 //
 // # Words
 //
@@ -74,7 +74,7 @@
 // # Keys
 //
 // Two keys are the same if their serde encodes them as the same bytes. JSON writes the zone of a
-// time.Time, so call UTC on a time in a key: see docs/keys.md.
+// time.Time, so call UTC on a time in a key. Otherwise one moment can be several keys.
 //
 // Build rejects these types as keys, and says what to use instead:
 //
@@ -88,9 +88,16 @@
 // All operators use event time: the timestamp of the record, or the time that the function given to
 // Topic.TimedBy returns. Stream time is the largest event time so far. Each operator that closes
 // windows or drops late records has its own stream time, made of all records that have reached it
-// in its partition. Stream time waits while earlier records may still come: from a slower partition
-// behind a repartition topic, by a slower path, or from an operator that holds them back. So a
-// grace only has to cover how far records are out of order within one partition of the input.
+// in its partition. The rows of a joined table do not advance stream time downstream of the join.
+//
+// Stream time waits while earlier records may still come: from a slower partition upstream of a
+// repartition topic, by a slower path, or from an operator that holds them back. This limit is the
+// watermark. So a grace period only has to cover how far records are out of order within one
+// partition of the input.
+//
+// A watermark does not cross a topic that another application writes, nor a topic of your own that
+// has TimedBy or closes a loop. The old records of such a topic can be as far out of order as the
+// tasks that wrote them were apart. To read them, choose a grace period that covers that distance.
 //
 // Joins with tables, TTLs and timers also depend on the order of records. With NewStrict or
 // Builder.Ordered, they get the records of all partitions in event-time order. That does not sort a
@@ -99,13 +106,14 @@
 //
 // Stream time is committed with the offsets. A restart or a move to another instance does not
 // change it. So the same records in the same order give the same results, if none is behind
-// by more than the grace.
+// by more than the grace period.
 //
 // While an operator gets no records, its stream time stands still. The last windows stay open, and
-// unmatched records and partial matches wait. If the operator is behind a repartition topic, or
-// another one waits for it, it is nudged after 10 seconds: it catches up with the records of other
-// partitions and paths. With Ordered, every operator is. In a test, call the driver's End. In an
-// application, kolk.Config.CloseIdle lets stream time go on without any records.
+// unmatched records and partial matches wait. After 10 seconds, kolk advances the stream time of an
+// idle operator as far as the records of other partitions and paths allow. With NewStrict or
+// Ordered, it does so for every operator. Otherwise it does so only downstream of a repartition
+// topic or InOrder, or if another operator waits for this one. If the whole input is idle, call the
+// driver's End in a test, and set kolk.Config.CloseIdle in an application.
 //
 // # Windows
 //

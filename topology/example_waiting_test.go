@@ -78,3 +78,22 @@ func ExampleStream_LookUpAsync() {
 	fmt.Printf("%v %s\n", d.Output(cities).Map(), d.DeadLetters("unplaced-logins")[0].Key)
 	// Output: map[anna:Vienna] ben
 }
+
+// A price reaches Kafka after an order that it applies to. The order waits, and gets that price.
+func ExampleWaitFor() {
+	prices, orders := topology.JSONTopic[int]("prices"), topology.JSONTopic[int]("orders")
+	bills := topology.JSONTopic[int]("bills")
+	b := topology.NewStrict(2 * time.Second)
+	history := b.VersionedTable("prices", prices, store.FiniteKeys(1000), time.Hour)
+	b.Stream(orders).
+		JoinAsOf(history, func(n, cents int) int { return n * cents }, topology.WaitFor("waiting", time.Minute)).
+		To(bills)
+
+	d := topologytest.Must(b.Build())
+	d.Input(prices).SendAt(d.At(0), "tea", 200)
+	d.Input(orders).SendAt(d.At(40*time.Second), "tea", 2)
+	d.Input(prices).SendAt(d.At(10*time.Second), "tea", 250)
+	d.End()
+	fmt.Println(d.Output(bills).Map())
+	// Output: map[tea:500]
+}

@@ -2,15 +2,27 @@ package topology
 
 import "github.com/kolkstreams/kolk/internal/engine/graph"
 
-// Ordered gives the topology the results of one log in event-time order, whatever the partitions,
-// downtime and crashes. A record is then joined with the row of its time, and timers and expiry
-// come before later records, also downstream of repartition topics. Live results equal those of
-// history if each record reaches Kafka within kolk.Config.MaxIdle of its time.
-// docs/event-time.md#where-results-can-differ has the exceptions.
+// Ordered processes the records of all partitions in event-time order, also downstream of
+// repartition topics. NewStrict turns it on. A record is then joined with the row that was valid at
+// its event time, and timers fire and entries expire before later records are processed. If every
+// record reaches Kafka within kolk.Config.MaxIdle of its event time, you get the same results live
+// as when you reprocess the input, regardless of partition counts, downtime and crashes.
 //
-// The price is that a record waits up to MaxIdle for empty partitions, and at each repartition
-// topic until no earlier one is in flight: about one commit interval, or as long as a task upstream
-// is down. A record that lags by more than the grace is late once the log has closed its window.
+// Ordered merges partitions, but does not sort the records within one: see Stream.InOrder. Among
+// records of the same millisecond, rows of tables come first, and then topic name and partition
+// decide. Do not depend on that, because a deploy that adds or removes an input can change it.
+//
+// The cost is latency. A record waits up to MaxIdle for empty partitions. At each repartition topic
+// it waits until no earlier record is in flight: for about one commit interval, or for as long as a
+// task upstream is down.
+//
+// A window or timeout is due once any partition that feeds its operator has passed that time, so a
+// record that is further behind than the grace period is always late. If all tasks run and keep up,
+// a result that is due comes within 15 seconds for each operator that holds it. MaxIdle and a
+// longer commit interval add to that.
+//
+// The command plan names the operators of a topology that Ordered cannot help, such as those in a
+// cycle of sub-topologies. The comment of NewStrict lists the other exceptions.
 //
 // Ordered needs no topic or store. A deploy can add or remove it over existing state.
 func (b *Builder) Ordered() { b.isOrdered = true }
@@ -21,8 +33,14 @@ func (b *Builder) Ordered() { b.isOrdered = true }
 //
 //	customers := b.Table("customers", topic.LoadFirst(), store.FiniteKeys(100_000))
 //
-// Old events then find the latest of these rows, and not the row of their time. Builder.Ordered
-// does this by itself if only the stream has TimedBy. Sinks and global tables ignore LoadFirst.
+// Old events then find the latest of these rows, and not the row that was valid at their event
+// time. That happens again after each reset. An application that has already run needs a reset for
+// LoadFirst to take effect. Partitions that you add later are read in event-time order. Sinks and
+// global tables ignore LoadFirst.
+//
+// If only the stream has TimedBy, NewStrict refuses the join unless you write LoadFirst. With New,
+// Builder.Ordered loads such a table first by itself. Ordered also loads the snapshot with which a
+// Debezium topic begins. It does neither for a versioned table.
 //
 //go:noinline
 func (t Topic[K, V]) LoadFirst() Topic[K, V] {

@@ -14,11 +14,11 @@ import (
 //
 //	b := topology.NewStrict(2 * time.Second)
 //
-// If your producers keep to that delay, you get the same results live, after an outage and in a
-// replay. A slower producer that can change a result fires the alert for wrong results, and so does
-// the first record that is dropped as late, expired or ahead. With an OnDrop for that reason, it
-// takes more than 1 % of the operator's records. Build refuses shapes that are known to give wrong
-// results, and says what to write instead.
+// If your producers keep to that delay, you get the same results live, after an outage and when
+// you reprocess the input. A slower producer that can change a result fires the alert for wrong
+// results, and so does the first record that is dropped as late, expired or ahead. If the operator
+// has an OnDrop for that reason, the alert fires only when it drops more than 1 % of its records.
+// Build refuses shapes that are known to give wrong results, and says what to write instead.
 //
 // The cost is latency. A join with a quiet table waits for maxDelay, and so does a read with a
 // token. Final results and the unmatched records of left joins wait a minute more. Zero suits a
@@ -41,25 +41,29 @@ import (
 //
 // # Limits
 //
-// In these cases a result can be wrong without the alert:
+// In these cases event time can make a result wrong without the alert. docs/limits.md has examples
+// of the likely ones.
 //
-//   - A partition is out of order by less than maxDelay, and the topology does not allow for that.
-//     Windows do. Put InOrder before a processor, and use JoinAsOf: JoinTable reports only a record
-//     that finds a newer row from another input.
+//   - A partition is out of order, and an operator depends on its order. Windows allow for that.
+//     Put InOrder before a processor, a pattern or ToTable, and join tables with JoinAsOf.
+//     JoinTable fires the alert only for a record that finds a newer row from another input.
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.
 //   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable,
 //     MaxLength, the time of a distinct count, intermediate updates or functions of yours depend on
-//     its order. Nothing remembers that its key's timer has fired or that its entry has expired.
-//   - A row is slow by less than the wait of JoinTableWithin, or any record by less than half a
-//     second. Or it is slow at a session or a join of streams with an OnDrop for late or expired.
-//   - A clock is ahead by less than MaxAhead. Or a wrong date is read when it has passed, and its
-//     Kafka timestamp is as wrong, or no plausible record is among the next hundred.
-//   - A tombstone under TimedBy has no time of its own, so kolk guesses its place. A row that says
-//     "deleted" has one.
-//   - plan names the operator in a line that begins with "Order:". Punctuators are not covered
-//     either, nor is a window function that depends on order downstream of an operator that waits.
-//   - Records are processed twice under at-least-once. Or a pause at offsets, as that of a
-//     cut-over, leaves a slow record behind.
+//     its order. kolk does not remember that a timer has fired or that an entry has expired.
+//   - A record exceeds maxDelay by less than half a second, or a row exceeds it by less than the
+//     wait of JoinTableWithin. Or a slow record reaches a session or a join of streams that has an
+//     OnDrop for late or expired records.
+//   - A producer's clock is ahead by less than MaxAhead.
+//   - A wrong date has already passed when its record is read, and kolk cannot recognize it: the
+//     Kafka timestamp is just as wrong, or none of the next hundred records has a plausible time.
+//   - A tombstone has no value for TimedBy to read, so kolk guesses its time. See Topic.TimedBy.
+//   - plan names the operator in a line that begins with "Order:". plan does not name punctuators,
+//     or window functions that depend on order and are downstream of an operator that holds records
+//     back, but their results can differ too.
+//   - Records are processed twice under at-least-once.
+//   - A pause at offsets, such as that of a cut-over, does not wait for a record that is still on
+//     its way to Kafka.
 //   - An instance is killed before Prometheus has scraped its notice.
 func NewStrict(maxDelay time.Duration) *Builder {
 	b := New()

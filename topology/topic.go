@@ -79,9 +79,17 @@ func (t *topicSpec) describe(name string, key, value any) bool {
 	return true
 }
 
-// TimedBy takes the event time from f instead of the record's timestamp. If f returns a time before
-// 1970, the record is dropped and counted as "no_time", unless FillTime is set. If the value is
-// null and the serde is not serde.Optional, f is not called and the record keeps its timestamp.
+// TimedBy takes the event time from f instead of the record's Kafka timestamp. If f returns a time
+// before 1970, such as the zero time of a missing field, the record is dropped and counted as
+// "no_time", unless FillTime is set. For a table, return the time at which the row changed, and
+// never a date in the future.
+//
+// If the value is null and the serde is not serde.Optional, f is not called and the record keeps
+// its timestamp. To place such a tombstone among the records of a stream, kolk assumes that it took
+// as long to reach Kafka as the row before it. If that delay varies, or rows are backdated, a join
+// can miss a row that still existed or find one that was deleted. To avoid that, write a row that
+// has its own time and says "deleted". Or let the producer give all rows and tombstones the time of
+// their change as their Kafka timestamp.
 //
 //go:noinline
 func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {

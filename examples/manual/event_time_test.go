@@ -4,11 +4,17 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
 )
+
+var _ = func() *topology.Builder {
+	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	return b
+}
 
 var _ = func() any {
 	type order struct {
@@ -21,9 +27,9 @@ var _ = func() any {
 
 func Example_eventTimeLate() {
 	sales, totals := topology.JSONTopic[int]("sales"), topology.JSONTopic[int]("totals")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(sales).GroupByKey().
-		Windowed(window.Tumbling(5*time.Minute).Grace(time.Minute)).
+		Windowed(window.Tumbling(5*time.Minute)).
 		Reduce("sums", func(sum, cents int) int { return sum + cents }).
 		Final().ByKey(func(_ window.Key[string], sum int) int { return sum }).
 		To(totals)
@@ -32,9 +38,9 @@ func Example_eventTimeLate() {
 	in := d.Input(sales)
 	at := func(minute time.Duration) time.Time { return d.At(12*time.Hour + minute*time.Minute) }
 	in.SendAt(at(1), "dock", 100) // 12:01
-	in.SendAt(at(5), "dock", 200) // belongs to the next window
-	in.SendAt(at(3), "dock", 10)  // out of order, but within the grace
-	in.SendAt(at(6), "dock", 300) // closes the window from 12:00 to 12:05
+	in.SendAt(at(6), "dock", 200) // belongs to the next window
+	in.SendAt(at(3), "dock", 10)  // out of order, but its window is still open
+	in.SendAt(at(7), "dock", 300) // closes the window from 12:00 to 12:05
 	in.SendAt(at(2), "dock", 1)   // late
 	fmt.Println("sent:", d.Output(totals).Map())
 	fmt.Println("dropped:", string(d.Drops()[0].Value), d.Drops()[0].Reason)
@@ -43,34 +49,41 @@ func Example_eventTimeLate() {
 	// dropped: 1 late
 }
 
-func Example_eventTimeOrdered() {
+func Example_eventTimeBacklog() {
 	prices, orders := topology.JSONTopic[int]("prices"), topology.JSONTopic[string]("orders")
 	bills := topology.JSONTopic[int]("bills")
-	for _, ordered := range []bool{false, true} {
-		b := topology.New()
-		if ordered {
-			b.Ordered()
-		}
-		b.Stream(orders).
-			SelectKey(func(_, product string) string { return product }).
-			Repartition("by-product").
-			JoinTable(b.Table("prices", prices, store.FiniteKeys(1000)), func(_ string, cents int) int { return cents }).
-			To(bills)
+	b := topology.NewStrict(2 * time.Second)
+	b.Stream(orders).
+		SelectKey(func(_, product string) string { return product }).
+		Repartition("by-product").
+		JoinTable(b.Table("prices", prices, store.FiniteKeys(1000)), func(_ string, cents int) int { return cents }).
+		To(bills)
 
-		top, err := b.Build()
-		d := topologytest.Must(top, err, topologytest.Partitions(3), topologytest.RandomSpeeds(1))
-		d.Input(prices).SendAt(d.At(-3*time.Hour), "tea", 200)
-		d.Input(orders).SendAt(d.At(-2*time.Hour), "order-1", "tea")
-		d.Input(prices).SendAt(d.At(-time.Hour), "tea", 250)
-		d.CatchUp() // reads all three as a backlog
-		fmt.Println("ordered:", ordered, d.Output(bills).Map())
-	}
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.Partitions(3), topologytest.RandomSpeeds(1))
+	d.Input(prices).SendAt(d.At(-3*time.Hour), "tea", 200)
+	d.Input(orders).SendAt(d.At(-2*time.Hour), "order-1", "tea")
+	d.Input(prices).SendAt(d.At(-time.Hour), "tea", 250)
+	d.CatchUp() // reads all three records as a backlog
+	fmt.Println(d.Output(bills).Map())
 	// Output:
-	// ordered: false map[tea:250]
-	// ordered: true map[tea:200]
+	// map[tea:200]
+}
+
+var _ = func(config *kolk.Config) {
+	config.CloseIdle = 5 * time.Minute
 }
 
 var _ = func() any {
 	cities := topology.JSONTopic[string]("cities").LoadFirst()
 	return cities
+}
+
+var _ = func(config *kolk.Config) any {
+	b := topology.New()
+	b.Ordered()
+	config.MaxIdle = 2 * time.Second
+	config.MaxAhead = time.Minute
+	hours := window.Tumbling(time.Hour).Grace(time.Minute) // each window needs its own Grace
+	return hours
 }

@@ -25,6 +25,12 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // decides alone, unless the date is of the present. Live, each record is the last: if timestamps
 // were the scheduled times of flights, one punctual flight would condemn all delayed ones after it.
 //
+// A wrong date is not recognized if the timestamp is as wrong, if the topic's timestamps mean
+// nothing, within an import of older records, or just before the offset of a pause, because the
+// records after that offset do not count. It then holds its partition back until its time. Live, a
+// date up to a minute ahead can do so if it is in a row of a joined table, in the first record of a
+// partition, or in several records in a row.
+//
 // Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
 
 const (
