@@ -17,6 +17,13 @@ import (
 // the topic has PartitionedAs, PartitionedByKey or PartitionedBy. Keys and values that no function
 // has changed are written with their original bytes, if the serde is the same.
 //
+// Headers are written too, except those that name a schema which no longer applies. Confluent's
+// __value_schema_id is removed if the value is encoded again. Apicurio's headers, such as
+// apicurio.value.globalId, are removed if the value has passed JoinForeign, or is written with
+// another format or Go type than it was read with. The same holds for keys. kolk cannot see a
+// changed schema inside a string or []byte, so remove the headers yourself in that case. To set one
+// of Apicurio's headers, add it just before To, with no store or repartition topic in between.
+//
 //go:noinline
 func (s Stream[K, V]) To(t Topic[K, V], opts ...SinkOption) {
 	flowOf(s.s).to(specOf[K, V](t.spec), nil, true, opts)
@@ -25,6 +32,10 @@ func (s Stream[K, V]) To(t Topic[K, V], opts ...SinkOption) {
 // ToEach writes each record to the topic whose name choose returns, with the serdes of t. The
 // topics must exist. If one does not, its record has failed. The name of t is used only by serdes
 // of a schema registry, to find the subject.
+//
+// By default a failed record stops the application. So check names that come from the data, or pass
+// OnError(DeadLetter("unroutable")). If you know all topics in advance, prefer Split and To: kolk
+// then checks the topics at the start, and the command backfill can repair them.
 //
 //go:noinline
 func (s Stream[K, V]) ToEach(t Topic[K, V], choose func(K, V) string, opts ...SinkOption) {

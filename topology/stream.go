@@ -13,6 +13,24 @@ import (
 // Stream is a stream of records. It is a small value that stands for a place in the topology. You
 // can copy it and use it several times; each use gets every record. The zero Stream is not part of
 // any topology, and neither is anything derived from it.
+//
+// # Shared values
+//
+// All uses of a stream or table get the same value, in the order in which you declared them, so
+// they share its pointers, maps and slices. So do the records of a FlatMap or processor that sends
+// one value several times, and the results of overlapping windows that contain the record. These
+// rules say when a function may change its argument in place:
+//
+//   - Map, MapValues and processors may, unless the value is shared in one of these ways.
+//   - The function of a join may: see Stream.JoinTable.
+//   - An aggregation in hopping or sliding windows may change the aggregate, but not the value.
+//   - The function of Sequence may, except for the last record of a match with Overlap.
+//   - Peek, and functions that return a condition, key, id or score, never may. A topic downstream
+//     may get the bytes of the input, without the change.
+//
+// topologytest and the command dev give the notice changed-value for a change that another branch,
+// window or match sees, and for one in Peek, Filter, SelectKey, Split or Deduplicate. Of a very
+// large map or slice, they check only the length. In production nothing is checked.
 type Stream[K comparable, V any] struct{ s *stream[K, V] }
 
 type stream[K comparable, V any] struct {
@@ -111,6 +129,11 @@ func (s Stream[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) St
 
 // MapRecord changes the whole record, including its time and headers. Like Map it may change the
 // key. Set NullKey for a null key. A time before 1970 is an error of the record.
+//
+// A record that gets an earlier time keeps its place among the others. Windows downstream can then
+// drop it as late, depending on timing, and a join can find a row whose TTL ends between its new
+// time and that place. To take the event time from the value, use Topic.TimedBy. Otherwise add the
+// difference to the grace period downstream.
 func (s Stream[K, V]) MapRecord[K2 comparable, V2 any](
 	f func(processor.Record[K, V]) processor.Record[K2, V2], opts ...NodeOption,
 ) Stream[K2, V2] {
@@ -145,6 +168,12 @@ func (s Stream[K, V]) FlatMapValues[V2 any](f func(V) iter.Seq[V2], opts ...Node
 }
 
 // SelectKey gives each record a new key. The key is not null; use MapRecord for null keys.
+//
+// The record stays in the task that has read it. Aggregations, joins of streams, ToTable,
+// Deduplicate, InOrder and Sequence then add a repartition topic by themselves, and a join with a
+// global table needs none. Call Repartition yourself before a join with a table, and before a
+// processor with a store. Before To, you need it only if the records of each new key must be
+// written in order, which also takes NewStrict or Builder.Ordered.
 func (s Stream[K, V]) SelectKey[K2 comparable](key func(K, V) K2, opts ...NodeOption) Stream[K2, V] {
 	if s.s == nil {
 		return Stream[K2, V]{}
@@ -171,8 +200,15 @@ func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {
 // of records of different streams.
 //
 // The streams must have equal serdes; see NewTopic. A stream without a serde takes that of the
-// others. If the serdes differ, Build reports a fault where one is needed. WithKey or WithValue
+// others. If the serdes differ, Build reports an error where one is needed. WithKey or WithValue
 // after Merge settles it.
+//
+// If an operator with state follows, the input topics must be co-partitioned. Otherwise call
+// Repartition after Merge.
+//
+// In a backlog, the state downstream can grow for a while: if one stream is sparse, until its next
+// record is processed; and without Ordered, if only one stream passes a repartition topic, until
+// that stream has caught up.
 func (s Stream[K, V]) Merge(others ...Stream[K, V]) Stream[K, V] {
 	flows := make([]*flow, len(others))
 	for i, other := range others {

@@ -118,6 +118,10 @@ func (t *table[K, V]) side() side[K, V] {
 // row. Records with a null key are dropped and counted. The rows are stored, under name, only if
 // something needs them; see Builder.Table. A stream whose keys were changed goes through a
 // repartition topic of the same name.
+//
+// The record that arrives last wins, even if its event time is older. If a partition can be out of
+// order, call InOrder first. Downstream of a repartition topic and without Builder.Ordered, the
+// winner depends on which partition was read first.
 func (s Stream[K, V]) ToTable[B bounds](name string, bound B, opts ...StateOption) Table[K, V] {
 	if s.s == nil {
 		return Table[K, V]{}
@@ -142,7 +146,8 @@ func (s Stream[K, V]) ToTable[B bounds](name string, bound B, opts ...StateOptio
 	return Table[K, V]{t}
 }
 
-// Filter keeps the rows for which keep returns true.
+// Filter keeps the rows for which keep returns true. A row that stops matching is deleted from the
+// result.
 func (t Table[K, V]) Filter(keep func(K, V) bool, opts ...NodeOption) Table[K, V] {
 	if t.t == nil {
 		return t
@@ -161,7 +166,8 @@ func (t Table[K, V]) Filter(keep func(K, V) bool, opts ...NodeOption) Table[K, V
 	return Table[K, V]{to}
 }
 
-// MapValues changes the value of each row. f may be called more than once for a row.
+// MapValues changes the value of each row. f may be called more than once for a row, because the
+// result is not stored. To query it, call Stored.
 func (t Table[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) Table[K, V2] {
 	if t.t == nil {
 		return Table[K, V2]{}
@@ -198,7 +204,8 @@ func mapTable[K comparable, V, V2 any](from *table[K, V], f func(K, V) V2, o set
 }
 
 // Stream returns the updates as a stream of events, without the deletes. So a ToTable downstream
-// keeps deleted rows: to give a table another key, use GroupBy.
+// keeps deleted rows: to give a table another key, use GroupBy. It has every update, so a count of
+// 3 arrives as 1, 2 and 3: to aggregate a table, also use GroupBy.
 func (t Table[K, V]) Stream() Stream[K, V] {
 	if t.t == nil {
 		return Stream[K, V]{}
@@ -209,7 +216,8 @@ func (t Table[K, V]) Stream() Stream[K, V] {
 }
 
 // Changes returns the updates as a stream of events, deletes included. f turns each change into the
-// value of an event.
+// value of an event. An update that leaves its row the same is a change too, unless you call
+// SkipUnchanged first.
 func (t Table[K, V]) Changes[R any](f func(K, Change[V]) R, opts ...NodeOption) Stream[K, R] {
 	if t.t == nil {
 		return Stream[K, R]{}
@@ -234,11 +242,12 @@ func (t Table[K, V]) To(topic Topic[K, V], opts ...SinkOption) {
 // value. Rows are sent in the order in which they first changed. How many updates are merged into
 // one depends on timing.
 //
-// The updates have no headers, and a processor behind OnCommit gets no Metadata for them. A join of
-// tables behind OnCommit sees the rows as they were last sent.
+// The updates have no headers, and a processor downstream of OnCommit gets no Metadata for them. A
+// join of tables downstream of OnCommit sees the rows as they were last sent.
 //
 // With kolk.AtLeastOnce, a task that has died may have sent a row that the next one skips. So the
-// table, and filters and joins behind it, also send tombstones for rows that they have not sent.
+// table, and filters and joins downstream of it, also send tombstones for rows that they have not
+// sent, and a left join then sends its rows again. The same holds for Throttle and Lists.
 func (t Table[K, V]) OnCommit() Table[K, V] {
 	if t.t == nil {
 		return t
@@ -301,8 +310,8 @@ func (t Table[K, V]) Stored(name string, opts ...StateOption) Table[K, V] {
 	return t
 }
 
-// Store returns the handle to query the rows, or to open the store in a processor. Build reports a
-// fault if the table has no store; see Stored. For a table that is read from a topic, calling Store
+// Store returns the handle to query the rows, or to open the store in a processor. Build reports an
+// error if the table has no store; see Stored. For a table that is read from a topic, calling Store
 // is enough to have it stored. The table does not send a processor's writes downstream.
 func (t Table[K, V]) Store() store.KeyValueHandle[K, V] {
 	if t.t == nil {

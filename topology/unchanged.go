@@ -17,17 +17,25 @@ import (
 // maps and slices refer to. NaN equals itself. Except for []byte, a nil slice or map equals an
 // empty one. Times are equal if they have the same moment and zone offset. A value with a function,
 // a channel, a lock or a cycle always counts as changed. So does one that the store's serde rounds.
+// A field that this serde drops counts as having been zero.
 //
-// A skipped update moves no clock, and renews no timestamp or TTL downstream. The TTL of the table
-// itself is renewed, and its expiry is sent. A join looks rows up in the table before
-// SkipUnchanged, and so finds the time of their latest update.
+// A skipped update does not advance stream time, and renews no timestamp or TTL downstream. The TTL
+// of the table itself is renewed, and its expiry is sent. A join looks rows up in the table before
+// SkipUnchanged, and so finds the time of their latest update. A store or sink that you add later
+// gets a row only at its next change; to send each row at its next update, deploy without
+// SkipUnchanged for a while.
+//
+// No change is lost in a crash. But an update that fails downstream and is skipped counts as sent.
+// After you restore a savepoint, rows are compared with the restored state and not with the output,
+// so run reconcile if you have also changed the code.
 //
 // Some updates are sent although they change nothing: deletes, corrections, and replayed dead
-// letters. Where the old value may not be the last one sent, a task skips only what it has itself
-// sent, and remembers at least 100,000 rows for that. So it sends each row's first update:
+// letters. Downstream of OnCommit, Throttle or Suppress, only deletes are. Where the old value may
+// not be the last one sent, a task skips only what it has itself sent, and remembers at least
+// 100,000 rows for that. So it sends each row's first update:
 //
 //   - with kolk.AtLeastOnce, or SourceIsChangelog
-//   - behind OnCommit, Throttle or Suppress
+//   - downstream of OnCommit, Throttle or Suppress
 //   - if a processor has the table's store
 //   - if a deploy has added that store, or given it a new store.Version
 //

@@ -132,6 +132,8 @@ func (s *sink) isRaw(r *engine.Rec, unchanged bool) bool {
 // the schema of the key or the value in a header. A key or value that was encoded anew has the
 // schema in its first bytes, so Confluent's header must not go with it. Nothing replaces those of
 // Apicurio, so they stay where they may still hold.
+//
+// Two Go types count as the same if their JSON has the same members with the same types.
 func headersFor(headers []engine.Header, newKey, newValue bool, same Same) []engine.Header {
 	isOld := func(h engine.Header) bool {
 		ofKey, ofValue := engine.SchemaOf(h)

@@ -12,6 +12,13 @@ import (
 
 // ValueWatch reports changes in place of the values that one node sends. Branches share a value,
 // because a copy for each would cost every program. Its methods wrap an engine.Receive.
+//
+// Joins copy a stored value that they use twice, but these stay shared, and are reported too: in a
+// join of streams, references that the serde leaves out or resolves to shared data; a value that
+// reaches both sides of a join through different branches; and the computed rows of a table without
+// a store, if OnCommit holds them or the table is joined with itself. Stored makes such rows safe
+// to change. Errors, functions, channels, structs with a lock, and the targets of unexported
+// pointers are neither copied nor checked.
 type ValueWatch struct {
 	task       *engine.Context
 	node       *graph.Node
