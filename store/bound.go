@@ -21,18 +21,36 @@ type Bound struct {
 // for an entry that is already older than d when it is written. It reaches the changelog, and the
 // operators that follow a table.
 //
-// Downstream of a repartition topic, use topology.Builder.Ordered, so that entries expire before
-// later records come. Without it, or downstream of an operator other than InOrder that holds
-// records back, a record may be far ahead of stream time. A join then does not find a row that has
-// expired at the record's own time, but aggregates and processors still find the entry.
+// Downstream of a repartition topic, use topology.NewStrict or topology.Builder.Ordered, so that
+// entries expire before later records come. Without it, or downstream of an operator other than
+// InOrder that holds records back, a record may be far ahead of stream time. A join then does not
+// find a row that has expired at the record's own time, but aggregates and processors still find
+// the entry, so a count continues where it should restart.
 //
-// d is counted in whole milliseconds and is at least one. Build rejects a TTL for global tables and
-// together with SourceIsChangelog.
+// Do not put InOrder, Final or a timeout before an aggregate with a TTL either. Entries can then
+// expire late, and across a repartition topic a backlog can miss their expiry altogether. Aggregate
+// first, or use session windows in place of the TTL.
+//
+// d is counted in whole milliseconds and is at least one. Build rejects a TTL for global and
+// versioned tables, and together with SourceIsChangelog.
+//
+// Stream time is made of all records of the task, so a table's rows also expire by the times of the
+// topics that it is joined with. An entry's last write has the event time of its record, and an
+// aggregate's that of its newest record. A read does not renew an entry. One record that is dated
+// far ahead expires all older entries of its task, which kolk.Config.MaxAhead prevents. Expired
+// rows stay in the store while a record that looks them up waits in an idle partition. That can
+// take over an hour, unless you set kolk.Config.CloseIdle.
+//
+// A deploy can add, change or remove a TTL. Entries that are older than the new TTL are then
+// deleted, and each task with the store restores all its stores from their changelogs once. In a
+// rolling deploy, the old build keeps all tasks while the new one warms up, and then the
+// application switches once.
 func TTL(d time.Duration) Bound { return Bound{ttl: d, timed: true} }
 
 // FiniteKeys says that the keys come from a set that does not grow with time. expected is the
-// approximate size of the set, at least 1. The store deletes nothing. Health reports a store that
-// has more than twice as many entries.
+// approximate size of the set, at least 1. The store deletes nothing. A store with more than twice
+// as many entries gets the notice over-bound. Health compares the entries of each task, and the
+// command status the sum of all tasks.
 func FiniteKeys(expected int64) Bound { return Bound{keys: expected, finite: true} }
 
 // Expect adds the expected number of entries, at least 1, to a TTL, so that health can check the

@@ -57,11 +57,12 @@
 // For processors and tables, numbers and structs of numbers are the cheapest values, because a
 // transaction encodes each of them only once. So your own serde or marshaler must give them back
 // unchanged. Other values are encoded at each write, and so are those with a field that serde.JSON
-// skips. The aggregates of operators stay decoded until the commit where that changes no result,
-// or with KeepDecoded: see docs/large-aggregates.md.
+// skips. The aggregates of operators stay decoded until the commit where that changes no result, or
+// with KeepDecoded.
 //
-// An entry must fit into one record of the changelog. For a value that keeps growing, use NewMap or
-// NewList, which have a row for each element. NewTimers declares a store of timers by key.
+// A key may have up to 64,000 bytes, or 63,968 with a TTL, windows or versions. An entry must fit
+// into one record of the changelog. For a value that keeps growing, use NewMap or NewList, which
+// have a row for each element. NewTimers declares a store of timers by key.
 //
 // Keys are the same if their encoded bytes are. So a key should be cheap to encode: a string or a
 // number is cheaper than a struct in JSON.
@@ -79,7 +80,8 @@
 //
 // # Backends
 //
-// A store is on disk, in Badger, unless it is declared with InMemory. Both kinds have a changelog.
-// Applications cannot supply another backend: the interface is internal. They need not import
-// badgerstore, memstore or storetest, which implement and test the two backends.
+// A store is on disk, in Badger, unless it is declared with InMemory. Both kinds have a changelog,
+// which cannot be turned off. Stores on disk share the budget kolk.Config.Memory. Applications
+// cannot supply another backend: the interface is internal. They need not import badgerstore,
+// memstore or storetest, which implement and test the two backends.
 package store

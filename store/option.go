@@ -17,7 +17,7 @@ type Option interface {
 }
 
 // InMemory keeps the store in memory, and not on disk. The store still has a changelog, from which
-// a restart restores it.
+// a restart restores it. So use it only for small stores.
 func InMemory() Option { return option{set: func(d *state.Decl) { d.InMemory = true }} }
 
 // KeepDecoded keeps the aggregates of an operator decoded until the commit, although kolk cannot
@@ -35,9 +35,8 @@ func InMemory() Option { return option{set: func(d *state.Decl) { d.InMemory = t
 // A value that the serde refuses stops the application only if it is still there at the commit.
 //
 // KeepDecoded changes nothing that is stored, so you can add and remove it with any deploy. It has
-// no effect on the stores of processors and tables. If Config.OnProcessError lets a task go on, it
-// only affects aggregates of numbers and booleans, partial aggregates and merged slices. See
-// docs/large-aggregates.md.
+// no effect on the stores of processors and tables. If Config.OnProcessError lets a task continue,
+// it only affects aggregates of numbers and booleans, partial aggregates and merged slices.
 func KeepDecoded() Option { return option{set: func(d *state.Decl) { d.KeepsDecoded = true }} }
 
 // Changelog sets a topic configuration of the changelog, such as "segment.bytes". It takes
@@ -73,8 +72,8 @@ func Changelog(key, value string) Option {
 // plain name.
 //
 // The input continues from its committed offsets, so the new state lacks the earlier records. To
-// fill it from history, use the command backfill (docs/backfill.md). Nothing reads the old state
-// and its topics any more. They stay until you delete the topics.
+// fill it from history, use the command backfill. Nothing reads the old state and its topics any
+// more. They stay until you delete the topics.
 func Version(n int) Option {
 	return option{set: func(d *state.Decl) {
 		if n < 1 {

@@ -159,7 +159,7 @@ func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V
 //
 // With serde.JSON, most types do not need the serde for that. For a large aggregate, call OnCommit
 // directly on the result, or each update is copied. For other serdes and types, see
-// store.KeepDecoded. This holds for every Aggregate and Reduce: see docs/large-aggregates.md.
+// store.KeepDecoded. This holds for every Aggregate and Reduce.
 func (g Grouped[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, opts ...StateOption,
 ) Table[K, A] {

@@ -34,6 +34,10 @@ type groupedTable[K comparable, V any] struct {
 // GroupBy groups the rows by the key that f returns, through a repartition topic named after the
 // aggregation's store. If f returns a null value, the row is in no group. f must return equal
 // results for equal rows, because it is called again when the row is removed from its group.
+//
+// So a deploy that changes f, or a filter or map upstream of it, makes the aggregate wrong: another
+// value is removed than was once added. The command reconcile finds that, and backfill repairs it.
+// An aggregate that you add to a table with rows lacks those rows.
 func (t Table[K, V]) GroupBy[K2 comparable, V2 any](f func(K, V) (K2, V2), opts ...GroupOption) GroupedTable[K2, V2] {
 	if t.t == nil {
 		return GroupedTable[K2, V2]{}

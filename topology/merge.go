@@ -21,7 +21,7 @@ import (
 //
 // add may be called more than once for a value, and must not return a nil pointer. A value whose
 // type has interfaces or unexported fields is not copied, so nobody may change it. A late record
-// becomes a dead letter as a partial aggregate. See docs/hot-keys.md.
+// becomes a dead letter as a partial aggregate.
 func (g Grouped[K, V]) AggregateWithMerge[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, merge func(k K, earlier, later A) A,
 	opts ...StateOption,

@@ -84,15 +84,23 @@ func Named(name string) interface {
 
 type changelogOption struct{ tableMark }
 
-// SourceIsChangelog restores the table from its source topic instead of a changelog. The source
-// topic must be compacted.
+// SourceIsChangelog restores the table from its source topic instead of a changelog. That saves a
+// second copy of the topic, and one write for each update. Use it only for a large table where this
+// matters. The source topic must have cleanup.policy=compact, without delete, which the start
+// checks.
 //
 // Records that OnError or Config.MaxAhead kept out of the table are also left out when it is
 // restored. But compaction may have deleted the older row that such a record did not replace. Then
-// the restored table lacks that row.
+// the restored table lacks that row. Each restore reads a bad record again, so keep its entry in
+// Config.SkipRecords until its key has a newer record.
 //
 // The option cannot be removed later. The table's own changelog would lack rows, so App.Run refuses
 // to start.
+//
+// The table cannot have a TTL or a history, and its topic cannot be Repartitioned, so adding
+// partitions takes more work. The commands state set and state erase cannot change its rows, and a
+// savepoint depends on the source topic. A restore decodes old records with the current type, and
+// kolk cannot check beforehand that they still fit.
 func SourceIsChangelog() TableOption { return changelogOption{} }
 
 type startOption struct{ start Offset }
@@ -209,7 +217,7 @@ var (
 // Downstream of an operator that holds records back, such as InOrder or Final, and of a timer,
 // there is no source record. The dead letter is then the record as that operator sent it, and the
 // header kolk.sender names the operator. If a timer itself fails, there is no record at all: the
-// failure is logged and counted as with Skip. See docs/errors.md.
+// failure is logged and counted as with Skip.
 func DeadLetter(topic string) Policy {
 	return Policy{graph.NewPolicyField(graph.Policy{Kind: graph.DeadLetter, Topic: topic})}
 }
@@ -263,7 +271,7 @@ type groupOption struct {
 func (groupOption) use_Partitions_Shared_or_HotKeys_here() {}
 
 // Partitions sets the number of partitions of a repartition topic. By default it follows the
-// sources at the first start, and stays when they grow: see docs/rescaling.md. The option has no
+// sources at the first start, and stays the same when they get more partitions. The option has no
 // effect if no repartition topic is needed.
 func Partitions(n int) GroupOption { return groupOption{partitions: n} }
 
@@ -281,7 +289,8 @@ func (hotOption) use_Partitions_Shared_or_HotKeys_here() {}
 //
 // All records of a key go to one task, through the repartition topic. With HotKeys, the tasks
 // before the topic combine the records of a key until their next commit, and send the result. So
-// the task behind the topic gets a few records of each key per commit, however many there were.
+// the task downstream of the topic gets a few records of each key per commit, however many there
+// were.
 //
 // The counts and sums are the same. There are fewer updates, and the updates of a combined record
 // have no headers. The function of Reduce must be associative: f(f(a, b), c) must equal f(a, f(b,

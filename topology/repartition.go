@@ -24,7 +24,7 @@ import (
 //
 // Otherwise keys are hashed as Java does, whatever the input's partitioner. So upstream of existing
 // state, the keys of other producers need RepartitionAs or RepartitionBy. App.Run refuses to start
-// if it sees that a new Repartition would separate keys from their state: see docs/keys.md.
+// if it sees that a new Repartition would separate keys from their state.
 func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).repartitionBy(name, nil, true, opts))
 }

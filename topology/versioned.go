@@ -35,6 +35,9 @@ type versions[K comparable, V any] struct {
 // history says how far back old values are needed, counted from the largest event time in the
 // partition. Records older than that are dropped and counted as "expired". The rows are always
 // stored, under name. bound estimates the number of keys; a TTL is not allowed.
+//
+// Old values stay longer while a record that looks them up waits in an idle partition, unless you
+// set kolk.Config.CloseIdle.
 func (b *Builder) VersionedTable[K comparable, V any](
 	name string, t Topic[K, V], bound store.Bound, history time.Duration, opts ...TableOption,
 ) VersionedTable[K, V] {

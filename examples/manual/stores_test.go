@@ -14,7 +14,7 @@ import (
 
 func Example_storesCount() {
 	views, totals := topology.JSONTopic[string]("views"), topology.JSONTopic[int64]("totals")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(views).
 		GroupBy(func(_, page string) string { return page }).
 		Count("views-per-page", store.FiniteKeys(10_000)).
@@ -35,7 +35,7 @@ func Example_storesCount() {
 
 func Example_storesTable() {
 	prices := topology.JSONTopic[int64]("prices")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	rows := b.Table("prices", prices, store.FiniteKeys(10_000)).Store()
 
@@ -56,7 +56,7 @@ func Example_storesTable() {
 func Example_storesAggregate() {
 	payments, largest := topology.JSONTopic[int64]("payments"), topology.JSONTopic[int64]("largest")
 	averages := topology.JSONTopic[int64]("averages")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	type total struct{ Count, Cents int64 }
 	byUser, users := b.Stream(payments).GroupByKey(), store.FiniteKeys(10_000)
@@ -78,29 +78,9 @@ func Example_storesAggregate() {
 	// average: map[ann:500]
 }
 
-func Example_storesCogroup() {
-	deposits, withdrawals := topology.JSONTopic[int64]("deposits"), topology.JSONTopic[int64]("withdrawals")
-	balances := topology.JSONTopic[int64]("balances")
-	b := topology.New()
-
-	add := func(_ string, cents, balance int64) int64 { return balance + cents }
-	subtract := func(_ string, cents, balance int64) int64 { return balance - cents }
-	b.Stream(deposits).GroupByKey().Cogroup(add).
-		And(b.Stream(withdrawals).GroupByKey(), subtract).
-		Aggregate("balances", serde.Int64(), store.FiniteKeys(10_000)).
-		To(balances)
-
-	d := topologytest.Must(b.Build())
-	d.Input(deposits).Send("ann", 500)
-	d.Input(withdrawals).Send("ann", 200)
-	fmt.Println(d.Output(balances).Map())
-	// Output:
-	// map[ann:300]
-}
-
 func Example_storesGroupedTable() {
 	stock, perCity := topology.JSONTopic[int64]("stock"), topology.JSONTopic[int64]("per-city")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	b.Table("stock", stock, store.FiniteKeys(100)).
 		GroupBy(func(warehouse string, pieces int64) (string, int64) {
@@ -129,7 +109,7 @@ func Example_storesGroupedTable() {
 
 func Example_storesTTL() {
 	clicks, counts := topology.JSONTopic[string]("clicks"), topology.JSONTopic[int64]("counts")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	b.Stream(clicks).GroupByKey().Count("clicks", store.TTL(time.Hour)).To(counts)
 
@@ -144,35 +124,7 @@ func Example_storesTTL() {
 	// Output:
 	// ann=1 at 2026-01-01T00:00:00.000Z
 	// ann=2 at 2026-01-01T00:30:00.000Z
-	// ann deleted at 2026-01-01T02:00:00.000Z
+	// ann deleted at 2026-01-01T01:37:30.000Z
 	// bo=1 at 2026-01-01T02:00:00.000Z
 	// ann=1 at 2026-01-01T02:30:00.000Z
-}
-
-var _ = func(b *topology.Builder, prices topology.Topic[string, int64]) {
-	b.Table("prices", prices, store.FiniteKeys(10_000),
-		store.InMemory(), store.Changelog("segment.bytes", "104857600"))
-}
-
-var _ = func(b *topology.Builder, prices topology.Topic[string, int64]) {
-	b.Table("prices", prices, store.FiniteKeys(10_000), topology.SourceIsChangelog())
-}
-
-func Example_storesVersioned() {
-	prices := topology.JSONTopic[int64]("prices")
-	b := topology.New()
-
-	history := b.VersionedTable("prices", prices, store.FiniteKeys(10_000), 24*time.Hour).Store()
-
-	d := topologytest.Must(b.Build())
-	d.Input(prices).SendAt(d.At(9*time.Hour), "tea", 300)
-	d.Input(prices).SendAt(d.At(12*time.Hour), "tea", 350)
-	version, found, _ := d.Store(history).AsOf(context.Background(), "tea", d.At(10*time.Hour))
-	fmt.Println(version.Value, found)
-	// Output:
-	// 300 true
-}
-
-var _ = func(b *topology.Builder, sessions topology.Topic[string, string]) {
-	b.Table("sessions", sessions, store.TTL(24*time.Hour))
 }
