@@ -12,11 +12,11 @@ import (
 type GroupedWindowTable[K comparable, V any] struct{ g *groupedTable[K, V] }
 
 // Regroup groups the rows by the key that f returns, and keeps each in its own window, also if
-// windows overlap. See Table.GroupBy for f. Each update goes on at once; for fewer, call OnCommit
+// windows overlap. See Table.GroupBy for f. Each update is sent at once; for fewer, call OnCommit
 // before. If only the results of closed windows matter, WindowStream.Regroup is cheaper.
 //
-// The windows behind Regroup have the same grace and retention. Build rejects sliding windows and
-// sessions, because each key has other ones.
+// The windows downstream of Regroup have the same grace period and retention. Build rejects sliding
+// windows and sessions, because each key has other ones.
 func (t WindowTable[K, V]) Regroup[K2 comparable, V2 any](
 	f func(window.Key[K], V) (K2, V2), opts ...GroupOption,
 ) GroupedWindowTable[K2, V2] {

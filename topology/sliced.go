@@ -25,10 +25,15 @@ type Sliced[K comparable, V any] struct {
 }
 
 // Sliced is Windowed for hopping windows with a small advance, if only their final results are
-// needed. Build rejects sliding and calendar windows.
+// needed. Count, Reduce and Aggregate all work with HotKeys, which also helps a Regroup of the many
+// results. Build rejects sliding and calendar windows.
 //
 // The store has slices instead of windows. So App.Run refuses to start if a store with state
 // changes from Windowed to Sliced or back, or gets another advance.
+//
+// The slices of one window should fit into an eighth of kolk.Config.Memory, at about 250 bytes for
+// a key and 100 for a slice, plus the aggregates. Otherwise windows close much more slowly, and the
+// log warns of it. Then raise Memory, or use Windowed.
 func (g Grouped[K, V]) Sliced[S windows](w S) Sliced[K, V] {
 	if g.g == nil {
 		return Sliced[K, V]{}
@@ -80,7 +85,9 @@ type SlicedTable[K comparable, V any] struct{ table WindowTable[K, V] }
 func (t SlicedTable[K, V]) Final() WindowStream[K, V] { return t.table.Final() }
 
 // Store returns the handle to query the slices, each as a short window of its own. To get the
-// present value of a window, fetch the slices that start in it, and merge them.
+// present value of a window, fetch the slices that start in it, and merge them. The command state
+// and savepoints show slices too. A slice that you correct counts in the windows that are still
+// open.
 func (t SlicedTable[K, V]) Store() store.WindowHandle[K, V] { return t.table.Store() }
 
 // aggregateSlices is aggregateWindows for a store with slices.

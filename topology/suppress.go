@@ -81,7 +81,7 @@ func UntilTimeLimit(d time.Duration) interface {
 }
 
 // UntilWindowCloses sends one result per window, when stream time passes the end of the window plus
-// the grace. Deletes are not sent.
+// the grace period. Deletes are not sent.
 func UntilWindowCloses() WindowUntil { return until{closes: true} }
 
 // Throttle sends at most one update per row in each period d of event time. A row waits from its
@@ -185,8 +185,8 @@ func (t WindowTable[K, V]) Throttle[D duration](name string, d D, opts ...Buffer
 // once, when the window closes, and stops the application if the buffer is full. Final gives the
 // same results without a buffer.
 //
-// Build rejects UntilWindowCloses behind Throttle, OnCommit and UntilTimeLimit, which send updates
-// of closed windows.
+// Build rejects UntilWindowCloses downstream of Throttle, OnCommit and UntilTimeLimit, which send
+// updates of closed windows.
 //
 // Sliding windows and sessions are sent one millisecond later than by Kafka Streams, which sends
 // them while they can still change.

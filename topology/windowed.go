@@ -84,6 +84,12 @@ func reducing[K comparable, V any](f func(sum, v V) V) folds[K, V, V] {
 // With MaxLength the sessions near a record may be too long together. Then the record first joins
 // the session that contains its event time. Otherwise it joins the earliest session that does not
 // become too long. If there is none, it starts a new session.
+//
+// Downstream of a repartition topic and without Builder.Ordered, the order in which partitions are
+// read decides where MaxLength cuts a session.
+//
+// If sessions send their updates downstream, final results there can wait for one gap longer.
+// Sessions that are read only with Final or UntilWindowCloses add no such wait.
 type Sessions[K comparable, V any] struct {
 	g     *grouped[K, V]
 	spans *spans

@@ -7,13 +7,14 @@ import (
 )
 
 // Final sends one result per key and window, when the window closes: when stream time passes the
-// end of the window plus the grace. It needs no buffer. Each result is sent once, even if the
-// application is restarted or the task moves. The window does not change afterwards: later records
-// for it are late.
+// end of the window plus the grace period. It needs no buffer. Each result is sent once, even if
+// the application is restarted or the task moves. The window does not change afterwards: later
+// records for it are late.
 //
 // Stream time is the largest event time that has reached the aggregation. While no records arrive,
 // the last windows stay open: see "Time" in the package comment. kolk.Config.CloseIdle closes them
-// by the wall clock.
+// by the wall clock. It closes nothing while a backlog is read, so a replay also sends each window
+// once, but counts the records that were late only because of CloseIdle.
 //
 // A result has the event time of the last record in its window; for a session, the end of the
 // session. Its headers are those of the record that closed the window. Windows that close at the
@@ -21,9 +22,12 @@ import (
 // in the order of their ends, then starts, then keys. Unlike in Kafka Streams, no result is lost
 // when stream time makes a long jump.
 //
-// Final does not work on a table behind Suppress or Throttle: call Final on the table before. On a
-// join of tables use Suppress(name, UntilWindowCloses()) instead. Build reports a fault in both
-// cases.
+// If very many windows close at once, their results are sent over several transactions. After a
+// crash in between, the remaining results lack the headers.
+//
+// Final does not work on a table downstream of Suppress or Throttle: call Final on the table
+// before. On a join of tables use Suppress(name, UntilWindowCloses()) instead. Build reports an
+// error in both cases.
 func (t WindowTable[K, V]) Final() WindowStream[K, V] {
 	if t.t == nil {
 		return WindowStream[K, V]{}

@@ -251,8 +251,8 @@ func (t WindowTable[K, V]) Stored(name string, opts ...StateOption) WindowTable[
 }
 
 // Store returns the handle to query the windows or sessions. A processor can use it to open
-// windows; for sessions it needs SessionStore. Build reports a fault if the table has no store; see
-// Stored.
+// windows; for sessions it needs SessionStore. Build reports an error if the table has no store;
+// see Stored.
 func (t WindowTable[K, V]) Store() store.WindowHandle[K, V] {
 	if rows := t.ownStore(); rows != nil {
 		return rows.windows
@@ -260,8 +260,8 @@ func (t WindowTable[K, V]) Store() store.WindowHandle[K, V] {
 	return store.WindowHandle[K, V]{}
 }
 
-// SessionStore returns the handle with which a processor opens a table of sessions. Build reports a
-// fault if the table has other windows.
+// SessionStore returns the handle with which a processor opens a table of sessions. Build reports
+// an error if the table has other windows.
 func (t WindowTable[K, V]) SessionStore() store.SessionHandle[K, V] {
 	if t.t != nil && !t.t.spans.session {
 		n := t.t.at.node

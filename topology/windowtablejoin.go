@@ -7,7 +7,7 @@ import (
 )
 
 // Join returns a table with a row for each key and window that both tables have. Both tables must
-// have the same windows, or Build reports a fault. Two sessions are joined if they have the same
+// have the same windows, or Build reports an error. Two sessions are joined if they have the same
 // start and end.
 //
 // f may be called more than once for a row. If f returns a nil pointer, there is no row. A joined

@@ -23,10 +23,10 @@
 //
 // A record is late for a window if the window has already closed. Only stream time closes windows.
 // It is the largest event time of all records, whatever their key, that have reached the operator
-// in its partition. So each operator has its own: behind a filter, stream time may be earlier. It
-// also waits for slower partitions and paths, and may follow other records once the operator has
-// had none for 10 seconds. Only kolk.Config.CloseIdle moves it past the last record: see
-// docs/event-time.md.
+// in its partition. So each operator has its own: downstream of a filter, stream time may be
+// earlier. It also waits for slower partitions and paths, and may follow other records once the
+// operator has had none for 10 seconds. Only kolk.Config.CloseIdle moves it past the last record,
+// by the wall clock.
 //
 //	tumbling, hopping, calendar   close when stream time reaches end + grace
 //	sliding                       close when stream time passes end + grace
@@ -61,5 +61,5 @@
 // # Mistakes
 //
 // The functions of this package never fail. Build reports what is wrong with a window, such as an
-// advance larger than the size, together with all other faults of the topology.
+// advance larger than the size, together with all other errors of the topology.
 package window

@@ -18,6 +18,9 @@ type (
 // the key, then the start of the window. The end is not written. Readers compute it from s, so they
 // must use the same windows; grace and retention may differ. Records are partitioned by the key
 // alone, without the window. If key encodes a K as null, the whole key is null.
+//
+// Other producers seldom leave the window out when they partition. To join such a producer's topic,
+// declare it as Repartitioned.
 func KeySerde[K comparable](key serde.Serde[K], s Spec) serde.Serde[Key[K]] {
 	if key == nil {
 		return nil // Build reports the missing serde, as for any topic

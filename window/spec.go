@@ -15,6 +15,10 @@ type (
 // Spec describes windows that have fixed places in time, the same for all keys. Make one with
 // Tumbling, Hopping, Sliding, Daily, Weekly, Monthly, Quarterly or Yearly. Build rejects the zero
 // Spec. The methods return changed copies. Specs can be compared with ==.
+//
+// A store with state cannot take other windows. The start refuses another size or offset, and also
+// another advance or time zone while a window is open. Give the store a new store.Version, and fill
+// it with the command backfill.
 type Spec struct{ windows }
 
 func spec(w span.Windows) Spec { return Spec{w.Hook()} }
@@ -30,14 +34,15 @@ func Hopping(size, advance time.Duration) Spec { return spec(span.NewAligned(siz
 // Sliding returns windows that hold records at most difference apart. There is one window for each
 // different set of such records. A record at time t has a window that ends at t. If there are later
 // records within reach, it also has a window that starts one millisecond after t. The order in
-// which records arrive does not matter.
+// which records arrive does not matter. Each record updates all windows that it is in, so hopping
+// windows are cheaper for busy keys.
 //
 // There is one exception: a record so late that the window ending at it has already closed, while
 // later windows that contain it are still open. As in Kafka Streams, the record is added to the
 // open windows that exist. No window ending at the record is created. A window created afterwards
 // may miss the record, and one copied from an existing window may contain it although the window
-// starts after it. To rule this out, set a grace that no record exceeds. Records beyond the grace
-// are counted as "late".
+// starts after it. To rule this out, set a grace period that no record exceeds. Records beyond the
+// grace period are counted as "late".
 func Sliding(difference time.Duration) Spec { return spec(span.NewSliding(difference)) }
 
 // Daily returns windows from midnight to midnight in loc. They have 23 or 25 hours on the days when
@@ -65,9 +70,11 @@ func Yearly(loc *time.Location) Spec { return spec(span.NewDated(span.Year, loc,
 //
 // For calendar windows, d is local time: Daily(loc).Offset(18*time.Hour) runs from 18:00 to 18:00,
 // also when the clocks change. If they skip that time, the window starts when they jump; if they
-// repeat it, at the first occurrence. Give whole seconds, and less than the shortest window.
+// repeat it, at the first occurrence. Monthly(loc).Offset(14*24*time.Hour) runs from the 15th to
+// the 15th. Give whole seconds, and less than the shortest window.
 //
-// The offset is part of a store's format, so another offset needs another store.Version.
+// The offset is part of a store's format, so adding, changing or removing it needs another
+// store.Version, even in a rollback.
 func (s Spec) Offset(d time.Duration) Spec { return spec(span.Of(s).WithOffset(d)) }
 
 // Grace sets how long a window stays open for late records: it closes when stream time passes its
@@ -76,8 +83,11 @@ func (s Spec) Offset(d time.Duration) Spec { return spec(span.Of(s).WithOffset(d
 func (s Spec) Grace(d time.Duration) Spec { return spec(span.Of(s).WithGrace(d)) }
 
 // Retain keeps each window readable until stream time is d past its start. The default is also the
-// minimum: size plus grace. For sliding windows it is twice the difference plus grace, for calendar
-// windows the longest window plus grace.
+// minimum: size plus grace period. For sliding windows it is twice the difference plus grace
+// period, for calendar windows the longest window plus grace period.
+//
+// The changelog keeps its records for the retention plus 24 hours, and longer while the application
+// processes old records. Windows that are restored from it expire like any others.
 func (s Spec) Retain(d time.Duration) Spec { return spec(span.Of(s).WithRetention(d)) }
 
 // String describes the windows: "hopping(5m0s,1m0s), grace 10s".
@@ -88,7 +98,7 @@ func (s Spec) String() string { return span.Of(s).String() }
 type SessionSpec struct{ sessions }
 
 // Sessions returns sessions that end after a pause longer than gap. After a pause of exactly gap
-// the session goes on. The gap is at least one millisecond.
+// the session continues. The gap is at least one millisecond.
 func Sessions(gap time.Duration) SessionSpec { return SessionSpec{span.NewSessions(gap).Hook()} }
 
 // Grace sets how long a session stays open for late records: it closes when stream time passes its
@@ -100,12 +110,15 @@ func (s SessionSpec) Grace(d time.Duration) SessionSpec {
 // MaxLength limits the length of a session to d. A record that would make the session longer starts
 // a new one. Without MaxLength the session of a busy key may never end. Each such cut is counted as
 // "cut"; see kolk.Misses.
+//
+// Where a session is cut depends on the order of its records. So downstream of a repartition topic,
+// use topology.NewStrict or Builder.Ordered.
 func (s SessionSpec) MaxLength(d time.Duration) SessionSpec {
 	return SessionSpec{span.OfSessions(s).WithLimit(d).Hook()}
 }
 
 // Retain keeps each session readable until stream time is d past its end. The default is also the
-// minimum: gap plus grace.
+// minimum: gap plus grace period.
 func (s SessionSpec) Retain(d time.Duration) SessionSpec {
 	return SessionSpec{span.OfSessions(s).WithRetention(d).Hook()}
 }
@@ -137,7 +150,7 @@ func (j JoinSpec) After(d time.Duration) JoinSpec {
 	return JoinSpec{span.OfJoin(j).WithAfter(d).Hook()}
 }
 
-// Grace sets how much longer a left or outer join waits for a late partner before it sends a record
+// Grace sets how much longer a left or outer join waits for a late match before it sends a record
 // as unmatched. The default is that of topology.NewStrict, or else zero.
 func (j JoinSpec) Grace(d time.Duration) JoinSpec {
 	return JoinSpec{span.OfJoin(j).WithGrace(d).Hook()}
