@@ -32,6 +32,8 @@ const maxHorizon = 100 * 365 * 24 * time.Hour
 // the id is not the key, call SelectKey with the id first. A stream whose keys were changed goes
 // through a repartition topic named after the store. Records with a null key are dropped and
 // counted as "null_key". A sampled duplicate with another key gives the notice split-state.
+// Downstream of a repartition topic and without Builder.Ordered, which of two duplicates is kept
+// depends on which partition was read first.
 //
 // The store is called name. It has one small entry for each id that was kept in the last two to
 // three horizons. Older entries are deleted together, on disk and in the changelog. A new horizon
@@ -44,7 +46,7 @@ const maxHorizon = 100 * 365 * 24 * time.Hour
 //
 // With kolk.AtLeastOnce, a record that is processed again after a crash is kept again, because its
 // output may have been lost. This does not work for records that an operator held back or that a
-// timer sent: they are dropped as duplicates.
+// timer sent: they are dropped as duplicates, and so can be lost.
 func (s Stream[K, V]) Deduplicate[ID comparable](
 	name string, horizon time.Duration, id func(K, V) ID, opts ...StateOption,
 ) Stream[K, V] {

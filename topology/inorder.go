@@ -12,9 +12,9 @@ import (
 //
 // Each record waits until stream time is wait past its event time. Set wait to the time by which
 // records may be out of order within their own partition, or to zero. A record that is later than
-// that is sent at once. Records with a null key do not wait. Records with a null value do. Behind a
-// repartition topic, results wait for the slowest partition before the topic. Windows downstream
-// wait for the records, and need no grace for that.
+// that is sent at once. Records with a null key do not wait. Records with a null value do.
+// Downstream of a repartition topic, results wait for the slowest partition before the topic.
+// Windows downstream wait for the records, and need no grace period for that.
 //
 //	payments.
 //		SelectKey(func(_ string, p Payment) string { return p.Account }).
@@ -23,6 +23,9 @@ import (
 //
 // The records that wait are kept in a store called name. A stream whose keys were changed goes
 // through a repartition topic of the same name.
+//
+// A table does not wait for these records, so join it before InOrder, or use JoinAsOf. A deploy
+// that removes InOrder loses the records that wait in it.
 func (s Stream[K, V]) InOrder(name string, wait time.Duration, opts ...NodeOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).inOrder(name, wait, opts))
 }

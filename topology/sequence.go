@@ -19,12 +19,18 @@ import (
 // through. For each key with partial matches the store has two rows. One of them holds all partial
 // matches and their records, and is written again, to the changelog too, whenever a partial match
 // changes. So keep values or MaxPartial small. The steps, their names and Within are part of the
-// state's format. To change them, give a new store.Version.
+// state's format. To change them, give a new store.Version, which forgets the partial matches. So
+// does a deploy that removes the Sequence.
 //
 // Records with a null key or value and late records are dropped and counted. If f or a function of
-// the pattern fails, the error policy decides. If the application goes on, the record is left out
+// the pattern fails, the error policy decides. If the application continues, the record is left out
 // and the partial matches stay as they were. If f fails for a match that ended without a record, by
 // time, only its result is left out.
+//
+// Downstream of a repartition topic and without Builder.Ordered, matches and timeouts can be false
+// or missing in a backlog. A pattern has one outcome: to get both the paid and the unpaid orders,
+// call Sequence twice with different names, once with Then and once with ThenNot. A timeout is sent
+// later than its event time, so join it with a table by JoinAsOf.
 func (s Stream[K, V]) Sequence[R any](
 	name string, p Pattern[V], f func(K, Match[V]) R, opts ...StateOption,
 ) Stream[K, R] {
@@ -134,14 +140,15 @@ func (s Stream[K, V]) Sequence[R any](
 //	                               A@0 B@11: a match with the time 10, sent when B@11 comes
 //	                               A@0 X@5 B@3: nothing: B is out of order, but still counts
 //
-// While no record of any key arrives, stream time stands still and nothing is decided, until a
-// nudge or kolk.Config.CloseIdle moves it: see "Time" in the package comment.
+// While no record of any key arrives, stream time stands still and nothing is decided, until it
+// follows other partitions or, with kolk.Config.CloseIdle, the wall clock: see "Time" in the
+// package comment.
 //
 // A record is late if it is older than stream time by more than d. Every match that it could be
 // part of has ended. It is dropped and counted as "late"; OnDrop applies. Other records that are
 // out of order are processed normally.
 //
-// Behind a repartition topic, or an operator that holds records back, stream time follows a
+// Downstream of a repartition topic, or an operator that holds records back, stream time follows a
 // watermark, and records may be far ahead of it. A partial match then ignores a record that is more
 // than d away from it, and waits for stream time. It ends sooner only if its key has MaxPartial of
 // them, and such a record begins another. If the pattern ends with ThenNot, the oldest is then

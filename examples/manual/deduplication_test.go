@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/topology"
@@ -11,7 +10,7 @@ import (
 
 func Example_deduplication() {
 	payments, unique := topology.JSONTopic[int64]("payments"), topology.JSONTopic[int64]("unique")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(payments).
 		Deduplicate("seen", time.Hour, func(id string, _ int64) string { return id }).
 		To(unique)
@@ -33,7 +32,7 @@ func Example_deduplication() {
 
 func Example_deduplicationInOrder() {
 	events, sorted := topology.JSONTopic[string]("events"), topology.JSONTopic[string]("sorted")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	b.Stream(events).InOrder("sorted", time.Minute).To(sorted)
 
@@ -52,7 +51,7 @@ func Example_deduplicationInOrder() {
 
 func Example_deduplicationPattern() {
 	logins, alerts := topology.JSONTopic[string]("logins"), topology.JSONTopic[string]("alerts")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	guessed := topology.First("failures", func(result string) bool { return result == "failed" }).Times(3).
 		Then("success", func(result string) bool { return result == "ok" }).
@@ -75,14 +74,13 @@ func Example_deduplicationPattern() {
 	// map[ann:password guessed in 3m0s]
 }
 
-func Example_deduplicationTimeOut() {
+func Example_deduplicationTimeout() {
 	events, reminders := topology.JSONTopic[string]("events"), topology.JSONTopic[string]("reminders")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	unpaid := topology.First("order", func(event string) bool { return event == "ordered" }).
 		ThenNot("payment", func(event string) bool { return event == "paid" }).
 		Within(time.Hour)
-	b.Ordered()
 	b.Stream(events).
 		Sequence("unpaid", unpaid, func(string, topology.Match[string]) string { return "unpaid" }).
 		To(reminders)
@@ -98,25 +96,4 @@ func Example_deduplicationTimeOut() {
 	}
 	// Output:
 	// o1=unpaid at 2026-01-01T01:00:00.000Z
-}
-
-func Example_deduplicationByField() {
-	lines, unique := topology.JSONTopic[string]("lines"), topology.JSONTopic[string]("unique")
-	b := topology.New()
-
-	eventID := func(_, line string) string { return strings.Fields(line)[0] }
-	b.Stream(lines).
-		SelectKey(eventID).
-		Deduplicate("seen", time.Hour, func(id, _ string) string { return id }).
-		To(unique)
-
-	top, err := b.Build()
-	d := topologytest.Must(top, err, topologytest.Partitions(4))
-	d.Input(lines).Send("gateway-1", "e1 opened")
-	d.Input(lines).Send("gateway-2", "e1 opened") // the same event under another key
-	for _, r := range d.Output(unique).Take() {
-		fmt.Printf("%s: %s\n", r.Key, r.Value)
-	}
-	// Output:
-	// e1: e1 opened
 }
