@@ -18,11 +18,17 @@ import (
 // The store name has the counts, and `<name>-members` a small row for each key and member. The
 // bound is that of the members: FiniteKeys says how many there are, of all keys together. With a
 // TTL, a member leaves the count when it has not been seen for that long, and a count of 0 is
-// deleted.
+// deleted. That happens up to an eighth of the TTL later. A record that is older than the TTL is
+// dropped and counted as "expired".
 //
 // An M must be a type that a key may have. Its serde is found as that of an id in
 // Stream.Deduplicate. Members are equal if their bytes are, and one that is encoded as null does
 // not count. To count the members of rows that change, use GroupedTable.CountDistinct.
+//
+// A deploy can add, change or remove the TTL. An added one counts from when a member was first
+// seen. After a crash under kolk.AtLeastOnce, a record can be counted twice, and an expiry can
+// lower a count twice. For a hot key, make the values small before GroupBy, and send the results
+// with OnCommit or Final.
 func (g Grouped[K, V]) CountDistinct[M comparable](
 	name string, bound store.Bound, member func(V) M, opts ...StateOption,
 ) Table[K, int64] {
@@ -85,7 +91,7 @@ func (s Sets[M]) Add(set int, m M) int64 {
 	return 0
 }
 
-// AggregateDistinct is Aggregate with sets, for several distinct counts and other figures in one
+// AggregateDistinct is Aggregate with sets, for several distinct counts and other numbers in one
 // row. The sets are no part of the aggregate: the store `<name>-members` has one small row for each
 // key and member, whichever sets it is in. If add fails, the sets stay as they were too. They also
 // stay if it deletes the aggregate by returning a nil pointer. A known member costs one lookup, and
@@ -94,6 +100,9 @@ func (s Sets[M]) Add(set int, m M) int64 {
 // The bound is that of both stores, so FiniteKeys counts the members of all keys together. With a
 // TTL, a member is forgotten when it has not been added to any set for that long. It is new again
 // after that, and the aggregate is not told. For the type M see CountDistinct.
+//
+// The commands state set and savepoint restore --rows can change the aggregate, but leave its
+// members as they are.
 func (g Grouped[K, V]) AggregateDistinct[M comparable, A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A, Sets[M]) A, opts ...StateOption,
 ) Table[K, A] {
@@ -120,7 +129,8 @@ func (g Grouped[K, V]) AggregateDistinct[M comparable, A any](
 }
 
 // AggregateDistinct is Grouped.AggregateDistinct for each key and window. Each window has sets of
-// its own, which expire with it. Build rejects sliding windows.
+// its own, which expire with it. Unlike without windows, null values are added. Build rejects
+// sliding windows.
 func (w Windowed[K, V]) AggregateDistinct[M comparable, A any](
 	name string, aggregates serde.Serde[A], add func(K, V, A, Sets[M]) A, opts ...StateOption,
 ) WindowTable[K, A] {

@@ -20,6 +20,8 @@ import (
 // The store name has the results, and `<name>-scores` a small row for each key and score. The bound
 // is that of the scores: FiniteKeys says how many there are, of all keys together. With a TTL, a
 // score leaves when no row has been added with it for that long; see GroupedTable.
+//
+// After a crash under kolk.AtLeastOnce, a score can stay or leave wrongly.
 func (g GroupedTable[K, V]) Min[S cmp.Ordered](
 	name string, bound store.Bound, score func(V) S, opts ...StateOption,
 ) Table[K, S] {

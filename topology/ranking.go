@@ -19,6 +19,17 @@ import (
 
 // Ranking has the best n values of each key. Read it with Slots, Lists or both. The zero Ranking is
 // not part of any topology.
+//
+// Another n, or another type or function of the score, needs another store.Version; kolk cannot
+// detect a changed function. The same holds for the members of a distinct count. Processors must
+// not write slots, and the commands state set and savepoint restore --rows refuse these stores.
+// Kafka Streams cannot take them over.
+//
+// After a crash under kolk.AtLeastOnce, a record of a stream can be ranked twice. The ranking of a
+// table stays correct if the table comes from one input, even with OnCommit just before the
+// grouping. After a join, HotKeys, or an earlier OnCommit or Throttle, a row can stay in a group
+// that it has left, until its TTL ends or it enters and leaves that group again. That also affects
+// Count and CountDistinct of a table.
 type Ranking[K comparable, V any] struct {
 	slots *table[Slot[K], V]
 	lists func(settings) *table[K, []V]
@@ -33,16 +44,23 @@ type Ranking[K comparable, V any] struct {
 // is over 256. n is from 1 to 65,536. Another n needs another store.Version.
 //
 // With HotKeys, a task before the repartition topic does not send a record if it has sent n better
-// ones of the key. For that it remembers up to 4 MiB. Build rejects HotKeys for a Top with a TTL.
+// ones of the key. For that it remembers up to 4 MiB. That has no effect if the serde of the values
+// has a null, or if unwritable records are skipped, and state erase does not remove a key from such
+// a ranking. Build rejects HotKeys for a Top with a TTL. Windowed rankings and distinct counts do
+// not take it either.
 //
 // score must return equal results for equal values. A NaN, or a string of more than 1,000 bytes,
-// makes the record fail. Records with a null value are dropped and counted.
+// makes the record fail, and a failed record changes nothing. Records with a null value are dropped
+// and counted.
 //
 // The store name has the slots, and `<name>-index` their order. FiniteKeys counts keys, not slots.
 // With a TTL, each value leaves that long after its event time. From then on it does not count
 // against a record, even before it is deleted. The values that it has pushed out do not come back.
+// Of two records that are further apart than the TTL, the later one wins, whichever arrives first.
+// A record that is older than the TTL is dropped and counted as "expired".
 //
-// Each record counts for itself. To rank rows that change, such as counts, use TableTop.
+// Each record counts for itself. To rank rows that change, such as counts, use TableTop. If each
+// update of a table is really meant to count, take them from Table.Changes, which gives no notice.
 //
 // Top is no method, because Go allows no method of Grouped[K, V] to lead to a Grouped[K, []V].
 func Top[K comparable, V any, S cmp.Ordered](
@@ -66,9 +84,9 @@ func Last[K comparable, V any](
 }
 
 // Slots returns the table with a row for each value that is kept. So a compacted topic of its
-// updates has at most n records for each key. With Top and Last, a record that enters is one
-// update, whose old value is the one that it pushes out, and readers sort the slots. Those of
-// TableTop are sorted.
+// updates has at most n records for each key. Prefer it to Lists for long lists. With Top and Last,
+// a record that enters is one update, whose old value is the one that it pushes out, and readers
+// sort the slots. Those of TableTop are sorted.
 func (r Ranking[K, V]) Slots() Table[Slot[K], V] { return Table[Slot[K], V]{r.slots} }
 
 // Lists returns the table with the sorted values of each key, the best first. As with OnCommit, it

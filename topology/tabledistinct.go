@@ -18,7 +18,8 @@ import (
 //
 // The store name has the counts, and `<name>-members` the member of each row. The bound is that of
 // the rows: FiniteKeys says how many there are, of all keys together. With a TTL, a row leaves when
-// it has not been updated for that long; see GroupedTable.
+// it has not been updated for that long; see GroupedTable. An update that is older than the TTL is
+// dropped and counted as "expired", unless its row still counts.
 func (g GroupedTable[K, V]) CountDistinct[M comparable](
 	name string, bound store.Bound, member func(V) M, opts ...StateOption,
 ) Table[K, int64] {

@@ -28,7 +28,8 @@ import (
 //
 // The store name has the slots, and `<name>-index` all rows. The bound is that of the rows:
 // FiniteKeys says how many there are, of all keys together. With a TTL, a row leaves when it has
-// not been updated for that long; see GroupedTable.
+// not been updated for that long; see GroupedTable. An update that is older than the TTL is dropped
+// and counted as "expired", unless its row is still ranked.
 func TableTop[K comparable, V any, S cmp.Ordered](
 	g GroupedTable[K, V], name string, bound store.Bound, n int, score func(V) S, opts ...StateOption,
 ) Ranking[K, V] {
@@ -54,6 +55,9 @@ func TableTop[K comparable, V any, S cmp.Ordered](
 
 // WindowTableTop is TableTop for each key and window. The rows expire with their window. The
 // final result of a slot has the event time of the row in it.
+//
+// One task gets every update of a group. To send it only one for each row, use WindowTop after
+// Final and Regroup, which waits for idle partitions.
 func WindowTableTop[K comparable, V any, S cmp.Ordered](
 	g GroupedWindowTable[K, V], name string, n int, score func(V) S, opts ...StateOption,
 ) WindowRanking[K, V] {

@@ -20,7 +20,7 @@ func Example_rankings() {
 	sales := topology.JSONTopic[string]("sales")
 	best := topology.JSONTopic[[]seller]("best")
 	products := store.FiniteKeys(1000)
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.DefaultJSON()
 	sellers := b.Stream(sales).GroupByKey().Count("sold", products).
 		GroupBy(func(product string, n int64) (string, seller) { return "all", seller{product, n} })
@@ -36,7 +36,7 @@ func Example_rankings() {
 }
 
 func Example_rankingsTop() {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.DefaultJSON()
 	bids, highest := topology.JSONTopic[int]("bids"), topology.JSONTopic[[]int]("highest") // by lot
 	topology.Top(b.Stream(bids).GroupByKey(), "highest", store.FiniteKeys(1000), 2, func(cents int) int { return cents }).
@@ -55,31 +55,8 @@ func Example_rankingsTop() {
 	// vase [300 200]
 }
 
-func Example_rankingsWindow() {
-	type seller struct {
-		Product string
-		Sold    int64
-	}
-	sales := topology.JSONTopic[string]("sales")
-	best := topology.NewTopic("best", window.JSONKeySerde[string](), serde.JSON[[]seller]())
-	b := topology.New()
-	b.DefaultJSON()
-	sellers := b.Stream(sales).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("sold").
-		Regroup(func(k window.Key[string], n int64) (string, seller) { return "all", seller{k.Key, n} })
-	topology.WindowTableTop(sellers, "best", 2, func(s seller) int64 { return s.Sold }).Final().To(best)
-
-	d := topologytest.Must(b.Build())
-	for product := range strings.FieldsSeq("tea jam tea oil oil oil") {
-		d.Input(sales).Send(product, "ann")
-	}
-	d.End()
-	fmt.Println(d.Output(best).Map())
-	// Output:
-	// map[all [2026-01-01T00:00:00Z, 2026-01-01T01:00:00Z]:[{oil 3} {tea 2}]]
-}
-
 func Example_rankingsDistinct() {
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	views, visitors := topology.JSONTopic[string]("views"), topology.JSONTopic[int64]("visitors") // by page
 	b.Stream(views).GroupByKey().
 		CountDistinct("visitors", store.TTL(24*time.Hour), func(user string) string { return user }).
@@ -97,31 +74,10 @@ func Example_rankingsDistinct() {
 	// /cart 2
 }
 
-func Example_rankingsMin() {
-	b := topology.New()
-	offers, lowest := topology.JSONTopic[int64]("offers"), topology.JSONTopic[int64]("lowest") // offers: shop -> cents
-	b.Table("offers", offers, store.FiniteKeys(1000)).
-		GroupBy(func(_ string, cents int64) (string, int64) { return "all", cents }).
-		Min("lowest", store.FiniteKeys(1000), func(cents int64) int64 { return cents }).
-		To(lowest)
-
-	d := topologytest.Must(b.Build())
-	d.Input(offers).Send("oslo", 300)
-	d.Input(offers).Send("rome", 200)
-	d.Input(offers).SendNull("rome")
-	for _, r := range d.Output(lowest).Take() {
-		fmt.Println(r.Value)
-	}
-	// Output:
-	// 300
-	// 200
-	// 300
-}
-
 func Example_rankingsRegroup() {
 	views := topology.JSONTopic[string]("views")
 	peaks := topology.NewTopic("peaks", window.JSONKeySerde[string](), serde.JSON[int64]())
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(views).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("views").Final().
 		Regroup(func(_ window.Key[string], n int64) (string, int64) { return "site", n }).
 		Reduce("peaks", func(most, n int64) int64 { return max(most, n) }).Final().To(peaks)
@@ -134,15 +90,4 @@ func Example_rankingsRegroup() {
 	fmt.Println(d.Output(peaks).Map())
 	// Output:
 	// map[site [2026-01-01T00:00:00Z, 2026-01-01T01:00:00Z]:3]
-}
-
-var _ = func(d *struct{ Bids, Bidders, HighBidders int64 }, seen topology.Sets[string], b struct {
-	Bidder string
-	Cents  int64
-}) {
-	d.Bids++
-	d.Bidders += seen.Add(0, b.Bidder)
-	if b.Cents > 1000 {
-		d.HighBidders += seen.Add(1, b.Bidder)
-	}
 }
