@@ -27,8 +27,8 @@ func (waitOption) use_WaitFor_OnDrop_or_Named_here() {}
 //
 // The records wait in a store called name. d must not exceed the table's history. Stream time is
 // the largest event time that has reached the join. A record that is already older than stream time
-// by more than d is joined at once. While no records arrive, the others go on waiting: see
-// "Time" in the package comment.
+// by more than d is joined at once. While no records arrive, the others keep waiting: see "Time" in
+// the package comment.
 func WaitFor(name string, d time.Duration) AsOfOption { return waitOption{name, d, caller()} }
 
 // JoinAsOf joins each record with the row that its key had in the table at the record's event time.
@@ -44,6 +44,10 @@ func WaitFor(name string, d time.Duration) AsOfOption { return waitOption{name, 
 //
 // Records with a null key or value are dropped and counted as "null_key" and "null_value". Updates
 // of the table send nothing. A stream whose keys were changed must go through Repartition first.
+//
+// Make the history longer than the stream can be out of order. Beyond the history, whether a record
+// finds its row depends on the other keys in its partition. To join old records, the table's topic
+// must still have their rows, which compaction may have removed.
 func (s Stream[K, V]) JoinAsOf[V2, R any](t VersionedTable[K, V2], f func(V, V2) R, opts ...AsOfOption) Stream[K, R] {
 	if s.s == nil {
 		return Stream[K, R]{}

@@ -65,8 +65,8 @@ func (b *Builder) Version(n int) {
 }
 
 // Default registers the serde for all streams whose type T comes from a function. It may be called
-// before or after the streams are declared. Build reports a fault if there are two different serdes
-// for one type.
+// before or after the streams are declared. Build reports an error if there are two different
+// serdes for one type.
 func (b *Builder) Default[T any](s serde.Serde[T]) {
 	b.open("Default")
 	t, place := reflect.TypeFor[T](), caller()
@@ -192,7 +192,7 @@ func (s *topicSource) wire(w *wiring) {
 // If several streams and tables use the same topic, it is still read only once. Each record goes to
 // them in the order in which they were declared. So if a stream is joined with a table of the same
 // topic, declare the table first: then each record finds its own row. A null value deletes the row
-// of the table and does not reach the stream. Build reports a fault if the options differ.
+// of the table and does not reach the stream. Build reports an error if the options differ.
 func (b *Builder) Stream[K comparable, V any](t Topic[K, V], opts ...SourceOption) Stream[K, V] {
 	return streamOf[K, V](b.stream(specOf[K, V](t.spec), opts))
 }

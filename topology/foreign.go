@@ -18,15 +18,28 @@ import (
 // has no row in the other table is not in the result either. The result is updated when either side
 // changes. The tables need not be co-partitioned.
 //
+// To find the other row's partition, the foreign key is encoded with the other table's serde and
+// schema. If librdkafka or sarama writes that table, declare its PartitionedAs, or most rows find
+// no match. Declare it Repartitioned if its producers serialize keys differently from kolk, or may
+// change their key schema.
+//
 // An update of t goes through two internal topics before the result changes. An update of the other
 // table goes through one topic, once for each row that refers to it. Until then the result has the
 // old row. If a row of t changes again in the meantime, some of its values have no result, but the
-// last one has, and so has a row that never stops changing. docs/joins.md#foreign-keys says when a
-// result can repeat. Answers from foreign keys that the row has left are dropped and counted as
-// "stale".
+// last one has, and so has a row that never stops changing. Answers from foreign keys that the row
+// has left are dropped and counted as "stale". Because the result lags behind its inputs, a stream
+// that is joined with it finds outdated rows in a backlog. Join the stream with one table after the
+// other instead.
+//
+// A row's last value has exactly one result, also across restarts, if each update of the row has a
+// later time than the one before. Only a delete can come twice. If updates have equal times, or t
+// is itself a join or has SourceIsChangelog or SkipUnchanged, the result may have the headers of an
+// earlier update. It can then come twice if the task restarts at that moment, or has very many such
+// rows in flight. If a row's time goes back, as after the delete of a joined row, its result may
+// come first with the later time, and again with its own.
 //
 // key must depend only on the row. If key fails for a row, the error policy decides. If the
-// application goes on, the result keeps its old row until the row of t changes again.
+// application continues, the result keeps its old row until the row of t changes again.
 //
 // The topics are `<application>-<name>-subscription-registration-topic` and
 // `<application>-<name>-subscription-response-topic`. The store `<name>-subscription-store` has one
@@ -38,8 +51,9 @@ func (t Table[K, V]) JoinForeign[K2 comparable, V2, R any](
 	return joinForeign(t.t, name, right, key, operator.Inner(f), f != nil, opts)
 }
 
-// LeftJoinForeign is JoinForeign, but rows of t without a partner are kept: f gets nil. f may keep
-// the pointer: it points to a copy.
+// LeftJoinForeign is JoinForeign, but rows of t without a match are kept: f gets nil. A row that
+// loses its foreign key or its match gets a new result, where JoinForeign would delete it. f may
+// keep the pointer: it points to a copy.
 func (t Table[K, V]) LeftJoinForeign[K2 comparable, V2, R any](
 	name string, right Table[K2, V2], key func(K, V) (k2 K2, ok bool), f func(V, *V2) R, opts ...ForeignOption,
 ) Table[K, R] {

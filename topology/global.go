@@ -37,7 +37,16 @@ type global struct {
 
 // GlobalTable copies a whole topic to every instance. Before the first record is processed, the
 // table has everything that was in the topic at the start. Then it follows the topic. While one
-// record is processed, the table does not change for it. Updates of the table send nothing.
+// record is processed, the table does not change for it. Updates of the table send nothing. A
+// record finds the current row, even in a backlog. Each instance follows the topic at its own pace,
+// so two instances can briefly have different rows.
+//
+// An instance loads the table before it joins the group. Meanwhile the log has no line for it,
+// status does not list the instance, and /startupz fails. The progress is in /readyz, in the metric
+// kolk_restore_remaining_records, in Health.Globals, and in Hooks.OnRestore with the task "global".
+// A table that later stops following its topic, for example because it has lost its READ ACL, keeps
+// serving its old rows. That does not count as lag of the inputs: status, the web UI and the metric
+// kolk_global_lag_records show it, if the brokers tell the end of the topic.
 //
 // The rows are kept under name in the instance's StateDir. If they are lost there, they are read
 // again from the topic, so the topic should be compacted. There is no changelog. A row stays until
@@ -45,9 +54,17 @@ type global struct {
 //
 // A row has the timestamp of its record, even if the topic is TimedBy a function. Records with a
 // null key are dropped and counted. A record that cannot be decoded stops the application; with
-// OnError(Skip), or if Config.SkipRecords names it, it is left out.
+// OnError(Skip), or if Config.SkipRecords names it, it is left out, logged and counted as
+// "skipped", and its key keeps the previous row. Once compaction has removed that row, an instance
+// that loads the table lacks the key. So write a correct record, and keep the entry of SkipRecords
+// until compaction has removed the bad one. The error policies of Config do not apply. Build
+// rejects DeadLetter, because the table belongs to no transaction, and also a failure budget.
 //
-// A topology may consist of global tables alone: see docs/global-tables.md.
+// A topology may consist of global tables alone, like a view in goka. An instance is then ready
+// when it has read the topics up to the ends that they had at its start. It joins no consumer
+// group, opens no transaction and needs no URL, so Kafka cannot list the instances: status exits
+// with 4, unless you give it --instance. Send, tokens, Watch, plan and dev work as usual, but run
+// --until-end is refused.
 func (b *Builder) GlobalTable[K comparable, V any](
 	name string, t Topic[K, V], bound store.Bound, opts ...TableOption,
 ) GlobalTable[K, V] {

@@ -12,12 +12,17 @@ import (
 // OnChange adds a hook that follows the table in each instance, for example to keep an index in
 // memory. It returns t.
 //
-// At each start, f gets every row before the App is ready. Then it gets each record of the topic,
-// in the order of its partition, once queries see it. row is nil for a delete; f may keep it.
+// At each start, f gets every row before the App is ready, including the rows from the local disk.
+// Then it gets each record of the topic, in the order of its partition, once queries see it. row is
+// nil for a delete; f may keep it. f does not see deletes from before the start, so it cannot keep
+// an external database up to date.
 //
-// Calls come one at a time, and all global tables of the instance wait for them. So f must be
-// quick, and must not wait for a store.Token. A panic in f ends Run with an error. Commands that
-// recompute results, such as reconcile, do not call f, so operators must not depend on its effects.
+// Calls come one at a time, and all global tables of the instance wait for them. A record counts as
+// lag until they have returned. So f must be quick, and must not wait for a store.Token. A panic in
+// f ends Run with an error. Commands that recompute results, such as reconcile, do not call f, so
+// operators must not depend on its effects.
+//
+// In topologytest, f is called once for each record, and not again after Restart or Abort.
 func (t GlobalTable[K, V]) OnChange(f func(key K, row *V)) GlobalTable[K, V] {
 	if t.g == nil {
 		return t

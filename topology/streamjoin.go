@@ -22,18 +22,20 @@ import (
 //	Following(10 * time.Minute)    left 12:00 meets right 12:00 to 12:10
 //
 // Each pair is sent once, when the second of the two records arrives. If that record has several
-// partners, they come in order of their times. The result has the later of the two event times, and
+// matches, they come in order of their times. The result has the later of the two event times, and
 // the headers of the record that arrived last. f always gets the left value first.
 //
-// Each side keeps its records in a store for Before, After and grace together, counted from the
-// largest event time of that side. A late record is not dropped for being late: it still meets the
-// partners that are kept. If it finds none, it is dropped and counted as "closed". A record too old
-// to be kept is counted as "expired". Records with a null key or value are dropped and counted as
-// "null_key" and "null_value".
+// Each side keeps its records in a store for Before, After and grace period together, counted from
+// the largest event time of that side. A late record is not dropped for being late: it still meets
+// the matches that are kept. If it finds none, it is dropped and counted as "closed". A record too
+// old to be kept is counted as "expired". Records with a null key or value are dropped and counted
+// as "null_key" and "null_value".
 //
 // Both streams must be co-partitioned. A stream whose keys were changed goes through a repartition
-// topic, `<name>-left` or `<name>-right`. A stream may be joined with itself. Then every record is
-// also its own partner, if the window includes a difference of 0.
+// topic, `<name>-left` or `<name>-right`. If only one does, and the topology is not Ordered, the
+// records of the other stay in the store until the first has caught up with a backlog. A stream may
+// be joined with itself. Then every record is also its own match, if the window includes a
+// difference of 0.
 //
 // The stores are `<name>-this-join-store` and `<name>-other-join-store`. Their changelogs have the
 // format of Kafka Streams.
@@ -45,31 +47,31 @@ func (s Stream[K, V]) Join[V2, R any](
 		joinFuncs[V, V2, R]{pair: func() func(V, V2) R { return f }}, opts)
 }
 
-// LeftJoin is Join, but it also sends each left record that finds no partner; f then gets nil. f
-// may keep the pointer: it points to a copy.
+// LeftJoin is Join, but it also sends each left record that finds no match; f then gets nil. f may
+// keep the pointer: it points to a copy.
 //
 // An unmatched record is sent once, as soon as stream time has passed its event time by more than
-// After plus grace. Stream time is the largest event time of both sides. The result has the event
-// time of the unmatched record, and the headers of the record that moved stream time. Unmatched
-// records are sent in order of time, then of key. While no records arrive, they go on waiting: see
-// "Time" in the package comment.
+// After plus grace period. Stream time is the largest event time of both sides. The result has the
+// event time of the unmatched record, and the headers of the record that moved stream time.
+// Unmatched records are sent in order of time, then of key. While no records arrive, they keep
+// waiting: see "Time" in the package comment.
 //
 // Some records do not wait:
 //
 //   - A left record with a null key is sent with nil at once.
 //   - A left record whose time is already over when it arrives is sent at once, with nil if it has
-//     no partner.
+//     no match.
 //
-// A right record that is later than the grace may find a left record that was already sent with
-// nil. Then the pair is sent too. To avoid this, make the grace as long as your records may be
-// late.
+// A right record that is later than the grace period may find a left record that was already sent
+// with nil. Then the pair is sent too. To avoid this, make the grace period as long as your records
+// may be late.
 //
-// All records that wait for a partner are in memory. Each takes about 210 bytes, plus once to twice
+// All records that wait for a match are in memory. Each takes about 210 bytes, plus once to twice
 // the size of its key and value. Example: 1,000 unmatched records of 100 bytes arrive per second,
-// and After plus grace is one hour. Then all tasks together need 1.1 to 1.5 GB. kolk.Config.Memory
-// includes this memory but cannot limit it. kolk.Health shows the number and size of these records
-// under the name of their store. The records that are kept to match later ones are different: they
-// go to disk when memory is short.
+// and After plus grace period is one hour. Then all tasks together need 1.1 to 1.5 GB.
+// kolk.Config.Memory includes this memory but cannot limit it. kolk.Health shows the number and
+// size of these records under the name of their store. The records that are kept to match later
+// ones are different: they go to disk when memory is short.
 //
 // The stores are `<name>-this-join-store`, `<name>-outer-other-join-store` and
 // `<name>-left-shared-join-store`. The last one has the records that wait.
@@ -88,8 +90,8 @@ func (s Stream[K, V]) LeftJoin[V2, R any](
 }
 
 // OuterJoin is LeftJoin, but it also sends unmatched right records. It sends them once stream time
-// has passed their time by more than Before plus grace. Of unmatched records with the same time,
-// those of the right side are sent first.
+// has passed their time by more than Before plus grace period. Of unmatched records with the same
+// time, those of the right side are sent first.
 //
 // The stores are `<name>-outer-this-join-store`, `<name>-outer-other-join-store` and
 // `<name>-outer-shared-join-store`.
@@ -120,7 +122,7 @@ type lateOption struct{ stateMark }
 // UnmatchedLate makes a LeftJoin or OuterJoin send unmatched records at the same moments as Kafka
 // Streams. Kafka Streams looks for them only now and then, so they may wait up to twice as long.
 // Use the option to compare the output of both systems. The results are the same, except that some
-// records find a partner while they wait longer. All other operators ignore the option.
+// records find a match while they wait longer. All other operators ignore the option.
 func UnmatchedLate() StateOption { return lateOption{} }
 
 // joinFuncs return the functions of a join for one task. left and right are nil if unmatched

@@ -8,10 +8,19 @@ import (
 // JoinTable joins each record with the row that its key has in the table at this moment. A record
 // that finds no row is dropped and counted as "no_row". Records with a null key or value are
 // dropped and counted as "null_key" and "null_value". Updates of the table send nothing. A stream
-// whose keys were changed must go through Repartition first. Then use Builder.Ordered, or the
-// records of a backlog may find later rows than those of their time.
+// whose keys were changed must go through Repartition first. With New, then call Builder.Ordered,
+// or the records of a backlog may find later rows than those of their time.
 //
 // If the row may come after the record, use JoinTableWithin, or Topic.LoadFirst.
+//
+// A row is processed before a record with the same event time. A record that is out of order within
+// its partition finds the row as of the newer records before it: use JoinAsOf for those. The
+// table's rows do not advance the event time of the stream, so a row of today does not make old
+// records late downstream.
+//
+// The function of this and any other join may change its arguments and return them, because a
+// stored value that is used twice is copied deeply. So compare fields by their content, and not by
+// their address.
 func (s Stream[K, V]) JoinTable[V2, R any](t Table[K, V2], f func(V, V2) R, opts ...LookupOption) Stream[K, R] {
 	if s.s == nil {
 		return Stream[K, R]{}

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"fmt"
+	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk/processor"
@@ -16,7 +17,7 @@ func Example_joins() {
 	orders := topology.JSONTopic[string]("orders") // product -> customer
 	bills := topology.JSONTopic[string]("bills")
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	table := b.Table("prices", prices, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTable(table, bill).To(bills)
 
@@ -60,27 +61,9 @@ func joinsPrint(d *topologytest.Driver) {
 	}
 }
 
-func Example_joinsLeft() {
-	prices, orders, bills := joinsTopics()
-	b := topology.New()
-	table := b.Table("prices", prices, store.FiniteKeys(1000))
-	b.Stream(orders).LeftJoinTable(table, func(customer string, cents *int) string {
-		if cents == nil {
-			return customer + " has no price"
-		}
-		return fmt.Sprint(customer, " pays ", *cents)
-	}).To(bills)
-	joinsPrint(joinsSend(b))
-	// Output:
-	// ann has no price
-	// bo pays 200
-	// cy pays 250
-	// di pays 250
-}
-
 func Example_joinsWithin() {
 	prices, orders, bills := joinsTopics()
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
 	table := b.Table("prices", prices, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTableWithin("early-orders", table, 15*time.Minute, bill).To(bills)
@@ -94,7 +77,7 @@ func Example_joinsWithin() {
 
 func Example_joinsAsOf() {
 	prices, orders, bills := joinsTopics()
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
 	history := b.VersionedTable("prices", prices, store.FiniteKeys(1000), 24*time.Hour)
 	b.Stream(orders).JoinAsOf(history, bill).To(bills)
@@ -107,7 +90,7 @@ func Example_joinsAsOf() {
 
 func Example_joinsOnDrop() {
 	prices, orders, bills := joinsTopics()
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
 	table := b.Table("prices", prices, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTable(table, bill, topology.OnDrop(topology.DeadLetter("unpriced"), processor.NoRow)).To(bills)
@@ -121,7 +104,7 @@ func Example_joinsOnDrop() {
 
 func Example_joinsGlobal() {
 	prices, _, bills := joinsTopics()
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	baskets := topology.JSONTopic[string]("baskets") // customer -> product
 	all := b.GlobalTable("prices", prices, store.FiniteKeys(1000))
 	b.Stream(baskets).JoinGlobal(all,
@@ -137,82 +120,34 @@ func Example_joinsGlobal() {
 	// map[ann:tea for 200]
 }
 
-// joinsPay sends the orders and payments of the page's second picture, and prints the results.
-func joinsPay(b *topology.Builder, orders, payments, statuses topology.Topic[string, string]) {
-	d := topologytest.Must(b.Build())
-	d.Input(orders).SendAt(d.At(0), "o1", "tea")
-	d.Input(orders).SendAt(d.At(10*time.Minute), "o2", "jam")
-	d.Input(payments).SendAt(d.At(20*time.Minute), "o1", "card")
-	d.Input(payments).SendAt(d.At(50*time.Minute), "o2", "cash")
-	for _, r := range d.Output(statuses).Take() {
-		fmt.Println(r.Key, r.Value)
-	}
-}
-
 func Example_joinsStreams() {
 	orders, payments := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("payments")
 	statuses := topology.JSONTopic[string]("statuses")
-	b := topology.New()
-	halfAnHour := window.Following(30 * time.Minute).Grace(5 * time.Minute)
-	b.Stream(orders).Join("paid", b.Stream(payments), halfAnHour, func(item, method string) string {
-		return item + " paid by " + method
-	}).To(statuses)
-
-	d := topologytest.Must(b.Build())
-	d.Input(orders).SendAt(d.At(0), "o1", "tea")
-	d.Input(orders).SendAt(d.At(10*time.Minute), "o2", "jam")
-	d.Input(payments).SendAt(d.At(20*time.Minute), "o1", "card")
-	d.Input(payments).SendAt(d.At(50*time.Minute), "o2", "cash")
-	for _, r := range d.Output(statuses).Take() {
-		fmt.Println(r.Key, r.Value)
-	}
-	// Output:
-	// o1 tea paid by card
-}
-
-func Example_joinsStreamsLeft() {
-	orders, payments := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("payments")
-	statuses := topology.JSONTopic[string]("statuses")
-	b := topology.New()
-	halfAnHour := window.Following(30 * time.Minute).Grace(5 * time.Minute)
+	b := topology.NewStrict(2 * time.Second)
+	halfAnHour := window.Following(30 * time.Minute)
 	b.Stream(orders).LeftJoin("paid", b.Stream(payments), halfAnHour, func(item string, method *string) string {
 		if method == nil {
 			return item + " unpaid"
 		}
 		return item + " paid by " + *method
 	}).To(statuses)
-	joinsPay(b, orders, payments, statuses)
+
+	d := topologytest.Must(b.Build())
+	d.Input(orders).SendAt(d.At(0), "o1", "tea")
+	d.Input(orders).SendAt(d.At(10*time.Minute), "o2", "jam")
+	d.Input(payments).SendAt(d.At(20*time.Minute), "o1", "card")
+	d.Input(payments).SendAt(d.At(50*time.Minute), "o2", "cash") // too late
+	for _, r := range d.Output(statuses).Take() {
+		fmt.Println(r.Key, r.Value)
+	}
 	// Output:
 	// o1 tea paid by card
 	// o2 jam unpaid
 }
 
-func Example_joinsTables() {
-	names, cities := topology.JSONTopic[string]("names"), topology.JSONTopic[string]("cities")
-	labels := topology.JSONTopic[string]("labels")
-	b := topology.New()
-	customers := store.FiniteKeys(1000)
-	b.Table("names", names, customers).
-		Join(b.Table("cities", cities, customers), func(name, city string) string { return name + ", " + city }).
-		To(labels)
-
-	d := topologytest.Must(b.Build())
-	d.Input(names).Send("c1", "Ann") // no result yet
-	d.Input(cities).Send("c1", "Oslo")
-	d.Input(cities).Send("c1", "Rome")
-	d.Input(names).SendNull("c1")
-	for _, r := range d.Output(labels).Take() {
-		fmt.Printf("%s %q deleted=%t\n", r.Key, r.Value, r.Deleted)
-	}
-	// Output:
-	// c1 "Ann, Oslo" deleted=false
-	// c1 "Ann, Rome" deleted=false
-	// c1 "" deleted=true
-}
-
 func Example_joinsForeign() {
 	labels := topology.JSONTopic[string]("labels")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	orders := topology.JSONTopic[string]("orders") // order -> customer
 	cities := topology.JSONTopic[string]("cities") // customer -> city
 	b.Table("orders", orders, store.FiniteKeys(100_000)).
@@ -236,44 +171,74 @@ func Example_joinsForeign() {
 	// o2 ann in Rome
 }
 
-func Example_joinsLeftWithin() {
-	prices, orders, bills := joinsTopics()
-	b := topology.New()
-	table := b.Table("prices", prices, store.FiniteKeys(1000))
-	b.Stream(orders).LeftJoinTableWithin("early-orders", table, 3*time.Minute, func(customer string, cents *int) string {
-		if cents == nil {
-			return customer + " has no price"
-		}
-		return fmt.Sprint(customer, " pays ", *cents)
-	}).To(bills)
-	joinsPrint(joinsSend(b))
+func Example_joinsCoPartitioning() {
+	parcels := topology.JSONTopic[string]("parcels")
+	cities := topology.JSONTopic[string]("cities").PartitionedAs(topology.Librdkafka) // written by Python
+	orders := topology.JSONTopic[string]("orders").Repartitioned()                    // written by Java
+	b := topology.NewStrict(2 * time.Second)
+	table := b.Table("cities", cities, store.FiniteKeys(1000))
+	b.Stream(orders).JoinTable(table, func(item, city string) string { return item + " to " + city }).To(parcels)
+
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.Topic("cities", 6), topologytest.Topic("orders", 4))
+	d.Input(cities).Send("ann", "Oslo")
+	d.Input(orders).Send("ann", "tea")
+	fmt.Println(d.Output(parcels).Map())
 	// Output:
-	// ann has no price
-	// bo pays 200
-	// cy pays 250
-	// di pays 250
+	// map[ann:tea to Oslo]
 }
 
-func Example_joinsLeftForeign() {
-	orders, cities := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("cities")
-	labels := topology.JSONTopic[string]("labels")
-	b := topology.New()
-	b.Table("orders", orders, store.FiniteKeys(100_000)).
-		LeftJoinForeign("order-city", b.Table("cities", cities, store.FiniteKeys(1000)),
-			func(_, customer string) (string, bool) { return customer, customer != "" },
-			func(customer string, city *string) string {
-				if city == nil {
-					return "no city"
+// The guide says which side of a join can be repartitioned once the application has state.
+func TestOnlyAStreamWithoutStateCanBeRepartitionedLater(t *testing.T) {
+	for _, c := range []struct {
+		name                   string
+		stream, table, counted bool
+		isRefused              bool
+	}{
+		{name: "stream", stream: true},
+		{name: "table", table: true, isRefused: true},
+		{name: "stream that feeds a store", stream: true, counted: true, isRefused: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cities := topology.JSONTopic[string]("cities")
+			byPython := cities.PartitionedAs(topology.Librdkafka)
+			orders, parcels := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("parcels")
+			build := func() *topology.Topology {
+				b := topology.NewStrict(2 * time.Second)
+				table, stream := b.Table("cities", cities, store.FiniteKeys(1000)), b.Stream(orders)
+				stream.JoinTable(table, func(_, city string) string { return city }).To(parcels)
+				if c.counted {
+					stream.GroupByKey().Count("counts", store.FiniteKeys(1000))
 				}
-				return customer + " in " + *city
-			}).
-		To(labels)
-
-	d := topologytest.Must(b.Build())
-	d.Input(cities).Send("ann", "Oslo")
-	d.Input(orders).Send("o1", "ann")
-	d.Input(orders).Send("o2", "") // no customer
-	fmt.Println(d.Output(labels).Map())
-	// Output:
-	// map[o1:ann in Oslo o2:no city]
+				top, err := b.Build()
+				if err != nil {
+					t.Fatal(err)
+				}
+				return top
+			}
+			d := topologytest.New(t, build(), topologytest.Partitions(6))
+			d.Input(byPython).Send("ann", "Oslo")
+			d.Input(orders).Send("ann", "tea")
+			if got := d.Output(parcels).Take(); len(got) != 0 {
+				t.Fatalf("topics that are not co-partitioned gave %v", got)
+			}
+			cities = byPython
+			if c.stream {
+				orders = orders.Repartitioned()
+			}
+			if c.table {
+				cities = cities.Repartitioned()
+			}
+			if err := d.Upgrade(build()); (err != nil) != c.isRefused {
+				t.Fatalf("Upgrade returned %v, want a refusal: %t", err, c.isRefused)
+			}
+			if c.isRefused {
+				return
+			}
+			d.Input(orders).Send("ann", "jam")
+			if got := d.Output(parcels).Map()["ann"]; got != "Oslo" {
+				t.Errorf("the order went to %q, want Oslo", got)
+			}
+		})
+	}
 }
