@@ -9,16 +9,28 @@ import (
 )
 
 // StreamMatching reads all topics whose whole name matches a regular expression, as one stream. The
-// running application takes up new topics from their beginning, and goes on without deleted ones.
-// Topics that the application names or owns never match.
+// running application reads a new or recreated topic from its beginning, so its records may be
+// late. If a topic is deleted, its unread records are lost and its results stay. The application is
+// ready even if no topic matches.
 //
-// t describes the records of all these topics. Its name names the source, and need not be that of a
-// topic. The source has as many tasks as partitions says, and no topic may have more partitions. If
-// the stream meets state without a repartition topic in between, each topic must have exactly so
-// many. A topic that does not fit is not read, and Health has a notice.
+// Topics that the application names or owns never match, nor do names that begin with "__". The
+// internal topics of other applications do. A record fails if ToEach sends it to a matching topic.
+// You can replace a named topic with a pattern that matches it, and keep offsets and state.
 //
-// The source needs the internal topic `<application>-<name>-<partitions>-anchor`, which stays
-// empty.
+// t gives the serdes, TimedBy, the partitioner and Repartitioned for all these topics. Its name
+// names the source, and need not be that of a topic. Dead letters, metrics, Metadata, registry
+// subjects and kolk.Config.SkipRecords use the name of the real topic. But if keys with a schema
+// are repartitioned for a join with this stream, they take it from the subject of t, so name t
+// after one of the matches.
+//
+// partitions is the number of tasks, and no topic may have more partitions. If the stream feeds a
+// store without a repartition topic in between, each topic must have exactly that many. A topic
+// that does not fit is not read, and Health has a notice with the remedy. kolk.Config.MaxIdle
+// applies to each matching topic.
+//
+// The source keeps its stream time with the offsets of an empty internal topic,
+// `<application>-<name>-<partitions>-anchor`. If you change the name of t or partitions, delete the
+// old one once the new version runs.
 func (b *Builder) StreamMatching[K comparable, V any](
 	t Topic[K, V], expr string, partitions int, opts ...SourceOption,
 ) Stream[K, V] {

@@ -13,7 +13,7 @@ import (
 
 func Example_sources() {
 	plans := topology.NewTopic("plans", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	latest := b.Table("plans", plans, store.FiniteKeys(1000)).Store()
 	changes := b.Stream(plans).GroupByKey().Count("changes", store.FiniteKeys(1000)).Store()
 
@@ -27,12 +27,6 @@ func Example_sources() {
 	// 2 true <nil>
 }
 
-var _ = func(b *topology.Builder) {
-	type Order struct{ At time.Time }
-	orders := topology.JSONTopic[Order]("orders").TimedBy(func(_ string, o Order) time.Time { return o.At })
-	_ = orders
-}
-
 var _ = func(b *topology.Builder, clicks topology.Topic[string, string]) {
 	b.Stream(clicks, topology.From(topology.Ago(2*time.Hour)))
 }
@@ -40,7 +34,7 @@ var _ = func(b *topology.Builder, clicks topology.Topic[string, string]) {
 func Example_sourcesPattern() {
 	logins := topology.JSONTopic[string]("logins") // gives the serdes; this topic need not exist
 	all := topology.JSONTopic[string]("all-logins")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.StreamMatching(logins, `logins-.*`, 6).To(all)
 
 	d := topologytest.Must(b.Build())
