@@ -19,8 +19,14 @@ var (
 	Sarama = Partitioner{graph.Sarama}
 )
 
-// PartitionedAs says which client partitions the topic by the bytes of its keys. Sinks, queries and
-// JoinForeign then choose partitions as that client does. It replaces PartitionedBy.
+// PartitionedAs declares which client's partitioner has placed the topic's records. Sinks, queries
+// and JoinForeign then choose partitions as that client does. It replaces PartitionedBy.
+//
+// It moves no records. To join topics of different clients, also repartition the stream: see
+// Repartitioned. Two topics of the same client can be joined without any declaration, and global
+// tables and the left table of JoinForeign need none either.
+//
+// librdkafka sends empty keys to random partitions. If the empty key has state, use Repartitioned.
 //
 //go:noinline
 func (t Topic[K, V]) PartitionedAs(p Partitioner) Topic[K, V] {
@@ -29,17 +35,36 @@ func (t Topic[K, V]) PartitionedAs(p Partitioner) Topic[K, V] {
 }
 
 // Repartitioned makes streams and tables read the topic through the repartition topic
-// `<application>-<topic>-keys-repartition`. There the decoded key decides the partition. So equal
-// keys meet each other and those of joined topics, whatever their spelling, schema id or
-// partitioner. Records keep their bytes, and tombstones pass. Sinks and global tables ignore
-// Repartitioned. Of the options, only Partitions has an effect.
+// `<application>-<topic>-keys-repartition`, where the decoded key decides the partition. So the
+// topic's own partitioner, partition count and serialized form of keys no longer matter. Records
+// and tombstones keep their bytes, headers and times. Each is written once more, and arrives one
+// commit later. Sinks and global tables ignore Repartitioned. Of the options, only Partitions has
+// an effect.
 //
-// Without Builder.Ordered, a stream that is joined with such a table waits for the rows that were
-// in the table's topic when its record came. That costs two broker requests, and one commit if rows
-// are in flight.
+// In a join, records are placed by what the other side declares, so give that side its
+// PartitionedAs. If its keys have other bytes than its serde writes, such as JSON with spaces, it
+// needs Repartitioned too. That includes the right table of JoinForeign, also if its keys have
+// several schema ids.
 //
-// Stored rows do not move: App.Run refuses to start if Repartitioned is added or removed upstream
-// of a store with state. See docs/keys.md.
+// Decide before the first start, because stored rows do not move. App.Run refuses to start if
+// Repartitioned is added or removed upstream of a store with state. It cannot be combined with
+// SourceIsChangelog.
+//
+// Repartitioned also makes a query by key take one request, as it does for string and integer keys.
+// Otherwise kolk cannot be sure of the producer's bytes. It then looks for a missing JSON key in
+// all partitions, and fails while any of them is restoring. For a key with a registry schema it
+// queries the partitions in turn, and Owner fails if there are several, unless the topic has
+// PartitionedByKey.
+//
+// # Without Ordered
+//
+// If the topic has one key in two partitions, either record may win in a Table. With
+// Builder.Ordered or a VersionedTable, the later one wins.
+//
+// A stream that is joined with such a table waits for the rows that were in the table's topic when
+// its record was read, so old records in a backlog find today's rows. That costs two broker
+// requests, and one commit if rows are in flight. It does not wait for rows that pass a second
+// repartition topic, as those of JoinForeign do. A kolk.Config.MaxIdle of -1 turns the wait off.
 //
 //go:noinline
 func (t Topic[K, V]) Repartitioned(opts ...GroupOption) Topic[K, V] {
