@@ -19,17 +19,56 @@ import (
 // keys, so equal values have equal bytes. A nil pointer is encoded as Kafka's null, not as the JSON
 // text null. A time.Duration is a number of nanoseconds.
 //
-// From your topics it also reads JSON as other languages write it: names in another letter case,
-// Kafka Connect's wrapper, a byte order mark, 1001.0 for an integer, and other spellings of times.
-// Names in keys must match exactly. See docs/json.md. What kolk has encoded for itself is read
+// A missing member leaves its field at the zero value. Health has a notice if a sample of records
+// suggests a misspelled name.
+//
+// A key or value that no function has changed is passed on as it came, including members that T
+// lacks. That holds for repartition topics, stream joins, global tables, and sinks with the same
+// serde. A sink always encodes the keys of window.JSONKeySerde again.
+//
+// A start is refused if T would drop or misread what a store has: see Removed and Converted. Do not
+// switch an existing application to another JSON library, because other bytes move keys to other
+// partitions and rows.
+//
+// # JSON from other languages
+//
+// Sources, global tables and Topic.Decode also accept these forms, even in nested fields and inside
+// Optional, List, Removed and Converted:
+//
+//   - a name in another letter case, if no name matches exactly. If the tag gives no name, "-" and
+//     "_" are ignored too, except for a leading "_". The tag option case:strict turns this off.
+//   - a whole number below 2^53 that is written as a float, such as 1001.0 or 1e3
+//   - other forms of a time with a zone, such as "2024-03-05 10:15:00+01", "20240305T101500Z" or
+//     "Tue, 05 Mar 2024 10:15:00 GMT"
+//   - Kafka Connect's wrapper {"schema":…,"payload":…}, unless T has a field of either name or
+//     takes any member. A null payload needs a pointer or Optional. The schema is not applied, so
+//     read Connect's times and decimals with package debezium.
+//   - a whole struct, map or slice inside a JSON string, as Debezium's outbox router writes it
+//   - a byte order mark
+//
+// In keys, names must match exactly, and a struct is not taken out of Connect's wrapper. An
+// UnmarshalJSON of yours gets its text unchanged. What kolk has encoded for itself is read
 // strictly, and so is what you pass to Decode without Bind.
 //
-// A start is refused if T would drop or misread what a store has: see Removed and Converted.
+// Ambiguous input fails. If a record has both "amount" and "AMOUNT" for the field Amount, name one
+// in the tag. The other cases need an option of JSONWith: TimesIn for a time without a zone,
+// jsontext.AllowInvalidUTF8 for invalid Unicode, and json.WithUnmarshalers for a number as a time,
+// or a float or string as a duration.
+//
+// # Speed
+//
+// Plain fields whose tags have the producer's exact names are faster than with json/v2 itself.
+// Custom marshalers, interfaces, the forms above and most options of JSONWith take a slower path. A
+// marshaler may be called twice for one value.
 func JSON[T any]() Serde[T] { return jsons[T]{jsonplan.Of(reflect.TypeFor[T]())} }
 
 // JSONWith is JSON with options of encoding/json/v2, or TimesIn, for reading and writing your
-// topics. Stores and repartition topics do not use them, so the options may change while state
-// stays. Unmarshalers of several options are joined. Each call returns a different serde.
+// topics. Unmarshalers of several options are joined. Each call returns a different serde, so keep
+// it in a variable.
+//
+// Stores and repartition topics do not use the options. So you can change them and keep your state,
+// but a stored type needs its custom marshalers as methods. Unlike with JSON, repartition topics
+// and stream joins encode each value again.
 func JSONWith[T any](opts ...json.Options) Serde[T] {
 	var own *json.Unmarshalers
 	for _, o := range opts {

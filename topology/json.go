@@ -23,12 +23,13 @@ func JSONTopic[V any](name string) Topic[string, V] {
 }
 
 // DefaultJSON makes JSON the serde of every type that has no other: none from its topic, WithKey,
-// WithValue or Default, and no built-in one. Call it right after New. It stores what
+// WithValue or Default, and no built-in one. So string, int64 and float64 keep their built-in
+// serdes, while int has none and becomes JSON. Call it right after NewStrict or New. It stores what
 // Default(serde.JSON[T]()) stores, so an application can change between the two and keep its state.
 //
-// It leaves out types that would not come back whole, such as those with an unexported field, an
-// interface, or two fields of the same name. If such a type needs a serde, Build reports the field.
-// Default(serde.JSON[T]()) accepts the loss.
+// It leaves out types that would not survive a round trip, such as those with an unexported field,
+// an interface, or two fields of the same name. If such a type needs a serde, Build reports the
+// field. Default(serde.JSON[T]()) accepts the loss.
 func (b *Builder) DefaultJSON() {
 	if b.open("DefaultJSON"); b.built == nil {
 		b.defaultsToJSON = true

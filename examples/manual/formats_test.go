@@ -2,20 +2,44 @@ package manual
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
-func Example_formats() {
+func Example_formatsJSON() {
+	type order struct {
+		CustomerID string
+		Cents      int64
+	}
+	type charge struct{ Cents int64 }
+	orders := topology.JSONTopic[order]("orders")
+	b := topology.NewStrict(2 * time.Second)
+	b.DefaultJSON()
+	b.Stream(orders).
+		Map(func(_ string, o order) (string, charge) { return o.CustomerID, charge{o.Cents} }).
+		Repartition("by-customer"). // needs a serde for charge
+		To(topology.JSONTopic[charge]("charges"))
+
+	d := topologytest.Must(b.Build())
+	d.Input(orders).SendBytes([]byte("o1"), []byte(`{"customer_id": "ann", "cents": 250.0}`))
+	r := d.Records("charges")[0]
+	fmt.Printf("%s %s\n", r.Key, r.Value)
+	// Output:
+	// ann {"Cents":250}
+}
+
+func Example_formatsAvro() {
 	type Order struct {
 		Cents int64   `avro:"cents"`
 		Note  *string `avro:"note"`
 	}
-	reg, _ := registrytest.New() // in a service: reg, err := registry.New(url)
+	reg, _ := registrytest.New() // an empty registry in memory
 	orders := topology.NewTopic("orders", serde.String(), avro.For[Order](reg, registry.AutoRegister()))
 
 	record, err := orders.Record("o1", Order{Cents: 995})
@@ -45,26 +69,4 @@ func Example_formatsEvolution() {
 	fmt.Println(after.Decode(record))
 	// Output:
 	// o1 {995 EUR} <nil>
-}
-
-func Example_formatsSeveralTypes() {
-	reg, _ := registrytest.New()
-	type Created struct {
-		Cents int64 `avro:"cents"`
-	}
-	type Deleted struct {
-		Reason string `avro:"reason"`
-	}
-	type Event struct {
-		Created *Created `avro:",type-alias=shop.Created"`
-		Deleted *Deleted `avro:",type-alias=shop.Deleted"`
-	}
-	values := avro.OneOf[Event](reg, registry.ByTopicAndRecord(), registry.AutoRegister())
-	events := topology.NewTopic("events", serde.String(), values)
-
-	record, _ := events.Record("o1", Event{Deleted: &Deleted{Reason: "fraud"}})
-	_, event, err := events.Decode(record)
-	fmt.Println(event.Created, event.Deleted, err)
-	// Output:
-	// <nil> &{fraud} <nil>
 }

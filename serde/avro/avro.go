@@ -24,9 +24,45 @@
 //   - The times and decimals of Kafka Connect and Debezium are converted.
 //   - Invalid defaults and aliases in the writer's schema are ignored, as a registry ignores them.
 //
-// If the schema of a topic is a union of records, the Go type has the name of one of them, or a
-// pointer field with the name of each. If each type has its own schema, use OneOf. docs/formats.md
-// has the details.
+// The default of a slice is written as default=[], and that of a map as default={}. A field that
+// you remove needs a default for as long as older builds read the data. The unit of a time cannot
+// change, so keep it in the tag. A union with null needs a pointer, except that For[string] also
+// reads the schema ["null","string"]. Maps are written in random order, so equal values may have
+// different bytes.
+//
+// # Times and decimals
+//
+// For converts these types of Kafka Connect and Debezium:
+//
+//   - Date, Timestamp, MicroTimestamp, NanoTimestamp, ZonedTimestamp, IsoDate and IsoTimestamp to a
+//     time.Time in UTC
+//   - Time, MicroTime, NanoTime, ZonedTime and IsoTime to a time.Duration since midnight in UTC
+//   - MicroDuration, NanoDuration and Interval to a time.Duration, with 365.25 days in a year
+//   - Year to an integer
+//   - decimals to a *big.Rat with a tag such as decimal(10,2), a string, or a type with MarshalText
+//     and UnmarshalText. With decimal.handling.mode=double, use a *big.Rat or a float64.
+//
+// A decimal with too many digits fails, and is never rounded. An integer or string field gets a
+// time as it was written, even "infinity". Structured times need a struct.
+//
+// Stores and repartition topics keep times in the unit of the tag, which is milliseconds by
+// default. Health has a notice if the input has finer times; use a tag such as timestamp-micros
+// then. A time.Duration without a tag is rounded to milliseconds, and fails above 24.8 days. For
+// finer or longer ones, use the tag time-micros.
+//
+// # Unions of records
+//
+// If each type of a topic has its own schema, use OneOf. If the topic's one schema is a union such
+// as ["shop.Created","shop.Deleted"], choose among these:
+//
+//   - For with a struct that has a pointer field named after each type, of which exactly one is set
+//   - For with the one Go type that has the name of a member, such as Deleted
+//   - For[any] with registry.WithSchema, which gives each record as a map of its fields
+//   - Generic, which gives {"shop.Deleted": {…}}
+//
+// With the first two, records of other types fail. A union of records within a field needs the type
+// any and registry.WithSchema. A map that would also fit an earlier type of its union has the entry
+// "@type": "shop.Deleted".
 //
 // # Values without a Go type
 //

@@ -56,3 +56,27 @@ func ExampleFor_evolution() {
 	fmt.Printf("%+v\n", order)
 	// Output: {ID:17 Amount:995 Currency:EUR}
 }
+
+// Each type of event has a schema of its own. This record has one of the subject
+// "events-shop.Deleted".
+func ExampleOneOf() {
+	reg, _ := registrytest.New()
+	type Created struct {
+		Cents int64 `avro:"cents"`
+	}
+	type Deleted struct {
+		Reason string `avro:"reason"`
+	}
+	type Event struct {
+		Created *Created `avro:",type-alias=shop.Created"`
+		Deleted *Deleted `avro:",type-alias=shop.Deleted"`
+	}
+	values := avro.OneOf[Event](reg, registry.ByTopicAndRecord(), registry.AutoRegister())
+	events := topology.NewTopic("events", serde.String(), values)
+
+	record, _ := events.Record("o1", Event{Deleted: &Deleted{Reason: "fraud"}})
+	_, event, err := events.Decode(record)
+	fmt.Println(event.Created, event.Deleted, err)
+	// Output:
+	// <nil> &{fraud} <nil>
+}

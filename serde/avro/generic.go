@@ -20,6 +20,9 @@ import (
 // first. So it needs registry.WithSchema.
 //
 // If the schema is a union, the map has one key, which is the name of the type.
+//
+// Generic refuses hyphens in the names of fields and symbols, and shows those in the names of types
+// as "_". For reads them all.
 func Generic(reg *registry.Registry, opts ...registry.Option) serde.Serde[map[string]any] {
 	return registry.Serde(reg, registry.Format[map[string]any](generic{}), opts...)
 }

@@ -35,6 +35,17 @@ import (
 //
 // Changelogs and repartition topics have one schema for all of T, as with For. Their records are
 // also read by the name of their type, not by that of the field.
+//
+// Pass registry.ByTopicAndRecord if the topic's other clients have TopicRecordNameStrategy, and
+// registry.ByRecord for RecordNameStrategy. Each type is checked and registered as if it were the
+// only one, so an output needs the schemas of all fields. To ignore a type of an input, give it an
+// empty struct and filter it out. Each field with a type-alias needs a Go type of its own, such as
+// `type Updated Order`. Only a pointer to the struct has tombstones.
+//
+// A build cannot read a stored row or a repartitioned record whose type it lacks. So deploy a new
+// field to all instances before producers send its type, and keep the field while rows have that
+// type. plan and Health have a notice if a stored schema has a type that T lacks. Queries and
+// commands show a value as the whole struct. OneOf is not for keys.
 func OneOf[T any](reg *registry.Registry, opts ...registry.Option) serde.Serde[T] {
 	return registry.Serde(reg, registry.Format[T](oneOf[T]{}), opts...)
 }

@@ -14,6 +14,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 )
 
+// In a user's topic, a field without an exact match is found in any letter case. If its tag gives
+// no name, "-" and "_" are ignored too, so CustomerID reads customer_id. There is a notice if such
+// a match is ambiguous or has the wrong type, or if a record has no field in common with its Go
+// type. If the type of such a match is wrong, only the fields with exact names are read.
+
 // view is the schema of a Go type and a registered schema, both changed so that Avro's rules give
 // the right values. Fields that differ in letter case get one name. Times and decimals get one
 // type. If that type has other bytes than the registered one, a conversion rewrites them.

@@ -13,9 +13,13 @@
 // and read your topics as other languages write them.
 //
 // The schema is derived from the Go type. A field is required unless it has the option omitempty or
-// omitzero. No schema can be derived from a type that refers to itself, or from one with a
-// MarshalJSON method. For these, set the text with registry.WithSchema. The text may be in any
-// draft from 4 to 2020-12. A type with a MarshalText method is a string.
+// omitzero. Give a new field one of these: older records lack it, so a registry with the
+// compatibility level BACKWARD would otherwise refuse the schema. A type with a MarshalText method
+// is a string.
+//
+// No schema can be derived from a type that refers to itself, or from one with a MarshalJSON
+// method. For these, set the text with registry.WithSchema. The text may be in any draft from 4 to
+// 2020-12.
 //
 // # Checks
 //
@@ -56,6 +60,11 @@ func For[T any](r *registry.Registry, opts ...registry.Option) serde.Serde[T] {
 
 // Validated returns the serde of For, with a check of every value. Encode checks the value against
 // the schema that it is written with. Decode checks it against the schema that its producer used.
+//
+// It knows the drafts 4, 6, 7, 2019-09 and 2020-12. Without "$schema" it takes 7, or 2020-12 if the
+// schema has newer keywords such as "$defs". The start is refused for other drafts, for references
+// that the registry does not list, and for patterns that Go cannot compile. The keyword "format" is
+// ignored, and numbers are compared as float64.
 func Validated[T any](r *registry.Registry, opts ...registry.Option) serde.Serde[T] {
 	return registry.Serde(r, registry.Format[T](format[T]{validates: true}), opts...)
 }

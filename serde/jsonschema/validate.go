@@ -16,6 +16,9 @@ import (
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 
+// A step applies one subschema to one part of the value. The number of steps for one value can vary
+// between runs.
+
 // The limits of one validation. A step is one part of the schema applied to one part of the value.
 const (
 	maxDepth     = 200

@@ -17,6 +17,9 @@ import (
 // is not a null key.
 //
 // A stream uses KeySerde for a Key unless you give it another serde.
+//
+// The content of an Any or of an unknown field is compared as bytes. A Key inside JSON, as with
+// window.JSONKeySerde, also depends on the names of its fields.
 type Key[M proto.Message] struct {
 	_     keys[M] `kolk:"serde"` // for serde.Builtin
 	bytes string  // canonical
@@ -94,7 +97,7 @@ func (k *Key[M]) UnmarshalJSON(text []byte) error {
 // KeySerde returns the serde of keys that are messages, without a schema registry. It reads any
 // valid encoding. It writes fields in the order of their numbers, and maps in that of their keys.
 // If producers write other bytes, equal keys may be in different partitions: read the topic with
-// Topic.Repartitioned.
+// Topic.Repartitioned. That can happen if the key has a map or a oneof.
 func KeySerde[M proto.Message]() serde.Serde[Key[M]] { return keys[M]{} }
 
 type keys[M proto.Message] struct{}

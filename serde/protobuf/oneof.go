@@ -35,6 +35,11 @@ import (
 // unless one of these is chosen.
 //
 // Changelogs and repartition topics have one schema for all of T, which imports the files.
+//
+// A build cannot read a stored row or a repartitioned record whose type it lacks. So deploy a new
+// field to all instances before producers send its type, and keep the field while rows have that
+// type. plan and Health have a notice if a stored schema has a type that T lacks. Queries and
+// commands show a value as the whole struct. OneOf is not for keys.
 func OneOf[T any](r *registry.Registry, opts ...registry.Option) serde.Serde[T] {
 	return registry.Serde(r, registry.Format[T](oneOf[T]{}), opts...)
 }

@@ -14,6 +14,10 @@ import (
 //
 // A nil message is Kafka's null. An empty message has zero bytes, and is not a tombstone. Unknown
 // fields are kept. Nothing checks that producers write the same type of message.
+//
+// The web UI, the HTTP API and the commands show and take Protobuf's JSON mapping, which leaves out
+// unknown fields; an export of rows keeps them. What JSON cannot hold, such as an Any of an unknown
+// type, is shown as {"$base64": its bytes}.
 func Plain[M proto.Message]() serde.Serde[M] { return plain[M]{} }
 
 type plain[M proto.Message] struct{}

@@ -57,6 +57,10 @@ import (
 // For returns the serde of a generated message. M is a pointer type, such as *shop.Order. With
 // registry.WithSchema, the given text of a .proto file is registered instead of the file that the
 // message was generated from.
+//
+// A record with another message of the file fails: see OneOf. Health has a notice if a message has
+// no field number in common with M, or has one of its names under another number. For is not for
+// keys.
 func For[M proto.Message](r *registry.Registry, opts ...registry.Option) serde.Serde[M] {
 	return registry.Serde(r, registry.Format[M](format[M]{}), opts...)
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 
+// Messages can be nested 31 levels deep in a schema, and 10,000 in a value. Deeper schemas are
+// refused, and deeper values fail.
+
 const schemaType = sr.TypeProtobuf
 
 // standard is the folder of the files that every registry and every compiler has.

@@ -9,12 +9,22 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// ConfluentEncoding reads and writes a topic only as Confluent's Java serdes do. It matters where
-// kolk 0.2.0 differs from them: for the Avro schema "bytes", for a Protobuf message that is
-// nested after a map, and for Avro keys that 0.2.0 misread. It can change the bytes of such keys,
-// and so their partitions. Without this option or LegacyEncoding, both encodings are read, and
-// ambiguous records cause a notice or an error. See docs/formats.md.
+// ConfluentEncoding reads and writes a topic only as Confluent's Java serdes do. It matters in the
+// few cases in which kolk 0.2.0 differs from them:
 //
+//   - The Avro schema "bytes" has the bare bytes. 0.2.0 writes their length first.
+//   - The indexes of a Protobuf message that is nested after a map count only the messages in the
+//     text. 0.2.0 also counts an entry for each map, and so does Confluent's Python client.
+//   - An Avro key with a time in another unit than its tag, a decimal as text, or an optional field
+//     in another letter case is read correctly, or refused at the start. 0.2.0 misreads it.
+//   - An Avro key with a union of similar records is written as the type with its name. 0.2.0
+//     writes the first type that fits.
+//
+// Without this option or LegacyEncoding, both encodings are read, and ambiguous records cause a
+// notice or an error. Values are then written as Confluent writes them, but keys keep the legacy
+// encoding, and so do values whose bytes are valid in both.
+//
+// The option can change the bytes of keys, and so their partitions: set it before they are stored.
 // Internal topics keep the legacy encoding, except for keys that are repartitioned for a join.
 func ConfluentEncoding() Option { return func(s *settings) { s.encoding = usertopic.Confluent } }
 

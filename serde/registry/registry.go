@@ -20,10 +20,19 @@
 //     under the topic's name. All schemas that a changelog has ever had must be readable, because
 //     old rows may still have them.
 //
+// If several versions of an output's subject have the same fields, values are written with the
+// newest and keys with the first. If no row of a changelog has an old schema any more, you can
+// delete that version of its subject. When you delete a changelog, delete its subjects too.
+//
 // While the application runs, it only sends requests for schema ids that are new to it, and for
 // what AutoRegister leaves to a first record. If the registry does not know an id, nor a moment
-// later, the record has failed, and the error policy of the source decides. If the registry does
-// not answer, or denies access, the record waits.
+// later, the record has failed, and the error policy of the source decides. A deleted subject is
+// harmless as long as its ids resolve. If the registry does not answer, or denies access, the
+// record waits. Tasks can still move between running instances meanwhile.
+//
+// A record may also name its schema in the header __value_schema_id, except in a global table. kolk
+// always writes the id before the value, and does not read Apicurio's headers. It applies no rules
+// or migrations of a schema.
 //
 // # Keys
 //
@@ -31,7 +40,9 @@
 // these bytes. So if a key is written with two schemas, all consumers see two different keys.
 //
 // It is best to use a key type without a schema, such as a string. If a key has a schema, do not
-// change the schema.
+// change the schema: for the keys of a store, such a start is refused. To look up a key in another
+// program's topic, kolk encodes it with the schema of that topic's subject, which must exist at the
+// start.
 package registry
 
 import (
@@ -140,6 +151,8 @@ const latest = -1
 // exist yet. It asks whether the others would take the schema of their type, and the first record
 // of that type registers it. If the registry is down or refuses then, the task waits, with a
 // notice.
+//
+// Topic.Record registers only the types that it writes, and reading registers none.
 func AutoRegister() Option { return func(s *settings) { s.register = registerAll } }
 
 // NeverRegister registers no schemas, not even for changelogs and repartition topics. They must be
@@ -148,6 +161,10 @@ func NeverRegister() Option { return func(s *settings) { s.register = registerNo
 
 // Subject sets the name of the subject. With a name such as ":.eu:orders-value", the ids of the
 // topic's records are looked up in that context of the registry.
+//
+// To have changelogs and repartition topics in that context too, end the registry's URL with
+// "/contexts/.eu". Do so before the first start, because stored bytes have the ids of their
+// context.
 func Subject(name string) Option { return func(s *settings) { s.subject = name } }
 
 // Naming returns the name of the subject for the keys or values of a topic. record is the full name

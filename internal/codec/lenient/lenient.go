@@ -8,6 +8,19 @@
 // the old type of serde.Converted reads a string. A nested struct whose fields all have omitzero
 // gets no notice for sharing no name with its object. Stores are read strictly, so text in a form
 // that a strict decoder rejects is rewritten before it reaches a store or a repartition topic.
+//
+// If a member matches only in another letter case and its value does not fit, only the exact names
+// of that record are read, with a notice. The record fails only if it has no exact name, and such a
+// member has the kind of value that its field takes. The notice for an object that shares no name
+// with its struct stays until the next start.
+//
+// A repartition topic can hold a producer's text unchanged. A build that puts a new Map upstream of
+// that topic reads the remaining records strictly, so the topic must be read to its end before such
+// a deploy.
+//
+// Connect's logical types are not applied: a field gets the raw bytes, text or count, or the record
+// fails. Notices name a column that a string, any or time.Duration would misread, Debezium's
+// __deleted if the type ignores it, and Debezium's placeholder for an unchanged large column.
 package lenient
 
 import (
