@@ -27,21 +27,101 @@
 //	history := b.VersionedTable("orders", versions, store.FiniteKeys(10_000_000), 30*24*time.Hour)
 //	payments.JoinAsOf(history, f, topology.WaitFor("waiting", 5*time.Second))
 //
-// The key is a struct with all columns of the primary key, or the value of its only column. The row
-// is a struct with the columns that you need. In all formats, a field reads the column that has its
-// name or json tag. Without an exact match, letter case and underscores are ignored.
+// If the database logs only whole seconds, as MariaDB does, a record can find an update from later
+// in the same second. To avoid that, add a column with the precise time of the change, and let
+// TimedBy return it if After is not nil. In a test, pass topologytest.MaxIdle for the connector's
+// delay. For a global table, write Rows to a topic of your own, and read that.
 //
-// Dates and timestamps are a time.Time, times of day and intervals a time.Duration. Decimals are a
-// *big.Rat, a string or a number. A column with NULLs needs a pointer. JSON without schemas has no
-// units and scales, so tags must give them:
+// # Keys
+//
+// The key type is that of the primary key's only column, or a struct with all its columns. A table
+// without a primary key has null keys, so read it with Changes. BINARY(16) is a uuid.UUID or a
+// [16]byte. For binary keys of varying length, use binary.handling.mode=hex and a string.
+//
+// Keys and values may have different converters. Keys may also be from the StringConverter, as
+// Struct{id=7} or as the bare value. If the converter writes schemas, a new type of a key column
+// moves keys to other partitions, so let the application catch up before that change.
+//
+// # Columns
+//
+// The row is a struct with the columns that you need. In all formats, a field reads the column that
+// has its name or json tag. Without an exact match, letter case and underscores are ignored. These
+// types work with each of the connector's modes for times, decimals and intervals:
+//
+//	integer, float       any number that holds the value
+//	decimal, money       *big.Rat, string, a type with UnmarshalText, a float;
+//	                     an integer if there is no fraction
+//	date, timestamp      time.Time in UTC; a timestamp without a zone counts as UTC
+//	time of day          time.Duration since midnight, in UTC if it has a zone
+//	interval             time.Duration; a year is 365.25 days, and a month a twelfth of it
+//	boolean, 0 or 1      bool
+//	text, enum, UUID     string, or a type with UnmarshalText; the same for an address
+//	binary, bits         []byte, an array of its length, or uuid.UUID for 16 bytes;
+//	                     string if binary.handling.mode makes it text
+//	JSON, hstore         a struct, map, slice or jsontext.Value
+//	point, other struct  a struct
+//	array                a slice of any of these
+//
+// A column with NULLs needs a pointer, slice, map or sql.Null type. A nil slice or map comes back
+// empty from a store or repartition topic, and a nil jsontext.Value as null, unless the field has
+// the tag json:",omitzero". A pointer is also nil if the event lacks its column, with a notice.
+//
+// A value that does not fit its field fails its record. That includes infinity, NaN, years after
+// 9999, and Debezium's placeholder for an unchanged large value. If you skip such a record, a table
+// keeps the old row until the next update. With Avro, a field that does not fit the latest schema
+// is refused at the start.
+//
+// Debezium writes BIGINT UNSIGNED as an int64, so values from 2^63 on arrive negative, and fail in
+// a uint64. Set bigint.unsigned.handling.mode=precise, or give the field the tag
+// debezium:"unsigned". To tag a key, make it a struct with one field.
+//
+// # JSON without schemas
+//
+// With schemas.enable=false, times have no unit and decimals no scale, so tags must give them:
 //
 //	type Order struct {
 //		Amount   *big.Rat  `debezium:"scale=2"` // or "text"
 //		PlacedAt time.Time `debezium:"micros"`  // or "days", "millis", "nanos"
 //	}
 //
+// The tag of a time depends on the connector's time.precision.mode, and on the column's digits:
+//
+//	                            date   time(0-3)  timestamp(0-3)  both(4-6)
+//	adaptive (PostgreSQL)       days   millis     millis          micros
+//	adaptive_time_microseconds  days   micros     millis          micros
+//	connect                     days   millis     millis          millis
+//	microseconds                days   micros     micros          micros
+//	nanoseconds                 days   nanos      nanos           nanos
+//
+// The modes isostring and structured need no tag, nor do times with a zone. An interval needs
+// micros.
+//
+// With decimal.handling.mode=precise, the default, NUMERIC(p,N) needs scale=N, unless the converter
+// has decimal.format=NUMERIC. A plain NUMERIC needs no tag. The mode string needs the tag text,
+// because "1234" is also valid base64, and the mode double needs none. A string without a tag gets
+// the text as it comes, and a []byte expects base64.
+//
+// A tag holds for the whole topic. If a column's scale or precision may change, use schemas, which
+// override tags.
+//
+// # Flat rows
+//
 // Rows also reads flat rows, as the transformation ExtractNewRecordState and other connectors write
-// them. docs/cdc.md has all types, and the settings that the connector needs.
+// them. Changes needs the transformation's add.fields=op, and its delete.tombstone.handling.mode
+// rewrite or rewrite-with-tombstone. Change.Time needs add.fields=source.ts_ms. Leave
+// add.fields.prefix at "__", and do not rename __deleted. Change.Before is nil for an update.
+//
+// # The connector
+//
+// Some of Debezium's defaults lose information: docs/cdc.md lists the settings to change. Where the
+// database cannot log unchanged large values, use Debezium's ReselectColumnsPostProcessor.
+// Apicurio's converters need apicurio.registry.as-confluent=true,
+// apicurio.registry.use-id=contentId and apicurio.registry.headers.enabled=false, for keys and for
+// values.
+//
+// This package is tested with Debezium 3.7 on PostgreSQL and MariaDB, and with Apicurio's Avro
+// converter. It does not read MongoDB's events, Protobuf, the JSON Schema converter, or keys of the
+// LongConverter.
 package debezium
 
 import (
@@ -99,6 +179,15 @@ func Avro[K comparable, Row any](topic string, reg *registry.Registry) topology.
 
 // Rows reads the new row of each event, and nil for a delete or a tombstone. ToTable makes a copy
 // of the database table of them. A truncate is a failed record, because it does not name its rows.
+//
+// A changed primary key gives nil, and then the row under its new key. Rows always sets
+// topology.FillTime, because a tombstone has no database time. ToTable stores the rows as JSON,
+// unless WithValue precedes it.
+//
+// Debezium's keys can contain the name of their table, so two of its topics are not co-partitioned.
+// kolk therefore repartitions the rows before a table, join or aggregation, and the topics may
+// differ in format and partition count. Add Repartition yourself only where Rows is the stream side
+// of JoinTable, JoinTableWithin, JoinAsOf or their left joins.
 func Rows[K comparable, Row any](
 	b *topology.Builder, t topology.Topic[K, Change[Row]], opts ...topology.SourceOption,
 ) topology.Stream[K, *Row] {
@@ -120,6 +209,9 @@ func Rows[K comparable, Row any](
 
 // Changes reads the events. It leaves out tombstones, which only repeat a Delete. A flat row is a
 // failed record unless it has __op and __deleted: without them, a delete may be only a tombstone.
+//
+// A changed primary key gives a Delete and an Insert, and a Truncate has a null key. If a flat row
+// fails here, Rows of the same topic misses it too. FillTime and repartitioning are as for Rows.
 func Changes[K comparable, Row any](
 	b *topology.Builder, t topology.Topic[K, Change[Row]], opts ...topology.SourceOption,
 ) topology.Stream[K, Change[Row]] {

@@ -18,6 +18,15 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/connect"
 )
 
+// In a flat row, a field Deleted reads a column "deleted" if there is one. A value with neither
+// __deleted nor any of the struct's columns fails, such as a heartbeat or an event of the
+// CloudEventsConverter.
+//
+// With schemas and column.propagate.source.type, a BIGINT UNSIGNED is read into a uint64 without a
+// tag. A signed integer or a string stays negative, with a notice. Smaller unsigned types always
+// arrive correctly. Without schemas, an untagged string that looks like a base64 decimal has a
+// notice.
+
 // layout says which field of a struct reads which column.
 type layout struct {
 	fields        []*field

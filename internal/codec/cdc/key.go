@@ -50,6 +50,10 @@ const jsonKeys = "let the connector write a new topic with key.converter=org.apa
 var columnName = regexp.MustCompile(`(?:^|,)([^,=]+)=`)
 
 // textKey reads "Struct{a=1,b=x}", or the bare value of a column.
+//
+// The StringConverter loses bytes and escapes nothing. So a key fails if it has a binary column
+// with binary.handling.mode=bytes, or text such as "a,b=c" inside Struct{…}. A bare value, as after
+// ExtractField, counts as JSON if it begins with { or ", or is null.
 func (r *Reader) textKey(src []byte, v reflect.Value) error {
 	isControl := func(c rune) bool { return c < ' ' && c != '\t' && c != '\n' && c != '\r' }
 	switch {
