@@ -84,6 +84,9 @@ func (p *partition) reportGap() {
 }
 
 // mayMissDeletes reports whether a gap would be news, and may hide a tombstone.
+//
+// If the group's offsets are lost, the notice can be a false alarm. Without the ACL
+// DESCRIBE_CONFIGS, it can be wrong either way: see deleteRetention.
 func (p *partition) mayMissDeletes(ctx context.Context, cl *kgo.Client) bool {
 	if !p.takesTombstones || p.gap.isRecent() {
 		return false

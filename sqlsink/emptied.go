@@ -23,6 +23,9 @@ type contents struct {
 
 // checkEmptied finds a table that was truncated or created again, while its offsets stayed. It must
 // run before each transaction, whose rows would hide that.
+//
+// It misses a table that another writer fills first, or that is emptied when the last record was a
+// tombstone. The notice ends a day after the table gets a row.
 func (p *partition) checkEmptied(ctx context.Context, cl *kgo.Client) {
 	if p.upsert == nil {
 		return

@@ -10,6 +10,19 @@ import (
 	"time"
 )
 
+// Joining records pays off in a backlog with many keys. With PostgreSQL 2 ms away, 20,000 records
+// with 10,000 keys in one partition were written at 7,000 to 9,000 a second, against 280 to 370
+// with a statement each. `make sink ARGS='-run Backlog'` measured that on two busy cores of a 2 GHz
+// Xeon.
+//
+// Besides the cases of actsRowByRow, each record gets its own statement in these:
+//
+//   - PostgreSQL: the transaction has only a few records. Checking the table would cost more than
+//     it saves.
+//   - MySQL, and MariaDB without a strict sql_mode. Among many rows, they could write 0 for a NULL
+//     that they otherwise refuse.
+//   - MariaDB, while records change no row. Only a change shows that the table has transactions.
+
 // An upsert joins consecutive records in one statement, where that leaves the table as one
 // statement for each would. A statement ends before a delete or a repeated key, so the records
 //

@@ -30,6 +30,8 @@ func (m *member) plan(ctx context.Context) *notice.Notice {
 }
 
 // prepareStatements lets the database resolve the names in the user's own statements.
+//
+// That finds nothing if the driver defers it until the first use.
 func (m *member) prepareStatements(ctx context.Context) error {
 	for _, query := range m.queries {
 		if query == "" {
@@ -44,6 +46,8 @@ func (m *member) prepareStatements(ctx context.Context) error {
 	return nil
 }
 
+// checkColumns compares only names, which needs SELECT on the table. It passes a wrong type, a
+// missing unique key, and a further NOT NULL column.
 func (m *member) checkColumns(ctx context.Context) error {
 	present, err := m.tableColumns(ctx)
 	if err != nil {

@@ -1,9 +1,30 @@
 // Package sqlsink writes a topic to a database of database/sql, exactly once. UpsertWith derives
 // the statements from the topic's types, and New takes your own.
 //
-// Rows and offsets are written in one transaction of the database. It moves the offset only from
-// the value that its writer has read, which fences zombies. Records of aborted Kafka transactions
-// are not read. It is tested on PostgreSQL, MariaDB and SQLite. See docs/sql-sink.md.
+// Rows and offsets are written in one transaction of the database. A transaction moves the offset
+// only from the value that its writer has read, so a frozen process cannot write a record twice
+// when it wakes up. Records of aborted Kafka transactions are not read. New partitions are read
+// from their beginning, and a key that moves to one loses its order.
+//
+// The sink is tested on PostgreSQL 15 with pgx, also behind pgbouncer 1.18 in transaction mode, on
+// MariaDB 10.11 with go-sql-driver/mysql, and on SQLite with mattn/go-sqlite3. MySQL is treated
+// like MariaDB, but is not tested. Other databases need transactions and New, and get standard SQL.
+// docs/sql-sink.md shows how to set a database up.
+//
+// # Speed and locks
+//
+// Each transaction has records of one partition. If each record needs its own statement, as with
+// New, the round trip to the database limits the rate of a partition. In MariaDB,
+// interpolateParams=true saves one round trip for each statement. SQLite runs one transaction at a
+// time.
+//
+// A frozen process holds its partition's lock until Config.Timeout in PostgreSQL, until
+// idle_transaction_timeout in MariaDB, or else until its connection ends. In SQLite it blocks all
+// partitions.
+//
+// Partitions that write the same rows can deadlock. The sink then writes one transaction at a time
+// for up to ten minutes, during which a row that you have locked can stall all its instances. To
+// avoid that, key the topic so that each row is written by one partition.
 package sqlsink
 
 import (
@@ -138,10 +159,15 @@ func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string,
 
 // Attach makes the sink run as long as app.Run does, with the brokers and the log of app. Call it
 // before Run, as in cli.Service.Setup. Problems become notices of app.Health, and never end the
-// App. The App's metrics and its page include the sink. A second sink of the same name and topic
+// App. The App's metrics and its web UI include the sink. A second sink of the same name and topic
 // gets a notice, and does not run.
 //
-// The sink writes nothing under the verb dev, nor in a dual run before its cut-over.
+// The lag in the command status and in the metrics kolk_sink_* is measured even while the sink
+// waits. While a partition has no owner or no measurement, it is unknown or a lower bound, and
+// never 0.
+//
+// The sink writes nothing under the command dev, nor in a dual run before its cut-over. The
+// commands topics and doctor ignore sinks.
 func (s *Sink) Attach(app *kolk.App) {
 	inside := host.Of(app)
 	m := newMember(s, inside.Settings(), func() bool {
@@ -162,6 +188,7 @@ func (s *Sink) Attach(app *kolk.App) {
 
 // Run runs the sink without an App until ctx ends. Of c it uses Application, Brokers, Kafka, Rack,
 // SessionTimeout and the loggers. It returns an error only if c is wrong: problems are logged.
+// It has no metrics.
 func (s *Sink) Run(ctx context.Context, c kolk.Config) error {
 	empty := new(topology.Topology)
 	graph.SetGraph(empty, new(graph.Graph))

@@ -28,6 +28,9 @@ import (
 // In key columns, Upsert widens a float32 bit by bit, keeps the quotes of a string from
 // MarshalJSON, and writes a struct that embeds time.Time as text with its zone. UpsertWith does
 // not, so it needs a new table for such keys.
+//
+// Without KeyFromValue, UpsertWith also needs a new table if the value's field has differed from
+// the record's key.
 func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table string,
 	keyColumns ...string) (*Sink, error) {
 	s, err := upsertSink(db, t, UpsertConfig{Table: table, Key: keyColumns, KeyFromValue: true})

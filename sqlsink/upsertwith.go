@@ -24,6 +24,9 @@ type UpsertConfig struct {
 	// part of the record's key with its name: a field, "window_start" or "window_end" of a window.Key,
 	// or "slot" of a topology.Slot. One other name takes the key itself, if that has no fields. The
 	// columns must cover the key. A field of the value with the name of a key column is not written.
+	//
+	// A struct key must have no nested structs or omitted fields. A protobuf.Key is one column of
+	// JSON.
 	Key []string
 
 	// KeyFromValue lets a key column take the value's field of its name, unless the record's key has
@@ -45,20 +48,36 @@ type UpsertConfig struct {
 // SQLite. A record inserts or updates its row. A tombstone or a nil pointer deletes it. UpsertWith
 // checks names and types, and does no I/O.
 //
+// The sink waits while the table or its unique key is missing. In MariaDB it also refuses other
+// unique keys that could match the wrong row. A record with a null key column fails. Expect
+// tombstones from sessions and filtered tables, and from any table after state erase or a backfill.
+//
 // In PostgreSQL and MariaDB, consecutive records with different keys share a statement, where that
-// gives the same rows. You may change the type of a column while the sink runs.
+// gives the same rows. No update is left out, and a row trigger sees each of them, but the rows of
+// one statement get the same statement_timestamp() or NOW(6). In PostgreSQL, each record needs its
+// own statement if the table is a view, or has an AFTER or statement trigger or a foreign key to
+// itself. The same holds if a default, trigger, constraint or policy calls a function of yours that
+// is STABLE, or VOLATILE with LANGUAGE sql. You may change the type of a column while the sink
+// runs.
 //
 // Each exported field of V is a column, also those of embedded structs. Its name is that of its
 // db tag, or of its json tag, or else its own in snake case. The name "-" leaves it out. A V that
 // is no struct is the column "value". Nil pointers are NULL. Nested structs, slices and maps are
 // JSON.
 //
-// In PostgreSQL, a slice also fills an array, and a time.Duration an interval. There and in
-// MariaDB, a time.Duration fills a time of day, and Protobuf's Timestamp a timestamp or a date.
+// A []byte is binary, a [16]byte the text of a UUID, a *big.Rat a decimal, and a time.Duration an
+// integer of nanoseconds. A driver.Valuer or a TextMarshaler is what its method returns. In
+// PostgreSQL, a slice also fills an array, and a time.Duration an interval, to the microsecond.
+// There and in MariaDB, a time.Duration fills a time of day, and Protobuf's Timestamp a timestamp
+// or a date.
 //
-// A time.Time is written in UTC, so a date column gets its date in UTC. East of UTC, a local
-// midnight is then the day before, and the sink logs one warning. The same holds for the bounds of
-// daily windows.
+// A Protobuf wrapper such as StringValue is written as JSON even to a text column, and a Protobuf
+// enum as its number. To convert them, use New.
+//
+// A time.Time is written in UTC, and in SQLite as text such as "2026-03-01 09:00:00+00:00". So a
+// date column gets its date in UTC. East of UTC, a local midnight is then the day before, and the
+// sink logs one warning. The same holds for the bounds of daily windows. To get their local date in
+// PostgreSQL, select (window_start AT TIME ZONE 'Europe/Berlin')::date.
 //
 // A float32 keeps its decimal digits. If a struct's MarshalJSON gives a string, only a JSON column
 // gets the quotes. In MariaDB and SQLite, that includes text with a json_valid check. A struct that
