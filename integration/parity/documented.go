@@ -12,9 +12,129 @@ import (
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
-// docs/differences.md lists the intended differences between kolk and Kafka Streams. If a case
-// shows one of them, everything else must still be equal. So each difference has a rule here. From
-// the results of Kafka Streams and the topology, the rule computes what kolk should return instead.
+// kolk differs from Kafka Streams on purpose in some ways. docs/kafka-streams.md has the
+// differences that most applications meet, and these are the others.
+//
+// Defaults:
+//
+//   - kolk has one worker for each CPU, where Kafka Streams has one thread.
+//   - The session timeout is 15 s, or 45 s with an InstanceID. In Kafka Streams it is always 45 s.
+//   - Sources, sinks and operators with a store are named after their topic or store, and not
+//     numbered.
+//   - After a clean stop, Kafka Streams stays in the group until its session ends. kolk drains and
+//     leaves, unless it has an InstanceID.
+//
+// State and changelogs:
+//
+//   - After a crash under exactly-once, Kafka Streams wipes and restores a store. kolk resumes from
+//     the last checkpoint.
+//   - Kafka Streams writes a changelog record for each update or cache flush, and kolk one for each
+//     changed key and commit.
+//   - Kafka Streams encodes and decodes an aggregate at each update. In kolk it stays decoded where
+//     that changes no result.
+//   - In a replay of old records, brokers delete changelog records of windows that Kafka Streams
+//     still needs. kolk raises the changelog's retention.ms.
+//   - Expired windows leave the changelog of Kafka Streams a day later, and that of kolk as they
+//     expire.
+//   - After a restart, Kafka Streams renumbers the changelog records of a stream join, and
+//     overwrites some. kolk continues the numbers.
+//   - In suppress with a time limit, Kafka Streams gives a new window the initial aggregate as its
+//     old value. kolk gives none, so groups downstream are exact.
+//   - After a restart, Kafka Streams reads the records that wait for a versioned table back with
+//     wrong keys and times. WaitFor reads them back as they were.
+//   - If a versioned store refuses a version as too old, Kafka Streams still writes it to the
+//     changelog, and kolk does not. When kolk restores such a changelog, it cannot recognize these
+//     versions. One of them can bring a deleted key back if compaction has removed the delete.
+//   - If a versioned store accepts a version that is older than its newest, kolk writes the newest
+//     to the changelog again, so that compaction keeps it.
+//
+// Changes of an application:
+//
+//   - If another tool moves the offsets, Kafka Streams counts records twice or not at all. kolk
+//     refuses to start, with ErrMovedOffsets.
+//   - If a store gets another serde or kind, or a JSON type that would lose members, Kafka Streams
+//     reads the old bytes as they are. kolk refuses to start, with ErrIncompatible.
+//   - After a rollback, the state of Kafka Streams lacks what the other version has read. kolk
+//     refuses to start if a store lacks records.
+//   - A renamed store starts empty in Kafka Streams. kolk refuses to start until store.Renamed says
+//     what to do.
+//   - If a grace period, a retention or a TTL changes, Kafka Streams may lose rows. kolk keeps
+//     them.
+//
+// Event time:
+//
+//   - Kafka Streams drops the records of a slower partition or path as late, and also those that
+//     have waited in an operator. In kolk, stream time waits for them.
+//   - With Ordered, the records of a repartition topic are processed in event-time order, and have
+//     the header kolk.p.
+//   - An operator without records keeps its results until its next record in Kafka Streams. kolk
+//     may advance its stream time while it is idle.
+//   - max.task.idle.ms runs even if no input has records. MaxIdle runs only while another input has
+//     records, and with Ordered for each record.
+//   - In kolk, a task that merges or joins inputs also waits while one of their partitions has no
+//     leader, unless MaxIdle is -1.
+//   - Kafka Streams forgets a session whose gap and grace period end exactly at stream time, so a
+//     record begins a new one. In kolk the session is still open, and takes the record.
+//   - Kafka Streams lets a sliding window or session out of suppress at the end of the grace
+//     period, and again for each record of that time. kolk sends it once, after that end.
+//
+// Joins of two streams:
+//
+//   - If an unmatched record is delayed within the grace period, Kafka Streams sends it alone at
+//     once, and again with its match. In kolk it waits for the match.
+//   - If the window's time before or after a record is zero or negative, Kafka Streams may miss
+//     matches at its edge. kolk finds them.
+//
+// Joins of tables:
+//
+//   - If a table is joined with itself or with a table made from it, a deleted row stays in the
+//     inner join of Kafka Streams. In kolk it leaves.
+//   - The old values of such a join, which an aggregate downstream subtracts, mix the states before
+//     and after the change in Kafka Streams. In kolk they are exact. Build asks you to store the
+//     join for that, except for some joins with a cogroup that the other side feeds.
+//
+// In a join by foreign key, the left side subscribes to the right row, and gets responses through a
+// repartition topic. The results differ if rows change while responses are in flight. For this,
+// kolk's responses have the header kolk.foreign, and an inner join also responds to the end of a
+// subscription.
+//
+//   - If a left row changes before its older responses have arrived, the inner join of Kafka
+//     Streams may keep a row that should be gone. kolk subscribes again, so the row goes.
+//   - If a left row returns to a foreign key whose row is gone, a late response can bring back the
+//     old result in Kafka Streams, but not in kolk.
+//   - If the left value changes, or a deploy changes its bytes, Kafka Streams drops the responses
+//     to the old value, so a row that keeps changing has no result. kolk uses them if the foreign
+//     key is the same, so a result may briefly pair a new left value with an older right row.
+//   - A right value of zero bytes is a missing row to Kafka Streams, and an ordinary row to kolk.
+//
+// Topics and partitions:
+//
+//   - Kafka Streams compares the partition counts of joined topics only near a repartition topic.
+//     kolk always does so at the start.
+//   - Kafka Streams does not check the partitioners of joined topics. In kolk all sides must
+//     declare one, or none, and a sample of keys reports those in wrong partitions.
+//   - Kafka Streams refuses to read one topic as a stream and as a table. kolk reads it once, and
+//     gives it to the readers in the order of their declaration. Their options must be equal.
+//   - For windowed keys in repartition topics and foreign keys, the window affects the partition in
+//     Kafka Streams. In kolk only the key does.
+//
+// Processors and errors:
+//
+//   - The timers of ProcessValues can send records, under keys of their own task. Those of Kafka
+//     Streams cannot.
+//   - Each output of a processor has a name and a type. In Kafka Streams, all children have one
+//     type.
+//   - Kafka Streams has one handler for each application and kind of error. kolk also has OnError
+//     for each source, processor, TryMapValues and sink.
+//   - Kafka Streams has one counter of dropped records, which includes those without a match in
+//     inner joins. kolk counts drops by reason, or sends them to a topic with OnDrop. It counts
+//     records without a match by join and cause, in all joins.
+//   - If an aggregation fails, kolk keeps the entry, and Config.OnProcessError decides about the
+//     record.
+//
+// If a case shows one of the differences, everything else must still be equal. So each difference
+// that the cases show has a rule below. From the results of Kafka Streams and the topology, the
+// rule computes what kolk should return instead.
 
 // allowance says what a documented difference changes in a case.
 type allowance struct {
