@@ -5,8 +5,9 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// Migration is a function that `savepoint restore` applies to the rows of one store: see
-// docs/savepoints.md. It also gets earlier values of a row, and gets each value more than once.
+// Migration is a function that `savepoint restore` applies to the rows of one store, to convert
+// their values or to move them to other partitions. ConvertValues, PlaceByKey and PlaceRows make
+// one. The function also gets earlier values of a row, and gets each value more than once.
 type Migration struct{ f migrate.Func }
 
 // ConvertValues gives a store values of another type or serde. old is the serde that has written
@@ -21,9 +22,10 @@ func PlaceByKey[K, V, R any](store string, recordKey func(key K, value V) R) Mig
 	return Migration{migrate.Func{Store: store, Key: recordKey}}
 }
 
-// PlaceRows is like PlaceByKey, but the function returns one of n partitions. Modulo the old count,
-// it must be the old partition of the row. With -1, each such partition gets a copy. For buffers
-// of operators, such as joins, value is the zero value.
+// PlaceRows is like PlaceByKey, but the function returns the row's new partition, from 0 to n-1.
+// That number modulo the old partition count must be the row's old partition. Return -1 to copy the
+// row to all partitions for which that holds. For the buffers of operators, such as joins, value is
+// the zero value.
 func PlaceRows[K, V any](store string, partition func(key K, value V, n int) int) Migration {
 	return Migration{migrate.Func{Store: store, Partition: partition}}
 }
