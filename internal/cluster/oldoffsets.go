@@ -12,6 +12,30 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
+// The bug: a broker loses a partition of __consumer_offsets, and gets it back while it is still
+// loading it. A slow restart after a kill, or a stall of some seconds, can be enough. Its log then
+// has "Ignored load completion" with the state ACTIVE. This is confirmed for single brokers of
+// Kafka 4.2.2 and 4.4.0. Older versions have the same code, and larger clusters were not tested.
+//
+// Offsets from before a deploy lack the stores that it has added. If an older store shows that they
+// are old, the whole start waits. Otherwise it ends with ErrMovedOffsets, which plan and standbys
+// report without looking for old offsets. AllowMovedOffsets does not cover commits after its start.
+//
+// In these cases old offsets are not detected, so that a task sends its results again:
+//
+//   - The task is stateless, has only tables with SourceIsChangelog, or has not changed its state
+//     since. It waits only if the same process has committed a later offset, or if it writes a
+//     repartition topic and its instance has found old offsets for any store at its start.
+//   - The outcome of a commit without changelog records is unknown.
+//   - The offsets lack the positions of the changelogs. That is so if they were committed under
+//     at-least-once, by Kafka Streams, by a reset, a restore or a backfill, or by a task with too
+//     many stores for the metadata. Such an offset of a store's former input also turns the check
+//     off, until it expires.
+//
+// There is one false alarm: a deploy has replaced all inputs of a store, a backfill has changed the
+// store, and the new inputs were deleted before a rollback. One start with AllowMovedOffsets ends
+// it, and nothing counts twice.
+
 // A group coordinator can answer with old offsets. The changelogs reveal that: each exactly-once
 // commit stores their positions, and each transaction that writes them also commits offsets.
 

@@ -16,6 +16,16 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
+// Lost markers are not repaired in these cases:
+//
+//   - The marker is in __consumer_offsets. A task whose offsets stay held has a notice. But if a
+//     later marker decides wrongly, and the task moves before its next commit, records are
+//     processed twice or not at all.
+//   - The cluster has a transaction.version below 2. Lowering it under load can also make the
+//     broker fail to write its own transaction log, so that a restart of the application hangs.
+//   - The process dies between the loss of a marker and its check, and the marker of a later abort
+//     has reached the partition.
+
 // watchEvery is long enough for a guard to repair its own markers first.
 const watchEvery = time.Minute
 

@@ -22,7 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-// The cells of the table in docs/requirements.md.
+// The cells of the table in README.md.
 const (
 	works    = "works"
 	noticed  = "notice"
@@ -41,9 +41,9 @@ func TestStartDoesNotNeedToRaiseALimitOfTimestamps(t *testing.T) {
 	})
 }
 
-// Each profile must have the results that its row in the manual names.
+// Each profile must have the results that its row in README.md names.
 func TestHostedServices(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/requirements.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestHostedServices(t *testing.T) {
 			row, _, _ = strings.Cut(row, "\n")
 			want := strings.Join(strings.Fields("| "+strings.Join(cells, " | ")+" |"), " ")
 			if !strings.HasSuffix(row, want) {
-				t.Errorf("the results are %s, and docs/requirements.md has: %s", want, row)
+				t.Errorf("the results are %s, and README.md has: %s", want, row)
 			}
 		})
 	}

@@ -16,12 +16,37 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/output"
 )
 
+const doctorHelp = `Checks whether the cluster fits the application. Run it with the credentials of your service.
+
+  brokers       versions, supported requests, limits, the log cleaner, and enough brokers for the
+                topics of offsets and transactions
+  ACLs          what the brokers allow to these credentials
+  topics        missing topics, partition counts, settings that lose state, and names that another
+                application uses too
+  replication   leaders, replicas in sync, min.insync.replicas, and unclean elections
+  transactions  those that stay open for three seconds in the application's topics, and its own
+                in __consumer_offsets
+  writers       other kolk applications that write the outputs, if their groups are visible
+  keys          a sample of the inputs, for keys that are in the wrong partitions
+
+The checks use DESCRIBE_CONFIGS on the cluster, and READ on __consumer_offsets and the outputs.
+Brokers do not report CREATE, or WRITE on a transactional id, so compare those with topics --acls.
+The standalone kolk doctor has no topology, and leaves out outputs, topic settings and topic ACLs.
+
+With --execute, doctor ends each hanging transaction whose outcome it knows. That needs ALTER on the
+cluster, and disturbs no instance. The outcome is known from Kafka 4.3 on, for the application's own
+producers, until their transactional id is used again. If it is unknown, start the instance that
+wrote the transaction. --abort is the last resort: it loses the records of a committed transaction.
+
+The exit code is 3 for a problem, and 0 for a warning or a check that could not be made.`
+
 func doctorCommand(e *Env) *cobra.Command {
 	var role string
 	var aborts []string
 	roles := []string{string(admin.Runs), string(admin.Reads), string(admin.Writes)}
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Check brokers, ACLs, replication and topics, and end hanging transactions",
+		Long: doctorHelp,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if role = strings.ToLower(role); role != "" && !slices.Contains(roles, role) {
 				return exit(Usage, "--role %q is not known; give run, read or write", role)
