@@ -62,6 +62,7 @@ func (c Config) authorize(route Route, r *http.Request) error {
 }
 
 // isCrossOrigin reports whether a browser sends the request for a page of another origin.
+// Other ports of localhost are other origins too. No route of kolk sends CORS headers.
 func isCrossOrigin(r *http.Request) bool {
 	asWrite := *r
 	asWrite.Method = http.MethodPost // Check lets all reads pass

@@ -20,11 +20,26 @@ type topicList struct {
 	ACLs   map[admin.Role][]admin.ACL `json:"acls"`
 }
 
+const topicsHelp = `Lists the topics of the application with their settings, and the ACLs of three roles. It needs no
+broker. The role run is for instances, read for commands that only read, such as plan, and write for
+commands that change something, such as reset.
+
+The application also runs without access to these topics, whose names begin with its own:
+
+  control-topic           It cannot be paused then.
+  json-shapes-topic       Changed JSON types, and changed serde names with a space, are not refused.
+                          The topic is compacted, has one partition, and needs READ, WRITE and
+                          DESCRIBE_CONFIGS.
+  failures-topic          Only the log names the record that has crashed an instance.
+  tracked-rows-changelog  An aggregate with a TTL may subtract rows that it never had. Once this
+                          changelog is in use, it is required.`
+
 func topicsCommand(e *Env) *cobra.Command {
 	var partitions uint16
 	var role string
 	cmd := &cobra.Command{
 		Use: "topics", Short: "List the topics and ACLs that the application needs", Annotations: needsTopology,
+		Long: topicsHelp,
 		RunE: func(*cobra.Command, []string) error {
 			l, err := e.listTopics(int32(partitions))
 			if err != nil {
