@@ -12,6 +12,10 @@ import (
 )
 
 // CopyProgress describes the copy of a task's stores from another instance: see HTTP.CopyStores.
+//
+// An instance sends one copy at a time, so a copy may have to wait for its turn. If no peer can
+// send one, the changelogs are replayed. To force a replay, start an instance with an empty disk
+// and without CopyStores.
 type CopyProgress struct {
 	Task         string
 	From         string // id of the instance that was asked last

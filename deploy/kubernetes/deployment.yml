@@ -46,7 +46,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: KOLK_HTTP_METRICS_TOKEN # see ../prometheus/scrape.yml
               valueFrom: {secretKeyRef: {name: shop-metrics, key: token}}
-            - name: KOLK_HTTP_TOKEN # for queries, the page and the command line
+            - name: KOLK_HTTP_TOKEN # for queries, the web UI and the command line
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KOLK_HTTP_COPY_STORES, value: "true"} # an empty disk is filled from another pod
             - {name: KOLK_BROKERS, value: "kafka:9092"}
@@ -70,7 +70,7 @@ spec:
             requests: {cpu: "2", memory: 2Gi}
             # A program without cli.Main should set GOMEMLIMIT to four fifths of the memory limit,
             # and Config.Memory to a quarter.
-            limits: {cpu: "2", memory: 2Gi} # workers and memory follow them: see docs/containers.md
+            limits: {cpu: "2", memory: 2Gi} # workers and memory follow them: see docs/operations.md
           volumeMounts:
             - {name: state, mountPath: /state}
       volumes:

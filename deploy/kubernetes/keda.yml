@@ -1,5 +1,5 @@
-# Scales deployment.yml by the rules in ../prometheus/kolk.autoscaling.yml: see docs/autoscaling.md. Remove "replicas"
-# from that manifest, or each "kubectl apply" resets the number.
+# Scales deployment.yml by the rules in ../prometheus/kolk.autoscaling.yml: see docs/scaling.md#autoscaling. Remove
+# "replicas" from that manifest, or each "kubectl apply" resets the number.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:

@@ -73,7 +73,7 @@ spec:
             requests: {cpu: "2", memory: 2Gi}
             # A program without cli.Main should set GOMEMLIMIT to four fifths of the memory limit,
             # and Config.Memory to a quarter.
-            limits: {cpu: "2", memory: 2Gi} # workers and memory follow them: see docs/containers.md
+            limits: {cpu: "2", memory: 2Gi} # workers and memory follow them: see docs/operations.md
           volumeMounts:
             - {name: state, mountPath: /state}
   volumeClaimTemplates:

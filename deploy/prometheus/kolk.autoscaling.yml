@@ -1,5 +1,18 @@
-# Recording rules for autoscalers, which read the last one: see docs/autoscaling.md. Keep them in one group and in this
-# order, because each uses those before it. "a > b or b" is the larger of two values, and "a < b or b" the smaller.
+# Recording rules for autoscalers, which read the last one: see docs/scaling.md#autoscaling. Without KEDA, give that
+# series to a HorizontalPodAutoscaler as an external metric, with an averageValue of 1.
+#
+# The rules aim at workers that are 70 % busy over five minutes. Busy time covers records, timers and the disk, including
+# blocking calls in your functions. It leaves out restores, standbys, and waits for brokers, commits and LookUpAsync.
+# With slow or distant brokers, lower the 0.7 below: workers that wait for over 30 % of the time reach it only once they
+# lag, and over 50 % never. An instance that was added for the lag may be removed again when it has caught up.
+#
+# Full workers hide further demand, so a large rise takes several steps. The number never falls below Standbys + 1. It
+# holds during a start, a stop, a restore, a warm-up, a pause or an outage, and for five more minutes. It also holds for
+# up to an hour while an instance cannot be scraped. If no instance runs, the series is absent, and KEDA changes nothing.
+# The rules assume instances of one size, and application names that are unique within one Prometheus.
+#
+# Keep the rules in one group and in this order, because each uses those before it. "a > b or b" is the larger of two
+# values, and "a < b or b" the smaller.
 groups:
   - name: kolk-autoscaling
     rules:

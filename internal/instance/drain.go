@@ -18,6 +18,10 @@ func (in *Instance) CanDrain() bool {
 // Drain goes on processing until other instances have taken the tasks, for at most two thirds of
 // CloseTimeout. Stop must follow, and has the rest of that time. An error that ends the instance
 // also ends the drain, and is returned.
+//
+// A static member hands its tasks only to warm standbys, within 5 s, and stops at once if there are
+// none. No rebalance then completes until it is back or its session has timed out. On its return it
+// joins once more, to learn whether the group has settled.
 func (in *Instance) Drain(ctx context.Context) error {
 	in.tasks.isDraining.Store(true)
 	group := in.group.Load()

@@ -11,6 +11,20 @@ import (
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
+// A standby leaves a dead owner to the session timeout in these cases:
+//
+//   - No connection is refused: the machine is dead or cut off, the process is frozen, or a sidecar
+//     answers for it.
+//   - A proxy has answered with 404. The owner is then not watched until the next rebalance.
+//   - A stateful task of the owner has no warm standby, so a restart is probably quicker. Until the
+//     group has settled, the instance must have all those standbys itself.
+//   - This instance has removed a member within the last minute.
+//   - Either side uses at-least-once.
+//
+// A restarted process removes its predecessor only with the same StateDir on the same Linux or
+// macOS machine, without a reboot. A container that restarts in its pod qualifies, even with an
+// emptyDir. Neither removal needs a further ACL.
+
 // Failover is what an instance needs to watch the owners of its standbys, and to be watched.
 type Failover struct {
 	Beacon *failover.Beacon

@@ -29,6 +29,11 @@ const (
 var errStalled = fmt.Errorf("it has sent nothing for %v", receiveWithin)
 
 // Client copies stores from peers. A nil Client copies nothing.
+//
+// A task with less than 64 MiB is replayed, and so are stores in memory and global tables. If the
+// peer's build lacks a store, that store is read from its changelog, but beyond 100,000 offsets the
+// whole task is. A peer that sends nothing for 15 s has failed. So dropped packets delay readiness
+// by that time, and a proxy that answers 503 delays it by a minute.
 type Client struct {
 	HTTP *serve.Client
 	// Peers returns the other instances that may have the stores of a task, the preferred one first.

@@ -7,6 +7,16 @@ import (
 )
 
 // Bottleneck says why more instances would not help a task that is behind.
+//
+// These are the causes:
+//
+//   - task: it has a worker to itself, and fills it.
+//   - partitions: the same, with an even load and no more tasks than workers.
+//   - service: it mostly waits for LookUpAsync, and its worker has time.
+//   - brokers: it has work, but its worker has time. This is always a guess.
+//   - waiting: it waits for another task that lags.
+//
+// The first two are guesses if the instance has more busy workers than CPUs.
 type Bottleneck struct {
 	Cause string `json:"cause"` // task, partitions, service, brokers or waiting
 	Guess bool   `json:"guess"` // the measurements also allow another cause
