@@ -8,6 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// A record may be as large as its topic's max.message.bytes after compression, and 64 MiB before.
+// If the brokers do not show that limit, 1 MB is assumed, or max.request.size if that is more. A
+// raised limit takes effect within 10 seconds. A record that fits into its input only with zstd or
+// gzip needs that codec in compression.type, because the default is lz4.
+//
+// A broker can refuse a record that seemed to fit, as when a hook adds headers. The worker then
+// treats all records of about that size as too large, until it restarts or the limit is raised. The
+// first record that fits only when it is compressed can abort up to two transactions.
+
 const (
 	batchOverhead  = 1 << 10 // of a batch with one record, in its request
 	recordOverhead = 32      // of a record or a header in its batch

@@ -21,6 +21,12 @@ import (
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
+// An instance restores one task for each CPU at a time, within a quarter of Config.Memory. A task
+// with under 100,000 records to read does not wait for large ones. A restore continues through
+// rebalances while its task stays here, but its progress does not move with the task. A task that
+// fills an empty directory saves its progress only at the end. One that catches up on existing
+// files writes checkpoints, and continues from the last one.
+
 // tasks are the tasks that the group has assigned to the instance.
 type tasks struct {
 	// reporting keeps the reports of Reopen and release in order. mu cannot: hooks may read stores.

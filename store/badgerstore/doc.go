@@ -41,6 +41,26 @@
 // package reads and compacts the tables, with pread and a few blocks in memory. So a cold row costs
 // one small read, and an idle store has no compactor. Tables grow with the store, up to 64 MiB.
 //
+// # Sizes
+//
+// These figures are computed for four tasks, keys of 16 bytes and values of 400:
+//
+//	state   open files  index always in memory  Config.Memory that keeps all indexes and filters
+//	1 GB    130         0.2 MB                  100 MB
+//	100 GB  1,600       14 MB                   2.5 GB
+//	1 TB    15,000      140 MB                  25 GB
+//
+// A task has 16 data files, or one for each 64 MiB if that is more, 8 other files, and up to 30
+// that wait for a compaction. A segment with a database of its own has as many, with up to 60
+// waiting, and takes about 2 MB of memory. A task keeps up to 16 segments open.
+//
+// A row takes about 30 bytes on disk beside its key and value, so that very small rows exceed the
+// usual four times their size. Keys that differ only near their end make indexes larger. A Bloom
+// filter takes 10 to 20 bits for each key. A row that is not cached costs one read, or two if its
+// index is not cached either. On Linux, the reads for queued records overlap if the store's key
+// begins with the record's key. A restore needs space for the live rows and the uncompressed
+// changelog.
+//
 // # Dead rows
 //
 // Ordinary compactions wait for new tables, so they would leave replaced and deleted rows in a
@@ -69,6 +89,10 @@
 // A store of 64 MiB or more saves an image every 50 seconds: it flushes its memtables, lists its
 // tables in IMAGE, and keeps them until the next image. If writes may be lost, Open calls
 // Config.BeforeWipe and reverts the store to that image. A store without an image is emptied.
+//
+// An image copies no data, but the disk must honour fsync. It keeps the files that a compaction has
+// replaced, with any erased rows, which can briefly double the usage. When the disk is nearly full,
+// images are released first.
 //
 // Badger writes through memory maps, so a full disk would kill the process with a signal. Each
 // write therefore checks the free space first, and returns ErrDiskFull while there is still some

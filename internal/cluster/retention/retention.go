@@ -14,6 +14,12 @@
 //
 // Records of repartition topics are kept without a limit, so that nothing is lost while an
 // application stands still. They are deleted once the tasks behind the topic have processed them.
+//
+// Changing a limit needs ALTER_CONFIGS, and deleting records needs DELETE. Without ALTER_CONFIGS,
+// Run ends with the command to run, or only has a notice if a store has merely had no updates for
+// half a day. After a replay, users may lower the min.compaction.lag.ms of a versioned store again.
+// One below its history is raised within about five minutes, but until then the broker may compact
+// versions that are needed.
 package retention
 
 import (

@@ -38,6 +38,12 @@ func LimitGo() {
 }
 
 // Fit divides the limits of a container. The zero value has none.
+//
+// The limits are read once, at the start, and only ever lower a default. With 1 GiB, the stores get
+// 256 MiB, unsent records 64 MiB, the fetches of workers 8 MiB, and those of restores 16 MiB.
+// Without a limit, each worker has 64 MiB of unsent records, and fetches 8 MiB from each broker. A
+// batch that is larger than its buffer is still accepted. kgo.FetchMaxBytes in Config.Kafka
+// replaces the share for the fetches of workers, but a small Config.Memory still lowers them.
 type Fit struct {
 	Limits
 	Err error // why a limit may be missing

@@ -1,5 +1,10 @@
 // Package forecast estimates how long a task would take to restore into an empty directory. It asks
 // no broker: the size of a log needs a permission on the whole cluster, and is after compression.
+//
+// The forecast leaves out the rebalance and the wait for other restores, and global tables have
+// none. A real restore takes longer if the log cleaner lags, min.compaction.lag.ms keeps replaced
+// records, or the newest segment compresses well. It is quicker just after a compaction, or if
+// segment.ms ends segments early.
 package forecast
 
 import (

@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// Damage skips no record, whatever the error policy is. For a task, the worker aborts its
+// transaction and restores the store, while other tasks continue. A global table is copied again,
+// while all tasks of the instance wait. A damaged sort file makes its restore begin again.
+
 // A store that is damaged so often within this time is not restored again: the disk is of no use.
 const (
 	mostDamage   = 5
