@@ -44,6 +44,9 @@ func (s TaskState) String() string { return report.TaskState(s).String() }
 func (s TaskState) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // Health describes an App at one moment.
+//
+// The route /health serves it as JSON, without the fields that are zero. It names keys of records,
+// so it needs the credentials of a query.
 type Health struct {
 	State  State
 	Since  time.Time // when State was reached
@@ -57,6 +60,7 @@ type Health struct {
 	// Ready reports whether all tasks of this instance run. A new instance also waits until all
 	// standbys and warm-ups of the group are warm. With Config.Standbys, the promotion of a warm
 	// replica does not end Ready. A version that has given its outputs to another one is not ready.
+	// Later warm-ups do not affect Ready. Without standbys, it is false during a handover.
 	Ready bool
 	// Notices lists problems that do not end Run, such as lost records or commits that fail. It is
 	// empty if all is well.
@@ -96,7 +100,7 @@ type TaskHealth struct {
 	Lag        int64 // offsets from the next record to process to the last known ends of the inputs
 	StreamTime time.Time
 	Slowest    *SlowPartition    // the partition that stream time waits for; nil if there is none
-	Held       []HeldClock       // the clocks that stay behind their records, the earliest first
+	Held       []HeldClock       // operators held back for over 15 s, the earliest first
 	Waiting    string            // what keeps the task from taking records, for people; empty if nothing does
 	ClosedIdle time.Time         // when Config.CloseIdle last moved stream time; zero if it did not
 	Restores   []RestoreProgress // one for each store that is or was restored
@@ -121,8 +125,8 @@ type TaskHealth struct {
 	// RestoreForecast estimates how long the task would take to restore into an empty directory. It
 	// is zero if the task does not run, or has nothing to restore.
 	RestoreForecast time.Duration
-	// RestoreSpeedMeasured says that the forecast goes by restores of this instance. Otherwise their
-	// speed is a guess.
+	// RestoreSpeedMeasured says that the forecast is based on restores that this instance has
+	// measured. Otherwise their speed is a guess.
 	RestoreSpeedMeasured bool
 }
 
@@ -141,7 +145,9 @@ type LargeEntry struct {
 	Bytes int64  // of key and value, as in the changelog
 }
 
-// LargeKey is a key with many rows in a store. The numbers are estimated from a sample.
+// LargeKey is a key with many rows in a store. The numbers are estimated from a sample: they are
+// typically off by a tenth to a third, and may include aborted writes. A key is listed once it has
+// 64 KiB, and about 2 to 4 % of the counted bytes. Versioned stores are left out.
 type LargeKey struct {
 	Store string
 	Key   string // as text
@@ -157,11 +163,12 @@ type SlowPartition struct {
 	Behind    time.Duration // from stream time to the latest record; zero before there is a stream time
 }
 
-// HeldClock describes the stream time of an operator that is behind the operator's records, because
-// earlier ones may still come. Its windows close later, and no record is lost. This is normal in a
-// backlog, and behind an operator in which records wait. A problem also has a Notice.
+// HeldClock describes an operator whose stream time is held back, because earlier records may still
+// come. Its windows close later, and no record is lost. This is normal in a backlog, and downstream
+// of an operator in which records wait. If it is a problem, there is also a Notice.
 //
-// A clock is listed while it takes more than 15 seconds to reach the time of a record.
+// An operator is listed while its stream time takes more than 15 seconds to reach the time of a
+// record.
 type HeldClock struct {
 	Node   string        // of the topology
 	Time   time.Time     // of the clock; zero if it has not begun to move
@@ -175,7 +182,7 @@ type HeldClock struct {
 //   - "row_newer": the row is later than the record. Or an update of a versioned table is older
 //     than the row.
 //   - "expired": the record is older than the history of the table.
-//   - "closed": the time in which a partner could come from the other stream is over. An inner join
+//   - "closed": the time in which a match could come from the other stream is over. An inner join
 //     counts only records that come after this time.
 //   - "null_key": the record has no key.
 //
@@ -255,7 +262,7 @@ type NoticeHealth struct {
 	Severity                 string // "critical", "warning" or "info"
 	Subject, Problem, Remedy string // as in Notice
 	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.
-	// For the kind out-of-order, it is false below a minute of disorder. For the kind serde, it is
-	// false for an encryption rule.
+	// With topology.New, it is false for the kind out-of-order below a minute of disorder. For the
+	// kind serde, it is false for an encryption rule.
 	WrongResults bool
 }

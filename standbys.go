@@ -23,6 +23,9 @@ func (s StandbyState) String() string { return report.ReplicaState(s).String() }
 func (s StandbyState) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // StandbyHealth describes a standby or a warm-up on this instance.
+//
+// Judge it by State and Age. Lag counts changelog offsets up to the last known end, so it does not
+// grow while the brokers do not respond.
 type StandbyHealth struct {
 	Task   string
 	WarmUp bool // the task is to move here

@@ -21,6 +21,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 )
 
+// The view has the latest 50 committed records of a topic. The partitions share these, and each
+// gets at least one. At most the last 150 offsets of a partition are read, so it may show nothing
+// after a large aborted transaction. A key or value is cut at 1,000 bytes, and one that cannot be
+// decoded is shown as bytes, with the error.
+
 const (
 	recordsShown   = 50  // divided among the partitions; each gets at least one
 	spareOffsets   = 100 // markers and aborted records take offsets too

@@ -38,6 +38,12 @@ type server struct {
 }
 
 // Mount adds the JSON routes to an App that does not run yet.
+//
+// Under /kolk/api/v1/, status has the JSON of the command, history the metrics of the last ten
+// minutes, topology the nodes and edges, records?topic=NAME a topic's latest records, and
+// dead-letters the newest 50 dead letters. Responses are cached for a second, and can take about
+// four seconds if brokers or peers do not answer. History and the counts of failed records are lost
+// when their instance ends, and history lacks the lag of tasks that do not run.
 func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func(...string) string) {
 	s := &server{app: app, inside: host.Of(app), meter: newMeter(), samples: make(map[string][]sample)}
 	s.settings = s.inside.Settings()

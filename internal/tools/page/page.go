@@ -1,5 +1,17 @@
 // Package page serves the files of the web page. Its sources are in _web, which Go's tools skip.
 // "make bundle" builds dist from them. That is committed, so "go build" needs no Node.
+//
+// The web UI fetches nothing from other hosts, and its Content Security Policy allows only its own
+// files. It keeps the token in sessionStorage, never in a URL or a cookie, so users sign in once
+// for each address. It shows no form if a proxy authenticates them for HTTP.Authorize. The URL has
+// the view, search and query, and so may contain a record's key. It needs a browser from mid-2024
+// or later, and only Chromium is tested.
+//
+// In the topology, a grey frame is a sub-topology. Topics are blue, stores and SQL sinks violet,
+// and dashed arrows read or write a store. A red node has a critical problem, an amber one a
+// warning, and one with a dashed outline waits for earlier records. Its watermark is that of its
+// slowest task, in UTC. Nodes that only connect others are folded unless they have a problem.
+// Throughput counts a record once for each sub-topology that reads it. A dash is an unknown value.
 package page
 
 import (

@@ -35,12 +35,36 @@ type statusVerb struct {
 	watch, all bool
 }
 
+const statusHelp = `Shows the whole application, from Kafka and from each instance. It also works when all are down.
+With --instance it needs no broker, so it works through a forwarded port.
+
+What needs attention comes first. Besides the notices of the instances, status reports:
+
+  critical  a record that crashes instances, no broker, no instance (unless the name is retired),
+            an unreachable instance, a task without an owner
+  warning   a pause, a retired name, records that failed in the last ten minutes, lag that has grown
+            for a minute, a store with over twice its expected keys, missing standbys, mixed builds
+  info      a restore, an instance that has just left or cannot be queried, a hot key, a store with
+            more than its expected keys, dropped records, a task that more instances would not help
+
+Rates cover the last 5 to 10 seconds. The totals of rate and lag include repartition topics. Rates,
+bottlenecks and the operators that wait for event time need package cli in the instances.
+
+Totals of dropped records are shown until seven days after the last drop. They leave out drops that
+lose nothing, such as duplicates. They survive restarts, but not a reset or a restored savepoint.
+
+In JSON, "pending" has the operators that wait for event time. A task has its totals of drops in
+"lost". If it is a bottleneck, it also has "bottleneck", "load" and "awaited".
+
+Exit codes: 0 all is well, 3 something needs attention, 4 instances or brokers do not respond.
+A critical finding or a warning gives 3, and an info does not. Without these, an instance that has no
+URL or refuses the token gives 4.`
+
 func statusCommand(e *Env) *cobra.Command {
 	v := &statusVerb{Env: e}
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show what needs attention, and the instances, tasks and lag",
-		Long: "Shows the whole application, from Kafka and from each instance. It also works when all are down.\n\n" +
-			"Exit codes: 0 all is well, 3 something needs attention, 4 instances or brokers do not respond.",
+		Long: statusHelp,
 	}
 	at := instanceFlag(cmd)
 	cmd.Flags().BoolVar(&v.watch, "watch", false, "show it again every two seconds; JSON has a line for each time")
