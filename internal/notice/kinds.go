@@ -60,9 +60,9 @@ var (
 // Tasks that wait.
 var (
 	// For 15 seconds, the task has waited for records that the broker has, for the rows of a
-	// `Repartitioned` table, or for a partition that it is far ahead of.
+	// `Repartitioned` table, or for a partition that it is far ahead of. The wait for such a
+	// partition ends when it has not moved for a minute.
 	// Subject: `inputs of task 0_3`
-	// See: event-time.md#a-partition-that-lags
 	Waiting = define("waiting", Warning)
 	// An input partition has had no leader that responds for one to two minutes.
 	// Subject: `input orders/3`
@@ -78,18 +78,18 @@ var (
 	// Final results wait for a partition whose event time has not moved for a minute: it is not
 	// read, or it is idle and has an open window upstream of a `Regroup`.
 	// Subject: `partition 3 of topic orders`
-	// See: event-time.md#what-holds-a-clock-back
+	// See: troubleshooting.md#final-results-come-late
 	SlowPartition = define("slow-partition", Warning)
 	// For a minute, the partition of an operator has been past a result that is due, but no later
 	// record has reached the operator. `Config.CloseIdle` or `Ordered` would send the result.
 	// Or the result waits because the operator's newest record is much older than its input.
 	// Subject: `results of operator paid (main.go:31), task 0_3`
-	// See: event-time.md#when-no-records-come
+	// See: event-time.md
 	Overdue = define("overdue", Info)
 	// For a minute, a record that waits in another operator has kept results back by five windows or
 	// TTLs, or by five minutes where there are none.
 	// Subject: `results of operator totals (main.go:31), task 0_3`
-	// See: event-time.md#what-holds-a-clock-back
+	// See: troubleshooting.md#final-results-come-late
 	HeldResults = define("held-results", Info)
 )
 
@@ -100,28 +100,27 @@ var (
 	Commits = define("commits", Warning, "doctor")
 	// A timer takes so long that the transaction times out.
 	// Subject: `worker 0`
-	// See: event-time.md#many-results-at-once
 	SlowTimer = define("slow-timer", Warning)
 	// The brokers have lost the end of a transaction, may have lost it, or do not confirm it.
 	// Subject: `transaction in totals/3, offset 912`, `transactions in totals/3`, `transactions of
 	// <id>`
-	// See: requirements.md
+	// See: requirements.md#lost-transaction-markers
 	Marker = defineWrong("marker", Warning, "doctor")
 )
 
 // Records.
 var (
-	// An operator loses more than 1 % of its recent records, or a left join finds hardly any partner.
+	// An operator loses more than 1 % of its recent records, or a left join finds hardly any match.
 	// With `NewStrict`, one record that is `late`, `expired` or `ahead` is enough, unless the operator
 	// has an `OnDrop` for it.
 	// Subject: `operator totals (main.go:31), reason late`
 	// See: errors.md#dropped-records
 	Dropped = defineWrong("dropped", Warning)
 	// The operator was idle, so kolk advanced its event time. An older record then arrived, and was
-	// dropped. Raise the grace (allowed lateness) or `MaxIdle`. One record is enough for this notice;
-	// many give `dropped` instead.
+	// dropped. Raise the grace period (allowed lateness) or `MaxIdle`. One record is enough for this
+	// notice, and many give `dropped` instead.
 	// Subject: `late records of operator totals (main.go:31)`
-	// See: event-time.md#when-no-records-come
+	// See: event-time.md
 	LateAfterNudge = defineWrong("late-after-nudge", Info)
 	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
 	// `DeadLetter`.
@@ -135,19 +134,22 @@ var (
 	// The event time of an input is in January 1970, as if seconds were taken for milliseconds.
 	// Subject: `unit of event time of orders/3`
 	TimeUnit = defineWrong("time-unit", Info)
-	// Without `Ordered`, a record has got another row of a table than that of its time, has found an
-	// entry after its TTL, or has canceled a timer that was due. kolk checks a sample of the keys.
-	// The notice stays until the next start.
+	// Without `Ordered`, a record has got another row of a table than the one that was valid at its
+	// event time, has found an entry after its TTL, or has canceled a timer that was due. To
+	// correct earlier results, reprocess their input. The notice stays until the next start. kolk
+	// checks only a sample of the keys. It cannot check the TTLs of collections and rankings, or
+	// operators downstream of processors, windows, `Deduplicate`, calls or joins of streams.
 	// Subject: `order at operator price (main.go:31)`
-	// See: event-time.md#the-notice-order
+	// See: event-time.md#if-you-use-new
 	Order = defineWrong("order", Info)
 	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names a
 	// `MaxIdle` that would have covered them, and stays until the task reopens. With `NewStrict`, only
 	// records count that can have changed a join or a session, and for a partition that is out of
-	// order the notice advises `JoinAsOf`. Or kolk has guessed the time of a tombstone, which fires no
-	// alert.
+	// order the notice advises `JoinAsOf`. With `New`, it fires the alert for wrong results only
+	// from a minute of disorder on. The notice can also say that kolk has guessed the time of a
+	// tombstone, which fires no alert.
 	// Subject: `order of input orders/3`, `tombstones of input prices/3`
-	// See: time-settings.md#a-slow-producer
+	// See: alerts.md#kolkslowproducer
 	OutOfOrder = defineWrong("out-of-order", Info)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track
@@ -212,7 +214,7 @@ var (
 	// A function has changed a shared value in place. Only `dev` and topologytest check this.
 	// Subject: `branch at operator mask (main.go:31)`, `argument of operator log (main.go:31)`,
 	// `results of operator items (main.go:31)`
-	// See: values.md
+	// See: transforming.md
 	ChangedValue = defineWrong("changed-value", Info)
 )
 
@@ -228,12 +230,12 @@ var (
 	LargeEntry = define("large-entry", Warning)
 	// Each record copies, checks or decodes a large aggregate.
 	// Subject: `aggregates of store carts`
-	// See: large-aggregates.md
+	// See: hot-keys.md
 	CostlyAggregates = define("costly-aggregates", Warning)
 	// A store on disk was damaged, and is read from Kafka again. The notice stays until the next
 	// start.
 	// Subject: `local store of task 0_3`
-	// See: operations.md
+	// See: operations.md#restores
 	Damage = define("damage", Warning)
 	// The state directory may have the last copy of state whose changelog is gone.
 	// Subject: `stores that were set aside`
@@ -307,7 +309,7 @@ var (
 	// A global table has lost access to its topic. It serves the rows that it has, and catches up when
 	// it may read again.
 	// Subject: `updates of global table rates`
-	// See: global-tables.md#watch-the-lag
+	// See: joins.md#global-tables
 	DeniedTopic = define("denied-topic", Info)
 	// Another application may use the name of an internal topic. Only `plan` and `doctor` look for
 	// that.
@@ -353,26 +355,29 @@ var (
 
 // Instances.
 var (
-	// A standby or a warm-up does not catch up, or has given its disk space to the tasks.
+	// A standby or a warm-up does not catch up, or has deleted its stores because the disk is nearly
+	// full. It tries again within ten minutes. A task whose warm-up has failed still moves, and
+	// pauses for its restore.
 	// Subject: `standby of task 0_3`
-	// See: scaling.md
+	// See: scaling.md#standbys
 	Standby = define("standby", Warning)
-	// This instance has wrongly declared another one dead. Its standbys now wait for the session
-	// timeout.
+	// This instance has wrongly declared another one dead. Until it restarts, its standbys wait for
+	// the session timeout.
 	// Subject: `failover`
 	// See: scaling.md#failover
 	FalseFailover = define("false-failover", Info)
-	// The memory limit of the container is too small for the tasks, or for `Config.Memory`.
+	// The memory limit of the container is too small for the tasks, or for `Config.Memory`. The
+	// estimate leaves out your own code, and rows that are only in memory.
 	// Subject: `memory of the container`
-	// See: containers.md#a-limit-that-is-too-small
+	// See: operations.md#containers
 	MemoryLimit = define("memory-limit", Warning)
 	// GOMEMLIMIT raises the default of `Memory` or `Workers` above its share of the container.
 	// Subject: `GOMEMLIMIT`
-	// See: containers.md#your-own-settings
+	// See: operations.md#containers
 	RaisedDefaults = define("raised-defaults", Info)
 	// The process uses 80 % of the open files, memory mappings or disk space that it can have.
 	// Subject: `open files`, `memory mappings`, `disk space`
-	// See: growth.md#limits-of-the-system
+	// See: operations.md#limits-of-the-system
 	SystemLimit = define("system-limit", Warning)
 	// Queries fail, because the group does not know the address of an instance.
 	// Subject: `instance 5d0c7a`
@@ -384,7 +389,7 @@ var (
 	Unguarded = define("unguarded", Warning)
 	// The instance cannot look for a pause or acknowledge one.
 	// Subject: `topic shop-control-topic`, `acknowledgement of the pause`
-	// See: pause.md
+	// See: which-tool.md#pause
 	Pause = define("pause", Warning)
 	// A SQL sink waits for its group, its database or a record.
 	// Subject: `sink <name>`, `sink <name>: database`, `sink <name>: totals/3`
