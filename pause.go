@@ -11,7 +11,9 @@ import (
 
 // PauseHealth describes a pause of the application.
 type PauseHealth struct {
-	Holder string // "operator" for App.Pause and the verb pause; else the verb that needs the pause
+	// Holder is "operator" for App.Pause and the command pause. Otherwise it is the name of the
+	// command that needs the pause, or "until-end" for run --until-end.
+	Holder string
 	Reason string
 	Since  time.Time
 	// Stage is "approaching" on the way to given offsets, then "draining" and "stopping", and "paused"
@@ -20,19 +22,23 @@ type PauseHealth struct {
 }
 
 // Pause pauses all instances of the application, and returns when every task has acknowledged that.
-// No task processes or writes then. Queries and SQL sinks go on. The pause is stored in Kafka until
-// Resume, also if ctx ends first. This App need not run.
+// No task processes or writes then, but queries and SQL sinks continue. The pause is stored in
+// Kafka and lasts until Resume, even if ctx ends first. This App does not have to be running.
 //
 // Do not wait for Pause in a function of the topology or in a hook: their task could not stop.
 func (a *App) Pause(ctx context.Context, reason string) error {
 	return a.pause(ctx, pause.Request{Reason: reason})
 }
 
-// PauseAt is Pause at offsets, by topic and partition: the first ones that are not processed. Input
-// partitions that are not named pause where they end now. Offsets that have passed are an error.
-// A paused application goes on up to the new offsets. Event time stops at the earliest record that
-// stays unprocessed, so the pause makes no record late. That needs all instances to read the
-// control topic, and PauseAt to return before Resume.
+// PauseAt is like Pause, but first processes the inputs up to the given offsets, by topic and
+// partition. Each offset is the first one that is not processed, and it is an error if it has been
+// processed already. Other input partitions pause at their present ends. If the application is
+// paused, it resumes and runs up to the new offsets.
+//
+// Event time stops at the earliest unprocessed record, so the pause makes no record late. For that,
+// all instances must be able to read the control topic, and PauseAt must return before you call
+// Resume. The order can still change: if a record before the offsets is later in event time than
+// one after them, joins and timers get the later one first.
 func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map[int32]int64) error {
 	if offsets == nil {
 		offsets = make(pause.Offsets)
@@ -40,7 +46,7 @@ func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map
 	return a.pause(ctx, pause.Request{Reason: reason, At: offsets})
 }
 
-// Resume ends the pause of Pause, PauseAt or the verb pause, if there is one.
+// Resume ends the pause of Pause, PauseAt or the command pause, if there is one.
 func (a *App) Resume(ctx context.Context) error {
 	return withPauses(a, "resume", func(c *pause.Client) error { return c.Remove(ctx, pause.Operator) })
 }

@@ -35,6 +35,60 @@ func (e *Env) withPauses(f func(*Target, *pause.Client) error) error {
 	return err
 }
 
+const aboutPause = `Pause stops all instances from processing and writing, until the command resume. They stay live
+and ready, and answer queries. The pause is stored in Kafka, so it also applies to instances that
+start later. status and the metric kolk_paused show it, and after an hour KolkPaused fires.
+
+The repartition topics, and your own topics between sub-topologies, are drained first. Without
+--at, a record stays unread if it would overtake an earlier one of a paused input. A record can
+also stay because it has a long wait for another input, or because of an outage. The command says
+how many are left. If other producers also write one of your topics between sub-topologies, name
+that topic in --at.
+
+Calls of LookUpAsync get 10 s to finish, and the remaining records stay stored. CloseIdle and
+periodic timers of the wall clock are postponed by the length of the pause. Keyed timers keep their
+times, and fire after the backlog. Global tables, standbys, rebalances and checkpoints continue,
+and a SQL sink writes the rest of its topic.
+
+With NewStrict or Ordered, all inputs first continue to a common event time, so a pause without
+--at changes no result. There is one exception with New and a MaxIdle above 3 s: the pause ends the
+wait for inputs upstream of a repartition topic after 3 s, so a slower record comes out of order.
+
+Pausing at offsets:
+
+"--at end" processes what the inputs have now, sends the final results that are due, and pauses.
+"--at events/0@2177,events/1@90" names the first records that must not be processed. They need not
+exist yet, and all other partitions pause at their present ends. An application that is paused
+already runs up to the new offsets. MaxIdle and slow producers can delay such a pause.
+
+Event time stops at the earliest unprocessed record, so no record becomes late, provided that you
+let the command return before you resume. But the order can change: after resume, joins and timers
+get the remaining records after later ones, and so they do with the records of a slow producer. To
+avoid the former, choose offsets so that all records before them are earlier in event time than
+all records after them.
+
+Permissions:
+
+The first pause creates the compacted topic <application>-control-topic, with one partition. The
+command needs CREATE, READ, WRITE and DESCRIBE_CONFIGS on it, and DESCRIBE on the group and the
+inputs. Instances need READ and WRITE on it.
+
+Exit codes:
+
+  3  An offset of --at is already processed. If the application passes it while the command runs,
+     it pauses where it is.
+  4  The pause is not complete after --wait, but the instances still complete it. Or the
+     application has never run, so its name may be mistyped.
+
+The command fails if another one has changed the pause meanwhile. With --at, it also fails if the
+brokers cannot tell the end offsets in time, or if, with NewStrict or Ordered, the tasks do not
+stop within --wait for "--at end". It then stores nothing, so try again.`
+
+const aboutResume = `Resume ends the pause that the command pause has begun, and the instances catch up.
+
+Commands such as backfill, savepoint create and run --until-end take a pause of their own, which
+resume does not end. Such a pause leaves yours in place, and ends 15 s after its command is killed.`
+
 func pauseCommand(e *Env) *cobra.Command {
 	var (
 		r    pause.Request
@@ -43,6 +97,7 @@ func pauseCommand(e *Env) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use: "pause", Short: "Pause all instances, now or at offsets; queries still work",
+		Long: aboutPause,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if r.At, err = pauseOffsets(at); err != nil {
 				return err
@@ -152,6 +207,7 @@ func (e *Env) printOffsets(lists ...pause.Offsets) {
 func resumeCommand(e *Env) *cobra.Command {
 	return e.writes(&cobra.Command{
 		Use: "resume", Short: "End the pause",
+		Long: aboutResume,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return e.withPauses(func(t *Target, c *pause.Client) error {
 				all, err := c.List(cmd.Context())
