@@ -3,6 +3,7 @@ package manual
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/serde"
@@ -14,7 +15,7 @@ import (
 func Example_changingUpgrade() {
 	orders := topology.JSONTopic[string]("orders")
 	version := func(name string, opts ...topology.StateOption) *topology.Topology {
-		b := topology.New()
+		b := topology.NewStrict(2 * time.Second)
 		b.Stream(orders).GroupByKey().Count(name, store.FiniteKeys(1000), opts...)
 		top, _ := b.Build()
 		return top
@@ -36,9 +37,4 @@ var _ = func() {
 	totals := serde.Converted(serde.JSON[Total](), serde.JSON[TotalV1](),
 		func(old TotalV1) Total { return Total{Amount: old.Cents} })
 	_ = totals
-}
-
-var _ = func(b *topology.Builder, orders topology.Stream[string, string], phoneOrders topology.Topic[string, string],
-	byShop func(_, order string) string) {
-	orders.Merge(b.Stream(phoneOrders)).GroupBy(byShop).Count("orders", store.FiniteKeys(1000))
 }

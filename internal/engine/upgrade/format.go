@@ -33,6 +33,9 @@ import (
 //
 // The shapes have the former text only if both builds give the store a JSON type, or a serde name
 // with a space. Otherwise only the checkpoint has it, which plan and topologytest do not read.
+// If neither has it, a new name goes unnoticed in any store, and so can another window size or
+// pattern. To return to the former window size after that, stop all instances, and delete the
+// topic of the shapes and the state directories.
 
 const sampleSize = 500 // offsets
 
@@ -41,7 +44,8 @@ const sampleSize = 500 // offsets
 //
 // For a Sequence, a change affects a partial match if the match has taken or waits for a changed
 // step, or if it would time out earlier. Renaming a step is harmless. A longer Within does not
-// apply to the records that a partial match has already passed over.
+// apply to the records that a partial match has already passed over. So if such a change is
+// accepted in a rolling deploy, each build may write matches that the other refuses.
 func CompareMeaning(ctx context.Context, d *state.Decl, log ShapeLog, onDisk string) error {
 	recorded := recordedFormat(d, log.Shapes())
 	was := cmp.Or(recorded, onDisk)

@@ -17,6 +17,10 @@ import (
 // All JSON serdes have one name, so a store's format does not show that its Go type has changed.
 // Before a task writes to a store, it records the shapes of the store's JSON types. Rows keep their
 // bytes until they are written again, so a build must be able to read all recorded shapes.
+//
+// If the topic of the shapes is missing or unreadable, a start adopts the present types, and at
+// most samples both ends of each changelog for dropped fields. Global tables and tables with
+// SourceIsChangelog have no shapes.
 
 // Shape says with which JSON types a build may have written to a partition of a changelog.
 type Shape struct {

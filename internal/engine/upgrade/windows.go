@@ -14,6 +14,15 @@ import (
 // zone, and its hash must stay. So an aggregation commits meta.Part.Open while it has open windows.
 // Only those would be wrong after a change. A store without that record is accepted.
 //
+// So these changes pass:
+//
+//   - The open windows have the same starts in the new zone, as from Europe/Berlin to Europe/Paris.
+//   - All windows with rows have closed. A new window that reaches back before the deploy then
+//     lacks the records of that time.
+//   - The zone has the same name, and the time zone database has other rules for it.
+//   - Kafka Streams or 0.5.0 has made the last commit, or the metadata had no room for the record.
+//     The windows that span the deploy are then wrong.
+//
 // A store that only copies windows has no stream time, and so no record. The aggregation upstream
 // of it has one. Slices have their advance in their format.
 

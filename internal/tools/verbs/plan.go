@@ -17,12 +17,45 @@ import (
 var uncheckedSinks = plan.Notice{Subject: "SQL sinks", Problem: "their columns were not checked",
 	Remedy: "add --sinks, which calls the service's Setup"}
 
+const aboutPlan = `Plan runs the checks of a start against the cluster: topics, offsets, formats, JSON types and
+schemas. It changes nothing and needs only read ACLs, and the old build may keep running.
+
+Each store gets a verdict:
+
+  kept       It keeps its rows.
+  converted  It keeps its rows, and reads the old ones through serde.Converted.
+  new        It starts empty, or is filled from a topic that was not read before.
+  refused    It does not fit its state.
+  removed    This build does not have it. Its changelog stays, and its local rows go after a day.
+  unchecked  The start would fail before it got to this store.
+
+Plan also decodes the newest values of each changelog partition, except in the internal stores of
+operators. If one fails, the store is refused: an instance would start, but exit at that row.
+
+These lines can follow:
+
+  Settings:  the values that NewStrict has chosen
+  Order:     tables that are loaded first, and results that can depend on the order of arrival
+  Delay:     how long an operator upstream can hold back final results and timers; such waits add
+             up, on top of a window's grace period
+  Repairs:   how much history the inputs keep for a backfill
+  Warning:   shapes and settings that can give wrong results
+  Notice:    what the deploy costs, such as the records in a removed operator or a refused rollback,
+             and other findings, such as a second writer or keys in the wrong partitions
+
+Plan cannot see that a function has changed, and can miss a removed buffer that has custom serdes.
+It does not check state directories, global tables, Init of processors, the size of offset
+metadata, or whether the previous build can read a new Avro or Protobuf schema. It assumes that
+instances may create topics, raise their limits and register schemas.
+
+The exit code is 3 if the build is refused, and 4 if the recorded JSON types cannot be read.
+Warnings and notices do not change it.`
+
 func planCommand(e *Env) *cobra.Command {
 	var sinks bool
 	cmd := &cobra.Command{
 		Use: "plan", Short: "Say whether this build can start, and what becomes of each store", Annotations: needsTopology,
-		Long: "Plan runs the checks of a start against the cluster, and changes nothing.\n" +
-			"Its exit code is 3 if the build is refused. Warnings do not change it.",
+		Long: aboutPlan,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := e.Target()
 			if err != nil {
