@@ -3,6 +3,7 @@ package manual
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -21,7 +22,7 @@ var _ = func(b *topology.Builder, plans topology.Topic[string, string]) {
 
 func TestRescalingSampleKeepsTheStateOfLibrdkafkaKeys(t *testing.T) {
 	orders := topology.JSONTopic[string]("orders").PartitionedAs(topology.Librdkafka)
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(orders).GroupByKey().Count("counts", store.FiniteKeys(100_000))
 	before, err := b.Build()
 	d := topologytest.Must(before, err, topologytest.Partitions(4))
@@ -32,7 +33,7 @@ func TestRescalingSampleKeepsTheStateOfLibrdkafkaKeys(t *testing.T) {
 	}
 	send()
 
-	b = topology.New()
+	b = topology.NewStrict(2 * time.Second)
 	counts := b.Stream(orders).
 		RepartitionAs("orders", topology.Librdkafka, topology.Partitions(4)).
 		GroupByKey().Count("counts", store.FiniteKeys(100_000))
