@@ -4,6 +4,14 @@
 // first step commits a lock, which lists the topics to delete. The last step deletes the offsets,
 // and with them the lock. Meanwhile the reset is the only member of the group: see package solo.
 //
+// So a second reset at the same time waits or is refused. A reset that loses the network gives up
+// when its session ends, but a deletion that is in flight still happens.
+//
+// A reset may not see all offsets: without the topology, without DESCRIBE on an input, for a
+// pattern, or for a deleted topic. It then finishes by deleting the whole group, which fails if an
+// instance has joined. If it commits offsets that must stay, the group and the unseen offsets stay.
+// Otherwise the empty group may stay until the brokers remove it.
+//
 // An input for which the operator has yet to choose a position keeps a lock: see cluster.Undecided.
 package reset
 

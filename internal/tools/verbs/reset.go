@@ -12,11 +12,44 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/reset"
 )
 
+const aboutReset = `Reset deletes the application's state and offsets, so that its next start processes the inputs
+from the beginning. This cannot be undone, and the new state has only what the inputs retain.
+Results are sent again, and a response that a caller has already received can change.
+
+It deletes the group's offsets, the recorded JSON types, and the changelogs, repartition topics and
+anchors, including those of former builds. It undoes state set and state erase, and keeps existing
+dead letters from being replayed. It leaves your own topics, even one that serves as a changelog,
+and it leaves a pause. It records the end offsets of the outputs in <application>-control-topic,
+for reconcile and dualrun compare, and only warns if it may not.
+
+Afterwards, delete the state directories, and the registry's subjects of the changelogs. Remove
+the entries of SkipRecords that name repartition topics, because their offsets are used again.
+
+A topic that the application both writes and reads needs --from: latest skips its old records, and
+earliest reads them. Without --from, the reset succeeds, but no instance starts until another
+reset with --from, or a savepoint restore. JSON output lists such topics as "undecided". That
+refusal, and the choice of latest, last only for the brokers' offsets.retention.minutes. After
+that, the topic is read as with earliest. A table is always read whole, so a row that is not sent
+again stays in it. The program kolk has no topology, so it knows such a topic only if an earlier
+reset has left it undecided, and if you give it latest for a table, the next start is refused.
+
+A name does not prove who owns a topic: shop-eu-totals-changelog may belong to shop or to shop-eu.
+So reset deletes only the topics that the topology declares or the group's offsets list. If two
+applications claim a declared topic, or the offsets no longer tell, it asks for --delete or --keep.
+
+Reset samples the first keys of each input, and warns if the input has got more partitions since,
+which would split the state of a key. It cannot check a topic with PartitionedBy.
+
+The exit code is 3 if the reset is refused, for example while the group has members. A killed
+instance stays a member for its session timeout. So does a stopped one with an InstanceID, and
+reset waits for that. If a reset is interrupted, run it again: no instance starts until it is done.`
+
 func resetCommand(e *Env) *cobra.Command {
 	var o reset.Options
 	var letters, from []string
 	cmd := &cobra.Command{
 		Use: "reset", Short: "Delete the offsets and the internal topics, to start again with empty state",
+		Long: aboutReset,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.IsAtEnd = make(map[string]bool)
 			for _, arg := range from {
