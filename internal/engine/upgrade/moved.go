@@ -16,6 +16,13 @@ import (
 // offset. If the mark is missing, or if there is no offset although there is state, somebody has
 // changed the offsets alone. Results would be doubled or lost. The check covers the whole
 // application, because the state may be in another sub-topology than the input.
+//
+// An application without state is not refused, and begins as at its first start. A local checkpoint
+// cannot replace a lost offset, because another instance may have processed more. If an input feeds
+// very many stores, a move by a tool that keeps the metadata can go unnoticed.
+//
+// Stream time is lost with the offsets, and restarts at the newest record of each store. Windows
+// that only a watermark had kept open then count as closed, and send no final result.
 
 // suspect is an input whose offsets are not as kolk left them.
 type suspect struct {
