@@ -36,4 +36,43 @@
 //   - A window whose recomputation is known to be partial is never sent as a final result. It keeps
 //     its rows in all stores downstream too, unless it is older than its store.
 //   - Only differences are written, so a second run writes no row and no result.
+//
+// # Which windows are kept
+//
+// A window is kept if it begins before the latest of these times (recompute.Reach):
+//
+//   - After retention of a stream: when the window of the first retained record has closed, with
+//     its grace period. The partition that begins last counts, and in it the latest of the first
+//     few records. If many were late, so does the time retention.ms ago.
+//   - After compaction of a joined table: when each key has its first record after the compacted
+//     part, and at most min.compaction.lag.ms ago. Only a run finds that time. Any gap in the
+//     offsets counts as a removed record, even one that a transaction marker has left. So without
+//     that setting, a new key can leave no window to recompute, and the command refuses.
+//   - If a store lacks history in the savepoint of the start: when that store began.
+//   - Downstream of other state: when that state is complete again. Deduplicate adds up to twice
+//     its horizon, a join of streams its window and grace period, a session its gap, and an earlier
+//     window its length.
+//
+// Removed records leave no trace, so that time can be too early in two cases. reconcile then shows
+// differences in the oldest replaced windows.
+//
+//   - The first 64 records of a partition were all late, and something other than retention.ms has
+//     removed those before them.
+//   - An id of Deduplicate keeps recurring for longer than the horizon, so that the recomputation
+//     passes other records of that id.
+//
+// A new store is not filled before that time. With --allow-missing-history, it and the topics of
+// its updates get partial values for the windows from before it began, but these are not sent as
+// events or final results. Its windows that begin after the first retained record are sent,
+// although a removed record or its duplicate may belong to the first few. A window that is still
+// open sends its final result when it closes, even if it is partial.
+//
+// A new store also lacks the records of an erased key between the erasure and the deploy, except in
+// later windows.
+//
+// # Cost
+//
+// In one run of make statebench, on two cores with a local broker, repairing a million keys from 10
+// million records under 1,000 records a second took 1.6 times as long as the first run. It paused
+// for 5.4 s, and took 230 MiB with a Memory of 256 MiB.
 package backfill

@@ -33,8 +33,7 @@ func backfillCommand(e *Env) *cobra.Command {
 	v := &backfillVerb{Env: e}
 	cmd := e.writes(&cobra.Command{
 		Use: "backfill STORE...", Short: "Recompute a store from the history of its inputs, and replace it",
-		Long: "Recomputes stores beside the running application. Then it pauses the application, and replaces them " +
-			"and the stores downstream in one transaction.\nDeploy this build first.",
+		Long: aboutBackfill,
 		Args: cobra.MinimumNArgs(1), Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, stores []string) error {
 			v.o.Stores = stores
