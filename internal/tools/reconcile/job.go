@@ -20,6 +20,48 @@
 //  2. The doubt methods of view and witness derive doubts from these. Each doubt has a kind in
 //     kinds.go.
 //  3. The verdict is a function of rows, facts and doubts: see verdict.go and fileverdict.go.
+//
+// # Where the verdict can mislead
+//
+// A row can be called different without a bug in these cases:
+//
+//   - A slow producer made the application drop records, and its totals of drops do not show it,
+//     because retention has removed input, or the recomputation drops as many others.
+//   - Retention has removed an event that was over a minute newer than the first ones that remain
+//     in its partition.
+//   - A reset could not write the control topic.
+//
+// A comparison can be called equal in spite of these faults:
+//
+//   - A key has two values for one window or time from before a backfill, and the last is correct.
+//     That looks like a correction. The last value twice is still a duplicate.
+//   - A key is in two partitions of an input that has a custom partitioner.
+//   - Records miss the rows of a join because an input has more partitions. A sample looks for
+//     that, and gives only a note.
+//   - Only a run whose offsets are lost has written a topic of ToEach.
+//
+// # Finer points
+//
+// Updates of a table count as events once they are rekeyed, multiplied or merged. A topic of events
+// that is compacted, or whose cleanup.policy cannot be read, is compared by its events and by the
+// last value of each key. So is one with the Changes of a table, or its filtered or branched
+// Stream; a file is compared with its last values. A period leaves out last values without windows.
+//
+// Events of one key and time that exceed an eighth of Memory are left out. With LogAppendTime, all
+// duplicates and differences of a key count together. Under at-least-once, the command first waits
+// up to 40 s for a commit.
+//
+// A doubt covers only the results downstream of its cause, and where possible only single keys:
+//
+//   - A dead letter covers the keys that its record reaches. It covers all keys downstream of a
+//     processor, or of a new key that follows an aggregation. After a failure downstream of a
+//     repartition topic, it also does if a new key follows a join, or if the recomputation drops or
+//     lacks the record.
+//   - Compaction covers all results downstream without Ordered, or if the topic has records beyond
+//     the end of the comparison.
+//   - At-least-once does not cover a missing row of a plain aggregation.
+//   - CloseIdle does not cover a wrong value in a fixed window whose tasks have dropped no late
+//     record. With Ordered, it covers a task's own results only if a record came after its time.
 package reconcile
 
 import (

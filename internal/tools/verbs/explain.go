@@ -16,6 +16,7 @@ func explainCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "explain STORE KEY",
 		Short:       "Show the input records that made the value of a key, and those that were dropped",
+		Long:        aboutExplain,
 		Args:        cobra.ExactArgs(2),
 		Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, args []string) error {

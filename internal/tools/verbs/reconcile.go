@@ -29,7 +29,7 @@ type period struct {
 func (p *period) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&p.start, "start", "", "recompute from the savepoint in this `directory`, and not from the first records")
-	f.StringVar(&p.end, "end", "", "take the application as the savepoint in this `directory` has it")
+	f.StringVar(&p.end, "end", "", "compare with the savepoint in this `directory`, and not with the present state")
 	f.StringVar(&p.since, "since", "", "only windows and events that begin at this `time` or later")
 	f.StringVar(&p.until, "until", "", "only windows and events that begin before this `time`")
 	f.StringVar(&p.zone, "zone", "", "the time `zone` of times without one, as Europe/Berlin (default UTC)")
@@ -102,11 +102,9 @@ type reconcileVerb struct {
 func reconcileCommand(e *Env) *cobra.Command {
 	var v reconcileVerb
 	cmd := &cobra.Command{
-		Use:   "reconcile",
-		Short: "Compare stores and outputs with a recomputation, or with the file of a batch job",
-		Long: "Recomputes the inputs beside the application, and compares stores and outputs by key and window. " +
-			"With --file it compares one store or topic with CSV or JSON Lines instead.\n\n" +
-			"The exit code is 0 for equal, 3 for different, and 4 for cannot tell.",
+		Use:         "reconcile",
+		Short:       "Compare stores and outputs with a recomputation, or with the file of a batch job",
+		Long:        aboutReconcile,
 		Annotations: needsTopology,
 		RunE:        func(cmd *cobra.Command, _ []string) error { return v.reconcile(cmd.Context(), e) },
 	}
