@@ -11,7 +11,8 @@ import (
 )
 
 // Obstacles returns why checkTable or compareStore will refuse a new savepoint for the same graph
-// and topics.
+// and topics. Under SourceIsChangelog, a topic whose last task has not committed yet can look as if
+// it had got more partitions.
 func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
 	handover, _ := m.Starts(g, nil).Handover(context.Background()) // a savepoint gives it no error
 	for _, sub := range g.Subs {

@@ -18,7 +18,7 @@ import (
 func catchUpCommand(e *Env) *cobra.Command {
 	return e.writes(&cobra.Command{
 		Use: "catch-up", Short: "Process the records from before the inputs got more partitions, and stop",
-		Annotations: needsTopology,
+		Long: aboutCatchUp, Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			return savepointExit(e.withAdmin(ctx, func(t *Target, c *admin.Client) error {

@@ -25,8 +25,7 @@ func restoreCommand(e *Env) *cobra.Command {
 	retire := &retirement{Env: e}
 	cmd := e.writes(&cobra.Command{
 		Use: "restore [DIR]", Short: "Fill the empty topics of an application from a savepoint or from rows",
-		Long: "Fill the empty topics of an application from a savepoint or from rows.\n" +
-			"--application names the application to fill. The state gets as many partitions as the inputs have now.",
+		Long: aboutRestore,
 		Args: cobra.MaximumNArgs(1), Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if replaces && retire.isAsked {

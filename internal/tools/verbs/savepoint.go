@@ -39,7 +39,7 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 	var limits pauseLimits
 	var mayBeRetired bool
 	cmd := e.writes(&cobra.Command{
-		Use: "create DIR", Short: "Write a savepoint; running instances pause for a moment",
+		Use: "create DIR", Short: "Write a savepoint; running instances pause for a moment", Long: aboutSavepointCreate,
 		Args: cobra.ExactArgs(1), Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, dir := cmd.Context(), args[0]
@@ -189,7 +189,7 @@ func savepointInspectCommand(e *Env) *cobra.Command {
 	var store string
 	cmd := &cobra.Command{
 		Use: "inspect DIR", Short: "Check a savepoint, and print its offsets or rows; needs no broker",
-		Args: cobra.ExactArgs(1),
+		Long: aboutSavepointInspect, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := savepoint.Open(args[0])
 			if err == nil && store != "" {
