@@ -21,9 +21,7 @@ import (
 
 func dualrunCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "dualrun", Short: "Run this build beside the application, compare, and cut over",
-		Long: "Run this build beside the application, compare, and cut over: a blue-green deployment.\n" +
-			"--application names the old version. With the label v2, the new version of shop is shop-dualrun-v2.",
-		Annotations: needsTopology}
+		Long: aboutDualrun, Annotations: needsTopology}
 	cmd.AddCommand(dualrunStartCommand(e), dualrunCompareCommand(e), cutoverCommand(e))
 	return cmd
 }
@@ -82,6 +80,7 @@ type dualrunStart struct {
 func dualrunStartCommand(e *Env) *cobra.Command {
 	x := &dualrunStart{Env: e}
 	cmd := e.dualrunVerb("start", "Give the new version a copy of the state, and outputs of its own", false, x.run)
+	cmd.Long = aboutDualrunStart
 	f := cmd.Flags()
 	f.StringVar(&x.dir, "savepoint", "", "start from the savepoint in this `directory`, and not from the present state")
 	f.StringSliceVar(&x.from, "from", nil, "start without state, `at` earliest, TOPIC=TIME or TOPIC/PARTITION@OFFSET")
@@ -222,6 +221,7 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 			e.Out.Note("The application paused for %.2f s.", r.Paused.Seconds())
 			return printReports(e, reports)
 		})
+	cmd.Long = aboutDualrunCompare
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Streams, "stream", nil, "compare every update in this `topic` of a table, and not the last")
 	tableFlag(cmd, &o.Tables)
@@ -293,6 +293,7 @@ func cutoverCommand(e *Env) *cobra.Command {
 				return nil
 			})
 		})
+	cmd.Long = aboutCutover
 	cmd.Flags().BoolVar(&back, "back", false, "roll back to the old version, without repeating a result")
 	cmd.Flags().BoolVar(&resend, "resend", false, "with --back: repeat the results since the cut-over")
 	storeFlags(cmd, &o.StoreOptions, "refuse unless the stores that can be queried are equal in both versions")
