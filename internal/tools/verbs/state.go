@@ -22,7 +22,7 @@ import (
 )
 
 func stateCommand(e *Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "state", Short: "Read, verify and correct the entries of stores"}
+	cmd := &cobra.Command{Use: "state", Short: "Read, verify and correct the entries of stores", Long: aboutState}
 	cmd.AddCommand(stateGetCommand(e), stateScanCommand(e), stateTopCommand(e), stateVerifyCommand(e),
 		stateCorrectCommand(e, correction.Set), stateCorrectCommand(e, correction.Erase))
 	for _, sub := range cmd.Commands() {
@@ -122,7 +122,7 @@ func (r *stateReader) read(cmd *cobra.Command, stores []string, online func(*ser
 
 func stateGetCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "get STORE KEY", Short: "Print the entry of a key, or its windows or elements",
-		Args: cobra.ExactArgs(2)}
+		Long: aboutStateGet, Args: cobra.ExactArgs(2)}
 	r := newStateReader(e, cmd, 0)
 	cmd.Flags().String("from", "", "only windows that start at this `time` or later")
 	cmd.Flags().String("to", "", "only windows that start at this `time` or earlier")
@@ -137,7 +137,8 @@ func stateGetCommand(e *Env) *cobra.Command {
 }
 
 func stateScanCommand(e *Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "scan STORE", Short: "Print the entries of a store", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "scan STORE", Short: "Print the entries of a store",
+		Long: aboutStateScan, Args: cobra.ExactArgs(1)}
 	r := newStateReader(e, cmd, 0)
 	cmd.Flags().Lookup("limit").Usage += " (default 100 in a table, else all)"
 	cmd.Flags().String("from", "", "the first `key`; for windows, the earliest start")
@@ -228,7 +229,7 @@ func (r *stateReader) list(cmd *cobra.Command, store string, q url.Values) error
 
 func stateTopCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "top [STORE]", Short: "Print the hottest keys, and the largest entries and keys",
-		Args: cobra.MaximumNArgs(1)}
+		Long: aboutStateTop, Args: cobra.MaximumNArgs(1)}
 	r := newStateReader(e, cmd, 10)
 	cmd.Flags().Lookup("limit").Usage = "print at most `n` of each, up to 10000"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -273,7 +274,7 @@ func stateTopCommand(e *Env) *cobra.Command {
 
 func stateVerifyCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "verify [STORE...]", Short: "Compare the stores in --state-dir with their changelogs",
-		Args: cobra.ArbitraryArgs, Annotations: needsTopology}
+		Long: aboutStateVerify, Args: cobra.ArbitraryArgs, Annotations: needsTopology}
 	var show int
 	showFlag(cmd, &show, 20, "differences of each store")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

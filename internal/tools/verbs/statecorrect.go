@@ -22,10 +22,10 @@ import (
 )
 
 func stateCorrectCommand(e *Env, op string) *cobra.Command {
-	cmd := &cobra.Command{Use: "set STORE KEY VALUE", Args: cobra.ExactArgs(3),
+	cmd := &cobra.Command{Use: "set STORE KEY VALUE", Args: cobra.ExactArgs(3), Long: aboutStateSet,
 		Short: "Replace the value of a key, and send the update downstream"}
 	if op == correction.Erase {
-		cmd = &cobra.Command{Use: "erase STORE KEY", Args: eraseArgs,
+		cmd = &cobra.Command{Use: "erase STORE KEY", Args: eraseArgs, Long: aboutStateErase,
 			Short: "Delete a key from the stores of an operator, or from all, and list where its data remains"}
 	}
 	at, f, r := instanceFlag(cmd), cmd.Flags(), correction.Request{Op: op}
@@ -216,7 +216,7 @@ func showRemains(out *output.Printer, all []correction.Remainder) {
 }
 
 func stateJournalCommand(e *Env) *cobra.Command {
-	return &cobra.Command{Use: "journal", Short: "List the corrections that were made",
+	return &cobra.Command{Use: "journal", Short: "List the corrections that were made", Long: aboutStateJournal,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return e.withAdmin(cmd.Context(), func(_ *Target, c *admin.Client) error {
 				all, err := correction.Journal(cmd.Context(), c.Cluster)
