@@ -107,6 +107,13 @@ func (c *base) ForwardTo[K3 comparable, V3 any](out Output[K3, V3], r Record[K3,
 
 // Store opens a store whose handle was passed to Stream.Process. Call it in Init. If the handle was
 // not passed, the task ends with an error.
+//
+// To read a table or a global table, pass the handle from its method Store. The store of a global
+// table is read-only, and does not change while a record is processed. Do not write to the store of
+// a table, which would not send the change downstream.
+//
+// Never read a store through kolk.App.Store in a processor: that read would wait for the processor
+// itself.
 func (c *base) Store[W any](h store.Handle[W]) W {
 	s, ok := c.connected(h.Name()).Opened(h).(W)
 	if !ok {
@@ -138,17 +145,18 @@ func (c *base) failTypes(name string) {
 		"with: use the same handle in both places", engine.NodeOf(&c.contextNode).Label(), name))
 }
 
-// Every calls f at intervals of d until the timer is stopped or the processor is closed. d is in
-// whole milliseconds, and at least one.
+// Every starts a punctuator: it calls f at intervals of d until the timer is stopped or the
+// processor is closed. d is in whole milliseconds, and at least one. A punctuator is not stored, so
+// start it in Init.
 //
-// With WallTime, f is called by the clock, for the first time after d. With StreamTime, f is called
-// when the event time of the records moves on: first as soon as an event time is known, then at
-// multiples of d since 1970. If stream time jumps over several of them, f is called once. While no
-// records arrive, these timers stand still, until a nudge or kolk.Config.CloseIdle moves stream
-// time: see docs/event-time.md.
+// With WallTime, f is called for the first time after d, and also while no records arrive. With
+// StreamTime, f is called as soon as an event time is known, and then at multiples of d since 1970.
+// While no records arrive, it waits until kolk advances the stream time of the idle task, as it
+// does with kolk.Config.CloseIdle.
 //
-// With topology.Builder.Ordered, f is called at each multiple, before the record that passes it.
-// Multiples may be skipped only after 32 calls without a record of the task.
+// With topology.NewStrict or topology.Builder.Ordered, f is called at each multiple, before the
+// record that passes it. Multiples may be skipped only after 32 calls without a record of the task.
+// Otherwise f is called only once if stream time jumps over several multiples.
 func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *Timer {
 	t := engine.TaskOf(&c.contextNode)
 	clock := engine.PeriodicTimers
@@ -176,8 +184,8 @@ func (c *base) Metadata() (Metadata, bool) {
 }
 
 // StreamTime returns the largest event time that the task has received, or the zero time before the
-// first record. It is earlier while records for the processor may be on their way: behind a
-// repartition topic, or an operator that holds records back. See docs/event-time.md.
+// first record. Downstream of a repartition topic, or of an operator that holds records back, it
+// stays at an earlier time for as long as older records may still be on their way.
 func (c *base) StreamTime() time.Time {
 	if at := engine.TaskOf(&c.contextNode).StreamTime(engine.NodeOf(&c.contextNode)); at >= 0 {
 		return instant(at)
@@ -195,9 +203,10 @@ func (c *base) RequestCommit() { engine.TaskOf(&c.contextNode).RequestCommit() }
 // TaskID returns the name of the task: `<sub-topology>_<partition>`.
 func (c *base) TaskID() string { return engine.TaskOf(&c.contextNode).ID }
 
-// Context returns a context that is canceled when the task is closed. Pass it to calls of other
-// services, with a timeout below kolk.Config.TransactionTimeout. No other task of the worker runs
-// until your function returns, so ask a slow service with LookUpAsync: see docs/services.md.
+// Context returns a context that is canceled when the task is closed, or when the instance has
+// given the task up because a function hangs. Pass it to calls of other services, with a timeout
+// below kolk.Config.TransactionTimeout. No other task of the worker runs until your function
+// returns, so call a slow service with topology.Stream.LookUpAsync.
 func (c *base) Context() context.Context { return engine.TaskOf(&c.contextNode).Env().Context }
 
 // instant returns a time in UTC, so that printing and rounding do not depend on the machine.

@@ -39,6 +39,6 @@
 // wait can still set a timer in the past, which fires at once: compare with Context.StreamTime
 // first.
 //
-// A FixedKeyProcessor cannot change the keys of its records. So the operators behind it need no
+// A FixedKeyProcessor cannot change the keys of its records. So the operators downstream need no
 // repartition topic.
 package processor

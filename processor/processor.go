@@ -17,7 +17,7 @@ type Processor[K comparable, V any, K2 comparable, V2 any] interface {
 }
 
 // FixedKeyProcessor is a Processor that keeps the keys of its records; see Stream.ProcessValues in
-// package topology. The operators behind it need no repartition topic.
+// package topology. The operators downstream need no repartition topic.
 type FixedKeyProcessor[K comparable, V any, V2 any] interface {
 	// Process handles one record.
 	Process(ctx *FixedKeyContext[K, V2], r FixedKeyRecord[K, V]) error

@@ -106,7 +106,8 @@ func (h Headers) Without(keys ...string) Headers {
 	return out
 }
 
-// Reason says why a record was dropped. All drops are counted by task, node and reason.
+// Reason says why a record was dropped. All drops are counted by task, node and reason. A record
+// that is processed again after an aborted transaction is counted again.
 type Reason string
 
 // The reasons for which records are dropped. Cut is different: it counts records that are not
@@ -120,8 +121,8 @@ const (
 	NoTime    Reason = "no_time"    // the event time is before 1970
 	NoRow     Reason = "no_row"     // a join found no row in the table
 	RowNewer  Reason = "row_newer"  // a JoinAsOf found a row that became valid only after the record's time
-	Stale     Reason = "stale"      // an answer in a foreign-key join was outdated; a newer one follows
-	Closed    Reason = "closed"     // a join of streams found no partner in time
+	Stale     Reason = "stale"      // a response in a foreign-key join was outdated; a newer one follows
+	Closed    Reason = "closed"     // a join of streams found no match in time
 	Unmatched Reason = "unmatched"  // no branch of a Split takes the record
 	Duplicate Reason = "duplicate"  // a Deduplicate has already passed on a record with the same id
 	Overflow  Reason = "overflow"   // a Sequence gave up a partial match; see topology.Pattern.MaxPartial
@@ -129,7 +130,7 @@ const (
 	Skipped   Reason = "skipped"    // it failed under Skip or DeadLetter, or kolk.Config.SkipRecords names it
 )
 
-// Metadata says where the current record was read. Behind a repartition topic, this is the
+// Metadata says where the current record was read. Downstream of a repartition topic, this is the
 // repartition topic.
 type Metadata struct {
 	Topic     string // the full name on the broker

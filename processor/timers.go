@@ -10,18 +10,32 @@ import (
 	"github.com/kolkstreams/kolk/store"
 )
 
-// Timers opens a store of timers whose handle was passed to Stream.Process, and calls f for each
-// timer when the clock reaches its time. Call it in Init, once for a handle. Otherwise the task
-// ends with an error.
+// Timers opens a store of keyed timers whose handle was passed to Stream.Process, and calls f for
+// each timer when the clock reaches its time. Call it in Init, once for a handle. Otherwise the
+// task ends with an error.
 //
-// These timers are state: they survive aborts, crashes and moves, and fire in the transaction that
-// deletes them. They fire in the order of their times. With StreamTime, a timer fires before the
-// record that moves stream time to it or past it. Downstream of a repartition topic, that needs
-// topology.Builder.Ordered. Without it, or downstream of an operator other than InOrder that holds
-// records back, later records may come first. Windows downstream wait for such a timer. With
-// WallTime, timers wait after a start or pause until the backlog is processed.
+// Keyed timers are state, so they survive aborts, crashes, rebalances and savepoints. They fire
+// between records, in the order of their times, and each fires exactly once. Only with
+// kolk.AtLeastOnce can a timer fire again after a crash. If f fails, the error policy of the
+// processor decides. Skip and DeadLetter both drop the timer, without a dead letter.
 //
-// If f fails, the policy of the processor decides, and Skip drops the timer.
+// With StreamTime, a timer fires before the record that moves stream time to it or past it,
+// whatever that record's key. Windows downstream wait for the timer, so a record that it sends with
+// its own time is not late. Keep these cases in mind:
+//
+//   - A later record can come first, and move or cancel a timer that was due. That happens
+//     downstream of an operator other than InOrder that holds records back, and downstream of a
+//     repartition topic without topology.NewStrict or topology.Builder.Ordered. There, call Get to
+//     find an overdue timer before you replace it.
+//   - f sees the entries that had not expired at the timer's time. But kolk.Config.CloseIdle can
+//     move time further, so give a TTL some margin.
+//   - A timer that sets itself again fires once for each period of a gap in the input.
+//
+// With WallTime, a timer fires when the system clock reaches it. After a start or a pause it fires
+// late, because it waits until the backlog is processed, in which a record may cancel it. That
+// includes the backlog of tasks upstream, even if they are down. A kolk.Config.MaxIdle of -1 turns
+// this wait off, but can lose results. The command run --until-end does not wait for these timers,
+// so they fire in the next run.
 func (c *base) Timers[K comparable](
 	h store.TimersHandle[K], clock Clock, f func(key K, name string, at time.Time) error,
 ) *store.Timers[K] {

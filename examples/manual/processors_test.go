@@ -27,7 +27,7 @@ func (meterUsage) Process(ctx *processor.Context[string, int64], r processor.Rec
 
 func Example_processorsStore() {
 	meters, usage := topology.JSONTopic[int64]("meters"), topology.JSONTopic[int64]("usage")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(meters).Process("usage", func() meterUsage { return meterUsage{} }, lastReadings).To(usage)
 
 	d := topologytest.Must(b.Build())
