@@ -25,39 +25,51 @@ type Calls struct {
 
 // LookUpAsync replaces each value by the result of f, which may call a slow service. f runs in the
 // background, for many records at a time, also of one key. So it must be safe for concurrent use,
-// must not change its arguments, and should return when its context ends.
+// must not change its arguments, and should return when its context ends. A call that ignores its
+// context fails soon after calls.Timeout, but counts against calls.AtOnce until it returns.
 //
 // Each result is sent once, with the key, time and headers of its record. The results of a key keep
-// their order. If they go on to state or to a repartition topic, all results of a partition do. f
-// may be called again for a record after a crash, an abort or a rebalance.
+// their order. A crash, an abort or a rebalance cancels the calls in flight, and f is then called
+// again for their records.
 //
-// Commits do not wait for calls: the records that are under way are kept in a store called name.
-// The task takes no more records while it has four times calls.AtOnce of them, or 32 MiB.
+// Commits do not wait for calls. The records in flight are kept in a store called name, so they
+// need serdes, and a key may have at most 63,968 bytes. A pause and a savepoint wait a few seconds
+// for calls, and leave the remaining records in that store. The task takes no more records while it
+// has four times calls.AtOnce of them, or 32 MiB.
 //
 // If the last attempt fails or f panics, the policy of OnError decides; the default is that of the
 // application. A *serde.Outage is retried for as long as it takes, and uses up no retries.
 //
-// State downstream gets what it would get from a blocking call. So if what follows from one input
-// record can reach the same state both through the look-up and beside it, each call does block its
-// worker. Describe and the verb plan say so. A call that would outlast its transaction goes on,
-// and its record is processed again when the result is there. If a topic gets records both
-// through the look-up and beside it, the input records of each key keep their order. With
-// Builder.Ordered, or if it has the rows of a table, that topic counts as state.
+// In the command explain, and in topologytest without DelayCalls, each call ends before the next
+// record is taken. Retries then have no backoff, and an outage that outlasts them ends the run.
 //
-// For such a slow call, the worker aborts its transaction, and the task processes no record or
-// timer until the call returns. The records that are then processed again reuse copies of their
-// results. A call is repeated if its result cannot be copied. Examples are a recursive type, a type
-// with an interface, function or channel, and a type with both references and a field that is
-// unexported or tagged `json:"-"`. With kolk.AtLeastOnce nothing is aborted: once a call has
-// blocked for 50 seconds, or calls have held up a commit that long, the call continues in the
-// background. What its record sends beside the look-up then reaches the state first.
+// # State downstream
+//
+// Stores, processors and repartition topics downstream get what they would get from blocking calls.
+// So all results of a partition then keep their order, and one slow call holds up the later
+// results, windows, timers and TTLs. The task also waits for its calls before anything else reaches
+// that state, such as an update of a joined table. If that happens often, put Repartition right
+// after the lookup.
+//
+// If one input record can reach the same state both through the lookup and around it, each call
+// blocks its worker. Describe and the command plan say so. An output topic counts as state with
+// NewStrict or Builder.Ordered, or if it has the rows of a table. In other output topics, only the
+// input records of each key keep their order.
+//
+// A blocking call that reports an outage, or takes about half of kolk.Config.TransactionTimeout,
+// aborts the transaction. The task waits for the call, and then processes its records again with
+// copies of their results. The call is repeated if its result cannot be copied: a recursive type, a
+// type with an interface, function or channel, or a type with both references and a field that is
+// unexported or tagged `json:"-"`.
+//
+// kolk stops waiting for a slow blocking call if the aborts keep recurring, for example because the
+// record has a random value each time, or because one commit has many slow calls. With
+// kolk.AtLeastOnce nothing is aborted, and it stops waiting after 50 seconds. What the record sends
+// around the lookup then reaches the state first, and the notice "calls" reports that.
 //
 // Wall-clock timers run at most once while a record waits for calls that feed state, or for room in
-// the look-up, because they could otherwise start new calls for ever. They keep running during an
+// the lookup, because they could otherwise start new calls forever. They keep running during an
 // outage, and while hung calls fill calls.AtOnce.
-//
-// In the command explain, and in topologytest without DelayCalls, each call ends before the next
-// record is taken. docs/services.md has more.
 func (s Stream[K, V]) LookUpAsync[R any](
 	name string, calls Calls, f func(context.Context, K, V) (R, error), opts ...TryOption,
 ) Stream[K, R] {
