@@ -16,9 +16,12 @@ import (
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
-// The errors of Run. The text of each error says what to do.
+// The errors of Run. The text of each error says what to do. Run can also return a *RecordError, a
+// *TopicError, or an error without a type: for deleted input, for lost transaction markers, or for
+// a last commit that outlasts Config.CloseTimeout, whose records the next start processes again.
 var (
 	// ErrClosed means that Run was called before, or that the App has ended. An App runs only once.
+	// If Send or a query returns it, retry on another instance.
 	ErrClosed = errors.New("kolk: the App has run already; make another one with New")
 	// ErrIncompatible means that existing state does not fit the topology, has lost its changelog,
 	// or was written by a newer kolk.
@@ -29,8 +32,9 @@ var (
 	// ErrStateDir means that the state directory cannot be used. Another process has locked it, it
 	// is not writable, or its disk is full or keeps damaging files.
 	ErrStateDir = statedir.Err
-	// ErrUnreachable means that no broker answered when the App started, or that the brokers
-	// refused the login.
+	// ErrUnreachable means that no broker responded in the first minute after the App started, or
+	// that the login or the TLS certificate was refused. Once a broker has responded, Run waits out
+	// any outage.
 	ErrUnreachable = cluster.ErrUnreachable
 	// ErrDuplicateInstance means that another process runs with the same identity. It has the same
 	// InstanceID, or a copy of the same StateDir.
@@ -38,6 +42,19 @@ var (
 )
 
 // RecordError says which record could not be decoded, processed or written, and why.
+//
+// Run returns it if a record fails under topology.Stop or beyond its failure budget, or twice
+// outlasts Config.TransactionTimeout. A panic in a function or a serde of the topology fails the
+// record like an error.
+//
+// The error policy covers a result that is too large, cannot be encoded, or has a null key for a
+// compacted topic. In these cases a write ends Run under any policy:
+//
+//   - The broker refuses it for another reason, such as a missing ACL or a deleted topic.
+//   - It is too large, and state depends on it: an entry of a store, a partial aggregate of
+//     HotKeys, or a table's change on its way to an aggregation, a ranking or a foreign-key join.
+//   - The dead letter topic refuses an input record. So give that topic at least the
+//     max.message.bytes of your inputs.
 type RecordError struct {
 	Stage     string // "decode", "process" or "produce"; "open" if the Init of a processor panicked
 	Task      string

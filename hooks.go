@@ -12,7 +12,11 @@ import (
 
 // Hooks are functions that an App calls when something happens. Any of them may be nil. The App
 // waits for a function to return, so it must be quick. Several goroutines may call a function at
-// the same time. A panic in a function ends Run with an error: see docs/errors.md.
+// the same time.
+//
+// A panic in a function ends Run with an error, and its stack is logged. After a panic in OnState,
+// OnTask, OnRestore, OnCommit or OnCheckpoint, the App first commits and hands over its tasks. If
+// another hook panics inside an operator, the record may fail under its error policy instead.
 type Hooks struct {
 	// OnState is called when the App changes its state.
 	OnState func(from, to State)
@@ -41,7 +45,8 @@ type Hooks struct {
 	OnDeadLetter func(node string, err error)
 }
 
-// Drop describes a record that was dropped, or that Misses counts.
+// Drop describes a record that was dropped, or that Misses counts. It lacks the stream time: to see
+// how late a record was, compare Time with the records before it in its partition.
 type Drop struct {
 	Task, Node string
 	Reason     processor.Reason

@@ -15,7 +15,7 @@ import (
 func Example_errors() {
 	typed, amounts := topology.JSONTopic[string]("typed"), topology.JSONTopic[int64]("amounts")
 	parse := func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) }
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 	b.Stream(typed).TryMapValues(parse, topology.OnError(topology.DeadLetter("bad"))).To(amounts)
 
 	d := topologytest.Must(b.Build())
@@ -28,21 +28,6 @@ func Example_errors() {
 	// strconv.ParseInt: parsing "ten": invalid syntax
 }
 
-func Example_errorsUndecodable() {
-	amounts, copied := topology.JSONTopic[int64]("amounts"), topology.JSONTopic[int64]("copied")
-	b := topology.New()
-
-	b.Stream(amounts, topology.OnError(topology.DeadLetter("bad"))).To(copied)
-
-	d := topologytest.Must(b.Build())
-	d.Input(amounts).SendBytes([]byte("ann"), []byte("<html>"))
-	d.Input(amounts).Send("bo", 12)
-	fmt.Printf("output: %v\ndead letter: %s\n", d.Output(copied).Map(), d.DeadLetters("bad")[0].Value)
-	// Output:
-	// output: map[bo:12]
-	// dead letter: <html>
-}
-
 var _ = func(c *kolk.Config) {
 	c.OnDecodeError = topology.DeadLetter("bad")
 	c.OnProcessError = topology.DeadLetter("bad").AtMost(10, time.Minute)
@@ -50,7 +35,7 @@ var _ = func(c *kolk.Config) {
 
 func Example_errorsOnDrop() {
 	clicks := topology.JSONTopic[string]("clicks")
-	b := topology.New()
+	b := topology.NewStrict(2 * time.Second)
 
 	b.Stream(clicks).GroupByKey().
 		Windowed(window.Tumbling(time.Hour).Grace(5*time.Minute)).

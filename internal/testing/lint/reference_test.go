@@ -127,7 +127,7 @@ func TestErrorsPageListsDropReasons(t *testing.T) {
 	errorsPageLists(t, "Dropped records", "yes", lossy)
 }
 
-func TestErrorsPageListsDeadLetterHeaders(t *testing.T) {
+func TestHelpListsDeadLetterHeaders(t *testing.T) {
 	header := regexp.MustCompile(`^"((?:__streams\.errors|kolk)\.[a-z._-]+)"$`)
 	var headers []string
 	literals := append(nodesOf[*ast.BasicLit](t, "internal/engine"), nodesOf[*ast.BasicLit](t, "internal/engine/input")...)
@@ -137,5 +137,14 @@ func TestErrorsPageListsDeadLetterHeaders(t *testing.T) {
 			headers = append(headers, m[1])
 		}
 	}
-	errorsPageLists(t, "Dead-letter headers", "", headers)
+	var got []string
+	row := regexp.MustCompile(`(?m)^  ((?:__streams\.errors|kolk)\.\S+) `)
+	for _, m := range row.FindAllStringSubmatch(read(t, "internal/tools/verbs/dlqhelp.go"), -1) {
+		got = append(got, m[1])
+	}
+	slices.Sort(got)
+	slices.Sort(headers)
+	if headers = slices.Compact(headers); len(headers) == 0 || !slices.Equal(got, headers) {
+		t.Errorf("the help of dlq lists the headers\n%v, but the code has\n%v", got, headers)
+	}
 }

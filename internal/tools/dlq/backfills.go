@@ -72,6 +72,16 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 }
 
 // counted answers whether a backfill has counted the record of a letter in the store of a node.
+//
+// Each backfill notes in the control topic which records it has processed. It has not counted a
+// record that came after it, that failed in it too, that retention had removed, or that is from
+// before the savepoint of --start, unless that savepoint has it from an earlier backfill. After the
+// restore of a savepoint from before the backfill, the dead letter is BeforeReset.
+//
+// The answer is uncertain if the note cannot be read, or if the backfill may have kept the record's
+// window, lacked history for another reason than retention, found an erased or corrected key, or
+// had over 2,000 failures. If there is no note at all, the dead letter only gets a warning and
+// stays Waiting, unless a savepoint was restored since.
 func (f *forecast) counted(n *graph.Node, l *Letter, isBeforeReset bool) backfilled.Answer {
 	b := f.backfills
 	if b.stamps[n] == 0 {

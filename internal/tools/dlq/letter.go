@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The states of a letter. docs/dead-letters.md explains them.
+// The states of a dead letter. The help of the command dlq list explains them.
 const (
 	Waiting     = "waiting"
 	Risky       = "risky"

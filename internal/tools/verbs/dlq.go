@@ -18,16 +18,19 @@ import (
 
 func dlqCommand(e *Env) *cobra.Command {
 	list := &cobra.Command{Use: "list [ID...]", Short: "Show dead letters, with their errors and what a replay would do"}
+	list.Long = aboutLetterList
 	e.selectsLetters(list, new(dlq.Options), dlq.States, nil, func(_ context.Context, x *dlq.Listing) error {
 		defer e.showLetterCounts(x, nil)
 		return e.Out.Result(x.Letters, func() { e.showLetters(x) })
 	})
 	replay := &cobra.Command{Use: "replay [ID...]", Short: "Send each dead letter once to the topic that it came from"}
+	replay.Long = aboutReplay
 	o := &dlq.Options{IsReplay: true}
 	replay.Flags().BoolVar(&o.ByKey, "by-key", false,
-		"the input has got more partitions: use the partition of the declared partitioner")
+		"the input now has more partitions: use the partition of the declared partitioner")
 	e.selectsLetters(replay, o, dlq.Replayable, []string{dlq.Waiting}, e.replayLetters)
 	dismiss := &cobra.Command{Use: "dismiss [ID...]", Short: "Note that dead letters are never to be replayed"}
+	dismiss.Long = aboutDismissal
 	o = &dlq.Options{IsDismissal: true}
 	e.selectsLetters(dismiss, o, dlq.Dismissible, nil, e.dismissLetters)
 	dismiss.PreRunE = func(_ *cobra.Command, ids []string) error {
@@ -39,6 +42,7 @@ func dlqCommand(e *Env) *cobra.Command {
 		return nil
 	}
 	cmd := &cobra.Command{Use: "dlq", Short: "List, replay and dismiss the records of a dead letter queue (DLQ)"}
+	cmd.Long = aboutDLQ
 	cmd.AddCommand(list, e.writes(replay), e.writes(dismiss))
 	return cmd
 }
