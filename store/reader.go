@@ -14,13 +14,14 @@ import (
 
 // Errors of readers for a partition that cannot answer now. Wait a little, and ask again.
 var (
-	// ErrRestoring means that an instance has taken over the partition, and restores its state.
+	// ErrRestoring means that an instance has taken over the partition and is restoring its state,
+	// or that this instance has not joined the group yet.
 	ErrRestoring = state.ErrRestoring
-	// ErrMoved means that the partition is on its way from one instance to another. A version
-	// that has given its outputs to another one answers so for good: see docs/dual-run.md.
+	// ErrMoved means that the partition is on its way from one instance to another. A version that
+	// a cut-over has retired always returns it: query the version that the error names.
 	ErrMoved = state.ErrMoved
-	// ErrUnreachable means that the instance with the partition does not answer. If the instance is
-	// dead, others take over its partitions when its session has ended.
+	// ErrUnreachable means that the instance with the partition does not respond, or has no
+	// address. If the instance is dead, others take over its partitions when its session has ended.
 	ErrUnreachable = state.ErrUnreachable
 )
 
@@ -34,11 +35,21 @@ type Owner struct {
 
 // KeyValueReader reads the state of a key-value store from outside of the topology. App.Store of
 // package kolk returns it for a running application, and Driver.Store of package topologytest for a
-// test.
+// test. Many goroutines may use a reader.
 //
 // A reader sees committed entries that have not expired. If another instance has a key, the reader
-// asks that instance. A loop sees each partition as one commit has left it, however long the loop
-// takes. Many goroutines may use a reader.
+// queries that instance. If a processor writes the store, kolk does not know a key's partition, so
+// Get tries each in turn. Reads of a key never go back in time, with two exceptions: [AllowStale],
+// and an instance that has lost its network, which responds from its last commit until it notices
+// that the group has evicted it.
+//
+// A loop sees each partition as one commit has left it, and may take up to five minutes for each.
+// You can break out of it without closing anything. A loop pauses each task while it copies the
+// entries that are not on disk yet, so frequent loops slow processing down. An instance serves up
+// to 64 scans at a time, and refuses more with ErrBusy.
+//
+// A read does not wait for a restore or a move, but fails with ErrRestoring or ErrMoved. To wait
+// before your first read, call kolk.App.WaitReady.
 type KeyValueReader[K comparable, V any] interface {
 	// Get returns the value and whether there is one.
 	Get(ctx context.Context, key K) (V, bool, error)
@@ -46,6 +57,9 @@ type KeyValueReader[K comparable, V any] interface {
 	Entry(ctx context.Context, key K) (Entry[K, V], bool, error)
 	// Range visits the keys between from and to, both included. It visits one partition after the
 	// other, each in the order of the encoded keys. The loop ends after an error.
+	//
+	// Keys are compared by their encoded bytes. As text or JSON, 120 comes before 20, so pad such
+	// numbers with zeros, or use serde.Int64 for numbers that are never negative.
 	Range(ctx context.Context, from, to K) iter.Seq2[Entry[K, V], error]
 	// Prefix visits the keys whose encoded form starts with prefix, in the same order.
 	Prefix(ctx context.Context, prefix []byte) iter.Seq2[Entry[K, V], error]

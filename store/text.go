@@ -14,8 +14,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// A reader also answers questions of people: the parameters of a URL. The entries can be written as
-// JSON. See docs/queries.md for the parameters.
+// A reader also takes queries as the parameters of a URL, which kolk.App.Handler lists. The entries
+// can be written as JSON.
 
 var (
 	_ state.Texts = (*keyValueReader[string, int])(nil)

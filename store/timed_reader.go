@@ -11,6 +11,11 @@ import (
 
 // WindowReader reads the state of a window or session store from outside of the topology. In
 // everything that is not said here it is like KeyValueReader.
+//
+// An open window has its value so far. To read only final results, keep them in a table of their
+// own:
+//
+//	topology.WindowKeyed(rows.Final()).ToTable("final", store.TTL(d))
 type WindowReader[K comparable, V any] interface {
 	// Get returns the value of one window or session. For a window, only the key and the start
 	// matter.
