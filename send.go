@@ -19,18 +19,31 @@ import (
 
 // Send writes a record to an input of the application, with the topic's serdes and the trace of
 // ctx. A nil pointer is a tombstone. Send returns when the brokers have the record. To read its
-// effects, pass the token to store.After.
+// effects, pass the token to store.After. The record is part of no transaction, so call Send in
+// handlers, and not in a topology. It needs the ACL WRITE on the topic.
 //
-// A partitioner that the topology declares for the topic applies here too. Send refuses a record
-// that would stop the application because its source cannot decode it, or its key is too long.
+// Pass the Topic that the topology reads, so that the record gets the right serdes and partition.
+// Another Topic of that name works if the topology can decode its bytes. A partitioner that the
+// topology declares then applies, unless both use PartitionedBy. If neither declares one, Send uses
+// Java's, or for the topic of a global table that of librdkafka or sarama if a sample of its keys
+// fits.
 //
-// Send waits up to 30 seconds for the brokers. After a timeout the record may still be written, so
-// a retry can write it twice: see docs/requests.md. A minute after Send has returned, kolk no
-// longer transmits the record. The error is store.ErrRestoring while the App starts, ErrClosed at
-// the end of a stop, and store.ErrBusy if too much is unsent.
-// The first use of a serde may wait as long for a schema registry, even if ctx ends.
+// Send does not run your operators, so it also succeeds for a record that is then dropped or fails.
+// It only refuses a record that would stop the application on arrival: one that its source cannot
+// decode under the policy Stop, or whose key is sure to reach a store and is too long for it (about
+// 64,000 bytes). It does not decode the record while the source's schema registry is down.
 //
-// The record is part of no transaction. So call Send in handlers, and not in a topology.
+// Send waits up to 30 seconds for the brokers. After a timeout the record may still be written,
+// even after one that you send later, so a retry can write it twice. A minute after Send has
+// returned, kolk no longer transmits the record. The first use of a serde may wait as long for a
+// schema registry, even if ctx ends. At the application's first start, Send also waits until start
+// positions such as Latest are committed.
+//
+// The error is store.ErrRestoring while the App starts, and store.ErrBusy if 16 MiB are waiting for
+// the brokers. It is ErrClosed once a stopping App has handed over its tasks. Requests in flight
+// then get a sixth of what is left of Config.CloseTimeout, so raise that if deploys cut them off.
+// In a dual run, only the live version can send. After the cut-over, it cannot send to a topic that
+// the topology writes too.
 func (a *App) Send[K comparable, V any](
 	ctx context.Context, topic topology.Topic[K, V], key K, value V,
 ) (store.Token, error) {
@@ -38,7 +51,8 @@ func (a *App) Send[K comparable, V any](
 }
 
 // SendRecords is Send for several records, which may have headers, null keys and times. A zero time
-// stands for now. Records of a partition keep their order. After an error, some may be written.
+// stands for now. Records of a partition keep their order. If one record is refused, none is
+// written. After any other error, some may be written.
 func (a *App) SendRecords[K comparable, V any](
 	ctx context.Context, topic topology.Topic[K, V], records ...processor.Record[K, V],
 ) (store.Token, error) {

@@ -18,13 +18,17 @@ type Watched[V any] struct {
 
 // Watch gives the value of a key, and then its committed changes. r is a KeyValueReader, a
 // WindowReader or a VersionedReader. A loop that is slower than the commits skips to the latest
-// value, and holds nobody up. It never gets an earlier commit after a later one.
+// value, and holds nobody up. It never gets an earlier commit after a later one, but with
+// kolk.AtLeastOnce it can see values again after a crash. With [After], the first value has the
+// token's effects. A session gets another key when it grows, so its watcher sees a delete.
 //
-// The loop goes on when the key's task moves or restarts. It ends with an error when ctx ends or
+// The loop continues when the key's task moves or restarts. It ends with an error when ctx ends or
 // this instance stops, and after five minutes without a first value or without contact with the
 // key's owner. For a global table, that is contact with the brokers.
-// An instance takes 4,096 watchers, and refuses more with ErrBusy. With [After], the first value
-// has the token's effects.
+//
+// An instance takes 4,096 watchers, and refuses more with ErrBusy. Standbys serve none. If a
+// processor writes the store, the watcher of an absent key waits in every instance, because the
+// key's partition is unknown.
 func Watch[K, V any](
 	ctx context.Context, r interface {
 		Get(context.Context, K) (V, bool, error)

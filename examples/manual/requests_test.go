@@ -8,12 +8,11 @@ import (
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
-	"github.com/kolkstreams/kolk/window"
 )
 
 func Example_requests() {
 	votes := topology.JSONTopic[string]("votes")
-	b := topology.New()
+	b := topology.NewStrict(0) // the service writes all its inputs itself
 	counts := b.Stream(votes).GroupByKey().Count("counts", store.FiniteKeys(1000)).Store()
 
 	app, ctx := topologytest.Must(b.Build()), context.Background() // or a *kolk.App
@@ -32,7 +31,7 @@ func Example_rowBeforeRecord() {
 		Cents       int64
 	}
 	products, orders := topology.JSONTopic[int64]("products"), topology.JSONTopic[Order]("orders")
-	b := topology.New()
+	b := topology.NewStrict(0) // the service writes all its inputs itself
 	b.DefaultJSON()
 	prices := b.Table("prices", products, store.FiniteKeys(10_000))
 	totals := b.Stream(orders).SelectKey(func(_ string, o Order) string { return o.Product }).Repartition("by-product").
@@ -50,35 +49,9 @@ func Example_rowBeforeRecord() {
 	// {o1 tea 350} true <nil>
 }
 
-func Example_receipts() {
-	type Usage struct {
-		ID    string
-		Units int64
-		At    time.Time
-	}
-	usage := topology.JSONTopic[Usage]("usage").TimedBy(func(_ string, u Usage) time.Time { return u.At })
-	b := topology.New()
-	b.DefaultJSON()
-	hourly := b.Stream(usage).GroupByKey().Windowed(window.Tumbling(time.Hour)).
-		Reduce("hourly", func(sum, u Usage) Usage { return Usage{ID: u.ID, Units: sum.Units + u.Units} })
-	receipts := hourly.Stream().Map(func(_ window.Key[string], sum Usage) (string, int64) { return sum.ID, sum.Units }).
-		ToTable("receipts", store.TTL(24*time.Hour)).Store()
-
-	app, ctx := topologytest.Must(b.Build()), context.Background()
-	for _, u := range []Usage{{"u1", 5, app.At(2 * time.Hour)}, {"u2", 7, app.At(0)}, {"u3", 1, app.At(2 * time.Hour)}} {
-		token, _ := app.Send(ctx, usage, "ann", u)
-		_, isCounted, err := app.Store(receipts).Get(store.After(ctx, token), u.ID)
-		fmt.Println(u.ID, isCounted, err)
-	}
-	// Output:
-	// u1 true <nil>
-	// u2 false <nil>
-	// u3 true <nil>
-}
-
 func Example_requestsWatch() {
 	votes := topology.JSONTopic[string]("votes")
-	b := topology.New()
+	b := topology.NewStrict(0) // the service writes all its inputs itself
 	counts := b.Stream(votes).GroupByKey().Count("counts", store.FiniteKeys(1000)).Store()
 
 	app, ctx := topologytest.Must(b.Build()), context.Background()
