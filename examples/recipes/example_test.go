@@ -40,7 +40,7 @@ func run(d *topologytest.Driver) *topologytest.Driver {
 	in.Send("p2", scan{"north", "sorted", at(9, 28)}) // out of order
 	in.Send("p1", scan{"south", "loaded", at(9, 40)})
 	in.Send("p1", scan{"west", "delivered", at(9, 55)})
-	d.End() // closes the last windows and time-outs
+	d.End() // closes the last windows and timeouts
 	return d
 }
 
