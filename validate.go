@@ -1,0 +1,130 @@
+package kolk
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// faults collects what is wrong with a Config.
+type faults []error
+
+func (f *faults) add(format string, args ...any) {
+	*f = append(*f, fmt.Errorf("kolk: Config."+format, args...))
+}
+
+// validate returns an error that joins everything that is wrong, and splits Brokers. Call fill
+// before.
+func (c *Config) validate(g *graph.Graph) error {
+	var f faults
+	switch {
+	case c.Application == "":
+		f.add("Application is empty; name the application: it becomes the consumer group")
+	case changelog.ValidName(c.Application) != nil:
+		f.add("Application: %w", changelog.ValidName(c.Application))
+	}
+	if len(c.Brokers) == 0 {
+		f.add("Brokers is empty; give at least one host:port")
+	}
+	c.splitBrokers(&f)
+	if name := onDisk(g); c.StateDir == "" && name != "" {
+		f.add("StateDir is empty, but store %q is kept on disk; "+
+			"give a folder, or declare the store with store.InMemory", name)
+	}
+	if c.Guarantee != ExactlyOnce && c.Guarantee != AtLeastOnce {
+		f.add("Guarantee is %d; use ExactlyOnce or AtLeastOnce", c.Guarantee)
+	}
+	c.validateTimes(&f)
+	c.validateBudgets(&f)
+	for _, name := range c.SkipRecords {
+		if topic, _, _, ok := engine.ParseRecordName(name); !ok {
+			f.add("SkipRecords has %q; give topic/partition@offset, as a RecordError prints it", name)
+		} else if !g.Reads(c.Application, topic) && !g.HasGlobalOf(topic) {
+			f.add("SkipRecords has %q, but no task reads topic %q; give its full name, or remove the entry", name, topic)
+		}
+	}
+	if c.Workers < 0 {
+		f.add("Workers is %d; give at least 1, or zero for GOMAXPROCS", c.Workers)
+	}
+	if c.Standbys < 0 {
+		f.add("Standbys is %d; give a count, or zero for none", c.Standbys)
+	}
+	if c.Memory < 0 {
+		f.add("Memory is %d; give bytes, or zero for the default", c.Memory)
+	}
+	if c.MinFreeDisk < 0 {
+		f.add("MinFreeDisk is %d; give bytes, or zero for the default", c.MinFreeDisk)
+	}
+	if err := serve.Config(c.HTTP).Validate(); err != nil {
+		f.add("HTTP.%w", err)
+	}
+	if n := c.InternalTopics.Replicas; n < 0 {
+		f.add("InternalTopics.Replicas is %d; give a count, or zero for the broker's default", n)
+	}
+	for _, key := range []string{"cleanup.policy", "message.timestamp.type"} {
+		if v, ok := c.InternalTopics.Config[key]; ok {
+			f.add("InternalTopics.Config sets %s=%s, but kolk needs a value of its own; leave it out", key, v)
+		}
+	}
+	return errors.Join(append(f, cluster.CheckOptions(c.Kafka)...)...)
+}
+
+func (c *Config) validateTimes(f *faults) {
+	for _, d := range []struct {
+		name string
+		d    time.Duration
+	}{
+		{"CommitEvery", c.CommitEvery}, {"CheckpointEvery", c.CheckpointEvery}, {"SessionTimeout", c.SessionTimeout},
+		{"TransactionTimeout", c.TransactionTimeout}, {"CloseTimeout", c.CloseTimeout},
+	} {
+		if d.d < time.Millisecond {
+			f.add("%s is %v; give at least 1ms, or zero for the default", d.name, d.d)
+		}
+	}
+	if c.Guarantee == ExactlyOnce && c.TransactionTimeout <= c.CommitEvery {
+		f.add("TransactionTimeout is %v, not longer than CommitEvery, %v: every transaction would time out; "+
+			"raise it or commit more often", c.TransactionTimeout, c.CommitEvery)
+	}
+	if c.MaxIdle < 0 && c.MaxIdle != -1 {
+		f.add("MaxIdle is %v; give a duration, zero, or -1 to never wait", c.MaxIdle)
+	}
+	if c.MaxAhead < 0 {
+		f.add("MaxAhead is %v; give a duration, or zero to accept every event time", c.MaxAhead)
+	}
+	if c.CloseIdle != 0 && c.CloseIdle < time.Millisecond {
+		f.add("CloseIdle is %v; give at least 1ms, or zero to let only records move stream time", c.CloseIdle)
+	}
+}
+
+// onDisk returns the name of a store that needs StateDir; empty if there is none.
+func onDisk(g *graph.Graph) string {
+	for _, d := range g.Stores() {
+		if !d.InMemory {
+			return d.Name
+		}
+	}
+	for _, t := range g.Globals {
+		if !t.Store.InMemory {
+			return t.Store.Name
+		}
+	}
+	return ""
+}
+
+func (c *Config) validateBudgets(f *faults) {
+	check := func(name string, p topology.Policy) {
+		if problem, remedy := graph.PolicyOf(p).BudgetFault(); problem != "" {
+			f.add("%s: %s; %s", name, problem, remedy)
+		}
+	}
+	check("OnDecodeError", c.OnDecodeError)
+	check("OnProcessError", c.OnProcessError)
+	check("OnProduceError", c.OnProduceError)
+}
