@@ -161,7 +161,9 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 				odd = usual.placedBy()
 			}
 			remedy := "add .Repartitioned() to the Topic of " + odd.topic.Name
-			if odd.topic.Repartition {
+			if stream := n.movableStream(); stream != nil {
+				remedy = "add .Repartitioned() to the Topic of " + stream.topic.Name
+			} else if odd.topic.Repartition {
 				remedy = "give both the same partitioner, with RepartitionAs or PartitionedAs"
 			}
 			n.fault(fmt.Sprintf("its inputs must be co-partitioned, but %s and %s have different partitioners",
@@ -171,10 +173,14 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 		}
 	}
 	if own != nil && usual != nil {
+		remedy := "give both topics PartitionedBy, or put Repartition or RepartitionBy before it on one side, or add " +
+			".Repartitioned() to the Topic with the partitioner"
+		if stream := n.movableStream(); stream == usual {
+			remedy = "add .Repartitioned() to the Topic of " + stream.topic.Name +
+				", or declare its partitioner too if both topics have the same one"
+		}
 		n.fault(fmt.Sprintf("its inputs must be partitioned alike, but %s has a partitioner of its own and %s is "+
-			"partitioned by hash of the key", own.topic.Name, usual.topic.Name),
-			"give both topics PartitionedBy, or put Repartition or RepartitionBy before it on one side, or add "+
-				".Repartitioned() to the Topic with the partitioner")
+			"partitioned by hash of the key", own.topic.Name, usual.topic.Name), remedy)
 	}
 }
 

@@ -60,9 +60,10 @@ func (n *node) copiesKeys() bool {
 		!shape.Normalizes(n.keys())
 }
 
-// placeKeys sets the peers and leaders of all sources.
-func (b *Builder) placeKeys() {
-	pinned := make(map[*node]bool) // stores depend on the partitions of its keys
+// pinnedSources returns the sources that feed a store, which depends on the partitions of their
+// keys.
+func (b *Builder) pinnedSources() map[*node]bool {
+	pinned := make(map[*node]bool)
 	for _, n := range b.nodes {
 		if slices.ContainsFunc(n.stores, n.changes) {
 			for _, src := range n.sources() {
@@ -70,6 +71,12 @@ func (b *Builder) placeKeys() {
 			}
 		}
 	}
+	return pinned
+}
+
+// placeKeys sets the peers and leaders of all sources.
+func (b *Builder) placeKeys() {
+	pinned := b.pinnedSources()
 	const ofUser, withState, repartitioned, free, foreign = 0, 1, 2, 3, 4
 	rank := func(n *node) int {
 		switch {
@@ -103,6 +110,34 @@ func (b *Builder) placeKeys() {
 			n.leader = first
 		}
 	}
+}
+
+// movableStream returns the source of the stream that n joins with a table, if Repartitioned on its
+// topic makes the join co-partitioned and moves no stored rows. Otherwise it returns nil.
+func (n *node) movableStream() *node {
+	if n.joinedTable == nil {
+		return nil
+	}
+	from := n.parents[0].sources()
+	if len(from) != 1 || from[0].topic.Repartition || n.b.pinnedSources()[from[0]] {
+		return nil
+	}
+	var leader *node // the stream can follow only one way to place keys
+	for _, p := range from[0].peers {
+		if p == from[0] {
+			continue
+		}
+		by := p.placedBy()
+		leader = cmp.Or(leader, by)
+		if by == from[0] || by.hasPartitioner && by.byKey == nil ||
+			by.hasPartitioner != leader.hasPartitioner || by.hash != leader.hash {
+			return nil
+		}
+	}
+	if leader == nil {
+		return nil
+	}
+	return from[0]
 }
 
 // neverMeets reports whether equal keys surely have different bytes in two topics. A serde of the

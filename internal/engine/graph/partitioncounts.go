@@ -177,7 +177,8 @@ func (l *partitionCounter) match() {
 				if c.Node != nil {
 					where = fmt.Sprintf(" at %q (%s)", c.Node.Label(), c.Node.Place)
 				}
-				remedy := "add Repartition to the stream, or Repartitioned to the Topic of a new table (docs/keys.md)"
+				remedy := "add Repartition to the stream, or Repartitioned to the Topic of a new table " +
+					"(docs/joins.md#co-partitioning)"
 				if !l.user[name] {
 					remedy = "give both the same topology.Partitions (docs/rescaling.md)"
 				}

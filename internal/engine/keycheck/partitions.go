@@ -119,7 +119,8 @@ func (p *PartitionCheck) producerRemedy() string {
 	// With a join, PartitionedAs is not enough: the other side must follow.
 	declare := func(client string) string {
 		if len(p.With) > 0 {
-			return ""
+			return ", or, if a stream looks up a table, add .PartitionedAs(topology." + client + ") to this Topic and " +
+				".Repartitioned() to the stream's, which keeps the table's rows"
 		}
 		return ", or add .PartitionedAs(topology." + client + ") to the Topic, which keeps all state"
 	}
