@@ -9,8 +9,9 @@ import (
 )
 
 // Active returns the handler of a probe by which a load balancer routes requests in a dual run. It
-// answers like Ready, but also with 503 in the shadow version, which refuses Send. The built-in
-// server has it at /activez. See docs/dual-run.md.
+// responds like Ready, and so with 503 in a retired version. It also responds with 503 in the
+// shadow version, which is ready but refuses Send. The built-in server has it at /activez. In a
+// server of your own, mount it yourself.
 func (a *App) Active() http.Handler {
 	return figures.Handler(func(s report.Snapshot) (no string) {
 		if no := figures.Ready(s); no != "" {

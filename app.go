@@ -103,7 +103,8 @@ func New(t *topology.Topology, c Config) (*App, error) {
 // checks all topics, and creates the internal ones, as Run does. It is for development and tests.
 //
 // A topic that is joined with an existing one gets as many partitions. All others get the given
-// number. New topics keep records of any age.
+// number. New topics keep records of any age. Of your topics, only those of global tables and of
+// tables with SourceIsChangelog are compacted.
 func CreateTopics(ctx context.Context, t *topology.Topology, c Config, partitions int) error {
 	a, err := New(t, c)
 	if err != nil {
@@ -130,7 +131,12 @@ func CreateTopics(ctx context.Context, t *topology.Topology, c Config, partition
 //
 // If other instances stay, Run drains: it processes records after ctx has ended, until they can
 // take the tasks; see Config.CloseTimeout. So functions of the topology should not depend on ctx.
-// If a record fails then, no error policy applies: the drain ends, and the next owner processes it.
+// If a record fails then, no error policy applies: the drain ends, Run returns nil, and the next
+// owner processes the record.
+//
+// A panic in a serde's Bind, in GlobalTable.OnChange or in a hook ends Run with an error. kolk does
+// not recover panics of a log handler, of HTTP.Transport, or of the hooks and dialers in
+// Config.Kafka.
 func (a *App) Run(ctx context.Context) error {
 	if !a.ran.CompareAndSwap(false, true) {
 		return ErrClosed
@@ -237,10 +243,12 @@ func (a *App) settings() instance.Config {
 	}
 }
 
-// WaitReady waits until all tasks of this instance are restored and run. A new instance also waits
-// for the warm-ups of the group: see Health.Ready. WaitReady returns an error if ctx ends, or if
-// the App stops or fails. It also returns nil in a retired version, which must be able to start
-// for the rollback of a cut-over.
+// WaitReady waits until all tasks of this instance are restored and run. Call it while Run runs in
+// another goroutine. A new instance also waits for the warm-ups of the group: see Health.Ready.
+// Unlike Health.Ready, it also waits while a standby takes over.
+//
+// WaitReady returns an error if ctx ends, or if the App stops or fails. It also returns nil in a
+// retired version, which must be able to start for the rollback of a cut-over.
 func (a *App) WaitReady(ctx context.Context) error {
 	for {
 		s := a.status.Snapshot()
@@ -272,15 +280,21 @@ func (a *App) Metrics() metrics.Snapshot { return figures.Metrics(a.config.Appli
 // group or for brokers is alive.
 func (a *App) Live() http.Handler { return figures.Handler(figures.Live, a.snapshot) }
 
-// Ready returns the handler of a readiness probe. It answers 503 unless Health.Ready is true.
+// Ready returns the handler of a readiness probe. It answers 503 unless Health.Ready is true. The
+// response says what the instance waits for. It omits the error of Run, which may quote a record.
 func (a *App) Ready() http.Handler { return figures.Handler(figures.Ready, a.snapshot) }
 
 // Started returns the handler of a startup probe. It answers 503 until the group has assigned tasks
-// for the first time.
+// for the first time. It does not wait for the restores of tasks. It does wait for global tables,
+// for brokers that are down at the start, and for an absent static member that holds up the first
+// assignment.
 func (a *App) Started() http.Handler { return figures.Handler(figures.Started, a.snapshot) }
 
 // Store returns a reader of a store, wherever the state is: in this instance or in others. See
 // package store for the readers. The reader may be made before Run, and used by many goroutines.
+//
+// A reader runs the store's serdes on your goroutine, so their panics reach your code. If the
+// topology lacks the store, every read fails.
 func (a *App) Store[R any](h store.Queryable[R]) R {
 	return state.Read(h, a.queries.View(state.Of(h))).(R)
 }
@@ -289,6 +303,9 @@ func (a *App) Store[R any](h store.Queryable[R]) R {
 // "GET /customers/{id}". Config.HTTP says who may send requests. Call Handle before Run, which
 // returns an error if two patterns conflict. App.Handler does not serve these handlers, so in a
 // server of your own, add them to your own mux.
+//
+// The routes that package cli adds never conflict with yours. Your pattern wins if it names a
+// segment, as /metrics does. A pattern of wildcards alone, such as /, gets all other requests.
 func (a *App) Handle(pattern string, h http.Handler) {
 	a.routes = append(a.routes, serve.Route{Pattern: pattern, Handler: serve.Logged(h, a.config.Logger)})
 }
@@ -298,6 +315,45 @@ func (a *App) Handle(pattern string, h http.Handler) {
 // it in your own server, under any prefix with http.StripPrefix, and set Config.HTTP.URL to that
 // address. It responds to everybody whom Token and Authorize of Config.HTTP let pass. For an App of
 // cli.New, it also serves the web UI, metrics and probes.
+//
+// # The HTTP API
+//
+// GET /stores lists the stores, and GET /stores/NAME reads one, on any instance. Keys that are not
+// strings are written as JSON. The parameters depend on the kind of store:
+//
+//   - Key-value: key, or from and to, or prefix. from and to compare the encoded keys.
+//   - Windows and sessions: from and to as times, with or without key.
+//   - Versioned: key, and at for an earlier time. With neither, you get the newest version of each
+//     key.
+//   - Maps, lists and timers: key, and element for one of its elements. A list's element is a
+//     position, which need not begin at 0. A timer's element is its name, and its value is the time
+//     when it is due.
+//
+// A misspelt parameter, or one for another kind of store, is refused. Other unknown ones are
+// ignored, and listed in the header Kolk-Ignored.
+//
+// A range has one entry on each line. limit is 100 by default and at most 10,000, and the line
+// {"more":true} says that entries remain. limit=all streams them all, and ends with a line that has
+// an error if it fails. A client that reads nothing for 30 seconds is cut off.
+//
+// To page, add an empty cursor= to the first request, and then pass the cursor from the line with
+// "more". Each page shows the state of its own moment. Windows, sessions and versioned stores have
+// no cursor.
+//
+// after_token waits for the records of a store.Token. max_stale=30s allows stale reads. The header
+// Kolk-Stale then has the standby's age, and in a range a line such as {"stale":"1.2s"} precedes
+// each partition from a standby.
+//
+// After a failure, the header Kolk-Reason has the cause, and the status is one of these:
+//
+//   - 400: the query or its token is wrong.
+//   - 403: the credentials are wrong, or the host name is foreign.
+//   - 404: the store or the entry is missing, or only its operator reads the store.
+//   - 413: the query is too large.
+//   - 502: the key's owner does not respond.
+//   - 503: the task is restoring or moving, or too many queries are in flight.
+//   - 504: the query has taken 30 seconds.
+//   - 508: the request was forwarded twice.
 func (a *App) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/health", a.healthHandler())

@@ -32,18 +32,25 @@ type Config struct {
 	// StateDir is the directory of the local state stores. It is required if any store is on disk.
 	// Each instance needs its own directory. If it is lost, the stores are restored from their
 	// changelogs, and no data is lost.
+	//
+	// An instance locks the folder <StateDir>/<Application>, so different applications may share a
+	// StateDir. Files are memory-mapped, so use a local disk or a block volume.
 	StateDir string
 
 	// Guarantee is ExactlyOnce, the default, or AtLeastOnce.
 	Guarantee Guarantee
 
-	// CommitEvery is the time between two commits. Under ExactlyOnce, consumers with
-	// read_committed see results only once they are committed. Zero means 100 ms under ExactlyOnce,
-	// and 30 s under AtLeastOnce.
+	// CommitEvery is the time between two commits. Under ExactlyOnce, consumers with read_committed
+	// see results only once they are committed. Zero means 100 ms under ExactlyOnce, and 30 s under
+	// AtLeastOnce. Keep a value that you set well below TransactionTimeout. A commit comes sooner
+	// if uncommitted changes of state fill their share of Memory.
 	//
 	// With zero, the interval also adapts to a backlog: under ExactlyOnce it grows to at most 1 s
 	// while the lag lasts, and sources that only wait for each other commit early. Any other value
-	// is fixed, even 100 ms, and costs more requests in light traffic.
+	// is fixed, even 100 ms, and costs more requests in light traffic. With zero, a worker in
+	// steady light traffic fetches only shortly before each commit, so your functions may run up to
+	// 100 ms after a record has arrived. It does not do that with a positive MaxIdle, as NewStrict
+	// sets.
 	//
 	// Under AtLeastOnce, tasks commit at least once a second if several of them write a repartition
 	// topic, if Ordered sorts one, or if an operator downstream of one waits for a watermark. The
@@ -58,21 +65,29 @@ type Config struct {
 	CheckpointEvery time.Duration
 
 	// Workers is the number of goroutines that run tasks. Each has its own Kafka client. Zero means
-	// GOMAXPROCS, or fewer in a small container.
+	// GOMAXPROCS, but at most the container's CPU quota, rounded up. Unless you set Memory, it is
+	// also at most one for each 32 MiB of the container's memory limit.
+	//
+	// Tasks move from busy workers to idle ones within minutes, without a restore.
 	Workers int
 
 	// Memory limits, in bytes, what all stores together add to the process: caches, memtables,
 	// uncommitted changes, and the garbage collector's overhead for them at GOGC=100. Zero means
-	// half of GOMEMLIMIT, or without it up to a quarter of the container's limit and 512 MiB at most.
+	// half of GOMEMLIMIT, or without it up to a quarter of the container's limit and 512 MiB at
+	// most. Each App assumes that it has the container to itself.
 	//
-	// Bloom filters and the indexes of files can use another 3/8 of Memory.
+	// A quarter of Memory caches rows, each of which takes about 28 bytes beside its key and value.
+	// Bloom filters and the indexes of files can use another 3/8 of Memory. Memory does not limit a
+	// store.InMemory, the rows that Suppress and Throttle hold back, or the unmatched records of
+	// left and outer joins of streams.
 	Memory int64
 
 	// Standbys is the number of other instances that keep the stores of each task up to date. If the
 	// owner dies or stops, one of them takes over without a restore. Zero means none.
 	//
 	// Each standby needs the disk space of its task, and reads its changelogs. If instances differ,
-	// the largest number counts. See docs/scaling.md.
+	// the largest number counts. You need at least one instance more than Standbys, or you get
+	// fewer standbys.
 	Standbys int
 
 	// InstanceID makes the instance a static member of the group (group.instance.id in Kafka). Tasks
@@ -84,8 +99,12 @@ type Config struct {
 	InstanceID string
 
 	// SessionTimeout is how long the group waits for the heartbeat of an instance, before it gives
-	// the instance's tasks to others. Zero means 15 s, or 45 s with an InstanceID. A restart or a
-	// standby can end the wait for a killed process sooner: see docs/scaling.md.
+	// the instance's tasks to others. Zero means 15 s, or 45 s with an InstanceID. To shorten the
+	// wait after the loss of a machine, consider 6 s.
+	//
+	// The wait for a killed process ends sooner if it restarts with the same StateDir. Under
+	// ExactlyOnce, it also does if another instance has its standbys, and can reach the address of
+	// its built-in server, HTTP.URL.
 	SessionTimeout time.Duration
 
 	// TransactionTimeout is how long a transaction may stay open before the broker aborts it. It
@@ -100,7 +119,8 @@ type Config struct {
 	//
 	// For up to two thirds of this time the instance drains: its tasks keep running until other
 	// instances have warmed up for them. If there is no other instance, it waits only for calls of
-	// Send and for reads with a token.
+	// Send and for reads with a token. There is no drain after an error, and a record that fails
+	// during the drain ends it: see App.Run.
 	CloseTimeout time.Duration
 
 	// InternalTopics says how changelogs and repartition topics are created.
@@ -152,7 +172,8 @@ type Config struct {
 	// it after its date. To drop it then, make TimedBy return the zero time for it, without FillTime.
 	//
 	// A record that is ahead by less than MaxAhead is accepted. It can delay the rest of its
-	// partition, and reads with a token, until its time has come.
+	// partition, and reads with a token, until its time has come. From Kafka 4.0 on, brokers by
+	// default refuse results that are over an hour ahead of their clock.
 	MaxAhead time.Duration
 
 	// CloseIdle closes the last windows of an idle topic: once no record has come for this long,
@@ -201,11 +222,17 @@ type Config struct {
 	// prints the name. These records are dropped before they are decoded. Each is logged, and
 	// counted as "skipped". With package cli, the flag --skip fills the field.
 	//
+	// A skipped record is dropped for all branches. If it is in a repartition topic, its effects
+	// upstream of that topic stay. A record that an operator has held back has no offset, so you
+	// cannot name it, except in LookUpAsync. Use a dead letter topic for such a record.
+	//
 	// Remove a name once the application is past its record. The printed name ends in a hash of the
 	// topic's id, so it skips nothing in a topic that is created again. With
 	// topology.SourceIsChangelog, keep the name until the key has a newer record, because restores
-	// read the record again. A global table skips a named record only if it cannot decode it. Keep
-	// that name until compaction has removed the record.
+	// read the record again.
+	//
+	// A global table skips a named record only if it cannot decode it. Its error prints the name,
+	// but the command status does not. Keep that name until compaction has removed the record.
 	SkipRecords []string
 
 	// SharedOutputs names the output topics that other kolk applications are meant to write too. If
@@ -215,8 +242,9 @@ type Config struct {
 	// Dead letter topics are always shared. See docs/changing.md.
 	SharedOutputs []string
 
-	// MinFreeDisk is how many bytes must stay free on the disk of StateDir. With less, Run ends with
-	// ErrStateDir before a store breaks. Zero means 256 MiB.
+	// MinFreeDisk is how many bytes must stay free on the disk of StateDir. With less, Run ends
+	// with ErrStateDir before a store breaks. Zero means 256 MiB. A task first compacts its store,
+	// and may use most of this reserve for that.
 	MinFreeDisk int64
 
 	// Rack is the rack or availability zone of this instance. The instance then fetches from
@@ -232,14 +260,23 @@ type Config struct {
 	//   - Offsets were moved back, deleted or lost, or have expired: records count twice.
 	//   - A changelog was deleted: its store starts empty. The local store is set aside.
 	//
-	// Health then has a notice, and StoreHealth.Since says from when on each store is right. To
-	// skip a poison pill, use SkipRecords instead. See docs/recovery.md.
+	// Health then has a notice for seven days, also across restarts, and StoreHealth.Since says
+	// from when on each store is right. To skip a poison pill, use SkipRecords instead. See
+	// docs/recovery.md.
+	//
+	// If a mirror has copied the changelogs, the state is correct only if the application had
+	// stopped before the last records and offsets were copied, the copy has no records of aborted
+	// transactions, and each offset names the same record in the copy.
 	AllowMovedOffsets bool
 
 	// AllowDroppedFields lets the App start although stored JSON values have fields that its types
-	// lack, as after the rollback of a build that added them. A row loses these fields when it is next
-	// written, and Health names them. Keep it set for as long as this build runs. Renamed fields,
-	// changed types and changed keys are still refused. See docs/changing.md.
+	// lack, as after the rollback of a build that added them. A row loses these fields when it is
+	// next written, and Health names them. Keep it set for as long as this build runs. Renamed
+	// fields, changed types and changed keys are still refused. To remove a field for good, use
+	// serde.Removed.
+	//
+	// During a rolling deploy, old instances keep running without this setting. If one takes a task
+	// back, it drops the new field too, and Health says so.
 	AllowDroppedFields bool
 
 	// Logger receives a line for each change of the App's state, each problem, and each query from
@@ -259,6 +296,9 @@ type Config struct {
 
 	// Kafka has further options for the Kafka clients, such as TLS, SASL, a dialer, or fetch sizes.
 	// New refuses the options that kolk sets itself, such as the group and the isolation level.
+	//
+	// Under ExactlyOnce, the producers linger for 150 ms by default. Commits do not wait for that,
+	// but consumers with read_uncommitted do.
 	Kafka []kgo.Opt
 }
 
@@ -269,7 +309,32 @@ const (
 	// ExactlyOnce commits offsets, state and output together, in transactions. Consumers of the
 	// output must read committed records.
 	ExactlyOnce Guarantee = iota
-	// AtLeastOnce works without transactions. Records may count again after a failure.
+	// AtLeastOnce works without transactions, so output is visible before the commit. No input is
+	// skipped, but after a crash the records since the last commit are processed again. They can
+	// count twice in the state. Outputs, final results, keyed timers and watched values can repeat,
+	// so give a SQL sink an upsert. There is no fencing: an instance that hangs, loses its tasks
+	// and wakes up can still write output, and can overwrite the state of the next owner.
+	//
+	// A crash can also have these effects:
+	//
+	//   - If you group a table that comes from a join or an aggregation, a row can stay in its
+	//     former group for good. The count of any grouped table can go below zero.
+	//   - Deduplicate can lose a record that a timer sent, or that an operator held back.
+	//   - A list can have elements twice or in another order, and removed elements can reappear.
+	//   - Rankings and distinct counts can count a record twice, and Min can keep or lose a score.
+	//   - A correction of state can send its update twice, and an erase may need another run.
+	//
+	// Even without a crash:
+	//
+	//   - Queries and OnCommit still wait for a commit. Downstream of a repartition topic, so does
+	//     the time of a join of two streams, or of a join with expiring rows.
+	//   - OnCommit and Throttle send tombstones for rows that they never sent, and SkipUnchanged
+	//     sends some updates that change nothing.
+	//   - A stale read can show an unfinished commit.
+	//   - A call of LookUpAsync that blocks for long continues in the background, which can change
+	//     the order of records.
+	//   - You must stop all instances for a savepoint, or for a dual run that copies state.
+	//   - reconcile and dualrun compare say "cannot tell" where a crash could explain a difference.
 	AtLeastOnce
 )
 
@@ -278,7 +343,8 @@ const (
 // which event times are accepted. kolk alters nothing else.
 type InternalTopics struct {
 	// Replicas is the replication factor. Zero means the broker's default, and with
-	// topology.NewStrict at least the replication factor of the inputs.
+	// topology.NewStrict at least the replication factor of the inputs. kolk always produces with
+	// acks=all.
 	Replicas int16
 	// Config is the configuration of all internal topics, such as "min.insync.replicas".
 	// store.Changelog overrides it for one store. New refuses cleanup.policy and
@@ -287,7 +353,11 @@ type InternalTopics struct {
 }
 
 // HTTP configures the server for queries, probes, metrics and the web UI, and the requests between
-// instances. See docs/queries.md.
+// instances. Nothing listens unless you set Listen or mount App.Handler.
+//
+// Without Token or Authorize, the server stays on loopback, and refuses other host names there, so
+// that no web page can read your state. Config.Logger gets refused requests, and those to stores,
+// /health and your handlers.
 type HTTP struct {
 	// Listen is the address of the built-in server, such as "127.0.0.1:8080". Empty means that there
 	// is no server. An address that other machines can reach needs Token or Authorize. App.Handle adds
@@ -301,7 +371,9 @@ type HTTP struct {
 	// Token is a secret that all instances share. Every request needs the header "Authorization:
 	// Bearer <Token>", except for probes. Instances send it to each other. Empty means no token.
 	Token string
-	// Authorize decides whether a request is allowed: an error refuses it. Nil refuses none.
+	// Authorize decides whether a request is allowed: an error refuses it. Nil refuses none. If
+	// your own server checks requests, set a function that returns nil, which ends the notice
+	// "unguarded".
 	Authorize func(*http.Request) error
 	// Transport sends the requests to other instances. Set it to add the credentials that their
 	// Authorize function needs.
@@ -312,16 +384,24 @@ type HTTP struct {
 	// Authorize is not called for it. Empty means that /metrics needs the credentials of a query.
 	MetricsToken string
 	// WriteToken allows requests that change state. They need it in the header "Kolk-Write-Token",
-	// beside the credentials of a query, and are logged. Empty means that they are refused.
+	// beside the credentials of a query, and are logged. Empty means that they are refused. The log
+	// has the client's address for the first write of a command, and for each correction. An
+	// instance never sends its own write token.
 	WriteToken string
 	// ShowRecords says who may see the latest records of the topology's topics in the web UI. Empty
 	// or "auto" means callers whom Authorize would also let read every store. "always" means all
 	// who have the credentials of a query, and "never" turns the view off.
+	//
+	// With "auto", Authorize gets copies of the request for GET /stores, and for GET /stores/NAME
+	// of each store, including internal ones and global tables. One refusal gives status 403.
 	ShowRecords string
 	// CopyStores speeds up restores: a task, standby or warm-up with an empty disk copies its files
 	// from another instance, and reads only the rest of its changelogs. Both instances need
 	// CopyStores and Token, and the sender needs an address. If the copy fails, or without
-	// CopyStores, the whole changelogs are read. See docs/scaling.md.
+	// CopyStores, the whole changelogs are read.
+	//
+	// Authorize must allow GET /kolk/api/v1/copy, and GET /stores/NAME for each store of the task.
+	// A copy includes deleted rows that are not compacted yet.
 	CopyStores bool
 }
 

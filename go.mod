@@ -1,5 +1,7 @@
 module github.com/kolkstreams/kolk
 
+// The patch number matters: with the first release of this series, a program that uses LookUpAsync
+// ends with "fatal error: unreachable method called".
 go 1.27.3
 
 require (

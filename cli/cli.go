@@ -21,6 +21,10 @@
 // only calls kolk.New links none of them, and has no web UI. Operate it with the separate program
 // cmd/kolk, whose status then lacks rates, versions, sinks and the record that ended an instance.
 //
+// The broker of dev is kfake, franz-go's test broker, which has no tagged versions. If your own
+// tests raise its version, they raise it for the production build too. The build tag kolk_nodev
+// leaves it out.
+//
 // # Flags of your own
 //
 // Declare your flags with package flag, or as persistent flags of your cobra root. The commands

@@ -45,11 +45,14 @@ func flagTable(set *pflag.FlagSet) string {
 // commandSections returns a section for each command below parent. plain is the root of cmd/kolk.
 func commandSections(parent, plain *cobra.Command) (text string) {
 	for _, cmd := range parent.Commands() {
+		path, also := strings.Fields(cmd.CommandPath())[1:], ""
 		if cmd.HasSubCommands() {
+			if cmd.Long != "" {
+				text += fmt.Sprintf("\n## %s\n%s", strings.Join(path, " "), longHelp(cmd))
+			}
 			text += commandSections(cmd, plain)
 			continue
 		}
-		path, also := strings.Fields(cmd.CommandPath())[1:], ""
 		if same, _, err := plain.Find(path); err == nil && !same.Hidden {
 			also = " Also in `kolk`."
 		}

@@ -7,17 +7,21 @@ import (
 
 // Migration is a function that `savepoint restore` applies to the rows of one store, to convert
 // their values or to move them to other partitions. ConvertValues, PlaceByKey and PlaceRows make
-// one. The function also gets earlier values of a row, and gets each value more than once.
+// one. Declare it in Service.Migrations. The function also gets earlier values of a row, and gets
+// each value more than once.
 type Migration struct{ f migrate.Func }
 
 // ConvertValues gives a store values of another type or serde. old is the serde that has written
 // the rows. It is applied only if the restore has the flag --convert with the name of the store.
+// The store must keep its name and its store.Version.
 func ConvertValues[Old, New any](store string, old serde.Serde[Old], convert func(Old) (New, error)) Migration {
 	return Migration{migrate.Func{Store: store, Old: old, Convert: convert}}
 }
 
 // PlaceByKey says where the rows of a processor's store go when there are more partitions.
-// recordKey returns the key of the input records for which the processor uses a row.
+// recordKey returns the key of the input records for which the processor uses a row. For maps,
+// lists and timers, all elements of a key stay together, and recordKey gets the key and a zero
+// value.
 func PlaceByKey[K, V, R any](store string, recordKey func(key K, value V) R) Migration {
 	return Migration{migrate.Func{Store: store, Key: recordKey}}
 }

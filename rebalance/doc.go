@@ -82,7 +82,9 @@
 // write the same store, in tasks with other topics.
 //
 // A build that waits gets warm-ups of all its tasks. The switch waits until their targets are warm,
-// or until the old build has no tasks.
+// or until the old build has no tasks. A store cannot warm up if the new build feeds it only from
+// other topics than the old one. Its task restores after the switch, and its standbys are loaded
+// after that too.
 //
 // # The bytes
 //
@@ -122,6 +124,9 @@
 //
 // The broker stores all these messages in one record. If that would exceed 900 kB, only one
 // assignment lists the members, and a [Membership] with grades reads the list with DescribeGroups.
+// The record still grows with the number of members times the length of all input names. Beyond 1
+// MB, max.message.bytes of __consumer_offsets must be raised. With thousands of tasks, planning
+// also lengthens each handover. make plans measures both.
 //
 // # Static members
 //

@@ -1,4 +1,6 @@
 // Command kolk has the commands of package cli that need only Kafka, or the address of an instance.
+// It also works for applications without package cli. It lacks your serdes, so its state get, scan
+// and top need a running instance. Install it with `go install ./cmd/kolk`.
 package main
 
 import (

@@ -71,7 +71,7 @@ func TestPagesShowWhatTheirExamplesPrint(t *testing.T) {
 
 // opensOtherwise names the pages that need a model, a diagnosis or a choice before their first
 // example. All others have it in their opening, or in their first section.
-var opensOtherwise = []string{"changing", "event_time", "hot_keys", "testing", "time_settings"}
+var opensOtherwise = []string{"changing", "event_time", "hot_keys", "testing"}
 
 // The examples of joins_test.go belong to docs/joins.md.
 func TestPagesHaveExamplesFirst(t *testing.T) {

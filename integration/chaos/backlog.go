@@ -21,7 +21,7 @@ const (
 	backlogMemory = 64 << 20 // Config.Memory
 	backlogBytes  = 10 * backlogMemory
 	// backlogLimit is the memory of a container for which backlogMemory is the default: see
-	// docs/containers.md. The instance has no memory limit of Go to help it.
+	// docs/operations.md#containers. The instance has no memory limit of Go to help it.
 	backlogLimit = 4 * backlogMemory
 	backlogValue = 4 << 10 // random bytes after each sale
 )

@@ -227,7 +227,7 @@ func (c *Case) compare(g *graph, d *topologytest.Driver) error {
 }
 
 // withoutOrigins leaves out what kolk adds to the responses of a foreign-key join: a header, and
-// responses to the ends of subscriptions. docs/differences.md says why.
+// responses to the ends of subscriptions. documented.go says why.
 func withoutOrigins(topic string, records []topologytest.Raw) (out []topologytest.Raw) {
 	if !strings.HasSuffix(topic, "-subscription-response-topic") {
 		return records

@@ -18,7 +18,7 @@ import (
 var embedded embed.FS
 
 // Required lists the families in which every case must pass. Each case of "documented" shows one of
-// the differences in docs/differences.md.
+// the differences in documented.go.
 var Required = []string{"stateless", "kv-aggregate", "table", "flow", "stream-table", "table-table", "foreign-key",
 	"versioned", "stream-global", "tumbling", "hopping", "sliding", "session", "suppress", "cogroup", "stream-stream",
 	"documented", "primitives"}

@@ -26,6 +26,17 @@ type grownInput struct {
 
 // GrowthError returns the error that ends an instance whose input has grown. now is the new
 // partition count, or 0 if it is not known.
+//
+// Instances see added partitions within about five seconds. They wait while no broker responds, but
+// continue if those that they ask do not know yet. With a custom or undeclared partitioner, keys
+// cannot be checked, so the count is checked before each commit. The state then stays correct, but
+// functions may see misplaced records, and under at-least-once their results are visible. Under
+// at-least-once, the stop also repeats the records since the last commit, and windows may close
+// early just before it.
+//
+// Watermarks wait for the new partitions of a pattern's topic, unless it no longer fits. Without
+// Ordered or a catch-up, a key's new record can overtake an unread older one, and a table keeps the
+// older row.
 func (c *Cluster) GrowthError(ctx context.Context, topic string, now int32) *changelog.TopicError {
 	g := grownInput{was: c.Topics.Count(topic), now: now}
 	if anchors := c.Graph.Matching(c.Application, topic); len(anchors) > 0 && now > 0 {

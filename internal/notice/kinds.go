@@ -22,7 +22,9 @@ var (
 	// Subject: `calls of score, task 0_3`
 	// See: services.md#many-calls-at-a-time
 	Calls = define("calls", Critical)
-	// A function has not returned for a minute.
+	// A function has not returned for a minute. After five minutes, or 15 in the `Init` of a task
+	// that opens, the instance fails its liveness probe, and leaves the group if others can take
+	// its tasks. It cancels their contexts 30 seconds later.
 	// Subject: `functions of the topology`
 	// See: services.md#a-function-that-does-not-return
 	Hang = define("hang", Critical)
@@ -61,7 +63,8 @@ var (
 var (
 	// For 15 seconds, the task has waited for records that the broker has, for the rows of a
 	// `Repartitioned` table, or for a partition that it is far ahead of. The wait for such a
-	// partition ends when it has not moved for a minute.
+	// partition keeps open windows from piling up (watermark alignment), and ends when that
+	// partition has not moved for a minute.
 	// Subject: `inputs of task 0_3`
 	Waiting = define("waiting", Warning)
 	// An input partition has had no leader that responds for one to two minutes.
@@ -84,7 +87,7 @@ var (
 	// record has reached the operator. `Config.CloseIdle` or `Ordered` would send the result.
 	// Or the result waits because the operator's newest record is much older than its input.
 	// Subject: `results of operator paid (main.go:31), task 0_3`
-	// See: event-time.md
+	// See: event-time.md#when-no-records-come
 	Overdue = define("overdue", Info)
 	// For a minute, a record that waits in another operator has kept results back by five windows or
 	// TTLs, or by five minutes where there are none.
@@ -111,16 +114,19 @@ var (
 // Records.
 var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any match.
-	// With `NewStrict`, one record that is `late`, `expired` or `ahead` is enough, unless the operator
-	// has an `OnDrop` for it.
+	// With `NewStrict`, one record that is `late`, `expired` or `ahead` is enough, unless the
+	// operator has an `OnDrop` for it. Otherwise it takes at least ten records. The notice ends
+	// when the share has fallen to 0.5 %, from two minutes to two hours after the last drop. The
+	// records are still missing from the results, and `status` shows their total for a week.
 	// Subject: `operator totals (main.go:31), reason late`
 	// See: errors.md#dropped-records
 	Dropped = defineWrong("dropped", Warning)
 	// The operator was idle, so kolk advanced its event time. An older record then arrived, and was
-	// dropped. Raise the grace period (allowed lateness) or `MaxIdle`. One record is enough for this
-	// notice, and many give `dropped` instead.
-	// Subject: `late records of operator totals (main.go:31)`
-	// See: event-time.md
+	// dropped. Raise the grace period (allowed lateness) or `MaxIdle`. One record is enough for
+	// this notice, and many give `dropped` instead. Without `Ordered`, it can happen to rare
+	// records that are much older than the others, such as refunds among sales. Afterwards kolk
+	// keeps that distance. Subject: `late records of operator totals (main.go:31)` See:
+	// event-time.md
 	LateAfterNudge = defineWrong("late-after-nudge", Info)
 	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
 	// `DeadLetter`.
@@ -129,7 +135,7 @@ var (
 	Skipped = defineWrong("skipped", Warning)
 	// A record has moved the time of a partition into the future.
 	// Subject: `event time of orders/3`
-	// See: event-time.md
+	// See: event-time.md#timestamps-from-the-future
 	FutureTime = defineWrong("future-time", Warning)
 	// The event time of an input is in January 1970, as if seconds were taken for milliseconds.
 	// Subject: `unit of event time of orders/3`
@@ -142,12 +148,13 @@ var (
 	// Subject: `order at operator price (main.go:31)`
 	// See: event-time.md#if-you-use-new
 	Order = defineWrong("order", Info)
-	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names a
-	// `MaxIdle` that would have covered them, and stays until the task reopens. With `NewStrict`, only
-	// records count that can have changed a join or a session, and for a partition that is out of
-	// order the notice advises `JoinAsOf`. With `New`, it fires the alert for wrong results only
+	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names
+	// a `MaxIdle` that would have covered them, and stays until the task reopens. With `NewStrict`,
+	// only records count that can have changed a join or a session, and for a partition that is out
+	// of order the notice advises `JoinAsOf`. With `New`, it fires the alert for wrong results only
 	// from a minute of disorder on. The notice can also say that kolk has guessed the time of a
-	// tombstone, which fires no alert.
+	// tombstone, which fires no alert. An import of records that are older than those already
+	// processed gives the notice too.
 	// Subject: `order of input orders/3`, `tombstones of input prices/3`
 	// See: alerts.md#kolkslowproducer
 	OutOfOrder = defineWrong("out-of-order", Info)
@@ -168,7 +175,8 @@ var (
 	// cards-value`
 	// See: formats.md
 	Serde = defineWrong("serde", Warning)
-	// One key has at least half of the records of a busy task.
+	// One key has at least half of the records of a busy task. The notice is not logged, so the key
+	// stays out of the log.
 	// Subject: `task 0_3`
 	// See: hot-keys.md
 	HotKey = define("hot-key", Warning, "state", "top")
@@ -214,7 +222,7 @@ var (
 	// A function has changed a shared value in place. Only `dev` and topologytest check this.
 	// Subject: `branch at operator mask (main.go:31)`, `argument of operator log (main.go:31)`,
 	// `results of operator items (main.go:31)`
-	// See: transforming.md
+	// See: transforming.md#pointers-maps-and-slices
 	ChangedValue = defineWrong("changed-value", Info)
 )
 
@@ -228,9 +236,10 @@ var (
 	// Subject: `store carts of task 0_3`
 	// See: operations.md#large-entries
 	LargeEntry = define("large-entry", Warning)
-	// Each record copies, checks or decodes a large aggregate.
+	// Each record copies, checks or decodes a large aggregate. Large means 32 KiB on average, for
+	// 1,000 records in a row.
 	// Subject: `aggregates of store carts`
-	// See: hot-keys.md
+	// See: hot-keys.md#large-aggregates
 	CostlyAggregates = define("costly-aggregates", Warning)
 	// A store on disk was damaged, and is read from Kafka again. The notice stays until the next
 	// start.
@@ -264,8 +273,9 @@ var (
 	// Subject: `TTL of store totals`
 	// See: rankings.md#a-grouped-table-with-a-ttl
 	RaisedTTL = define("raised-ttl", Info)
-	// An aggregation of a grouped table runs without its store of tracked rows, because the changelog
-	// cannot be created or used. The notice stays until the next start.
+	// An aggregation of a grouped table runs without its store of tracked rows, because the
+	// changelog cannot be created or used. The notice stays until the next start. Once the
+	// changelog exists and all instances have restarted, new aggregates are tracked.
 	// Subject: `changelog <topic>`
 	// See: rankings.md#a-grouped-table-with-a-ttl
 	UntrackedRows = defineWrong("untracked-rows", Info)
@@ -315,7 +325,12 @@ var (
 	// that.
 	// Subject: `topic <name>`
 	SharedName = defineWrong("shared-name", Warning)
-	// Another kolk application runs, reads one of the inputs, and writes the same output.
+	// Another kolk application runs, reads one of the inputs, and writes the same output. Usually
+	// only one instance has the notice, so look for it with `status`. A new output may take ten
+	// minutes to be seen. kolk needs DESCRIBE on the other group, its inputs and its internal
+	// topics, and READ on its control topic to see that it is retired. It does not see an
+	// application that has not committed since its restore or whose offsets have expired, topics of
+	// `ToEach`, dead letter topics, or other producers. The versions of a dual run do not count.
 	// Subject: `second writer shop2`
 	// See: changing.md#a-second-writer
 	SecondWriter = defineWrong("second-writer", Critical)
@@ -324,7 +339,8 @@ var (
 	// Subject: `former writer shop2`, `paused writer shop2`
 	// See: changing.md#a-second-writer
 	FormerWriter = defineWrong("former-writer", Warning)
-	// Another kolk application has the same output, probably on purpose.
+	// Another kolk application has the same output, probably on purpose. The two share no input, or
+	// both had run before kolk first recorded their outputs.
 	// Subject: `other writer billing`, `former writer billing`
 	// See: changing.md#a-second-writer
 	SharedOutput = define("shared-output", Info)

@@ -7,6 +7,14 @@
 // Each pattern has an empty anchor topic, and Graph.Resolve adds the matches as inputs. So tasks,
 // builds and standbys do not depend on which topics match, and clocks outlive a deleted topic. In
 // return, users declare the number of tasks, and tasks reopen when the matches change.
+//
+// After a matching topic is deleted, commits can fail for about 2 s, and are repeated. Recognizing
+// a recreated topic needs the topic ids of Kafka 3.1. If a tool deletes the offsets of one matching
+// topic, it is read again and counts twice, without a notice.
+//
+// Beyond maxTopics or maxPartitions, topics with committed offsets come first. If the user raises
+// the number of tasks, repartition topics downstream keep their count. While instances have
+// different patterns, only one version runs tasks.
 package patterns
 
 import (

@@ -32,4 +32,20 @@
 // that redirects, and a change of role reopens the task. dualrun.Cutover lists the steps by which
 // the role moves. Equal offsets do not mean equal final results, so acknowledgements have each
 // operator's clock and what it holds.
+//
+// # Bounds
+//
+// Without offsets, a pause waits at most 5 s for the user's topics between sub-topologies, and for
+// the inputs of an Ordered topology to reach a common event time. It waits 2 s for watermarks to
+// catch up, and leaves a record unread whose task has waited for 2 s. A paused partition does not
+// count as idle.
+//
+// With offsets, a task looks at the first record after each one to learn its time. If there is
+// none, or downstream of a repartition topic, event time may stop at the last processed record. A
+// poison pill there does not prevent the pause. A task downstream needs about a second to learn
+// where event time stops, and learns nothing while it restores.
+//
+// An instance that may not describe the control topic runs as if there were no pause, and no pause
+// is confirmed while it has a task. One that finds the topic and cannot read it keeps its tasks as
+// they are, opens no other, and waits outside the group at a start.
 package pause

@@ -9,7 +9,8 @@ import (
 )
 
 // SetAside moves the directory of a closed task to <StateDir>/<application>/aside, where kolk
-// neither reads nor removes it.
+// neither reads nor removes it. A store that is damaged, or was open when its machine crashed, is
+// set aside in the same cases as an intact one, and its rows may be wrong.
 func (d *Dir) SetAside(dir string) error {
 	to, _ := d.Aside()
 	err := os.MkdirAll(to, 0o755)
@@ -36,7 +37,9 @@ func (d *Dir) Aside() (path string, isUsed bool) {
 }
 
 // labelName is the file in a task's directory that describes its stores as a checkpoint does. It
-// can be read when the stores cannot. Every release removes it when it wipes the stores.
+// can be read when the stores cannot. Every release removes it when it wipes the stores. Without
+// the file, such a store is set aside only if all its changelogs are empty, or if one has lost its
+// first records.
 const labelName = "LABEL"
 
 // Label returns the label of a task's directory, or nil.

@@ -23,7 +23,9 @@ import (
 //   - The record before it is older than delete.retention.ms.
 //   - The task began to read the topic longer ago than that. A first load has no rows to delete.
 //
-// The task suspects its backlog when it opens, and each fetch that skips offsets.
+// The task suspects its backlog when it opens, and each fetch that skips offsets. The notice can be
+// missing if the task moves or crashes just after it has read past the gap, or if event times are
+// in the future.
 
 const (
 	// After a longer stop, the backlog is checked before the task commits past it, so that a crash

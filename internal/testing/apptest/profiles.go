@@ -63,7 +63,7 @@ func withoutCompaction(w *World) {
 
 const eventHubsRequest = 1_046_528 // bytes
 
-// The profiles. docs/requirements.md describes them.
+// The profiles. internal/testing/hosting/README.md describes them.
 var (
 	ConfluentCloud = Profile{Name: "Confluent Cloud", limit: allowing(basicSettings + timeSettings +
 		"delete.retention.ms min.compaction.lag.ms max.compaction.lag.ms message.timestamp.difference.max.ms " +

@@ -210,7 +210,8 @@ func (c *Case) endsWithTimedDelete() bool {
 }
 
 // meetsClock reports whether an operator that is connected with the node, in whichever direction,
-// goes by event time. A wrong date still moves such a clock: docs/event-time.md.
+// goes by event time. A wrong date still moves such a clock: see
+// internal/engine/order/lookahead.go.
 func (n *node) meetsClock() bool {
 	connected := []*node{n}
 	for i := 0; i < len(connected); i++ {
@@ -229,7 +230,8 @@ func (n *node) meetsClock() bool {
 }
 
 // feedsJoinedTable reports whether the records of a node become rows that a join may look up. A
-// date ahead then counts as announced early, and holds its partition back: docs/event-time.md.
+// date ahead then counts as announced early, and holds its partition back: see
+// internal/engine/order/lookahead.go.
 func (n *node) feedsJoinedTable() bool {
 	return slices.ContainsFunc(n.children, func(m *node) bool {
 		return n.out != aStream && len(m.parents) > 1 || m.feedsJoinedTable()
@@ -307,7 +309,7 @@ func (c *Case) ComparesLookUp(o Observed) bool {
 }
 
 // hasBackdatedRow reports whether a table must feed no repartition topic. Its next tombstone would
-// then count as one of an import: see "Tombstones" in docs/sources.md.
+// then count as one of an import: see internal/engine/order/tombstone.go.
 func (c *Case) hasBackdatedRow(n *node) bool {
 	isBackdated := func(r Record) bool { return r.Topic == n.input() && r.Time == backdatedTo }
 	return c.hasArrivals && n.isSource() &&

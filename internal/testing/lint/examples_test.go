@@ -57,14 +57,13 @@ var shared = map[string]map[string]string{
 		"Stream_MapRecordValues": "Stream_MapRecord",
 		"Stream_TryMapValues":    "OnError DeadLetter",
 		"Stream_Split":           "Split_Branch Split_Rest",
-		"Stream_InOrder":         "Stream_ToTable",
 		"Stream_Process":         "Processed_Output",
 		"Pattern": "First Pattern_Then Pattern_Next Pattern_ThenNot Pattern_Times Pattern_Optional " +
 			"Pattern_Where Pattern_Within Pattern_Overlap Pattern_MaxPartial Match_At Match_Has Match_Times",
 
 		"Stream_JoinTable":  "Stream_Repartition Builder_Table",
 		"Stream_JoinGlobal": "Stream_LeftJoinGlobal Builder_GlobalTable GlobalTable_Store",
-		"Stream_JoinAsOf":   "Stream_LeftJoinAsOf WaitFor Builder_VersionedTable VersionedTable_Store",
+		"Stream_JoinAsOf":   "Stream_LeftJoinAsOf VersionedTable_Store",
 		"Stream_LeftJoin":   "UnmatchedLate",
 
 		"Grouped_Count":     "Stream_GroupBy Stream_GroupByKey Partitions",
@@ -77,7 +76,6 @@ var shared = map[string]map[string]string{
 		"Table_Throttle":      "Table_Suppress UntilTimeLimit MaxRecords MaxBytes StopWhenFull",
 		"Table_Stored":        "Table_Store",
 		"Table_Join":          "Table_LeftJoin Table_OuterJoin",
-		"Table_JoinForeign":   "Table_LeftJoinForeign",
 		"Table_GroupBy":       "GroupedTable_Count",
 		"GroupedTable_Reduce": "GroupedTable_Aggregate",
 

@@ -131,7 +131,7 @@ func TestTombstoneDoesNotMoveTheTimeOfATopicWithTimedBy(t *testing.T) {
 	}
 }
 
-// The filter is the one that docs/event-time.md advises. The TTL and the window take the wrong time.
+// A filter is no substitute for Config.MaxAhead. The TTL and the window take the wrong time.
 func TestFilterKeepsTheFutureFromAJoinBesideATTL(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.start(kolk.Config{CloseIdle: minute}, func(b *topology.Builder) {

@@ -1,5 +1,10 @@
 // Package erase erases a key from all stores of a running application, and finds what remains.
 //
+// After a deploy has narrowed a table's Filter, an output can have a stale row of the key. An
+// erasure deletes that row only while the table still has the key. It does not if the filter feeds
+// a join whose updates become a stream, or for an aggregate in a topic that several operators
+// write.
+//
 // It sends the corrections of package correction store by store, upstream first. Before each, it
 // waits for the records in flight to that store: an earlier delete may empty a group there, or
 // arrive as an event that writes the key again. It keeps no state, so a run that was killed is

@@ -37,6 +37,9 @@ Missing history:
   to join. Give --start a savepoint that covers the gap. A dry run reads too little to find all of
   these, and says "Not checked yet". --execute checks them before it replaces anything.
 
+  After "dlq replay", the input has a record twice, so the savepoint must be from after the replay.
+  In turn, "dlq replay" holds back the dead letters that a backfill has counted. Dismiss those.
+
   --allow-missing-history overrides these refusals. Totals then lose the removed records, and Since
   in the store's health says where they begin. Windows whose history only may be missing are
   replaced, and those that are known to be partial are still kept. kolk detects missing table rows

@@ -36,7 +36,7 @@ last time that a line gave, or else the present. A line may also have "headers",
 "partition". A bad line ends dev with exit code 2, unless you type it in a terminal.
 
 dev ends when all lines are processed. It prints each committed record as topic, key and value, or with
---output json in the form of the input. Dead letters, the first drops of each kind and a summary go to standard
+--output json in the form of the input. A summary, dead letters and the first drops of each kind go to standard
 error. The summary names the operators that still wait, and --end makes them send their results. Wall-clock
 timers and CloseIdle need --serve, and such timers only fire once the input is processed. If a record fails in a
 long file or a backlog, the results of earlier lines can be missing too, because they shared its transaction.
@@ -55,7 +55,7 @@ All commands use these forms, whatever the serde:
   String, Bytes, UUID       a string
   numbers                   a number, exact in all 64 bits, or "NaN", "Infinity" or "-Infinity"
   JSON of an input topic    whatever a producer may write
-  other JSON, Avro,         the JSON of the Go type; names may have any letter case, and unknown ones are
+  other JSON, Avro,         the JSON of the Go type; the case of names is ignored, and unknown ones are
   JSON Schema               refused
   Protobuf                  Protobuf's JSON mapping
   Debezium                  {"op": "c", "after": {...}}; with debezium.JSON also the connector's event

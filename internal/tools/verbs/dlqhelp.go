@@ -84,8 +84,8 @@ operator that keeps records, such as a table. If the running build lacks the nod
 at its source. After a reset or a restore, and for a dead letter that is unnamed or before-reset,
 the copy is read as an ordinary record.
 
-Replay before you rescale, and let the application process the copies first. Afterwards, dead
-letters of repartition topics and those downstream of Deduplicate cannot be replayed. Replay the
+Replay before you rescale, and let the application process the copies first. Afterwards, you cannot
+replay the dead letters of repartition topics, or those downstream of Deduplicate. Replay the
 others under the old application name, and only those from before the savepoint, because the new
 application reads later records itself.
 

@@ -27,7 +27,8 @@ const doctorHelp = `Checks whether the cluster fits the application. Run it with
   transactions  those that stay open for three seconds in the application's topics, and its own
                 in __consumer_offsets
   writers       other kolk applications that write the outputs, if their groups are visible
-  keys          a sample of the inputs, for keys that are in the wrong partitions
+  keys          a sample of the inputs, for keys that are in the wrong partitions; "plan --help"
+                says what the sample can find
 
 The checks use DESCRIBE_CONFIGS on the cluster, and READ on __consumer_offsets and the outputs.
 Brokers do not report CREATE, or WRITE on a transactional id, so compare those with topics --acls.

@@ -50,7 +50,7 @@ To judge that, the command recomputes all retained input after the pause, in sev
 calls your functions again, and needs room in TMPDIR.
 
 The pause closes no window. In an ordered topology, it can change the order of a slow producer's
-records, as any pause at offsets can.
+records, as any pause at offsets can, so run the command when your producers keep up.
 
 With --stores or --store:
   Stores are compared row by row, and a difference gives exit code 3 even if timing is the cause.
@@ -68,6 +68,9 @@ ones need a higher --max-pause. A refusal exits with 3, and the live version res
 
 If you kill the command, both versions may stay paused until you run it again. They never both write
 the real outputs. If two cut-overs run at once, the earlier one fails. If both fail, run one again.
+
+The pause does not wait for records that are still on their way to Kafka, so those can come out of
+order afterwards. Cut over when your producers keep up.
 
 Results that are held back:
   The command refuses while one version holds back a result that the other may have sent:

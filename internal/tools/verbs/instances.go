@@ -18,7 +18,8 @@ type instanceURL struct{ given string }
 
 func instanceFlag(cmd *cobra.Command) *instanceURL {
 	at := new(instanceURL)
-	cmd.Flags().StringVar(&at.given, "instance", "", "use the instance at this `URL`, and do not look for one in Kafka")
+	cmd.Flags().StringVar(&at.given, "instance", "",
+		"use the instance at this `URL` (without the /kolk/ of the web UI), and do not look for one in Kafka")
 	return at
 }
 

@@ -64,8 +64,8 @@ already runs up to the new offsets. MaxIdle and slow producers can delay such a 
 Event time stops at the earliest unprocessed record, so no record becomes late, provided that you
 let the command return before you resume. But the order can change: after resume, joins and timers
 get the remaining records after later ones, and so they do with the records of a slow producer. To
-avoid the former, choose offsets so that all records before them are earlier in event time than
-all records after them.
+avoid the former, name all partitions, with offsets such that all records before them are earlier
+in event time than all records after them. To avoid the latter, pause when your producers keep up.
 
 Permissions:
 

@@ -11,7 +11,8 @@ A recomputation needs cli.Service.NoSideEffects, READ on inputs, internal topics
 DESCRIBE_CONFIGS on your topics. TMPDIR should be a disk with room for the state and both sides of
 the comparison. The process stays within a --memory of 128 MiB or more, apart from mapped files and
 rows that are kept only in memory. LookUpAsync calls its service again, at its usual concurrency.
-If you have replayed dead letters, also allow READ on APPLICATION-replayed-topic.
+If an outage stops all its calls for 30 seconds, the command ends. If you have replayed
+dead letters, also allow READ on APPLICATION-replayed-topic.
 
 The recomputation begins where the application began, and takes the records in event-time order.
 Without a period, it compares the results as of the committed offsets, however much input is unread.

@@ -13,6 +13,11 @@ import (
 const aboutRun = `Runs an instance of the application. SIGINT or SIGTERM stops it gracefully, and a second signal
 ends it at once. Nothing listens without --listen or the setting http.listen.`
 
+const aboutFrom = `--from overrides From in the code, and only matters at the first start or after all offsets have
+expired. Its times are Kafka's timestamps, not those of TimedBy. It leaves out tables, streams that
+fill a ToTable, and topics that the application writes itself. To include such a stream, name its
+topic, as in --from orders=2026-01-31T00:00:00Z.`
+
 const aboutEmbeddedRun = `This program has its own main, so run needs --until-end. To start an instance, run the
 program without a command. That instance takes its settings from variables: use KOLK_SKIP_RECORDS in place
 of --skip. In place of --create and --from, use kolk.CreateTopics and topology.From in the code.`
@@ -23,7 +28,7 @@ func runCommand(e *Env) *cobra.Command {
 	var untilEnd, allowsFuture, keepsOpen bool
 	cmd := &cobra.Command{
 		Use: "run", Short: "Run an instance until SIGINT or SIGTERM", Annotations: needsTopology,
-		Long: aboutRun + "\n\n" + aboutUntilEnd,
+		Long: aboutRun + "\n\n" + aboutFrom + "\n\n" + aboutUntilEnd,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			mode, err := batchMode(untilEnd, allowsFuture, keepsOpen)
@@ -58,7 +63,8 @@ func runCommand(e *Env) *cobra.Command {
 		},
 	}
 	if e.OwnMain != "" {
-		cmd.Short, cmd.Long = "Run a batch job, with --until-end", aboutEmbeddedRun+"\n\n"+aboutUntilEnd
+		cmd.Short = "Run a batch job, with --until-end"
+		cmd.Long = aboutEmbeddedRun + "\n\n" + aboutFrom + "\n\n" + aboutUntilEnd
 	}
 	f := cmd.Flags()
 	f.Var(setting{e, "http-listen"}, "listen", "serve the web UI, probes, metrics and queries at this `address`")

@@ -17,7 +17,11 @@ not compacted yet.
 
 The command warns if this build could not restore the savepoint, as early in a deploy that adds a
 Repartition. Create another one when all tasks have committed. It exits with 3 for a retired
-version, unless you give --retired.`
+version, unless you give --retired.
+
+Once such a deploy has begun, create savepoints with the new build. Until all new tasks have
+committed, the old build takes the moved stores for removed ones, and leaves them out without a
+warning.`
 
 const aboutSavepointInspect = "" +
 	`Checks the files of a savepoint, and prints its topics and offsets. It needs no broker, and exits
@@ -56,6 +60,9 @@ Where the inputs resume:
   Do not replay dead letters from after the savepoint, because their records are read again. Under a
   new name, "dlq replay" holds them back only after --retire, or a reset that knew their topic.
 
+  A failover with --from loses the records that were unread at the savepoint in a topic that the
+  topology both writes and reads.
+
 With --replace:
   The command first deletes the application's offsets and state, and needs the ACLs of "reset" too.
   All checks come before that, but only --execute can check the CREATE ACL. While instances run, a
@@ -72,6 +79,23 @@ With --replace:
 
   If the reset needs --delete or --keep, run "reset", and then restore without --replace. That can
   bring erased keys back. Check the restore first, with a dry run under an unused name.
+
+With --retire:
+  The savepoint's application stays paused for good, even after a restart. The new one sends the
+  results since the savepoint again. To repeat none, pause or stop the old one before you create the
+  savepoint. If the topology reads one of its own outputs, the command insists on that.
+
+  Both names must be in one cluster, and the command needs the write ACLs of both. You may start the
+  new application early, because it is paused until the old one is retired. After an interruption,
+  run the command again. To continue without the retirement, run "resume" for each paused name.
+
+With more partitions:
+  Each old partition is split into new ones, which take over its event time. The rows of built-in
+  operators go to the partition of their key, and those of Deduplicate to all the new ones.
+
+  A processor's store moves by key if it has the keys of its records. If it has few rows, confirm
+  that with --by-key. Other stores of processors need cli.PlaceByKey. Stores downstream of
+  PartitionedBy or RepartitionBy, and keys in another serialized form, need cli.PlaceRows.
 
 With --rows:
   Each line of the file is a JSON object with these members:
@@ -102,4 +126,15 @@ placed by the old partition count, so they would miss their state once it has mo
 
 Stop all instances first, and wait until all producers use the new count. The command then runs an
 instance in this process, with the old counts. Afterwards, create a savepoint and restore it. The
-guide is docs/rescaling.md.`
+guide is docs/rescaling.md.
+
+It needs the application's settings, and disk space for all tasks. If it exits with 3 because
+records are left, run it again. After a kill, first wait for the session timeout.
+
+With NewStrict or Ordered, it advances all connected inputs to one event time, so it may process
+newer records too. It does not wait for records that are still on their way to Kafka, so those can
+come out of order afterwards. Run it when your producers keep up.
+
+It refuses unread records that were written for a count that is not a multiple of the old one. The
+restore may still need a catch-up after this one, if the added partitions stopped a task while it
+sent due results. Then only an earlier savepoint or a reset helps.`

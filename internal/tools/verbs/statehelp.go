@@ -3,7 +3,9 @@ package verbs
 const aboutState = `Reads, verifies and corrects the entries of stores. The guide is docs/state.md.
 
 The commands find the instances through the consumer group, or take --instance. Times are RFC 3339,
-or milliseconds since 1970.`
+or milliseconds since 1970.
+
+Do not write to a changelog yourself: a running task does not read it, and nothing goes downstream.`
 
 const aboutChangelogReads = "" +
 	`If no instance responds, or with --changelog, the application's own binary reads the whole changelog
@@ -29,7 +31,18 @@ lists, timers and versioned stores have no selection, and only the newest versio
 ` + aboutChangelogReads
 
 const aboutStateTop = `Prints the hottest keys, and the largest entries and keys. A struct key is shown as Go prints it,
-such as {eu 7}. Write that as JSON for "state get".`
+such as {eu 7}. Write that as JSON for "state get". There are three kinds of lines:
+
+  hot    a key with many records, and its share of its task's records in the last two minutes
+  large  a single large entry
+  total  the sum of a key's rows, as in lists, windows and joins; in JSON, "large_keys"
+
+Only running instances know the hot keys, so they need --listen and --url, and the command needs
+their token in KOLK_HTTP_TOKEN. With --instance, you see only the hot keys of that instance.
+
+By default, the sizes are estimates of the running instances, for rows that were written since the
+task opened. --changelog counts all live rows exactly, and the history of versioned stores. It reads
+the changelog, and sorts it in TMPDIR.`
 
 const aboutStateSet = `Replaces the whole value of a key, so fields that you leave out become zero. The entry keeps its
 event time. The application must run without a pause, and KOLK_HTTP_WRITE_TOKEN must be set here and
@@ -82,6 +95,10 @@ exit code only if no store was searched.
 
 Afterwards, check "status": a SQL sink without the right key columns waits at the deletes. Under
 at-least-once, a crash can leave an erase half done.
+
+A key stays erased through a backfill, and through "savepoint restore --replace". That may refuse a
+savepoint from before the erasure, so create a new one. A reset, or a restore under a new name,
+forgets the erasure.
 
 What is erased:
   - For a ranking, a distinct count, Min or Max, give its own key, without a slot. To take a row out

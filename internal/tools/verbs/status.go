@@ -42,13 +42,16 @@ What needs attention comes first. Besides the notices of the instances, status r
 
   critical  a record that crashes instances, no broker, no instance (unless the name is retired),
             an unreachable instance, a task without an owner
-  warning   a pause, a retired name, records that failed in the last ten minutes, lag that has grown
+  warning   a pause, a retired name, records that failed in the last ten minutes, lag that has risen
             for a minute, a store with over twice its expected keys, missing standbys, mixed builds
   info      a restore, an instance that has just left or cannot be queried, a hot key, a store with
             more than its expected keys, dropped records, a task that more instances would not help
 
 Rates cover the last 5 to 10 seconds. The totals of rate and lag include repartition topics. Rates,
 bottlenecks and the operators that wait for event time need package cli in the instances.
+
+In the table of tasks, COMMITTED is empty without lag, and WAITING is empty while a task can take
+records.
 
 Totals of dropped records are shown until seven days after the last drop. They leave out drops that
 lose nothing, such as duplicates. They survive restarts, but not a reset or a restored savepoint.

@@ -31,7 +31,7 @@ func (a atMost) Set(text string) error {
 // showFlag adds --show, which shortens only what is printed. It sets n to -1 for all.
 func showFlag(cmd *cobra.Command, n *int, usual int, what string) {
 	*n = usual
-	cmd.Flags().Var(atMost{n, -1}, "show", "print at most `n` "+what+"; 0 prints all")
+	cmd.Flags().Var(atMost{n, -1}, "show", "print at most `n` "+what+", which does not shorten the work; 0 prints all")
 }
 
 type fraction float64
