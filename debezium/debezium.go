@@ -113,9 +113,12 @@
 //
 // # The connector
 //
-// Some of Debezium's defaults lose information: docs/cdc.md lists the settings to change. Where the
-// database cannot log unchanged large values, use Debezium's ReselectColumnsPostProcessor.
-// Apicurio's converters need apicurio.registry.as-confluent=true,
+// By default, Debezium leaves truncates out, and its converters write a column's default in place
+// of NULL. kolk can detect neither. So set skipped.operations=none before the first snapshot, and
+// for JSON value.converter.replace.null.with.default=false. docs/cdc.md has the other settings.
+//
+// Where the database cannot log unchanged large values, use Debezium's
+// ReselectColumnsPostProcessor. Apicurio's converters need apicurio.registry.as-confluent=true,
 // apicurio.registry.use-id=contentId and apicurio.registry.headers.enabled=false, for keys and for
 // values.
 //

@@ -31,10 +31,15 @@ func Removed[T any](s Serde[T], members ...string) Serde[T] {
 // member is old. If T has none, Build fails; add a field such as `V2 bool`.
 //
 // s is a serde from JSON, Removed or package jsonschema. old is one from JSON or Removed, or from
-// Converted if the type has changed before. Keys cannot be converted.
+// Converted if the type has changed before. Keys cannot be converted. An operator that takes no
+// serde uses that of its stream, so set it in the topic, with WithValue, or with Builder.Default.
 //
 // Keep the declaration for as long as the store has its state. Once a row is written with it,
 // builds without it are refused. Each call returns a different serde.
+//
+// In a rolling deploy, an old instance that takes over a task with a converted row exits with
+// kolk.ErrIncompatible. kolk does not check the types in repartition topics and in queries between
+// instances. If the type passes there, stop all old instances first.
 func Converted[T, Old any](s Serde[T], old Serde[Old], convert func(Old) T) Serde[T] {
 	c := &changed[T]{inner: s, shape: shape.OfSerde(s).From(shape.OfSerde(old))}
 	if c.shape.Err == nil && (convert == nil || Name(old) != "json") {

@@ -26,7 +26,8 @@ import (
 // lacks. That holds for repartition topics, stream joins, global tables, and sinks with the same
 // serde. A sink always encodes the keys of window.JSONKeySerde again.
 //
-// A start is refused if T would drop or misread what a store has: see Removed and Converted. Do not
+// A start is refused if T would drop or misread what a store has: see Removed and Converted. That
+// check also covers package jsonschema, and types inside List, Optional and window keys. Do not
 // switch an existing application to another JSON library, because other bytes move keys to other
 // partitions and rows.
 //

@@ -67,7 +67,9 @@ type Binder[T any] interface {
 // and reports the error in Health. A record is never skipped or sent to a dead letter topic because
 // of an Outage.
 //
-// A function such as that of TryMapValues may return an Outage too, to wait for its service.
+// A function such as that of TryMapValues may return an Outage too, to wait for its service. The
+// worker then aborts its transaction, and the task retries with a backoff of up to 10 seconds.
+// Other tasks and queries continue.
 type Outage struct{ Err error }
 
 // Error returns the text of the cause.

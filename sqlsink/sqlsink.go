@@ -18,6 +18,9 @@
 // interpolateParams=true saves one round trip for each statement. SQLite runs one transaction at a
 // time.
 //
+// In a backlog, a sink takes about 50 MiB of memory and a Kafka client for each of its partitions,
+// on top of kolk.Config.Memory.
+//
 // A frozen process holds its partition's lock until Config.Timeout in PostgreSQL, until
 // idle_transaction_timeout in MariaDB, or else until its connection ends. In SQLite it blocks all
 // partitions.

@@ -28,8 +28,8 @@ type Bound struct {
 // the entry, so a count continues where it should restart.
 //
 // Do not put InOrder, Final or a timeout before an aggregate with a TTL either. Entries can then
-// expire late, and across a repartition topic a backlog can miss their expiry altogether. Aggregate
-// first, or use session windows in place of the TTL.
+// expire late, and across a repartition topic a backlog can miss their expiry altogether, which is
+// why NewStrict refuses that. Aggregate first, or use session windows in place of the TTL.
 //
 // d is counted in whole milliseconds and is at least one. Build rejects a TTL for global and
 // versioned tables, and together with SourceIsChangelog.

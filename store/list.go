@@ -19,7 +19,10 @@ type ListHandle[K comparable, V any] struct{ base }
 // A TTL counts for each element from the time of its record, or from that of an earlier element if
 // that is later. So elements expire in the order of the list. The number of FiniteKeys or Expect is
 // that of the rows: one for each element, and one for each key. Name and keys are as for
-// NewKeyValue.
+// NewKeyValue, but a key may have at most 63,973 bytes.
+//
+// With kolk.AtLeastOnce, a list may have elements twice or in another order after a crash, and
+// removed elements may reappear.
 func NewList[K comparable, V any](
 	name string, key serde.Serde[K], value serde.Serde[V], bound Bound, opts ...Option,
 ) ListHandle[K, V] {

@@ -20,7 +20,8 @@ type MapHandle[K, E comparable, V any] struct{ base }
 //
 // A TTL counts for each element from its last write. The number of FiniteKeys or Expect is that of
 // the rows: one for each element, and one for each key. Name and keys are as for NewKeyValue.
-// Elements follow the rules for keys, and their serde cannot use a schema registry.
+// Elements follow the rules for keys, and their serde cannot use a schema registry. They are
+// ordered by their encoded form. A key and an element may have 63,973 bytes together.
 func NewMap[K, E comparable, V any](
 	name string, key serde.Serde[K], element serde.Serde[E], value serde.Serde[V], bound Bound, opts ...Option,
 ) MapHandle[K, E, V] {

@@ -34,9 +34,13 @@ func InMemory() Option { return option{set: func(d *state.Decl) { d.InMemory = t
 // Otherwise results depend on the moments of commits, and keys can change each other's aggregates.
 // A value that the serde refuses stops the application only if it is still there at the commit.
 //
+// Decoded aggregates count against kolk.Config.Memory, and can force an early commit. Sliding
+// windows, and updates that are sent downstream, still need a copy of the aggregate.
+//
 // KeepDecoded changes nothing that is stored, so you can add and remove it with any deploy. It has
 // no effect on the stores of processors and tables. If Config.OnProcessError lets a task continue,
-// it only affects aggregates of numbers and booleans, partial aggregates and merged slices.
+// it only affects aggregates of numbers and booleans, partial aggregates and merged slices. If the
+// serde is a serde.Nullable, it affects stored aggregates only if they are pointers.
 func KeepDecoded() Option { return option{set: func(d *state.Decl) { d.KeepsDecoded = true }} }
 
 // Changelog sets a topic configuration of the changelog, such as "segment.bytes". It takes

@@ -15,7 +15,8 @@ var (
 )
 
 // setAliases gives readable names to the nodes that only have a number: filter-3, or join-plans for
-// a join with that table. Their own names are in dead letters and metrics, so they must stay.
+// a join with that table. The web UI, notices, logs and commands show the alias. Metrics, dead
+// letters, Describe, errors of Build and RecordError.Node keep the numbered name, so it must stay.
 func (b *Builder) setAliases() {
 	owners := make(map[string]string)
 	for _, n := range b.nodes {

@@ -34,7 +34,7 @@
 //
 // The function of a join may change its argument and return it: other calls of the same join do not
 // see the change. But branches and overlapping windows share the pointers, maps and slices in a
-// value, so copy those before you change them.
+// value, so copy those before you change them. The comment of [Stream] has the rules.
 //
 // # Words
 //
@@ -63,7 +63,9 @@
 //
 // Operators without state pass on records with a null key; functions get the zero key. FilterRecord
 // and MapRecord can see that a key is null, and MapRecord can return a null key. Operators with
-// state drop records with a null key and count them as "null_key".
+// state drop records with a null key and count them as "null_key". But the left stream of a left
+// join and both streams of an outer join send such a record at once, with nil as its match. An
+// empty key is not null: it is an ordinary key of zero bytes.
 //
 // In a stream, a record with a null value is dropped at the source and counted as "null_value". If
 // nulls have a meaning in your topic, read the topic with serde.Optional. Then the values of the

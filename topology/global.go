@@ -52,6 +52,13 @@ type global struct {
 // again from the topic, so the topic should be compacted. There is no changelog. A row stays until
 // a null value in the topic deletes it, so bound cannot be a TTL.
 //
+// The table reads all partitions, so it works with any partitioner and any serialized form of keys.
+// But write each key to one partition only, and declare the topic's partitioner, so that App.Send
+// uses it too. Otherwise an older row can win when the table is loaded, a deleted row can come back
+// once compaction has removed its tombstone, and loading can take twice as long. If you add
+// partitions to the topic, choose a multiple of the old count, or a new instance may load the older
+// of a key's two rows.
+//
 // A row has the timestamp of its record, even if the topic is TimedBy a function. Records with a
 // null key are dropped and counted. A record that cannot be decoded stops the application; with
 // OnError(Skip), or if Config.SkipRecords names it, it is left out, logged and counted as

@@ -148,8 +148,9 @@ func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V
 }
 
 // Aggregate folds the values of each key into an A. It starts with the zero A. add may change the
-// aggregate that it gets, and returns it, but must not keep it. If add fails, the old aggregate
-// stays.
+// aggregate that it gets, and returns it, but must not keep it, or a map, slice or pointer of it.
+// If add fails or the serde refuses its result, the record fails, and the old aggregate stays. JSON
+// refuses NaN, infinities, invalid UTF-8 and years beyond 9999.
 //
 // A map in the zero A is nil: make it in add, or use AggregateFrom.
 //

@@ -174,8 +174,12 @@ func (g GroupedTable[K, V]) Reduce[B bounds](
 }
 
 // Aggregate folds the rows of each key into an A. It starts with the zero A. remove must undo what
-// add did. If a function returns a nil pointer, the aggregate is deleted. See Grouped.Aggregate
-// for what the functions may do.
+// add did. If a function returns a nil pointer, the aggregate is deleted. See Grouped.Aggregate for
+// what the functions may do.
+//
+// For an empty group, remove should return a nil pointer or a finite value. A mean of 0/0 is NaN,
+// which JSON refuses, and by default that stops the application. Under Skip or DeadLetter, kolk
+// then deletes the aggregate if it equals that of the removed row alone.
 func (g GroupedTable[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], bound store.Bound, add, remove func(K, V, A) A, opts ...StateOption,
 ) Table[K, A] {

@@ -20,8 +20,11 @@ import (
 // are the same.
 //
 // add may be called more than once for a value, and must not return a nil pointer. A value whose
-// type has interfaces or unexported fields is not copied, so nobody may change it. A late record
-// becomes a dead letter as a partial aggregate.
+// type has interfaces or unexported fields is not copied, so nobody may change it.
+//
+// A late record becomes a dead letter as a partial aggregate. A partial aggregate is dropped as a
+// whole if its window was closed while the input was idle, and fails as a whole if merge fails. So
+// one drop or dead letter can stand for many records.
 func (g Grouped[K, V]) AggregateWithMerge[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, merge func(k K, earlier, later A) A,
 	opts ...StateOption,
@@ -103,6 +106,9 @@ type nothing interface{ *struct{} }
 //
 // A value becomes nil if it is a nil pointer, and a pointer to nothing otherwise. So counts and
 // drops stay the same, also in windows and sessions. But a dead letter of the Count has no value.
+//
+// Before you add WithoutValues to a running application, let it read the old repartition topic to
+// its end.
 func (g Grouped[K, V]) WithoutValues[N nothing]() Grouped[K, N] {
 	if g.g == nil {
 		return Grouped[K, N]{}

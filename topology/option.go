@@ -94,13 +94,26 @@ type changelogOption struct{ tableMark }
 // the restored table lacks that row. Each restore reads a bad record again, so keep its entry in
 // Config.SkipRecords until its key has a newer record.
 //
-// The option cannot be removed later. The table's own changelog would lack rows, so App.Run refuses
-// to start.
+// A deploy cannot remove the option. The table's own changelog would lack rows, so App.Run refuses
+// to start. Instead, restore a savepoint with a build that lacks the option, and the rows go to a
+// changelog.
 //
-// The table cannot have a TTL or a history, and its topic cannot be Repartitioned, so adding
-// partitions takes more work. The commands state set and state erase cannot change its rows, and a
-// savepoint depends on the source topic. A restore decodes old records with the current type, and
-// kolk cannot check beforehand that they still fit.
+// The table depends on its topic in other ways too:
+//
+//   - It cannot have a TTL or a history, and the topic cannot be Repartitioned.
+//   - The commands state set and state erase cannot change it. Produce the row or a tombstone to
+//     the topic instead.
+//   - A restore decodes old records with the current type. kolk does not check a changed type, so
+//     it must be able to read all records of the topic.
+//   - The restore of a savepoint is refused if the topic has more partitions than it had, or if
+//     compaction has removed saved rows. Remove the option as above.
+//   - If the table has missed a tombstone, it loses that row at its next restore. The state
+//     downstream of it does not, and needs a reset.
+//
+// To add partitions to the topic, remove the option, read the topic with Repartitioned, and move
+// the state with a savepoint. If all your state is in such tables, you can write all rows again
+// instead. Until then, App.Run refuses to start if sampled rows are missing in their new
+// partitions. With a custom partitioner it cannot detect that, and joins miss rows.
 func SourceIsChangelog() TableOption { return changelogOption{} }
 
 type startOption struct{ start Offset }
@@ -111,6 +124,9 @@ func (startOption) use_From_FillTime_OnError_OnDrop_or_Named_here() {}
 // The start is committed as soon as the task runs. So records that arrive while the application is
 // down are read after the next start, even if no record was read before. Partitions that are added
 // later, and topics that a pattern matches later, are read from their beginning.
+//
+// From also applies after all offsets have expired. Tables are always read from their beginning,
+// and package topologytest ignores From.
 func From(o Offset) SourceOption { return startOption{o} }
 
 // Offset is a position at which From starts. It is Earliest, Latest or the result of Ago or At.
@@ -197,6 +213,11 @@ func OnError(p Policy) interface {
 // If a function fails for a row of a table, the table keeps the old row. There is one exception:
 // where old values are computed and not stored, as before a GroupBy, the row counts as deleted
 // until it changes again.
+//
+// No policy applies if a record is too large for a changelog. Nor does one apply if kolk cannot
+// write a partial aggregate of HotKeys, or the change of a table on its way to an aggregation, a
+// ranking or a foreign-key join. App.Run ends then, because dropping the record would leave results
+// wrong.
 type Policy struct{ policy }
 
 type policy = graph.PolicyField
@@ -212,12 +233,13 @@ var (
 // DeadLetter writes the source record to a topic, in the same transaction. Key, value, time and
 // headers stay as they were. Additional headers say what happened: __streams.errors.* has the
 // origin and the error, as in Kafka Streams. kolk.node has the node, and kolk.reason the
-// processor.Reason.
+// processor.Reason. The help of the command dlq lists all headers.
 //
 // Downstream of an operator that holds records back, such as InOrder or Final, and of a timer,
 // there is no source record. The dead letter is then the record as that operator sent it, and the
 // header kolk.sender names the operator. If a timer itself fails, there is no record at all: the
-// failure is logged and counted as with Skip.
+// failure is logged and counted as with Skip. The same happens if the dead letter topic refuses a
+// record that was held back, for example for its size.
 func DeadLetter(topic string) Policy {
 	return Policy{graph.NewPolicyField(graph.Policy{Kind: graph.DeadLetter, Topic: topic})}
 }
@@ -240,6 +262,10 @@ func (dropOption) use_OnDrop_or_Named_on_a_foreign_key_join()      {}
 // The records are also counted. Without reasons, the option applies to those that mean an
 // unintended loss: late, expired, ahead, null_key, null_value and no_time. kolk.Hooks reports all
 // drops of an application.
+//
+// With Stop, a drop ends the application. A record that is late for several hopping windows gives
+// one dead letter. For the reason "ahead", give OnDrop to the source, as an option of
+// Builder.Stream.
 func OnDrop(p Policy, reasons ...processor.Reason) interface {
 	SourceOption
 	TableOption
@@ -270,9 +296,12 @@ type groupOption struct {
 
 func (groupOption) use_Partitions_Shared_or_HotKeys_here() {}
 
-// Partitions sets the number of partitions of a repartition topic. By default it follows the
-// sources at the first start, and stays the same when they get more partitions. The option has no
-// effect if no repartition topic is needed.
+// Partitions sets the number of partitions of a repartition topic. The option has no effect if no
+// repartition topic is needed.
+//
+// By default, the topic gets the count of the inputs upstream at the first start or after a reset,
+// and keeps it when they get more partitions. The restore of a savepoint, or a dual run, gives it
+// the count of the inputs if that is a multiple of the saved count, and otherwise the saved count.
 func Partitions(n int) GroupOption { return groupOption{partitions: n} }
 
 // Shared lets all aggregations of one grouping use the same repartition topic, called name. The
@@ -285,12 +314,14 @@ func (hotOption) use_Partitions_Shared_or_HotKeys_here() {}
 
 // HotKeys spreads the work for keys that most of the records have. It is for Count, Reduce and
 // AggregateWithMerge, also in windows, but not in sliding windows and sessions. Top says what it
-// does for rankings.
+// does for rankings. Build rejects it for cogroups, distinct counts, and an Aggregate without a
+// merge function.
 //
 // All records of a key go to one task, through the repartition topic. With HotKeys, the tasks
 // before the topic combine the records of a key until their next commit, and send the result. So
 // the task downstream of the topic gets a few records of each key per commit, however many there
-// were.
+// were. Allow about 4 MiB for each such aggregation in each task upstream, on top of
+// kolk.Config.Memory.
 //
 // The counts and sums are the same. There are fewer updates, and the updates of a combined record
 // have no headers. The function of Reduce must be associative: f(f(a, b), c) must equal f(a, f(b,

@@ -14,7 +14,9 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 //
 // The cost is latency. A record waits up to MaxIdle for empty partitions. At each repartition topic
 // it waits until no earlier record is in flight: for about one commit interval, or for as long as a
-// task upstream is down.
+// task upstream is down. Waiting records that do not fit into memory go to scratch files, which du
+// does not show. After a long restore, those can be as large as the lag of the instance's
+// repartition partitions.
 //
 // A window or timeout is due once any partition that feeds its operator has passed that time, so a
 // record that is further behind than the grace period is always late. If all tasks run and keep up,
@@ -24,7 +26,9 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 // The command plan names the operators of a topology that Ordered cannot help, such as those in a
 // cycle of sub-topologies. The comment of NewStrict lists the other exceptions.
 //
-// Ordered needs no topic or store. A deploy can add or remove it over existing state.
+// Ordered needs no topic or store. A deploy can add or remove it over existing state. Builds with
+// and without it share no tasks, so a rolling deploy switches all tasks at once. Earlier results
+// are not corrected.
 func (b *Builder) Ordered() { b.isOrdered = true }
 
 // LoadFirst makes a table of the topic take the rows that are there at the application's first

@@ -41,6 +41,9 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 }
 
 // ProcessValues is Process with a processor that keeps the keys. No repartition topic is needed.
+//
+// Its timers may send only keys that the task has received. Any other key can reach state in the
+// wrong partition, and kolk cannot always detect that. To send other keys, use Process.
 func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 any](
 	name string, newProcessor func() P, opts ...ProcessOption,
 ) Processed[K, V2] {

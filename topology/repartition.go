@@ -24,7 +24,16 @@ import (
 //
 // Otherwise keys are hashed as Java does, whatever the input's partitioner. So upstream of existing
 // state, the keys of other producers need RepartitionAs or RepartitionBy. App.Run refuses to start
-// if it sees that a new Repartition would separate keys from their state.
+// if it sees that a new Repartition would separate keys from their state, but it cannot see that in
+// every case.
+//
+// If WithKey changes the key's serde, call Repartition before it. Repartition does not repair keys
+// that are serialized differently from those of a joined topic: use Topic.Repartitioned for that.
+//
+// If a deploy adds Repartition upstream of existing state, add no store in the same deploy, or the
+// command plan reports the old stores as incomplete. With New, also call Builder.Ordered, because a
+// repartition topic can change the order of records, and with it the results of joins with tables,
+// TTLs and timers.
 func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).repartitionBy(name, nil, true, opts))
 }

@@ -203,7 +203,7 @@ func (p Pattern[V]) Next(name string, is func(V) bool) Pattern[V] {
 
 // ThenNot forbids records for which is returns true between the step before it and the step after
 // it. At the end of a pattern it forbids them until the time of Within is over. The match is then
-// sent when stream time passes that time.
+// sent when stream time passes that time, which is also its event time.
 func (p Pattern[V]) ThenNot(name string, is func(V) bool) Pattern[V] {
 	return p.with(step[V]{Test: operator.Test[V]{Name: name, Is: is}, not: true})
 }

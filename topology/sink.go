@@ -15,7 +15,11 @@ import (
 
 // To writes the stream to a topic. The partition is chosen by key, as Java's producers do, unless
 // the topic has PartitionedAs, PartitionedByKey or PartitionedBy. Keys and values that no function
-// has changed are written with their original bytes, if the serde is the same.
+// has changed are written with their original bytes, if the serde is the same. Records with a null
+// key are spread over the partitions, but fail if the topic is compacted.
+//
+// The topic is not sorted by event time. If you have changed the key, and the records of each new
+// key must be in order, put Repartition before To, and use NewStrict or Builder.Ordered.
 //
 // Headers are written too, except those that name a schema which no longer applies. Confluent's
 // __value_schema_id is removed if the value is encoded again. Apicurio's headers, such as

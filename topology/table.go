@@ -119,6 +119,9 @@ func (t *table[K, V]) side() side[K, V] {
 // something needs them; see Builder.Table. A stream whose keys were changed goes through a
 // repartition topic of the same name.
 //
+// A stream that reads a topic drops its tombstones, so the table keeps the rows that they delete.
+// For a topic of rows, use Builder.Table, or make its value serde a serde.Optional.
+//
 // The record that arrives last wins, even if its event time is older. If a partition can be out of
 // order, call InOrder first. Downstream of a repartition topic and without Builder.Ordered, the
 // winner depends on which partition was read first.
@@ -217,7 +220,8 @@ func (t Table[K, V]) Stream() Stream[K, V] {
 
 // Changes returns the updates as a stream of events, deletes included. f turns each change into the
 // value of an event. An update that leaves its row the same is a change too, unless you call
-// SkipUnchanged first.
+// SkipUnchanged first. With a TTL, an expired row arrives as a delete, and the next update of its
+// key as a new row.
 func (t Table[K, V]) Changes[R any](f func(K, Change[V]) R, opts ...NodeOption) Stream[K, R] {
 	if t.t == nil {
 		return Stream[K, R]{}

@@ -16,7 +16,8 @@ import (
 
 // TableTop keeps the n rows with the largest scores for each key. A row that falls, changes its
 // group or is deleted gives its place to the next one. For the smallest numbers, negate them. Of
-// equal scores, the row with the smaller encoded key in the table before GroupBy is better.
+// equal scores, the row with the smaller encoded key in the table before GroupBy is better. So keys
+// that are structs in JSON compare by their text.
 //
 // The slots are sorted: Slot.Index is the rank, from 0. An update writes three small changelog
 // records at most, and changes the slots between the old and the new rank of its row. n is from 1
@@ -53,8 +54,9 @@ func TableTop[K comparable, V any, S cmp.Ordered](
 	return rankingOf(t, x.slots, o)
 }
 
-// WindowTableTop is TableTop for each key and window. The rows expire with their window. The
-// final result of a slot has the event time of the row in it.
+// WindowTableTop is TableTop for each key and window. The ranking has the windows and the grace
+// period of its input, and the rows expire with their window. The final result of a slot has the
+// event time of the row in it.
 //
 // One task gets every update of a group. To send it only one for each row, use WindowTop after
 // Final and Regroup, which waits for idle partitions.

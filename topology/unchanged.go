@@ -23,7 +23,8 @@ import (
 // of the table itself is renewed, and its expiry is sent. A join looks rows up in the table before
 // SkipUnchanged, and so finds the time of their latest update. A store or sink that you add later
 // gets a row only at its next change; to send each row at its next update, deploy without
-// SkipUnchanged for a while.
+// SkipUnchanged for a while. Write the result to a compacted topic, because retention would delete
+// the rows that never change.
 //
 // No change is lost in a crash. But an update that fails downstream and is skipped counts as sent.
 // After you restore a savepoint, rows are compared with the restored state and not with the output,

@@ -80,6 +80,10 @@ func (s Spec) Offset(d time.Duration) Spec { return spec(span.Of(s).WithOffset(d
 // Grace sets how long a window stays open for late records: it closes when stream time passes its
 // end by d. The default is that of topology.NewStrict, or else zero. Records for a closed window
 // are dropped and counted as "late".
+//
+// If a deploy shortens the grace period, the windows that are then overdue send their final results
+// at the first commit. If it lengthens it, open windows wait for the new grace period, and closed
+// ones stay closed.
 func (s Spec) Grace(d time.Duration) Spec { return spec(span.Of(s).WithGrace(d)) }
 
 // Retain keeps each window readable until stream time is d past its start. The default is also the
@@ -87,7 +91,8 @@ func (s Spec) Grace(d time.Duration) Spec { return spec(span.Of(s).WithGrace(d))
 // period, for calendar windows the longest window plus grace period.
 //
 // The changelog keeps its records for the retention plus 24 hours, and longer while the application
-// processes old records. Windows that are restored from it expire like any others.
+// processes old records. Windows that are restored from it expire like any others. If a deploy
+// makes d longer, kolk raises the retention of the changelog too.
 func (s Spec) Retain(d time.Duration) Spec { return spec(span.Of(s).WithRetention(d)) }
 
 // String describes the windows: "hopping(5m0s,1m0s), grace 10s".
@@ -99,6 +104,9 @@ type SessionSpec struct{ sessions }
 
 // Sessions returns sessions that end after a pause longer than gap. After a pause of exactly gap
 // the session continues. The gap is at least one millisecond.
+//
+// If sessions send their updates downstream, final results there can wait for one more gap.
+// Sessions that send only final results add no such wait.
 func Sessions(gap time.Duration) SessionSpec { return SessionSpec{span.NewSessions(gap).Hook()} }
 
 // Grace sets how long a session stays open for late records: it closes when stream time passes its

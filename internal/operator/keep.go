@@ -27,8 +27,14 @@ import (
 //   - once if the error policy lets the task continue; up to three times in windows
 //   - twice in sessions
 //
-// With KeepDecoded, the serde makes such a copy if the type is not plain, and is recursive or has
-// interfaces, unexported fields or `json:"-"`.
+// In a plain type, numbers, booleans and bytes need no work for each record. Strings, floats and
+// times are checked one by one. A map, slice or pointer inside a map or slice makes a copy of the
+// outer one necessary, and one that the function has put in is copied once. Marshalers, interfaces,
+// byte arrays, recursive types, and JSON tag options other than omitempty and omitzero need the
+// serde for the whole aggregate.
+//
+// With KeepDecoded, the serde makes the copy for each record if the type is not plain, and is
+// recursive or has interfaces, unexported fields or `json:"-"`.
 func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper {
 	slot := slices.IndexFunc(t.Stores(), func(l state.Live) bool { return state.Typed(l) == front })
 	if slot < 0 {
@@ -56,7 +62,7 @@ func noticeCostly(t *engine.Context, store string, bytes int64, why, remedy stri
 	usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.CostlyAggregates, Store: store,
 		Subject: "aggregates of store " + store,
 		Problem: fmt.Sprintf("each record copies or checks %d KiB of them, because %s", bytes>>10, why),
-		Remedy:  remedy + "keep a row for each element (docs/large-aggregates.md)"})
+		Remedy:  remedy + "keep a row for each element (docs/hot-keys.md#large-aggregates)"})
 }
 
 // whyCostly returns the cause of the work for each record, and the remedies that can end it.

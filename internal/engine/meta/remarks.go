@@ -43,7 +43,9 @@ func PredatesWrites(offsets []Committed) bool {
 	return hasRun && !hasNamed
 }
 
-// Lost is a total of dropped records.
+// Lost is a total of dropped records. The totals restart at zero when the task's first input is
+// removed, and a dual run copies them. A task with so many stores that its metadata is full has
+// none.
 type Lost struct {
 	Records int64
 	Last    int64 // when the last one was dropped, by the wall clock, in ms

@@ -22,6 +22,19 @@ import (
 //
 // Only a start compares, and only until a task has committed with the topic. After that, rows are
 // in both places, and a refusal would repair nothing.
+//
+// These cases are not detected, and their keys silently start from zero:
+//
+//   - The topic does not declare its partitioner, and the store has fewer than provingKeys keys, or
+//     the producers have their own function or serialized form of keys.
+//   - The partitioner is a function of PartitionedBy, or WithKey changes the serde, and the keys
+//     are neither strings nor integers, or the store belongs to a processor.
+//   - The keys have a schema id, which can be another one in the repartition topic.
+//   - The rows have other keys than the records, as the ids of Deduplicate can, or an operator
+//     upstream of the new topic may change keys.
+//   - RepartitionBy has the wrong function, or a deploy changes the partitioner of an existing
+//     repartition topic.
+//   - Kafka Streams has made the last commit.
 
 const (
 	// sampledKeys is the number of keys after which no further partition is read.
