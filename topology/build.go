@@ -161,8 +161,8 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 				odd = usual.placedBy()
 			}
 			remedy := "add .Repartitioned() to the Topic of " + odd.topic.Name
-			if stream := n.movableStream(); stream != nil {
-				remedy = "add .Repartitioned() to the Topic of " + stream.topic.Name
+			if stream, change := n.streamRemedy(); stream != nil {
+				remedy = change
 			} else if odd.topic.Repartition {
 				remedy = "give both the same partitioner, with RepartitionAs or PartitionedAs"
 			}
@@ -175,9 +175,10 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 	if own != nil && usual != nil {
 		remedy := "give both topics PartitionedBy, or put Repartition or RepartitionBy before it on one side, or add " +
 			".Repartitioned() to the Topic with the partitioner"
-		if stream := n.movableStream(); stream == usual {
-			remedy = "add .Repartitioned() to the Topic of " + stream.topic.Name +
-				", or declare its partitioner too if both topics have the same one"
+		if stream, change := n.streamRemedy(); stream == usual {
+			if remedy = change; !stream.isPlain {
+				remedy += ", or declare its partitioner too if both topics have the same one"
+			}
 		}
 		n.fault(fmt.Sprintf("its inputs must be partitioned alike, but %s has a partitioner of its own and %s is "+
 			"partitioned by hash of the key", own.topic.Name, usual.topic.Name), remedy)

@@ -55,6 +55,7 @@ type node struct {
 type topicNode struct {
 	topic          *graph.Topic
 	dynamic        bool // the records of this sink name their topics
+	isPlain        bool // it is the source of a Stream.Repartition, which names no partitioner
 	start          graph.Start
 	load           graph.Load
 	partitions     int                                           // requested for a repartition topic, or 0

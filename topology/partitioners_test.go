@@ -64,3 +64,39 @@ func TestBuildAdvisesToRepartitionTheStreamOfAJoin(t *testing.T) {
 		}
 	}
 }
+
+// A plain Repartition that feeds a store does not follow the table. The error names the call that
+// does, and the topology builds with it.
+func TestBuildAdvisesToNameThePartitionerOfARepartition(t *testing.T) {
+	t.Parallel()
+	type topic = topology.Topic[string, string]
+	type stream = topology.Stream[string, string]
+	named := func(name string) topic { return topology.NewTopic(name, serde.String(), serde.String()) }
+	few, first := store.FiniteKeys(10), func(a, _ string) string { return a }
+	for want, c := range map[string]struct {
+		shops   topic
+		advised func(stream) stream
+	}{
+		`RepartitionAs("by-shop", topology.Librdkafka)`: {named("shops").PartitionedAs(topology.Librdkafka),
+			func(s stream) stream { return s.RepartitionAs("by-shop", topology.Librdkafka) }},
+		`RepartitionAs("by-shop", topology.Sarama)`: {named("shops").PartitionedAs(topology.Sarama),
+			func(s stream) stream { return s.RepartitionAs("by-shop", topology.Sarama) }},
+		`RepartitionBy("by-shop", ...)`: {named("shops").PartitionedByKey(func(string, int) int { return 0 }),
+			func(s stream) stream { return s.RepartitionBy("by-shop", func(_, _ string, _ int) int { return 0 }) }},
+	} {
+		build := func(repartition func(stream) stream) error {
+			b := topology.New()
+			byShop := repartition(b.Stream(named("orders")).SelectKey(func(_, shop string) string { return shop }))
+			byShop.JoinTable(b.Table("shops", c.shops, few), first).GroupByKey().Count("counts", few)
+			_, err := b.Build()
+			return err
+		}
+		got := fmt.Sprint(build(func(s stream) stream { return s.Repartition("by-shop") }))
+		if !strings.Contains(got, want) || strings.Contains(got, "Repartitioned") {
+			t.Errorf("got %s, want only the advice %s", got, want)
+		}
+		if err := build(c.advised); err != nil {
+			t.Errorf("with %s: %v", want, err)
+		}
+	}
+}

@@ -112,32 +112,54 @@ func (b *Builder) placeKeys() {
 	}
 }
 
-// movableStream returns the source of the stream that n joins with a table, if Repartitioned on its
-// topic makes the join co-partitioned and moves no stored rows. Otherwise it returns nil.
-func (n *node) movableStream() *node {
+// streamRemedy says how to change the stream that n joins with a table, so that the join is
+// co-partitioned. It returns the source of that stream too, or nil if there is no such change.
+func (n *node) streamRemedy() (stream *node, remedy string) {
 	if n.joinedTable == nil {
-		return nil
+		return nil, ""
 	}
 	from := n.parents[0].sources()
-	if len(from) != 1 || from[0].topic.Repartition || n.b.pinnedSources()[from[0]] {
-		return nil
+	if len(from) != 1 {
+		return nil, ""
 	}
-	var leader *node // the stream can follow only one way to place keys
-	for _, p := range from[0].peers {
-		if p == from[0] {
+	stream = from[0]
+	leader, name, isPinned := stream.commonLeader(), stream.topic.Name, n.b.pinnedSources()[stream]
+	switch {
+	case leader == nil:
+		return nil, ""
+	case !stream.topic.Repartition && !isPinned:
+		return stream, "add .Repartitioned() to the Topic of " + name
+	case !stream.isPlain:
+		return nil, ""
+	case leader.hasPartitioner:
+		remedy = fmt.Sprintf("write RepartitionBy(%q, ...) with the partitioner of %s", name, leader.topic.Name)
+	default:
+		remedy = fmt.Sprintf("write RepartitionAs(%q, %s)", name, leader.hash.Code())
+	}
+	remedy += " in place of Repartition"
+	if isPinned {
+		remedy += ", which does not follow a table while it feeds a store; if that store has rows already, " +
+			"keep this Repartition for it, and give the join a repartition topic of its own"
+	}
+	return stream, remedy
+}
+
+// commonLeader returns a source that places keys as all other peers of n do. It returns nil if they
+// differ, or if n cannot follow them.
+func (n *node) commonLeader() *node {
+	var leader *node
+	for _, p := range n.peers {
+		if p == n {
 			continue
 		}
 		by := p.placedBy()
 		leader = cmp.Or(leader, by)
-		if by == from[0] || by.hasPartitioner && by.byKey == nil ||
+		if by == n || by.hasPartitioner && by.byKey == nil ||
 			by.hasPartitioner != leader.hasPartitioner || by.hash != leader.hash {
 			return nil
 		}
 	}
-	if leader == nil {
-		return nil
-	}
-	return from[0]
+	return leader
 }
 
 // neverMeets reports whether equal keys surely have different bytes in two topics. A serde of the

@@ -70,7 +70,9 @@ func (f *flow) repartitionBy(name string, partition func(k, v any, n int) int, g
 	if !given {
 		b.faults.add(len(b.nodes), name, "the function is nil", "give a function, or use Repartition", o.place)
 	}
-	return f.repartition(name, partition, nil, o, nil)
+	out := f.repartition(name, partition, nil, o, nil)
+	out.at.isPlain = partition == nil
+	return out
 }
 
 // repartition is flow.repartition with types.
