@@ -14,7 +14,8 @@ import (
 )
 
 // Config configures an App. The zero value of a field means its default. New returns an error that
-// lists all wrong fields at once.
+// lists all wrong fields at once. New reads no KOLK_ variables from the environment: package cli
+// and settings.Load do that.
 type Config struct {
 	// Application is the name of the application. It is required. It is the consumer group, and the
 	// prefix of internal topics and transactional ids. Under another name the application starts
@@ -34,7 +35,8 @@ type Config struct {
 	// changelogs, and no data is lost.
 	//
 	// An instance locks the folder <StateDir>/<Application>, so different applications may share a
-	// StateDir. Files are memory-mapped, so use a local disk or a block volume.
+	// StateDir. The lock ends with its process, even after kill -9, so you never have to delete a
+	// lock file. Files are memory-mapped, so use a local disk or a block volume.
 	StateDir string
 
 	// Guarantee is ExactlyOnce, the default, or AtLeastOnce.
@@ -68,13 +70,18 @@ type Config struct {
 	// GOMAXPROCS, but at most the container's CPU quota, rounded up. Unless you set Memory, it is
 	// also at most one for each 32 MiB of the container's memory limit.
 	//
+	// A worker runs one function at a time. If your functions wait for other services, more workers
+	// allow more calls at once, up to one for each task.
+	//
 	// Tasks move from busy workers to idle ones within minutes, without a restore.
 	Workers int
 
 	// Memory limits, in bytes, what all stores together add to the process: caches, memtables,
 	// uncommitted changes, and the garbage collector's overhead for them at GOGC=100. Zero means
 	// half of GOMEMLIMIT, or without it up to a quarter of the container's limit and 512 MiB at
-	// most. Each App assumes that it has the container to itself.
+	// most. Each App assumes that it has the container to itself. A limit that you set with
+	// debug.SetMemoryLimit before cli.Main or New counts like GOMEMLIMIT. With GOMEMLIMIT=off, Go
+	// has no limit, and Memory follows the container.
 	//
 	// A quarter of Memory caches rows, each of which takes about 28 bytes beside its key and value.
 	// Bloom filters and the indexes of files can use another 3/8 of Memory. Memory does not limit a
@@ -96,6 +103,10 @@ type Config struct {
 	//
 	// Each instance needs an id of its own, and must keep it. Of two processes with the same id, one
 	// stops with ErrDuplicateInstance.
+	//
+	// A static member that stops hands its tasks only to warm standbys. Its other tasks wait until
+	// it is back, or else for SessionTimeout and a restore. Meanwhile no rebalance completes, so
+	// other tasks do not move, and new instances do not become ready.
 	InstanceID string
 
 	// SessionTimeout is how long the group waits for the heartbeat of an instance, before it gives
@@ -139,7 +150,9 @@ type Config struct {
 	// record waits this long from when its task knows of it, or until all partitions that it meets
 	// have later records. So a whole backlog waits only once. The wait is not repeated after a
 	// repartition topic, but it is after a restart and after a topic of your own. It lasts longer
-	// only while a slower producer keeps sending to the record's task. -1 counts as zero.
+	// only while a slower producer keeps sending to the record's task. A producer that is steadily
+	// slower is awaited however far behind it is, which shows in the metric kolk_input_lag_seconds.
+	// -1 counts as zero.
 	//
 	// Without Ordered, the wait belongs to the idle input, and is no guarantee: a record that
 	// arrives just as the wait ends can overtake an earlier one. To allow for a slow producer at one
@@ -189,7 +202,9 @@ type Config struct {
 	//
 	// A record that takes longer, and has an earlier event time, is late. It is dropped and
 	// counted, although it would have been in time without CloseIdle. So results depend on when
-	// records arrive: if the same input is read again, other windows may have closed.
+	// records arrive: if the same input is read again, other windows may have closed. For the same
+	// reason, avoid CloseIdle if event times are far behind the wall clock, as in a slow import:
+	// the wall clock would close windows during its pauses.
 	//
 	// An operator is idle once its input partitions have been read to their ends. Records of open
 	// transactions do not count as unread. It is also idle once the input partitions of an operator
@@ -282,6 +297,9 @@ type Config struct {
 	// Logger receives a line for each change of the App's state, each problem, and each query from
 	// outside. The states of tasks, and queries between instances, are logged at the level debug.
 	// Record keys appear only in errors about a key, and with HTTP.LogKeys. Nil means slog.Default.
+	//
+	// A notice is logged with the message "notice" and the attributes kind, subject, problem and
+	// remedy.
 	Logger *slog.Logger
 	// KafkaLogger receives the messages of the Kafka clients, at its own level. If it is nil, their
 	// warnings and errors go to Logger.

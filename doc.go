@@ -58,7 +58,9 @@
 // epoch, kolk opens a new producer, returns to the last commit and processes the records again. If
 // the outcome of a commit is unknown, kolk finds it out from the brokers. When such errors keep
 // coming back, transactions probably outlast Config.TransactionTimeout. Results stay correct, but
-// the work is repeated, so speed up a slow function, check the brokers or raise the timeout.
+// the work is repeated, so speed up a slow function, check the brokers or raise the timeout. A
+// rebalance normally aborts no transaction: the open one continues, and the old owner of a task
+// commits before the new owner begins.
 //
 // Brokers that go away do not end Run either, once one has responded. If none responds in the first
 // minute, or the brokers refuse the login, Run returns [ErrUnreachable].

@@ -105,8 +105,9 @@ func (c *base) ForwardTo[K3 comparable, V3 any](out Output[K3, V3], r Record[K3,
 	}
 }
 
-// Store opens a store whose handle was passed to Stream.Process. Call it in Init. If the handle was
-// not passed, the task ends with an error.
+// Store opens a store whose handle was passed to Stream.Process. Call it in Init and keep the
+// result, or call it wherever you need the store. If the handle was not passed, the task ends with
+// an error.
 //
 // To read a table or a global table, pass the handle from its method Store. The store of a global
 // table is read-only, and does not change while a record is processed. Do not write to the store of

@@ -82,9 +82,9 @@
 // write the same store, in tasks with other topics.
 //
 // A build that waits gets warm-ups of all its tasks. The switch waits until their targets are warm,
-// or until the old build has no tasks. A store cannot warm up if the new build feeds it only from
-// other topics than the old one. Its task restores after the switch, and its standbys are loaded
-// after that too.
+// or until the old build has no tasks. The standbys of the new build are loaded after the switch. A
+// store cannot warm up if the new build feeds it only from other topics than the old one, so its
+// task restores after the switch.
 //
 // # The bytes
 //

@@ -4,7 +4,8 @@
 // Rows and offsets are written in one transaction of the database. A transaction moves the offset
 // only from the value that its writer has read, so a frozen process cannot write a record twice
 // when it wakes up. Records of aborted Kafka transactions are not read. New partitions are read
-// from their beginning, and a key that moves to one loses its order.
+// from their beginning, and a key that moves to one loses its order. After an error, the sink tries
+// again within 5 seconds.
 //
 // The sink is tested on PostgreSQL 15 with pgx, also behind pgbouncer 1.18 in transaction mode, on
 // MariaDB 10.11 with go-sql-driver/mysql, and on SQLite with mattn/go-sqlite3. MySQL is treated

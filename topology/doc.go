@@ -111,11 +111,12 @@
 // by more than the grace period.
 //
 // While an operator gets no records, its stream time stands still. The last windows stay open, and
-// unmatched records and partial matches wait. After 10 seconds, kolk advances the stream time of an
-// idle operator as far as the records of other partitions and paths allow. With NewStrict or
-// Ordered, it does so for every operator. Otherwise it does so only downstream of a repartition
-// topic or InOrder, or if another operator waits for this one. If the whole input is idle, call the
-// driver's End in a test, and set kolk.Config.CloseIdle in an application.
+// unmatched records and partial matches wait. After 10 seconds, or MaxIdle if that is longer, kolk
+// advances the stream time of an idle operator as far as the records of other partitions and paths
+// allow. With NewStrict or Ordered, it does so for every operator. Otherwise it does so only
+// downstream of a repartition topic or InOrder, or if another operator waits for this one. If the
+// whole input is idle, call the driver's End in a test, and set kolk.Config.CloseIdle in an
+// application. If CloseIdle is shorter than the wait above, it replaces that wait.
 //
 // # Windows
 //

@@ -96,7 +96,7 @@ type changelogOption struct{ tableMark }
 //
 // A deploy cannot remove the option. The table's own changelog would lack rows, so App.Run refuses
 // to start. Instead, restore a savepoint with a build that lacks the option, and the rows go to a
-// changelog.
+// changelog. Or give the table a new store.Version, which starts it empty.
 //
 // The table depends on its topic in other ways too:
 //
@@ -190,7 +190,8 @@ func (errorOption) use_OnError_or_Named_here()                      {}
 func (errorOption) use_OnError_or_Named_on_a_sink()                 {}
 
 // OnError sets what happens to records that this operator cannot decode, process or write. The
-// default is the policy of the application.
+// default is the policy of the application. Sources, sinks, processors, TryMapValues and
+// LookUpAsync take it.
 func OnError(p Policy) interface {
 	SourceOption
 	TableOption
@@ -299,13 +300,18 @@ func (groupOption) use_Partitions_Shared_or_HotKeys_here() {}
 // Partitions sets the number of partitions of a repartition topic. The option has no effect if no
 // repartition topic is needed.
 //
-// By default, the topic gets the count of the inputs upstream at the first start or after a reset,
-// and keeps it when they get more partitions. The restore of a savepoint, or a dual run, gives it
-// the count of the inputs if that is a multiple of the saved count, and otherwise the saved count.
+// A table that is joined downstream of the topic needs n partitions too. If it has another count,
+// read it with Topic.Repartitioned.
+//
+// By default, a repartition topic that is joined with one of your topics gets the count of that
+// topic. Any other gets the count of the inputs upstream at the first start or after a reset, and
+// keeps it when they get more partitions. The restore of a savepoint, or a dual run, gives it the
+// count of the inputs if that is a multiple of the saved count, and otherwise the saved count.
 func Partitions(n int) GroupOption { return groupOption{partitions: n} }
 
 // Shared lets all aggregations of one grouping use the same repartition topic, called name. The
-// option has no effect if no repartition topic is needed.
+// option has no effect if no repartition topic is needed. Adding or removing it renames the topic,
+// so let a running application read the old one to its end first.
 func Shared(name string) GroupOption { return groupOption{shared: name, named: true} }
 
 type hotOption struct{}

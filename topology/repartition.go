@@ -19,21 +19,27 @@ import (
 // operator such as LeftJoinTable uses them.
 //
 // Unchanged keys without a schema keep their bytes. If the stream is joined with a topic that has
-// another built-in key serde or PartitionedAs, records go to that topic's partitions, unless the
-// repartition topic also feeds a store. Keys with a schema get the schema of the joined topic.
+// another built-in key serde or PartitionedAs, records go to that topic's partitions. Keys with a
+// schema get the schema of the joined topic.
 //
-// Otherwise keys are hashed as Java does, whatever the input's partitioner. So upstream of existing
-// state, the keys of other producers need RepartitionAs or RepartitionBy. App.Run refuses to start
-// if it sees that a new Repartition would separate keys from their state, but it cannot see that in
-// every case.
+// Records do not follow the joined topic if they reach an operator that writes a store, before or
+// after the join, with no other repartition topic in between. Then use RepartitionAs with the
+// joined topic's partitioner. For a topic with PartitionedByKey, always use RepartitionBy with the
+// same function.
 //
-// If WithKey changes the key's serde, call Repartition before it. Repartition does not repair keys
-// that are serialized differently from those of a joined topic: use Topic.Repartitioned for that.
+// Keys that follow no joined topic are hashed as Java does, whatever the input's partitioner. So
+// upstream of existing state, the keys of other producers need RepartitionAs or RepartitionBy.
+// App.Run refuses to start if it sees that a new Repartition would separate keys from their state,
+// but it cannot see that in every case. To keep keys with their state, also put the new topic
+// before any WithKey that changes the key's serde.
 //
-// If a deploy adds Repartition upstream of existing state, add no store in the same deploy, or the
-// command plan reports the old stores as incomplete. With New, also call Builder.Ordered, because a
-// repartition topic can change the order of records, and with it the results of joins with tables,
-// TTLs and timers.
+// Repartition cannot match a joined topic whose keys have other bytes than its own serde writes,
+// such as JSON with spaces. Read that topic with Topic.Repartitioned.
+//
+// If a deploy adds Repartition upstream of existing state, the stores keep their rows, and closed
+// windows stay closed. Add no store in the same deploy, or the command plan reports the old stores
+// as incomplete. With New, also call Builder.Ordered, because a repartition topic can change the
+// order of records, and with it the results of joins with tables, TTLs and timers.
 func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).repartitionBy(name, nil, true, opts))
 }
@@ -41,6 +47,9 @@ func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V]
 // RepartitionAs is Repartition with the partitioner of another client. So the keys of that client
 // reach the state that they had without the repartition topic, if it has the partition count of
 // that state. Do not change the partitioner of a topic that feeds state: its rows do not move.
+//
+// Use it also before a join with a topic that has PartitionedAs, if the records reach a store, such
+// as that of a window, before another repartition topic.
 func (s Stream[K, V]) RepartitionAs[P partitioners](name string, p P, opts ...GroupOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).repartitionAs(name, Partitioner(p).hash, opts))
 }

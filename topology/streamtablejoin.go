@@ -13,6 +13,10 @@ import (
 //
 // If the row may come after the record, use JoinTableWithin, or Topic.LoadFirst.
 //
+// A record that has waited in InOrder, Final or a timeout can find a later row than the one that
+// was valid at its event time, so NewStrict refuses such a join. Join before that operator, or use
+// JoinAsOf.
+//
 // A row is processed before a record with the same event time. A record that is out of order within
 // its partition finds the row as of the newer records before it: use JoinAsOf for those. The
 // table's rows do not advance the event time of the stream, so a row of today does not make old

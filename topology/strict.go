@@ -22,7 +22,8 @@ import (
 //
 // The cost is latency. A join with a quiet table waits for maxDelay, and so does a read with a
 // token. Final results and the unmatched records of left joins wait a minute more. Zero suits a
-// service that writes all its inputs itself, with Send.
+// service that writes all its inputs itself, with Send. But if reprocessing must give the same
+// results, let maxDelay cover the time that Send takes.
 //
 // # Defaults
 //

@@ -1,5 +1,8 @@
 // Package moves_test moves an application from Kafka Streams to kolk and back, with all of its
 // state.
+//
+// The tests use no standbys, no interactive queries and only the classic group protocol. None of
+// these leaves anything in the offsets or changelogs.
 package moves_test
 
 import (

@@ -28,8 +28,8 @@ type endedAt struct {
 // keyed timer of stream time has fired. Each of these results comes once, in the order of time.
 //
 // Event time goes no further than that. Rows expire and periodic timers fire on the way, but they
-// do not extend it. Neither does a timer that a timer of the same processor sets meanwhile. The
-// wall clock does not move.
+// do not extend it. Neither does a timer that a timer of the same processor sets meanwhile. So a
+// window that only they have opened may stay open. The wall clock does not move.
 //
 // End commits, even with ManualCommit. The test may send more records afterwards. Those of closed
 // windows are late.

@@ -33,9 +33,12 @@ Missing history:
 
   The command refuses if retention or compaction has shortened the input of a total or a processor,
   or of all windows of a store. It also refuses after a restore or the start of a dual run, and for
-  global tables, replayed dead letters, and past records that now fail, pass MaxAhead or find no row
-  to join. Give --start a savepoint that covers the gap. A dry run reads too little to find all of
-  these, and says "Not checked yet". --execute checks them before it replaces anything.
+  replayed dead letters and past records that now fail, pass MaxAhead or find no row to join. Give
+  --start a savepoint that covers the gap. A dry run reads too little to find all of these, and says
+  "Not checked yet". --execute checks them before it replaces anything.
+
+  It also refuses a join with a global table, which has only its present rows. No savepoint helps
+  there, but you can accept today's rows with --allow-missing-history.
 
   After "dlq replay", the input has a record twice, so the savepoint must be from after the replay.
   In turn, "dlq replay" holds back the dead letters that a backfill has counted. Dismiss those.

@@ -45,7 +45,8 @@ Each dead letter has one of these states:
 
 A replayed record passes all operators of its task again. So a dead letter is risky if a store or
 a sink may have taken the record already, or if it may replace a newer row of a table. It is also
-risky if the topology or the partition count has changed, and in a dual run or a retired version.
+risky if its node is gone, if its generated name may be another node's now, if its topic has more
+partitions and kolk cannot be sure where its key's state is, and in a dual run or a retired version.
 Give operators names with topology.Named, so that a later build can still find them.
 
 "May join a later row" is only a warning, and the dead letter stays waiting. Replay it if the row
@@ -85,9 +86,10 @@ at its source. After a reset or a restore, and for a dead letter that is unnamed
 the copy is read as an ordinary record.
 
 Replay before you rescale, and let the application process the copies first. Afterwards, you cannot
-replay the dead letters of repartition topics, or those downstream of Deduplicate. Replay the
-others under the old application name, and only those from before the savepoint, because the new
-application reads later records itself.
+replay the dead letters of repartition topics, or those downstream of Deduplicate. After a cut-over,
+or if an input has more partitions, they show as dropped. After any other restore under a new name,
+replaying them has no effect. Replay all other dead letters under the old application name, and only
+those from before the savepoint, because the new application reads later records itself.
 
 If a topic now has more partitions, a record goes where the declared partitioner puts its key.
 After a reset the old count is unknown, so dead letters whose keys may have moved are held back.
@@ -96,7 +98,9 @@ Send them with --state before-reset --by-key, because --state risky would use th
 const aboutDismissal = `Note that dead letters are never to be replayed. You cannot undo this.
 
 A dismissed dead letter stays in its topic. Other dead letters of the same input record are not
-replayed either. Give IDs, or --state to dismiss many.
+replayed either. But downstream of a Deduplicate, each branch has a dead letter of its own, which
+you dismiss separately. The program kolk cannot tell the branches apart, and dismisses them all.
+Give IDs, or --state to dismiss many.
 
 Some dead letters count as dropped only because no instance is running. --state dropped leaves
 those out, so that you do not lose them during an outage. To dismiss them anyway, give their IDs.`

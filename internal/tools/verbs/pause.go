@@ -87,7 +87,11 @@ stop within --wait for "--at end". It then stores nothing, so try again.`
 const aboutResume = `Resume ends the pause that the command pause has begun, and the instances catch up.
 
 Commands such as backfill, savepoint create and run --until-end take a pause of their own, which
-resume does not end. Such a pause leaves yours in place, and ends 15 s after its command is killed.`
+resume does not end. Such a pause leaves yours in place, and ends 15 s after its command is killed.
+
+For a retired name, resume takes the real outputs back, and retires the version that had them. It
+exits with 3 until that version is stopped and reset. If the name still has its state, it sends all
+results since its retirement again.`
 
 func pauseCommand(e *Env) *cobra.Command {
 	var (

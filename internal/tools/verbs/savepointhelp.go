@@ -31,8 +31,9 @@ With --rows, it prints the rows of one store as JSON Lines, which can include ex
 "savepoint restore --help" describes the format.`
 
 const aboutRestore = `Fills the empty topics of an application from a savepoint or from rows. --application names the
-application to fill. It resumes at the saved offsets, and sends all results since then again. The
-state gets as many partitions as the inputs have now, which must be a multiple of the saved count.
+application to fill. It resumes at the saved offsets, and sends all results since then again.
+State that reads an input directly gets as many partitions as that input has now, which must be a
+multiple of the saved count. State downstream of a repartition topic gets the count of that topic.
 The guide is docs/savepoints.md.
 
 Your own topics must exist, and a schema registry must have the same subjects and ids as before. The

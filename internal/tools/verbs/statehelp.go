@@ -96,6 +96,10 @@ exit code only if no store was searched.
 Afterwards, check "status": a SQL sink without the right key columns waits at the deletes. Under
 at-least-once, a crash can leave an erase half done.
 
+If a deploy has narrowed a table's Filter, an output can still have an old row of the key. An erase
+does not delete that row if the table no longer has the key, if the filter feeds a join whose
+updates become a stream, or if it is an aggregate in a topic that several operators write.
+
 A key stays erased through a backfill, and through "savepoint restore --replace". That may refuse a
 savepoint from before the erasure, so create a new one. A reset, or a restore under a new name,
 forgets the erasure.

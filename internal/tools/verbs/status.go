@@ -57,7 +57,8 @@ Totals of dropped records are shown until seven days after the last drop. They l
 lose nothing, such as duplicates. They survive restarts, but not a reset or a restored savepoint.
 
 In JSON, "pending" has the operators that wait for event time. A task has its totals of drops in
-"lost". If it is a bottleneck, it also has "bottleneck", "load" and "awaited".
+"lost". If it is a bottleneck, it also has "bottleneck", "load" and "awaited". A finding that more
+instances would not help has the kind "scaling".
 
 Exit codes: 0 all is well, 3 something needs attention, 4 instances or brokers do not respond.
 A critical finding or a warning gives 3, and an info does not. Without these, an instance that has no

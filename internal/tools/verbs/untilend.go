@@ -22,6 +22,8 @@ prints how many records it has dropped. A record that was processed again after 
 Use this only for input that has ended, because further records for the closed windows are dropped as late.
 Event time advances in the whole application, so a timer of 30 days in one branch expires a TTL of 7 days in
 another. Wall-clock timers do not fire: what a processor holds for one is only sent in the next run.
+TTLs, punctuators, timers that set themselves again and loops through a topic of your own do not make event
+time advance further. So a window that only they have opened may stay open.
 
 Windows that end after the start of the run are only closed with --allow-future. Their results are then dated
 in the future, and MaxAhead can drop them in a task that has missed the run, as after a kill. To rule that
