@@ -11,7 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/buildinfo"
@@ -193,7 +193,7 @@ func (a *App) run(ctx context.Context) (err error) {
 		if ctx.Err() != nil {
 			return nil // ctx ended during the start
 		}
-		if stack := engine.StackOf(err); stack != "" {
+		if stack := current.StackOf(err); stack != "" {
 			a.config.Logger.Error("stopping after an error", "error", err, "stack", stack)
 		}
 		return err

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 )
 
@@ -27,7 +27,7 @@ func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() er
 		cancel(cause)
 		return true
 	}
-	return engine.WithDrain(ctx, end), func() error {
+	return current.WithDrain(ctx, end), func() error {
 		in := instanceOf(a)
 		if drains() && in.CanDrain() {
 			a.status.Set(report.Stopping, "draining: tasks run here until other instances can take them")

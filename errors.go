@@ -9,7 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
@@ -79,12 +79,12 @@ func (e *RecordError) Error() string {
 		return fmt.Sprintf("kolk: %s at %q, task %s: %v%s", e.Stage, node, e.Task, e.Err, e.remedy)
 	}
 	return fmt.Sprintf("kolk: %s at %q, task %s: record %s: %v%s",
-		e.Stage, node, e.Task, engine.RecordName(e.Topic, e.Partition, e.Offset), e.Err, e.remedy)
+		e.Stage, node, e.Task, current.RecordName(e.Topic, e.Partition, e.Offset), e.Err, e.remedy)
 }
 
-func recordError(e *engine.RecordError) *RecordError {
+func recordError(e *current.RecordError) *RecordError {
 	out := &RecordError{Stage: e.Stage, Task: e.Task, Node: e.Node, Topic: e.Topic, Partition: e.Partition,
-		Offset: e.Offset, Err: e.Err, Stack: engine.StackOf(e.Err), alias: e.Alias}
+		Offset: e.Offset, Err: e.Err, Stack: current.StackOf(e.Err), alias: e.Alias}
 	setting := cmp.Or(map[string]string{"decode": "OnDecodeError", "produce": "OnProduceError"}[e.Stage], "OnProcessError")
 	byPolicy := "correct the cause, or set Config." + setting +
 		" to topology.DeadLetter (or topology.OnError, if the operator has that option), as `run --on-" +
@@ -129,7 +129,7 @@ func (e *mergedError) Unwrap() []error { return e.all }
 // public converts errors of internal packages to the types of this package. It converts joined
 // errors one by one.
 func public(err error) error {
-	if e, ok := errors.AsType[*engine.RecordError](err); ok {
+	if e, ok := errors.AsType[*current.RecordError](err); ok {
 		return recordError(e)
 	}
 	if many, ok := err.(interface{ Unwrap() []error }); ok && reflect.TypeOf(err) == reflect.TypeOf(errors.Join(err)) {

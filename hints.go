@@ -3,7 +3,7 @@ package kolk
 import (
 	"errors"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 )
 
 // reworded returns a result of public whose suggested commands have passed reword. The cause of a
@@ -15,7 +15,7 @@ func reworded(err error, reword func(string) string) error {
 	case *TopicError:
 		e.Remedy = reword(e.Remedy)
 	default:
-		_, isPanic := errors.AsType[*engine.PanicError](err)
+		_, isPanic := errors.AsType[*current.PanicError](err)
 		text := reword(err.Error())
 		if !isPanic && text != err.Error() {
 			return &mergedError{text, []error{err}}

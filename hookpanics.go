@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 )
 
 // guardedHooks calls the hooks that belong to no record. They only observe, so after a panic the
@@ -30,7 +30,7 @@ func (h *guardedHooks) catch(name string) {
 	if p == nil || h.err() != nil {
 		return
 	}
-	err := fmt.Errorf("kolk: Hooks.%s: %w", name, &engine.PanicError{Value: p})
+	err := fmt.Errorf("kolk: Hooks.%s: %w", name, &current.PanicError{Value: p})
 	h.log.Error("stopping after an error", "error", err, "stack", string(debug.Stack()))
 	h.fail(err)
 }

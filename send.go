@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/sender"
 	"github.com/kolkstreams/kolk/internal/state/token"
@@ -57,7 +58,7 @@ func (a *App) SendRecords[K comparable, V any](
 	ctx context.Context, topic topology.Topic[K, V], records ...processor.Record[K, V],
 ) (store.Token, error) {
 	t, err := a.send(ctx, topic.Name(), len(records), func(i int, partitions int32) (_ outgoing, err error) {
-		defer engine.Catch(&err)
+		defer current.Catch(&err)
 		r := &records[i]
 		e, err := engine.Encode(engine.TopicCodecsOf(topic), r.Key, r.NullKey, r.Value, partitions)
 		return outgoing{e, r.Time, r.Headers}, err

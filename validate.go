@@ -7,7 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/topology"
@@ -44,7 +44,7 @@ func (c *Config) validate(g *graph.Graph) error {
 	c.validateTimes(&f)
 	c.validateBudgets(&f)
 	for _, name := range c.SkipRecords {
-		if topic, _, _, ok := engine.ParseRecordName(name); !ok {
+		if topic, _, _, ok := current.ParseRecordName(name); !ok {
 			f.add("SkipRecords has %q; give topic/partition@offset, as a RecordError prints it", name)
 		} else if !g.Reads(c.Application, topic) && !g.HasGlobalOf(topic) {
 			f.add("SkipRecords has %q, but no task reads topic %q; give its full name, or remove the entry", name, topic)

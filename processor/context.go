@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/store"
 )
 
@@ -41,7 +42,7 @@ type check[K comparable] = engine.Check[K]
 func (c *FixedKeyContext[K, V2]) Forward(r FixedKeyRecord[K, V2]) {
 	key, null, set := engine.KeyOf(&r.fixed)
 	if !set {
-		engine.TaskOf(&c.contextNode).Throw(errors.New("a FixedKeyRecord without a key was forwarded: make it from the " +
+		current.Throw(errors.New("a FixedKeyRecord without a key was forwarded: make it from the " +
 			"record that came in, or with the context's Record"))
 	}
 	forward(&c.contextNode, engine.Next(&c.contextOutput), Record[K, V2]{key, r.Value, r.Time, null, r.Headers})
@@ -59,7 +60,7 @@ func (c *FixedKeyContext[K, V2]) Forward(r FixedKeyRecord[K, V2]) {
 // nor integers.
 func (c *FixedKeyContext[K, V2]) Record(key K, value V2, at time.Time) FixedKeyRecord[K, V2] {
 	if err := engine.CheckOf(&c.check, key); err != nil {
-		engine.TaskOf(&c.contextNode).Throw(err)
+		current.Throw(err)
 	}
 	r := FixedKeyRecord[K, V2]{Value: value, Time: at}
 	engine.SetFixedKey(&r, key, false)
@@ -75,21 +76,21 @@ type base struct{ contextNode }
 func forward[K comparable, V any](p *engine.ContextNode, next engine.Receive[K, V], r Record[K, V]) {
 	t := engine.TaskOf(p)
 	if t.IsInitializing() {
-		t.Throw(errors.New("a record was forwarded in Init or Close, which belong to no transaction: forward it in " +
+		current.Throw(errors.New("a record was forwarded in Init or Close, which belong to no transaction: forward it in " +
 			"Process or in a timer"))
 	}
 	at := r.Time.UnixMilli()
 	if at < 0 {
-		t.Throw(fmt.Errorf("a record with the time %v was forwarded: times before 1970 cannot be written; give it the "+
+		current.Throw(fmt.Errorf("a record with the time %v was forwarded: times before 1970 cannot be written; give it the "+
 			"time of the record that came in", r.Time.UTC()))
 	}
 	t.NoteForward(engine.NodeOf(p), at)
-	rec := t.Rec()
+	rec := t.Current().Rec()
 	was := *rec
 	rec.Time, rec.NullKey, rec.Headers = at, r.NullKey, engine.ListOf(&r.Headers.headers)
 	next(rec, r.Key, r.Value)
 	*rec = was
-	t.SetNode(engine.NodeOf(p))
+	t.Current().SetNode(engine.NodeOf(p))
 }
 
 // ForwardTo sends a record to a named output. If the topology does not use the output, the record
@@ -100,7 +101,7 @@ func (c *base) ForwardTo[K3 comparable, V3 any](out Output[K3, V3], r Record[K3,
 		forward(&c.contextNode, next, r)
 	case nil:
 	default:
-		engine.TaskOf(&c.contextNode).Throw(fmt.Errorf("output %q was taken with other types than it is forwarded to with: "+
+		current.Throw(fmt.Errorf("output %q was taken with other types than it is forwarded to with: "+
 			"declare it once, in a variable", out.name))
 	}
 }
@@ -127,7 +128,7 @@ func (c *base) Store[W any](h store.Handle[W]) W {
 func (c *base) connected(name string) *engine.Context {
 	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
 	if name == "" {
-		t.Fatal(fmt.Errorf("processor %q opens a store that was never declared: use a handle made by package store",
+		current.Fatal(fmt.Errorf("processor %q opens a store that was never declared: use a handle made by package store",
 			n.Label()))
 	}
 	if !slices.Contains(n.Stores, name) && !slices.Contains(n.Globals, name) {
@@ -135,14 +136,14 @@ func (c *base) connected(name string) *engine.Context {
 		if all := slices.Concat(n.Stores, n.Globals); len(all) > 0 {
 			has = strings.Join(all, ", ")
 		}
-		t.Fatal(fmt.Errorf("processor %q (%s) opens store %q, which is not connected to it (it has %s): hand the store to "+
-			"Process", n.Label(), n.Place, name, has))
+		current.Fatal(fmt.Errorf("processor %q (%s) opens store %q, which is not connected to it (it has %s): "+
+			"hand the store to Process", n.Label(), n.Place, name, has))
 	}
 	return t
 }
 
 func (c *base) failTypes(name string) {
-	engine.TaskOf(&c.contextNode).Fatal(fmt.Errorf("processor %q opens store %q with other types than it was declared "+
+	current.Fatal(fmt.Errorf("processor %q opens store %q with other types than it was declared "+
 		"with: use the same handle in both places", engine.NodeOf(&c.contextNode).Label(), name))
 }
 
@@ -168,7 +169,7 @@ func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *
 		return f(instant(now))
 	})
 	if err != nil {
-		t.Throw(err)
+		current.Throw(err)
 	}
 	return &Timer{timer}
 }
@@ -177,7 +178,7 @@ func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *
 // that a table sends at a commit.
 func (c *base) Metadata() (Metadata, bool) {
 	t := engine.TaskOf(&c.contextNode)
-	r := t.Rec()
+	r := t.Current().Rec()
 	if r.Input < 0 {
 		return Metadata{}, false
 	}

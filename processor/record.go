@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 )
 
 // Record is one record. Copies are cheap. They share their headers until one of them is changed.
@@ -75,7 +76,7 @@ func (h Headers) With(key string, value []byte) Headers {
 	longer := make([]engine.Header, len(list), len(list)+1)
 	copy(longer, list)
 	var out Headers
-	engine.SetHeaders(&out, append(longer, engine.OwnHeader(key, value)))
+	engine.SetHeaders(&out, append(longer, current.OwnHeader(key, value)))
 	return out
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/collection"
 	"github.com/kolkstreams/kolk/store"
@@ -60,10 +61,10 @@ func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at in
 	all := timers.Waiting(clock != WallTime) // two versions read different wall clocks
 	switch {
 	case !t.IsInitializing():
-		t.Fatal(fmt.Errorf("processor %q opens the timers %q outside of Init, so they would not fire after a restart: "+
+		current.Fatal(fmt.Errorf("processor %q opens the timers %q outside of Init, so they would not fire after a restart: "+
 			"open them in Init", n.Label(), name))
 	case !t.AddKeyedTimers(n, kind, name, &timers.Due, func() error { return timers.Fire(f) }, all):
-		t.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
+		current.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
 			"function", n.Label(), name))
 	}
 	if kind == engine.KeyedTimers {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -309,7 +309,7 @@ func (b *batch) convert(ctx context.Context, tx session, r *kgo.Record) (query s
 	}
 	query, args, err = b.statement(d, r)
 	switch _, isUnready := errors.AsType[unready](err); {
-	case engine.IsOutage(err):
+	case current.IsOutage(err):
 		return "", nil, problem{err, "check the schema registry; the sink keeps trying"}
 	case isUnready:
 		return "", nil, problem{fmt.Errorf("the record at offset %d waits for its serde: %w", r.Offset, err),

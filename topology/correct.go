@@ -13,7 +13,7 @@ func sendEdit[K comparable, V any](w *wiring, from *typedNode[K, operator.Change
 	var c operator.Change[V]
 	c.Old, c.HasOld = e.Old.(V)
 	c.New, c.HasNew = e.New.(V)
-	from.receive(w)(w.task.Rec(), key, c)
+	from.receive(w)(w.task.Current().Rec(), key, c)
 }
 
 // storedTables sets s.Tables, and returns the same tables.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -87,7 +87,7 @@ func TestFailingAggregate(t *testing.T) {
 		}, func(w *world) { w.env.OnProcess = graph.Policy{Kind: policy} })
 		err := w.try("words", "k=a@1", "k=bad@2")
 		if policy == graph.Stop {
-			failed, ok := errors.AsType[*engine.RecordError](err)
+			failed, ok := errors.AsType[*current.RecordError](err)
 			if !ok || failed.Node != "lists" || failed.Offset != 1 || failed.Topic != "words" {
 				t.Errorf("got %v", err)
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -135,7 +136,7 @@ func TestValueThatOnCommitHasSentIsNotStoredAfterAnOutage(t *testing.T) {
 		t.Errorf("the changelog gets %s", value)
 		return nil
 	})
-	if !engine.IsOutage(err) {
+	if !current.IsOutage(err) {
 		t.Errorf("the flush returns %v", err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -82,7 +82,7 @@ func TestPanics(t *testing.T) {
 			w := run(t, build, func(w *world) { w.env.MaxIdle = -1 })
 			w.send("words", "k=good@1")
 			err := w.try("words", "k=bad@2")
-			failed, ok := errors.AsType[*engine.RecordError](err)
+			failed, ok := errors.AsType[*current.RecordError](err)
 			if !ok || failed.Node != "n" || failed.Offset != 1 || !strings.Contains(err.Error(), "boom") {
 				t.Errorf("got %v", err)
 			}
@@ -119,7 +119,7 @@ func TestOneBranchFails(t *testing.T) {
 
 func TestDecodeErrors(t *testing.T) {
 	w := run(t, func(b *topology.Builder) { b.Stream(lengths).To(counts) })
-	failed, ok := errors.AsType[*engine.RecordError](w.try("lengths", "k=short@1"))
+	failed, ok := errors.AsType[*current.RecordError](w.try("lengths", "k=short@1"))
 	if !ok || failed.Stage != "decode" || failed.Node != "lengths-source" {
 		t.Errorf("got %v", failed)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -125,7 +126,7 @@ func TestProcessValues(t *testing.T) {
 
 	for record, want := range map[string]string{"k=literal@5": "without a key", "k=old@5": "before 1970"} {
 		err := start(6).try("words", record)
-		failed, ok := errors.AsType[*engine.RecordError](err)
+		failed, ok := errors.AsType[*current.RecordError](err)
 		if !ok || failed.Node != "double" || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", record, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -74,7 +75,7 @@ func TestSinkErrors(t *testing.T) {
 	for _, record := range []string{"k=error@1", "error=v@1", "k=panic@1", "far=v@1"} {
 		w := run(t, func(b *topology.Builder) { b.Stream(words).To(out, topology.Named("sink")) })
 		err := w.try("words", record)
-		failed, ok := errors.AsType[*engine.RecordError](err)
+		failed, ok := errors.AsType[*current.RecordError](err)
 		if !ok || failed.Node != "sink" || failed.Stage != "produce" && record != "k=panic@1" {
 			t.Errorf("%s: got %v", record, err)
 		}

@@ -92,7 +92,7 @@ func (t *Task) step(next int64) bool {
 		t.settle()
 		return t.expireBefore(next)
 	}
-	t.context().SetWeight(1)
+	t.current.SetWeight(1)
 	t.beginStep()
 	if t.moveClocks(at, next); !t.steps.isUnfinished {
 		t.runStreamItems()
@@ -181,7 +181,7 @@ func (t *Task) moveClocks(at, next int64) {
 		// The hold of sliced windows moves with their clock, even if nothing is due.
 		t.limits.hasOldHolds = t.limits.followsHolds
 		if t.hasUncommitted = true; at != Never && x.Run != nil {
-			t.setTimerRec(o.Now())
+			t.current.BeginTimer(o.Now())
 			if x.run(); t.steps.isUnfinished {
 				return
 			}
@@ -224,7 +224,7 @@ const mostFlushSteps = 64
 func (t *Task) flushOperators() {
 	for left := mostFlushSteps; ; {
 		for _, f := range t.beforeCommit {
-			t.setTimerRec(max(t.streamTime, 0))
+			t.current.BeginTimer(max(t.streamTime, 0))
 			f()
 		}
 		if len(t.beforeCommit) == 0 || !t.limits.followsHolds || t.waitsForKeptCall() {

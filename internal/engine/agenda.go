@@ -180,7 +180,7 @@ func (t *Task) runItems(items []*Item, wall int64) {
 			continue
 		}
 		// The earlier kinds need no position: their stores say what is left.
-		if x.Run(&t.rec); s.isUnfinished && x.kind >= PeriodicTimers {
+		if x.Run(t.current.Rec()); s.isUnfinished && x.kind >= PeriodicTimers {
 			s.rest = items[i:]
 		}
 	}

@@ -77,13 +77,9 @@ func (t *Task) commitKeptCalls() {
 
 // calling is what a task knows of calls, beside its callers.
 type calling struct {
-	lasting map[*graph.Node]any
-	// isSending is set while a result is sent. sentSince is the CallTime of its record, and
-	// sentArrival the ArrivalTime.
-	isSending   bool
-	sentSince   int64
-	sentArrival int64
-	timerOf     *graph.Node // while inTimer is set
+	lasting   map[*graph.Node]any
+	sentSince int64       // the CallTime of the record whose result is being sent
+	timerOf   *graph.Node // while inTimer is set
 	// drains is set while a nudge waits for calls. New ones could keep it waiting for ever.
 	drains bool
 	// isRecordBlocked is set if the next record waited for calls when the task last looked.
@@ -215,15 +211,16 @@ func (t *Context) StoredHold(n *graph.Node) int64 {
 // CallTime returns the time of a clock without a limit, as it would be for the present record if
 // all calls blocked. In a task without such a clock behind calls, it is the stream time.
 func (t *Context) CallTime() int64 {
+	_, isResult := t.current.Result()
 	switch at := max(t.streamTime, t.newest); {
 	case len(t.limits.behindCalls) == 0:
 		return t.streamTime
-	case t.isSending:
+	case isResult:
 		return t.sentSince
 	case t.inTimer != 0: // its clock may be behind other calls
 		return t.StreamTime(t.timerOf)
-	case t.rec.Input < 0: // so may that of a delete
-		return min(at, t.rec.Time)
+	case t.current.Rec().Input < 0: // so may that of a delete
+		return min(at, t.current.Rec().Time)
 	default:
 		return at
 	}
@@ -238,12 +235,12 @@ func leastSince(callers []*caller) int64 {
 	return at
 }
 
-// BeginResult is called in Caller.GoOn before a result is sent as the record r. since is the
+// BeginResult is called in Caller.GoOn before a result is sent as the current record. since is the
 // CallTime of its record, and arrival the ArrivalTime.
-func (t *Context) BeginResult(r *Rec, since, arrival int64) {
-	t.isSending, t.sentSince, t.sentArrival = true, since, arrival
+func (t *Context) BeginResult(since, arrival int64) {
+	t.sentSince = since
 	t.task().beginStep()
-	t.doing.set(r)
+	t.current.BeginResult(arrival)
 	t.hasUncommitted = true
 }
 
@@ -261,7 +258,7 @@ func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool)
 // is of no input: a timer has sent it, or an operator at a commit.
 func (t *Context) CallOrigins(n *graph.Node) []int64 {
 	all := t.queues.CommittedOffsets()
-	if i := t.lastTaken - 1; i >= 0 && !t.inTimer.IsOnWall() { // a commit may lie between it and its steps
+	if i := t.current.LastInput(); i >= 0 && !t.inTimer.IsOnWall() { // a commit may lie between it and its steps
 		all[i] = min(all[i], max(t.queues.Next(i)-1, 0))
 	}
 	for _, x := range t.agenda.of(CallResults) {
@@ -301,7 +298,7 @@ func (t *Task) readyCaller() *caller { return t.anyCaller((*caller).CanGoOn) }
 
 func (t *Task) goOn(c *caller) {
 	c.GoOn()
-	t.isSending = false
+	t.current.EndResult()
 	t.settle()
 	t.limits.isStale = t.limits.followsHolds || len(t.limits.behindCalls) > 0 || c.feedsState && c.IsEmpty()
 	t.surveys.mayNudge = t.surveys.mayNudge || c.IsEmpty() // a nudge may have waited for the calls
@@ -373,7 +370,7 @@ func (t *Task) CallTroubles(visit func(n *graph.Node, problem, remedy string)) {
 // saveCalls is called before each commit.
 func (t *Task) saveCalls() {
 	for _, x := range t.agenda.of(CallResults) {
-		t.context().SetNode(x.Node)
+		t.current.SetNode(x.Node)
 		x.calls.Save()
 		for i := range x.calls.sentFrom {
 			x.calls.sentFrom[i] = Never

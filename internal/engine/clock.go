@@ -173,8 +173,8 @@ func (t *Task) StreamTime() int64 { return t.streamTime }
 // the store's clock, or of the record that has found the entry if that is later.
 func (t *Context) ExpiryTime(store string) int64 {
 	at := max(t.task().timeOfStore(t.byName[store]), 0)
-	if t.rec.Input >= 0 {
-		return max(at, t.rec.Time)
+	if t.current.Rec().Input >= 0 {
+		return max(at, t.current.Rec().Time)
 	}
 	return at
 }
@@ -183,13 +183,13 @@ func (t *Task) timeOfStore(slot int) int64 {
 	if c := t.storeClocks[slot]; c != nil {
 		return *c.now
 	}
-	return t.context().StreamTime(t.node)
+	return t.context().StreamTime(t.current.Node())
 }
 
 // NoteForward is called when a processor sends a record with a time. A time that it has chosen
 // counts as one that the task has read. One of a timer does not: it follows from a clock.
 func (t *Context) NoteForward(n *graph.Node, at int64) {
-	isEarlier := at < t.rec.Time && (!t.inTimer.IsOnWall() || at < t.StreamTime(n))
+	isEarlier := at < t.current.Rec().Time && (!t.inTimer.IsOnWall() || at < t.StreamTime(n))
 	if isEarlier {
 		t.NoteTime(at)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -25,7 +26,7 @@ func (t *Task) Prepare() (err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
-	t.context().SetWeight(1)
+	t.current.SetWeight(1)
 	if t.retentionShortened {
 		t.runDue()
 	}
@@ -42,8 +43,8 @@ func (t *Task) runDue() {
 	for _, p := range t.agenda.of(HeldResults) {
 		if now := p.Time.Now(); p.Run != nil && now >= 0 && p.Due() <= now {
 			t.hasUncommitted = true
-			t.setTimerRec(now)
-			p.Run(&t.rec)
+			t.current.BeginTimer(now)
+			p.Run(t.current.Rec())
 		}
 	}
 }
@@ -79,7 +80,7 @@ func (t *Task) FlushRound(round int, write func(d *state.Decl, key, value []byte
 			t.hasUncommitted = true
 			return write(d, k, v, at)
 		}); err != nil {
-			return false, &RecordError{Stage: "produce", Task: t.ID, Node: d.Name,
+			return false, &current.RecordError{Stage: "produce", Task: t.ID, Node: d.Name,
 				Topic: graph.LogTopic(t.env.App, d), Partition: t.Partition, Offset: -1, Err: err}
 		}
 	}

@@ -35,7 +35,7 @@ func (t *Task) correctWith(change func() error) error {
 	defer t.context().SetCorrecting(false)
 	before := t.Dropped()["skipped"]
 	err := t.inOneStep(change)
-	t.rec.IsErasure = false // Prepare also sends the updates of other keys
+	t.current.Rec().IsErasure = false // Prepare also sends the updates of other keys
 	if err == nil {
 		err = t.Prepare()
 	}
@@ -63,8 +63,8 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) error {
 		return nil
 	}
 	for _, f := range slices.Backward(entries) {
-		t.setTimerRec(max(f.At, 0))
-		t.context().SetNode(table.Node)
+		t.current.BeginTimer(max(f.At, 0))
+		t.current.SetNode(table.Node)
 		e := t.stores[slot].(state.Editor).Edit(f, value)
 		if !isTable || e.IsHistory {
 			continue
@@ -77,8 +77,8 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) error {
 		if d.Ends != nil {
 			e.End = d.Ends(e.Start)
 		}
-		t.setTimerRec(max(e.At, 0))
-		t.rec.IsErasure = value == nil
+		t.current.BeginTimer(max(e.At, 0))
+		t.current.Rec().IsErasure = value == nil
 		t.edited(d.Name, e)
 	}
 	return nil
@@ -88,8 +88,8 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) error {
 func (t *Task) erase(slot int, rows []state.Found) {
 	own := t.erasers[t.Sub.Stores[slot].Name]
 	for _, row := range rows {
-		t.setTimerRec(max(row.At, 0))
-		t.rec.IsErasure = true
+		t.current.BeginTimer(max(row.At, 0))
+		t.current.Rec().IsErasure = true
 		if own != nil {
 			own(row.Key)
 		} else {

@@ -35,23 +35,6 @@ func (t *Context) ErasesUnsent(n *graph.Node, keepsRow bool) bool {
 	return !mayHitRightRow && !risks.CountsJoins
 }
 
-// erasureHeader carries Rec.IsErasure through a repartition topic or a store. It is the first
-// header, so that other records cost no search.
-const erasureHeader = "kolk.erasure"
-
-// MarkErasure returns a copy of the headers of a record that follows from an erasure.
-func MarkErasure(headers []Header) []Header {
-	return append([]Header{{Key: erasureHeader, Value: []byte{}}}, headers...)
-}
-
-// CutErasure undoes MarkErasure, and reports whether the headers had the mark.
-func CutErasure(headers []Header) (others []Header, isErasure bool) {
-	if len(headers) == 0 || headers[0].Key != erasureHeader {
-		return headers, false
-	}
-	return headers[1:], true
-}
-
 // OnMemberErased registers the function that EraseMember calls for each row of a store.
 func (t *Context) OnMemberErased(store string, f func(row state.Found, key []byte)) {
 	if t.corrections.members == nil {
@@ -66,8 +49,8 @@ func (t *Task) EraseMember(slot int, rows []state.Found, key []byte) error {
 	leave := t.corrections.members[t.Sub.Stores[slot].Name]
 	return t.correctWith(func() error {
 		for _, row := range rows {
-			t.setTimerRec(max(row.At, 0))
-			t.rec.IsErasure = true
+			t.current.BeginTimer(max(row.At, 0))
+			t.current.Rec().IsErasure = true
 			leave(row, key)
 		}
 		return nil

@@ -6,33 +6,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
-
-// Sender is an operator that sends records which are not the present input record: records that
-// have waited, results of windows, the output of timers. Such a record has no bytes of a source, so
-// its dead letter is the record as the operator sent it.
-type Sender struct {
-	Node *graph.Node
-	// Number changes with each record.
-	Number int64
-	// Encode returns the record that is being sent.
-	Encode func() Letter
-}
-
-// Letter has the key and the value of a dead letter, and the names of their formats.
-type Letter struct {
-	Key, Value             []byte
-	KeyFormat, ValueFormat string
-}
-
-// IsInput reports whether r follows from the present input record alone, and so has its bytes.
-func (r *Rec) IsInput() bool { return r.Input >= 0 && !r.Kept }
-
-// hasLetter reports whether there is a record for a dead letter topic. There is none if a timer
-// itself fails, for example.
-func (r *Rec) hasLetter() bool { return r.IsInput() || r.Sender != nil }
 
 // SendsDeadLetters reports whether a record that a Sender sends can become a dead letter.
 func (t *Context) SendsDeadLetters() bool {
@@ -46,7 +23,7 @@ func (t *Context) SendsDeadLetters() bool {
 // sendLetter sends a record for which hasLetter holds, with headers that describe the failure. The
 // headers for the source and the error are those of Kafka Streams.
 func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause error, r *Rec) {
-	l, h := Letter{Key: r.RawKey, Value: r.RawValue}, slices.Clone(r.Headers)
+	l, h := current.Letter{Key: r.RawKey, Value: r.RawValue}, slices.Clone(r.Headers)
 	add := func(key, value string) { h = append(h, Header{Key: key, Value: []byte(value)}) }
 	if !r.IsInput() {
 		l, h = r.Sender.Encode(), slices.DeleteFunc(h, describesSource)
@@ -54,14 +31,14 @@ func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause e
 		h = append(h, t.combinedHeaderOf(r)...)
 	}
 	if r.Reentry != nil {
-		h = append(h, r.Reentry.header)
+		h = append(h, r.Reentry.Header())
 	}
 	if cause != nil {
-		add("__streams.errors.exception", fmt.Sprintf("%T", cause))
+		add("__streams.errors.exception", typeName(cause))
 		add("__streams.errors.message", cause.Error())
 	}
 	if r.IsInput() {
-		add("__streams.errors.topic", t.Topic(r))
+		add("__streams.errors.topic", t.current.Topic(r))
 		add("__streams.errors.partition", strconv.Itoa(int(t.Partition)))
 		add("__streams.errors.offset", strconv.FormatInt(r.Offset, 10))
 	} else {
@@ -82,17 +59,17 @@ func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause e
 	}
 	t.hasUncommitted = true
 	err := t.env.Output.Emit(topic, partition, l.Key, l.Value, r.Time, h)
-	if err != nil && !IsOutage(err) { // the topic may have refused the record for its time
+	if err != nil && !current.IsOutage(err) { // the topic may have refused the record for its time
 		err = t.env.Output.Emit(topic, partition, l.Key, l.Value, state.NoTime, h)
 	}
-	if err != nil && !IsOutage(err) && !r.IsInput() { // Env.SkipRecords could not get the task past it
+	if err != nil && !current.IsOutage(err) && !r.IsInput() { // Env.SkipRecords could not get the task past it
 		t.env.Log.Warn("dead letter refused; the record is dropped", "task", t.ID, "node", label, "topic", topic,
 			"error", err)
 		return
 	}
 	if err != nil {
 		// No other topic can take the record.
-		t.Fatal(t.task().recordError("produce", n, fmt.Errorf("send to the dead letter topic %s: %w", topic, err)))
+		current.Fatal(t.current.Wrap("produce", n, fmt.Errorf("send to the dead letter topic %s: %w", topic, err)))
 	}
 	t.countersOf(n).deadLetters++
 	if t.env.DeadLettered != nil {
@@ -103,7 +80,7 @@ func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause e
 // describesSource reports whether a header holds only for the bytes of an input record. A dead
 // letter that was sent to its topic again still names that topic.
 func describesSource(h Header) bool {
-	ofKey, ofValue := SchemaOf(h)
+	ofKey, ofValue := current.SchemaOf(h)
 	return ofKey || ofValue || strings.HasPrefix(h.Key, "__streams.errors.")
 }
 
@@ -123,4 +100,20 @@ func (t *Context) combinedHeaderOf(r *Rec) []Header {
 		}
 	}
 	return nil
+}
+
+// hasLetter reports whether there is a record for a dead letter topic. There is none if a timer
+// itself fails, for example.
+func hasLetter(r *Rec) bool { return r.IsInput() || r.Sender != nil }
+
+// typeName returns the Go type of an error for the header of a dead letter. Consumers may compare
+// that header, so kolk's own types keep the names that releases have written.
+func typeName(err error) string {
+	switch err.(type) {
+	case *current.PanicError:
+		return "*engine.PanicError"
+	case *current.RecordError:
+		return "*engine.RecordError"
+	}
+	return fmt.Sprintf("%T", err)
 }

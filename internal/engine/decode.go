@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -55,7 +56,7 @@ func (t *Task) prepareTurn(i int) bool {
 
 // dropAhead drops the current record.
 func (t *Task) dropAhead(i int) {
-	t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), &t.rec)
+	t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), t.current.Rec())
 }
 
 // decode is Reader.Decode with the checks of the task.
@@ -81,9 +82,9 @@ func (t *Task) decode(i int, r *Record) (at int64, ok bool) {
 func (t *Task) peekTime(i int, r *Record) (at int64, err error) {
 	t.beginDecoding(i, r)
 	at, err = t.sources[i].reader.Peek(r)
-	if IsOutage(err) {
+	if current.IsOutage(err) {
 		t.isDecoding = true // so the driver tries again
-		t.Fatal(t.recordError("decode", t.Sub.Inputs[i].Node, err))
+		current.Fatal(t.current.Wrap("decode", t.Sub.Inputs[i].Node, err))
 	}
 	if err != nil || t.exceedsMaxAhead(i, at) {
 		return -1, err
@@ -111,15 +112,9 @@ func (t *Task) peekAt(i int, r *Record) {
 
 // beginDecoding makes a record of an input the current one.
 func (t *Task) beginDecoding(i int, r *Record) {
-	t.rec, t.hasOtherClock = t.record(i, r), false
-	t.doing.set(&t.rec)
-	t.context().SetNode(t.Sub.Inputs[i].Node)
-}
-
-// record returns the context in which a record is decoded.
-func (t *Task) record(input int, r *Record) Rec {
-	return Rec{Time: r.Time, NullKey: r.Key == nil, Headers: r.Headers, Input: input, Offset: r.Offset, RawKey: r.Key,
-		RawValue: r.Value}
+	t.hasOtherClock = false
+	t.current.BeginDecoding(i, r)
+	t.current.SetNode(t.Sub.Inputs[i].Node)
 }
 
 // eventTime returns what the queues need to know of the time that a reader has just returned. It
@@ -173,8 +168,8 @@ func (t *Task) NextTime(i int) (at int64, ok bool, err error) {
 func (t *Context) NoteOtherClock() { t.hasOtherClock = true }
 
 // EndSnapshot says that the record which is being decoded is no row of a database's snapshot.
-func (t *Context) EndSnapshot() { t.queues.EndLoad(t.rec.Input, t.rec.Offset) }
+func (t *Context) EndSnapshot() { t.queues.EndLoad(t.current.Rec().Input, t.current.Rec().Offset) }
 
 // PartitionTime returns the largest event time, in ms, that the partition of the record which is
 // being decoded has had; -1 if it has had none.
-func (t *Context) PartitionTime() int64 { return t.queues.PartitionTime(t.rec.Input) }
+func (t *Context) PartitionTime() int64 { return t.queues.PartitionTime(t.current.Rec().Input) }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -20,10 +21,10 @@ func TestNothingIsSkippedDuringADrain(t *testing.T) {
 	} {
 		w := newWorld(t, 1, func(w *world) {
 			w.process, w.env.OnDecode.Kind, w.env.OnProcess.Kind = process, graph.Skip, graph.Skip
-			w.env.Context = engine.WithDrain(context.Background(), func(error) bool { return true })
+			w.env.Context = current.WithDrain(context.Background(), func(error) bool { return true })
 		})
 		w.add(0, 0, "k="+value+"@7")
-		if _, err := w.Process(0); !engine.IsOutage(err) || len(w.drops) > 0 {
+		if _, err := w.Process(0); !current.IsOutage(err) || len(w.drops) > 0 {
 			t.Errorf("%s: %v, and drops %v; want an outage", value, err, w.drops)
 		}
 	}

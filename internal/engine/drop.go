@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -19,7 +20,7 @@ type Counter struct {
 	// record is sent twice. For a record of a sender it is Sender.Number.
 	sent   int64
 	input  int
-	sender *Sender
+	sender *current.Sender
 
 	harmless     bool   // see Misses.Harmless
 	records      int64  // like n, but a record that was dropped for several of its windows counts once
@@ -86,7 +87,7 @@ func (t *Task) Dropped() map[string]int64 {
 // Drop counts a dropped record and applies the node's policy for the reason. It does not return if
 // the policy is Stop.
 func (t *Context) Drop(c *Counter, r *Rec) {
-	if t.isRestoring {
+	if t.current.IsRestoring() {
 		return
 	}
 	c.n.Add(1)
@@ -116,13 +117,13 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 	}
 	switch c.policy.Kind {
 	case graph.Stop:
-		t.Fatal(t.task().recordError("process", c.Node, fmt.Errorf("dropped: %s", c.Reason)))
+		current.Fatal(t.current.Wrap("process", c.Node, fmt.Errorf("dropped: %s", c.Reason)))
 	case graph.DeadLetter:
 		number := r.Offset
 		if r.Sender != nil {
 			number = r.Sender.Number
 		}
-		if r.hasLetter() && (c.sent != number || c.input != r.Input || c.sender != r.Sender) {
+		if hasLetter(r) && (c.sent != number || c.input != r.Input || c.sender != r.Sender) {
 			c.sent, c.input, c.sender = number, r.Input, r.Sender
 			t.sendLetter(c.policy.Topic, c.Node, c.Reason, nil, r)
 		}
@@ -132,7 +133,7 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 // event describes a record for the hooks.
 func (t *Context) event(n *graph.Node, reason string, r *Rec) Drop {
 	d := Drop{Task: t.ID, Reason: reason, Time: r.Time, Partition: t.Partition, Offset: r.Offset, Key: r.RawKey,
-		Value: r.RawValue, Headers: r.Headers, Topic: t.Topic(r)}
+		Value: r.RawValue, Headers: r.Headers, Topic: t.current.Topic(r)}
 	if n != nil {
 		d.Node = n.Name
 	}

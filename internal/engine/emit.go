@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -11,14 +12,14 @@ import (
 func (t *Context) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
 	t.hasUncommitted = true
 	t.noteSent(topic, at)
-	if t.rec.IsErasure && t.isRepartition(topic) {
-		headers = MarkErasure(headers)
+	if t.current.Rec().IsErasure && t.isRepartition(topic) {
+		headers = current.MarkErasure(headers)
 	}
 	if t.order != nil {
 		headers = t.stamped(topic, at, headers)
 	}
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
-		t.Fail("produce", t.writer(topic), &t.rec, err)
+		t.Fail("produce", t.writer(topic), t.current.Rec(), err)
 	}
 }
 
@@ -30,7 +31,7 @@ func (t *Context) writer(topic string) *graph.Node {
 			return out.Node
 		}
 	}
-	return t.node
+	return t.current.Node()
 }
 
 // isRepartition reports whether the task writes a repartition topic with this full name.

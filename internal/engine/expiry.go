@@ -85,8 +85,8 @@ func expiryEvery(d *state.Decl) int64 { return max(1, d.TTL/8) }
 // expire removes the expired entries of a store, until the step ends.
 func (t *Task) expire(x *Item, slot int) {
 	now := t.storeClocks[slot].Now()
-	t.setTimerRec(now)
-	before := t.context().SetWeight(0) // no operator does this work
+	t.current.BeginTimer(now)
+	before := t.current.SetWeight(0) // no operator does this work
 	for !t.yield() {
 		if !t.stores[slot].Expire(now, 1) {
 			t.planExpiry(slot, now)
@@ -94,5 +94,5 @@ func (t *Task) expire(x *Item, slot int) {
 			break
 		}
 	}
-	t.context().SetWeight(before)
+	t.current.SetWeight(before)
 }

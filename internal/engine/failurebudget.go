@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -167,13 +168,13 @@ func (r *recentTimestamps) arrival(wall int64) int64 {
 // ArrivalTime estimates when the present record reached Kafka, in ms. A timer has the time of the
 // last record.
 func (t *Context) ArrivalTime() int64 {
-	switch {
-	case t.isSending: // the task has read on during the call
-		return t.sentArrival
-	case t.rec.Input >= 0:
-		return t.sources[t.rec.Input].timestamps.arrival(t.env.Wall())
-	case t.lastTaken > 0:
-		return t.sources[t.lastTaken-1].timestamps.arrival(t.env.Wall())
+	switch arrival, isResult := t.current.Result(); {
+	case isResult: // the task has read on during the call
+		return arrival
+	case t.current.Rec().Input >= 0:
+		return t.sources[t.current.Rec().Input].timestamps.arrival(t.env.Wall())
+	case t.current.LastInput() >= 0:
+		return t.sources[t.current.LastInput()].timestamps.arrival(t.env.Wall())
 	}
 	return t.env.Wall()
 }
@@ -202,7 +203,7 @@ func (t *Context) spendBudget(stage string, key budgetKey, cause error) {
 	}
 	ok := recent.spend(failure{wall: t.env.Wall(), arrival: t.ArrivalTime()})
 	if !ok {
-		t.Fatal(t.task().recordError(stage, key.node,
+		current.Fatal(t.current.Wrap(stage, key.node,
 			fmt.Errorf("the failure budget of %d within %v is used up: %w", budget.Failures, budget.Within, cause)))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -25,7 +26,7 @@ type Global struct {
 	Table   *graph.GlobalTable
 	check   graph.RowCheck
 	hook    graph.RowHook // nil without Table.OnChange
-	drain   EndDrain
+	drain   current.EndDrain
 	version atomic.Int64 // number of the last complete batch
 	applied atomic.Int64 // number of the last batch that queries see
 
@@ -124,7 +125,7 @@ type change struct {
 // OpenGlobal opens a global table. env needs only the location of the rows and the memory budget.
 // Serdes that must know their topic may ask a server until ctx ends.
 func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (_ *Global, err error) {
-	defer Catch(&err) // of a serde's Bind
+	defer current.Catch(&err) // of a serde's Bind
 	env.Now = func() int64 { return 0 }
 	env.StreamTime = func() int64 { return -1 }
 	env.Drop = func(string) {}
@@ -145,7 +146,7 @@ func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (_
 	}
 	return &Global{
 		Table: table, check: check, live: live.(state.Shared), backend: env.Backend, pending: make(map[string][]change),
-		drain: DrainOf(ctx), hook: hook,
+		drain: current.DrainOf(ctx), hook: hook,
 	}, nil
 }
 
@@ -169,7 +170,7 @@ func (g *Global) Check(partition int32, r *Record) (dropped string, err error) {
 		err = state.CheckRow(key, value)
 	}
 	if err != nil {
-		return g.fail(partition, r.Offset, g.drain.excuse(err))
+		return g.fail(partition, r.Offset, g.drain.Excuse(err))
 	}
 	r.Key, r.Value = key, value
 	return "", nil
@@ -177,20 +178,21 @@ func (g *Global) Check(partition int32, r *Record) (dropped string, err error) {
 
 // fail returns the result of Check for a record that is no valid row.
 func (g *Global) fail(partition int32, offset int64, cause error) (dropped string, err error) {
-	if IsOutage(cause) { // the record is not at fault, so nobody should skip it
+	if current.IsOutage(cause) { // the record is not at fault, so nobody should skip it
 		return "", fmt.Errorf("offset %d of topic %s: %w", offset, g.Table.Topic, cause)
 	}
 	n := g.Table.Node
-	e := &RecordError{Stage: "decode", Task: GlobalTask, Node: n.Name, Alias: n.Alias, Topic: g.Table.Topic,
+	e := &current.RecordError{Stage: "decode", Task: GlobalTask, Node: n.Name, Alias: n.Alias, Topic: g.Table.Topic,
 		Partition: partition, Offset: offset, TopicID: g.topicID, Err: cause}
-	if n.OnError.Kind == graph.Skip || e.isNamedIn(g.skipRecords) {
+	named, _ := current.Skipped(g.skipRecords, g.Table.Topic, partition, g.topicID)
+	if n.OnError.Kind == graph.Skip || slices.Contains(named, offset) {
 		return "skipped", nil
 	}
 	return "", e
 }
 
 func (g *Global) checkRow(key, value []byte) (rowKey, rowValue []byte, err error) {
-	defer Catch(&err)
+	defer current.Catch(&err)
 	return g.check(key, value)
 }
 

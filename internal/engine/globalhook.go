@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -14,8 +15,8 @@ func (g *Global) Notify(key, value []byte) error {
 	call, err := g.decodeForHook(key, value)
 	switch {
 	case err == nil:
-		err = Try(call)
-	case g.Table.Node.OnError.Kind == graph.Skip && !IsOutage(err):
+		err = current.Try(call)
+	case g.Table.Node.OnError.Kind == graph.Skip && !current.IsOutage(err):
 		return nil // an earlier build, with another serde, has stored the row
 	}
 	if err != nil {
@@ -25,6 +26,6 @@ func (g *Global) Notify(key, value []byte) error {
 }
 
 func (g *Global) decodeForHook(key, value []byte) (call func(), err error) {
-	defer Catch(&err)
+	defer current.Catch(&err)
 	return g.hook(key, value)
 }

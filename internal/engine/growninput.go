@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 )
 
@@ -31,7 +32,7 @@ func (t *Task) guardInputs() {
 func (t *Task) stopIfGrown(input int) {
 	if err := t.env.CheckGrowth(t.inputs[input]); err != nil {
 		t.sources[input].guard.Rearm() // the record comes again after a rollback
-		t.Fatal(err)
+		current.Fatal(err)
 	}
 }
 

@@ -64,7 +64,7 @@ func (t *Context) Miss(m *Misses, r *Rec) {
 	}
 	if m.drop != nil {
 		t.Drop(m.drop, r)
-	} else if m.Node.LooksUpRows && !t.isRestoring {
+	} else if m.Node.LooksUpRows && !t.current.IsRestoring() {
 		t.openUnjoined++
 	}
 }

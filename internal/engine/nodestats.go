@@ -12,7 +12,7 @@ type NodeStats struct {
 	// Records is how many records the operator has taken in.
 	Records int64
 	// Busy is how long the operator has worked, without the operators that it calls. It is an
-	// estimate: see timing.
+	// estimate.
 	Busy time.Duration
 	// Dropped is how many records the operator has dropped, by reason; nil if it has dropped none.
 	Dropped map[string]int64
@@ -27,7 +27,6 @@ type nodeCounters struct {
 	records     int64
 	hasRecords  bool // something counts the records
 	isOwn       bool // the operator itself does
-	busy        time.Duration
 	deadLetters int64
 	newerRows   int64 // see Context.NewerRows
 
@@ -105,10 +104,10 @@ func (t *Task) NodeStats() []NodeStats {
 	}
 	out := make([]NodeStats, 0, len(t.Sub.Nodes))
 	for _, n := range t.Sub.Nodes {
-		w := t.context().countersOf(n)
-		if isSource := len(n.Parents) == 0; isSource || w.hasRecords || w.busy > 0 || dropped[n] != nil {
+		w, busy := t.context().countersOf(n), t.current.Busy(n)
+		if isSource := len(n.Parents) == 0; isSource || w.hasRecords || busy > 0 || dropped[n] != nil {
 			out = append(out, NodeStats{
-				Node: n, Records: t.totalRecordsIn(n), Busy: w.busy, Dropped: dropped[n], DeadLetters: w.deadLetters,
+				Node: n, Records: t.totalRecordsIn(n), Busy: busy, Dropped: dropped[n], DeadLetters: w.deadLetters,
 				Clock: t.reachedBy(n),
 			})
 		}
@@ -132,104 +131,3 @@ func (t *Task) reachedBy(n *graph.Node) time.Time {
 	}
 	return time.UnixMilli(at)
 }
-
-// timing measures how long operators work. Reading the clock for each record would cost more than
-// many operators do. So only one record in timedEvery is measured, and counts for all of them.
-//
-// Some work does not come with each record: timers, and the results of windows that close. It is
-// rare and may take long. Of such work every piece is measured, and counts once; but see
-// ItemWeight.
-//
-//	record 61   source 40 ns, filter 10 ns, count 200 ns      each counts 61 times
-//	record 62   not measured
-//	            but 50 windows close: final results 3 ms    counts once
-type timing struct {
-	left   int           // records before the next one that is measured
-	weight time.Duration // how often the present piece counts; 0 if nothing is measured
-	start  time.Time     // the clock counts from here
-	since  time.Duration // when the present operator began
-	pieces []piece
-}
-
-// piece is work that an operator has done until it returned or called another one.
-type piece struct {
-	node *graph.Node
-	end  time.Duration
-}
-
-const (
-	// timedEvery is prime, so that no pattern in the records repeats with it.
-	timedEvery = 61
-	// piecesAtOnce is how many pieces are kept before they are added up.
-	piecesAtOnce = 64
-)
-
-// SetWeight sets how often the work from now on counts, and returns what was set before. With 0,
-// work is not measured. Operators set 1 before work that does not come with each record, and
-// afterwards what was set before.
-func (t *Context) SetWeight(weight time.Duration) (before time.Duration) {
-	m := &t.timing
-	if before = m.weight; before == weight {
-		return before
-	}
-	if before != 0 {
-		t.endPiece()
-		t.addPieces()
-	}
-	if m.pieces == nil {
-		m.start, m.pieces = time.Now(), make([]piece, 0, piecesAtOnce)
-	}
-	if m.weight = weight; weight != 0 {
-		m.since = time.Since(m.start)
-	}
-	return before
-}
-
-// ItemWeight returns the weight for the nth of many items of the same kind, counted from 1. The
-// first ones are all measured, and the others as records are.
-func ItemWeight(n int) time.Duration {
-	switch {
-	case n <= timedEvery:
-		return 1
-	case n%timedEvery == 0:
-		return timedEvery
-	}
-	return 0
-}
-
-// endPiece ends the work of the present node.
-func (t *Context) endPiece() {
-	m := &t.timing
-	m.pieces = append(m.pieces, piece{t.node, time.Since(m.start)})
-	if len(m.pieces) == piecesAtOnce {
-		t.addPieces()
-		m.since = time.Since(m.start)
-	}
-}
-
-// addPieces adds the pieces to the counters of their nodes. Each piece includes one reading of the
-// clock, which is taken off.
-func (t *Context) addPieces() {
-	m := &t.timing
-	for _, p := range m.pieces {
-		if worked := p.end - m.since - clockCost; worked > 0 && p.node != nil {
-			t.countersOf(p.node).busy += worked * m.weight
-		}
-		m.since = p.end
-	}
-	m.pieces = m.pieces[:0]
-}
-
-// clockCost is how long it takes to read the clock.
-var clockCost = func() time.Duration {
-	const times = 100
-	least := time.Second
-	for range 5 { // the process may lose its CPU in one round
-		start := time.Now()
-		for range times - 1 {
-			time.Since(start)
-		}
-		least = min(least, time.Since(start)/times)
-	}
-	return least
-}()

@@ -34,7 +34,7 @@ func TestWorkIsEstimatedFromASample(t *testing.T) {
 			w.process = func(w *world, r *engine.Rec, key, value string) {
 				<-time.After(time.Millisecond) // the source passes the record on
 				*recordsIn++
-				w.context().SetNode(w.operator())
+				w.context().Current().SetNode(w.operator())
 				<-time.After(2 * time.Millisecond)
 			}
 		})

@@ -56,7 +56,7 @@ func (t *Task) beginPlace(input int) {
 
 // NoteTime is called before user code gives the present record a time.
 func (t *Context) NoteTime(at int64) {
-	if t.order != nil && at < t.rec.Time {
+	if t.order != nil && at < t.current.Rec().Time {
 		*t.order.setsBack = 1
 	}
 }
@@ -79,7 +79,7 @@ func (t *Context) stamped(topic string, at int64, headers []Header) []Header {
 	}
 	var s order.Stamp
 	switch reached := max(t.streamTime, *t.nudged); {
-	case t.rec.Input >= 0:
+	case t.current.Rec().Input >= 0:
 		s = o.stamper.OfRecord()
 	case t.task().isFuture(span.Sub(reached, t.env.Leeway)): // see order.Source.Next
 		s = o.stamper.OfClock(at, order.Beginning)

@@ -33,7 +33,7 @@ type suspicion struct {
 // suspicions returns those for the current record.
 func (t *Task) suspicions() (all []suspicion) {
 	for _, d := range t.queues.Missed() {
-		isStillAwaited := d.IsAwaited() && t.reachedBy(d.Node).UnixMilli() < t.rec.Time+d.Node.Waits
+		isStillAwaited := d.IsAwaited() && t.reachedBy(d.Node).UnixMilli() < t.current.Rec().Time+d.Node.Waits
 		if !isStillAwaited {
 			all = append(all, suspicion{d, t.evidenceAt(d)})
 		}

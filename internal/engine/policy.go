@@ -4,10 +4,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // ErrorPolicy returns the policy for records that fail at a node: the node's own, or the
@@ -36,23 +35,23 @@ func (t *taskEnv) ErrorPolicy(n *graph.Node, stage string) graph.Policy {
 // A serde.Outage is not the fault of the record. It always ends the task's work, whatever the
 // policy. So does ErrNewer.
 func (t *Context) Fail(stage string, n *graph.Node, r *Rec, err error) {
-	if err = t.task().excuse(err); IsOutage(err) || errors.Is(err, meta.ErrNewer) {
-		t.Fatal(t.task().recordError(stage, n, err))
+	if err = t.current.Drain().Excuse(err); current.IsOutage(err) || errors.Is(err, meta.ErrNewer) {
+		current.Fatal(t.current.Wrap(stage, n, err))
 	}
 	p := t.ErrorPolicy(n, stage)
-	if t.isRestoring && p.Kind != graph.Stop {
+	if t.current.IsRestoring() && p.Kind != graph.Stop {
 		return
 	}
 	if p.Kind != graph.Skip && p.Kind != graph.DeadLetter {
-		t.Fatal(t.task().recordError(stage, n, err))
+		current.Fatal(t.current.Wrap(stage, n, err))
 	}
 	t.spendBudget(stage, budgetKey{node: n, policy: p}, err)
 	t.failures++
-	if !r.hasLetter() {
+	if !hasLetter(r) {
 		p.Kind = graph.Skip
 	}
 	skipped := t.Counter(n, "skipped")
-	t.logSkipped(skipped, p, t.task().recordError(stage, n, err))
+	t.logSkipped(skipped, p, t.current.Wrap(stage, n, err))
 	t.Drop(skipped, r)
 	if p.Kind == graph.DeadLetter {
 		t.sendLetter(p.Topic, n, "skipped", err, r)
@@ -62,13 +61,6 @@ func (t *Context) Fail(stage string, n *graph.Node, r *Rec, err error) {
 // Failures returns a number that grows whenever Fail skips a record. An operator can so tell
 // whether what it has sent has failed downstream.
 func (t *Context) Failures() int64 { return t.failures }
-
-// IsOutage reports whether an error comes from a serde whose server does not answer. Another
-// attempt may succeed.
-func IsOutage(err error) bool {
-	_, ok := errors.AsType[*serde.Outage](err)
-	return ok
-}
 
 // logSkippedEvery is the time between two log lines about the records that a node skips.
 const logSkippedEvery = time.Minute
@@ -84,7 +76,7 @@ func (t *Context) logSkipped(c *Counter, p graph.Policy, err error) {
 	if p.Kind == graph.DeadLetter {
 		attrs = append(attrs, "dead letter topic", p.Topic)
 	}
-	if stack := StackOf(err); stack != "" && c.logged.IsZero() { // one stack is enough
+	if stack := current.StackOf(err); stack != "" && c.logged.IsZero() { // one stack is enough
 		attrs = append(attrs, "stack", stack)
 	}
 	t.env.Log.Warn("records skipped", attrs...)
@@ -103,22 +95,19 @@ func (t *Context) Guarded(n *graph.Node) bool { return t.ErrorPolicy(n, "process
 func (t *Context) Guard(n *graph.Node, r *Rec, f func()) (ok bool) {
 	defer func() {
 		p := recover()
-		switch p := p.(type) {
-		case nil:
+		if p == nil {
 			return
-		case unwind, state.Broken:
-			panic(p)
 		}
-		if t.node != n {
+		if current.IsFatal(p) || t.current.Node() != n {
 			panic(p)
 		}
 		if r != nil {
-			t.Fail("process", n, r, panicError(p))
-		} else if end := DrainOf(t.env.Context); end != nil && end(panicError(p)) {
+			t.Fail("process", n, r, current.ErrorOf(p))
+		} else if t.current.Drain().Ends(current.ErrorOf(p)) {
 			panic(p)
 		}
 	}()
-	t.SetNode(n)
+	t.current.SetNode(n)
 	f()
 	return true
 }

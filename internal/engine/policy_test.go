@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -66,7 +67,7 @@ func TestPolicies(t *testing.T) {
 				t.Fatalf("error %v", err)
 			}
 			if c.err {
-				failed, ok := errors.AsType[*engine.RecordError](err)
+				failed, ok := errors.AsType[*current.RecordError](err)
 				if !ok || failed.Topic != "topic0" || failed.Partition != 3 || failed.Offset != 0 || failed.Task != "2_3" {
 					t.Errorf("error %v", err)
 				}
@@ -107,14 +108,14 @@ func TestRecordWaitsForAnOutage(t *testing.T) {
 	w.add(0, 0, "k=a@1", "k=unknown@2", "k=half@3")
 	w.run1()
 	for range 2 {
-		if did, err := w.Process(0); did || !engine.IsOutage(err) || w.Failed() {
+		if did, err := w.Process(0); did || !current.IsOutage(err) || w.Failed() {
 			t.Fatalf("did %v, %v, failed %v", did, err, w.Failed())
 		}
 	}
 	w.away = false
 	w.run1()
 	w.away = true
-	if _, err := w.Process(0); !engine.IsOutage(err) || !w.Failed() {
+	if _, err := w.Process(0); !current.IsOutage(err) || !w.Failed() {
 		t.Fatalf("half-way: error %v, failed %v", err, w.Failed())
 	}
 	equal(t, "sent", w.took(), []string{"out/-1 k=a@1", "out/-1 k=unknown@2"})
@@ -139,7 +140,7 @@ func TestOutageAfterAFailedDecoder(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.add(0, 0, "k=half@1")
-	if _, err := w.Process(0); !engine.IsOutage(err) || !w.Failed() {
+	if _, err := w.Process(0); !current.IsOutage(err) || !w.Failed() {
 		t.Errorf("error %v, failed %v", err, w.Failed())
 	}
 }
@@ -217,7 +218,7 @@ func TestRecordsThatCannotBeWritten(t *testing.T) {
 	equal(t, "sent", w.took(), []string{"dead/0 k=v@1"})
 	w.add(0, 1, "k=never@1") // the dead letter topic rejects the record, too
 	_, err := w.Process(0)
-	if failed, ok := errors.AsType[*engine.RecordError](err); !ok || failed.Stage != "produce" || !errors.Is(err, errBad) {
+	if failed, ok := errors.AsType[*current.RecordError](err); !ok || failed.Stage != "produce" || !errors.Is(err, errBad) {
 		t.Errorf("error %v", err)
 	}
 }

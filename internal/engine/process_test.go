@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -35,17 +36,17 @@ func TestRecordContext(t *testing.T) {
 func TestPanicsAreErrorsOfTheNode(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			w.context().SetNode(w.operator())
+			w.context().Current().SetNode(w.operator())
 			panic(errBad)
 		}
 	})
 	w.add(0, 4, "k=v@1")
 	_, err := w.Process(0)
-	failed, ok := errors.AsType[*engine.RecordError](err)
+	failed, ok := errors.AsType[*current.RecordError](err)
 	if !ok || failed.Node != "operator" || failed.Offset != 4 || failed.Stage != "process" {
 		t.Fatalf("error %v", err)
 	}
-	p, ok := errors.AsType[*engine.PanicError](err)
+	p, ok := errors.AsType[*current.PanicError](err)
 	if !ok || !errors.Is(err, errBad) || !strings.Contains(string(p.Stack), "process_test.go") {
 		t.Errorf("panic %v", p)
 	}
@@ -64,7 +65,7 @@ func TestPanicInDecoder(t *testing.T) {
 	w := newWorld(t, 1, nil)
 	w.add(0, 4, "k=panic@1")
 	_, err := w.Process(0)
-	if failed, ok := errors.AsType[*engine.RecordError](err); !ok || failed.Node != "in0" || failed.Offset != 4 {
+	if failed, ok := errors.AsType[*current.RecordError](err); !ok || failed.Node != "in0" || failed.Offset != 4 {
 		t.Errorf("error %v", err)
 	}
 }
@@ -89,11 +90,11 @@ func TestGuard(t *testing.T) {
 						panic(value)
 					}
 					if value == "unguarded" {
-						w.context().SetNode(w.nodes[0])
+						w.context().Current().SetNode(w.nodes[0])
 						panic(value)
 					}
 					if value == "abort" {
-						w.Fatal(errBad)
+						current.Fatal(errBad)
 					}
 				})
 				if done != (value == "fine") {
@@ -119,7 +120,7 @@ func TestGuard(t *testing.T) {
 
 	w.add(0, 3, "k=unguarded@1")
 	_, err := w.Process(0)
-	if failed, ok := errors.AsType[*engine.RecordError](err); !ok || failed.Node != "in0" {
+	if failed, ok := errors.AsType[*current.RecordError](err); !ok || failed.Node != "in0" {
 		t.Errorf("error %v", err)
 	}
 	if err := w.Rollback(); err != nil {
@@ -149,7 +150,7 @@ func TestBrokenStore(t *testing.T) {
 }
 
 func TestErrorTexts(t *testing.T) {
-	e := &engine.RecordError{Stage: "decode", Task: "0_1", Node: "orders", Topic: "orders", Partition: 1, Offset: 42, Err: errBad}
+	e := &current.RecordError{Stage: "decode", Task: "0_1", Node: "orders", Topic: "orders", Partition: 1, Offset: 42, Err: errBad}
 	if got := e.Error(); got != `decode at "orders", task 0_1, record orders/1@42: cannot be decoded` {
 		t.Error(got)
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
@@ -61,14 +62,6 @@ func (t *Task) Inputs() *input.Queues { return t.queues }
 
 // Read registers the reader of an input. Sub.Build calls it once for each input.
 func (t *Context) Read(input int, r Reader) { t.sources[input].reader = t.skipping(input, r) }
-
-// Topic returns the topic of the input record that is being processed; empty in a timer.
-func (t *taskInputs) Topic(r *Rec) string {
-	if r.Input < 0 {
-		return ""
-	}
-	return t.inputs[r.Input]
-}
 
 // Start sets where an input goes on. next is the first offset to read. end is the end of the
 // partition if it is known, else -1. next and m are those of an upgrade.Start. Call Start for each
@@ -162,7 +155,7 @@ func (t *Task) DecodeKey(input int, key []byte) (any, error) {
 // popHead moves past the head, which was processed or dropped.
 func (t *Task) popHead(input int) {
 	if err := t.queues.Pop(input); err != nil {
-		t.Fatal(err)
+		current.Fatal(err)
 	}
 	t.inputParts[input].hasNewRecords = true
 }
@@ -184,10 +177,12 @@ func (t *Task) PartitionChecks() (out []keycheck.PartitionCheck) {
 type presentQueue struct{ t *Task }
 
 func (p presentQueue) Place() (input int, taken int64) {
-	if input = p.t.rec.Input; input < 0 || input >= len(p.t.sources) {
+	if input = p.t.current.Rec().Input; input < 0 || input >= len(p.t.sources) {
 		return -1, 0
 	}
 	return input, p.t.queues.TakenFrom(input)
 }
 
-func (p presentQueue) Key(n int) ([]byte, bool) { return p.t.queues.KeyAhead(p.t.rec.Input, n) }
+func (p presentQueue) Key(n int) ([]byte, bool) {
+	return p.t.queues.KeyAhead(p.t.current.Rec().Input, n)
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -49,11 +50,11 @@ func (t *Task) SourceRow(input int, r *Record, partitionTime int64) (ok bool, er
 	if r.Key == nil {
 		return false, nil
 	}
-	defer func() { t.rec, t.isRestoring = Rec{Input: -1}, false }()
+	defer t.current.EndRestore()
 	defer t.recoverError("restore", &err)
 	reader := t.sources[input].reader
 	t.queues.RestorePartitionTime(input, partitionTime)
-	t.rec, t.node, t.isRestoring = t.record(input, r), t.Sub.Inputs[input].Node, true
+	t.current.BeginRestore(input, r, t.Sub.Inputs[input].Node)
 	t.isDecoding = true
 	at, isDecoded := reader.Decode(r)
 	t.isDecoding = false
@@ -67,7 +68,7 @@ func (t *Task) SourceRow(input int, r *Record, partitionTime int64) (ok bool, er
 	}
 	key, value, err := reader.Row()
 	if err != nil {
-		t.Fatal(t.recordError("restore", t.node, err))
+		current.Fatal(t.current.Wrap("restore", t.current.Node(), err))
 	}
 	r.Key, r.Value, r.Time = key, value, at
 	return true, nil

@@ -168,10 +168,9 @@ func (t *Task) resume() {
 	s.isUnfinished, s.items, s.isResumed, s.isFirst, t.hasUncommitted = false, 0, true, true, true
 	s.isMeasured = false
 	defer func() { s.isResumed, s.isFirst = false, false }()
-	t.context().SetWeight(1)
+	t.current.SetWeight(1)
 	for w := t.nextYielded(); w != nil; w = t.nextYielded() {
-		t.rec = w.rec
-		t.doing.set(&t.rec)
+		t.current.Resume(&w.rec)
 		if w.run(); s.isUnfinished {
 			return
 		}
@@ -220,7 +219,7 @@ func (t *Context) isShared(o *OperatorTime) bool {
 func (w *Item) run() {
 	s := &w.task.steps
 	w.hasYielded, s.direct = false, w
-	w.Run(&w.task.rec)
+	w.Run(w.task.current.Rec())
 	s.direct = nil
 }
 
@@ -238,10 +237,10 @@ func (w *Item) Yield() bool {
 			return false
 		}
 		s.room--
-		w.hasYielded, w.rec = true, t.rec
-		w.rec.Headers = slices.Clone(t.rec.Headers)
-		if t.rec.Input >= 0 {
-			s.input, s.offset = t.rec.Input, t.rec.Offset
+		w.hasYielded, w.rec = true, *t.current.Rec()
+		w.rec.Headers = slices.Clone(t.current.Rec().Headers)
+		if t.current.Rec().Input >= 0 {
+			s.input, s.offset = t.current.Rec().Input, t.current.Rec().Offset
 		}
 	}
 	return true
@@ -260,11 +259,12 @@ func (w *Item) Finish() {
 		return
 	}
 	t := w.task
-	rec, node, finishing := t.rec, t.node, t.steps.finishing
-	t.rec, t.steps.finishing, w.hasYielded = w.rec, true, false
-	w.Run(&t.rec)
-	t.rec, t.steps.finishing = rec, finishing
-	t.context().SetNode(node)
+	rec := t.current.Rec()
+	before, node, finishing := *rec, t.current.Node(), t.steps.finishing
+	*rec, t.steps.finishing, w.hasYielded = w.rec, true, false
+	w.Run(rec)
+	*rec, t.steps.finishing = before, finishing
+	t.current.SetNode(node)
 }
 
 // Bookmark says where an operator that has yielded goes on in a store of windows or sessions: at

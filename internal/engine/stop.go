@@ -163,7 +163,7 @@ func (t *Task) flush() bool {
 	x := t.nextToFlush()
 	if x != nil {
 		t.beginStep()
-		t.setTimerRec(max(x.Time.Now(), 0))
+		t.current.BeginTimer(max(x.Time.Now(), 0))
 		t.hasUncommitted = true
 		x.run()
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -10,7 +11,7 @@ import (
 
 // openStore opens the store of a slot. All earlier slots must be open.
 func (t *Task) openStore(slot int, d *state.Decl) (err error) {
-	defer Catch(&err) // of a serde's Bind
+	defer current.Catch(&err) // of a serde's Bind
 	keep := &state.Keep{Floor: -1, Cell: d.Cell}
 	t.eachPart(slot, func(previous *meta.Part) {
 		if previous.Retention > d.Retention+d.Beyond {
@@ -26,7 +27,7 @@ func (t *Task) openStore(slot int, d *state.Decl) (err error) {
 		Slot: 2 * at.Slot, Segment: at.Segment, Keep: keep, Backend: backend, Budget: t.env.Budget,
 		Now: t.now, StreamTime: func() int64 { return t.timeOfStore(slot) },
 		KeepsAborted: t.env.KeepsAborted, Queue: presentQueue{t},
-		Drop: func(reason string) { t.context().Drop(t.context().Counter(t.node, reason), &t.rec) },
+		Drop: func(reason string) { t.context().Drop(t.context().Counter(t.current.Node(), reason), t.current.Rec()) },
 		Deleted: func(key []byte) {
 			if f := t.expired[slot]; f != nil {
 				f(key)

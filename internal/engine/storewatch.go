@@ -36,7 +36,7 @@ func (w *storeWatch) Before(name []byte, reads bool) (isWatched bool) {
 		if isNew {
 			k.Begin(w.row(name))
 		}
-		if t := w.task; !reads || t.node != w.Node || !k.TakesRead(t.rec.Time) || !w.hasPlace(w.Reads) {
+		if t := w.task; !reads || t.current.Node() != w.Node || !k.TakesRead(t.current.Rec().Time) || !w.hasPlace(w.Reads) {
 			continue
 		}
 		if a := w.access(name); !w.JudgesDeadlines || a.IsOverdue(a.Time) {
@@ -53,13 +53,13 @@ func (w *storeWatch) Wrote(name []byte) {
 		switch {
 		case k == nil:
 		case t.inTimer == KeyedTimers:
-			k.Miss(t.rec.Time)
-		case !slices.Contains(w.Writers, t.node) || !w.hasPlace(w.Writes):
+			k.Miss(t.current.Rec().Time)
+		case !slices.Contains(w.Writers, t.current.Node()) || !w.hasPlace(w.Writes):
 			k.Miss(-1)
 		case k.TakesWrite():
 			k.Write(w.access(name))
 		default:
-			k.Miss(t.rec.Time)
+			k.Miss(t.current.Rec().Time)
 		}
 	}
 }
@@ -69,23 +69,23 @@ func (w *storeWatch) Wrote(name []byte) {
 func (w *storeWatch) hasPlace(inputs []*graph.Input) bool {
 	t := w.task
 	switch {
-	case t.isInitializing || t.isFuture(t.rec.Time):
+	case t.isInitializing || t.isFuture(t.current.Rec().Time):
 		return false
-	case t.rec.Kept:
+	case t.current.Rec().Kept:
 		return true
-	case t.rec.Input < 0:
+	case t.current.Rec().Input < 0:
 		return false
 	}
 	// With TimedBy, a tombstone has its timestamp, which is of another clock.
-	return t.rec.RawValue != nil || !slices.ContainsFunc(inputs, hasOwnTime)
+	return t.current.Rec().RawValue != nil || !slices.ContainsFunc(inputs, hasOwnTime)
 }
 
 func hasOwnTime(in *graph.Input) bool { return in.HasOwnTime }
 
 func (w *storeWatch) access(name []byte) witness.Access {
 	row, _ := w.row(name)
-	a := witness.Access{Record: w.task.processed, Time: w.task.rec.Time, Row: row}
-	if w.task.rec.Kept { // it is not the record that the task has taken
+	a := witness.Access{Record: w.task.processed, Time: w.task.current.Rec().Time, Row: row}
+	if w.task.current.Rec().Kept { // it is not the record that the task has taken
 		a.Record = -1
 	}
 	return a

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
@@ -39,7 +40,7 @@ type Env struct {
 	// OnDecode, OnProcess and OnProduce are the policies for nodes without one of their own. Unset
 	// means Stop.
 	OnDecode, OnProcess, OnProduce graph.Policy
-	SkipRecords                    []string // records that are dropped unread: see RecordName
+	SkipRecords                    []string // records that are dropped unread: see current.RecordName
 	// MaxIdle is how long the task waits for an empty input, in ms; if negative, it never waits.
 	MaxIdle int64
 	// MaxAhead is how far event times may be past the wall clock, in ms. Records with later times
@@ -128,6 +129,8 @@ type Task struct {
 	Sub       *graph.Sub
 	Partition int32
 
+	current current.Record
+
 	taskEnv
 	taskStores
 	taskInputs
@@ -201,7 +204,6 @@ type counts struct {
 	counters map[counterKey]*Counter
 	misses   map[missKey]*Misses
 	nodes    map[*graph.Node]*nodeCounters
-	timing   timing
 	lost     map[string]meta.Lost // as committed; it is replaced, never changed
 	strays   []*graph.Node
 	choices  choices
@@ -213,17 +215,13 @@ type counts struct {
 
 // activity says what a task is doing, and what the next commit must do.
 type activity struct {
-	rec    Rec
-	node   *graph.Node // the node whose user code runs, for errors
 	failed error
-	doing  doing
 	traced func(error) // the last result of Env.Trace, until it is called
 
 	hasUncommitted  bool  // there is something to commit
 	commitFirst     bool  // see CommitFirst
 	commitRequested bool  // a processor requested a commit
 	processed       int64 // see Processed
-	lastTaken       int   // 1 + the input of the last record; 0 before the first
 	oldestTaken     int64 // see OldestTaken
 	// retentionShortened is set if the retention of a store is shorter than before. Prepare then
 	// sends the results that only waited for the old retention to end.
@@ -235,10 +233,7 @@ type activity struct {
 	isInitializing bool
 	isDecoding     bool // a source is decoding a record; the record has changed nothing yet
 	hasOtherClock  bool // see NoteOtherClock
-	// isRestoring is set while a restore decodes a record that was processed before. If a policy
-	// drops this record, it is not counted, logged or sent again.
-	isRestoring bool
-	inTimer     Kind // of the timer whose function runs; else 0
+	inTimer        Kind // of the timer whose function runs; else 0
 }
 
 // Open opens a task: its stores, and then its operators. The stores start with the rows of their
@@ -262,9 +257,14 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 			trust: newTrust(sub, env.App),
 			steps: steps{stepMark: stepMark{input: -1}}, slack: findSlack(sub), formerHold: Never},
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
-			nodes: make(map[*graph.Node]*nodeCounters), timing: timing{left: timedEvery - 1},
+			nodes:   make(map[*graph.Node]*nodeCounters),
 			budgets: make(failureBudgets)},
 	}
+	for _, in := range sub.Inputs {
+		t.inputs = append(t.inputs, in.Full(env.App))
+	}
+	t.current = current.New(current.Config{Task: t.ID, Partition: partition, Topics: t.inputs, TopicID: env.TopicID,
+		Drain: current.DrainOf(env.Context)})
 	for slot, d := range sub.Stores {
 		if err := t.openStore(slot, d); err != nil {
 			return nil, fmt.Errorf("task %s: store %q: %w", t.ID, d.Name, err)
@@ -273,7 +273,6 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	for _, in := range sub.Inputs {
 		topic := in.Full(env.App)
 		t.sources = append(t.sources, source{isOrdered: env.Plan.IsOrdered(in)})
-		t.inputs = append(t.inputs, topic)
 		if !in.IsMatch() {
 			t.hashes = append(t.hashes, meta.NameHash(topic))
 		}
@@ -299,10 +298,10 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 // now returns the event time for a write to a store: that of the current record, or stream time in
 // a timer.
 func (t *Task) now() int64 {
-	if t.rec.Input < 0 {
-		return max(t.context().StreamTime(t.node), 0)
+	if t.current.Rec().Input < 0 {
+		return max(t.context().StreamTime(t.current.Node()), 0)
 	}
-	return t.rec.Time
+	return t.current.Rec().Time
 }
 
 // build builds the operators. Each Rollback builds new ones.
@@ -313,14 +312,15 @@ func (t *Task) build() (err error) {
 	t.addPeriodicTimers()
 	t.addExpiry()
 	clear(t.expired)
-	t.rec, t.node, t.inTimer, t.isSending = Rec{Input: -1}, nil, 0, false
+	t.current.Reset()
+	t.inTimer = 0
 	t.isInitializing = true
 	defer func() { t.isInitializing = false }()
 	if err = t.openGlobals(); err == nil {
 		err = t.Sub.Build.(func(*Context) error)(t.context())
 	}
 	if err != nil {
-		t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
+		t.failed = fmt.Errorf("task %s: %w", t.ID, t.current.Drain().Excuse(err))
 		return t.failed
 	}
 	for slot, d := range t.Sub.Stores {
@@ -361,7 +361,7 @@ func (t *Task) Begin() (err error) {
 	defer func() { t.isInitializing = false }()
 	for _, f := range t.begins {
 		if err := f(); err != nil {
-			t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
+			t.failed = fmt.Errorf("task %s: %w", t.ID, t.current.Drain().Excuse(err))
 			return t.failed
 		}
 	}

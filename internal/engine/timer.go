@@ -208,18 +208,18 @@ func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 	var err error
 	c := t.context()
 	t.hasUncommitted, t.inTimer, t.timerOf = true, kind, n
-	t.setTimerRec(at)
-	c.SetNode(n)
-	before := c.SetWeight(1)
+	t.current.BeginTimer(at)
+	c.current.SetNode(n)
+	before := c.current.SetWeight(1)
 	if c.Guarded(n) {
-		c.Guard(n, &t.rec, func() { err = f() })
+		c.Guard(n, t.current.Rec(), func() { err = f() })
 	} else {
 		err = f()
 	}
-	c.SetWeight(before)
+	c.current.SetWeight(before)
 	t.inTimer = 0
 	if err != nil {
-		c.Fail("process", n, &t.rec, err)
+		c.Fail("process", n, t.current.Rec(), err)
 	}
 }
 

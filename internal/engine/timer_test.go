@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -220,7 +221,7 @@ func TestTimerThatFails(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) { w.build = build })
 	w.add(0, 0, "k=v@1")
 	_, err := w.Process(0)
-	if failed, ok := errors.AsType[*engine.RecordError](err); !ok || !errors.Is(err, boom) || failed.Topic != "" || failed.Node != "operator" {
+	if failed, ok := errors.AsType[*current.RecordError](err); !ok || !errors.Is(err, boom) || failed.Topic != "" || failed.Node != "operator" {
 		t.Errorf("error %v", err)
 	}
 	if !strings.Contains(fmt.Sprint(err), "in a timer") {

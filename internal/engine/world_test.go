@@ -111,7 +111,7 @@ func (r *reader) Decode(in *engine.Record) (int64, bool) {
 		r.task.Fail("decode", r.node, &engine.Rec{Input: slices.Index(r.w.nodes, r.node), Offset: in.Offset, Time: in.Time, RawKey: in.Key, RawValue: in.Value, Headers: in.Headers}, errBad)
 		return 0, false
 	case string(in.Value) == "unknown" && r.w.away:
-		r.task.Fail("decode", r.node, r.task.Rec(), &serde.Outage{Err: errBad})
+		r.task.Fail("decode", r.node, r.task.Current().Rec(), &serde.Outage{Err: errBad})
 		return 0, false
 	case string(in.Value) == "panic":
 		panic("decoder")

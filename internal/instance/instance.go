@@ -16,7 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -304,7 +304,7 @@ func (in *Instance) bindSerdes() error {
 }
 
 func (in *Instance) bindSerde(bind func(context.Context, string) error) (err error) {
-	defer engine.Catch(&err)
+	defer current.Catch(&err)
 	return bind(in.env.ForSerdes(in.env.Context), in.env.Application)
 }
 
@@ -323,7 +323,7 @@ func (in *Instance) Fail(err error) {
 		err = in.env.Cluster.GrowthError(in.env.Context, grown.Topic, 0)
 	}
 	attrs := []any{"error", err}
-	if stack := engine.StackOf(err); stack != "" {
+	if stack := current.StackOf(err); stack != "" {
 		attrs = append(attrs, "stack", stack)
 	}
 	select {

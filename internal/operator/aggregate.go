@@ -47,7 +47,7 @@ func Count[K comparable, V any](
 			return
 		}
 		ts = r.Time
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		if isGuarded { // the store may refuse the key
 			key = k
 			isDone := t.Guard(n, r, modify)

@@ -63,7 +63,7 @@ func LookUpAsync[K comparable, V, R any](
 	isNull, recordsIn := IsNull[V](), t.OwnRecordsIn(n)
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		if key, value, err := encodeRecord(&in, k, v, r.NullKey, isNull != nil && isNull(v)); q.accepts(r, key, err) {
 			q.add(r, key, value)
 		}

@@ -258,13 +258,13 @@ func (q *callQueue) GoOn() {
 			q.end(c.Owner.(*pendingCall))
 		}
 	}
-	r := q.task.Rec()
+	r := q.task.Current().Rec()
 	if len(q.ready) == 0 { // so the backlog is read in runs
 		q.load(r)
 		return
 	}
 	*r = q.ready[0].rec()
-	q.task.BeginResult(r, q.ready[0].row.Since, q.ready[0].arrival)
+	q.task.BeginResult(q.ready[0].row.Since, q.ready[0].arrival)
 	q.sendFirst(r)
 }
 
@@ -274,7 +274,7 @@ func (q *callQueue) load(r *engine.Rec) {
 		return
 	}
 	*r = engine.Rec{Input: -1}
-	q.task.SetNode(q.node)
+	q.task.Current().SetNode(q.node)
 	for name, value := range q.rows.Range(string(callPrefix(q.loaded)), "\x01") {
 		c, isSkipped := q.parse(name, value), false
 		q.loaded, c.hold, c.input = c.number+1, q.backlogHold, -1
@@ -286,7 +286,7 @@ func (q *callQueue) load(r *engine.Rec) {
 			c.origins = q.backlogOrigins()
 		}
 		if *r = c.rec(); isSkipped && !r.Kept {
-			q.task.BeginResult(r, c.row.Since, c.arrival)
+			q.task.BeginResult(c.row.Since, c.arrival)
 			q.rows.Delete(name)
 			q.task.Drop(q.skipped, r)
 			return
@@ -316,7 +316,7 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 	} else if lane, ok := q.laneOf(c); ok {
 		delete(q.last, string(lane))
 	}
-	if q.task.SetNode(q.node); c.isStored {
+	if q.task.Current().SetNode(q.node); c.isStored {
 		q.rows.Delete(string(c.name()))
 	}
 	for input, offset := range c.from {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -138,7 +139,7 @@ func (c *pendingCall) rec() engine.Rec {
 		r.RawValue = c.row.New
 	}
 	if c.flags&isRepaired != 0 {
-		r.Repaired = new(engine.Repaired)
+		r.Repaired = new(current.Repaired)
 	}
 	return r
 }

@@ -13,7 +13,7 @@ import (
 func call1[A, R any](t *engine.Context, n *graph.Node, f func(A) R) func(*engine.Rec, A) (result R, done bool) {
 	if !t.Guarded(n) {
 		return func(_ *engine.Rec, a A) (R, bool) {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			return f(a), true
 		}
 	}
@@ -33,7 +33,7 @@ func call2[A, B, R any](
 ) func(*engine.Rec, A, B) (result R, done bool) {
 	if !t.Guarded(n) {
 		return func(_ *engine.Rec, a A, b B) (R, bool) {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			return f(a, b), true
 		}
 	}
@@ -53,7 +53,7 @@ func call2[A, B, R any](
 func guarded(t *engine.Context, n *graph.Node, run func()) func(*engine.Rec) (done bool) {
 	if !t.Guarded(n) {
 		return func(*engine.Rec) bool {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			run()
 			return true
 		}

@@ -144,7 +144,7 @@ func (c *combining) send(i int) {
 	if row.records == 0 {
 		return
 	}
-	r := c.task.Rec()
+	r := c.task.Current().Rec()
 	was := r.Keep(row.time, nil)
 	c.sendPartial(r, i)
 	*r, c.size = was, c.size-row.size

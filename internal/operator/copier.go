@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -39,7 +40,7 @@ func copier[V any](t *engine.Context, values func() serde.Serde[V]) (copyOf func
 				}
 			}
 			// The serde may refuse a row of an earlier build. The record that replaces it must not fail.
-			if engine.IsOutage(err) {
+			if current.IsOutage(err) {
 				throwIf(t, "copy a row through its serde", err)
 			}
 		}

@@ -110,7 +110,7 @@ func (w *delayer) receive(r *engine.Rec) {
 		w.pass(r)
 		return
 	}
-	w.task.SetNode(w.node)
+	w.task.Current().SetNode(w.node)
 	if w.before == 0 {
 		w.before = -1
 		for key, value := range w.rows.RangeBackward("\x00", "\x01") {

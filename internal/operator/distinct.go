@@ -71,7 +71,7 @@ func CountDistinct[K, M comparable, V any](
 	run := guarded(t, n, func() {
 		if !isKnown {
 			m, d.key = member(value), encodeKey(d.key, d.Key, key, d.Sets.Rows)
-			d.Sets.Begin(d.key, t.Rec().Time)
+			d.Sets.Begin(d.key, t.Current().Rec().Time)
 		}
 		isKnown, isNew = true, AddMember(&d.Members, 0, m)
 	})

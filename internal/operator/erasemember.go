@@ -14,7 +14,7 @@ import (
 // delete for a window that has expired there, though the group may still retain it.
 func onMemberErased[K comparable, V any](t *engine.Context, n *graph.Node, x rowOperator[K, V]) {
 	t.OnMemberErased(x.store, func(row state.Found, key []byte) {
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		group, _, _ := element.Cut(row.Key)
 		k, err := x.key.Decode(group)
 		if err != nil {
@@ -22,6 +22,6 @@ func onMemberErased[K comparable, V any](t *engine.Context, n *graph.Node, x row
 		}
 		id := rank.AppendID(nil, key)
 		at, _ := x.seek(group, row.Lo, id)
-		x.set(t.Rec(), k, row.Lo, id, false, at)
+		x.set(t.Current().Rec(), k, row.Lo, id, false, at)
 	})
 }

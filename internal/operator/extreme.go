@@ -98,7 +98,7 @@ func Extremes[K comparable, V any, S cmp.Ordered](
 			added = name
 			x.Tracker.added(added, scores.Add(added, r.Time))
 		}
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		settle(r, k, added, gone)
 	}
 }

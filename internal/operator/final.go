@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -131,13 +132,13 @@ func (f *finalResults[K, A]) sendUpTo(r *engine.Rec, at int64) {
 	if at < f.due && *f.bookmark.At < 0 || at < 0 {
 		return
 	}
-	f.task.SetNode(f.node)
-	before := f.task.SetWeight(1)
+	f.task.Current().SetNode(f.node)
+	before := f.task.Current().SetWeight(1)
 	if f.upTo != at {
 		f.selectClosed(at)
 	}
 	f.sendSelected(r)
-	f.task.SetWeight(before)
+	f.task.Current().SetWeight(before)
 }
 
 // selectClosed selects the windows that are closed at a time, and were not sent.
@@ -160,7 +161,7 @@ func (f *finalResults[K, A]) sendSelected(r *engine.Rec) {
 	b, items := f.bookmark, 0
 	for next, ok := f.rows.Peek(); ok; next, ok = f.rows.Peek() {
 		items++
-		f.task.SetWeight(engine.ItemWeight(items))
+		f.task.Current().SetWeight(current.ItemWeight(items))
 		if next != *b.At {
 			*b.At, *b.Count = next, 0
 		}
@@ -180,7 +181,7 @@ func (f *finalResults[K, A]) sendSelected(r *engine.Rec) {
 		}
 	}
 	*f.sent, *b.At, *b.Count, f.upTo = f.upTo, -1, -1, -1
-	f.task.SetWeight(1)
+	f.task.Current().SetWeight(1)
 	f.sendBatch(r)
 }
 
@@ -194,7 +195,7 @@ func (f *finalResults[K, A]) sendBatch(r *engine.Rec) {
 		previous := r.Keep(at, r.Headers)
 		f.next(r, InWindow(e.Key, start, end), e.Value)
 		*r = previous
-		f.task.SetNode(f.node)
+		f.task.Current().SetNode(f.node)
 	}
 	clear(f.batch)
 	f.batch = f.batch[:0]

@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -85,7 +86,7 @@ func recoverIf(enabled bool, f func() error) (err error) {
 	if enabled {
 		defer func() {
 			if p := recover(); p != nil {
-				err = &engine.PanicError{Value: p, Stack: debug.Stack()}
+				err = &current.PanicError{Value: p, Stack: debug.Stack()}
 			}
 		}()
 	}
@@ -178,7 +179,7 @@ func (s *Subscriber[K, V, K2]) newForeignKey(r *engine.Rec, k K, v V) (f foreign
 	if !done || !key.Exists {
 		return f, done
 	}
-	s.task.SetNode(s.Sink)
+	s.task.Current().SetNode(s.Sink)
 	if err := recoverIf(s.continues, func() (err error) {
 		f, err = s.encode(key.Value, &s.newKeyBuf)
 		return err
@@ -221,7 +222,7 @@ func (s *Subscriber[K, V, K2]) encode(key K2, buf *[]byte) (f foreignKey, err er
 // already failed for the record that brought the value, and there is no subscription to end. So the
 // present record does not fail too if the policy lets the task continue.
 func (s *Subscriber[K, V, K2]) oldForeignKey(r *engine.Rec, k K, v V) (f foreignKey, done bool) {
-	s.task.SetNode(s.node)
+	s.task.Current().SetNode(s.node)
 	continues := s.task.Guarded(s.node)
 	err := recoverIf(continues, func() (err error) {
 		if key, ok := s.ForeignKey(k, v); ok {
@@ -238,7 +239,7 @@ func (s *Subscriber[K, V, K2]) oldForeignKey(r *engine.Rec, k K, v V) (f foreign
 // subscription returns the subscription of a row, without its instruction. ok is false if the
 // record has failed.
 func (s *Subscriber[K, V, K2]) subscription(r *engine.Rec, k K, row Row[V]) (sub Subscription, ok bool) {
-	s.task.SetNode(s.Sink)
+	s.task.Current().SetNode(s.Sink)
 	err := recoverIf(s.continues, func() (err error) {
 		b, err := s.Key.Encode(s.key[:0], k)
 		if err != nil {

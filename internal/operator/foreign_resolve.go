@@ -85,7 +85,7 @@ func Resolve[K comparable, V, V2, R any](
 			t.Drop(noKeys, r)
 			return
 		}
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		v, at, ok, _ := left(nil, k)
 		row := Row[V]{v, ok}
 		a := x.compare(r, k, row, at, response)

@@ -38,7 +38,7 @@ func (x *Responder[V]) Open(t *engine.Context) error {
 // encode returns the bytes of a row; nil if the row is null. done is false if the record has
 // failed.
 func (x *Responder[V]) encode(r *engine.Rec, v V) (b []byte, done bool) {
-	x.task.SetNode(x.Sink)
+	x.task.Current().SetNode(x.Sink)
 	err := recoverIf(x.continues, func() (err error) { b, err = x.Value.Encode(x.row[:0], v); return err })
 	if err != nil {
 		x.task.Fail("produce", x.Sink, r, fmt.Errorf("encode value for topic %q: %w", x.Topic, err))
@@ -110,7 +110,7 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 		from := origin{foreignKey{bytes: r.RawKey, has: !r.NullKey}.tag(), r.Time}
 		if s.do == unsubscribe {
 			if to.AnswersEnds {
-				t.SetNode(joinNode)
+				t.Current().SetNode(joinNode)
 				if v, _, ok, _ := right(nil, k); ok { // else the last answer was a null, or there was none
 					to.sendEnd(r, s, from, v)
 				}
@@ -120,7 +120,7 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 		var row []byte
 		ts := r.Time
 		if !r.NullKey {
-			t.SetNode(joinNode)
+			t.Current().SetNode(joinNode)
 			v, rowAt, ok, done := right(nil, k)
 			if !ok && s.do != unsubscribeAndRespond {
 				t.Miss(noRow, r)
@@ -149,7 +149,7 @@ func Republish[K2 comparable, V2 any](
 	var keyBuf, prefix []byte
 	continues := t.Guarded(n)
 	return OnlyNewest(t, n, func(r *engine.Rec, k K2, c Change[V2]) {
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		err := recoverIf(continues, func() (err error) { keyBuf, err = foreign.Encode(keyBuf[:0], k); return err })
 		if err != nil {
 			t.Fail("process", n, r, fmt.Errorf("encode key to look for subscriptions: %w", err))

@@ -49,7 +49,7 @@ func JoinGlobal[K comparable, V any, K2 comparable, V2, R any](
 		if !found.Exists {
 			missing.nullKey(r)
 		} else {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			if row.Value, _, row.Exists, _ = lookup(r, found.Value); !row.Exists {
 				missing.noRowFor(r, found.Value)
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -197,7 +198,7 @@ func isRefusedWrite(write func(), hasValue *bool) (is bool) {
 		}
 		p := recover()
 		f, ok := p.(state.Failed)
-		if is = p != nil; is && (!ok || engine.IsOutage(f)) {
+		if is = p != nil; is && (!ok || current.IsOutage(f)) {
 			panic(p)
 		}
 	}()

@@ -177,7 +177,7 @@ func (j *joinWaits) sendRow(r *engine.Rec, row buffer.Row) {
 	if h.looksAgain && len(h.partners(key, row.Time)) > 0 {
 		return
 	}
-	j.task.SetNode(h.node)
+	j.task.Current().SetNode(h.node)
 	saved := r.Keep(row.Time, r.Headers)
 	for value, err := range values {
 		if err != nil {
@@ -205,13 +205,13 @@ func (h *joinHalf) partnersOfNew(key []byte, at int64) []rows.Partner {
 // observe moves stream time to that of a record, and sends what has waited long enough.
 func (h *joinHalf) observe(r *engine.Rec) {
 	j := h.join
-	j.task.SetNode(h.node)
+	j.task.Current().SetNode(h.node)
 	if j.work.HasYielded() && (r.Time != j.time.Received() || j.minTime != nil) {
 		j.work.Finish()
 	}
 	if j.time.Observe(r.Time) && j.unmatched != nil && j.minTime == nil {
 		j.sendDue(r)
-		j.task.SetNode(h.node)
+		j.task.Current().SetNode(h.node)
 	}
 }
 
@@ -231,7 +231,7 @@ func (h *joinHalf) admit(r *engine.Rec, key, value []byte, isNull bool) bool {
 	// far.
 	if j.minTime != nil && j.unmatched != nil && r.Time == j.time.Received() {
 		j.sendDueLate(r, h.after)
-		j.task.SetNode(h.node)
+		j.task.Current().SetNode(h.node)
 	}
 	return true
 }

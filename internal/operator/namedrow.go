@@ -56,7 +56,7 @@ func NameRows[K comparable, V any](
 	var key []byte
 	var name engine.Receive[K, Change[V]] = func(r *engine.Rec, k K, c Change[V]) {
 		var err error
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		if key, err = row.encode(key[:0]); err != nil {
 			t.Fail("produce", n, r, fmt.Errorf("encode the key of the row: %w", err))
 			return
@@ -229,7 +229,7 @@ func takeRows[K comparable, V any](
 		} else if in.Has {
 			prepare(r)
 		}
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		x.set(r, k, in.Start, id, has, at)
 	}
 }

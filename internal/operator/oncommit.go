@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -98,7 +99,7 @@ func (h *CommitBuffer[K, V]) LookupSent(from Lookup[K, V]) Lookup[K, V] {
 	return func(r *engine.Rec, k K) (v V, at int64, ok, done bool) {
 		i, held, _, err := h.find(k)
 		if err != nil {
-			h.task.Throw(fmt.Errorf("encode the key of a row that waits for the commit: %w", err))
+			current.Throw(fmt.Errorf("encode the key of a row that waits for the commit: %w", err))
 		}
 		if held {
 			c := &h.rows[i].change
@@ -144,7 +145,7 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 // headers. With skipsAbsent, a row that was added and deleted since the last commit is left out.
 func (h *CommitBuffer[K, V]) Flush() {
 	settle(h.task)
-	r := h.task.Rec()
+	r := h.task.Current().Rec()
 	previous := *r
 	for i := range h.rows {
 		row := &h.rows[i]

@@ -54,7 +54,7 @@ func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 
 // processors.
 func makeProcessor(t *engine.Context, n *graph.Node, begin func() (p any, err error)) {
 	t.OnBegin(func() error {
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		p, err := begin()
 		if err != nil {
 			return fmt.Errorf("processor %q (%s) could not begin: %w", n.Label(), n.Place, err)
@@ -62,7 +62,7 @@ func makeProcessor(t *engine.Context, n *graph.Node, begin func() (p any, err er
 		noticeShared(t, n, p)
 		if c, ok := p.(processor.Closer); ok {
 			t.OnClose(func() error {
-				t.SetNode(n)
+				t.Current().SetNode(n)
 				return c.Close()
 			})
 		}

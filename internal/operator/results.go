@@ -94,10 +94,10 @@ func onMemberExpired[K comparable](
 		if err != nil {
 			fatalUnreadable(t, store, string(name), fmt.Errorf("decode the key: %w", err))
 		}
-		r := t.Rec()
+		r := t.Current().Rec()
 		previous := *r
 		*r = engine.Rec{Time: t.ExpiryTime(store), Input: -1}
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		f(r, k, name)
 		*r = previous
 	})

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -43,7 +44,7 @@ func (p *Port) Sending(t *engine.Context, n *graph.Node, key, value Format, next
 		return next
 	}
 	send, nullKey := p.To(next), false
-	s := &engine.Sender{Node: n, Encode: func() engine.Letter {
+	s := &current.Sender{Node: n, Encode: func() current.Letter {
 		return letter(t, key, value, pointee(p.Key).Interface(), pointee(p.Value).Interface(), nullKey)
 	}}
 	return p.Receive(func(r *engine.Rec) {
@@ -67,7 +68,7 @@ func Sending[K comparable, V any](
 }
 
 // letter encodes a record. An update of a table becomes the new row, or a tombstone.
-func letter(t *engine.Context, key, value Format, k, v any, nullKey bool) (l engine.Letter) {
+func letter(t *engine.Context, key, value Format, k, v any, nullKey bool) (l current.Letter) {
 	l.KeyFormat, l.ValueFormat = "null", "null"
 	if !nullKey {
 		l.Key, l.KeyFormat = encodeAnyhow(t, k, key) // JSON would leave out the window of a key
@@ -92,8 +93,8 @@ func encodeAnyhow(t *engine.Context, v any, formats ...Format) (b []byte, format
 		if err == nil {
 			return b, f.name
 		}
-		if engine.IsOutage(err) {
-			t.Fatal(fmt.Errorf("encode a dead letter: %w", err))
+		if current.IsOutage(err) {
+			current.Fatal(fmt.Errorf("encode a dead letter: %w", err))
 		}
 	}
 	return fmt.Appendf([]byte{}, "%+v", v), "text"

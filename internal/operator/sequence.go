@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -387,7 +388,7 @@ func (s *sequence[K, V, R]) save(at int64, dueRowDeleted bool) {
 	}
 	b, err := s.encode(s.buf[:0])
 	if err != nil {
-		s.task.Throw(err)
+		current.Throw(err)
 	}
 	s.buf = b
 	if list {
@@ -451,7 +452,7 @@ func (s *sequence[K, V, R]) endDueOf(r *engine.Rec, k K) bool {
 
 // endDueKey ends the partial matches of a key when its dueRow is due.
 func (s *sequence[K, V, R]) endDueKey(r *engine.Rec, row sequenceRow[K], name []byte) {
-	s.task.SetNode(s.node)
+	s.task.Current().SetNode(s.node)
 	s.key = row.key
 	s.deleteDue(name)
 	if s.load(); !s.isStored || s.dueAt != row.due {

@@ -100,7 +100,7 @@ func AggregateSessions[K comparable, V, A any](
 		}
 		at, gap := r.Time, s.Spec.Gap()
 		m.closed = s.observe(r)
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		m.reset(k, v, at)
 		s.kept.Borrow(true)
 		s.Rows.Find(k, max(0, span.Sub(at, gap)), span.Add(at, gap), found)
@@ -141,7 +141,7 @@ func AggregateSessions[K comparable, V, A any](
 // value of the session with the same start and end.
 func (s *SessionAggregate[K, A]) sendMerged[V any](r *engine.Rec, n *graph.Node, m *merger[K, V, A], same Change[A]) {
 	t, k, at, headers := s.task, m.key, r.Time, r.Headers
-	t.SetNode(n)
+	t.Current().SetNode(n)
 	r.Headers = nil // as in Kafka Streams: the update comes from all records of the session
 	c := Change[A]{New: m.sum, HasNew: m.isNull == nil || !m.isNull(m.sum)}
 	for i := range m.found {
@@ -158,7 +158,7 @@ func (s *SessionAggregate[K, A]) sendMerged[V any](r *engine.Rec, n *graph.Node,
 		r.Time = x.end
 		s.Next(r, InWindow(k, x.start, x.end), deleted)
 		r.Time = at
-		t.SetNode(n)
+		t.Current().SetNode(n)
 	}
 	if !c.HasNew {
 		s.Rows.Remove(k, m.start, m.end)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -99,7 +100,7 @@ func TableSink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engi
 }
 
 func (s *sink) send(r *engine.Rec, null bool) {
-	s.task.SetNode(s.node)
+	s.task.Current().SetNode(s.node)
 	topic, count := s.Topic, s.partitions
 	key, value, partition, err := s.encode(r, null, &topic, &count)
 	if err != nil {
@@ -136,7 +137,7 @@ func (s *sink) isRaw(r *engine.Rec, unchanged bool) bool {
 // Two Go types count as the same if their JSON has the same members with the same types.
 func headersFor(headers []engine.Header, newKey, newValue bool, same Same) []engine.Header {
 	isOld := func(h engine.Header) bool {
-		ofKey, ofValue := engine.SchemaOf(h)
+		ofKey, ofValue := current.SchemaOf(h)
 		if h.Key != serde.KeySchemaHeader && h.Key != serde.ValueSchemaHeader {
 			ofKey, ofValue = ofKey && !same.Key, ofValue && !same.Value
 		}
@@ -156,7 +157,7 @@ func (s *sink) encode(
 	if s.guarded {
 		defer func() {
 			if p := recover(); p != nil {
-				err = &engine.PanicError{Value: p, Stack: debug.Stack()}
+				err = &current.PanicError{Value: p, Stack: debug.Stack()}
 			}
 		}()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -121,7 +122,7 @@ func newSliceCache(t *engine.Context, n *graph.Node) *sliceCache {
 	c := &sliceCache{newest: -1}
 	c.budget = t.Env().Budget
 	c.guard = func(f func()) bool {
-		r := t.Rec()
+		r := t.Current().Rec()
 		closing := r.Keep(r.Time, nil) // the record that closes the window is no dead letter
 		done := t.Guard(n, r, f)
 		*r = closing
@@ -173,7 +174,7 @@ func freezer[A any](t *engine.Context, s serde.Serde[A]) (freeze func(A) (_ any,
 
 func throwIf(t *engine.Context, doing string, err error) {
 	if err != nil {
-		t.Throw(fmt.Errorf("%s: %w", doing, err))
+		current.Throw(fmt.Errorf("%s: %w", doing, err))
 	}
 }
 

@@ -69,7 +69,7 @@ func (s *slider[K, V, A]) receive(r *engine.Rec, k K, v V) {
 		w.task.Drop(u.late, r)
 		return
 	}
-	w.task.SetNode(u.node)
+	w.task.Current().SetNode(u.node)
 	u.fingerprint = 0
 	clear(s.windows)
 	s.windows = s.windows[:0]

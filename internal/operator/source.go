@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/processor"
@@ -91,7 +92,7 @@ type decodedRecord struct {
 	port     *Port
 	k, v     reflect.Value // the variables of port
 	at       int64
-	repaired *engine.Repaired
+	repaired *current.Repaired
 }
 
 // partitionCheck checks the partitions of keys; see CheckPartitions.
@@ -119,7 +120,7 @@ func NewSource(
 	s.key, s.value, s.rowKey, s.rowValue = key, value, key, value
 	s.port, s.k, s.v = p, pointee(p.Key), pointee(p.Value)
 	s.header = func(name string) []byte {
-		for _, h := range slices.Backward(t.Rec().Headers) {
+		for _, h := range slices.Backward(t.Current().Rec().Headers) {
 			if h.Key == name {
 				return h.Value
 			}
@@ -192,7 +193,7 @@ func (s *Source) LoadWhile(isSnapshot func(v any) bool) { s.isSnapshot = isSnaps
 
 // Decode implements engine.Reader.
 func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
-	rec := s.task.Rec()
+	rec := s.task.Current().Rec()
 	if err := s.decode(r); err != nil {
 		s.task.Fail("decode", s.node, rec, err)
 		return 0, false
@@ -217,7 +218,7 @@ func (s *Source) decode(r *engine.Record) (err error) {
 	if s.guarded {
 		defer func() {
 			if p := recover(); p != nil {
-				err = &engine.PanicError{Value: p, Stack: debug.Stack()}
+				err = &current.PanicError{Value: p, Stack: debug.Stack()}
 			}
 		}()
 	}
@@ -251,7 +252,7 @@ func (s *Source) decode(r *engine.Record) (err error) {
 	}
 	s.repaired = nil
 	if value, isNewValue := s.repairs.Take(r.Value); isNewKey || isNewValue {
-		s.repaired = &engine.Repaired{Key: key, Value: value}
+		s.repaired = &current.Repaired{Key: key, Value: value}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -18,7 +19,7 @@ func (s *Source) eventTime(r *engine.Record, extract func(*engine.Rec) bool) (at
 	case s.lacksValue():
 		s.task.NoteOtherClock()
 	default:
-		ok = extract(s.task.Rec())
+		ok = extract(s.task.Current().Rec())
 		if !ok {
 			return 0, false
 		}
@@ -53,7 +54,7 @@ func (s *Source) Peek(r *engine.Record) (at int64, err error) {
 	stage := "decode"
 	defer func() {
 		if p := recover(); p != nil {
-			err = &engine.PanicError{Value: p}
+			err = &current.PanicError{Value: p}
 		}
 		if err != nil && s.skips(stage, err) {
 			at, err = -1, nil
@@ -77,7 +78,7 @@ func (s *Source) Peek(r *engine.Record) (at int64, err error) {
 
 // skips reports whether the task goes on with the next record after an error.
 func (s *Source) skips(stage string, err error) bool {
-	if engine.IsOutage(err) || errors.Is(err, meta.ErrNewer) {
+	if current.IsOutage(err) || errors.Is(err, meta.ErrNewer) {
 		return false
 	}
 	kind := s.task.ErrorPolicy(s.node, stage).Kind

@@ -24,7 +24,7 @@ func Keep[K comparable, V any](
 		if isGuarded {
 			t.Guard(n, r, func() { kept = keep(r, k, v) })
 		} else {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			kept = keep(r, k, v)
 		}
 		if kept {
@@ -196,7 +196,7 @@ func FlatMap[K comparable, V any, K2 comparable, V2 any](
 	)
 	yield := func(k2 K2, v2 V2) bool {
 		next(rec, k2, v2)
-		t.SetNode(n) // the user's sequence continues
+		t.Current().SetNode(n) // the user's sequence continues
 		return true
 	}
 	run := guarded(t, n, func() {
@@ -224,7 +224,7 @@ func FlatMapValues[K comparable, V, V2 any](
 	)
 	yield := func(v2 V2) bool {
 		next(rec, key, v2)
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		return true
 	}
 	run := guarded(t, n, func() {
@@ -259,7 +259,7 @@ func Split[K comparable, V any](t *engine.Context, n *graph.Node, branches []Bra
 			switch take, ok := b.Take.(func(K, V) bool); {
 			case !ok:
 			case !b.isGuarded:
-				t.SetNode(b.Node)
+				t.Current().SetNode(b.Node)
 				takes = take(k, v)
 			case !t.Guard(b.Node, r, func() { takes = take(k, v) }):
 				return

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -24,6 +25,6 @@ func Store[S any](t *engine.Context, name string) (S, error) {
 // fatalUnreadable ends the task's work, because a row of a store cannot be read. Usually another
 // version of the program has written the row with another serde.
 func fatalUnreadable(t *engine.Context, store, key string, err error) {
-	t.Fatal(fmt.Errorf("read store %q, key %q: %w; run the version that wrote the row, or declare store.Version, "+
+	current.Fatal(fmt.Errorf("read store %q, key %q: %w; run the version that wrote the row, or declare store.Version, "+
 		"with which the store starts empty", store, key, err))
 }

@@ -194,7 +194,7 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) b
 		r.Time = max(at, x.partnerTime)
 		s.Next(r, k, x.value)
 		r.Time = at
-		s.waits.task.SetNode(h.node)
+		s.waits.task.Current().SetNode(h.node)
 	}
 	return true
 }
@@ -205,7 +205,7 @@ func (s *sideJoin[K, V, V2, R]) sendUnmatched(r *engine.Rec, k K, v V) bool {
 	if done {
 		*s.successes++
 		s.Next(r, k, result)
-		s.waits.task.SetNode(s.half.node)
+		s.waits.task.Current().SetNode(s.half.node)
 	}
 	return done
 }

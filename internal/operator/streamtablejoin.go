@@ -22,7 +22,7 @@ func JoinTable[K comparable, V, V2, R any](
 		if in.reject(r, v) {
 			return
 		}
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		row, _, ok, done := lookup(r, k)
 		switch {
 		case !done:
@@ -55,7 +55,7 @@ func LeftJoinTable[K comparable, V, V2, R any](
 		if r.NullKey {
 			missing.nullKey(r)
 		} else {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			x, _, ok, done := lookup(r, k)
 			if !done {
 				return

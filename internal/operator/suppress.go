@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -63,8 +64,8 @@ func Suppress[K comparable, V any](
 	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
 		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait, Last: x.lastDue})
 	t.EraseWith(s.Store, func(key []byte) { // it is a delete, which must not get lost
-		t.SetNode(n)
-		x.send(t.Rec(), key, true)
+		t.Current().SetNode(n)
+		x.send(t.Current().Rec(), key, true)
 	})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		rec, key, change = r, k, c
@@ -90,7 +91,7 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 		err = errNullKey
 	}
 	if err != nil {
-		s.task.Throw(fmt.Errorf("keep a row in store %q: encode the key: %w", s.Store, err))
+		current.Throw(fmt.Errorf("keep a row in store %q: encode the key: %w", s.Store, err))
 	}
 	s.keyBuf = key
 	if s.work.HasYielded() && s.meetsDue(r, k, key) {
@@ -104,7 +105,7 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 	update.New = s.bytes(c.New, c.HasNew)
 	isErasure := r.IsErasure
 	if earlier, ok := s.rows.Find(key); ok {
-		_, replacesErasure := engine.CutErasure(earlier.Headers)
+		_, replacesErasure := current.CutErasure(earlier.Headers)
 		isErasure = isErasure || replacesErasure
 		if update.Prior, update.Since = earlier.Prior, earlier.Since; s.Since == nil {
 			// Behind a limit, the first update may be from a fast partition, and this one from a slow one.
@@ -120,7 +121,7 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 		update.Prior, update.Since = s.bytes(c.Old, c.HasOld), r.Time
 	}
 	if isErasure {
-		update.Headers = engine.MarkErasure(update.Headers)
+		update.Headers = current.MarkErasure(update.Headers)
 	}
 	s.rows.Put(key, &update)
 	return true
@@ -140,7 +141,8 @@ func (s *suppressor[K, V]) meetsDue(r *engine.Rec, k K, key []byte) bool {
 // bufferedValue returns the value under which a record waits in a store, without its old and new
 // value.
 func bufferedValue(t *engine.Context, r *engine.Rec) buffer.Value {
-	return buffer.Value{Time: r.Time, Offset: r.Offset, Topic: t.Topic(r), Partition: t.Partition, Headers: r.Headers}
+	return buffer.Value{Time: r.Time, Offset: r.Offset, Topic: t.Current().Topic(r), Partition: t.Partition,
+		Headers: r.Headers}
 }
 
 var errNullKey = errors.New("the serde returned null")
@@ -151,7 +153,7 @@ func (s *suppressor[K, V]) bytes(v V, has bool) []byte {
 	}
 	b, err := s.Value.Encode(nil, v)
 	if err != nil {
-		s.task.Throw(fmt.Errorf("keep a row in store %q: encode the value: %w", s.Store, err))
+		current.Throw(fmt.Errorf("keep a row in store %q: encode the value: %w", s.Store, err))
 	}
 	return b
 }
@@ -179,12 +181,12 @@ func (s *suppressor[K, V]) release(r *engine.Rec) {
 	if !s.isDue() {
 		return
 	}
-	before := s.task.SetWeight(1)
+	before := s.task.Current().SetWeight(1)
 	for s.isDue() && !s.work.Yield() {
 		row, _ := s.rows.First()
 		s.send(r, row.Name, false)
 	}
-	s.task.SetWeight(before)
+	s.task.Current().SetWeight(before)
 }
 
 // isDue reports whether the oldest row must be sent.
@@ -201,7 +203,7 @@ func (s *suppressor[K, V]) isDue() bool {
 		return false
 	case s.StopFull:
 		rows, bytes := s.rows.Size()
-		s.task.Fatal(fmt.Errorf("suppression %q (%s) is full: %d rows of %d bytes wait, and the limit is %s; "+
+		current.Fatal(fmt.Errorf("suppression %q (%s) is full: %d rows of %d bytes wait, and the limit is %s; "+
 			"raise the limit, or use Final, which needs no buffer",
 			s.Store, s.node.Place, rows, bytes, s.limits()))
 	}
@@ -239,12 +241,12 @@ func (s *suppressor[K, V]) send(r *engine.Rec, key []byte, isErased bool) {
 	if s.SendsOld {
 		c.Old, c.HasOld = s.value(key, update.Prior)
 	}
-	headers, isErasure := engine.CutErasure(update.Headers)
+	headers, isErasure := current.CutErasure(update.Headers)
 	saved := r.Keep(update.Time, headers)
 	r.IsErasure = isErasure || isErased
 	s.next(r, k, c)
 	*r = saved
-	s.task.SetNode(s.node)
+	s.task.Current().SetNode(s.node)
 }
 
 func (s *suppressor[K, V]) value(key, b []byte) (v V, has bool) {

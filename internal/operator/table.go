@@ -76,12 +76,12 @@ func Expiry[K comparable, V any](
 		}
 		// A record may have found the expired row, but is not the reason for the delete. So the
 		// delete has no input record, as if a timer sent it.
-		r := t.Rec()
+		r := t.Current().Rec()
 		previous := *r
 		*r = engine.Rec{Time: t.ExpiryTime(store), Input: -1}
 		next(r, k, c)
 		*r = previous
-		t.SetNode(n)
+		t.Current().SetNode(n)
 	})
 }
 
@@ -101,7 +101,7 @@ func Table[K comparable, V any](
 		}
 		c := Change[V]{New: v, HasNew: !null && (isNull == nil || !isNull(v))}
 		if rows != nil {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			c.Old, c.HasOld, _ = update(k, c.New, c.HasNew, r.Time)
 		}
 		next(r, k, c)
@@ -174,7 +174,7 @@ func deriveRows[K comparable, V, V2 any](
 		}
 		switch {
 		case to.Rows != nil:
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			var admitted bool
 			out.Old, out.HasOld, admitted = update(k, out.New, out.HasNew, r.Time)
 			if !admitted && !erases {

@@ -114,7 +114,7 @@ func joinUpdates[K comparable, V, V2, R any](
 	}
 	return OnlyNewest(t, n, func(r *engine.Rec, k K, c Change[V]) {
 		var partner Row[V2]
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		v, at, ok, done := other(nil, k)
 		if partner.Value, partner.Exists = v, ok; !ok && c.HasNew {
 			t.Miss(noRow, r)
@@ -138,7 +138,7 @@ func joinUpdates[K comparable, V, V2, R any](
 			isPartnerUsedTwice := ok && (keepOther || c.HasOld && c.HasNew)
 			if isMutable && isPartnerUsedTwice {
 				// The function may have changed the partner, or made it a part of the new row.
-				t.SetNode(n)
+				t.Current().SetNode(n)
 				partner.Value, _, partner.Exists, _ = other(nil, k)
 			}
 			out.Old, out.HasOld, _ = row(nil, Row[V]{c.Old, c.HasOld}, partner)
@@ -166,7 +166,7 @@ func StoreRows[K comparable, V any](
 	}
 	update, expired := rowUpdater(to.Rows), t.Counter(n, string(processor.Expired))
 	return func(r *engine.Rec, k K, c Change[V]) {
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		var done bool
 		c.Old, c.HasOld, done = update(k, c.New, c.HasNew, r.Time)
 		erases := r.IsErasure && !c.HasNew

@@ -63,7 +63,7 @@ func TableTop[K, S comparable, V any, O cmp.Ordered](
 			}
 			c.New, _, c.HasNew = to.last(slot(k, i), start)
 			to.send(r, slot(k, i), start, c)
-			t.SetNode(n)
+			t.Current().SetNode(n)
 		}
 		r.Time = now
 	}

@@ -117,7 +117,7 @@ func (x *Tracker) added(entry []byte, isNew bool) {
 	if !x.knowsRow(entry) {
 		return
 	}
-	r := x.task.Rec()
+	r := x.task.Current().Rec()
 	if isNew {
 		x.Begin(entry, r.Offset, r.Time)
 	}
@@ -127,7 +127,7 @@ func (x *Tracker) added(entry []byte, isNew bool) {
 // removed is called when the present row has left an entry. isLast says that it had no other.
 func (x *Tracker) removed(entry []byte, isLast bool) {
 	if x.knowsRow(entry) {
-		x.Remove(entry, x.id, isLast, x.task.Rec().Time)
+		x.Remove(entry, x.id, isLast, x.task.Current().Rec().Time)
 	}
 }
 
@@ -143,7 +143,7 @@ func (x *Tracker) knowsRow(entry []byte) bool {
 // forget is called when an entry is gone.
 func (x *Tracker) forget(entry []byte) {
 	if x != nil {
-		x.Forget(entry, x.task.Rec().Time)
+		x.Forget(entry, x.task.Current().Rec().Time)
 	}
 }
 

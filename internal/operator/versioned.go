@@ -23,7 +23,7 @@ func VersionedTable[K comparable, V any](
 			return
 		}
 		c := Change[V]{New: v, HasNew: !null && (isNull == nil || !isNull(v))}
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		previous, had, done := rows.Write(k, v, c.HasNew, r.Time)
 		if done == state.Refused {
 			t.Drop(expired, r)

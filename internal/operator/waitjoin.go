@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -60,7 +61,7 @@ func JoinWithin[K comparable, V, V2, R any](
 	release := func(r *engine.Rec, k K) {
 		if key, _, err := encodeRecord(&in, k, *new(V), false, true); err == nil {
 			w.release(r, key)
-		} else if engine.IsOutage(err) { // else no record can wait with this key
+		} else if current.IsOutage(err) { // else no record can wait with this key
 			t.Fail("process", n, r, err)
 		}
 	}
@@ -76,7 +77,7 @@ func JoinWithin[K comparable, V, V2, R any](
 			return
 		}
 		w.observe(r)
-		t.SetNode(n)
+		t.Current().SetNode(n)
 		row, _, ok, done := lookup(r, k)
 		if ok && o.RowsComeEarly && w.mayHaveRecords() {
 			release(r, k)
@@ -95,7 +96,7 @@ func JoinWithin[K comparable, V, V2, R any](
 			return // the lookup for a record that is being sent may cause the delete of an expired row
 		}
 		if w.observe(r); w.mayHaveRecords() {
-			t.SetNode(n)
+			t.Current().SetNode(n)
 			release(r, k)
 		}
 	}

@@ -82,7 +82,7 @@ func (w *waitList) storeFresh() {
 	if len(f.byKey) == 0 {
 		return
 	}
-	w.task.SetNode(w.node)
+	w.task.Current().SetNode(w.node)
 	for _, text := range slices.Sorted(maps.Keys(f.byKey)) {
 		key := []byte(text)
 		number, at := w.next(key), int64(0)

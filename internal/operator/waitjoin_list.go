@@ -134,7 +134,7 @@ func (w *waitList) run(r *engine.Rec) {
 
 // expire sends or drops the records whose time is over.
 func (w *waitList) expire(r *engine.Rec) {
-	if w.task.SetNode(w.node); w.fresh.oldest < w.time.Now()-w.Wait {
+	if w.task.Current().SetNode(w.node); w.fresh.oldest < w.time.Now()-w.Wait {
 		w.storeFresh()
 	}
 	for {
@@ -207,7 +207,7 @@ func (w *waitList) send(r *engine.Rec, key []byte, row *buffer.Value, isOver boo
 	saved := r.Keep(row.Time, row.Headers)
 	is, err := w.resend(r, key, row.New, isOver)
 	*r = saved
-	w.task.SetNode(w.node)
+	w.task.Current().SetNode(w.node)
 	w.must(key, err)
 	return is
 }

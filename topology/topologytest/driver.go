@@ -234,7 +234,7 @@ func (d *Driver) cause() int {
 	if d.running == nil {
 		return -1
 	}
-	topic, offset := d.running.Last()
+	topic, offset := d.running.Current().Last()
 	if topic == "" {
 		return -1
 	}

@@ -28,7 +28,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -178,7 +178,7 @@ func (w *Watcher) look(ctx context.Context, isFirst bool) error {
 		}
 		t := w.topics[name]
 		problem, remedy, err := w.check(ctx, t, room)
-		if isFirst && engine.IsOutage(err) {
+		if isFirst && current.IsOutage(err) {
 			return err
 		}
 		if problem == "" {
@@ -337,6 +337,6 @@ func (w *Watcher) byPattern(topics []string) map[string][]string {
 }
 
 func bindSerdes(ctx context.Context, p *graph.Pattern, topic string) (err error) {
-	defer engine.Catch(&err)
+	defer current.Catch(&err)
 	return p.Bind(ctx, topic)
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -137,16 +138,16 @@ func (t *Topic) Fit(e *engine.Encoded, headers processor.Headers, n int32) error
 	case err == nil && needsPartition:
 		e.Partition, err = t.partition(key, value, n)
 		return err
-	case engine.IsOutage(err) && needsPartition && !e.IsByFunction:
+	case current.IsOutage(err) && needsPartition && !e.IsByFunction:
 		return fmt.Errorf("decode the record for the topology's partitioner: %w; nothing was written, so try again", err)
-	case err != nil && !engine.IsOutage(err) && t.mustDecode: // the source waits out an outage
+	case err != nil && !current.IsOutage(err) && t.mustDecode: // the source waits out an outage
 		return fmt.Errorf("the topology cannot read the record: %w; send with the Topic that the topology reads", err)
 	}
 	return nil
 }
 
 func (t *Topic) decode(e *engine.Encoded, headers processor.Headers) (key, value any, err error) {
-	defer engine.Catch(&err)
+	defer current.Catch(&err)
 	decoder, err := t.decoder()
 	if err != nil {
 		return nil, nil, err
@@ -162,7 +163,7 @@ func (t *Topic) decode(e *engine.Encoded, headers processor.Headers) (key, value
 }
 
 func (t *Topic) partition(key, value any, n int32) (_ int32, err error) {
-	defer engine.Catch(&err)
+	defer current.Catch(&err)
 	p := t.Serdes.Reading.Partition(key, value, int(n))
 	if p < 0 || p >= int(n) {
 		return 0, fmt.Errorf("the topology's partitioner chose partition %d; the topic has partitions 0 to %d", p, n-1)

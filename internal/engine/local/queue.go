@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
@@ -83,7 +84,7 @@ func (t *running) origin() (o Origin) {
 	if t.Task.Task == nil || t.IsInitializing() {
 		return o
 	}
-	rec := t.Rec()
+	rec := t.Current().Rec()
 	if rec.Input < 0 {
 		o = t.last
 		o.Due, o.IsKept = t.StreamTime(), o.IsKept || !t.replay.isPreparing
@@ -110,7 +111,7 @@ func (t *running) Emit(topic string, partition int32, key, value []byte, at int6
 		}
 		r.send(to[partition], rec, t.origin())
 	} else if err := r.output(&t.Task, topic, partition, rec); err != nil {
-		t.Fatal(err) // no policy may skip the record for this
+		current.Fatal(err) // no policy may skip the record for this
 	}
 	return nil
 }

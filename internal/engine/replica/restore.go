@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -197,7 +198,7 @@ func (r *Replica) restoreStore(slot int, toRead Range, loader state.Loader) erro
 func (r *Replica) restoreRecord(slot, source int, loader state.Loader, rec *engine.Record) (err error) {
 	if source >= 0 {
 		isRow, err := r.task.SourceRow(source, rec, r.committed[source].Meta.PartitionTime)
-		if engine.IsOutage(err) {
+		if current.IsOutage(err) {
 			isRow, err = r.retrySource(source, rec)
 		}
 		if err != nil || !isRow {

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -156,7 +157,7 @@ func (c *Codec) decode(src []byte, headers []engine.Header) (v reflect.Value, er
 		}))
 	}
 	for range decodeTries {
-		if v, err = call(f, args...); err == nil || !engine.IsOutage(err) || c.ctx.Err() != nil {
+		if v, err = call(f, args...); err == nil || !current.IsOutage(err) || c.ctx.Err() != nil {
 			break
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/kolkstreams/kolk/internal/codec/oneof"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 )
 
 func marshalMessage(enc *jsontext.Encoder, m proto.Message) error {
@@ -106,7 +106,7 @@ func (c *Codec) parseWith(shown jsontext.Value, whole []byte) ([]byte, error) {
 // shows reports whether shown is the JSON of whole. Its only error is an outage.
 func (c *Codec) shows(shown jsontext.Value, whole []byte) (bool, error) {
 	was, err := c.JSON(whole)
-	if engine.IsOutage(err) {
+	if current.IsOutage(err) {
 		return false, err
 	}
 	return err == nil && isSameJSON(was, shown), nil

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -187,7 +187,7 @@ func countMisfits(ctx context.Context, app string, d *state.Decl, rows map[strin
 		if key, _, _, _ := d.Split([]byte(name)); err == nil && !isOneWay {
 			err = checkKey(store.Key, key)
 		}
-		if engine.IsOutage(err) {
+		if current.IsOutage(err) {
 			return 0, nil, err
 		}
 		if _, isUnbound := errors.AsType[*state.Unbound](err); err != nil && !isUnbound { // the start reports that

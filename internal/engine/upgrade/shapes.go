@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -81,7 +81,7 @@ func CompareShapes(ctx context.Context, g *graph.Graph, app string, counts map[s
 					}
 					if errors.Is(err, ErrIncompatible) {
 						misfit = err
-					} else if err != nil && !engine.IsOutage(err) { // the task waits for the registry, and compares
+					} else if err != nil && !current.IsOutage(err) { // the task waits for the registry, and compares
 						return err
 					}
 				}

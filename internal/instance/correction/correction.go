@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance"
@@ -79,7 +79,7 @@ func (x *correction) parse(ctx context.Context) (err error) {
 	if err == nil && x.Op == Set {
 		x.value, err = encode(x.main.Value, x.Value)
 	}
-	if engine.IsOutage(err) {
+	if current.IsOutage(err) {
 		return err
 	} else if err != nil {
 		return invalid{err}

@@ -18,7 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
@@ -66,7 +66,7 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	case err == nil:
 		w.Header().Set("Content-Type", planType)
 		_ = json.MarshalWrite(w, x.plan, jsontext.AllowInvalidUTF8(true)) // the client asks again
-	case engine.IsOutage(err) || slices.ContainsFunc(temporary, func(e error) bool { return errors.Is(err, e) }):
+	case current.IsOutage(err) || slices.ContainsFunc(temporary, func(e error) bool { return errors.Is(err, e) }):
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case errors.As(err, new(invalid)):
 		http.Error(w, err.Error(), http.StatusBadRequest)

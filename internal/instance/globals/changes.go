@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -106,7 +107,7 @@ func (t *table) notify(ctx context.Context, key, value []byte) error {
 		return ctx.Err()
 	}
 	err := t.Notify(key, value)
-	if engine.IsOutage(err) {
+	if current.IsOutage(err) {
 		err = t.g.env.Retry(ctx, ownerOf(t.Table), func() error { return t.Notify(key, value) })
 	}
 	return err

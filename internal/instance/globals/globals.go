@@ -19,7 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
@@ -126,7 +126,7 @@ func (g *Tables) follow() {
 				return // the instance stops
 			}
 		}
-		if g.ctx.Err() != nil && (errors.Is(err, context.Canceled) || engine.IsOutage(err)) {
+		if g.ctx.Err() != nil && (errors.Is(err, context.Canceled) || current.IsOutage(err)) {
 			return // closed during an outage
 		}
 		if err != nil {

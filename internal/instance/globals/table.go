@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
@@ -261,7 +262,7 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader, l *lates
 func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, err error) {
 	env := t.g.env
 	why, err := t.Check(partition, r)
-	if engine.IsOutage(err) {
+	if current.IsOutage(err) {
 		err = env.Retry(t.g.ctx, ownerOf(t.Table), func() (err error) {
 			why, err = t.Check(partition, r)
 			return err
@@ -276,7 +277,7 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 	if env.Dropped != nil {
 		drop := engine.Drop{Task: "global", Node: t.Table.Node.Name, Reason: why, Time: r.Time, Topic: t.Table.Topic,
 			Partition: partition, Offset: r.Offset, Key: r.Key, Value: r.Value}
-		err = engine.Try(func() { env.Dropped(drop) })
+		err = current.Try(func() { env.Dropped(drop) })
 		if err != nil {
 			return false, fmt.Errorf("Hooks.OnDrop: %w", err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/container"
@@ -141,9 +142,9 @@ func TaskOwner(id string) Owner { return Owner{Name: "task " + id, Task: id} }
 // Retry calls f again while a serde gets no answer from its server, such as a schema registry.
 func (env *Env) Retry(ctx context.Context, who Owner, f func() error) error {
 	defer env.outage(who, nil)
-	return retry.Policy{If: engine.IsOutage, Pause: firstWait, MaxPause: longestWait}.Do(ctx, func() error {
+	return retry.Policy{If: current.IsOutage, Pause: firstWait, MaxPause: longestWait}.Do(ctx, func() error {
 		err := f()
-		if engine.IsOutage(err) && ctx.Err() == nil {
+		if current.IsOutage(err) && ctx.Err() == nil {
 			env.outage(who, err)
 		}
 		return err
@@ -159,7 +160,7 @@ const (
 // outage sets the notice of an outage that serdes meet, or ends the notice if err is nil.
 func (env *Env) outage(who Owner, err error) {
 	n := notice.Notice{Kind: notice.Outage, Subject: "serdes of " + who.Name, Task: who.Task, Store: who.Store}
-	if e, ok := errors.AsType[*engine.RecordError](err); ok {
+	if e, ok := errors.AsType[*current.RecordError](err); ok {
 		n.Node = e.Node
 	}
 	if err != nil {

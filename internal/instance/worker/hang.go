@@ -49,7 +49,7 @@ func (w *Worker) Hang() (since time.Duration, where string) {
 	case isRollback:
 		where = fmt.Sprintf("task %s, in Close or Init", t.id())
 	default:
-		where = fmt.Sprintf("task %s, %s", t.id(), t.Doing())
+		where = fmt.Sprintf("task %s, %s", t.id(), t.Current().Doing())
 	}
 	for t, began := range w.calls.inits.Range {
 		if d := time.Since(began.(time.Time)); d >= max(since, firstInit) {

@@ -11,7 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
@@ -172,7 +172,7 @@ func (w *Worker) noteSlow(t *Task) {
 	if w.clock.uptime()-due-waited.Milliseconds() < w.env.TransactionTimeout.Milliseconds()/4 {
 		return
 	}
-	topic, offset := t.Last()
+	topic, offset := t.Current().Last()
 	if w.slow.topic == topic && w.slow.offset == offset && w.slow.task == t.taskID {
 		return
 	}
@@ -188,7 +188,7 @@ func (w *Worker) countTimeout() bool {
 	if w.slow.times++; w.slow.times < 2 {
 		return false
 	}
-	w.fail(&engine.RecordError{Stage: "process", Task: w.slow.task.String(), Topic: w.slow.topic,
+	w.fail(&current.RecordError{Stage: "process", Task: w.slow.task.String(), Topic: w.slow.topic,
 		Partition: w.slow.task.Partition, Offset: w.slow.offset, TopicID: w.env.Cluster.Topics.ID(w.slow.topic),
 		Err: fmt.Errorf("its processing took so long that the transaction timed out, twice; make it faster, "+
 			"or raise Config.TransactionTimeout above %v", w.env.TransactionTimeout)})
@@ -214,7 +214,7 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 		w.fail(cluster.DeletedError(e.Topic))
 		return false
 	}
-	r := &engine.RecordError{Stage: "produce", Topic: e.Topic, Partition: e.Partition, Offset: -1, Err: e}
+	r := &current.RecordError{Stage: "produce", Topic: e.Topic, Partition: e.Partition, Offset: -1, Err: e}
 	switch {
 	case exactlyonce.IsTooLarge(e):
 		r.Err = fmt.Errorf("%w: the topic does not take the record: %s%s", e, largerTopic, w.sink.otherLimits(e.Topic))

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 )
 
 // ForSerdes returns a context for Bind, through which serdes set notices until ctx ends. Failures
@@ -15,5 +15,5 @@ func (env *Env) ForSerdes(ctx context.Context) context.Context {
 		trial = env.Application
 	}
 	ctx = usertopic.Trial(ctx, trial)
-	return usertopic.WithNotices(engine.WithDrain(ctx, engine.DrainOf(env.Context)), env.Observer.Notice)
+	return usertopic.WithNotices(current.WithDrain(ctx, current.DrainOf(env.Context)), env.Observer.Notice)
 }

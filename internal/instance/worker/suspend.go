@@ -3,7 +3,7 @@ package worker
 import (
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 )
 
 // A rollback calls Init again, which may need a serde whose server is away. The task then has no
@@ -18,7 +18,7 @@ func (w *Worker) rollBack(t *Task) error {
 	err := t.rollback()
 	w.calls.rollingBack.Store(false)
 	w.calls.task.Store(nil)
-	if t.initErr = nil; !isBroken(err) && (engine.IsOutage(err) || t.isAbandoned()) {
+	if t.initErr = nil; !isBroken(err) && (current.IsOutage(err) || t.isAbandoned()) {
 		t.initErr, err = err, nil
 	}
 	return err

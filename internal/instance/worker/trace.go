@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/instance/group"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/instance/group"
 )
 
 // trace returns the function that the engine calls before each record; nil if records are not
@@ -36,7 +38,7 @@ func (t *Task) trace() func(*engine.Rec) func(error) {
 				return
 			}
 			// The engine calls this after it has recovered the panics of the record.
-			panicked := engine.Try(func() { done(err) })
+			panicked := current.Try(func() { done(err) })
 			if panicked != nil {
 				t.Worker().fail(fmt.Errorf("kolk: the done function of Hooks.OnProcess: %w", panicked))
 			}

@@ -9,12 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Worker owns some tasks of the instance and one client. It consumes the partitions of its tasks
@@ -234,7 +235,7 @@ func (w *Worker) failed(t *Task, err error) {
 		w.postponeMisplaced(t, err)
 		return
 	}
-	if engine.IsOutage(err) && !isBroken(err) {
+	if current.IsOutage(err) && !isBroken(err) {
 		w.waitForSerde(t, err)
 		return
 	}

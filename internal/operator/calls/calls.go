@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 )
 
 // Limits bounds the calls of a pool.
@@ -210,10 +210,10 @@ func (p *Pool) attempt(c *Call, end func(any, error)) {
 		end(nil, fmt.Errorf("the function has not returned within %v: %w", timeout, context.DeadlineExceeded))
 	})
 	var result any
-	var err error = &engine.PanicError{Value: "the function has called runtime.Goexit"}
+	var err error = &current.PanicError{Value: "the function has called runtime.Goexit"}
 	defer func() {
 		if value := recover(); value != nil {
-			err = &engine.PanicError{Value: value, Stack: debug.Stack()}
+			err = &current.PanicError{Value: value, Stack: debug.Stack()}
 		}
 		if cancel(); overdue.Stop() {
 			end(result, err)
@@ -232,7 +232,7 @@ func (p *Pool) addHung(n int) {
 
 // countFailure looks at c.Err, and reports whether there is another attempt.
 func (p *Pool) countFailure(c *Call) (again bool) {
-	if _, isPanic := errors.AsType[*engine.PanicError](c.Err); isPanic || c.Err == nil {
+	if _, isPanic := errors.AsType[*current.PanicError](c.Err); isPanic || c.Err == nil {
 		return false
 	}
 	if c.failures++; c.failures <= p.limits.Retries {
@@ -246,7 +246,7 @@ func (p *Pool) countFailure(c *Call) (again bool) {
 
 // settle ends a call after an attempt, or lets it wait for the next one.
 func (p *Pool) settle(c *Call, result any, err error) {
-	isOutage := engine.IsOutage(err)
+	isOutage := current.IsOutage(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c.ctx.Err() != nil {

@@ -24,7 +24,7 @@ func (t *task) recordReports() {
 		return
 	}
 	p := w.tape
-	p.report("task %s %s: %v, wants a commit: %v", t.ID, t.Doing(), t.Wait(w.wall), t.WantsCommit())
+	p.report("task %s %s: %v, wants a commit: %v", t.ID, t.Current().Doing(), t.Wait(w.wall), t.WantsCommit())
 	p.report("  %v %v", t.Dropped(), t.AllMisses())
 	t.recordLosses()
 	for _, s := range t.NodeStats() {

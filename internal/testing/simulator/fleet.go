@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
@@ -220,7 +220,7 @@ func (s *run) supervise(in *process) {
 	case s.growth.explains(err):
 		s.restartAfterGrowth(in, err, wasEnding)
 	default:
-		if stack := engine.StackOf(err); stack != "" {
+		if stack := current.StackOf(err); stack != "" {
 			s.tell("%s has panicked in %s", in.name, stack)
 		}
 		s.check(fmt.Errorf("instance %s has ended: %v", in.name, err))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -87,7 +87,7 @@ func (f *forecast) meantFor(r *route, in input, header string) string {
 		if log, ok := f.changelogOf(d); !ok {
 			r.warn(true, "may have been meant for %q alone: the brokers give no id for the changelog of %q",
 				f.c.Graph.Aliases().Label(node), d.Name)
-		} else if engine.ReentryValue(log.ID, node) == header {
+		} else if current.ReentryValue(log.ID, node) == header {
 			return node
 		}
 	}
@@ -150,7 +150,7 @@ func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph
 		r.isHeld = true
 		return nil
 	}
-	r.reentry = engine.ReentryValue(log.ID, failed.Name)
+	r.reentry = current.ReentryValue(log.ID, failed.Name)
 	r.warn(false, "enters at %q", failed.Label())
 	isFork := func(n *graph.Node) bool { return len(f.near.After[n]) > 1 }
 	if numbered.MatchString(failed.Name) && slices.ContainsFunc(reached, isFork) {

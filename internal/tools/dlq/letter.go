@@ -15,10 +15,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/text"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // The states of a dead letter. The help of the command dlq list explains them.
@@ -101,7 +103,7 @@ func parse(in changelog.Range, r changelog.Record) *Letter {
 	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset), Time: text.Time(max(r.Timestamp, 0)),
 		Application: h["kolk.application"], Node: h["kolk.node"], Reason: h["kolk.reason"],
 		Error: h[sourceHeaders+"message"], ReplayOf: h[ReplayHeader], record: r, at: position{logOf(in), r.Offset}}
-	l.enteredAs = h[engine.ReentryHeader]
+	l.enteredAs = h[current.ReentryHeader]
 	partition, err := strconv.ParseUint(h[sourceHeaders+"partition"], 10, 31)
 	offset, offsetErr := strconv.ParseUint(h[sourceHeaders+"offset"], 10, 63)
 	if topic := h[sourceHeaders+"topic"]; topic != "" && err == nil && offsetErr == nil {
@@ -145,7 +147,7 @@ func (l *Letter) decoded(catalog *text.Catalog) Letter {
 func (l *Letter) original() *kgo.Record {
 	r := &kgo.Record{Topic: l.topic, Partition: l.to, Key: slices.Clone(l.record.Key),
 		Value: slices.Clone(l.record.Value), Timestamp: time.UnixMilli(l.record.Timestamp)}
-	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader, engine.ReentryHeader}
+	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader, current.ReentryHeader}
 	for _, h := range l.record.Headers {
 		if !strings.HasPrefix(h.Key, sourceHeaders) && !slices.Contains(added, h.Key) {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: slices.Clone(h.Value)})
@@ -153,7 +155,7 @@ func (l *Letter) original() *kgo.Record {
 	}
 	r.Headers = append(r.Headers, kgo.RecordHeader{Key: ReplayHeader, Value: []byte(l.ID)})
 	if l.reentry != "" {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: engine.ReentryHeader, Value: []byte(l.reentry)})
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: current.ReentryHeader, Value: []byte(l.reentry)})
 	}
 	return r
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
@@ -182,7 +182,7 @@ func (v *Version) checkRetention(ctx context.Context, committed cluster.GroupOff
 		next := committed.At(r.Topic, r.Partition).Next
 		if next >= 0 && next < r.From && !graph.IsInternalName(v.Application, r.Topic) {
 			return refuse("%s would go on at %s, which retention has deleted; %s", v.Application,
-				engine.RecordName(r.Topic, r.Partition, next), remedy)
+				current.RecordName(r.Topic, r.Partition, next), remedy)
 		}
 	}
 	return err

@@ -9,7 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
@@ -154,7 +154,7 @@ func (p *Start) checkRead(ctx context.Context, starts *upgrade.Starts, t *savepo
 		}
 		err = p.r.Old.Read(ctx, unread, func(r changelog.Record) error {
 			return refuse("%s was unread at the savepoint; take another while the application runs without lag, "+
-				"or after `pause --at end`", engine.RecordName(t.Name, i, r.Offset))
+				"or after `pause --at end`", current.RecordName(t.Name, i, r.Offset))
 		})
 		if err != nil {
 			return err

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -115,7 +115,7 @@ func (p *pass) newStore(ctx context.Context, d *state.Decl) (*Store, error) {
 		s.Skipped = "it has ids in place of keys; `state erase STORE ID` erases one"
 	default:
 		key, err := correction.EncodeKey(ctx, p.Cluster.Application, d, p.Request.Key)
-		if engine.IsOutage(err) {
+		if current.IsOutage(err) {
 			return nil, err
 		} else if err != nil {
 			s.Skipped = "the key does not fit: " + err.Error()

@@ -12,7 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/places"
@@ -64,7 +64,7 @@ func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in
 			p, err := topic.Partition(rec.Key, rec.Value, in.Partitions)
 			old, oldErr := topic.Partition(rec.Key, rec.Value, in.Was)
 			switch err = errors.Join(err, oldErr); {
-			case engine.IsOutage(err):
+			case current.IsOutage(err):
 				return err
 			case err != nil || rec.Key == nil && !in.Input.HasPartitioner: // it will fail, or has no state
 				return nil

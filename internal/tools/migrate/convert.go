@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -125,7 +126,7 @@ func (m *migration) fromSource(f *savepoint.Fill, store *text.Store) error {
 		key, keyErr := topic.Key.Decode(r.Key, r.Headers...)
 		value, err := topic.Value.Decode(r.Value, r.Headers...)
 		err = cmp.Or(keyErr, err)
-		if _, isUnbound := errors.AsType[*state.Unbound](err); isUnbound || engine.IsOutage(err) {
+		if _, isUnbound := errors.AsType[*state.Unbound](err); isUnbound || current.IsOutage(err) {
 			return err
 		}
 		if err != nil && !isNoted {

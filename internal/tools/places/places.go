@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -128,7 +129,7 @@ func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.R
 	}
 	t, _ := catalog.Topic(topic)
 	at, err := t.EventTime(&rec)
-	if engine.IsOutage(err) {
+	if current.IsOutage(err) {
 		return times, err
 	}
 	times.At, times.HasOtherClock = max(at, noTime), x.Value == nil

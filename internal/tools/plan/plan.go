@@ -17,7 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -269,7 +269,7 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 	binding = usertopic.WithNotices(usertopic.DryRun(binding), p.notice)
 	for _, bind := range c.Graph.Bind {
 		err := bind(binding, c.Application)
-		if engine.IsOutage(err) {
+		if current.IsOutage(err) {
 			return err
 		}
 		p.refuse(err)
@@ -358,7 +358,7 @@ func (p *planner) sample(ctx context.Context, d *state.Decl, r changelog.Range) 
 		if delete(faults, string(row.Key)); row.Value == nil || d.IsAuxiliary(row.Key) {
 			return nil
 		}
-		if _, err := store.Value.Decode(row.Value); engine.IsOutage(err) {
+		if _, err := store.Value.Decode(row.Value); current.IsOutage(err) {
 			return err
 		} else if err != nil {
 			faults[string(row.Key)] = &upgrade.Refusal{Subject: upgrade.StoreSubject(d),

@@ -27,6 +27,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -123,11 +124,11 @@ func (j *Job) Close() {
 // skipsOf returns the skips that hold for the present topics, as engine.RecordName writes them.
 func skipsOf(c *admin.Client, names []string) (valid []string) {
 	for _, name := range names {
-		var e engine.RecordError
-		e.Topic, e.Partition, e.Offset, _ = engine.ParseRecordName(name)
+		var e current.RecordError
+		e.Topic, e.Partition, e.Offset, _ = current.ParseRecordName(name)
 		e.TopicID = c.Topics.ID(e.Topic)
 		if !strings.Contains(name, ":") || name == e.SkipName() {
-			valid = append(valid, engine.RecordName(e.Topic, e.Partition, e.Offset))
+			valid = append(valid, current.RecordName(e.Topic, e.Partition, e.Offset))
 		}
 	}
 	return valid

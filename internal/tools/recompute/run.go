@@ -9,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -61,9 +62,9 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 	if err == nil {
 		err = errors.Join(use(r), r.Close())
 	}
-	e, ok := errors.AsType[*engine.RecordError](err)
+	e, ok := errors.AsType[*current.RecordError](err)
 	isOfTask := ok && e.Task != engine.GlobalTask // a global table loads its topic whatever the start
-	if isOfTask && !engine.IsOutage(err) {
+	if isOfTask && !current.IsOutage(err) {
 		return CannotTell("the recomputation stops: %w; give --start a savepoint from after this record", err)
 	}
 	return err
@@ -173,7 +174,7 @@ func (j *Job) env() engine.Env {
 		}
 	}
 	env.SkipRecords = slices.DeleteFunc(slices.Clone(env.SkipRecords), func(name string) bool {
-		topic, _, _, _ := engine.ParseRecordName(name)
+		topic, _, _, _ := current.ParseRecordName(name)
 		if in := j.Inputs[topic]; in != nil {
 			return in.Repartition // its offsets are others here
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -267,7 +268,7 @@ func (x *explainer) compareRows(v *view, theirs map[place][]byte) (t *tally, gon
 // add keeps a step, with the value of its record. value is nil without one.
 func (x *explainer) add(s Step, from local.Origin, topic string, value []byte, headers []engine.Header) {
 	if from.Partition != nil {
-		s.Record, s.IsReleased = engine.RecordName(from.Topic, from.Number, from.Offset), from.IsKept
+		s.Record, s.IsReleased = current.RecordName(from.Topic, from.Number, from.Offset), from.IsKept
 	}
 	if t, ok := x.catalog.Topic(topic); ok && value != nil {
 		s.Input, _ = t.Value.JSON(value, headers...)
@@ -308,7 +309,7 @@ func (x *explainer) step(v *view, t *local.Task, rec *engine.Rec, from local.Ori
 	}
 	for _, s := range steps {
 		x.Changes++
-		topic := t.Topic(rec)
+		topic := t.Current().Topic(rec)
 		from.IsKept = from.IsKept || x.isKeyed[topic] && !x.hasKey(topic, rec.RawKey, rec.Headers)
 		x.add(s, from, topic, rec.RawValue, rec.Headers)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -119,7 +120,7 @@ func (v *view) misdatedIn(o local.Order) (names []string) {
 	}
 	for _, d := range v.misdated {
 		if isConfirmed[d.Task] {
-			names = append(names, engine.RecordName(d.Topic, d.Partition, d.Offset))
+			names = append(names, current.RecordName(d.Topic, d.Partition, d.Offset))
 		}
 	}
 	return names

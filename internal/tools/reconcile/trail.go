@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -66,7 +67,7 @@ func (t *trail) see(topic string, r *engine.Record, from local.Origin) {
 		return
 	}
 	t.awaited[hash] = false
-	t.origins = append(t.origins, engine.RecordName(from.Topic, from.Number, from.Offset))
+	t.origins = append(t.origins, current.RecordName(from.Topic, from.Number, from.Offset))
 }
 
 // watch returns a pass that looks for the origins.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -252,7 +253,7 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 		policy = w.Env.OnProduce // a sink that combines records also runs a function, so either may apply
 	}
 	isNamed := in != nil && !in.Repartition &&
-		slices.Contains(w.Env.SkipRecords, engine.RecordName(d.Topic, d.Partition, d.Offset))
+		slices.Contains(w.Env.SkipRecords, current.RecordName(d.Topic, d.Partition, d.Offset))
 	if isNamed || !recompute.Stops(cmp.Or(n.OnError, policy)) {
 		return
 	}
@@ -261,7 +262,7 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 	}
 	name := "a record"
 	if w.failed[d.Topic]++; w.failed[d.Topic] <= 3 && from.Partition != nil {
-		name = engine.RecordName(from.Topic, from.Number, from.Offset)
+		name = current.RecordName(from.Topic, from.Number, from.Offset)
 	}
 	w.doubtKey(w.raise(skippedFailure, n,
 		name, w.named(d.Node).Label()), d.Topic, d.Key, -1)
@@ -298,7 +299,7 @@ func (w *witness) doubtInputs() {
 		}
 	}
 	for _, name := range w.Env.SkipRecords {
-		topic, _, _, _ := engine.ParseRecordName(name)
+		topic, _, _, _ := current.ParseRecordName(name)
 		if in := w.inputs[topic]; in != nil && in.Repartition {
 			if w.failed[topic]--; w.failed[topic] < 0 {
 				w.raise(skippedInside, in.Node, name)

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -134,7 +135,7 @@ func (x *erasures) read(ctx context.Context, in *input) error {
 				return h.follows(r, record, read[h.Command()])
 			}
 			return x.check(in, record.Key, isLater,
-				func() string { return engine.RecordName(r.Topic, r.Partition, record.Offset) })
+				func() string { return current.RecordName(r.Topic, r.Partition, record.Offset) })
 		})
 		if err != nil {
 			return err
@@ -173,7 +174,7 @@ func (x *erasures) check(in *input, key []byte, isLater func(hazard) bool, name 
 	}
 	decoded, err := in.keys.Decode(key)
 	if err != nil || decoded == nil { // such a record reaches no store
-		if engine.IsOutage(err) {
+		if current.IsOutage(err) {
 			return err
 		}
 		return nil

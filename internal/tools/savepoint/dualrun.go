@@ -6,7 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -57,7 +57,7 @@ func (p *Plan) checkDrained(ctx context.Context, own *Topic, topic string) error
 		case n < len(now) && now[n].ID == own.id() && now[n].From <= r.From:
 			err = p.Client.Read(ctx, r, func(first changelog.Record) error {
 				return Refuse("%s was unread at the savepoint, and its offset in %s is not known; "+remedy,
-					engine.RecordName(r.Topic, r.Partition, first.Offset), topic, topic)
+					current.RecordName(r.Topic, r.Partition, first.Offset), topic, topic)
 			})
 			if err != nil {
 				return err

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/tools/shell"
 )
 
@@ -57,7 +57,7 @@ func (e serviceError) Unwrap() error { return e.error }
 func (e *Env) message(err error) string {
 	_, isOfRecord := errors.AsType[*kolk.RecordError](err)
 	_, isOfService := errors.AsType[serviceError](err)
-	_, isPanic := errors.AsType[*engine.PanicError](err)
+	_, isPanic := errors.AsType[*current.PanicError](err)
 	if isOfRecord || isOfService || isPanic {
 		return err.Error()
 	}

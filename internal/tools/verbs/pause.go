@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -131,7 +131,7 @@ func pauseOffsets(lists []string) (pause.Offsets, error) {
 	}
 	offsets := make(pause.Offsets)
 	for _, name := range names {
-		topic, partition, offset, ok := engine.ParseRecordName(name)
+		topic, partition, offset, ok := current.ParseRecordName(name)
 		other, isTwice := offsets[topic][partition]
 		switch {
 		case strings.EqualFold(name, "end"):

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -367,7 +367,7 @@ func TestExplainListsTheRecordsOfAKey(t *testing.T) {
 		var want, got []string
 		seen, before := make(map[string]bool), ""
 		for _, r := range a.input {
-			if name := engine.RecordName(r.Topic, r.Partition, r.Offset); strings.Contains(string(r.Value), `"c21"`) {
+			if name := current.RecordName(r.Topic, r.Partition, r.Offset); strings.Contains(string(r.Value), `"c21"`) {
 				want = append(want, name+map[bool]string{true: "duplicate"}[seen[string(r.Key)]])
 				seen[string(r.Key)] = true
 			}

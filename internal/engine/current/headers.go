@@ -1,9 +1,10 @@
-package engine
+package current
 
 import (
 	"strings"
 	"unsafe"
 
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -21,15 +22,15 @@ var apicurioNames = func() map[string]string {
 }()
 
 // OwnHeader returns a header that the program adds to a record.
-func OwnHeader(name string, value []byte) Header {
+func OwnHeader(name string, value []byte) input.Header {
 	if own, ok := apicurioNames[name]; ok {
 		name = own
 	}
-	return Header{Key: name, Value: value}
+	return input.Header{Key: name, Value: value}
 }
 
 // SchemaOf reports whether a header names the schema of the key or the value that came in.
-func SchemaOf(h Header) (ofKey, ofValue bool) {
+func SchemaOf(h input.Header) (ofKey, ofValue bool) {
 	if !strings.HasPrefix(h.Key, "apicurio.") {
 		return h.Key == serde.KeySchemaHeader, h.Key == serde.ValueSchemaHeader
 	}
@@ -38,4 +39,21 @@ func SchemaOf(h Header) (ofKey, ofValue bool) {
 	}
 	ofKey = strings.HasPrefix(h.Key, "apicurio.key.")
 	return ofKey, !ofKey
+}
+
+// erasureHeader carries Rec.IsErasure through a repartition topic or a store. It is the first
+// header, so that other records cost no search.
+const erasureHeader = "kolk.erasure"
+
+// MarkErasure returns a copy of the headers of a record that follows from an erasure.
+func MarkErasure(headers []input.Header) []input.Header {
+	return append([]input.Header{{Key: erasureHeader, Value: []byte{}}}, headers...)
+}
+
+// CutErasure undoes MarkErasure, and reports whether the headers had the mark.
+func CutErasure(headers []input.Header) (others []input.Header, isErasure bool) {
+	if len(headers) == 0 || headers[0].Key != erasureHeader {
+		return headers, false
+	}
+	return headers[1:], true
 }

@@ -1,4 +1,4 @@
-package engine
+package current
 
 import (
 	"context"
@@ -28,12 +28,16 @@ func DrainOf(ctx context.Context) (end EndDrain) {
 	return end
 }
 
-// excuse returns a failure as an outage if the instance drains, and else as it is.
-func (end EndDrain) excuse(err error) error {
-	if end != nil && end(err) {
+// Ends ends the drain because of a failure, and reports whether one had begun. end may be nil.
+func (end EndDrain) Ends(cause error) bool { return end != nil && end(cause) }
+
+// Excuse returns a failure as an outage if the instance drains, and otherwise as it is.
+func (end EndDrain) Excuse(err error) error {
+	if end.Ends(err) {
 		return &serde.Outage{Err: err}
 	}
 	return err
 }
 
-func (t *Task) excuse(err error) error { return DrainOf(t.env.Context).excuse(err) }
+// Drain returns Config.Drain.
+func (c *Record) Drain() EndDrain { return c.config.Drain }
