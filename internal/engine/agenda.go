@@ -227,7 +227,7 @@ type Pending struct {
 // be rolled back or closed.
 func (t *Task) Agenda() (all []Pending, err error) {
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	for _, x := range t.agenda.items {
 		if x.Node != nil && !t.isSilent(x) && x.kind != PeriodicTimers {
 			all = append(all, Pending{x.Node, x.kind, t.pendingAt(x)})

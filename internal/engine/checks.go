@@ -64,7 +64,7 @@ func (t *Task) findClockBack() (problem string) {
 // findFaultAtRest is called when Process has done nothing. Holds read stores, which may fail.
 func (t *Task) findFaultAtRest(now int64) (problem string, err error) {
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	return cmp.Or(t.findMissingReason(now), t.findStaleLimit()), nil
 }
 

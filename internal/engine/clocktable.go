@@ -26,7 +26,7 @@ func (t *Task) ClockTable() (table ClockTable, err error) {
 		return nil, t.failed
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	for _, g := range t.limits.gates {
 		row := clockRow{name: g.name, time: -1, received: -1, limit: g.limit, hold: Never, due: Never}
 		if g.time != nil {

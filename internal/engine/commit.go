@@ -25,7 +25,7 @@ func (t *Task) Prepare() (err error) {
 		return t.failed
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	t.current.SetWeight(1)
 	if t.retentionShortened {
 		t.runDue()

@@ -47,7 +47,7 @@ func (t *Task) correctWith(change func() error) error {
 
 func (t *Task) inOneStep(change func() error) (err error) {
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	t.beginStep()
 	t.hasUncommitted, t.steps.finishing = true, true // all is done in one transaction
 	defer func() { t.steps.finishing = false }()

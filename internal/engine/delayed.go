@@ -27,7 +27,7 @@ func (t *Task) DelayedResults() (all []Delayed, err error) {
 		return nil, nil
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	for _, x := range t.agenda.items {
 		if x.Time == nil || x.Node == nil || t.isSilent(x) || t.pendingAt(x) == Never {
 			continue

@@ -72,7 +72,7 @@ func (t *Task) setRound(r *progress.Round, isPaced bool) (err error) {
 		return nil
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	t.beginRound()
 	return nil
 }
@@ -224,7 +224,7 @@ func (t *Task) followRound() bool { return !t.ending.isPaced && t.nudgeToStop() 
 // NextStepToGoal returns the event time to which StepToGoal would advance, or Never.
 func (t *Task) NextStepToGoal() (at int64, err error) {
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	return t.nextStop(), nil
 }
 
@@ -232,7 +232,7 @@ func (t *Task) NextStepToGoal() (at int64, err error) {
 // whose plan has no races, and which must therefore keep the results of its tasks in order itself.
 func (t *Task) StepToGoal() (err error) {
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	t.nudgeToStop()
 	return nil
 }
@@ -244,7 +244,7 @@ func (t *Task) Remains() (r progress.Remains, err error) {
 		return r, t.failed
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	r = progress.Remains{Committed: t.ending.committed(), Newest: -1, IsBusy: t.steps.isUnfinished || t.hasCalls(),
 		Sub: t.Sub.ID}
 	for _, x := range t.agenda.items {

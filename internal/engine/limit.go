@@ -275,7 +275,7 @@ func (t *Task) HeldClocks() (all []HeldClock, err error) {
 		return nil, nil
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	for _, g := range t.limits.active {
 		c := HeldClock{Node: g.node, Now: g.limit, Received: t.newest}
 		if g.time != nil {

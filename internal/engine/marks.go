@@ -118,7 +118,7 @@ func (t *Task) PresentOffsets() (all []InputOffset, err error) {
 		return nil, t.failed
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	t.noteHolds()
 	return t.Offsets(), nil
 }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 )
@@ -26,7 +25,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 		return false, t.failed
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	if t.steps.isUnfinished {
 		t.resume()
 		return true, nil
@@ -160,7 +159,7 @@ func (t *Task) Processed() int64 { return t.processed }
 // and turns it into the method's error.
 func (t *Task) recoverError(stage string, err *error) {
 	p := recover()
-	t.unpin()
+	t.globals.Unpin()
 	if t.current.IsTimed() {
 		t.current.SetWeight(0)
 	}

@@ -14,11 +14,5 @@ type Record = input.Record
 // Rec has the properties of the record that goes through the operators.
 type Rec = current.Rec
 
-// Current returns the record that is being processed, and the node that has it.
-func (t *Context) Current() *current.Record { return &t.current }
-
-// Current is Context.Current for a driver.
-func (t *Task) Current() *current.Record { return &t.current }
-
 // Receive is the function that an operator's parent calls for each record.
 type Receive[K comparable, V any] func(r *Rec, k K, v V)

@@ -62,7 +62,7 @@ func (t *Task) StoreClocks(compared *graph.Graph) (clocks map[string]StoreClock,
 		return nil, t.failed
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	clocks = make(map[string]StoreClock)
 	standIn := ""
 	for slot, d := range t.Sub.Stores {

@@ -79,7 +79,7 @@ func (t *taskStores) Stores() []state.Live { return t.stores }
 func (t *Context) Opened(d state.Declared) any {
 	s := t.Store(d)
 	if s == nil {
-		s = t.Global(state.Of(d).Name)
+		s = t.globals.Store(state.Of(d).Name)
 	}
 	if o, ok := s.(state.Opener); ok {
 		return o.Opened()

@@ -80,7 +80,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 		return n, t.failed
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	t.endEmptyHolds()
 	t.noteMoves(now)
 	t.queues.NoteWall(now, t.env.Wall())
@@ -213,7 +213,7 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 		return false, nil
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	isNew = t.queues.Answer(q.queues, s)
 	t.surveys.asked[1] = q.at
 	if s.HasOffsets {

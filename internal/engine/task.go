@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
@@ -85,7 +86,7 @@ type Env struct {
 	// upgrade.Starts.Clocks.
 	Former meta.Meta
 	// Globals are the open global tables of the process, by store name.
-	Globals map[string]*Global
+	Globals map[string]*global.Table
 	// HasOtherProducers is set if other programs have chosen the partitions in users' topics, so that
 	// a key does not tell its task.
 	HasOtherProducers bool
@@ -130,6 +131,7 @@ type Task struct {
 	Partition int32
 
 	current current.Record
+	globals global.Readers
 
 	taskEnv
 	taskStores
@@ -158,7 +160,6 @@ type taskEnv struct {
 // taskStores are the stores of a task, by slot.
 type taskStores struct {
 	stores      []state.Live
-	globals     []*globalReader
 	keeps       []*state.Keep
 	byName      map[string]int
 	parts       []part
@@ -287,7 +288,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	t.openOrder()
 	t.lastCommit = t.markCommitted()
 	if err := t.build(); err != nil {
-		t.closeGlobals()
+		t.globals.Close()
 		return nil, err
 	}
 	t.guardInputs()
@@ -316,7 +317,8 @@ func (t *Task) build() (err error) {
 	t.inTimer = 0
 	t.isInitializing = true
 	defer func() { t.isInitializing = false }()
-	if err = t.openGlobals(); err == nil {
+	err = t.globals.Open(global.Config{Context: t.env.Context, Nodes: t.Sub.Nodes, Tables: t.env.Globals, Now: t.now})
+	if err == nil {
 		err = t.Sub.Build.(func(*Context) error)(t.context())
 	}
 	if err != nil {
@@ -353,7 +355,7 @@ func (t *Task) bindAgenda() {
 // stores are restored and all inputs are started. After an error, Rollback tries again.
 func (t *Task) Begin() (err error) {
 	defer t.recoverError("open", &err)
-	t.pinForProcessors()
+	t.globals.PinForProcessors()
 	if !t.hasBegun {
 		t.inheritSteps()
 	}
@@ -435,7 +437,7 @@ func (t *Task) WantsCommit() bool { return t.commitRequested || t.commitFirst }
 func (t *Task) Close() (err error) {
 	err = t.closeOperators()
 	defer t.recoverError("close", &err)
-	t.closeGlobals()
+	t.globals.Close()
 	t.queues.Close()
 	for _, s := range t.stores {
 		s.Rollback()
@@ -446,7 +448,7 @@ func (t *Task) Close() (err error) {
 // Release gives the memory of the stores back to the budget. Call it last: after Close, and after
 // the checkpoint that may follow Close.
 func (t *Task) Release() {
-	t.closeGlobals()
+	t.globals.Close()
 	for _, s := range t.stores {
 		s.Close()
 	}
@@ -467,7 +469,7 @@ func (t *Task) closeOperators() (first error) {
 
 func (t *Task) closeOne(f func() error) (err error) {
 	defer t.recoverError("close", &err)
-	t.pinForProcessors()
+	t.globals.PinForProcessors()
 	if err := f(); err != nil {
 		return fmt.Errorf("task %s: close: %w", t.ID, err)
 	}

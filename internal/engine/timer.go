@@ -114,7 +114,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 		return nil
 	}
 	defer t.recoverError("process", &err)
-	t.pin()
+	t.globals.Pin()
 	t.beginStep()
 	t.processedAtWall = t.processed
 	t.runItems(t.wallItems(), wall)

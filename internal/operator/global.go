@@ -10,7 +10,7 @@ import (
 // Global returns the Lookup of a global table. While a record is processed, the Lookup shows the
 // table as it was when the record's processing began.
 func Global[K comparable, V any](t *engine.Context, store string) Lookup[K, V] {
-	table := state.Typed(t.Global(store)).(state.Table[K, V])
+	table := state.Typed(t.Globals().Store(store)).(state.Table[K, V])
 	return func(_ *engine.Rec, key K) (V, int64, bool, bool) {
 		v, at, ok := table.Lookup(key)
 		return v, at, ok, true

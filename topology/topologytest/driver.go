@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -41,7 +42,7 @@ type Driver struct {
 	turns
 	fresh   bool // there are new records for a task
 	tasks   []*task
-	globals []*global
+	globals []*globalTable
 	running *task
 	speeds  *speeds  // nil without RandomSpeeds
 	delayed []func() // end the calls that are under way: see DelayCalls
@@ -192,9 +193,9 @@ const leeway = 300 * 24 * time.Hour
 
 // env returns the environment for a task.
 func (d *Driver) env() engine.Env {
-	globals := make(map[string]*engine.Global, len(d.globals))
+	globals := make(map[string]*global.Table, len(d.globals))
 	for _, g := range d.globals {
-		globals[g.Table.Store.Name] = g.Global
+		globals[g.Decl().Store.Name] = g.Table
 	}
 	env := engine.Env{App: Application, Context: context.Background(), Log: slog.New(slog.DiscardHandler),
 		Output: (*sink)(d), Partitions: d.partitions,

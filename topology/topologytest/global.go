@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 
-// global is a global table. next has the next offset to read of each partition.
-type global struct {
-	*engine.Global
+// globalTable is a global table. next has the next offset to read of each partition.
+type globalTable struct {
+	*global.Table
 	next []int64
 	// notified is next for the hooks. It outlasts restores and aborts, which read the topic again.
 	notified map[int]int64
@@ -22,23 +23,23 @@ func (d *Driver) openGlobals() {
 	old := d.globals
 	d.globals = nil
 	for _, table := range d.graph.Globals {
-		g, err := engine.OpenGlobal(context.Background(), table, state.Env{Backend: memstore.New()})
+		g, err := global.Open(context.Background(), table, state.Env{Backend: memstore.New()})
 		if err != nil {
 			d.fail("topologytest: global table %q: %v", table.Store.Name, err)
 			return
 		}
 		notified := make(map[int]int64)
-		if i := slices.IndexFunc(old, func(o *global) bool { return o.Table == table }); i >= 0 {
+		if i := slices.IndexFunc(old, func(o *globalTable) bool { return o.Decl() == table }); i >= 0 {
 			notified = old[i].notified
 		}
-		d.globals = append(d.globals, &global{g, make([]int64, d.partitions(table.Topic)), notified})
+		d.globals = append(d.globals, &globalTable{g, make([]int64, d.partitions(table.Topic)), notified})
 	}
 }
 
-func (d *Driver) openGlobal(store string) *engine.Global {
+func (d *Driver) openGlobal(store string) *global.Table {
 	for _, g := range d.globals {
-		if g.Table.Store.Name == store {
-			return g.Global
+		if g.Decl().Store.Name == store {
+			return g.Table
 		}
 	}
 	return nil
@@ -50,7 +51,7 @@ func (d *Driver) rollbackGlobals() bool {
 	for _, g := range d.globals {
 		var gone []engine.Record
 		for p, next := range g.next {
-			for _, r := range d.log(g.Table.Topic).from(int32(p), 0, next) {
+			for _, r := range d.log(g.Decl().Topic).from(int32(p), 0, next) {
 				if why, err := g.Check(int32(p), &r); why == "" && err == nil {
 					gone = append(gone, engine.Record{Key: r.Key})
 				}
@@ -69,7 +70,7 @@ func (d *Driver) rollbackGlobals() bool {
 func (d *Driver) feedGlobals() bool {
 	d.t.Helper()
 	for _, g := range d.globals {
-		l := d.log(g.Table.Topic)
+		l := d.log(g.Decl().Topic)
 		for p := range g.next {
 			var batch []engine.Record
 			for ; g.next[p] < l.end(int32(p)); g.next[p]++ {
@@ -88,7 +89,7 @@ func (d *Driver) feedGlobals() bool {
 				if why == "" {
 					batch = append(batch, row)
 				} else {
-					d.drops = append(d.drops, Dropped{Raw: e.raw(), Task: "global", Node: g.Table.Node.Name, Reason: reason(why)})
+					d.drops = append(d.drops, Dropped{Raw: e.raw(), Task: "global", Node: g.Decl().Node.Name, Reason: reason(why)})
 				}
 			}
 			if !d.check(g.Apply(batch)) || !d.check(g.notify(p, batch)) {
@@ -100,7 +101,7 @@ func (d *Driver) feedGlobals() bool {
 }
 
 // notify passes the new records of a partition to the table's hooks.
-func (g *global) notify(partition int, batch []engine.Record) error {
+func (g *globalTable) notify(partition int, batch []engine.Record) error {
 	for _, r := range batch {
 		if r.Offset < g.notified[partition] {
 			continue

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -98,7 +99,7 @@ func Open(c Config) (*Replay, error) {
 	r.group.Surveyor = progress.Surveyor{Plan: progress.New(c.plannedGraph(), r.tasksOf), MaxAhead: c.Env.MaxAhead}
 	r.reach(order.Unordered().Place)
 	maps.Copy(r.group.Offsets, c.Offsets)
-	r.Env.Budget, r.Env.Globals = state.NewBudget(c.Memory/4), make(map[string]*engine.Global)
+	r.Env.Budget, r.Env.Globals = state.NewBudget(c.Memory/4), make(map[string]*global.Table)
 	// This leaves no room for Bloom filters, which would come on top of Memory.
 	r.Env.Budget.Reserve(r.Env.Budget.Limit() * 3 / 2)
 	r.Env.MaxIdle, r.Env.CloseIdle = -1, 0 // the replay decides what comes next, and how far clocks go
@@ -190,7 +191,7 @@ func (r *Replay) loadGlobal(table *graph.GlobalTable) error {
 	if err != nil {
 		return err
 	}
-	g, err := engine.OpenGlobal(r.Env.Context, table, state.Env{Backend: backend, Budget: r.Env.Budget})
+	g, err := global.Open(r.Env.Context, table, state.Env{Backend: backend, Budget: r.Env.Budget})
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func (c *changes) take(batch int64) (due []change) {
 
 // notifyOfRows passes all rows to the hooks after the first fill. Later records are queued.
 func (t *table) notifyOfRows() error {
-	if t.Table.OnChange == nil || t.hasListedRows {
+	if t.Decl().OnChange == nil || t.hasListedRows {
 		return nil
 	}
 	t.changes.begin(t.next)
@@ -108,7 +108,7 @@ func (t *table) notify(ctx context.Context, key, value []byte) error {
 	}
 	err := t.Notify(key, value)
 	if current.IsOutage(err) {
-		err = t.g.env.Retry(ctx, ownerOf(t.Table), func() error { return t.Notify(key, value) })
+		err = t.g.env.Retry(ctx, ownerOf(t.Decl()), func() error { return t.Notify(key, value) })
 	}
 	return err
 }

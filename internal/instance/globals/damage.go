@@ -12,7 +12,7 @@ func (t *table) isDamaged() bool { return worker.DamageOf(t.disk) != nil }
 func (t *table) dropDamaged() error {
 	cause := worker.DamageOf(t.disk)
 	t.observer.Opened(nil)
-	if t.Global != nil {
+	if t.Table != nil {
 		t.Close()
 	}
 	t.close(false)
@@ -26,7 +26,7 @@ func (g *Tables) refill() error {
 	g.client.Close()
 	g.client = nil
 	for _, t := range g.tables {
-		if decl := t.Table; t.isDamaged() {
+		if decl := t.Decl(); t.isDamaged() {
 			err := t.dropDamaged()
 			if err == nil {
 				err = t.open(decl)

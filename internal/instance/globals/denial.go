@@ -20,9 +20,9 @@ type denial struct {
 func (d *denial) note(t *table, cause error) {
 	if d.last.IsZero() {
 		t.g.env.Observer.Notice(notice.Notice{Kind: notice.DeniedTopic, Subject: denialSubject(t),
-			Store: t.Table.Store.Name, Remedy: "grant READ on the topic",
+			Store: t.Decl().Store.Name, Remedy: "grant READ on the topic",
 			Problem: fmt.Sprintf("it may not read topic %s, so it gets no updates and serves the rows that it has (%v)",
-				t.Table.Topic, cause)})
+				t.Decl().Topic, cause)})
 	}
 	d.last = time.Now()
 }
@@ -34,4 +34,4 @@ func (d *denial) endIfOver(t *table) {
 	}
 }
 
-func denialSubject(t *table) string { return "updates of global table " + t.Table.Store.Name }
+func denialSubject(t *table) string { return "updates of global table " + t.Decl().Store.Name }

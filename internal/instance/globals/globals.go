@@ -97,10 +97,10 @@ func (g *Tables) Close() {
 func (g *Tables) connect() (err error) {
 	from := make(map[string]map[int32]kgo.Offset)
 	for _, t := range g.tables {
-		parts := from[t.Table.Topic]
+		parts := from[t.Decl().Topic]
 		if parts == nil {
 			parts = make(map[int32]kgo.Offset)
-			from[t.Table.Topic] = parts
+			from[t.Decl().Topic] = parts
 		}
 		for p, next := range t.next {
 			if o, ok := parts[int32(p)]; !ok || next < o.EpochOffset().Offset {
@@ -154,7 +154,7 @@ func (g *Tables) turn() error {
 		retry.Sleep(ctx, pollAtMost/10)
 		for _, t := range g.tables {
 			if err := t.ApplyPending(); err != nil {
-				return fmt.Errorf("global table %q: %w", t.Table.Store.Name, err)
+				return fmt.Errorf("global table %q: %w", t.Decl().Store.Name, err)
 			}
 		}
 		return nil
@@ -172,7 +172,7 @@ func (g *Tables) turn() error {
 	for _, t := range g.tables {
 		t.denial.endIfOver(t)
 		if err := t.take(fetches); err != nil {
-			return fmt.Errorf("global table %q: %w", t.Table.Store.Name, err)
+			return fmt.Errorf("global table %q: %w", t.Decl().Store.Name, err)
 		}
 	}
 	return nil
@@ -182,13 +182,13 @@ func (g *Tables) turn() error {
 // learns of them when it refreshes its metadata.
 func (g *Tables) addPartitions() {
 	for _, t := range g.tables {
-		topic := t.Table.Topic
+		topic := t.Decl().Topic
 		for {
 			p := int32(len(t.next))
 			if leader, _, err := g.client.PartitionLeader(topic, p); err != nil || leader < 0 {
 				break
 			}
-			g.env.Log.Info("the topic of a global table has a new partition", "table", t.Table.Store.Name, "topic", topic,
+			g.env.Log.Info("the topic of a global table has a new partition", "table", t.Decl().Store.Name, "topic", topic,
 				"partition", p)
 			t.next, t.settled = append(t.next, 0), append(t.settled, 0)
 			g.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().AtStart()}})
@@ -203,9 +203,9 @@ func (g *Tables) fetchFailed(topic string, p int32, err error) error {
 		return nil
 	case cluster.FetchLostData:
 		for _, t := range g.tables {
-			if t.Table.Topic == topic {
+			if t.Decl().Topic == topic {
 				if err := t.lostRows(loss); err != nil {
-					return fmt.Errorf("global table %q: %w", t.Table.Store.Name, err)
+					return fmt.Errorf("global table %q: %w", t.Decl().Store.Name, err)
 				}
 			}
 		}
@@ -220,7 +220,7 @@ func (g *Tables) fetchFailed(topic string, p int32, err error) error {
 		}
 	case cluster.FetchDenied:
 		for _, t := range g.tables {
-			if t.Table.Topic == topic {
+			if t.Decl().Topic == topic {
 				t.denial.note(t, err)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
@@ -28,7 +29,7 @@ import (
 // table is the copy of one global table. Once it is filled, only the follower changes it; tasks
 // read the engine.Global concurrently.
 type table struct {
-	*engine.Global
+	*global.Table
 	g        *Tables
 	observer *report.Global
 	dir      *worker.Disk // nil if the table is in memory
@@ -62,7 +63,7 @@ func (t *table) open(decl *graph.GlobalTable) error {
 	for {
 		err := t.fill(decl)
 		if err == nil && !t.isDamaged() {
-			env.Globals.Set(t.Global, t.disk)
+			env.Globals.Set(t.Table, t.disk)
 			t.publish()
 			err = t.notifyOfFill()
 		}
@@ -94,14 +95,14 @@ func (t *table) fill(decl *graph.GlobalTable) (err error) {
 	}
 	env := t.g.env
 	err = env.Retry(env.Context, ownerOf(decl), func() (err error) {
-		t.Global, err = engine.OpenGlobal(env.Context, decl, state.Env{Backend: t.disk, Budget: env.Budget})
+		t.Table, err = global.Open(env.Context, decl, state.Env{Backend: t.disk, Budget: env.Budget})
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	t.SetSkips(env.SkipRecords, env.Cluster.Topics.ID(decl.Topic))
-	t.observer.Opened(t.Global)
+	t.observer.Opened(t.Table)
 	ends, err := t.list(cluster.Stable)
 	if err != nil {
 		return fmt.Errorf("look up the ends of topic %s: %w", decl.Topic, err)
@@ -149,7 +150,7 @@ func (t *table) fill(decl *graph.GlobalTable) (err error) {
 func (t *table) list(b cluster.Bound) (got cluster.Listing, err error) {
 	env := t.g.env
 	err = env.Cluster.Retry(env.Context, "offsets of a global table", func() error {
-		got = cluster.List(env.Context, env.Cluster.Client, b, t.Table.Topic)
+		got = cluster.List(env.Context, env.Cluster.Client, b, t.Decl().Topic)
 		return got.Err()
 	})
 	return got, err
@@ -157,12 +158,12 @@ func (t *table) list(b cluster.Bound) (got cluster.Listing, err error) {
 
 // copies reports the partitions that have something to copy, and returns them.
 func (t *table) copies(starts, ends cluster.Listing) (all []report.Restore, done func()) {
-	topic := t.Table.Topic
+	topic := t.Decl().Topic
 	for partition, next := range t.next {
 		start, _ := starts.At(topic, int32(partition)) // positions has checked both
 		end, _ := ends.At(topic, int32(partition))
 		if next < end {
-			c := report.Restore{Store: t.Table.Store.Name, Progress: &changelog.Progress{}}
+			c := report.Restore{Store: t.Decl().Store.Name, Progress: &changelog.Progress{}}
 			c.Progress.Plan(changelog.Range{Topic: topic, Partition: int32(partition), From: next, End: end}, start)
 			all = append(all, c)
 		}
@@ -173,13 +174,13 @@ func (t *table) copies(starts, ends cluster.Listing) (all []report.Restore, done
 // positions returns the offsets at which the copy on disk goes on. A *replica.StaleError says that
 // the copy does not fit the topic.
 func (t *table) positions(starts, ends cluster.Listing) ([]int64, error) {
-	topic, c := t.Table.Topic, t.g.env.Cluster
+	topic, c := t.Decl().Topic, t.g.env.Cluster
 	next := make([]int64, max(int(c.Topics.Count(topic)), len(t.next))) // the topic may have grown since the start
 	saved, err := meta.DecodeCheckpoint(t.disk.Data())
 	if err != nil {
 		return nil, &replica.StaleError{Why: err.Error()}
 	}
-	name, format := t.Table.Store.Full(), meta.StoreFormat(t.Table.Store)
+	name, format := t.Decl().Store.Full(), meta.StoreFormat(t.Decl().Store)
 	if t.currentAt = time.Now(); saved.Stores != nil {
 		origin := replica.Origin{Cluster: saved.Cluster, Topic: topic, TopicID: saved.Inputs[topic], At: saved.At}
 		why := origin.Stale(c.ID, c.Topics)
@@ -219,7 +220,7 @@ func (t *table) positions(starts, ends cluster.Listing) ([]int64, error) {
 
 // load copies a partition as planned.
 func (t *table) load(progress *changelog.Progress, loader state.Loader, l *latest) error {
-	topic, env, plan := t.Table.Topic, t.g.env, progress.State()
+	topic, env, plan := t.Decl().Topic, t.g.env, progress.State()
 	partition := plan.Partition
 	logRange := changelog.Range{Topic: topic, Partition: partition, ID: env.Cluster.Topics.ID(topic), From: plan.From,
 		End: plan.End}
@@ -247,7 +248,7 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader, l *lates
 	}
 	next, err := env.Cluster.Changelogs.Restore(env.Context, logRange, apply, progress)
 	for errors.Is(err, changelog.ErrStalled) { // an outage must not end the instance
-		env.Log.Warn("the copy of a global table stands still; trying again", "table", t.Table.Store.Name, "error", err)
+		env.Log.Warn("the copy of a global table stands still; trying again", "table", t.Decl().Store.Name, "error", err)
 		logRange.From = next
 		next, err = env.Cluster.Changelogs.Restore(env.Context, logRange, apply, progress)
 	}
@@ -263,7 +264,7 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 	env := t.g.env
 	why, err := t.Check(partition, r)
 	if current.IsOutage(err) {
-		err = env.Retry(t.g.ctx, ownerOf(t.Table), func() (err error) {
+		err = env.Retry(t.g.ctx, ownerOf(t.Decl()), func() (err error) {
 			why, err = t.Check(partition, r)
 			return err
 		})
@@ -272,10 +273,10 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 		return err == nil && why == "", err
 	}
 	t.observer.Dropped(why)
-	env.Log.Warn("dropped a record of a global table", "table", t.Table.Store.Name, "topic", t.Table.Topic,
+	env.Log.Warn("dropped a record of a global table", "table", t.Decl().Store.Name, "topic", t.Decl().Topic,
 		"partition", partition, "offset", r.Offset, "reason", why)
 	if env.Dropped != nil {
-		drop := engine.Drop{Task: "global", Node: t.Table.Node.Name, Reason: why, Time: r.Time, Topic: t.Table.Topic,
+		drop := engine.Drop{Task: "global", Node: t.Decl().Node.Name, Reason: why, Time: r.Time, Topic: t.Decl().Topic,
 			Partition: partition, Offset: r.Offset, Key: r.Key, Value: r.Value}
 		err = current.Try(func() { env.Dropped(drop) })
 		if err != nil {
@@ -287,14 +288,14 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 
 // description encodes how far the rows on disk go.
 func (t *table) description() ([]byte, error) {
-	topic, c := t.Table.Topic, t.g.env.Cluster
+	topic, c := t.Decl().Topic, t.g.env.Cluster
 	id, at := c.Topics.HexID(topic), t.currentAt
 	if at.IsZero() {
 		at = time.Now()
 	}
 	s := meta.CheckpointData{Cluster: c.ID, At: at.UnixMilli(), Stores: make(map[string]meta.CheckpointStore),
 		Inputs:       map[string]string{topic: id},
-		StoreFormats: map[string]string{t.Table.Store.Full(): meta.StoreFormat(t.Table.Store)}}
+		StoreFormats: map[string]string{t.Decl().Store.Full(): meta.StoreFormat(t.Decl().Store)}}
 	for p, next := range t.settled {
 		if t.hasLostRows {
 			next = -1
@@ -327,7 +328,7 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 	var batch []engine.Record
 	last, _ := t.Versions()
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-		if f.Topic != t.Table.Topic {
+		if f.Topic != t.Decl().Topic {
 			return
 		}
 		for _, rec := range f.Records {
@@ -376,7 +377,7 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 func (g *Tables) Has(topic string, partition int32, offset int64) bool {
 	return g == nil || !slices.ContainsFunc(g.tables, func(t *table) bool {
 		next := t.visible.Load()
-		return t.Table.Topic == topic && (next == nil || int(partition) >= len(*next) || (*next)[partition] <= offset)
+		return t.Decl().Topic == topic && (next == nil || int(partition) >= len(*next) || (*next)[partition] <= offset)
 	})
 }
 
@@ -391,8 +392,8 @@ func (t *table) lostRows(loss *kgo.ErrDataLoss) error {
 	p := loss.Partition
 	t.next[p] = min(t.next[p], loss.ResetTo)
 	t.hasLostRows = true
-	t.g.env.Observer.Notice(notice.Notice{Kind: notice.DataLoss, Store: t.Table.Store.Name,
-		Subject: fmt.Sprintf("global table %s, %s/%d, offset %d", t.Table.Store.Name, loss.Topic, p, loss.ResetTo),
+	t.g.env.Observer.Notice(notice.Notice{Kind: notice.DataLoss, Store: t.Decl().Store.Name,
+		Subject: fmt.Sprintf("global table %s, %s/%d, offset %d", t.Decl().Store.Name, loss.Topic, p, loss.ResetTo),
 		Problem: fmt.Sprintf("the broker lost the records from offset %d on; their rows stay in this copy of the table "+
 			"until the next start", loss.ResetTo),
 		Remedy: "write the lost rows again, then start all instances again; " + cluster.LossRemedy})
@@ -409,7 +410,7 @@ func (t *table) close(isFilled bool) {
 	if isFilled {
 		if err := errors.Join(t.ApplyPending(), t.save()); err != nil {
 			log.Warn("global table was not written to disk; it is read from its topic at the next start",
-				"table", t.Table.Store.Name, "error", err)
+				"table", t.Decl().Store.Name, "error", err)
 			isClean = false
 		}
 		t.observer.Opened(nil)

@@ -5,19 +5,19 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // GlobalTask stands for the task in the copies of global tables.
-const GlobalTask = engine.GlobalTask
+const GlobalTask = global.TaskName
 
 // Global takes the reports on a global table.
 type Global struct {
 	watch func(ctx context.Context, task string, copies []Restore) (done func())
 
 	mu     sync.Mutex
-	open   *engine.Global // nil while the table is closed
+	open   *global.Table // nil while the table is closed
 	copies []Restore
 	state  GlobalState // without Copies
 }
@@ -33,7 +33,7 @@ type GlobalState struct {
 }
 
 // Opened says where the rows are from now on; nil before the table is closed.
-func (g *Global) Opened(table *engine.Global) {
+func (g *Global) Opened(table *global.Table) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.measure()

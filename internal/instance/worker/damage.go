@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/badgerstore"
@@ -44,7 +44,7 @@ type Globals struct{ current atomic.Pointer[replicas] }
 
 // replicas do not change. The keys are the names of the stores.
 type replicas struct {
-	tables map[string]*engine.Global
+	tables map[string]*global.Table
 	disks  map[string]state.Backend
 }
 
@@ -56,11 +56,11 @@ func (g *Globals) load() replicas {
 }
 
 // Set adds or replaces a replica that is filled. One goroutine at a time may call it.
-func (g *Globals) Set(table *engine.Global, disk state.Backend) {
-	old, next := g.load(), replicas{make(map[string]*engine.Global), make(map[string]state.Backend)}
+func (g *Globals) Set(table *global.Table, disk state.Backend) {
+	old, next := g.load(), replicas{make(map[string]*global.Table), make(map[string]state.Backend)}
 	maps.Copy(next.tables, old.tables)
 	maps.Copy(next.disks, old.disks)
-	next.tables[table.Table.Store.Name], next.disks[table.Table.Store.Name] = table, disk
+	next.tables[table.Decl().Store.Name], next.disks[table.Decl().Store.Name] = table, disk
 	g.current.Store(&next)
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
@@ -80,7 +81,7 @@ func (w *World) follower(b *topology.Builder, c kolk.Config) *follower {
 	w.OK(err)
 	env.Surveyor = worker.NewSurveyor(env.Cluster, env.Config)
 	for _, table := range env.Graph.Globals {
-		g, err := engine.OpenGlobal(env.Context, table, state.Env{Backend: memstore.New()})
+		g, err := global.Open(env.Context, table, state.Env{Backend: memstore.New()})
 		w.OK(err)
 		env.Globals.Set(g, nil)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -41,7 +42,7 @@ type world struct {
 	counts  map[string]int32
 	logs    map[local.Partition][]engine.Record // committed records
 	tasks   []*task
-	globals map[string]*engine.Global
+	globals map[string]*global.Table
 	applied map[local.Partition]int // records that global tables have read
 	wall    int64
 
@@ -64,7 +65,7 @@ var policies = []graph.Policy{
 func newWorld(t *testing.T, c *catalog.Case, seed uint64, p *tape) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, c: c, tape: p, wall: start.UnixMilli(),
 		logs: make(map[local.Partition][]engine.Record), applied: make(map[local.Partition]int),
-		globals: make(map[string]*engine.Global), policy: policies[seed%uint64(len(policies))]}
+		globals: make(map[string]*global.Table), policy: policies[seed%uint64(len(policies))]}
 	top, err := c.Build(catalog.Hooks{Work: w.failNowAndThen, Inspect: w.failForSomeValues})
 	check(t, err)
 	w.graph = graph.GraphOf(top)
@@ -77,7 +78,7 @@ func newWorld(t *testing.T, c *catalog.Case, seed uint64, p *tape) *world {
 	tasks := func(s *graph.Sub) int32 { return s.Tasks(app, w.counts) }
 	w.group.Surveyor = progress.Surveyor{Plan: progress.New(w.graph, tasks), MaxAhead: w.maxAhead()}
 	for _, table := range w.graph.Globals {
-		w.globals[table.Store.Name], err = engine.OpenGlobal(context.Background(), table, state.Env{Backend: memstore.New()})
+		w.globals[table.Store.Name], err = global.Open(context.Background(), table, state.Env{Backend: memstore.New()})
 		check(t, err)
 	}
 	return w

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -123,7 +123,7 @@ func (l *lineage) takeDrops() (out []Drop) {
 // explain names the line of a failed record, in place of the remedies for production.
 func (l *lineage) explain(err error) error {
 	e, ok := errors.AsType[*kolk.RecordError](err)
-	if !ok || e.Topic == "" || e.Task == engine.GlobalTask { // no flag sets the policy of a global table
+	if !ok || e.Topic == "" || e.Task == global.TaskName { // no flag sets the policy of a global table
 		return err
 	}
 	// The log has the whole stack.

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -82,7 +83,7 @@ type reader struct {
 	*text.Store
 	logs      *Changelogs
 	ranges    []changelog.Range
-	global    *engine.Global
+	global    *global.Table
 	task      *engine.Task // nil for a global table; it is never started
 	slot      int
 	committed []meta.Committed
@@ -116,15 +117,15 @@ func (c *Changelogs) open(ctx context.Context, s *text.Store, partition int32) (
 		return nil, err
 	}
 	budget := state.NewBudget(1) // no Bloom filters
-	globals := make(map[string]*engine.Global)
+	globals := make(map[string]*global.Table)
 	for _, g := range c.Graph.Globals {
-		globals[g.Store.Name], err = engine.OpenGlobal(ctx, g, state.Env{Backend: memstore.New(), Budget: budget})
+		globals[g.Store.Name], err = global.Open(ctx, g, state.Env{Backend: memstore.New(), Budget: budget})
 		if err != nil {
 			return nil, err
 		}
 	}
 	if r.global = globals[s.Decl.Name]; r.global != nil {
-		r.global.SetSkips(c.SkipRecords, c.Topics.ID(r.global.Table.Topic))
+		r.global.SetSkips(c.SkipRecords, c.Topics.ID(r.global.Decl().Topic))
 		return r, nil
 	}
 	// After the ranges, so that all records before their starts have expired by these clocks.

@@ -12,7 +12,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -39,7 +39,7 @@ type failure struct {
 
 // RecordFailure leaves a failure in Kafka for the verb status.
 func RecordFailure(ctx context.Context, cfg admin.Config, e *kolk.RecordError) error {
-	if e.Task == engine.GlobalTask { // no committed offset would tell when the failure is over
+	if e.Task == global.TaskName { // no committed offset would tell when the failure is over
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -63,7 +64,7 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 		err = errors.Join(use(r), r.Close())
 	}
 	e, ok := errors.AsType[*current.RecordError](err)
-	isOfTask := ok && e.Task != engine.GlobalTask // a global table loads its topic whatever the start
+	isOfTask := ok && e.Task != global.TaskName // a global table loads its topic whatever the start
 	if isOfTask && !current.IsOutage(err) {
 		return CannotTell("the recomputation stops: %w; give --start a savepoint from after this record", err)
 	}

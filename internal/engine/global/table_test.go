@@ -1,6 +1,4 @@
-//go:build scenarios
-
-package engine
+package global
 
 import (
 	"context"
@@ -15,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -24,7 +23,7 @@ import (
 
 var palette = store.NewKeyValue("palette", serde.String(), serde.String(), store.FiniteKeys(1000))
 
-func newGlobal(t *testing.T, env state.Env) *Global {
+func newGlobal(t *testing.T, env state.Env) *Table {
 	t.Helper()
 	table := &graph.GlobalTable{Topic: "colors", Node: &graph.Node{Name: "palette"}, Store: state.Of(palette),
 		Check: func(context.Context) (graph.RowCheck, error) {
@@ -35,35 +34,38 @@ func newGlobal(t *testing.T, env state.Env) *Global {
 				return key, value, nil
 			}, nil
 		}}
-	g, err := OpenGlobal(t.Context(), table, env)
+	g, err := Open(t.Context(), table, env)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return g
 }
 
-func readerOf(t *testing.T, g *Global) (*Task, store.KeyValue[string, string]) {
-	task := &Task{env: Env{Globals: map[string]*Global{"palette": g}}}
-	task.Sub = &graph.Sub{Nodes: []*graph.Node{{Globals: []string{"palette"}}}}
-	if err := task.openGlobals(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(task.closeGlobals)
-	return task, task.context().Opened(palette).(store.KeyValue[string, string])
+func configOf(g *Table) Config {
+	return Config{Nodes: []*graph.Node{{Globals: []string{"palette"}}}, Tables: map[string]*Table{"palette": g}}
 }
 
-func saveGlobal(t *testing.T, g *Global) {
+func readerOf(t *testing.T, g *Table) (*Readers, store.KeyValue[string, string]) {
+	task := new(Readers)
+	if err := task.Open(configOf(g)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(task.Close)
+	return task, task.Store("palette").(state.Opener).Opened().(store.KeyValue[string, string])
+}
+
+func saveGlobal(t *testing.T, g *Table) {
 	batches, err := g.Freeze()
 	if err = errors.Join(err, g.backend.Apply(batches, []byte("{}")), g.Applied(g.backend.Switch)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func put(t *testing.T, g *Global, pairs ...string) {
+func put(t *testing.T, g *Table, pairs ...string) {
 	t.Helper()
-	var batch []Record
+	var batch []input.Record
 	for i := 0; i < len(pairs); i += 2 {
-		r := Record{Key: []byte(pairs[i])}
+		r := input.Record{Key: []byte(pairs[i])}
 		if pairs[i+1] != "" {
 			r.Value = []byte(pairs[i+1])
 		}
@@ -80,13 +82,13 @@ func TestGlobalSnapshot(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	g, now := newGlobal(t, state.Env{Backend: memstore.New(), Budget: state.NewBudget(1)}), map[string]string{}
 	var (
-		tasks  [3]*Task
+		tasks  [3]*Readers
 		stores [3]store.KeyValue[string, string]
 		wants  [3]map[string]string
 	)
 	for i := range tasks {
 		tasks[i], stores[i] = readerOf(t, g)
-		tasks[i].pin()
+		tasks[i].Pin()
 	}
 	key := func() string { return strconv.Itoa(r.IntN(300))[1:] } // some are empty
 	for step := range 5000 {
@@ -99,7 +101,7 @@ func TestGlobalSnapshot(t *testing.T) {
 			delete(now, k)
 			put(t, g, k, "")
 		case n < 19:
-			tasks[i].pin()
+			tasks[i].Pin()
 			wants[i] = maps.Clone(now)
 		default:
 			saveGlobal(t, g)
@@ -122,9 +124,9 @@ func TestGlobalSnapshot(t *testing.T) {
 			t.Fatalf("step %d: got %swant %s", step, got, want)
 		}
 	}
-	tasks[0].unpin()
-	tasks[1].unpin()
-	tasks[2].closeGlobals()
+	tasks[0].Unpin()
+	tasks[1].Unpin()
+	tasks[2].Close()
 	if err := g.ApplyPending(); err != nil || g.Pending() != 0 {
 		t.Errorf("with nobody reading, %d rows are above the store: %v", g.Pending(), err)
 	}
@@ -147,13 +149,13 @@ func TestGlobalStoreFollowsTheSlowestReader(t *testing.T) {
 		t.Errorf("with nobody reading, %d rows are above the store", g.Pending())
 	}
 	stored("a=1 b=1, 2 rows, 0 pending")
-	one.pin()
+	one.Pin()
 	put(t, g, "a", "2", "c", "2")
-	two.pin()
+	two.Pin()
 	put(t, g, "a", "3", "b", "", "a", "4")
-	one.unpin()
+	one.Unpin()
 	stored("a=2 b=1, 3 rows, 2 pending")
-	two.closeGlobals()
+	two.Close()
 	stored("a=4 b=, 2 rows, 0 pending")
 }
 
@@ -179,15 +181,15 @@ func TestGlobalLookupsBesideCheckpoints(t *testing.T) {
 	for seed := range uint64(3) {
 		task, s := readerOf(t, g)
 		all.Go(func() {
-			for r := rand.New(rand.NewPCG(seed, 0)); !isDone.Load(); task.unpin() {
-				task.pin()
+			for r := rand.New(rand.NewPCG(seed, 0)); !isDone.Load(); task.Unpin() {
+				task.Pin()
 				a, _ := s.Get(strconv.Itoa(r.IntN(2000)))
 				k := strconv.Itoa(r.IntN(2000))
 				b, _ := s.Get(k)
 				if r.IntN(8) == 0 {
 					b = maps.Collect(s.Range(k, k+"1"))[k]
 				}
-				if least := fmt.Sprintf("%100d", task.globals[0].pin.Load()); a != b || a < least {
+				if least := fmt.Sprintf("%100d", task.list[0].pin.Load()); a != b || a < least {
 					t.Errorf("a record of version %s sees %s and %s", least, a, b)
 					return
 				}
@@ -225,9 +227,9 @@ func TestGlobalLookupsWaitForNoOtherReader(t *testing.T) {
 		return isCached
 	}
 	g.mu.Lock()
-	other.globals[0].mu.Lock()
+	other.list[0].mu.Lock()
 	wasCached := read()
-	other.globals[0].mu.Unlock()
+	other.list[0].mu.Unlock()
 	g.mu.Unlock()
 	if wasCached || !read() {
 		t.Error("the row must enter memory when nobody has the lock, and only then")
@@ -236,45 +238,39 @@ func TestGlobalLookupsWaitForNoOtherReader(t *testing.T) {
 
 func TestGlobalCheck(t *testing.T) {
 	g := newGlobal(t, state.Env{Backend: memstore.New()})
-	if why, err := g.Check(0, &Record{Value: []byte("x")}); why != "null_key" || err != nil {
+	if why, err := g.Check(0, &input.Record{Value: []byte("x")}); why != "null_key" || err != nil {
 		t.Errorf("without a key: %q, %v", why, err)
 	}
-	if why, err := g.Check(0, &Record{Key: []byte("k"), Value: []byte("x")}); why != "" || err != nil {
+	if why, err := g.Check(0, &input.Record{Key: []byte("k"), Value: []byte("x")}); why != "" || err != nil {
 		t.Errorf("a row: %q, %v", why, err)
 	}
-	bad := &Record{Key: []byte("k"), Value: []byte("bad"), Offset: 7}
+	bad := &input.Record{Key: []byte("k"), Value: []byte("bad"), Offset: 7}
 	if _, err := g.Check(0, bad); err == nil {
 		t.Error("what cannot be read is taken")
 	}
-	g.Table.Node.OnError = graph.Policy{Kind: graph.Skip}
+	g.decl.Node.OnError = graph.Policy{Kind: graph.Skip}
 	if why, err := g.Check(0, bad); why != "skipped" || err != nil {
 		t.Errorf("what cannot be read, to be skipped: %q, %v", why, err)
 	}
 	g.Close()
-	if err := g.Apply([]Record{{Key: []byte("k")}}); !errors.As(err, new(state.Broken)) {
+	if err := g.Apply([]input.Record{{Key: []byte("k")}}); !errors.As(err, new(state.Broken)) {
 		t.Errorf("a store that fails: %v", err)
 	}
 }
 
 func TestTaskHasOneReaderOfAGlobalTable(t *testing.T) {
-	var failure error
 	g := newGlobal(t, state.Env{Backend: memstore.New()})
-	sub := &graph.Sub{Nodes: []*graph.Node{{Globals: []string{"palette", "palette"}}},
-		Build: func(*Context) error { return failure }}
-	if _, err := Open(sub, 0, Env{}); err == nil {
+	var task Readers
+	if err := task.Open(configOf(nil)); err == nil {
 		t.Error("a global table that is not open is read")
 	}
-	env := Env{Globals: map[string]*Global{"palette": g}}
-	task, err := Open(sub, 0, env)
-	if err != nil {
-		t.Fatal(err)
+	for range 2 { // as after a rollback
+		if err := task.Open(configOf(g)); err != nil || len(g.readers) != 1 {
+			t.Errorf("%d readers: %v", len(g.readers), err)
+		}
 	}
-	if err := task.Rollback(); err != nil || len(g.readers) != 1 {
-		t.Errorf("%d readers after a rollback: %v", len(g.readers), err)
-	}
-	task.Release()
-	failure = errors.New("no")
-	if _, err := Open(sub, 0, env); err == nil || len(g.readers) != 0 {
-		t.Errorf("%d readers without a task: %v", len(g.readers), err)
+	task.Close()
+	if len(g.readers) != 0 || g.disk != nil {
+		t.Errorf("%d readers and the snapshot %v without a task", len(g.readers), g.disk)
 	}
 }

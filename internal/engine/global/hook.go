@@ -1,4 +1,4 @@
-package engine
+package global
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 )
 
 // Notify passes a row to the table's OnChange hooks, if it has any. A nil value is a delete.
-func (g *Global) Notify(key, value []byte) error {
+func (g *Table) Notify(key, value []byte) error {
 	if g.hook == nil {
 		return nil
 	}
@@ -16,7 +16,7 @@ func (g *Global) Notify(key, value []byte) error {
 	switch {
 	case err == nil:
 		err = current.Try(call)
-	case g.Table.Node.OnError.Kind == graph.Skip && !current.IsOutage(err):
+	case g.decl.Node.OnError.Kind == graph.Skip && !current.IsOutage(err):
 		return nil // an earlier build, with another serde, has stored the row
 	}
 	if err != nil {
@@ -25,7 +25,7 @@ func (g *Global) Notify(key, value []byte) error {
 	return nil
 }
 
-func (g *Global) decodeForHook(key, value []byte) (call func(), err error) {
+func (g *Table) decodeForHook(key, value []byte) (call func(), err error) {
 	defer current.Catch(&err)
 	return g.hook(key, value)
 }

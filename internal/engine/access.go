@@ -1,0 +1,18 @@
+package engine
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/global"
+)
+
+// Operators and drivers reach the parts of a task directly. A part has an accessor only for the
+// side that needs it.
+
+// Current returns the record that is being processed, and the node that has it.
+func (t *Context) Current() *current.Record { return &t.current }
+
+// Current is Context.Current for a driver.
+func (t *Task) Current() *current.Record { return &t.current }
+
+// Globals returns the global tables that the task reads.
+func (t *Context) Globals() *global.Readers { return &t.globals }
