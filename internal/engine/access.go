@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 )
@@ -16,3 +17,9 @@ func (t *Task) Current() *current.Record { return &t.current }
 
 // Globals returns the global tables that the task reads.
 func (t *Context) Globals() *global.Readers { return &t.globals }
+
+// Carried returns what the task keeps in the metadata of its offsets.
+func (t *Context) Carried() *carried.Facts { return &t.carried }
+
+// Carried is Context.Carried for a driver.
+func (t *Task) Carried() *carried.Facts { return &t.carried }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -124,8 +125,8 @@ func (t *Context) AddItem(x Item) *Item {
 		x.stepping = stepping{task: t.task(), isApart: t.Sub.IsApart(x.Node), isShared: t.isShared(x.Time)}
 	}
 	var stores []string
-	if p, _ := t.task().owner(x.Time.name); p != nil {
-		stores = []string{p.store}
+	if slot, _ := carried.StoreOf(t.Sub, x.Time.name); slot >= 0 {
+		stores = []string{t.Sub.Stores[slot].Name}
 	}
 	g := t.task().gateNamed(x.Time.name, x.Node, stores...)
 	if x.Time.gate, g.time = g, x.Time; t.limits.exist {

@@ -136,7 +136,7 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 		}
 		return 0
 	}})
-	x.committed = t.task().mark(meta.NodeHold.Of(n.Name))
+	x.committed = t.carried.Mark(meta.NodeHold.Of(n.Name))
 	x.gate = t.task().gateNamed("calls/"+n.Name, n)
 	if x.gate.HasLimit = x.feedsState; !x.feedsState {
 		return false, &t.streamTime
@@ -205,7 +205,7 @@ func (t *Context) StoredHold(n *graph.Node) int64 {
 	if t.formerHold != Never { // 598abfd has made that commit
 		return t.formerHold
 	}
-	return *t.task().mark(meta.NodeHold.Of(n.Name))
+	return *t.carried.Mark(meta.NodeHold.Of(n.Name))
 }
 
 // CallTime returns the time of a clock without a limit, as it would be for the present record if

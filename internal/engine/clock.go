@@ -1,10 +1,9 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Each operator keeps its own clock, as in Kafka Streams: the largest event time that has reached
@@ -16,7 +15,7 @@ import (
 
 // OperatorTime is a clock. It is committed with the offsets, so it survives restarts and moves.
 type OperatorTime struct {
-	name, store string // for Context.Clock; empty if ofTask
+	name, store string // for meta.OperatorClock; empty if ofTask
 	now         *int64
 	// received is the largest event time of the clock's records. It is the same variable as now for an
 	// operator of a task without limits, and limit is nil then.
@@ -33,9 +32,10 @@ type OperatorTime struct {
 // Time returns the clock of the operator that writes a store. suffix is one of meta.ClockSuffixes.
 // The operator must pass it to AddItem.
 func (t *Context) Time(store, suffix string) *OperatorTime {
-	o := &OperatorTime{name: store + suffix, store: store, now: t.Clock(store + suffix), nudged: -1}
+	name := store + suffix
+	o := &OperatorTime{name: name, store: store, now: t.carried.OperatorClock(name), nudged: -1}
 	if o.received = o.now; t.limits.exist {
-		o.received = t.Clock(store + meta.ReceivedSuffix)
+		o.received = t.carried.OperatorClock(store + meta.ReceivedSuffix)
 		*o.received = max(*o.received, *o.now)
 	}
 	o.doneUpTo = *o.now
@@ -128,8 +128,10 @@ func (c *taskClock) lastDone() int64 {
 }
 
 func (t *Task) addTaskClock(name string, g *gate) *taskClock {
-	c := &taskClock{due: Never, owed: t.mark(meta.DueTime.Of(name)), OperatorTime: OperatorTime{
-		now: t.mark(meta.ClockTime.Of(name)), received: &t.newest, limit: &g.limit, nudged: -1, gate: g, ofTask: true}}
+	owed := t.carried.Mark(meta.DueTime.Of(name))
+	now := t.carried.MarkLike(meta.ClockTime.Of(name), &t.streamTime)
+	c := &taskClock{due: Never, owed: owed, OperatorTime: OperatorTime{
+		now: now, received: &t.newest, limit: &g.limit, nudged: -1, gate: g, ofTask: true}}
 	g.time, t.taskClocks = &c.OperatorTime, append(t.taskClocks, c)
 	return c
 }
@@ -140,8 +142,8 @@ func (t *Task) addProcessorClocks() {
 	for _, n := range t.Sub.Nodes {
 		if n.IsProcessor {
 			c := t.addTaskClock("/"+n.Name, t.addGate("/"+n.Name, n, n.Stores, t.env.Plan.OfProcessor(t.Sub, n)))
-			c.sent, c.setBack = t.mark(meta.SentTime.Of(n.Name)), t.mark(meta.SetBackTime.Of(n.Name))
-			c.latest, t.processors[n] = t.mark(meta.LatestTime.Of(n.Name)), c
+			c.sent, c.setBack = t.carried.Mark(meta.SentTime.Of(n.Name)), t.carried.Mark(meta.SetBackTime.Of(n.Name))
+			c.latest, t.processors[n] = t.carried.Mark(meta.LatestTime.Of(n.Name)), c
 		}
 	}
 }
@@ -238,14 +240,7 @@ func (t *Task) expiresByOperator() bool {
 
 // noteFormerLimits looks for a clock that was committed behind its records.
 func (t *Task) noteFormerLimits() {
-	for _, c := range t.env.Committed {
-		wasHeld := c.Meta.ResumedTime() < c.Meta.PartitionTime || c.Meta.Marked().Overtaken.IsSet
-		t.limits.existed = t.limits.existed || wasHeld
-	}
-	received := slices.Index(meta.ClockSuffixes[:], meta.ReceivedSuffix)
-	for slot := range t.keeps {
-		t.eachPart(slot, func(p *meta.Part) { t.limits.existed = t.limits.existed || p.Clocks[received] >= 0 })
-	}
+	t.limits.existed = t.limits.existed || t.carried.Past().WasHeldBack()
 }
 
 // expireByClocks makes each store expire entries by the clock of the operator that writes the
@@ -281,32 +276,32 @@ func (t *Task) expireByCommittedTime() {
 	}
 }
 
+// expireByCommit makes one store expire entries by the committed clocks.
 func (t *Task) expireByCommit(slot int) {
-	at, ofStore, known, o := int64(-1), int64(-1), false, t.writers[slot]
-	take := func(m *meta.Meta) {
-		if ofStore = max(ofStore, m.TimeOf(t.Sub.Stores[slot].Name)); o == nil {
-			at, known = ofStore, true
-		} else if p, index := t.owner(o.name); p != nil {
-			if previous := m.Part(p.Name); previous != nil {
-				at, known = max(at, previous.Clocks[index]), true
-			}
-		}
+	operator := ""
+	if o := t.writers[slot]; o != nil {
+		operator = o.name
 	}
-	for i := range t.env.Committed {
-		if c := &t.env.Committed[i]; c.Known && !c.Meta.Foreign {
-			take(&c.Meta)
-		}
-	}
-	if o != nil {
-		take(&t.env.Former)
-	} else if t.env.Former.Part(t.parts[slot].Name) != nil {
-		known = true // only the offsets of the former input had its clock, which may be far behind
-	}
+	at, ofStore, isKnown := t.carried.Past().ExpiryTimes(slot, operator)
 	if t.storeClocks[slot] != nil && t.Sub.Stores[slot].HasRetention() {
-		at = min(at, ofStore)
+		at = min(at, ofStore) // others read the store, and go by its own clock
 	}
-	if !known {
-		at = t.committedWatermark() // without one, entries expire by the largest time written
+	if !isKnown {
+		at = t.carried.Past().Watermark() // without one, entries expire by the largest time written
 	}
 	t.keeps[slot].Clock, t.keeps[slot].Committed = &at, at
+}
+
+// keepExpired is called with what an offset lists for a store, or nil. If the retention is longer
+// now, entries that had expired before must not come back.
+func (t *Task) keepExpired(slot int, previous *meta.Part) {
+	d := t.Sub.Stores[slot]
+	isLonger := previous != nil && d.HasRetention() && previous.Retention > 0 && previous.Retention < d.Retention+d.Beyond
+	if s, ok := t.stores[slot].(state.Ageing); isLonger && ok && s.Observed() >= 0 {
+		keep := t.keeps[slot]
+		if t.expiresByOperator() {
+			t.expireByCommit(slot) // the Start of another input has set a clock that knows nothing yet
+		}
+		keep.Floor = max(keep.Floor, keep.Horizon(s.Observed(), previous.Retention))
+	}
 }

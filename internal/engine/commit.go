@@ -16,7 +16,8 @@ import (
 // records were taken, dropped or sent, control records were passed, or a timer has fired. It is
 // also so before the first commit after CommitFirst, and if Begin has written to a store.
 func (t *Task) HasUncommitted() bool {
-	return (t.hasUncommitted || t.queues.HasUncommitted() || t.commitFirst) && !t.halt.IsFrozen
+	hasChanges := t.hasUncommitted || t.queues.HasUncommitted() || t.carried.HasUncommitted()
+	return (hasChanges || t.commitFirst) && !t.halt.IsFrozen
 }
 
 // Prepare lets operators send what they hold back until a commit. Call it before Flush.
@@ -135,33 +136,6 @@ func LogHeaders(d *state.Decl, value []byte) []Header {
 	return []Header{{Key: VersionHeader, Value: []byte{d.Format}}}
 }
 
-// InputOffset is what a commit writes for one input: the offset to go on from, and its metadata.
-type InputOffset struct {
-	Input    int
-	Next     int64
-	Metadata string
-}
-
-// Offsets returns the present offsets of all inputs, for the next commit. Their metadata has what
-// the next owner of the task needs to know.
-func (t *Task) Offsets() []InputOffset {
-	t.followMatches()
-	out, remarked := make([]InputOffset, len(t.sources)), t.remarksInput()
-	for i := range t.sources {
-		m := t.meta(i)
-		t.writeSteps(i, &m)
-		t.writeOpenWindows(&m)
-		if i == remarked {
-			m.Remarks = t.Remarks()
-		}
-		out[i] = InputOffset{Input: i, Next: t.queues.Next(i), Metadata: m.Encode()}
-	}
-	if invariants.Enabled {
-		t.checks.offered = slices.Clone(out)
-	}
-	return out
-}
-
 // Committed makes the entries of the last Flush committed. Call it when the transaction was
 // committed.
 func (t *Task) Committed() (err error) {
@@ -185,14 +159,11 @@ func (t *Task) Committed() (err error) {
 	t.reviewSamples()
 	t.queues.Committed()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
-	for i := range t.inputParts {
-		f := &t.inputParts[i]
-		f.formerParts, f.hasNewRecords = f.listFormerParts(), false
-	}
+	t.carried.Committed()
 	if t.retentionShortened {
 		t.retentionShortened = false
-		for slot, keep := range t.keeps {
-			keep.Retention, t.parts[slot].Retention = 0, t.parts[slot].retention
+		for _, keep := range t.keeps {
+			keep.Retention = 0
 		}
 	}
 	return nil
@@ -209,9 +180,7 @@ func (t *Task) markCommitted() committedTimes {
 	for i := range t.sources {
 		s.watermarks = append(s.watermarks, t.committableWatermark(i))
 	}
-	for _, c := range t.numbers {
-		c.committed = *c.at
-	}
+	t.carried.CommitNumbers()
 	for i := range t.sinks {
 		t.sinks[i].committed = t.sinks[i].hold
 	}
@@ -249,16 +218,13 @@ func (t *Task) Rollback() (err error) {
 	for _, s := range t.stores {
 		s.Rollback()
 	}
-	for _, c := range t.numbers {
-		*c.at = c.committed
-	}
+	t.carried.Rollback()
 	t.streamTime, t.newest = t.lastCommit.stream, t.lastCommit.newest
 	t.resetLimits()
 	t.steps = steps{stepMark: t.lastCommit.steps}
 	t.trust = t.lastCommit.trust.clone()
 	t.queues.Rollback()
 	for i := range t.sources {
-		t.inputParts[i].hasNewRecords = false
 		t.sources[i].reader, t.sources[i].surveyed = nil, 0
 	}
 	for _, c := range t.counters {

@@ -21,7 +21,7 @@ import (
 func summing(w *world, r *engine.Rec, key, value string) {
 	sum := w.store.get(key) + value
 	w.store.put(key, sum)
-	c := w.context().Clock("sums")
+	c := w.context().Carried().OperatorClock("sums")
 	*c = max(*c, r.Time)
 	w.Emit("out", -1, []byte(key), []byte(sum), *c, nil)
 }
@@ -206,8 +206,8 @@ func TestRollback(t *testing.T) {
 				rt.Fatalf("row %s is %q, not %q", key, got, value)
 			}
 		}
-		if w.StreamTime() != straight.StreamTime() || *w.context().Clock("sums") != *straight.context().Clock("sums") {
-			rt.Fatalf("stream time %d, clock %d", w.StreamTime(), *w.context().Clock("sums"))
+		if w.StreamTime() != straight.StreamTime() || *w.context().Carried().OperatorClock("sums") != *straight.context().Carried().OperatorClock("sums") {
+			rt.Fatalf("stream time %d, clock %d", w.StreamTime(), *w.context().Carried().OperatorClock("sums"))
 		}
 	})
 }
@@ -233,10 +233,10 @@ func TestRollbackAfterFailure(t *testing.T) {
 	if err := w.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	if w.Inputs().Position(0) != 1 || w.StreamTime() != 5 || *w.context().Clock("sums") != 5 || w.store.get("a") != "1" ||
+	if w.Inputs().Position(0) != 1 || w.StreamTime() != 5 || *w.context().Carried().OperatorClock("sums") != 5 || w.store.get("a") != "1" ||
 		w.HasUncommitted() {
 		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Inputs().Position(0), w.StreamTime(),
-			*w.context().Clock("sums"), w.store.get("a"))
+			*w.context().Carried().OperatorClock("sums"), w.store.get("a"))
 	}
 	w.add(0, 1, "a=2@50")
 	w.run()
@@ -248,17 +248,17 @@ func TestClocksComeBack(t *testing.T) {
 	x, y := meta.OperatorClock("x"), meta.OperatorClock("y")
 	w.Start(0, 4, 4, meta.Meta{PartitionTime: 30, Clocks: map[meta.Clock]int64{x: 20, y: 7}})
 	w.Start(1, 9, 9, meta.Meta{PartitionTime: 10, Clocks: map[meta.Clock]int64{x: 25}})
-	if w.StreamTime() != 30 || *w.context().Clock("x") != 25 || *w.context().Clock("y") != 7 ||
-		*w.context().Clock("z") != -1 {
-		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.context().Clock("x"), *w.context().Clock("y"),
-			*w.context().Clock("z"))
+	if w.StreamTime() != 30 || *w.context().Carried().OperatorClock("x") != 25 || *w.context().Carried().OperatorClock("y") != 7 ||
+		*w.context().Carried().OperatorClock("z") != -1 {
+		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.context().Carried().OperatorClock("x"), *w.context().Carried().OperatorClock("y"),
+			*w.context().Carried().OperatorClock("z"))
 	}
-	*w.context().Clock("z") = 3
+	*w.context().Carried().OperatorClock("z") = 3
 	if err := w.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	if *w.context().Clock("x") != 25 || *w.context().Clock("z") != -1 {
-		t.Errorf("clocks %d, %d after a rollback", *w.context().Clock("x"), *w.context().Clock("z"))
+	if *w.context().Carried().OperatorClock("x") != 25 || *w.context().Carried().OperatorClock("z") != -1 {
+		t.Errorf("clocks %d, %d after a rollback", *w.context().Carried().OperatorClock("x"), *w.context().Carried().OperatorClock("z"))
 	}
 	for i, c := range w.Offsets() {
 		m, err := meta.DecodeMeta(c.Metadata)

@@ -55,12 +55,12 @@ func (e *ending) committed() progress.Round {
 // openEnding is called once, before the committed marks are read.
 func (t *Task) openEnding() {
 	t.ending = ending{inputs: make([]endedInput, len(t.sources)), lastTimers: make(map[*graph.Node]*int64),
-		input:   t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Input }),
-		goal:    t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Goal }),
-		depth:   t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Depth }),
-		planned: t.markIn(func(x *meta.Marks) *meta.Number { return &x.End.Planned })}
+		input:   t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Input }),
+		goal:    t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Goal }),
+		depth:   t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Depth }),
+		planned: t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Planned })}
 	for n := range t.processors {
-		t.ending.lastTimers[n] = t.mark(meta.LastTimer.Of(n.Name))
+		t.ending.lastTimers[n] = t.carried.Mark(meta.LastTimer.Of(n.Name))
 	}
 }
 

@@ -19,8 +19,4 @@ func ForgetStaleLimits(t *Task) { t.limits.isStale = false }
 func ForgetToLookAhead(t *Task) { t.looksAhead, t.newest = false, t.newest+1000 }
 
 // KeepClocksInRollback plants a fault: the next Rollback does not take clocks back.
-func KeepClocksInRollback(t *Task) {
-	for _, c := range t.numbers {
-		c.committed = *c.at
-	}
-}
+func KeepClocksInRollback(t *Task) { t.carried.CommitNumbers() }

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -11,21 +9,15 @@ import (
 
 // Follow makes the stores expire entries by a later commit of the task's owner.
 func (t *Task) Follow(committed []meta.Committed) {
-	t.env.Committed = committed
+	past := t.carried.Past()
+	past.Follow(committed)
 	t.noteFormerLimits()
-	for _, c := range committed {
-		if c.Known {
-			t.lastCommit.stream = max(t.lastCommit.stream, c.Meta.StreamTime())
-		}
-	}
+	t.lastCommit.stream = max(t.lastCommit.stream, past.StreamTime())
 	for slot, keep := range t.keeps {
-		keep.Retention = 0
-		t.eachPart(slot, func(p *meta.Part) {
-			keep.Retention = max(keep.Retention, p.Retention)
-			keep.Floor = max(keep.Floor, p.Clocks[slices.Index(meta.ClockSuffixes[:], meta.FloorSuffix)])
-		})
+		retention, floor := past.Retention(slot)
+		keep.Retention, keep.Floor = retention, max(keep.Floor, floor)
 		if keep.Held != nil {
-			*keep.Held = t.committedBookmark(slot).At
+			*keep.Held = t.carried.Past().Bookmark(slot).At
 			*keep.CommittedHeld = *keep.Held
 		}
 		// The changelog may have rows of a later commit, whose bookmark keeps windows from expiring.

@@ -88,7 +88,7 @@ func (t *Context) noteSent(topic string, at int64) {
 			return
 		}
 	}
-	c := t.task().clock(meta.SentClock()).at
+	c := t.carried.Clock(meta.SentClock())
 	*c = max(*c, at)
 }
 

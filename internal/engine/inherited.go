@@ -3,14 +3,13 @@ package engine
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/carried"
 )
 
 // inheritClocks sets the clocks that have moved here with a new repartition topic: see Env.Former.
 func (t *Task) inheritClocks(input int) {
 	for _, c := range t.taskClocks {
-		name := meta.InheritedClock(c.gate.name, t.Sub.Inputs[input].Topic)
-		if at, ok := t.env.Former.Clocks[name]; ok {
+		if at, ok := t.carried.Past().MovedClock(c.gate.name, t.Sub.Inputs[input].Topic); ok {
 			*c.now = max(*c.now, at)
 		}
 	}
@@ -23,7 +22,7 @@ func (t *Task) inheritBookmark(slot int) {
 	if !hasFinal || t.hasBegun { // Env.Former is older than the task's commits
 		return
 	}
-	b, former := t.context().Bookmark(t.parts[slot].store), t.committedBookmark(slot)
+	b, former := t.context().Bookmark(t.Sub.Stores[slot].Name), t.carried.Past().Bookmark(slot)
 	*b.At, *b.Count = former.At, former.Count
 }
 
@@ -40,12 +39,13 @@ func (t *Task) inheritSteps() {
 }
 
 func (t *Task) hasInheritedWork(w *Item) bool {
-	p, _ := t.owner(w.Time.name)
+	slot, _ := carried.StoreOf(t.Sub, w.Time.name)
 	staysOverdue := w.Overdue != nil // also when no step is left
-	if p == nil || w.Run == nil || staysOverdue {
+	if slot < 0 || w.Run == nil || staysOverdue {
 		return false
 	}
 	// A restore in the middle of a deploy commits the bookmark in place of the task.
-	isInherited := t.env.Former.Part(p.Name) != nil || t.committedBookmark(t.byName[p.store]).At >= 0
+	past := t.carried.Past()
+	isInherited := past.Former(slot) != nil || past.Bookmark(slot).At >= 0
 	return isInherited && w.Due() <= w.Time.Now()
 }

@@ -84,7 +84,7 @@ func (t *Task) openLags() {
 	for _, out := range t.Sub.Outputs {
 		if t.lags.isUsed && (out.Repartition || out.Linked) {
 			time, lag := progress.LagMarks(out)
-			t.lags.sent = append(t.lags.sent, sentLag{out, out.Full(t.env.App), t.mark(time), t.mark(lag)})
+			t.lags.sent = append(t.lags.sent, sentLag{out, out.Full(t.env.App), t.carried.Mark(time), t.carried.Mark(lag)})
 		}
 	}
 }

@@ -90,9 +90,9 @@ func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
 	g.follows = g.followsTopic || t.env.Plan.IsOneLog()
 	g.followsSorter = c.FollowsSorter()
-	g.lag = clockLag{ms: t.mark(meta.ClockLag.Of(name)), grace: c.Grace(), record: &t.lags.record,
-		estimated: t.mark(meta.Estimated.Of(name))}
-	g.nudging = newNudging(t.mark(meta.IdleFrom.Of(name)), t.mark(meta.IdleTo.Of(name)))
+	g.lag = clockLag{ms: t.carried.Mark(meta.ClockLag.Of(name)), grace: c.Grace(), record: &t.lags.record,
+		estimated: t.carried.Mark(meta.Estimated.Of(name))}
+	g.nudging = newNudging(t.carried.Mark(meta.IdleFrom.Of(name)), t.carried.Mark(meta.IdleTo.Of(name)))
 	t.limits.gates = append(t.limits.gates, g)
 	return g
 }

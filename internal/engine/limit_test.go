@@ -144,11 +144,11 @@ func TestRebuiltClocksStopAtTheCommittedWatermark(t *testing.T) {
 	task, err := engine.Open(r.Sub, 0, r.env)
 	r.must(err)
 	c := (*engine.Context)(task)
-	expiry, sent := *r.stores["window"].env.Keep.Clock, c.Clock("window")
+	expiry, sent := *r.stores["window"].env.Keep.Clock, c.Carried().OperatorClock("window")
 	r.must(task.Restore(0, []byte("a"), []byte("1"), 50))
 	task.Start(0, 9, 9, meta.Meta{PartitionTime: -1})
 	task.Start(1, 1, 1, held)
-	got := [...]int64{expiry, *c.Clock("window:time"), *sent, *c.Clock("window:received"), task.StreamTime()}
+	got := [...]int64{expiry, *c.Carried().OperatorClock("window:time"), *sent, *c.Carried().OperatorClock("window:received"), task.StreamTime()}
 	if want := [...]int64{20, 20, 18, 50, 20}; got != want {
 		t.Errorf("expiry, clock, sent, received, stream time: got %v, want %v", got, want)
 	}

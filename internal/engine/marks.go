@@ -19,52 +19,9 @@ type sink struct {
 	hold, committed int64 // at the last Prepare, and at the last commit
 }
 
-// markedClocks are the numbers of a task that are committed in meta.Marks.
-type markedClocks struct {
-	owned  map[meta.Mark]*int64
-	fields []markedField
-}
-
-type markedField struct {
-	at *int64
-	in func(*meta.Marks) *meta.Number
-}
-
-// mark is Context.Clock for the mark of an owner.
-func (t *Task) mark(key meta.Mark) *int64 {
-	if t.marks.owned == nil {
-		t.marks.owned = make(map[meta.Mark]*int64)
-	}
-	for other, at := range t.marks.owned {
-		// With two numbers for one stored mark, the order of the map would choose at each commit.
-		if other.IsStoredAs(key) {
-			return at
-		}
-	}
-	t.marks.owned[key] = t.newNumber().at
-	return t.marks.owned[key]
-}
-
-// markIn is Context.Clock for a field of meta.Marks. Call it once for a field.
-func (t *Task) markIn(field func(*meta.Marks) *meta.Number) *int64 {
-	at := t.newNumber().at
-	t.marks.fields = append(t.marks.fields, markedField{at, field})
-	return at
-}
-
-// writeMarkedClocks adds the numbers of mark and markIn, unless their absence implies them.
+// writeMarkedClocks adds the marks, unless their absence implies them.
 func (t *Task) writeMarkedClocks(x *meta.Marks) {
-	for _, f := range t.marks.fields {
-		if *f.at != -1 {
-			*f.in(x) = meta.Some(*f.at)
-		}
-	}
-	for key, at := range t.marks.owned {
-		isClock := slices.ContainsFunc(t.taskClocks, func(o *taskClock) bool { return o.now == at })
-		if isClock && *at != t.streamTime || !isClock && *at != -1 {
-			x.Set(key, *at)
-		}
-	}
+	t.carried.SaveMarks(x)
 	for n, c := range t.processors {
 		share := func(kind meta.MarkKind, at int64, isNeeded bool) {
 			if isNeeded {
@@ -76,16 +33,6 @@ func (t *Task) writeMarkedClocks(x *meta.Marks) {
 		share(meta.SentTime, *c.sent, *c.sent > t.newest)
 		share(meta.SetBackTime, *c.setBack, *c.setBack >= 0)
 		share(meta.LatestTime, *c.latest, *c.latest >= 0 && *c.setBack < 0)
-	}
-}
-
-// readMarkedClocks raises the numbers of mark and markIn to those of an offset.
-func (t *Task) readMarkedClocks(x meta.Marks) {
-	for _, f := range t.marks.fields {
-		*f.at = max(*f.at, f.in(&x).Or(*f.at))
-	}
-	for key, at := range t.marks.owned {
-		*at = max(*at, x.Get(key).Or(*at))
 	}
 }
 
@@ -179,7 +126,7 @@ func (t *Task) committableWatermark(input int) int64 {
 func (t *Task) readMarks(input int, m *meta.Meta) {
 	t.readSourceMarks(input, m)
 	t.lags.readMarks(m)
-	t.readMarkedClocks(m.Marked())
+	t.carried.StartMarks(m.Marked())
 	if t.overtaking.hasBegun() {
 		t.addInputGates()
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -301,10 +302,11 @@ func (t *Task) ClocksIn(committed []meta.Meta) map[string]int64 {
 		at := int64(-1)
 		for i := range committed {
 			m := &committed[i]
-			if p, index := t.owner(g.time.name); g.time.ofTask {
+			if g.time.ofTask {
 				at = max(at, m.TimeOf(g.name))
-			} else if p != nil && m.Part(p.Name) != nil {
-				at = max(at, m.Part(p.Name).Clocks[index])
+			} else {
+				ofOperator, _ := carried.ClockIn(t.Sub, g.time.name, m)
+				at = max(at, ofOperator)
 			}
 		}
 		all[g.name] = at

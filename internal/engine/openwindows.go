@@ -15,7 +15,7 @@ func (t *Task) writeOpenWindows(m *meta.Meta) {
 		if d.Windows == nil {
 			continue
 		}
-		part := m.Part(t.parts[slot].Name)
+		part := t.carried.PartOf(slot, m)
 		if part == nil {
 			continue
 		}

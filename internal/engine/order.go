@@ -33,8 +33,8 @@ func (t *Task) openOrder() {
 		return
 	}
 	o := &ordering{topics: plan.SortedTopics(t.Sub, t.env.App)}
-	o.setsBack = t.markIn(func(x *meta.Marks) *meta.Number { return &x.Order.SetsBack })
-	o.disorderedAt = t.markIn(func(x *meta.Marks) *meta.Number { return &x.Order.Disorder })
+	o.setsBack = t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.SetsBack })
+	o.disorderedAt = t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.Disorder })
 	t.order = o
 }
 

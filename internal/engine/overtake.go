@@ -37,7 +37,7 @@ type overtaking struct {
 
 func (t *Task) openOvertaking() {
 	t.overtaking = overtaking{replayed: Never,
-		from: t.markIn(func(x *meta.Marks) *meta.Number { return &x.Overtaken })}
+		from: t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Overtaken })}
 }
 
 func (o *overtaking) hasBegun() bool { return *o.from >= 0 }
@@ -200,7 +200,7 @@ func (t *Task) bindOvertaken() {
 	for _, o := range t.times {
 		o.received, o.limit = o.now, nil
 		if t.overtaking.hasBegun() {
-			o.received, o.limit = t.context().Clock(o.store+meta.ReceivedSuffix), &o.gate.limit
+			o.received, o.limit = t.carried.OperatorClock(o.store+meta.ReceivedSuffix), &o.gate.limit
 			*o.received = max(*o.received, *o.now)
 		}
 	}
@@ -210,7 +210,7 @@ func (t *Task) bindOvertaken() {
 // with other limits, may have left them. Clocks would leap there.
 func (t *Task) forgetReceived() {
 	for i := 0; !t.limits.exist && i < len(t.times); i++ {
-		*t.context().Clock(t.times[i].store + meta.ReceivedSuffix) = -1
+		*t.carried.OperatorClock(t.times[i].store + meta.ReceivedSuffix) = -1
 	}
 }
 

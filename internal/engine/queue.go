@@ -71,23 +71,23 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	t.streamTime = max(t.streamTime, m.ResumedTime())
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.queues.Start(input, next, end, &m, t.trust.started[input])
-	t.applyMeta(input, next, m)
+	for slot := range t.Sub.Stores {
+		if t.Sub.Inputs[input].Feeds(slot) {
+			t.keepExpired(slot, t.carried.PartOf(slot, &m))
+		}
+	}
+	t.carried.Start(input, next, &m)
 	t.sources[input].lag.Lag = progress.LagOf(&m)
 	t.choices.inherit(&m)
 	if t.unjoined = max(t.unjoined, m.Unjoined); t.lost == nil {
 		t.lost = m.Lost
 	}
-	for key, at := range m.Clocks {
-		if key.IsCarried() {
-			c := t.clock(key).at
-			*c = max(*c, at)
-		}
-	}
 	for slot, r := range t.restored {
-		if former := t.env.Former.Part(t.parts[slot].Name); former != nil {
-			t.applyPart(slot, former)
+		if former := t.carried.Past().Former(slot); former != nil {
+			t.carried.Inherit(slot)
+			t.keepExpired(slot, former)
 			t.inheritBookmark(slot)
-		} else if meta.ClocksLost(t.Sub, slot, t.env.Committed) {
+		} else if t.carried.Past().HasLostClocks(slot) {
 			t.rebuildClocks(slot)
 		}
 		if m.Foreign && r.time != nil {
@@ -157,7 +157,7 @@ func (t *Task) popHead(input int) {
 	if err := t.queues.Pop(input); err != nil {
 		current.Fatal(err)
 	}
-	t.inputParts[input].hasNewRecords = true
+	t.carried.NoteRecord(input)
 }
 
 // PartitionCheck returns the check of an input's keys; nil if the keys are not checked.

@@ -25,7 +25,7 @@ func (t *Task) remarksInput() int {
 // Remarks returns those of the next commit.
 func (t *Task) Remarks() meta.Remarks {
 	return meta.Remarks{Writes: t.env.Writes, Lost: t.lostSoFar(), Chosen: t.Chosen(),
-		Unjoined: t.unjoined + t.openUnjoined, Predates: len(t.env.Writes) > 0 && meta.PredatesWrites(t.env.Committed),
+		Unjoined: t.unjoined + t.openUnjoined, Predates: len(t.env.Writes) > 0 && t.carried.Past().PredatesWrites(),
 		IsStrict: t.env.Plan.IsStrict()}
 }
 

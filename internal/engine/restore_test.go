@@ -37,7 +37,7 @@ func TestClockWithoutCommittedOffsetIsOfTheRestoredRecords(t *testing.T) {
 			return nil
 		}
 	})
-	clock, sent := w.context().Clock("rows:time"), w.context().Clock("rows")
+	clock, sent := w.context().Carried().OperatorClock("rows:time"), w.context().Carried().OperatorClock("rows")
 	if *clock != -1 {
 		t.Errorf("after a first start the clock is %d, not -1", *clock)
 	}
@@ -72,7 +72,7 @@ func TestClocksOfAFormerInputAreThoseOfTheOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	task.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
-	if at, sent := *(*engine.Context)(task).Clock("rows:time"), *(*engine.Context)(task).Clock("rows"); at != 4 ||
+	if at, sent := *(*engine.Context)(task).Carried().OperatorClock("rows:time"), *(*engine.Context)(task).Carried().OperatorClock("rows"); at != 4 ||
 		sent != 1 {
 		t.Errorf("the clock is %d, and results were sent up to %d; want 4 and 1", at, sent)
 	}

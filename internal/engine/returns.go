@@ -26,7 +26,7 @@ func (t *Context) Returns(n *graph.Node) func(at int64) {
 	if !t.env.Plan.Races() || !t.env.Plan.OfOperator(n).HasClockBehind() {
 		return func(int64) {}
 	}
-	x := &returned{node: n, hold: t.task().mark(meta.NodeHold.Of(n.Name))}
+	x := &returned{node: n, hold: t.carried.Mark(meta.NodeHold.Of(n.Name))}
 	t.returns = append(slices.DeleteFunc(t.returns, func(old *returned) bool { return old.node == n }), x)
 	t.Hold(n, x.oldest)
 	return func(at int64) { *x.hold, x.later = min(x.oldest(), max(at, 0)), min(x.later, max(at, 0)) }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -81,7 +82,7 @@ func (t *Task) Unfinished() bool { return t.steps.isUnfinished }
 // writeSteps adds to the metadata of an input that the task is between two steps, if it is.
 func (t *Task) writeSteps(input int, m *meta.Meta) {
 	s := &t.steps
-	if !s.isUnfinished || t.Sub.Inputs[input].IsMatch() { // see addSource
+	if !s.isUnfinished || t.Sub.Inputs[input].IsMatch() { // see carried.Facts.Save
 		return
 	}
 	done := t.streamTime
@@ -210,9 +211,9 @@ type stepping struct {
 
 // isShared reports whether a processor may open the store to which an operator's time belongs.
 func (t *Context) isShared(o *OperatorTime) bool {
-	p, _ := t.task().owner(o.name)
-	opens := func(n *graph.Node) bool { return slices.Contains(n.Stores, p.store) }
-	return p != nil && slices.ContainsFunc(t.Sub.Nodes, opens)
+	slot, _ := carried.StoreOf(t.Sub, o.name)
+	opens := func(n *graph.Node) bool { return slices.Contains(n.Stores, t.Sub.Stores[slot].Name) }
+	return slot >= 0 && slices.ContainsFunc(t.Sub.Nodes, opens)
 }
 
 // run does what is due, outside of a record.
@@ -275,23 +276,7 @@ type Bookmark struct{ At, Count *int64 }
 // Bookmark returns the bookmark of a store.
 func (t *Context) Bookmark(store string) Bookmark {
 	slot := t.byName[store]
-	name, count := meta.BookmarkClocks(t.parts[slot].Name)
-	b := Bookmark{t.task().clock(name).at, t.task().clock(count).at}
-	if keep, c := t.keeps[slot], t.clocks[name]; keep.Held == nil {
-		keep.Held, keep.CommittedHeld = c.at, &c.committed
-		c.committed = t.task().committedBookmark(slot).At // the restore comes before Start
-		*c.at = c.committed
-	}
-	return b
-}
-
-// committedBookmark returns the bookmark of the latest commit that has fed a store.
-func (t *Task) committedBookmark(slot int) meta.Bookmark {
-	latest := t.env.Former.Standing(t.parts[slot].Name)
-	for i := range t.env.Committed {
-		if s := t.env.Committed[i].Meta.Standing(latest.Name); s.Compare(latest) > 0 {
-			latest = s
-		}
-	}
-	return latest.Bookmark
+	at, count, committedAt := t.carried.Bookmark(slot)
+	t.keeps[slot].Held, t.keeps[slot].CommittedHeld = at, committedAt
+	return Bookmark{at, count}
 }

@@ -1,11 +1,8 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -13,11 +10,11 @@ import (
 func (t *Task) openStore(slot int, d *state.Decl) (err error) {
 	defer current.Catch(&err) // of a serde's Bind
 	keep := &state.Keep{Floor: -1, Cell: d.Cell}
-	t.eachPart(slot, func(previous *meta.Part) {
-		if previous.Retention > d.Retention+d.Beyond {
-			keep.Retention, t.retentionShortened = previous.Retention, true
-		}
-	})
+	keep.Retention = t.carried.Past().LongerRetention(slot)
+	t.retentionShortened = t.retentionShortened || keep.Retention > 0
+	if d.HasRetention() {
+		t.carried.BindFloor(slot, &keep.Floor)
+	}
 	backend := t.env.Disk
 	if d.InMemory {
 		backend = t.env.Memory
@@ -42,23 +39,6 @@ func (t *Task) openStore(slot int, d *state.Decl) (err error) {
 	t.stores = append(t.stores, live)
 	t.restored = append(t.restored, restored{newest: -1})
 	return nil
-}
-
-// eachPart calls f for what the committed offsets list for a store: those of the inputs that feed
-// the store, and Env.Former.
-func (t *Task) eachPart(slot int, f func(*meta.Part)) {
-	name := meta.NameHash(t.Sub.Stores[slot].Full())
-	for i := range t.env.Committed {
-		if feeds := t.Sub.Inputs[i].Stores; feeds != nil && !slices.Contains(feeds, slot) {
-			continue
-		}
-		if p := t.env.Committed[i].Meta.Part(name); p != nil {
-			f(p)
-		}
-	}
-	if p := t.env.Former.Part(name); p != nil {
-		f(p)
-	}
 }
 
 // Store returns the open store of a declaration; nil if the sub-topology does not have it.

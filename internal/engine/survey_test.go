@@ -80,7 +80,7 @@ func TestTaskFailsIfItsStoreBreaksWhileItLooksForNeeds(t *testing.T) {
 			return nil
 		}
 	})
-	*w.context().Clock("operator"), w.store.broken = 50, errBad
+	*w.context().Carried().OperatorClock("operator"), w.store.broken = 50, errBad
 	_, err := w.Needs(w.wall)
 	if _, isBroken := errors.AsType[state.Broken](err); !isBroken || !w.Failed() {
 		t.Errorf("error %v, want that of the store", err)

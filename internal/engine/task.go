@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -132,6 +133,7 @@ type Task struct {
 
 	current current.Record
 	globals global.Readers
+	carried carried.Facts
 
 	taskEnv
 	taskStores
@@ -162,7 +164,6 @@ type taskStores struct {
 	stores      []state.Live
 	keeps       []*state.Keep
 	byName      map[string]int
-	parts       []part
 	witnesses   witnesses
 	writers     []*OperatorTime // time of the store's operator; nil if unknown
 	restored    []restored
@@ -176,8 +177,6 @@ type taskInputs struct {
 	queues          *input.Queues
 	sources         []source
 	inputs          []string // names of the topics
-	hashes          []uint32 // NameHash of each topic, without matches
-	inputParts      []inputParts
 	partitionChecks []*keycheck.PartitionCheck
 	order           *ordering // nil unless the topology is Ordered
 	returns         []*returned
@@ -254,7 +253,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 		taskInputs: taskInputs{queues: newQueues(sub, partition, &env)},
 		taskStores: taskStores{byName: make(map[string]int), writers: make([]*OperatorTime, len(sub.Stores)),
 			expired: make([]func([]byte), len(sub.Stores)), storeClocks: make([]*taskClock, len(sub.Stores))},
-		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[meta.Clock]*clock),
+		taskTimes: taskTimes{streamTime: -1, newest: -1,
 			trust: newTrust(sub, env.App),
 			steps: steps{stepMark: stepMark{input: -1}}, slack: findSlack(sub), formerHold: Never},
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
@@ -266,6 +265,8 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	}
 	t.current = current.New(current.Config{Task: t.ID, Partition: partition, Topics: t.inputs, TopicID: env.TopicID,
 		Drain: current.DrainOf(env.Context)})
+	t.carried = carried.New(carried.Config{App: env.App, Sub: sub, TopicID: env.TopicID, Committed: env.Committed,
+		Former: env.Former})
 	for slot, d := range sub.Stores {
 		if err := t.openStore(slot, d); err != nil {
 			return nil, fmt.Errorf("task %s: store %q: %w", t.ID, d.Name, err)
@@ -274,16 +275,12 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	for _, in := range sub.Inputs {
 		topic := in.Full(env.App)
 		t.sources = append(t.sources, source{isOrdered: env.Plan.IsOrdered(in)})
-		if !in.IsMatch() {
-			t.hashes = append(t.hashes, meta.NameHash(topic))
-		}
 		var check *keycheck.PartitionCheck
 		if in.ChecksPartitions {
 			check = &keycheck.PartitionCheck{Topic: topic, HasPartitioner: in.HasPartitioner}
 		}
 		t.partitionChecks = append(t.partitionChecks, check)
 	}
-	t.listParts()
 	t.openTimes()
 	t.openOrder()
 	t.lastCommit = t.markCommitted()

@@ -26,9 +26,6 @@ type taskTimes struct {
 	steps      steps
 	backlog    backlog
 	lags       lags
-	clocks     map[meta.Clock]*clock
-	marks      markedClocks
-	numbers    []*clock // all of clocks and marks
 	checks     checks
 	lastCommit committedTimes // clocks at the last commit
 }
@@ -49,13 +46,6 @@ type committedTimes struct {
 	trust      trust
 }
 
-// clock is a number that is committed with the offsets: see Context.Clock.
-type clock struct {
-	at        *int64
-	committed int64 // value at the last commit
-	owner     *part // nil if the clock belongs to no store
-}
-
 // openTimes makes the clocks and watermarks that outlive the operators.
 func (t *Task) openTimes() {
 	plan := t.env.Plan
@@ -63,7 +53,7 @@ func (t *Task) openTimes() {
 	t.noteFormerLimits()
 	t.openLags()
 	t.surveys.pending = make([][]pending, len(t.sources))
-	t.nudged = t.markIn(func(x *meta.Marks) *meta.Number { return &x.Nudged })
+	t.nudged = t.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Nudged })
 	for i, in := range t.Sub.Inputs {
 		t.sources[i].advances, t.sources[i].otherTime = t.newAdvances(in), -1
 		if in.HasUpstream() && !plan.IsOrdered(in) {
@@ -76,34 +66,6 @@ func (t *Task) openTimes() {
 	t.addProcessorClocks()
 	t.openEnding()
 	t.openOvertaking()
-}
-
-// Clock returns a number that is committed with the offsets, so it survives restarts and moves.
-// Most operators keep a stream time in it, in ms. It is -1 at first. name must be unique in the
-// sub-topology.
-func (t *Context) Clock(name string) *int64 { return t.task().clock(meta.OperatorClock(name)).at }
-
-// clock returns a number that is committed in meta.Meta.Clocks, or with the part that owns it.
-func (t *Task) clock(key meta.Clock) *clock {
-	c := t.clocks[key]
-	if c == nil {
-		c = t.newNumber()
-		if p, index := t.owner(key.String()); index >= 0 {
-			if p.clocks[index] == nil {
-				p.clocks[index] = c.at
-			}
-			c.at, c.owner = p.clocks[index], p
-		}
-		t.clocks[key] = c
-	}
-	return c
-}
-
-// newNumber returns a number that a Rollback sets back. It is -1 at first.
-func (t *Task) newNumber() *clock {
-	c := &clock{at: new(int64(-1)), committed: -1}
-	t.numbers = append(t.numbers, c)
-	return c
 }
 
 // TakeTimeFrom says that the records of a store have the event times that an operator has observed.

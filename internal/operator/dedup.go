@@ -33,7 +33,7 @@ func Deduplicate[K comparable, V any, ID comparable](
 		return nil, err
 	}
 	// Ids from before floor are forgotten, even if a longer horizon would include them.
-	floor := t.Clock(name + ":floor")
+	floor := t.Carried().OperatorClock(name + ":floor")
 	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Time(name, timeSuffix), input: -1}
 	t.AddItem(engine.Item{Node: n, Time: d.clock})
 	noKeys, late, duplicates := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),

@@ -62,7 +62,7 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 	// Names of stores have no slash, so these names cannot collide with that of another store.
 	w := &delayer{
 		DelayOptions: d, task: t, node: n, rows: rows, in: newPort(), out: newPort(), time: t.Time(d.Store, "/time"),
-		number: t.Clock(d.Store + "/number"),
+		number: t.Carried().OperatorClock(d.Store + "/number"),
 	}
 	w.isNull, w.pass, w.send = isNil(w.in.Value), w.in.To(next), w.out.To(next)
 	w.work = t.AddItem(engine.Item{

@@ -47,7 +47,7 @@ func newFinalCursor[K comparable, A any](t *engine.Context, store string, rows s
 func newFinalResults[K comparable, A any](
 	t *engine.Context, n *graph.Node, w *WindowAggregate[K, A],
 ) *finalResults[K, A] {
-	f := &finalResults[K, A]{node: n, task: t, next: w.Final, sent: t.Clock(w.Store), end: w.Spec.End,
+	f := &finalResults[K, A]{node: n, task: t, next: w.Final, sent: t.Carried().OperatorClock(w.Store), end: w.Spec.End,
 		finalCursor: newFinalCursor(t, w.Store, w.Rows.Cursor())}
 	if w.Spec.Inclusive() {
 		f.inclusive = 1

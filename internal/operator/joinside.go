@@ -48,7 +48,7 @@ func newJoinWaits(
 	j.sides[buffer.Left] = joinHalf{join: j, side: buffer.Left, before: spec.Before(), after: spec.After()}
 	j.sides[buffer.Right] = joinHalf{join: j, side: buffer.Right, before: spec.After(), after: spec.Before()}
 	if isLate {
-		j.minTime = t.Clock(store + ":least")
+		j.minTime = t.Carried().OperatorClock(store + ":least")
 	}
 	timer := engine.Item{Node: n, Time: j.time}
 	if unmatched != nil {

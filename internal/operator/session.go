@@ -34,7 +34,7 @@ func NewSessionAggregate[K comparable, A any](
 	s.setTime(t, span.Add(s.Spec.Gap(), s.Spec.Grace()))
 	if s.Final != nil {
 		rows := s.Rows
-		s.final = &finalResults[K, A]{node: n, task: t, next: s.Final, sent: t.Clock(s.Store), inclusive: 1,
+		s.final = &finalResults[K, A]{node: n, task: t, next: s.Final, sent: t.Carried().OperatorClock(s.Store), inclusive: 1,
 			closing: func(after, at int64) (from, to int64) { return after, at - 1 },
 			first:   rows.First, finalCursor: newFinalCursor(t, s.Store, rows.Cursor())}
 	}

@@ -263,7 +263,7 @@ func (s *suppressor[K, V]) value(key, b []byte) (v V, has bool) {
 // SuppressedLookup returns a Lookup that shows a row waiting in a suppression as it was before it
 // began to wait. It shows a window that waits to close only when it has closed.
 func SuppressedLookup[K comparable, V any](t *engine.Context, s Suppression[K, V], from Lookup[K, V]) Lookup[K, V] {
-	rows, now := t.StoreNamed(s.Store).(*buffer.Suppressed), t.Clock(s.Store+timeSuffix)
+	rows, now := t.StoreNamed(s.Store).(*buffer.Suppressed), t.Carried().OperatorClock(s.Store+timeSuffix)
 	var keyBuf []byte
 	return func(r *engine.Rec, k K) (v V, at int64, ok, done bool) {
 		// If both sides of a join come from one aggregate, the join can look up a new window before

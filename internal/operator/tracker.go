@@ -68,7 +68,7 @@ type Tracker struct {
 // with the TTL.
 func NewTracker(t *engine.Context, store string, entries *state.Decl, topic *graph.Topic) *Tracker {
 	slot := slices.Index(t.Stores(), t.StoreNamed(store))
-	since := func() int64 { return (*engine.Task)(t).Since(slot) }
+	since := func() int64 { return (*engine.Task)(t).Carried().Since(slot) }
 	timed := rank.RowsOf(t.StoreNamed(entries.Name))
 	hasPassed := func(at int64) bool { return timed.Gone(span.Sub(at, entries.TTL)) }
 	return &Tracker{Tracked: rank.Tracked{Rows: rank.RowsOf(t.StoreNamed(store)), Since: since, HasPassed: hasPassed},

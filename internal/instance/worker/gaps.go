@@ -35,7 +35,7 @@ func (o *opener) acceptGaps() error {
 		if c := &o.committed[i]; c.Moved() || c.Next < 0 {
 			o.CommitFirst() // without state the move is harmless, but a later start would find state
 			if gap, ok := o.env.Past.AcceptedGap(o.topic(i), o.taskID.Partition); ok {
-				o.Accept(gap, now)
+				o.Accept(gap.Clock(), now)
 				o.DoubtInput(i, now)
 			}
 		}
@@ -46,7 +46,7 @@ func (o *opener) acceptGaps() error {
 		}
 	}
 	for gap, text := range gapTexts {
-		if at := o.Accepted(gap); at >= 0 && now-at < gapNoticeLife.Milliseconds() {
+		if at := o.Carried().KeptTime(gap.Clock()); at >= 0 && now-at < gapNoticeLife.Milliseconds() {
 			o.env.Observer.Notice(notice.Notice{Kind: notice.AcceptedGap,
 				Subject: fmt.Sprintf("state from %s: %s", strings.Join(topics, ", "), text.name),
 				Problem: fmt.Sprintf("Config.AllowMovedOffsets accepted %s at %s: %s", text.name,
@@ -61,7 +61,7 @@ func (o *opener) acceptGaps() error {
 func (o *opener) acceptStateGaps(now int64) error {
 	gaps, err := upgrade.Gaps(o.ctx, o.env.Graph, o.env.Application, o.sub, o.taskID.Partition, o.offsets)
 	for _, g := range gaps {
-		o.Accept(g.Kind, now)
+		o.Accept(g.Kind.Clock(), now)
 		switch g.Kind {
 		case meta.GapChangelog:
 			o.DoubtStore(g.Slot)

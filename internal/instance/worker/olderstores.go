@@ -5,8 +5,8 @@ package worker
 func (o *opener) keepOlderStores() {
 	for _, d := range o.sub.Stores {
 		for clock, at := range o.env.Past.Older[d.Name] {
-			if o.KeptTime(clock) != at {
-				o.KeepTime(clock, at)
+			if o.Carried().KeptTime(clock) != at {
+				o.Carried().KeepTime(clock, at)
 			}
 		}
 	}

@@ -290,7 +290,7 @@ func (o *opener) acceptOldOffsets() {
 		return
 	}
 	now := time.Now().UnixMilli()
-	o.Accept(meta.GapMoved, now)
+	o.Accept(meta.GapMoved.Clock(), now)
 	for _, i := range o.inputs {
 		o.DoubtInput(i, now)
 	}

@@ -17,7 +17,7 @@ func (o *opener) noteRemovedInputs(now int64) {
 				return meta.NameHash(in.Full(o.env.Application)) == name
 			})
 			if !isRead {
-				o.AcceptRemoved(name, now)
+				o.Accept(meta.RemovedClock(name), now)
 			}
 		}
 	}

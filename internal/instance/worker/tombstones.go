@@ -104,7 +104,7 @@ func (o *opener) watchTombstones() {
 		x := &tombstoneWatch{topic: o.topic(i), source: o.sub.Inputs[declared].Name, last: -1,
 			table: cmp.Or(table.WrittenStore, table.Label())}
 		o.tombstones[i] = x
-		x.began = o.KeptTime(x.beganClock())
+		x.began = o.Carried().KeptTime(x.beganClock())
 		if c.Next <= 0 {
 			x.began = now
 			continue
@@ -203,10 +203,10 @@ func (t *Task) endTombstoneCheck(x *tombstoneWatch, s suspect, found compaction,
 		x.unchecked = x.unchecked.with(s)
 		t.worker.env.Log.Debug("the check for missed tombstones failed; trying again", "topic", x.topic, "error", err)
 	case found == tombstonesDoubtful:
-		t.KeepTime(x.foundClock(), time.Now().UnixMilli())
-	case found == tombstonesKept && x.began >= 0 && t.KeptTime(x.beganClock()) < 0:
+		t.Carried().KeepTime(x.foundClock(), time.Now().UnixMilli())
+	case found == tombstonesKept && x.began >= 0 && t.Carried().KeptTime(x.beganClock()) < 0:
 		// Otherwise the next owner would take the rest of a first load for the backlog of a long stop.
-		t.KeepTime(x.beganClock(), x.began)
+		t.Carried().KeepTime(x.beganClock(), x.began)
 	}
 }
 
@@ -217,7 +217,7 @@ func (t *Task) reportTombstones() (all []notice.Notice) {
 			continue
 		}
 		t.checkTombstones(x)
-		found := t.KeptTime(x.foundClock())
+		found := t.Carried().KeptTime(x.foundClock())
 		if found < 0 || time.Since(time.UnixMilli(found)) >= gapNoticeLife {
 			continue
 		}

@@ -39,7 +39,7 @@ func (t *task) recordReports() {
 	}
 	for slot := range t.sub.Stores {
 		observed, ok, err := t.Observed(slot)
-		p.report("  store %d %v %v %v since %d", slot, observed, ok, err, t.Since(slot))
+		p.report("  store %d %v %v %v since %d", slot, observed, ok, err, t.Carried().Since(slot))
 	}
 	agenda, err := t.Agenda()
 	check(w.t, err)

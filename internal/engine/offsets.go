@@ -1,0 +1,72 @@
+package engine
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/invariants"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// InputOffset is what a commit writes for one input: the offset to go on from, and its metadata.
+type InputOffset struct {
+	Input    int
+	Next     int64
+	Metadata string
+}
+
+// Offsets returns the present offsets of all inputs, for the next commit. Their metadata has what
+// the next owner of the task needs to know.
+func (t *Task) Offsets() []InputOffset {
+	t.queues.FollowMatches()
+	t.carried.FollowMatches()
+	out, remarked := make([]InputOffset, len(t.sources)), t.remarksInput()
+	for i := range t.sources {
+		m := t.meta(i)
+		t.writeSteps(i, &m)
+		t.writeOpenWindows(&m)
+		if i == remarked {
+			m.Remarks = t.Remarks()
+		}
+		out[i] = InputOffset{Input: i, Next: t.queues.Next(i), Metadata: m.Encode()}
+	}
+	if invariants.Enabled {
+		t.checks.offered = slices.Clone(out)
+	}
+	return out
+}
+
+// meta returns the metadata for the next commit of an input's offset.
+func (t *Task) meta(input int) meta.Meta {
+	m := meta.Meta{PartitionTime: t.queues.PartitionTime(input), TransactionalID: t.env.TransactionalID}
+	t.carried.Save(input, t.queues.Next(input), &m)
+	if t.streamTime != t.newest {
+		m.Times.Stream = meta.Some(t.streamTime)
+	}
+	t.writeMarks(input, &m)
+	hadMarks := m.Marks != nil
+	t.queues.Save(input, &m)
+	if m.Marks != nil && !hadMarks { // marks without this flag would say that the task has no timers
+		m.Marks.HasTimers = t.hasTimers(nil)
+	}
+	t.addTrust(input, &m)
+	return m
+}
+
+// MetaSize returns the length in bytes of the metadata that the next commit writes for an input.
+// With Ordered, it has the longest cursor and places, which are never left out.
+func (t *Task) MetaSize(i int) int {
+	m := t.meta(i)
+	if t.order != nil {
+		// The padding stands in for their growth. It is added before encoding, which expands it too.
+		m.TransactionalID += strings.Repeat(" ", input.SavedSize)
+	}
+	return len(m.Encode())
+}
+
+// Listed reports whether the committed offset of an input describes the task as it is now: its
+// stores, its repartition topics and its order. If not, call CommitFirst.
+func (t *Task) Listed(input int, m meta.Meta) bool {
+	return t.carried.IsListed(input, &m) && !t.isSwitched(input, &m)
+}
