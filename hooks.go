@@ -4,10 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/processor"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Hooks are functions that an App calls when something happens. Any of them may be nil. The App
@@ -88,11 +89,11 @@ func (h *guardedHooks) checkpoint(task string, rows int, took time.Duration, err
 }
 
 // dropHook returns f for the engine to call; nil if f is nil.
-func dropHook(f func(Drop)) func(engine.Drop) {
+func dropHook(f func(Drop)) func(drops.Drop) {
 	if f == nil {
 		return nil
 	}
-	return func(d engine.Drop) {
+	return func(d drops.Drop) {
 		f(Drop{Task: d.Task, Node: d.Node, Reason: processor.Reason(d.Reason), Time: time.UnixMilli(d.Time),
 			Source: processor.Metadata{Topic: d.Topic, Partition: d.Partition, Offset: d.Offset}})
 	}

@@ -282,7 +282,7 @@ func (p *outlet) receive(w *wiring) any {
 	children := make([]operator.Child, len(p.children))
 	for i, child := range p.children {
 		children[i].Receive = child.build(w)
-		children[i].RecordsIn = w.task.RecordsIn(child.node.run)
+		children[i].RecordsIn = w.task.Drops().Node(child.node.run).RecordsIn()
 		if (len(children) > 1 || p.kind == source) && w.task.MayReenter() {
 			children[i].Parent, children[i].Node = p.node.run, child.node.run
 		}

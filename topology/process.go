@@ -197,7 +197,7 @@ func belongs[K comparable](
 		}
 		buf = b
 		p := graph.Partition(b[:max(0, len(b)-tail)], count)
-		if count > 0 && p != t.Partition && (guessed == nil || !t.Stray(guessed)) {
+		if count > 0 && p != t.Partition && (guessed == nil || !t.Drops().Stray(guessed)) {
 			return fmt.Errorf("a record was made for a key of partition %d in task %s: use keys that this task has received, "+
 				"or Process, which may change keys", p, t.ID)
 		}

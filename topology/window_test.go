@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/processor"
@@ -344,7 +344,7 @@ func TestMaxLengthIsCounted(t *testing.T) {
 	w := run(t, func(b *topology.Builder) {
 		b.Stream(words).GroupByKey().Sessions(window.Sessions(millis(5)).MaxLength(millis(10)).Grace(millis(5))).Count("bots")
 	}, func(w *world) {
-		w.env.Missed = func(d engine.Drop) { cuts = append(cuts, fmt.Sprint(d.Node, " ", d.Reason, "@", d.Time)) }
+		w.env.Missed = func(d drops.Drop) { cuts = append(cuts, fmt.Sprint(d.Node, " ", d.Reason, "@", d.Time)) }
 	})
 	for at := int64(0); at <= 30_000; at += 3 {
 		w.send("words", fmt.Sprintf("bot=v@%d", at))
@@ -366,7 +366,7 @@ func TestMaxLengthIsCounted(t *testing.T) {
 	if longest > 10 {
 		t.Errorf("a session is %d ms long", longest)
 	}
-	if n := w.tasks[0].AllMisses(); len(n) != 1 || n[0].Cause != "cut" || n[0].Count != 30_000/12 {
+	if n := w.tasks[0].Drops().AllMisses(); len(n) != 1 || n[0].Cause != "cut" || n[0].Count != 30_000/12 {
 		t.Errorf("misses %v", n)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -94,7 +95,7 @@ func start(t *testing.T, top *topology.Topology, change ...func(*world)) *world 
 			return 1
 		},
 		Wall:    func() int64 { return w.wall },
-		Dropped: func(d engine.Drop) { w.drops = append(w.drops, d.Node+" "+d.Reason) }}
+		Dropped: func(d drops.Drop) { w.drops = append(w.drops, d.Node+" "+d.Reason) }}
 	for _, c := range change {
 		c(w)
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 )
 
@@ -23,3 +24,9 @@ func (t *Context) Carried() *carried.Facts { return &t.carried }
 
 // Carried is Context.Carried for a driver.
 func (t *Task) Carried() *carried.Facts { return &t.carried }
+
+// Drops returns the counters and policies for records that give no result.
+func (t *Context) Drops() *drops.Counters { return &t.drops }
+
+// Drops is Context.Drops for a driver.
+func (t *Task) Drops() *drops.Counters { return &t.drops }

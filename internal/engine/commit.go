@@ -7,7 +7,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
@@ -16,7 +15,8 @@ import (
 // records were taken, dropped or sent, control records were passed, or a timer has fired. It is
 // also so before the first commit after CommitFirst, and if Begin has written to a store.
 func (t *Task) HasUncommitted() bool {
-	hasChanges := t.hasUncommitted || t.queues.HasUncommitted() || t.carried.HasUncommitted()
+	hasChanges := t.hasUncommitted || t.queues.HasUncommitted() || t.carried.HasUncommitted() ||
+		t.drops.HasUncommitted()
 	return (hasChanges || t.commitFirst) && !t.halt.IsFrozen
 }
 
@@ -154,8 +154,7 @@ func (t *Task) Committed() (err error) {
 		s.Committed()
 	}
 	t.commitKeptCalls()
-	t.commitLost()
-	t.commitBudgets()
+	t.drops.Committed()
 	t.reviewSamples()
 	t.queues.Committed()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
@@ -227,13 +226,8 @@ func (t *Task) Rollback() (err error) {
 	for i := range t.sources {
 		t.sources[i].reader, t.sources[i].surveyed = nil, 0
 	}
-	for _, c := range t.counters {
-		// The dead letters were part of the aborted transaction, so they must be sent again.
-		c.sent = -1
-		c.open = meta.Lost{} // its records are read again
-	}
-	t.rollbackBudgets()
-	t.hasUncommitted, t.commitRequested, t.openUnjoined = false, false, 0
+	t.drops.Rollback()
+	t.hasUncommitted, t.commitRequested = false, false
 	if err := t.build(); err != nil {
 		return err
 	}

@@ -33,13 +33,13 @@ func (t *Task) Correct(slot int, entries []state.Found, value []byte) error {
 func (t *Task) correctWith(change func() error) error {
 	t.context().SetCorrecting(true)
 	defer t.context().SetCorrecting(false)
-	before := t.Dropped()["skipped"]
+	before := t.drops.Dropped()["skipped"]
 	err := t.inOneStep(change)
 	t.current.Rec().IsErasure = false // Prepare also sends the updates of other keys
 	if err == nil {
 		err = t.Prepare()
 	}
-	if err == nil && t.Dropped()["skipped"] > before {
+	if err == nil && t.drops.Dropped()["skipped"] > before {
 		return errors.New("an operator downstream fails for the row, and its policy would skip the update")
 	}
 	return err

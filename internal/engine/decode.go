@@ -56,13 +56,13 @@ func (t *Task) prepareTurn(i int) bool {
 
 // dropAhead drops the current record.
 func (t *Task) dropAhead(i int) {
-	t.context().Drop(t.context().Counter(t.Sub.Inputs[i].Node, "ahead"), t.current.Rec())
+	t.drops.Of(t.Sub.Inputs[i].Node, "ahead").Drop(t.current.Rec())
 }
 
 // decode is Reader.Decode with the checks of the task.
 func (t *Task) decode(i int, r *Record) (at int64, ok bool) {
 	s := &t.sources[i]
-	s.timestamps.note(r.Time)
+	t.drops.NoteTimestamp(i, r.Time)
 	t.beginDecoding(i, r)
 	isMisplaced := s.guard.Trips(r.Key)
 	if isMisplaced {

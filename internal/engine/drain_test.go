@@ -16,7 +16,7 @@ func TestNothingIsSkippedDuringADrain(t *testing.T) {
 		"bad":  failing,
 		"fail": failing,
 		"old": func(w *world, _ *engine.Rec, _, _ string) {
-			w.context().Guard(w.operator(), nil, func() { panic(errBad) })
+			w.context().Drops().Guard(w.operator(), nil, func() { panic(errBad) })
 		},
 	} {
 		w := newWorld(t, 1, func(w *world) {

@@ -19,7 +19,7 @@ func (t *Context) Emit(topic string, partition int32, key, value []byte, at int6
 		headers = t.stamped(topic, at, headers)
 	}
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
-		t.Fail("produce", t.writer(topic), t.current.Rec(), err)
+		t.drops.Fail("produce", t.writer(topic), t.current.Rec(), err)
 	}
 }
 

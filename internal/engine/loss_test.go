@@ -33,8 +33,8 @@ func TestLossesCountRecordsAndNotWindows(t *testing.T) {
 	var taken *int64
 	w := newWorld(t, 1, func(w *world) {
 		w.build = func(w *world, task *engine.Context) error {
-			task.Counter(w.operator(), "late")
-			taken = task.RecordsIn(w.operator())
+			task.Drops().Of(w.operator(), "late")
+			taken = task.Drops().Node(w.operator()).RecordsIn()
 			return nil
 		}
 		w.process = func(w *world, r *engine.Rec, key, value string) {
@@ -59,9 +59,9 @@ func TestCommittedTotalsCountEachDroppedRecordOnce(t *testing.T) {
 		return newWorld(t, 1, func(w *world) {
 			w.env.Wall = func() int64 { return now }
 			w.process = func(w *world, r *engine.Rec, _, _ string) {
-				w.context().Drop(w.context().Counter(w.operator(), "late"), r)
-				w.context().Drop(w.context().Counter(w.operator(), "duplicate"), r)
-				w.context().Miss(w.context().Misses(join, "no_row", ""), r)
+				w.context().Drops().Of(w.operator(), "late").Drop(r)
+				w.context().Drops().Of(w.operator(), "duplicate").Drop(r)
+				w.context().Drops().Misses(join, "no_row", "").Miss(r)
 			}
 		})
 	}
@@ -104,8 +104,8 @@ func TestLossesOfAnUncountedNodeAreAShareOfItsParents(t *testing.T) {
 		w.operator().Parents = w.nodes[:2]
 		w.env.OnDecode = graph.Policy{Kind: graph.Skip}
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			w.context().Miss(w.context().Misses(w.operator(), "no_row", ""), r)
-			w.context().Miss(w.context().Misses(w.operator(), "row_newer", "late").Harmless(), r)
+			w.context().Drops().Misses(w.operator(), "no_row", "").Miss(r)
+			w.context().Drops().Misses(w.operator(), "row_newer", "late").Harmless().Miss(r)
 		}
 	})
 	w.add(0, 0, "k=a@1", "k=bad@2")

@@ -22,94 +22,15 @@ type NodeStats struct {
 	Clock time.Time
 }
 
-// nodeCounters has the counters of one node.
-type nodeCounters struct {
-	records     int64
-	hasRecords  bool // something counts the records
-	isOwn       bool // the operator itself does
-	deadLetters int64
-	newerRows   int64 // see Context.NewerRows
-
-	successes    int64 // see Context.Successes
-	hasSuccesses bool
-}
-
-func (t *Context) countersOf(n *graph.Node) *nodeCounters {
-	w := t.nodes[n]
-	if w == nil {
-		w = new(nodeCounters)
-		t.nodes[n] = w
-	}
-	return w
-}
-
-// RecordsIn returns the counter for the records that a node's operator takes in. Whoever calls the
-// operator must count them. RecordsIn returns nil if the operator counts its records itself. Call
-// RecordsIn after the operator was built.
-func (t *Context) RecordsIn(n *graph.Node) *int64 {
-	if t.countersOf(n).isOwn {
-		return nil
-	}
-	return t.count(n)
-}
-
-// OwnRecordsIn returns the counter to an operator that counts its records itself. This saves the
-// additional function call that counting in the caller needs.
-func (t *Context) OwnRecordsIn(n *graph.Node) *int64 {
-	t.countersOf(n).isOwn = true
-	return t.count(n)
-}
-
-func (t *Context) count(n *graph.Node) *int64 {
-	w := t.countersOf(n)
-	if !w.hasRecords {
-		w.hasRecords = true
-		for key, c := range t.counters {
-			if key.node == n {
-				c.recordsIn = &w.records
-			}
-		}
-	}
-	return &w.records
-}
-
-// totalRecordsIn returns how many records a node has taken in. A node without a counter has taken
-// in what its parents have. For a source, the queues of its inputs know the number.
-func (t *Task) totalRecordsIn(n *graph.Node) (sum int64) {
-	if w := t.nodes[n]; w != nil && w.hasRecords {
-		return w.records
-	}
-	for i, in := range t.Sub.Inputs {
-		if in.Node == n {
-			sum += t.queues.TakenFrom(i)
-		}
-	}
-	for _, p := range n.Parents {
-		sum += t.totalRecordsIn(p)
-	}
-	return sum
-}
-
 // NodeStats returns what each operator has done, in the order of declaration. It leaves out nodes
 // that do nothing by themselves.
 func (t *Task) NodeStats() []NodeStats {
-	dropped := make(map[*graph.Node]map[string]int64)
-	for _, c := range t.counters {
-		if n := c.Count(); n > 0 {
-			if dropped[c.Node] == nil {
-				dropped[c.Node] = make(map[string]int64)
-			}
-			dropped[c.Node][c.Reason] += n
-		}
-	}
 	out := make([]NodeStats, 0, len(t.Sub.Nodes))
 	for _, n := range t.Sub.Nodes {
-		w, busy := t.context().countersOf(n), t.current.Busy(n)
-		if isSource := len(n.Parents) == 0; isSource || w.hasRecords || busy > 0 || dropped[n] != nil {
-			out = append(out, NodeStats{
-				Node: n, Records: t.totalRecordsIn(n), Busy: busy, Dropped: dropped[n], DeadLetters: w.deadLetters,
-				Clock: t.reachedBy(n),
-			})
+		counts, busy := t.drops.Node(n).Stats(), t.current.Busy(n)
+		if isSource := len(n.Parents) == 0; isSource || counts.IsCounted || busy > 0 || counts.Dropped != nil {
+			out = append(out, NodeStats{Node: n, Records: t.drops.Node(n).Taken(), Busy: busy, Dropped: counts.Dropped,
+				DeadLetters: counts.DeadLetters, Clock: t.reachedBy(n)})
 		}
 	}
 	return out

@@ -28,7 +28,7 @@ func TestWorkIsEstimatedFromASample(t *testing.T) {
 		w := newWorld(t, 1, func(w *world) {
 			w.operator().Parents = w.nodes[:1]
 			w.build = func(w *world, task *engine.Context) error {
-				recordsIn = task.RecordsIn(w.operator())
+				recordsIn = task.Drops().Node(w.operator()).RecordsIn()
 				return nil
 			}
 			w.process = func(w *world, r *engine.Rec, key, value string) {
@@ -93,10 +93,10 @@ func TestWorkHasDropsAndDeadLetters(t *testing.T) {
 
 func TestAnOperatorIsCountedOnce(t *testing.T) {
 	w := newWorld(t, 1, nil)
-	if w.context().RecordsIn(w.operator()) == nil {
+	if w.context().Drops().Node(w.operator()).RecordsIn() == nil {
 		t.Error("the caller of the operator gets no counter")
 	}
-	if w.context().OwnRecordsIn(w.operator()) == nil || w.context().RecordsIn(w.operator()) != nil {
+	if w.context().Drops().Node(w.operator()).OwnRecordsIn() == nil || w.context().Drops().Node(w.operator()).RecordsIn() != nil {
 		t.Error("an operator that counts its records is counted by its caller too")
 	}
 }

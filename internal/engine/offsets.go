@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -69,4 +70,29 @@ func (t *Task) MetaSize(i int) int {
 // stores, its repartition topics and its order. If not, call CommitFirst.
 func (t *Task) Listed(input int, m meta.Meta) bool {
 	return t.carried.IsListed(input, &m) && !t.isSwitched(input, &m)
+}
+
+// remarksInput returns the input whose offset has the meta.Remarks. A task may go on without a
+// match, and it commits no offset of a topic that lacks its partition.
+func (t *Task) remarksInput() int {
+	for i, in := range t.Sub.Inputs {
+		if t.queues.IsStarted(i) && !in.IsMatch() {
+			return i
+		}
+	}
+	return slices.IndexFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.Pattern != nil })
+}
+
+// Remarks returns those of the next commit.
+func (t *Task) Remarks() meta.Remarks {
+	r := t.drops.Remarks()
+	r.Writes, r.IsStrict = t.env.Writes, t.env.Plan.IsStrict()
+	r.Predates = len(t.env.Writes) > 0 && t.carried.Past().PredatesWrites()
+	return r
+}
+
+// HasSwitched reports whether the committed offset of an input is of the other constructor of
+// topologies. Without a commit, plan would announce a switch for as long as the task is idle.
+func (t *Task) HasSwitched(input int, committed *meta.Meta) bool {
+	return input == t.remarksInput() && committed.IsStrict != t.env.Plan.IsStrict()
 }

@@ -11,16 +11,12 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 //   - A row misses a join with WaitFor only if the join's own clock has ended the wait. In a
 //     backlog, that clock can be far behind the task.
 
-// NewerRows returns the counter of a join for the records that have found a row which is newer than
-// they are.
-func (t *Context) NewerRows(join *graph.Node) *int64 { return &t.countersOf(join).newerRows }
-
 // evidenceAt returns the count that rises if the current record misses a deadline.
 func (t *Task) evidenceAt(d *graph.Deadline) int64 {
 	if t.queues.KeptToDelay() {
-		return *t.context().NewerRows(d.Node)
+		return *t.drops.Node(d.Node).NewerRows()
 	}
-	return t.totalRecordsIn(d.Node)
+	return t.drops.Node(d.Node).Taken()
 }
 
 // suspicion is a deadline that the current record may miss, with evidenceAt before the operators

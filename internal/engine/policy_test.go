@@ -17,10 +17,10 @@ import (
 func failing(w *world, r *engine.Rec, key, value string) {
 	switch value {
 	case "drop":
-		w.context().Drop(w.context().Counter(w.operator(), "late"), r)
-		w.context().Drop(w.context().Counter(w.operator(), "late"), r) // as if two windows had closed
+		w.context().Drops().Of(w.operator(), "late").Drop(r)
+		w.context().Drops().Of(w.operator(), "late").Drop(r) // as if two windows had closed
 	case "fail":
-		w.context().Fail("process", w.operator(), r, errBad)
+		w.context().Drops().Fail("process", w.operator(), r, errBad)
 	default:
 		w.Emit("out", -1, r.RawKey, r.RawValue, r.Time, r.Headers)
 	}
@@ -82,7 +82,7 @@ func TestPolicies(t *testing.T) {
 			}
 			equal(t, "drops", reasons, c.drops)
 			var count int64
-			for _, n := range w.Dropped() {
+			for _, n := range w.Drops().Dropped() {
 				count += n
 			}
 			if count != int64(len(c.drops)) {
@@ -100,7 +100,7 @@ func TestRecordWaitsForAnOutage(t *testing.T) {
 		w.away = true
 		w.process = func(w *world, r *engine.Rec, key, value string) {
 			if value == "half" && w.away {
-				w.context().Fail("process", w.operator(), r, fmt.Errorf("look it up: %w", &serde.Outage{Err: errBad}))
+				w.context().Drops().Fail("process", w.operator(), r, fmt.Errorf("look it up: %w", &serde.Outage{Err: errBad}))
 			}
 			w.Emit("out", -1, r.RawKey, r.RawValue, r.Time, r.Headers)
 		}
@@ -129,7 +129,7 @@ func TestRecordWaitsForAnOutage(t *testing.T) {
 func TestOutageAfterAFailedDecoder(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.process = func(w *world, r *engine.Rec, _, _ string) {
-			w.context().Fail("process", w.operator(), r, &serde.Outage{Err: errBad})
+			w.context().Drops().Fail("process", w.operator(), r, &serde.Outage{Err: errBad})
 		}
 	})
 	w.add(0, 0, "k=bad@1")

@@ -78,14 +78,14 @@ func TestGuard(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.operator().OnError = skip
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			if !w.context().Guarded(w.operator()) || !w.context().Guarded(child) || w.context().Guarded(w.nodes[0]) {
+			if !w.context().Drops().Guarded(w.operator()) || !w.context().Drops().Guarded(child) || w.context().Drops().Guarded(w.nodes[0]) {
 				t.Error("wrong nodes are guarded")
 			}
-			ended := w.context().Guard(w.operator(), r, func() {
+			ended := w.context().Drops().Guard(w.operator(), r, func() {
 				if value == "above" {
 					panic(value)
 				}
-				done := w.context().Guard(child, r, func() {
+				done := w.context().Drops().Guard(child, r, func() {
 					if value == "below" {
 						panic(value)
 					}
@@ -136,7 +136,7 @@ func TestBrokenStore(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.operator().OnError = graph.Policy{Kind: graph.Skip}
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			w.context().Guard(w.operator(), r, func() { w.store.get(key) })
+			w.context().Drops().Guard(w.operator(), r, func() { w.store.get(key) })
 		}
 	})
 	w.store.broken = errBad

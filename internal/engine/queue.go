@@ -36,8 +36,6 @@ type source struct {
 	reader Reader
 	// surveyed is the latest watermark that surveys have given to an internal input; else 0.
 	surveyed int64
-	// timestamps is for failure budgets. A Rollback returns it to the last commit.
-	timestamps recentTimestamps
 
 	// The rest outlives a Rollback.
 
@@ -78,10 +76,7 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	}
 	t.carried.Start(input, next, &m)
 	t.sources[input].lag.Lag = progress.LagOf(&m)
-	t.choices.inherit(&m)
-	if t.unjoined = max(t.unjoined, m.Unjoined); t.lost == nil {
-		t.lost = m.Lost
-	}
+	t.drops.Start(&m)
 	for slot, r := range t.restored {
 		if former := t.carried.Past().Former(slot); former != nil {
 			t.carried.Inherit(slot)

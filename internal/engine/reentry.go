@@ -40,7 +40,7 @@ func (t *Task) reenter(source *graph.Node) bool {
 	r.Reentry = current.NewReentry(header, node)
 	isOnTheWay := r.Reentry.IsBefore(source)
 	if !isOnTheWay {
-		t.context().Fail("process", source, r, fmt.Errorf("the record is a replay for node %q, to which this build "+
+		t.drops.Fail("process", source, r, fmt.Errorf("the record is a replay for node %q, to which this build "+
 			"does not send it; run the build that has the node", name))
 	}
 	return isOnTheWay

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 )
 
 // skipping returns a reader that drops the records of an input that Env.SkipRecords names.
@@ -19,14 +20,14 @@ func (t *Context) skipping(input int, r Reader) Reader {
 	if offsets == nil {
 		return r
 	}
-	return &skipper{r, t, t.Counter(t.Sub.Inputs[input].Node, "skipped"), offsets}
+	return &skipper{r, t, t.drops.Of(t.Sub.Inputs[input].Node, "skipped"), offsets}
 }
 
 // skipper drops records before any user code sees them: a serde may hang or crash too.
 type skipper struct {
 	Reader
 	task    *Context
-	skipped *Counter
+	skipped *drops.Counter
 	offsets []int64
 }
 
@@ -46,6 +47,6 @@ func (s *skipper) Decode(r *Record) (at int64, ok bool) {
 		t.env.Log.Warn("records skipped", "task", t.ID, "records", 1,
 			"Config.SkipRecords", current.RecordName(t.current.Topic(t.current.Rec()), t.Partition, r.Offset))
 	}
-	t.Drop(s.skipped, t.current.Rec())
+	s.skipped.Drop(t.current.Rec())
 	return 0, false
 }

@@ -24,7 +24,7 @@ func (t *Task) openStore(slot int, d *state.Decl) (err error) {
 		Slot: 2 * at.Slot, Segment: at.Segment, Keep: keep, Backend: backend, Budget: t.env.Budget,
 		Now: t.now, StreamTime: func() int64 { return t.timeOfStore(slot) },
 		KeepsAborted: t.env.KeepsAborted, Queue: presentQueue{t},
-		Drop: func(reason string) { t.context().Drop(t.context().Counter(t.current.Node(), reason), t.current.Rec()) },
+		Drop: func(reason string) { t.drops.Of(t.current.Node(), reason).Drop(t.current.Rec()) },
 		Deleted: func(key []byte) {
 			if f := t.expired[slot]; f != nil {
 				f(key)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
@@ -94,10 +95,10 @@ type Env struct {
 	// Writes is committed as meta.Remarks.Writes.
 	Writes []uint32
 	// Dropped is called for every dropped record; may be nil.
-	Dropped func(Drop)
+	Dropped func(drops.Drop)
 	// Missed is called for every record for which a join finds no partner, with the cause; may be
 	// nil.
-	Missed func(Drop)
+	Missed func(drops.Drop)
 	// Retimed is called when a node that maps whole records has changed the time of one; may be nil.
 	Retimed func(*graph.Node)
 	// Trace is called before the operators take a record. The result is called afterwards. Trace may
@@ -134,13 +135,13 @@ type Task struct {
 	current current.Record
 	globals global.Readers
 	carried carried.Facts
+	drops   drops.Counters
 
 	taskEnv
 	taskStores
 	taskInputs
 	taskTimes
 	operators
-	counts
 	activity
 	calling
 }
@@ -199,20 +200,6 @@ type operators struct {
 	corrections  corrections
 }
 
-// counts has what is counted and measured, by node.
-type counts struct {
-	counters map[counterKey]*Counter
-	misses   map[missKey]*Misses
-	nodes    map[*graph.Node]*nodeCounters
-	lost     map[string]meta.Lost // as committed; it is replaced, never changed
-	strays   []*graph.Node
-	choices  choices
-	budgets  failureBudgets
-	failures int64 // see Context.Failures
-
-	unjoined, openUnjoined int64 // meta.Remarks.Unjoined as committed, and since then
-}
-
 // activity says what a task is doing, and what the next commit must do.
 type activity struct {
 	failed error
@@ -256,9 +243,6 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 		taskTimes: taskTimes{streamTime: -1, newest: -1,
 			trust: newTrust(sub, env.App),
 			steps: steps{stepMark: stepMark{input: -1}}, slack: findSlack(sub), formerHold: Never},
-		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
-			nodes:   make(map[*graph.Node]*nodeCounters),
-			budgets: make(failureBudgets)},
 	}
 	for _, in := range sub.Inputs {
 		t.inputs = append(t.inputs, in.Full(env.App))
@@ -267,6 +251,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 		Drain: current.DrainOf(env.Context)})
 	t.carried = carried.New(carried.Config{App: env.App, Sub: sub, TopicID: env.TopicID, Committed: env.Committed,
 		Former: env.Former})
+	t.drops = t.newDrops()
 	for slot, d := range sub.Stores {
 		if err := t.openStore(slot, d); err != nil {
 			return nil, fmt.Errorf("task %s: store %q: %w", t.ID, d.Name, err)

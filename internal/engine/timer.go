@@ -211,15 +211,15 @@ func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 	t.current.BeginTimer(at)
 	c.current.SetNode(n)
 	before := c.current.SetWeight(1)
-	if c.Guarded(n) {
-		c.Guard(n, t.current.Rec(), func() { err = f() })
+	if c.drops.Guarded(n) {
+		c.drops.Guard(n, t.current.Rec(), func() { err = f() })
 	} else {
 		err = f()
 	}
 	c.current.SetWeight(before)
 	t.inTimer = 0
 	if err != nil {
-		c.Fail("process", n, t.current.Rec(), err)
+		c.drops.Fail("process", n, t.current.Rec(), err)
 	}
 }
 

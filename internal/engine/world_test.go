@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -30,7 +31,7 @@ type world struct {
 	wall  int64
 	sent  []string
 	last  []engine.Header // headers of the last record sent
-	drops []engine.Drop
+	drops []drops.Drop
 	// refuse reports whether the sink rejects a record.
 	refuse func(topic, value string) bool
 	away   bool // the server that decodes the value "unknown" does not answer
@@ -65,7 +66,7 @@ func newWorld(t *testing.T, inputs int, change func(*world)) *world {
 		return nil
 	}
 	w.env = engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Output: w,
-		Partitions: func(string) int32 { return 4 }, Wall: func() int64 { return w.wall }, Dropped: func(d engine.Drop) { w.drops = append(w.drops, d) }}
+		Partitions: func(string) int32 { return 4 }, Wall: func() int64 { return w.wall }, Dropped: func(d drops.Drop) { w.drops = append(w.drops, d) }}
 	if change != nil {
 		change(w)
 	}
@@ -108,15 +109,15 @@ type reader struct {
 func (r *reader) Decode(in *engine.Record) (int64, bool) {
 	switch {
 	case string(in.Value) == "bad":
-		r.task.Fail("decode", r.node, &engine.Rec{Input: slices.Index(r.w.nodes, r.node), Offset: in.Offset, Time: in.Time, RawKey: in.Key, RawValue: in.Value, Headers: in.Headers}, errBad)
+		r.task.Drops().Fail("decode", r.node, &engine.Rec{Input: slices.Index(r.w.nodes, r.node), Offset: in.Offset, Time: in.Time, RawKey: in.Key, RawValue: in.Value, Headers: in.Headers}, errBad)
 		return 0, false
 	case string(in.Value) == "unknown" && r.w.away:
-		r.task.Fail("decode", r.node, r.task.Current().Rec(), &serde.Outage{Err: errBad})
+		r.task.Drops().Fail("decode", r.node, r.task.Current().Rec(), &serde.Outage{Err: errBad})
 		return 0, false
 	case string(in.Value) == "panic":
 		panic("decoder")
 	case in.Time < 0:
-		r.task.Drop(r.task.Counter(r.node, "no_time"), &engine.Rec{Input: slices.Index(r.w.nodes, r.node), Offset: in.Offset})
+		r.task.Drops().Of(r.node, "no_time").Drop(&engine.Rec{Input: slices.Index(r.w.nodes, r.node), Offset: in.Offset})
 		return 0, false
 	}
 	r.key, r.value = string(in.Key), string(in.Value)

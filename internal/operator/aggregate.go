@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -41,7 +42,7 @@ func Count[K comparable, V any](
 		return c.New, at, true
 	}
 	var key K
-	isGuarded, modify := t.Guarded(n), func() { rows.Modify(key, step) }
+	isGuarded, modify := t.Drops().Guarded(n), func() { rows.Modify(key, step) }
 	return func(r *engine.Rec, k K, v V) {
 		if in.reject(r, v) {
 			return
@@ -50,7 +51,7 @@ func Count[K comparable, V any](
 		t.Current().SetNode(n)
 		if isGuarded { // the store may refuse the key
 			key = k
-			isDone := t.Guard(n, r, modify)
+			isDone := t.Drops().Guard(n, r, modify)
 			if !isDone {
 				return
 			}
@@ -128,14 +129,14 @@ func Aggregate[K comparable, V, A any](
 type inputFilter[V any] struct {
 	task                 *engine.Context
 	isNull               func(V) bool
-	nullKeys, nullValues *engine.Counter
+	nullKeys, nullValues *drops.Counter
 	recordsIn            *int64
 }
 
 func newInputFilter[K comparable, V any](t *engine.Context, n *graph.Node) *inputFilter[V] {
 	return &inputFilter[V]{
-		task: t, isNull: IsNull[V](), nullKeys: t.Counter(n, string(processor.NullKey)),
-		nullValues: t.Counter(n, string(processor.NullValue)), recordsIn: t.OwnRecordsIn(n),
+		task: t, isNull: IsNull[V](), nullKeys: t.Drops().Of(n, string(processor.NullKey)),
+		nullValues: t.Drops().Of(n, string(processor.NullValue)), recordsIn: t.Drops().Node(n).OwnRecordsIn(),
 	}
 }
 
@@ -145,9 +146,9 @@ func (in *inputFilter[V]) reject(r *engine.Rec, v V) bool {
 	*in.recordsIn++
 	switch {
 	case r.NullKey:
-		in.task.Drop(in.nullKeys, r)
+		in.nullKeys.Drop(r)
 	case in.isNull != nil && in.isNull(v):
-		in.task.Drop(in.nullValues, r)
+		in.nullValues.Drop(r)
 	default:
 		return false
 	}

@@ -23,12 +23,12 @@ func LookUpAsync[K comparable, V, R any](
 ) (engine.Receive[K, V], error) {
 	var failure error
 	fail := Sending(t, n, FormatOf(in.Key), FormatOf(in.Value), func(r *engine.Rec, _ K, _ V) {
-		t.Fail("process", n, r, failure)
+		t.Drops().Fail("process", n, r, failure)
 	})
 	_, blocks := t.Sub.Blocks(n)
 	// A result is sent again after an abort, and the next operators may change it.
 	own, copies := copier[R](t, nil)
-	isConsumed, successes := !copies, t.Successes(n)
+	isConsumed, successes := !copies, t.Drops().Node(n).Successes()
 	if !blocks {
 		own = func(result R) R { return result }
 	}
@@ -60,7 +60,7 @@ func LookUpAsync[K comparable, V, R any](
 	if blocks && err == nil {
 		t.AddKeptCalls(n, q.pool)
 	}
-	isNull, recordsIn := IsNull[V](), t.OwnRecordsIn(n)
+	isNull, recordsIn := IsNull[V](), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		t.Current().SetNode(n)

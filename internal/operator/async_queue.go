@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
 	"github.com/kolkstreams/kolk/processor"
@@ -29,7 +30,7 @@ type callQueue struct {
 	AsyncOptions
 	pool    *calls.Pool
 	prepare func(*pendingCall) error // sets Do and send
-	skipped *engine.Counter
+	skipped *drops.Counter
 	// isBlocking is set if a new record waits for its call: see graph.Blocking. So it does in tests
 	// and recomputations, whose results must not depend on the speed of calls.
 	isBlocking bool
@@ -57,7 +58,7 @@ func newCallQueue(
 	env := t.Env()
 	_, blocks := t.Sub.Blocks(n)
 	q = &callQueue{AsyncOptions: o, prepare: prepare, isBlocking: blocks || env.Wake == nil && env.Delay == nil,
-		skipped: t.Counter(n, string(processor.Skipped)), sourceKeys: make(map[hash128]int),
+		skipped: t.Drops().Of(n, string(processor.Skipped)), sourceKeys: make(map[hash128]int),
 		inMemory: make(map[uint64]*pendingCall), last: make(map[string]*pendingCall)}
 	if q.waitingRows, err = openWaitingRows(t, n, store); err != nil {
 		return nil, err
@@ -288,7 +289,7 @@ func (q *callQueue) load(r *engine.Rec) {
 		if *r = c.rec(); isSkipped && !r.Kept {
 			q.task.BeginResult(c.row.Since, c.arrival)
 			q.rows.Delete(name)
-			q.task.Drop(q.skipped, r)
+			q.skipped.Drop(r)
 			return
 		}
 		q.must([]byte(name), q.prepare(c))

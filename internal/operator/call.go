@@ -11,7 +11,7 @@ import (
 // node's policy lets the task continue, the policy handles the record and done is false. Callers
 // pass a nil record if the argument came with an earlier record; see engine.Context.Guard.
 func call1[A, R any](t *engine.Context, n *graph.Node, f func(A) R) func(*engine.Rec, A) (result R, done bool) {
-	if !t.Guarded(n) {
+	if !t.Drops().Guarded(n) {
 		return func(_ *engine.Rec, a A) (R, bool) {
 			t.Current().SetNode(n)
 			return f(a), true
@@ -22,7 +22,7 @@ func call1[A, R any](t *engine.Context, n *graph.Node, f func(A) R) func(*engine
 	run := func() { out = f(in) }
 	return func(r *engine.Rec, a A) (R, bool) {
 		in = a
-		done := t.Guard(n, r, run)
+		done := t.Drops().Guard(n, r, run)
 		return out, done
 	}
 }
@@ -31,7 +31,7 @@ func call1[A, R any](t *engine.Context, n *graph.Node, f func(A) R) func(*engine
 func call2[A, B, R any](
 	t *engine.Context, n *graph.Node, f func(A, B) R,
 ) func(*engine.Rec, A, B) (result R, done bool) {
-	if !t.Guarded(n) {
+	if !t.Drops().Guarded(n) {
 		return func(_ *engine.Rec, a A, b B) (R, bool) {
 			t.Current().SetNode(n)
 			return f(a, b), true
@@ -43,7 +43,7 @@ func call2[A, B, R any](
 	run := func() { out = f(first, second) }
 	return func(r *engine.Rec, a A, b B) (R, bool) {
 		first, second = a, b
-		done := t.Guard(n, r, run)
+		done := t.Drops().Guard(n, r, run)
 		return out, done
 	}
 }
@@ -51,14 +51,14 @@ func call2[A, B, R any](
 // guarded returns a function that calls run, inside a guard if the node's policy lets the task
 // continue after a panic.
 func guarded(t *engine.Context, n *graph.Node, run func()) func(*engine.Rec) (done bool) {
-	if !t.Guarded(n) {
+	if !t.Drops().Guarded(n) {
 		return func(*engine.Rec) bool {
 			t.Current().SetNode(n)
 			run()
 			return true
 		}
 	}
-	return func(r *engine.Rec) bool { return t.Guard(n, r, run) }
+	return func(r *engine.Rec) bool { return t.Drops().Guard(n, r, run) }
 }
 
 // IsNull returns a function that reports whether a value stands for null, as a nil pointer does. It

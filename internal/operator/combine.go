@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -300,7 +301,7 @@ func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serd
 	// sum may change a value in place, which other operators have too. So such values wait encoded.
 	copies := sum != nil && !deep.IsShareable(reflect.TypeFor[V]())
 	// Under a policy, a value that cannot be encoded must fail alone.
-	encodes := copies || t.ErrorPolicy(n, "produce").Kind != graph.Stop
+	encodes := copies || t.Drops().Policy(n, "produce").Kind != graph.Stop
 	valueOf := func(p *reduced[V]) V {
 		if !copies {
 			return p.value
@@ -340,7 +341,7 @@ func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serd
 		},
 		send: func(r *engine.Rec, k K, p *reduced[V], records int64) {
 			if sum == nil && records > 1 {
-				r.Headers = []engine.Header{{Key: engine.CombinedHeader, Value: binary.AppendUvarint(nil, uint64(records))}}
+				r.Headers = []engine.Header{{Key: drops.CombinedHeader, Value: binary.AppendUvarint(nil, uint64(records))}}
 			}
 			next(r, k, valueOf(p))
 		},
@@ -353,14 +354,14 @@ func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serd
 func Separate(t *engine.Context, n *graph.Node, records *int64, next func(*engine.Rec)) func(*engine.Rec) {
 	return func(r *engine.Rec) {
 		// The record may have other headers too: hooks of the Kafka client add them, as for a trace.
-		i := slices.IndexFunc(r.Headers, engine.IsCombined)
+		i := slices.IndexFunc(r.Headers, drops.IsCombined)
 		if i < 0 {
 			next(r)
 			return
 		}
 		number, size := binary.Uvarint(r.Headers[i].Value)
 		if records == nil || size <= 0 || number > math.MaxInt64 {
-			t.Fail("process", n, r, errCombined)
+			t.Drops().Fail("process", n, r, errCombined)
 			return
 		}
 		headers := r.Headers

@@ -36,14 +36,14 @@ func Deduplicate[K comparable, V any, ID comparable](
 	floor := t.Carried().OperatorClock(name + ":floor")
 	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Time(name, timeSuffix), input: -1}
 	t.AddItem(engine.Item{Node: n, Time: d.clock})
-	noKeys, late, duplicates := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),
-		t.Counter(n, string(processor.Duplicate))
-	call, recordsIn := call2(t, n, id), t.OwnRecordsIn(n)
+	noKeys, late, duplicates := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Late)),
+		t.Drops().Of(n, string(processor.Duplicate))
+	call, recordsIn := call2(t, n, id), t.Drops().Node(n).OwnRecordsIn()
 	sample, isExact := new(idSample), IsExact[K]()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		if r.Reentry.IsBefore(n) {
@@ -53,7 +53,7 @@ func Deduplicate[K comparable, V any, ID comparable](
 		d.clock.Observe(r.Time)
 		mark := d.markOf(r)
 		if r.Time < max(span.Sub(d.clock.Now(), horizon), *floor) {
-			t.Drop(late, r)
+			late.Drop(r)
 			return
 		}
 		x, done := call(r, k, v)
@@ -65,7 +65,7 @@ func Deduplicate[K comparable, V any, ID comparable](
 			sample.add(t, n, rows.scratch, hashOfKey(k, isExact), isDuplicate)
 		}
 		if isDuplicate {
-			t.Drop(duplicates, r)
+			duplicates.Drop(r)
 			return
 		}
 		next(r, k, v)

@@ -120,7 +120,7 @@ func (w *delayer) receive(r *engine.Rec) {
 	}
 	key, value, err := w.encode(r, null)
 	if err != nil {
-		w.task.Fail("process", w.node, r, err)
+		w.task.Drops().Fail("process", w.node, r, err)
 		return
 	}
 	w.rows.PutAt(string(key), value, time.UnixMilli(r.Time))

@@ -134,7 +134,7 @@ func withSets[K, M comparable, V, A any](
 		hasBegun bool
 		at, open int64 // the record's time; the first window whose aggregate was not stored
 	)
-	d.Sets.Undoes = t.Guarded(n)
+	d.Sets.Undoes = t.Drops().Guarded(n)
 	receive := build(Fold[K, V, A]{Add: func(k K, v V, a A) A {
 		if !hasBegun {
 			d.key, hasBegun = encodeKey(d.key, d.Key, k, d.Sets.Rows), true

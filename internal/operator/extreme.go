@@ -79,10 +79,10 @@ func Extremes[K comparable, V any, S cmp.Ordered](
 		}
 	})
 	encode := guarded(t, n, func() { encoded = encodeKey(encoded, x.Key, key, scores.Rows) })
-	noKeys, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Expired))
+	noKeys, expired := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Expired))
 	return func(r *engine.Rec, k K, in Change[V]) {
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		if key = k; !encode(r) {
@@ -93,7 +93,7 @@ func Extremes[K comparable, V any, S cmp.Ordered](
 			gone, name, spare = name, spare, name
 		}
 		if row = in.New; in.HasNew && scores.Gone(r.Time) {
-			t.Drop(expired, r)
+			expired.Drop(r)
 		} else if in.HasNew && run(r) {
 			added = name
 			x.Tracker.added(added, scores.Add(added, r.Time))

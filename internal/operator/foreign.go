@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -108,8 +109,8 @@ type Subscriber[K comparable, V any, K2 comparable] struct {
 	task                 *engine.Context
 	node                 *graph.Node
 	count                int32
-	continues            bool           // the task continues after a record that cannot be written
-	nullKeys             *engine.Misses // counts rows without a foreign key
+	continues            bool          // the task continues after a record that cannot be written
+	nullKeys             *drops.Misses // counts rows without a foreign key
 	extract              func(*engine.Rec, K, V) (Row[K2], bool)
 	key                  []byte
 	value                []byte
@@ -121,10 +122,10 @@ func NewSubscriber[K comparable, V any, K2 comparable](
 	t *engine.Context, n *graph.Node, x SubscriptionOptions[K, V, K2],
 ) (*Subscriber[K, V, K2], error) {
 	s := &Subscriber[K, V, K2]{SubscriptionOptions: x, task: t, node: n, count: t.Env().Partitions(x.Topic),
-		continues: t.ErrorPolicy(x.Sink, "produce").Kind != graph.Stop,
-		nullKeys:  t.Misses(n, string(processor.NullKey), "").Harmless()}
+		continues: t.Drops().Policy(x.Sink, "produce").Kind != graph.Stop,
+		nullKeys:  t.Drops().Misses(n, string(processor.NullKey), "").Harmless()}
 	if !x.IsLeftJoin {
-		s.nullKeys = t.Misses(n, string(processor.NullKey), string(processor.NullKey)).Harmless()
+		s.nullKeys = t.Drops().Misses(n, string(processor.NullKey), string(processor.NullKey)).Harmless()
 	}
 	if s.count <= 0 {
 		return nil, fmt.Errorf("sink %q: the number of partitions of topic %q is not known", x.Sink.Label(), x.Topic)
@@ -184,7 +185,7 @@ func (s *Subscriber[K, V, K2]) newForeignKey(r *engine.Rec, k K, v V) (f foreign
 		f, err = s.encode(key.Value, &s.newKeyBuf)
 		return err
 	}); err != nil {
-		s.task.Fail("produce", s.Sink, r, err)
+		s.task.Drops().Fail("produce", s.Sink, r, err)
 		return f, false
 	}
 	return f, true
@@ -223,7 +224,7 @@ func (s *Subscriber[K, V, K2]) encode(key K2, buf *[]byte) (f foreignKey, err er
 // present record does not fail too if the policy lets the task continue.
 func (s *Subscriber[K, V, K2]) oldForeignKey(r *engine.Rec, k K, v V) (f foreignKey, done bool) {
 	s.task.Current().SetNode(s.node)
-	continues := s.task.Guarded(s.node)
+	continues := s.task.Drops().Guarded(s.node)
 	err := recoverIf(continues, func() (err error) {
 		if key, ok := s.ForeignKey(k, v); ok {
 			return recoverIf(s.continues, func() error { f, err = s.encode(key, &s.oldKeyBuf); return err })
@@ -231,7 +232,7 @@ func (s *Subscriber[K, V, K2]) oldForeignKey(r *engine.Rec, k K, v V) (f foreign
 		return nil
 	})
 	if err != nil && !continues && !s.continues {
-		s.task.Fail("produce", s.Sink, r, err)
+		s.task.Drops().Fail("produce", s.Sink, r, err)
 	}
 	return f, err == nil
 }
@@ -252,7 +253,7 @@ func (s *Subscriber[K, V, K2]) subscription(r *engine.Rec, k K, row Row[V]) (sub
 		return err
 	})
 	if err != nil {
-		s.task.Fail("produce", s.Sink, r, err)
+		s.task.Drops().Fail("produce", s.Sink, r, err)
 	}
 	return sub, err == nil
 }
@@ -269,7 +270,7 @@ func (s *Subscriber[K, V, K2]) subscribe(
 	}
 	same := oldKey.has && newKey.has && string(oldKey.bytes) == string(newKey.bytes)
 	if !failed && c.HasNew && !newKey.has {
-		s.task.Miss(s.nullKeys, r)
+		s.nullKeys.Miss(r)
 	}
 	switch {
 	case failed:

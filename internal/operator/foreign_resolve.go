@@ -67,22 +67,22 @@ func Resolve[K comparable, V, V2, R any](
 	tagOf func(*engine.Rec, K, V) (uint64, bool), resubscribe func(*engine.Rec, K, Row[V]) (gone bool),
 	next engine.Receive[K, Change[R]],
 ) SourceReceive[K, Response[V2]] {
-	noKeys, nulls, stale := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.NullValue)),
-		t.Counter(n, string(processor.Stale))
-	recordsIn := t.OwnRecordsIn(n)
+	noKeys, nulls, stale := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.NullValue)),
+		t.Drops().Of(n, string(processor.Stale))
+	recordsIn := t.Drops().Node(n).OwnRecordsIn()
 	copyOf, _ := copier(t, func() serde.Serde[V] { return hash.Value })
 	x := &resolver[K, V, V2, R]{task: t, node: n, digest: hash, tagOf: tagOf, resubscribe: resubscribe, next: next,
-		join: call2(t, n, joiner.New()), isNull: IsNull[R](), keepsLeft: joiner.KeepLeft, continues: t.Guarded(n),
+		join: call2(t, n, joiner.New()), isNull: IsNull[R](), keepsLeft: joiner.KeepLeft, continues: t.Drops().Guarded(n),
 		trustsTime: hasStableTimes(t.Sub, n), overtaken: t.Overtaken(n.Foreign.Responses),
 		busy: busyRows[V]{copyOf: copyOf}}
 	return func(r *engine.Rec, k K, response Response[V2], null bool) {
 		*recordsIn++
 		switch {
 		case null:
-			t.Drop(nulls, r)
+			nulls.Drop(r)
 			return
 		case r.NullKey:
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		t.Current().SetNode(n)
@@ -92,7 +92,7 @@ func Resolve[K comparable, V, V2, R any](
 		switch {
 		case a.fit == isIgnored:
 		case a.fit == fitsNothing:
-			t.Drop(stale, r)
+			stale.Drop(r)
 			x.takeStale(r, k, row, &a, response.row.Exists)
 		case x.isSuperseded(r, &a, response.row.Exists):
 			x.takeSuperseded(r, k, v, &a, response.row)
@@ -132,7 +132,7 @@ func (x *resolver[K, V, V2, R]) compare(r *engine.Rec, k K, row Row[V], at int64
 	if row.Exists {
 		err := recoverIf(x.continues, func() (err error) { a.rowHash, err = x.digest.sum(k, row.Value); return err })
 		if err != nil {
-			x.task.Fail("process", x.node, r, err)
+			x.task.Drops().Fail("process", x.node, r, err)
 			return answer{fit: isIgnored}
 		}
 	}
@@ -217,9 +217,9 @@ func (x *resolver[K, V, V2, R]) takeCurrent(r *engine.Rec, k K, row Row[V], a *a
 	if isRepeat && a.hasOrigin { // a replayed dead letter has none, and is meant to be sent again
 		return
 	}
-	failures := x.task.Failures()
+	failures := x.task.Drops().Failures()
 	x.send(r, k, row, right)
-	if x.task.Failures() != failures {
+	if x.task.Drops().Failures() != failures {
 		// This answer would be stale in a replay, so the row's own answer must fail too, and become a
 		// dead letter: TestFailedResultOfAForeignJoinIsTriedWithItsOwnAnswer.
 		x.early.remove(r.RawKey)

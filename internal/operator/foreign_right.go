@@ -28,7 +28,7 @@ type Responder[V any] struct {
 
 // Open prepares the Responder for a task.
 func (x *Responder[V]) Open(t *engine.Context) error {
-	x.task, x.count, x.continues = t, t.Env().Partitions(x.Topic), t.ErrorPolicy(x.Sink, "produce").Kind != graph.Stop
+	x.task, x.count, x.continues = t, t.Env().Partitions(x.Topic), t.Drops().Policy(x.Sink, "produce").Kind != graph.Stop
 	if x.count <= 0 {
 		return fmt.Errorf("sink %q: the number of partitions of topic %q is not known", x.Sink.Label(), x.Topic)
 	}
@@ -41,7 +41,7 @@ func (x *Responder[V]) encode(r *engine.Rec, v V) (b []byte, done bool) {
 	x.task.Current().SetNode(x.Sink)
 	err := recoverIf(x.continues, func() (err error) { b, err = x.Value.Encode(x.row[:0], v); return err })
 	if err != nil {
-		x.task.Fail("produce", x.Sink, r, fmt.Errorf("encode value for topic %q: %w", x.Topic, err))
+		x.task.Drops().Fail("produce", x.Sink, r, fmt.Errorf("encode value for topic %q: %w", x.Topic, err))
 		return nil, false
 	}
 	if b != nil {
@@ -57,7 +57,7 @@ func (x *Responder[V]) send(r *engine.Rec, s Subscription, from origin, row []by
 		partition = graph.Partition(s.key, x.count)
 	}
 	if partition < 0 || partition >= x.count {
-		x.task.Fail("produce", x.Sink, r, fmt.Errorf(
+		x.task.Drops().Fail("produce", x.Sink, r, fmt.Errorf(
 			"answer a subscription from partition %d: topic %q has only %d partitions", partition, x.Topic, x.count))
 		return
 	}
@@ -80,8 +80,8 @@ type SubscriptionRows interface {
 func ReceiveSubscriptions[K2 comparable, V2 any](
 	t *engine.Context, storeNode, joinNode *graph.Node, rows SubscriptionRows, right Lookup[K2, V2], to *Responder[V2],
 ) SourceReceive[K2, Subscription] {
-	noKeys, nulls, noRow := t.Counter(storeNode, string(processor.NullKey)),
-		t.Counter(storeNode, string(processor.NullValue)), t.Misses(joinNode, string(processor.NoRow), "").Harmless()
+	noKeys, nulls, noRow := t.Drops().Of(storeNode, string(processor.NullKey)),
+		t.Drops().Of(storeNode, string(processor.NullValue)), t.Drops().Misses(joinNode, string(processor.NoRow), "").Harmless()
 	var (
 		sub Subscription
 		key []byte
@@ -90,15 +90,15 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 	step := func(Subscription, int64, bool) (Subscription, int64, bool) {
 		return sub, at, sub.do == respond || sub.do == respondIfExists
 	}
-	keep, recordsIn := guarded(t, storeNode, func() { rows.Modify(string(key), step) }), t.OwnRecordsIn(storeNode)
+	keep, recordsIn := guarded(t, storeNode, func() { rows.Modify(string(key), step) }), t.Drops().Node(storeNode).OwnRecordsIn()
 	return func(r *engine.Rec, k K2, s Subscription, null bool) {
 		*recordsIn++
 		switch {
 		case null:
-			t.Drop(nulls, r)
+			nulls.Drop(r)
 			return
 		case r.NullKey && s.do != respond:
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		case !r.NullKey:
 			sub, at = s, r.Time
@@ -123,7 +123,7 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 			t.Current().SetNode(joinNode)
 			v, rowAt, ok, done := right(nil, k)
 			if !ok && s.do != unsubscribeAndRespond {
-				t.Miss(noRow, r)
+				noRow.Miss(r)
 			}
 			switch {
 			case ok:
@@ -147,12 +147,12 @@ func Republish[K2 comparable, V2 any](
 	t *engine.Context, n *graph.Node, rows SubscriptionRows, foreign serde.Serde[K2], to *Responder[V2],
 ) engine.Receive[K2, Change[V2]] {
 	var keyBuf, prefix []byte
-	continues := t.Guarded(n)
+	continues := t.Drops().Guarded(n)
 	return OnlyNewest(t, n, func(r *engine.Rec, k K2, c Change[V2]) {
 		t.Current().SetNode(n)
 		err := recoverIf(continues, func() (err error) { keyBuf, err = foreign.Encode(keyBuf[:0], k); return err })
 		if err != nil {
-			t.Fail("process", n, r, fmt.Errorf("encode key to look for subscriptions: %w", err))
+			t.Drops().Fail("process", n, r, fmt.Errorf("encode key to look for subscriptions: %w", err))
 			return
 		}
 		prefix = appendPrefix(prefix[:0], keyBuf)

@@ -35,10 +35,10 @@ func JoinGlobal[K comparable, V any, K2 comparable, V2, R any](
 	next engine.Receive[K, R],
 ) engine.Receive[K, V] {
 	isNull, key, call := IsNull[V](), callKey(t, n, keyOf), call2(t, n, joiner.New())
-	nulls, missing := t.Counter(n, string(processor.NullValue)), newMissCounters[K2](t, n, nil, !joiner.KeepLeft)
+	nulls, missing := t.Drops().Of(n, string(processor.NullValue)), newMissCounters[K2](t, n, nil, !joiner.KeepLeft)
 	return func(r *engine.Rec, k K, v V) {
 		if isNull != nil && isNull(v) {
-			t.Drop(nulls, r)
+			nulls.Drop(r)
 			return
 		}
 		found, done := key(r, k, v)

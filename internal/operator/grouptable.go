@@ -114,7 +114,7 @@ func AggregateTable[K comparable, V, A any](
 	t *engine.Context, n *graph.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, Change[V]] {
-	noKeys, isNull, kept := t.Counter(n, string(processor.NullKey)), IsNull[A](), keep(t, n, rows, false)
+	noKeys, isNull, kept := t.Drops().Of(n, string(processor.NullKey)), IsNull[A](), keep(t, n, rows, false)
 	var (
 		key       K
 		change    Change[V]
@@ -136,7 +136,7 @@ func AggregateTable[K comparable, V, A any](
 		c.New, c.HasNew = foldChange(&fold, key, &change, previous, ok, isNull)
 		return c.New, at, c.HasNew
 	}
-	run, continues := guarded(t, n, func() { rows.Modify(key, step) }), t.Guarded(n)
+	run, continues := guarded(t, n, func() { rows.Modify(key, step) }), t.Drops().Guarded(n)
 	remove := guarded(t, n, func() { isRefused = isRefusedWrite(func() { rows.Modify(key, step) }, &c.HasNew) })
 	apply := func(r *engine.Rec, in Change[V]) (done bool) {
 		if change, isRefused = in, false; !continues || !in.HasOld {
@@ -168,7 +168,7 @@ func AggregateTable[K comparable, V, A any](
 	noticeNegative := negativeCountNotice(t, n)
 	return func(r *engine.Rec, k K, in Change[V]) {
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		now := r.Time

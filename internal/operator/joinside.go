@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/rows"
@@ -37,8 +38,8 @@ type joinHalf struct {
 	send func(r *engine.Rec, key, value []byte)
 	// looksAgain is set at-least-once, where a waiting record may have a partner after all.
 	looksAgain          bool
-	nullValues, expired *engine.Counter
-	nullKeys, closed    *engine.Misses
+	nullValues, expired *drops.Counter
+	nullKeys, closed    *drops.Misses
 }
 
 func newJoinWaits(
@@ -67,7 +68,7 @@ func (j *joinWaits) open(side buffer.Side, n *graph.Node, own, other *buffer.Joi
 	t, h := j.task, &j.sides[side]
 	t.TakeTimeFrom(own.Name(), j.time, 0)
 	h.node, h.own, h.other, h.looksAgain = n, own, other, t.Env().KeepsAborted
-	h.nullValues, h.expired = t.Counter(n, string(processor.NullValue)), t.Counter(n, string(processor.Expired))
+	h.nullValues, h.expired = t.Drops().Of(n, string(processor.NullValue)), t.Drops().Of(n, string(processor.Expired))
 	h.nullKeys = newMisses(t, n, processor.NullKey, !sendsUnmatched)
 	h.closed = newMisses(t, n, processor.Closed, !sendsUnmatched)
 	if sendsUnmatched {
@@ -219,12 +220,12 @@ func (h *joinHalf) observe(r *engine.Rec) {
 func (h *joinHalf) admit(r *engine.Rec, key, value []byte, isNull bool) bool {
 	j := h.join
 	if err := rows.CheckJoin(key, value); err != nil {
-		j.task.Fail("process", h.node, r, err)
+		j.task.Drops().Fail("process", h.node, r, err)
 		return false
 	}
 	if isNull {
 		h.own.Skip(key, r.Time)
-		j.task.Drop(h.nullValues, r)
+		h.nullValues.Drop(r)
 		return false
 	}
 	// Kafka Streams looks for expired unmatched records only when a record has the latest time so
@@ -255,15 +256,15 @@ func (h *joinHalf) wait(at int64, key, value []byte) {
 func (h *joinHalf) keep(r *engine.Rec, key, value []byte, at int64, isLost bool) {
 	switch _, expired := h.own.Put(key, value, at); {
 	case expired:
-		h.join.task.Drop(h.expired, r)
+		h.expired.Drop(r)
 	case isLost:
-		h.join.task.Miss(h.closed, r)
+		h.closed.Miss(r)
 	}
 }
 
 // failEncoding fails a record whose key or value cannot be encoded.
 func (h *joinHalf) failEncoding(r *engine.Rec, what string, err error) {
-	h.join.task.Fail("process", h.node, r, fmt.Errorf("encode the %s for store %q: %w", what, h.own.Name(), err))
+	h.join.task.Drops().Fail("process", h.node, r, fmt.Errorf("encode the %s for store %q: %w", what, h.own.Name(), err))
 }
 
 // failDecoding stops the task because a stored key or value cannot be decoded.

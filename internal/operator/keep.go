@@ -48,7 +48,7 @@ func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper
 		return nil
 	}
 	k, isSent := s.Keeper(d.KeepsDecoded), sendsEach(t.Sub, n)
-	k.IsSent, k.IsGuarded, k.IsTrusted = k.IsSent || isSent || copies, k.IsGuarded || t.Guarded(n), d.KeepsDecoded
+	k.IsSent, k.IsGuarded, k.IsTrusted = k.IsSent || isSent || copies, k.IsGuarded || t.Drops().Guarded(n), d.KeepsDecoded
 	k.Slow = func(bytes int64) {
 		why, remedy := whyCostly(k, isSent)
 		noticeCostly(t, d.Name, bytes, why, remedy)

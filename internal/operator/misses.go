@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -27,7 +28,7 @@ func MissReasonAsOf[K comparable, V any](rows state.Versions[K, V]) MissReason[K
 type missCounters[K comparable] struct {
 	task                               *engine.Context
 	reason                             MissReason[K] // if nil, the reason is always NoRow
-	nullKeys, noRow, rowNewer, expired *engine.Misses
+	nullKeys, noRow, rowNewer, expired *drops.Misses
 }
 
 // newMissCounters returns the counters of a join. drops reports whether the join drops records
@@ -41,15 +42,15 @@ func newMissCounters[K comparable](
 
 // newMisses returns the counter of a join for records without a partner. drops reports whether the
 // join drops them.
-func newMisses(t *engine.Context, n *graph.Node, reason processor.Reason, drops bool) *engine.Misses {
+func newMisses(t *engine.Context, n *graph.Node, reason processor.Reason, drops bool) *drops.Misses {
 	if drops {
-		return t.Misses(n, string(reason), string(reason))
+		return t.Drops().Misses(n, string(reason), string(reason))
 	}
-	return t.Misses(n, string(reason), "")
+	return t.Drops().Misses(n, string(reason), "")
 }
 
 // nullKey counts a record without a key.
-func (a *missCounters[K]) nullKey(r *engine.Rec) { a.task.Miss(a.nullKeys, r) }
+func (a *missCounters[K]) nullKey(r *engine.Rec) { a.nullKeys.Miss(r) }
 
 // noRowFor counts a record without a row.
 func (a *missCounters[K]) noRowFor(r *engine.Rec, k K) {
@@ -62,5 +63,5 @@ func (a *missCounters[K]) noRowFor(r *engine.Rec, k K) {
 			m = a.expired
 		}
 	}
-	a.task.Miss(m, r)
+	m.Miss(r)
 }

@@ -58,7 +58,7 @@ func NameRows[K comparable, V any](
 		var err error
 		t.Current().SetNode(n)
 		if key, err = row.encode(key[:0]); err != nil {
-			t.Fail("produce", n, r, fmt.Errorf("encode the key of the row: %w", err))
+			t.Drops().Fail("produce", n, r, fmt.Errorf("encode the key of the row: %w", err))
 			return
 		}
 		x := NamedRow[V]{Key: key, Value: c.New, Has: c.HasNew}
@@ -210,7 +210,7 @@ func takeRows[K comparable, V any](
 		}
 	})
 	prepare := guarded(t, n, func() { has = x.prepare(id, row.Value) })
-	noKeys, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Expired))
+	noKeys, expired := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Expired))
 	onMemberErased(t, n, x)
 	return func(r *engine.Rec, k K, in NamedRow[V]) {
 		if in.IsCorrection && !t.IsCorrecting() { // it also passes the closed windows further downstream
@@ -218,14 +218,14 @@ func takeRows[K comparable, V any](
 			defer t.SetCorrecting(false)
 		}
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		if key, row, has = k, in, false; !admits(r, in.Start) || !seek(r) || !fits {
 			return
 		}
 		if at = max(at, r.Time); in.Has && x.rows.Gone(at) {
-			t.Drop(expired, r)
+			expired.Drop(r)
 		} else if in.Has {
 			prepare(r)
 		}
@@ -254,13 +254,13 @@ func RowResultsByKey[K comparable, A any](to Results[K, A]) RowResults[K, A] {
 // RowResultsByWindow returns the table of an aggregation that has the windows of its rows.
 func RowResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.Node) RowResults[K, A] {
 	t, rows := w.task, rank.RowsOf(w.task.StoreNamed(w.Store))
-	late, expired := t.Counter(n, string(processor.Late)), t.Counter(n, string(processor.Expired))
+	late, expired := t.Drops().Of(n, string(processor.Late)), t.Drops().Of(n, string(processor.Expired))
 	return RowResults[K, A]{ResultsByWindow(w, n), func(r *engine.Rec, start int64) bool {
 		switch closed := w.observe(r); {
 		case w.Spec.End(start) <= closed && !t.IsCorrecting():
-			t.Drop(late, r)
+			late.Drop(r)
 		case !rows.Admits(start):
-			t.Drop(expired, r)
+			expired.Drop(r)
 		default:
 			return true
 		}

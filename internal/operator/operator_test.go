@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/operator"
@@ -57,7 +58,7 @@ func start(t *testing.T, policy graph.PolicyKind, wire func(b *bench) operator.S
 	}
 	task, err := engine.Open(sub, 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: b, Partitions: func(string) int32 { return 3 },
 		Disk: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: graph.Policy{Kind: policy},
-		Dropped: func(d engine.Drop) { b.drops = append(b.drops, d.Reason) }})
+		Dropped: func(d drops.Drop) { b.drops = append(b.drops, d.Reason) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +128,7 @@ func TestSequenceBlame(t *testing.T) {
 		}, last))
 	})
 	var blamed []string
-	b.Env().Dropped = func(d engine.Drop) { blamed = append(blamed, d.Node) }
+	b.Env().Dropped = func(d drops.Drop) { blamed = append(blamed, d.Node) }
 	if err := b.send("k=child", "k=own", "k=none"); err != nil {
 		t.Fatal(err)
 	}

@@ -54,8 +54,8 @@ func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key s
 			next(r, key, sum)
 		}
 	}
-	isDamaged := t.Guarded(n) && !deep.IsShareable(reflect.TypeFor[A]()) // by an add that fails
-	checks := t.ErrorPolicy(n, "produce").Kind != graph.Stop
+	isDamaged := t.Drops().Guarded(n) && !deep.IsShareable(reflect.TypeFor[A]()) // by an add that fails
+	checks := t.Drops().Policy(n, "produce").Kind != graph.Stop
 	life.HoldsFirst = true
 	c := combine(t, key, life, combinable[K, V, folded[V, A]]{
 		single: single, grows: checks || !deep.HasFixedSize(reflect.TypeFor[A]()),
@@ -92,10 +92,10 @@ func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key s
 		},
 	})
 	if isNull := IsNull[V](); isNull != nil && life.Windows.Kind() == span.Undeclared { // windows add null values
-		nulls, receive := t.Counter(n, string(processor.NullValue)), c.Receive
+		nulls, receive := t.Drops().Of(n, string(processor.NullValue)), c.Receive
 		c.Receive = func(r *engine.Rec, key K, value V) {
 			if !r.NullKey && isNull(value) {
-				t.Drop(nulls, r)
+				nulls.Drop(r)
 			} else {
 				receive(r, key, value)
 			}

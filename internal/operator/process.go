@@ -84,7 +84,7 @@ func receiveOrFail[K comparable, V any](
 	return func(r *engine.Rec, k K, v V) {
 		rec, key, value, err = r, k, v, nil
 		if run(r) && err != nil {
-			t.Fail("process", n, r, err)
+			t.Drops().Fail("process", n, r, err)
 		}
 	}
 }

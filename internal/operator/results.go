@@ -29,11 +29,11 @@ func ResultsByKey[K comparable, A any](
 	t *engine.Context, n *graph.Node, rows state.Table[K, A], members rank.Rows, old bool,
 	next engine.Receive[K, Change[A]],
 ) Results[K, A] {
-	expired := t.Counter(n, string(processor.Expired))
+	expired := t.Drops().Of(n, string(processor.Expired))
 	return Results[K, A]{
 		each: func(r *engine.Rec, visit func(*engine.Rec, int64) bool) {
 			if members.Gone(r.Time) {
-				t.Drop(expired, r)
+				expired.Drop(r)
 				return
 			}
 			visit(r, 0)
@@ -48,16 +48,16 @@ func ResultsByKey[K comparable, A any](
 // ResultsByWindow returns the table of an aggregation whose windows are not sliding.
 func ResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.Node) Results[K, A] {
 	t, rows := w.task, rank.RowsOf(w.task.StoreNamed(w.Store))
-	late, expired := t.Counter(n, string(processor.Late)), t.Counter(n, string(processor.Expired))
+	late, expired := t.Drops().Of(n, string(processor.Late)), t.Drops().Of(n, string(processor.Expired))
 	return Results[K, A]{
 		each: func(r *engine.Rec, visit func(*engine.Rec, int64) bool) {
 			closed := w.observe(r)
 			for start, advance, count := w.Spec.Starts(r.Time); count > 0; start, count = start+advance, count-1 {
 				switch {
 				case w.Spec.End(start) <= closed:
-					t.Drop(late, r)
+					late.Drop(r)
 				case !rows.Admits(start):
-					t.Drop(expired, r)
+					expired.Drop(r)
 				case !visit(r, start):
 					return
 				}

@@ -40,7 +40,7 @@ var jsonFormat = Format{"json", func(v any) ([]byte, error) { return json.Marsha
 // Sending makes n the engine.Sender of the records that it passes to next, unless they are input
 // records or have a sender. Nothing is encoded until a dead letter is needed.
 func (p *Port) Sending(t *engine.Context, n *graph.Node, key, value Format, next any) any {
-	if !t.SendsDeadLetters() {
+	if !t.Drops().SendsDeadLetters() {
 		return next
 	}
 	send, nullKey := p.To(next), false

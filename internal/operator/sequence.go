@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -33,8 +34,8 @@ func Sequence[K comparable, V, R any](
 	s := &sequence[K, V, R]{
 		Pattern: p, task: t, node: n, rows: states, keys: sequenceRows[K]{key}, table: table,
 		due:   rows.NewQueue(table, appendDueHead(nil, 0)),
-		clock: t.Time(name, ""), in: newInputFilter[K, V](t, n), late: t.Counter(n, string(processor.Late)),
-		overflow: t.Counter(n, string(processor.Overflow)), last: len(p.Steps) - 1,
+		clock: t.Time(name, ""), in: newInputFilter[K, V](t, n), late: t.Drops().Of(n, string(processor.Late)),
+		overflow: t.Drops().Of(n, string(processor.Overflow)), last: len(p.Steps) - 1,
 	}
 	s.f, s.receiver = f, next
 	s.isMutable = !deep.IsShareable(reflect.TypeFor[V]())
@@ -82,8 +83,8 @@ type sequence[K comparable, V, R any] struct {
 	clock      *engine.OperatorTime
 	work       *engine.Item
 	in         *inputFilter[V]
-	late       *engine.Counter
-	overflow   *engine.Counter
+	late       *drops.Counter
+	overflow   *drops.Counter
 	runProcess func(*engine.Rec) bool // calls processRecord in a guard
 	last       int                    // index of the last step
 	strict     []bool                 // by step: a Strict step may take the next record
@@ -118,7 +119,7 @@ func (s *sequence[K, V, R]) receive(r *engine.Rec, k K, v V) {
 		return
 	}
 	if s.deadline(r.Time) < s.clock.Now() {
-		s.task.Drop(s.late, r)
+		s.late.Drop(r)
 		return
 	}
 	if s.clock.Observe(r.Time) {
@@ -142,7 +143,7 @@ func (s *sequence[K, V, R]) receive(r *engine.Rec, k K, v V) {
 	if s.evictedAt >= 0 {
 		previous := *r
 		*r = engine.Rec{Time: s.evictedAt, Input: -1}
-		s.task.Drop(s.overflow, r)
+		s.overflow.Drop(r)
 		*r = previous
 	}
 	s.send(r, k)

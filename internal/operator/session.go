@@ -70,10 +70,10 @@ func AggregateSessions[K comparable, V, A any](
 	s *SessionAggregate[K, A], n *graph.Node, fold SessionFold[K, V, A],
 ) engine.Receive[K, V] {
 	t := s.task
-	noKeys, late, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),
-		t.Counter(n, string(processor.Expired))
+	noKeys, late, expired := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Late)),
+		t.Drops().Of(n, string(processor.Expired))
 	s.kept = keep(t, n, s.Rows, false)
-	cut := t.Misses(n, string(processor.Cut), "")
+	cut := t.Drops().Misses(n, string(processor.Cut), "")
 	m := &merger[K, V, A]{fold: fold, isNull: IsNull[A]()}
 	m.limit, m.limited = s.Spec.Limit()
 	found := func(start, end int64, value A) bool {
@@ -91,11 +91,11 @@ func AggregateSessions[K comparable, V, A any](
 			admitted = s.Rows.Put(m.key, m.start, m.end, m.sum)
 		}
 	})
-	recordsIn := t.OwnRecordsIn(n)
+	recordsIn := t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		at, gap := r.Time, s.Spec.Gap()
@@ -108,11 +108,11 @@ func AggregateSessions[K comparable, V, A any](
 		m.chooseSessions()
 		if m.end < m.closed {
 			s.kept.Borrow(false)
-			t.Drop(late, r)
+			late.Drop(r)
 			return
 		}
 		if near > 0 && len(m.found) == 0 {
-			t.Miss(cut, r)
+			cut.Miss(r)
 		}
 		same := Change[A]{} // the old value of the session with the same start and end, if there is one
 		for i := range m.found {
@@ -125,7 +125,7 @@ func AggregateSessions[K comparable, V, A any](
 			return
 		}
 		if !admitted {
-			t.Drop(expired, r)
+			expired.Drop(r)
 			return
 		}
 		if s.Passing == nil {

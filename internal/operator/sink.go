@@ -56,7 +56,7 @@ type sink struct {
 
 func newSink(t *engine.Context, n *graph.Node, to Target, k, v any) (*sink, error) {
 	s := &sink{Target: to, k: k, v: v, decoded: reflect.New(pointee(v).Type()).Interface(), task: t, node: n,
-		guarded: t.ErrorPolicy(n, "produce").Kind != graph.Stop}
+		guarded: t.Drops().Policy(n, "produce").Kind != graph.Stop}
 	if to.IsInternal && (to.RawKey || to.RawValue) {
 		repairsOf(t).WantedIfRefused.Store(true)
 		if to.RawValue && !to.IsLenient {
@@ -78,7 +78,7 @@ func Sink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engine.Re
 	if err != nil {
 		return nil, err
 	}
-	recordsIn, isNull := t.OwnRecordsIn(n), isNil(p.Value)
+	recordsIn, isNull := t.Drops().Node(n).OwnRecordsIn(), isNil(p.Value)
 	return func(r *engine.Rec) {
 		*recordsIn++
 		s.send(r, isNull != nil && isNull())
@@ -92,7 +92,7 @@ func TableSink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engi
 	if err != nil {
 		return nil, err
 	}
-	recordsIn, hasNew := t.OwnRecordsIn(n), field("HasNew").(*bool)
+	recordsIn, hasNew := t.Drops().Node(n).OwnRecordsIn(), field("HasNew").(*bool)
 	return func(r *engine.Rec) {
 		*recordsIn++
 		s.send(r, !*hasNew)
@@ -104,11 +104,11 @@ func (s *sink) send(r *engine.Rec, null bool) {
 	topic, count := s.Topic, s.partitions
 	key, value, partition, err := s.encode(r, null, &topic, &count)
 	if err != nil {
-		s.task.Fail("produce", s.node, r, err)
+		s.task.Drops().Fail("produce", s.node, r, err)
 		return
 	}
 	if s.Choose != nil {
-		s.task.NoteChosen(topic)
+		s.task.Drops().NoteChosen(topic)
 	}
 	s.task.Emit(topic, partition, key, value, r.Time,
 		headersFor(r.Headers, !s.isRaw(r, s.RawKey), !s.isRaw(r, s.RawValue), s.sameAs(r)))

@@ -35,11 +35,11 @@ func AggregateSlices[K comparable, V, A any](
 		start, ok := c.firstWindow(spec.Closed(at) + 1)
 		return spec.End(start), ok
 	}
-	noKeys, recordsIn, u := t.Counter(n, string(processor.NullKey)), t.OwnRecordsIn(n), newWindowUpdate(w, n, fold)
+	noKeys, recordsIn, u := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Node(n).OwnRecordsIn(), newWindowUpdate(w, n, fold)
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		closed := w.observe(r)
@@ -51,7 +51,7 @@ func AggregateSlices[K comparable, V, A any](
 			*final.sent = closed
 		}
 		for ; open > 0 && spec.End(start) <= closed; open, start = open-1, start+advance {
-			t.Drop(u.late, r)
+			u.late.Drop(r)
 		}
 		if open == 0 {
 			return
@@ -124,7 +124,7 @@ func newSliceCache(t *engine.Context, n *graph.Node) *sliceCache {
 	c.guard = func(f func()) bool {
 		r := t.Current().Rec()
 		closing := r.Keep(r.Time, nil) // the record that closes the window is no dead letter
-		done := t.Guard(n, r, f)
+		done := t.Drops().Guard(n, r, f)
 		*r = closing
 		return done
 	}

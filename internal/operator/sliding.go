@@ -66,7 +66,7 @@ func (s *slider[K, V, A]) receive(r *engine.Rec, k K, v V) {
 	u, w, t := s.u, s.u.w, r.Time
 	closed := w.observe(r)
 	if span.Add(t, s.length) < closed {
-		w.task.Drop(u.late, r)
+		u.late.Drop(r)
 		return
 	}
 	w.task.Current().SetNode(u.node)
@@ -138,7 +138,7 @@ loop:
 	case hasLeft:
 	case s.planning && before >= 0 && before+1 == t-s.length:
 	case before >= 0 && before+1 == t-s.length && t < closed:
-		s.task.Drop(s.u.late, r)
+		s.u.late.Drop(r)
 	case before >= 0 && before+1 == t-s.length:
 		// This left window is also the right window of the previous record, and createRightOf has
 		// already added the record. Kafka Streams sends this update twice, which does no harm.
@@ -226,7 +226,7 @@ func (s *slider[K, V, A]) addToWindow(r *engine.Rec, k K, v V, start int64, seed
 	end := span.Add(start, s.length)
 	if end < closed {
 		if !s.planning {
-			s.task.Drop(s.u.late, r)
+			s.u.late.Drop(r)
 		}
 		return true
 	}
@@ -255,7 +255,7 @@ func (s *slider[K, V, A]) createRight(r *engine.Rec, k K, v V, from *slideWindow
 		return
 	}
 	if !u.admitted {
-		s.task.Drop(u.expired, r)
+		u.expired.Drop(r)
 		return
 	}
 	u.w.windowUpdated(u.windowEnd)

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/processor"
@@ -23,8 +24,8 @@ type SourceReceive[K comparable, V any] func(r *engine.Rec, k K, v V, null bool)
 // Receiver is a stream or table that gets the records of a Source, through its Port.
 type Receiver struct {
 	Take      func(*engine.Rec)
-	TakesNull bool            // it also gets records with a null value
-	nulls     *engine.Counter // counts those that it does not get; may be nil
+	TakesNull bool           // it also gets records with a null value
+	nulls     *drops.Counter // counts those that it does not get; may be nil
 	isStream  bool
 }
 
@@ -34,7 +35,7 @@ type Receiver struct {
 func ToStream(t *engine.Context, n *graph.Node, value Codec, counts bool, next func(*engine.Rec)) Receiver {
 	to := Receiver{Take: next, TakesNull: value.SetNull != nil, isStream: true}
 	if !to.TakesNull {
-		if nulls := t.Counter(n, string(processor.NullValue)); counts {
+		if nulls := t.Drops().Of(n, string(processor.NullValue)); counts {
 			to.nulls = nulls
 		}
 	}
@@ -49,7 +50,7 @@ func Checked(t *engine.Context, n *graph.Node, p *Port, check func(v any) error,
 			if err := check(p.Value); err == nil {
 				to.Take(r)
 			} else if i == 0 {
-				t.Fail("decode", n, r, err)
+				t.Drops().Fail("decode", n, r, err)
 			}
 		}
 	}
@@ -70,7 +71,7 @@ type Source struct {
 	receivers  []Receiver
 	timeOf     func(k, v any) time.Time
 	extract    func(*engine.Rec) bool // calls timeOf in a guard
-	noTime     *engine.Counter
+	noTime     *drops.Counter
 	fillsTime  bool             // a record without a time gets the partition's stream time
 	guarded    bool             // a panic of a serde fails the record, not the task
 	isSnapshot func(v any) bool // see LoadWhile; may be nil
@@ -116,7 +117,7 @@ func NewSource(
 	t *engine.Context, n *graph.Node, p *Port, key, value Codec, timeOf func(k, v any) time.Time, receivers ...Receiver,
 ) *Source {
 	s := &Source{task: t, node: n, timeOf: timeOf, receivers: receivers,
-		noTime: t.Counter(n, string(processor.NoTime)), guarded: t.ErrorPolicy(n, "decode").Kind != graph.Stop}
+		noTime: t.Drops().Of(n, string(processor.NoTime)), guarded: t.Drops().Policy(n, "decode").Kind != graph.Stop}
 	s.key, s.value, s.rowKey, s.rowValue = key, value, key, value
 	s.port, s.k, s.v = p, pointee(p.Key), pointee(p.Value)
 	s.header = func(name string) []byte {
@@ -195,7 +196,7 @@ func (s *Source) LoadWhile(isSnapshot func(v any) bool) { s.isSnapshot = isSnaps
 func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 	rec := s.task.Current().Rec()
 	if err := s.decode(r); err != nil {
-		s.task.Fail("decode", s.node, rec, err)
+		s.task.Drops().Fail("decode", s.node, rec, err)
 		return 0, false
 	}
 	if s.check != nil && r.Key != nil && s.check.Due() {
@@ -208,7 +209,7 @@ func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 	}
 	at, ok = s.eventTime(r, s.extract)
 	if ok && at < 0 {
-		s.task.Drop(s.noTime, rec)
+		s.noTime.Drop(rec)
 		return 0, false
 	}
 	return at, ok
@@ -290,7 +291,7 @@ func (s *Source) Process(r *engine.Rec) {
 		case !s.port.isNull || to.TakesNull:
 			to.Take(r)
 		case to.nulls != nil:
-			s.task.Drop(to.nulls, r)
+			to.nulls.Drop(r)
 		}
 	}
 }

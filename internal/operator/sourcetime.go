@@ -81,6 +81,6 @@ func (s *Source) skips(stage string, err error) bool {
 	if current.IsOutage(err) || errors.Is(err, meta.ErrNewer) {
 		return false
 	}
-	kind := s.task.ErrorPolicy(s.node, stage).Kind
+	kind := s.task.Drops().Policy(s.node, stage).Kind
 	return kind == graph.Skip || kind == graph.DeadLetter
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -17,12 +18,12 @@ import (
 func Keep[K comparable, V any](
 	t *engine.Context, n *graph.Node, keep func(*engine.Rec, K, V) bool, next engine.Receive[K, V],
 ) engine.Receive[K, V] {
-	isGuarded, recordsIn := t.Guarded(n), t.OwnRecordsIn(n)
+	isGuarded, recordsIn := t.Drops().Guarded(n), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		kept := false
 		if isGuarded {
-			t.Guard(n, r, func() { kept = keep(r, k, v) })
+			t.Drops().Guard(n, r, func() { kept = keep(r, k, v) })
 		} else {
 			t.Current().SetNode(n)
 			kept = keep(r, k, v)
@@ -46,7 +47,7 @@ func Filter[K comparable, V any](
 func MapValues[K comparable, V, V2 any](
 	t *engine.Context, n *graph.Node, f func(V) V2, next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
-	call, recordsIn := call1(t, n, f), t.OwnRecordsIn(n)
+	call, recordsIn := call1(t, n, f), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if v2, done := call(r, v); done {
@@ -59,7 +60,7 @@ func MapValues[K comparable, V, V2 any](
 func MapWithKey[K comparable, V, V2 any](
 	t *engine.Context, n *graph.Node, f func(K, V) V2, next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
-	call, recordsIn := call2(t, n, f), t.OwnRecordsIn(n)
+	call, recordsIn := call2(t, n, f), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if v2, done := call(r, k, v); done {
@@ -84,7 +85,7 @@ func TryMapValues[K comparable, V, V2 any](
 		switch x, done := call(r, v); {
 		case !done:
 		case x.err != nil:
-			t.Fail("process", n, r, x.err)
+			t.Drops().Fail("process", n, r, x.err)
 		default:
 			next(r, k, x.v)
 		}
@@ -103,7 +104,7 @@ func Map[K comparable, V any, K2 comparable, V2 any](
 		k2, v2 := f(k, v)
 		return pair{k2, v2}
 	})
-	recordsIn := t.OwnRecordsIn(n)
+	recordsIn := t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if p, done := call(r, k, v); done {
@@ -119,7 +120,7 @@ func Map[K comparable, V any, K2 comparable, V2 any](
 func SelectKey[K comparable, V any, K2 comparable](
 	t *engine.Context, n *graph.Node, key func(K, V) K2, next engine.Receive[K2, V],
 ) engine.Receive[K, V] {
-	call, recordsIn := call2(t, n, key), t.OwnRecordsIn(n)
+	call, recordsIn := call2(t, n, key), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if k2, done := call(r, k, v); done {
@@ -143,7 +144,7 @@ func MapRecord[K comparable, V any, K2 comparable, V2 any](
 		}
 		at := x.Time.UnixMilli()
 		if at < 0 {
-			t.Fail("process", n, r, noTime(x.Time))
+			t.Drops().Fail("process", n, r, noTime(x.Time))
 			return
 		}
 		t.NoteMappedTime(n, r.Time, at)
@@ -171,10 +172,10 @@ func MapRecordValues[K comparable, V, V2 any](
 		at := x.Time.UnixMilli()
 		switch {
 		case !engine.HasKey(&x):
-			t.Fail("process", n, r, errNoKey)
+			t.Drops().Fail("process", n, r, errNoKey)
 			return
 		case at < 0:
-			t.Fail("process", n, r, noTime(x.Time))
+			t.Drops().Fail("process", n, r, noTime(x.Time))
 			return
 		}
 		t.NoteMappedTime(n, r.Time, at)
@@ -261,7 +262,7 @@ func Split[K comparable, V any](t *engine.Context, n *graph.Node, branches []Bra
 			case !b.isGuarded:
 				t.Current().SetNode(b.Node)
 				takes = take(k, v)
-			case !t.Guard(b.Node, r, func() { takes = take(k, v) }):
+			case !t.Drops().Guard(b.Node, r, func() { takes = take(k, v) }):
 				return
 			}
 			if takes {
@@ -270,34 +271,34 @@ func Split[K comparable, V any](t *engine.Context, n *graph.Node, branches []Bra
 				return
 			}
 		}
-		t.Drop(unmatched, r)
+		unmatched.Drop(r)
 	}
 }
 
 // openBranches completes the branches, and puts the one without Take last. If there is none, it
 // returns the counter of the records that no branch takes.
-func openBranches(t *engine.Context, n *graph.Node, branches []Branch) (open []Branch, unmatched *engine.Counter) {
+func openBranches(t *engine.Context, n *graph.Node, branches []Branch) (open []Branch, unmatched *drops.Counter) {
 	var rest []Branch
 	for _, b := range branches {
-		if b.recordsIn, b.isGuarded = t.OwnRecordsIn(b.Node), t.Guarded(b.Node); b.Take == nil {
+		if b.recordsIn, b.isGuarded = t.Drops().Node(b.Node).OwnRecordsIn(), t.Drops().Guarded(b.Node); b.Take == nil {
 			rest = append(rest, b)
 		} else {
 			open = append(open, b)
 		}
 	}
 	if rest == nil {
-		unmatched = t.Counter(n, string(processor.Unmatched))
+		unmatched = t.Drops().Of(n, string(processor.Unmatched))
 	}
 	return append(open, rest...), unmatched
 }
 
 // DropNullKeys drops records without a key.
 func DropNullKeys(t *engine.Context, n *graph.Node, next func(*engine.Rec)) func(*engine.Rec) {
-	nulls, recordsIn := t.Counter(n, string(processor.NullKey)), t.OwnRecordsIn(n)
+	nulls, recordsIn := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec) {
 		*recordsIn++
 		if r.NullKey {
-			t.Drop(nulls, r)
+			nulls.Drop(r)
 			return
 		}
 		next(r)

@@ -79,7 +79,7 @@ func JoinStreams[K comparable, V, V2, R any](
 	s := &sideJoin[K, V, V2, R]{
 		StreamJoin: j, half: h, own: own, other: newPartnerValues(other.Value), isNull: IsNull[V](), join: call2(t, n, join),
 		copier: recordCopier[V]{walker: deep.NewWalker(reflect.TypeFor[V]()), serde: own.Value},
-		watch:  newReuseWatch[V](t, n), successes: t.Successes(n),
+		watch:  newReuseWatch[V](t, n), successes: t.Drops().Node(n).Successes(),
 	}
 	if own.RawKey || own.RawValue {
 		repairsOf(t).Wanted.Store(true)
@@ -89,7 +89,7 @@ func JoinStreams[K comparable, V, V2, R any](
 	}
 	s.unmatched = call1(t, n, unmatched)
 	send := Sending(t, n, FormatOf(j.Key), FormatOf(own.Value), func(r *engine.Rec, k K, v V) {
-		t.Miss(h.closed, r)
+		h.closed.Miss(r)
 		s.sendUnmatched(r, k, v)
 	})
 	h.send = func(r *engine.Rec, key, value []byte) {
@@ -107,15 +107,15 @@ func JoinStreams[K comparable, V, V2, R any](
 }
 
 func (s *sideJoin[K, V, V2, R]) receive(r *engine.Rec, k K, v V) {
-	h, t := s.half, s.waits.task
+	h := s.half
 	h.observe(r)
 	isNull := s.isNull != nil && s.isNull(v)
 	switch {
 	case r.NullKey && isNull:
-		t.Drop(h.nullValues, r)
+		h.nullValues.Drop(r)
 		return
 	case r.NullKey:
-		if t.Miss(h.nullKeys, r); s.own.SendsUnmatched {
+		if h.nullKeys.Miss(r); s.own.SendsUnmatched {
 			s.waits.work.Finish()
 			s.sendUnmatched(r, k, v)
 		}
@@ -150,7 +150,7 @@ func (s *sideJoin[K, V, V2, R]) receive(r *engine.Rec, k K, v V) {
 			v = s.copier.copyOf(v)
 		}
 		s.waits.work.Finish()
-		if t.Miss(h.closed, r); !s.sendUnmatched(r, k, v) {
+		if h.closed.Miss(r); !s.sendUnmatched(r, k, v) {
 			return
 		}
 	default:

@@ -43,12 +43,12 @@ func LeftJoinTable[K comparable, V, V2, R any](
 	t *engine.Context, n *graph.Node, lookup Lookup[K, V2], reason MissReason[K], f func(V, *V2) R,
 	next engine.Receive[K, R],
 ) engine.Receive[K, V] {
-	isNull, nulls, missing, call := IsNull[V](), t.Counter(n, string(processor.NullValue)),
+	isNull, nulls, missing, call := IsNull[V](), t.Drops().Of(n, string(processor.NullValue)),
 		newMissCounters(t, n, reason, false), call2(t, n, f)
 	var rows Copies[V2]
 	return func(r *engine.Rec, k K, v V) {
 		if isNull != nil && isNull(v) {
-			t.Drop(nulls, r)
+			nulls.Drop(r)
 			return
 		}
 		var row *V2

@@ -24,7 +24,7 @@ func Viewed[K comparable, V any](t *engine.Context, join *graph.Node, lookup Loo
 	if !join.CountsNewerRows {
 		return lookup
 	}
-	newer := t.NewerRows(join)
+	newer := t.Drops().Node(join).NewerRows()
 	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok, done := lookup(r, k)
 		if ok && at > r.Time {
@@ -91,12 +91,12 @@ func Expiry[K comparable, V any](
 func Table[K comparable, V any](
 	t *engine.Context, n *graph.Node, rows state.Table[K, V], next engine.Receive[K, Change[V]],
 ) SourceReceive[K, V] {
-	isNull, noKeys := IsNull[V](), t.Counter(n, string(processor.NullKey))
-	update, recordsIn := rowUpdater(rows), t.OwnRecordsIn(n)
+	isNull, noKeys := IsNull[V](), t.Drops().Of(n, string(processor.NullKey))
+	update, recordsIn := rowUpdater(rows), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V, null bool) {
 		*recordsIn++
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		c := Change[V]{New: v, HasNew: !null && (isNull == nil || !isNull(v))}
@@ -149,7 +149,7 @@ func deriveRows[K comparable, V, V2 any](
 	f func(r *engine.Rec, k K, v V) (v2 V2, ok, done bool), t *engine.Context, n *graph.Node, to DerivedTable[K, V2],
 	skipAbsent bool, next engine.Receive[K, Change[V2]],
 ) engine.Receive[K, Change[V]] {
-	update, expired := rowUpdater(to.Rows), t.Counter(n, string(processor.Expired))
+	update, expired := rowUpdater(to.Rows), t.Drops().Of(n, string(processor.Expired))
 	computesOld := to.Old && to.Rows == nil
 	return func(r *engine.Rec, k K, c Change[V]) {
 		// A store without versions treats every update as the newest, as in Kafka Streams.
@@ -178,7 +178,7 @@ func deriveRows[K comparable, V, V2 any](
 			var admitted bool
 			out.Old, out.HasOld, admitted = update(k, out.New, out.HasNew, r.Time)
 			if !admitted && !erases {
-				t.Drop(expired, r)
+				expired.Drop(r)
 				return
 			}
 		case computesOld && c.HasOld:

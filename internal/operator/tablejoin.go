@@ -95,7 +95,7 @@ func joinUpdates[K comparable, V, V2, R any](
 	t *engine.Context, n *graph.Node, f func(Row[V], Row[V2]) R, other Lookup[K, V2],
 	keep, keepOther bool, side TableSide, next engine.Receive[K, Change[R]],
 ) engine.Receive[K, Change[V]] {
-	call, isNull, noRow := call2(t, n, f), IsNull[R](), t.Misses(n, string(processor.NoRow), "").Harmless()
+	call, isNull, noRow := call2(t, n, f), IsNull[R](), t.Drops().Misses(n, string(processor.NoRow), "").Harmless()
 	row := func(r *engine.Rec, own Row[V], partner Row[V2]) (v R, has, done bool) {
 		switch {
 		case own.Exists && partner.Exists, own.Exists && keep, partner.Exists && keepOther:
@@ -117,7 +117,7 @@ func joinUpdates[K comparable, V, V2, R any](
 		t.Current().SetNode(n)
 		v, at, ok, done := other(nil, k)
 		if partner.Value, partner.Exists = v, ok; !ok && c.HasNew {
-			t.Miss(noRow, r)
+			noRow.Miss(r)
 		}
 		// Without a partner there normally is no joined row, neither before nor after the update.
 		// The exceptions: this side keeps its rows without a partner; the partner may have been
@@ -164,14 +164,14 @@ func StoreRows[K comparable, V any](
 	if to.Rows == nil {
 		return next
 	}
-	update, expired := rowUpdater(to.Rows), t.Counter(n, string(processor.Expired))
+	update, expired := rowUpdater(to.Rows), t.Drops().Of(n, string(processor.Expired))
 	return func(r *engine.Rec, k K, c Change[V]) {
 		t.Current().SetNode(n)
 		var done bool
 		c.Old, c.HasOld, done = update(k, c.New, c.HasNew, r.Time)
 		erases := r.IsErasure && !c.HasNew
 		if !done && !erases {
-			t.Drop(expired, r)
+			expired.Drop(r)
 			return
 		}
 		next(r, k, c)

@@ -53,7 +53,7 @@ func Top[K, S comparable, V any](
 		taken                int // the slot, or -1
 		c                    Change[V]
 	)
-	top, nulls := x.Top, t.Counter(n, string(processor.NullValue))
+	top, nulls := x.Top, t.Drops().Of(n, string(processor.NullValue))
 	t.OnErased(top.Forget)
 	watch, fingerprint := newReuseWatch[V](t, n), uint64(0) // all windows of a record share its value
 	// All that can fail comes before the first write, also with several windows.
@@ -93,7 +93,7 @@ func Top[K, S comparable, V any](
 			return false
 		}
 		if isNull {
-			t.Drop(nulls, r)
+			nulls.Drop(r)
 		} else if taken >= 0 {
 			checkReuse(watch, &fingerprint, value)
 			to.send(r, slot(key, taken), window, c)
@@ -174,7 +174,7 @@ const mostBars = 4 << 20
 func Contenders[K comparable, V any](
 	t *engine.Context, x Ranking[K, V], next engine.Receive[K, V],
 ) engine.Receive[K, V] {
-	if _, mayDrop := x.Value.(serde.Nullable[V]); mayDrop || t.ErrorPolicy(nil, "produce").Kind != graph.Stop {
+	if _, mayDrop := x.Value.(serde.Nullable[V]); mayDrop || t.Drops().Policy(nil, "produce").Kind != graph.Stop {
 		return next // a record that was sent may never arrive
 	}
 	var (

@@ -13,20 +13,20 @@ import (
 func VersionedTable[K comparable, V any](
 	t *engine.Context, n *graph.Node, rows state.Versions[K, V], old bool, next engine.Receive[K, Change[V]],
 ) SourceReceive[K, V] {
-	isNull, noKeys, expired := IsNull[V](), t.Counter(n, string(processor.NullKey)),
-		t.Counter(n, string(processor.Expired))
-	recordsIn := t.OwnRecordsIn(n)
+	isNull, noKeys, expired := IsNull[V](), t.Drops().Of(n, string(processor.NullKey)),
+		t.Drops().Of(n, string(processor.Expired))
+	recordsIn := t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V, null bool) {
 		*recordsIn++
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		c := Change[V]{New: v, HasNew: !null && (isNull == nil || !isNull(v))}
 		t.Current().SetNode(n)
 		previous, had, done := rows.Write(k, v, c.HasNew, r.Time)
 		if done == state.Refused {
-			t.Drop(expired, r)
+			expired.Drop(r)
 			return
 		}
 		if c.OnlyHistory = done == state.Past; old {
@@ -57,10 +57,10 @@ func AsOf[K comparable, V any](rows state.Versions[K, V]) Lookup[K, V] {
 func OnlyNewest[K comparable, V any](
 	t *engine.Context, n *graph.Node, next engine.Receive[K, Change[V]],
 ) engine.Receive[K, Change[V]] {
-	late := t.Misses(n, string(processor.RowNewer), string(processor.Late)).Harmless()
+	late := t.Drops().Misses(n, string(processor.RowNewer), string(processor.Late)).Harmless()
 	return func(r *engine.Rec, k K, c Change[V]) {
 		if c.OnlyHistory {
-			t.Miss(late, r)
+			late.Miss(r)
 			return
 		}
 		next(r, k, c)

@@ -44,7 +44,7 @@ func (w *waitingRows) accepts(r *engine.Rec, key []byte, err error) bool {
 		err = fmt.Errorf("its key has %d bytes, and the limit is %d; give it a shorter key", len(key), longestWaitingKey)
 	}
 	if err != nil {
-		w.task.Fail("process", w.node, r, fmt.Errorf("keep the record in store %q: %w", w.name, err))
+		w.task.Drops().Fail("process", w.node, r, fmt.Errorf("keep the record in store %q: %w", w.name, err))
 	}
 	return err == nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -26,17 +27,17 @@ func JoinWithin[K comparable, V, V2, R any](
 	t *engine.Context, n *graph.Node, in Waiting[K, V], o WaitJoin, lookup Lookup[K, V2], f func(V, *V2) R,
 	next engine.Receive[K, R],
 ) (engine.Receive[K, V], engine.Receive[K, Change[V2]], error) {
-	isNull, nulls, recordsIn := IsNull[V](), t.Counter(n, string(processor.NullValue)), t.OwnRecordsIn(n)
+	isNull, nulls, recordsIn := IsNull[V](), t.Drops().Of(n, string(processor.NullValue)), t.Drops().Node(n).OwnRecordsIn()
 	nullKeys, noRow := newMisses(t, n, processor.NullKey, !o.IsLeft), newMisses(t, n, processor.NoRow, !o.IsLeft)
-	call, found, successes := call2(t, n, f), new(V2), t.Successes(n)
+	call, found, successes := call2(t, n, f), new(V2), t.Drops().Node(n).Successes()
 	join := func(r *engine.Rec, k K, v V, row *V2) {
 		if result, done := call(r, v, row); done {
 			*successes++
 			next(r, k, result)
 		}
 	}
-	miss := func(r *engine.Rec, k K, v V, cause *engine.Misses) {
-		if t.Miss(cause, r); o.IsLeft {
+	miss := func(r *engine.Rec, k K, v V, cause *drops.Misses) {
+		if cause.Miss(r); o.IsLeft {
 			join(r, k, v, nil)
 		}
 	}
@@ -62,14 +63,14 @@ func JoinWithin[K comparable, V, V2, R any](
 		if key, _, err := encodeRecord(&in, k, *new(V), false, true); err == nil {
 			w.release(r, key)
 		} else if current.IsOutage(err) { // else no record can wait with this key
-			t.Fail("process", n, r, err)
+			t.Drops().Fail("process", n, r, err)
 		}
 	}
 	records := func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		switch {
 		case isNull != nil && isNull(v) && (o.IsLeft || !r.NullKey):
-			t.Drop(nulls, r)
+			nulls.Drop(r)
 			return
 		case r.NullKey:
 			w.work.Finish()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
@@ -168,13 +169,13 @@ func AggregateWindows[K comparable, V, A any](
 		return aggregateSliding(w, n, fold)
 	}
 	t := w.task
-	noKeys := t.Counter(n, string(processor.NullKey))
+	noKeys := t.Drops().Of(n, string(processor.NullKey))
 	u := newWindowUpdate(w, n, fold)
-	recordsIn := t.OwnRecordsIn(n)
+	recordsIn := t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if r.NullKey {
-			t.Drop(noKeys, r)
+			noKeys.Drop(r)
 			return
 		}
 		closed := w.observe(r)
@@ -196,7 +197,7 @@ func AggregateWindows[K comparable, V, A any](
 		for range count {
 			end := w.Spec.End(start)
 			if end <= closed {
-				t.Drop(u.late, r)
+				u.late.Drop(r)
 			} else {
 				u.setRecord(k, v, r.Time)
 				if !u.apply(r, start, end) {
@@ -213,7 +214,7 @@ type windowUpdate[K comparable, V, A any] struct {
 	*windowStep[K, V, A]
 	w             *WindowAggregate[K, A]
 	node          *graph.Node
-	late, expired *engine.Counter
+	late, expired *drops.Counter
 	windowStart   int64 // start of the window
 	windowEnd     int64
 	admitted      bool
@@ -258,12 +259,12 @@ func newWindowUpdate[K comparable, V, A any](
 	t := w.task
 	kept := keep(t, n, w.Rows, w.Spec.Kind() == span.Sliding)
 	u := &windowUpdate[K, V, A]{
-		windowStep: newWindowStep(fold, w.Old), w: w, node: n, late: t.Counter(n, string(processor.Late)),
-		expired: t.Counter(n, string(processor.Expired)), kept: kept,
+		windowStep: newWindowStep(fold, w.Old), w: w, node: n, late: t.Drops().Of(n, string(processor.Late)),
+		expired: t.Drops().Of(n, string(processor.Expired)), kept: kept,
 	}
 	w.folding = &u.windowStart
 	modify := u.windowStep.update
-	if u.continues = t.Guarded(n); u.continues {
+	if u.continues = t.Drops().Guarded(n); u.continues {
 		modify = u.applyPlanned
 	}
 	if w.Spec.Overlaps() {
@@ -307,7 +308,7 @@ func (u *windowUpdate[K, V, A]) apply(r *engine.Rec, start, end int64) bool {
 		return false
 	}
 	if !u.admitted {
-		w.task.Drop(u.expired, r)
+		u.expired.Drop(r)
 		return true
 	}
 	w.windowUpdated(end)

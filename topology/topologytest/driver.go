@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -242,7 +243,7 @@ func (d *Driver) cause() int {
 	return d.logs[topic].parts[d.running.Partition][offset].input
 }
 
-func (d *Driver) dropped(x engine.Drop) {
+func (d *Driver) dropped(x drops.Drop) {
 	raw := Raw{Key: x.Key, Value: x.Value, Time: time.UnixMilli(x.Time).UTC(), Headers: headersOf(x.Headers),
 		Partition: x.Partition, Input: d.cause()}
 	d.drops = append(d.drops, Dropped{Raw: raw, Task: x.Task, Node: x.Node, Reason: reason(x.Reason)})

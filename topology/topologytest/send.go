@@ -115,7 +115,7 @@ func (d *Driver) await(w *token.Wait, store string) error {
 // hasChosenHop reports whether a ToEach has written a topic of a route.
 func (d *Driver) hasChosenHop(route *progress.Route) bool {
 	for _, t := range d.tasks {
-		chosen := t.Chosen()
+		chosen := t.Drops().Chosen()
 		for _, h := range route.Hops {
 			if chosen != nil && slices.ContainsFunc(h.Choices, chosen.MayHave) {
 				return true

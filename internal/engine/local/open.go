@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -79,10 +80,10 @@ type Hooks struct {
 	// Output gets the records for users' topics, and Sent those for repartition topics.
 	Output  func(topic string, r engine.Record) error
 	Sent    func(to *graph.Input, r engine.Record, from Origin)
-	Dropped func(engine.Drop, Origin)
+	Dropped func(drops.Drop, Origin)
 	// Retimed and Missed are those of engine.Env.
 	Retimed func(*graph.Node)
-	Missed  func(engine.Drop)
+	Missed  func(drops.Drop)
 	// Wrote gets the key of each record for a user's topic, with its task.
 	Wrote func(sub *graph.Sub, partition int32, topic string, key []byte)
 	// Produced is Output with the partition, which is -1 if any will do.
@@ -143,7 +144,7 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 	env.Output = t
 	env.Retimed, env.Missed = r.Retimed, r.Missed
 	if r.Dropped != nil {
-		env.Dropped = func(d engine.Drop) { r.Dropped(d, t.origin()) }
+		env.Dropped = func(d drops.Drop) { r.Dropped(d, t.origin()) }
 	}
 	if r.Step != nil {
 		env.Trace = func(rec *engine.Rec) func(error) { t.last, t.lastRec = t.origin(), *rec; return nil }

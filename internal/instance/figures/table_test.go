@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -127,7 +128,7 @@ func TestOperatorsAndGlobalTables(t *testing.T) {
 	r.Task(report.Task{ID: "0_3", Partition: 3,
 		Nodes: []engine.NodeStats{{Node: &graph.Node{Name: "totals"}, Records: 9, Busy: 1500 * time.Millisecond,
 			Dropped: map[string]int64{"late": 2}, DeadLetters: 1}},
-		Misses: []engine.MissCount{{Node: "enrich", Cause: "no_row", Count: 4}}})
+		Misses: []drops.MissCount{{Node: "enrich", Cause: "no_row", Count: 4}}})
 	g := r.Global(&graph.GlobalTable{Store: &state.Decl{Name: "colors"}, Node: &graph.Node{Name: "colors"}})
 	g.Dropped("null_key")
 	r.Notice(notice.Notice{Kind: notice.Commits, Subject: "worker 0", Problem: "it is slow"})
@@ -173,7 +174,7 @@ func TestDropsBeginAtZero(t *testing.T) {
 	join := &graph.Node{Name: "join", Parents: []*graph.Node{source}}
 	r.TaskState("0_0", 0, report.TaskRunning)
 	r.Task(report.Task{ID: "0_0", Nodes: []engine.NodeStats{{Node: source}, {Node: join}},
-		Losses: []engine.Loss{{Node: join, Reason: "late"}, {Node: join, Reason: "no_row", Forwarded: true, Lost: 4}}})
+		Losses: []drops.Loss{{Node: join, Reason: "late"}, {Node: join, Reason: "no_row", Forwarded: true, Lost: 4}}})
 	check(t, r, "kolk_dropped_records_total", "join 0 late 0\njoin 0 skipped 0\nsource 0 ahead 0\nsource 0 skipped 0")
 }
 

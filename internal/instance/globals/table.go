@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -276,7 +277,7 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 	env.Log.Warn("dropped a record of a global table", "table", t.Decl().Store.Name, "topic", t.Decl().Topic,
 		"partition", partition, "offset", r.Offset, "reason", why)
 	if env.Dropped != nil {
-		drop := engine.Drop{Task: "global", Node: t.Decl().Node.Name, Reason: why, Time: r.Time, Topic: t.Decl().Topic,
+		drop := drops.Drop{Task: "global", Node: t.Decl().Node.Name, Reason: why, Time: r.Time, Topic: t.Decl().Topic,
 			Partition: partition, Offset: r.Offset, Key: r.Key, Value: r.Value}
 		err = current.Try(func() { env.Dropped(drop) })
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/processor"
@@ -234,7 +234,7 @@ func percent(part, all int64) string {
 
 // Add takes the losses of a task since it was opened. It returns the notices that have changed. A
 // notice without a problem ends the one before.
-func (l *Losses) Add(task string, losses []engine.Loss) (changed []notice.Notice) {
+func (l *Losses) Add(task string, losses []drops.Loss) (changed []notice.Notice) {
 	before := l.tasks[task]
 	if before == nil {
 		before = make(map[lossKey]lossCount, len(losses))

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -83,7 +83,7 @@ func TestLossWindowForgetsOldRecords(t *testing.T) {
 // The notice stands for all tasks with the operator. It ends with the last of them.
 func TestLossNoticeEndsWithTheLastTaskOfTheOperator(t *testing.T) {
 	l := NewLosses()
-	loss := []engine.Loss{{Node: &graph.Node{Name: "read"}, Reason: string(processor.Skipped), RecordsIn: 100, Lost: 100}}
+	loss := []drops.Loss{{Node: &graph.Node{Name: "read"}, Reason: string(processor.Skipped), RecordsIn: 100, Lost: 100}}
 	if got := l.Add("0_0", loss); len(got) != 1 || got[0].Problem == "" {
 		t.Errorf("the first task: %+v", got)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -40,9 +41,9 @@ type Task struct {
 	Stores          []Store
 	Expired         []int64          // entries, by index of Stores
 	Dropped         map[string]int64 // records, by reason
-	Misses          []engine.MissCount
+	Misses          []drops.MissCount
 	PartitionChecks []keycheck.PartitionCheck
-	Losses          []engine.Loss
+	Losses          []drops.Loss
 	// Records is about how many records the task has read in the last two minutes.
 	Records      int64
 	HotKeys      []HotKey     // the most frequent keys of these records, the first one first

@@ -182,7 +182,7 @@ func (w *Worker) hasInputInFlight(t *Task) bool {
 
 // noteFinished is called while the task is as its last commit has left it.
 func (t *Task) noteFinished() {
-	t.chosen.Store(t.Chosen())
+	t.chosen.Store(t.Drops().Chosen())
 	for _, i := range t.inputs {
 		for _, l := range t.finished {
 			l.next[i].Store(min(t.Inputs().Next(i), max(t.Finished(i, l.upTo), l.next[i].Load())))

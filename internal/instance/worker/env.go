@@ -15,8 +15,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/container"
@@ -61,7 +61,7 @@ type Config struct {
 
 	// Dropped, Missed and DeadLettered are called for records that an operator drops, that find no
 	// partner in a join, and that go to a dead letter topic. They may be nil.
-	Dropped, Missed func(engine.Drop)
+	Dropped, Missed func(drops.Drop)
 	DeadLettered    func(node string, err error)
 	// Trace is called before each record; kolk.Hooks.OnProcess documents it. It may be nil.
 	Trace func(record *kgo.Record, hasState bool) (ctx context.Context, done func(error))

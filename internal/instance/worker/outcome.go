@@ -279,7 +279,7 @@ func (w *Worker) leavesToTask(e *exactlyonce.ProduceError) bool {
 			if !slices.Contains(names, o.Full(w.env.Application)) && !o.Dynamic {
 				continue
 			}
-			if isKnown = true; t.ErrorPolicy(o.Node, "produce").Kind == graph.Stop {
+			if isKnown = true; t.Drops().Policy(o.Node, "produce").Kind == graph.Stop {
 				continue
 			}
 			if dropsAt = o.Node; carriesChanges(o) {

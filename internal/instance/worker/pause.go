@@ -264,7 +264,7 @@ func (t *Task) acknowledge() (err error) {
 			compared = w.env.Graph
 		}
 		ack.Between, ack.Outputs = w.env.Graph.Between(), w.env.Graph.OutputsBehind(t.sub.Nodes...)
-		ack.Chosen = t.Chosen()
+		ack.Chosen = t.Drops().Chosen()
 		ack.Reopens = w.pausing.order.HasBackfill() && !t.Env().KeepsAborted
 		if ack.Clocks, err = t.StoreClocks(compared); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -83,7 +84,7 @@ func (w *stopWorld) env() engine.Env {
 func (w *stopWorld) open() {
 	env := w.env()
 	env.Output, env.HasOldEnds = w, true
-	env.Dropped = func(d engine.Drop) {
+	env.Dropped = func(d drops.Drop) {
 		if reason := processor.Reason(d.Reason); reason == processor.Late || reason == processor.Expired {
 			w.lost = append(w.lost, fmt.Sprint(d.Node, "@", d.Time-epoch))
 		}

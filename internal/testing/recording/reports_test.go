@@ -25,7 +25,7 @@ func (t *task) recordReports() {
 	}
 	p := w.tape
 	p.report("task %s %s: %v, wants a commit: %v", t.ID, t.Current().Doing(), t.Wait(w.wall), t.WantsCommit())
-	p.report("  %v %v", t.Dropped(), t.AllMisses())
+	p.report("  %v %v", t.Drops().Dropped(), t.Drops().AllMisses())
 	t.recordLosses()
 	for _, s := range t.NodeStats() {
 		p.report("  node %s %d %v %d %d", s.Node.Name, s.Records, s.Dropped, s.DeadLetters, s.Clock.UnixMilli())

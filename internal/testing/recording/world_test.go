@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -154,8 +155,8 @@ func (w *world) env(t *task) engine.Env {
 		OnDecode: w.policy, OnProcess: w.policy, OnProduce: w.policy,
 		Yield:        func(items int, _ bool) bool { return items >= 3 }, // so commits fall between steps
 		Delay:        func(end func()) { w.calls = append(w.calls, end) },
-		Dropped:      func(d engine.Drop) { w.tape.report("dropped %v", d) },
-		Missed:       func(d engine.Drop) { w.tape.report("missed %v", d) },
+		Dropped:      func(d drops.Drop) { w.tape.report("dropped %v", d) },
+		Missed:       func(d drops.Drop) { w.tape.report("missed %v", d) },
 		DeadLettered: func(node string, err error) { w.tape.report("dead letter of %s: %v", node, err) },
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -24,7 +25,7 @@ func (x *execution) watchFailures(h *local.Hooks) {
 		}
 	}
 	dropped, produced := h.Dropped, h.Produced
-	h.Dropped = func(d engine.Drop, from local.Origin) {
+	h.Dropped = func(d drops.Drop, from local.Origin) {
 		if d.Reason == skipped {
 			add(d.Node, backfilled.Record{Topic: d.Topic, Partition: d.Partition, Offset: d.Offset,
 				Key: d.Key, Value: d.Value, Time: d.Time})

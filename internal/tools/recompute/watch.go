@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -26,12 +27,12 @@ const (
 
 // watch is what a Reach has seen of its run.
 type watch struct {
-	drops    map[string]*drops // by the name of the node
+	drops    map[string]*nodeDrops // by the name of the node
 	sessions map[*state.Decl]*cutSessions
 }
 
-// drops counts the records that a node has dropped.
-type drops struct {
+// nodeDrops counts the records that a node has dropped.
+type nodeDrops struct {
 	byReason map[string]int64
 	lastMiss int64 // the latest event time of a record that has found no row
 }
@@ -153,12 +154,12 @@ func (t *thinning) addKey(key []byte) bool {
 }
 
 func (r *Reach) watchDrops(h *local.Hooks) {
-	r.drops = make(map[string]*drops)
+	r.drops = make(map[string]*nodeDrops)
 	for _, n := range r.nodes {
-		r.drops[n.Name] = &drops{byReason: make(map[string]int64)}
+		r.drops[n.Name] = &nodeDrops{byReason: make(map[string]int64)}
 	}
 	inner := h.Dropped
-	h.Dropped = func(d engine.Drop, from local.Origin) {
+	h.Dropped = func(d drops.Drop, from local.Origin) {
 		if all := r.drops[d.Node]; all != nil {
 			all.byReason[d.Reason]++
 			if d.Reason == reasonNoRow || d.Reason == reasonRowNewer {

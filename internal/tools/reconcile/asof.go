@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -76,7 +77,7 @@ func (a *asOfJoins) seeRow(p local.Partition, r *engine.Record, mayReplace bool)
 }
 
 // seeMiss sees the records for which a join finds no partner.
-func (a *asOfJoins) seeMiss(d engine.Drop) {
+func (a *asOfJoins) seeMiss(d drops.Drop) {
 	oldest, hasMissed := a.oldestMiss[d.Node]
 	if d.Reason != string(processor.NullKey) && (!hasMissed || d.Time < oldest) {
 		a.oldestMiss[d.Node] = d.Time
@@ -110,7 +111,7 @@ func (v *view) mayHaveMissedMore(join *graph.Node) bool {
 		if t.sub == v.Sub[join] && hasLeftOutRemarks(committed[t.id]) {
 			return true
 		}
-		return slices.ContainsFunc(t.losses, func(l engine.Loss) bool {
+		return slices.ContainsFunc(t.losses, func(l drops.Loss) bool {
 			return l.Node == join && v.hasLostMore(committed[t.id], t, l)
 		})
 	})

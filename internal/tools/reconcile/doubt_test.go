@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -144,7 +145,7 @@ func TestFailureAtACombiningSinkIsDoubtedIfEitherPolicyStops(t *testing.T) {
 			Reduce("sums", few, func(sum, v string) string { return sum + v })
 		w := witnessOf(t, b)
 		w.Env.OnProcess, w.Env.OnProduce = kinds[0], kinds[1]
-		w.dropped(engine.Drop{Reason: "skipped", Node: w.graph.Outputs()[0].Node.Name, Topic: "words"}, local.Origin{})
+		w.dropped(drops.Drop{Reason: "skipped", Node: w.graph.Outputs()[0].Node.Name, Topic: "words"}, local.Origin{})
 		if isDoubted := len(w.doubts) > 0; isDoubted != slices.ContainsFunc(kinds[:], recompute.Stops) {
 			t.Errorf("policies for processing and producing %v: the record is doubted: %v", kinds, isDoubted)
 		}
@@ -159,7 +160,7 @@ func TestFailureAtARepartitionTopicGoesByThePolicyForProducing(t *testing.T) {
 		if w.Env.OnProcess.Kind = graph.Skip; skipsProduce {
 			w.Env.OnProcess, w.Env.OnProduce = w.Env.OnProduce, w.Env.OnProcess
 		}
-		w.dropped(engine.Drop{Reason: "skipped", Node: "again-repartition-sink", Topic: "words"}, local.Origin{})
+		w.dropped(drops.Drop{Reason: "skipped", Node: "again-repartition-sink", Topic: "words"}, local.Origin{})
 		if isDoubted := len(w.doubts) > 0; isDoubted == skipsProduce {
 			t.Errorf("the policy for producing skips: %v; the record is doubted: %v", skipsProduce, isDoubted)
 		}

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -77,6 +77,6 @@ func (v *view) hasEqualTotals(loss taskLoss) bool {
 	if i < 0 || !hasTotals(committed) {
 		return false
 	}
-	l := engine.Loss{Reason: loss.reason}
+	l := drops.Loss{Reason: loss.reason}
 	return totalOf(l, 0, committed...) == totalOf(l, 0, meta.Meta{Remarks: v.lost[i].totals})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -336,7 +337,7 @@ func (x *explainer) hasKey(topic string, key []byte, headers []engine.Header) bo
 	return text.Plain(name) == x.plain
 }
 
-func (x *explainer) dropped(d engine.Drop, from local.Origin) {
+func (x *explainer) dropped(d drops.Drop, from local.Origin) {
 	if !x.target.upstream[x.named(d.Node)] || !x.inPeriod(d.Time) {
 		return
 	}
@@ -351,7 +352,7 @@ func (x *explainer) dropped(d engine.Drop, from local.Origin) {
 
 // mentionsKey reports whether a record has the key, or all its members, anywhere. A record that is
 // dropped before the key is chosen never gets one.
-func (x *explainer) mentionsKey(d engine.Drop) bool {
+func (x *explainer) mentionsKey(d drops.Drop) bool {
 	t, _ := x.catalog.Topic(d.Topic)
 	key, _ := t.Key.JSON(d.Key, d.Headers...)
 	value, err := t.Value.JSON(d.Value, d.Headers...)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -72,8 +73,8 @@ type view struct {
 	records  int64 // in the span
 	trail    trail
 	keysOf   taskKeys
-	misdated []engine.Drop // see noteMisdated; without their bytes
-	retimed  nodes         // those that have changed the time of a record
+	misdated []drops.Drop // see noteMisdated; without their bytes
+	retimed  nodes        // those that have changed the time of a record
 	// missingOf is recompute.Inputs.MissingOf.
 	missingOf func(topic string) recompute.Missing
 	// limitsOf is recompute.Reach.Of after withUnread. seeRow is the hook of that Reach for rows,
@@ -114,7 +115,7 @@ type inputFacts struct {
 type taskLosses struct {
 	id     string
 	sub    *graph.Sub
-	losses []engine.Loss
+	losses []drops.Loss
 	totals meta.Remarks
 }
 

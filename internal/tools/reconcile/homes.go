@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -85,7 +86,7 @@ func (h *homes) see(p local.Partition, recs []engine.Record) {
 }
 
 // forget leaves out a record that its source drops, such as one that cannot be decoded.
-func (h *homes) forget(d engine.Drop) {
+func (h *homes) forget(d drops.Drop) {
 	if in := h.inputs[d.Topic]; in != nil && d.Node == in.source.Node.Name {
 		all := in.fetched[d.Partition]
 		byOffset := func(s sighting, offset int64) int { return cmp.Compare(s.offset, offset) }

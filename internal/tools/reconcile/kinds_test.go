@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -75,7 +76,7 @@ var kindCases = []kindCase{
 		s.journal = []correction.Entry{{Store: "r", KeyHash: fmt.Sprintf("%.16x", sha256.Sum256([]byte("a")))}}
 	}},
 	{kind: skippedFailure, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
-		s.dropped(engine.Drop{Reason: "skipped", Node: s.node().Name, Topic: "words", Key: keyA}, local.Origin{})
+		s.dropped(drops.Drop{Reason: "skipped", Node: s.node().Name, Topic: "words", Key: keyA}, local.Origin{})
 	}},
 	{kind: skippedInside, declare: regrouped, fact: func(s *scene) {
 		s.Env.SkipRecords = []string{again + "/0@1"}
@@ -449,7 +450,7 @@ func changeRow(s *scene) {
 
 func loseRecord(s *scene) {
 	join := s.tables["rows"].joins[0]
-	s.lost = []taskLosses{{id: s.Sub[join].TaskID(0), losses: []engine.Loss{{Node: join, Reason: "no_row"}}}}
+	s.lost = []taskLosses{{id: s.Sub[join].TaskID(0), losses: []drops.Loss{{Node: join, Reason: "no_row"}}}}
 	s.commit(func(m *meta.Meta) { m.Lost = map[string]meta.Lost{"no_row": {Records: 1}} })
 }
 

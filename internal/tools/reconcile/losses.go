@@ -3,8 +3,8 @@ package reconcile
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -24,7 +24,7 @@ var timedLosses = []processor.Reason{
 
 // totalOf returns how many records a task has lost like this, by the remarks of its offsets. Drops
 // count only if there was one since a time of the wall clock.
-func totalOf(l engine.Loss, since int64, of ...meta.Meta) (n int64) {
+func totalOf(l drops.Loss, since int64, of ...meta.Meta) (n int64) {
 	for _, m := range of {
 		if lost := m.Lost[l.Reason]; !l.Forwarded && lost.Last >= since {
 			n = max(n, lost.Records)
@@ -55,7 +55,7 @@ func (w *witness) doubtLosses(lost []taskLosses, at recompute.Position) {
 }
 
 // hasLostMore reports whether a task of the application has more of a loss that timing decides.
-func (f *facts) hasLostMore(committed []meta.Meta, than taskLosses, l engine.Loss) bool {
+func (f *facts) hasLostMore(committed []meta.Meta, than taskLosses, l drops.Loss) bool {
 	parted := f.Copied.UnixMilli() - meta.ClockSkew // both versions have the drops before that
 	return slices.Contains(timedLosses, processor.Reason(l.Reason)) &&
 		totalOf(l, parted, committed...) > totalOf(l, 0, meta.Meta{Remarks: than.totals})
@@ -73,7 +73,7 @@ func (w *witness) mayLag(n *graph.Node) bool {
 	return w.isRacy(up) || joinsTable(n)
 }
 
-var ahead = engine.Loss{Reason: string(processor.Ahead)}
+var ahead = drops.Loss{Reason: string(processor.Ahead)}
 
 func hasDroppedAhead(at recompute.Position) bool {
 	for _, c := range at {
@@ -102,10 +102,10 @@ func (v *view) doubtAhead(at recompute.Position) {
 // noteMisdated notes a record that a source has dropped for its date. Only Ordered recognizes such
 // a record once its time has come. An order that ranks partitions would count it, and so make the
 // results seem to depend on the order.
-func (v *view) noteMisdated(d engine.Drop) {
+func (v *view) noteMisdated(d drops.Drop) {
 	in := v.inputs[d.Topic]
 	if in != nil && in.DropsWrongDates && len(v.misdated) < mostLetters {
-		v.misdated = append(v.misdated, engine.Drop{Task: d.Task, Topic: d.Topic, Partition: d.Partition, Offset: d.Offset})
+		v.misdated = append(v.misdated, drops.Drop{Task: d.Task, Topic: d.Topic, Partition: d.Partition, Offset: d.Offset})
 	}
 }
 

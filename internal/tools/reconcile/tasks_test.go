@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/topology"
@@ -55,7 +56,7 @@ func TestDelayedJoinAsOfIsInDoubtOnlyIfItIsNotCovered(t *testing.T) {
 	}
 	miss := func(hour int64) func(*scene) {
 		return func(s *scene) {
-			s.asOf.seeMiss(engine.Drop{Node: s.tables["rows"].joins[0].Name, Reason: "no_row", Time: hour * hourMs})
+			s.asOf.seeMiss(drops.Drop{Node: s.tables["rows"].joins[0].Name, Reason: "no_row", Time: hour * hourMs})
 		}
 	}
 	type facts = []func(*scene)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -82,7 +83,7 @@ func (t *trail) watch(f *facts, p recompute.Pass) recompute.Pass {
 		topics[in] = topic
 	}
 	p.Hooks.Sent = func(to *graph.Input, r engine.Record, from local.Origin) { t.see(topics[to], &r, from) }
-	p.Hooks.Dropped = func(d engine.Drop, _ local.Origin) {
+	p.Hooks.Dropped = func(d drops.Drop, _ local.Origin) {
 		// Skipping a record that is dropped anyway changes nothing. But its copy in a repartition
 		// topic, which no recomputation has, may have passed.
 		_, isLetter := t.awaited[recordHash(d.Topic, d.Key, d.Value)]

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -232,7 +233,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 func (v *view) noteRetimed(n *graph.Node) { v.retimed[n] = true }
 
 // dropped sees records that fail here, and would have stopped the application.
-func (w *witness) dropped(d engine.Drop, from local.Origin) {
+func (w *witness) dropped(d drops.Drop, from local.Origin) {
 	if w.homes != nil {
 		w.homes.forget(d)
 	}
@@ -392,7 +393,7 @@ func (w *witness) watch(h local.Hooks) local.Hooks {
 			return inner.Row(partition, d, key, value, at)
 		}
 	}
-	h.Dropped = func(d engine.Drop, from local.Origin) {
+	h.Dropped = func(d drops.Drop, from local.Origin) {
 		if w.dropped(d, from); inner.Dropped != nil {
 			inner.Dropped(d, from)
 		}

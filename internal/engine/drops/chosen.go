@@ -1,4 +1,4 @@
-package engine
+package drops
 
 import (
 	"slices"
@@ -20,28 +20,25 @@ type choices struct {
 
 // inherit takes the metadata of an input's committed offset.
 func (c *choices) inherit(m *meta.Meta) {
-	if c.hadOwner = c.hadOwner || m.PartitionTime >= 0; m.Chosen != nil {
+	c.hadOwner = c.hadOwner || m.PartitionTime >= 0
+	if m.Chosen != nil {
 		c.list, c.hasPast = c.list.With(*m.Chosen), true
 	}
 }
 
-// NoteChosen notes that a record has chosen a topic.
-func (t *Context) NoteChosen(topic string) {
-	if c := &t.choices; !c.recent[topic] {
-		if c.recent == nil {
-			c.recent = make(map[string]bool)
-		}
-		c.recent[strings.Clone(topic)] = true
+func (c *choices) note(topic string) {
+	if c.recent[topic] {
+		return
 	}
+	if c.recent == nil {
+		c.recent = make(map[string]bool)
+	}
+	c.recent[strings.Clone(topic)] = true // the name may share the memory of a record
 }
 
-// Chosen returns the topics that records have chosen; nil if the task has no such sink.
-func (t *Task) Chosen() *meta.Chosen {
-	if !slices.ContainsFunc(t.Sub.Outputs, func(out *graph.Output) bool { return out.Dynamic }) {
-		return nil
-	}
-	c, now := &t.choices, t.env.Wall()/1000
-	if c.hadOwner && !c.hasPast {
+// upTo returns the list at a time of the wall clock, in seconds.
+func (c *choices) upTo(now int64) *meta.Chosen {
+	if c.hadOwner && !c.hasPast { // an earlier release has chosen topics, and kept no list
 		c.list.Since, c.hasPast = now, true
 	}
 	if len(c.recent) > 0 {
@@ -53,4 +50,15 @@ func (t *Task) Chosen() *meta.Chosen {
 		clear(c.recent)
 	}
 	return new(c.list)
+}
+
+// NoteChosen notes that a record has chosen a topic.
+func (s *Counters) NoteChosen(topic string) { s.choices.note(topic) }
+
+// Chosen returns the topics that records have chosen; nil if the task has no such sink.
+func (s *Counters) Chosen() *meta.Chosen {
+	if !slices.ContainsFunc(s.config.Sub.Outputs, func(out *graph.Output) bool { return out.Dynamic }) {
+		return nil
+	}
+	return s.choices.upTo(s.config.Wall() / 1000)
 }

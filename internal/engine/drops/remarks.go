@@ -1,0 +1,49 @@
+package drops
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// lossReasons are the reasons whose totals are committed. Duplicates, for example, are no loss.
+var lossReasons = append([]string{"no_row", "row_newer", "closed", "overflow", "skipped"}, graph.Lossy...)
+
+// Remarks returns the totals for the next commit: Lost, Unjoined and Chosen.
+func (s *Counters) Remarks() meta.Remarks {
+	return meta.Remarks{Lost: s.lostSoFar(), Unjoined: s.unjoined + s.openUnjoined, Chosen: s.Chosen()}
+}
+
+// lostSoFar returns the committed totals, with the losses of the open transaction.
+func (s *Counters) lostSoFar() map[string]meta.Lost {
+	var all map[string]meta.Lost
+	for _, c := range s.counters {
+		if c.open.Records == 0 || c.isHarmless || !slices.Contains(lossReasons, c.reason) {
+			continue
+		}
+		if all == nil { // earlier results are still in use, and a rollback returns to s.lost
+			all = make(map[string]meta.Lost)
+			maps.Copy(all, s.lost)
+		}
+		sum := all[c.reason]
+		all[c.reason] = meta.Lost{Records: sum.Records + c.open.Records, Last: max(sum.Last, c.open.Last)}
+	}
+	if all == nil {
+		return s.lost
+	}
+	return all
+}
+
+// Stray notes that a processor has made a record for a key that may belong to another task. It
+// reports false if the key surely does, because only kolk has chosen the partitions.
+func (s *Counters) Stray(n *graph.Node) (mayBelong bool) {
+	if s.config.HasOtherProducers && !slices.Contains(s.strays, n) {
+		s.strays = append(s.strays, n)
+	}
+	return s.config.HasOtherProducers
+}
+
+// Strays returns the nodes that Stray has noted.
+func (s *Counters) Strays() []*graph.Node { return s.strays }
