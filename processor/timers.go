@@ -45,7 +45,7 @@ func (c *base) Timers[K comparable](
 	if !ok {
 		c.failTypes(h.Name())
 	}
-	keyOf := state.Typed(t.Store(h)).(func([]byte) K)
+	keyOf := state.Typed(t.Stores().Of(h)).(func([]byte) K)
 	c.schedule(h.Name(), clock, func(key, name []byte, at int64) error { return f(keyOf(key), string(name), instant(at)) })
 	return timers
 }
@@ -53,7 +53,7 @@ func (c *base) Timers[K comparable](
 // schedule lets the task fire the timers of a store.
 func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at int64) error) {
 	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
-	timers := t.StoreNamed(name).(*collection.Timers)
+	timers := t.Stores().Named(name).(*collection.Timers)
 	kind := engine.KeyedTimers
 	if clock == WallTime {
 		kind = engine.KeyedWallTimers

@@ -405,7 +405,7 @@ func wire(t *engine.Context, sources []*node, tables map[string]*tableInfo) erro
 	for _, h := range w.commitFlushes {
 		t.BeforeCommit(h.flush)
 	}
-	t.OnEdited(func(store string, e state.Edit) { tables[store].sendEdit(w, e) })
+	t.Stores().Edits().OnEdited(func(store string, e state.Edit) { tables[store].sendEdit(w, e) })
 	return w.err
 }
 

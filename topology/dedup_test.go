@@ -125,7 +125,7 @@ func checkpoint(t *testing.T, w *world) {
 // Ids that never occur again expire.
 func TestIdsThatNeverOccurAgainExpire(t *testing.T) {
 	w := run(t, deduping(time.Minute))
-	rows := w.tasks[0].StoreNamed("seen")
+	rows := w.tasks[0].Stores().Named("seen")
 	most := int64(0)
 	for i := range 3000 {
 		w.send("words", fmt.Sprintf("k=id%d@%d000", i, i))
@@ -160,7 +160,7 @@ func TestIdMayOccurAgainWhenItExpires(t *testing.T) {
 	w.commit()
 	checkpoint(t, w)
 	w.wants("more", "k=a@560001")
-	if n := w.tasks[0].StoreNamed("seen").Stats().Entries; n != 3 {
+	if n := w.tasks[0].Stores().Named("seen").Stats().Entries; n != 3 {
 		t.Errorf("%d ids are left", n)
 	}
 }

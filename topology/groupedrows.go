@@ -108,7 +108,7 @@ func (x *tracker) belongsTo(main *node) {
 
 // open returns nil if the task has no such store: see graph.Graph.Without.
 func (x *tracker) open(w *wiring) *operator.Tracker {
-	if x == nil || w.task.StoreNamed(x.second.decl.Name) == nil {
+	if x == nil || w.task.Stores().Named(x.second.decl.Name) == nil {
 		return nil
 	}
 	return operator.NewTracker(w.task, x.second.decl.Name, x.entries, x.topic)

@@ -266,7 +266,7 @@ func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
 		for i := range n {
 			w.send("in", fmt.Sprintf("k=see %d@5", i))
 		}
-		if dirty := w.tasks[0].Stores()[0].Stats().Dirty; dirty < n*24 {
+		if dirty := w.tasks[0].Stores().All()[0].Stats().Dirty; dirty < n*24 {
 			t.Errorf("%s: %d members count as %d dirty bytes", c.name, n, dirty)
 		}
 		w.send("in", "k=run@5000")

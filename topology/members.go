@@ -66,7 +66,7 @@ func (x *second) ranksBy(scores func(name, row []byte, visit func(ranked, score 
 	}
 }
 
-func (x *second) rows(w *wiring) rank.Rows { return rank.RowsOf(w.task.StoreNamed(x.decl.Name)) }
+func (x *second) rows(w *wiring) rank.Rows { return rank.RowsOf(w.task.Stores().Named(x.decl.Name)) }
 
 // addSecond adds a node that only owns the second store, for the operator to follow. So
 // at-least-once the store is written after the table: a member is not known before it is counted.

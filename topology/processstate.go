@@ -102,7 +102,7 @@ func watchWrites(w *wiring, d *state.Decl, users []*node, problem string) {
 			names = append(names, fmt.Sprintf("%s (%s)", n.run.Label(), n.run.Place))
 		}
 	}
-	state.OnProcessorWrite(w.task.StoreNamed(d.Name), func() {
+	state.OnProcessorWrite(w.task.Stores().Named(d.Name), func() {
 		operator.Advise(w.task, notice.Notice{Kind: notice.TableWrite, Store: d.Name, Subject: "writes to store " + d.Name,
 			Problem: fmt.Sprintf("processor %s writes to it, but %s", strings.Join(names, " or "), problem),
 			Remedy:  "send the updates and tombstones to the table's input instead"})

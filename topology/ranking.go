@@ -214,7 +214,7 @@ func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V]
 	})
 	x.from, x.open = s.fromValue, func(w *wiring) operator.Ranking[K, V] {
 		vs, _ := s.value.find(s.at.b)
-		top := rank.NewTop(rank.RowsOf(w.task.StoreNamed(first.decl.Name)), x.second.rows(w), r.n)
+		top := rank.NewTop(rank.RowsOf(w.task.Stores().Named(first.decl.Name)), x.second.rows(w), r.n)
 		if first.decl.TTL > 0 && r.by != byTimes { // else the oldest value has the last place anyway
 			top.ExpireAfter(first.decl.TTL)
 		}

@@ -124,7 +124,7 @@ func addBoard[K comparable, V any, S cmp.Ordered](
 	x.open = func(w *wiring) operator.TableRanking[K, V] {
 		vs, _ := g.value.find(b)
 		return operator.TableRanking[K, V]{Store: index.decl.Name, Key: keysOf(w, g.key, index),
-			Board: &rank.Board{Slots: rank.RowsOf(w.task.StoreNamed(first.decl.Name)), Index: index.rows(w), N: n},
+			Board: &rank.Board{Slots: rank.RowsOf(w.task.Stores().Named(first.decl.Name)), Index: index.rows(w), N: n},
 			Value: bind(w, vs, first, false)}
 	}
 	x.byRank = true

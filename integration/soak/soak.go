@@ -171,7 +171,7 @@ func (t *task) look(event time.Duration, dir string) (s Sample, err error) {
 		return s, err
 	}
 	s.Event, s.Records = event, t.next
-	for _, live := range t.Stores() {
+	for _, live := range t.Stores().All() {
 		s.Values = append(s.Values, live.Stats().Entries)
 	}
 	disk, _ := diskfree.Used(dir)

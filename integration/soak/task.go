@@ -9,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -21,7 +22,7 @@ type task struct {
 	disk    *badgerstore.Store
 	next    int64      // next offset to process
 	applied chan error // receives the result of the checkpoint that is being written; nil if there is none
-	frozen  *engine.Checkpoint
+	frozen  *stores.Checkpoint
 }
 
 // nowhere is where results go.

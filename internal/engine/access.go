@@ -5,6 +5,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 )
 
 // Operators and drivers reach the parts of a task directly. A part has an accessor only for the
@@ -30,3 +31,9 @@ func (t *Context) Drops() *drops.Counters { return &t.drops }
 
 // Drops is Context.Drops for a driver.
 func (t *Task) Drops() *drops.Counters { return &t.drops }
+
+// Stores returns the open stores.
+func (t *Context) Stores() *stores.Set { return &t.stores }
+
+// Stores is Context.Stores for a driver.
+func (t *Task) Stores() *stores.Set { return &t.stores }

@@ -16,7 +16,7 @@ const exactSteps, timerSteps = 32, 16
 // intervalOf returns the shortest time between two runs of an item that comes again and again.
 func (t *Task) intervalOf(x *Item) int64 {
 	if x.kind == Expiry {
-		return expiryEvery(t.Sub.Stores[t.byName[x.store]])
+		return expiryEvery(t.Sub.Stores[t.stores.Slot(x.store)])
 	}
 	every := int64(Never)
 	for _, tm := range t.timers {

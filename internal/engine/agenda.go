@@ -205,7 +205,7 @@ func (t *Task) runStreamItems() { t.runItems(t.agenda.onStream(), 0) }
 func (t *Task) pendingAt(x *Item) int64 {
 	switch {
 	case x.kind == HeldResults && x.Time.Received() < 0,
-		x.kind == Expiry && t.StoreNamed(x.store).Stats().Entries == 0,
+		x.kind == Expiry && t.stores.Named(x.store).Stats().Entries == 0,
 		x.kind == PeriodicTimers && max(t.newest, x.Time.Now()) < 0:
 		return Never
 	case x.kind == PeriodicTimers: // a timer that has not fired yet is due at any time
@@ -215,7 +215,7 @@ func (t *Task) pendingAt(x *Item) int64 {
 }
 
 // isSilent reports whether an item's work has no results.
-func (t *Task) isSilent(x *Item) bool { return x.kind == Expiry && t.expired[t.byName[x.store]] == nil }
+func (t *Task) isSilent(x *Item) bool { return x.kind == Expiry && !t.stores.HasOnExpired(x.store) }
 
 // Pending is work of a node that has results.
 type Pending struct {

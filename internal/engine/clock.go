@@ -3,7 +3,6 @@ package engine
 import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Each operator keeps its own clock, as in Kafka Streams: the largest event time that has reached
@@ -40,7 +39,7 @@ func (t *Context) Time(store, suffix string) *OperatorTime {
 	}
 	o.doneUpTo = *o.now
 	t.times = append(t.times, o)
-	if slot, ok := t.byName[store]; ok {
+	if slot := t.stores.Slot(store); slot >= 0 {
 		t.writers[slot] = o
 	}
 	return o
@@ -174,7 +173,7 @@ func (t *Task) StreamTime() int64 { return t.streamTime }
 // ExpiryTime returns the event time for the delete of an entry that has expired in a store: that of
 // the store's clock, or of the record that has found the entry if that is later.
 func (t *Context) ExpiryTime(store string) int64 {
-	at := max(t.task().timeOfStore(t.byName[store]), 0)
+	at := max(t.task().timeOfStore(t.stores.Slot(store)), 0)
 	if t.current.Rec().Input >= 0 {
 		return max(at, t.current.Rec().Time)
 	}
@@ -250,16 +249,18 @@ func (t *Task) expireByClocks() {
 		return
 	}
 	t.readLater = nil
-	for slot, keep := range t.keeps {
+	for slot := range t.Sub.Stores {
+		e := t.stores.Expiry(slot)
 		switch o, c := t.writers[slot], t.storeClocks[slot]; {
 		case o != nil && c != nil && t.Sub.Stores[slot].HasRetention():
-			keep.Clock, t.readLater = &c.forgets, append(t.readLater, slot)
+			e.SetClock(&c.forgets)
+			t.readLater = append(t.readLater, slot)
 		case o != nil:
-			keep.Clock = &o.doneUpTo
+			e.SetClock(&o.doneUpTo)
 		case c != nil:
-			keep.Clock = c.now
+			e.SetClock(c.now)
 		default:
-			keep.Clock = &t.streamTime
+			e.SetClock(&t.streamTime)
 		}
 	}
 	t.settle()
@@ -271,7 +272,7 @@ func (t *Task) expireByCommittedTime() {
 	if !t.expiresByOperator() {
 		return
 	}
-	for slot := range t.keeps {
+	for slot := range t.Sub.Stores {
 		t.expireByCommit(slot)
 	}
 }
@@ -289,19 +290,19 @@ func (t *Task) expireByCommit(slot int) {
 	if !isKnown {
 		at = t.carried.Past().Watermark() // without one, entries expire by the largest time written
 	}
-	t.keeps[slot].Clock, t.keeps[slot].Committed = &at, at
+	t.stores.Expiry(slot).SetClock(&at)
+	t.stores.Expiry(slot).SetCommittedTime(at)
 }
 
 // keepExpired is called with what an offset lists for a store, or nil. If the retention is longer
 // now, entries that had expired before must not come back.
 func (t *Task) keepExpired(slot int, previous *meta.Part) {
-	d := t.Sub.Stores[slot]
-	isLonger := previous != nil && d.HasRetention() && previous.Retention > 0 && previous.Retention < d.Retention+d.Beyond
-	if s, ok := t.stores[slot].(state.Ageing); isLonger && ok && s.Observed() >= 0 {
-		keep := t.keeps[slot]
-		if t.expiresByOperator() {
-			t.expireByCommit(slot) // the Start of another input has set a clock that knows nothing yet
-		}
-		keep.Floor = max(keep.Floor, keep.Horizon(s.Observed(), previous.Retention))
+	e := t.stores.Expiry(slot)
+	if !e.MayRevive(previous) {
+		return
 	}
+	if t.expiresByOperator() {
+		t.expireByCommit(slot) // the Start of another input has set a clock that knows nothing yet
+	}
+	e.KeepExpired(previous)
 }

@@ -47,9 +47,9 @@ func TestCommit(t *testing.T) {
 		m.Part(meta.NameHash("rows")) == nil || m.TransactionalID != "tx" {
 		t.Errorf("cut %+v: %+v", cut, m)
 	}
-	dirty, _, _ := w.UnwrittenBytes()
+	dirty, _, _ := w.Stores().UnwrittenBytes()
 	equal(t, "staged", w.commit(), []string{"rows a=13@7", "rows b=2@7"})
-	after, pending, _ := w.UnwrittenBytes()
+	after, pending, _ := w.Stores().UnwrittenBytes()
 	if dirty != 2 || after != 0 || pending != 2 || w.HasUncommitted() || w.WantsCommit() {
 		t.Errorf("dirty %d, then %d, pending %d", dirty, after, pending)
 	}

@@ -63,9 +63,9 @@ func (t *Task) heldResult(x *Item) (d Delayed, ok bool) {
 // periodOf returns the length of an item's windows, or its TTL, in ms.
 func (t *Task) periodOf(x *Item) int64 {
 	if x.kind == Expiry {
-		return t.Sub.Stores[t.byName[x.store]].TTL
+		return t.Sub.Stores[t.stores.Slot(x.store)].TTL
 	}
-	if slot, ok := t.byName[x.Node.WrittenStore]; ok && t.Sub.Stores[slot].Ends != nil {
+	if slot := t.stores.Slot(x.Node.WrittenStore); slot >= 0 && t.Sub.Stores[slot].Ends != nil {
 		return t.Sub.Stores[slot].Ends(0)
 	}
 	return otherPeriod

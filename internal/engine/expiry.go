@@ -70,7 +70,7 @@ func (t *Task) noteEntries() {
 // resumeExpiry plans the first looks after a commit.
 func (t *Task) resumeExpiry() {
 	for _, x := range t.agenda.of(Expiry) {
-		slot := t.byName[x.store]
+		slot := t.stores.Slot(x.store)
 		t.planExpiry(slot, t.storeClocks[slot].lastDone())
 	}
 }
@@ -88,7 +88,7 @@ func (t *Task) expire(x *Item, slot int) {
 	t.current.BeginTimer(now)
 	before := t.current.SetWeight(0) // no operator does this work
 	for !t.yield() {
-		if !t.stores[slot].Expire(now, 1) {
+		if !t.stores.All()[slot].Expire(now, 1) {
 			t.planExpiry(slot, now)
 			x.runs++
 			break

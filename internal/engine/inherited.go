@@ -15,17 +15,6 @@ func (t *Task) inheritClocks(input int) {
 	}
 }
 
-// inheritBookmark sets the bookmark of a store of Env.Former. The task's own offsets have none, or
-// a stale one.
-func (t *Task) inheritBookmark(slot int) {
-	hasFinal := t.keeps[slot].Held != nil
-	if !hasFinal || t.hasBegun { // Env.Former is older than the task's commits
-		return
-	}
-	b, former := t.context().Bookmark(t.Sub.Stores[slot].Name), t.carried.Past().Bookmark(slot)
-	*b.At, *b.Count = former.At, former.Count
-}
-
 // inheritSteps goes on with the results that a former task has left between two steps. They would
 // otherwise wait until their clock moves again. The former input may have committed since, without
 // its meta.Step, so only the stores tell.

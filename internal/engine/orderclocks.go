@@ -164,5 +164,5 @@ func (t *Context) HorizonOfLog(store string, now int64) int64 {
 	if t.order == nil {
 		return order.Beginning
 	}
-	return t.task().Horizon(t.byName[store], now)
+	return t.stores.Expiry(t.stores.Slot(store)).Horizon(now)
 }

@@ -81,14 +81,16 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 		if former := t.carried.Past().Former(slot); former != nil {
 			t.carried.Inherit(slot)
 			t.keepExpired(slot, former)
-			t.inheritBookmark(slot)
+			if !t.hasBegun { // later, the task's own commits are newer
+				t.stores.Expiry(slot).InheritBookmark()
+			}
 		} else if t.carried.Past().HasLostClocks(slot) {
 			t.rebuildClocks(slot)
 		}
 		if m.Foreign && r.time != nil {
 			// If Kafka Streams crashed under at-least-once, the changelog may be ahead of the
 			// committed offset. The partition time is not, so the operator's time must not pass it.
-			*r.time.now = max(*r.time.now, min(r.newest, m.PartitionTime))
+			*r.time.now = max(*r.time.now, min(t.stores.NewestRestored(slot), m.PartitionTime))
 		}
 	}
 	for _, o := range t.times {
@@ -166,18 +168,4 @@ func (t *Task) PartitionChecks() (out []keycheck.PartitionCheck) {
 		}
 	}
 	return out
-}
-
-// presentQueue implements state.Queue.
-type presentQueue struct{ t *Task }
-
-func (p presentQueue) Place() (input int, taken int64) {
-	if input = p.t.current.Rec().Input; input < 0 || input >= len(p.t.sources) {
-		return -1, 0
-	}
-	return input, p.t.queues.TakenFrom(input)
-}
-
-func (p presentQueue) Key(n int) ([]byte, bool) {
-	return p.t.queues.KeyAhead(p.t.current.Rec().Input, n)
 }

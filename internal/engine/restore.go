@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/current"
@@ -16,20 +15,7 @@ func (t *Task) Restore(slot int, key, value []byte, at int64) error {
 // Load is Restore through the bulk loader of an empty backend, unless the loader is nil.
 func (t *Task) Load(to state.Loader, slot int, key, value []byte, at int64) (err error) {
 	defer t.recoverError("restore", &err)
-	if key == nil {
-		return nil
-	}
-	t.restored[slot].newest = max(t.restored[slot].newest, at)
-	if to == nil {
-		err = t.stores[slot].Restore(key, value, at)
-	} else {
-		err = t.stores[slot].Load(to, key, value, at)
-	}
-	// In a user's topic, this is a record that the store refused when it was processed.
-	if t.Sub.Stores[slot].Source != "" && errors.Is(err, state.ErrTooLarge) {
-		return nil
-	}
-	return err
+	return t.stores.Restore(to, slot, key, value, at)
 }
 
 // SourceOf returns the input whose topic serves as a store's changelog; -1 if the store has a

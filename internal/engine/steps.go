@@ -16,7 +16,7 @@ import (
 //
 // A commit between two steps notes in the metadata of the offsets what the next owner needs to go
 // on. Buffers and expiry delete what is done, so their stores say what is left. Final results stay
-// in their store: see Bookmark.
+// in their store: see stores.Bookmark.
 // The notes are in meta.Step.
 //
 // Within a record, an operator yields only if the graph shows that this changes no result. The rest
@@ -266,17 +266,4 @@ func (w *Item) Finish() {
 	w.Run(rec)
 	*rec, t.steps.finishing = before, finishing
 	t.current.SetNode(node)
-}
-
-// Bookmark says where an operator that has yielded goes on in a store of windows or sessions: at
-// the time At of the store's order, after Count entries of this time. Both are -1 if nothing is
-// left. They are committed with the offsets, and no entry from At on expires.
-type Bookmark struct{ At, Count *int64 }
-
-// Bookmark returns the bookmark of a store.
-func (t *Context) Bookmark(store string) Bookmark {
-	slot := t.byName[store]
-	at, count, committedAt := t.carried.Bookmark(slot)
-	t.keeps[slot].Held, t.keeps[slot].CommittedHeld = at, committedAt
-	return Bookmark{at, count}
 }

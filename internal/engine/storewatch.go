@@ -138,7 +138,7 @@ func (w *storeWatch) clock() int64 {
 	if w.timers != nil {
 		return w.task.context().StreamTime(w.Node)
 	}
-	return w.task.timeOfStore(w.task.byName[w.Store.Name])
+	return w.task.timeOfStore(w.task.stores.Slot(w.Store.Name))
 }
 
 // showsAtNode reports whether the node has got something else, and not only the store has had it.

@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -136,9 +137,10 @@ type Task struct {
 	globals global.Readers
 	carried carried.Facts
 	drops   drops.Counters
+	stores  stores.Set
 
 	taskEnv
-	taskStores
+	witnesses witnesses
 	taskInputs
 	taskTimes
 	operators
@@ -158,19 +160,6 @@ func (t *Context) task() *Task    { return (*Task)(t) }
 type taskEnv struct {
 	env         Env
 	boundSerdes []boundSerde
-}
-
-// taskStores are the stores of a task, by slot.
-type taskStores struct {
-	stores      []state.Live
-	keeps       []*state.Keep
-	byName      map[string]int
-	witnesses   witnesses
-	writers     []*OperatorTime // time of the store's operator; nil if unknown
-	restored    []restored
-	readLater   []int              // see progress.Plan.IsReadLater
-	storeClocks []*taskClock       // nil for a store that needs none
-	expired     []func(key []byte) // called for entries that the store removes; nil if nobody asks
 }
 
 // taskInputs are the partitions that a task reads, by index of the input.
@@ -194,10 +183,6 @@ type operators struct {
 	begins       []func() error
 	beforeCommit []func()
 	closers      []func() error
-	edited       func(store string, e state.Edit)
-	erasers      map[string]func(name []byte) // by store
-	erased       []func()
-	corrections  corrections
 }
 
 // activity says what a task is doing, and what the next commit must do.
@@ -210,9 +195,6 @@ type activity struct {
 	commitRequested bool  // a processor requested a commit
 	processed       int64 // see Processed
 	oldestTaken     int64 // see OldestTaken
-	// retentionShortened is set if the retention of a store is shorter than before. Prepare then
-	// sends the results that only waited for the old retention to end.
-	retentionShortened bool
 
 	hasBegun bool // Begin was called
 	// isInitializing is set while operators are built, begin, or are closed. What they send then
@@ -238,9 +220,8 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	t := &Task{
 		ID: sub.TaskID(partition), Sub: sub, Partition: partition, taskEnv: taskEnv{env: env},
 		taskInputs: taskInputs{queues: newQueues(sub, partition, &env)},
-		taskStores: taskStores{byName: make(map[string]int), writers: make([]*OperatorTime, len(sub.Stores)),
-			expired: make([]func([]byte), len(sub.Stores)), storeClocks: make([]*taskClock, len(sub.Stores))},
-		taskTimes: taskTimes{streamTime: -1, newest: -1,
+		taskTimes: taskTimes{streamTime: -1, newest: -1, writers: make([]*OperatorTime, len(sub.Stores)),
+			restored: make([]restored, len(sub.Stores)), storeClocks: make([]*taskClock, len(sub.Stores)),
 			trust: newTrust(sub, env.App),
 			steps: steps{stepMark: stepMark{input: -1}}, slack: findSlack(sub), formerHold: Never},
 	}
@@ -252,10 +233,8 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	t.carried = carried.New(carried.Config{App: env.App, Sub: sub, TopicID: env.TopicID, Committed: env.Committed,
 		Former: env.Former})
 	t.drops = t.newDrops()
-	for slot, d := range sub.Stores {
-		if err := t.openStore(slot, d); err != nil {
-			return nil, fmt.Errorf("task %s: store %q: %w", t.ID, d.Name, err)
-		}
+	if err := t.openStores(); err != nil {
+		return nil, err
 	}
 	for _, in := range sub.Inputs {
 		topic := in.Full(env.App)
@@ -294,7 +273,7 @@ func (t *Task) build() (err error) {
 	t.order.reset()
 	t.addPeriodicTimers()
 	t.addExpiry()
-	clear(t.expired)
+	t.stores.ForgetOperators()
 	t.current.Reset()
 	t.inTimer = 0
 	t.isInitializing = true
@@ -354,7 +333,7 @@ func (t *Task) Begin() (err error) {
 	t.watchOrder()
 	t.awaitBacklog()
 	// The last commit may have no holds, or those of another partition, as after a restore.
-	if dirty, _, _ := t.UnwrittenBytes(); t.noteHolds() || dirty > 0 {
+	if dirty, _, _ := t.stores.UnwrittenBytes(); t.noteHolds() || dirty > 0 {
 		t.hasUncommitted = true
 	}
 	return nil
@@ -390,10 +369,6 @@ func (t *Context) Bound(at serde.Target, s any, bind func() (any, error)) (any, 
 // Env returns what the task received when it was opened.
 func (t *taskEnv) Env() *Env { return &t.env }
 
-// OnExpired registers a function that is called for every entry that a store removes because of its
-// bound, with the encoded key.
-func (t *Context) OnExpired(store string, f func(key []byte)) { t.expired[t.byName[store]] = f }
-
 // OnBegin registers a function that is called before the first record. The function may use stores:
 // they are restored then, and they are not yet while the operators are built. It must not send
 // records.
@@ -421,9 +396,7 @@ func (t *Task) Close() (err error) {
 	defer t.recoverError("close", &err)
 	t.globals.Close()
 	t.queues.Close()
-	for _, s := range t.stores {
-		s.Rollback()
-	}
+	t.stores.Rollback()
 	return err
 }
 
@@ -431,9 +404,7 @@ func (t *Task) Close() (err error) {
 // the checkpoint that may follow Close.
 func (t *Task) Release() {
 	t.globals.Close()
-	for _, s := range t.stores {
-		s.Close()
-	}
+	t.stores.Close()
 }
 
 // closeOperators calls all closers, even if one of them fails, and returns the first error.

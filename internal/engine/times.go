@@ -20,6 +20,13 @@ type taskTimes struct {
 	holdsDue   bool  // see meta.Marks
 	setsBack   bool  // a processor may have a meta.SetBackTime
 	looksAhead bool  // something may have to be done before a record
+
+	// By slot:
+	writers     []*OperatorTime // time of the store's operator; nil if unknown
+	restored    []restored
+	storeClocks []*taskClock // nil for a store that needs none
+
+	readLater  []int // see progress.Plan.IsReadLater
 	ending     ending
 	overtaking overtaking
 	trust      trust
@@ -32,9 +39,8 @@ type taskTimes struct {
 
 // restored is what the event times of the records restored to a store say.
 type restored struct {
-	time   *OperatorTime // of the operator that writes the store; nil if it has none
-	delay  int64         // see TakeTimeFrom
-	newest int64         // largest event time of the records; -1 if there were none
+	time  *OperatorTime // of the operator that writes the store; nil if it has none
+	delay int64         // see TakeTimeFrom
 }
 
 // committedTimes are the clocks to which Rollback returns.
@@ -73,6 +79,6 @@ func (t *Task) openTimes() {
 // time is taken from the newest record of the store. delay is how far this time must pass the end
 // of a window until the window is closed, in ms.
 func (t *Context) TakeTimeFrom(store string, o *OperatorTime, delay int64) {
-	slot := t.byName[store]
+	slot := t.stores.Slot(store)
 	t.restored[slot].time, t.restored[slot].delay, t.writers[slot] = o, delay, o
 }

@@ -71,7 +71,7 @@ func hasSource(inputs []*graph.Input, in *graph.Input) bool {
 // newStoreWatch returns nil if the task lacks the store, or if its timers go by the wall clock.
 func (t *Task) newStoreWatch(x *progress.Exposure) *storeWatch {
 	w := &storeWatch{Exposure: x, task: t}
-	switch s := t.StoreNamed(x.Store.Name).(type) {
+	switch s := t.stores.Named(x.Store.Name).(type) {
 	case *stored.Table:
 		w.table = s
 	case *collection.Timers:

@@ -70,7 +70,7 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 		Run:  func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 		Last: w.lastDue,
 	})
-	t.OnErased(func() { w.oldest = 0 })
+	t.Stores().Edits().OnErased(func() { w.oldest = 0 })
 	return w.in.Receive(w.receive), nil
 }
 

@@ -13,7 +13,7 @@ import (
 // onMemberErased lets an erase take a row out of its group directly. The table upstream sends no
 // delete for a window that has expired there, though the group may still retain it.
 func onMemberErased[K comparable, V any](t *engine.Context, n *graph.Node, x rowOperator[K, V]) {
-	t.OnMemberErased(x.store, func(row state.Found, key []byte) {
+	t.Stores().Edits().OnMemberErased(x.store, func(row state.Found, key []byte) {
 		t.Current().SetNode(n)
 		group, _, _ := element.Cut(row.Key)
 		k, err := x.key.Decode(group)

@@ -38,7 +38,7 @@ func Extremes[K comparable, V any, S cmp.Ordered](
 		c                          Change[S]
 		at                         int64
 	)
-	score, scores := rank.ScoreAt(&s, x.IsMax), &rank.Scores{Rows: rank.RowsOf(t.StoreNamed(x.Store))}
+	score, scores := rank.ScoreAt(&s, x.IsMax), &rank.Scores{Rows: rank.RowsOf(t.Stores().Named(x.Store))}
 	step := func(S, int64, bool) (S, int64, bool) { return c.New, at, c.HasNew }
 	// settle updates the result after a score was added, one is gone, or both. They are names or nil.
 	settle := func(r *engine.Rec, k K, added, gone []byte) {

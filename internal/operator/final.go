@@ -4,6 +4,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/window"
@@ -34,14 +35,14 @@ type finalResults[K comparable, A any] struct {
 // finalCursor says how far the results of closed windows have been sent.
 type finalCursor[K comparable, A any] struct {
 	work     *engine.Item
-	bookmark engine.Bookmark
+	bookmark stores.Bookmark
 	rows     state.Cursor[K, A]
 	upTo     int64 // rows has the windows that are closed at this time; -1 if nothing is selected
 	batch    []state.Timed[K, A]
 }
 
 func newFinalCursor[K comparable, A any](t *engine.Context, store string, rows state.Cursor[K, A]) finalCursor[K, A] {
-	return finalCursor[K, A]{bookmark: t.Bookmark(store), rows: rows, upTo: -1}
+	return finalCursor[K, A]{bookmark: t.Stores().Bookmark(store), rows: rows, upTo: -1}
 }
 
 func newFinalResults[K comparable, A any](

@@ -36,11 +36,11 @@ import (
 // With KeepDecoded, the serde makes the copy for each record if the type is not plain, and is
 // recursive or has interfaces, unexported fields or `json:"-"`.
 func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper {
-	slot := slices.IndexFunc(t.Stores(), func(l state.Live) bool { return state.Typed(l) == front })
+	slot := slices.IndexFunc(t.Stores().All(), func(l state.Live) bool { return state.Typed(l) == front })
 	if slot < 0 {
 		return nil
 	}
-	s, ok := t.Stores()[slot].(interface {
+	s, ok := t.Stores().All()[slot].(interface {
 		Keeper(isTrusted bool) *rows.Keeper
 	})
 	d := t.Sub.Stores[slot]
@@ -111,7 +111,7 @@ func sendsEach(sub *graph.Sub, n *graph.Node) bool {
 // settle encodes the aggregates that a task changes in place. OnCommit holds these very values, and
 // must not send what a store still has.
 func settle(t *engine.Context) {
-	for _, l := range t.Stores() {
+	for _, l := range t.Stores().All() {
 		if s, ok := l.(interface{ Settle() }); ok {
 			s.Settle()
 		}

@@ -64,7 +64,7 @@ func NameRows[K comparable, V any](
 		x := NamedRow[V]{Key: key, Value: c.New, Has: c.HasNew}
 		if end := len(key) - row.tail; keepsWindows {
 			x.Key, x.Start = key[:end], int64(binary.BigEndian.Uint64(key[end:]))
-			x.IsCorrection = t.IsCorrecting()
+			x.IsCorrection = t.Stores().Edits().IsCorrecting()
 		}
 		next(r, k, x)
 	}
@@ -213,9 +213,9 @@ func takeRows[K comparable, V any](
 	noKeys, expired := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Expired))
 	onMemberErased(t, n, x)
 	return func(r *engine.Rec, k K, in NamedRow[V]) {
-		if in.IsCorrection && !t.IsCorrecting() { // it also passes the closed windows further downstream
-			t.SetCorrecting(true)
-			defer t.SetCorrecting(false)
+		if in.IsCorrection && !t.Stores().Edits().IsCorrecting() { // it also passes the closed windows further downstream
+			t.Stores().Edits().SetCorrecting(true)
+			defer t.Stores().Edits().SetCorrecting(false)
 		}
 		if r.NullKey {
 			noKeys.Drop(r)
@@ -253,11 +253,11 @@ func RowResultsByKey[K comparable, A any](to Results[K, A]) RowResults[K, A] {
 
 // RowResultsByWindow returns the table of an aggregation that has the windows of its rows.
 func RowResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.Node) RowResults[K, A] {
-	t, rows := w.task, rank.RowsOf(w.task.StoreNamed(w.Store))
+	t, rows := w.task, rank.RowsOf(w.task.Stores().Named(w.Store))
 	late, expired := t.Drops().Of(n, string(processor.Late)), t.Drops().Of(n, string(processor.Expired))
 	return RowResults[K, A]{ResultsByWindow(w, n), func(r *engine.Rec, start int64) bool {
 		switch closed := w.observe(r); {
-		case w.Spec.End(start) <= closed && !t.IsCorrecting():
+		case w.Spec.End(start) <= closed && !t.Stores().Edits().IsCorrecting():
 			late.Drop(r)
 		case !rows.Admits(start):
 			expired.Drop(r)

@@ -47,7 +47,7 @@ func ResultsByKey[K comparable, A any](
 
 // ResultsByWindow returns the table of an aggregation whose windows are not sliding.
 func ResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.Node) Results[K, A] {
-	t, rows := w.task, rank.RowsOf(w.task.StoreNamed(w.Store))
+	t, rows := w.task, rank.RowsOf(w.task.Stores().Named(w.Store))
 	late, expired := t.Drops().Of(n, string(processor.Late)), t.Drops().Of(n, string(processor.Expired))
 	return Results[K, A]{
 		each: func(r *engine.Rec, visit func(*engine.Rec, int64) bool) {
@@ -88,7 +88,7 @@ func encodeKey[K comparable](dst []byte, s serde.Serde[K], k K, rows rank.Rows) 
 func onMemberExpired[K comparable](
 	t *engine.Context, n *graph.Node, store string, key serde.Serde[K], f func(r *engine.Rec, k K, name []byte),
 ) {
-	t.OnExpired(store, func(name []byte) {
+	t.Stores().OnExpired(store, func(name []byte) {
 		b, _, _ := element.Cut(name)
 		k, err := key.Decode(b)
 		if err != nil {

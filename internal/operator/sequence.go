@@ -30,7 +30,7 @@ func Sequence[K comparable, V, R any](
 	if err != nil {
 		return nil, err
 	}
-	table := t.StoreNamed(name).(*rows.Table)
+	table := t.Stores().Named(name).(*rows.Table)
 	s := &sequence[K, V, R]{
 		Pattern: p, task: t, node: n, rows: states, keys: sequenceRows[K]{key}, table: table,
 		due:   rows.NewQueue(table, appendDueHead(nil, 0)),
@@ -63,7 +63,7 @@ func Sequence[K comparable, V, R any](
 		item.Hold, item.Last, item.Waits = first, s.lastDue, p.Within
 	}
 	s.work = t.AddItem(item)
-	t.OnErased(s.due.Reset)
+	t.Stores().Edits().OnErased(s.due.Reset)
 	return s.receive, nil
 }
 

@@ -11,13 +11,13 @@ import (
 
 // Store returns a store of the task. S is the type that the operator needs.
 func Store[S any](t *engine.Context, name string) (S, error) {
-	s, ok := t.StoreNamed(name).(S)
+	s, ok := t.Stores().Named(name).(S)
 	if !ok {
-		s, ok = state.Typed(t.StoreNamed(name)).(S)
+		s, ok = state.Typed(t.Stores().Named(name)).(S)
 	}
 	if !ok {
 		return s, fmt.Errorf("open store %q: it is a %T, and the operator needs a %v",
-			name, t.StoreNamed(name), reflect.TypeFor[S]())
+			name, t.Stores().Named(name), reflect.TypeFor[S]())
 	}
 	return s, nil
 }

@@ -63,7 +63,7 @@ func Suppress[K comparable, V any](
 	run := guarded(t, n, func() { waits = x.wait(rec, key, change) })
 	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
 		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait, Last: x.lastDue})
-	t.EraseWith(s.Store, func(key []byte) { // it is a delete, which must not get lost
+	t.Stores().Edits().EraseWith(s.Store, func(key []byte) { // it is a delete, which must not get lost
 		t.Current().SetNode(n)
 		x.send(t.Current().Rec(), key, true)
 	})
@@ -263,7 +263,7 @@ func (s *suppressor[K, V]) value(key, b []byte) (v V, has bool) {
 // SuppressedLookup returns a Lookup that shows a row waiting in a suppression as it was before it
 // began to wait. It shows a window that waits to close only when it has closed.
 func SuppressedLookup[K comparable, V any](t *engine.Context, s Suppression[K, V], from Lookup[K, V]) Lookup[K, V] {
-	rows, now := t.StoreNamed(s.Store).(*buffer.Suppressed), t.Carried().OperatorClock(s.Store+timeSuffix)
+	rows, now := t.Stores().Named(s.Store).(*buffer.Suppressed), t.Carried().OperatorClock(s.Store+timeSuffix)
 	var keyBuf []byte
 	return func(r *engine.Rec, k K) (v V, at int64, ok, done bool) {
 		// If both sides of a join come from one aggregate, the join can look up a new window before

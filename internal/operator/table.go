@@ -65,7 +65,7 @@ func StoredAsSent[K comparable, V any](rows state.Table[K, V]) Lookup[K, V] {
 func Expiry[K comparable, V any](
 	t *engine.Context, n *graph.Node, store string, rows state.Table[K, V], old bool, next engine.Receive[K, Change[V]],
 ) {
-	t.OnExpired(store, func(key []byte) {
+	t.Stores().OnExpired(store, func(key []byte) {
 		k, err := rows.DecodeKey(key)
 		if err != nil {
 			fatalUnreadable(t, store, string(key), fmt.Errorf("decode the key: %w", err))
@@ -165,7 +165,7 @@ func deriveRows[K comparable, V, V2 any](
 			}
 		}
 		isDelete := !out.HasNew
-		erases := isDelete && r.IsErasure && t.ErasesUnsent(n, c.HasNew)
+		erases := isDelete && r.IsErasure && t.Stores().Edits().ErasesUnsent(n, c.HasNew)
 		mayBeSkipped := isDelete && to.Old && !to.AllDeletes && !erases
 		if skipAbsent && mayBeSkipped && to.Rows != nil {
 			if _, _, had := to.Rows.Lookup(k); !had {

@@ -125,7 +125,7 @@ func joinUpdates[K comparable, V, V2, R any](
 		// earlier build has found a partner, which counts only for an erasure.
 		standsAlone := keep && (c.HasOld || c.HasNew)
 		mayHaveLostPartner := (side.SendsDeletes || !done) && !c.HasNew
-		erases := r.IsErasure && t.ErasesUnsent(n, c.HasNew)
+		erases := r.IsErasure && t.Stores().Edits().ErasesUnsent(n, c.HasNew)
 		if !ok && !standsAlone && !mayHaveLostPartner && !erases {
 			return
 		}

@@ -36,7 +36,7 @@ func TableTop[K, S comparable, V any, O cmp.Ordered](
 		order, encoded []byte
 	)
 	board, score := x.Board, rank.ScoreAt(&s, true)
-	t.OnErased(board.Forget)
+	t.Stores().Edits().OnErased(board.Forget)
 	settle := func(r *engine.Rec, k K, start int64, from, end int) {
 		now := r.Time
 		for i := from; i < end; i++ {

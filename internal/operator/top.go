@@ -54,7 +54,7 @@ func Top[K, S comparable, V any](
 		c                    Change[V]
 	)
 	top, nulls := x.Top, t.Drops().Of(n, string(processor.NullValue))
-	t.OnErased(top.Forget)
+	t.Stores().Edits().OnErased(top.Forget)
 	watch, fingerprint := newReuseWatch[V](t, n), uint64(0) // all windows of a record share its value
 	// All that can fail comes before the first write, also with several windows.
 	run := guarded(t, n, func() {

@@ -67,11 +67,11 @@ type Tracker struct {
 // NewTracker returns the Tracker with a store, for the rows from a topic. entries is the store
 // with the TTL.
 func NewTracker(t *engine.Context, store string, entries *state.Decl, topic *graph.Topic) *Tracker {
-	slot := slices.Index(t.Stores(), t.StoreNamed(store))
+	slot := slices.Index(t.Stores().All(), t.Stores().Named(store))
 	since := func() int64 { return (*engine.Task)(t).Carried().Since(slot) }
-	timed := rank.RowsOf(t.StoreNamed(entries.Name))
+	timed := rank.RowsOf(t.Stores().Named(entries.Name))
 	hasPassed := func(at int64) bool { return timed.Gone(span.Sub(at, entries.TTL)) }
-	return &Tracker{Tracked: rank.Tracked{Rows: rank.RowsOf(t.StoreNamed(store)), Since: since, HasPassed: hasPassed},
+	return &Tracker{Tracked: rank.Tracked{Rows: rank.RowsOf(t.Stores().Named(store)), Since: since, HasPassed: hasPassed},
 		task: t, tag: topicTag(topic)}
 }
 
@@ -160,7 +160,7 @@ func TrackAggregates[K comparable, V, A any](
 		isAdded, isHad bool
 		isDeleted      bool // by the last update
 	)
-	rows := rank.RowsOf(x.task.StoreNamed(store))
+	rows := rank.RowsOf(x.task.Stores().Named(store))
 	fold.Added = &isAdded
 	receive := build(fold, func(r *engine.Rec, k K, c Change[A]) {
 		if isDeleted = !c.HasNew; isDeleted {

@@ -62,12 +62,12 @@ func newWaitList(
 	if w.waitingRows, err = openWaitingRows(t, n, store); err != nil {
 		return nil, err
 	}
-	w.table = t.StoreNamed(store).(*rows.Table)
+	w.table = t.Stores().Named(store).(*rows.Table)
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
 	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting,
 		Last: w.lastDue})
 	o.BeforeCommit(w.storeFresh)
-	t.OnErased(w.deadlines.Reset)
+	t.Stores().Edits().OnErased(w.deadlines.Reset)
 	return w, nil
 }
 

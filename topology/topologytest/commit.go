@@ -1,8 +1,8 @@
 package topologytest
 
 import (
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -87,7 +87,7 @@ func (d *Driver) commitTask(t *task, cause int, acknowledged bool) bool {
 	err := d.group.Commit(&t.Task, func(decl *state.Decl, key, value []byte, at int64) error {
 		if decl.Source == "" {
 			l, _ := d.changelog(decl, t.Partition)
-			l.append(t.Partition, key, value, at, engine.LogHeaders(decl, value), cause)
+			l.append(t.Partition, key, value, at, stores.LogHeaders(decl, value), cause)
 		}
 		return nil
 	}, acknowledged)

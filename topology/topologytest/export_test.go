@@ -5,7 +5,7 @@ import "github.com/kolkstreams/kolk/internal/engine"
 // Entries returns how many entries all stores have together.
 func (d *Driver) Entries() (n int64) {
 	for _, t := range d.tasks {
-		for _, s := range t.Stores() {
+		for _, s := range t.Stores().All() {
 			n += s.Stats().Entries
 		}
 	}

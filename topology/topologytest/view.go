@@ -50,7 +50,7 @@ func (v view) Tasks() (n int32) {
 		return 1
 	}
 	for _, t := range v.d.tasks {
-		if t.StoreNamed(v.decl.Name) != nil {
+		if t.Stores().Named(v.decl.Name) != nil {
 			n++
 		}
 	}
@@ -87,7 +87,7 @@ func (v view) begin(ctx context.Context, partition int32, q *state.Question) (a 
 		return g.Ask(q)
 	}
 	for _, t := range v.d.tasks {
-		if s := t.StoreNamed(v.decl.Name); s != nil && t.Partition == partition {
+		if s := t.Stores().Named(v.decl.Name); s != nil && t.Partition == partition {
 			a, _, err = state.Begin(s, q, t.CommittedTime(), math.MaxInt)
 			return a, err
 		}

@@ -333,7 +333,7 @@ func (r *Replay) prepare(t *running) error {
 func (r *Replay) makeRoom() error {
 	var all int64
 	for _, t := range r.tasks {
-		dirty, _, _ := t.UnwrittenBytes()
+		dirty, _, _ := t.Stores().UnwrittenBytes()
 		all += dirty
 	}
 	if all > r.Memory/32 {
@@ -353,7 +353,7 @@ func (r *Replay) commitTasks() error {
 		if err != nil {
 			return err
 		}
-		_, _, n := t.UnwrittenBytes()
+		_, _, n := t.Stores().UnwrittenBytes()
 		held += n
 	}
 	if b := r.Env.Budget; b.Over() > 0 && held > b.Limit()/2 {

@@ -6,15 +6,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 )
 
 // checkpoints is what a replica knows of its checkpoints. A checkpoint freezes what is committed
 // and writes it to disk in the background. At most one is under way.
 type checkpoints struct {
-	running     *engine.Checkpoint // nil if none is under way
+	running     *stores.Checkpoint // nil if none is under way
 	result      chan error
 	err         error     // of the first one that failed: the backends must be opened again
 	began       time.Time // when the last one was frozen
@@ -97,7 +97,7 @@ func (r *Replica) BeginCheckpoint(written func()) error {
 }
 
 // freeze takes what is committed; nil if nothing was committed since the last checkpoint.
-func (r *Replica) freeze() (*engine.Checkpoint, error) {
+func (r *Replica) freeze() (*stores.Checkpoint, error) {
 	if !r.isFilled && r.disk != nil && r.disk.Data() == nil {
 		return nil, nil // a bulk load was cut short; with a checkpoint, the next start could not load in bulk
 	}
@@ -132,7 +132,7 @@ func (r *Replica) freeze() (*engine.Checkpoint, error) {
 
 // clearRemoved makes a checkpoint delete rows of stores that the topology no longer has. A version
 // that is rolled back finds the rows as long as they can be brought up to date.
-func (r *Replica) clearRemoved(c *engine.Checkpoint) error {
+func (r *Replica) clearRemoved(c *stores.Checkpoint) error {
 	for name, p := range r.removed {
 		if p.Next >= 0 {
 			continue

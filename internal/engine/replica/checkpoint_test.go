@@ -63,7 +63,7 @@ func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 	}
 	r.isFilled = true
 	r.removed = map[string]meta.CheckpointStore{"gone": {Next: -1, Location: meta.Location{Slot: 9}}}
-	rows := task0.Stores()[0]
+	rows := task0.Stores().All()[0]
 	state.Typed(rows).(store.KeyValue[string, int64]).Put("a", 1)
 	if err := rows.Flush(func(_, _ []byte, _ int64) error { return nil }); err != nil {
 		t.Fatal(err)

@@ -169,7 +169,7 @@ func (r *Replica) Start(env engine.Env) (*engine.Task, error) {
 		return err
 	})
 	if err == nil && r.former != nil {
-		r.task.Adopt(r.former)
+		r.task.Stores().Adopt(r.former.Stores())
 		r.former = nil
 	}
 	return r.task, err

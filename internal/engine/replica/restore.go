@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -180,7 +181,7 @@ func (r *Replica) restoreStore(slot int, toRead Range, loader state.Loader) erro
 			r.next[slot] = recs[i].Offset + 1
 		}
 		if loader == nil {
-			if _, pending, _ := r.task.UnwrittenBytes(); pending > r.Pending {
+			if _, pending, _ := r.task.Stores().UnwrittenBytes(); pending > r.Pending {
 				return r.Checkpoint()
 			}
 		}
@@ -233,7 +234,7 @@ func (r *Replica) retrySource(source int, rec *engine.Record) (isRow bool, err e
 // header.
 func version(headers []engine.Header) byte {
 	for _, h := range slices.Backward(headers) {
-		if h.Key == engine.VersionHeader && len(h.Value) == 1 {
+		if h.Key == stores.VersionHeader && len(h.Value) == 1 {
 			return h.Value[0]
 		}
 	}

@@ -186,7 +186,7 @@ func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends 
 }
 
 func (b *standby) checkpointIfDue() error {
-	_, pending, _ := b.task.UnwrittenBytes()
+	_, pending, _ := b.task.Stores().UnwrittenBytes()
 	if pending > mostPending || b.lease.SinceCheckpoint() >= b.env.CheckpointEvery {
 		return b.lease.Checkpoint()
 	}

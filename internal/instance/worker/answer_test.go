@@ -34,7 +34,7 @@ func counted(t *testing.T) (*Worker, *Task) {
 // has looked at all rows.
 func TestTaskGoesOnWhileARangeCollectsRows(t *testing.T) {
 	w, task0 := counted(t)
-	rows := task0.Stores()[0]
+	rows := task0.Stores().All()[0]
 	counts := state.Typed(rows).(store.KeyValue[string, int64])
 	commit := func() {
 		if err := rows.Flush(func(_, _ []byte, _ int64) error { return nil }); err != nil {

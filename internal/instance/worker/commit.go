@@ -91,7 +91,7 @@ func (w *Worker) isFull(changed ...*Task) bool {
 // have changed, so that those at rest slow no turn.
 func (w *Worker) countDirty(changed ...*Task) int64 {
 	for _, t := range changed {
-		n, _, _ := t.UnwrittenBytes()
+		n, _, _ := t.Stores().UnwrittenBytes()
 		w.dirty, t.dirty = w.dirty+n-t.dirty, n
 	}
 	return w.dirty
@@ -290,7 +290,7 @@ func (w *Worker) checkpoints() {
 				return
 			}
 		}
-		_, pending, held := t.UnwrittenBytes()
+		_, pending, held := t.Stores().UnwrittenBytes()
 		over := w.env.Budget.Over()
 		isCrowded := over > 0 && held > w.env.Limits.Held
 		if pending > 4*w.env.Limits.Pending || isCrowded && over > w.env.Budget.Limit()/8 {

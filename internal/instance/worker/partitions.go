@@ -36,7 +36,7 @@ func (w *Worker) expectedPartitions() (out []exactlyonce.TopicPartitions) {
 	for _, t := range w.tasks {
 		for slot, d := range t.sub.Stores {
 			hasChangelogs = hasChangelogs || d.Source == ""
-			if d.Source == "" && (t.streaks[slot] >= busyAfter || t.Stores()[slot].Stats().Dirty > 0) {
+			if d.Source == "" && (t.streaks[slot] >= busyAfter || t.Stores().All()[slot].Stats().Dirty > 0) {
 				byTopic[t.logTopic(d)] = append(byTopic[t.logTopic(d)], t.taskID.Partition)
 			}
 		}

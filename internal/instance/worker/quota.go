@@ -116,7 +116,7 @@ func (w *Worker) loggedDirty() (bytes int64) {
 	for _, t := range w.tasks {
 		for slot, d := range t.sub.Stores {
 			if t.dirty > 0 && d.Source == "" {
-				bytes += t.Stores()[slot].Stats().Dirty
+				bytes += t.Stores().All()[slot].Stats().Dirty
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -200,7 +201,7 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 			return nil // the source topic has the records already
 		}
 		s := t.Worker().sink
-		r := s.record(topic, t.taskID.Partition, key, value, at, t.positions.withHeader(engine.LogHeaders(d, value)))
+		r := s.record(topic, t.taskID.Partition, key, value, at, t.positions.withHeader(stores.LogHeaders(d, value)))
 		t.staged[slot] = r
 		if s.limits != nil {
 			s.prepare(r, s.isTooLarge(r))
@@ -271,7 +272,7 @@ func (t *Task) rollback() error {
 // age. Keeper.Clean does the same for stores that are not written.
 func (t *Task) protectChangelogs(ctx context.Context) error {
 	for slot, d := range t.sub.Stores {
-		if !retention.HasAgeLimit(d) || t.Stores()[slot].Stats().Dirty == 0 {
+		if !retention.HasAgeLimit(d) || t.Stores().All()[slot].Stats().Dirty == 0 {
 			continue
 		}
 		at, ok, err := t.Observed(slot)
@@ -298,7 +299,7 @@ func (t *Task) reportTimes() error {
 		if ok {
 			t.worker.env.Retention.Committed(t.logTopic(d), t.taskID.Partition, d, at, t.replica.Position(slot))
 			if rows := t.growth.stores[slot].rows; rows != nil {
-				rows.Expire(t.Horizon(slot, at.Latest))
+				rows.Expire(t.Stores().Expiry(slot).Horizon(at.Latest))
 			}
 		}
 	}
@@ -367,7 +368,7 @@ func (t *Task) report() report.Task {
 	if at := t.StreamTime(); at >= 0 {
 		r.StreamTime = time.UnixMilli(at)
 	}
-	for slot, s := range t.Stores() {
+	for slot, s := range t.Stores().All() {
 		st, d := s.Stats(), t.sub.Stores[slot]
 		r.Stores = append(r.Stores, report.Store{Name: d.Name, Entries: st.Entries, Bytes: st.Bytes, Pending: st.Pending,
 			Expected: d.Expected, Since: t.since(slot)})

@@ -38,7 +38,7 @@ func TestRecordThatFindsItsRowIsNotStored(t *testing.T) {
 	if n := testing.AllocsPerRun(10, func() { p.process(t) }); n > 5 {
 		t.Errorf("%v allocations for %d records", n, batch)
 	}
-	if dirty, _, _ := p.task.UnwrittenBytes(); dirty != 0 {
+	if dirty, _, _ := p.task.Stores().UnwrittenBytes(); dirty != 0 {
 		t.Errorf("%d bytes were written", dirty)
 	}
 }

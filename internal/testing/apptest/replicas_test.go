@@ -170,7 +170,7 @@ func (f *follower) asTask(id rebalance.TaskID, use func(t *engine.Task, read int
 func (f *follower) isPromotedWith(entries int64) {
 	f.w.T.Helper()
 	f.asTask(firstTask, func(t *engine.Task, read int64) {
-		if got := t.Stores()[0].Stats().Entries; got != entries || read != 0 {
+		if got := t.Stores().All()[0].Stats().Entries; got != entries || read != 0 {
 			f.w.T.Errorf("%d entries after reading %d offsets; want %d and 0\n%s", got, read, entries, f.log.String())
 		}
 	})
@@ -554,7 +554,7 @@ func (w *World) backendRows(t *engine.Task) map[string]string {
 		}
 		if d.Kind == "suppress" || d.Kind == "unmatched" { // their rows in memory are handed over
 			w.OK(t.Preload())
-			rows["size of "+d.Name] = fmt.Sprint(t.Stores()[slot].Stats().Entries, t.Stores()[slot].Stats().Bytes)
+			rows["size of "+d.Name] = fmt.Sprint(t.Stores().All()[slot].Stats().Entries, t.Stores().All()[slot].Stats().Bytes)
 		}
 	}
 	return rows
@@ -591,7 +591,7 @@ func TestPromotedStandbyEqualsAFreshRestore(t *testing.T) {
 				fresh.asTask(id, func(t *engine.Task, _ int64) { want = w.backendRows(t) })
 				f.asTask(id, func(t *engine.Task, read int64) {
 					for slot, d := range t.Sub.Stores {
-						s := t.Stores()[slot].Stats()
+						s := t.Stores().All()[slot].Stats()
 						if kinds[d.Kind] = kinds[d.Kind] || s.Entries > 0; d.Kind == "suppress" && s.Entries > 0 && s.Memory == 0 {
 							w.T.Errorf("store %s has to scan its rows again", d.Name)
 						}

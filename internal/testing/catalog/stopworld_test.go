@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -152,7 +153,7 @@ func (w *stopWorld) finish() {
 }
 
 func (w *stopWorld) writeRow(d *state.Decl, key, value []byte, at int64) error {
-	return w.Emit(graph.Changelog(stopApp, d), 0, key, value, at, engine.LogHeaders(d, value))
+	return w.Emit(graph.Changelog(stopApp, d), 0, key, value, at, stores.LogHeaders(d, value))
 }
 
 func (w *stopWorld) committed(topic string) int64 {

@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
@@ -187,7 +188,7 @@ func (t *task) commit(isAcknowledged bool) {
 	}
 	check(w.t, w.group.Commit(&t.Task, func(d *state.Decl, key, value []byte, at int64) error {
 		if d.Source == "" {
-			t.write(t.changelog(d), key, value, at, engine.LogHeaders(d, value))
+			t.write(t.changelog(d), key, value, at, stores.LogHeaders(d, value))
 		}
 		return nil
 	}, isAcknowledged))
@@ -248,11 +249,11 @@ func (t *task) correct() {
 	}
 	slot := w.IntN(len(t.sub.Stores))
 	_, isTable := t.sub.Tables[t.sub.Stores[slot].Name]
-	_, canErase := t.Stores()[slot].(state.Eraser)
+	_, canErase := t.Stores().All()[slot].(state.Eraser)
 	if !isTable && !canErase {
 		return
 	}
-	row, ok := firstRow(t.Stores()[slot])
+	row, ok := firstRow(t.Stores().All()[slot])
 	if !ok {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -293,7 +294,7 @@ func (x *instance) run(t *local.Task) (n int) {
 
 func (x *instance) commit(t *local.Task) {
 	x.ok(x.group.Commit(t, func(d *state.Decl, key, value []byte, at int64) error {
-		return x.Emit(graph.Changelog(app, d), t.Partition, key, value, at, engine.LogHeaders(d, value))
+		return x.Emit(graph.Changelog(app, d), t.Partition, key, value, at, stores.LogHeaders(d, value))
 	}, true))
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
@@ -34,7 +34,7 @@ func (x *execution) findHorizons(ctx context.Context) (horizons, error) {
 			}
 			at, hasRows, err := t.Observed(s.slot())
 			if err == nil && hasRows {
-				h[s][t.Partition] = t.Horizon(s.slot(), at.Latest)
+				h[s][t.Partition] = t.Stores().Expiry(s.slot()).Horizon(at.Latest)
 				err = x.c.Retry(ctx, "retention", func() error {
 					return keeper.Protect(ctx, x.ledger.topics[i], s.Decl, at.Stream)
 				})
@@ -108,7 +108,7 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 				return nil
 			}
 		}
-		want.Headers = engine.LogHeaders(s.Decl, want.Value)
+		want.Headers = stores.LogHeaders(s.Decl, want.Value)
 		return send(want)
 	}
 }

@@ -169,7 +169,7 @@ func (r *reader) place(name []byte) int64 {
 	return r.Decl.Layout.Form.ExpiresBy(start, end)
 }
 
-func (r *reader) horizon() int64 { return r.task.Horizon(r.slot, r.observed) }
+func (r *reader) horizon() int64 { return r.task.Stores().Expiry(r.slot).Horizon(r.observed) }
 
 // hasExpired reports whether an entry has left its store without a tombstone.
 func (r *reader) hasExpired(name []byte) bool { return r.Decl.Segmented && r.place(name) < r.horizon() }

@@ -280,7 +280,7 @@ func (x *explainer) add(s Step, from local.Origin, topic string, value []byte, h
 }
 
 func (x *explainer) step(v *view, t *local.Task, rec *engine.Rec, from local.Origin) error {
-	if t.StoreNamed(x.Store) == nil {
+	if t.Stores().Named(x.Store) == nil {
 		return nil
 	}
 	var steps []Step

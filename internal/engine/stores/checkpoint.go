@@ -1,4 +1,4 @@
-package engine
+package stores
 
 import (
 	"bytes"
@@ -9,7 +9,7 @@ import (
 
 // Checkpoint has committed entries that must be written to the backends.
 type Checkpoint struct {
-	task         *Task
+	set          *Set
 	disk, memory rows
 	data         []byte
 }
@@ -45,30 +45,28 @@ func (r *rows) apply(to state.Backend, data []byte) error {
 }
 
 // Freeze returns a checkpoint with the committed entries, which may be none. data says how far the
-// checkpoint goes; the backend stores it with the rows. A task can have only one checkpoint at a
-// time.
-func (t *Task) Freeze(data []byte) (c *Checkpoint, err error) {
-	defer t.recoverError("checkpoint", &err)
-	c = &Checkpoint{task: t, data: data}
-	for slot, s := range t.stores {
+// checkpoint goes; the backend stores it with the rows. There can be only one checkpoint at a time.
+func (s *Set) Freeze(data []byte) *Checkpoint {
+	c := &Checkpoint{set: s, data: data}
+	for slot, store := range s.live {
 		to := &c.disk
-		if t.Sub.Stores[slot].InMemory {
+		if s.config.Sub.Stores[slot].InMemory {
 			to = &c.memory
 		}
-		to.batches = append(to.batches, s.Freeze()...)
-		if s, ok := s.(state.SegmentedLive); ok {
-			segments, drop := s.FreezeSegments()
+		to.batches = append(to.batches, store.Freeze()...)
+		if segmented, ok := store.(state.SegmentedLive); ok {
+			segments, drop := segmented.FreezeSegments()
 			to.segments, to.drop = append(to.segments, segments...), append(to.drop, drop...)
 		}
 	}
-	return c, nil
+	return c
 }
 
 // Clear makes the checkpoint delete the rows of a slot that no store of the task uses any more. It
 // deletes at most limit rows from each half of the slot, and reports whether the next checkpoint
 // must delete more.
 func (c *Checkpoint) Clear(slot uint16, limit int) (more bool, err error) {
-	disk := c.task.env.Disk
+	disk := c.set.config.Disk
 	if s, ok := disk.(state.SegmentedBackend); ok {
 		for _, n := range s.Segments(2 * slot) {
 			c.disk.drop = append(c.disk.drop, state.Segment{Slot: 2 * slot, Number: n})
@@ -85,7 +83,7 @@ func (c *Checkpoint) Clear(slot uint16, limit int) (more bool, err error) {
 			return true
 		})
 		if err != nil {
-			return false, fmt.Errorf("task %s: clear slot %d: %w", c.task.ID, slot, err)
+			return false, fmt.Errorf("task %s: clear slot %d: %w", c.set.task, slot, err)
 		}
 		if len(rows) > 0 {
 			c.disk.batches = append(c.disk.batches, state.Batch{Slot: part, Rows: rows})
@@ -117,17 +115,17 @@ func (c *Checkpoint) Bytes() (n int64) {
 	return n
 }
 
-// Apply writes the checkpoint to the backends. It may run on any goroutine while the task goes on.
+// Apply writes the checkpoint to the backends. It may run on any goroutine while the task continues.
 func (c *Checkpoint) Apply() error {
-	e := &c.task.env
+	e := &c.set.config
 	if e.Disk != nil {
 		if err := c.disk.apply(e.Disk, c.data); err != nil {
-			return fmt.Errorf("task %s: checkpoint: %w", c.task.ID, err)
+			return fmt.Errorf("task %s: checkpoint: %w", c.set.task, err)
 		}
 	}
 	if !c.memory.empty() {
 		if err := c.memory.apply(e.Memory, nil); err != nil {
-			return fmt.Errorf("task %s: checkpoint in memory: %w", c.task.ID, err)
+			return fmt.Errorf("task %s: checkpoint in memory: %w", c.set.task, err)
 		}
 	}
 	return nil
@@ -135,16 +133,14 @@ func (c *Checkpoint) Apply() error {
 
 // Applied ends a checkpoint after Apply has returned without error. From now on, the stores read
 // its rows from the backends.
-func (t *Task) Applied(c *Checkpoint) (err error) {
-	defer t.recoverError("checkpoint", &err)
-	if t.env.Disk != nil {
-		t.env.Disk.Switch()
+func (s *Set) Applied(c *Checkpoint) {
+	if s.config.Disk != nil {
+		s.config.Disk.Switch()
 	}
-	if !c.memory.empty() {
-		t.env.Memory.Switch()
+	if !c.memory.empty() { // otherwise Apply has given that backend nothing to switch to
+		s.config.Memory.Switch()
 	}
-	for _, s := range t.stores {
-		s.Applied()
+	for _, store := range s.live {
+		store.Applied()
 	}
-	return nil
 }
