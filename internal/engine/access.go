@@ -5,6 +5,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/engine/stores"
 )
 
@@ -37,3 +38,9 @@ func (t *Context) Stores() *stores.Set { return &t.stores }
 
 // Stores is Context.Stores for a driver.
 func (t *Task) Stores() *stores.Set { return &t.stores }
+
+// Calls returns the operators that call services in the background.
+func (t *Context) Calls() *inflight.Calls { return &t.calls }
+
+// Calls is Context.Calls for a driver.
+func (t *Task) Calls() *inflight.Calls { return &t.calls }

@@ -227,7 +227,7 @@ func (t *Task) flushOperators() {
 			t.current.BeginTimer(max(t.streamTime, 0))
 			f()
 		}
-		if len(t.beforeCommit) == 0 || !t.limits.followsHolds || t.waitsForKeptCall() {
+		if len(t.beforeCommit) == 0 || !t.limits.followsHolds || t.calls.IsBlocked() {
 			return
 		}
 		before := left

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 )
 
 // The agenda lists all that a task must do without a further record. A feature registers an Item,
@@ -25,7 +26,7 @@ type Kind uint8
 // The kinds, in the order of the agenda.
 const (
 	HeldResults    Kind = iota // of an operator, by its clock
-	CallResults                // of calls in the background; they are due when the call ends
+	CallResults                // of calls in the background; package inflight has them, so no Item does
 	KeyedTimers                // of a processor, by its clock
 	Expiry                     // of the entries of a store with a TTL
 	PeriodicTimers             // of a processor: all that Every has started
@@ -43,7 +44,7 @@ const Never = math.MaxInt64
 // Item is an entry of the agenda. Operators set the exported fields.
 type Item struct {
 	Node *graph.Node // nil for periodic timers of the wall clock, which have their own
-	// Time is the clock by which the work is due; nil for calls and the wall clock.
+	// Time is the clock by which the work is due; nil for the wall clock.
 	Time *OperatorTime
 	// Due returns the time at which the item next has something to send or to end, or Never. An
 	// operator that never holds anything back leaves Due and Run nil.
@@ -70,16 +71,15 @@ type Item struct {
 	Waiting iter.Seq[[]byte]
 
 	kind  Kind
-	store string       // that has the timers, the entries or the calls
+	store string       // that has the timers or the entries
 	fire  func() error // calls and removes the first keyed timer
-	calls *caller
 	stepping
 	upstream       []*Item     // the operators upstream
 	holder         *graph.Node // whose output Hold concerns
 	hasClockBehind bool
-	hadEntries     bool      // see noteEntries
-	follows        []*caller // see waitsForCalls
-	nextStep       int64     // periodic timers cause no step before: one that replaces itself is always due
+	hadEntries     bool             // see noteEntries
+	follows        []*inflight.Call // see waitsForCalls
+	nextStep       int64            // periodic timers cause no step before: one that replaces itself is always due
 	// runs counts those of a periodic item since the last record: see Task.keepsTimes.
 	runs int
 }
@@ -229,11 +229,22 @@ type Pending struct {
 func (t *Task) Agenda() (all []Pending, err error) {
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
-	for _, x := range t.agenda.items {
-		if x.Node != nil && !t.isSilent(x) && x.kind != PeriodicTimers {
-			all = append(all, Pending{x.Node, x.kind, t.pendingAt(x)})
+	add := func(items []*Item) {
+		for _, x := range items {
+			if x.Node != nil && !t.isSilent(x) && x.kind != PeriodicTimers {
+				all = append(all, Pending{x.Node, x.kind, t.pendingAt(x)})
+			}
 		}
 	}
+	add(t.agenda.of(HeldResults))
+	for _, c := range t.calls.All() {
+		due := int64(0) // as soon as a call ends
+		if c.IsEmpty() {
+			due = Never
+		}
+		all = append(all, Pending{c.Node(), CallResults, due})
+	}
+	add(t.agenda.span(KeyedTimers, KeyedWallTimers))
 	for _, tm := range t.timers {
 		switch {
 		case tm.stopped:

@@ -70,7 +70,7 @@ func (t *Task) findFaultAtRest(now int64) (problem string, err error) {
 
 // findMissingReason compares Wait with Process. If they disagree, a driver spins.
 func (t *Task) findMissingReason(now int64) string {
-	if t.env.Wake != nil && len(t.agenda.of(CallResults)) > 0 {
+	if t.env.Wake != nil && len(t.calls.All()) > 0 {
 		return "" // a call may have ended on another goroutine since
 	}
 	if w := t.Wait(now); w.Reason == NoReason || w.Reason == DueFirst {

@@ -13,7 +13,7 @@ import (
 // also so before the first commit after CommitFirst, and if Begin has written to a store.
 func (t *Task) HasUncommitted() bool {
 	hasChanges := t.hasUncommitted || t.queues.HasUncommitted() || t.carried.HasUncommitted() ||
-		t.drops.HasUncommitted() || t.stores.HasUncommitted()
+		t.drops.HasUncommitted() || t.stores.HasUncommitted() || t.calls.HasUncommitted()
 	return (hasChanges || t.commitFirst) && !t.halt.IsFrozen
 }
 
@@ -29,7 +29,7 @@ func (t *Task) Prepare() (err error) {
 		t.runDue()
 	}
 	t.flushOperators()
-	t.saveCalls()
+	t.calls.Save()
 	t.noteHolds()
 	return nil
 }
@@ -101,7 +101,7 @@ func (t *Task) Committed() (err error) {
 		return nil
 	}
 	t.stores.Committed()
-	t.commitKeptCalls()
+	t.calls.Committed()
 	t.drops.Committed()
 	t.reviewSamples()
 	t.queues.Committed()
@@ -168,6 +168,7 @@ func (t *Task) Rollback() (err error) {
 		t.sources[i].reader, t.sources[i].surveyed = nil, 0
 	}
 	t.drops.Rollback()
+	t.calls.Rollback()
 	t.hasUncommitted, t.commitRequested = false, false
 	if err := t.build(); err != nil {
 		return err

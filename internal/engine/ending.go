@@ -172,7 +172,7 @@ func (t *Task) nextStop() int64 {
 		return Never
 	}
 	// The result of a call may set a timer that comes before the next stop.
-	if t.anyCaller(func(c *caller) bool { return c.feedsState && !c.IsEmpty() }) != nil {
+	if t.calls.OweState() {
 		return Never
 	}
 	stop := int64(Never)
@@ -245,7 +245,7 @@ func (t *Task) Remains() (r progress.Remains, err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
-	r = progress.Remains{Committed: t.ending.committed(), Newest: -1, IsBusy: t.steps.isUnfinished || t.hasCalls(),
+	r = progress.Remains{Committed: t.ending.committed(), Newest: -1, IsBusy: t.steps.isUnfinished || t.calls.AreInFlight(),
 		Sub: t.Sub.ID}
 	for _, x := range t.agenda.items {
 		isUnused := x.kind == PeriodicTimers && !t.hasTimers(x.Node)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
@@ -57,8 +58,8 @@ type gate struct {
 	followsSorter bool            // see Clock.FollowsSorter
 	connected     []*OperatorTime // see taken
 
-	callers []*caller // before a clock that KeepsOrder
-	awaited []*caller // that a nudge of the clock waits for
+	callers []*inflight.Call // before a clock that KeepsOrder
+	awaited []*inflight.Call // that a nudge of the clock waits for
 	binding
 	lent []lent // by input: what surveys have given
 	lag  clockLag
@@ -247,7 +248,7 @@ func (t *Task) computeLimits() {
 	m := &t.limits
 	m.least, m.hasOldHolds = Never, false
 	for _, g := range m.behindCalls {
-		g.limit = leastSince(g.callers)
+		g.limit = inflight.LeastSince(g.callers)
 	}
 	for _, g := range m.active {
 		at := g.least(func(i int) int64 { return t.watermarkOf(g, i) }).At

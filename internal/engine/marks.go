@@ -73,7 +73,7 @@ func (t *Task) PresentOffsets() (all []InputOffset, err error) {
 // writeMarks adds the marks to the metadata of an input, unless the rest implies them.
 func (t *Task) writeMarks(input int, m *meta.Meta) {
 	in := t.Sub.Inputs[input]
-	x := &meta.Marks{HasCalls: t.hasCalls(), HasTimers: t.hasTimers(nil), HoldsDue: t.holdsDue,
+	x := &meta.Marks{HasCalls: t.calls.AreInFlight(), HasTimers: t.hasTimers(nil), HoldsDue: t.holdsDue,
 		HasLimits: t.limits.exist && !t.env.Plan.HadWatermark(t.Sub)}
 	t.writeMarkedClocks(x)
 	t.writeSourceMarks(input, x)
@@ -81,11 +81,9 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 	t.lags.trimMarks(x)
 	owed := int64(Never)
 	if x.HasCalls {
-		owed = max(t.streamTime, 0)
-		for _, c := range t.agenda.of(CallResults) {
-			owed = min(owed, c.calls.Hold()) // on all inputs: 598abfd takes the latest for the stored calls
-		}
-		if first := t.firstCall(input); first != Never {
+		// This is on all inputs, because 0.3.0 takes the latest for the stored calls.
+		owed = min(max(t.streamTime, 0), t.calls.Hold())
+		if first := t.calls.FirstOrigin(input); first != Never {
 			x.FirstCall = meta.Some(first)
 		}
 	}

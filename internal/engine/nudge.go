@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -82,7 +83,8 @@ func (t *Task) nudgeLimit(g *gate) int64 {
 // nextNudge returns the item that a nudge reaches first, and the time to which its clock goes; nil
 // if there is none.
 func (t *Task) nextNudge() (next *Item, at int64) {
-	at, t.drains = Never, false
+	at = Never
+	t.calls.Turns().SetClockWaiting(false)
 	for _, x := range t.agenda.items {
 		if x.Time == nil || x.Time.nudged > x.Time.Now() {
 			continue
@@ -110,7 +112,7 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			}
 		}
 		if to < at && t.passesCalls(x, to) {
-			t.drains = true
+			t.calls.Turns().SetClockWaiting(true)
 		} else if to < at {
 			next, at = x, to
 		}
@@ -167,7 +169,7 @@ func (t *Task) nudge() bool {
 	if x.Time.gate.goal < at {
 		*t.nudged = max(*t.nudged, at)
 	}
-	t.processedAtNudge = t.processed
+	t.calls.Turns().NoteAdvance(t.processed)
 	for _, y := range t.movedWith(x, at) {
 		t.nudgeItem(y, at)
 	}
@@ -235,7 +237,7 @@ func (t *Task) heldBeside(x *Item, g *gate) int64 {
 }
 
 // nudgeStop returns how far a nudged clock may go for now. The nudge itself may have begun calls.
-func (g *gate) nudgeStop() int64 { return leastSince(g.awaited) }
+func (g *gate) nudgeStop() int64 { return inflight.LeastSince(g.awaited) }
 
 // inOrderWith returns an item, and then those that a nudge must move along, as a record would.
 func (t *Task) inOrderWith(x *Item) []*Item {

@@ -20,8 +20,8 @@ func (t *Task) Process(now int64) (did bool, err error) {
 }
 
 func (t *Task) process(now int64) (did bool, err error) {
-	hasCallers := len(t.agenda.of(CallResults)) > 0
-	if t.failed != nil || t.commitFirst || t.halt.IsFrozen || hasCallers && t.waitsForKeptCall() {
+	hasCallers := len(t.calls.All()) > 0
+	if t.failed != nil || t.commitFirst || t.halt.IsFrozen || hasCallers && t.calls.IsBlocked() {
 		return false, t.failed
 	}
 	defer t.recoverError("process", &err)
@@ -35,15 +35,14 @@ func (t *Task) process(now int64) (did bool, err error) {
 		return true, nil
 	}
 	if hasCallers {
-		if c := t.readyCaller(); c != nil {
+		if c := t.calls.Ready(); c != nil {
 			t.goOn(c)
 			return true, nil
 		}
-		if t.fullCaller = t.anyCaller((*caller).IsFull); t.fullCaller != nil {
-			t.isRecordBlocked = t.queues.HasRecords()
+		hasRoom := t.calls.Turns().HasRoom()
+		if !hasRoom {
 			return false, nil
 		}
-		t.isRecordBlocked = false
 	}
 	if t.looksAhead && t.isDueBy(-1) && t.step(-1) {
 		return true, nil
@@ -72,7 +71,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 		}
 	}
 	if !qs.IsDecoded(i) || hasCallers && t.overtakesCalls(i) {
-		t.isRecordBlocked = qs.IsDecoded(i)
+		t.calls.Turns().SetRecordWaiting(qs.IsDecoded(i))
 		return t.followAtRest(), nil
 	}
 	if qs.IsTooFarAhead(i) {
@@ -188,3 +187,6 @@ func (t *Task) stop(stage string, p any) error {
 // Failed reports whether an error has stopped the task in the middle of its work, so that it must
 // be rolled back or closed.
 func (t *Task) Failed() bool { return t.failed != nil }
+
+// OldestTaken returns the least event time of the records since the last commit, or Never.
+func (t *Task) OldestTaken() int64 { return t.oldestTaken }

@@ -262,7 +262,7 @@ func (r *rig) operator(t *engine.Context, n *graph.Node, next func(int64)) func(
 	return next
 }
 
-// waiting is the state of an operator of a rig. It is also an engine.Caller.
+// waiting is the state of an operator of a rig. It is also an inflight.Caller.
 type waiting struct {
 	r    *rig
 	name string

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 )
 
 // StoreClock is the stream time of a store's operator, and when it next has something to send.
@@ -92,9 +93,6 @@ func (t *Task) clockOfStore(slot int, name string, compared *graph.Graph) StoreC
 		if isOwn && x.Waiting != nil && compared != nil {
 			c.Digest, c.HasDigest, holders = digestOf(x.Waiting), true, append(holders, x.Node)
 		}
-		if x.kind == CallResults && x.store == name && x.Due() != Never {
-			c.HasCalls, c.Oldest = true, -1
-		}
 		if x.Time == nil || x.kind == Expiry && (x.store != name || t.isSilent(x)) {
 			continue
 		}
@@ -118,8 +116,11 @@ func (t *Task) clockOfStore(slot int, name string, compared *graph.Graph) StoreC
 			c.Holder = &h
 		}
 	}
+	c.HasCalls = slices.ContainsFunc(t.calls.All(), func(call *inflight.Call) bool {
+		return call.Node().WrittenStore == name && !call.IsEmpty()
+	})
 	if c.HasCalls {
-		c.Due = c.Now
+		c.Due, c.Oldest = c.Now, -1
 	}
 	c.Oldest = cmp.Or(c.Oldest, -1) // 0 is for release 598abfd
 	c.Outputs = compared.OutputsBehind(holders...)

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -109,7 +110,7 @@ type Env struct {
 	// step ends there. items counts the calls in this step. isResumed is set from the second step on.
 	// If Yield is nil, everything is done in one step.
 	Yield func(items int, isResumed bool) bool
-	// Wake tells the task's goroutine that a call has ended: see Caller. If it is nil, calls block.
+	// Wake tells the task's goroutine that a call has ended: see inflight.Caller. If it is nil, calls block.
 	Wake func()
 	// MayBlock returns how long the task may wait for a call now. If it is nil, there is no limit.
 	MayBlock func() time.Duration
@@ -138,6 +139,7 @@ type Task struct {
 	carried carried.Facts
 	drops   drops.Counters
 	stores  stores.Set
+	calls   inflight.Calls
 
 	taskEnv
 	witnesses witnesses
@@ -145,7 +147,6 @@ type Task struct {
 	taskTimes
 	operators
 	activity
-	calling
 }
 
 // Context is a Task as its operators see it. The two have the same memory and different methods, so
@@ -200,9 +201,10 @@ type activity struct {
 	// isInitializing is set while operators are built, begin, or are closed. What they send then
 	// belongs to no transaction.
 	isInitializing bool
-	isDecoding     bool // a source is decoding a record; the record has changed nothing yet
-	hasOtherClock  bool // see NoteOtherClock
-	inTimer        Kind // of the timer whose function runs; else 0
+	isDecoding     bool        // a source is decoding a record; the record has changed nothing yet
+	hasOtherClock  bool        // see NoteOtherClock
+	inTimer        Kind        // of the timer whose function runs; else 0
+	timerOf        *graph.Node // while inTimer is set
 }
 
 // Open opens a task: its stores, and then its operators. The stores start with the rows of their
@@ -236,6 +238,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	if err := t.openStores(); err != nil {
 		return nil, err
 	}
+	t.calls.Open(inflight.Config{Sub: sub, Current: &t.current, Queues: t.queues, Carried: &t.carried})
 	for _, in := range sub.Inputs {
 		topic := in.Full(env.App)
 		t.sources = append(t.sources, source{isOrdered: env.Plan.IsOrdered(in)})
@@ -274,6 +277,7 @@ func (t *Task) build() (err error) {
 	t.addPeriodicTimers()
 	t.addExpiry()
 	t.stores.ForgetOperators()
+	t.calls.ForgetOperators()
 	t.current.Reset()
 	t.inTimer = 0
 	t.isInitializing = true

@@ -116,7 +116,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
 	t.beginStep()
-	t.processedAtWall = t.processed
+	t.calls.Turns().NoteWallTimers(t.processed)
 	t.runItems(t.wallItems(), wall)
 	t.limits.isStale = t.limits.isStale || t.limits.followsHolds
 	return nil
@@ -126,7 +126,8 @@ func (t *Task) Punctuate(wall int64) (err error) {
 // is none. wall is the present time. If the clock was set back, each timer is due after one
 // interval at the latest.
 func (t *Task) NextWall(wall int64) int64 {
-	if t.steps.isUnfinished || t.halt.Rests || t.waitsForKeptCall() || t.wallYields() {
+	isBusy := t.steps.isUnfinished || t.calls.IsBlocked()
+	if isBusy || t.halt.Rests || t.calls.Turns().MustWallTimersWait(t.processed, t.hasWallTimerBefore) {
 		return Never
 	}
 	for _, tm := range t.timers {

@@ -44,11 +44,11 @@ func (t *Task) Wait(now int64) Wait {
 		return Wait{Reason: Paused, Until: Never}
 	case t.commitFirst:
 		return Wait{Reason: FirstCommit, Until: Never}
-	case t.waitsForKeptCall():
+	case t.calls.IsBlocked():
 		return Wait{Reason: Calls, Until: Never}
-	case t.steps.isUnfinished || t.hasToFollow() || t.readyCaller() != nil:
+	case t.steps.isUnfinished || t.hasToFollow() || t.calls.Ready() != nil:
 		return Wait{Reason: DueFirst}
-	case t.anyCaller((*caller).IsFull) != nil:
+	case t.calls.IsFull():
 		return Wait{Reason: Calls, Until: Never}
 	case t.isDueBy(-1):
 		return Wait{Reason: DueFirst}
@@ -57,7 +57,7 @@ func (t *Task) Wait(now int64) Wait {
 	if w.Until > 0 && t.limits.hasOldHolds {
 		return Wait{Reason: DueFirst}
 	}
-	if w.Until > 0 && t.hasCalls() {
+	if w.Until > 0 && t.calls.AreInFlight() {
 		w.Reason = Calls
 	}
 	return w

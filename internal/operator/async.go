@@ -58,7 +58,7 @@ func LookUpAsync[K comparable, V, R any](
 		return err
 	})
 	if blocks && err == nil {
-		t.AddKeptCalls(n, q.pool)
+		q.call.SetKept(q.pool)
 	}
 	isNull, recordsIn := IsNull[V](), t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec, k K, v V) {

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -20,7 +21,7 @@ const (
 	callBytes = 32 << 20
 )
 
-// callQueue has the records of a look-up whose results were not sent, and implements engine.Caller.
+// callQueue has the records of a lookup whose results were not sent. It is an inflight.Caller.
 //
 // The oldest ones are in memory, and their calls are under way. They are stored only if a commit
 // comes first. The backlog is only in the store: what a former owner has left, and what one input
@@ -29,6 +30,7 @@ type callQueue struct {
 	waitingRows
 	AsyncOptions
 	pool    *calls.Pool
+	call    *inflight.Call           // its registration with the task
 	prepare func(*pendingCall) error // sets Do and send
 	skipped *drops.Counter
 	// isBlocking is set if a new record waits for its call: see graph.Blocking. So it does in tests
@@ -64,8 +66,9 @@ func newCallQueue(
 		return nil, err
 	}
 	// Calls that an abort has left behind still count against the limit.
-	q.pool = t.Lasting(n, func() any { return calls.New(env.Context, o.Limits, env.Wake) }).(*calls.Pool)
-	q.inOrder, q.watermark = t.AddCaller(n, q)
+	q.pool = t.Calls().Lasting(n, func() any { return calls.New(env.Context, o.Limits, env.Wake) }).(*calls.Pool)
+	q.call, q.watermark = t.AddCaller(n, q)
+	q.inOrder = q.call.FeedsState()
 	t.OnBegin(q.begin)
 	t.OnClose(func() error {
 		q.pool.Cancel()
@@ -76,7 +79,7 @@ func newCallQueue(
 
 func (q *callQueue) begin() error {
 	for name, value := range q.rows.RangeBackward("\x00", "\x01") {
-		q.next, q.backlogHold = q.parse(name, value).number+1, q.task.StoredHold(q.node)
+		q.next, q.backlogHold = q.parse(name, value).number+1, q.task.StoredHold(q.call)
 		break
 	}
 	for name, value := range q.rows.Range("\x00", "\x01") {
@@ -321,7 +324,7 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 		q.rows.Delete(string(c.name()))
 	}
 	for input, offset := range c.from {
-		q.task.NoteResult(q.node, input, offset)
+		q.call.NoteResult(input, offset)
 	}
 	c.send(r)
 }

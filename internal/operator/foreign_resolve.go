@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -53,7 +54,7 @@ type resolver[K comparable, V, V2, R any] struct {
 	continues   bool // the task continues after a panic of the user's code
 	trustsTime  bool // see hasStableTimes
 
-	overtaken *engine.Overtaken
+	overtaken *inflight.StaleAnswers
 	busy      busyRows[V]
 	early     earlyResults
 }
@@ -73,7 +74,7 @@ func Resolve[K comparable, V, V2, R any](
 	copyOf, _ := copier(t, func() serde.Serde[V] { return hash.Value })
 	x := &resolver[K, V, V2, R]{task: t, node: n, digest: hash, tagOf: tagOf, resubscribe: resubscribe, next: next,
 		join: call2(t, n, joiner.New()), isNull: IsNull[R](), keepsLeft: joiner.KeepLeft, continues: t.Drops().Guarded(n),
-		trustsTime: hasStableTimes(t.Sub, n), overtaken: t.Overtaken(n.Foreign.Responses),
+		trustsTime: hasStableTimes(t.Sub, n), overtaken: t.Calls().StaleAnswers(n.Foreign.Responses),
 		busy: busyRows[V]{copyOf: copyOf}}
 	return func(r *engine.Rec, k K, response Response[V2], null bool) {
 		*recordsIn++

@@ -63,7 +63,7 @@ func (r *Replay) awaitCall() (err error) {
 		case <-time.After(patience):
 		}
 		for _, t := range r.tasks {
-			t.CallTroubles(func(n *graph.Node, problem, _ string) {
+			t.Calls().Troubles(func(n *graph.Node, problem, _ string) {
 				err = fmt.Errorf("no call of %q has ended for %v: %s; check its service, and try again",
 					n.Label(), patience, problem)
 			})

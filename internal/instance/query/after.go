@@ -134,7 +134,7 @@ func (f *follower) pass(ctx context.Context, h *progress.Hop, marks []state.Mark
 }
 
 // settle moves the marks of a foreign-key join's answers past those that replace stale ones. It
-// goes round the join until none is owed: see engine.Overtaken.
+// goes round the join until none is owed: see inflight.StaleAnswers.
 func (f *follower) settle(ctx context.Context, h *progress.Hop, marks []state.Mark) (_ []state.Mark, err error) {
 	if h.Asks == nil {
 		return marks, nil

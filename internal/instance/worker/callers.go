@@ -114,7 +114,7 @@ func (t *Task) Settle(ctx context.Context, m state.Mark, since int64, otherCalls
 		i := t.inputOf(m)
 		m.Next = t.finished.next(i, otherCalls)
 		e = m.Entry()
-		if e.At = t.Settled(i, m.Next, since); e.At < m.Next {
+		if e.At = t.Calls().Settled(i, m.Next, since); e.At < m.Next {
 			e.Hi = max(e.Hi, t.Inputs().Next(i)) // the next round begins after all that was noted
 		}
 	})

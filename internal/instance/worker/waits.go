@@ -46,7 +46,7 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 				Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
 		}
 	}
-	t.CallTroubles(func(n *graph.Node, problem, remedy string) {
+	t.Calls().Troubles(func(n *graph.Node, problem, remedy string) {
 		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Calls, Task: t.id(), Node: n.Name,
 			Subject: fmt.Sprintf("calls of %s, task %s", n.Label(), t.id()), Problem: problem, Remedy: remedy})
 	})

@@ -1,29 +1,35 @@
-//go:build scenarios
-
-package engine
+package inflight
 
 import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-func TestOvertakenKeysHoldOnlyLaterRecords(t *testing.T) {
-	source, task := new(graph.Node), new(Task)
-	task.Sub = &graph.Sub{Inputs: []*graph.Input{{Node: source}}}
-	task.queues = newQueues(task.Sub, 0, &Env{Plan: progress.New(new(graph.Graph), nil)})
-	task.Add(0, nil, 10, 10)
-	o := task.context().Overtaken(source)
+func TestKeysWithStaleAnswersHoldOnlyLaterRecords(t *testing.T) {
+	source := new(graph.Node)
+	sub := &graph.Sub{Inputs: []*graph.Input{{Node: source}}}
+	queues := input.New(input.Config{Sub: sub, Plan: progress.New(new(graph.Graph), nil)})
+	readUpTo := func(end int64) {
+		if err := queues.Add(0, nil, end, end); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var calls Calls
+	calls.Open(Config{Sub: sub, Queues: queues})
+	readUpTo(10)
+	o := calls.StaleAnswers(source)
 	note := func(key int, offset int64, isStale bool) {
-		task.Add(0, nil, offset+1, offset+1)
+		readUpTo(offset + 1)
 		if o.Wants(isStale) {
 			o.Note([16]byte{byte(key), byte(key >> 8)}, offset, isStale)
 		}
 	}
 	settled := func(when string, finished, since, want int64) {
 		t.Helper()
-		if got := task.Settled(0, finished, since); got != want {
+		if got := calls.Settled(0, finished, since); got != want {
 			t.Errorf("%s: %d, want %d", when, got, want)
 		}
 	}
@@ -37,8 +43,8 @@ func TestOvertakenKeysHoldOnlyLaterRecords(t *testing.T) {
 	note(2, 13, true)
 	settled("overtaken again", 14, 13, 12)
 	settled("after a round trip without an answer", 14, 14, 14)
-	for i := range mostDebts + 1 {
+	for i := range mostPending + 1 {
 		note(i, int64(14+i), true)
 	}
-	settled("with too many keys", 15+mostDebts, 14, 0)
+	settled("with too many keys", 15+mostPending, 14, 0)
 }
