@@ -6,7 +6,6 @@
 // broker, and package local without one. Beside it in this layer are:
 //
 //	graph      the built topology, and what its operators declare
-//	input      the queues of a task, and which record goes next
 //	meta       what a task stores beside rows: the metadata of offsets and checkpoints
 //	keycheck   samples of keys, for notices
 //	witness    proof that order has changed a read, for a notice
@@ -17,6 +16,23 @@
 //	text       keys, values and rows as JSON
 //	invariants the switch for the checks in tests
 //	local      runs all tasks in one goroutine
+//
+// # The parts of a task
+//
+// A [Task] keeps the order of events: open, start, take a record, commit, roll back, stop. It also
+// has the clocks. All other state belongs to a part, which is a package of its own and knows only
+// the parts before it:
+//
+//	input      which record goes next
+//	current    which record is being processed, and in which node
+//	global     which rows of a global table the task sees
+//	carried    what goes from commit to commit in the metadata of offsets
+//	drops      what becomes of a record that gives no result
+//	stores     where rows are on their way from a write to the disk
+//	inflight   which records wait for another service, and what waits for them
+//
+// Operators and drivers reach a part directly, as in t.Drops(). Each part knows whether it has
+// uncommitted changes, and Committed and Rollback call each of them once.
 //
 // # Two faces
 //
@@ -47,8 +63,8 @@
 //   - Between two steps, a task takes no record and moves no clock.
 //   - Stores and offset metadata say all that is left to do. So Rollback and a new owner build new
 //     operators, and go on alike.
-//   - If an operator fails, it panics with an unexported type, and the method of Task that the
-//     driver has called returns the error. So the functions in between return no errors.
+//   - If an operator fails, it panics, and the method of Task that the driver has called returns
+//     the error. So the functions in between return no errors: see package current.
 //
 // In kolk's own tests, each task checks four more, and panics with its [ClockTable] if one fails:
 //

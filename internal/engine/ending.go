@@ -245,8 +245,8 @@ func (t *Task) Remains() (r progress.Remains, err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
-	r = progress.Remains{Committed: t.ending.committed(), Newest: -1, IsBusy: t.steps.isUnfinished || t.calls.AreInFlight(),
-		Sub: t.Sub.ID}
+	isBusy := t.steps.isUnfinished || t.calls.AreInFlight()
+	r = progress.Remains{Committed: t.ending.committed(), Newest: -1, IsBusy: isBusy, Sub: t.Sub.ID}
 	for _, x := range t.agenda.items {
 		isUnused := x.kind == PeriodicTimers && !t.hasTimers(x.Node)
 		if x.Time == nil || isUnused || r.IsBusy {

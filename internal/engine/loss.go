@@ -37,7 +37,8 @@ func (t *Task) isNudgedPast(at int64) bool {
 	return false
 }
 
-// Strays returns the nodes of drops.Counters.Stray, unless the samples of the inputs explain their keys.
+// Strays returns the nodes of drops.Counters.Stray, unless the samples of the inputs explain their
+// keys.
 func (t *Task) Strays() []*graph.Node {
 	for _, p := range t.partitionChecks {
 		if p != nil && p.Misplaced > 0 {

@@ -110,7 +110,8 @@ type Env struct {
 	// step ends there. items counts the calls in this step. isResumed is set from the second step on.
 	// If Yield is nil, everything is done in one step.
 	Yield func(items int, isResumed bool) bool
-	// Wake tells the task's goroutine that a call has ended: see inflight.Caller. If it is nil, calls block.
+	// Wake tells the task's goroutine that a call has ended: see inflight.Caller. If it is nil, calls
+	// block.
 	Wake func()
 	// MayBlock returns how long the task may wait for a call now. If it is nil, there is no limit.
 	MayBlock func() time.Duration

@@ -31,7 +31,7 @@ type pendingCall struct {
 	source  struct{ key, value []byte }
 	input   int     // -1 if the record is of none of the task's partitions
 	origins []int64 // then, if it is known: see engine.Context.CallOrigins
-	arrival int64   // see engine.Context.ArrivalTime; not stored, so a row has its event time here
+	arrival int64   // see drops.Counters.ArrivalTime; not stored, so a row has its event time here
 
 	hold       int64        // the watermark at its arrival, and no earlier than that of the record before
 	behind     *pendingCall // the next one whose result must follow this one's

@@ -9,7 +9,7 @@ import (
 
 // call1 returns a function that calls f, a user's function with one argument. If f fails and the
 // node's policy lets the task continue, the policy handles the record and done is false. Callers
-// pass a nil record if the argument came with an earlier record; see engine.Context.Guard.
+// pass a nil record if the argument came with an earlier record; see drops.Counters.Guard.
 func call1[A, R any](t *engine.Context, n *graph.Node, f func(A) R) func(*engine.Rec, A) (result R, done bool) {
 	if !t.Drops().Guarded(n) {
 		return func(_ *engine.Rec, a A) (R, bool) {

@@ -10,9 +10,9 @@
 // they share with the operator. Sharing is safe because the graph has no cycles: no operator is
 // called again while it runs.
 //
-// Operators call Context.SetNode before every call of a user's function, so that a panic is
+// Operators call current.Record.SetNode before every call of a user's function, so that a panic is
 // reported for the right node. If the node's policy lets the task continue after a failed record,
-// the operator makes the call inside Context.Guard.
+// the operator makes the call inside drops.Counters.Guard.
 //
 // # The packages of this layer
 //

@@ -81,7 +81,8 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 	t *engine.Context, storeNode, joinNode *graph.Node, rows SubscriptionRows, right Lookup[K2, V2], to *Responder[V2],
 ) SourceReceive[K2, Subscription] {
 	noKeys, nulls, noRow := t.Drops().Of(storeNode, string(processor.NullKey)),
-		t.Drops().Of(storeNode, string(processor.NullValue)), t.Drops().Misses(joinNode, string(processor.NoRow), "").Harmless()
+		t.Drops().Of(storeNode, string(processor.NullValue)),
+		t.Drops().Misses(joinNode, string(processor.NoRow), "").Harmless()
 	var (
 		sub Subscription
 		key []byte
@@ -90,7 +91,8 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 	step := func(Subscription, int64, bool) (Subscription, int64, bool) {
 		return sub, at, sub.do == respond || sub.do == respondIfExists
 	}
-	keep, recordsIn := guarded(t, storeNode, func() { rows.Modify(string(key), step) }), t.Drops().Node(storeNode).OwnRecordsIn()
+	keep := guarded(t, storeNode, func() { rows.Modify(string(key), step) })
+	recordsIn := t.Drops().Node(storeNode).OwnRecordsIn()
 	return func(r *engine.Rec, k K2, s Subscription, null bool) {
 		*recordsIn++
 		switch {

@@ -37,7 +37,7 @@ func FormatOf[T any](s serde.Serde[T]) Format { return TypeOf[T]().Format(s) }
 
 var jsonFormat = Format{"json", func(v any) ([]byte, error) { return json.Marshal(v, json.Deterministic(true)) }}
 
-// Sending makes n the engine.Sender of the records that it passes to next, unless they are input
+// Sending makes n the current.Sender of the records that it passes to next, unless they are input
 // records or have a sender. Nothing is encoded until a dead letter is needed.
 func (p *Port) Sending(t *engine.Context, n *graph.Node, key, value Format, next any) any {
 	if !t.Drops().SendsDeadLetters() {

@@ -35,7 +35,8 @@ func AggregateSlices[K comparable, V, A any](
 		start, ok := c.firstWindow(spec.Closed(at) + 1)
 		return spec.End(start), ok
 	}
-	noKeys, recordsIn, u := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Node(n).OwnRecordsIn(), newWindowUpdate(w, n, fold)
+	noKeys, recordsIn := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Node(n).OwnRecordsIn()
+	u := newWindowUpdate(w, n, fold)
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if r.NullKey {

@@ -61,7 +61,7 @@ type sideJoin[K comparable, V, V2, R any] struct {
 	join             func(*engine.Rec, V, V2) (R, bool)
 	unmatched        func(*engine.Rec, V) (R, bool) // nil if unmatched records are not sent
 	results          []joinResult[R]
-	successes        *int64 // see engine.Context.Successes
+	successes        *int64 // see drops.Node.Successes
 	keyBuf, valueBuf []byte
 }
 

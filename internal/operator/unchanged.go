@@ -99,7 +99,7 @@ func (s *sentValues) replace(key, value []byte) (isRepeat bool) {
 }
 
 // LacksRecords reports whether a store has missed records, because a deploy has added it or a build
-// has run without it. Unlike engine.Task.Since, it can be asked while operators are built.
+// has run without it. Unlike carried.Facts.Since, it can be asked while operators are built.
 func LacksRecords(t *engine.Context, store string) bool {
 	for slot, d := range t.Sub.Stores {
 		for i, c := range t.Env().Committed {

@@ -76,7 +76,7 @@ type Decl struct {
 	// Own says that Kafka Streams has no store of this kind. If Kafka Streams has run the
 	// application for a while, the store lacks the records of that time.
 	Own bool
-	// MayLag says that the operator copes with a store that lacks records: see engine.Task.Since.
+	// MayLag says that the operator copes with a store that lacks records: see carried.Facts.Since.
 	// So releases without the store may run in between. The operator also runs without the store.
 	MayLag bool
 	// Faults lists what is wrong with the declaration. Build reports it.

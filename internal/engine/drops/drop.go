@@ -90,9 +90,6 @@ func (s *Counters) Of(n *graph.Node, reason string) *Counter {
 	return c
 }
 
-// Count returns the number of drops.
-func (c *Counter) Count() int64 { return c.drops }
-
 // Dropped returns how many records were dropped since the task was opened, by reason.
 func (s *Counters) Dropped() map[string]int64 {
 	sums := make(map[string]int64)

@@ -11,7 +11,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// SetSkips gives the table the names of records to skip, and the id of its topic. Call it before Check.
+// SetSkips gives the table the names of records to skip, and the id of its topic. Call it before
+// Check.
 //
 // The table skips a named record only if it cannot decode the record. An entry may be meant for a
 // task that reads the same topic, and must then not cost the table a row.
@@ -20,8 +21,8 @@ func (g *Table) SetSkips(names []string, topicID [16]byte) {
 }
 
 // Check returns the reason to drop a record; empty if the record is a row of the table. A record
-// that cannot be decoded is a *current.RecordError, unless the policy or SetSkips says to skip it. Check
-// gives a row the key under which it is stored.
+// that cannot be decoded is a *current.RecordError, unless the policy or SetSkips says to skip it.
+// Check gives a row the key under which it is stored.
 func (g *Table) Check(partition int32, r *input.Record) (dropped string, err error) {
 	if r.Key == nil {
 		return "null_key", nil

@@ -184,7 +184,7 @@ type Node struct {
 	OnDrop []DropRule
 	// ExpectsNoDrops is set in a topology of NewStrict: see IsUnexpected.
 	ExpectsNoDrops bool
-	// CountsNewerRows is set for a JoinTable of such a topology: see engine.Context.NewerRows.
+	// CountsNewerRows is set for a JoinTable of such a topology: see drops.Node.NewerRows.
 	CountsNewerRows bool
 	// Stores are the names of the stores that a user's processor may open.
 	Stores []string

@@ -6,8 +6,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-// Finished returns the offset of an input before which no record waits for a call. Only the calls of
-// the node upTo and of those upstream count; none if it is nil.
+// Finished returns the offset of an input before which no record waits for a call. Only the calls
+// of the node upTo and of those upstream count; none if it is nil.
 func (s *Calls) Finished(input int, upTo *graph.Node) int64 {
 	next := s.config.Queues.Next(input)
 	for _, c := range s.list {

@@ -41,7 +41,7 @@ func (k clockKind) ownerOf(c Clock) (owner string, ok bool) {
 	return strings.CutPrefix(c.name, clockRows[k].prefix)
 }
 
-// OperatorClock returns the clock that an operator has named: see engine.Context.Clock.
+// OperatorClock returns the clock that an operator has named: see carried.Facts.OperatorClock.
 func OperatorClock(name string) Clock { return otherClock.of(name) }
 
 // String returns the name of an OperatorClock. For other clocks, it is only for people.

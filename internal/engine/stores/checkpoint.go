@@ -115,7 +115,8 @@ func (c *Checkpoint) Bytes() (n int64) {
 	return n
 }
 
-// Apply writes the checkpoint to the backends. It may run on any goroutine while the task continues.
+// Apply writes the checkpoint to the backends. It may run on any goroutine while the task
+// continues.
 func (c *Checkpoint) Apply() error {
 	e := &c.set.config
 	if e.Disk != nil {

@@ -76,7 +76,8 @@ func (e *Expiry) Follow() {
 }
 
 // Times says how far the store has come, if it is a state.Ageing. Uncommitted writes count.
-// hasWriter is set if an operator with a clock writes the store, and written is then its time or -1.
+// hasWriter is set if an operator with a clock writes the store, and written is then its time or
+// -1.
 func (e *Expiry) Times(hasWriter bool, written int64) (at state.Times) {
 	at.Latest = e.live.(state.Ageing).Observed()
 	at.Expiry = at.Latest

@@ -20,7 +20,7 @@ type changes struct {
 
 type change struct {
 	key, value []byte
-	batch      int64 // see engine.Global.Versions
+	batch      int64 // see global.Table.Versions
 }
 
 func (c *changes) begin(next []int64) {

@@ -1,7 +1,7 @@
 // Package globals keeps the copies of global tables. The tables are filled before the instance
 // joins its group. Then one goroutine follows their topics, while tasks read the tables.
 //
-// Each lookup takes the mutex of its table, which all workers share: see engine.Global. A damaged
+// Each lookup takes the mutex of its table, which all workers share: see global.Table. A damaged
 // copy is emptied and filled again. The tasks wait meanwhile, and are opened again.
 package globals
 

@@ -28,7 +28,7 @@ import (
 )
 
 // table is the copy of one global table. Once it is filled, only the follower changes it; tasks
-// read the engine.Global concurrently.
+// read the global.Table concurrently.
 type table struct {
 	*global.Table
 	g        *Tables

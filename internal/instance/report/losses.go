@@ -38,11 +38,11 @@ type lossKey struct {
 type lossCount struct {
 	taken, lost  int64
 	behind       time.Duration // the largest distance of a lost record from stream time
-	wasNudged    bool          // see engine.Loss
-	followsNudge bool          // see engine.Loss
-	endedAt      int64         // see engine.Loss
-	input        *graph.Input  // see engine.Loss
-	hasMaxAhead  bool          // see engine.Loss
+	wasNudged    bool          // see drops.Loss
+	followsNudge bool          // see drops.Loss
+	endedAt      int64         // see drops.Loss
+	input        *graph.Input  // see drops.Loss
+	hasMaxAhead  bool          // see drops.Loss
 }
 
 func (c lossCount) plus(o lossCount) lossCount {

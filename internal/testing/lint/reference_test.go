@@ -130,7 +130,10 @@ func TestErrorsPageListsDropReasons(t *testing.T) {
 func TestHelpListsDeadLetterHeaders(t *testing.T) {
 	header := regexp.MustCompile(`^"((?:__streams\.errors|kolk)\.[a-z._-]+)"$`)
 	var headers []string
-	literals := append(nodesOf[*ast.BasicLit](t, "internal/engine"), nodesOf[*ast.BasicLit](t, "internal/engine/input")...)
+	var literals []*ast.BasicLit
+	for _, dir := range []string{"", "/input", "/current", "/drops"} {
+		literals = append(literals, nodesOf[*ast.BasicLit](t, "internal/engine"+dir)...)
+	}
 	for _, l := range literals {
 		// kolk.erasure is for repartition topics: kolk adds it to no letter.
 		if m := header.FindStringSubmatch(l.Value); m != nil && m[1] != "kolk.erasure" {

@@ -73,7 +73,7 @@ func (f *forecast) movedFor(r *route) string {
 	return why
 }
 
-// meantFor returns the node that a value of engine.ReentryHeader names, unless the header is that
+// meantFor returns the node that a value of current.ReentryHeader names, unless the header is that
 // of another application, or from before a reset.
 func (f *forecast) meantFor(r *route, in input, header string) string {
 	_, node, ok := strings.Cut(header, " ")

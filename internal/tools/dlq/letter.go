@@ -72,7 +72,7 @@ type Letter struct {
 	topic         string // of Source
 	partition     int32
 	offset        int64
-	enteredAs     string // the engine.ReentryHeader of a replayed record that has failed again
+	enteredAs     string // the current.ReentryHeader of a replayed record that has failed again
 	isHeld        bool   // see route
 	needsByKey    bool   // its key has another partition now, if the topic has grown
 	isCounted     bool   // a backfill has counted its record
@@ -84,7 +84,7 @@ type Letter struct {
 type course struct {
 	to      int32  // the partition
 	scope   string // the only node that the letter is about; empty if it is about the whole record
-	reentry string // the value of engine.ReentryHeader, if it gets one
+	reentry string // the value of current.ReentryHeader, if it gets one
 }
 
 // position is where a letter lies. It has the topic's id, because a new topic reuses the offsets.
