@@ -95,7 +95,7 @@ func recordError(e *current.RecordError) *RecordError {
 	case e.Topic == "" && e.Stage == "process":
 		out.remedy = "; there is no input record to skip: " + byPolicy + "; a timer that itself fails is then skipped"
 	case e.Topic != "" && e.Offset >= 0:
-		out.Skip = e.SkipName()
+		out.Skip = current.SkipName(e)
 		out.remedy = fmt.Sprintf("; correct the cause, or lose this one record: add %q to Config.SkipRecords, "+
 			"as `run --skip %[1]s` does", out.Skip)
 		if e.Node == "" { // a timeout: nobody knows which operator was slow

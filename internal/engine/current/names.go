@@ -14,9 +14,9 @@ func RecordName(topic string, partition int32, offset int64) string {
 	return fmt.Sprintf("%s/%d@%d", topic, partition, offset)
 }
 
-// SkipName returns the entry of SkipRecords for the record. It ends in a hash of the topic's
+// SkipName returns the entry of SkipRecords for a failed record. It ends in a hash of the topic's
 // id, so that it skips nothing in a topic that was created again.
-func (e *RecordError) SkipName() string {
+func SkipName(e *RecordError) string {
 	return RecordName(e.Topic, e.Partition, e.Offset) + topicMark(e.TopicID)
 }
 

@@ -74,7 +74,7 @@ func (s *Counters) letter(node, reason string, cause error, r *current.Rec) (cur
 		h = append(h, r.Reentry.Header())
 	}
 	if cause != nil {
-		add("__streams.errors.exception", typeName(cause))
+		add("__streams.errors.exception", fmt.Sprintf("%T", cause))
 		add("__streams.errors.message", cause.Error())
 	}
 	if r.IsInput() {
@@ -90,18 +90,6 @@ func (s *Counters) letter(node, reason string, cause error, r *current.Rec) (cur
 	add("kolk.node", node)
 	add("kolk.reason", reason)
 	return l, h
-}
-
-// typeName returns the Go type of an error for the header of a dead letter. Consumers may compare
-// that header, so kolk's own types keep the names that releases have written.
-func typeName(err error) string {
-	switch err.(type) {
-	case *current.PanicError:
-		return "*engine.PanicError"
-	case *current.RecordError:
-		return "*engine.RecordError"
-	}
-	return fmt.Sprintf("%T", err)
 }
 
 // describesSource reports whether a header holds only for the bytes of an input record. A dead

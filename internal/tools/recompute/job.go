@@ -127,7 +127,7 @@ func skipsOf(c *admin.Client, names []string) (valid []string) {
 		var e current.RecordError
 		e.Topic, e.Partition, e.Offset, _ = current.ParseRecordName(name)
 		e.TopicID = c.Topics.ID(e.Topic)
-		if !strings.Contains(name, ":") || name == e.SkipName() {
+		if !strings.Contains(name, ":") || name == current.SkipName(&e) {
 			valid = append(valid, current.RecordName(e.Topic, e.Partition, e.Offset))
 		}
 	}
