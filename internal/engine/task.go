@@ -22,7 +22,8 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// Env is what a task needs from its process. It outlives the task.
+// Env is what a task needs from its process. It outlives the task. The parts of the task copy what
+// they need when it is opened, so only Output, TransactionalID and Yield may change afterwards.
 type Env struct {
 	App     string
 	Context context.Context // ends when the task is closed
@@ -83,7 +84,7 @@ type Env struct {
 	// TopicID returns the id of a topic. It is nil if ids are not known.
 	TopicID func(topic string) [16]byte
 	// Committed has the committed offsets of the inputs, by index of the input; nil if there are
-	// none.
+	// none. Only Open reads it and Former: ask carried.Past.
 	Committed []meta.Committed
 	// Former has, in its Parts, the stores whose latest clocks are not in Committed, because other
 	// inputs fed the stores in the version before. It has their bookmarks too. See
@@ -192,7 +193,7 @@ type activity struct {
 	failed error
 	traced func(error) // the last result of Env.Trace, until it is called
 
-	hasUncommitted  bool  // there is something to commit
+	hasUncommitted  bool  // a clock has moved or a record was sent; the parts have flags too
 	commitFirst     bool  // see CommitFirst
 	commitRequested bool  // a processor requested a commit
 	processed       int64 // see Processed

@@ -207,20 +207,19 @@ func (t *Task) firePeriodic(kind Kind) {
 // call runs the function of a node's timer at a time.
 func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 	var err error
-	c := t.context()
 	t.hasUncommitted, t.inTimer, t.timerOf = true, kind, n
 	t.current.BeginTimer(at)
-	c.current.SetNode(n)
-	before := c.current.SetWeight(1)
-	if c.drops.Guarded(n) {
-		c.drops.Guard(n, t.current.Rec(), func() { err = f() })
+	t.current.SetNode(n)
+	before := t.current.SetWeight(1)
+	if t.drops.Guarded(n) {
+		t.drops.Guard(n, t.current.Rec(), func() { err = f() })
 	} else {
 		err = f()
 	}
-	c.current.SetWeight(before)
+	t.current.SetWeight(before)
 	t.inTimer = 0
 	if err != nil {
-		c.drops.Fail("process", n, t.current.Rec(), err)
+		t.drops.Fail("process", n, t.current.Rec(), err)
 	}
 }
 

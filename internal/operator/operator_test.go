@@ -28,10 +28,11 @@ import (
 // bench is a task with one input and operators that the test wires itself.
 type bench struct {
 	*engine.Task
-	node  *graph.Node
-	sent  []string
-	drops []string
-	next  int64
+	node   *graph.Node
+	sent   []string
+	drops  []string
+	blamed []string // the node of each drop
+	next   int64
 }
 
 func (b *bench) context() *engine.Context { return (*engine.Context)(b.Task) }
@@ -58,7 +59,7 @@ func start(t *testing.T, policy graph.PolicyKind, wire func(b *bench) operator.S
 	}
 	task, err := engine.Open(sub, 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: b, Partitions: func(string) int32 { return 3 },
 		Disk: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: graph.Policy{Kind: policy},
-		Dropped: func(d drops.Drop) { b.drops = append(b.drops, d.Reason) }})
+		Dropped: func(d drops.Drop) { b.drops, b.blamed = append(b.drops, d.Reason), append(b.blamed, d.Node) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,13 +128,11 @@ func TestSequenceBlame(t *testing.T) {
 			}
 		}, last))
 	})
-	var blamed []string
-	b.Env().Dropped = func(d drops.Drop) { blamed = append(blamed, d.Node) }
 	if err := b.send("k=child", "k=own", "k=none"); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(blamed, []string{"child", "node"}) {
-		t.Errorf("blamed %q", blamed)
+	if !slices.Equal(b.blamed, []string{"child", "node"}) {
+		t.Errorf("blamed %q", b.blamed)
 	}
 	if got := strings.Join(b.sent, " "); got != "first last first own last first none last" {
 		t.Errorf("sent %s", got)

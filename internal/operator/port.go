@@ -140,7 +140,7 @@ type Port struct {
 type Child struct {
 	Receive   any
 	RecordsIn *int64 // nil if the operator counts its records itself
-	// Parent and Node are set if a record with an current.Reentry may have to leave the child out.
+	// Parent and Node are set if a record with a current.Reentry may have to leave the child out.
 	Parent, Node *graph.Node
 }
 

@@ -98,15 +98,8 @@ func (s *sentValues) replace(key, value []byte) (isRepeat bool) {
 	return isKnown && last == hash
 }
 
-// LacksRecords reports whether a store has missed records, because a deploy has added it or a build
-// has run without it. Unlike carried.Facts.Since, it can be asked while operators are built.
+// LacksRecords reports whether a store of the task has missed records: see carried.Past.
 func LacksRecords(t *engine.Context, store string) bool {
-	for slot, d := range t.Sub.Stores {
-		for i, c := range t.Env().Committed {
-			if d.Name == store && t.Sub.Inputs[i].Feeds(slot) && c.Lacks(d) {
-				return true
-			}
-		}
-	}
-	return false
+	slot := t.Stores().Slot(store)
+	return slot >= 0 && t.Carried().Past().LacksRecords(slot)
 }

@@ -186,7 +186,8 @@ func (p *part) saved(since int64) meta.Part {
 // numbers need no commit of their own: their users know when a change matters.
 func (f *Facts) HasUncommitted() bool { return f.hasUncommitted }
 
-// Committed is called after each commit that may have had records. The numbers need CommitNumbers.
+// Committed is called after each commit, except one that only lists the parts before the first
+// record: see engine.Task.CommitFirst. The numbers need CommitNumbers.
 func (f *Facts) Committed() {
 	for i := range f.inputs {
 		in := &f.inputs[i]

@@ -80,6 +80,20 @@ func (p *Past) MovedClock(name string, topic graph.Topic) (at int64, ok bool) {
 // HasLostClocks reports whether the clocks of a store must be rebuilt from its rows.
 func (p *Past) HasLostClocks(slot int) bool { return meta.ClocksLost(p.sub, slot, p.committed) }
 
+// LacksRecords reports whether a store has missed records, because a deploy has added it or a build
+// has run without it. Unlike Facts.Since, it can be asked before Start.
+func (p *Past) LacksRecords(slot int) bool {
+	for i, c := range p.committed {
+		if p.sub.Inputs[i].Feeds(slot) && c.Lacks(p.sub.Stores[slot]) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsBackfilled reports whether a backfill has written a store.
+func (p *Past) IsBackfilled(slot int) bool { return meta.IsBackfilled(p.sub.Stores[slot], p.committed) }
+
 // PredatesWrites reports whether the task has run before offsets listed its outputs.
 func (p *Past) PredatesWrites() bool { return meta.PredatesWrites(p.committed) }
 
@@ -94,8 +108,8 @@ func (p *Past) StreamTime() int64 {
 	return at
 }
 
-// Watermark returns the time at which a watermark held the task at its last commit. It returns the
-// largest time if no committed offset has one.
+// Watermark returns the time at which a watermark held the task, by the first offset that has one.
+// Without any, it returns the largest time.
 func (p *Past) Watermark() int64 {
 	for _, c := range p.committed {
 		if at, ok := c.Meta.Times.Stream.Get(); ok {

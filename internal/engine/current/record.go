@@ -52,7 +52,7 @@ func (c *Record) SetNode(n *graph.Node) {
 	c.node = n
 }
 
-// Reset forgets the record and the node. Call it when the operators are built.
+// Reset forgets the record and the node. Call it before the operators are built.
 func (c *Record) Reset() {
 	c.rec, c.node, c.isResult = Rec{Input: -1}, nil, false
 }

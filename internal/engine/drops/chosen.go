@@ -55,7 +55,8 @@ func (c *choices) upTo(now int64) *meta.Chosen {
 // NoteChosen notes that a record has chosen a topic.
 func (s *Counters) NoteChosen(topic string) { s.choices.note(topic) }
 
-// Chosen returns the topics that records have chosen; nil if the task has no such sink.
+// Chosen returns the topics that records have chosen; nil if the task has no such sink. It
+// dates those that are new since the last call with the wall clock.
 func (s *Counters) Chosen() *meta.Chosen {
 	if !slices.ContainsFunc(s.config.Sub.Outputs, func(out *graph.Output) bool { return out.Dynamic }) {
 		return nil

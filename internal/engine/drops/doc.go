@@ -13,4 +13,8 @@
 //
 // The counts for metrics start at zero when a task is opened, and include aborted transactions.
 // The totals in [Counters.Remarks] are committed with the offsets, and have each record once.
+//
+// The package also has the other tallies of records: how many each [Node] takes in, which gives the
+// share of its drops, the topics that records have chosen, and the processors that have made
+// records for keys of other tasks.
 package drops

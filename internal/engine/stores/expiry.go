@@ -108,7 +108,7 @@ type Bookmark struct{ At, Count *int64 }
 
 // Bookmark returns the bookmark of a store.
 func (s *Set) Bookmark(store string) Bookmark {
-	e := s.expiry[s.slots[store]]
+	e := s.expiry[s.Slot(store)]
 	at, count, committedAt := e.facts.Bookmark(e.slot)
 	e.keep.Held, e.keep.CommittedHeld = at, committedAt
 	return Bookmark{at, count}

@@ -141,10 +141,10 @@ func (s *Set) Edits() *Edits { return &s.edits }
 
 // OnExpired registers a function that is called for every entry that a store removes because of its
 // bound, with the encoded key.
-func (s *Set) OnExpired(store string, f func(key []byte)) { s.expired[s.slots[store]] = f }
+func (s *Set) OnExpired(store string, f func(key []byte)) { s.expired[s.Slot(store)] = f }
 
 // HasOnExpired reports whether an operator has called OnExpired for a store.
-func (s *Set) HasOnExpired(store string) bool { return s.expired[s.slots[store]] != nil }
+func (s *Set) HasOnExpired(store string) bool { return s.expired[s.Slot(store)] != nil }
 
 // ForgetOperators drops all that operators have registered. Call it before they are built again.
 func (s *Set) ForgetOperators() {

@@ -405,7 +405,7 @@ func (t *Task) report() report.Task {
 // since returns the event time from which on a store has all records; zero if no record is missing.
 func (t *Task) since(slot int) (at time.Time) {
 	since := t.Carried().Since(slot)
-	isBackfilled := meta.IsBackfilled(t.sub.Stores[slot], t.Env().Committed)
+	isBackfilled := t.Carried().Past().IsBackfilled(slot)
 	for i, in := range t.sub.Inputs {
 		if later, ok := t.worker.env.Past.Since[t.topic(i)]; ok && in.Feeds(slot) && !isBackfilled {
 			since = max(since, later)
