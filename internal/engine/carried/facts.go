@@ -37,12 +37,12 @@ type Facts struct {
 
 // part describes a store or a repartition topic of the task.
 type part struct {
-	// Since and Clocks of Part are not used here: see inputParts.since and clocks.
-	meta.Part
+	// listed is the part as a commit lists it, except for Since and Clocks: see saved.
+	listed      meta.Part
 	store       string                          // name of the store; empty for a topic
 	topic       *graph.Output                   // nil for a store
 	clocks      [len(meta.ClockSuffixes)]*int64 // by suffix; nil if the store has no such clock
-	retention   int64                           // as declared, in ms; Part.Retention may be longer
+	retention   int64                           // as declared, in ms; listed.Retention may be longer
 	hasBookmark bool
 }
 
@@ -51,14 +51,14 @@ func New(c Config) Facts {
 	f := Facts{sub: c.Sub, past: Past{sub: c.Sub, committed: c.Committed, former: c.Former},
 		clocks: make(map[meta.Clock]*number), marks: make(map[meta.Mark]*number)}
 	for slot, d := range c.Sub.Stores {
-		p := part{store: d.Name, Part: meta.Part{Name: nameOf(d), Format: meta.FormatHash(meta.StoreFormat(d))}}
+		p := part{store: d.Name, listed: meta.Part{Name: nameOf(d), Format: meta.FormatHash(meta.StoreFormat(d))}}
 		if c.TopicID != nil {
-			p.Log = meta.LogHash(c.TopicID(graph.LogTopic(c.App, d)))
+			p.listed.Log = meta.LogHash(c.TopicID(graph.LogTopic(c.App, d)))
 		}
 		if d.HasRetention() {
 			// A shorter retention applies only after the results that it makes due are committed.
 			p.retention = d.Retention + d.Beyond
-			p.Retention = max(p.retention, f.past.LongerRetention(slot))
+			p.listed.Retention = max(p.retention, f.past.LongerRetention(slot))
 		}
 		f.parts = append(f.parts, p)
 	}
@@ -66,7 +66,7 @@ func New(c Config) Facts {
 	for i, o := range c.Sub.Outputs {
 		if o.Repartition {
 			partOfOutput[i] = len(f.parts)
-			f.parts = append(f.parts, part{Part: meta.Part{Name: meta.NameHash(o.Full(""))}, topic: o})
+			f.parts = append(f.parts, part{listed: meta.Part{Name: meta.NameHash(o.Full(""))}, topic: o})
 		}
 	}
 	for _, in := range c.Sub.Inputs {
@@ -95,14 +95,14 @@ func (f *Facts) Start(input int, next int64, m *meta.Meta) {
 		if p.topic != nil {
 			in.since[k] = committed.TopicSince(p.topic)
 		} else {
-			in.since[k] = committed.Since(p.Name, f.sub.Stores[i].Own)
+			in.since[k] = committed.Since(p.listed.Name, f.sub.Stores[i].Own)
 		}
-		if previous := m.Part(p.Name); previous != nil {
+		if previous := m.Part(p.listed.Name); previous != nil {
 			f.raiseClocksOf(p, previous)
 		}
 	}
 	for _, previous := range m.Parts {
-		isFed := slices.ContainsFunc(in.parts, func(i int) bool { return f.parts[i].Name == previous.Name })
+		isFed := slices.ContainsFunc(in.parts, func(i int) bool { return f.parts[i].listed.Name == previous.Name })
 		if !isFed {
 			in.formerParts = append(in.formerParts, previous)
 		}
@@ -166,7 +166,7 @@ func (f *Facts) Save(input int, next int64, m *meta.Meta) {
 
 // saved returns the part as a commit lists it.
 func (p *part) saved(since int64) meta.Part {
-	out := p.Part
+	out := p.listed
 	out.Since, out.Left = since, -1
 	for index, c := range p.clocks {
 		out.Clocks[index] = -1
@@ -194,7 +194,7 @@ func (f *Facts) Committed() {
 		in.formerParts, in.hasNewRecords = in.listFormerParts(), false
 	}
 	for i := range f.parts {
-		f.parts[i].Retention = f.parts[i].retention
+		f.parts[i].listed.Retention = f.parts[i].retention
 	}
 	f.hasUncommitted = false
 }

@@ -68,11 +68,11 @@ func (f *Facts) FollowMatches() {
 func (f *Facts) IsListed(input int, m *meta.Meta) bool {
 	for _, i := range f.inputs[input].parts {
 		p := &f.parts[i]
-		previous := m.Part(p.Name)
+		previous := m.Part(p.listed.Name)
 		if previous == nil || previous.Left >= 0 { // it is new, or an earlier version has left it
 			return false
 		}
-		if !meta.SameFormat(previous.Format, p.Format) || previous.Retention < p.Retention {
+		if !meta.SameFormat(previous.Format, p.listed.Format) || previous.Retention < p.listed.Retention {
 			return false
 		}
 	}
@@ -80,7 +80,7 @@ func (f *Facts) IsListed(input int, m *meta.Meta) bool {
 }
 
 // PartOf returns what the metadata of an offset lists for a store, or nil.
-func (f *Facts) PartOf(slot int, m *meta.Meta) *meta.Part { return m.Part(f.parts[slot].Name) }
+func (f *Facts) PartOf(slot int, m *meta.Meta) *meta.Part { return m.Part(f.parts[slot].listed.Name) }
 
 // Since returns the event time, in ms, from which on a store has every record of its inputs. It
 // returns -1 if no record is missing.

@@ -101,7 +101,7 @@ func (f *Facts) BindFloor(slot int, floor *int64) { f.parts[slot].clocks[floorCl
 // step, and the value of the first at the last commit.
 func (f *Facts) Bookmark(slot int) (at, count, committedAt *int64) {
 	p := &f.parts[slot]
-	atKey, countKey := meta.BookmarkClocks(p.Name)
+	atKey, countKey := meta.BookmarkClocks(p.listed.Name)
 	n := f.clock(atKey)
 	if !p.hasBookmark {
 		// The restore comes before Start, and would let the entries expire whose results are not sent.
