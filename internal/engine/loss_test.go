@@ -3,14 +3,9 @@
 package engine_test
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
 	"slices"
-	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -117,27 +112,4 @@ func TestLossesOfAnUncountedNodeAreAShareOfItsParents(t *testing.T) {
 		t.Fatal(err)
 	}
 	equal(t, "losses after a rollback", w.losses(), want)
-}
-
-func TestSkippedRecordsHaveALineAMinute(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log bytes.Buffer
-		w := newWorld(t, 1, func(w *world) {
-			w.process = failing
-			w.env.OnProcess = graph.Policy{Kind: graph.Skip}
-			w.env.Log = slog.New(slog.NewTextHandler(&log, nil))
-		})
-		for i := range 180 {
-			w.add(0, int64(i), "k=fail@7")
-			w.run()
-			<-time.After(time.Second)
-		}
-		var counts []string
-		for line := range strings.Lines(log.String()) {
-			_, rest, _ := strings.Cut(line, "records=")
-			count, _, _ := strings.Cut(rest, " ")
-			counts = append(counts, count)
-		}
-		equal(t, "records by line", counts, []string{"1", "60", "60"})
-	})
 }

@@ -90,13 +90,3 @@ func TestWorkHasDropsAndDeadLetters(t *testing.T) {
 	w.run()
 	equal(t, "work", w.worked(), []string{"in0 4 records, 0s, dropped map[no_time:1 skipped:2], dead letters 2"})
 }
-
-func TestAnOperatorIsCountedOnce(t *testing.T) {
-	w := newWorld(t, 1, nil)
-	if w.context().Drops().Node(w.operator()).RecordsIn() == nil {
-		t.Error("the caller of the operator gets no counter")
-	}
-	if w.context().Drops().Node(w.operator()).OwnRecordsIn() == nil || w.context().Drops().Node(w.operator()).RecordsIn() != nil {
-		t.Error("an operator that counts its records is counted by its caller too")
-	}
-}

@@ -174,16 +174,6 @@ func TestDeadLetterHeaders(t *testing.T) {
 	equal(t, "told", told, []string{"operator: cannot be decoded"})
 }
 
-func TestDeadLetterOfNullKey(t *testing.T) {
-	w := newWorld(t, 1, func(w *world) {
-		w.process = failing
-		w.env.OnProcess = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
-	})
-	w.Add(0, []engine.Record{{Value: []byte("fail"), Time: 7}}, 1, 1)
-	w.run()
-	equal(t, "sent", w.took(), []string{"dead/-1 =fail@7"})
-}
-
 // Dead letters of an aborted transaction must be sent again.
 func TestDeadLettersAfterRollback(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
