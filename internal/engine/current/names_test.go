@@ -9,7 +9,7 @@ import (
 )
 
 func skipName(offset int64, id [16]byte) string {
-	return (&RecordError{Topic: "orders", Partition: 3, Offset: offset, TopicID: id}).SkipName()
+	return SkipName(&RecordError{Topic: "orders", Partition: 3, Offset: offset, TopicID: id})
 }
 
 func TestSkipNameCanBeReadAgain(t *testing.T) {

@@ -77,7 +77,7 @@ func TestErrorOfARowNamesTheEntryThatSkipsIt(t *testing.T) {
 		t.Fatalf("got %#v, want %#v", got, want)
 	}
 	former := current.RecordError{Topic: "colors", Partition: 3, Offset: 8, TopicID: [16]byte{2}}
-	g.SetSkips([]string{got.SkipName(), former.SkipName(), "other/3@9", "colors/3@10"}, id)
+	g.SetSkips([]string{current.SkipName(got), current.SkipName(&former), "other/3@9", "colors/3@10"}, id)
 	for name, c := range map[string]struct {
 		partition int32
 		record    *input.Record
