@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/store"
 )
@@ -75,7 +76,7 @@ type base struct{ contextNode }
 // forward sends r to next. While next runs, r replaces the current record of the task.
 func forward[K comparable, V any](p *engine.ContextNode, next engine.Receive[K, V], r Record[K, V]) {
 	t := engine.TaskOf(p)
-	if t.IsInitializing() {
+	if t.Current().IsInitializing() {
 		current.Throw(errors.New("a record was forwarded in Init or Close, which belong to no transaction: forward it in " +
 			"Process or in a timer"))
 	}
@@ -84,7 +85,7 @@ func forward[K comparable, V any](p *engine.ContextNode, next engine.Receive[K, 
 		current.Throw(fmt.Errorf("a record with the time %v was forwarded: times before 1970 cannot be written; give it the "+
 			"time of the record that came in", r.Time.UTC()))
 	}
-	t.NoteForward(engine.NodeOf(p), at)
+	t.Clocks().NoteForward(engine.NodeOf(p), at)
 	rec := t.Current().Rec()
 	was := *rec
 	rec.Time, rec.NullKey, rec.Headers = at, r.NullKey, engine.ListOf(&r.Headers.headers)
@@ -161,11 +162,11 @@ func (c *base) failTypes(name string) {
 // Otherwise f is called only once if stream time jumps over several multiples.
 func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *Timer {
 	t := engine.TaskOf(&c.contextNode)
-	clock := engine.PeriodicTimers
+	clock := clocks.PeriodicTimers
 	if kind == WallTime {
-		clock = engine.PeriodicWallTimers
+		clock = clocks.PeriodicWallTimers
 	}
-	timer, err := t.Every(d.Milliseconds(), clock, engine.NodeOf(&c.contextNode), func(now int64) error {
+	timer, err := t.Clocks().Every(d.Milliseconds(), clock, engine.NodeOf(&c.contextNode), func(now int64) error {
 		return f(instant(now))
 	})
 	if err != nil {
@@ -189,7 +190,7 @@ func (c *base) Metadata() (Metadata, bool) {
 // first record. Downstream of a repartition topic, or of an operator that holds records back, it
 // stays at an earlier time for as long as older records may still be on their way.
 func (c *base) StreamTime() time.Time {
-	if at := engine.TaskOf(&c.contextNode).StreamTime(engine.NodeOf(&c.contextNode)); at >= 0 {
+	if at := engine.TaskOf(&c.contextNode).Clocks().StreamTime(engine.NodeOf(&c.contextNode)); at >= 0 {
 		return instant(at)
 	}
 	return time.Time{}
@@ -224,7 +225,7 @@ const (
 )
 
 // Timer is a running timer. Use it only in the goroutine of its processor.
-type Timer struct{ timer *engine.Timer }
+type Timer struct{ timer *clocks.Timer }
 
 // Stop stops the timer. The function of the timer may call it too.
 func (t *Timer) Stop() { t.timer.Stop() }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/collection"
@@ -54,21 +55,21 @@ func (c *base) Timers[K comparable](
 func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at int64) error) {
 	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
 	timers := t.Stores().Named(name).(*collection.Timers)
-	kind := engine.KeyedTimers
+	kind := clocks.KeyedTimers
 	if clock == WallTime {
-		kind = engine.KeyedWallTimers
+		kind = clocks.KeyedWallTimers
 	}
 	all := timers.Waiting(clock != WallTime) // two versions read different wall clocks
 	switch {
-	case !t.IsInitializing():
+	case !t.Current().IsInitializing():
 		current.Fatal(fmt.Errorf("processor %q opens the timers %q outside of Init, so they would not fire after a restart: "+
 			"open them in Init", n.Label(), name))
-	case !t.AddKeyedTimers(n, kind, name, &timers.Due, func() error { return timers.Fire(f) }, all):
+	case !t.Clocks().AddKeyedTimers(n, kind, name, &timers.Due, func() error { return timers.Fire(f) }, all):
 		current.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
 			"function", n.Label(), name))
 	}
-	if kind == engine.KeyedTimers {
-		timers.OnPut = t.AwaitTimers(timers.Latest)
+	if kind == clocks.KeyedTimers {
+		timers.OnPut = t.Clocks().AwaitTimers(timers.Latest)
 	}
 	timers.Start()
 }

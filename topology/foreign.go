@@ -322,7 +322,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) readResponses(
 	}
 	var resubscribe func(*engine.Rec, K, operator.Row[V]) bool
 	if !x.joiner.KeepLeft {
-		resubscribe, subscriber.Hold = subscriber.Resubscribe, w.task.Returns(x.resolver.run)
+		resubscribe, subscriber.Hold = subscriber.Resubscribe, w.task.Clocks().Returns(x.resolver.run)
 	}
 	take := operator.Resolve(w.task, x.resolver.run, x.joiner, left, digest, subscriber.Tag, resubscribe, next)
 	w.read(operator.SourceFor(w.task, from.run, key, operator.Responses(value), take))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -188,9 +189,9 @@ func TestStoredLookUpKeepsWhatItsSerdesWriteAsNull(t *testing.T) {
 }
 
 func hasCalls(task *engine.Task) bool {
-	all, _ := task.Agenda()
-	return slices.ContainsFunc(all, func(p engine.Pending) bool {
-		return p.Kind == engine.CallResults &&
+	all, _ := engine.Inspect(task, clocks.View.Agenda)
+	return slices.ContainsFunc(all, func(p clocks.Pending) bool {
+		return p.Kind == clocks.CallResults &&
 			p.Due != engine.Never
 	})
 }

@@ -14,7 +14,7 @@ import (
 // checkKeys makes the reader of a source check a sample of its keys. partition is the function of
 // PartitionedBy, or nil.
 func checkKeys(w *wiring, n *node, reader *operator.Source, partition func(k, v any, n int) int) *operator.Source {
-	p := w.task.PartitionCheck(w.input)
+	p := w.task.Readers().PartitionCheck(w.input)
 	if p == nil {
 		return reader
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/readers"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -126,7 +127,7 @@ type wiring struct {
 }
 
 // read sets the reader of the present input.
-func (w *wiring) read(r engine.Reader) { w.task.Read(w.input, r) }
+func (w *wiring) read(r readers.Reader) { w.task.Readers().Register(w.input, r) }
 
 // records returns the variable that says how many records the present one from a source stands for.
 func (w *wiring) records(n *node) *int64 {

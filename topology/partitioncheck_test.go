@@ -35,7 +35,7 @@ func placed[K comparable](t *testing.T, topic topology.Topic[K, string], keys ..
 	if err := w.give(emitted{topic: "in", value: []byte("no key"), at: 9}); err != nil {
 		t.Fatal(err)
 	}
-	all := w.tasks[0].PartitionChecks()
+	all := w.tasks[0].Readers().PartitionChecks()
 	if len(all) != 1 {
 		t.Fatalf("%d inputs are checked", len(all))
 	}

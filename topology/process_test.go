@@ -258,7 +258,7 @@ func TestInitSeesWindowsOfLastCommit(t *testing.T) {
 	w.commit()
 	w.send("words", "k=a@5000")
 	task := w.tasks[0]
-	if at := task.StreamTime(); at != 5000 {
+	if at := task.Clocks().StreamTime(); at != 5000 {
 		t.Fatalf("stream time %d", at)
 	}
 	if err := task.Rollback(); err != nil {

@@ -307,7 +307,7 @@ func addLists[K comparable, V any](from *table[Slot[K], V], x slots[K, V], o, pl
 			}
 		}
 		w.commitFlushes = append(w.commitFlushes, commitFlush{out.id, changed.Flush})
-		w.task.Hold(out.run, changed.Hold)
+		w.task.Clocks().Hold(out.run, changed.Hold)
 		return func(r *engine.Rec, s Slot[K], _ operator.Change[V]) {
 			changed.Receive(r, s.Key, operator.Change[struct{}]{})
 		}

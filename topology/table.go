@@ -284,7 +284,7 @@ func onCommit[K comparable, V any](
 		h := held(w)
 		h.Next = out.receive(w)
 		w.commitFlushes = append(w.commitFlushes, commitFlush{out.id, h.Flush})
-		w.task.Hold(out.run, h.Hold)
+		w.task.Clocks().Hold(out.run, h.Hold)
 		return h.Receive
 	})
 	return func(w *wiring) operator.Lookup[K, V] {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -240,7 +242,7 @@ func TestFinalsAfterJava(t *testing.T) {
 			w.send("words", "k=a@8", "k=b@12")
 			w.dropped("counts late", "counts late")
 			w.send("words", "k=c@26")
-			if all, err := w.tasks[0].Agenda(); err != nil || all[0].Due == math.MaxInt64 {
+			if all, err := engine.Inspect(w.tasks[0], clocks.View.Agenda); err != nil || all[0].Due == math.MaxInt64 {
 				t.Errorf("the agenda is %v, %v", all, err)
 			}
 			w.send("words", "z=d@100")

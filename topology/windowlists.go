@@ -65,7 +65,7 @@ func addListBuffer[K comparable, V any](
 		sorted, held := x.sorted(w, out.run), operator.NewCommitBuffer[window.Key[K], []V](w.task, keys, false)
 		held.Next = out.receive(w)
 		w.commitFlushes = append(w.commitFlushes, commitFlush{out.id, held.Flush})
-		w.task.Hold(out.run, held.Hold)
+		w.task.Clocks().Hold(out.run, held.Hold)
 		return func(r *engine.Rec, slot window.Key[Slot[K]], c operator.Change[V]) {
 			k := window.Of(slot.Key.Key, slot.Start(), slot.End())
 			list, ok := []V(nil), false

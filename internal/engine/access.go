@@ -2,45 +2,56 @@ package engine
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine/carried"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/inflight"
+	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/readers"
 	"github.com/kolkstreams/kolk/internal/engine/stores"
 )
 
-// Operators and drivers reach the parts of a task directly. A part has an accessor only for the
-// side that needs it.
+// parts own the state of a task: see the package comment. Operators and drivers reach them directly.
+type parts struct {
+	queues  *input.Queues
+	current current.Record
+	globals global.Readers
+	carried carried.Facts
+	drops   drops.Counters
+	stores  stores.Set
+	calls   inflight.Calls
+	clocks  clocks.Clocks
+	readers readers.Set
+	samples Samples
+}
 
 // Current returns the record that is being processed, and the node that has it.
-func (t *Context) Current() *current.Record { return &t.current }
-
-// Current is Context.Current for a driver.
-func (t *Task) Current() *current.Record { return &t.current }
+func (p *parts) Current() *current.Record { return &p.current }
 
 // Globals returns the global tables that the task reads.
 func (t *Context) Globals() *global.Readers { return &t.globals }
 
 // Carried returns what the task keeps in the metadata of its offsets.
-func (t *Context) Carried() *carried.Facts { return &t.carried }
-
-// Carried is Context.Carried for a driver.
-func (t *Task) Carried() *carried.Facts { return &t.carried }
+func (p *parts) Carried() *carried.Facts { return &p.carried }
 
 // Drops returns the counters and policies for records that give no result.
-func (t *Context) Drops() *drops.Counters { return &t.drops }
-
-// Drops is Context.Drops for a driver.
-func (t *Task) Drops() *drops.Counters { return &t.drops }
+func (p *parts) Drops() *drops.Counters { return &p.drops }
 
 // Stores returns the open stores.
-func (t *Context) Stores() *stores.Set { return &t.stores }
-
-// Stores is Context.Stores for a driver.
-func (t *Task) Stores() *stores.Set { return &t.stores }
+func (p *parts) Stores() *stores.Set { return &p.stores }
 
 // Calls returns the operators that call services in the background.
-func (t *Context) Calls() *inflight.Calls { return &t.calls }
+func (p *parts) Calls() *inflight.Calls { return &p.calls }
 
-// Calls is Context.Calls for a driver.
-func (t *Task) Calls() *inflight.Calls { return &t.calls }
+// Clocks returns the clocks, holds and timers of the operators.
+func (t *Context) Clocks() *clocks.Operators { return t.clocks.Operators() }
+
+// Clocks returns the event time of the task.
+func (t *Task) Clocks() *clocks.Clocks { return &t.clocks }
+
+// Readers returns what decodes the records of the inputs.
+func (p *parts) Readers() *readers.Set { return &p.readers }
+
+// Samples returns what looks for reads that order has changed.
+func (p *parts) Samples() *Samples { return &p.samples }

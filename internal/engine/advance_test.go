@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 )
 
 // The results of many hours of windows fit neither into memory nor into one transaction. So a
@@ -29,8 +30,8 @@ func TestClockMovesInSteps(t *testing.T) {
 		r.expect("in one step", want)
 		r.commit()
 	}
-	if r.step() || r.Processed() != 3 {
-		t.Errorf("the task goes on, or counts steps as records: %d", r.Processed())
+	if r.step() || r.Current().Processed() != 3 {
+		t.Errorf("the task goes on, or counts steps as records: %d", r.Current().Processed())
 	}
 }
 
@@ -54,13 +55,13 @@ func TestTimerThatReplacesItselfWaitsForItsClock(t *testing.T) {
 	for text, want := range map[string]int{"a > @r; r > timer": 2, "a > hold > timer": 3} {
 		r, calls := newRig(t, text), 0
 		var again func(int64) error
-		var timer *engine.Timer
+		var timer *clocks.Timer
 		again = func(int64) (err error) {
 			if timer != nil {
 				timer.Stop()
 				calls++
 			}
-			timer, err = (*engine.Context)(r.Task).Every(1e9, engine.PeriodicTimers, r.Sub.Nodes[len(r.Sub.Nodes)-1], again)
+			timer, err = (*engine.Context)(r.Task).Clocks().Every(1e9, clocks.PeriodicTimers, r.Sub.Nodes[len(r.Sub.Nodes)-1], again)
 			return err
 		}
 		r.must(again(0))

@@ -3,8 +3,8 @@ package engine
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
@@ -14,7 +14,7 @@ import (
 
 // checks is what the checks remember.
 type checks struct {
-	times []int64 // the stream time, and then the clocks by gate, at the last check
+	clocks clocks.Checker
 	// offered is the last result of Task.Offsets, until the task does more. committed is that of the
 	// last commit; nil if this task has made none.
 	offered, committed []InputOffset
@@ -22,7 +22,7 @@ type checks struct {
 
 // checkProcess ends each call of Process. After a record or a step, it only compares clocks.
 func (t *Task) checkProcess(now int64, did bool) error {
-	t.require(t.findClockBack())
+	t.require(t.checks.clocks.FindClockBack(t.clocks.View()))
 	if did {
 		t.checks.offered = nil
 		return nil
@@ -40,32 +40,11 @@ func (t *Task) require(problem string) {
 	}
 }
 
-// findClockBack looks for a clock that is earlier than at the last call.
-func (t *Task) findClockBack() (problem string) {
-	times := &t.checks.times
-	for len(*times) <= len(t.limits.gates) {
-		*times = append(*times, -1)
-	}
-	compare := func(index int, name string, at int64) {
-		if before := (*times)[index]; at < before {
-			problem = fmt.Sprintf("%s has gone back from %d to %d", name, before, at)
-		}
-		(*times)[index] = at
-	}
-	compare(0, "stream time", t.streamTime)
-	for k, g := range t.limits.gates {
-		if g.time != nil {
-			compare(k+1, g.name, g.time.Now())
-		}
-	}
-	return problem
-}
-
 // findFaultAtRest is called when Process has done nothing. Holds read stores, which may fail.
 func (t *Task) findFaultAtRest(now int64) (problem string, err error) {
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
-	return cmp.Or(t.findMissingReason(now), t.findStaleLimit()), nil
+	return cmp.Or(t.findMissingReason(now), t.clocks.View().FindStaleLimit()), nil
 }
 
 // findMissingReason compares Wait with Process. If they disagree, a driver spins.
@@ -79,34 +58,10 @@ func (t *Task) findMissingReason(now int64) string {
 	return ""
 }
 
-// findStaleLimit looks for a limit that computeLimits would move, although no flag says so.
-func (t *Task) findStaleLimit() string {
-	m := &t.limits
-	if m.isStale || m.hasOldHolds || t.steps.isUnfinished {
-		return ""
-	}
-	// A checkpoint has found a store empty, and the next commit ends its hold: see endEmptyHolds.
-	if slices.ContainsFunc(t.agenda.of(Expiry), func(x *Item) bool { return x.hadEntries && t.pendingAt(x) == Never }) {
-		return ""
-	}
-	for _, g := range m.active {
-		at := g.least(func(i int) int64 {
-			if t.isInOrder(i) && t.queues.IsDecoded(i) { // a record that waits counts only at its turn
-				return max(g.lent[i].limit, t.queues.PartitionTime(i))
-			}
-			return t.watermarkOf(g, i)
-		}).At
-		if at != Never && min(at, g.most) > g.limit {
-			return fmt.Sprintf("the limit of %s should be %d, but no flag says that it is stale", g.name, at)
-		}
-	}
-	return ""
-}
-
 // checkRollback is deferred by Rollback. It compares the clocks with those that a new owner would
 // read from the committed offsets.
 func (t *Task) checkRollback(err *error) {
-	t.checks.times, t.checks.offered = nil, nil
+	t.checks.clocks, t.checks.offered = clocks.Checker{}, nil
 	if *err != nil || t.checks.committed == nil {
 		return
 	}
@@ -124,16 +79,5 @@ func (t *Task) checkRollback(err *error) {
 		compare("the time of "+t.inputs[o.Input], t.queues.PartitionTime(o.Input), m.PartitionTime)
 		all = append(all, m)
 	}
-	lacksTimes := slices.ContainsFunc(all, func(m meta.Meta) bool { return m.Marked().LacksTimes })
-	clocks := t.ClocksIn(all)
-	for _, g := range t.limits.gates {
-		if g.time == nil || g.time.ofTask && lacksTimes {
-			continue
-		}
-		committed, hasNoStore := all[0].Clocks[meta.OperatorClock(g.time.name)]
-		if !hasNoStore {
-			committed = clocks[g.name]
-		}
-		compare(g.name, g.time.Now(), committed)
-	}
+	t.clocks.View().CompareWithCommit(all, compare)
 }

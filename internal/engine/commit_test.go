@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -91,7 +92,7 @@ func TestFirstCommitHasNoChanges(t *testing.T) {
 		w.build = func(w *world, task *engine.Context) error {
 			task.OnBegin(func() error { w.store.put("begin", "1"); return nil })
 			task.BeforeCommit(func() { w.store.put("commit", "1") })
-			_, err := task.Every(10, engine.PeriodicWallTimers, w.operator(),
+			_, err := task.Clocks().Every(10, clocks.PeriodicWallTimers, w.operator(),
 				func(int64) error { w.store.put("timer", "1"); return nil })
 			return err
 		}
@@ -206,8 +207,8 @@ func TestRollback(t *testing.T) {
 				rt.Fatalf("row %s is %q, not %q", key, got, value)
 			}
 		}
-		if w.StreamTime() != straight.StreamTime() || *w.context().Carried().OperatorClock("sums") != *straight.context().Carried().OperatorClock("sums") {
-			rt.Fatalf("stream time %d, clock %d", w.StreamTime(), *w.context().Carried().OperatorClock("sums"))
+		if w.Clocks().StreamTime() != straight.Clocks().StreamTime() || *w.context().Carried().OperatorClock("sums") != *straight.context().Carried().OperatorClock("sums") {
+			rt.Fatalf("stream time %d, clock %d", w.Clocks().StreamTime(), *w.context().Carried().OperatorClock("sums"))
 		}
 	})
 }
@@ -233,9 +234,9 @@ func TestRollbackAfterFailure(t *testing.T) {
 	if err := w.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	if w.Inputs().Position(0) != 1 || w.StreamTime() != 5 || *w.context().Carried().OperatorClock("sums") != 5 || w.store.get("a") != "1" ||
+	if w.Inputs().Position(0) != 1 || w.Clocks().StreamTime() != 5 || *w.context().Carried().OperatorClock("sums") != 5 || w.store.get("a") != "1" ||
 		w.HasUncommitted() {
-		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Inputs().Position(0), w.StreamTime(),
+		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Inputs().Position(0), w.Clocks().StreamTime(),
 			*w.context().Carried().OperatorClock("sums"), w.store.get("a"))
 	}
 	w.add(0, 1, "a=2@50")
@@ -248,9 +249,9 @@ func TestClocksComeBack(t *testing.T) {
 	x, y := meta.OperatorClock("x"), meta.OperatorClock("y")
 	w.Start(0, 4, 4, meta.Meta{PartitionTime: 30, Clocks: map[meta.Clock]int64{x: 20, y: 7}})
 	w.Start(1, 9, 9, meta.Meta{PartitionTime: 10, Clocks: map[meta.Clock]int64{x: 25}})
-	if w.StreamTime() != 30 || *w.context().Carried().OperatorClock("x") != 25 || *w.context().Carried().OperatorClock("y") != 7 ||
+	if w.Clocks().StreamTime() != 30 || *w.context().Carried().OperatorClock("x") != 25 || *w.context().Carried().OperatorClock("y") != 7 ||
 		*w.context().Carried().OperatorClock("z") != -1 {
-		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.context().Carried().OperatorClock("x"), *w.context().Carried().OperatorClock("y"),
+		t.Errorf("stream time %d, clocks %d, %d, %d", w.Clocks().StreamTime(), *w.context().Carried().OperatorClock("x"), *w.context().Carried().OperatorClock("y"),
 			*w.context().Carried().OperatorClock("z"))
 	}
 	*w.context().Carried().OperatorClock("z") = 3

@@ -39,18 +39,5 @@ func (t *Task) correctWith(change func() error) error {
 func (t *Task) inOneStep(change func() error) (err error) {
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
-	t.beginStep()
-	t.hasUncommitted, t.steps.finishing = true, true // all is done in one transaction
-	defer func() { t.steps.finishing = false }()
-	t.limits.hasOldHolds = t.limits.followsHolds // the rows may be what an operator holds
-	return change()
-}
-
-// TimeOfNewRow returns the event time of a row that a correction adds; -1 if the task has none.
-func (t *Task) TimeOfNewRow(slot int) int64 {
-	// Nudges move the clock of a TTL past stream time. A row with that time could be expired already.
-	if c := t.storeClocks[slot]; c != nil {
-		return max(t.streamTime, *c.now)
-	}
-	return t.streamTime
+	return t.clocks.Correct(change)
 }

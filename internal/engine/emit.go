@@ -11,13 +11,10 @@ import (
 // writes the topic decides.
 func (t *Context) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
 	t.hasUncommitted = true
-	t.noteSent(topic, at)
 	if t.current.Rec().IsErasure && t.isRepartition(topic) {
 		headers = current.MarkErasure(headers)
 	}
-	if t.order != nil {
-		headers = t.stamped(topic, at, headers)
-	}
+	headers = t.clocks.Operators().Send(topic, at, headers)
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
 		t.drops.Fail("produce", t.writer(topic), t.current.Rec(), err)
 	}

@@ -6,18 +6,8 @@ import "github.com/kolkstreams/kolk/internal/engine/meta"
 
 // Follow makes the stores expire entries by a later commit of the task's owner.
 func (t *Task) Follow(committed []meta.Committed) {
-	past := t.carried.Past()
-	past.Follow(committed)
-	t.noteFormerLimits()
-	t.lastCommit.stream = max(t.lastCommit.stream, past.StreamTime())
-	for slot := range t.Sub.Stores {
-		e := t.stores.Expiry(slot)
-		e.Follow()
-		// The changelog may have rows of a later commit, whose bookmark keeps windows from expiring.
-		if t.expiresByOperator() || e.HasBookmark() {
-			t.expireByCommit(slot)
-		}
-	}
+	t.carried.Past().Follow(committed)
+	t.clocks.Follow()
 }
 
 // CaughtUp lets the stores remove what they have kept for a restore: see stores.Set.CaughtUp.

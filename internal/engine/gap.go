@@ -13,7 +13,9 @@ func (t *Task) Accept(gap meta.Clock, now int64) {
 
 // DoubtInput says that the records of an input may be missing or doubled in all that the input
 // feeds: those from before now, in ms, and all that the task has read.
-func (t *Task) DoubtInput(input int, now int64) { t.carried.DoubtInput(input, max(now, t.newest)) }
+func (t *Task) DoubtInput(input int, now int64) {
+	t.carried.DoubtInput(input, max(now, t.clocks.View().Newest()))
+}
 
 // DoubtStore says that a store lacks the records that the task has read so far.
-func (t *Task) DoubtStore(slot int) { t.carried.DoubtStore(slot, t.newest) }
+func (t *Task) DoubtStore(slot int) { t.carried.DoubtStore(slot, t.clocks.View().Newest()) }

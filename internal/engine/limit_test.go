@@ -14,8 +14,8 @@ import (
 const behind = "a > @r; r > hold > !out"
 
 func (r *rig) expectTime(when string, want int64) {
-	if r.t.Helper(); r.StreamTime() != want {
-		r.t.Fatalf("%s: stream time %d, want %d", when, r.StreamTime(), want)
+	if r.t.Helper(); r.Clocks().StreamTime() != want {
+		r.t.Fatalf("%s: stream time %d, want %d", when, r.Clocks().StreamTime(), want)
 	}
 }
 
@@ -79,12 +79,12 @@ func TestBacklogKeepsSomeWatermarks(t *testing.T) {
 	r.add(0, slices.Repeat([]int64{9000}, backlog)...)
 	var times []int64
 	for r.step() {
-		if times = append(times, r.StreamTime()); r.StreamTime() > r.Inputs().Next(0) {
-			t.Fatalf("the clock is at %d after %d records", r.StreamTime(), r.Inputs().Next(0))
+		if times = append(times, r.Clocks().StreamTime()); r.Clocks().StreamTime() > r.Inputs().Next(0) {
+			t.Fatalf("the clock is at %d after %d records", r.Clocks().StreamTime(), r.Inputs().Next(0))
 		}
 	}
-	if n := len(slices.Compact(times)); n < 50 || r.StreamTime() != backlog-1 {
-		t.Errorf("the clock moved %d times, up to %d", n, r.StreamTime())
+	if n := len(slices.Compact(times)); n < 50 || r.Clocks().StreamTime() != backlog-1 {
+		t.Errorf("the clock moved %d times, up to %d", n, r.Clocks().StreamTime())
 	}
 }
 
@@ -136,7 +136,7 @@ func TestRebuiltClocksStopAtTheCommittedWatermark(t *testing.T) {
 	r := newRig(t, "a > @r; r > window, b > window")
 	r.Sub.Build = func(t *engine.Context) error {
 		err := r.build(t)
-		t.TakeTimeFrom("window", t.Time("window", ":time"), 2)
+		t.Clocks().TakeTimeFrom("window", t.Clocks().Time("window", ":time"), 2)
 		return err
 	}
 	held := meta.Meta{PartitionTime: 5, Times: meta.Times{Stream: meta.Some(20)}}
@@ -148,7 +148,7 @@ func TestRebuiltClocksStopAtTheCommittedWatermark(t *testing.T) {
 	r.must(task.Restore(0, []byte("a"), []byte("1"), 50))
 	task.Start(0, 9, 9, meta.Meta{PartitionTime: -1})
 	task.Start(1, 1, 1, held)
-	got := [...]int64{expiry, *c.Carried().OperatorClock("window:time"), *sent, *c.Carried().OperatorClock("window:received"), task.StreamTime()}
+	got := [...]int64{expiry, *c.Carried().OperatorClock("window:time"), *sent, *c.Carried().OperatorClock("window:received"), task.Clocks().StreamTime()}
 	if want := [...]int64{20, 20, 18, 50, 20}; got != want {
 		t.Errorf("expiry, clock, sent, received, stream time: got %v, want %v", got, want)
 	}

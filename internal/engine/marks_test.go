@@ -80,10 +80,10 @@ func TestCommitBetweenStepsHasTheWatermarkOfAnInputThatIsBehind(t *testing.T) {
 		r.env.Yield = func(int, bool) bool { return true }
 	})
 	r.add(0, 100, 101, 200)
-	for !r.Unfinished() && r.step() {
+	for !r.Clocks().Unfinished() && r.step() {
 	}
-	if r.commit(); !r.Unfinished() || r.metaOf(1).Watermark() != -1 {
-		t.Errorf("between steps: %v; the input without records is at %d, want -1", r.Unfinished(), r.metaOf(1).Watermark())
+	if r.commit(); !r.Clocks().Unfinished() || r.metaOf(1).Watermark() != -1 {
+		t.Errorf("between steps: %v; the input without records is at %d, want -1", r.Clocks().Unfinished(), r.metaOf(1).Watermark())
 	}
 }
 
@@ -120,7 +120,7 @@ func TestNudgedClockOutlivesADeployThatAddsAnInput(t *testing.T) {
 	r.reopen()
 	r.commit()
 	r.reopen()
-	if got := r.StreamTime(); got != 530 {
+	if got := r.Clocks().StreamTime(); got != 530 {
 		t.Errorf("the second owner after the deploy has the stream time %d, want 530", got)
 	}
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -30,25 +31,11 @@ func (t *Task) NodeStats() []NodeStats {
 		counts, busy := t.drops.Node(n).Stats(), t.current.Busy(n)
 		if isSource := len(n.Parents) == 0; isSource || counts.IsCounted || busy > 0 || counts.Dropped != nil {
 			out = append(out, NodeStats{Node: n, Records: t.drops.Node(n).Taken(), Busy: busy, Dropped: counts.Dropped,
-				DeadLetters: counts.DeadLetters, Clock: t.reachedBy(n)})
+				DeadLetters: counts.DeadLetters, Clock: t.clocks.View().ReachedBy(n)})
 		}
 	}
 	return out
 }
 
-// reachedBy returns NodeStats.Clock. Clocks by which stores only forget do not count.
-func (t *Task) reachedBy(n *graph.Node) time.Time {
-	at := int64(-1)
-	if c := t.processors[n]; c != nil {
-		at = c.Now()
-	}
-	for _, g := range t.limits.gates {
-		if g.node == n && g.time != nil && !g.time.ofTask {
-			at = max(at, g.time.Now())
-		}
-	}
-	if at < 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(at)
-}
+// Losses returns the losses of all operators: see drops.Counters.Losses.
+func (t *Task) Losses() []drops.Loss { return t.drops.Losses(t.clocks.View().NudgedTo() >= 0) }

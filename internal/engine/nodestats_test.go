@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -61,8 +62,8 @@ func TestWorkOfTimersIsMeasured(t *testing.T) {
 			w.operator().Parents = w.nodes[:1]
 			w.build = func(w *world, task *engine.Context) error {
 				second := func(int64) error { <-time.After(time.Second); return nil }
-				for _, kind := range []engine.Kind{engine.PeriodicTimers, engine.PeriodicWallTimers} {
-					if _, err := task.Every(1000, kind, w.operator(), second); err != nil {
+				for _, kind := range []clocks.Kind{clocks.PeriodicTimers, clocks.PeriodicWallTimers} {
+					if _, err := task.Clocks().Every(1000, kind, w.operator(), second); err != nil {
 						return err
 					}
 				}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 )
 
 func closeIdle(ms int64) func(*rig) { return func(r *rig) { r.env.CloseIdle = ms } }
@@ -52,8 +53,8 @@ func TestCloseIdleAddsTheIdleTime(t *testing.T) {
 		r.commit()
 		r.pass(1)
 		r.expect("in time", "!out 500")
-		if !r.HasUncommitted() || r.NudgedTo() != 530 {
-			t.Errorf("nudged to %d; to be committed: %v", r.NudgedTo(), r.HasUncommitted())
+		if !r.HasUncommitted() || r.Clocks().View().NudgedTo() != 530 {
+			t.Errorf("nudged to %d; to be committed: %v", r.Clocks().View().NudgedTo(), r.HasUncommitted())
 		}
 		r.commit()
 		if r.pass(2000); r.HasUncommitted() || r.needs().Ends.Exists() {
@@ -154,7 +155,7 @@ func TestGoalNudgesAtOnceAndKeepsHolds(t *testing.T) {
 	r.take(100, 120)
 	pursue := func(first, second int64) {
 		r.StopAt(engine.Stop{Stage: engine.Resting,
-			Clocks: engine.Goal{AtLeast: map[string]int64{"hold1:time": first, "hold2:time": second}}})
+			Clocks: clocks.Goal{AtLeast: map[string]int64{"hold1:time": first, "hold2:time": second}}})
 	}
 	pursue(140, 500)
 	r.pass(1)

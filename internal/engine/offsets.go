@@ -22,10 +22,10 @@ type InputOffset struct {
 func (t *Task) Offsets() []InputOffset {
 	t.queues.FollowMatches()
 	t.carried.FollowMatches()
-	out, remarked := make([]InputOffset, len(t.sources)), t.remarksInput()
-	for i := range t.sources {
+	out, remarked := make([]InputOffset, len(t.Sub.Inputs)), t.remarksInput()
+	for i := range t.Sub.Inputs {
 		m := t.meta(i)
-		t.writeSteps(i, &m)
+		t.clocks.SaveStep(i, &m)
 		t.writeOpenWindows(&m)
 		if i == remarked {
 			m.Remarks = t.Remarks()
@@ -38,20 +38,27 @@ func (t *Task) Offsets() []InputOffset {
 	return out
 }
 
+// PresentOffsets is Offsets without a Prepare, for a driver whose tasks read what the others have
+// not committed. It returns nil if the task may hold records until its commit: no hold tells of
+// those.
+func (t *Task) PresentOffsets() (all []InputOffset, err error) {
+	waitsForCommit := func(n *graph.Node) bool { return n.Holds == graph.UntilCommit }
+	if t.failed != nil || slices.ContainsFunc(t.Sub.Nodes, waitsForCommit) {
+		return nil, t.failed
+	}
+	defer t.recoverError("process", &err)
+	t.globals.Pin()
+	t.clocks.NoteHolds()
+	return t.Offsets(), nil
+}
+
 // meta returns the metadata for the next commit of an input's offset.
 func (t *Task) meta(input int) meta.Meta {
 	m := meta.Meta{PartitionTime: t.queues.PartitionTime(input), TransactionalID: t.env.TransactionalID}
 	t.carried.Save(input, t.queues.Next(input), &m)
-	if t.streamTime != t.newest {
-		m.Times.Stream = meta.Some(t.streamTime)
-	}
-	t.writeMarks(input, &m)
-	hadMarks := m.Marks != nil
-	t.queues.Save(input, &m)
-	if m.Marks != nil && !hadMarks { // marks without this flag would say that the task has no timers
-		m.Marks.HasTimers = t.hasTimers(nil)
-	}
-	t.addTrust(input, &m)
+	marks := new(meta.Marks)
+	t.samples.lags[input].shareLag(marks)
+	t.clocks.Save(input, &m, marks)
 	return m
 }
 
@@ -59,7 +66,7 @@ func (t *Task) meta(input int) meta.Meta {
 // With Ordered, it has the longest cursor and places, which are never left out.
 func (t *Task) MetaSize(i int) int {
 	m := t.meta(i)
-	if t.order != nil {
+	if t.isOrdered {
 		// The padding stands in for their growth. It is added before encoding, which expands it too.
 		m.TransactionalID += strings.Repeat(" ", input.SavedSize)
 	}
@@ -69,7 +76,7 @@ func (t *Task) MetaSize(i int) int {
 // Listed reports whether the committed offset of an input describes the task as it is now: its
 // stores, its repartition topics and its order. If not, call CommitFirst.
 func (t *Task) Listed(input int, m meta.Meta) bool {
-	return t.carried.IsListed(input, &m) && !t.isSwitched(input, &m)
+	return t.carried.IsListed(input, &m) && !t.clocks.IsSwitched(input, &m)
 }
 
 // remarksInput returns the input whose offset has the meta.Remarks. A task may go on without a

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 )
 
@@ -19,24 +21,21 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	return did, err
 }
 
+// process does the first of these things that there is to do.
 func (t *Task) process(now int64) (did bool, err error) {
 	hasCallers := len(t.calls.All()) > 0
-	if t.failed != nil || t.commitFirst || t.halt.IsFrozen || hasCallers && t.calls.IsBlocked() {
+	if t.failed != nil || t.commitFirst || t.isFrozen || hasCallers && t.calls.IsBlocked() {
 		return false, t.failed
 	}
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
-	if t.steps.isUnfinished {
-		t.resume()
-		return true, nil
-	}
-	if t.hasToFollow() {
-		t.follow()
+	if t.clocks.MustContinue() {
+		t.clocks.Continue()
 		return true, nil
 	}
 	if hasCallers {
 		if c := t.calls.Ready(); c != nil {
-			t.goOn(c)
+			t.clocks.SendResult(c)
 			return true, nil
 		}
 		hasRoom := t.calls.Turns().HasRoom()
@@ -44,115 +43,74 @@ func (t *Task) process(now int64) (did bool, err error) {
 			return false, nil
 		}
 	}
-	if t.looksAhead && t.isDueBy(-1) && t.step(-1) {
-		return true, nil
-	}
+	return t.clocks.RunDue() || t.processRecord(now), nil
+}
+
+// processRecord chooses the next record, and does one step of what must come before it, or takes it.
+func (t *Task) processRecord(now int64) (did bool) {
 	qs := t.queues
 	if qs.IsHalted() {
-		return t.peek() || t.followAtRest(), nil
+		return t.peek() || t.clocks.FollowAtRest()
 	}
 	t.current.BeginSample()
-	for i := range t.sources {
+	for i := range t.Sub.Inputs {
+		// A sorted record has its place in a header, and is decoded only in its turn.
 		if !qs.IsSorted(i) && qs.Undecoded(i) != nil {
-			t.decodeHead(i)
+			t.readers.DecodeHead(i)
 		}
 	}
 	if qs.NextToPeek() >= 0 {
-		return t.peek(), nil
+		return t.peek()
 	}
 	i := qs.Choose(now)
 	if i < 0 {
-		return t.followAtRest(), nil
+		return t.clocks.FollowAtRest()
 	}
 	if qs.IsSorted(i) {
-		t.decodeHead(i)
+		t.readers.DecodeHead(i)
 		if !qs.IsDecoded(i) { // it was dropped
-			return true, nil
+			return true
 		}
 	}
-	if !qs.IsDecoded(i) || hasCallers && t.overtakesCalls(i) {
-		t.calls.Turns().SetRecordWaiting(qs.IsDecoded(i))
-		return t.followAtRest(), nil
+	if !qs.IsDecoded(i) {
+		t.calls.Turns().SetRecordWaiting(false)
+		return t.clocks.FollowAtRest()
 	}
-	if qs.IsTooFarAhead(i) {
-		return t.followAtRest(), nil
-	}
-	if t.overtaking.isPossible && (t.awaitsCuts(i) || t.awaitsHearing(i)) {
-		return t.followAtRest(), nil
-	}
-	if t.overtaking.isPossible || t.overtaking.hasBegun() {
-		hasStepped := t.limitClocksFor(i)
-		if hasStepped {
-			return true, nil
+	if obstacle := t.clocks.Obstacle(i); obstacle != clocks.NoObstacle {
+		if obstacle == clocks.CallsFirst {
+			t.calls.Turns().SetRecordWaiting(true)
 		}
+		return t.clocks.FollowAtRest()
 	}
-	if t.order != nil && t.prepareTurn(i) {
-		return true, nil
+	hasStepped := t.clocks.LimitFor(i) || t.isOrdered && t.readers.DropInTurn(i) || t.clocks.Before(i)
+	if !hasStepped {
+		t.take(i)
 	}
-	if t.looksAhead && t.stepBefore(qs.HeadTime(i).At) {
-		return true, nil
+	return true
+}
+
+// peek looks for the time at which a pause cuts one input, and reports whether there was one.
+func (t *Task) peek() bool {
+	hasPeeked := t.readers.Peek()
+	if hasPeeked {
+		t.clocks.NoteCut()
 	}
-	t.take(i)
-	return true, nil
+	return hasPeeked
 }
 
 // take passes the head of an input's queue to the operators, and does what is due after it.
 func (t *Task) take(i int) {
-	t.beginStep()
-	if t.order != nil {
-		t.beginPlace(i)
-	}
-	isOutOfOrder := t.queues.Take(i, *t.nudged)
-	if isOutOfOrder {
-		*t.order.disorderedAt = t.env.Wall()
-	}
-	s, r, time := &t.sources[i], t.queues.Head(i), t.queues.HeadTime(i)
-	at := time.At
-	t.current.Take(i, r, at)
-	rec := t.current.Rec()
-	if len(r.Headers) > 0 && t.Sub.Inputs[i].Repartition {
-		rec.Headers, rec.IsErasure = current.CutErasure(r.Headers)
-	}
-	t.oldestTaken = min(t.oldestTaken, at)
-	t.noteTaken(i, at, time.HasOtherClock)
-	if s.sharesLag {
-		s.lag.Note(t.queues.PartitionTime(i) - at)
-	}
-	if at > t.newest {
-		t.newest = at
-		t.streamTime = max(t.streamTime, min(at, t.limits.least))
-		for _, c := range t.taskClocks {
-			*c.now = max(*c.now, min(at, *c.limit))
-		}
-	}
-	if t.current.IsTimed() {
-		t.current.SetNode(t.Sub.Inputs[i].Node)
-	}
+	t.clocks.Take(i)
+	t.readers.Take(i)
+	t.samples.noteRecord(i)
 	if t.env.Trace != nil {
-		t.traced = t.env.Trace(rec)
+		t.traced = t.env.Trace(t.current.Rec())
 	}
-	var suspicions []suspicion
-	if len(t.queues.Missed()) > 0 {
-		suspicions = t.suspicions()
-	}
-	if n := len(r.Headers); n == 0 || r.Headers[n-1].Key != current.ReentryHeader || t.reenter(t.Sub.Inputs[i].Node) {
-		s.reader.Process(rec)
-	}
-	rec.IsErasure = false // what is due now does not follow from it
-	if len(suspicions) > 0 {
-		t.countOverdue(i, suspicions)
-	}
-	t.popHead(i)
+	t.readers.Process(i)
 	t.current.EndSample()
-	t.runStreamItems()
-	t.settle()
-	t.processed++
-	t.limits.hasOldHolds = t.limits.followsHolds
+	t.clocks.After()
+	t.current.Finish()
 }
-
-// Processed returns how many records Process has taken through the operators since the task was
-// opened. Steps towards a watermark do not count.
-func (t *Task) Processed() int64 { return t.processed }
 
 // recoverError is deferred by all methods that run operators or change stores. It recovers a panic
 // and turns it into the method's error.
@@ -175,10 +133,8 @@ func (t *Task) recoverError(stage string, err *error) {
 // again.
 func (t *Task) stop(stage string, p any) error {
 	err := t.current.Recovered(stage, p)
-	// A record that was being decoded has changed nothing yet, so it can be decoded again.
-	canRetry := t.isDecoding && current.IsOutage(err)
-	t.isDecoding = false
-	if !canRetry {
+	wasDecoding := t.readers.Interrupt()
+	if canRetry := wasDecoding && current.IsOutage(err); !canRetry {
 		t.failed = err
 	}
 	return err
@@ -188,5 +144,26 @@ func (t *Task) stop(stage string, p any) error {
 // be rolled back or closed.
 func (t *Task) Failed() bool { return t.failed != nil }
 
-// OldestTaken returns the least event time of the records since the last commit, or Never.
-func (t *Task) OldestTaken() int64 { return t.oldestTaken }
+// Finished returns an offset of an input before which a commit would now have all that follows from
+// the records, except for what waits for event time or a timer. It is 0 if that is not known.
+// Only the calls of the node upTo and of those upstream count; none if it is nil.
+func (t *Task) Finished(input int, upTo *graph.Node) int64 {
+	if t.failed != nil || t.clocks.Unfinished() {
+		return 0
+	}
+	return t.calls.Finished(input, upTo)
+}
+
+// Punctuate fires the timers that are due by the wall clock, in ms.
+func (t *Task) Punctuate(wall int64) (err error) {
+	if t.failed != nil || t.commitFirst {
+		return t.failed
+	}
+	if t.clocks.NextWall(wall) > wall {
+		return nil
+	}
+	defer t.recoverError("process", &err)
+	t.globals.Pin()
+	t.clocks.Punctuate(wall)
+	return nil
+}

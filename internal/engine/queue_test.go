@@ -31,7 +31,7 @@ func TestOldestHeadFirst(t *testing.T) {
 	w.add(1, 0, "b=1@10")
 	w.run()
 	equal(t, "order", w.took(), []string{"out/-1 c=1@5", "out/-1 a=1@10", "out/-1 a=2@7", "out/-1 b=1@10", "out/-1 c=2@20"})
-	if at := w.StreamTime(); at != 20 {
+	if at := w.Clocks().StreamTime(); at != 20 {
 		t.Errorf("stream time %d", at)
 	}
 }
@@ -281,7 +281,7 @@ func TestOffsetPassesDroppedRecords(t *testing.T) {
 	if got := w.Offsets()[0].Next; got != 3 || !w.HasUncommitted() {
 		t.Errorf("next %d, moved %v", got, w.HasUncommitted())
 	}
-	if at := w.StreamTime(); at != -1 {
+	if at := w.Clocks().StreamTime(); at != -1 {
 		t.Errorf("dropped records moved stream time to %d", at)
 	}
 }

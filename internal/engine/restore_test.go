@@ -33,7 +33,7 @@ func TestRestore(t *testing.T) {
 func TestClockWithoutCommittedOffsetIsOfTheRestoredRecords(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.build = func(_ *world, t *engine.Context) error {
-			t.TakeTimeFrom("rows", t.Time("rows", ":time"), 2)
+			t.Clocks().TakeTimeFrom("rows", t.Clocks().Time("rows", ":time"), 2)
 			return nil
 		}
 	})
@@ -54,7 +54,7 @@ func TestClockWithoutCommittedOffsetIsOfTheRestoredRecords(t *testing.T) {
 func TestClocksOfAFormerInputAreThoseOfTheOperator(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.build = func(_ *world, t *engine.Context) error {
-			t.TakeTimeFrom("rows", t.Time("rows", ":time"), 2)
+			t.Clocks().TakeTimeFrom("rows", t.Clocks().Time("rows", ":time"), 2)
 			return nil
 		}
 		w.env.KeepsAborted = true

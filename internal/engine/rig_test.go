@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/engine/readers"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/sketch"
 )
@@ -146,7 +148,7 @@ func (r *rig) run() {
 // take adds records to the first input, and processes them.
 func (r *rig) take(times ...int64) { r.add(0, times...); r.run() }
 
-func (r *rig) needs() engine.Needs {
+func (r *rig) needs() clocks.Needs {
 	n, err := r.Needs(r.now)
 	r.must(err)
 	return n
@@ -211,7 +213,7 @@ func (r *rig) build(t *engine.Context) error {
 		})
 	}
 	for i, in := range t.Sub.Inputs {
-		t.Read(i, timeReader{send: operators[in.Node]})
+		t.Readers().Register(i, timeReader{send: operators[in.Node]})
 	}
 	return nil
 }
@@ -230,24 +232,24 @@ func (r *rig) operator(t *engine.Context, n *graph.Node, next func(int64)) func(
 		}
 	case kind == "timer":
 		t.OnBegin(func() error {
-			_, err := t.Every(100, engine.PeriodicTimers, n, func(at int64) error { note(n.Name, at); return nil })
+			_, err := t.Clocks().Every(100, clocks.PeriodicTimers, n, func(at int64) error { note(n.Name, at); return nil })
 			return err
 		})
 	case kind == "process":
 		due := q.due()
-		t.AddKeyedTimers(n, engine.KeyedTimers, n.Name, &due, func() error { q.pop(); due = q.due(); return nil }, nil)
+		t.Clocks().AddKeyedTimers(n, clocks.KeyedTimers, n.Name, &due, func() error { q.pop(); due = q.due(); return nil }, nil)
 		return func(at int64) { q.push(at); due = q.due() }
 	case kind == "final":
-		clock := t.Time(n.Name, ":time")
-		t.AddItem(engine.Item{Node: n, Time: clock, Hold: clock.Now})
+		clock := t.Clocks().Time(n.Name, ":time")
+		t.Clocks().AddItem(clocks.Item{Node: n, Time: clock, Hold: clock.Now})
 		return func(at int64) { clock.Observe(at) }
 	case kind == "call":
-		t.AddCaller(n, q)
+		t.Clocks().AddCaller(n, q)
 		return func(at int64) { r.held[n.Name] = append(r.held[n.Name], at) }
 	case kind == "window" || kind == "hold":
-		clock, grace, hold := t.Time(n.Name, ":time"), int64(sketch.Grace), func(at int64) { next(at) }
+		clock, grace, hold := t.Clocks().Time(n.Name, ":time"), int64(sketch.Grace), func(at int64) { next(at) }
 		if kind == "window" {
-			t.AddItem(engine.Item{Node: n, Time: clock})
+			t.Clocks().AddItem(clocks.Item{Node: n, Time: clock})
 		} else {
 			grace, hold = sketch.Waits, q.holdBy(t, n, clock)
 		}
@@ -269,14 +271,14 @@ type waiting struct {
 	next func(int64)
 }
 
-func (q *waiting) holdBy(t *engine.Context, n *graph.Node, clock *engine.OperatorTime) func(int64) {
-	var item *engine.Item
+func (q *waiting) holdBy(t *engine.Context, n *graph.Node, clock *clocks.Clock) func(int64) {
+	var item *clocks.Item
 	release := func(*engine.Rec) {
 		for !q.IsEmpty() && q.due() <= clock.Now() && !item.Yield() {
 			q.pop()
 		}
 	}
-	item = t.AddItem(engine.Item{Node: n, Time: clock, Due: q.due, Hold: q.Hold, Run: release})
+	item = t.Clocks().AddItem(clocks.Item{Node: n, Time: clock, Due: q.due, Hold: q.Hold, Run: release})
 	return func(at int64) { item.Finish(); q.push(at); release(nil) }
 }
 
@@ -307,7 +309,7 @@ func (q *waiting) Save()                     {}
 func (q *waiting) Trouble() (string, string) { return "", "" }
 
 type timeReader struct {
-	engine.Reader
+	readers.Reader
 	send func(int64)
 }
 

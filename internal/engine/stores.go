@@ -5,15 +5,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// openStores opens the stores of a task whose earlier parts exist.
-func (t *Task) openStores() error {
-	e := &t.env
-	return t.stores.Open(stores.Config{App: e.App, Graph: e.Plan.Graph(), Sub: t.Sub, Partition: t.Partition,
-		Context: e.Context, Current: &t.current, Queues: t.queues, Carried: &t.carried, Drops: &t.drops,
-		Disk: e.Disk, Memory: e.Memory, Locations: e.Locations, Budget: e.Budget, KeepsAborted: e.KeepsAborted,
-		Now: t.now, StreamTime: t.timeOfStore})
-}
-
 // Opened returns a store as processors see it; nil if the sub-topology does not have it.
 func (t *Context) Opened(d state.Declared) any {
 	s := t.stores.Of(d)

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/witness"
@@ -16,7 +17,7 @@ import (
 // storeWatch fills the sample of one node from the accesses to a store. It is a rows.Watcher.
 type storeWatch struct {
 	*progress.Exposure
-	task     *Task
+	samples  *Samples
 	table    *stored.Table
 	timers   *collection.Timers // nil unless the rows are timers
 	next     *storeWatch        // of another node, for the same store
@@ -36,7 +37,7 @@ func (w *storeWatch) Before(name []byte, reads bool) (isWatched bool) {
 		if isNew {
 			k.Begin(w.row(name))
 		}
-		if t := w.task; !reads || t.current.Node() != w.Node || !k.TakesRead(t.current.Rec().Time) || !w.hasPlace(w.Reads) {
+		if t := w.samples; !reads || t.current.Node() != w.Node || !k.TakesRead(t.current.Rec().Time) || !w.hasPlace(w.Reads) {
 			continue
 		}
 		if a := w.access(name); !w.JudgesDeadlines || a.IsOverdue(a.Time) {
@@ -48,11 +49,11 @@ func (w *storeWatch) Before(name []byte, reads bool) (isWatched bool) {
 
 // Wrote implements rows.Watcher.
 func (w *storeWatch) Wrote(name []byte) {
-	for t := w.task; w != nil; w = w.next {
+	for t := w.samples; w != nil; w = w.next {
 		k, _ := w.sample.Find(name)
 		switch {
 		case k == nil:
-		case t.inTimer == KeyedTimers:
+		case t.clocks.View().Timer() == clocks.KeyedTimers:
 			k.Miss(t.current.Rec().Time)
 		case !slices.Contains(w.Writers, t.current.Node()) || !w.hasPlace(w.Writes):
 			k.Miss(-1)
@@ -67,9 +68,9 @@ func (w *storeWatch) Wrote(name []byte) {
 // hasPlace reports whether the time of the present record tells its earliest place in the log.
 // inputs are those upstream of it.
 func (w *storeWatch) hasPlace(inputs []*graph.Input) bool {
-	t := w.task
+	t := w.samples
 	switch {
-	case t.isInitializing || t.isFuture(t.current.Rec().Time):
+	case t.current.IsInitializing() || t.clocks.View().IsFuture(t.current.Rec().Time):
 		return false
 	case t.current.Rec().Kept:
 		return true
@@ -84,8 +85,8 @@ func hasOwnTime(in *graph.Input) bool { return in.HasOwnTime }
 
 func (w *storeWatch) access(name []byte) witness.Access {
 	row, _ := w.row(name)
-	a := witness.Access{Record: w.task.processed, Time: w.task.current.Rec().Time, Row: row}
-	if w.task.current.Rec().Kept { // it is not the record that the task has taken
+	a := witness.Access{Record: w.samples.current.Processed(), Time: w.samples.current.Rec().Time, Row: row}
+	if w.samples.current.Rec().Kept { // it is not the record that the task has taken
 		a.Record = -1
 	}
 	return a
@@ -109,9 +110,9 @@ func (w *storeWatch) row(name []byte) (row witness.Row, at int64) {
 // floor returns a time that no write so far is later than.
 func (w *storeWatch) floor() int64 {
 	at := w.loadedBy
-	for i, in := range w.task.Sub.Inputs {
+	for i, in := range w.samples.sub.Inputs {
 		if hasSource(w.Writes, in) {
-			at = max(at, w.task.queues.PartitionTime(i))
+			at = max(at, w.samples.queues.PartitionTime(i))
 		}
 	}
 	return at
@@ -120,8 +121,8 @@ func (w *storeWatch) floor() int64 {
 // mayLoad reports whether the log may have the next rows before all records, whatever their times.
 func (w *storeWatch) mayLoad() bool {
 	for _, in := range slices.Concat(w.Reads, w.Writes) {
-		own := slices.IndexFunc(w.task.Sub.Inputs, func(x *graph.Input) bool { return x.Node == in.Node })
-		hasEnded := own >= 0 && w.task.queues.HasLoaded(own)
+		own := slices.IndexFunc(w.samples.sub.Inputs, func(x *graph.Input) bool { return x.Node == in.Node })
+		hasEnded := own >= 0 && w.samples.queues.HasLoaded(own)
 		if in.Load != graph.LoadsNothing && !hasEnded {
 			return true
 		}
@@ -136,14 +137,14 @@ func (w *storeWatch) mayLoad() bool {
 // clock returns the time up to which the deadlines of the store have passed.
 func (w *storeWatch) clock() int64 {
 	if w.timers != nil {
-		return w.task.context().StreamTime(w.Node)
+		return w.samples.clocks.Operators().StreamTime(w.Node)
 	}
-	return w.task.timeOfStore(w.task.stores.Slot(w.Store.Name))
+	return w.samples.clocks.Operators().StoreTime(w.samples.stores.Slot(w.Store.Name))
 }
 
 // showsAtNode reports whether the node has got something else, and not only the store has had it.
 func (w *storeWatch) showsAtNode(x witness.Witness) (shows bool) {
-	view := w.task.witnesses.views[w.Node]
+	view := w.samples.views[w.Node]
 	switch {
 	case w.JudgesDeadlines || w.Node.IsProcessor:
 		return true

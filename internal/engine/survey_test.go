@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -75,7 +76,7 @@ func TestTaskFailsIfItsStoreBreaksWhileItLooksForNeeds(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.env.CloseIdle = 1
 		w.build = func(w *world, task *engine.Context) error {
-			task.AddItem(engine.Item{Node: w.operator(), Time: task.Time("operator", ""),
+			task.Clocks().AddItem(clocks.Item{Node: w.operator(), Time: task.Clocks().Time("operator", ""),
 				Due: func() int64 { w.store.check(); return engine.Never }, Run: func(*engine.Rec) {}})
 			return nil
 		}

@@ -6,17 +6,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine/carried"
-	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/inflight"
-	"github.com/kolkstreams/kolk/internal/engine/input"
-	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
-	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -136,24 +130,15 @@ type Task struct {
 	Sub       *graph.Sub
 	Partition int32
 
-	current current.Record
-	globals global.Readers
-	carried carried.Facts
-	drops   drops.Counters
-	stores  stores.Set
-	calls   inflight.Calls
-
+	parts
 	taskEnv
-	witnesses witnesses
-	taskInputs
-	taskTimes
 	operators
 	activity
 }
 
 // Context is a Task as its operators see it. The two have the same memory and different methods, so
-// an operator cannot commit, and a driver cannot send. They share only the methods of the embedded
-// parts. Context is no interface, because operators call it for each record.
+// an operator cannot commit, and a driver cannot send. They share only the accessors of
+// the parts. Context is no interface, because operators call it for each record.
 type Context Task
 
 func (t *Task) context() *Context { return (*Context)(t) }
@@ -162,51 +147,29 @@ func (t *Context) task() *Task    { return (*Task)(t) }
 // taskEnv is what a task has from its process.
 type taskEnv struct {
 	env         Env
+	inputs      []string // the full names of the topics
+	isOrdered   bool
 	boundSerdes []boundSerde
-}
-
-// taskInputs are the partitions that a task reads, by index of the input.
-type taskInputs struct {
-	queues          *input.Queues
-	sources         []source
-	inputs          []string // names of the topics
-	partitionChecks []*keycheck.PartitionCheck
-	order           *ordering // nil unless the topology is Ordered
-	returns         []*returned
-	halt            halt
 }
 
 // operators is what the operators have registered with their task. Each Rollback builds them again.
 type operators struct {
-	times        []*OperatorTime
-	timers       []*Timer
-	lastTimer    int64 // number of the timer that was started last
-	holds        map[*graph.Node][]func() int64
-	agenda       agenda
 	begins       []func() error
 	beforeCommit []func()
 	closers      []func() error
 }
 
-// activity says what a task is doing, and what the next commit must do.
+// activity says where a task is in its life, and what the next commit must do.
 type activity struct {
-	failed error
-	traced func(error) // the last result of Env.Trace, until it is called
+	failed   error
+	hasBegun bool        // Begin was called
+	isFrozen bool        // see Frozen
+	traced   func(error) // the last result of Env.Trace, until it is called
+	checks   checks
 
-	hasUncommitted  bool  // a clock has moved or a record was sent; the parts have flags too
-	commitFirst     bool  // see CommitFirst
-	commitRequested bool  // a processor requested a commit
-	processed       int64 // see Processed
-	oldestTaken     int64 // see OldestTaken
-
-	hasBegun bool // Begin was called
-	// isInitializing is set while operators are built, begin, or are closed. What they send then
-	// belongs to no transaction.
-	isInitializing bool
-	isDecoding     bool        // a source is decoding a record; the record has changed nothing yet
-	hasOtherClock  bool        // see NoteOtherClock
-	inTimer        Kind        // of the timer whose function runs; else 0
-	timerOf        *graph.Node // while inTimer is set
+	hasUncommitted  bool // a record was sent, or Begin has written; the parts have flags too
+	commitFirst     bool // see CommitFirst
+	commitRequested bool // a processor requested a commit
 }
 
 // Open opens a task: its stores, and then its operators. The stores start with the rows of their
@@ -221,70 +184,35 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	if env.Plan.IsOneLog() && !env.IsReplay {
 		env.MaxIdle = max(env.MaxIdle, 0) // without waiting for fetches there is no order
 	}
-	t := &Task{
-		ID: sub.TaskID(partition), Sub: sub, Partition: partition, taskEnv: taskEnv{env: env},
-		taskInputs: taskInputs{queues: newQueues(sub, partition, &env)},
-		taskTimes: taskTimes{streamTime: -1, newest: -1, writers: make([]*OperatorTime, len(sub.Stores)),
-			restored: make([]restored, len(sub.Stores)), storeClocks: make([]*taskClock, len(sub.Stores)),
-			trust: newTrust(sub, env.App),
-			steps: steps{stepMark: stepMark{input: -1}}, slack: findSlack(sub), formerHold: Never},
-	}
+	t := &Task{ID: sub.TaskID(partition), Sub: sub, Partition: partition,
+		taskEnv: taskEnv{env: env, isOrdered: env.Plan.IsOneLog()}}
 	for _, in := range sub.Inputs {
 		t.inputs = append(t.inputs, in.Full(env.App))
 	}
-	t.current = current.New(current.Config{Task: t.ID, Partition: partition, Topics: t.inputs, TopicID: env.TopicID,
-		Drain: current.DrainOf(env.Context)})
-	t.carried = carried.New(carried.Config{App: env.App, Sub: sub, TopicID: env.TopicID, Committed: env.Committed,
-		Former: env.Former})
-	t.drops = t.newDrops()
-	if err := t.openStores(); err != nil {
+	if err := t.openParts(); err != nil {
 		return nil, err
 	}
-	t.calls.Open(inflight.Config{Sub: sub, Current: &t.current, Queues: t.queues, Carried: &t.carried})
-	for _, in := range sub.Inputs {
-		topic := in.Full(env.App)
-		t.sources = append(t.sources, source{isOrdered: env.Plan.IsOrdered(in)})
-		var check *keycheck.PartitionCheck
-		if in.ChecksPartitions {
-			check = &keycheck.PartitionCheck{Topic: topic, HasPartitioner: in.HasPartitioner}
-		}
-		t.partitionChecks = append(t.partitionChecks, check)
-	}
-	t.openTimes()
-	t.openOrder()
-	t.lastCommit = t.markCommitted()
-	if err := t.build(); err != nil {
+	if err := t.build(false); err != nil {
 		t.globals.Close()
 		return nil, err
 	}
-	t.guardInputs()
-	t.expireByCommittedTime()
+	t.readers.GuardKeys()
 	return t, nil
 }
 
-// now returns the event time for a write to a store: that of the current record, or stream time in
-// a timer.
-func (t *Task) now() int64 {
-	if t.current.Rec().Input < 0 {
-		return max(t.context().StreamTime(t.current.Node()), 0)
-	}
-	return t.current.Rec().Time
-}
-
 // build builds the operators. Each Rollback builds new ones.
-func (t *Task) build() (err error) {
+func (t *Task) build(isRebuilt bool) (err error) {
 	defer t.recoverError("open", &err)
 	t.operators = operators{}
-	t.order.reset()
-	t.addPeriodicTimers()
-	t.addExpiry()
+	t.clocks.ForgetOperators()
+	t.readers.ForgetOperators()
 	t.stores.ForgetOperators()
 	t.calls.ForgetOperators()
 	t.current.Reset()
-	t.inTimer = 0
-	t.isInitializing = true
-	defer func() { t.isInitializing = false }()
-	err = t.globals.Open(global.Config{Context: t.env.Context, Nodes: t.Sub.Nodes, Tables: t.env.Globals, Now: t.now})
+	t.current.SetInitializing(true)
+	defer t.current.SetInitializing(false)
+	err = t.globals.Open(global.Config{Context: t.env.Context, Nodes: t.Sub.Nodes, Tables: t.env.Globals,
+		Now: t.clocks.Operators().WriteTime})
 	if err == nil {
 		err = t.Sub.Build.(func(*Context) error)(t.context())
 	}
@@ -292,30 +220,12 @@ func (t *Task) build() (err error) {
 		t.failed = fmt.Errorf("task %s: %w", t.ID, t.current.Drain().Excuse(err))
 		return t.failed
 	}
-	for slot, d := range t.Sub.Stores {
-		if d.HasRetention() && t.writers[slot] == nil || t.env.Plan.IsReadLater(t.Sub, d.Name) {
-			t.storeClock(slot)
-		}
-	}
-	t.holdDeletes()
-	t.sortOperators()
-	t.connectClocks()
-	t.bindAgenda()
-	t.yieldAll()
-	for i := range t.sources {
-		if t.sources[i].reader == nil && t.Sub.Inputs[i].Pattern == nil {
-			t.failed = fmt.Errorf("task %s: nothing reads input %s", t.ID, t.Sub.Inputs[i].Name)
-			return t.failed
-		}
+	t.clocks.Bind(isRebuilt)
+	if in := t.readers.Unread(); in != nil {
+		t.failed = fmt.Errorf("task %s: nothing reads input %s", t.ID, in.Name)
+		return t.failed
 	}
 	return nil
-}
-
-// bindAgenda is called when operators have registered items and holds.
-func (t *Task) bindAgenda() {
-	t.bindCallers()
-	t.bindLimits()
-	t.findMeetings()
 }
 
 // Begin calls the functions that the operators have registered by OnBegin. Call it once, when the
@@ -324,30 +234,24 @@ func (t *Task) Begin() (err error) {
 	defer t.recoverError("open", &err)
 	t.globals.PinForProcessors()
 	if !t.hasBegun {
-		t.inheritSteps()
+		t.clocks.InheritSteps()
 	}
-	t.hasBegun, t.isInitializing = true, true
-	defer func() { t.isInitializing = false }()
+	t.hasBegun = true
+	t.current.SetInitializing(true)
+	defer t.current.SetInitializing(false)
 	for _, f := range t.begins {
 		if err := f(); err != nil {
 			t.failed = fmt.Errorf("task %s: %w", t.ID, t.current.Drain().Excuse(err))
 			return t.failed
 		}
 	}
-	t.bindAgenda()
-	t.beginRound()
-	t.watchOrder()
-	t.awaitBacklog()
-	// The last commit may have no holds, or those of another partition, as after a restore.
-	if dirty, _, _ := t.stores.UnwrittenBytes(); t.noteHolds() || dirty > 0 {
+	t.clocks.Begin()
+	t.samples.watchOrder()
+	if dirty, _, _ := t.stores.UnwrittenBytes(); dirty > 0 {
 		t.hasUncommitted = true
 	}
 	return nil
 }
-
-// IsInitializing reports whether operators are being built, begin, or are being closed. They must
-// not send anything then.
-func (t *activity) IsInitializing() bool { return t.isInitializing }
 
 // boundSerde is a serde that was bound to a topic. The task keeps it, because each Rollback builds
 // the operators again.
@@ -393,7 +297,9 @@ func (t *Context) RequestCommit() { t.commitRequested = true }
 
 // WantsCommit reports whether the task needs a commit now: a processor requested one, or
 // CommitFirst was called.
-func (t *Task) WantsCommit() bool { return t.commitRequested || t.commitFirst }
+func (t *Task) WantsCommit() bool {
+	return t.commitRequested || t.commitFirst || t.clocks.WantsCommit()
+}
 
 // Close closes the operators and drops all entries that are not committed. Committed entries can
 // still be frozen. The owner of the backends closes them.
@@ -416,8 +322,9 @@ func (t *Task) Release() {
 // closeOperators calls all closers, even if one of them fails, and returns the first error.
 func (t *Task) closeOperators() (first error) {
 	closers := t.closers
-	t.closers, t.isInitializing = nil, true
-	defer func() { t.isInitializing = false }()
+	t.closers = nil
+	t.current.SetInitializing(true)
+	defer t.current.SetInitializing(false)
 	for _, f := range closers {
 		if err := t.closeOne(f); err != nil && first == nil {
 			first = err

@@ -12,16 +12,17 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // ticking returns a world with a timer that appends the time of each call to fired.
-func ticking(t *testing.T, every int64, kind engine.Kind, fired *[]int64) *world {
+func ticking(t *testing.T, every int64, kind clocks.Kind, fired *[]int64) *world {
 	return newWorld(t, 1, func(w *world) {
 		w.build = func(w *world, task *engine.Context) error {
-			_, err := task.Every(every, kind, w.operator(), func(now int64) error {
+			_, err := task.Clocks().Every(every, kind, w.operator(), func(now int64) error {
 				*fired = append(*fired, now)
 				return nil
 			})
@@ -43,7 +44,7 @@ func TestStreamTimers(t *testing.T) {
 		{math.MaxInt64, []int64{3, math.MaxInt64, math.MaxInt64}, []int64{3}},
 	} {
 		var fired []int64
-		w := ticking(t, c.every, engine.PeriodicTimers, &fired)
+		w := ticking(t, c.every, clocks.PeriodicTimers, &fired)
 		for i, at := range c.times {
 			w.add(0, int64(i), fmt.Sprintf("k=v@%d", at))
 			w.run()
@@ -56,19 +57,19 @@ func TestStreamTimers(t *testing.T) {
 
 // The processor writes no store.
 func TestPeriodicTimersAreReportedForACutOver(t *testing.T) {
-	w := ticking(t, 10, engine.PeriodicTimers, new([]int64))
+	w := ticking(t, 10, clocks.PeriodicTimers, new([]int64))
 	w.add(0, 0, "k=v@25")
 	w.run()
-	clocks, err := w.StoreClocks(nil)
-	want := engine.StoreClock{Now: 25, Due: 30, Oldest: 30, StandIn: "rows"}
-	if got := clocks["/operator"]; !reflect.DeepEqual(got, want) || err != nil {
+	byStore, err := w.StoreClocks(nil)
+	want := clocks.StoreClock{Now: 25, Due: 30, Oldest: 30, StandIn: "rows"}
+	if got := byStore["/operator"]; !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("%+v and %v, want %+v", got, err, want)
 	}
 }
 
 func TestWallTimers(t *testing.T) {
 	var fired []int64
-	w := ticking(t, 10, engine.PeriodicWallTimers, &fired)
+	w := ticking(t, 10, clocks.PeriodicWallTimers, &fired)
 	start := w.wall
 	for _, step := range []int64{0, 3, 3, 4, 100, 9, 1} {
 		w.wall += step
@@ -79,8 +80,8 @@ func TestWallTimers(t *testing.T) {
 	if want := []int64{start + 10, start + 110, start + 120}; !slices.Equal(fired, want) {
 		t.Errorf("fired at %d, not %d", fired, want)
 	}
-	if w.NextWall(w.wall) != start+130 {
-		t.Errorf("next at %d", w.NextWall(w.wall))
+	if w.Clocks().NextWall(w.wall) != start+130 {
+		t.Errorf("next at %d", w.Clocks().NextWall(w.wall))
 	}
 	if !w.HasUncommitted() {
 		t.Error("a timer does not count as work to commit")
@@ -101,16 +102,16 @@ func TestWallTimers(t *testing.T) {
 
 func TestNoWallTimer(t *testing.T) {
 	var fired []int64
-	w := ticking(t, 10, engine.PeriodicTimers, &fired)
-	if w.NextWall(w.wall) != math.MaxInt64 {
-		t.Errorf("next at %d", w.NextWall(w.wall))
+	w := ticking(t, 10, clocks.PeriodicTimers, &fired)
+	if w.Clocks().NextWall(w.wall) != math.MaxInt64 {
+		t.Errorf("next at %d", w.Clocks().NextWall(w.wall))
 	}
 }
 
 func TestTimersAfterTheirRecord(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.build = func(w *world, task *engine.Context) error {
-			_, err := task.Every(10, engine.PeriodicTimers, w.operator(), func(now int64) error {
+			_, err := task.Clocks().Every(10, clocks.PeriodicTimers, w.operator(), func(now int64) error {
 				task.Emit("ticks", -1, nil, nil, now, nil)
 				return nil
 			})
@@ -126,8 +127,8 @@ func TestTimersThatStopAndStart(t *testing.T) {
 	var fired []string
 	var again func(task *engine.Context, n *graph.Node, name string) error
 	again = func(task *engine.Context, n *graph.Node, name string) error {
-		var tm *engine.Timer
-		tm, err := task.Every(10, engine.PeriodicTimers, n, func(now int64) error {
+		var tm *clocks.Timer
+		tm, err := task.Clocks().Every(10, clocks.PeriodicTimers, n, func(now int64) error {
 			fired = append(fired, fmt.Sprintf("%s@%d", name, now))
 			tm.Stop()
 			// A timer that replaces itself must not run for ever.
@@ -149,7 +150,7 @@ func TestTimersThatStopAndStart(t *testing.T) {
 func TestTimerInterval(t *testing.T) {
 	w := newWorld(t, 1, nil)
 	for _, every := range []int64{0, -1, math.MinInt64} {
-		if _, err := w.context().Every(every, engine.PeriodicWallTimers, w.operator(), nil); err == nil ||
+		if _, err := w.context().Clocks().Every(every, clocks.PeriodicWallTimers, w.operator(), nil); err == nil ||
 			!strings.Contains(err.Error(), "at least 1 ms") {
 			t.Errorf("every %d: %v", every, err)
 		}
@@ -160,7 +161,7 @@ func TestTimerInterval(t *testing.T) {
 func TestTimersGoOn(t *testing.T) {
 	times := []int64{4, 8, 12, 13, 14, 25, 26}
 	var want []int64
-	w := ticking(t, 10, engine.PeriodicTimers, &want)
+	w := ticking(t, 10, clocks.PeriodicTimers, &want)
 	for i, at := range times {
 		w.add(0, int64(i), fmt.Sprintf("k=v@%d", at))
 	}
@@ -168,7 +169,7 @@ func TestTimersGoOn(t *testing.T) {
 
 	for cut := range times {
 		var fired []int64
-		w := ticking(t, 10, engine.PeriodicTimers, &fired)
+		w := ticking(t, 10, clocks.PeriodicTimers, &fired)
 		w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 		add := func(from, to int) {
 			for i := from; i < to; i++ {
@@ -194,7 +195,7 @@ func TestTimersGoOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w = ticking(t, 10, engine.PeriodicTimers, &fired)
+		w = ticking(t, 10, clocks.PeriodicTimers, &fired)
 		w.Start(0, int64(cut), int64(cut), meta)
 		add(cut, len(times))
 		if !slices.Equal(fired, want) {
@@ -215,7 +216,7 @@ func (w *world) cutAfterRollback(t *testing.T) string {
 func TestTimerThatFails(t *testing.T) {
 	boom := errors.New("boom")
 	build := func(w *world, task *engine.Context) error {
-		_, err := task.Every(10, engine.PeriodicTimers, w.operator(), func(int64) error { return boom })
+		_, err := task.Clocks().Every(10, clocks.PeriodicTimers, w.operator(), func(int64) error { return boom })
 		return err
 	}
 	w := newWorld(t, 1, func(w *world) { w.build = build })

@@ -1,8 +1,12 @@
 package engine
 
 import (
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 )
+
+// Never is the time of something that will not happen.
+const Never = clocks.Never
 
 // Reason says why a task takes no record.
 type Reason uint8
@@ -40,21 +44,21 @@ type Wait struct {
 // Process asks, in the same order, so the answer is never out of date.
 func (t *Task) Wait(now int64) Wait {
 	switch {
-	case t.halt.IsFrozen:
+	case t.isFrozen:
 		return Wait{Reason: Paused, Until: Never}
 	case t.commitFirst:
 		return Wait{Reason: FirstCommit, Until: Never}
 	case t.calls.IsBlocked():
 		return Wait{Reason: Calls, Until: Never}
-	case t.steps.isUnfinished || t.hasToFollow() || t.calls.Ready() != nil:
+	case t.clocks.MustContinue() || t.calls.Ready() != nil:
 		return Wait{Reason: DueFirst}
 	case t.calls.IsFull():
 		return Wait{Reason: Calls, Until: Never}
-	case t.isDueBy(-1):
+	case t.clocks.IsDue():
 		return Wait{Reason: DueFirst}
 	}
 	w := t.waitForRecord(now)
-	if w.Until > 0 && t.limits.hasOldHolds {
+	if w.Until > 0 && t.clocks.HasOldHolds() {
 		return Wait{Reason: DueFirst}
 	}
 	if w.Until > 0 && t.calls.AreInFlight() {
@@ -74,13 +78,16 @@ func (t *Task) waitForRecord(now int64) Wait {
 	case w.Reason != input.NoReason:
 		return Wait{Reason: reasons[w.Reason], Input: w.Input, Until: w.Until}
 	case i < 0 || !t.queues.IsDecoded(i): // Process decodes a record first
-	case t.overtakesCalls(i):
+		return Wait{}
+	}
+	switch t.clocks.Obstacle(i) {
+	case clocks.CallsFirst:
 		return Wait{Reason: Calls, Until: Never}
-	case t.queues.IsTooFarAhead(i):
+	case clocks.TooFarAhead:
 		return Wait{Reason: Alignment, Until: Never}
-	case t.awaitsCuts(i):
+	case clocks.UnknownCuts:
 		return Wait{Reason: Unconfirmed, Input: i, Until: Never}
-	case t.awaitsHearing(i):
+	case clocks.UnheardStop:
 		return Wait{Reason: Paused, Until: Never}
 	}
 	return Wait{}

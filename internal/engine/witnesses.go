@@ -3,21 +3,51 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/engine/witness"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/collection"
 	stored "github.com/kolkstreams/kolk/internal/state/rows"
 )
 
-// witnesses is how a task without Ordered looks for reads that order has changed: see package
+// Samples is how a task without Ordered looks for reads that order has changed: see package
 // witness. The samples begin anew after each Rollback, so an aborted read is never a witness.
-type witnesses struct {
+//
+// It reads all parts of the task, so it is no package of its own.
+type Samples struct {
+	env     *Env
+	sub     *graph.Sub
+	queues  *input.Queues
+	current *current.Record
+	stores  *stores.Set
+	clocks  *clocks.Clocks
+
+	lags    []sourceLag // by input
 	watches []*storeWatch
 	views   map[*graph.Node]RowView
 	found   []OrderWitness // at most one for each node
+}
+
+// sourceLag measures how far the records of an input are out of order.
+type sourceLag struct {
+	lag       witness.Meter
+	sharesLag bool // a sample needs it, here or downstream
+}
+
+// start takes the metadata of an input's committed offset.
+func (t *Samples) start(input int, m *meta.Meta) { t.lags[input].lag.Lag = progress.LagOf(m) }
+
+// noteRecord is called when the head of an input has been taken.
+func (t *Samples) noteRecord(input int) {
+	if q := &t.lags[input]; q.sharesLag {
+		q.lag.Note(t.queues.PartitionTime(input) - t.current.Rec().Time)
+	}
 }
 
 // OrderWitness is a witness with the node that has made the read.
@@ -33,33 +63,33 @@ type OrderWitness struct {
 type RowView func(key any) (row any, ok bool)
 
 // SetRowView is called by each join with a table when it is built.
-func (t *Context) SetRowView(n *graph.Node, view RowView) {
-	if t.witnesses.views == nil {
-		t.witnesses.views = make(map[*graph.Node]RowView)
+func (t *Samples) SetRowView(n *graph.Node, view RowView) {
+	if t.views == nil {
+		t.views = make(map[*graph.Node]RowView)
 	}
-	t.witnesses.views[n] = view
+	t.views[n] = view
 }
 
-// OrderWitnesses returns the witnesses that the task has found since it was opened.
-func (t *Task) OrderWitnesses() []OrderWitness { return t.witnesses.found }
+// Witnesses returns the witnesses that the task has found since it was opened.
+func (t *Samples) Witnesses() []OrderWitness { return t.found }
 
 // watchOrder gives each exposed node a new sample. The processors must have opened their timers.
-func (t *Task) watchOrder() {
+func (t *Samples) watchOrder() {
 	if !t.env.WatchesOrder {
 		return
 	}
-	t.witnesses.watches = nil
+	t.watches = nil
 	last := make(map[*stored.Table]*storeWatch)
 	for _, x := range t.env.Plan.Exposures() {
-		for i, in := range t.Sub.Inputs {
+		for i, in := range t.sub.Inputs {
 			isUpstream := hasSource(x.Reads, in) || hasSource(x.Writes, in)
 			if isUpstream && !in.HasUpstream() {
-				t.sources[i].sharesLag = true
+				t.lags[i].sharesLag = true
 			}
 		}
 		if w := t.newStoreWatch(x); w != nil {
 			w.next, last[w.table], w.table.Watcher = last[w.table], w, w
-			t.witnesses.watches = append(t.witnesses.watches, w)
+			t.watches = append(t.watches, w)
 		}
 	}
 }
@@ -69,13 +99,13 @@ func hasSource(inputs []*graph.Input, in *graph.Input) bool {
 }
 
 // newStoreWatch returns nil if the task lacks the store, or if its timers go by the wall clock.
-func (t *Task) newStoreWatch(x *progress.Exposure) *storeWatch {
-	w := &storeWatch{Exposure: x, task: t}
+func (t *Samples) newStoreWatch(x *progress.Exposure) *storeWatch {
+	w := &storeWatch{Exposure: x, samples: t}
 	switch s := t.stores.Named(x.Store.Name).(type) {
 	case *stored.Table:
 		w.table = s
 	case *collection.Timers:
-		if slices.ContainsFunc(t.agenda.of(KeyedTimers), func(y *Item) bool { return y.store == x.Store.Name }) {
+		if t.clocks.View().HasKeyedTimers(x.Store.Name) {
 			w.table, w.timers = s.Table, s
 		}
 	}
@@ -90,15 +120,15 @@ func (t *Task) newStoreWatch(x *progress.Exposure) *storeWatch {
 }
 
 // reviewSamples is called after each commit.
-func (t *Task) reviewSamples() {
-	for i := range t.sources {
-		if q := &t.sources[i]; q.sharesLag {
+func (t *Samples) reviewSamples() {
+	for i := range t.lags {
+		if q := &t.lags[i]; q.sharesLag {
 			q.lag.Age(t.env.Wall(), t.queues.PartitionTime(i))
 		}
 	}
-	for _, w := range t.witnesses.watches {
+	for _, w := range t.watches {
 		switch {
-		case w.barrier != nil || t.witnesses.has(w.Node):
+		case w.barrier != nil || t.has(w.Node):
 		case w.sample.Suspect():
 			w.barrier = w.Barrier()
 		default:
@@ -107,13 +137,13 @@ func (t *Task) reviewSamples() {
 	}
 }
 
-func (x *witnesses) has(n *graph.Node) bool {
-	return slices.ContainsFunc(x.found, func(w OrderWitness) bool { return w.Node == n })
+func (t *Samples) has(n *graph.Node) bool {
+	return slices.ContainsFunc(t.found, func(w OrderWitness) bool { return w.Node == n })
 }
 
 // barriers returns those for which suspect reads wait.
-func (x *witnesses) barriers() (all []*progress.Barrier) {
-	for _, w := range x.watches {
+func (t *Samples) barriers() (all []*progress.Barrier) {
+	for _, w := range t.watches {
 		if w.barrier != nil {
 			all = append(all, w.barrier)
 		}
@@ -123,17 +153,17 @@ func (x *witnesses) barriers() (all []*progress.Barrier) {
 
 // awaitsVerdict reports whether the task needs surveys to judge a read. In a pause it does not: a
 // barrier would pass although records are left.
-func (t *Task) awaitsVerdict() bool {
+func (t *Samples) awaitsVerdict() bool {
 	hasBarrier := func(w *storeWatch) bool { return w.barrier != nil }
-	return !t.queues.HasLimits() && slices.ContainsFunc(t.witnesses.watches, hasBarrier)
+	return !t.queues.HasLimits() && slices.ContainsFunc(t.watches, hasBarrier)
 }
 
 // judgeSamples takes a survey that was asked for after some barriers were made.
-func (t *Task) judgeSamples(asked []*progress.Barrier, s *progress.Survey) {
+func (t *Samples) judgeSamples(asked []*progress.Barrier, s *progress.Survey) {
 	if !t.awaitsVerdict() {
 		return
 	}
-	for _, w := range t.witnesses.watches {
+	for _, w := range t.watches {
 		if !slices.Contains(asked, w.barrier) {
 			continue
 		}
@@ -143,14 +173,14 @@ func (t *Task) judgeSamples(asked []*progress.Barrier, s *progress.Survey) {
 		}
 		w.barrier = nil
 		all := w.sample.Judge(witness.Lags{Reads: s.Lag(w.Reads), Writes: s.Lag(w.Writes)})
-		if i := slices.IndexFunc(all, w.showsAtNode); i >= 0 && !t.witnesses.has(w.Node) {
-			t.witnesses.found = append(t.witnesses.found, OrderWitness{all[i], w.Node, w.Store, w.timers != nil})
+		if i := slices.IndexFunc(all, w.showsAtNode); i >= 0 && !t.has(w.Node) {
+			t.found = append(t.found, OrderWitness{all[i], w.Node, w.Store, w.timers != nil})
 		}
 	}
 }
 
 // shareLag adds the lag of a source to the marks of its offset, if a sample downstream needs it.
-func (q *source) shareLag(x *meta.Marks) {
+func (q *sourceLag) shareLag(x *meta.Marks) {
 	if q.sharesLag && q.lag.Most > 0 {
 		x.Lag = meta.Some(q.lag.Most)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/readers"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -58,7 +59,7 @@ func newWorld(t *testing.T, inputs int, change func(*world)) *world {
 	sub.Nodes = w.nodes
 	sub.Build = func(task *engine.Context) error {
 		for i := range inputs {
-			task.Read(i, &reader{w: w, task: task, node: w.nodes[i]})
+			task.Readers().Register(i, &reader{w: w, task: task, node: w.nodes[i]})
 		}
 		if w.build != nil {
 			return w.build(w, task)
@@ -98,7 +99,7 @@ func (w *world) Emit(topic string, partition int32, key, value []byte, at int64,
 // reader decodes text. The value "bad" is an error, and "panic" panics. Records with times before
 // 1970 are dropped.
 type reader struct {
-	engine.Reader // for Peek, which only Ordered topologies call
+	readers.Reader // for Peek, which only Ordered topologies call
 
 	w          *world
 	task       *engine.Context

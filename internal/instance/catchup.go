@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 // CatchUp is Worker.CatchUp for an instance that is alone, and has at most one worker.
-func (in *Instance) CatchUp(ctx context.Context) ([]engine.Pending, bool) {
+func (in *Instance) CatchUp(ctx context.Context) ([]clocks.Pending, bool) {
 	if len(in.workers) == 0 {
 		return nil, true
 	}

@@ -67,7 +67,7 @@ func newCallQueue(
 	}
 	// Calls that an abort has left behind still count against the limit.
 	q.pool = t.Calls().Lasting(n, func() any { return calls.New(env.Context, o.Limits, env.Wake) }).(*calls.Pool)
-	q.call, q.watermark = t.AddCaller(n, q)
+	q.call, q.watermark = t.Clocks().AddCaller(n, q)
 	q.inOrder = q.call.FeedsState()
 	t.OnBegin(q.begin)
 	t.OnClose(func() error {
@@ -79,7 +79,7 @@ func newCallQueue(
 
 func (q *callQueue) begin() error {
 	for name, value := range q.rows.RangeBackward("\x00", "\x01") {
-		q.next, q.backlogHold = q.parse(name, value).number+1, q.task.StoredHold(q.call)
+		q.next, q.backlogHold = q.parse(name, value).number+1, q.task.Clocks().StoredHold(q.call)
 		break
 	}
 	for name, value := range q.rows.Range("\x00", "\x01") {
@@ -180,7 +180,7 @@ func (q *callQueue) Trouble() (problem, remedy string) { return q.pool.Trouble()
 func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 	c := newPendingCall(q.task, r, key, value, q.IsRekeyed)
 	if r.Input < 0 {
-		c.origins = q.task.CallOrigins(q.node)
+		c.origins = q.task.Clocks().CallOrigins(q.node)
 	}
 	q.lastHold = max(q.lastHold, *q.watermark)
 	c.hold = q.lastHold
@@ -268,7 +268,7 @@ func (q *callQueue) GoOn() {
 		return
 	}
 	*r = q.ready[0].rec()
-	q.task.BeginResult(q.ready[0].row.Since, q.ready[0].arrival)
+	q.task.Clocks().BeginResult(q.ready[0].row.Since, q.ready[0].arrival)
 	q.sendFirst(r)
 }
 
@@ -284,13 +284,13 @@ func (q *callQueue) load(r *engine.Rec) {
 		q.loaded, c.hold, c.input = c.number+1, q.backlogHold, -1
 		q.backlogSince, c.arrival = c.row.Since, c.row.Time
 		if c.row.Partition == q.task.Partition { // else a savepoint has moved the row
-			c.input, isSkipped = q.task.Origin(c.row.Topic, c.row.Offset)
+			c.input, isSkipped = q.task.Readers().Origin(c.row.Topic, c.row.Offset)
 		}
 		if c.input < 0 {
 			c.origins = q.backlogOrigins()
 		}
 		if *r = c.rec(); isSkipped && !r.Kept {
-			q.task.BeginResult(c.row.Since, c.arrival)
+			q.task.Clocks().BeginResult(c.row.Since, c.arrival)
 			q.rows.Delete(name)
 			q.skipped.Drop(r)
 			return

@@ -66,7 +66,7 @@ func CallsLayout(key, value any) state.Layout {
 
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input, arrival: t.Drops().ArrivalTime()}
-	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.CallTime()
+	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.Clocks().CallTime()
 	if r.NullKey {
 		c.flags |= hasNullKey
 	} else if key == nil {

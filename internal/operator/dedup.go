@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/seen"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -34,8 +35,8 @@ func Deduplicate[K comparable, V any, ID comparable](
 	}
 	// Ids from before floor are forgotten, even if a longer horizon would include them.
 	floor := t.Carried().OperatorClock(name + ":floor")
-	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Time(name, timeSuffix), input: -1}
-	t.AddItem(engine.Item{Node: n, Time: d.clock})
+	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Clocks().Time(name, timeSuffix), input: -1}
+	t.Clocks().AddItem(clocks.Item{Node: n, Time: d.clock})
 	noKeys, late, duplicates := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Late)),
 		t.Drops().Of(n, string(processor.Duplicate))
 	call, recordsIn := call2(t, n, id), t.Drops().Node(n).OwnRecordsIn()
@@ -77,7 +78,7 @@ type dedup[ID comparable] struct {
 	rows    *ids[ID]
 	horizon int64
 	width   int64 // length of a cell
-	clock   *engine.OperatorTime
+	clock   *clocks.Clock
 	value   []byte // buffer
 
 	// input and offset name the input record being processed. count is the number of records that

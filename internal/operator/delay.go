@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -36,14 +37,14 @@ type delayer struct {
 	DelayOptions
 	task   *engine.Context
 	node   *graph.Node
-	work   *engine.Item
+	work   *clocks.Item
 	rows   store.KeyValue[string, []byte]
 	isNull func() bool
 	// in has the record that has arrived, and out one that has waited. pass and send send them.
 	in, out    *Port
 	pass, send func(*engine.Rec)
 
-	time             *engine.OperatorTime
+	time             *clocks.Clock
 	number           *int64 // number of the last record that was held back
 	oldest           int64  // no waiting record is older; 0 after the start, when it is unknown
 	before           int64  // no record that waited at the start is later; 0 while it is unknown
@@ -61,11 +62,11 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 	}
 	// Names of stores have no slash, so these names cannot collide with that of another store.
 	w := &delayer{
-		DelayOptions: d, task: t, node: n, rows: rows, in: newPort(), out: newPort(), time: t.Time(d.Store, "/time"),
+		DelayOptions: d, task: t, node: n, rows: rows, in: newPort(), out: newPort(), time: t.Clocks().Time(d.Store, "/time"),
 		number: t.Carried().OperatorClock(d.Store + "/number"),
 	}
 	w.isNull, w.pass, w.send = isNil(w.in.Value), w.in.To(next), w.out.To(next)
-	w.work = t.AddItem(engine.Item{
+	w.work = t.Clocks().AddItem(clocks.Item{
 		Node: n, Time: w.time, Hold: w.first, Due: func() int64 { return span.Add(w.first(), w.Wait) },
 		Run:  func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 		Last: w.lastDue,

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/stores"
@@ -34,7 +35,7 @@ type finalResults[K comparable, A any] struct {
 
 // finalCursor says how far the results of closed windows have been sent.
 type finalCursor[K comparable, A any] struct {
-	work     *engine.Item
+	work     *clocks.Item
 	bookmark stores.Bookmark
 	rows     state.Cursor[K, A]
 	upTo     int64 // rows has the windows that are closed at this time; -1 if nothing is selected
@@ -83,14 +84,14 @@ func (f *finalResults[K, A]) closedUpTo(at int64) int64 {
 
 // register registers the clock of an aggregation. A window closes when that is delay past its end.
 // f may be nil.
-func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Context, n *graph.Node, delay int64) {
+func (f *finalResults[K, A]) register(time *clocks.Clock, t *engine.Context, n *graph.Node, delay int64) {
 	if f == nil {
-		t.AddItem(engine.Item{Node: n, Time: time})
+		t.Clocks().AddItem(clocks.Item{Node: n, Time: time})
 		return
 	}
 	at := func() int64 { return f.closedUpTo(span.Sub(time.Now(), delay)) }
-	due, earliest := func() int64 { return f.nextClose(at(), delay) }, t.FinalOf(n).Earliest
-	f.work = t.AddItem(engine.Item{
+	due, earliest := func() int64 { return f.nextClose(at(), delay) }, t.Clocks().FinalOf(n).Earliest
+	f.work = t.Clocks().AddItem(clocks.Item{
 		Node: n, Time: time, Due: due, Run: func(r *engine.Rec) { f.sendUpTo(r, at()) },
 		Last: func() int64 { return f.lastClose(due(), delay) },
 		Hold: func() int64 {
@@ -105,7 +106,7 @@ func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Conte
 // holdOfWindows returns the hold of an operator that sends windows when they close. While it has
 // any, its clock may be behind its watermark, and it still opens all windows that are open by that
 // clock.
-func holdOfWindows(time *engine.OperatorTime, due int64, earliest func(int64) int64) int64 {
+func holdOfWindows(time *clocks.Clock, due int64, earliest func(int64) int64) int64 {
 	if due == never {
 		return never
 	}

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
@@ -19,8 +20,8 @@ type joinWaits struct {
 	task      *engine.Context
 	spec      span.Join
 	unmatched *buffer.Unmatched // nil for an inner join
-	time      *engine.OperatorTime
-	work      *engine.Item
+	time      *clocks.Clock
+	work      *clocks.Item
 	// With UnmatchedLate: the time of the oldest waiting record as Kafka Streams tracks it; -1 if
 	// it tracks none. Otherwise minTime is nil.
 	minTime *int64
@@ -45,13 +46,13 @@ type joinHalf struct {
 func newJoinWaits(
 	t *engine.Context, n *graph.Node, store string, spec span.Join, unmatched *buffer.Unmatched, isLate bool,
 ) *joinWaits {
-	j := &joinWaits{task: t, spec: spec, unmatched: unmatched, time: t.Time(store, timeSuffix)}
+	j := &joinWaits{task: t, spec: spec, unmatched: unmatched, time: t.Clocks().Time(store, timeSuffix)}
 	j.sides[buffer.Left] = joinHalf{join: j, side: buffer.Left, before: spec.Before(), after: spec.After()}
 	j.sides[buffer.Right] = joinHalf{join: j, side: buffer.Right, before: spec.After(), after: spec.Before()}
 	if isLate {
 		j.minTime = t.Carried().OperatorClock(store + ":least")
 	}
-	timer := engine.Item{Node: n, Time: j.time}
+	timer := clocks.Item{Node: n, Time: j.time}
 	if unmatched != nil {
 		timer.Due, timer.Run, timer.Hold = j.due, j.sendDue, j.oldest
 		timer.Last = j.lastDue
@@ -59,14 +60,14 @@ func newJoinWaits(
 	if unmatched != nil && isLate {
 		timer.Overdue = j.overdue
 	}
-	j.work = t.AddItem(timer)
+	j.work = t.Clocks().AddItem(timer)
 	return j
 }
 
 // open completes a side. n is the node that gets its records.
 func (j *joinWaits) open(side buffer.Side, n *graph.Node, own, other *buffer.Join, sendsUnmatched bool) *joinHalf {
 	t, h := j.task, &j.sides[side]
-	t.TakeTimeFrom(own.Name(), j.time, 0)
+	t.Clocks().TakeTimeFrom(own.Name(), j.time, 0)
 	h.node, h.own, h.other, h.looksAgain = n, own, other, t.Env().KeepsAborted
 	h.nullValues, h.expired = t.Drops().Of(n, string(processor.NullValue)), t.Drops().Of(n, string(processor.Expired))
 	h.nullKeys = newMisses(t, n, processor.NullKey, !sendsUnmatched)
@@ -198,7 +199,7 @@ func (h *joinHalf) partners(key []byte, at int64) []rows.Partner {
 func (h *joinHalf) partnersOfNew(key []byte, at int64) []rows.Partner {
 	j, from := h.join, span.Sub(at, h.before)
 	if now := j.time.Now(); at < span.Sub(now, j.spec.Grace()) {
-		from = max(from, j.task.HorizonOfLog(h.other.Name(), now))
+		from = max(from, j.task.Clocks().HorizonOfLog(h.other.Name(), now))
 	}
 	return h.other.Find(key, from, span.Add(at, h.after))
 }

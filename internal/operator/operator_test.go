@@ -54,7 +54,7 @@ func start(t *testing.T, policy graph.PolicyKind, wire func(b *bench) operator.S
 		Nodes: []*graph.Node{source, b.node}, Stores: append(more, state.Of(rows))}
 	sub.Build = func(task *engine.Context) error {
 		b.Task = (*engine.Task)(task)
-		task.Read(0, operator.SourceFor(task, source, serde.String(), serde.String(), wire(b)))
+		task.Readers().Register(0, operator.SourceFor(task, source, serde.String(), serde.String(), wire(b)))
 		return nil
 	}
 	task, err := engine.Open(sub, 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: b, Partitions: func(string) int32 { return 3 },

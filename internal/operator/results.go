@@ -96,7 +96,7 @@ func onMemberExpired[K comparable](
 		}
 		r := t.Current().Rec()
 		previous := *r
-		*r = engine.Rec{Time: t.ExpiryTime(store), Input: -1}
+		*r = engine.Rec{Time: t.Clocks().ExpiryTime(store), Input: -1}
 		t.Current().SetNode(n)
 		f(r, k, name)
 		*r = previous

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -34,7 +35,7 @@ func Sequence[K comparable, V, R any](
 	s := &sequence[K, V, R]{
 		Pattern: p, task: t, node: n, rows: states, keys: sequenceRows[K]{key}, table: table,
 		due:   rows.NewQueue(table, appendDueHead(nil, 0)),
-		clock: t.Time(name, ""), in: newInputFilter[K, V](t, n), late: t.Drops().Of(n, string(processor.Late)),
+		clock: t.Clocks().Time(name, ""), in: newInputFilter[K, V](t, n), late: t.Drops().Of(n, string(processor.Late)),
 		overflow: t.Drops().Of(n, string(processor.Overflow)), last: len(p.Steps) - 1,
 	}
 	s.f, s.receiver = f, next
@@ -58,11 +59,11 @@ func Sequence[K comparable, V, R any](
 		}
 	}
 	first := func() int64 { at, _ := s.due.First(); return at }
-	item := engine.Item{Node: n, Time: s.clock, Due: func() int64 { return span.Add(first(), 1) }, Run: s.endDue}
+	item := clocks.Item{Node: n, Time: s.clock, Due: func() int64 { return span.Add(first(), 1) }, Run: s.endDue}
 	if p.Not.Is != nil { // else a deadline sends nothing
 		item.Hold, item.Last, item.Waits = first, s.lastDue, p.Within
 	}
-	s.work = t.AddItem(item)
+	s.work = t.Clocks().AddItem(item)
 	t.Stores().Edits().OnErased(s.due.Reset)
 	return s.receive, nil
 }
@@ -80,8 +81,8 @@ type sequence[K comparable, V, R any] struct {
 	table      *rows.Table // of rows
 	due        *rows.Queue // its dueRows
 	nameBuf    []byte
-	clock      *engine.OperatorTime
-	work       *engine.Item
+	clock      *clocks.Clock
+	work       *clocks.Item
 	in         *inputFilter[V]
 	late       *drops.Counter
 	overflow   *drops.Counter

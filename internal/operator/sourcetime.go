@@ -17,7 +17,7 @@ func (s *Source) eventTime(r *engine.Record, extract func(*engine.Rec) bool) (at
 	switch {
 	case s.timeOf == nil:
 	case s.lacksValue():
-		s.task.NoteOtherClock()
+		s.task.Readers().NoteOtherClock()
 	default:
 		ok = extract(s.task.Current().Rec())
 		if !ok {
@@ -25,7 +25,7 @@ func (s *Source) eventTime(r *engine.Record, extract func(*engine.Rec) bool) (at
 		}
 	}
 	if s.at < 0 && s.fillsTime {
-		return s.task.PartitionTime(), true
+		return s.task.Readers().PartitionTime(), true
 	}
 	return s.at, true
 }
@@ -45,7 +45,7 @@ func (s *Source) isUnwantedTombstone() bool {
 // noteSnapshotEnd ends the load if the decoded record is no row of a snapshot: see LoadWhile.
 func (s *Source) noteSnapshotEnd() {
 	if s.isSnapshot != nil && !s.isSnapshot(s.port.Value) {
-		s.task.EndSnapshot()
+		s.task.Readers().EndSnapshot()
 	}
 }
 

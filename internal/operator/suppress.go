@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
@@ -35,8 +36,8 @@ type suppressor[K comparable, V any] struct {
 	task   *engine.Context
 	node   *graph.Node
 	rows   *buffer.Suppressed
-	time   *engine.OperatorTime
-	work   *engine.Item
+	time   *clocks.Clock
+	work   *clocks.Item
 	next   engine.Receive[K, Change[V]]
 	isNull func(V) bool
 	keyBuf []byte
@@ -52,7 +53,7 @@ func Suppress[K comparable, V any](
 		return nil, err
 	}
 	x := &suppressor[K, V]{
-		Suppression: s, task: t, node: n, rows: rows, time: t.Time(s.Store, timeSuffix), next: next, isNull: IsNull[V](),
+		Suppression: s, task: t, node: n, rows: rows, time: t.Clocks().Time(s.Store, timeSuffix), next: next, isNull: IsNull[V](),
 	}
 	var (
 		rec    *engine.Rec
@@ -61,7 +62,7 @@ func Suppress[K comparable, V any](
 		waits  bool
 	)
 	run := guarded(t, n, func() { waits = x.wait(rec, key, change) })
-	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
+	x.work = t.Clocks().AddItem(clocks.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
 		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait, Last: x.lastDue})
 	t.Stores().Edits().EraseWith(s.Store, func(key []byte) { // it is a delete, which must not get lost
 		t.Current().SetNode(n)

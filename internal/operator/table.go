@@ -17,7 +17,7 @@ type Lookup[K comparable, V any] func(r *engine.Rec, k K) (v V, at int64, ok, do
 
 // Viewed makes a lookup the engine.RowView of a join, and returns the lookup for its records.
 func Viewed[K comparable, V any](t *engine.Context, join *graph.Node, lookup Lookup[K, V]) Lookup[K, V] {
-	t.SetRowView(join, func(key any) (row any, ok bool) {
+	t.Samples().SetRowView(join, func(key any) (row any, ok bool) {
 		row, _, ok, _ = lookup(nil, key.(K))
 		return row, ok
 	})
@@ -78,7 +78,7 @@ func Expiry[K comparable, V any](
 		// delete has no input record, as if a timer sent it.
 		r := t.Current().Rec()
 		previous := *r
-		*r = engine.Rec{Time: t.ExpiryTime(store), Input: -1}
+		*r = engine.Rec{Time: t.Clocks().ExpiryTime(store), Input: -1}
 		next(r, k, c)
 		*r = previous
 		t.Current().SetNode(n)

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/element"
@@ -27,8 +28,8 @@ import (
 type waitList struct {
 	waitingRows
 	WaitJoin
-	work *engine.Item
-	time *engine.OperatorTime
+	work *clocks.Item
+	time *clocks.Clock
 	// resend passes a record on: without a row if its time is over.
 	resend func(r *engine.Rec, key, value []byte, isOver bool) (resent, error)
 
@@ -57,14 +58,14 @@ func newWaitList(
 	t *engine.Context, n *graph.Node, store string, o WaitJoin,
 	resend func(*engine.Rec, []byte, []byte, bool) (resent, error),
 ) (w *waitList, err error) {
-	w = &waitList{WaitJoin: o, resend: resend, time: t.Time(store, "/time"), mayHaveMark: true,
+	w = &waitList{WaitJoin: o, resend: resend, time: t.Clocks().Time(store, "/time"), mayHaveMark: true,
 		fresh: freshRecords{byKey: make(map[string][]freshRecord), oldest: never}}
 	if w.waitingRows, err = openWaitingRows(t, n, store); err != nil {
 		return nil, err
 	}
 	w.table = t.Stores().Named(store).(*rows.Table)
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
-	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting,
+	w.work = t.Clocks().AddItem(clocks.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting,
 		Last: w.lastDue})
 	o.BeforeCommit(w.storeFresh)
 	t.Stores().Edits().OnErased(w.deadlines.Reset)

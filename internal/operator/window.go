@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -37,14 +38,14 @@ type WindowOutput[K comparable, A any] struct {
 	Final engine.Receive[window.Key[K], A]
 
 	task  *engine.Context
-	time  *engine.OperatorTime
+	time  *clocks.Clock
 	delay int64 // how far stream time is ahead of the ends of windows that close
 	final *finalResults[K, A]
 }
 
 func (o *WindowOutput[K, A]) setTime(t *engine.Context, delay int64) {
-	o.task, o.time, o.delay = t, t.Time(o.Store, timeSuffix), delay
-	t.TakeTimeFrom(o.Store, o.time, delay)
+	o.task, o.time, o.delay = t, t.Clocks().Time(o.Store, timeSuffix), delay
+	t.Clocks().TakeTimeFrom(o.Store, o.time, delay)
 }
 
 // observe moves stream time to the time of a record, and sends the results of the windows that

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -96,7 +97,7 @@ func (d *Driver) limitAtEnd(p local.Partition) int64 {
 
 // passRound tells a task the present round.
 func (d *Driver) passRound(t *task) error {
-	stop := engine.Stop{Clocks: engine.Goal{Round: d.ending.round, IsPaced: d.speeds == nil}}
+	stop := engine.Stop{Clocks: clocks.Goal{Round: d.ending.round, IsPaced: d.speeds == nil}}
 	if d.ending.round != nil {
 		stop.Stage = engine.Resting
 	}
@@ -133,7 +134,7 @@ func (d *Driver) stepEarliest() bool {
 	var earliest *task
 	least := int64(engine.Never)
 	for _, t := range d.tasks {
-		at, err := t.NextStepToGoal()
+		at, err := engine.Inspect(t.Task.Task, clocks.View.NextStepToGoal)
 		if !d.check(err) {
 			return false
 		}

@@ -1,6 +1,9 @@
 package topologytest
 
-import "github.com/kolkstreams/kolk/internal/engine"
+import (
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
+)
 
 // Entries returns how many entries all stores have together.
 func (d *Driver) Entries() (n int64) {
@@ -40,9 +43,9 @@ func (d *Driver) CatchUpWithCalls(wait func()) {
 		wait()
 		hasCalls = false
 		for _, t := range d.tasks {
-			all, _ := t.Agenda()
+			all, _ := engine.Inspect(t.Task.Task, clocks.View.Agenda)
 			for _, p := range all {
-				hasCalls = hasCalls || p.Kind == engine.CallResults && p.Due != engine.Never
+				hasCalls = hasCalls || p.Kind == clocks.CallResults && p.Due != engine.Never
 			}
 		}
 	}

@@ -88,7 +88,7 @@ func (v view) begin(ctx context.Context, partition int32, q *state.Question) (a 
 	}
 	for _, t := range v.d.tasks {
 		if s := t.Stores().Named(v.decl.Name); s != nil && t.Partition == partition {
-			a, _, err = state.Begin(s, q, t.CommittedTime(), math.MaxInt)
+			a, _, err = state.Begin(s, q, t.Clocks().CommittedTime(), math.MaxInt)
 			return a, err
 		}
 	}

@@ -26,10 +26,13 @@ type Record struct {
 	published atomic.Int64
 	lastInput int // of the last record that was taken; -1 before the first
 
-	isRestoring bool
-	isResult    bool
-	arrival     int64 // see BeginResult
-	timing      timing
+	processed int64 // see Processed
+
+	isInitializing bool
+	isRestoring    bool
+	isResult       bool
+	arrival        int64 // see BeginResult
+	timing         timing
 }
 
 // New returns the Record of a task that has not processed anything yet.
@@ -74,6 +77,20 @@ func (c *Record) set(from int, r *input.Record, at int64) {
 	c.rec = Rec{Time: at, NullKey: r.Key == nil, Headers: r.Headers, Input: from, Offset: r.Offset, RawKey: r.Key,
 		RawValue: r.Value}
 }
+
+// Finish is called when the operators have had a record, and what it made due is done.
+func (c *Record) Finish() { c.processed++ }
+
+// Processed returns how many records the task has taken through the operators since it was opened.
+// Steps towards a watermark do not count.
+func (c *Record) Processed() int64 { return c.processed }
+
+// SetInitializing is called around the building, beginning and closing of operators.
+func (c *Record) SetInitializing(is bool) { c.isInitializing = is }
+
+// IsInitializing reports whether operators are being built, begin, or are being closed. They must
+// not send anything then, because it would belong to no transaction.
+func (c *Record) IsInitializing() bool { return c.isInitializing }
 
 // LastInput returns the input of the last record that was taken, or -1.
 func (c *Record) LastInput() int { return c.lastInput }

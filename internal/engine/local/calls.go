@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -79,12 +80,12 @@ func (r *Replay) awaitResults() (hasCalls bool, err error) {
 		if t.taken == nil {
 			continue
 		}
-		agenda, err := t.Agenda()
+		agenda, err := engine.Inspect(t.Task.Task, clocks.View.Agenda)
 		if err != nil {
 			return false, err
 		}
-		if !slices.ContainsFunc(agenda, func(p engine.Pending) bool {
-			return p.Kind == engine.CallResults && p.Due != engine.Never
+		if !slices.ContainsFunc(agenda, func(p clocks.Pending) bool {
+			return p.Kind == clocks.CallResults && p.Due != engine.Never
 		}) {
 			clear(t.taken)
 		} else if hasCalls = true; t.Wait(t.Env().Wall()).Reason == engine.DueFirst {

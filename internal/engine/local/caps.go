@@ -2,17 +2,18 @@ package local
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // caps are the times past which no watermark moves the clocks of a task: see Goal.Clocks.
 type caps struct {
-	goal   engine.Goal
+	goal   clocks.Goal
 	latest int64            // of goal.AtMost
 	passed map[string]int64 // see Goal.Passed; may be nil
 }
 
-func (t *running) setCaps(goal engine.Goal) error {
+func (t *running) setCaps(goal clocks.Goal) error {
 	t.caps.goal, t.caps.latest = goal, -1
 	for _, at := range goal.AtMost {
 		t.caps.latest = max(t.caps.latest, at)
@@ -22,7 +23,7 @@ func (t *running) setCaps(goal engine.Goal) error {
 }
 
 // freeNewClocks lets the clocks for which a goal has no time go up to another, which may be Never.
-func freeNewClocks(goal engine.Goal, upTo int64) {
+func freeNewClocks(goal clocks.Goal, upTo int64) {
 	for name, at := range goal.AtMost {
 		if at >= 0 {
 			continue

@@ -81,13 +81,13 @@ func (o *outbox) keep(b []byte) []byte {
 
 // origin returns that of the record that the task is processing.
 func (t *running) origin() (o Origin) {
-	if t.Task.Task == nil || t.IsInitializing() {
+	if t.Task.Task == nil || t.Current().IsInitializing() {
 		return o
 	}
 	rec := t.Current().Rec()
 	if rec.Input < 0 {
 		o = t.last
-		o.Due, o.IsKept = t.StreamTime(), o.IsKept || !t.replay.isPreparing
+		o.Due, o.IsKept = t.Clocks().StreamTime(), o.IsKept || !t.replay.isPreparing
 		return o
 	}
 	q := t.byInput[rec.Input]

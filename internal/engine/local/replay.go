@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -94,9 +95,9 @@ func (r *Replay) pursue(isEnding bool) error {
 	r.isEnding = isEnding
 	backlogs := make(map[*graph.Sub]int64) // all tasks of a sub-topology have the same
 	for _, t := range r.tasks {
-		var goal engine.Goal
+		var goal clocks.Goal
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
-			goal.AtMost, goal.Overtaken = t.ClocksIn(committed), engine.OvertakenIn(committed)
+			goal.AtMost, goal.Overtaken = t.Clocks().View().ClocksIn(committed), clocks.OvertakenIn(committed)
 		}
 		if isEnding {
 			goal.AtLeast = maps.Clone(goal.AtMost) // raiseCaps changes the other
@@ -109,7 +110,7 @@ func (r *Replay) pursue(isEnding bool) error {
 		}
 		t.caps.passed = nil
 		if committed, ok := r.goal.Passed[t.ID]; ok {
-			t.caps.passed = t.ClocksIn(committed)
+			t.caps.passed = t.Clocks().View().ClocksIn(committed)
 		}
 		if err := t.setCaps(goal); err != nil {
 			return err
@@ -227,13 +228,13 @@ func (r *Replay) isDue() (bool, error) {
 	for i := 0; r.Order.IsEager && i < len(r.tasks); i++ {
 		t := r.tasks[i]
 		if !t.hasDue {
-			agenda, err := t.Agenda()
+			agenda, err := engine.Inspect(t.Task.Task, clocks.View.Agenda)
 			if err != nil {
 				return false, err
 			}
 			t.due, t.hasDue = engine.Never, true
 			for _, p := range agenda {
-				if !p.Kind.IsOnWall() && p.Kind != engine.CallResults {
+				if !p.Kind.IsOnWall() && p.Kind != clocks.CallResults {
 					t.due = min(t.due, p.Due)
 				}
 			}
@@ -287,7 +288,7 @@ func (r *Replay) finish() (err error) {
 }
 
 func (r *Replay) step(t *running) error {
-	if !t.Unfinished() {
+	if !t.Clocks().Unfinished() {
 		head := t.head // take goes by it
 		if _, err := t.next(); err != nil {
 			return err
@@ -308,13 +309,13 @@ func (r *Replay) stepped(t *running) error {
 	}
 	if r.Step != nil {
 		if t.last == (Origin{}) {
-			t.lastRec = engine.Rec{Time: max(t.StreamTime(), 0), Input: -1}
+			t.lastRec = engine.Rec{Time: max(t.Clocks().StreamTime(), 0), Input: -1}
 		}
 		if err := r.Step(&t.Task, &t.lastRec, t.last); err != nil {
 			return err
 		}
 	}
-	if r.steps++; r.steps%checkEvery == 0 || t.Unfinished() {
+	if r.steps++; r.steps%checkEvery == 0 || t.Clocks().Unfinished() {
 		if err := r.makeRoom(); err != nil {
 			return err
 		}

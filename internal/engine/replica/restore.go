@@ -172,7 +172,7 @@ func (r *Replica) restoreStore(slot int, toRead Range, loader state.Loader) erro
 	if toRead.IsEmpty() {
 		return nil
 	}
-	source := r.task.SourceOf(slot)
+	source := r.task.Readers().SourceOf(slot)
 	next, err := r.log.Read(slot, toRead, func(recs []engine.Record) error {
 		for i := range recs {
 			if err := r.restoreRecord(slot, source, loader, &recs[i]); err != nil {

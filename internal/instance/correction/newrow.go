@@ -41,7 +41,7 @@ func (x *correction) readUpstreamTime(ctx context.Context) error {
 
 // mayBeAdded refuses a new row that would expire at once. Only the task's goroutine may call it.
 func (x *correction) mayBeAdded(task *worker.Task) error {
-	ttl, at := x.main.Decl.TTL, task.TimeOfNewRow(x.main.slot)
+	ttl, at := x.main.Decl.TTL, task.Clocks().View().TimeOfNewRow(x.main.slot)
 	wouldExpire := at < 0 || x.upstreamTime-at >= ttl
 	if ttl == 0 || len(x.main.found) > 0 || !wouldExpire {
 		return nil

@@ -195,7 +195,7 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 // change returns what the task is to do with the rows that were found.
 func (x *correction) change(task *worker.Task) (c worker.Correction, err error) {
 	if x.Op == Set {
-		entry, err := x.entry(max(0, task.TimeOfNewRow(x.main.slot)))
+		entry, err := x.entry(max(0, task.Clocks().View().TimeOfNewRow(x.main.slot)))
 		return worker.Correction{Slots: []int{x.main.slot}, Value: x.value,
 			Entries: func(int) ([]state.Found, error) { return entry, nil }}, err
 	}

@@ -234,7 +234,7 @@ func (x *correction) rows(ctx context.Context, task *worker.Task, t *target, n *
 		s.Start = x.Window.UnixMilli()
 	}
 	var refusal error
-	err = t.Decl.RowsOf(task.Stores().All()[t.slot], s, task.CommittedTime(), func(f state.Found) bool {
+	err = t.Decl.RowsOf(task.Stores().All()[t.slot], s, task.Clocks().CommittedTime(), func(f state.Found) bool {
 		if check := t.Decl.Layout.Erasure.Check; check != nil {
 			refusal = check(f.Value)
 		}
@@ -256,7 +256,7 @@ func (x *correction) rows(ctx context.Context, task *worker.Task, t *target, n *
 func (x *correction) gather(ctx context.Context, task *worker.Task) (err error) {
 	if x.Op == Set {
 		x.main.found, err = x.look(func(q *state.Question, visit visitor) error {
-			return state.Ask(task.Stores().All()[x.main.slot], q, task.CommittedTime(), visit)
+			return state.Ask(task.Stores().All()[x.main.slot], q, task.Clocks().CommittedTime(), visit)
 		})
 		return cmp.Or(err, x.mayBeSet(task))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
@@ -276,7 +277,7 @@ type Ack struct {
 	Next      map[string]int64             // by input
 	IsBlocked bool                         `json:",omitzero"` // it has records that it cannot take
 	Time      int64                        // stream time
-	Clocks    map[string]engine.StoreClock `json:",omitzero"`
+	Clocks    map[string]clocks.StoreClock `json:",omitzero"`
 	Between   []string                     `json:",omitzero"` // see graph.Graph.Between
 	// Survey is the digest of the last survey of a draining task, which has moved no clock. It is 0 if
 	// the task waits for none.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -63,8 +64,8 @@ type Task struct {
 
 	Order []notice.Notice // they name keys too, and stay when the task leaves
 
-	Pending []engine.Pending  // what waits for event time; empty while the task has lag
-	Clocks  engine.ClockTable // only if invariants.Enabled is set
+	Pending []clocks.Pending  // what waits for event time; empty while the task has lag
+	Clocks  clocks.ClockTable // only if invariants.Enabled is set
 
 	LargeKeys       []LargeKey
 	Folder          string        // in Disk.Used

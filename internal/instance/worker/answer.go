@@ -104,7 +104,7 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 			if err = t.checkRecent(slot, q); err != nil {
 				return
 			}
-			live, now := t.Stores().All()[slot], t.CommittedTime()
+			live, now := t.Stores().All()[slot], t.Clocks().CommittedTime()
 			if a, progress, err = state.Continue(a, mostLooks, live, q, now, room); progress == state.Changed {
 				a, progress, err = state.Continue(nil, math.MaxInt, live, q, now, room)
 			}
@@ -158,7 +158,7 @@ func (t *Task) beginAnswers() error {
 	t.answers.waiting = nil
 	for _, x := range waiting {
 		// Without room for rows, the answer takes over only what it must know of this moment.
-		a, complete, err := state.Begin(t.Stores().All()[x.slot], x.q, t.CommittedTime(), 0)
+		a, complete, err := state.Begin(t.Stores().All()[x.slot], x.q, t.Clocks().CommittedTime(), 0)
 		if err != nil || complete {
 			x.result <- a
 			continue

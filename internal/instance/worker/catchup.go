@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -14,8 +15,8 @@ import (
 // in a pause, because timers could make new work for ever.
 //
 // pending has the agendas of the tasks.
-func (w *Worker) CatchUp(ctx context.Context) (pending []engine.Pending, ok bool) {
-	result := make(chan []engine.Pending, 1)
+func (w *Worker) CatchUp(ctx context.Context) (pending []clocks.Pending, ok bool) {
+	result := make(chan []clocks.Pending, 1)
 	w.do(ctx, func() {
 		switch w.setCatchingUp(true); {
 		case w.state != processing || !w.isIdle():
@@ -68,9 +69,9 @@ func (w *Worker) isAtRest(ctx context.Context) bool {
 }
 
 // agendas returns false if a task fails.
-func (w *Worker) agendas() (all []engine.Pending, ok bool) {
+func (w *Worker) agendas() (all []clocks.Pending, ok bool) {
 	for _, t := range w.tasks {
-		pending, err := t.Agenda()
+		pending, err := engine.Inspect(t.Task, clocks.View.Agenda)
 		if err != nil {
 			w.failed(t, err)
 			return nil, false

@@ -237,8 +237,8 @@ func (w *Worker) Committed() {
 			t.retryAfter = 0
 		}
 		if isPart {
-			t.activeAt, oldest = w.clock.uptime(), min(oldest, t.OldestTaken())
-			t.recovery.committed(t.OldestTaken())
+			t.activeAt, oldest = w.clock.uptime(), min(oldest, t.Clocks().View().OldestTaken())
+			t.recovery.committed(t.Clocks().View().OldestTaken())
 		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
 		if w.forgetDirty(t); isPart {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -42,7 +42,7 @@ func (t *Task) reportDelayed(r *report.Task, now time.Time) {
 	}
 }
 
-func (t *Task) delayNotice(d engine.Delayed) notice.Notice {
+func (t *Task) delayNotice(d clocks.Delayed) notice.Notice {
 	due := time.UnixMilli(d.Due)
 	n := notice.Notice{Kind: notice.Overdue, Task: t.id(), Node: d.Node.Name,
 		Subject: fmt.Sprintf("results of %s, task %s", report.OperatorName(d.Node), t.id()),

@@ -15,7 +15,7 @@ func (w *Worker) beginGrowthCheck(ctx context.Context) {
 	w.growthCheck = nil
 	var inputs []*graph.Input // a task may still read a match that its pattern has given up
 	for _, t := range w.tasks {
-		if t.HasUncommitted() && t.MayMissGrowth() {
+		if t.HasUncommitted() && t.Readers().MayMissGrowth() {
 			inputs = append(inputs, t.sub.Inputs...)
 		}
 	}

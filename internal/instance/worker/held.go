@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -36,7 +36,7 @@ type source struct {
 
 // reportHeld adds the clocks that are held back to a report.
 func (t *Task) reportHeld(r *report.Task, now time.Time) {
-	if at := t.NudgedTo(); at > t.nudgedTo && t.worker.env.CloseIdle > 0 {
+	if at := t.Clocks().View().NudgedTo(); at > t.nudgedTo && t.worker.env.CloseIdle > 0 {
 		t.nudgedTo, t.closedIdle = at, now
 	}
 	r.ClosedIdle = t.closedIdle
@@ -44,7 +44,7 @@ func (t *Task) reportHeld(r *report.Task, now time.Time) {
 	if err != nil {
 		return // the next record finds the task failed
 	}
-	slices.SortStableFunc(all, func(a, b engine.HeldClock) int { return cmp.Compare(a.Now, b.Now) })
+	slices.SortStableFunc(all, func(a, b clocks.HeldClock) int { return cmp.Compare(a.Now, b.Now) })
 	before := t.held
 	t.held = make(map[*graph.Node]heldClock, len(all))
 	for _, c := range all {
@@ -53,7 +53,7 @@ func (t *Task) reportHeld(r *report.Task, now time.Time) {
 			continue
 		}
 		from := source{TopicPartition: c.By.TopicPartition, isPaused: t.Worker().isResting()}
-		from.time, from.isQuiet = t.Standing(from.TopicPartition)
+		from.time, from.isQuiet = t.Clocks().View().Standing(from.TopicPartition)
 		h := before[c.Node].next(c, from, now)
 		t.held[c.Node] = h
 		held := report.Held{Node: c.Node.Name}
@@ -72,7 +72,7 @@ func (t *Task) reportHeld(r *report.Task, now time.Time) {
 }
 
 // next returns the state of a clock after another look at it.
-func (h heldClock) next(c engine.HeldClock, from source, now time.Time) heldClock {
+func (h heldClock) next(c clocks.HeldClock, from source, now time.Time) heldClock {
 	isLong := !h.goalAt.IsZero() && now.Sub(h.goalAt) >= longWait
 	if h.goalAt.IsZero() || c.Now >= h.goal {
 		h.goal, h.goalAt, h.isLong = c.Received, now, isLong
@@ -84,7 +84,7 @@ func (h heldClock) next(c engine.HeldClock, from source, now time.Time) heldCloc
 }
 
 // explainHeld says what holds a clock back. slow is nil unless that is a partition.
-func (t *Task) explainHeld(c engine.HeldClock, h heldClock, now time.Time) (by string, slow *report.Slow) {
+func (t *Task) explainHeld(c clocks.HeldClock, h heldClock, now time.Time) (by string, slow *report.Slow) {
 	plan, from := t.Env().Plan, h.source
 	partition := fmt.Sprintf("%s/%d", from.Topic, from.Partition)
 	// A record waits once, and a partition with only old records is then awaited twice as long: see

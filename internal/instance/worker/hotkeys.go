@@ -71,7 +71,7 @@ func (t *Task) reportKeys(r *report.Task, now time.Time) {
 // inputKey returns the function that makes keys of an input readable.
 func (t *Task) inputKey(input int) func([]byte) string {
 	return func(key []byte) string {
-		return hotkeys.Text(func(key []byte) (any, error) { return t.DecodeKey(input, key) }, key)
+		return hotkeys.Text(func(key []byte) (any, error) { return t.Readers().DecodeKey(input, key) }, key)
 	}
 }
 

@@ -123,7 +123,7 @@ func (w *Worker) pollWait() time.Duration {
 	wait = w.untilSurvey(wait)
 	now, uptime := w.clock.wall(), w.clock.uptime()
 	for _, t := range w.tasks {
-		if next := t.NextWall(now); next < now+wait.Milliseconds() {
+		if next := t.Clocks().NextWall(now); next < now+wait.Milliseconds() {
 			wait = time.Duration(next-now) * time.Millisecond
 		}
 		if until := t.waitsFor(uptime).Until; until < uptime+wait.Milliseconds() {

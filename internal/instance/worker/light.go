@@ -194,7 +194,7 @@ func isOnlyForEffects(sub *graph.Sub, n *graph.Node) bool {
 func (w *Worker) nextDue(latest time.Time) time.Time {
 	now, due := time.Now().UnixMilli(), latest.UnixMilli()
 	for _, t := range w.tasks {
-		due = min(due, t.NextWall(now))
+		due = min(due, t.Clocks().NextWall(now))
 	}
 	return latest.Add(time.Duration(max(due, now)-latest.UnixMilli()) * time.Millisecond)
 }

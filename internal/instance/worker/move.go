@@ -64,7 +64,7 @@ func (w *Worker) canGive(t *Task) bool {
 	isChecked := func(x *tombstoneWatch) bool { return x != nil && x.isBusy }
 	awaitsResponse := t.isOutOfRange || slices.ContainsFunc(t.tombstones, isChecked) // it goes to this worker
 	mustReopen := t.isDamaged() || t.isOutdated()
-	return !awaitsResponse && !mustReopen && !t.Unfinished() && t.retryAt.IsZero()
+	return !awaitsResponse && !mustReopen && !t.Clocks().Unfinished() && t.retryAt.IsZero()
 }
 
 // handOver stops the other worker between two records, and gives it a committed task.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -96,7 +97,7 @@ func (t *Task) followOrder() (mustFetch bool) {
 	if moved.Before(t.Worker().pausing.since) {
 		moved = time.Now()
 	}
-	t.acked = acknowledged{limits: stop.Offsets, processed: t.Processed(), moved: moved}
+	t.acked = acknowledged{limits: stop.Offsets, processed: t.Current().Processed(), moved: moved}
 	mustFetch, _ = t.StopAt(stop) // askSurveys reports the error
 	return mustFetch
 }
@@ -106,7 +107,7 @@ func (t *Task) orderedStop() engine.Stop {
 	w := t.Worker()
 	p := &w.pausing
 	s := engine.Stop{Cut: p.order.Cut(), AwaitsAll: p.order.AwaitsAll(), IsUnheard: p.isUnheard,
-		Clocks: engine.Goal{Round: t.round()}}
+		Clocks: clocks.Goal{Round: t.round()}}
 	// A slow row may come at any time of a wait. The records behind it cannot go on without it.
 	s.Levels = p.stage == pause.Draining && (!p.stopsLoops || s.AwaitsAll)
 	s.KeepsWaits = p.stage != pause.None && t.Env().Plan.IsStrict()
@@ -170,7 +171,7 @@ func (w *Worker) hasBusyTask() bool {
 // noteMove begins the patience with a resting task anew, unless it is blocked.
 func (t *Task) noteMove(wait engine.Wait, now int64) {
 	p, a := &t.Worker().pausing, &t.acked
-	hasTaken := wait.Reason != engine.Outage && t.Processed() != a.processed
+	hasTaken := wait.Reason != engine.Outage && t.Current().Processed() != a.processed
 	if hasTaken {
 		p.tookRecord = time.Now()
 	}
@@ -179,7 +180,7 @@ func (t *Task) noteMove(wait engine.Wait, now int64) {
 	endsInTime := wait.Until <= now+input.MostWaitAtRest || p.order.AwaitsAll() && wait.Until != engine.Never
 	isAwaited := isForMaxIdle && endsInTime && t.Inputs().TouchesSorted()
 	if hasTaken || isAwaited || wait.Reason == engine.Paused {
-		a.processed, a.moved = t.Processed(), time.Now()
+		a.processed, a.moved = t.Current().Processed(), time.Now()
 	}
 }
 
@@ -246,7 +247,7 @@ func (t *Task) acknowledge() (err error) {
 		}
 	}
 	if w.isResting() {
-		ack.Time = t.StreamTime()
+		ack.Time = t.Clocks().StreamTime()
 	}
 	if t.settles() {
 		ack.Survey = a.survey

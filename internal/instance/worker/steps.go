@@ -74,7 +74,7 @@ func halfTime(ctx context.Context) time.Time {
 // stop, they have half of the CloseTimeout that remains after the drain.
 func (w *Worker) finishSteps(ctx context.Context, tasks []*Task, until time.Time) {
 	for _, t := range tasks {
-		for w.state == processing && slices.Contains(w.tasks, t) && t.Unfinished() && !t.waitsForSerde() &&
+		for w.state == processing && slices.Contains(w.tasks, t) && t.Clocks().Unfinished() && !t.waitsForSerde() &&
 			!w.isFrozen() && time.Now().Before(until) {
 			w.interrupt.Store(false)
 			if did, err := t.Process(w.clock.uptime()); err != nil {

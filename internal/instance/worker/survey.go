@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -39,7 +40,7 @@ type lane struct {
 	next      time.Time     // do not ask before
 	askedAt   int64         // the uptime at the last request
 	pause     time.Duration // between two urgent requests
-	need      engine.Need   // of all tasks
+	need      clocks.Need   // of all tasks
 	wasUrgent bool
 	// unanswered is when the first request after the last complete response began; zero if there is
 	// none.
@@ -99,7 +100,7 @@ func (w *Worker) askSurveys() {
 	}
 	for i := range w.lanes {
 		l := &w.lanes[i]
-		l.wasUrgent, l.need = l.need.IsUrgent, engine.Need{At: engine.Never}
+		l.wasUrgent, l.need = l.need.IsUrgent, clocks.Need{At: engine.Never}
 	}
 	if l := &w.lanes[wholeSurveys]; l.err != nil { // only a response ends the notice
 		l.need.At = 0
@@ -115,7 +116,7 @@ func (w *Worker) askSurveys() {
 		if t.waitsWithFullQueue(uptime) {
 			needs.Ends.At = min(needs.Ends.At, w.lanes[ownEnds].askedAt+askLater.Milliseconds())
 		}
-		t.needs = [lanes]engine.Need{needs.Survey, needs.Ends, {At: engine.Never}}
+		t.needs = [lanes]clocks.Need{needs.Survey, needs.Ends, {At: engine.Never}}
 		if l := &w.lanes[ownEnds]; needs.StopsRecords && !t.lacksEnds && l.err == nil {
 			l.hurry(ownEnds)
 		}

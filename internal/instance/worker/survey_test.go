@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -29,7 +30,7 @@ func TestClockStepsAreNotCountedAsRecords(t *testing.T) {
 	task0.Add(0, []engine.Record{{Key: []byte("a"), Value: []byte("b"), Time: eventTime}}, 1, 1)
 	w.interrupt.Store(true) // process returns after one record or one step
 	w.process()
-	task0.StopAt(engine.Stop{Clocks: engine.Goal{AtLeast: map[string]int64{"/tick": eventTime + 5}}})
+	task0.StopAt(engine.Stop{Clocks: clocks.Goal{AtLeast: map[string]int64{"/tick": eventTime + 5}}})
 	ends := progress.EndsOnly(map[progress.TopicPartition]int64{{Topic: "words"}: 1})
 	if _, err := task0.Answer(task0.Question(0), ends); err != nil {
 		t.Fatal(err)
@@ -46,17 +47,17 @@ func TestClockStepsAreNotCountedAsRecords(t *testing.T) {
 // A poll that ends before its lane may ask again would spin.
 func TestPollWaitsUntilALaneMayAsk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		soon, never := time.Now().Add(10*time.Millisecond), engine.Need{At: engine.Never}
+		soon, never := time.Now().Add(10*time.Millisecond), clocks.Need{At: engine.Never}
 		for name, c := range map[string]struct {
 			lane lane
 			want time.Duration
 		}{
 			"no need":            {lane{need: never}, time.Second},
-			"a later need":       {lane{need: engine.Need{At: 300}, next: soon}, 300 * time.Millisecond},
-			"a need of the past": {lane{need: engine.Need{At: -5}, next: soon}, 10 * time.Millisecond},
-			"an urgent need":     {lane{need: engine.Need{IsUrgent: true, At: engine.Never}, next: soon}, 10 * time.Millisecond},
-			"no pause":           {lane{need: engine.Need{IsUrgent: true}}, 0},
-			"an open request":    {lane{need: engine.Need{IsUrgent: true}, isOpen: true}, time.Second},
+			"a later need":       {lane{need: clocks.Need{At: 300}, next: soon}, 300 * time.Millisecond},
+			"a need of the past": {lane{need: clocks.Need{At: -5}, next: soon}, 10 * time.Millisecond},
+			"an urgent need":     {lane{need: clocks.Need{IsUrgent: true, At: engine.Never}, next: soon}, 10 * time.Millisecond},
+			"no pause":           {lane{need: clocks.Need{IsUrgent: true}}, 0},
+			"an open request":    {lane{need: clocks.Need{IsUrgent: true}, isOpen: true}, time.Second},
 		} {
 			w := &Worker{clock: clock{start: time.Now()}, lanes: [lanes]lane{{need: never}, c.lane, {need: never}}}
 			if got := w.untilSurvey(time.Second); got != c.want {

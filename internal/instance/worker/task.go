@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
@@ -56,7 +57,7 @@ type Task struct {
 	acked      acknowledged
 	closedIdle time.Time // when the wall clock last moved stream time
 	nudgedTo   int64     // engine.Task.NudgedTo at that time
-	needs      [lanes]engine.Need
+	needs      [lanes]clocks.Need
 	lacksEnds  bool    // a leader has not answered the last request for ends
 	expired    []int64 // of the last report
 	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
@@ -351,7 +352,7 @@ func (t *Task) Close() {
 func (t *Task) report() report.Task {
 	r := report.Task{
 		ID: t.id(), Partition: t.taskID.Partition, Worker: t.Worker().index, Nodes: t.NodeStats(),
-		Dropped: t.Drops().Dropped(), Misses: t.Drops().AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
+		Dropped: t.Drops().Dropped(), Misses: t.Drops().AllMisses(), PartitionChecks: t.Readers().PartitionChecks(), Losses: t.Losses()}
 	lagsByMaxIdle := !t.Failed() && t.Inputs().LagsByMaxIdle(t.Worker().clock.uptime())
 	for _, i := range t.inputs {
 		in := report.Input{Topic: t.topic(i), Records: t.Inputs().TakenFrom(i), Lag: t.lagInPause(i),
@@ -365,7 +366,7 @@ func (t *Task) report() report.Task {
 		r.Inputs = append(r.Inputs, in)
 		r.Lag += in.Lag
 	}
-	if at := t.StreamTime(); at >= 0 {
+	if at := t.Clocks().StreamTime(); at >= 0 {
 		r.StreamTime = time.UnixMilli(at)
 	}
 	for slot, s := range t.Stores().All() {
@@ -386,13 +387,13 @@ func (t *Task) report() report.Task {
 	t.reportDelayed(&r, time.Now())
 	r.Notices = append(r.Notices, t.reportTombstones()...)
 	r.Notices = append(r.Notices, t.outOfOrderNotices()...)
-	if invariants.Enabled && !t.Unfinished() {
+	if invariants.Enabled && !t.Clocks().Unfinished() {
 		r.Clocks, _ = t.ClockTable() // the next record finds the task failed
 	}
 	if r.Lag == 0 {
 		r.Pending, _ = t.AwaitingTime() // the next record finds the task failed
 	}
-	for _, n := range t.Strays() {
+	for _, n := range t.Readers().Strays() {
 		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Keys, Task: t.id(), Node: n.Name,
 			Subject: fmt.Sprintf("keys of %s, task %s", report.OperatorName(n), t.id()),
 			Problem: "it has made a record for a key that Java's partitioner gives to another task",

@@ -18,7 +18,7 @@ func (w *Worker) punctuate() {
 	}
 	for _, t := range w.tasks {
 		now := w.clock.wall()
-		if t.NextWall(now) > now || t.isOwedTurn && !t.waitsForSerde() {
+		if t.Clocks().NextWall(now) > now || t.isOwedTurn && !t.waitsForSerde() {
 			continue
 		}
 		w.calls.task.Store(t)
@@ -31,7 +31,7 @@ func (w *Worker) punctuate() {
 			return
 		}
 		w.noteSlow(t)
-		t.isOwedTurn = t.Unfinished()
+		t.isOwedTurn = t.Clocks().Unfinished()
 	}
 }
 
@@ -67,7 +67,7 @@ func (w *Worker) takeTurn(t *Task) bool {
 	defer w.calls.task.Store(nil)
 	w.beginBusy(t)
 	defer w.endBusy()
-	t.isOwedTurn = t.isOwedTurn && t.Unfinished()
+	t.isOwedTurn = t.isOwedTurn && t.Clocks().Unfinished()
 	began := w.clock.uptime()
 	for now := began; ; {
 		n, ok := w.takeRun(t, now)
@@ -94,7 +94,7 @@ func (w *Worker) takeTurn(t *Task) bool {
 // something else needs attention.
 func (w *Worker) takeRun(t *Task, now int64) (n int, ok bool) {
 	for n < runLength {
-		before := t.Processed()
+		before := t.Current().Processed()
 		did, err := t.Process(now)
 		if err != nil {
 			w.failed(t, err)
@@ -108,7 +108,7 @@ func (w *Worker) takeRun(t *Task, now int64) (n int, ok bool) {
 			break
 		}
 		n++
-		w.reports.records += t.Processed() - before
+		w.reports.records += t.Current().Processed() - before
 		if w.countRecord() {
 			w.commitNow = true
 		}

@@ -37,8 +37,8 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	if wait.Reason == engine.Frontier { // records upstream may be waiting for a quiet input
 		patience += t.declaredDelay()
 	}
-	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
-		x.reason, x.since, x.processed = reason, now, t.Processed()
+	if x := &t.wait; reason != x.reason || t.Current().Processed() != x.processed {
+		x.reason, x.since, x.processed = reason, now, t.Current().Processed()
 	} else {
 		r.Waiting = reason
 		if remedy != "" && now.Sub(x.since) >= patience {
@@ -51,7 +51,7 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 			Subject: fmt.Sprintf("calls of %s, task %s", n.Label(), t.id()), Problem: problem, Remedy: remedy})
 	})
 	for n, i := range t.inputs {
-		if t.IsMisled(i) {
+		if t.Clocks().View().IsMisled(i) {
 			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.Inputs().PartitionTime(i)))
 		}
 		if looksLikeSeconds(t.Inputs().PartitionTime(i)) && !t.sub.Inputs[i].IsInternal() {

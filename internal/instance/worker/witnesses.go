@@ -14,7 +14,7 @@ import (
 
 // orderNotices returns a notice for each node whose reads the order of arrival has changed.
 func (t *Task) orderNotices() (all []notice.Notice) {
-	for _, w := range t.OrderWitnesses() {
+	for _, w := range t.Samples().Witnesses() {
 		all = append(all, notice.Notice{Kind: notice.Order, Task: t.id(), Store: w.Store.Name, Node: w.Node.Name,
 			Subject: "order at " + report.OperatorName(w.Node), Problem: orderProblem(w),
 			Remedy: "call b.Ordered() on the topology's Builder, so that records are processed in event-time order; " +

@@ -295,7 +295,7 @@ func (w *Worker) start(t *Task) {
 		return
 	}
 	t.followOrder()
-	t.answers.isOpen, t.nudgedTo = true, t.NudgedTo()
+	t.answers.isOpen, t.nudgedTo = true, t.Clocks().View().NudgedTo()
 	w.env.sent.noteGap()
 	t.noteFinished()
 	w.add(t)

@@ -195,7 +195,7 @@ func (w *stopWorld) clocks() map[string]int64 { return w.clocksOf(w.tasks) }
 func (w *stopWorld) clocksOf(tasks []*local.Task) map[string]int64 {
 	all := make(map[string]int64)
 	for _, t := range tasks {
-		for name, at := range t.ClocksIn(w.metaOf(t)) {
+		for name, at := range t.Clocks().View().ClocksIn(w.metaOf(t)) {
 			all[name] = max(at-epoch, -1)
 		}
 	}

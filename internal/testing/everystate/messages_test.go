@@ -15,7 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
@@ -85,9 +85,9 @@ func TestControlRecordsOfReleases(t *testing.T) {
 	sameJSON(t, "ack", pause.Ack{Epoch: 1 << 63, Process: "p", Partition: 1, Next: map[string]int64{"a": 2},
 		IsBlocked: true, Time: 3, Between: []string{"loop"}, Survey: 4, Outputs: []string{"out"},
 		Chosen: &meta.Chosen{Since: 5, Last: map[uint32]int64{6: 7}},
-		Clocks: map[string]engine.StoreClock{"s": {Now: 8, Due: 9, Delay: 10, HasCalls: true, Oldest: 11,
+		Clocks: map[string]clocks.StoreClock{"s": {Now: 8, Due: 9, Delay: 10, HasCalls: true, Oldest: 11,
 			StandIn: "t", SendsWindows: true, Outputs: []string{"out"}, Digest: 12, HasDigest: true,
-			Holder: &engine.Holder{Now: 13, Due: 14, Waits: 15, ClosesWindows: true, CanFlush: true, HasLimit: true,
+			Holder: &clocks.Holder{Now: 13, Due: 14, Waits: 15, ClosesWindows: true, CanFlush: true, HasLimit: true,
 				SideWaits: [2]int64{16, 17}, Overdue: [2]uint64{18, 19}}}}})
 	sameJSON(t, "reset", control.Reset{Time: at, AtEnd: []string{"loop"}, Heir: "b", HeirGeneration: 2,
 		Before: &control.Reset{Ends: map[string]control.Ends{"out": {ID: [16]byte{1}, Offsets: map[int32]int64{2: 3}}}}})

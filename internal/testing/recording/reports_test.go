@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -41,14 +43,14 @@ func (t *task) recordReports() {
 		observed, ok, err := t.Observed(slot)
 		p.report("  store %d %v %v %v since %d", slot, observed, ok, err, t.Carried().Since(slot))
 	}
-	agenda, err := t.Agenda()
+	agenda, err := engine.Inspect(t.Task.Task, clocks.View.Agenda)
 	check(w.t, err)
 	for _, x := range agenda {
 		p.report("  due %s %d %d", nameOf(x.Node), x.Kind, x.Due)
 	}
-	clocks, err := t.StoreClocks(w.graph)
+	byStore, err := t.StoreClocks(w.graph)
 	check(w.t, err)
-	encoded, err := json.Marshal(clocks)
+	encoded, err := json.Marshal(byStore)
 	p.report("  %s %v", encoded, err)
 	table, err := t.ClockTable()
 	p.report("%v %v", table, err)

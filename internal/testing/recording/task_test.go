@@ -194,7 +194,7 @@ func (t *task) commit(isAcknowledged bool) {
 	}, isAcknowledged))
 
 	w.tape.events[committed]++
-	if t.Unfinished() {
+	if t.Clocks().Unfinished() {
 		w.tape.events[committedMidway]++
 	}
 	if len(w.calls) > 0 {
@@ -244,7 +244,7 @@ func (t *task) checkpoint() {
 // correct erases the first row of a store, or writes it again.
 func (t *task) correct() {
 	w := t.world
-	if len(t.sub.Stores) == 0 || t.Unfinished() {
+	if len(t.sub.Stores) == 0 || t.Clocks().Unfinished() {
 		return
 	}
 	slot := w.IntN(len(t.sub.Stores))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -280,7 +281,7 @@ func (w *world) endInput() {
 	for range 8 {
 		var remains []progress.Remains
 		for _, t := range w.tasks {
-			t.stopAt(engine.Stop{Stage: engine.Resting, Clocks: engine.Goal{Round: new(round)}})
+			t.stopAt(engine.Stop{Stage: engine.Resting, Clocks: clocks.Goal{Round: new(round)}})
 		}
 		w.catchUp()
 		for _, t := range w.tasks {

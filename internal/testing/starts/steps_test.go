@@ -36,7 +36,7 @@ func killedBetweenSteps(t *testing.T, declare func(*topology.Builder, build)) (_
 	x.yield = func(items int, _ bool) bool { return items > 1 }
 	for _, task := range x.openReaders("in") {
 		x.fetch(task)
-		for n := 1; n > 0 && !task.Unfinished(); {
+		for n := 1; n > 0 && !task.Clocks().Unfinished(); {
 			var err error
 			n, err = task.Run(1)
 			x.ok(err)

@@ -270,7 +270,7 @@ func (c *Correction) rowsIn(t *local.Task, d *state.Decl, asMember bool) (rows [
 	if hasWindows && !c.Window.IsZero() {
 		selection.Start = c.Window.UnixMilli()
 	}
-	err := d.RowsOf(t.Stores().Named(d.Name), selection, t.CommittedTime(), func(f state.Found) bool {
+	err := d.RowsOf(t.Stores().Named(d.Name), selection, t.Clocks().CommittedTime(), func(f state.Found) bool {
 		if !hasWindows || f.Lo <= c.Time.UnixMilli() {
 			f.Key, f.Value = bytes.Clone(f.Key), append([]byte{}, f.Value...)
 			rows = append(rows, f)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/repair"
@@ -40,7 +41,7 @@ func (p *Plan) checkWallTimers(ctx context.Context, run *recompute.Run) error {
 		return nil
 	}
 	for t := range run.Tasks {
-		agenda, err := t.Agenda()
+		agenda, err := engine.Inspect(t.Task, clocks.View.Agenda)
 		if err != nil {
 			return err
 		}
@@ -91,12 +92,12 @@ func (x *execution) checkProcessorClocks(at recompute.Position) error {
 		if !overlap(t.Sub.Nodes, processors) {
 			continue
 		}
-		agenda, err := t.Agenda()
+		agenda, err := engine.Inspect(t.Task, clocks.View.Agenda)
 		if err != nil {
 			return err
 		}
 		for _, work := range agenda {
-			if !slices.Contains(processors, work.Node) || work.Kind == engine.Expiry {
+			if !slices.Contains(processors, work.Node) || work.Kind == clocks.Expiry {
 				continue
 			}
 			live, own := clockOf(work.Node, committed[t.ID]), clockOf(work.Node, recompute.MetadataOf(t))

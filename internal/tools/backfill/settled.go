@@ -78,14 +78,14 @@ func (x *execution) checkDrained(ctx context.Context, at recompute.Position) err
 	return err
 }
 
-// clocks are those of a store's operator, as in meta.Part.
-type clocks [len(meta.ClockSuffixes)]int64
+// storedClocks are those of a store's operator, as in meta.Part.
+type storedClocks [len(meta.ClockSuffixes)]int64
 
-func (c clocks) sent() int64 { return c[0] }
-func (c clocks) now() int64  { return max(c[meta.TimeClock], c[meta.DelayClock]) }
+func (c storedClocks) sent() int64 { return c[0] }
+func (c storedClocks) now() int64  { return max(c[meta.TimeClock], c[meta.DelayClock]) }
 
 // clocksIn returns the latest clocks that the offsets of a task have for a store.
-func clocksIn(offsets []meta.Meta, d *state.Decl) (latest clocks) {
+func clocksIn(offsets []meta.Meta, d *state.Decl) (latest storedClocks) {
 	for i := range latest {
 		latest[i] = -1
 		for n := range offsets {

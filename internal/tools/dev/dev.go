@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance"
@@ -47,7 +47,7 @@ type Config struct {
 // Summary says what became of the input.
 type Summary struct {
 	Records int
-	Pending []engine.Pending // of all tasks
+	Pending []clocks.Pending // of all tasks
 }
 
 // session is one call of Run.

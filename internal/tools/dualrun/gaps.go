@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
@@ -43,23 +44,23 @@ type gaps struct {
 	goals pause.Offsets // by store: the clocks of the other version, where one owes results
 }
 
-// clocks are those of a store's partitions in one version.
-type clocks map[int32]engine.StoreClock
+// storeClocks are those of a store's partitions in one version.
+type storeClocks map[int32]clocks.StoreClock
 
 // holdings is what the acknowledgements say of both versions. The giver comes first.
 type holdings struct {
-	stores  map[string]*[2]clocks
+	stores  map[string]*[2]storeClocks
 	outputs [2][]string
 }
 
 func holdingsOf(acks [2][]pause.Ack) holdings {
-	h := holdings{stores: make(map[string]*[2]clocks)}
+	h := holdings{stores: make(map[string]*[2]storeClocks)}
 	for i := range acks {
 		for _, ack := range acks[i] {
 			h.outputs[i] = append(h.outputs[i], ack.Outputs...)
 			for store, clock := range ack.Clocks {
 				if h.stores[store] == nil {
-					h.stores[store] = &[2]clocks{{}, {}}
+					h.stores[store] = &[2]storeClocks{{}, {}}
 				}
 				h.stores[store][i][ack.Partition] = clock
 			}
@@ -126,8 +127,8 @@ func (h holdings) isAlone(store string, i int) bool {
 // partners returns what a store of version i is compared with: first the store of the same name.
 // One that is alone may have been renamed, so its partners are also those that are alone in the
 // other version, and go by nothing but their clocks.
-func (h holdings) partners(store string, i int) []clocks {
-	all, own := []clocks{h.stores[store][1-i]}, h.stores[store][i].sample()
+func (h holdings) partners(store string, i int) []storeClocks {
+	all, own := []storeClocks{h.stores[store][1-i]}, h.stores[store][i].sample()
 	if !h.isAlone(store, i) || holdsRecords(own) {
 		return all
 	}
@@ -165,11 +166,11 @@ func overlap(a, b []string) bool {
 	})
 }
 
-func holdsRecords(c engine.StoreClock) bool { return c.Holder != nil && !c.Holder.ClosesWindows }
+func holdsRecords(c clocks.StoreClock) bool { return c.Holder != nil && !c.Holder.ClosesWindows }
 
 // overdueDiffer reports whether two joins hold different records past their wait, on a side whose
 // unmatched records both send.
-func overdueDiffer(both *[2]clocks) bool {
+func overdueDiffer(both *[2]storeClocks) bool {
 	var sums [2][2]uint64 // by side and version
 	var sends [2][2]bool
 	for i, own := range both {
@@ -202,7 +203,7 @@ func (g gaps) err() error {
 	return nil
 }
 
-func (all clocks) oldest() int64 {
+func (all storeClocks) oldest() int64 {
 	at := int64(engine.Never)
 	for _, c := range all {
 		at = min(at, c.Oldest)
@@ -210,23 +211,23 @@ func (all clocks) oldest() int64 {
 	return at
 }
 
-func (all clocks) only(partition int32) clocks {
+func (all storeClocks) only(partition int32) storeClocks {
 	if c, ok := all[partition]; ok {
-		return clocks{partition: c}
+		return storeClocks{partition: c}
 	}
 	return nil
 }
 
 // sample returns any partition, for what all have in common.
-func (all clocks) sample() engine.StoreClock {
+func (all storeClocks) sample() clocks.StoreClock {
 	for _, c := range all {
 		return c
 	}
-	return engine.StoreClock{}
+	return clocks.StoreClock{}
 }
 
 // digest does not depend on the number of partitions.
-func (all clocks) digest() (sum uint64) {
+func (all storeClocks) digest() (sum uint64) {
 	for _, c := range all {
 		sum += c.Digest
 	}
@@ -237,8 +238,8 @@ func (all clocks) digest() (sum uint64) {
 type side struct {
 	store     string
 	partition int32
-	own       engine.StoreClock
-	others    clocks // that may share keys with it: all, if the partition counts differ
+	own       clocks.StoreClock
+	others    storeClocks // that may share keys with it: all, if the partition counts differ
 	isGiver   bool
 }
 
@@ -258,7 +259,7 @@ func (s side) look(goals pause.Offsets, add report) {
 		}
 		return
 	}
-	owes := func(own, other engine.StoreClock) (does bool) {
+	owes := func(own, other clocks.StoreClock) (does bool) {
 		if does = own.Owes(other); does {
 			c := noCure
 			if max(own.Due, own.Now+1) <= other.Now {
@@ -300,7 +301,7 @@ func (s side) lookAlone(mayBeRenamed bool, add report) {
 
 // waitsOf returns the waits to compare. Of two joins, they are those of a side whose unmatched
 // records both send, and differ if any do.
-func waitsOf(h, o *engine.Holder) (own, other int64) {
+func waitsOf(h, o *clocks.Holder) (own, other int64) {
 	if h == nil || o == nil {
 		return 0, 0
 	}
@@ -315,8 +316,8 @@ func waitsOf(h, o *engine.Holder) (own, other int64) {
 	return own, other
 }
 
-func clockOf(h *engine.Holder, wait int64) engine.StoreClock {
-	return engine.StoreClock{Now: h.Now, Due: h.Due, Delay: wait}
+func clockOf(h *clocks.Holder, wait int64) clocks.StoreClock {
+	return clocks.StoreClock{Now: h.Now, Due: h.Due, Delay: wait}
 }
 
 func timeOf(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }

@@ -10,12 +10,13 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
 // ackOf returns the acknowledgement of a task that writes "out".
-func ackOf(partition int, clocks map[string]engine.StoreClock) pause.Ack {
-	return pause.Ack{Partition: int32(partition), Clocks: clocks, Outputs: []string{"out"}}
+func ackOf(partition int, byStore map[string]clocks.StoreClock) pause.Ack {
+	return pause.Ack{Partition: int32(partition), Clocks: byStore, Outputs: []string{"out"}}
 }
 
 func TestGapsOfEachKindOfStore(t *testing.T) {
@@ -67,13 +68,13 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var acks [2][]pause.Ack
 			for i, text := range []string{c.giver, c.heir} {
-				var clock engine.StoreClock
+				var clock clocks.StoreClock
 				if text == "" {
 					continue
 				} else if err := json.Unmarshal([]byte(text), &clock); err != nil {
 					t.Fatal(err)
 				}
-				acks[i] = []pause.Ack{ackOf(0, map[string]engine.StoreClock{"s": clock})}
+				acks[i] = []pause.Ack{ackOf(0, map[string]clocks.StoreClock{"s": clock})}
 			}
 			g := findGaps([2]string{"giver", "heir"}, acks)
 			err := g.err()
@@ -88,9 +89,9 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 }
 
 func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
-	type task = map[string]engine.StoreClock
+	type task = map[string]clocks.StoreClock
 	keyed := func(due int64) task {
-		return task{"s": {Now: 100, Due: due, Oldest: due, Holder: &engine.Holder{Now: 100, Due: due, Waits: -1},
+		return task{"s": {Now: 100, Due: due, Oldest: due, Holder: &clocks.Holder{Now: 100, Due: due, Waits: -1},
 			Digest: uint64(due), Outputs: []string{"out"}}}
 	}
 	windows := func(store string, now, due int64, output string) task {
@@ -129,8 +130,8 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 	} {
 		var acks [2][]pause.Ack
 		for i, tasks := range [][]task{c.giver, c.heir} {
-			for p, clocks := range tasks {
-				acks[i] = append(acks[i], ackOf(p, clocks))
+			for p, byStore := range tasks {
+				acks[i] = append(acks[i], ackOf(p, byStore))
 			}
 		}
 		g := findGaps([2]string{"giver", "heir"}, acks)

@@ -243,7 +243,7 @@ func (r *reader) take(partition int32, rec *engine.Record) (err error) {
 		r.observed = max(r.observed, rec.Time)
 		return r.visit(entry{rec.Key, rec.Value, rec.Time, forever})
 	}
-	if source := r.task.SourceOf(r.slot); source >= 0 {
+	if source := r.task.Readers().SourceOf(r.slot); source >= 0 {
 		if isRow, err := r.task.SourceRow(source, rec, r.committed[source].Meta.PartitionTime); !isRow {
 			return err
 		}

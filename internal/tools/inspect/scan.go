@@ -141,7 +141,7 @@ func (r *reader) scan(ctx context.Context, x *selection, visit func(entry) error
 	var row []byte
 	for _, span := range r.ranges {
 		if r.task != nil && r.Decl.Source != "" { // the rest is input yet to come
-			span.End = min(span.End, r.committed[r.task.SourceOf(r.slot)].Next)
+			span.End = min(span.End, r.committed[r.task.Readers().SourceOf(r.slot)].Next)
 		}
 		err := r.read(ctx, span, func(e entry) error {
 			switch {
@@ -160,7 +160,7 @@ func (r *reader) scan(ctx context.Context, x *selection, visit func(entry) error
 		}
 	}
 	return rows.Each(func(name, row []byte) error {
-		if row == nil || r.hasExpired(name) || r.Decl.TTL > 0 && timeIn(row) <= r.task.CommittedTime()-r.Decl.TTL {
+		if row == nil || r.hasExpired(name) || r.Decl.TTL > 0 && timeIn(row) <= r.task.Clocks().CommittedTime()-r.Decl.TTL {
 			return nil
 		}
 		return cmp.Or(ctx.Err(), visit(entry{name, row[16:], timeIn(row), timeIn(row[8:])}))

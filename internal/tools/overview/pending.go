@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 )
 
 // Pending is work of a node that waits for a later time. Lag does not show it.
@@ -17,7 +18,7 @@ type Pending struct {
 }
 
 // PendingOf returns the first work of each node and kind in agendas, by name of the node.
-func PendingOf(agendas []engine.Pending) (all []Pending) {
+func PendingOf(agendas []clocks.Pending) (all []Pending) {
 	for _, p := range agendas {
 		kind := "results"
 		switch {
@@ -25,9 +26,9 @@ func PendingOf(agendas []engine.Pending) (all []Pending) {
 			continue
 		case p.Kind.IsOnWall():
 			kind = "wall-timers"
-		case p.Kind == engine.KeyedTimers || p.Kind == engine.PeriodicTimers:
+		case p.Kind == clocks.KeyedTimers || p.Kind == clocks.PeriodicTimers:
 			kind = "stream-timers"
-		case p.Kind == engine.Expiry:
+		case p.Kind == clocks.Expiry:
 			kind = "ttl"
 		}
 		all = addPending(all, Pending{Node: p.Node.Name, Kind: kind, Due: printable(time.UnixMilli(p.Due))})

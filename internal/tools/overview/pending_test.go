@@ -8,18 +8,19 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func TestPendingWorkCountsEachTaskWithoutLagOnce(t *testing.T) {
 	a, b := &graph.Node{Name: "a"}, &graph.Node{Name: "b"}
-	task := func(lag int64, agenda ...engine.Pending) Task { return Task{Lag: lag, Pending: PendingOf(agenda)} }
+	task := func(lag int64, agenda ...clocks.Pending) Task { return Task{Lag: lag, Pending: PendingOf(agenda)} }
 	got := pendingIn([]Task{
-		task(0, engine.Pending{Node: b, Kind: engine.KeyedTimers, Due: 9},
-			engine.Pending{Node: b, Kind: engine.PeriodicTimers, Due: 8}, engine.Pending{Node: a, Due: engine.Never}),
-		task(0, engine.Pending{Node: b, Kind: engine.KeyedTimers, Due: 7}, engine.Pending{Node: a, Due: engine.Never - 1}),
-		task(1, engine.Pending{Node: a, Due: 1}),
-		{LagUnknown: true, Pending: PendingOf([]engine.Pending{{Node: a, Due: 1}})},
+		task(0, clocks.Pending{Node: b, Kind: clocks.KeyedTimers, Due: 9},
+			clocks.Pending{Node: b, Kind: clocks.PeriodicTimers, Due: 8}, clocks.Pending{Node: a, Due: engine.Never}),
+		task(0, clocks.Pending{Node: b, Kind: clocks.KeyedTimers, Due: 7}, clocks.Pending{Node: a, Due: engine.Never - 1}),
+		task(1, clocks.Pending{Node: a, Due: 1}),
+		{LagUnknown: true, Pending: PendingOf([]clocks.Pending{{Node: a, Due: 1}})},
 		{}, // of an earlier release
 	})
 	want := []Pending{

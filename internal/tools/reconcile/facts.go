@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -100,7 +100,7 @@ func (f *facts) newView() *view {
 type taskFacts struct {
 	sub       *graph.Sub
 	partition int32
-	agenda    []engine.Pending
+	agenda    []clocks.Pending
 	inputs    []inputFacts
 	newest    int64 // event time of its records
 	reached   int64 // by any clock, here or in the application

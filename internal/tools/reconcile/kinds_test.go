@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -156,7 +157,7 @@ var kindCases = []kindCase{
 		s.onTally = changeWithOrder
 	}},
 	{kind: timerRace, declare: regrouped, beside: probe{key: "b"}, fact: func(s *scene) {
-		s.task().agenda = []engine.Pending{{Kind: engine.KeyedTimers, Node: s.node()}}
+		s.task().agenda = []clocks.Pending{{Kind: clocks.KeyedTimers, Node: s.node()}}
 		s.onTally = changeWithOrder
 	}},
 	{kind: tooManyKeys, declare: counted, row: probe{key: "b"}, fact: func(s *scene) {
@@ -182,7 +183,7 @@ var kindCases = []kindCase{
 		s.fetched(firstRows, []engine.Record{{Time: 2}})
 	}},
 	{kind: wallTimer, declare: counted, fact: func(s *scene) {
-		s.task().agenda = []engine.Pending{{Kind: engine.PeriodicWallTimers, Node: s.node()}}
+		s.task().agenda = []clocks.Pending{{Kind: clocks.PeriodicWallTimers, Node: s.node()}}
 	}},
 	{kind: droppedAhead, declare: counted, fact: func(s *scene) {
 		s.Env.MaxAhead, s.task().inputs = 1, []inputFacts{{Input: s.inputs["words"], time: 9}}

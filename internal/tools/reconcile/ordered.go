@@ -3,7 +3,7 @@ package reconcile
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -119,7 +119,7 @@ func (v *view) leavesTimingOpen(up nodes) bool {
 }
 
 func (v *view) hasPeriodicTimers(n *graph.Node) bool {
-	isPeriodic := func(p engine.Pending) bool { return p.Node == n && p.Kind == engine.PeriodicTimers }
+	isPeriodic := func(p clocks.Pending) bool { return p.Node == n && p.Kind == clocks.PeriodicTimers }
 	return slices.ContainsFunc(v.tasks, func(t taskFacts) bool { return slices.ContainsFunc(t.agenda, isPeriodic) })
 }
 

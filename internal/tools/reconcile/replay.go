@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -92,16 +94,16 @@ func (j *job) readJournal(v *view) (err error) {
 
 func tasksOf(r *local.Replay, committed map[string][]meta.Meta) (all []taskFacts, _ error) {
 	for t := range r.Tasks {
-		agenda, err := t.Agenda()
+		agenda, err := engine.Inspect(t.Task, clocks.View.Agenda)
 		if err != nil {
 			return nil, err
 		}
-		x := taskFacts{sub: t.Sub, partition: t.Partition, agenda: agenda, newest: t.StreamTime(), reached: t.StreamTime()}
+		x := taskFacts{sub: t.Sub, partition: t.Partition, agenda: agenda, newest: t.Clocks().StreamTime(), reached: t.Clocks().StreamTime()}
 		for _, i := range t.Started { // the goal may keep the stream time behind the records
 			x.newest = max(x.newest, t.Inputs().PartitionTime(i))
 			x.inputs = append(x.inputs, inputFacts{t.Sub.Inputs[i], t.Inputs().PartitionTime(i)})
 		}
-		for _, at := range t.ClocksIn(committed[t.ID]) { // a hold may keep it behind these clocks
+		for _, at := range t.Clocks().View().ClocksIn(committed[t.ID]) { // a hold may keep it behind these clocks
 			x.reached = max(x.reached, at)
 		}
 		all = append(all, x)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -311,10 +312,10 @@ func (w *witness) doubtInputs() {
 
 // doubtTasks looks at the clocks after a recomputation.
 func (w *witness) doubtTasks() {
-	clocks := w.byTask(w.after)
+	after := w.byTask(w.after)
 	w.hasTimers = make(nodes)
 	for _, t := range w.tasks {
-		if slices.ContainsFunc(clocks[t.sub.TaskID(t.partition)], func(m meta.Meta) bool {
+		if slices.ContainsFunc(after[t.sub.TaskID(t.partition)], func(m meta.Meta) bool {
 			return max(t.newest, m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
 		}) {
 			w.doubtClocks(t.sub.Nodes, t.partition, laterStreamTime)
@@ -323,10 +324,10 @@ func (w *witness) doubtTasks() {
 			switch {
 			case p.Kind.IsOnWall():
 				w.raise(wallTimer, p.Node, p.Node.Label())
-			case p.Kind == engine.PeriodicTimers && w.followsOthers(p.Node):
+			case p.Kind == clocks.PeriodicTimers && w.followsOthers(p.Node):
 				w.raise(partitionOrder, p.Node, p.Node.Label())
 				fallthrough
-			case p.Kind == engine.PeriodicTimers || p.Kind == engine.KeyedTimers:
+			case p.Kind == clocks.PeriodicTimers || p.Kind == clocks.KeyedTimers:
 				w.hasTimers[p.Node] = true
 			}
 		}
@@ -344,7 +345,7 @@ func (w *witness) doubtTasks() {
 				w.raise(expiryByCommit, n, n.Label())
 			}
 		}
-		w.doubtUncountedAhead(t, clocks[t.sub.TaskID(t.partition)])
+		w.doubtUncountedAhead(t, after[t.sub.TaskID(t.partition)])
 	}
 }
 

@@ -1,0 +1,85 @@
+package clocks
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
+)
+
+// This file connects the asynchronous calls of package inflight with the clocks. Timers and expiry
+// downstream of the calls follow their results, and not the task.
+
+// bindCallers tells each gate which calls it waits for. Call bindItemsToCalls before.
+func (lim *limits) bindCallers() {
+	for _, g := range lim.gates {
+		g.callers, g.awaited = nil, nil
+		// A timer may take the clock of its store past the limit.
+		isOfStore := slices.ContainsFunc(lim.agenda.storeClocks, func(c *taskClock) bool { return c != nil && c.link.gate == g.index })
+		for _, c := range lim.calls.All() {
+			isDownstream := func(n *graph.Node) bool { return n == c.Node() || slices.Contains(n.Upstream(), c.Node()) }
+			if !slices.ContainsFunc(g.Inputs, isDownstream) {
+				continue
+			}
+			if g.KeepsOrder {
+				g.callers = append(g.callers, c)
+			}
+			if g.KeepsOrder || isOfStore {
+				g.awaited = append(g.awaited, c)
+			}
+		}
+	}
+	for _, x := range lim.agenda.onStream() {
+		g := lim.gateOf(x.Time)
+		g.awaited = append(g.awaited, x.follows...)
+	}
+}
+
+// bindItemsToCalls tells each item which calls it waits for. All must be registered.
+func (ag *agenda) bindItemsToCalls() {
+	for _, x := range ag.onStream() {
+		x.follows = slices.DeleteFunc(slices.Clone(ag.calls.All()), func(c *inflight.Call) bool { return !ag.follows(x, c) })
+	}
+}
+
+// follows reports whether a timer or an expiry must wait for the results of an operator's calls.
+func (ag *agenda) follows(x *Item, c *inflight.Call) bool {
+	isDownstream := c.Feeds(func(n *graph.Node) bool {
+		expiresItsStore := x.kind == Expiry && n.WrittenStore == x.store // n may be any input of a cogroup
+		return n == x.Node || expiresItsStore
+	})
+	if isDownstream {
+		return x.kind == PeriodicTimers && x.Time.link.plan.KeepsOrder
+	}
+	return c.IsRival(x.Node) && !ag.isSilent(x)
+}
+
+// waitsForCalls reports whether an item would overtake results. A periodic timer behind a call
+// comes after the result of the record that has made it due.
+func (x *Item) waitsForCalls() bool {
+	for _, c := range x.follows {
+		if !c.IsEmpty() {
+			return true
+		}
+	}
+	return false
+}
+
+// overtakesCalls reports whether the next record of an input must wait for results: it meets them,
+// or something that waits for them comes before it.
+func (ag *agenda) overtakesCalls(input int) bool {
+	at := ag.queues.HeadTime(input).At
+	for _, x := range ag.onStream() {
+		if !x.waitsForCalls() {
+			continue
+		}
+		reach := x.Time.reach(at)
+		if x.kind == PeriodicTimers { // it fires after the record that makes it due
+			reach = max(x.Time.Now(), ag.streamTime)
+		}
+		if x.Due() <= max(reach, x.Time.nudged) {
+			return true
+		}
+	}
+	return ag.calls.Turns().MustRecordWait(input, at > ag.newest, ag.current.Processed())
+}

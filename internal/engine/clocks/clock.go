@@ -1,0 +1,235 @@
+package clocks
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/inflight"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// Each operator keeps its own clock, as in Kafka Streams: the largest event time that has reached
+// it. Timers and stores with a TTL have a clock each too, which goes by all records of the task.
+// A clock judges lateness, fires and forgets, and never goes back.
+//
+// A limit keeps a clock from going too far (limit.go), and a nudge moves one that stands still
+// (nudge.go). Outside of a record, clocks move in steps (advance.go).
+
+// Clock is a clock. It is committed with the offsets, so it survives restarts and moves.
+type Clock struct {
+	name, store string // for meta.OperatorClock; empty if ofTask
+	now         *int64
+	// received is the largest event time of the clock's records. It is the same variable as now for an
+	// operator of a task without limits, and limit is nil then.
+	received, limit *int64
+	// doneUpTo is the time up to which everything that was due has been done. An operator's store
+	// expires entries by this time, because the operator still needs them for results that are due
+	// later.
+	doneUpTo int64
+	nudged   int64 // the clock goes at least this far
+	link     link
+	ofTask   bool // it goes by all records of the task
+}
+
+// link is what a clock knows of its gate. The limits own the values that it points to.
+type link struct {
+	gate    int // its index
+	name    string
+	plan    *progress.Clock
+	lag     *clockLag
+	awaited *[]*inflight.Call // the calls that a nudge of the clock waits for
+}
+
+// newClock returns the clock of the operator that writes a store.
+func (ag *agenda) newClock(store, suffix string) *Clock {
+	name := store + suffix
+	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), nudged: -1}
+	o.received, o.doneUpTo = o.now, *o.now
+	if ag.hasPlannedLimits {
+		o.keepReceivedIn(ag.carried.OperatorClock(store + meta.ReceivedSuffix))
+	}
+	ag.times = append(ag.times, o)
+	if slot := ag.stores.Slot(store); slot >= 0 {
+		ag.writers[slot] = o
+	}
+	return o
+}
+
+// keepReceivedIn gives the clock a number of its own for the time that it has received.
+func (o *Clock) keepReceivedIn(received *int64) {
+	*received = max(*received, *o.now)
+	o.received = received
+}
+
+// limitBy gives the clock of an operator a limit for a while. With nil for both, it ends that.
+func (o *Clock) limitBy(limit, received *int64) {
+	o.received, o.limit = o.now, limit
+	if received != nil {
+		o.keepReceivedIn(received)
+	}
+}
+
+// allow lets the clock go at least to a time, although no record has come. The next step moves it.
+func (o *Clock) allow(at int64) { o.nudged = max(o.nudged, at) }
+
+// nudgeStop returns how far a nudged clock may go for now. The nudge itself may have begun calls.
+func (o *Clock) nudgeStop() int64 { return inflight.LeastSince(*o.link.awaited) }
+
+// Now returns the time of the clock in ms; -1 before the first record.
+func (o *Clock) Now() int64 { return *o.now }
+
+// Received returns the largest event time of the operator's records, in ms; -1 before the first
+// record.
+func (o *Clock) Received() int64 { return *o.received }
+
+// Observe takes the event time of a record into account, and reports whether the clock has moved.
+func (o *Clock) Observe(at int64) bool {
+	if at <= *o.now {
+		return false
+	}
+	o.noteLag(at)
+	if o.limit != nil {
+		*o.received = max(*o.received, at)
+		at = min(at, *o.limit)
+		if at <= *o.now {
+			return false
+		}
+	}
+	o.doneUpTo, *o.now = *o.now, at
+	return true
+}
+
+// noteLag is called before the clock receives a record.
+func (o *Clock) noteLag(at int64) {
+	if at > *o.received {
+		o.link.lag.noteNewest(at)
+	}
+}
+
+// reach returns how far the clock may go. next is the time of the record that the task is about to
+// take, or -1.
+func (o *Clock) reach(next int64) int64 {
+	at := *o.received
+	if o.ofTask {
+		at = max(at, next)
+	}
+	if o.limit != nil {
+		at = min(at, *o.limit)
+	}
+	if o.nudged > *o.now {
+		at = max(at, min(o.nudged, o.nudgeStop()))
+	}
+	return max(at, *o.now)
+}
+
+// moveTo moves the clock without a record, and reports whether that was forward.
+func (o *Clock) moveTo(at int64) bool {
+	if at <= *o.now {
+		return false
+	}
+	o.doneUpTo, *o.now = *o.now, at
+	if !o.ofTask {
+		*o.received = max(*o.received, at)
+	}
+	return true
+}
+
+// taskClock is the clock of a processor or a store. It outlives the operators.
+type taskClock struct {
+	Clock
+	// due is when its first periodic timer is due, or the next look for expired entries. owed is that
+	// time as the last commit has noted it, if it had come.
+	due     int64
+	owed    *int64
+	sent    *int64 // the latest time that a processor has given to a record
+	setBack *int64 // see meta.SetBackTime
+	latest  *int64 // see meta.LatestTime
+	// For a store of an operator that others read: the earlier of this clock and the operator's.
+	forgets int64
+	// hasUsedWall is set once a processor has started a periodic timer of the wall clock.
+	hasUsedWall bool
+}
+
+// lastDone returns the time up to which periodic work had been done at the last commit.
+func (c *taskClock) lastDone() int64 {
+	if *c.owed < 0 {
+		return c.Now()
+	}
+	return *c.owed - 1
+}
+
+// addTaskClock adds a clock that goes by all records of the task.
+func (ag *agenda) addTaskClock(to link, limit *int64) *taskClock {
+	owed := ag.carried.Mark(meta.DueTime.Of(to.name))
+	now := ag.carried.MarkLike(meta.ClockTime.Of(to.name), &ag.streamTime)
+	c := &taskClock{due: Never, owed: owed, Clock: Clock{
+		now: now, received: &ag.newest, limit: limit, nudged: -1, link: to, ofTask: true}}
+	ag.taskClocks = append(ag.taskClocks, c)
+	return c
+}
+
+// addProcessorClock is called once for each processor, before the operators are built.
+func (ag *agenda) addProcessorClock(n *graph.Node, to link, limit *int64) *Clock {
+	c := ag.addTaskClock(to, limit)
+	c.sent, c.setBack = ag.carried.Mark(meta.SentTime.Of(n.Name)), ag.carried.Mark(meta.SetBackTime.Of(n.Name))
+	c.latest = ag.carried.Mark(meta.LatestTime.Of(n.Name))
+	ag.processors[n] = c
+	return &c.Clock
+}
+
+// addStoreClock adds the clock by which a store forgets, if its operator's clock cannot serve.
+func (ag *agenda) addStoreClock(slot int, to link, limit *int64) *Clock {
+	ag.storeClocks[slot] = ag.addTaskClock(to, limit)
+	return &ag.storeClocks[slot].Clock
+}
+
+// timeAt returns the clock of a processor, in ms; -1 before the first record. For other nodes,
+// it is the stream time of the task.
+func (ag *agenda) timeAt(n *graph.Node) int64 {
+	if n != nil && n.IsProcessor && ag.processors[n] != nil {
+		return ag.processors[n].Now()
+	}
+	return ag.streamTime
+}
+
+// timeOfStore returns the time by which the entries of a store expire now.
+func (ag *agenda) timeOfStore(slot int) int64 {
+	if c := ag.storeClocks[slot]; c != nil {
+		return *c.now
+	}
+	return ag.timeAt(ag.current.Node())
+}
+
+// noteForward takes the time of a record that a processor sends. isWatched says that a clock
+// downstream may be nudged, which must know how far the processor has come.
+func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool) {
+	if at <= ag.newest && !isEarlier && !ag.setsBack && !isWatched {
+		return
+	}
+	c := ag.processors[n]
+	if c == nil {
+		return
+	}
+	if isEarlier || *c.setBack >= 0 {
+		*c.setBack, ag.setsBack = max(*c.setBack, *c.latest, at), true
+	} else if isWatched {
+		*c.latest = max(*c.latest, at)
+	}
+	// A time that the processor has chosen counts as one that the task has read. That of a timer does
+	// not: it follows from a clock.
+	if at > ag.newest && ag.inTimer != KeyedTimers && ag.inTimer != PeriodicTimers {
+		*c.sent = max(*c.sent, at)
+	}
+}
+
+// take moves the stream time and the task's clocks to the event time of a record.
+func (ag *agenda) take(at int64) {
+	ag.oldestTaken = min(ag.oldestTaken, at)
+	if at <= ag.newest {
+		return
+	}
+	ag.newest = at
+	ag.streamTime = max(ag.streamTime, min(at, *ag.leastLimit))
+	for _, c := range ag.taskClocks {
+		*c.now = max(*c.now, min(at, *c.limit))
+	}
+}

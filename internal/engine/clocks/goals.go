@@ -1,0 +1,91 @@
+package clocks
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// goals answers where a clock goes without a record: by a nudge while it is idle, towards the place
+// of the next record with Ordered, or to the end of the input. It only allows a clock to go there.
+// The agenda's next step moves it.
+type goals struct {
+	*host
+	sources *sources
+	agenda  *agenda
+	places  *places
+	limits  *limits
+
+	// isWorthALook is set if something has changed since the task last looked for a nudge.
+	isWorthALook bool
+	ending       ending
+	announcing   announcing
+}
+
+// lookForNudge is the only function that sets isWorthALook.
+func (gl *goals) lookForNudge(is bool) { gl.isWorthALook = is }
+
+// lendForNudge returns the time that sources take for a nudge; -1 if the clock gets none.
+func (gl *goals) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
+	none := borrowed{-1, -1}
+	switch {
+	case g.time == nil:
+		return none
+	case g.goal > g.time.Now():
+		return borrowed{Never, Never}
+	case gl.firstNudgeable(g) == Never:
+		return none
+	case !s.HasOffsets && g.HasRemoteLenders(true):
+		return none
+	}
+	f := nudgeFacts{now: q.at, clock: g.time.Now(), due: gl.firstNudgeable(g), ceiling: gl.ceilingOf(g, s),
+		read: gl.agenda.newest, followsRegroup: g.followsRegroup,
+		closeIdle: gl.env.CloseIdle, standsFor: gl.standsFor(), isPaused: gl.halt.rests}
+	f.sources, f.idle = gl.limits.newestOf(g, gl.lendersOfNudge(g, q.at), q, s)
+	f.past = gl.limits.pastOf(g, f.sources.own)
+	f.lag = gl.limits.updateLag(g, s, min(f.sources.own, f.past))
+	at, mustCommit := g.decide(f)
+	gl.noteChangeIf(mustCommit)
+	return gl.limits.withinMaxIdle(at, f.sources, f.idle, q)
+}
+
+// lendersOfNudge returns those whose time a source takes for a nudge. Rows must not lead a stream.
+// So a table whose expiry waits for the stream counts only if results wait for its deletes, or once
+// the clock has stood still for so long that the table would grow without end.
+func (gl *goals) lendersOfNudge(g *gate, now int64) []progress.Lender {
+	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
+		return l.IsOnlyForExpiry(gl.mayHaveTimers) && (now-g.movedAt < progress.LeastKept ||
+			!gl.env.Plan.Outgrows(l.For, g.time.Now(), gl.limits.newestKnown(g, []progress.Lender{l})))
+	})
+}
+
+// ceilingOf returns the latest time of the processors before a clock that give records earlier
+// times than they had; Never if there is none. The time of the sources says nothing about their
+// next records.
+func (gl *goals) ceilingOf(g *gate, s *progress.Survey) int64 {
+	ceiling := int64(Never)
+	for _, l := range g.Lenders(false) {
+		at := s.SetBack(l.Node)
+		if c := gl.agenda.processors[l.Node]; c != nil {
+			at = max(at, *c.setBack)
+		}
+		if at >= 0 {
+			ceiling = min(ceiling, at)
+		}
+	}
+	return ceiling
+}
+
+// needsOfNudge asks while an item waits for a clock that gets no records.
+func (gl *goals) needsOfNudge(x *Item, n *Needs) {
+	g := gl.limits.gateOf(x.Time)
+	if g.goal > x.Time.Now() {
+		n.Survey.IsUrgent = true
+	}
+	if gl.halt.rests || gl.nudgeableAt(x) == Never {
+		return
+	}
+	need, asked := gl.limits.needOf(g, true, n)
+	askAt, idleAt := g.nextSurvey(asked, gl.standsFor(), gl.env.CloseIdle)
+	need.At, n.IdleAt = min(need.At, askAt), min(n.IdleAt, idleAt)
+}

@@ -1,0 +1,173 @@
+package clocks
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// A commit tells other tasks what this one holds, and the next owner how far its clocks are: see
+// meta.Marks. For 0.3.0 it also has the least limit as the stream time, and on each input
+// the oldest hold behind it.
+
+// sink is a sink whose topic has a watermark.
+type sink struct {
+	*progress.Sink
+	binding
+	hold, committed int64 // at the last Prepare, and at the last commit
+}
+
+// writeMarkedClocks adds the marks, unless their absence implies them.
+func (ag *agenda) writeMarkedClocks(x *meta.Marks) {
+	ag.carried.SaveMarks(x)
+	for n, c := range ag.processors {
+		share := func(kind meta.MarkKind, at int64, isNeeded bool) {
+			if isNeeded {
+				x.Set(kind.Of(n.Name), at)
+			} else {
+				x.Delete(kind.Of(n.Name))
+			}
+		}
+		share(meta.SentTime, *c.sent, *c.sent > ag.newest)
+		share(meta.SetBackTime, *c.setBack, *c.setBack >= 0)
+		share(meta.LatestTime, *c.latest, *c.latest >= 0 && *c.setBack < 0)
+	}
+}
+
+// noteHolds is the last thing before a commit. It reports whether a hold has changed.
+func (lim *limits) noteHolds() (hasChanged bool) {
+	for i := range lim.sinks {
+		s := &lim.sinks[i]
+		s.hold = s.least(func(int) int64 { return Never }).At
+		hasChanged = hasChanged || !s.Hold.IsZero() && s.hold != s.committed
+	}
+	hasEnded := lim.agenda.noteEntries()
+	lim.staleIf(hasEnded && len(lim.active) > 0) // the task's own clocks may have waited for it
+	lim.agenda.noteDue()
+	return hasChanged
+}
+
+// noteDue notes for a commit what has become due and is not done.
+func (ag *agenda) noteDue() {
+	for _, c := range ag.taskClocks {
+		*c.owed = -1
+		if c.due <= c.Now() {
+			*c.owed = c.due
+		}
+	}
+	isHeldBack := func(x *Item) bool { return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received() }
+	ag.holdsDue = !ag.env.Plan.HadWatermark(ag.sub) && slices.ContainsFunc(ag.of(HeldResults), isHeldBack)
+}
+
+// commitTimes makes the present times those to which a rollback returns.
+func (ag *agenda) commitTimes() {
+	ag.committed = committedTimes{stream: ag.streamTime, newest: ag.newest, steps: ag.steps.stepMark}
+	ag.oldestTaken = Never
+	ag.commitStoreTimes()
+}
+
+// forgetFormerHold is called when the task has committed the holds of its calls itself.
+func (ag *agenda) forgetFormerHold() { ag.formerHold = Never }
+
+// rollbackTimes returns to the last commit. The clocks themselves are numbers of carried.Facts.
+func (ag *agenda) rollbackTimes() {
+	ag.streamTime, ag.newest = ag.committed.stream, ag.committed.newest
+	ag.steps = steps{stepMark: ag.committed.steps}
+	for _, c := range ag.taskClocks {
+		c.nudged = -1
+	}
+}
+
+// commitLimits makes the present watermarks those to which a rollback returns.
+func (lim *limits) commitLimits() {
+	lim.committed = lim.committed[:0]
+	for i := range lim.sub.Inputs {
+		lim.committed = append(lim.committed, lim.committableWatermark(i))
+	}
+	for i := range lim.sinks {
+		lim.sinks[i].committed = lim.sinks[i].hold
+	}
+}
+
+// writeMarks adds the marks to the metadata of an input, unless the rest implies them.
+func (lim *limits) writeMarks(input int, m *meta.Meta, x *meta.Marks) {
+	in := lim.sub.Inputs[input]
+	x.HasCalls, x.HasTimers, x.HoldsDue = lim.calls.AreInFlight(), lim.agenda.hasTimers(nil), lim.agenda.holdsDue
+	x.HasLimits = lim.hasPlannedLimits && !lim.env.Plan.HadWatermark(lim.sub)
+	lim.agenda.writeMarkedClocks(x)
+	lim.sources.writeSourceMarks(input, x)
+	lim.lags.trimMarks(x)
+	owed := int64(Never)
+	if x.HasCalls {
+		// This is on all inputs, because 0.3.0 takes the latest for the stored calls.
+		owed = min(max(lim.agenda.streamTime, 0), lim.calls.Hold())
+		if first := lim.calls.FirstOrigin(input); first != Never {
+			x.FirstCall = meta.Some(first)
+		}
+	}
+	for _, s := range lim.sinks {
+		if !slices.Contains(s.Inputs, in.Node) || in.IsMatch() { // the task may go on without a match for a while
+			continue
+		}
+		if at := lim.committableWatermark(input); in.HasUpstream() && at != m.StreamTime() {
+			x.Watermark = meta.Some(at)
+		}
+		if before, ok := x.Get(s.Hold).Get(); !s.Hold.IsZero() && (!ok || s.hold < before) {
+			x.Set(s.Hold, s.hold)
+			owed = min(owed, s.hold)
+		}
+	}
+	if owed != Never && !in.IsMatch() {
+		m.Times.Owed = meta.Some(max(owed, -1) + 1)
+	}
+	if x.HasNumbers() || x.HasCalls || x.HasLimits || lim.agenda.streamTime > lim.agenda.newest ||
+		in.HasUpstream() && len(lim.agenda.processors) > 0 && !x.HasTimers {
+		m.Marks = x
+	}
+}
+
+// committableWatermark returns the watermark of an internal input; -1 for a source.
+func (lim *limits) committableWatermark(input int) int64 {
+	if !lim.sub.Inputs[input].HasUpstream() {
+		return -1
+	}
+	if !lim.isInOrder(input) {
+		return lim.gateOfInput(input).lent[input].limit
+	}
+	return lim.queues.PartitionTime(input)
+}
+
+// readMarks takes over what writeMarks has added, or what stands for it in the offset of an earlier
+// release.
+func (lim *limits) readMarks(input int, m *meta.Meta) {
+	lim.sources.readSourceMarks(input, m)
+	lim.lags.readMarks(m)
+	lim.carried.StartMarks(m.Marked())
+	if lim.overtaking.hasBegun() {
+		lim.addInputGates()
+	}
+	lim.agenda.readTaskClocks(m)
+	in := lim.sub.Inputs[input]
+	for i := range lim.sinks {
+		isCommitted := m.PartitionTime >= 0 || len(m.Inputs) > 0 // a partition without records has an offset too
+		if s := &lim.sinks[i]; slices.Contains(s.Inputs, in.Node) && !in.IsMatch() && isCommitted {
+			at := m.Marks.Get(s.Hold).Or(-1)
+			s.hold = min(s.hold, at) // until Begin has looked, -1 stands in for one that was not committed
+		}
+	}
+	for _, g := range lim.gates {
+		if in.HasUpstream() && !lim.isInOrder(input) { // else the stream time may be that of another input
+			g.lent[input].limit = m.Watermark()
+			if !lim.env.Plan.HadWatermark(lim.sub) {
+				g.lent[input].limit = m.OwnWatermark()
+			}
+		}
+		if g.time != nil {
+			g.anchor = g.time.Now()
+			if m.IdlesFromClocks() {
+				*g.idleFrom = g.anchor
+			}
+		}
+	}
+}

@@ -1,0 +1,267 @@
+package clocks
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Only its own records move the clock of an operator. One that gets none would keep its results for
+// ever, and its hold would stop the clocks behind it. So a clock that stands still is nudged: it
+// goes to its next due time, if its watermark is there. A source at its end then also takes the
+// time of the sources that reach the clocks behind.
+//
+// An operator with no topic before it is nudged only while its hold keeps another clock back. Until
+// then it waits for its own next record, as in Kafka Streams. In one log, all clocks are nudged.
+// So is a clock whose next records wait in an InOrder.
+//
+// Config.CloseIdle is the same nudge for all clocks. Once all those sources have been at their ends
+// that long, the time that they have been idle is added to their time.
+//
+// Example: the last record had the time 12:03, and a window ends at 12:05. Two minutes after the
+// sources became idle, their watermark is 12:05, and the window closes.
+
+// standsAfter is how long no record must have moved a clock before it is nudged, in ms.
+const standsAfter = 10_000
+
+// standsFor returns after how many ms a clock stands still.
+func (gl *goals) standsFor() int64 {
+	after := max(standsAfter, gl.env.MaxIdle)
+	if gl.env.CloseIdle > 0 {
+		return min(after, gl.env.CloseIdle)
+	}
+	return after
+}
+
+// nudgeableAt returns when an item is due if a nudge may move its clock, and Never otherwise.
+func (gl *goals) nudgeableAt(x *Item) int64 {
+	if x.Time == nil {
+		return Never
+	}
+	g := gl.limits.gateOf(x.Time)
+	isAwaited := g.follows || g.followsSorter || x.hasClockDownstream
+	if gl.env.CloseIdle <= 0 && (gl.agenda.isSilent(x) || !isAwaited) {
+		return Never
+	}
+	return max(gl.agenda.pendingAt(x), x.Time.Now()+1)
+}
+
+// nudgeLimit returns how far a nudge may move a clock.
+func (gl *goals) nudgeLimit(g *gate) int64 {
+	return g.least(func(i int) int64 {
+		if gl.limits.isInOrder(i) {
+			return max(g.lent[i].limit, g.lent[i].nudge, gl.limits.presentTime(g, i))
+		}
+		return max(g.lent[i].limit, g.lent[i].nudge)
+	}).At
+}
+
+// nextNudge returns the item that a nudge reaches first, and the time to which its clock goes; nil
+// if there is none.
+func (gl *goals) nextNudge() (next *Item, at int64) {
+	at = Never
+	gl.calls.Turns().SetClockWaiting(false)
+	for _, x := range gl.agenda.items {
+		if x.Time == nil || x.Time.nudged > x.Time.Now() { // the last nudge has yet to move it
+			continue
+		}
+		to := gl.nudgeTarget(x, at)
+		switch {
+		case to >= at:
+		case gl.passesCalls(x, to):
+			gl.calls.Turns().SetClockWaiting(true)
+		default:
+			next, at = x, to
+		}
+	}
+	return next, at
+}
+
+// nudgeTarget returns the time to which a nudge would take the clock of an item, or Never. An idle
+// clock counts only if its item is due before the time before.
+func (gl *goals) nudgeTarget(x *Item, before int64) int64 {
+	g := gl.limits.gateOf(x.Time)
+	if g.goal > x.Time.Now() { // a goal does not wait for the clock to stand still
+		to := min(g.goal, gl.nudgeLimit(g))
+		if to <= x.Time.Now() {
+			return Never
+		}
+		return to
+	}
+	// A record since the survey has ended the standstill, and a nudge could make the next ones late.
+	isIdle := g.isStanding && g.movedTo() <= g.seen
+	if !isIdle || gl.halt.rests {
+		return Never
+	}
+	due, limit := gl.nudgeableAt(x), gl.nudgeLimit(g)
+	if limit != Never {
+		// Without g.most, a replay that waits for a long pause would pass the application's clock.
+		limit = min(limit, g.ceiling, g.most)
+	}
+	if due > limit && gl.holdsBehindLog(x, limit) {
+		due = limit
+	}
+	isReached := due <= limit && limit != Never // Never means that no watermark is known
+	if !isReached || due >= before || !gl.mayNudge(x, limit) {
+		return Never
+	}
+	if x.kind >= Expiry {
+		return limit // one call makes up for all missed times
+	}
+	return due
+}
+
+// passesCalls reports whether the nudge of an item would take another clock past calls under way.
+// Their results may set earlier timers, or look for entries that would have expired.
+func (gl *goals) passesCalls(x *Item, to int64) bool {
+	isPassed := func(y *Item) bool { return y.Time.nudgeStop() < to }
+	return slices.ContainsFunc(gl.inOrderWith(x), func(y *Item) bool {
+		return y != x && !gl.agenda.isSilent(y) && isPassed(y) ||
+			slices.ContainsFunc(gl.agenda.of(Expiry), func(z *Item) bool { return z != x && y.usesStoreOf(z) && isPassed(z) })
+	})
+}
+
+// usesStoreOf reports whether another item is the expiry of one of the item's stores.
+func (x *Item) usesStoreOf(other *Item) bool {
+	return other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
+}
+
+// mayNudge reports whether anybody waits for an item whose watermark is at a time.
+func (gl *goals) mayNudge(x *Item, limit int64) bool {
+	g := gl.limits.gateOf(x.Time)
+	if gl.env.CloseIdle > 0 || g.follows {
+		return true
+	}
+	// Only the clock's own limit counts here. The time of other partitions could make records late.
+	if g.followsSorter && gl.nudgeableAt(x) <= min(g.limit, g.taken()) {
+		return true
+	}
+	isDue := gl.nudgeableAt(x) <= gl.limits.newestKnown(g, g.Lenders(false))
+	return x.Hold != nil && gl.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), isDue, gl.mayHaveTimers)
+}
+
+// mayHaveTimers reports whether a processor of any task has timers of stream time, as far as known.
+func (gl *goals) mayHaveTimers(n *graph.Node) bool {
+	if gl.agenda.processors[n] == nil {
+		return gl.limits.surveys.last != nil && gl.limits.surveys.last.HasTimers(n)
+	}
+	return gl.agenda.hasTimers(n)
+}
+
+// nudge lets the next clock go on, and reports whether there was one. The next step moves it.
+func (gl *goals) nudge() bool {
+	if !gl.isWorthALook {
+		return false
+	}
+	x, at := gl.nextNudge()
+	gl.lookForNudge(x != nil)
+	if x == nil {
+		return false
+	}
+	if gl.limits.gateOf(x.Time).goal < at { // a goal only repeats what another run has done
+		gl.agenda.noteNudge(at)
+	}
+	gl.calls.Turns().NoteAdvance(gl.current.Processed())
+	for _, y := range gl.movedWith(x, at) {
+		gl.nudgeItem(y, at)
+	}
+	return true
+}
+
+// movedWith returns the items that the nudge of an item to a time moves: those of inOrderWith that
+// are due by then. The stores of processors behind them go along, so that their records find
+// nothing that has expired. So do all timers before those stores: they must fire first.
+func (gl *goals) movedWith(x *Item, at int64) []*Item {
+	along := gl.inOrderWith(x)
+	moved := slices.DeleteFunc(slices.Clone(along), func(y *Item) bool { return y != x && gl.nudgeableAt(y) >= at })
+	return graph.Walk(func(y *Item) (next []*Item) {
+		for _, store := range gl.agenda.of(Expiry) {
+			before := gl.nodesBefore(store.store)
+			isBehind := gl.agenda.isSilent(store) && store.usesStoreOf(store) && slices.Contains(before, y.Node)
+			if y != store && !y.usesStoreOf(store) && !isBehind {
+				continue
+			}
+			for _, z := range along {
+				mayFire := z.kind == KeyedTimers || !gl.agenda.isSilent(z) && gl.agenda.pendingAt(z) < at
+				if z == store || mayFire && slices.Contains(before, z.Node) {
+					next = append(next, z)
+				}
+			}
+		}
+		return next
+	}, moved...)
+}
+
+// nodesBefore returns the nodes that use a store, and all upstream of them.
+func (gl *goals) nodesBefore(store string) []*graph.Node {
+	users := slices.DeleteFunc(slices.Clone(gl.sub.Nodes), func(n *graph.Node) bool {
+		return n.WrittenStore != store && !slices.Contains(slices.Concat(n.Stores, n.Lookups), store)
+	})
+	return graph.Walk(func(n *graph.Node) []*graph.Node { return n.Parents }, users...)
+}
+
+func (gl *goals) nudgeItem(x *Item, at int64) {
+	gl.nudgeClock(x.Time, at)
+	for _, other := range gl.agenda.items {
+		if x.usesStoreOf(other) {
+			// A timer must not find entries that have expired by its time.
+			gl.nudgeClock(other.Time, min(at, gl.heldBeside(x, gl.limits.gateOf(other.Time))))
+		} else if x.ClosesWindows && slices.Contains(x.upstream, other) {
+			gl.nudgeClock(other.Time, at) // a window that a suppression has sent must take no more records
+		}
+	}
+}
+
+// heldBeside returns the oldest hold upstream of a store's clock, or Never if the clock has no
+// limit. It ignores the holds of x and of the items that are nudged with x. The store must keep
+// its entries of that time, because the held records may look them up.
+func (gl *goals) heldBeside(x *Item, g *gate) int64 {
+	if g.KeepsOrder { // see meetInOrder and Clock.nudgeStop
+		return Never
+	}
+	along := gl.inOrderWith(x)
+	return gl.limits.oldestHold(g, func(n *graph.Node) bool {
+		return slices.ContainsFunc(along, func(y *Item) bool { return y.Node == n })
+	})
+}
+
+// inOrderWith returns an item, and then those that a nudge must move along, as a record would.
+func (gl *goals) inOrderWith(x *Item) []*Item {
+	return graph.Walk(func(y *Item) []*Item {
+		return slices.DeleteFunc(slices.Clone(gl.agenda.onStream()), func(z *Item) bool { return !gl.meetInOrder(y, z) })
+	}, x)
+}
+
+// meetInOrder reports whether the results of two items meet in a node or in a store with a TTL, and
+// both go by the task's records. No limit then keeps those of one from overtaking earlier ones of
+// the other.
+func (gl *goals) meetInOrder(x, y *Item) bool {
+	if x.Node == y.Node || !x.Time.link.plan.KeepsOrder || !y.Time.link.plan.KeepsOrder {
+		return false
+	}
+	hasBoth := func(nodes []*graph.Node) bool {
+		return slices.Contains(nodes, x.Node) && slices.Contains(nodes, y.Node)
+	}
+	return slices.ContainsFunc(gl.sub.Nodes, func(n *graph.Node) bool { return hasBoth(append(n.Upstream(), n)) }) ||
+		slices.ContainsFunc(gl.sub.Stores, func(d *state.Decl) bool { return d.TTL > 0 && hasBoth(gl.nodesBefore(d.Name)) })
+}
+
+// nudgeClock lets a clock go to a time without a record.
+func (gl *goals) nudgeClock(o *Clock, at int64) {
+	o.allow(at)
+	if !o.ofTask {
+		gl.limits.gateOf(o).noteNudge(at)
+	}
+}
+
+// firstNudgeable returns the earliest nudgeableAt of the items that use a gate's clock.
+func (gl *goals) firstNudgeable(g *gate) int64 {
+	due := int64(Never)
+	for _, x := range gl.agenda.items {
+		if x.Time == g.time {
+			due = min(due, gl.nudgeableAt(x))
+		}
+	}
+	return due
+}

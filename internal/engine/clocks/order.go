@@ -1,0 +1,75 @@
+package clocks
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/order"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// This file gives the results of an Ordered topology their places: rule 2 of package order.
+// orderclocks.go has rule 4, and package input the others.
+
+// places answers which place in the order the results of a task get. It is idle without Ordered.
+type places struct {
+	*host
+	sources *sources
+	agenda  *agenda
+
+	// hasSetBack is 1 once user code here or upstream has given a record an earlier time.
+	hasSetBack   *int64
+	disorderedAt *int64 // see meta.Order.Disorder
+
+	sorted  []string // the sorted topics that the task writes
+	stamper order.Stamper
+	headers []input.Header
+	header  []byte
+}
+
+func (pl *places) open(h *host, s *sources, a *agenda) {
+	*pl = places{host: h, sources: s, agenda: a}
+	if !pl.isOrdered {
+		return
+	}
+	pl.sorted = pl.env.Plan.SortedTopics(pl.sub, pl.env.App)
+	pl.hasSetBack = pl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.SetsBack })
+	pl.disorderedAt = pl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.Disorder })
+}
+
+// forgetPlace is called whenever the operators are built.
+func (pl *places) forgetPlace() { pl.stamper.Begin(order.Unordered()) }
+
+// beginPlace gives the results from now on the place of an input's head.
+func (pl *places) beginPlace(input int) { pl.stamper.Begin(pl.queues.ChosenStamp(input)) }
+
+// noteSetBack says that user code has given a record an earlier time.
+func (pl *places) noteSetBack() { *pl.hasSetBack = 1 }
+
+// noteDisorder says that a record was not processed in the order of the log.
+func (pl *places) noteDisorder() { *pl.disorderedAt = pl.env.Wall() }
+
+// stamped returns the headers for a record to a topic, with the stamp if that is sorted. They are
+// valid until the next call.
+func (pl *places) stamped(topic string, at int64, headers []input.Header) []input.Header {
+	if !slices.Contains(pl.sorted, topic) {
+		return headers
+	}
+	var s order.Stamp
+	switch reached := max(pl.agenda.streamTime, *pl.agenda.nudged); {
+	case pl.current.Rec().Input >= 0:
+		s = pl.stamper.OfRecord()
+	case pl.sources.isFuture(span.Sub(reached, pl.env.Leeway)): // see order.Source.Next
+		s = pl.stamper.OfClock(at, order.Beginning)
+	default:
+		s = pl.stamper.OfClock(at, reached)
+	}
+	s.Writer = pl.env.Partition
+	if *pl.hasSetBack > 0 {
+		s.Flags |= order.SetBack
+	}
+	pl.header = s.Append(pl.header[:0])
+	pl.headers = append(append(pl.headers[:0], headers...), input.Header{Key: order.Header, Value: pl.header})
+	return pl.headers
+}

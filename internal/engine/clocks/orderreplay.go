@@ -1,0 +1,24 @@
+package clocks
+
+import "github.com/kolkstreams/kolk/internal/engine/meta"
+
+// A replay must know whether the application has kept to the order of the log. This file looks for
+// times in which it ran without Ordered.
+
+// noteUnorderedPast is called with the committed offset of each input.
+func (pl *places) noteUnorderedPast(input int, m *meta.Meta) {
+	if pl.hasPlaces(input) && m.PartitionTime >= 0 && !m.IsOrdered() {
+		pl.noteDisorder()
+	}
+}
+
+func (pl *places) hasPlaces(input int) bool {
+	in := pl.sub.Inputs[input]
+	return pl.isOrdered && (in.IsSorted || !in.IsInternal())
+}
+
+// isSwitched reports whether an offset is from before Ordered was added or removed. The task then
+// commits at once. An idle partition would keep its cursor otherwise, which 0.4.0 refuses.
+func (pl *places) isSwitched(input int, m *meta.Meta) bool {
+	return pl.hasPlaces(input) != m.IsOrdered() || pl.sub.Inputs[input].IsSorted != (m.Cursor != nil)
+}

@@ -1,0 +1,280 @@
+package clocks
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// All that a task learns of other tasks, and of the ends of its inputs, comes with a survey. The
+// driver looks at Needs, takes a Question, asks the brokers, and passes the result to Answer.
+//
+// An end is only as good as its moment. So a question notes the task's times before the request is
+// sent, and a partition at its end takes those, not later ones.
+
+// Need says when a task wants a survey.
+type Need struct {
+	IsUrgent bool  // a result or a record waits for it
+	At       int64 // else: when to ask, on the clock of Process; Never if the task needs none
+}
+
+// Exists reports whether the task has any use for a survey.
+func (n Need) Exists() bool { return n.IsUrgent || n.At != Never }
+
+// Needs are the needs for a whole survey, and for only the ends of the task's own sources.
+type Needs struct {
+	Survey, Ends Need
+	StopsRecords bool // a record waits for Ends
+	IsPrompt     bool // a record waits for Survey, and probably only for the next commits
+	// IdleAt is when CloseIdle may next move a clock if no record comes; Never if it cannot.
+	IdleAt int64
+}
+
+// The longest times between two surveys, in ms.
+const (
+	askNudge = 1000 // while a clock stands still with something to do
+	askStill = 2500 // if its sources stand still too; longer gaps would count as their pauses
+	askRelay = 1000 // while only tasks behind this one wait, which go by its commits
+	askIdle  = 5000 // while a clock is held back and nothing waits
+)
+
+// maxPending is how many watermarks an input keeps while the task has not read up to their ends. If
+// there are more, every second one is left out. The clocks then only move later.
+const maxPending = 256
+
+// surveys is what a task keeps of surveys.
+type surveys struct {
+	last          *progress.Survey // with offsets
+	asked         [2]int64         // when the last question with offsets was asked, and the last of any kind
+	pending       [][]pending      // by input, ascending
+	hasAnyPending bool
+}
+
+// pending are watermarks of an input that hold once the task has read it up to an end.
+type pending struct {
+	end, asked int64
+	isLent     bool   // the input is a source, which must also be at its end
+	lent       []lent // by gate
+}
+
+// Question is the state of a task before a survey is asked for.
+type Question struct {
+	at      int64 // on the clock of Process
+	queues  input.Question
+	times   map[*gate][]int64 // by input: see presentTime
+	most    []int64           // by input: see mostAtEnd
+	sent    map[*graph.Node]int64
+	returns []*progress.Barrier
+	backlog *progress.Barrier
+}
+
+// mayAsk reports whether the clocks or the queues can have any use for a survey.
+func (lim *limits) mayAsk() bool {
+	awaitsRows := func(in *graph.Input) bool { return in.AwaitsRows }
+	return len(lim.gates) > 0 || lim.isOrdered || lim.env.AheadRecords > 0 || lim.queues.HasMeetings() ||
+		len(lim.returns) > 0 || lim.overtaking.isPossible || lim.overtaking.hasBegun() ||
+		slices.ContainsFunc(lim.sub.Inputs, awaitsRows)
+}
+
+// needsOfBacklog asks for surveys while keyed timers of the wall clock wait for the backlog.
+func (lim *limits) needsOfBacklog(n *Needs) {
+	isWaiting := lim.agenda.isAwaitingBacklog()
+	if !isWaiting {
+		return
+	}
+	need, asked := &n.Ends, lim.surveys.asked[1]
+	if slices.ContainsFunc(lim.sub.Inputs, (*graph.Input).HasUpstream) {
+		need, asked = &n.Survey, lim.surveys.asked[0]
+	}
+	need.IsUrgent = need.IsUrgent || lim.agenda.backlog.ends == nil
+	need.At = min(need.At, asked+askIdle)
+}
+
+// needOf returns the need that concerns a gate, and when that was last met.
+func (lim *limits) needOf(g *gate, withBehind bool, n *Needs) (need *Need, asked int64) {
+	if g.followsTopic || withBehind && g.feedsProcessor || g.HasRemoteLenders(withBehind) {
+		return &n.Survey, lim.surveys.asked[0]
+	}
+	return &n.Ends, lim.surveys.asked[1]
+}
+
+// needsOfLimit asks if a later watermark would move a clock.
+func (lim *limits) needsOfLimit(g *gate, n *Needs) {
+	received := lim.agenda.newest
+	if g.time != nil {
+		received = g.time.Received()
+	}
+	if received <= g.limit || g.time == nil && g.input < 0 {
+		return
+	}
+	newest, _ := lim.ownNewest(g.Lenders(false), func(i int) int64 { return lim.presentTime(g, i) }, lim.sentBy)
+	known, hoped := lim.limitAfter(g, false, 0), min(received, lim.limitAfter(g, true, newest))
+	if g.followsTopic {
+		hoped = received
+	}
+	if hoped <= g.limit {
+		return
+	}
+	need, asked := lim.needOf(g, false, n)
+	every := int64(askIdle)
+	if len(lim.sinks) > 0 {
+		every = askRelay
+	}
+	need.At = min(need.At, asked+every)
+	need.IsUrgent = need.IsUrgent || g.time != nil && hoped-g.limit > lim.slack
+	for _, x := range lim.agenda.items {
+		if x.Time != nil && x.Time.link.gate == g.index {
+			due := x.Due()
+			need.IsUrgent = need.IsUrgent || due > known && due <= hoped && due != Never
+		}
+	}
+}
+
+// limitAfter returns the limit of a gate once the task has read up to the ends of its surveys. With
+// lends, sources that seem to be at their ends also take a time.
+func (lim *limits) limitAfter(g *gate, lends bool, newest int64) int64 {
+	return max(g.limit, g.least(func(i int) int64 {
+		at := lim.watermarkOf(g, i)
+		if all := lim.surveys.pending[i]; len(all) > 0 && lim.sub.Inputs[i].HasUpstream() {
+			at = max(at, all[len(all)-1].lent[g.index].limit)
+		} else if lends && lim.queues.IsAtEnd(i) {
+			at = max(at, newest)
+		}
+		return at
+	}).At)
+}
+
+// question is Clocks.Question.
+func (lim *limits) question(now int64) *Question {
+	q := &Question{at: now, queues: lim.queues.Question(now), sent: make(map[*graph.Node]int64),
+		returns: lim.returnBarriers()}
+	for i := range lim.sub.Inputs {
+		q.most = append(q.most, lim.sources.mostAtEnd(i))
+	}
+	q.backlog = lim.agenda.backlog.barrier
+	q.times = make(map[*gate][]int64)
+	for _, g := range lim.gates {
+		for i := range lim.sub.Inputs {
+			q.times[g] = append(q.times[g], lim.presentTime(g, i))
+		}
+	}
+	for n, c := range lim.agenda.processors {
+		q.sent[n] = *c.sent
+	}
+	return q
+}
+
+// noteSurvey begins to take the answer to a question, and reports whether it has ended a hold.
+func (lim *limits) noteSurvey(q *Question, s *progress.Survey) (hasEndedHold bool) {
+	lim.surveys.asked[1] = q.at
+	if !s.HasOffsets {
+		return false
+	}
+	lim.surveys.last, lim.surveys.asked[0] = s, q.at
+	return lim.passReturns(q.returns, s)
+}
+
+// addWatermarks takes what lend has found, by input. It reports whether any of it is new.
+func (lim *limits) addWatermarks(next []pending, q *Question, s *progress.Survey) (isNew bool) {
+	for i, p := range next {
+		if p.lent == nil {
+			continue
+		}
+		p.end, _ = s.End(lim.partitionOf(i))
+		p.asked, p.isLent = q.at, !lim.sub.Inputs[i].HasUpstream()
+		// A source that stops before its end never reaches that, so a goal would wait for ever.
+		if stop := s.Limit(lim.partitionOf(i)); p.isLent && stop < p.end && lim.isPursuing() {
+			p.end, p.isLent = stop, false
+			for k := range p.lent {
+				p.lent[k].limit = -1 // only the goal holds there
+			}
+		}
+		isLater := lim.addPending(i, p)
+		isNew = isNew || isLater
+	}
+	return isNew
+}
+
+// addPending reports whether a watermark is later than all before it.
+func (lim *limits) addPending(input int, p pending) (isLater bool) {
+	// An end goes back if the broker has lost records. The task might never come to the old one.
+	all := slices.DeleteFunc(lim.surveys.pending[input], func(old pending) bool { return old.end > p.end })
+	for k, g := range lim.gates {
+		before := g.lent[input].limit
+		if len(all) > 0 {
+			before = max(before, all[len(all)-1].lent[k].limit)
+		}
+		isLater, g.lent[input].by = isLater || g.isLimited() && p.lent[k].limit > before, p.lent[k].by
+	}
+	switch {
+	case !lim.sub.Inputs[input].HasUpstream():
+		all = all[:0] // only the latest end of a source can be its end
+	case !isLater && len(all) > 0:
+		lim.surveys.pending[input] = all
+		return false
+	case len(all) == maxPending:
+		i := 0
+		all = slices.DeleteFunc(all, func(pending) bool { i++; return i%2 == 1 })
+	}
+	lim.surveys.pending[input], lim.surveys.hasAnyPending = append(all, p), true
+	return isLater
+}
+
+// hasReached reports whether the first pending watermarks of an input hold now.
+func (lim *limits) hasReached(input int) bool {
+	qs, all := lim.queues, lim.surveys.pending[input]
+	if len(all) == 0 {
+		return false
+	}
+	isRead := qs.Next(input) >= all[0].end && (!all[0].isLent || qs.IsAtEnd(input))
+	return isRead || !qs.IsStarted(input)
+}
+
+// hasToFollow reports whether the task has something to do before its next record.
+func (lim *limits) hasToFollow() bool {
+	for i := 0; lim.surveys.hasAnyPending && i < len(lim.sub.Inputs); i++ {
+		if lim.hasReached(i) {
+			return true
+		}
+	}
+	return lim.areStale() || lim.halt.flushes && lim.agenda.nextToFlush() != nil
+}
+
+// takeSurveys takes over the watermarks that hold now, and reports whether there were any.
+func (lim *limits) takeSurveys() (hasTaken bool) {
+	s := &lim.surveys
+	s.hasAnyPending = false
+	for i := range s.pending {
+		for ; lim.hasReached(i); s.pending[i] = s.pending[i][1:] {
+			p := &s.pending[i][0]
+			for k, g := range lim.gates {
+				own := &g.lent[i]
+				lim.staleIf(g.isLimited() && p.lent[k].limit > own.limit)
+				own.limit = max(own.limit, p.lent[k].limit)
+				if p.asked >= g.movedAt { // a record since the question has ended the standstill
+					own.nudge = max(own.nudge, p.lent[k].nudge)
+				}
+				if lim.sub.Inputs[i].HasUpstream() && own.limit != Never {
+					lim.surveyed[i] = max(lim.surveyed[i], own.limit)
+				}
+			}
+			hasTaken = true
+		}
+		s.hasAnyPending = s.hasAnyPending || len(s.pending[i]) > 0
+	}
+	return hasTaken
+}
+
+// findSlack returns by how many ms a limit may hold a clock back before the stores grow much larger
+// than they need to be.
+func findSlack(s *graph.Sub) int64 {
+	slack := int64(Never)
+	for _, d := range s.Stores {
+		if life := d.Life(); life > 0 {
+			slack = min(slack, life/4)
+		}
+	}
+	return slack
+}

@@ -1,0 +1,94 @@
+package readers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Take makes the decoded head of an input the current record.
+func (t *Set) Take(i int) {
+	r, in := t.env.Queues.Head(i), t.env.Sub.Inputs[i]
+	t.env.Current.Take(i, r, t.env.Queues.HeadTime(i).At)
+	if len(r.Headers) > 0 && in.Repartition {
+		rec := t.env.Current.Rec()
+		rec.Headers, rec.IsErasure = current.CutErasure(r.Headers)
+	}
+	if t.env.Current.IsTimed() { // otherwise the source sets its node only when it needs to
+		t.env.Current.SetNode(in.Node)
+	}
+}
+
+// Process passes the current record to the operators, and removes it from the queue of its input.
+func (t *Set) Process(i int) {
+	var suspicions []suspicion
+	if len(t.env.Queues.Missed()) > 0 {
+		suspicions = t.suspicions()
+	}
+	headers, rec := t.env.Queues.Head(i).Headers, t.env.Current.Rec()
+	isReplayed := len(headers) > 0 && headers[len(headers)-1].Key == current.ReentryHeader
+	if !isReplayed || t.reenter(t.env.Sub.Inputs[i].Node) {
+		t.sources[i].reader.Process(rec)
+	}
+	rec.IsErasure = false // what is due now does not follow from it
+	if len(suspicions) > 0 {
+		t.countOverdue(i, suspicions)
+	}
+	t.popHead(i)
+}
+
+// reenter moves the ReentryHeader of the present record to its Reentry, so that the header does not
+// pass downstream. It returns false if the record has failed.
+func (t *Set) reenter(source *graph.Node) bool {
+	r := t.env.Current.Rec()
+	last := len(r.Headers) - 1
+	header := r.Headers[last]
+	r.Headers = r.Headers[:last:last]
+	_, name, _ := strings.Cut(string(header.Value), " ")
+	if !slices.ContainsFunc(t.env.Sub.Stores, func(d *state.Decl) bool {
+		id := t.env.Current.TopicID(graph.LogTopic(t.env.App, d))
+		return d.Layout.IsByID && id != [16]byte{} && current.ReentryValue(id, name) == string(header.Value)
+	}) {
+		return true
+	}
+	var node *graph.Node
+	if i := slices.IndexFunc(t.env.Sub.Nodes, func(n *graph.Node) bool { return n.Name == name }); i >= 0 {
+		node = t.env.Sub.Nodes[i]
+	}
+	r.Reentry = current.NewReentry(header, node)
+	isOnTheWay := r.Reentry.IsBefore(source)
+	if !isOnTheWay {
+		t.env.Drops.Fail("process", source, r, fmt.Errorf("the record is a replay for node %q, to which this build "+
+			"does not send it; run the build that has the node", name))
+	}
+	return isOnTheWay
+}
+
+// Row decodes a record for engine.Task.SourceRow, between the calls of current.Record.BeginRestore
+// and EndRestore.
+func (t *Set) Row(i int, r *input.Record, partitionTime int64) (ok bool) {
+	reader := t.sources[i].reader
+	t.env.Queues.RestorePartitionTime(i, partitionTime)
+	t.isDecoding = true
+	at, isDecoded := reader.Decode(r)
+	t.isDecoding = false
+	if !isDecoded {
+		return false
+	}
+	// The record was dropped because its event time was too far ahead. Otherwise partitionTime
+	// would be at least this time.
+	if t.env.MaxAhead > 0 && partitionTime >= 0 && at > partitionTime {
+		return false
+	}
+	key, value, err := reader.Row()
+	if err != nil {
+		current.Fatal(t.env.Current.Wrap("restore", t.env.Current.Node(), err))
+	}
+	r.Key, r.Value, r.Time = key, value, at
+	return true
+}
