@@ -12,7 +12,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/stores"
 )
 
-// parts own the state of a task: see the package comment. Operators and drivers reach them directly.
+// parts own the state of a task: see the package comment. Operators and drivers reach them
+// directly.
 type parts struct {
 	queues  *input.Queues
 	current current.Record
@@ -45,7 +46,7 @@ func (p *parts) Stores() *stores.Set { return &p.stores }
 func (p *parts) Calls() *inflight.Calls { return &p.calls }
 
 // Clocks returns the clocks, holds and timers of the operators.
-func (t *Context) Clocks() *clocks.Operators { return t.clocks.Operators() }
+func (t *Context) Clocks() *clocks.Operators { return (*clocks.Operators)(&t.clocks) }
 
 // Clocks returns the event time of the task.
 func (t *Task) Clocks() *clocks.Clocks { return &t.clocks }

@@ -14,7 +14,7 @@ func (t *Context) Emit(topic string, partition int32, key, value []byte, at int6
 	if t.current.Rec().IsErasure && t.isRepartition(topic) {
 		headers = current.MarkErasure(headers)
 	}
-	headers = t.clocks.Operators().Send(topic, at, headers)
+	headers = t.Clocks().Send(topic, at, headers)
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
 		t.drops.Fail("produce", t.writer(topic), t.current.Rec(), err)
 	}

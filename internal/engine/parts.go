@@ -33,7 +33,7 @@ func (t *Task) openParts() error {
 	err := t.stores.Open(stores.Config{App: e.App, Graph: e.Plan.Graph(), Sub: t.Sub, Partition: t.Partition,
 		Context: e.Context, Current: &t.current, Queues: t.queues, Carried: &t.carried, Drops: &t.drops,
 		Disk: e.Disk, Memory: e.Memory, Locations: e.Locations, Budget: e.Budget, KeepsAborted: e.KeepsAborted,
-		Now: t.clocks.Operators().WriteTime, StreamTime: t.clocks.Operators().StoreTime})
+		Now: t.context().Clocks().WriteTime, StreamTime: t.context().Clocks().StoreTime})
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,8 @@ func (t *Task) process(now int64) (did bool, err error) {
 	return t.clocks.RunDue() || t.processRecord(now), nil
 }
 
-// processRecord chooses the next record, and does one step of what must come before it, or takes it.
+// processRecord chooses the next record, and does one step of what must come before it, or takes
+// it.
 func (t *Task) processRecord(now int64) (did bool) {
 	qs := t.queues
 	if qs.IsHalted() {

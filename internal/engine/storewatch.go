@@ -137,9 +137,9 @@ func (w *storeWatch) mayLoad() bool {
 // clock returns the time up to which the deadlines of the store have passed.
 func (w *storeWatch) clock() int64 {
 	if w.timers != nil {
-		return w.samples.clocks.Operators().StreamTime(w.Node)
+		return (*clocks.Operators)(w.samples.clocks).StreamTime(w.Node)
 	}
-	return w.samples.clocks.Operators().StoreTime(w.samples.stores.Slot(w.Store.Name))
+	return (*clocks.Operators)(w.samples.clocks).StoreTime(w.samples.stores.Slot(w.Store.Name))
 }
 
 // showsAtNode reports whether the node has got something else, and not only the store has had it.

@@ -212,7 +212,7 @@ func (t *Task) build(isRebuilt bool) (err error) {
 	t.current.SetInitializing(true)
 	defer t.current.SetInitializing(false)
 	err = t.globals.Open(global.Config{Context: t.env.Context, Nodes: t.Sub.Nodes, Tables: t.env.Globals,
-		Now: t.clocks.Operators().WriteTime})
+		Now: t.context().Clocks().WriteTime})
 	if err == nil {
 		err = t.Sub.Build.(func(*Context) error)(t.context())
 	}

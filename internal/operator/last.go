@@ -2,7 +2,7 @@ package operator
 
 import "github.com/kolkstreams/kolk/internal/state/span"
 
-// These methods are the engine.Item.Last of the operators that hold results.
+// These methods are the clocks.Item.Last of the operators that hold results.
 
 // lastClose returns when the last window closes, given when the first does. The store can only
 // search forward, so the stride doubles while it finds windows, and then halves.

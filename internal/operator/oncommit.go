@@ -58,7 +58,7 @@ func (h *CommitBuffer[K, V]) ProtectHeld(n *graph.Node, isStored bool) {
 	}
 }
 
-// Hold is for engine.Context.Hold.
+// Hold is for clocks.Operators.Hold.
 func (h *CommitBuffer[K, V]) Hold() int64 { return h.oldest }
 
 // IsExact reports whether == tells keys that were read from a topic apart as their bytes do. Three

@@ -3,7 +3,7 @@ package clocks
 import "github.com/kolkstreams/kolk/internal/engine/progress"
 
 // Needs returns when the clocks and the queues want a survey. Call it often: it also notes since
-// when clocks and inputs stand still. wantsSurveys says that something else in the task needs one
+// when clocks and inputs stall. wantsSurveys says that something else in the task needs one
 // now and then.
 func (cs *Clocks) Needs(now int64, wantsSurveys bool) Needs {
 	n := NoNeeds()
@@ -21,7 +21,7 @@ func (cs *Clocks) Needs(now int64, wantsSurveys bool) Needs {
 		cs.limits.needsOfOrder(now, &n)
 	}
 	if wantsSurveys {
-		n.Survey.At = min(n.Survey.At, cs.limits.surveys.asked[0]+askIdle)
+		n.Survey.At = min(n.Survey.At, cs.limits.surveys.asked[0]+surveyAtRest)
 	}
 	for _, g := range cs.limits.active {
 		cs.limits.needsOfLimit(g, &n)
@@ -51,16 +51,16 @@ func (cs *Clocks) Answer(q *Question, s *progress.Survey) bool {
 	hasEndedHold := cs.limits.noteSurvey(q, s)
 	cs.agenda.passBacklog(q.backlog, s)
 
-	next := make([]pending, len(cs.sub.Inputs))
+	next := make([]pendingWatermarks, len(cs.sub.Inputs))
 	for _, g := range cs.limits.gates {
 		if g.isCoveredBy(q, s) {
-			nudge := cs.goals.lendForNudge(g, q, s)
-			cs.limits.lend(g, q, s, nudge, next)
+			nudge := cs.goals.idleWatermarkForNudge(g, q, s)
+			cs.limits.deriveWatermarks(g, q, s, nudge, next)
 		}
 	}
 	hasWatermarks := cs.limits.addWatermarks(next, q, s)
 	cs.limits.takeSurveys()
-	canStepToGoal := cs.goals.lendGoal(s)
+	canStepToGoal := cs.goals.deriveRoundWatermarks(s)
 	hasNewLimits := cs.limits.joinOvertaking()
 	canEndLimits := cs.limits.answerOvertaking(q, s)
 	cs.limits.staleIf(canEndLimits)

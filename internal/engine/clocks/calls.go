@@ -31,14 +31,14 @@ func (lim *limits) bindCallers() {
 	}
 	for _, x := range lim.agenda.onStream() {
 		g := lim.gateOf(x.Time)
-		g.awaited = append(g.awaited, x.follows...)
+		g.awaited = append(g.awaited, x.awaitedCalls...)
 	}
 }
 
 // bindItemsToCalls tells each item which calls it waits for. All must be registered.
 func (ag *agenda) bindItemsToCalls() {
 	for _, x := range ag.onStream() {
-		x.follows = slices.DeleteFunc(slices.Clone(ag.calls.All()), func(c *inflight.Call) bool { return !ag.follows(x, c) })
+		x.awaitedCalls = slices.DeleteFunc(slices.Clone(ag.calls.All()), func(c *inflight.Call) bool { return !ag.follows(x, c) })
 	}
 }
 
@@ -57,7 +57,7 @@ func (ag *agenda) follows(x *Item, c *inflight.Call) bool {
 // waitsForCalls reports whether an item would overtake results. A periodic timer behind a call
 // comes after the result of the record that has made it due.
 func (x *Item) waitsForCalls() bool {
-	for _, c := range x.follows {
+	for _, c := range x.awaitedCalls {
 		if !c.IsEmpty() {
 			return true
 		}

@@ -48,19 +48,19 @@ func (view View) FindStaleLimit() string {
 	for _, g := range view.limits.active {
 		at := g.least(func(i int) int64 {
 			if view.limits.isInOrder(i) && view.queues.IsDecoded(i) { // a record that waits counts only at its turn
-				return max(g.lent[i].limit, view.queues.PartitionTime(i))
+				return max(g.watermarks[i].limit, view.queues.PartitionTime(i))
 			}
 			return view.limits.watermarkOf(g, i)
 		}).At
-		if at != Never && min(at, g.most) > g.limit {
+		if at != Never && min(at, g.atMost) > g.limit {
 			return fmt.Sprintf("the limit of %s should be %d, but no flag says that it is stale", g.name, at)
 		}
 	}
 	return ""
 }
 
-// CompareWithCommit calls compare for each clock, with the time that a new owner would read from the
-// metadata of all offsets.
+// CompareWithCommit calls compare for each clock, with the time that a new owner would read from
+// the metadata of all offsets.
 func (view View) CompareWithCommit(all []meta.Meta, compare func(name string, at, committed int64)) {
 	lacksTimes := slices.ContainsFunc(all, func(m meta.Meta) bool { return m.Marked().LacksTimes })
 	times := view.ClocksIn(all)

@@ -11,7 +11,7 @@ import (
 // it. Timers and stores with a TTL have a clock each too, which goes by all records of the task.
 // A clock judges lateness, fires and forgets, and never goes back.
 //
-// A limit keeps a clock from going too far (limit.go), and a nudge moves one that stands still
+// A limit keeps a clock from going too far (limit.go), and a nudge moves one that is stalled
 // (nudge.go). Outside of a record, clocks move in steps (advance.go).
 
 // Clock is a clock. It is committed with the offsets, so it survives restarts and moves.
@@ -136,10 +136,10 @@ func (o *Clock) moveTo(at int64) bool {
 // taskClock is the clock of a processor or a store. It outlives the operators.
 type taskClock struct {
 	Clock
-	// due is when its first periodic timer is due, or the next look for expired entries. owed is that
-	// time as the last commit has noted it, if it had come.
+	// due is when its first periodic timer is due, or the next look for expired entries. overdue is
+	// that time as the last commit has noted it, if it had come.
 	due     int64
-	owed    *int64
+	overdue *int64
 	sent    *int64 // the latest time that a processor has given to a record
 	setBack *int64 // see meta.SetBackTime
 	latest  *int64 // see meta.LatestTime
@@ -151,17 +151,17 @@ type taskClock struct {
 
 // lastDone returns the time up to which periodic work had been done at the last commit.
 func (c *taskClock) lastDone() int64 {
-	if *c.owed < 0 {
+	if *c.overdue < 0 {
 		return c.Now()
 	}
-	return *c.owed - 1
+	return *c.overdue - 1
 }
 
 // addTaskClock adds a clock that goes by all records of the task.
 func (ag *agenda) addTaskClock(to link, limit *int64) *taskClock {
-	owed := ag.carried.Mark(meta.DueTime.Of(to.name))
+	overdue := ag.carried.Mark(meta.DueTime.Of(to.name))
 	now := ag.carried.MarkLike(meta.ClockTime.Of(to.name), &ag.streamTime)
-	c := &taskClock{due: Never, owed: owed, Clock: Clock{
+	c := &taskClock{due: Never, overdue: overdue, Clock: Clock{
 		now: now, received: &ag.newest, limit: limit, nudged: -1, link: to, ofTask: true}}
 	ag.taskClocks = append(ag.taskClocks, c)
 	return c

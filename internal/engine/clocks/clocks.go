@@ -29,9 +29,6 @@ func (cs *Clocks) Open(c Config) {
 	cs.MarkCommitted()
 }
 
-// Operators returns the clocks as operators see them.
-func (cs *Clocks) Operators() *Operators { return (*Operators)(cs) }
-
 // View returns the clocks as reports see them.
 func (cs *Clocks) View() View { return View{&cs.host, &cs.sources, &cs.agenda, &cs.limits, &cs.goals} }
 

@@ -71,10 +71,10 @@ func (view View) periodOf(x *Item) int64 {
 // laggingResult reports whether the lag of its newest record keeps a nudge from an item.
 func (view View) laggingResult(x *Item) (d Delayed, ok bool) {
 	g := view.limits.gateOf(x.Time)
-	if !g.isStanding || *g.lag.ms <= 0 {
+	if !g.isStalled || *g.lag.ms <= 0 {
 		return d, false
 	}
-	d = Delayed{Node: x.Node, Due: view.goals.nudgeableAt(x), Passed: min(g.sources, view.limits.pastOf(g, g.sources)), Lag: *g.lag.ms}
+	d = Delayed{Node: x.Node, Due: view.goals.nudgeableAt(x), Passed: min(g.sources, view.limits.wallCeilingOf(g, g.sources)), Lag: *g.lag.ms}
 	return d, g.ceiling < d.Due && d.Due <= d.Passed
 }
 
@@ -82,7 +82,7 @@ func (view View) laggingResult(x *Item) (d Delayed, ok bool) {
 // that is not nudged by itself.
 func (view View) overdueResult(x *Item) (d Delayed, ok bool) {
 	g := view.limits.gateOf(x.Time)
-	if x.kind != HeldResults || g.follows || view.env.CloseIdle > 0 {
+	if x.kind != HeldResults || g.isAlwaysNudged || view.env.CloseIdle > 0 {
 		return d, false
 	}
 	present := func(i int) int64 { return view.limits.presentTime(g, i) }

@@ -118,8 +118,9 @@ func (gl *goals) awaitTimers(latest func(limit int64) int64) (noteSet func(at in
 	}
 }
 
-// lendGoal takes the watermarks of a round from a survey. It reports whether the task can go on.
-func (gl *goals) lendGoal(s *progress.Survey) bool {
+// deriveRoundWatermarks takes the watermarks of a round from a survey. It reports whether the task
+// can go on.
+func (gl *goals) deriveRoundWatermarks(s *progress.Survey) bool {
 	e := &gl.ending
 	if !e.hasGoal() || !s.HasOffsets {
 		return false

@@ -131,8 +131,8 @@ func (src *sources) trustedTime(input int) int64 {
 	return min(at, src.queues.PartitionTime(input))
 }
 
-// distrusts reports whether a time is of the future, and Config.MaxAhead has not allowed it. Drivers
-// without brokers have no real wall clock.
+// distrusts reports whether a time is of the future, and Config.MaxAhead has not allowed it.
+// Drivers without brokers have no real wall clock.
 func (src *sources) distrusts(at int64) bool {
 	return src.env.HasOldEnds && src.env.MaxAhead <= 0 && src.isFuture(at)
 }

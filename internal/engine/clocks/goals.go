@@ -6,9 +6,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-// goals answers where a clock goes without a record: by a nudge while it is idle, towards the place
-// of the next record with Ordered, or to the end of the input. It only allows a clock to go there.
-// The agenda's next step moves it.
+// goals answers where a clock goes without a record: by a nudge while it is stalled, towards the
+// place of the next record with Ordered, or to the end of the input. It only allows a clock to go
+// there. The agenda's next step moves it.
 type goals struct {
 	*host
 	sources *sources
@@ -16,23 +16,23 @@ type goals struct {
 	places  *places
 	limits  *limits
 
-	// isWorthALook is set if something has changed since the task last looked for a nudge.
-	isWorthALook bool
+	// mayHaveNudge is set if something has changed since the task last looked for a nudge.
+	mayHaveNudge bool
 	ending       ending
-	announcing   announcing
+	ledClocks    ledClocks
 }
 
-// lookForNudge is the only function that sets isWorthALook.
-func (gl *goals) lookForNudge(is bool) { gl.isWorthALook = is }
+// lookForNudge is the only function that sets mayHaveNudge.
+func (gl *goals) lookForNudge(is bool) { gl.mayHaveNudge = is }
 
-// lendForNudge returns the time that sources take for a nudge; -1 if the clock gets none.
-func (gl *goals) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
-	none := borrowed{-1, -1}
+// idleWatermarkForNudge returns the time that sources take for a nudge; -1 if the clock gets none.
+func (gl *goals) idleWatermarkForNudge(g *gate, q *Question, s *progress.Survey) idleWatermark {
+	none := idleWatermark{-1, -1}
 	switch {
 	case g.time == nil:
 		return none
 	case g.goal > g.time.Now():
-		return borrowed{Never, Never}
+		return idleWatermark{Never, Never}
 	case gl.firstNudgeable(g) == Never:
 		return none
 	case !s.HasOffsets && g.HasRemoteLenders(true):
@@ -40,10 +40,10 @@ func (gl *goals) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed
 	}
 	f := nudgeFacts{now: q.at, clock: g.time.Now(), due: gl.firstNudgeable(g), ceiling: gl.ceilingOf(g, s),
 		read: gl.agenda.newest, followsRegroup: g.followsRegroup,
-		closeIdle: gl.env.CloseIdle, standsFor: gl.standsFor(), isPaused: gl.halt.rests}
+		closeIdle: gl.env.CloseIdle, stallTimeout: gl.stallTimeout(), isPaused: gl.halt.rests}
 	f.sources, f.idle = gl.limits.newestOf(g, gl.lendersOfNudge(g, q.at), q, s)
-	f.past = gl.limits.pastOf(g, f.sources.own)
-	f.lag = gl.limits.updateLag(g, s, min(f.sources.own, f.past))
+	f.wallCeiling = gl.limits.wallCeilingOf(g, f.sources.own)
+	f.lag = gl.limits.updateLag(g, s, min(f.sources.own, f.wallCeiling))
 	at, mustCommit := g.decide(f)
 	gl.noteChangeIf(mustCommit)
 	return gl.limits.withinMaxIdle(at, f.sources, f.idle, q)
@@ -51,7 +51,7 @@ func (gl *goals) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed
 
 // lendersOfNudge returns those whose time a source takes for a nudge. Rows must not lead a stream.
 // So a table whose expiry waits for the stream counts only if results wait for its deletes, or once
-// the clock has stood still for so long that the table would grow without end.
+// the clock has been stalled for so long that the table would grow without end.
 func (gl *goals) lendersOfNudge(g *gate, now int64) []progress.Lender {
 	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
 		return l.IsOnlyForExpiry(gl.mayHaveTimers) && (now-g.movedAt < progress.LeastKept ||
@@ -86,6 +86,6 @@ func (gl *goals) needsOfNudge(x *Item, n *Needs) {
 		return
 	}
 	need, asked := gl.limits.needOf(g, true, n)
-	askAt, idleAt := g.nextSurvey(asked, gl.standsFor(), gl.env.CloseIdle)
+	askAt, idleAt := g.nextSurvey(asked, gl.stallTimeout(), gl.env.CloseIdle)
 	need.At, n.IdleAt = min(need.At, askAt), min(n.IdleAt, idleAt)
 }

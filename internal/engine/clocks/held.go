@@ -44,7 +44,7 @@ func (view View) causeOf(g *gate) progress.Cause {
 	}
 	i := slices.MinFunc(inputs, func(a, b int) int { return cmp.Compare(view.limits.watermarkOf(g, a), view.limits.watermarkOf(g, b)) })
 	// A survey's cause does not count while the task itself has yet to read up to that survey.
-	if by := g.lent[i].by; by != (progress.Cause{}) && view.limits.limitAfter(g, false, 0) <= g.limit {
+	if by := g.watermarks[i].by; by != (progress.Cause{}) && view.limits.limitAfter(g, false, 0) <= g.limit {
 		return by
 	}
 	return progress.Cause{TopicPartition: view.partitionOf(i)}

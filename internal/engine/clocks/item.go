@@ -77,9 +77,9 @@ type Item struct {
 	holder             *graph.Node // whose output Hold concerns
 	hasClockDownstream bool
 	hadEntries         bool             // see noteEntries
-	follows            []*inflight.Call // see waitsForCalls
+	awaitedCalls       []*inflight.Call // see waitsForCalls
 	nextStep           int64            // periodic timers cause no step before: one that replaces itself is always due
-	// runs counts those of a periodic item since the last record: see Task.keepsTimes.
+	// runs counts those of a periodic item since the last record: see agenda.keepsTimes.
 	runs int
 }
 

@@ -98,7 +98,7 @@ func (lim *limits) noteLag(input int, at int64) {
 	if lim.isInOrder(input) && at < lim.queues.PartitionTime(input) {
 		watermark = max(watermark, lim.sources.trustedTime(input))
 	}
-	// No nudge goes by such a time: see pastOf. A lag of a year would stop all nudges.
+	// No nudge goes by such a time: see wallCeilingOf. A lag of a year would stop all nudges.
 	if watermark > at && lim.sources.distrusts(watermark) {
 		watermark = lim.sources.trust.present[input]
 	}

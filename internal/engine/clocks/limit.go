@@ -50,7 +50,7 @@ type limits struct {
 func (lim *limits) open(h *host, s *sources, a *agenda) {
 	inputs := len(h.sub.Inputs)
 	*lim = limits{host: h, sources: s, agenda: a, surveyed: make([]int64, inputs), slack: findSlack(h.sub),
-		surveys: surveys{pending: make([][]pending, inputs)}}
+		surveys: surveys{pending: make([][]pendingWatermarks, inputs)}}
 	lim.openLags()
 	for i, in := range lim.sub.Inputs {
 		if in.HasUpstream() && !lim.env.Plan.IsOrdered(in) {
@@ -77,16 +77,16 @@ type gate struct {
 	isOvertaken bool
 	// These are Clock.FollowsTopic, Clock.FollowsRegroup and Clock.HasProcessorBehind.
 	followsTopic, followsRegroup, feedsProcessor bool
-	// follows is set if the clock is nudged even if no other clock waits for it.
-	follows       bool
-	followsSorter bool     // see Clock.FollowsSorter
-	connected     []*Clock // see taken
+	// isAlwaysNudged is set if the clock is nudged even if no other clock waits for it.
+	isAlwaysNudged bool
+	followsSorter  bool     // see Clock.FollowsSorter
+	connected      []*Clock // see taken
 
 	callers []*inflight.Call // before a clock that KeepsOrder
 	awaited []*inflight.Call // that a nudge of the clock waits for
 	binding
-	lent []lent // by input: what surveys have given
-	lag  clockLag
+	watermarks []inputWatermark // by input: what surveys have given
+	lag        clockLag
 	nudging
 }
 
@@ -103,17 +103,17 @@ type origin struct {
 	holds  []func() int64
 }
 
-// lent is the watermark of an input for one clock, beside the time of its partition.
-type lent struct {
+// inputWatermark is the watermark of an input for one clock, beside the time of its partition.
+type inputWatermark struct {
 	limit, nudge int64 // for the limit, and for a nudge
 	by           progress.Cause
 }
 
 func (lim *limits) addGate(name string, n *graph.Node, stores []string, c *progress.Clock) *gate {
 	g := &gate{Clock: c, index: len(lim.gates), name: name, node: n, stores: stores, input: -1, limit: Never,
-		followsTopic: c.FollowsTopic(), lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(lim.sub.Inputs))}
+		followsTopic: c.FollowsTopic(), watermarks: slices.Repeat([]inputWatermark{{limit: -1, nudge: -1}}, len(lim.sub.Inputs))}
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
-	g.follows = g.followsTopic || lim.env.Plan.IsOneLog()
+	g.isAlwaysNudged = g.followsTopic || lim.env.Plan.IsOneLog()
 	g.followsSorter = c.FollowsSorter()
 	g.lag = clockLag{ms: lim.carried.Mark(meta.ClockLag.Of(name)), grace: c.Grace(), record: &lim.lags.record,
 		estimated: lim.carried.Mark(meta.Estimated.Of(name))}
@@ -247,8 +247,8 @@ func (lim *limits) resetLimits() {
 	for _, g := range lim.gates {
 		g.limit = Never
 		g.nudging.reset()
-		for i := range g.lent {
-			g.lent[i] = lent{limit: lim.committed[i], nudge: -1}
+		for i := range g.watermarks {
+			g.watermarks[i] = inputWatermark{limit: lim.committed[i], nudge: -1}
 		}
 	}
 	clear(lim.surveyed)
@@ -261,13 +261,13 @@ func (lim *limits) watermarkOf(g *gate, input int) int64 {
 	case !qs.IsStarted(input):
 		return Never
 	case !lim.isInOrder(input):
-		return g.lent[input].limit
+		return g.watermarks[input].limit
 	case qs.IsDecoded(input):
-		return max(g.lent[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
+		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
 	case g.isOvertaken:
-		return max(g.lent[input].limit, qs.PartitionTime(input), qs.Cut(input))
+		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.Cut(input))
 	default:
-		return max(g.lent[input].limit, qs.PartitionTime(input))
+		return max(g.watermarks[input].limit, qs.PartitionTime(input))
 	}
 }
 
@@ -283,7 +283,7 @@ func (lim *limits) computeLimits() {
 		if at == Never { // the task has none of the clock's inputs
 			at = lim.agenda.newest
 		}
-		g.limit = max(g.limit, min(at, g.most))
+		g.limit = max(g.limit, min(at, g.atMost))
 		if g.time != nil || g.input >= 0 {
 			lim.least = min(lim.least, g.limit)
 		}
@@ -342,10 +342,10 @@ func (lim *limits) connectClocks() {
 	}
 }
 
-// pastOf returns how far a nudge may take a clock whose sources are at a time, or Never. If a
-// record of next year has gone to another task, the sources say nothing about the next records of
+// wallCeilingOf returns how far a nudge may take a clock whose sources are at a time, or Never. If
+// a record of next year has gone to another task, the sources say nothing about the next records of
 // this one. The wall clock then stands in for them.
-func (lim *limits) pastOf(g *gate, sources int64) int64 {
+func (lim *limits) wallCeilingOf(g *gate, sources int64) int64 {
 	if !lim.sources.distrusts(sources) || lim.sources.isFuture(g.taken()) {
 		return Never
 	}

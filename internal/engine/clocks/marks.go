@@ -51,9 +51,9 @@ func (lim *limits) noteHolds() (hasChanged bool) {
 // noteDue notes for a commit what has become due and is not done.
 func (ag *agenda) noteDue() {
 	for _, c := range ag.taskClocks {
-		*c.owed = -1
+		*c.overdue = -1
 		if c.due <= c.Now() {
-			*c.owed = c.due
+			*c.overdue = c.due
 		}
 	}
 	isHeldBack := func(x *Item) bool { return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received() }
@@ -98,10 +98,10 @@ func (lim *limits) writeMarks(input int, m *meta.Meta, x *meta.Marks) {
 	lim.agenda.writeMarkedClocks(x)
 	lim.sources.writeSourceMarks(input, x)
 	lim.lags.trimMarks(x)
-	owed := int64(Never)
+	oldestUnsent := int64(Never)
 	if x.HasCalls {
 		// This is on all inputs, because 0.3.0 takes the latest for the stored calls.
-		owed = min(max(lim.agenda.streamTime, 0), lim.calls.Hold())
+		oldestUnsent = min(max(lim.agenda.streamTime, 0), lim.calls.Hold())
 		if first := lim.calls.FirstOrigin(input); first != Never {
 			x.FirstCall = meta.Some(first)
 		}
@@ -115,11 +115,11 @@ func (lim *limits) writeMarks(input int, m *meta.Meta, x *meta.Marks) {
 		}
 		if before, ok := x.Get(s.Hold).Get(); !s.Hold.IsZero() && (!ok || s.hold < before) {
 			x.Set(s.Hold, s.hold)
-			owed = min(owed, s.hold)
+			oldestUnsent = min(oldestUnsent, s.hold)
 		}
 	}
-	if owed != Never && !in.IsMatch() {
-		m.Times.Owed = meta.Some(max(owed, -1) + 1)
+	if oldestUnsent != Never && !in.IsMatch() {
+		m.Times.Owed = meta.Some(max(oldestUnsent, -1) + 1)
 	}
 	if x.HasNumbers() || x.HasCalls || x.HasLimits || lim.agenda.streamTime > lim.agenda.newest ||
 		in.HasUpstream() && len(lim.agenda.processors) > 0 && !x.HasTimers {
@@ -133,7 +133,7 @@ func (lim *limits) committableWatermark(input int) int64 {
 		return -1
 	}
 	if !lim.isInOrder(input) {
-		return lim.gateOfInput(input).lent[input].limit
+		return lim.gateOfInput(input).watermarks[input].limit
 	}
 	return lim.queues.PartitionTime(input)
 }
@@ -158,9 +158,9 @@ func (lim *limits) readMarks(input int, m *meta.Meta) {
 	}
 	for _, g := range lim.gates {
 		if in.HasUpstream() && !lim.isInOrder(input) { // else the stream time may be that of another input
-			g.lent[input].limit = m.Watermark()
+			g.watermarks[input].limit = m.Watermark()
 			if !lim.env.Plan.HadWatermark(lim.sub) {
-				g.lent[input].limit = m.OwnWatermark()
+				g.watermarks[input].limit = m.OwnWatermark()
 			}
 		}
 		if g.time != nil {

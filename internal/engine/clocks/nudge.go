@@ -8,7 +8,7 @@ import (
 )
 
 // Only its own records move the clock of an operator. One that gets none would keep its results for
-// ever, and its hold would stop the clocks behind it. So a clock that stands still is nudged: it
+// ever, and its hold would stop the clocks behind it. So a clock that is stalled is nudged: it
 // goes to its next due time, if its watermark is there. A source at its end then also takes the
 // time of the sources that reach the clocks behind.
 //
@@ -22,12 +22,12 @@ import (
 // Example: the last record had the time 12:03, and a window ends at 12:05. Two minutes after the
 // sources became idle, their watermark is 12:05, and the window closes.
 
-// standsAfter is how long no record must have moved a clock before it is nudged, in ms.
-const standsAfter = 10_000
+// leastStallTimeout is how long no record must have moved a clock before it is nudged, in ms.
+const leastStallTimeout = 10_000
 
-// standsFor returns after how many ms a clock stands still.
-func (gl *goals) standsFor() int64 {
-	after := max(standsAfter, gl.env.MaxIdle)
+// stallTimeout returns after how many ms a clock is stalled.
+func (gl *goals) stallTimeout() int64 {
+	after := max(leastStallTimeout, gl.env.MaxIdle)
 	if gl.env.CloseIdle > 0 {
 		return min(after, gl.env.CloseIdle)
 	}
@@ -40,7 +40,7 @@ func (gl *goals) nudgeableAt(x *Item) int64 {
 		return Never
 	}
 	g := gl.limits.gateOf(x.Time)
-	isAwaited := g.follows || g.followsSorter || x.hasClockDownstream
+	isAwaited := g.isAlwaysNudged || g.followsSorter || x.hasClockDownstream
 	if gl.env.CloseIdle <= 0 && (gl.agenda.isSilent(x) || !isAwaited) {
 		return Never
 	}
@@ -51,9 +51,9 @@ func (gl *goals) nudgeableAt(x *Item) int64 {
 func (gl *goals) nudgeLimit(g *gate) int64 {
 	return g.least(func(i int) int64 {
 		if gl.limits.isInOrder(i) {
-			return max(g.lent[i].limit, g.lent[i].nudge, gl.limits.presentTime(g, i))
+			return max(g.watermarks[i].limit, g.watermarks[i].nudge, gl.limits.presentTime(g, i))
 		}
-		return max(g.lent[i].limit, g.lent[i].nudge)
+		return max(g.watermarks[i].limit, g.watermarks[i].nudge)
 	}).At
 }
 
@@ -78,26 +78,26 @@ func (gl *goals) nextNudge() (next *Item, at int64) {
 	return next, at
 }
 
-// nudgeTarget returns the time to which a nudge would take the clock of an item, or Never. An idle
-// clock counts only if its item is due before the time before.
+// nudgeTarget returns the time to which a nudge would take the clock of an item, or Never. A
+// stalled clock counts only if its item is due before the time before.
 func (gl *goals) nudgeTarget(x *Item, before int64) int64 {
 	g := gl.limits.gateOf(x.Time)
-	if g.goal > x.Time.Now() { // a goal does not wait for the clock to stand still
+	if g.goal > x.Time.Now() { // a goal does not wait for the clock to stall
 		to := min(g.goal, gl.nudgeLimit(g))
 		if to <= x.Time.Now() {
 			return Never
 		}
 		return to
 	}
-	// A record since the survey has ended the standstill, and a nudge could make the next ones late.
-	isIdle := g.isStanding && g.movedTo() <= g.seen
-	if !isIdle || gl.halt.rests {
+	// A record since the survey has ended the stall, and a nudge could make the next ones late.
+	isStalled := g.isStalled && g.movedTo() <= g.seen
+	if !isStalled || gl.halt.rests {
 		return Never
 	}
 	due, limit := gl.nudgeableAt(x), gl.nudgeLimit(g)
 	if limit != Never {
-		// Without g.most, a replay that waits for a long pause would pass the application's clock.
-		limit = min(limit, g.ceiling, g.most)
+		// Without g.atMost, a replay that waits for a long pause would pass the application's clock.
+		limit = min(limit, g.ceiling, g.atMost)
 	}
 	if due > limit && gl.holdsBehindLog(x, limit) {
 		due = limit
@@ -130,7 +130,7 @@ func (x *Item) usesStoreOf(other *Item) bool {
 // mayNudge reports whether anybody waits for an item whose watermark is at a time.
 func (gl *goals) mayNudge(x *Item, limit int64) bool {
 	g := gl.limits.gateOf(x.Time)
-	if gl.env.CloseIdle > 0 || g.follows {
+	if gl.env.CloseIdle > 0 || g.isAlwaysNudged {
 		return true
 	}
 	// Only the clock's own limit counts here. The time of other partitions could make records late.
@@ -151,7 +151,7 @@ func (gl *goals) mayHaveTimers(n *graph.Node) bool {
 
 // nudge lets the next clock go on, and reports whether there was one. The next step moves it.
 func (gl *goals) nudge() bool {
-	if !gl.isWorthALook {
+	if !gl.mayHaveNudge {
 		return false
 	}
 	x, at := gl.nextNudge()
@@ -177,9 +177,9 @@ func (gl *goals) movedWith(x *Item, at int64) []*Item {
 	moved := slices.DeleteFunc(slices.Clone(along), func(y *Item) bool { return y != x && gl.nudgeableAt(y) >= at })
 	return graph.Walk(func(y *Item) (next []*Item) {
 		for _, store := range gl.agenda.of(Expiry) {
-			before := gl.nodesBefore(store.store)
-			isBehind := gl.agenda.isSilent(store) && store.usesStoreOf(store) && slices.Contains(before, y.Node)
-			if y != store && !y.usesStoreOf(store) && !isBehind {
+			before := gl.usersAndUpstreamOf(store.store)
+			isDownstream := gl.agenda.isSilent(store) && store.usesStoreOf(store) && slices.Contains(before, y.Node)
+			if y != store && !y.usesStoreOf(store) && !isDownstream {
 				continue
 			}
 			for _, z := range along {
@@ -193,8 +193,8 @@ func (gl *goals) movedWith(x *Item, at int64) []*Item {
 	}, moved...)
 }
 
-// nodesBefore returns the nodes that use a store, and all upstream of them.
-func (gl *goals) nodesBefore(store string) []*graph.Node {
+// usersAndUpstreamOf returns the nodes that use a store, and all upstream of them.
+func (gl *goals) usersAndUpstreamOf(store string) []*graph.Node {
 	users := slices.DeleteFunc(slices.Clone(gl.sub.Nodes), func(n *graph.Node) bool {
 		return n.WrittenStore != store && !slices.Contains(slices.Concat(n.Stores, n.Lookups), store)
 	})
@@ -244,7 +244,7 @@ func (gl *goals) meetInOrder(x, y *Item) bool {
 		return slices.Contains(nodes, x.Node) && slices.Contains(nodes, y.Node)
 	}
 	return slices.ContainsFunc(gl.sub.Nodes, func(n *graph.Node) bool { return hasBoth(append(n.Upstream(), n)) }) ||
-		slices.ContainsFunc(gl.sub.Stores, func(d *state.Decl) bool { return d.TTL > 0 && hasBoth(gl.nodesBefore(d.Name)) })
+		slices.ContainsFunc(gl.sub.Stores, func(d *state.Decl) bool { return d.TTL > 0 && hasBoth(gl.usersAndUpstreamOf(d.Name)) })
 }
 
 // nudgeClock lets a clock go to a time without a record.

@@ -8,14 +8,14 @@ const saveIdleEvery = 10_000
 // nudging decides when one clock is nudged, and how far. It knows no task: its methods take plain
 // values. Its times are in ms.
 type nudging struct {
-	seen       int64 // gate.movedTo when the task last looked
-	movedAt    int64 // when that was new, on the clock of Process
-	isStanding bool  // it had stood still long enough when the last survey was asked for
-	newest     int64 // of the lenders, with those of the clocks behind
-	sources    int64 // newest without idle time
-	askEvery   int64 // the time between two surveys, which grows while sources stays
-	ceiling    int64 // no nudge goes further: see decide
-	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
+	seen        int64 // gate.movedTo when the task last looked
+	movedAt     int64 // when that was new, on the clock of Process
+	isStalled   bool  // it was stalled when the last survey was asked for
+	newest      int64 // of the lenders, with those of the clocks behind
+	sources     int64 // newest without idle time
+	surveyEvery int64 // the time between two surveys, which grows while sources stays
+	ceiling     int64 // no nudge goes further: see decide
+	idleAt      int64 // when the idle time brings newest to the next due time; Never if it does not run
 	// idleFrom is sources, when that and the idle time had last reached the clock. It is committed.
 	idleFrom *int64
 	// idleTo is how far idle time has come since, at most saveIdleEvery ago. It is committed.
@@ -23,24 +23,24 @@ type nudging struct {
 	// anchor is the time from which idle time counts at least. A restart, a move or an outage thus
 	// loses little more than the time in which the task did not run. It ends with a record that is
 	// newer than idleFrom.
-	anchor     int64
-	goal, most int64 // see Goal.AtLeast and AtMost; -1 and Never if there is none
+	anchor       int64
+	goal, atMost int64 // see Goal.AtLeast and AtMost; -1 and Never if there is none
 }
 
 func (n *nudging) reset() {
-	n.seen, n.isStanding, n.idleAt, n.askEvery = -2, false, Never, askNudge
+	n.seen, n.isStalled, n.idleAt, n.surveyEvery = -2, false, Never, surveyForNudge
 }
 
 // newNudging takes the variables that are committed.
 func newNudging(idleFrom, idleTo *int64) nudging {
-	n := nudging{idleFrom: idleFrom, idleTo: idleTo, anchor: -1, goal: -1, most: Never}
+	n := nudging{idleFrom: idleFrom, idleTo: idleTo, anchor: -1, goal: -1, atMost: Never}
 	n.reset()
 	return n
 }
 
 // noteMove takes how far records have moved the clock by now, and reports whether that is new.
 func (n *nudging) noteMove(to, now int64) (hasMoved bool) {
-	// Task.postpone adds a whole pause, also if the last move was within it.
+	// postponeGates adds a whole pause, also if the last move was within it.
 	n.movedAt = min(n.movedAt, now)
 	if to <= n.seen {
 		return false
@@ -55,25 +55,25 @@ func (n *nudging) noteNudge(to int64) { n.seen = max(n.seen, to) }
 
 // nudgeFacts are what a task and a survey say about a clock for which something waits, in ms.
 type nudgeFacts struct {
-	now        int64    // when the survey was asked for, on the clock of Process
-	clock, due int64    // the time of the clock, and its next due time
-	sources    borrowed // the newest time of its lenders
-	idle       int64    // for how long all lenders have been idle; negative if one is not
-	ceiling    int64    // see Task.ceilingOf
-	past       int64    // see Task.pastOf
-	lag        int64    // see clockLag
-	read       int64    // the newest time that the task has read
+	now         int64         // when the survey was asked for, on the clock of Process
+	clock, due  int64         // the time of the clock, and its next due time
+	sources     idleWatermark // the newest time of its lenders
+	idle        int64         // for how long all lenders have been idle; negative if one is not
+	ceiling     int64         // see goals.ceilingOf
+	wallCeiling int64         // see limits.wallCeilingOf
+	lag         int64         // see clockLag
+	read        int64         // the newest time that the task has read
 
-	closeIdle, standsFor     int64
+	closeIdle, stallTimeout  int64
 	followsRegroup, isPaused bool
 }
 
 // decide returns the time that sources at their ends take for a nudge, or -1 if the clock gets
 // none. mustCommit is set if a committed variable has changed.
-func (n *nudging) decide(f nudgeFacts) (at borrowed, mustCommit bool) {
-	n.askEvery = min(2*n.askEvery, askStill)
-	if f.sources.own != n.sources || !n.isStanding {
-		n.askEvery = askNudge
+func (n *nudging) decide(f nudgeFacts) (at idleWatermark, mustCommit bool) {
+	n.surveyEvery = min(2*n.surveyEvery, surveyForIdleSources)
+	if f.sources.own != n.sources || !n.isStalled {
+		n.surveyEvery = surveyForNudge
 	}
 	n.sources, n.ceiling = f.sources.own, f.ceiling
 	n.moveAnchor(f)
@@ -83,27 +83,27 @@ func (n *nudging) decide(f nudgeFacts) (at borrowed, mustCommit bool) {
 	if n.idleAt != Never && f.idle >= f.closeIdle {
 		withIdle := func(from int64) int64 { return span.Add(max(from, n.anchor), f.idle) }
 		n.ceiling = withIdle(n.ceiling)
-		at = borrowed{withIdle(at.own), withIdle(at.remote)}
+		at = idleWatermark{withIdle(at.own), withIdle(at.remote)}
 		mustCommit = n.saveIdle(f, at.own)
 	} else if f.lag > 0 {
 		// The lag was measured against the record before, so it may be somewhat larger. Idle time
 		// shortens it, or the last result would never come.
-		margin := min(f.lag, standsAfter)
+		margin := min(f.lag, leastStallTimeout)
 		back := f.lag + margin - max(f.idle, 0)
 		if back > 0 {
-			n.ceiling = min(n.ceiling, min(n.sources, f.past)-back)
+			n.ceiling = min(n.ceiling, min(n.sources, f.wallCeiling)-back)
 		}
 	}
-	n.ceiling = min(n.ceiling, f.past)
+	n.ceiling = min(n.ceiling, f.wallCeiling)
 	if f.followsRegroup {
 		n.ceiling = min(n.ceiling, max(at.own, f.read))
 	}
 
 	// A clock that records still move needs no nudge, and one could make the next records late.
 	stillFor := f.now - n.movedAt
-	n.isStanding = !f.isPaused && stillFor >= f.standsFor
-	if !n.isStanding {
-		return borrowed{-1, -1}, mustCommit
+	n.isStalled = !f.isPaused && stillFor >= f.stallTimeout
+	if !n.isStalled {
+		return idleWatermark{-1, -1}, mustCommit
 	}
 	n.newest = at.own
 	return at, mustCommit
@@ -149,13 +149,13 @@ func (n *nudging) saveIdle(f nudgeFacts, reached int64) (hasChanged bool) {
 
 // nextSurvey returns when the clock needs a survey, if the last one was at the time asked. idleAt
 // is when CloseIdle may next move the clock, or Never.
-func (n *nudging) nextSurvey(asked, standsFor, closeIdle int64) (askAt, idleAt int64) {
-	standsAt := n.movedAt + standsFor
+func (n *nudging) nextSurvey(asked, stallTimeout, closeIdle int64) (askAt, idleAt int64) {
+	stalledAt := n.movedAt + stallTimeout
 	if closeIdle <= 0 {
-		return max(asked+n.askEvery, standsAt), Never
+		return max(asked+n.surveyEvery, stalledAt), Never
 	}
 	// Only surveys tell since when the sources of other tasks are idle.
-	askAt, idleAt = asked+min(askNudge, closeIdle), max(n.idleAt, standsAt)
+	askAt, idleAt = asked+min(surveyForNudge, closeIdle), max(n.idleAt, stalledAt)
 	if idleAt > asked {
 		askAt = min(askAt, idleAt)
 	}

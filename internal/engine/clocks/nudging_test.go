@@ -10,8 +10,8 @@ import (
 func stillClock() (*nudging, nudgeFacts) {
 	n := newNudging(new(int64(-1)), new(int64(-1)))
 	n.noteMove(100, 0)
-	return &n, nudgeFacts{now: standsAfter, clock: 100, due: 90_000, sources: borrowed{500, 500}, ceiling: Never,
-		past: Never, read: 100, standsFor: standsAfter}
+	return &n, nudgeFacts{now: leastStallTimeout, clock: 100, due: 90_000, sources: idleWatermark{500, 500}, ceiling: Never,
+		wallCeiling: Never, read: 100, stallTimeout: leastStallTimeout}
 }
 
 // reachOf returns how far a nudge may go after a survey.
@@ -29,7 +29,7 @@ func TestHowFarANudgeMayGo(t *testing.T) {
 		"moved lately":            {func(f *nudgeFacts) { f.now-- }, -1},
 		"paused":                  {func(f *nudgeFacts) { f.isPaused = true }, -1},
 		"with a ceiling":          {func(f *nudgeFacts) { f.ceiling = 300 }, 300},
-		"sources in the future":   {func(f *nudgeFacts) { f.past = 200 }, 200},
+		"sources in the future":   {func(f *nudgeFacts) { f.wallCeiling = 200 }, 200},
 		"with lag":                {func(f *nudgeFacts) { f.lag = 100 }, 300},
 		"with lag, and idle":      {func(f *nudgeFacts) { f.lag, f.idle = 100, 150 }, 450},
 		"with lag, and CloseIdle": {func(f *nudgeFacts) { f.lag, f.idle, f.closeIdle = 100, 70, 70 }, 570},
@@ -62,7 +62,7 @@ func TestSurveysBecomeRarerWhileSourcesStandStill(t *testing.T) {
 	for _, sources := range []int64{500, 500, 500, 500, 501} {
 		f.sources.own = sources
 		n.decide(f)
-		askAt, _ := n.nextSurvey(f.now, f.standsFor, 0)
+		askAt, _ := n.nextSurvey(f.now, f.stallTimeout, 0)
 		pauses = append(pauses, askAt-f.now)
 		f.now = askAt
 	}
@@ -75,7 +75,7 @@ func TestSurveyComesWhenIdleTimeReachesTheDueTime(t *testing.T) {
 	n, f := stillClock()
 	f.closeIdle, f.idle, f.due = 5000, 8000, 8800
 	n.decide(f)
-	askAt, idleAt := n.nextSurvey(f.now, f.standsFor, f.closeIdle)
+	askAt, idleAt := n.nextSurvey(f.now, f.stallTimeout, f.closeIdle)
 	if want := f.now + 300; askAt != want || idleAt != want {
 		t.Errorf("a survey at %d for a nudge at %d, want %d", askAt, idleAt, want)
 	}
@@ -100,7 +100,7 @@ func TestNextOwnerContinuesTheIdleTime(t *testing.T) {
 			}
 		}
 		next, got := newNudging(n.idleFrom, n.idleTo), int64(0)
-		f.sources = borrowed{c.sources, c.sources}
+		f.sources = idleWatermark{c.sources, c.sources}
 		for _, f.idle = range c.idle {
 			got = reachOf(&next, f)
 		}

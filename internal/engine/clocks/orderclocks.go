@@ -10,8 +10,8 @@ import (
 // all inputs whose records keep their places, and the clocks that it leads go there first. Where
 // order is lost, limits stay as they are without Ordered, and no record becomes late.
 
-// announcing says which clocks follow the places.
-type announcing struct {
+// ledClocks says which clocks follow the places.
+type ledClocks struct {
 	led [][]ledClock // by input; nil before the first record
 	// The clocks of an input are at this time already.
 	lastInput int
@@ -31,7 +31,7 @@ func newLedClock(g *gate) ledClock {
 }
 
 func (gl *goals) findLedClocks() {
-	o := &gl.announcing
+	o := &gl.ledClocks
 	o.led, o.lastInput = make([][]ledClock, len(gl.sub.Inputs)), -1
 	for _, g := range gl.limits.gates {
 		c := newLedClock(g)
@@ -43,10 +43,10 @@ func (gl *goals) findLedClocks() {
 	}
 }
 
-// announce moves the clocks towards the place of an input's head, and reports whether that was a
-// step. The task takes the record once it returns false.
-func (gl *goals) announce(input int) bool {
-	o, s := &gl.announcing, gl.queues.HeadStamp(input)
+// advanceToPlace moves the clocks towards the place of an input's head, and reports whether that
+// was a step. The task takes the record once it returns false.
+func (gl *goals) advanceToPlace(input int) bool {
+	o, s := &gl.ledClocks, gl.queues.HeadStamp(input)
 	if o.led == nil {
 		gl.findLedClocks()
 	}
@@ -94,7 +94,7 @@ func (gl *goals) promiseOf(input int, place int64) int64 {
 
 // lead lets the clocks of an input go to a time, as far as the holds before them allow.
 func (gl *goals) lead(input int, at int64) (isBehind, hasNewGoal bool) {
-	for _, c := range gl.announcing.led[input] {
+	for _, c := range gl.ledClocks.led[input] {
 		if c.time == nil || c.time.Now() >= at || gl.keepsOwnTime(c) {
 			continue
 		}
@@ -122,7 +122,7 @@ func (gl *goals) leadAfterNudges() {
 		}
 		for _, y := range gl.agenda.of(HeldResults) {
 			g := gl.limits.gateOf(y.Time)
-			to := min(x.Time.nudged, gl.nudgeLimit(g), g.most)
+			to := min(x.Time.nudged, gl.nudgeLimit(g), g.atMost)
 			if g.goal >= 0 {
 				to = min(to, g.goal)
 			}
@@ -151,4 +151,4 @@ func (gl *goals) keepsOwnTime(c ledClock) bool {
 }
 
 // forgetLedClocks is called whenever the operators are built.
-func (gl *goals) forgetLedClocks() { gl.announcing = announcing{} }
+func (gl *goals) forgetLedClocks() { gl.ledClocks = ledClocks{} }

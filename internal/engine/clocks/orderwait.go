@@ -12,8 +12,8 @@ type frontierWait struct {
 }
 
 const (
-	// askAhead is the time between two rounds while records still have a permit, in ms.
-	askAhead = 50
+	// surveyForPermits is the time between two rounds while records still have a permit, in ms.
+	surveyForPermits = 50
 	// promptFor is for how many ms a wait is likely to end with the next commits upstream.
 	promptFor = 300
 )
@@ -27,7 +27,7 @@ func (lim *limits) needsOfOrder(now int64, n *Needs) {
 	if !lim.queues.NeedsPermits() {
 		return
 	}
-	n.Survey.At = min(n.Survey.At, lim.surveys.asked[0]+askAhead)
+	n.Survey.At = min(n.Survey.At, lim.surveys.asked[0]+surveyForPermits)
 	if _, w := lim.queues.Wait(now); w.Reason == input.Frontier {
 		n.Survey.IsUrgent = true
 		// Surveys have backed off while MaxIdle ran, so its end counts as a new wait.

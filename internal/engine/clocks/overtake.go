@@ -88,8 +88,9 @@ func (lim *limits) overtakesFirst(input int) bool {
 	return o.isPossible && !o.hasBegun() && lim.queues.HeadPlace(input).Time > lim.leastCut()
 }
 
-// awaitsHearing reports whether the head of an input must wait for the end of Stop.IsUnheard.
-func (lim *limits) awaitsHearing(input int) bool {
+// awaitsStopDownstream reports whether the head of an input must wait for the end of
+// Stop.IsUnheard.
+func (lim *limits) awaitsStopDownstream(input int) bool {
 	return lim.overtaking.isUnheard && lim.overtakesFirst(input)
 }
 
@@ -144,7 +145,7 @@ func (lim *limits) followUpToCut(input int) (hasMoved bool) {
 		return false
 	}
 	for _, g := range lim.gates {
-		if own := &g.lent[input].limit; *own < at {
+		if own := &g.watermarks[input].limit; *own < at {
 			*own, hasMoved = at, true
 			lim.setStale(true)
 		}
@@ -160,7 +161,7 @@ func (lim *limits) beginOvertaking() {
 	for _, g := range lim.gates {
 		for i, in := range lim.sub.Inputs {
 			// Up to here all was in order. Without these watermarks, the clocks would wait for a survey.
-			switch own := &g.lent[i].limit; {
+			switch own := &g.watermarks[i].limit; {
 			case in.HasUpstream() && lim.sources.inputs[i].isOrdered:
 				*own = max(*own, lim.queues.PartitionTime(i))
 			case !in.HasUpstream() && !g.HasLimit:
@@ -221,11 +222,11 @@ func (lim *limits) needsOfOvertaking(n *Needs) {
 	n.Survey.IsUrgent = n.Survey.IsUrgent || lim.awaitsCutsOfAny()
 	mayJoin := lim.queues.MayBeOvertaken() && !lim.overtaking.hasBegun()
 	if mayJoin && slices.ContainsFunc(lim.sub.Inputs, (*graph.Input).HasUpstream) {
-		n.Survey.At = min(n.Survey.At, lim.surveys.asked[0]+askRelay) // so the pause waits for a survey
+		n.Survey.At = min(n.Survey.At, lim.surveys.asked[0]+surveyForDownstream) // so the pause waits for a survey
 	}
 	if o := &lim.overtaking; o.limitsAll() && !o.isPossible {
 		n.Survey.IsUrgent = n.Survey.IsUrgent || o.until == nil
-		n.Survey.At = min(n.Survey.At, lim.surveys.asked[0]+askRelay)
+		n.Survey.At = min(n.Survey.At, lim.surveys.asked[0]+surveyForDownstream)
 	}
 }
 

@@ -16,7 +16,7 @@ func (cs *Clocks) Continue() {
 	}
 	hasReachedTimers := cs.agenda.resume()
 	if hasReachedTimers { // the clocks may go further now, which the steps have put off
-		cs.limits.staleIf(cs.limits.hasLimits() || cs.goals.isWorthALook)
+		cs.limits.staleIf(cs.limits.hasLimits() || cs.goals.mayHaveNudge)
 	}
 }
 
@@ -91,7 +91,7 @@ func (cs *Clocks) Obstacle(input int) Obstacle {
 		return NoObstacle
 	case cs.limits.awaitsCuts(input):
 		return UnknownCuts
-	case cs.limits.awaitsHearing(input):
+	case cs.limits.awaitsStopDownstream(input):
 		return UnheardStop
 	}
 	return NoObstacle
@@ -105,7 +105,7 @@ func (cs *Clocks) LimitFor(input int) bool {
 
 // Before does one step of what must come before the head of an input.
 func (cs *Clocks) Before(input int) bool {
-	if cs.isOrdered && cs.goals.announce(input) {
+	if cs.isOrdered && cs.goals.advanceToPlace(input) {
 		return true
 	}
 	return cs.limits.looksAhead && cs.limits.advanceBefore(cs.queues.HeadTime(input).At)

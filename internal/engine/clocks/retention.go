@@ -125,7 +125,8 @@ func (ag *agenda) commitStoreTimes() {
 	}
 }
 
-// followOwner makes the stores of a standby expire entries by the offsets that carried.Past has now.
+// followOwner makes the stores of a standby expire entries by the offsets that carried.Past has
+// now.
 func (ag *agenda) followOwner() {
 	ag.noteFormerLimits()
 	ag.committed.stream = max(ag.committed.stream, ag.carried.Past().StreamTime())

@@ -2,7 +2,8 @@ package clocks
 
 // Computing the limits costs too much to do it for each record. So two flags say when it is needed,
 // and this file has the only functions that set them. A flag that is set too often costs time. One
-// that is missed leaves results unsent until the next record, which FindStaleLimit catches in tests.
+// that is missed leaves results unsent until the next record, which FindStaleLimit catches in
+// tests.
 
 type staleness struct {
 	// isStale is set if a limit may have moved, or something may be due, without a record.
@@ -38,7 +39,8 @@ func (lim *limits) advance(next int64) bool {
 	isWithoutRecord := next < 0
 	switch {
 	case done&ranItems != 0:
-		// The step has stopped at the first due time. Without a record, nothing else would ask for the next.
+		// The step has stopped at the first due time. Without a record, nothing else would ask for the
+		// next.
 		lim.staleIf(lim.followsHolds || isWithoutRecord && lim.hasLimits())
 	case done&expired != 0:
 		lim.staleIf(lim.followsHolds && isWithoutRecord)

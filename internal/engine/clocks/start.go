@@ -7,8 +7,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
-// A new owner takes its clocks from the committed offsets, one input after the other. Each time only
-// rises, so the order of the inputs does not matter.
+// A new owner takes its clocks from the committed offsets, one input after the other. Each time
+// only rises, so the order of the inputs does not matter.
 
 // startTimes takes the stream time from an input's offset, before carried.Facts.Start.
 func (ag *agenda) startTimes(input int, m *meta.Meta) {
@@ -63,7 +63,8 @@ func (ag *agenda) readTaskClocks(m *meta.Meta) {
 	}
 }
 
-// inheritClocks sets the clocks that have moved here with a new repartition topic: see Config.Former.
+// inheritClocks sets the clocks that have moved here with a new repartition topic: see
+// Config.Former.
 func (ag *agenda) inheritClocks(input int) {
 	for _, c := range ag.taskClocks {
 		if at, ok := ag.carried.Past().MovedClock(c.link.name, ag.sub.Inputs[input].Topic); ok {

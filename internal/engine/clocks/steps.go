@@ -11,9 +11,9 @@ import (
 )
 
 // One move of stream time can close millions of windows. So what is due is done in steps, and a
-// commit can come between two of them. Before each result, expired entry or timer, Config.Yield says
-// whether the step ends. The task then takes no record and moves no clock until the rest is done,
-// in the order of the agenda.
+// commit can come between two of them. Before each result, expired entry or timer, Config.Yield
+// says whether the step ends. The task then takes no record and moves no clock until the rest is
+// done, in the order of the agenda.
 //
 // A commit between two steps notes in the metadata of the offsets what the next owner needs to go
 // on. Buffers and expiry delete what is done, so their stores say what is left. Final results stay
@@ -85,8 +85,8 @@ func (ag *agenda) writeSteps(input int, m *meta.Meta) {
 	}
 	done := ag.streamTime
 	for _, p := range ag.taskClocks {
-		if *p.owed >= 0 {
-			done = min(done, *p.owed-1)
+		if *p.overdue >= 0 {
+			done = min(done, *p.overdue-1)
 		}
 	}
 	from := min(m.FormerHold(), done) // 0.3.0 takes the input to be there
@@ -108,7 +108,7 @@ func (ag *agenda) readSteps(input int, m *meta.Meta) {
 		s.isUnfinished, s.fired = true, m.Step.Fired.Or(0)
 		for _, p := range ag.taskClocks {
 			if !m.HasDueTimes() {
-				*p.owed = m.Step.Done.Value + 1
+				*p.overdue = m.Step.Done.Value + 1
 			}
 		}
 		if offset, ok := m.Step.Offset.Get(); ok {

@@ -34,10 +34,10 @@ type Needs struct {
 
 // The longest times between two surveys, in ms.
 const (
-	askNudge = 1000 // while a clock stands still with something to do
-	askStill = 2500 // if its sources stand still too; longer gaps would count as their pauses
-	askRelay = 1000 // while only tasks behind this one wait, which go by its commits
-	askIdle  = 5000 // while a clock is held back and nothing waits
+	surveyForNudge       = 1000 // while a clock is stalled with something to do
+	surveyForIdleSources = 2500 // if its sources stand still too; longer gaps would count as their pauses
+	surveyForDownstream  = 1000 // while only tasks behind this one wait, which go by its commits
+	surveyAtRest         = 5000 // while a clock is held back and nothing waits
 )
 
 // maxPending is how many watermarks an input keeps while the task has not read up to their ends. If
@@ -46,28 +46,28 @@ const maxPending = 256
 
 // surveys is what a task keeps of surveys.
 type surveys struct {
-	last          *progress.Survey // with offsets
-	asked         [2]int64         // when the last question with offsets was asked, and the last of any kind
-	pending       [][]pending      // by input, ascending
+	last          *progress.Survey      // with offsets
+	asked         [2]int64              // when the last question with offsets was asked, and the last of any kind
+	pending       [][]pendingWatermarks // by input, ascending
 	hasAnyPending bool
 }
 
-// pending are watermarks of an input that hold once the task has read it up to an end.
-type pending struct {
+// pendingWatermarks are those of an input that hold once the task has read it up to an end.
+type pendingWatermarks struct {
 	end, asked int64
-	isLent     bool   // the input is a source, which must also be at its end
-	lent       []lent // by gate
+	isSource   bool             // the input is a source, which must also be at its end
+	watermarks []inputWatermark // by gate
 }
 
 // Question is the state of a task before a survey is asked for.
 type Question struct {
-	at      int64 // on the clock of Process
-	queues  input.Question
-	times   map[*gate][]int64 // by input: see presentTime
-	most    []int64           // by input: see mostAtEnd
-	sent    map[*graph.Node]int64
-	returns []*progress.Barrier
-	backlog *progress.Barrier
+	at        int64 // on the clock of Process
+	queues    input.Question
+	times     map[*gate][]int64 // by input: see presentTime
+	mostAtEnd []int64           // by input: see mostAtEnd
+	sent      map[*graph.Node]int64
+	returns   []*progress.Barrier
+	backlog   *progress.Barrier
 }
 
 // mayAsk reports whether the clocks or the queues can have any use for a survey.
@@ -89,12 +89,12 @@ func (lim *limits) needsOfBacklog(n *Needs) {
 		need, asked = &n.Survey, lim.surveys.asked[0]
 	}
 	need.IsUrgent = need.IsUrgent || lim.agenda.backlog.ends == nil
-	need.At = min(need.At, asked+askIdle)
+	need.At = min(need.At, asked+surveyAtRest)
 }
 
 // needOf returns the need that concerns a gate, and when that was last met.
-func (lim *limits) needOf(g *gate, withBehind bool, n *Needs) (need *Need, asked int64) {
-	if g.followsTopic || withBehind && g.feedsProcessor || g.HasRemoteLenders(withBehind) {
+func (lim *limits) needOf(g *gate, withDownstream bool, n *Needs) (need *Need, asked int64) {
+	if g.followsTopic || withDownstream && g.feedsProcessor || g.HasRemoteLenders(withDownstream) {
 		return &n.Survey, lim.surveys.asked[0]
 	}
 	return &n.Ends, lim.surveys.asked[1]
@@ -118,9 +118,9 @@ func (lim *limits) needsOfLimit(g *gate, n *Needs) {
 		return
 	}
 	need, asked := lim.needOf(g, false, n)
-	every := int64(askIdle)
+	every := int64(surveyAtRest)
 	if len(lim.sinks) > 0 {
-		every = askRelay
+		every = surveyForDownstream
 	}
 	need.At = min(need.At, asked+every)
 	need.IsUrgent = need.IsUrgent || g.time != nil && hoped-g.limit > lim.slack
@@ -133,13 +133,13 @@ func (lim *limits) needsOfLimit(g *gate, n *Needs) {
 }
 
 // limitAfter returns the limit of a gate once the task has read up to the ends of its surveys. With
-// lends, sources that seem to be at their ends also take a time.
-func (lim *limits) limitAfter(g *gate, lends bool, newest int64) int64 {
+// advancesIdle, sources that seem to be at their ends also take a time.
+func (lim *limits) limitAfter(g *gate, advancesIdle bool, newest int64) int64 {
 	return max(g.limit, g.least(func(i int) int64 {
 		at := lim.watermarkOf(g, i)
 		if all := lim.surveys.pending[i]; len(all) > 0 && lim.sub.Inputs[i].HasUpstream() {
-			at = max(at, all[len(all)-1].lent[g.index].limit)
-		} else if lends && lim.queues.IsAtEnd(i) {
+			at = max(at, all[len(all)-1].watermarks[g.index].limit)
+		} else if advancesIdle && lim.queues.IsAtEnd(i) {
 			at = max(at, newest)
 		}
 		return at
@@ -151,7 +151,7 @@ func (lim *limits) question(now int64) *Question {
 	q := &Question{at: now, queues: lim.queues.Question(now), sent: make(map[*graph.Node]int64),
 		returns: lim.returnBarriers()}
 	for i := range lim.sub.Inputs {
-		q.most = append(q.most, lim.sources.mostAtEnd(i))
+		q.mostAtEnd = append(q.mostAtEnd, lim.sources.mostAtEnd(i))
 	}
 	q.backlog = lim.agenda.backlog.barrier
 	q.times = make(map[*gate][]int64)
@@ -176,19 +176,20 @@ func (lim *limits) noteSurvey(q *Question, s *progress.Survey) (hasEndedHold boo
 	return lim.passReturns(q.returns, s)
 }
 
-// addWatermarks takes what lend has found, by input. It reports whether any of it is new.
-func (lim *limits) addWatermarks(next []pending, q *Question, s *progress.Survey) (isNew bool) {
+// addWatermarks takes what deriveWatermarks has found, by input. It reports whether any of it is
+// new.
+func (lim *limits) addWatermarks(next []pendingWatermarks, q *Question, s *progress.Survey) (isNew bool) {
 	for i, p := range next {
-		if p.lent == nil {
+		if p.watermarks == nil {
 			continue
 		}
 		p.end, _ = s.End(lim.partitionOf(i))
-		p.asked, p.isLent = q.at, !lim.sub.Inputs[i].HasUpstream()
+		p.asked, p.isSource = q.at, !lim.sub.Inputs[i].HasUpstream()
 		// A source that stops before its end never reaches that, so a goal would wait for ever.
-		if stop := s.Limit(lim.partitionOf(i)); p.isLent && stop < p.end && lim.isPursuing() {
-			p.end, p.isLent = stop, false
-			for k := range p.lent {
-				p.lent[k].limit = -1 // only the goal holds there
+		if stop := s.Limit(lim.partitionOf(i)); p.isSource && stop < p.end && lim.hasAnyGoal() {
+			p.end, p.isSource = stop, false
+			for k := range p.watermarks {
+				p.watermarks[k].limit = -1 // only the goal holds there
 			}
 		}
 		isLater := lim.addPending(i, p)
@@ -198,15 +199,15 @@ func (lim *limits) addWatermarks(next []pending, q *Question, s *progress.Survey
 }
 
 // addPending reports whether a watermark is later than all before it.
-func (lim *limits) addPending(input int, p pending) (isLater bool) {
+func (lim *limits) addPending(input int, p pendingWatermarks) (isLater bool) {
 	// An end goes back if the broker has lost records. The task might never come to the old one.
-	all := slices.DeleteFunc(lim.surveys.pending[input], func(old pending) bool { return old.end > p.end })
+	all := slices.DeleteFunc(lim.surveys.pending[input], func(old pendingWatermarks) bool { return old.end > p.end })
 	for k, g := range lim.gates {
-		before := g.lent[input].limit
+		before := g.watermarks[input].limit
 		if len(all) > 0 {
-			before = max(before, all[len(all)-1].lent[k].limit)
+			before = max(before, all[len(all)-1].watermarks[k].limit)
 		}
-		isLater, g.lent[input].by = isLater || g.isLimited() && p.lent[k].limit > before, p.lent[k].by
+		isLater, g.watermarks[input].by = isLater || g.isLimited() && p.watermarks[k].limit > before, p.watermarks[k].by
 	}
 	switch {
 	case !lim.sub.Inputs[input].HasUpstream():
@@ -216,7 +217,7 @@ func (lim *limits) addPending(input int, p pending) (isLater bool) {
 		return false
 	case len(all) == maxPending:
 		i := 0
-		all = slices.DeleteFunc(all, func(pending) bool { i++; return i%2 == 1 })
+		all = slices.DeleteFunc(all, func(pendingWatermarks) bool { i++; return i%2 == 1 })
 	}
 	lim.surveys.pending[input], lim.surveys.hasAnyPending = append(all, p), true
 	return isLater
@@ -228,7 +229,7 @@ func (lim *limits) hasReached(input int) bool {
 	if len(all) == 0 {
 		return false
 	}
-	isRead := qs.Next(input) >= all[0].end && (!all[0].isLent || qs.IsAtEnd(input))
+	isRead := qs.Next(input) >= all[0].end && (!all[0].isSource || qs.IsAtEnd(input))
 	return isRead || !qs.IsStarted(input)
 }
 
@@ -250,11 +251,11 @@ func (lim *limits) takeSurveys() (hasTaken bool) {
 		for ; lim.hasReached(i); s.pending[i] = s.pending[i][1:] {
 			p := &s.pending[i][0]
 			for k, g := range lim.gates {
-				own := &g.lent[i]
-				lim.staleIf(g.isLimited() && p.lent[k].limit > own.limit)
-				own.limit = max(own.limit, p.lent[k].limit)
-				if p.asked >= g.movedAt { // a record since the question has ended the standstill
-					own.nudge = max(own.nudge, p.lent[k].nudge)
+				own := &g.watermarks[i]
+				lim.staleIf(g.isLimited() && p.watermarks[k].limit > own.limit)
+				own.limit = max(own.limit, p.watermarks[k].limit)
+				if p.asked >= g.movedAt { // a record since the question has ended the stall
+					own.nudge = max(own.nudge, p.watermarks[k].nudge)
 				}
 				if lim.sub.Inputs[i].HasUpstream() && own.limit != Never {
 					lim.surveyed[i] = max(lim.surveyed[i], own.limit)

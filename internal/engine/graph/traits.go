@@ -70,7 +70,7 @@ type Holding uint8
 // What results wait for.
 const (
 	HoldsNothing   Holding = iota
-	UntilEventTime         // its engine.Item has the hold
+	UntilEventTime         // its clocks.Item has the hold
 	UntilCommit
 	UntilAnswer // of a service
 	UntilTimers // of a processor, which chooses their clocks

@@ -32,5 +32,5 @@
 // The reader takes offsets 2 and 0. It commits offset 1, and the cursor "12:05, before offset 3".
 // A new owner reads from offset 1, and skips offset 2.
 //
-// Package progress computes the frontier, and packages input and engine apply the rules.
+// Package progress computes the frontier, and packages input and clocks apply the rules.
 package order

@@ -31,5 +31,5 @@
 //	Round     how far event time advances at the end of the input
 //	align.go  which sources wait for a slower one
 //
-// Package worker asks the brokers, and package engine moves the clocks.
+// Package worker asks the brokers, and package clocks moves the clocks.
 package progress

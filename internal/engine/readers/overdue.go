@@ -29,7 +29,8 @@ type suspicion struct {
 // suspicions returns those for the current record.
 func (t *Set) suspicions() (all []suspicion) {
 	for _, d := range t.env.Queues.Missed() {
-		isStillAwaited := d.IsAwaited() && t.env.Clocks.View().ReachedBy(d.Node).UnixMilli() < t.env.Current.Rec().Time+d.Node.Waits
+		isStillAwaited := d.IsAwaited() &&
+			t.env.Clocks.View().ReachedBy(d.Node).UnixMilli() < t.env.Current.Rec().Time+d.Node.Waits
 		if !isStillAwaited {
 			all = append(all, suspicion{d, t.evidenceAt(d)})
 		}

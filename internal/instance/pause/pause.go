@@ -62,7 +62,7 @@ type Request struct {
 	At     Offsets `json:",omitzero"`
 	Others Offsets `json:",omitzero"`
 	// Clocks has, by store, times to which tasks are nudged once they are at the offsets: see
-	// engine.Goal.AtLeast.
+	// clocks.Goal.AtLeast.
 	Clocks  Offsets `json:",omitzero"`
 	Flushes bool    `json:",omitzero"` // see engine.Stop
 	NoDrain bool    `json:",omitzero"` // goes to Stopping at once

@@ -13,8 +13,9 @@ import (
 // later than that, because a backlog may come next. The task's own sources go by its own times.
 // Those of other tasks take only committed times: they may have got records since the survey.
 
-// borrowed is a time that sources at their ends take, in ms.
-type borrowed struct{ own, remote int64 }
+// idleWatermark is the time that idle sources take, in ms: own for those of this task, and remote
+// for those of other tasks.
+type idleWatermark struct{ own, remote int64 }
 
 // isCoveredBy reports whether a survey says anything about the gate.
 func (g *gate) isCoveredBy(q *Question, s *progress.Survey) bool {
@@ -23,14 +24,14 @@ func (g *gate) isCoveredBy(q *Question, s *progress.Survey) bool {
 	return !isNewGate && !lacksOffsets
 }
 
-// lend adds the watermarks that a survey has for the inputs of a gate to next, which goes by input.
-// nudge is the time that sources take for a nudge.
-func (lim *limits) lend(g *gate, q *Question, s *progress.Survey, nudge borrowed, next []pending) {
-	give := func(i int, l lent) {
-		if next[i].lent == nil {
-			next[i].lent = slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(lim.gates))
+// deriveWatermarks adds the watermarks that a survey has for the inputs of a gate to next, which
+// goes by input. nudge is the time that sources take for a nudge.
+func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nudge idleWatermark, next []pendingWatermarks) {
+	give := func(i int, l inputWatermark) {
+		if next[i].watermarks == nil {
+			next[i].watermarks = slices.Repeat([]inputWatermark{{limit: -1, nudge: -1}}, len(lim.gates))
 		}
-		next[i].lent[g.index] = l
+		next[i].watermarks[g.index] = l
 	}
 	newest, idle := lim.newestOf(g, g.Lenders(false), q, s)
 	limit := lim.withinMaxIdle(newest, newest, idle, q)
@@ -44,33 +45,33 @@ func (lim *limits) lend(g *gate, q *Question, s *progress.Survey, nudge borrowed
 			case !hasEnd && lim.queues.IsStarted(i):
 			case in.HasUpstream():
 				m := s.Watermark(in.Node, limit.remote)
-				l := lent{limit: m.At, nudge: -1, by: m.By}
+				l := inputWatermark{limit: m.At, nudge: -1, by: m.By}
 				if nudge.remote > limit.remote {
 					l.nudge = s.Watermark(in.Node, nudge.remote).At
 				}
 				give(i, l)
 			case g.goal >= 0:
-				give(i, lent{limit: limit.own, nudge: nudge.own})
+				give(i, inputWatermark{limit: limit.own, nudge: nudge.own})
 			case lim.queues.CountsAsRead(i, q.at):
-				give(i, lent{limit: min(limit.own, q.most[i]), nudge: min(nudge.own, q.most[i])})
+				give(i, inputWatermark{limit: min(limit.own, q.mostAtEnd[i]), nudge: min(nudge.own, q.mostAtEnd[i])})
 			}
 		}
 	}
 }
 
-// withinMaxIdle keeps a lent time behind the records that may be on their way. newest and idle are
-// from newestOf.
-func (lim *limits) withinMaxIdle(lent, newest borrowed, idle int64, q *Question) borrowed {
+// withinMaxIdle keeps the time of idle sources behind the records that may be on their way. newest
+// and idle are from newestOf.
+func (lim *limits) withinMaxIdle(wanted, newest idleWatermark, idle int64, q *Question) idleWatermark {
 	limited := func(at, newest int64) int64 {
 		reached := max(at, span.Add(newest, max(idle, 0)))
 		return min(at, max(lim.queues.MostLent(q.at, reached), -1))
 	}
-	return borrowed{limited(lent.own, newest.own), limited(lent.remote, newest.remote)}
+	return idleWatermark{limited(wanted.own, newest.own), limited(wanted.remote, newest.remote)}
 }
 
 // newestOf returns the newest time of some lenders, and for how many ms all have been idle; -1 if
 // one is not at its end.
-func (lim *limits) newestOf(g *gate, lenders []progress.Lender, q *Question, s *progress.Survey) (at borrowed, idle int64) {
+func (lim *limits) newestOf(g *gate, lenders []progress.Lender, q *Question, s *progress.Survey) (at idleWatermark, idle int64) {
 	var inputs []int
 	at.own, inputs = lim.ownNewest(lenders, func(i int) int64 { return q.times[g][i] },
 		func(n *graph.Node) int64 { return q.sent[n] })

@@ -9,7 +9,7 @@ import (
 // This file has what the gates keep for nudges. The goals decide on those.
 
 // movedTo returns how far records have moved the clock. Those past its limit, such as the rows of a
-// table, have not: it stands still, however many come.
+// table, have not: it is stalled, however many come.
 func (g *gate) movedTo() int64 { return min(g.time.Received(), g.limit) }
 
 // noteMoves notes which clocks records have moved since the last call.
@@ -22,13 +22,13 @@ func (lim *limits) noteMoves(now int64) {
 		if !hasMoved {
 			continue
 		}
-		for i := range g.lent {
-			g.lent[i].nudge = -1
+		for i := range g.watermarks {
+			g.watermarks[i].nudge = -1
 		}
 	}
 }
 
-func (lim *limits) isPursuing() bool {
+func (lim *limits) hasAnyGoal() bool {
 	return slices.ContainsFunc(lim.gates, func(g *gate) bool { return g.goal >= 0 })
 }
 
@@ -47,18 +47,18 @@ func (lim *limits) setGoal(to Goal) {
 	for _, g := range lim.gates {
 		if goal := g.find(to.AtLeast, -1); goal != g.goal {
 			g.goal = goal
-			for i := range g.lent {
-				g.lent[i].nudge, lim.surveys.pending[i] = -1, nil
+			for i := range g.watermarks {
+				g.watermarks[i].nudge, lim.surveys.pending[i] = -1, nil
 			}
 		}
-		if most := g.find(to.AtMost, Never); most != g.most {
-			g.most = most
+		if most := g.find(to.AtMost, Never); most != g.atMost {
+			g.atMost = most
 			lim.staleIf(len(lim.active) > 0)
 		}
 	}
 }
 
-// postponeGates takes the time of a pause, in ms, off the time that the clocks have stood still.
+// postponeGates takes the time of a pause, in ms, off the time that the clocks have been stalled.
 func (lim *limits) postponeGates(by int64) {
 	for _, g := range lim.gates {
 		g.movedAt += by
@@ -67,7 +67,7 @@ func (lim *limits) postponeGates(by int64) {
 
 // raiseWatermark says that no record of an input before a time will reach the gate.
 func (g *gate) raiseWatermark(input int, to int64) {
-	g.lent[input].limit = max(g.lent[input].limit, to)
+	g.watermarks[input].limit = max(g.watermarks[input].limit, to)
 }
 
 // oldestHold returns the oldest hold upstream of a gate, without those of some nodes, or Never.
