@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/invariants"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -50,9 +51,9 @@ func TestChecksFindPlantedFaults(t *testing.T) {
 	}
 }
 
-func TestTablesOfThePackageComment(t *testing.T) {
-	r := newRig(t, "orders > @r; r > hold > !out")
-	text, err := os.ReadFile("doc.go")
+func TestTablesInThePackageCommentOfClocks(t *testing.T) {
+	r := newRig(t, "orders > @r; r > hold > process > !out")
+	text, err := os.ReadFile("clocks/doc.go")
 	r.must(err)
 	rest := strings.ReplaceAll(string(text), "//\t", "")
 	expect := func(step, sent string) {
@@ -98,7 +99,16 @@ func TestTablesOfThePackageComment(t *testing.T) {
 	expect("restart", "")
 	r.now += 10_000
 	survey(900, 110, 0)
-	expect("nudge", "!out 500")
+	expect("nudge", "")
+	survey(900, 110, 0)
+	expect("timer", "!out 500")
+	r.take(1000)
+	survey(1000, 110, 0)
+	expect("last record", "")
+	_, err = r.StopAt(engine.Stop{Stage: engine.Resting, Clocks: clocks.Goal{Round: &progress.Round{Goal: 1030}}})
+	r.must(err)
+	survey(1000, 110, 0)
+	expect("end of the input", "!out 1000")
 }
 
 func TestLimitFollowsACorrectionThatEndsAHold(t *testing.T) {

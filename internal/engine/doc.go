@@ -20,9 +20,8 @@
 //
 // # The parts of a task
 //
-// A [Task] keeps the order of events: open, start, take a record, commit, roll back, stop. It also
-// has the clocks. All other state belongs to a part, which is a package of its own and knows only
-// the parts before it:
+// A [Task] keeps the order of events: open, start, take a record, commit, roll back, stop. All its
+// state belongs to parts. Each is a package of its own, and knows only the parts before it:
 //
 //	input      which record goes next
 //	current    which record is being processed, and in which node
@@ -31,6 +30,8 @@
 //	drops      what becomes of a record that gives no result
 //	stores     where rows are on their way from a write to the disk
 //	inflight   which records wait for another service, and what waits for them
+//	clocks     how far event time has come, and what is due
+//	readers    what the bytes of a record mean, and whether it reaches the operators
 //
 // Operators and drivers reach a part directly, as in t.Drops(). Each part knows whether it has
 // uncommitted changes, and Committed and Rollback call each of them once.
@@ -58,8 +59,8 @@
 //
 // # Invariants
 //
-//   - All that a task must do without a further record is an [Item] of its agenda.
-//   - All that an operator has yet to send is in its hold: see [Context.Hold].
+//   - All that a task must do without a further record is a [clocks.Item].
+//   - All that an operator has yet to send is in its hold: see [clocks.Operators.Hold].
 //   - [Task.Wait] is the only answer to why a task does not go on. Drivers test no feature.
 //   - Between two steps, a task takes no record and moves no clock.
 //   - Stores and offset metadata say all that is left to do. So Rollback and a new owner build new
@@ -67,72 +68,11 @@
 //   - If an operator fails, it panics, and the method of Task that the driver has called returns
 //     the error. So the functions in between return no errors: see package current.
 //
-// In kolk's own tests, each task checks four more, and panics with its [ClockTable] if one fails:
+// In kolk's own tests, each task checks four more, and panics with its [clocks.ClockTable] if one
+// fails:
 //
 //   - No clock goes back, except in Rollback.
 //   - If no flag says that limits are stale, computing them again changes none.
 //   - If Process has done nothing, Wait gives a reason.
 //   - After Rollback, the clocks are those that a new owner reads from the last commit.
-//
-// # Event time, step by step
-//
-// Two tasks read the partitions of "orders", and write the repartition topic "r". We follow a task
-// that reads "r", without Ordered. Its operator "hold" sends each record once its clock is 30 ms
-// past the record's time.
-//
-//	orders/0 ─┐
-//	          ├─▶ r ─▶ hold ─▶ out
-//	orders/1 ─┘
-//
-// Each row of the tables is a gate: the limit of one clock, with what surveys have said about it.
-// Gates outlive the operators. The first one has no clock, only the watermark of the input.
-//
-// Step 1, a backlog. A record of 500 comes from orders/0, and then one of 100 from orders/1. A
-// survey shows that orders/1 is committed up to 100, and has more records. So the clock stops at
-// 100, although it has received 500. The hold, 100, would limit any clock downstream.
-//
-//	clock                    time  received  limit  cause     hold  due
-//	input/app-r-repartition  -     -         100    orders/1  -     -
-//	hold:time                100   500       100    orders/1  100   130
-//
-// The task asks for the next survey at once, since a later limit would make a result due. With
-// nothing due, it hurries only if the limit is further behind than the slack: a quarter of the
-// shortest retention or TTL. Beyond that, stores would grow much larger than they need to be.
-//
-// Step 2, an idle partition. orders/1 ends with a record of 110. A partition at its end takes the
-// newest time of the clock's lenders: the sources, and the processors that choose times, whose
-// records reach the clock. That is the 500 of orders/0. The clock goes to 130 and sends the record
-// of 100, to 140 and sends that of 110, and then to 500. No partition upstream holds it back now.
-//
-//	clock                    time  received  limit  cause                hold  due
-//	input/app-r-repartition  -     -         500    app-r-repartition/0  -     -
-//	hold:time                500   500       500    app-r-repartition/0  500   530
-//
-// A partition lends only its trusted time, which the type trust keeps. That leaves out a time of
-// the future unless a record was sent on with it, and the timestamp of a tombstone under TimedBy.
-//
-// Step 3, a restart. orders/0 has advanced to 900 with keys of other tasks, which does not move
-// this clock. A new owner reads the clock from the metadata of the committed offset, and starts
-// with the committed watermark as its limit. That metadata also has marks: named numbers such as
-// the holds that other tasks need, and the clocks of timers. See meta.Marks.
-//
-//	clock                    time  received  limit  cause                hold  due
-//	input/app-r-repartition  -     -         500    app-r-repartition/0  -     -
-//	hold:time                500   500       500    app-r-repartition/0  500   530
-//
-// Step 4, a nudge. No record has moved the clock for 10 seconds, and a survey gives the watermark
-// 900. The clock goes to its next due time, and sends the record of 500. It goes no further, so
-// that few records become late.
-//
-//	clock                    time  received  limit  cause                hold  due
-//	input/app-r-repartition  -     -         900    app-r-repartition/0  -     -
-//	hold:time                530   530       900    app-r-repartition/0  -     -
-//
-// A nudge also stops at the ceiling, which applies where the watermark says too little about the
-// clock's next records: they have come with lag, a processor sets their times back, or the sources
-// are in the future.
-//
-// Had orders/0 stayed at 500, only Env.CloseIdle would send that record. It adds the idle time to
-// the lenders' time, or to the anchor if that is later: the time that idle time had reached before
-// a restart. This anchor is unrelated to the anchor topic of a pattern.
 package engine
