@@ -71,6 +71,7 @@ func TestBudgetCountsFailuresThatAreCloseByBothClocks(t *testing.T) {
 		"aborted failures are forgotten": "fail fail rollback fail fail stop",
 		"committed failures stay":        "fail commit fail rollback rollback pass fail pass stop",
 		"a committed streak stays":       "fail commit @3000 fail rollback fail @6000 stop",
+		"an aborted streak is forgotten": "fail pass commit @3000 fail rollback fail @6000 fail @9000 stop",
 		"expired and then aborted":       "fail fail +1000 fail rollback fail fail stop",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -135,6 +135,19 @@ func TestNoEntryExpiresFromTheBookmarkOn(t *testing.T) {
 	equal(t, "rows on disk", rows, 1)
 }
 
+func TestANewBookmarkHoldsEntriesInTheCommitThatSavesIt(t *testing.T) {
+	w := withWindows(t)
+	w.Locations[1].Segment = 10 // a commit frees whole segments
+	b := w.start().Bookmark("w")
+	w.putWindows(10, 20, 30)
+	w.commit()
+
+	*b.At, *b.Count = 20, 0
+	w.putWindows(500)
+	w.commit()
+	equal(t, "windows", w.starts(), []int64{20, 30, 500})
+}
+
 func TestABookmarkOfAFormerInputReplacesTheTasksOwn(t *testing.T) {
 	w := withWindows(t)
 	w.Carried = new(carried.New(carried.Config{Sub: w.Sub, Former: offsetWith(100, -1, 20).Meta}))
