@@ -15,7 +15,7 @@ import (
 )
 
 // The rules for the packages in "The parts of a task" of DESIGN.md. Those for the engine that holds
-// the parts are in partsengine_test.go.
+// the parts are in partsengine_test.go, and those within package clocks in partsclocks_test.go.
 
 const engineDir = "internal/engine"
 
@@ -38,6 +38,8 @@ var taskParts = []taskPart{
 		Config.Dropped Config.Missed Config.DeadLettered`},
 	{"stores", "Set", "Config.Context Config.Disk Config.Memory Config.Now Config.StreamTime"},
 	{"inflight", "Calls", "Caller KeptCalls"},
+	{"clocks", "Clocks", "Config.RoomForBookmarks Config.Wall Config.Yield Config.Retimed"},
+	{"readers", "Set", "Config.Wall Config.Partitions Config.CheckGrowth Reader"},
 }
 
 func (p taskPart) dir() string { return engineDir + "/" + p.name }
@@ -220,7 +222,10 @@ func stateOf(p *types.Package, except ...types.Object) map[*types.Var]string {
 
 func exportedState(p *types.Package) (found []string) {
 	for f, name := range stateOf(p, p.Scope().Lookup("Config")) {
-		if f.Exported() {
+		// An operator fills its Item, as it fills a Config. Nobody outside can name the unexported
+		// types of clocks, so what they embed is out of reach.
+		isOpen := p.Name() == "clocks" && (strings.HasPrefix(name, "clocks.Item.") || f.Embedded())
+		if f.Exported() && !isOpen {
 			found = append(found, name)
 		}
 	}

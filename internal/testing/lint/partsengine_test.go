@@ -43,14 +43,16 @@ func typeCheck(t *testing.T, dir string, set *token.FileSet, files []*ast.File, 
 	return &typedPackage{pkg: pkg, set: set, files: files, info: info}
 }
 
-var loadedEngine *typedPackage
+var loaded = make(map[string]*typedPackage)
 
-// loadEngine checks the types of package engine, once. Its imports come from export data, and its
-// parts are in the order of taskParts.
-func loadEngine(t *testing.T) *typedPackage {
+func loadEngine(t *testing.T) *typedPackage { return loadTyped(t, engineDir) }
+
+// loadTyped checks the types of the engine or one of its parts, once. Its imports come from export
+// data, and its parts are in the order of taskParts.
+func loadTyped(t *testing.T, dir string) *typedPackage {
 	t.Helper()
-	if loadedEngine != nil {
-		return loadedEngine
+	if loaded[dir] != nil {
+		return loaded[dir]
 	}
 	const format = `{{.ImportPath}}|{{.Export}}|{{join .GoFiles " "}}`
 	cmd := exec.Command("go", "list", "-export", "-deps", "-f", format, "./"+engineDir)
@@ -66,15 +68,15 @@ func loadEngine(t *testing.T) *typedPackage {
 	}
 	set := token.NewFileSet()
 	var files []*ast.File
-	for _, name := range names[engineDir] {
-		f, err := parser.ParseFile(set, engineDir+"/"+name, nil, parser.SkipObjectResolution)
+	for _, name := range names[dir] {
+		f, err := parser.ParseFile(set, dir+"/"+name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
 		files = append(files, f)
 	}
 	from := importer.ForCompiler(set, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
-	e := typeCheck(t, engineDir, set, files, from)
+	e := typeCheck(t, dir, set, files, from)
 	for _, part := range taskParts {
 		p, err := from.Import(module + "/" + part.dir())
 		if err != nil {
@@ -85,7 +87,7 @@ func loadEngine(t *testing.T) *typedPackage {
 		}
 		e.parts = append(e.parts, p)
 	}
-	loadedEngine = e
+	loaded[dir] = e
 	return e
 }
 
@@ -291,22 +293,26 @@ func (e *typedPackage) writesToParts() (found []ast.Expr) {
 		maps.Copy(state, stateOf(p))
 	}
 	e.inspect(func(n ast.Node) {
-		var targets []ast.Expr
-		switch s := n.(type) {
-		case *ast.AssignStmt:
-			targets = s.Lhs
-		case *ast.IncDecStmt:
-			targets = []ast.Expr{s.X}
-		case *ast.RangeStmt:
-			targets = []ast.Expr{s.Key, s.Value}
-		}
-		for _, x := range targets {
+		for _, x := range targetsOf(n) {
 			if e.liesInPart(x, state) {
 				found = append(found, x)
 			}
 		}
 	})
 	return found
+}
+
+// targetsOf returns what a statement assigns.
+func targetsOf(n ast.Node) []ast.Expr {
+	switch s := n.(type) {
+	case *ast.AssignStmt:
+		return s.Lhs
+	case *ast.IncDecStmt:
+		return []ast.Expr{s.X}
+	case *ast.RangeStmt:
+		return []ast.Expr{s.Key, s.Value}
+	}
+	return nil
 }
 
 // liesInPart reports whether x may be memory of a part. That is so if the way to x leads through a
