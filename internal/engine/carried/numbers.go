@@ -76,8 +76,9 @@ func (f *Facts) raise(key meta.Clock, to int64) {
 }
 
 // StoreOf returns the slot of the store that has a clock, and the clock's index in
-// meta.ClockSuffixes. Both are -1 if the clock belongs to no store. The name of a clock is the
-// store's name and a suffix, as in "totals:time". Names of stores contain neither ':' nor '/'.
+// meta.ClockSuffixes. Both are -1 if the clock belongs to no store, and the index is -1 for an
+// unknown suffix. The name of a clock is the store's name and a suffix, as in "totals:time". Names
+// of stores contain neither ':' nor '/'.
 func StoreOf(sub *graph.Sub, clock string) (slot, index int) {
 	end := strings.IndexAny(clock, ":/")
 	if end < 0 {
