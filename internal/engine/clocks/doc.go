@@ -10,14 +10,15 @@
 //
 //	clock = min(largest event time that the operator has received, watermark of its input)
 //
-// So records move a clock, and a watermark only keeps it back. The clock alone says what is late
-// and what is due. Three things differ from Flink:
+// So records move a clock, and a watermark only keeps it back. A new clock that needs a watermark
+// stays at -1 until it has one. The clock alone says what is late and what is due. Three things
+// differ from Flink:
 //
 //   - Watermarks do not travel with the records. A task derives them from the offsets that the
 //     tasks upstream have committed.
 //   - A watermark subtracts no allowance for disorder. Each operator has its own grace for that.
-//   - A clock that gets no records does not follow the watermark. After a while, it goes to its
-//     next due time, and no further.
+//   - A clock that gets no records does not follow the watermark. After a while it is nudged to
+//     its next due time, and is then later than the formula says.
 //
 // # Terms
 //
@@ -44,7 +45,9 @@
 //	         source takes the newest time of the clock's lenders as its watermark.
 //	trusted  The time of a partition, without those times of the future that were not sent on.
 //	stalled  No record has moved the clock for 10 seconds, or for MaxIdle if that is longer.
-//	nudge    Lets a stalled clock go to its next due time, if the watermark is there.
+//	         A shorter CloseIdle replaces that time. Only a record ends a stall, and no nudge does.
+//	nudge    Lets a stalled clock go to its next due time, if the watermark is there. For a periodic
+//	         timer or an expiry, it goes as far as the watermark and the ceiling allow.
 //	ceiling  How far a nudge may go, where the watermark says too little about the next records.
 //	lag      How far a record is behind the time of its source partition.
 //	goal     A time to which a driver asks the clocks to go, in a replay or at the end of the input.
@@ -148,8 +151,12 @@
 //
 // Keyed timers and expiry that a record makes due come before the record. An operator sends its due
 // results when the record reaches it, and periodic timers fire after the record. Without a record,
-// the order is that of [Kind]. A periodic timer that has missed several times fires once, unless
-// its clock follows a watermark: advance.go then stops the clock at those times.
+// the order is that of [Kind].
+//
+// A periodic timer first fires at the first time that its clock has, and is then due at the
+// multiples of its interval. If a record or a nudge takes the clock past several of those, the
+// timer fires once. A clock that follows a watermark stops at each, but leaps while more than 32
+// are ahead. advance.go has these rules, and those for Ordered.
 //
 // # The types
 //
@@ -163,8 +170,28 @@
 //	View     What do reports show?                        view.go
 //
 // [Clocks] calls them in the right order for the task: begin with process.go. [Operators] is the
-// same for operators. To add a kind of due work, register an [Item] there. Steps, nudges, pauses
-// and reports then include it.
+// same for operators.
+//
+// # Adding work that is due later
+//
+// An operator registers an [Item] when it is built. Steps, nudges, pauses and reports then include
+// it. This is "hold" of the example, with its records in a store that is sorted by time:
+//
+//	clock := t.Clocks().Time(store, ":time")
+//	var item *clocks.Item
+//	release := func(*current.Rec) {
+//		for firstDue() <= clock.Now() && !item.Yield() { // Yield ends a long step
+//			sendFirst()
+//		}
+//	}
+//	item = t.Clocks().AddItem(clocks.Item{Node: n, Time: clock, Run: release,
+//		Due: firstDue, Last: lastDue, Hold: oldestTime})
+//
+//	// For each record:
+//	clock.Observe(r.Time)
+//	item.Finish() // what an earlier step has left comes first
+//	put(r)
+//	release(r)
 //
 // # Invariants
 //
