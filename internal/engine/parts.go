@@ -30,6 +30,7 @@ func (t *Task) openParts() error {
 		Emit: func(topic string, partition int32, key, value []byte, at int64, headers []Header) error {
 			return e.Output.Emit(topic, partition, key, value, at, headers)
 		}})
+	// The clocks are opened later, so a store must not ask for the time while it opens.
 	err := t.stores.Open(stores.Config{App: e.App, Graph: e.Plan.Graph(), Sub: t.Sub, Partition: t.Partition,
 		Context: e.Context, Current: &t.current, Queues: t.queues, Carried: &t.carried, Drops: &t.drops,
 		Disk: e.Disk, Memory: e.Memory, Locations: e.Locations, Budget: e.Budget, KeepsAborted: e.KeepsAborted,
