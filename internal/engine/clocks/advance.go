@@ -30,6 +30,7 @@ func (ag *agenda) intervalOf(x *Item) int64 {
 // isDueBy reports whether a record of a time makes a keyed timer or expiry due.
 func (ag *agenda) isDueBy(next int64) bool {
 	for _, x := range ag.span(KeyedTimers, Expiry) {
+		// A record of the largest time reaches Never. An item without work would then seem due.
 		if due := x.Due(); due <= x.Time.reach(next) && due != Never && !x.waitsForCalls() {
 			return true
 		}
@@ -39,7 +40,8 @@ func (ag *agenda) isDueBy(next int64) bool {
 
 // wouldSkipTimer reports whether, with Ordered, a record of a time would take the clock of a
 // periodic timer past a time at which that is due. The row of a table can, if the other input is a
-// repartition topic. Without a step, the timer would fire only once, wherever the limit stands.
+// repartition topic. Without a step, the timer would fire only once, wherever the limit stands
+// (TestRowOfATableLetsAPunctuatorSkipNoTick).
 func (ag *agenda) wouldSkipTimer(next int64) bool {
 	if !ag.isOrdered {
 		return false
@@ -88,6 +90,7 @@ func (ag *agenda) nextStep(next int64) int64 {
 	at := int64(Never)
 	for _, x := range ag.of(HeldResults) {
 		if now, reach := x.Time.Now(), x.Time.reach(-1); reach > now && x.Run != nil {
+			// moveClocks runs an operator only if its clock moves, even if it is due already.
 			if due := max(x.Due(), now+1); due <= reach {
 				at = min(at, due)
 			}
@@ -113,12 +116,18 @@ func (ag *agenda) stepOf(x *Item, next int64) (due, reach int64) {
 	case x.kind == KeyedTimers:
 		reach = o.reach(next)
 	case due < x.nextStep:
+		// A timer that replaces itself is always due, and would run for ever at one time
+		// (TestTimerThatReplacesItselfWaitsForItsClock).
 		due = max(x.nextStep, reach)
 	case x.kind == Expiry && o.link.plan.KeepsOrder && o.nudged <= o.Now():
 		return Never, reach // see expireBefore
-	case o.Now() >= 0 && (ag.isOrdered || !o.link.plan.KeepsOrder && o.nudged <= o.Now()):
+	case o.Now() < 0: // the clock has no time yet, and the steps would begin in 1970
+		due = max(due, reach)
+	case ag.isOrdered,
+		!o.link.plan.KeepsOrder && o.nudged <= o.Now(): // the clock follows its limit, and no nudge
 		// A timer makes up for all missed times with one call. After a record with a wrong event
-		// time, there may be years of them. So the clock gets there in few steps.
+		// time, there may be years of them. So the clock gets there in few steps
+		// (TestTimersMakeUpForYearsInFewCalls).
 		if (reach-due)/exactSteps > ag.intervalOf(x) && !ag.keepsTimes(x) {
 			due = max(due, o.Now()+(reach-o.Now())/timerSteps)
 		}
@@ -132,8 +141,8 @@ func (ag *agenda) stepOf(x *Item, next int64) (due, reach int64) {
 }
 
 // joinsLeap reports whether an item runs in the later step of another one, which has far to go and
-// whose hold stops its clock. If it cut that step short, the other would never leap. An item with
-// few runs on that way keeps their times.
+// whose hold stops its clock. If it cut that step short, the other would never leap
+// (TestChainedTablesWithATTLPassYearsInFewSteps).
 func (ag *agenda) joinsLeap(x *Item, due, reach, next int64) bool {
 	if x.kind == KeyedTimers || ag.keepsTimes(x) {
 		return false
@@ -143,8 +152,13 @@ func (ag *agenda) joinsLeap(x *Item, due, reach, next int64) bool {
 			continue
 		}
 		to, goal := ag.stepOf(y, next)
-		if to > reach && to != Never && (goal-reach)/exactSteps > ag.intervalOf(y) &&
-			(due == reach || (goal-due)/exactSteps > ag.intervalOf(x)) {
+		leaps := to > reach && to != Never && (goal-reach)/exactSteps > ag.intervalOf(y)
+		if !leaps {
+			continue
+		}
+		// An item with few runs on that way keeps their times. A slow timer downstream of a fast one
+		// would lose calls otherwise (TestTimerBehindALeapKeepsItsCalls).
+		if due == reach || (goal-due)/exactSteps > ag.intervalOf(x) {
 			return true
 		}
 	}
@@ -186,6 +200,7 @@ func (ag *agenda) moveClocks(at, next int64) (done work) {
 // those stores.
 func (ag *agenda) expireBefore(next int64) (done work) {
 	for _, x := range ag.of(Expiry) {
+		// The reach can be Never, as in isDueBy.
 		if reach := x.Time.reach(next); x.Due() <= reach && x.Due() != Never && !x.waitsForCalls() {
 			x.Time.moveTo(reach)
 			done = expired
@@ -215,7 +230,8 @@ func (ag *agenda) runDue() {
 
 // keepsTimes reports whether a periodic item runs at its next time, however far its clock must go.
 // How far that is depends on the other keys of the task, so a leap would make the times of results
-// depend on the partitions. All entries of a store expire within exactSteps looks after a record.
+// depend on the partitions (TestDeleteOfAnExpiredRowHasTheSameTimeAfterAnyGap). All entries of a
+// store expire within exactSteps looks after a record.
 func (ag *agenda) keepsTimes(x *Item) bool {
 	return ag.isOrdered && x.runs < exactSteps && !ag.isSilent(x) && ag.pendingAt(x) != Never
 }

@@ -148,8 +148,15 @@ func (ag *agenda) runItems(items []*Item, wall int64) {
 	s := &ag.steps
 	s.now = wall
 	for i, x := range items {
-		if s.isUnfinished || s.timers == nil && (x.Due() > ag.clockOf(x) || x.waitsForCalls()) {
+		if s.isUnfinished {
 			continue
+		}
+		// If a step has ended among periodic timers, firePeriodic must finish its list in any case.
+		if s.timers == nil {
+			isEarly := x.Due() > ag.clockOf(x)
+			if isEarly || x.waitsForCalls() {
+				continue
+			}
 		}
 		// The earlier kinds need no position: their stores say what is left.
 		x.Run(ag.current.Rec())
@@ -162,6 +169,7 @@ func (ag *agenda) runItems(items []*Item, wall int64) {
 // clockOf returns the time by which runItems runs an item.
 func (ag *agenda) clockOf(x *Item) int64 {
 	if x.kind == KeyedWallTimers {
+		// Else a time-out would fire before the unread record that cancels it: see downtime.go.
 		return min(ag.steps.now, ag.latestWallTimer())
 	}
 	if x.Time == nil {
@@ -177,6 +185,7 @@ func (ag *agenda) runStreamItems() { ag.runItems(ag.onStream(), 0) }
 func (ag *agenda) pendingAt(x *Item) int64 {
 	switch {
 	case x.kind == HeldResults && x.Time.Received() < 0,
+		// An empty store has a next look too. As a hold, that would stop the clocks downstream.
 		x.kind == Expiry && ag.stores.Named(x.store).Stats().Entries == 0,
 		x.kind == PeriodicTimers && max(ag.newest, x.Time.Now()) < 0:
 		return Never

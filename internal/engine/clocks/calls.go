@@ -14,8 +14,11 @@ import (
 func (lim *limits) bindCallers() {
 	for _, g := range lim.gates {
 		g.callers, g.awaited = nil, nil
-		// A timer may take the clock of its store past the limit.
-		isOfStore := slices.ContainsFunc(lim.agenda.storeClocks, func(c *taskClock) bool { return c != nil && c.link.gate == g.index })
+		// A timer may take the clock of its store past the limit. The result of a call would then
+		// find its entries expired (TestStoreWithALimitWaitsForACallThatTheNudgeBegins).
+		isOfStore := slices.ContainsFunc(lim.agenda.storeClocks, func(c *taskClock) bool {
+			return c != nil && c.link.gate == g.index
+		})
 		for _, c := range lim.calls.All() {
 			isDownstream := func(n *graph.Node) bool { return n == c.Node() || slices.Contains(n.Upstream(), c.Node()) }
 			if !slices.ContainsFunc(g.Inputs, isDownstream) {
@@ -38,14 +41,18 @@ func (lim *limits) bindCallers() {
 // bindItemsToCalls tells each item which calls it waits for. All must be registered.
 func (ag *agenda) bindItemsToCalls() {
 	for _, x := range ag.onStream() {
-		x.awaitedCalls = slices.DeleteFunc(slices.Clone(ag.calls.All()), func(c *inflight.Call) bool { return !ag.follows(x, c) })
+		x.awaitedCalls = slices.DeleteFunc(slices.Clone(ag.calls.All()), func(c *inflight.Call) bool {
+			return !ag.follows(x, c)
+		})
 	}
 }
 
 // follows reports whether a timer or an expiry must wait for the results of an operator's calls.
 func (ag *agenda) follows(x *Item, c *inflight.Call) bool {
 	isDownstream := c.Feeds(func(n *graph.Node) bool {
-		expiresItsStore := x.kind == Expiry && n.WrittenStore == x.store // n may be any input of a cogroup
+		// n may be any input of a cogroup, and x.Node is only one of them
+		// (TestCogroupDeletesARowBeforeTheResultOfALaterRecord).
+		expiresItsStore := x.kind == Expiry && n.WrittenStore == x.store
 		return n == x.Node || expiresItsStore
 	})
 	if isDownstream {
@@ -54,8 +61,8 @@ func (ag *agenda) follows(x *Item, c *inflight.Call) bool {
 	return c.IsRival(x.Node) && !ag.isSilent(x)
 }
 
-// waitsForCalls reports whether an item would overtake results. A periodic timer behind a call
-// comes after the result of the record that has made it due.
+// waitsForCalls reports whether an item would overtake results. A periodic timer downstream of a
+// call comes after the result of the record that has made it due.
 func (x *Item) waitsForCalls() bool {
 	for _, c := range x.awaitedCalls {
 		if !c.IsEmpty() {
@@ -77,6 +84,8 @@ func (ag *agenda) overtakesCalls(input int) bool {
 		if x.kind == PeriodicTimers { // it fires after the record that makes it due
 			reach = max(x.Time.Now(), ag.streamTime)
 		}
+		// Records wait for a nudged item too. Else their calls could overlap, and keep the item
+		// back for ever (TestNudgedPeriodicTimerGoesOnAfterACallThatItMeets).
 		if x.Due() <= max(reach, x.Time.nudged) {
 			return true
 		}

@@ -116,6 +116,8 @@ func (o *Clock) reach(next int64) int64 {
 		at = min(at, *o.limit)
 	}
 	if o.nudged > *o.now {
+		// A nudged timer may have begun a call. Without the stop, the clock would pass its result
+		// (TestStoreWithALimitWaitsForACallThatTheNudgeBegins).
 		at = max(at, min(o.nudged, o.nudgeStop()))
 	}
 	return max(at, *o.now)
@@ -127,7 +129,7 @@ func (o *Clock) moveTo(at int64) bool {
 		return false
 	}
 	o.doneUpTo, *o.now = *o.now, at
-	if !o.ofTask {
+	if !o.ofTask { // else received is agenda.newest, and a nudge would count as a record of the task
 		*o.received = max(*o.received, at)
 	}
 	return true
@@ -210,8 +212,11 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 		return
 	}
 	if isEarlier || *c.setBack >= 0 {
+		// A nudge past this time would make the next records of the processor late
+		// (TestNudgeDoesNotPassAProcessorThatSetsTimesBack).
 		*c.setBack, ag.setsBack = max(*c.setBack, *c.latest, at), true
 	} else if isWatched {
+		// Without this, the first time that is set back would lower the ceiling to that time.
 		*c.latest = max(*c.latest, at)
 	}
 	// A time that the processor has chosen counts as one that the task has read. That of a timer does

@@ -91,7 +91,8 @@ func (cs *Clocks) Begin() {
 	cs.bindItems()
 	cs.goals.beginRound()
 	cs.agenda.awaitBacklog()
-	// The last commit may have no holds, or those of another partition, as after a restore.
+	// The last commit may have no holds, or those of another partition, as after a restore. The
+	// tasks downstream would then wait until the next record of this one.
 	hasChanged := cs.limits.noteHolds()
 	cs.noteChangeIf(hasChanged)
 }

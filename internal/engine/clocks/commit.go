@@ -43,6 +43,7 @@ func (cs *Clocks) Prepare(senders []func()) {
 			cs.current.BeginTimer(max(cs.agenda.streamTime, 0))
 			send()
 		}
+		// Beside a kept call, a step could make another one, and abort the work of all tasks again.
 		if len(senders) == 0 || !cs.limits.followsHolds || cs.calls.IsBlocked() {
 			return
 		}

@@ -29,6 +29,8 @@ type backlog struct {
 // begin starts a wait at a time of the wall clock, or asks for one after the present one.
 func (b *backlog) begin(barrier *progress.Barrier, wall int64) {
 	if b.barrier != nil {
+		// If the wait began again, a task that lags would never fire its timers
+		// (TestInterruptedWaitReleasesTheTimersOfItsStart).
 		b.mustRepeat = true
 		return
 	}
@@ -60,7 +62,9 @@ func (b *backlog) noteEnds(ends []int64) {
 		b.ends = ends
 	}
 	for i, end := range ends {
-		b.ends[i] = min(b.ends[i], end) // the broker may have lost records
+		// If the broker has lost records, the task would never reach the first end
+		// (TestBacklogEndsAtTheFirstEndsUnlessRecordsAreLost).
+		b.ends[i] = min(b.ends[i], end)
 	}
 }
 
@@ -114,12 +118,13 @@ func (ag *agenda) isAwaitingBacklog() bool {
 
 // passBacklog takes a survey that was asked for during the wait with a barrier.
 func (ag *agenda) passBacklog(asked *progress.Barrier, s *progress.Survey) {
+	// A survey from before this wait may lack records of the backlog.
 	if asked == nil || asked != ag.backlog.barrier || !asked.Pass(s) {
 		return
 	}
 	ends := make([]int64, len(ag.sub.Inputs))
 	for i := range ag.sub.Inputs {
-		if !ag.queues.IsStarted(i) {
+		if !ag.queues.IsStarted(i) { // such as the anchor of a pattern, which has no records to wait for
 			continue
 		}
 		end, ok := s.End(ag.partitionOf(i))

@@ -50,7 +50,8 @@ func (ag *agenda) holdDeletes() {
 
 // endEmptyHolds asks for a commit if a store has turned out to be empty since the last one. Its
 // number of entries can fall at a checkpoint, without a record. Nothing would then be due, and
-// other tasks would go by the committed hold for ever.
+// other tasks would go by the committed hold for ever
+// (TestStoreThatACheckpointFindsEmptyHoldsNothing).
 func (ag *agenda) endEmptyHolds() {
 	for _, x := range ag.of(Expiry) {
 		ag.noteChangeIf(x.hadEntries && ag.pendingAt(x) == Never)
@@ -62,7 +63,8 @@ func (ag *agenda) endEmptyHolds() {
 func (ag *agenda) noteEntries() (hasEnded bool) {
 	for _, x := range ag.of(Expiry) {
 		has := x.Hold != nil && ag.pendingAt(x) != Never
-		hasEnded = hasEnded || x.hadEntries && !has
+		isEmptied := x.hadEntries && !has
+		hasEnded = hasEnded || isEmptied
 		x.hadEntries = has
 	}
 	ag.noteChangeIf(hasEnded)

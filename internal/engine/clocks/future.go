@@ -91,6 +91,8 @@ func (src *sources) wallPast(at int64) int64 {
 func (src *sources) noteTaken(input int, at int64, hasOtherClock bool) {
 	q := &src.inputs[input]
 	if hasOtherClock {
+		// A tombstone under TimedBy has only its Kafka timestamp. Nudges by that time would make
+		// records late (TestTombstoneDoesNotMoveTheTimeOfATopicWithTimedBy).
 		q.otherTime = max(q.otherTime, at)
 		return
 	}
@@ -101,6 +103,8 @@ func (src *sources) noteTaken(input int, at int64, hasOtherClock bool) {
 	if at <= src.trust.present[input] { // a record of next year does not make those of today old
 		newest = min(newest, max(src.trust.present[input], src.trust.started[input]))
 	}
+	// If old records restarted the idle time, one wrong device could stop all time-outs
+	// (TestOnlyRecordsThatAreNotOldRestartTheIdleTime).
 	if newest-at <= q.advances.oldAfter {
 		q.advances.noteAdvance(src.env.Wall, src.queues, input)
 		src.queues.NoteAdvance(input)
@@ -140,8 +144,14 @@ func (src *sources) distrusts(at int64) bool {
 // addTrust adds the trusted time of an input to the metadata of its offset, if anybody needs it.
 func (src *sources) addTrust(input int, m *meta.Meta) {
 	at := src.trustedTime(input)
+	// With limits, the next owner needs it even if no other task does. It would nudge by a filtered
+	// record of the future (TestFilteredRecordOfTheFutureCausesNoNudgeAfterARestart).
 	isNeeded := len(src.trust.topics) > 0 || src.hasPlannedLimits || src.env.Plan.IsOneLog()
-	if !isNeeded || !src.env.Plan.Races() && src.env.AheadRecords == 0 || at == m.PartitionTime {
+	if !isNeeded {
+		return
+	}
+	mayRunAhead := src.env.Plan.Races() || src.env.AheadRecords != 0
+	if !mayRunAhead || at == m.PartitionTime {
 		return
 	}
 	m.Times.Trusted = meta.Some(at)

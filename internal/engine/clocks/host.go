@@ -27,7 +27,7 @@ type Config struct {
 	// RoomForBookmarks returns for how many more bookmarks the metadata of an input's offset has room.
 	RoomForBookmarks func(input int) int
 
-	// The rest are the fields of engine.Config. Yield must not be nil.
+	// The rest are the fields of engine.Env. Yield must not be nil.
 	App                                     string
 	Plan                                    *progress.Plan
 	MaxIdle, MaxAhead, CloseIdle, Leeway    int64

@@ -55,7 +55,7 @@ type Item struct {
 	Run func(r *current.Rec)
 	// Hold is as for Operators.Hold. If the node has final results, it concerns only those.
 	Hold func() int64
-	// ClosesWindows is set if the item sends the windows of an aggregation before it, once.
+	// ClosesWindows is set if the item sends the windows of an aggregation upstream, once.
 	ClosesWindows bool
 	// CanFlush is set if the item holds updates of a table, which may leave early: see IsFlushed.
 	CanFlush bool
@@ -78,8 +78,8 @@ type Item struct {
 	hasClockDownstream bool
 	hadEntries         bool             // see noteEntries
 	awaitedCalls       []*inflight.Call // see waitsForCalls
-	nextStep           int64            // periodic timers cause no step before: one that replaces itself is always due
-	// runs counts those of a periodic item since the last record: see agenda.keepsTimes.
+	nextStep           int64            // periodic timers cause no earlier step: see stepOf
+	// runs counts the runs of a periodic item since the last record: see agenda.keepsTimes.
 	runs int
 }
 

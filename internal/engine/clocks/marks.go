@@ -9,7 +9,7 @@ import (
 
 // A commit tells other tasks what this one holds, and the next owner how far its clocks are: see
 // meta.Marks. For 0.3.0 it also has the least limit as the stream time, and on each input
-// the oldest hold behind it.
+// the oldest hold downstream of it.
 
 // sink is a sink whose topic has a watermark.
 type sink struct {
@@ -40,7 +40,9 @@ func (lim *limits) noteHolds() (hasChanged bool) {
 	for i := range lim.sinks {
 		s := &lim.sinks[i]
 		s.hold = s.least(func(int) int64 { return Never }).At
-		hasChanged = hasChanged || !s.Hold.IsZero() && s.hold != s.committed
+		if !hasChanged {
+			hasChanged = !s.Hold.IsZero() && s.hold != s.committed
+		}
 	}
 	hasEnded := lim.agenda.noteEntries()
 	lim.staleIf(hasEnded && len(lim.active) > 0) // the task's own clocks may have waited for it
@@ -57,6 +59,7 @@ func (ag *agenda) noteDue() {
 		}
 	}
 	isHeldBack := func(x *Item) bool { return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received() }
+	// Where 0.3.0 has no watermark, it would take such results for sent: see meta.Marks.HoldsDue.
 	ag.holdsDue = !ag.env.Plan.HadWatermark(ag.sub) && slices.ContainsFunc(ag.of(HeldResults), isHeldBack)
 }
 
@@ -100,7 +103,8 @@ func (lim *limits) writeMarks(input int, m *meta.Meta, x *meta.Marks) {
 	lim.lags.trimMarks(x)
 	oldestUnsent := int64(Never)
 	if x.HasCalls {
-		// This is on all inputs, because 0.3.0 takes the latest for the stored calls.
+		// This is on all inputs, because 0.3.0 takes the latest for the stored calls. Their results
+		// would be late after a return to that release (TestEachInputOwesTheCallsUnderWay).
 		oldestUnsent = min(max(lim.agenda.streamTime, 0), lim.calls.Hold())
 		if first := lim.calls.FirstOrigin(input); first != Never {
 			x.FirstCall = meta.Some(first)
@@ -113,7 +117,9 @@ func (lim *limits) writeMarks(input int, m *meta.Meta, x *meta.Marks) {
 		if at := lim.committableWatermark(input); in.HasUpstream() && at != m.StreamTime() {
 			x.Watermark = meta.Some(at)
 		}
-		if before, ok := x.Get(s.Hold).Get(); !s.Hold.IsZero() && (!ok || s.hold < before) {
+		other, hasOther := x.Get(s.Hold).Get() // the sinks of one topic share a mark
+		isOldest := !hasOther || s.hold < other
+		if !s.Hold.IsZero() && isOldest {
 			x.Set(s.Hold, s.hold)
 			oldestUnsent = min(oldestUnsent, s.hold)
 		}
@@ -121,8 +127,13 @@ func (lim *limits) writeMarks(input int, m *meta.Meta, x *meta.Marks) {
 	if oldestUnsent != Never && !in.IsMatch() {
 		m.Times.Owed = meta.Some(max(oldestUnsent, -1) + 1)
 	}
-	if x.HasNumbers() || x.HasCalls || x.HasLimits || lim.agenda.streamTime > lim.agenda.newest ||
-		in.HasUpstream() && len(lim.agenda.processors) > 0 && !x.HasTimers {
+	isNeeded := x.HasNumbers() || x.HasCalls || x.HasLimits || lim.agenda.streamTime > lim.agenda.newest
+	if !isNeeded {
+		// Without marks, other tasks assume that the processors have timers: see
+		// meta.Meta.MayHaveTimers.
+		isNeeded = in.HasUpstream() && len(lim.agenda.processors) > 0 && !x.HasTimers
+	}
+	if isNeeded {
 		m.Marks = x
 	}
 }
@@ -145,21 +156,28 @@ func (lim *limits) readMarks(input int, m *meta.Meta) {
 	lim.lags.readMarks(m)
 	lim.carried.StartMarks(m.Marked())
 	if lim.overtaking.hasBegun() {
+		// A pause at offsets has made all clocks follow their watermarks. An input without a gate
+		// would have none to commit for the tasks downstream.
 		lim.addInputGates()
 	}
 	lim.agenda.readTaskClocks(m)
 	in := lim.sub.Inputs[input]
 	for i := range lim.sinks {
-		isCommitted := m.PartitionTime >= 0 || len(m.Inputs) > 0 // a partition without records has an offset too
+		// A partition without records has an offset too. If it never committed its hold, a cycle
+		// would wait for ever (TestNewOwnerCommitsTheHoldOfAPartitionWithoutRecords).
+		isCommitted := m.PartitionTime >= 0 || len(m.Inputs) > 0
 		if s := &lim.sinks[i]; slices.Contains(s.Inputs, in.Node) && !in.IsMatch() && isCommitted {
 			at := m.Marks.Get(s.Hold).Or(-1)
 			s.hold = min(s.hold, at) // until Begin has looked, -1 stands in for one that was not committed
 		}
 	}
 	for _, g := range lim.gates {
-		if in.HasUpstream() && !lim.isInOrder(input) { // else the stream time may be that of another input
+		// For an input that is in order, the committed stream time may be that of another input. As
+		// its watermark, that time would let nudges go too far.
+		if in.HasUpstream() && !lim.isInOrder(input) {
 			g.watermarks[input].limit = m.Watermark()
 			if !lim.env.Plan.HadWatermark(lim.sub) {
+				// The same holds for an offset of 0.3.0, where that release had no watermark.
 				g.watermarks[input].limit = m.OwnWatermark()
 			}
 		}

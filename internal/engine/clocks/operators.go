@@ -151,17 +151,21 @@ func (op *Operators) StoredHold(c *inflight.Call) int64 {
 }
 
 // CallTime returns the time of a clock without a limit, as it would be for the present record if
-// all calls blocked. In a task without such a clock behind calls, it is the stream time.
+// all calls blocked. In a task without such a clock downstream of calls, it is the stream time.
 func (op *Operators) CallTime() int64 {
 	since, isResult := op.calls.ResultSince()
 	switch at := max(op.agenda.streamTime, op.agenda.newest); {
 	case len(op.limits.afterCalls) == 0:
 		return op.agenda.streamTime
 	case isResult:
+		// With the task's time, timers downstream of a second call would overtake its results
+		// (TestTimersWaitForResultsOfTwoCallsInARow).
 		return since
-	case op.agenda.inTimer != 0: // its clock may be behind other calls
+	case op.agenda.inTimer != 0:
+		// The timer's clock may be downstream of other calls, and so be earlier than the task's. The
+		// record's time would hold clocks back too far (TestResultOfATimerComesAtTheTimeOfItsClock).
 		return op.agenda.timeAt(op.agenda.timerOf)
-	case op.current.Rec().Input < 0: // so may that of a delete
+	case op.current.Rec().Input < 0: // the clock of a delete may be downstream of other calls too
 		return min(at, op.current.Rec().Time)
 	default:
 		return at

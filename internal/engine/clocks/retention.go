@@ -35,6 +35,8 @@ func (ag *agenda) expiresByOperator() bool {
 
 // noteFormerLimits looks for a clock that was committed behind its records.
 func (ag *agenda) noteFormerLimits() {
+	// After a deploy that removes the limit, the store would otherwise forget windows that are still
+	// open (TestDeployKeepsTheWindowsThatAHoldKeepsOpen).
 	ag.wasLimited = ag.wasLimited || ag.carried.Past().WasHeldBack()
 }
 
@@ -49,6 +51,8 @@ func (ag *agenda) expireByClocks() {
 		e := ag.stores.Expiry(slot)
 		switch o, c := ag.writers[slot], ag.storeClocks[slot]; {
 		case o != nil && c != nil && ag.sub.Stores[slot].HasRetention():
+			// Another operator reads the store, for records that may come later. By the clock of
+			// the writer alone, a join would find that the other side has forgotten the window.
 			e.SetClock(&c.forgets)
 			ag.readLater = append(ag.readLater, slot)
 		case o != nil:
@@ -98,7 +102,9 @@ func (ag *agenda) keepExpired(slot int, previous *meta.Part) {
 		return
 	}
 	if ag.expiresByOperator() {
-		ag.expireByCommit(slot) // the Start of another input has set a clock that knows nothing yet
+		// The Start of another input has set a clock that knows nothing yet, and by which no entry
+		// has expired (TestWindowThatHasExpiredDoesNotBeginAgainWithALongerGrace).
+		ag.expireByCommit(slot)
 	}
 	e.KeepExpired(previous)
 }

@@ -2,7 +2,7 @@ package clocks
 
 // Limits move only between records. If an InOrder released many records at once, the timers and
 // TTLs downstream would stand still meanwhile, and a payment could cancel a time-out that was due
-// before it.
+// before it (TestTimerFiresBetweenTheRecordsThatInOrderReleases).
 
 // ObserveInSteps is Clock.Observe for an operator that holds the record. If that sorts
 // records for timers or a TTL, the task moves its clock after the record, one due time at a time.

@@ -19,9 +19,11 @@ type advances struct {
 func (src *sources) newAdvances(in *graph.Input) advances {
 	plan := src.env.Plan
 	hasWatermark := src.hasPlannedLimits || len(plan.Sinks(src.sub)) > 0 || plan.IsOneLog()
-	isUsed := !in.IsInternal() && hasWatermark && (src.env.HasOldEnds || src.env.CloseIdle > 0)
+	goesByWall := src.env.HasOldEnds || src.env.CloseIdle > 0
+	isUsed := !in.IsInternal() && hasWatermark && goesByWall
 	a := advances{isUsed: isUsed, wall: -1}
-	// Idle time must not close a window while records still come for it.
+	// Idle time must not close a window while records still come for it
+	// (TestOldRecordsWithinTheGraceAreNoIdleTime).
 	if src.env.CloseIdle > 0 {
 		a.oldAfter = plan.LongestLag()
 	}
@@ -32,7 +34,7 @@ func (src *sources) newAdvances(in *graph.Input) advances {
 // last: event times may be as coarse as a date.
 func (a *advances) noteAdvance(wall func() int64, queues *input.Queues, of int) {
 	if a.isUsed {
-		// If the record's wait here counted as the producer's delay, clocks would stay behind the log.
+		// If the record's wait here counted as the producer's delay, clocks would lag the log.
 		a.wall = wall() - queues.KnownFor(of)
 	}
 }
@@ -50,9 +52,11 @@ func (src *sources) writeSourceMarks(input int, x *meta.Marks) {
 	q, trusted := &src.inputs[input], src.trustedTime(input)
 	isRead := src.env.CloseIdle > 0 || progress.IsLive(trusted, q.advances.wall)
 	if q.advances.wall >= 0 && isRead {
+		// Else the idle time would begin anew at each restart (TestNextOwnerContinuesTheIdleTime).
 		x.Advanced = meta.Some(q.advances.wall)
 	}
 	if at := src.queues.PartitionTime(input); trusted < at && at <= q.otherTime {
+		// A tombstone has set the partition's time, which the next owner must not trust.
 		x.Trusted = meta.Some(trusted)
 	}
 }

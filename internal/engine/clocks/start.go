@@ -30,9 +30,13 @@ func (ag *agenda) startClocks(input int, m *meta.Meta, hasBegun bool) {
 			ag.carried.Inherit(slot)
 			ag.keepExpired(slot, former)
 			if !hasBegun {
+				// The former task may have died between two steps. Final would then repeat results
+				// (TestNewReaderFinishesTheStepsOfTheFormerTask).
 				ag.stores.Expiry(slot).InheritBookmark()
 			}
 		} else if past.HasLostClocks(slot) {
+			// Without its clocks, Final would send windows twice, and Sequence and Deduplicate
+			// would accept late records (TestClocksAreRebuiltStoreByStore).
 			ag.rebuildClocks(slot)
 		}
 		if m.Foreign && r.time != nil {
@@ -51,20 +55,26 @@ func (ag *agenda) startClocks(input int, m *meta.Meta, hasBegun bool) {
 func (ag *agenda) readTaskClocks(m *meta.Meta) {
 	for _, c := range ag.taskClocks {
 		if c.latest != nil && *c.latest > meta.LatestAllowed(ag.env.Wall(), ag.env.MaxAhead) {
+			// The time is from before MaxAhead was set. A time of the future that MaxAhead allows
+			// must stay, or due results would wait (TestTimeThatMaxAheadAllowsCountsAfterARestart).
 			*c.latest = -1
 		}
-		ag.setsBack = ag.setsBack || c.setBack != nil && *c.setBack >= 0
+		if !ag.setsBack {
+			ag.setsBack = c.setBack != nil && *c.setBack >= 0
+		}
 		*c.now = max(*c.now, m.TimeOf(c.link.name))
 	}
 	if !m.HasMarks() {
-		// The task's stream time may be that of another input's offset, and nudged past all records. If
-		// it counted as read, commits would leave it out, and the next owner's clocks would go back.
+		// The task's stream time may be that of another input's offset, and nudged past all
+		// records. If it counted as read, commits would leave it out, and the next owner's clocks
+		// would go back (TestNudgedClockOutlivesADeployThatAddsAnInput).
 		ag.newest, ag.formerHold = max(ag.newest, m.ResumedTime()), min(ag.formerHold, m.FormerHold())
 	}
 }
 
 // inheritClocks sets the clocks that have moved here with a new repartition topic: see
-// Config.Former.
+// engine.Env.Former. Otherwise expired rows would be deleted with the time of the next record
+// (TestRowExpiresOnTimeWhenADeployAddsARepartition).
 func (ag *agenda) inheritClocks(input int) {
 	for _, c := range ag.taskClocks {
 		if at, ok := ag.carried.Past().MovedClock(c.link.name, ag.sub.Inputs[input].Topic); ok {
@@ -91,7 +101,8 @@ func (ag *agenda) hasInheritedWork(w *Item) bool {
 	if slot < 0 || w.Run == nil || staysOverdue {
 		return false
 	}
-	// A restore in the middle of a deploy commits the bookmark in place of the task.
+	// A restore in the middle of a deploy commits the bookmark in place of the task
+	// (TestRestoreInTheMiddleOfADeployFinishesFinal).
 	past := ag.carried.Past()
 	isInherited := past.Former(slot) != nil || past.Bookmark(slot).At >= 0
 	return isInherited && w.Due() <= w.Time.Now()

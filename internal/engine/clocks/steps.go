@@ -80,7 +80,8 @@ type stepMark struct {
 // writeSteps adds to the metadata of an input that the task is between two steps, if it is.
 func (ag *agenda) writeSteps(input int, m *meta.Meta) {
 	s := &ag.steps
-	if !s.isUnfinished || ag.sub.Inputs[input].IsMatch() { // see carried.Facts.Save
+	// The task may run without a match of a pattern for a while, so only the anchor tells of a step.
+	if !s.isUnfinished || ag.sub.Inputs[input].IsMatch() {
 		return
 	}
 	done := ag.streamTime
@@ -101,13 +102,14 @@ func (ag *agenda) writeSteps(input int, m *meta.Meta) {
 // readSteps takes over what writeSteps has added.
 func (ag *agenda) readSteps(input int, m *meta.Meta) {
 	s := &ag.steps
-	if !s.isUnfinished {
+	if !s.isUnfinished { // else this would forget the step that another input has told of
 		s.stepMark = stepMark{input: -1}
 	}
 	if m.IsUnfinished() {
 		s.isUnfinished, s.fired = true, m.Step.Fired.Or(0)
 		for _, p := range ag.taskClocks {
 			if !m.HasDueTimes() {
+				// Only Step.Done says what is left. Else overdue timers would count as fired.
 				*p.overdue = m.Step.Done.Value + 1
 			}
 		}
@@ -122,7 +124,8 @@ func (ag *agenda) readSteps(input int, m *meta.Meta) {
 func (ag *agenda) yieldAll() {
 	for _, w := range ag.of(HeldResults) {
 		if ag.steps.isUnfinished && w.Run != nil && w.Time.Now() >= 0 {
-			w.hasYielded, w.rec = true, current.Rec{Time: w.Time.Now(), Input: ag.steps.input, Offset: ag.steps.offset, Kept: true}
+			w.hasYielded = true
+			w.rec = current.Rec{Time: w.Time.Now(), Input: ag.steps.input, Offset: ag.steps.offset, Kept: true}
 		}
 	}
 }
@@ -160,7 +163,7 @@ func (ag *agenda) yield() bool {
 	s := &ag.steps
 	switch {
 	case s.isUnfinished:
-	case s.isFirst:
+	case s.isFirst: // else the work would never end if Config.Yield always says to stop
 		s.isFirst = false
 	default:
 		s.items++
@@ -199,8 +202,8 @@ func (ag *agenda) resume() (hasReachedTimers bool) {
 func (ag *agenda) nextYielded() *Item {
 	operators := ag.of(HeldResults)
 	for _, w := range operators {
-		if w.hasYielded && !slices.ContainsFunc(operators, func(below *Item) bool {
-			return below.hasYielded && slices.Contains(below.upstream, w)
+		if w.hasYielded && !slices.ContainsFunc(operators, func(downstream *Item) bool {
+			return downstream.hasYielded && slices.Contains(downstream.upstream, w)
 		}) {
 			return w
 		}
@@ -238,10 +241,14 @@ func (w *Item) run() {
 func (w *Item) Yield() bool {
 	ag := w.agenda
 	s := &ag.steps
-	if s.finishing || w.isShared || !w.isApart && s.direct != w || !ag.yield() {
+	// The rest of a half processed record would overtake the results that are left, and meet them.
+	wouldReorder := !w.isApart && s.direct != w
+	if s.finishing || w.isShared || wouldReorder || !ag.yield() {
 		return false
 	}
 	if !w.hasYielded {
+		// The step has ended, but each further operator that yields needs room of its own. Brokers
+		// would refuse the commit (TestStepsOfManyStoresFitIntoTheMetadata).
 		if !ag.hasRoom() {
 			return false
 		}

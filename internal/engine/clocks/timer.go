@@ -36,7 +36,7 @@ func (ag *agenda) every(every int64, kind Kind, n *graph.Node, f func(now int64)
 	} else {
 		items := ag.of(PeriodicTimers)
 		tm.item = items[slices.IndexFunc(items, func(x *Item) bool { return x.Node == n })]
-		if ag.current.IsInitializing() {
+		if ag.current.IsInitializing() { // else each restart or rollback would cause one more call
 			tm.resume(ag.firedUpTo(tm))
 		}
 		ag.processors[n].due = min(ag.processors[n].due, tm.due)
@@ -65,7 +65,7 @@ func (tm *Timer) resume(streamTime int64) {
 // firedUpTo returns the stream time up to which a timer has fired.
 func (ag *agenda) firedUpTo(tm *Timer) int64 {
 	c := ag.processors[tm.node]
-	if tm.number <= ag.steps.fired {
+	if tm.number <= ag.steps.fired { // it has fired in the unfinished step, and would fire twice
 		return c.Now()
 	}
 	return c.lastDone()
@@ -73,8 +73,12 @@ func (ag *agenda) firedUpTo(tm *Timer) int64 {
 
 // hasTimers reports whether a processor has timers of stream time. Nil stands for any.
 func (ag *agenda) hasTimers(n *graph.Node) bool {
-	return slices.ContainsFunc(ag.of(KeyedTimers), func(x *Item) bool { return n == nil || x.Node == n }) ||
-		slices.ContainsFunc(ag.timers, func(tm *Timer) bool { return tm.item != nil && (n == nil || tm.node == n) })
+	isKeyed := func(x *Item) bool { return n == nil || x.Node == n }
+	isPeriodic := func(tm *Timer) bool {
+		isOfNode := n == nil || tm.node == n
+		return tm.item != nil && isOfNode
+	}
+	return slices.ContainsFunc(ag.of(KeyedTimers), isKeyed) || slices.ContainsFunc(ag.timers, isPeriodic)
 }
 
 // resumeTimers calls resume for all timers of stream time.
@@ -101,8 +105,15 @@ func (ag *agenda) planPeriodic() {
 
 // nextWall is Clocks.NextWall.
 func (ag *agenda) nextWall(wall int64) int64 {
+	// Beside a kept call, a timer could make another one, and abort the work of all tasks again
+	// (TestTimersWaitForAKeptCall).
 	isBusy := ag.steps.isUnfinished || ag.calls.IsBlocked()
-	if isBusy || ag.halt.rests || ag.calls.Turns().MustWallTimersWait(ag.current.Processed(), ag.hasWallTimerBefore) {
+	if isBusy || ag.halt.rests {
+		return Never
+	}
+	// The calls of timers can overlap for ever. A record that waits for them would never be taken
+	// (TestRecordsAndCallsOfAWallTimerTakeTurns).
+	if ag.calls.Turns().MustWallTimersWait(ag.current.Processed(), ag.hasWallTimerUpstream) {
 		return Never
 	}
 	for _, tm := range ag.timers {
@@ -122,11 +133,11 @@ func (ag *agenda) postponeTimers(by int64) {
 	}
 }
 
-// hasWallTimerBefore reports whether a node upstream of n has a pending timer on the wall clock.
-func (ag *agenda) hasWallTimerBefore(n *graph.Node) bool {
-	before := n.Upstream()
-	isPeriodic := func(tm *Timer) bool { return tm.kind.IsOnWall() && !tm.stopped && slices.Contains(before, tm.node) }
-	isKeyed := func(x *Item) bool { return slices.Contains(before, x.Node) && x.Due() != Never }
+// hasWallTimerUpstream reports whether a node upstream of n has a pending timer on the wall clock.
+func (ag *agenda) hasWallTimerUpstream(n *graph.Node) bool {
+	upstream := n.Upstream()
+	isPeriodic := func(tm *Timer) bool { return tm.kind.IsOnWall() && !tm.stopped && slices.Contains(upstream, tm.node) }
+	isKeyed := func(x *Item) bool { return slices.Contains(upstream, x.Node) && x.Due() != Never }
 	return slices.ContainsFunc(ag.timers, isPeriodic) || slices.ContainsFunc(ag.onWall(), isKeyed)
 }
 
@@ -135,7 +146,9 @@ func (ag *agenda) findMeetings() {
 	goesByAll := false
 	for _, x := range ag.onStream() {
 		isUsed := x.kind != PeriodicTimers || ag.hasTimers(x.Node)
-		goesByAll = goesByAll || isUsed && !x.Time.link.plan.HasLimit
+		if isUsed && !goesByAll {
+			goesByAll = !x.Time.link.plan.HasLimit
+		}
 	}
 	ag.queues.FindMeetings(goesByAll)
 }
@@ -152,7 +165,8 @@ func (ag *agenda) addPeriodicTimers() {
 			ag.addHold(x, n)
 		}
 	}
-	ag.add(PeriodicWallTimers, Item{Due: ag.nextWallTimer, Run: func(*current.Rec) { ag.firePeriodic(PeriodicWallTimers) }})
+	ag.add(PeriodicWallTimers, Item{Due: ag.nextWallTimer,
+		Run: func(*current.Rec) { ag.firePeriodic(PeriodicWallTimers) }})
 }
 
 // nextWallTimer returns when the first periodic timer of the wall clock is due.
@@ -182,7 +196,9 @@ func (ag *agenda) firePeriodic(kind Kind) {
 			continue
 		}
 		if tm.item != nil && tm.item.waitsForCalls() {
-			hasSkipped = true // a commit could not tell that this one has not fired, and a later one has
+			// No step may end after this timer. A commit notes only the last timer that has fired, so
+			// the next owner would take this one for fired too.
+			hasSkipped = true
 			continue
 		}
 		if !hasSkipped && ag.yield() {
@@ -228,6 +244,7 @@ func (ag *agenda) call(n *graph.Node, kind Kind, at int64, f func() error) {
 
 // nextMultiple returns the first multiple of step after a time; Never if there is none.
 func nextMultiple(at, step int64) int64 {
+	// The result would overflow, and the work would be due for ever (TestLargestTimeEndsNothing).
 	if at/step >= Never/step {
 		return Never
 	}
