@@ -24,8 +24,13 @@ func (t *Task) Process(now int64) (did bool, err error) {
 // process does the first of these things that there is to do.
 func (t *Task) process(now int64) (did bool, err error) {
 	hasCallers := len(t.calls.All()) > 0
-	if t.failed != nil || t.commitFirst || t.isFrozen || hasCallers && t.calls.IsBlocked() {
+	if t.failed != nil || t.commitFirst || t.isFrozen {
 		return false, t.failed
+	}
+	// While a kept call is in flight, a timer or a step could make another call. That would abort
+	// the work of all tasks again. See TestTimersWaitForAKeptCall.
+	if hasCallers && t.calls.IsBlocked() {
+		return false, nil
 	}
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
@@ -50,7 +55,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 // it.
 func (t *Task) processRecord(now int64) (did bool) {
 	qs := t.queues
-	if qs.IsHalted() {
+	if qs.IsHalted() { // nothing may be decoded, since that could drop records
 		return t.peek() || t.clocks.FollowAtRest()
 	}
 	t.current.BeginSample()
@@ -60,6 +65,9 @@ func (t *Task) processRecord(now int64) (did bool) {
 			t.readers.DecodeHead(i)
 		}
 	}
+	// With Ordered, clocks would stop at the last record before a pause without the cut. Windows
+	// would then count records that the log drops as late. See
+	// TestPauseAtOffsetsFollowsTheLogUpToTheNextRecord.
 	if qs.NextToPeek() >= 0 {
 		return t.peek()
 	}
@@ -73,17 +81,26 @@ func (t *Task) processRecord(now int64) (did bool) {
 			return true
 		}
 	}
-	if !qs.IsDecoded(i) {
+	if !qs.IsDecoded(i) { // Choose returns a single input even if it is empty
 		t.calls.Turns().SetRecordWaiting(false)
 		return t.clocks.FollowAtRest()
 	}
 	if obstacle := t.clocks.Obstacle(i); obstacle != clocks.NoObstacle {
 		if obstacle == clocks.CallsFirst {
+			// Timers of the wall clock must now leave it a turn. Their new calls could keep it
+			// waiting for ever.
 			t.calls.Turns().SetRecordWaiting(true)
 		}
 		return t.clocks.FollowAtRest()
 	}
-	hasStepped := t.clocks.LimitFor(i) || t.isOrdered && t.readers.DropInTurn(i) || t.clocks.Before(i)
+	// Each of these is a step of its own. The next call chooses a record again.
+	if t.clocks.LimitFor(i) {
+		return true
+	}
+	if t.isOrdered && t.readers.DropInTurn(i) {
+		return true
+	}
+	hasStepped := t.clocks.Before(i)
 	if !hasStepped {
 		t.take(i)
 	}
@@ -135,6 +152,8 @@ func (t *Task) recoverError(stage string, err *error) {
 func (t *Task) stop(stage string, p any) error {
 	err := t.current.Recovered(stage, p)
 	wasDecoding := t.readers.Interrupt()
+	// An operator that an outage interrupts has left its record half done, so only decoding can be
+	// tried again. See TestOutageAfterAFailedDecoder.
 	if canRetry := wasDecoding && current.IsOutage(err); !canRetry {
 		t.failed = err
 	}

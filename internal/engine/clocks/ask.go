@@ -14,6 +14,7 @@ func (cs *Clocks) Needs(now int64, wantsSurveys bool) Needs {
 	n.StopsRecords = cs.queues.NeedsEnds(now)
 	n.Ends.IsUrgent = n.StopsRecords
 	// This begins the round. Without one, a task that needs a new limit too would wait for ever.
+	// See TestStreamThatIsAheadStillAsksForItsRows.
 	round := cs.queues.RowRound()
 	n.Survey.IsUrgent = cs.queues.NeedsAheadLimit() || round != nil || cs.limits.returnBarriers() != nil
 	n.Survey.IsUrgent = n.Survey.IsUrgent || cs.goals.ending.round != nil

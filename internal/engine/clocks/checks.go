@@ -42,7 +42,8 @@ func (view View) FindStaleLimit() string {
 		return ""
 	}
 	// A checkpoint has found a store empty, and the next commit ends its hold: see endEmptyHolds.
-	if slices.ContainsFunc(view.agenda.of(Expiry), func(x *Item) bool { return x.hadEntries && view.agenda.pendingAt(x) == Never }) {
+	isEmptied := func(x *Item) bool { return x.hadEntries && view.agenda.pendingAt(x) == Never }
+	if slices.ContainsFunc(view.agenda.of(Expiry), isEmptied) {
 		return ""
 	}
 	for _, g := range view.limits.active {
@@ -65,7 +66,9 @@ func (view View) CompareWithCommit(all []meta.Meta, compare func(name string, at
 	lacksTimes := slices.ContainsFunc(all, func(m meta.Meta) bool { return m.Marked().LacksTimes })
 	times := view.ClocksIn(all)
 	for _, g := range view.limits.gates {
-		if g.time == nil || g.time.ofTask && lacksTimes {
+		// Metadata without room for all marks leaves out the clocks of processors and stores.
+		isLeftOut := g.time != nil && g.time.ofTask && lacksTimes
+		if g.time == nil || isLeftOut {
 			continue
 		}
 		committed, hasNoStore := all[0].Clocks[meta.OperatorClock(g.time.name)]

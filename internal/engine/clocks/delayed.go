@@ -40,7 +40,9 @@ func (view View) DelayedResults() (all []Delayed) {
 	return all
 }
 
-// heldResult reports whether a hold keeps the clock of an item many periods behind its records.
+// heldResult reports whether a hold keeps the clock of an item many periods behind its records. One
+// record without a row could delay all windows for hours, without a notice. See
+// TestRecordWithoutARowThatHoldsManyWindowsHasANotice.
 func (view View) heldResult(x *Item) (d Delayed, ok bool) {
 	g := view.limits.gateOf(x.Time)
 	d = Delayed{Node: x.Node, Due: view.agenda.pendingAt(x), Passed: x.Time.Received()}
@@ -74,12 +76,14 @@ func (view View) laggingResult(x *Item) (d Delayed, ok bool) {
 	if !g.isStalled || *g.lag.ms <= 0 {
 		return d, false
 	}
-	d = Delayed{Node: x.Node, Due: view.goals.nudgeableAt(x), Passed: min(g.sources, view.limits.wallCeilingOf(g, g.sources)), Lag: *g.lag.ms}
+	d = Delayed{Node: x.Node, Due: view.goals.nudgeableAt(x),
+		Passed: min(g.sources, view.limits.wallCeilingOf(g, g.sources)), Lag: *g.lag.ms}
 	return d, g.ceiling < d.Due && d.Due <= d.Passed
 }
 
 // overdueResult reports whether the task's own partitions have passed the result of an operator
-// that is not nudged by itself.
+// that is not nudged by itself. Downstream of a filter, it can wait for hours. See
+// TestTimeOutBehindAFilterIsOverdueWhileItsPartitionIsBusy.
 func (view View) overdueResult(x *Item) (d Delayed, ok bool) {
 	g := view.limits.gateOf(x.Time)
 	if x.kind != HeldResults || g.isAlwaysNudged || view.env.CloseIdle > 0 {

@@ -18,8 +18,9 @@ type ending struct {
 
 	// The last round with a goal, as it is committed.
 	input, goal, depth, planned *int64
-	// lastTimers has, by processor, the latest keyed timer that the end waits for; -1 stands for all.
-	// Later ones were set by the processor's own timers meanwhile, which could go on for ever.
+	// lastTimers has, by processor, the latest keyed timer that the end waits for; -1 stands for
+	// all. Later ones were set by the processor's own timers meanwhile, which could go on for ever.
+	// See TestEndIsNotExtendedByWorkThatComesAgain.
 	lastTimers map[*graph.Node]*int64
 }
 
@@ -40,7 +41,8 @@ func (in endedInput) watermark(offset int64) int64 {
 func (e *ending) hasGoal() bool { return e.round != nil && e.round.Goal >= 0 }
 
 // furthestGoal returns the latest goal that the task knows of, or -1. The committed one counts too,
-// since the results of a run that was killed may still wait in a topic.
+// since the results of a run that was killed may still wait in a topic. MaxAhead would drop them.
+// See TestMaxAheadDropsNoResultOfTheEnd.
 func (e *ending) furthestGoal() int64 {
 	if e.hasGoal() {
 		return max(e.round.Goal, *e.goal)
@@ -134,6 +136,7 @@ func (gl *goals) deriveRoundWatermarks(s *progress.Survey) bool {
 		if in.HasUpstream() {
 			x.next, x.end = s.WatermarkIn(*e.round, in.Node), end
 		} else {
+			// A source that stops before its end never reaches that end, and would get no goal.
 			x.next, x.end = e.round.Goal, min(end, s.Limit(gl.partitionOf(i)))
 		}
 		e.inputs[i] = x
@@ -187,6 +190,7 @@ func (gl *goals) stopFor(x *Item, goal int64) int64 {
 	case due <= now, isPeriodic && now < 0: // it runs whenever the clock moves
 		return Never
 	case isPeriodic && (goal-due)/exactSteps > gl.agenda.intervalOf(x): // as in stepOf
+		// Too many due times are ahead to stop at each.
 		return max(due, now+(goal-now)/timerSteps)
 	}
 	return due

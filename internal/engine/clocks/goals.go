@@ -31,11 +31,11 @@ func (gl *goals) idleWatermarkForNudge(g *gate, q *Question, s *progress.Survey)
 	switch {
 	case g.time == nil:
 		return none
-	case g.goal > g.time.Now():
+	case g.goal > g.time.Now(): // for a goal, sources at their ends hold nothing back
 		return idleWatermark{Never, Never}
 	case gl.firstNudgeable(g) == Never:
 		return none
-	case !s.HasOffsets && g.HasRemoteLenders(true):
+	case !s.HasOffsets && g.HasRemoteLenders(true): // the survey lacks their times
 		return none
 	}
 	f := nudgeFacts{now: q.at, clock: g.time.Now(), due: gl.firstNudgeable(g), ceiling: gl.ceilingOf(g, s),
@@ -51,17 +51,25 @@ func (gl *goals) idleWatermarkForNudge(g *gate, q *Question, s *progress.Survey)
 
 // lendersOfNudge returns those whose time a source takes for a nudge. Rows must not lead a stream.
 // So a table whose expiry waits for the stream counts only if results wait for its deletes, or once
-// the clock has been stalled for so long that the table would grow without end.
+// the clock has been stalled for so long that the table would grow without end. See
+// TestRowsExpireInTheEndWhileTheirReaderIsQuiet.
 func (gl *goals) lendersOfNudge(g *gate, now int64) []progress.Lender {
 	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
-		return l.IsOnlyForExpiry(gl.mayHaveTimers) && (now-g.movedAt < progress.LeastKept ||
-			!gl.env.Plan.Outgrows(l.For, g.time.Now(), gl.limits.newestKnown(g, []progress.Lender{l})))
+		if !l.IsOnlyForExpiry(gl.mayHaveTimers) {
+			return false
+		}
+		if now-g.movedAt < progress.LeastKept {
+			return true
+		}
+		// Time alone is not enough. Rows that are only seconds ahead would close the windows of a
+		// quiet stream, and its next record would be late.
+		return !gl.env.Plan.Outgrows(l.For, g.time.Now(), gl.limits.newestKnown(g, []progress.Lender{l}))
 	})
 }
 
-// ceilingOf returns the latest time of the processors before a clock that give records earlier
+// ceilingOf returns the latest time of the processors upstream of a clock that give records earlier
 // times than they had; Never if there is none. The time of the sources says nothing about their
-// next records.
+// next records, which a nudge would make late. See TestNudgeDoesNotPassAProcessorThatSetsTimesBack.
 func (gl *goals) ceilingOf(g *gate, s *progress.Survey) int64 {
 	ceiling := int64(Never)
 	for _, l := range g.Lenders(false) {

@@ -22,10 +22,13 @@ func (view View) HeldClocks() (all []HeldClock) {
 		if g.time != nil {
 			c.Now, c.Received = max(g.limit, g.time.Now()), g.time.Received()
 		}
-		if g.node != nil && g.node.Rows != nil { // those do not lead
+		// Rows do not lead a join. One that is newer than the stream would show the join as held
+		// back, and blame MaxIdle. See TestRowThatIsNewerThanTheStreamHoldsNoClockBack.
+		if g.node != nil && g.node.Rows != nil {
 			c.Received = min(c.Received, view.limits.newestKnown(g, g.Lenders(false)))
 		}
-		if c.Now < c.Received && c.Node != nil && (g.time != nil || g.input >= 0) {
+		isClockOrInput := g.time != nil || g.input >= 0
+		if c.Now < c.Received && c.Node != nil && isClockOrInput {
 			c.By = view.causeOf(g)
 			all = append(all, c)
 		}
@@ -42,7 +45,9 @@ func (view View) causeOf(g *gate) progress.Cause {
 	if len(inputs) == 0 {
 		return progress.Cause{Holder: g.formula.Terms[k].Node}
 	}
-	i := slices.MinFunc(inputs, func(a, b int) int { return cmp.Compare(view.limits.watermarkOf(g, a), view.limits.watermarkOf(g, b)) })
+	i := slices.MinFunc(inputs, func(a, b int) int {
+		return cmp.Compare(view.limits.watermarkOf(g, a), view.limits.watermarkOf(g, b))
+	})
 	// A survey's cause does not count while the task itself has yet to read up to that survey.
 	if by := g.watermarks[i].by; by != (progress.Cause{}) && view.limits.limitAfter(g, false, 0) <= g.limit {
 		return by

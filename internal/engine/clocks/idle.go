@@ -26,7 +26,8 @@ func (g *gate) isCoveredBy(q *Question, s *progress.Survey) bool {
 
 // deriveWatermarks adds the watermarks that a survey has for the inputs of a gate to next, which
 // goes by input. nudge is the time that sources take for a nudge.
-func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nudge idleWatermark, next []pendingWatermarks) {
+func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nudge idleWatermark,
+	next []pendingWatermarks) {
 	give := func(i int, l inputWatermark) {
 		if next[i].watermarks == nil {
 			next[i].watermarks = slices.Repeat([]inputWatermark{{limit: -1, nudge: -1}}, len(lim.gates))
@@ -43,6 +44,7 @@ func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nu
 			in := lim.sub.Inputs[i]
 			switch _, hasEnd := s.End(lim.partitionOf(i)); {
 			case !hasEnd && lim.queues.IsStarted(i):
+				// Without an end, the task cannot tell when it has read all older records.
 			case in.HasUpstream():
 				m := s.Watermark(in.Node, limit.remote)
 				l := inputWatermark{limit: m.At, nudge: -1, by: m.By}
@@ -51,8 +53,12 @@ func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nu
 				}
 				give(i, l)
 			case g.goal >= 0:
+				// A goal repeats another run, so it waits neither for MaxIdle nor for a producer.
 				give(i, inputWatermark{limit: limit.own, nudge: nudge.own})
 			case lim.queues.CountsAsRead(i, q.at):
+				// Without mostAtEnd, a busy partition would take the time of faster ones whenever
+				// the task has caught up, and its next records would be late. See
+				// TestBusyPartitionKeepsTheDelayOfItsProducer.
 				give(i, inputWatermark{limit: min(limit.own, q.mostAtEnd[i]), nudge: min(nudge.own, q.mostAtEnd[i])})
 			}
 		}
@@ -71,14 +77,15 @@ func (lim *limits) withinMaxIdle(wanted, newest idleWatermark, idle int64, q *Qu
 
 // newestOf returns the newest time of some lenders, and for how many ms all have been idle; -1 if
 // one is not at its end.
-func (lim *limits) newestOf(g *gate, lenders []progress.Lender, q *Question, s *progress.Survey) (at idleWatermark, idle int64) {
+func (lim *limits) newestOf(g *gate, lenders []progress.Lender, q *Question,
+	s *progress.Survey) (at idleWatermark, idle int64) {
 	var inputs []int
 	at.own, inputs = lim.ownNewest(lenders, func(i int) int64 { return q.times[g][i] },
 		func(n *graph.Node) int64 { return q.sent[n] })
 	at.remote, idle = -1, Never
 	for _, i := range inputs {
 		if _, hasEnd := s.End(lim.partitionOf(i)); !hasEnd && lim.queues.IsStarted(i) {
-			idle = -1
+			idle = -1 // it may have unread records, whose windows CloseIdle must not close
 		}
 		idle = min(idle, lim.queues.IdleFor(i, q.at))
 	}
@@ -109,8 +116,8 @@ func (lim *limits) newestKnown(g *gate, lenders []progress.Lender) int64 {
 }
 
 // ownNewest returns the newest time of the lenders in this task, and their inputs.
-func (lim *limits) ownNewest(lenders []progress.Lender, ofInput func(int) int64, sent func(*graph.Node) int64) (at int64,
-	inputs []int) {
+func (lim *limits) ownNewest(lenders []progress.Lender, ofInput func(int) int64,
+	sent func(*graph.Node) int64) (at int64, inputs []int) {
 	at = -1
 	for _, l := range lenders {
 		if lim.agenda.processors[l.Node] != nil {

@@ -9,7 +9,8 @@ import (
 // Refunds may be in order among themselves, but five minutes behind the sales of their partition. A
 // nudge to the time of the sales would close their windows too early. So a clock remembers the lag
 // of its newest record, if no grace covers that, and nudges stay as far back. A newer record
-// without lag ends this, and so does idle time: see nudging.decide.
+// without lag ends this, and so does idle time: see nudging.decide and
+// TestNudgeStaysBehindRareRecordsWithLag.
 //
 // If the sales are filtered out before a topic, only the task upstream sees the lag. It commits the
 // lag of the newest record that it has sent.
@@ -52,7 +53,8 @@ func (l *clockLag) raise(lag int64) {
 }
 
 // noteSurvey takes the lag upstream, and reports whether that needs a commit. A new owner keeps the
-// estimate for a record. Its own would include all the time since, and so restart the wait.
+// estimate for a record. Its own would include all the time since, and so restart the wait. See
+// TestRestartDoesNotRenewTheWaitForAnotherProducer.
 func (l *clockLag) noteSurvey(lag progress.Lag) (mustCommit bool) {
 	l.raise(lag.Own)
 	if lag.OtherTime > *l.estimated {
@@ -84,7 +86,8 @@ func (lim *limits) openLags() {
 	for _, out := range lim.sub.Outputs {
 		if lim.lags.isUsed && (out.Repartition || out.Linked) {
 			time, lag := progress.LagMarks(out)
-			lim.lags.sent = append(lim.lags.sent, sentLag{out, out.Full(lim.env.App), lim.carried.Mark(time), lim.carried.Mark(lag)})
+			lim.lags.sent = append(lim.lags.sent,
+				sentLag{out, out.Full(lim.env.App), lim.carried.Mark(time), lim.carried.Mark(lag)})
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // The limit of a clock is the watermark of its input: see package progress. It follows from the
-// watermarks of the task's inputs, and from what the operators before it hold.
+// watermarks of the task's inputs, and from what the operators upstream hold.
 //
 // Example: a task has received a record of 12:40 from source partition 0, and one of 9:05 from
 // source partition 1. The watermark of its input is 9:05, and so is the clock of its window.
@@ -30,8 +30,8 @@ type limits struct {
 	least  int64
 	// afterCalls are the gates that only calls limit.
 	afterCalls []*gate
-	// followsRecords is set if a limit goes by the time of an input, and followsHolds if one goes by a
-	// hold in this task.
+	// followsRecords is set if a limit goes by the time of an input, and followsHolds if one goes by
+	// a hold in this task.
 	followsRecords, followsHolds bool
 	looksAhead                   bool // something may have to be done before a record
 	staleness                    staleness
@@ -75,14 +75,14 @@ type gate struct {
 	limit  int64       // ms; Never if there is none
 	// isOvertaken is set while the gate has a limit only for a pause: see overtaking.
 	isOvertaken bool
-	// These are Clock.FollowsTopic, Clock.FollowsRegroup and Clock.HasProcessorBehind.
+	// These are FollowsTopic, FollowsRegroup and HasProcessorBehind of progress.Clock.
 	followsTopic, followsRegroup, feedsProcessor bool
 	// isAlwaysNudged is set if the clock is nudged even if no other clock waits for it.
 	isAlwaysNudged bool
-	followsSorter  bool     // see Clock.FollowsSorter
+	followsSorter  bool     // see progress.Clock.FollowsSorter
 	connected      []*Clock // see taken
 
-	callers []*inflight.Call // before a clock that KeepsOrder
+	callers []*inflight.Call // upstream of a clock that KeepsOrder
 	awaited []*inflight.Call // that a nudge of the clock waits for
 	binding
 	watermarks []inputWatermark // by input: what surveys have given
@@ -111,7 +111,8 @@ type inputWatermark struct {
 
 func (lim *limits) addGate(name string, n *graph.Node, stores []string, c *progress.Clock) *gate {
 	g := &gate{Clock: c, index: len(lim.gates), name: name, node: n, stores: stores, input: -1, limit: Never,
-		followsTopic: c.FollowsTopic(), watermarks: slices.Repeat([]inputWatermark{{limit: -1, nudge: -1}}, len(lim.sub.Inputs))}
+		followsTopic: c.FollowsTopic(),
+		watermarks:   slices.Repeat([]inputWatermark{{limit: -1, nudge: -1}}, len(lim.sub.Inputs))}
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
 	g.isAlwaysNudged = g.followsTopic || lim.env.Plan.IsOneLog()
 	g.followsSorter = c.FollowsSorter()
@@ -165,6 +166,9 @@ func (lim *limits) bind(of ...*graph.Node) binding {
 	f := progress.NewFormula(of, func(n *graph.Node) bool { return lim.agenda.holds[n] != nil })
 	b := binding{f, make([]origin, len(f.Terms)), make([]progress.Value, len(f.Terms))}
 	for k, term := range f.Terms {
+		// With Ordered, the hold of a TTL's deletes ends where a stream drops them. It would keep
+		// the clock of a joined table back, and a later row would replace an expired row without
+		// its delete. See TestDeletesThatAStreamDropsDelayNoExpiryOfItsTable.
 		if lim.env.Plan.HoldsBack(term.Node, of) {
 			b.origins[k].holds = lim.agenda.holds[term.Node]
 		}
@@ -199,10 +203,13 @@ func (lim *limits) bindLimits() {
 	lim.bindOvertaken()
 	for _, g := range lim.gates {
 		isOfOperator := g.time != nil && !g.time.ofTask
-		hasOwnLimit := g.HasLimit && (lim.hasPlannedLimits || !isOfOperator)
+		mayHaveLimit := lim.hasPlannedLimits || !isOfOperator
+		hasOwnLimit := g.HasLimit && mayHaveLimit
+		isClockOrInput := g.time != nil || g.input >= 0
 		wasOvertaken := g.isOvertaken
-		g.isOvertaken = !hasOwnLimit && lim.overtaking.limitsAll() && (g.time != nil || g.input >= 0)
+		g.isOvertaken = !hasOwnLimit && lim.overtaking.limitsAll() && isClockOrInput
 		if g.isOvertaken {
+			// A stopped source must not keep back a clock whose users get none of its records.
 			g.binding = lim.bind(g.OwnInputs()...)
 		} else {
 			g.binding = lim.bind(g.Inputs...)
@@ -216,7 +223,9 @@ func (lim *limits) bindLimits() {
 			continue
 		}
 		lim.active = append(lim.active, g)
-		if g.limit == Never || g.isOvertaken && !wasOvertaken {
+		// computeLimits only raises a limit, so a new limit must begin below all times.
+		isNewlyOvertaken := g.isOvertaken && !wasOvertaken
+		if g.limit == Never || isNewlyOvertaken {
 			g.limit = -1
 		}
 		for _, o := range g.origins {
@@ -258,13 +267,15 @@ func (lim *limits) resetLimits() {
 // follows it has more lag behind it than its partition gives it.
 func (lim *limits) watermarkOf(g *gate, input int) int64 {
 	switch qs := lim.queues; {
-	case !qs.IsStarted(input):
+	case !qs.IsStarted(input): // it gets no records, and would keep the clock back for ever
 		return Never
-	case !lim.isInOrder(input):
+	case !lim.isInOrder(input): // the time of the partition is only that of its fastest writer
 		return g.watermarks[input].limit
 	case qs.IsDecoded(input):
 		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
 	case g.isOvertaken:
+		// The cut is the time of the next record. Without it, a pause would keep windows open that
+		// are due. See TestStoppedInputLetsClocksGoToItsNextRecord.
 		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.Cut(input))
 	default:
 		return max(g.watermarks[input].limit, qs.PartitionTime(input))
@@ -284,14 +295,15 @@ func (lim *limits) computeLimits() {
 			at = lim.agenda.newest
 		}
 		g.limit = max(g.limit, min(at, g.atMost))
-		if g.time != nil || g.input >= 0 {
+		if g.time != nil || g.input >= 0 { // the gate of a Caller must not keep stream time back
 			lim.least = min(lim.least, g.limit)
 		}
 	}
 }
 
 // passNudgesOn lets the limit of timers or a TTL follow the nudges of each InOrder upstream. The
-// records that such a nudge releases are past the watermark, and would overtake the timers.
+// records that such a nudge releases are past the watermark, and would overtake the timers. See
+// TestTimerFiresBetweenTheRecordsThatInOrderReleases.
 func (lim *limits) passNudgesOn(g *gate) {
 	if g.time == nil || !g.time.ofTask {
 		return
@@ -313,7 +325,7 @@ func (lim *limits) presentTime(g *gate, input int) int64 {
 
 // taken returns the largest event time that has reached the gate's clock, or an operator upstream
 // or downstream of it in the task. Timers and TTLs count only for themselves, since no filter
-// protects them.
+// protects them. See TestFilterKeepsTheFutureFromAJoinBesideATTL.
 func (g *gate) taken() int64 {
 	at := int64(-1)
 	if g.time != nil {
@@ -334,17 +346,18 @@ func (lim *limits) connectClocks() {
 		}
 	}
 	for _, x := range lim.agenda.of(HeldResults) {
-		for _, before := range x.upstream {
-			below, above := lim.gateOf(x.Time), lim.gateOf(before.Time)
-			below.connected = append(below.connected, before.Time)
-			above.connected = append(above.connected, x.Time)
+		for _, y := range x.upstream {
+			downstream, upstream := lim.gateOf(x.Time), lim.gateOf(y.Time)
+			downstream.connected = append(downstream.connected, y.Time)
+			upstream.connected = append(upstream.connected, x.Time)
 		}
 	}
 }
 
 // wallCeilingOf returns how far a nudge may take a clock whose sources are at a time, or Never. If
 // a record of next year has gone to another task, the sources say nothing about the next records of
-// this one. The wall clock then stands in for them.
+// this one. The wall clock then stands in for them, or the nudge would close all open windows. See
+// TestRecordOfTheFutureClosesNoWindowOfAnotherTask.
 func (lim *limits) wallCeilingOf(g *gate, sources int64) int64 {
 	if !lim.sources.distrusts(sources) || lim.sources.isFuture(g.taken()) {
 		return Never

@@ -8,11 +8,11 @@ import (
 )
 
 // Only its own records move the clock of an operator. One that gets none would keep its results for
-// ever, and its hold would stop the clocks behind it. So a clock that is stalled is nudged: it
+// ever, and its hold would stop the clocks downstream. So a clock that is stalled is nudged: it
 // goes to its next due time, if its watermark is there. A source at its end then also takes the
-// time of the sources that reach the clocks behind.
+// time of the sources that reach the clocks downstream.
 //
-// An operator with no topic before it is nudged only while its hold keeps another clock back. Until
+// An operator with no topic upstream is nudged only while its hold keeps another clock back. Until
 // then it waits for its own next record, as in Kafka Streams. In one log, all clocks are nudged.
 // So is a clock whose next records wait in an InOrder.
 //
@@ -41,8 +41,10 @@ func (gl *goals) nudgeableAt(x *Item) int64 {
 	}
 	g := gl.limits.gateOf(x.Time)
 	isAwaited := g.isAlwaysNudged || g.followsSorter || x.hasClockDownstream
-	if gl.env.CloseIdle <= 0 && (gl.agenda.isSilent(x) || !isAwaited) {
-		return Never
+	if gl.env.CloseIdle <= 0 { // CloseIdle nudges all clocks
+		if gl.agenda.isSilent(x) || !isAwaited {
+			return Never
+		}
 	}
 	return max(gl.agenda.pendingAt(x), x.Time.Now()+1)
 }
@@ -51,6 +53,8 @@ func (gl *goals) nudgeableAt(x *Item) int64 {
 func (gl *goals) nudgeLimit(g *gate) int64 {
 	return g.least(func(i int) int64 {
 		if gl.limits.isInOrder(i) {
+			// The time of the partition could be that of a record of the future, which a filter has
+			// kept from this clock. See TestFilteredRecordOfTheFutureCausesNoNudge.
 			return max(g.watermarks[i].limit, g.watermarks[i].nudge, gl.limits.presentTime(g, i))
 		}
 		return max(g.watermarks[i].limit, g.watermarks[i].nudge)
@@ -70,6 +74,8 @@ func (gl *goals) nextNudge() (next *Item, at int64) {
 		switch {
 		case to >= at:
 		case gl.passesCalls(x, to):
+			// The calls must drain now. If they overlap, they would keep the nudge back for ever.
+			// See TestNudgeOfTwoTimersIsNotKeptBackByCallsThatOverlap.
 			gl.calls.Turns().SetClockWaiting(true)
 		default:
 			next, at = x, to
@@ -96,9 +102,12 @@ func (gl *goals) nudgeTarget(x *Item, before int64) int64 {
 	}
 	due, limit := gl.nudgeableAt(x), gl.nudgeLimit(g)
 	if limit != Never {
-		// Without g.atMost, a replay that waits for a long pause would pass the application's clock.
+		// Without g.atMost, a replay that waits for a long pause would pass the application's
+		// clock.
 		limit = min(limit, g.ceiling, g.atMost)
 	}
+	// An open session is not due, but its hold would delay windows downstream that the log has
+	// closed. See TestOpenSessionDelaysNoWindowThatTheLogHasClosed.
 	if due > limit && gl.holdsBehindLog(x, limit) {
 		due = limit
 	}
@@ -117,8 +126,12 @@ func (gl *goals) nudgeTarget(x *Item, before int64) int64 {
 func (gl *goals) passesCalls(x *Item, to int64) bool {
 	isPassed := func(y *Item) bool { return y.Time.nudgeStop() < to }
 	return slices.ContainsFunc(gl.inOrderWith(x), func(y *Item) bool {
-		return y != x && !gl.agenda.isSilent(y) && isPassed(y) ||
-			slices.ContainsFunc(gl.agenda.of(Expiry), func(z *Item) bool { return z != x && y.usesStoreOf(z) && isPassed(z) })
+		mayPassResults := y != x && !gl.agenda.isSilent(y) && isPassed(y)
+		// A call may still look into a store that the nudge would let expire. See
+		// TestNudgedTimerLeavesItsStoreToACallUnderWay.
+		return mayPassResults || slices.ContainsFunc(gl.agenda.of(Expiry), func(z *Item) bool {
+			return z != x && y.usesStoreOf(z) && isPassed(z)
+		})
 	})
 }
 
@@ -133,10 +146,14 @@ func (gl *goals) mayNudge(x *Item, limit int64) bool {
 	if gl.env.CloseIdle > 0 || g.isAlwaysNudged {
 		return true
 	}
-	// Only the clock's own limit counts here. The time of other partitions could make records late.
+	// Without this nudge, a time-out downstream of an InOrder would wait until that releases a
+	// later record. See TestTimeOutBehindInOrderNeedsOnlyOneLaterRecord. Only the clock's own
+	// limit counts here. The time of other partitions could make records late.
 	if g.followsSorter && gl.nudgeableAt(x) <= min(g.limit, g.taken()) {
 		return true
 	}
+	// Upstream of a Regroup, the time that another branch lends from other partitions must close no
+	// window. See TestRegroupWaitsForAQuietPartitionBesideAnotherBranch.
 	isDue := gl.nudgeableAt(x) <= gl.limits.newestKnown(g, g.Lenders(false))
 	return x.Hold != nil && gl.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), isDue, gl.mayHaveTimers)
 }
@@ -170,21 +187,27 @@ func (gl *goals) nudge() bool {
 }
 
 // movedWith returns the items that the nudge of an item to a time moves: those of inOrderWith that
-// are due by then. The stores of processors behind them go along, so that their records find
-// nothing that has expired. So do all timers before those stores: they must fire first.
+// are due by then. The stores of processors downstream go along, so that their records find nothing
+// that has expired. So do all timers upstream of those stores: they must fire first. See
+// TestRecordOfANudgedTimerFindsNoEntryThatHasExpired and TestNudgeOfATableFiresTheTimersThatReadIt.
 func (gl *goals) movedWith(x *Item, at int64) []*Item {
 	along := gl.inOrderWith(x)
 	moved := slices.DeleteFunc(slices.Clone(along), func(y *Item) bool { return y != x && gl.nudgeableAt(y) >= at })
 	return graph.Walk(func(y *Item) (next []*Item) {
 		for _, store := range gl.agenda.of(Expiry) {
-			before := gl.usersAndUpstreamOf(store.store)
-			isDownstream := gl.agenda.isSilent(store) && store.usesStoreOf(store) && slices.Contains(before, y.Node)
+			upstream := gl.usersAndUpstreamOf(store.store)
+			isDownstream := gl.agenda.isSilent(store) && store.usesStoreOf(store) && slices.Contains(upstream, y.Node)
 			if y != store && !y.usesStoreOf(store) && !isDownstream {
 				continue
 			}
 			for _, z := range along {
-				mayFire := z.kind == KeyedTimers || !gl.agenda.isSilent(z) && gl.agenda.pendingAt(z) < at
-				if z == store || mayFire && slices.Contains(before, z.Node) {
+				// Keyed timers count even if none is due, since the nudge may set one. See
+				// TestNudgeFiresATimerThatItSetsBeforeTheStoreForgets.
+				isKeyed := z.kind == KeyedTimers
+				isDue := !isKeyed && !gl.agenda.isSilent(z) && gl.agenda.pendingAt(z) < at
+				mayFire := isKeyed || isDue
+				firesFirst := z != store && mayFire && slices.Contains(upstream, z.Node)
+				if z == store || firesFirst {
 					next = append(next, z)
 				}
 			}
@@ -205,7 +228,8 @@ func (gl *goals) nudgeItem(x *Item, at int64) {
 	gl.nudgeClock(x.Time, at)
 	for _, other := range gl.agenda.items {
 		if x.usesStoreOf(other) {
-			// A timer must not find entries that have expired by its time.
+			// A timer must not find entries that have expired by its time. See
+			// TestNudgedTimerFindsNoEntryThatHasExpired.
 			gl.nudgeClock(other.Time, min(at, gl.heldBeside(x, gl.limits.gateOf(other.Time))))
 		} else if x.ClosesWindows && slices.Contains(x.upstream, other) {
 			gl.nudgeClock(other.Time, at) // a window that a suppression has sent must take no more records
@@ -217,7 +241,9 @@ func (gl *goals) nudgeItem(x *Item, at int64) {
 // limit. It ignores the holds of x and of the items that are nudged with x. The store must keep
 // its entries of that time, because the held records may look them up.
 func (gl *goals) heldBeside(x *Item, g *gate) int64 {
-	if g.KeepsOrder { // see meetInOrder and Clock.nudgeStop
+	// Holding the store back for one timer would let another find expired entries. So such timers
+	// are nudged together: see meetInOrder and Clock.nudgeStop.
+	if g.KeepsOrder {
 		return Never
 	}
 	along := gl.inOrderWith(x)
@@ -244,7 +270,9 @@ func (gl *goals) meetInOrder(x, y *Item) bool {
 		return slices.Contains(nodes, x.Node) && slices.Contains(nodes, y.Node)
 	}
 	return slices.ContainsFunc(gl.sub.Nodes, func(n *graph.Node) bool { return hasBoth(append(n.Upstream(), n)) }) ||
-		slices.ContainsFunc(gl.sub.Stores, func(d *state.Decl) bool { return d.TTL > 0 && hasBoth(gl.usersAndUpstreamOf(d.Name)) })
+		slices.ContainsFunc(gl.sub.Stores, func(d *state.Decl) bool {
+			return d.TTL > 0 && hasBoth(gl.usersAndUpstreamOf(d.Name))
+		})
 }
 
 // nudgeClock lets a clock go to a time without a record.

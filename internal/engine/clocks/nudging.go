@@ -11,7 +11,7 @@ type nudging struct {
 	seen        int64 // gate.movedTo when the task last looked
 	movedAt     int64 // when that was new, on the clock of Process
 	isStalled   bool  // it was stalled when the last survey was asked for
-	newest      int64 // of the lenders, with those of the clocks behind
+	newest      int64 // of the lenders, with those of the clocks downstream
 	sources     int64 // newest without idle time
 	surveyEvery int64 // the time between two surveys, which grows while sources stays
 	ceiling     int64 // no nudge goes further: see decide
@@ -82,7 +82,7 @@ func (n *nudging) decide(f nudgeFacts) (at idleWatermark, mustCommit bool) {
 	at = f.sources
 	if n.idleAt != Never && f.idle >= f.closeIdle {
 		withIdle := func(from int64) int64 { return span.Add(max(from, n.anchor), f.idle) }
-		n.ceiling = withIdle(n.ceiling)
+		n.ceiling = withIdle(n.ceiling) // else CloseIdle could close no window past the ceiling
 		at = idleWatermark{withIdle(at.own), withIdle(at.remote)}
 		mustCommit = n.saveIdle(f, at.own)
 	} else if f.lag > 0 {
@@ -95,6 +95,9 @@ func (n *nudging) decide(f nudgeFacts) (at idleWatermark, mustCommit bool) {
 		}
 	}
 	n.ceiling = min(n.ceiling, f.wallCeiling)
+	// A Regroup takes the watermark to the end of the next window, which no record may have
+	// reached. Other clocks have no such ceiling: it would hold back results that a timer of
+	// another task has made due.
 	if f.followsRegroup {
 		n.ceiling = min(n.ceiling, max(at.own, f.read))
 	}
@@ -139,7 +142,7 @@ func (n *nudging) saveIdle(f nudgeFacts, reached int64) (hasChanged bool) {
 	if *n.idleFrom != n.sources {
 		*n.idleFrom, *n.idleTo, hasChanged = n.sources, -1, true
 	}
-	// The time of a pause is taken off only at its end.
+	// The time of a pause is taken off only at its end. See TestIdleTimeOfAPauseIsNotCommitted.
 	to := min(reached, n.ceiling)
 	if !f.isPaused && f.idle >= saveIdleEvery && to-saveIdleEvery >= *n.idleTo {
 		*n.idleTo, hasChanged = to, true
@@ -156,7 +159,7 @@ func (n *nudging) nextSurvey(asked, stallTimeout, closeIdle int64) (askAt, idleA
 	}
 	// Only surveys tell since when the sources of other tasks are idle.
 	askAt, idleAt = asked+min(surveyForNudge, closeIdle), max(n.idleAt, stalledAt)
-	if idleAt > asked {
+	if idleAt > asked { // a time that has passed would make the task ask without a break
 		askAt = min(askAt, idleAt)
 	}
 	return askAt, idleAt

@@ -54,6 +54,8 @@ func (gl *goals) advanceToPlace(input int) bool {
 		gl.places.noteSetBack()
 	}
 	isDone := input == o.lastInput && s.Time == o.lastTime
+	// An inexact place says nothing about the next records. Nor does the time of another clock,
+	// such as the Kafka timestamp of a tombstone under TimedBy. Either could make records late.
 	if isDone || len(o.led[input]) == 0 || !s.IsWatermark() {
 		return false
 	}
@@ -72,7 +74,8 @@ func (gl *goals) advanceToPlace(input int) bool {
 	for isFirst := true; ; isFirst = false {
 		gl.limits.computeLimits()
 		isBehind, hasNewGoal := gl.lead(input, at)
-		if !isBehind || !hasNewGoal && !isFirst {
+		isStuck := !hasNewGoal && !isFirst // the last pass has ended no hold
+		if !isBehind || isStuck {
 			break
 		}
 		if gl.limits.advance(-1) {
@@ -92,7 +95,7 @@ func (gl *goals) promiseOf(input int, place int64) int64 {
 	return gl.queues.Promise(input, place, most, gl.limits.surveys.last)
 }
 
-// lead lets the clocks of an input go to a time, as far as the holds before them allow.
+// lead lets the clocks of an input go to a time, as far as the holds upstream allow.
 func (gl *goals) lead(input int, at int64) (isBehind, hasNewGoal bool) {
 	for _, c := range gl.ledClocks.led[input] {
 		if c.time == nil || c.time.Now() >= at || gl.keepsOwnTime(c) {
@@ -111,7 +114,8 @@ func (gl *goals) lead(input int, at int64) (isBehind, hasNewGoal bool) {
 }
 
 // leadAfterNudges lets the operators downstream of a nudged clock follow it, as they would follow a
-// record. Otherwise a later result could replace an update that was due before it.
+// record. Otherwise a later result could replace an update that was due before it. See
+// TestSuppressedUpdateIsSentBeforeItsRowExpires.
 func (gl *goals) leadAfterNudges() {
 	if !gl.isOrdered {
 		return

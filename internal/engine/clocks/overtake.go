@@ -15,10 +15,12 @@ import (
 //
 // Example: "web" stops before a record of 9:05, and "app" runs on to 12:00. The clock of their
 // window stays at 9:05, and notes that it has received 12:00. After the pause it follows the
-// records of "web". Once its watermark is at 12:00, it needs no limit again.
+// records of "web". Once its watermark is at 12:00, it needs no limit again. See
+// TestPauseAtOffsetsMakesNoRecordLate.
 //
 // Commits have the mark Overtaken meanwhile, for the next owner, the tasks downstream, and replays.
-// A release that does not know it goes on from the committed clocks, without limits.
+// A release that does not know it goes on from the committed clocks, without limits. See
+// TestStoppedTaskGoesOnWithoutItsMark.
 
 // overtaking says whether a task's clocks have such limits.
 type overtaking struct {
@@ -27,8 +29,8 @@ type overtaking struct {
 	isPossible bool
 	isUnheard  bool  // Stop.IsUnheard
 	replayed   int64 // Goal.Overtaken, or Never
-	// until has the limits that show that the overtaken records are done; nil until the first survey
-	// after the Stop.
+	// until has the limits that show that the overtaken records are done; nil until the first
+	// survey after the Stop.
 	until map[*gate]int64
 	// isOver is set while the clocks catch up with what they have received. If the mark went before
 	// that, a crash between two steps would leave results unsent until the next record.
@@ -58,7 +60,7 @@ func (lim *limits) allowOvertaking(s *Stop) {
 	}
 	wasOver := o.isOver
 	o.forgetEnd()
-	if wasOver {
+	if wasOver { // the limits have ended, and the new Stop needs them again
 		lim.bindLimits()
 	}
 }
@@ -89,7 +91,8 @@ func (lim *limits) overtakesFirst(input int) bool {
 }
 
 // awaitsStopDownstream reports whether the head of an input must wait for the end of
-// Stop.IsUnheard.
+// Stop.IsUnheard. It would take along the clocks of a task downstream that does not know of the
+// pause. See TestNoRecordOvertakesWhileAStopIsUnheard.
 func (lim *limits) awaitsStopDownstream(input int) bool {
 	return lim.overtaking.isUnheard && lim.overtakesFirst(input)
 }
@@ -112,7 +115,7 @@ func (lim *limits) limitClocksFor(input int) bool {
 // writer, or of a source with a backlog. Records after it would count as watermarks otherwise.
 func (lim *limits) lowerCut() {
 	o := &lim.overtaking
-	if !o.isPossible || lim.halt.isFrozen {
+	if !o.isPossible || lim.halt.isFrozen { // a frozen task must have nothing to commit
 		return
 	}
 	if from := max(lim.leastCut(), 0); from < *o.from {
@@ -123,12 +126,13 @@ func (lim *limits) lowerCut() {
 
 // joinOvertaking is called after each survey, and reports whether it has given the clocks limits
 // because a task upstream has the mark. That task's records may come only after the pause, as when
-// calls hold them.
+// calls hold them. See TestStopHoldsClocksDownstreamBeforeAnyRecordComes.
 func (lim *limits) joinOvertaking() bool {
 	if lim.overtaking.hasBegun() {
 		lim.lowerCut()
 		return false
 	}
+	// A frozen task must have nothing to commit, and the mark would need a commit.
 	if lim.halt.isFrozen || lim.queues.UpstreamCut() == Never {
 		return false
 	}
@@ -160,7 +164,8 @@ func (lim *limits) beginOvertaking() {
 	lim.addInputGates()
 	for _, g := range lim.gates {
 		for i, in := range lim.sub.Inputs {
-			// Up to here all was in order. Without these watermarks, the clocks would wait for a survey.
+			// Up to here all was in order. Without these watermarks, the clocks would wait for a
+			// survey.
 			switch own := &g.watermarks[i].limit; {
 			case in.HasUpstream() && lim.sources.inputs[i].isOrdered:
 				*own = max(*own, lim.queues.PartitionTime(i))
@@ -188,7 +193,8 @@ func (lim *limits) addInputGates() {
 	}
 }
 
-// isInOrder reports whether the time of an input's partition is a watermark.
+// isInOrder reports whether the time of an input's partition is a watermark. That of a topic from
+// upstream is none while records overtake others: the overtaken records have yet to come.
 func (lim *limits) isInOrder(input int) bool {
 	return lim.sources.inputs[input].isOrdered && !(lim.overtaking.limitsAll() && lim.sub.Inputs[input].HasUpstream())
 }
@@ -234,6 +240,7 @@ func (lim *limits) needsOfOvertaking(n *Needs) {
 // the sources have run. What they send from then on is in order again.
 func (lim *limits) answerOvertaking(q *Question, s *progress.Survey) bool {
 	o := &lim.overtaking
+	// A question from before addInputGates has no times for the new gates.
 	if !o.limitsAll() || o.isPossible || !s.HasOffsets || len(q.times) < len(lim.gates) {
 		return false
 	}

@@ -28,7 +28,8 @@ func (cs *Clocks) follow() {
 	}
 	cs.limits.computeLimits()
 	cs.goals.leadAfterNudges()
-	hasStepped := cs.limits.advance(-1) || cs.agenda.flush() || cs.goals.followRound() || cs.goals.nudge() || cs.limits.endOvertaking()
+	hasStepped := cs.limits.advance(-1) || cs.agenda.flush() || cs.goals.followRound() ||
+		cs.goals.nudge() || cs.limits.endOvertaking()
 	cs.limits.setStale(hasStepped)
 }
 
@@ -55,7 +56,8 @@ func (cs *Clocks) RunDue() bool {
 func (cs *Clocks) HasOldHolds() bool { return cs.limits.staleness.hasOldHolds }
 
 // FollowAtRest is called if the task can take no record. The holds that records have moved count
-// only now, so that a backlog does not compute the limits for each record.
+// only now, so that a backlog does not compute the limits for each record. See
+// TestLimitFollowsAHoldWithoutAnotherRecord.
 func (cs *Clocks) FollowAtRest() bool {
 	isNeeded := cs.limits.staleness.hasOldHolds || cs.limits.hasToFollow()
 	if isNeeded {
@@ -100,6 +102,7 @@ func (cs *Clocks) Obstacle(input int) Obstacle {
 // LimitFor gives the clocks limits if the head of an input overtakes an input that a pause has
 // stopped.
 func (cs *Clocks) LimitFor(input int) bool {
+	// One expression, so that the compiler inlines this method: it runs for each record.
 	return (cs.limits.overtaking.isPossible || cs.limits.overtaking.hasBegun()) && cs.limits.limitClocksFor(input)
 }
 

@@ -31,8 +31,9 @@ func (view View) newestFor(x *Item) int64 {
 		return newest
 	}
 	// No filter keeps a record of next year from the clocks of TTLs and timers. As the goal of all
-	// tasks, its time would empty their tables.
-	trusted, _ := view.limits.ownNewest(g.Lenders(false), view.sources.trustedTime, func(*graph.Node) int64 { return -1 })
+	// tasks, its time would empty their tables. See TestBatchIgnoresAFilteredRecordOfNextYear.
+	trusted, _ := view.limits.ownNewest(g.Lenders(false), view.sources.trustedTime,
+		func(*graph.Node) int64 { return -1 })
 	if x.kind == KeyedTimers && x.Due() != Never {
 		return max(trusted, 0) // without any time, no round would follow
 	}

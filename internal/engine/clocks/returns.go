@@ -11,6 +11,8 @@ import (
 // A node may send a record back to try again: see graph.Node.Returns. No watermark can follow that
 // way, because it would wait for itself. So the node holds the record's time until a barrier shows
 // that the answer has been processed. The hold is committed, and a new owner begins a new barrier.
+// Without the hold, the answer could be late at a window downstream. See
+// TestAnswerToASecondSubscriptionIsNotLate.
 
 // returned has the records that a node has sent back.
 type returned struct {
@@ -55,10 +57,12 @@ func (lim *limits) returnBarriers() (all []*progress.Barrier) {
 // passReturns reports whether a survey ends a hold. asked are the barriers of its question.
 func (lim *limits) passReturns(asked []*progress.Barrier, s *progress.Survey) (hasEnded bool) {
 	for _, x := range lim.returns {
+		// A barrier that began after the question must not count this survey. Its offsets may be
+		// from before the record was sent back.
 		if !slices.Contains(asked, x.barrier) || !x.barrier.Pass(s) {
 			continue
 		}
-		x.barrier, *x.hold = nil, x.later
+		x.barrier, *x.hold = nil, x.later // the barrier does not cover records sent since it began
 		if x.later == Never {
 			*x.hold = -1
 		}

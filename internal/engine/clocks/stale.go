@@ -8,7 +8,8 @@ package clocks
 type staleness struct {
 	// isStale is set if a limit may have moved, or something may be due, without a record.
 	isStale bool
-	// hasOldHolds is set if a record may have moved a hold since. That can wait while records follow.
+	// hasOldHolds is set if a record may have moved a hold since. That can wait while records
+	// follow.
 	hasOldHolds bool
 }
 
@@ -31,16 +32,16 @@ func (lim *limits) noteMovedHolds() { lim.setOldHolds(lim.followsHolds) }
 // the record that the task is about to take, or -1.
 func (lim *limits) advance(next int64) bool {
 	done := lim.agenda.step(next)
-	// The hold of sliced windows moves with their clock, even if nothing is due. And after an expiry
-	// the record may not follow at once: it waits if the deletes have started calls.
+	// The hold of sliced windows moves with their clock, even if nothing is due. And after an
+	// expiry the record may not follow at once: it waits if the deletes have started calls.
 	if done&(movedOperator|expired) != 0 {
 		lim.noteMovedHolds()
 	}
 	isWithoutRecord := next < 0
 	switch {
 	case done&ranItems != 0:
-		// The step has stopped at the first due time. Without a record, nothing else would ask for the
-		// next.
+		// The step has stopped at the first due time. Without a record, nothing else would ask for
+		// the next.
 		lim.staleIf(lim.followsHolds || isWithoutRecord && lim.hasLimits())
 	case done&expired != 0:
 		lim.staleIf(lim.followsHolds && isWithoutRecord)

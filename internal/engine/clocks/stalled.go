@@ -9,7 +9,8 @@ import (
 // This file has what the gates keep for nudges. The goals decide on those.
 
 // movedTo returns how far records have moved the clock. Those past its limit, such as the rows of a
-// table, have not: it is stalled, however many come.
+// table, have not: it is stalled, however many come. Its results would never come otherwise. See
+// TestRowsDoNotKeepAWaitingJoinFromItsNudge.
 func (g *gate) movedTo() int64 { return min(g.time.Received(), g.limit) }
 
 // noteMoves notes which clocks records have moved since the last call.
@@ -22,6 +23,7 @@ func (lim *limits) noteMoves(now int64) {
 		if !hasMoved {
 			continue
 		}
+		// The stall has ended. A nudge by an earlier survey could make the next records late.
 		for i := range g.watermarks {
 			g.watermarks[i].nudge = -1
 		}
@@ -47,6 +49,7 @@ func (lim *limits) setGoal(to Goal) {
 	for _, g := range lim.gates {
 		if goal := g.find(to.AtLeast, -1); goal != g.goal {
 			g.goal = goal
+			// These were derived for the former goal, and could take the clock too far without it.
 			for i := range g.watermarks {
 				g.watermarks[i].nudge, lim.surveys.pending[i] = -1, nil
 			}

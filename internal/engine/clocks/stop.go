@@ -16,7 +16,8 @@ type Stop struct {
 // names of ClocksIn. The task needs surveys for a goal.
 type Goal struct {
 	// AtLeast nudges clocks at once to the times that another run of the same input has reached.
-	// Sources at their ends or offsets then hold nothing back. Holds and records in flight still do.
+	// Sources at their ends or offsets then hold nothing back. Holds and records in flight still
+	// do.
 	AtLeast map[string]int64
 	// AtMost keeps watermarks from moving clocks past some times.
 	AtMost map[string]int64

@@ -52,7 +52,10 @@ type Holder struct {
 
 // Owes reports whether the operator has yet to send what another one has passed.
 func (c StoreClock) Owes(other StoreClock) bool {
-	return c.HasCalls || c.Due != Never && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
+	if c.HasCalls {
+		return true
+	}
+	return c.Due != Never && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
 }
 
 // StoreClocks returns the clocks by the names of their stores. That of a processor, with its
@@ -76,8 +79,9 @@ func (view View) StoreClocks(compared *graph.Graph) (all map[string]StoreClock) 
 
 func (view View) clockOfStore(slot int, name string, compared *graph.Graph) StoreClock {
 	time := view.agenda.writers[slot]
-	if c := cmp.Or(view.agenda.processors[view.agenda.writerOf(name)], view.agenda.storeClocks[slot]); time == nil && c != nil {
-		time = &c.Clock
+	ofTask := cmp.Or(view.agenda.processors[view.agenda.writerOf(name)], view.agenda.storeClocks[slot])
+	if time == nil && ofTask != nil {
+		time = &ofTask.Clock
 	}
 	c := StoreClock{Now: view.agenda.streamTime, Due: Never, Delay: view.agenda.restored[slot].delay, Oldest: Never}
 	if time != nil {
@@ -85,17 +89,27 @@ func (view View) clockOfStore(slot int, name string, compared *graph.Graph) Stor
 	}
 	var holders []*graph.Node
 	for _, x := range view.agenda.items {
-		isOwn := x.store == name || x.kind == HeldResults && slices.Contains(view.limits.gateOf(x.Time).stores, name)
+		isOwn := x.store == name
+		if !isOwn && x.kind == HeldResults {
+			isOwn = slices.Contains(view.limits.gateOf(x.Time).stores, name)
+		}
 		if isOwn && x.Waiting != nil && compared != nil {
 			c.Digest, c.HasDigest, holders = digestOf(x.Waiting), true, append(holders, x.Node)
 		}
-		if x.Time == nil || x.kind == Expiry && (x.store != name || view.agenda.isSilent(x)) {
+		if x.Time == nil {
 			continue
 		}
-		if x.Time == time && (x.kind != HeldResults || time.Received() >= 0) {
+		sendsOwnDeletes := x.kind == Expiry && x.store == name && !view.agenda.isSilent(x)
+		if x.kind == Expiry && !sendsOwnDeletes {
+			continue
+		}
+		sharesClock := x.Time == time
+		awaitsFirstRecord := sharesClock && x.kind == HeldResults && time.Received() < 0
+		if sharesClock && !awaitsFirstRecord {
 			c.Due = min(c.Due, x.Due())
 		}
-		if x.Hold == nil || !isOwn && x.Time != time {
+		concernsStore := isOwn || sharesClock
+		if x.Hold == nil || !concernsStore {
 			continue
 		}
 		c.Oldest, holders = min(c.Oldest, x.Hold()), append(holders, x.holder)

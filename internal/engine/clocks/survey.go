@@ -12,7 +12,8 @@ import (
 // driver looks at Needs, takes a Question, asks the brokers, and passes the result to Answer.
 //
 // An end is only as good as its moment. So a question notes the task's times before the request is
-// sent, and a partition at its end takes those, not later ones.
+// sent, and a partition at its end takes those, not later ones. It may have got records since. See
+// TestEndIsOnlyAsGoodAsItsMoment.
 
 // Need says when a task wants a survey.
 type Need struct {
@@ -36,7 +37,7 @@ type Needs struct {
 const (
 	surveyForNudge       = 1000 // while a clock is stalled with something to do
 	surveyForIdleSources = 2500 // if its sources stand still too; longer gaps would count as their pauses
-	surveyForDownstream  = 1000 // while only tasks behind this one wait, which go by its commits
+	surveyForDownstream  = 1000 // while only tasks downstream wait, which go by its commits
 	surveyAtRest         = 5000 // while a clock is held back and nothing waits
 )
 
@@ -94,7 +95,10 @@ func (lim *limits) needsOfBacklog(n *Needs) {
 
 // needOf returns the need that concerns a gate, and when that was last met.
 func (lim *limits) needOf(g *gate, withDownstream bool, n *Needs) (need *Need, asked int64) {
-	if g.followsTopic || withDownstream && g.feedsProcessor || g.HasRemoteLenders(withDownstream) {
+	// Only committed offsets tell whether a processor of another task has timers. Without them, no
+	// nudge would learn that those timers wait. See TestTimerBehindARegroupCausesANudge.
+	mayDelayTimers := withDownstream && g.feedsProcessor
+	if g.followsTopic || mayDelayTimers || g.HasRemoteLenders(withDownstream) {
 		return &n.Survey, lim.surveys.asked[0]
 	}
 	return &n.Ends, lim.surveys.asked[1]
@@ -106,12 +110,13 @@ func (lim *limits) needsOfLimit(g *gate, n *Needs) {
 	if g.time != nil {
 		received = g.time.Received()
 	}
-	if received <= g.limit || g.time == nil && g.input < 0 {
+	isClockOrInput := g.time != nil || g.input >= 0
+	if received <= g.limit || !isClockOrInput {
 		return
 	}
 	newest, _ := lim.ownNewest(g.Lenders(false), func(i int) int64 { return lim.presentTime(g, i) }, lim.sentBy)
 	known, hoped := lim.limitAfter(g, false, 0), min(received, lim.limitAfter(g, true, newest))
-	if g.followsTopic {
+	if g.followsTopic { // only a survey can tell how far the tasks upstream have come
 		hoped = received
 	}
 	if hoped <= g.limit {
@@ -123,11 +128,15 @@ func (lim *limits) needsOfLimit(g *gate, n *Needs) {
 		every = surveyForDownstream
 	}
 	need.At = min(need.At, asked+every)
-	need.IsUrgent = need.IsUrgent || g.time != nil && hoped-g.limit > lim.slack
+	// A clock that is held back lets its stores forget nothing, even if no result waits.
+	storesGrow := g.time != nil && hoped-g.limit > lim.slack
+	need.IsUrgent = need.IsUrgent || storesGrow
 	for _, x := range lim.agenda.items {
 		if x.Time != nil && x.Time.link.gate == g.index {
 			due := x.Due()
-			need.IsUrgent = need.IsUrgent || due > known && due <= hoped && due != Never
+			// What is due by known needs no survey: the task only has to read on.
+			awaitsSurvey := due > known && due <= hoped && due != Never
+			need.IsUrgent = need.IsUrgent || awaitsSurvey
 		}
 	}
 }
@@ -207,7 +216,8 @@ func (lim *limits) addPending(input int, p pendingWatermarks) (isLater bool) {
 		if len(all) > 0 {
 			before = max(before, all[len(all)-1].watermarks[k].limit)
 		}
-		isLater, g.watermarks[input].by = isLater || g.isLimited() && p.watermarks[k].limit > before, p.watermarks[k].by
+		isLater = isLater || g.isLimited() && p.watermarks[k].limit > before
+		g.watermarks[input].by = p.watermarks[k].by
 	}
 	switch {
 	case !lim.sub.Inputs[input].HasUpstream():
@@ -216,6 +226,8 @@ func (lim *limits) addPending(input int, p pendingWatermarks) (isLater bool) {
 		lim.surveys.pending[input] = all
 		return false
 	case len(all) == maxPending:
+		// If only the newest were kept, the clock would stand still for most of a backlog. See
+		// TestBacklogKeepsSomeWatermarks.
 		i := 0
 		all = slices.DeleteFunc(all, func(pendingWatermarks) bool { i++; return i%2 == 1 })
 	}
@@ -229,7 +241,10 @@ func (lim *limits) hasReached(input int) bool {
 	if len(all) == 0 {
 		return false
 	}
-	isRead := qs.Next(input) >= all[0].end && (!all[0].isSource || qs.IsAtEnd(input))
+	isRead := qs.Next(input) >= all[0].end
+	if isRead && all[0].isSource { // with a further record it is not idle, and that could be late
+		isRead = qs.IsAtEnd(input)
+	}
 	return isRead || !qs.IsStarted(input)
 }
 
@@ -240,7 +255,10 @@ func (lim *limits) hasToFollow() bool {
 			return true
 		}
 	}
-	return lim.areStale() || lim.halt.flushes && lim.agenda.nextToFlush() != nil
+	if lim.areStale() {
+		return true
+	}
+	return lim.halt.flushes && lim.agenda.nextToFlush() != nil
 }
 
 // takeSurveys takes over the watermarks that hold now, and reports whether there were any.

@@ -14,7 +14,7 @@ import (
 // View answers what reports show. It changes no clock, limit or goal.
 //
 // The methods that return items or their holds read stores, which may panic. So a task offers those
-// only within engine.Task.Inspect.
+// only within engine.Inspect.
 type View struct {
 	*host
 	sources *sources
@@ -68,7 +68,8 @@ func (view View) StoreTimes(slot int) state.Times {
 
 // TimeOfNewRow returns the event time of a row that a correction adds; -1 if the task has none.
 func (view View) TimeOfNewRow(slot int) int64 {
-	// Nudges move the clock of a TTL past stream time. A row with that time could be expired already.
+	// Nudges move the clock of a TTL past stream time. A row with that time could be expired
+	// already.
 	if c := view.agenda.storeClocks[slot]; c != nil {
 		return max(view.agenda.streamTime, *c.now)
 	}
@@ -77,7 +78,8 @@ func (view View) TimeOfNewRow(slot int) int64 {
 
 // Lateness compares the event time of a dropped record with the clocks.
 func (view View) Lateness(at int64) drops.Lateness {
-	return drops.Lateness{Behind: view.agenda.streamTime - at, FollowsNudge: view.isNudgedPast(at), End: *view.goals.ending.goal}
+	return drops.Lateness{Behind: view.agenda.streamTime - at, FollowsNudge: view.isNudgedPast(at),
+		End: *view.goals.ending.goal}
 }
 
 // isNudgedPast reports whether a clock is past a time, but no further than the last nudge. Once
@@ -137,8 +139,13 @@ func (view View) IsMisled(input int) bool {
 	if view.sources.trust.present[input] < 0 || !view.sources.isFuture(view.queues.PartitionTime(input)) {
 		return false
 	}
-	usesStreamTime := firstDue(view.agenda.onStream()) != Never || view.hasPlannedLimits && len(view.agenda.times) > 0
-	return usesStreamTime || view.env.AheadRecords > 0 && view.sources.isFuture(view.sources.trustedTime(input)) ||
+	hasLimitedOperators := view.hasPlannedLimits && len(view.agenda.times) > 0
+	usesStreamTime := firstDue(view.agenda.onStream()) != Never || hasLimitedOperators
+	if usesStreamTime {
+		return true
+	}
+	countsAsAhead := view.env.AheadRecords > 0 && view.sources.isFuture(view.sources.trustedTime(input))
+	return countsAsAhead ||
 		slices.ContainsFunc(view.agenda.times, func(o *Clock) bool { return view.sources.isFuture(o.Received()) })
 }
 
