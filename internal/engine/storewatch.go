@@ -37,7 +37,8 @@ func (w *storeWatch) Before(name []byte, reads bool) (isWatched bool) {
 		if isNew {
 			k.Begin(w.row(name))
 		}
-		if t := w.samples; !reads || t.current.Node() != w.Node || !k.TakesRead(t.current.Rec().Time) || !w.hasPlace(w.Reads) {
+		now := w.samples.current
+		if !reads || now.Node() != w.Node || !k.TakesRead(now.Rec().Time) || !w.hasPlace(w.Reads) {
 			continue
 		}
 		if a := w.access(name); !w.JudgesDeadlines || a.IsOverdue(a.Time) {

@@ -53,7 +53,8 @@ func Suppress[K comparable, V any](
 		return nil, err
 	}
 	x := &suppressor[K, V]{
-		Suppression: s, task: t, node: n, rows: rows, time: t.Clocks().Time(s.Store, timeSuffix), next: next, isNull: IsNull[V](),
+		Suppression: s, task: t, node: n, rows: rows, time: t.Clocks().Time(s.Store, timeSuffix),
+		next: next, isNull: IsNull[V](),
 	}
 	var (
 		rec    *engine.Rec

@@ -65,8 +65,8 @@ func newWaitList(
 	}
 	w.table = t.Stores().Named(store).(*rows.Table)
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
-	w.work = t.Clocks().AddItem(clocks.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting,
-		Last: w.lastDue})
+	w.work = t.Clocks().AddItem(clocks.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first,
+		Waiting: w.waiting, Last: w.lastDue})
 	o.BeforeCommit(w.storeFresh)
 	t.Stores().Edits().OnErased(w.deadlines.Reset)
 	return w, nil

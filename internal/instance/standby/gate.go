@@ -56,7 +56,8 @@ func (g *gate) begin(ctx context.Context, slot int, q *state.Question,
 		return nil, 0, fmt.Errorf("%w: the standby may be %v behind, and the query allows %v", state.ErrRestoring,
 			age.Round(time.Millisecond), maxAge)
 	}
-	a, _, err = state.Begin(g.task.Stores().All()[slot], q, g.task.Clocks().CommittedTime(), math.MaxInt) // see mostPending
+	at := g.task.Clocks().CommittedTime()
+	a, _, err = state.Begin(g.task.Stores().All()[slot], q, at, math.MaxInt) // see mostPending
 	return a, age, err
 }
 

@@ -55,7 +55,8 @@ func (t *Task) Look(ctx context.Context, f func() error) error {
 func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Correction, error)) error {
 	w := t.Worker()
 	isReady := func() bool {
-		return ctx.Err() == nil && w.state == processing && slices.Contains(w.tasks, t) && !t.Clocks().Unfinished() && !t.Failed()
+		return ctx.Err() == nil && w.state == processing && slices.Contains(w.tasks, t) &&
+			!t.Clocks().Unfinished() && !t.Failed()
 	}
 	if w.isResting() {
 		return errors.New("the application is paused, and commits nothing; give the command `resume` first")

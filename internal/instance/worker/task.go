@@ -352,7 +352,8 @@ func (t *Task) Close() {
 func (t *Task) report() report.Task {
 	r := report.Task{
 		ID: t.id(), Partition: t.taskID.Partition, Worker: t.Worker().index, Nodes: t.NodeStats(),
-		Dropped: t.Drops().Dropped(), Misses: t.Drops().AllMisses(), PartitionChecks: t.Readers().PartitionChecks(), Losses: t.Losses()}
+		Dropped: t.Drops().Dropped(), Misses: t.Drops().AllMisses(), PartitionChecks: t.Readers().PartitionChecks(),
+		Losses: t.Losses()}
 	lagsByMaxIdle := !t.Failed() && t.Inputs().LagsByMaxIdle(t.Worker().clock.uptime())
 	for _, i := range t.inputs {
 		in := report.Input{Topic: t.topic(i), Records: t.Inputs().TakenFrom(i), Lag: t.lagInPause(i),

@@ -98,7 +98,8 @@ func tasksOf(r *local.Replay, committed map[string][]meta.Meta) (all []taskFacts
 		if err != nil {
 			return nil, err
 		}
-		x := taskFacts{sub: t.Sub, partition: t.Partition, agenda: agenda, newest: t.Clocks().StreamTime(), reached: t.Clocks().StreamTime()}
+		x := taskFacts{sub: t.Sub, partition: t.Partition, agenda: agenda,
+			newest: t.Clocks().StreamTime(), reached: t.Clocks().StreamTime()}
 		for _, i := range t.Started { // the goal may keep the stream time behind the records
 			x.newest = max(x.newest, t.Inputs().PartitionTime(i))
 			x.inputs = append(x.inputs, inputFacts{t.Sub.Inputs[i], t.Inputs().PartitionTime(i)})
