@@ -41,6 +41,11 @@ func (t Token) And(other Token) Token {
 // as such a loop, so use To instead. No read waits for timers, expiry, dead letters, records that
 // ToEach sends back upstream, or a LookUpAsync on another branch.
 //
+// A read waits for one transaction in each sub-topology on the way. Each takes three or four round
+// trips to the brokers, or five if their transaction.version is below 2. Waiting reads share these
+// early commits, which take at most half of a busy worker's time, and leave OnCommit and HotKeys
+// less to combine.
+//
 // A read can be slow in these cases:
 //
 //   - Between two repartition topics it waits for all partitions, so one that lags or is paused
