@@ -142,7 +142,6 @@ type Task struct {
 type Context Task
 
 func (t *Task) context() *Context { return (*Context)(t) }
-func (t *Context) task() *Task    { return (*Task)(t) }
 
 // taskEnv is what a task has from its process.
 type taskEnv struct {
