@@ -210,3 +210,19 @@ func (b *Batches) ProduceSync(ctx context.Context, cl *kgo.Client, records []*kg
 	}
 	return append(all, cl.ProduceSync(ctx, records[from:]...)...)
 }
+
+const (
+	// BatchHeader is the number of bytes that a batch has beside its records.
+	BatchHeader = 61
+	// RecordCost is about how many bytes a record takes in the client, beside its RecordSize.
+	RecordCost = 256
+)
+
+// RecordSize returns the bytes of a record's key, value and headers.
+func RecordSize(r *kgo.Record) int {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return n
+}

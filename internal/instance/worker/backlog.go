@@ -87,7 +87,7 @@ func (w *Worker) mayPostponeCommit() bool {
 // needsNoCommit reports whether the task has work now, or after a response of a leader. One that
 // waits for alignment or for the frontier would only wait longer if commits were rarer.
 func (t *Task) needsNoCommit(now int64) bool {
-	wait := t.waitsFor(now)
+	wait := t.WaitsFor(now)
 	return wait.Until <= now || wait.Reason == engine.Unfetched || wait.Reason == engine.Unconfirmed
 }
 
@@ -102,7 +102,7 @@ func (w *Worker) onlyAwaitsAlignment() bool {
 		if t.needsNoCommit(now) {
 			return false
 		}
-		awaits = awaits || t.HasUncommitted() && t.waitsFor(now).Reason == engine.Alignment
+		awaits = awaits || t.HasUncommitted() && t.WaitsFor(now).Reason == engine.Alignment
 	}
 	return awaits
 }
@@ -133,7 +133,7 @@ func (w *Worker) shareAllowance() {
 	share := min(w.env.Limits.Dirty/bytesPerAhead, mostAhead) / sources
 	now, survey := w.clock.uptime(), &w.lanes[wholeSurveys]
 	for _, t := range w.tasks {
-		if survey.err == nil && t.waitsFor(now).Reason == engine.Alignment && t.isMoving(now) {
+		if survey.err == nil && t.WaitsFor(now).Reason == engine.Alignment && t.isMoving(now) {
 			survey.hurry(wholeSurveys) // the commit may have moved its limit
 		}
 		allowance := surveyor.aheadOf(t.sub, w.interval.shortest)
@@ -153,6 +153,6 @@ func (t *Task) expectsCommits(now int64) bool {
 	if !t.worker.env.AdaptsCommits || !t.lagStreak.isBacklog() || !t.isMoving(now) {
 		return false
 	}
-	reason := t.waitsFor(now).Reason
+	reason := t.WaitsFor(now).Reason
 	return reason == engine.Alignment || reason == engine.Frontier
 }

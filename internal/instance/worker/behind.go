@@ -73,7 +73,7 @@ func (w *Worker) noteBacklogs(period time.Duration) {
 			continue
 		}
 		t.recovery.begin()
-		if t.waitsFor(now).Until <= now {
+		if t.WaitsFor(now).Until <= now {
 			t.usage.behind.Add(int64(period))
 		}
 	}

@@ -154,11 +154,11 @@ func (w *Worker) untilAwaited() time.Duration {
 	}
 	now, rest := w.clock.uptime(), w.callers.lastCommit-time.Since(w.intervalStart)
 	hasBacklog := func(t *Task) bool {
-		wait := t.waitsFor(now)
+		wait := t.WaitsFor(now)
 		return wait.Until <= now || wait.Reason == engine.Unfetched
 	}
 	// Records that came during the wait to begin still belong in this transaction.
-	hasMore := w.prefetcher.mayHaveRecords() || slices.ContainsFunc(w.tasks, hasBacklog)
+	hasMore := w.fetcher.MayHavePrefetched() || slices.ContainsFunc(w.tasks, hasBacklog)
 	if rest > 0 && hasMore {
 		return rest
 	}
@@ -176,7 +176,7 @@ func (w *Worker) untilAwaited() time.Duration {
 func (w *Worker) hasInputInFlight(t *Task) bool {
 	return slices.ContainsFunc(t.inputs, func(i int) bool {
 		ends, p := w.sink.trail.of(t.topic(i)), int(t.taskID.Partition)
-		return p < len(ends) && ends[p].next.Load() > t.Inputs().Position(i) && !w.inputs.paused[route{t, i}]
+		return p < len(ends) && ends[p].next.Load() > t.Inputs().Position(i) && !w.fetcher.IsPaused(t, i)
 	})
 }
 

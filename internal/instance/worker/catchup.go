@@ -48,7 +48,7 @@ func (w *Worker) setCatchingUp(is bool) {
 func (w *Worker) isIdle() bool {
 	g := w.env.Cluster.Resolved()
 	return len(w.tasks) == w.env.taskCount(g) && !slices.ContainsFunc(w.tasks, func(t *Task) bool {
-		reason := t.waitsFor(w.clock.uptime()).Reason
+		reason := t.WaitsFor(w.clock.uptime()).Reason
 		return t.sub != g.Sub(t.sub.ID) || reason != engine.NoInput && reason != engine.Paused
 	})
 }

@@ -9,8 +9,7 @@
 // work: a commit that is due, a task that moves, or a query. After each run of up to 256 records it
 // also looks at its memory.
 //
-// The worker polls some megabytes ahead of its tasks. A queue with more than its share of bytes
-// stops the fetching of its partition. Fetching resumes below half of that.
+// Package fetcher keeps the queues of the tasks filled, within their share of memory.
 //
 // # Invariants
 //
@@ -39,7 +38,7 @@
 // Under transaction.version 2 a commit needs three sequential round trips: Produce, TxnOffsetCommit
 // and EndTxn. The check for grown inputs runs during the first, and the confirmation of earlier
 // markers during the second. Both use another client, because a broker serves the requests of a
-// connection one at a time. Fetching continues throughout: see prefetcher.
+// connection one at a time. Fetching continues throughout: see Fetcher.Prefetch.
 //
 // A leader adds its partitions to the transaction when it gets their first batch. The coordinator
 // refuses that while it writes the previous markers or another addition, and the leader then backs
@@ -83,11 +82,10 @@
 //	busy.go, move.go, binding.go         busy time; moving a task; requests that follow it
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
 //	inputs.go, refetch.go, pace.go       fetching
-//	fetchsize.go, light.go               the size of a fetch; fewer requests in light traffic
-//	readahead.go, resumed.go             polling ahead, and the memory of queues
+//	light.go                             fewer requests in light traffic
 //	backlog.go, interval.go, behind.go   the commit interval and alignment in a backlog
 //	extension.go                         when a longer interval is not worth its memory
-//	prefetch.go, coordinator.go          fetching during a commit; who adds partitions
+//	coordinator.go                       who adds partitions to a transaction
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets
 //	sink.go, sizes.go, newpartitions.go  producing; oversized records; outputs that grow

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,25 +10,18 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/fetcher"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// inputs are the partitions that a worker fetches.
+// inputs says which tasks take the records that a worker fetches.
 type inputs struct {
-	routes map[string]map[int32]route // by topic and partition
-	paused map[route]bool             // because the queue of the task is long
-	buffer []engine.Record
-	most   int // bytes of records in the queue of an input, before fetching pauses
-	// The sizes of a fetch by the client's settings, and by the number of inputs.
-	configured, shared fetchSizes
-	expansion          expansion
-	gatherUntil        time.Time // see Worker.gather
-	freedAt            int64     // uptime; see Worker.freeQueues
-	lastPoll           lastPoll
-	omitted            omissions
+	routes      map[string]map[int32]route // by topic and partition
+	buffer      []engine.Record
+	gatherUntil time.Time // see Worker.gather
+	freedAt     int64     // uptime; see Worker.freeQueues
 }
 
 // route is the task, and its input, that take the records of a partition.
@@ -38,18 +30,10 @@ type route struct {
 	input int
 }
 
-const (
-	pollRecords = 5000
-	pauseBytes  = 16 << 20 // in the queue of an input, if few share the memory; fetching resumes below half
-	leastBytes  = 64 << 10 // the same with many inputs
-)
-
-func (in *inputs) init() {
-	in.routes, in.paused = make(map[string]map[int32]route), make(map[route]bool)
-	in.omitted.inputs = make(map[route]bool)
-}
-
 func (in *inputs) add(t *Task) {
+	if in.routes == nil {
+		in.routes = make(map[string]map[int32]route)
+	}
 	for _, i := range t.inputs {
 		byPartition := in.routes[t.topic(i)]
 		if byPartition == nil {
@@ -63,46 +47,68 @@ func (in *inputs) add(t *Task) {
 func (in *inputs) remove(t *Task) {
 	for _, i := range t.inputs {
 		delete(in.routes[t.topic(i)], t.taskID.Partition)
-		delete(in.omitted.inputs, route{t, i})
 	}
+}
+
+// newFetcher returns the fetcher of a worker whose client is not open yet.
+func (w *Worker) newFetcher() *fetcher.Fetcher {
+	c := fetcher.Config{
+		Client: func() *kgo.Client { return w.driver.Client() }, Uptime: w.clock.uptime,
+		BeforePoll: w.gate.open, AfterPoll: w.gate.close, Take: w.takeFetched, QueueMemory: w.env.Limits.Queued,
+		Brokers: func() int { return len(w.env.Cluster.Client.DiscoveredBrokers()) },
+	}
+	if !w.env.Cluster.HasFetchLimit() {
+		c.FetchMemory = int32(w.env.Fit.Fetch())
+	}
+	return fetcher.New(c)
+}
+
+// fetchedInputs returns the partitions that the task reads.
+func (t *Task) fetchedInputs() (all []fetcher.Input) {
+	for _, i := range t.inputs {
+		in := t.sub.Inputs[i]
+		all = append(all, fetcher.Input{Topic: t.topic(i), Partition: t.taskID.Partition, Index: i,
+			IsSorted: in.IsSorted, IsAnchor: in.Pattern != nil})
+	}
+	return all
+}
+
+// ResumeAt implements fetcher.Reader.
+func (t *Task) ResumeAt(input int) kgo.Offset {
+	return t.worker.env.Cluster.ResumeAt(t.Inputs().Position(input), t.epochs[input])
 }
 
 // fetch polls the client. The poll waits only if there is nothing else to do.
 func (w *Worker) fetch() {
 	defer w.clock.read()
-	hasFetched := w.prefetcher.drain(w.takePolled)
+	hasFetched := w.fetcher.TakePrefetched()
 	wait := w.pollWait()
-	if hasFetched || wait == 0 {
-		w.pollAhead()
-		return
+	if !hasFetched && wait > 0 {
+		hasMore := w.awaitRecords(wait)
+		if !hasMore {
+			return
+		}
 	}
-	wait = w.fetchOmitted(wait)
-	ctx, cancel := context.WithTimeout(w.ctx, wait)
-	w.setPoll(cancel)
-	defer func() {
-		w.setPoll(nil)
-		cancel()
-	}()
-	rest := w.gatherTime()
-	w.gate.open()
-	if rest > 0 && !retry.Sleep(ctx, rest) {
-		ctx = nil // with one that has ended, the client would keep its records
-	}
-	fetches := w.driver.Client().PollRecords(ctx, pollRecords)
-	w.gate.close()
-	w.takePolled(fetches)
-	if fetches.NumRecords() == pollRecords {
-		w.pollAhead()
-	}
+	w.fetcher.PollAhead(w.env.CommitEvery, len(w.callers.waiting) > 0)
 }
 
-// takePolled takes the result of a poll between two turns.
-func (w *Worker) takePolled(fs kgo.Fetches) {
-	w.inputs.lastPoll = lastPoll{at: time.Now()}
-	maps.Copy(w.inputs.omitted.inputs, w.inputs.paused)
-	w.gather(fs)
-	w.takeFetched(fs)
-	w.fitFetches()
+// awaitRecords polls until there are records, until the worker is woken, or for wait at most.
+func (w *Worker) awaitRecords(wait time.Duration) (hasMore bool) {
+	wait = w.fetcher.EndStaleFetch(wait, w.callers.lastCommit)
+	ctx, cancel := context.WithTimeout(w.ctx, wait)
+	defer cancel()
+	w.setPoll(cancel)
+	defer w.setPoll(nil)
+	return w.fetcher.Poll(ctx, w.gatherTime())
+}
+
+// prefetchDuringCommit prefetches if a caller waits, or the tasks will need more records.
+func (w *Worker) prefetchDuringCommit() {
+	savesFetches := w.inputs.gatherUntil.After(w.intervalStart) // see gather
+	needsRecords := !savesFetches && w.fetcher.HasRoom()
+	if needsRecords || len(w.callers.waiting) > 0 {
+		w.fetcher.Prefetch(w.ctx)
+	}
 }
 
 // pollWait returns how long a poll may wait; 0 if there are records to process.
@@ -126,7 +132,7 @@ func (w *Worker) pollWait() time.Duration {
 		if next := t.Clocks().NextWall(now); next < now+wait.Milliseconds() {
 			wait = time.Duration(next-now) * time.Millisecond
 		}
-		if until := t.waitsFor(uptime).Until; until < uptime+wait.Milliseconds() {
+		if until := t.WaitsFor(uptime).Until; until < uptime+wait.Milliseconds() {
 			wait = time.Duration(until-uptime) * time.Millisecond
 		}
 	}
@@ -135,6 +141,7 @@ func (w *Worker) pollWait() time.Duration {
 
 // takeFetched puts fetched records into the queues of their tasks.
 func (w *Worker) takeFetched(fs kgo.Fetches) {
+	w.gather(fs)
 	w.dropVanished(fs)
 	// Errors first: the client reports the loss of records after the records that took their offsets.
 	fs.EachError(func(topic string, partition int32, err error) {
@@ -147,8 +154,6 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		if !ok || len(p.Records) == 0 {
 			return
 		}
-		delete(w.inputs.omitted.inputs, r)
-		w.inputs.omitted.since = time.Now()
 		recs := w.inputs.buffer[:0]
 		var headers headerSlab
 		for i, k := range p.Records {
@@ -168,10 +173,7 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs
-		if r.task.Inputs().HasFetchedEnough(r.input) || w.isLong(r) && !r.task.mustFetch(r.input, w.clock.uptime()) {
-			w.driver.Client().PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
-			w.inputs.paused[r] = true
-		}
+		w.fetcher.Received(r.task, r.input)
 	})
 }
 
@@ -271,74 +273,4 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 		Subject: fmt.Sprintf("input %s/%d, offset %d", loss.Topic, loss.Partition, loss.ResetTo), Problem: problem,
 		Remedy: fmt.Sprintf("send again what was at offset %d and later; %s",
 			max(processed, loss.ResetTo), cluster.LossRemedy)})
-}
-
-// resumeFetching fetches again what was paused, once the queue of the task has become short.
-func (w *Worker) resumeFetching(t *Task) {
-	for _, i := range t.inputs {
-		isShort := t.queuedBytes(i) < w.inputs.most/2
-		if (isShort || t.mustFetch(i, w.clock.uptime())) && !t.Inputs().HasFetchedEnough(i) {
-			w.unpause(route{t, i})
-		}
-	}
-}
-
-func (w *Worker) unpause(r route) {
-	if w.inputs.paused[r] {
-		delete(w.inputs.paused, r)
-		w.inputs.omitted.since = time.Now()
-		w.driver.Client().ResumeFetchPartitions(map[string][]int32{r.task.topic(r.input): {r.task.taskID.Partition}})
-	}
-}
-
-// shareQueues divides the memory for records that wait among the inputs of the tasks. All queues
-// are long when tasks wait for one another: while history is read, or for the other side of a join.
-func (w *Worker) shareQueues() {
-	n := 0
-	for _, t := range w.tasks {
-		n += len(t.inputs)
-	}
-	in := &w.inputs
-	in.most = min(max(int(w.env.Limits.Queued)/max(n, 1), leastBytes), pauseBytes)
-	for _, t := range w.tasks {
-		t.Inputs().SetQueueMemory(2 * in.most) // a queue is long only after a fetch has made it so
-	}
-	w.shareFetches(n)
-}
-
-// consume fetches the inputs of a task from the task's position.
-func (w *Worker) consume(t *Task) {
-	add := make(map[string]map[int32]kgo.Offset)
-	for _, i := range t.inputs {
-		w.prefetcher.forget(t.topic(i), t.taskID.Partition)
-		at := w.env.Cluster.ResumeAt(t.Inputs().Position(i), t.epochs[i])
-		add[t.topic(i)] = map[int32]kgo.Offset{t.taskID.Partition: at}
-	}
-	w.driver.Client().AddConsumePartitions(add)
-}
-
-// stopFetching ends the fetching of a task's inputs.
-func (w *Worker) stopFetching(t *Task) {
-	remove := make(map[string][]int32)
-	for _, i := range t.inputs {
-		w.prefetcher.forget(t.topic(i), t.taskID.Partition)
-		remove[t.topic(i)] = append(remove[t.topic(i)], t.taskID.Partition)
-		w.unpause(route{t, i})
-	}
-	w.driver.Client().RemoveConsumePartitions(remove)
-}
-
-// fetchAgain fetches the inputs of all tasks from their positions. A client that was opened anew
-// does not fetch anything yet.
-func (w *Worker) fetchAgain(isNewClient bool) {
-	w.shareQueues()
-	for _, t := range w.tasks {
-		if !isNewClient {
-			w.stopFetching(t)
-		}
-		for _, i := range t.inputs {
-			delete(w.inputs.paused, route{t, i})
-		}
-		w.consume(t)
-	}
 }

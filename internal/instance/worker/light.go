@@ -150,7 +150,7 @@ func (w *Worker) maySleep() bool {
 	}
 	now := w.clock.uptime()
 	return !slices.ContainsFunc(w.tasks, func(t *Task) bool {
-		isAhead := t.waitsFor(now).Reason == engine.Alignment // it needs surveys to go on
+		isAhead := t.WaitsFor(now).Reason == engine.Alignment // it needs surveys to go on
 		return isAhead || len(t.watchers.keys) > 0 || t.isPrompt
 	})
 }
@@ -162,7 +162,7 @@ func (w *Worker) gatherTime() time.Duration {
 		return 0
 	}
 	now := w.clock.uptime()
-	isBehind := func(t *Task) bool { return t.waitsFor(now).Reason == engine.Unfetched }
+	isBehind := func(t *Task) bool { return t.WaitsFor(now).Reason == engine.Unfetched }
 	if slices.ContainsFunc(w.tasks, isBehind) { // a backlog may have begun
 		return 0
 	}

@@ -35,7 +35,7 @@ func (w *Worker) RebuildOperators() {
 		}
 		w.Rollback()
 		if w.handleOutcome(exactlyonce.Outcome{}, false) {
-			w.fetchAgain(false)
+			w.fetcher.RewindAll(false)
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/fetcher"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -45,11 +46,11 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 	switch out.Kind {
 	case exactlyonce.Committed:
 		if out.Reopened {
-			w.fetchAgain(true)
+			w.fetcher.RewindAll(true)
 		}
 	case exactlyonce.Aborted, exactlyonce.Rejected, exactlyonce.Refused:
 		// The next records must follow on the last commit. Else the records between would be lost.
-		w.fetchAgain(out.Reopened)
+		w.fetcher.RewindAll(out.Reopened)
 	}
 	switch out.Kind {
 	case exactlyonce.Nothing:
@@ -103,7 +104,7 @@ func (w *Worker) limitNext(out exactlyonce.Outcome) {
 	case out.Kind != exactlyonce.Committed || w.maxRecords == 0:
 	case isSlow:
 		w.maxRecords += 1 + w.maxRecords/16
-	case w.maxRecords < pollRecords:
+	case w.maxRecords < fetcher.PollRecords:
 		w.maxRecords *= 2
 	default:
 		w.maxRecords = 0

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/instance/fetcher"
 )
 
 // A fetch costs the worker and the broker time for each partition, however few records it has, and
@@ -31,7 +33,7 @@ func (w *Worker) gather(fs kgo.Fetches) {
 			records, isBehind = records+n, isBehind || p.Records[n-1].Offset+1 < p.LastStableOffset
 		}
 	})
-	if records > 0 && records < min(2*w.crowd(), pollRecords) && !isBehind &&
+	if records > 0 && records < min(2*w.crowd(), fetcher.PollRecords) && !isBehind &&
 		!slices.ContainsFunc(w.tasks, (*Task).hasQueued) {
 		w.inputs.gatherUntil = time.Now().Add(min(time.Duration(w.crowd())*gatherEach, w.env.CommitEvery/4))
 	}

@@ -24,7 +24,7 @@ func (w *Worker) Partitions() []exactlyonce.TopicPartitions {
 		return nil
 	}
 	if len(w.callers.waiting) > 0 { // else the transaction stays open for further polls
-		w.prefetch()
+		w.fetcher.Prefetch(w.ctx)
 	}
 	return expected
 }

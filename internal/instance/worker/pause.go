@@ -84,8 +84,7 @@ func (w *Worker) followOrder() {
 func (w *Worker) haltTasks() {
 	for _, t := range w.tasks {
 		if t.followOrder() {
-			w.stopFetching(t)
-			w.consume(t)
+			w.fetcher.Rewind(t)
 		}
 	}
 }
@@ -163,7 +162,7 @@ func (w *Worker) acknowledge() {
 func (w *Worker) hasBusyTask() bool {
 	now := w.clock.uptime()
 	for _, t := range w.tasks {
-		t.noteMove(t.waitsFor(now), now)
+		t.noteMove(t.WaitsFor(now), now)
 	}
 	return slices.ContainsFunc(w.tasks, (*Task).isBusy)
 }
@@ -187,7 +186,7 @@ func (t *Task) noteMove(wait engine.Wait, now int64) {
 // isBusy reports whether a resting task can go on.
 func (t *Task) isBusy() bool {
 	w := t.Worker()
-	p, reason := &w.pausing, t.waitsFor(w.clock.uptime()).Reason
+	p, reason := &w.pausing, t.WaitsFor(w.clock.uptime()).Reason
 	if w.isInRound() { // a batch job needs all results, however long calls or an outage take
 		return reason != engine.Paused || t.waitsForSerde()
 	}

@@ -21,15 +21,9 @@ func (w *Worker) hurryFetch(t *Task) {
 			w.post(func() {
 				// If several tasks came at once, the last one acts for all.
 				if n := len(w.tasks); n > 1 && w.tasks[n-1] == t && position() == began {
-					w.restartFetch(t.topic(0))
+					w.fetcher.EndFetch(t.topic(0))
 				}
 			})
 		})
 	}
-}
-
-// restartFetch cancels the fetches in flight, and discards those that the client has buffered. The
-// client has no call for that, but does it for any removal, even of a partition that it lacks.
-func (w *Worker) restartFetch(topic string) {
-	w.driver.Client().RemoveConsumePartitions(map[string][]int32{topic: {-1}})
 }

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/markers"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // sink hands the records of a worker's tasks to its producer. The client keeps a record until the
@@ -44,8 +45,6 @@ type sink struct {
 const (
 	chunkSize = 64 << 10
 	slabSize  = 256
-	// recordCost is about what a record takes in the client, beside its bytes.
-	recordCost = 256
 )
 
 // Emit implements engine.Sink.
@@ -76,7 +75,7 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 	if s.limits != nil {
 		isTooLarge := s.isTooLarge(r)
 		if isTooLarge && s.limits[topic].refused != nil {
-			return fmt.Errorf("a record of %d bytes is too large for topic %s: %s%s", size(r), topic, largerTopic,
+			return fmt.Errorf("a record of %d bytes is too large for topic %s: %s%s", cluster.RecordSize(r), topic, largerTopic,
 				s.otherLimits(topic))
 		}
 		s.prepare(r, isTooLarge)
@@ -127,7 +126,7 @@ func (s *sink) makeRoom() {
 	}
 	client := s.driver.Client()
 	unsent := client.BufferedProduceBytes()
-	lacksMemory := s.mostUnsent > 0 && unsent+client.BufferedProduceRecords()*recordCost > s.mostUnsent
+	lacksMemory := s.mostUnsent > 0 && unsent+client.BufferedProduceRecords()*cluster.RecordCost > s.mostUnsent
 	isFarAhead := unsent > 2*s.volume.mostUnsent() // as with large records: see keepPace
 	if lacksMemory || isFarAhead {
 		s.flush()

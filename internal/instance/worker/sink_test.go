@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/fetcher"
 )
 
 func TestHeadersCostNoAllocationPerRecordAndStayApart(t *testing.T) {
@@ -34,7 +36,7 @@ func TestFetchedHeadersCostNoAllocationPerRecordAndStayApart(t *testing.T) {
 	if got := fmt.Sprintf("%s %s", first, second); got != "[{h 1} {trace }] [{h 1}]" {
 		t.Errorf("the headers are %s", got)
 	}
-	if n := testing.AllocsPerRun(1000, func() { slab.copyOf(headers, pollRecords) }); n != 0 {
+	if n := testing.AllocsPerRun(1000, func() { slab.copyOf(headers, fetcher.PollRecords) }); n != 0 {
 		t.Errorf("%v allocations per record", n)
 	}
 }

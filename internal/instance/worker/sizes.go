@@ -57,11 +57,11 @@ func (s *sink) prepare(r *kgo.Record, isTooLarge bool) {
 	}
 	// A record of about a refused size goes alone, so that the next refusal is its own.
 	followsSuspect := s.isAlone
-	s.isAlone = s.limits[r.Topic].suspects(size(r))
+	s.isAlone = s.limits[r.Topic].suspects(cluster.RecordSize(r))
 	if s.batches.IsFull(r) || s.isAlone || followsSuspect {
 		s.flush()
 	}
-	if most := s.batches.RequestLimit(); most > 0 && size(r) > most {
+	if most := s.batches.RequestLimit(); most > 0 && cluster.RecordSize(r) > most {
 		s.oversized = r.Topic
 	}
 }
@@ -166,11 +166,11 @@ func (s *sink) isTooLarge(r *kgo.Record) bool {
 //
 // A record that fits without compression is not held to max.request.size: releases have sent it.
 func (s *sink) exceeds(r *kgo.Record, l *sizeLimit) bool {
-	n := size(r)
+	n := cluster.RecordSize(r)
 	if n+near < l.least {
 		return false
 	}
-	margin := batchHeader
+	margin := cluster.BatchHeader
 	for refused, times := range l.refused {
 		switch {
 		case refused == n && times > 1:
@@ -185,7 +185,7 @@ func (s *sink) exceeds(r *kgo.Record, l *sizeLimit) bool {
 func (s *sink) compressedSize(r *kgo.Record) int {
 	c, ok := s.driver.Client().OptValue(kgo.WithCompressor).(kgo.Compressor)
 	if !ok {
-		return size(r)
+		return cluster.RecordSize(r)
 	}
 	all := slices.Concat(r.Key, r.Value)
 	for _, h := range r.Headers {
@@ -193,12 +193,4 @@ func (s *sink) compressedSize(r *kgo.Record) int {
 	}
 	compressed, _ := c.Compress(new(bytes.Buffer), all)
 	return len(compressed)
-}
-
-func size(r *kgo.Record) int {
-	n := len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		n += len(h.Key) + len(h.Value)
-	}
-	return n
 }

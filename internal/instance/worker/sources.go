@@ -69,7 +69,7 @@ func (w *Worker) reopenOutdated() {
 		w.detach(t)
 	}
 	for topic := range gone {
-		w.fetchAnew(topic)
+		w.fetcher.RewindTopic(topic)
 	}
 }
 
@@ -123,17 +123,6 @@ func (w *Worker) dropVanished(fs kgo.Fetches) {
 			fs[i].Topics = slices.DeleteFunc(fs[i].Topics, func(t kgo.FetchTopic) bool { return t.Topic == topic })
 		}
 		w.env.Patterns.Wake()
-		w.fetchAnew(topic)
-	}
-}
-
-// fetchAnew makes the client forget a topic, because it would never take another id for it.
-func (w *Worker) fetchAnew(topic string) {
-	client := w.driver.Client()
-	client.PurgeTopicsFromConsuming(topic)
-	for p, r := range w.inputs.routes[topic] {
-		w.prefetcher.forget(topic, p)
-		at := w.env.Cluster.ResumeAt(r.task.Inputs().Position(r.input), r.task.epochs[r.input])
-		client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: at}})
+		w.fetcher.RewindTopic(topic)
 	}
 }

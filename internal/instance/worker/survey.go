@@ -151,8 +151,8 @@ func (w *Worker) askSurveys() {
 // waitsWithFullQueue reports whether only a survey can tell the task of new records. Their MaxIdle
 // would begin only after that of the queued ones otherwise.
 func (t *Task) waitsWithFullQueue(now int64) bool {
-	isFull := func(i int) bool { return t.Worker().inputs.paused[route{t, i}] }
-	return t.Env().Plan.IsOneLog() && slices.ContainsFunc(t.inputs, isFull) && t.waitsFor(now).Reason == engine.MaxIdle
+	isFull := func(i int) bool { return t.Worker().fetcher.IsPaused(t, i) }
+	return t.Env().Plan.IsOneLog() && slices.ContainsFunc(t.inputs, isFull) && t.WaitsFor(now).Reason == engine.MaxIdle
 }
 
 // hurry ends the back-off of a lane.
@@ -253,7 +253,7 @@ func (w *Worker) answer(questions map[*Task]*engine.Question, s *progress.Survey
 		if isNew = isNew || hasNew; t.Inputs().Turn().Until != slowest.Until {
 			t.wait.since = time.Now() // to wait for a source that moves is no fault
 		}
-		w.resumeFetching(t) // a sorted input may have to be fetched up to the ends of the survey
+		w.fetcher.Took(t, 0) // a sorted input may have to be fetched up to the ends of the survey
 		if s.HasOffsets {
 			t.noteSurvey(s, hasNew)
 		} else {

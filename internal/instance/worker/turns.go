@@ -1,5 +1,7 @@
 package worker
 
+import "github.com/kolkstreams/kolk/internal/instance/fetcher"
+
 // turns shares the time of a worker among its tasks. A turn is one run of records. Beside a slow
 // task it is several runs, or a fast task would get no more records done than the slow one.
 type turns struct {
@@ -41,7 +43,7 @@ func (w *Worker) process() {
 	if w.state != processing || w.untilUnmuted() > 0 {
 		return
 	}
-	pollAt := w.records + pollRecords // before the queues are empty: see pollAhead
+	pollAt := w.records + fetcher.PollRecords // before the queues are empty: see Fetcher.PollAhead
 	for idle := 0; idle < len(w.tasks) && w.records < pollAt; idle++ {
 		if w.turns.next >= len(w.tasks) {
 			w.turns = turns{share: w.turns.longest}
@@ -71,8 +73,7 @@ func (w *Worker) takeTurn(t *Task) bool {
 	began := w.clock.uptime()
 	for now := began; ; {
 		n, ok := w.takeRun(t, now)
-		w.inputs.lastPoll.records += n
-		w.resumeFetching(t)
+		w.fetcher.Took(t, n)
 		if n == 0 {
 			return ok
 		}

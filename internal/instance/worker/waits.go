@@ -29,7 +29,7 @@ type wait struct {
 
 // reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
 func (t *Task) reportWaits(r *report.Task, now time.Time) {
-	wait := t.waitsFor(t.Worker().clock.uptime())
+	wait := t.WaitsFor(t.Worker().clock.uptime())
 	r.WaitsFor, r.Awaited = wait.Reason, t.awaited(wait)
 	reason, remedy := t.explain(wait)
 	t.wait.isNew = reason != t.wait.reason
@@ -85,8 +85,8 @@ func (t *Task) declaredDelay() time.Duration {
 	return max(t.worker.env.MaxIdle, 0)
 }
 
-// waitsFor is engine.Task.Wait, with the reasons that only the worker knows.
-func (t *Task) waitsFor(now int64) engine.Wait {
+// WaitsFor is engine.Task.Wait, with the reasons that only the worker knows.
+func (t *Task) WaitsFor(now int64) engine.Wait {
 	if t.Worker().state == waitingForGroup {
 		return engine.Wait{Reason: engine.CommitRefused, Until: engine.Never}
 	}

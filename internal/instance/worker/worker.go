@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/instance/fetcher"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -28,14 +29,15 @@ type Worker struct {
 	ctx    context.Context // ends when the worker must give up
 	cancel context.CancelFunc
 	mailbox
-	gate   gate
-	clock  clock
-	state  workerState
-	tasks  []*Task
-	turns  turns
-	busy   busyTime
-	calls  calls
-	inputs inputs
+	gate    gate
+	clock   clock
+	state   workerState
+	tasks   []*Task
+	turns   turns
+	busy    busyTime
+	calls   calls
+	inputs  inputs
+	fetcher *fetcher.Fetcher
 	commits
 	callers callers
 	light   lightTraffic
@@ -45,7 +47,6 @@ type Worker struct {
 	moves   moves
 	// isCatchingUp makes the tasks rest until CatchUp succeeds.
 	isCatchingUp bool
-	prefetcher   prefetcher
 }
 
 // run is the loop of the worker. Each round first does what other goroutines have asked for, and
@@ -153,7 +154,7 @@ func New(env *Env, index int) (*Worker, error) {
 	now := time.Now()
 	w := &Worker{env: env, index: index, mailbox: mailbox{done: make(chan struct{})}}
 	w.clock.start = env.uptimeStart()
-	w.inputs.init()
+	w.fetcher = w.newFetcher()
 	mayGrow := env.AdaptsCommits && env.Guarantee == exactlyonce.ExactlyOnce
 	w.interval = newInterval(env.CommitEvery, env.TransactionTimeout, mayGrow)
 	w.commits.intervalStart, w.maxRecords = now, env.CommitAfter
@@ -194,7 +195,7 @@ func (w *Worker) clientOptions() []kgo.Opt {
 	}, append(w.env.Cluster.Options(fmt.Sprintf("worker-%d", w.index)),
 		kgo.MetadataMinAge(20*time.Millisecond), // also the wait for markers of the last transaction
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.KeepControlRecords(), kgo.WithHooks(w.sink.quota, &w.inputs.expansion)))
+		kgo.KeepControlRecords(), kgo.WithHooks(w.sink.quota, w.fetcher.Hook())))
 	opts = w.sink.batches.Options(opts)
 	if len(w.env.Graph.Anchors()) > 0 {
 		// In a session, the client repeats the fetch of a deleted topic without a pause or an error.
@@ -307,8 +308,7 @@ func (w *Worker) add(t *Task) {
 	w.wakeUp()
 	w.moves.dropLogs(t)
 	w.inputs.add(t)
-	w.shareQueues()
-	w.consume(t)
+	w.fetcher.Add(t, t.fetchedInputs())
 	w.env.Observer.Task(t.report())
 }
 
@@ -317,9 +317,8 @@ func (w *Worker) remove(t *Task) {
 	if i := slices.Index(w.tasks, t); i >= 0 {
 		w.tasks = slices.Concat(w.tasks[:i], w.tasks[i+1:]) // the old array would keep the task in memory
 		w.forgetDirty(t)
-		w.stopFetching(t)
+		w.fetcher.Remove(t)
 		w.inputs.remove(t)
-		w.shareQueues()
 	}
 }
 

@@ -1,4 +1,4 @@
-package worker
+package fetcher
 
 import (
 	"context"
@@ -7,13 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
 )
 
 // prefetcher polls the client while the worker waits for a transaction to begin or to commit. The
 // client buffers one fetch for each broker, and sends the next only after a poll. Without these
 // polls, a record that arrives during one commit would also miss the next.
 //
-// It extends the client's buffer, and never touches a task. So whoever makes the client discard a
+// It extends the client's buffer, and never touches a queue. So whoever makes the client discard a
 // partition must call forget. Only the worker's goroutine calls the methods.
 type prefetcher struct {
 	cancel context.CancelFunc // nil after stop
@@ -44,7 +45,7 @@ func (p *prefetcher) start(ctx context.Context, room int, poll func(context.Cont
 }
 
 // isInterrupted reports whether a poll has only an error without a topic: that of its context, of a
-// closed client, or of a client that gets no metadata. No task has to know of it.
+// closed client, or of a client that gets no metadata. No reader has to know of it.
 func isInterrupted(fs kgo.Fetches) bool {
 	return len(fs) == 1 && len(fs[0].Topics) == 1 && fs[0].Topics[0].Topic == ""
 }
@@ -58,7 +59,7 @@ func (p *prefetcher) add(fs kgo.Fetches) {
 		key := exactlyonce.TopicPartition{Topic: part.Topic, Partition: part.Partition}
 		total := p.bytes[key]
 		for _, r := range part.Records {
-			total += size(r) + recordCost
+			total += cluster.RecordSize(r) + cluster.RecordCost
 		}
 		p.bytes[key] = total
 		p.largest = max(p.largest, total)
@@ -92,7 +93,7 @@ func (p *prefetcher) drain(take func(kgo.Fetches)) (hadPolls bool) {
 	return hadPolls
 }
 
-// forget stops polling, and discards the records and errors of a partition. A task that has rolled
+// forget stops polling, and discards the records and errors of a partition. A reader that has rolled
 // back would otherwise skip all records between its last commit and these.
 func (p *prefetcher) forget(topic string, partition int32) {
 	p.stop()
@@ -108,29 +109,27 @@ func (p *prefetcher) forget(topic string, partition int32) {
 	}
 }
 
-// prefetchDuringCommit prefetches if a caller waits, or the tasks will need more records.
-func (w *Worker) prefetchDuringCommit() {
-	savesFetches := w.inputs.gatherUntil.After(w.intervalStart) // see gather
-	needsRecords := !savesFetches && w.hasRoom()
-	if needsRecords || len(w.callers.waiting) > 0 {
-		w.prefetch()
-	}
-}
-
-// prefetch keeps fetching until the next call of fetch. The records count against the queues that
-// they are for, so no input exceeds its share of memory by more than one poll.
-func (w *Worker) prefetch() {
-	limit := w.inputs.most / 2 // a full queue would pause its partition, which discards a fetch
+// Prefetch keeps polling in the background until TakePrefetched. The records count against the
+// queues that they are for, so no input exceeds its share of memory by more than one poll.
+func (f *Fetcher) Prefetch(ctx context.Context) {
+	limit := f.share / 2 // a full queue would pause its partition, which discards a fetch
 	room := limit
-	for _, t := range w.tasks {
-		for _, i := range t.inputs {
-			if left := limit - t.queuedBytes(i); left < room && !w.inputs.paused[route{t, i}] {
-				room = left
+	for _, r := range f.readers {
+		for _, q := range r.queues {
+			if !f.paused[q] {
+				room = min(room, limit-q.bytes())
 			}
 		}
 	}
-	client := w.driver.Client()
-	w.prefetcher.start(w.ctx, room, func(ctx context.Context) kgo.Fetches {
-		return client.PollRecords(ctx, pollRecords)
+	client := f.config.Client() // a commit may replace it, which the other goroutine must not see
+	f.prefetcher.start(ctx, room, func(ctx context.Context) kgo.Fetches {
+		return client.PollRecords(ctx, PollRecords)
 	})
 }
+
+// TakePrefetched ends Prefetch, and hands its polls to the worker. It reports whether there were
+// any. Call it before any other poll, or records would come out of order.
+func (f *Fetcher) TakePrefetched() (hadPolls bool) { return f.prefetcher.drain(f.take) }
+
+// MayHavePrefetched reports whether TakePrefetched may find anything.
+func (f *Fetcher) MayHavePrefetched() bool { return f.prefetcher.mayHaveRecords() }

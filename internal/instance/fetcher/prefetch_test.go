@@ -1,6 +1,4 @@
-//go:build scenarios
-
-package worker
+package fetcher
 
 import (
 	"context"
@@ -10,13 +8,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
 )
 
 // fetchOf returns a record that counts as 1,000 bytes for each of some partitions of "in".
 func fetchOf(err error, partitions ...int32) kgo.Fetches {
 	topic := kgo.FetchTopic{Topic: "in"}
 	for _, p := range partitions {
-		records := []*kgo.Record{{Value: make([]byte, 1000-recordCost)}}
+		records := []*kgo.Record{{Value: make([]byte, 1000-cluster.RecordCost)}}
 		topic.Partitions = append(topic.Partitions, kgo.FetchPartition{Partition: p, Err: err, Records: records})
 	}
 	return kgo.Fetches{{Topics: []kgo.FetchTopic{topic}}}

@@ -1,9 +1,11 @@
-package worker
+package fetcher
 
 import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
 )
 
 // A fetch is limited in bytes as the broker stores them, and a queue in bytes of memory. Small
@@ -15,7 +17,6 @@ const (
 	assumedExpansion, assumedBytes = 16, 16 << 10
 	// expansionMemory is after how many fetched bytes the earlier ones count half.
 	expansionMemory = 4 << 20
-	batchHeader     = 61
 )
 
 // expansion measures how much memory a fetched byte takes. Any goroutine may use it.
@@ -34,9 +35,9 @@ func (e *expansion) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m 
 		e.fetched, e.queued = e.fetched/2, e.queued/2
 		e.largest, e.formerLargest = 0, e.largest
 	}
-	e.fetched += int64(batchHeader + m.CompressedBytes)
+	e.fetched += int64(cluster.BatchHeader + m.CompressedBytes)
 	e.queued += int64(m.UncompressedBytes + 2*slotCost*m.NumRecords)
-	e.largest = max(e.largest, int32(batchHeader+m.CompressedBytes))
+	e.largest = max(e.largest, int32(cluster.BatchHeader+m.CompressedBytes))
 }
 
 // fetchFor returns how many bytes of a partition fit into so much memory. It is at least one batch:
@@ -68,50 +69,45 @@ func (s fetchSizes) within(all, each int32) fetchSizes {
 	return s
 }
 
-// shareFetches limits the fetches for so many inputs.
-func (w *Worker) shareFetches(inputs int) {
-	in := &w.inputs
-	if in.configured == (fetchSizes{}) {
-		in.configured = clientFetchSizes(w.driver.Client())
+// sizes has what the limits of a fetch follow from.
+type sizes struct {
+	configured fetchSizes // by the client's settings
+	shared     fetchSizes // also by the number of inputs
+	expansion  expansion
+}
+
+// share takes the limits that follow from the number of inputs.
+func (s *sizes) share(client *kgo.Client, all, each int32) {
+	if s.configured == (fetchSizes{}) {
+		s.configured = clientFetchSizes(client)
 	}
+	s.shared = s.configured.within(all, each)
+}
+
+// fitting returns the limits with which the records of a partition fit into so much memory.
+func (s *sizes) fitting(memory int) fetchSizes {
+	return s.shared.within(s.shared.all, s.expansion.fetchFor(memory))
+}
+
+// shareFetches limits the fetches for so many inputs.
+func (f *Fetcher) shareFetches(inputs int) {
 	// A record that waits keeps the whole answer in memory with which it came.
-	all, each := int32(8*in.most), int32(in.most)
-	if most := int32(w.env.Fit.Fetch()); most > 0 && !w.env.Cluster.HasFetchLimit() {
+	all, each := int32(8*f.share), int32(f.share)
+	if most := f.config.FetchMemory; most > 0 {
 		// The client keeps an answer of each broker.
-		brokers := int32(max(1, min(inputs, len(w.env.Cluster.Client.DiscoveredBrokers()))))
+		brokers := int32(max(1, min(inputs, f.config.Brokers())))
 		all, each = min(all, most/brokers), min(each, most/max(2, brokers))
 	}
-	in.shared = in.configured.within(all, each)
-	w.fitFetches()
+	f.sizes.share(f.config.Client(), all, each)
+	f.fitFetches()
 }
 
 // fitFetches follows the measured expansion. Fetching resumes below half of a queue, so a fetch
 // must fit into the other half.
-func (w *Worker) fitFetches() {
-	in := &w.inputs
-	if len(w.tasks) == 0 {
+func (f *Fetcher) fitFetches() {
+	if len(f.readers) == 0 {
 		return
 	}
-	sizes := in.shared.within(in.shared.all, in.expansion.fetchFor(w.queueMemory()/2))
-	w.driver.Client().UpdateFetchMaxBytes(sizes.all, sizes.each)
-}
-
-// queueMemory returns how much a queue may take. A few that lag can borrow from the others, as
-// isLong says. With only its own share, a hot partition would need many more round trips.
-func (w *Worker) queueMemory() int {
-	lagging := 0
-	for _, t := range w.tasks {
-		if t.Inputs().TouchesSorted() {
-			return w.inputs.most
-		}
-		for _, i := range t.inputs {
-			if t.Inputs().Lag(i) > 0 {
-				lagging++
-			}
-		}
-	}
-	if lagging == 0 { // all inputs may have a backlog, as at the start
-		return w.inputs.most
-	}
-	return min(max(w.inputs.most, int(w.env.Limits.Queued)*3/4/lagging), pauseBytes)
+	sizes := f.sizes.fitting(f.expectedShare() / 2)
+	f.config.Client().UpdateFetchMaxBytes(sizes.all, sizes.each)
 }
