@@ -28,7 +28,7 @@ func (w *Worker) endBusy() {
 	t.busy.Add(int64(took))
 	w.busy.task = nil
 	w.busy.unreported += took
-	w.light.worked(took)
+	w.pacer.Worked(took)
 }
 
 func (w *Worker) reportBusy() {

@@ -85,7 +85,7 @@ func (t *Task) Await(ctx context.Context, m state.Mark, otherCalls []string) (re
 	c := &caller{ctx, t, t.inputOf(m), m.Next, make(chan error, 1), otherCalls}
 	return c.result, passing(t.look(ctx, func() {
 		w := t.Worker()
-		w.light.called()
+		w.pacer.Called(time.Now())
 		switch {
 		case !t.answers.isOpen:
 			c.result <- t.whyClosed()
@@ -97,7 +97,8 @@ func (t *Task) Await(ctx context.Context, m state.Mark, otherCalls []string) (re
 			if len(w.callers.waiting) == cap(w.callers.waiting) { // in an outage nothing else drops those who gave up
 				w.answerCallers()
 			}
-			if w.callers.waiting = append(w.callers.waiting, c); c.isTaken() || time.Now().Before(w.inputs.gatherUntil) {
+			w.callers.waiting = append(w.callers.waiting, c)
+			if c.isTaken() || w.pacer.IsAsleep(time.Now()) {
 				w.wake()
 			}
 		}
@@ -152,7 +153,7 @@ func (w *Worker) untilAwaited() time.Duration {
 	if !w.sink.trail.isInTheWay.Load() && !w.callers.anyReady() {
 		return longestSleep
 	}
-	now, rest := w.clock.uptime(), w.callers.lastCommit-time.Since(w.intervalStart)
+	now, rest := w.clock.uptime(), w.callers.lastCommit-time.Since(w.pacer.Began())
 	hasBacklog := func(t *Task) bool {
 		wait := t.WaitsFor(now)
 		return wait.Until <= now || wait.Reason == engine.Unfetched

@@ -8,12 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/pace"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // commits is what a worker knows of its transactions.
@@ -21,10 +23,7 @@ type commits struct {
 	timer        *time.Timer // interrupts processing when a commit is due
 	overdueTimer *time.Timer // sets a notice when no commit has ended for long
 
-	interval      interval
-	extension     extension
-	intervalStart time.Time // the current commit interval began here
-	commitNow     bool      // do not wait for the end of the interval
+	commitNow bool // do not wait for the end of the interval
 	// records counts the records since the last commit, and the results, expired entries and timers
 	// that were due. maxRecords is the most that one transaction may
 	// have; 0 means any number.
@@ -74,13 +73,6 @@ func (w *Worker) commitDue() bool {
 		slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.WantsCommit() || t.isOwedCommit && t.HasUncommitted() })
 }
 
-// untilCommit returns the rest of the commit interval. While the first record waits for the end of
-// the last transaction, the interval stands still. Otherwise each transaction would have a single
-// record whenever the brokers take longer than the interval to end one.
-func (w *Worker) untilCommit() time.Duration {
-	return w.interval.length - w.elapsed()
-}
-
 // isFull reports whether the worker has used its share of memory for changes that are not
 // committed, or what a quota allows.
 func (w *Worker) isFull(changed ...*Task) bool {
@@ -103,13 +95,10 @@ func (w *Worker) forgetDirty(t *Task) { w.dirty, t.dirty = w.dirty-t.dirty, 0 }
 func (w *Worker) commit() bool { return w.commitWithin(w.ctx) }
 
 func (w *Worker) commitWithin(ctx context.Context) bool {
-	var headStart time.Duration // of the next interval
 	defer func() {
-		w.intervalStart, w.commitNow = time.Now().Add(-headStart), false
-		w.interval.shorten()
-		w.commitDueAt.Store(0)
+		w.commitNow = false
 		w.sink.trail.isInTheWay.Store(false)
-		w.timer.Reset(w.env.CommitEvery - headStart)
+		w.setCommitTimer(w.pacer.BeginInterval(time.Now()))
 	}()
 	if w.dropDamaged() { // user code may have recovered the panic of a store
 		return false
@@ -121,7 +110,8 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		w.checkpoints()
 		return w.checkMarkers(exactlyonce.Nothing)
 	}
-	began, elapsed := time.Now(), w.elapsed()
+	began := time.Now()
+	elapsed := w.pacer.Elapsed(began, w.driver.Waited())
 	w.prefetchDuringCommit()
 	w.beginGrowthCheck(ctx)
 	for _, t := range w.tasks {
@@ -150,16 +140,16 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	w.sink.ctx = w.ctx
 	w.gate.close()
 	w.callers.lastCommit = time.Since(began) + 2*out.Begin // the next interval has such a wait too
+	done := pace.Commit{Outcome: out, Elapsed: elapsed, Took: time.Since(began), Records: w.records}
 	if out.Kind == exactlyonce.Committed {
-		w.noteBacklogs(time.Since(w.intervalStart))
-		w.extension.committed(out)
-		w.planInterval(elapsed, time.Since(began)+out.Begin)
+		w.noteBacklogs(time.Since(w.pacer.Began()))
+		w.pacer.Committed(done)
+		w.shareAllowance()
 	}
-	records := w.records
 	mayContinue := w.handleOutcome(out, true)
 	hasReopened := w.reopenInDoubt()
 	if out.Kind == exactlyonce.Committed && mayContinue {
-		headStart = w.planSleep(records, elapsed, out)
+		w.pacer.PlanSleep(w.forPacer(), done)
 	}
 	return mayContinue && !hasReopened
 }
@@ -237,8 +227,11 @@ func (w *Worker) Committed() {
 			t.retryAfter = 0
 		}
 		if isPart {
-			t.activeAt, oldest = w.clock.uptime(), min(oldest, t.Clocks().View().OldestTaken())
-			t.recovery.committed(t.Clocks().View().OldestTaken())
+			taken := t.Clocks().View().OldestTaken()
+			t.activeAt, oldest = w.clock.uptime(), min(oldest, taken)
+			if taken != engine.Never {
+				t.backlog.CommittedRecords(time.Now(), time.UnixMilli(taken))
+			}
 		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
 		if w.forgetDirty(t); isPart {
@@ -255,8 +248,7 @@ func (w *Worker) Committed() {
 func (w *Worker) Rollback() {
 	defer w.gate.use()()
 	w.sink.trail.clear()
-	w.interval.aborted()
-	w.wakeUp()
+	w.pacer.Aborted()
 	for _, t := range w.tasks {
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(w.rollBack(t)))
 		w.forgetDirty(t)

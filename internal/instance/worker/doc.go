@@ -28,10 +28,10 @@
 // A worker commits after Env.CommitEvery, when a task is revoked or asks for it, and when the dirty
 // entries have used their share of memory. Package exactlyonce runs the cycle, with the worker as
 // its Participant. A checkpoint of a task begins after Env.CheckpointEvery, when memory is short,
-// or for a large query. In a backlog, the default interval grows to a second at most.
+// or for a large query.
 //
-// In light traffic, a worker sleeps between a commit and the fetch for the next: see light.go.
-// Under a quota, it waits between transactions: see quota.go.
+// Package pace extends the default interval in a backlog, and lets the worker sleep between two
+// commits in light traffic. Under a quota, the worker waits between transactions: see quota.go.
 //
 // # Round trips
 //
@@ -81,10 +81,9 @@
 //	env.go, task.go, serdes.go           what workers share; a task; the context of serdes
 //	busy.go, move.go, binding.go         busy time; moving a task; requests that follow it
 //	mailbox.go, correct.go               requests of other goroutines; corrections of state
-//	inputs.go, refetch.go, pace.go       fetching
-//	light.go                             fewer requests in light traffic
-//	backlog.go, interval.go, behind.go   the commit interval and alignment in a backlog
-//	extension.go                         when a longer interval is not worth its memory
+//	inputs.go, refetch.go                fetched records, and errors of a fetch
+//	pacing.go, crowd.go                  what package pace is told; fewer reports of many tasks
+//	backlog.go, behind.go                alignment in a backlog; how far tasks are behind
 //	coordinator.go                       who adds partitions to a transaction
 //	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
 //	positions.go, oldoffsets.go          changelog positions in commits; waiting out old offsets

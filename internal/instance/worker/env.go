@@ -42,7 +42,7 @@ type Config struct {
 	Fit                 container.Fit
 	AllowMovedOffsets   bool
 	AllowDroppedFields  bool
-	// AdaptsCommits is set if CommitEvery is the default, and not the user's: see backlog.go.
+	// AdaptsCommits is set if CommitEvery is the default, and not the user's: see package pace.
 	AdaptsCommits bool
 	// FeignsBacklog extends the default interval without any lag. Only tests with faults set it.
 	FeignsBacklog bool

@@ -18,10 +18,9 @@ import (
 
 // inputs says which tasks take the records that a worker fetches.
 type inputs struct {
-	routes      map[string]map[int32]route // by topic and partition
-	buffer      []engine.Record
-	gatherUntil time.Time // see Worker.gather
-	freedAt     int64     // uptime; see Worker.freeQueues
+	routes  map[string]map[int32]route // by topic and partition
+	buffer  []engine.Record
+	freedAt int64 // uptime; see Worker.freeQueues
 }
 
 // route is the task, and its input, that take the records of a partition.
@@ -99,13 +98,12 @@ func (w *Worker) awaitRecords(wait time.Duration) (hasMore bool) {
 	defer cancel()
 	w.setPoll(cancel)
 	defer w.setPoll(nil)
-	return w.fetcher.Poll(ctx, w.gatherTime())
+	return w.fetcher.Poll(ctx, w.pacer.UntilFetch(w.forPacer()))
 }
 
 // prefetchDuringCommit prefetches if a caller waits, or the tasks will need more records.
 func (w *Worker) prefetchDuringCommit() {
-	savesFetches := w.inputs.gatherUntil.After(w.intervalStart) // see gather
-	needsRecords := !savesFetches && w.fetcher.HasRoom()
+	needsRecords := !w.pacer.HasSlept() && w.fetcher.HasRoom()
 	if needsRecords || len(w.callers.waiting) > 0 {
 		w.fetcher.Prefetch(w.ctx)
 	}

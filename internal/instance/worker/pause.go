@@ -65,9 +65,7 @@ func (w *Worker) followOrder() {
 		w.commit() // if it fails, the tasks stop at the commit before
 	}
 	if w.isFrozen() {
-		w.intervalStart = time.Now()
-		w.commitDueAt.Store(0)
-		w.timer.Reset(w.env.CommitEvery)
+		w.setCommitTimer(w.pacer.BeginInterval(time.Now()))
 	}
 	if o != p.order {
 		p.since = time.Now()

@@ -46,7 +46,8 @@ func (w *Worker) yield(items int, isResumed bool) bool {
 // mayBlock implements engine.Env.MayBlock. Calls get half of the time between when a commit is due
 // and when its transaction times out.
 func (w *Worker) mayBlock() time.Duration {
-	timeout, every := w.env.TransactionTimeout, w.interval.length
+	timeout := w.env.TransactionTimeout
+	every, _ := w.pacer.Interval()
 	if w.env.Guarantee == exactlyonce.AtLeastOnce {
 		busy := time.Duration(w.clock.uptime()-w.clock.busy.Load()) * time.Millisecond
 		return longestBlock - max(0, busy-every)

@@ -139,8 +139,8 @@ func (w *Worker) askSurveys() {
 		if i == wholeSurveys && awaitsCommits && l.err == nil {
 			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
 		}
-		if i == wholeSurveys && w.light.postponesSurvey(now) && l.err == nil {
-			l.next = w.light.askAt
+		if at, mustWait := w.pacer.NextSurvey(now); i == wholeSurveys && mustWait && l.err == nil {
+			l.next = at
 		}
 		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
 			w.ask(i, now, uptime)
@@ -182,7 +182,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 	l.questions, l.askedAt = questions, uptime
 	begins := now
 	if index == wholeSurveys {
-		begins = w.surveyAt(now)
+		begins = w.pacer.SurveyAt(now)
 	}
 	w.env.Host.Go(func() {
 		var s *progress.Survey
@@ -202,7 +202,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 		w.post(func() {
 			l.questions = nil
 			if index == wholeSurveys {
-				w.light.gotSurvey(took)
+				w.pacer.Surveyed(time.Now(), took)
 			}
 			if l.isOpen, l.err = false, err; err != nil {
 				w.env.Log.Debug("a survey has failed; trying again", "worker", w.index, "error", err)

@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/stores"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
+	"github.com/kolkstreams/kolk/internal/instance/pace"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -71,9 +72,8 @@ type Task struct {
 
 	busy atomic.Int64 // see Busy
 
-	lagStreak lagStreak
-	recovery  recovery
-	usage     usage
+	backlog pace.Backlog
+	usage   usage
 
 	delayedSince map[delay]time.Time
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance/fetcher"
+	"github.com/kolkstreams/kolk/internal/instance/pace"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -40,7 +41,7 @@ type Worker struct {
 	fetcher *fetcher.Fetcher
 	commits
 	callers callers
-	light   lightTraffic
+	pacer   *pace.Pacer
 	lanes   [lanes]lane
 	reports reports
 	pausing pausing
@@ -155,9 +156,7 @@ func New(env *Env, index int) (*Worker, error) {
 	w := &Worker{env: env, index: index, mailbox: mailbox{done: make(chan struct{})}}
 	w.clock.start = env.uptimeStart()
 	w.fetcher = w.newFetcher()
-	mayGrow := env.AdaptsCommits && env.Guarantee == exactlyonce.ExactlyOnce
-	w.interval = newInterval(env.CommitEvery, env.TransactionTimeout, mayGrow)
-	w.commits.intervalStart, w.maxRecords = now, env.CommitAfter
+	w.maxRecords = env.CommitAfter
 	w.clock.read()
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.timer = time.AfterFunc(env.CommitEvery, func() {
@@ -181,6 +180,7 @@ func New(env *Env, index int) (*Worker, error) {
 	w.driver, w.sink.driver = driver, driver
 	w.sink.stalls = newStalls(now, driver.Client())
 	w.sink.earlySends = newEarlySends(driver.Client())
+	w.pacer = w.newPacer(now)
 	w.overdueTimer = time.AfterFunc(env.CommitEvery+overdueAfter, w.reportOverdue)
 	env.Observer.Worker(index, w.busyFor)
 	go w.run()
@@ -305,7 +305,7 @@ func (w *Worker) start(t *Task) {
 // add makes the worker run a task that is new, or comes from another worker.
 func (w *Worker) add(t *Task) {
 	w.tasks = append(w.tasks, t)
-	w.wakeUp()
+	w.pacer.WakeUp()
 	w.moves.dropLogs(t)
 	w.inputs.add(t)
 	w.fetcher.Add(t, t.fetchedInputs())

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/fetcher"
+	"github.com/kolkstreams/kolk/internal/instance/pace"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -40,7 +41,7 @@ func clocked(t *testing.T, b *topology.Builder, env engine.Env) *Worker {
 		t.Fatal(err)
 	}
 	w := &Worker{env: &Env{}, sink: &sink{quota: new(quota)}, clock: clock{start: time.Now()},
-		fetcher: fetcher.New(fetcher.Config{})}
+		fetcher: fetcher.New(fetcher.Config{}), pacer: pace.New(pace.Config{}, time.Now())}
 	w.clock.now.Store(eventTime)
 	env.App, env.Context, env.Wall, env.Partitions = "app", t.Context(), w.clock.wall, func(string) int32 { return 1 }
 	task0, err := engine.Open(graph.GraphOf(top).Subs[0], 0, env)

@@ -1,6 +1,4 @@
-//go:build scenarios
-
-package worker
+package pace
 
 import (
 	"slices"
@@ -74,11 +72,11 @@ func TestOnlyLastingLagIsABacklog(t *testing.T) {
 		"bursts":         {[]int64{30, 30, 30, 60, 60, 60, 60}, nil},
 		"backlog":        {[]int64{60, 60, 60, 60, 60, 60, 60}, []int{3, 4, 5}},
 	} {
-		var s lagStreak
+		var s Backlog
 		var got []int
 		for n, end := range c.ends {
-			s.committed(int64(10*n), end)
-			if s.isBacklog() {
+			s.Committed(time.Time{}, Progress{Next: int64(10 * n), Lag: end - int64(10*n)})
+			if s.Lasts() {
 				got = append(got, n)
 			}
 		}

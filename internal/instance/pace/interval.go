@@ -1,17 +1,14 @@
-package worker
+package pace
 
 import "time"
 
 const (
 	// workPerCommit is how many times as long as a commit takes a worker in a backlog processes.
 	workPerCommit = 12
-	// longestInterval bounds how long an open transaction blocks the readers of its partitions.
-	longestInterval = time.Second
+	// LongestInterval bounds how long an open transaction blocks the readers of its partitions.
+	LongestInterval = time.Second
 	// shortAfterAbort is how many commits must succeed after an abort before intervals grow again.
 	shortAfterAbort = 10
-	// lagCommits is for how many commits in a row a task must be behind to have a backlog. Each
-	// commit upstream arrives as a burst, which is none.
-	lagCommits = 3
 )
 
 // interval is the time for which a worker processes between two commits. It begins at its shortest.
@@ -31,7 +28,7 @@ type interval struct {
 func newInterval(every, timeout time.Duration, mayGrow bool) interval {
 	i := interval{shortest: every, longest: every, timeout: timeout, length: every, limit: every}
 	if mayGrow {
-		i.longest = max(every, min(longestInterval, timeout/8))
+		i.longest = max(every, min(LongestInterval, timeout/8))
 	}
 	return i
 }
@@ -62,22 +59,3 @@ func (i *interval) committed(elapsed, cost time.Duration) {
 func (i *interval) aborted() {
 	i.length, i.limit, i.shortLeft = i.shortest, i.shortest, shortAfterAbort
 }
-
-// lagStreak counts the commits in a row at which a task had not even processed the records that it
-// knew of at the commit before. Mere lag would not do: steady traffic nearly always has some.
-type lagStreak struct {
-	end     int64 // at the last commit
-	commits int
-}
-
-// committed takes the sums of the next offsets, and of the ends, of the task's inputs.
-func (s *lagStreak) committed(next, end int64) {
-	if next < s.end {
-		s.commits = min(s.commits+1, lagCommits)
-	} else {
-		s.commits = 0
-	}
-	s.end = end
-}
-
-func (s *lagStreak) isBacklog() bool { return s.commits == lagCommits }

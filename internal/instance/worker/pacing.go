@@ -1,0 +1,101 @@
+package worker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/pace"
+)
+
+// Package pace decides when a worker commits and fetches. This file tells it what it needs to know.
+
+// newPacer returns the pacer of a worker whose client is open.
+func (w *Worker) newPacer(now time.Time) *pace.Pacer {
+	env := w.env
+	return pace.New(pace.Config{
+		CommitEvery: env.CommitEvery, TransactionTimeout: env.TransactionTimeout, Adapts: env.AdaptsCommits,
+		IsExactlyOnce: env.Guarantee == exactlyonce.ExactlyOnce, OutputLingers: w.sink.earlySends.isEnabled,
+		HasMaxIdle: env.MaxIdle > 0, Workers: env.Fit.Workers(), IsUpstream: env.Surveyor.Plan.IsUpstream,
+		MoreTasks: env.MoreTasks, FeignsBacklog: env.FeignsBacklog,
+	}, now)
+}
+
+// forPacer describes the worker as it is now.
+func (w *Worker) forPacer() pace.Worker {
+	return pace.Worker{
+		Now: time.Now(), Waited: w.driver.Waited(), Records: w.records, IsResting: w.isResting(),
+		HasCaller: len(w.callers.waiting) > 0, Tasks: w.tasksForPacer, NextTimer: w.nextTimer,
+		Dirty: func() int64 { return w.countDirty(w.tasks...) },
+	}
+}
+
+func (w *Worker) tasksForPacer(yield func(pace.Task) bool) {
+	now := w.clock.uptime()
+	for _, t := range w.tasks {
+		wait := t.WaitsFor(now)
+		described := pace.Task{
+			Sub: t.sub.ID, Backlog: &t.backlog, IsReady: wait.Until <= now, WaitsFor: wait.Reason,
+			HasUncommitted: t.HasUncommitted(), HasQueued: t.hasQueued(), IsWatched: len(t.watchers.keys) > 0,
+			IsPrompt: t.isPrompt,
+		}
+		if !yield(described) {
+			return
+		}
+	}
+}
+
+// adaptInterval moves the next commit, if the pacer says so.
+func (w *Worker) adaptInterval() {
+	if w.state != processing {
+		return
+	}
+	switch w.pacer.Adapt(w.forPacer()) {
+	case pace.CommitNow:
+		w.commitNow = true
+	case pace.Postponed:
+		w.setCommitTimer(w.untilCommit())
+	}
+}
+
+// setCommitTimer interrupts processing after some time, because a commit is due then.
+func (w *Worker) setCommitTimer(after time.Duration) {
+	w.commitDueAt.Store(0)
+	w.timer.Reset(after)
+}
+
+// untilCommit returns the rest of the commit interval.
+func (w *Worker) untilCommit() time.Duration {
+	return w.pacer.UntilCommit(time.Now(), w.driver.Waited())
+}
+
+// isPrompt reports whether it matters when the tasks of a sub-topology get their records.
+func isPrompt(sub *graph.Sub, isOrdered bool) bool {
+	// Without Ordered, arrival decides whether a record finds its row. After a sleep, the responses of
+	// two brokers would race, although the row was written long before.
+	if len(sub.Inputs) > 1 && !isOrdered {
+		return true
+	}
+	return slices.ContainsFunc(sub.Nodes, func(n *graph.Node) bool {
+		looksUpCurrentRows := len(n.Globals) > 0 // the table does not wait for the task
+		return looksUpCurrentRows || n.IsProcessor || n.Holds == graph.UntilAnswer || isOnlyForEffects(sub, n)
+	})
+}
+
+// isOnlyForEffects reports whether a node has no result to commit, like a Peek at the end.
+func isOnlyForEffects(sub *graph.Sub, n *graph.Node) bool {
+	isSink := slices.ContainsFunc(sub.Outputs, func(o *graph.Output) bool { return o.Node == n })
+	hasChild := slices.ContainsFunc(sub.Nodes, func(c *graph.Node) bool { return slices.Contains(c.Parents, n) })
+	return n.IsRowByRow && n.WrittenStore == "" && !isSink && !hasChild
+}
+
+// nextTimer returns when the first timer of the wall clock is due, or latest. The timer must not
+// overtake records that wait on the brokers.
+func (w *Worker) nextTimer(latest time.Time) time.Time {
+	now, due := time.Now().UnixMilli(), latest.UnixMilli()
+	for _, t := range w.tasks {
+		due = min(due, t.Clocks().NextWall(now))
+	}
+	return latest.Add(time.Duration(max(due, now)-latest.UnixMilli()) * time.Millisecond)
+}
