@@ -69,6 +69,7 @@ type Fetcher struct {
 	share    int             // the bytes that a queue may have before its partition is paused
 
 	sizes      sizes
+	session    session
 	lastPoll   lastPoll
 	omitted    omissions
 	prefetcher prefetcher

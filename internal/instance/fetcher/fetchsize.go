@@ -25,6 +25,7 @@ type expansion struct {
 	fetched, queued int64
 	// The largest batch since the last halving, and in the period before.
 	largest, formerLargest int32
+	largestNew             int32 // since the last call of takeLargest
 }
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
@@ -38,6 +39,16 @@ func (e *expansion) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m 
 	e.fetched += int64(cluster.BatchHeader + m.CompressedBytes)
 	e.queued += int64(m.UncompressedBytes + 2*slotCost*m.NumRecords)
 	e.largest = max(e.largest, int32(cluster.BatchHeader+m.CompressedBytes))
+	e.largestNew = max(e.largestNew, int32(cluster.BatchHeader+m.CompressedBytes))
+}
+
+// takeLargest returns the size of the largest batch since its last call.
+func (e *expansion) takeLargest() int32 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	largest := e.largestNew
+	e.largestNew = 0
+	return largest
 }
 
 // fetchFor returns how many bytes of a partition fit into so much memory. It is at least one batch:
@@ -110,4 +121,5 @@ func (f *Fetcher) fitFetches() {
 	}
 	sizes := f.sizes.fitting(f.expectedShare() / 2)
 	f.config.Client().UpdateFetchMaxBytes(sizes.all, sizes.each)
+	f.session.update(sizes.each, f.sizes.expansion.takeLargest())
 }

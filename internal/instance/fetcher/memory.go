@@ -23,6 +23,12 @@ func (q *queue) mustFetch(now int64) bool {
 	return !q.reader.Failed() && q.reader.Inputs().MustFetch(q.Index, now)
 }
 
+// hasUnfetched reports whether the partition is known to have records that the queue lacks.
+func (q *queue) hasUnfetched() bool {
+	queues := q.reader.Inputs()
+	return queues.Position(q.Index) < queues.Next(q.Index)+queues.Lag(q.Index)
+}
+
 func (q *queue) hasFetchedEnough() bool { return q.reader.Inputs().HasFetchedEnough(q.Index) }
 
 // shareMemory divides the memory among the queues. All of them are long when readers wait for one

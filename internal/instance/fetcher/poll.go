@@ -108,10 +108,8 @@ func (f *Fetcher) HasRoom() bool {
 // scarcest returns the shortest queue among those with unfetched records. It returns nil if there
 // is none, or if the reader waits.
 func (r *reader) scarcest(now int64) (shortest *queue) {
-	queues := r.Inputs()
 	for _, q := range r.queues {
-		hasUnfetched := queues.Position(q.Index) < queues.Next(q.Index)+queues.Lag(q.Index)
-		if !hasUnfetched {
+		if !q.hasUnfetched() {
 			continue
 		}
 		if shortest == nil || q.bytes() < shortest.bytes() {

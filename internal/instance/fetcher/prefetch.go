@@ -93,8 +93,8 @@ func (p *prefetcher) drain(take func(kgo.Fetches)) (hadPolls bool) {
 	return hadPolls
 }
 
-// forget stops polling, and discards the records and errors of a partition. A reader that has rolled
-// back would otherwise skip all records between its last commit and these.
+// forget stops polling, and discards the records and errors of a partition. A reader that has
+// rolled back would otherwise skip all records between its last commit and these.
 func (p *prefetcher) forget(topic string, partition int32) {
 	p.stop()
 	isIt := func(part kgo.FetchPartition) bool { return part.Partition == partition }

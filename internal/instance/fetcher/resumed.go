@@ -34,10 +34,11 @@ func (o *omissions) received(q *queue) {
 	o.since = time.Now()
 }
 
-// EndStaleFetch ends a fetch that holds up a resumed input. Call it before a Poll that may wait.
-// It returns wait, or less if it must be called again before. lastCommit is how long the last
-// commit has taken, which shows how far away the brokers are.
+// EndStaleFetch ends a fetch that holds up a resumed input, or large batches. Call it before a Poll
+// that may wait. It returns wait, or less if it must be called again before. lastCommit is how long
+// the last commit has taken, which shows how far away the brokers are.
 func (f *Fetcher) EndStaleFetch(wait, lastCommit time.Duration) time.Duration {
+	f.renewSession()
 	now := f.config.Uptime()
 	for q := range f.omitted.queues {
 		w := q.reader.WaitsFor(now)
