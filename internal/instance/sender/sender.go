@@ -50,11 +50,11 @@ type Sender struct {
 	end      context.CancelFunc
 	retiring sync.WaitGroup
 
-	mu     sync.Mutex
-	client *kgo.Client
-	inputs map[string]*input
-	shapes map[string]shape     // of the topics that client has written
-	ends   map[state.Mark]int64 // offsets that partitions have reached; the keys have no Next
+	mu      sync.Mutex
+	current *producer // nil until a call needs one
+	inputs  map[string]*input
+	shapes  map[string]shape     // of the topics that current has written
+	ends    map[state.Mark]int64 // offsets that partitions have reached; the keys have no Next
 }
 
 type shape struct {
@@ -75,51 +75,52 @@ func (s *Sender) count(topic string) int32 { return max(s.c.Topics.Count(topic),
 // Close fails the records that are under way, and returns when all clients are closed.
 func (s *Sender) Close() {
 	s.mu.Lock()
-	client := s.client
+	p := s.current
 	s.end()
 	s.mu.Unlock()
-	if client != nil {
-		client.Close()
+	if p != nil {
+		p.close()
 	}
 	s.retiring.Wait()
 }
 
-func (s *Sender) producer(topic string) (_ *kgo.Client, err error) {
+func (s *Sender) producer(topic string) (_ *producer, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open.Err() != nil {
 		return nil, kgo.ErrClientClosed
 	}
 	now := shape{s.c.Topics.ID(topic), s.count(topic)}
-	if was, ok := s.shapes[topic]; ok && was != now && s.client != nil { // a client never adopts a new topic id
+	if was, ok := s.shapes[topic]; ok && was != now && s.current != nil { // a client never adopts a new topic id
 		s.retire()
 	}
-	if s.shapes[topic] = now; s.client == nil {
-		s.client, err = kgo.NewClient(s.c.Batches().Options(append(s.c.Options("send"), kgo.ProducerLinger(0),
+	s.shapes[topic] = now
+	if s.current == nil {
+		s.current, err = newProducer(s.c.Batches().Options(append(s.c.Options("send"),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()),
-			kgo.MaxBufferedRecords(2*mostUnsent/recordCost), kgo.MaxBufferedBytes(0)))...)
+			kgo.MaxBufferedRecords(2*mostUnsent/recordCost), kgo.MaxBufferedBytes(0))))
 	}
-	return s.client, err
+	return s.current, err
 }
 
 // retire closes the present client, after time for its records to healthy partitions. s.mu must be
 // held.
 func (s *Sender) retire() {
-	client := s.client
-	s.client = nil
+	p := s.current
+	s.current = nil
 	clear(s.shapes)
 	s.retiring.Go(func() {
 		retry.Sleep(s.open, lastChance)
-		client.Close()
+		p.close()
 	})
 }
 
 // giveUp drops the records of a client. An idempotent producer would retry a batch for ever, and
 // could overwrite what its caller has long since written through another instance.
-func (s *Sender) giveUp(client *kgo.Client) {
+func (s *Sender) giveUp(p *producer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.client == client && s.open.Err() == nil {
+	if s.current == p && s.open.Err() == nil {
 		s.retire()
 	}
 }
@@ -144,7 +145,7 @@ func (s *Sender) Partitions(topic string) (int32, error) {
 
 // Send returns when the brokers have the records, which are of one topic. A negative partition
 // stands for any. Nothing is written if a record is refused beforehand. ctx must end within
-// LongestSend.
+// LongestSend. Concurrent calls share requests, and each gets the result of its own records.
 //
 // Within a minute of a failure, the producer's connection is closed and the records are dropped.
 // Other calls that still wait on that producer then fail with a timeout. Only bytes that the
@@ -153,7 +154,7 @@ func (s *Sender) Send(ctx context.Context, records []*kgo.Record) ([]state.Mark,
 	if len(records) == 0 || ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	client, err := s.producer(records[0].Topic)
+	p, err := s.producer(records[0].Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -170,8 +171,8 @@ func (s *Sender) Send(ctx context.Context, records []*kgo.Record) ([]state.Mark,
 	result := make(chan error, 1)
 	go func() {
 		defer cancel()
-		overdue := time.AfterFunc(giveUpAfter, func() { s.giveUp(client) })
-		err := client.ProduceSync(sending, records...).FirstErr()
+		overdue := time.AfterFunc(giveUpAfter, func() { s.giveUp(p) })
+		err := p.produce(sending, records)
 		overdue.Stop()
 		if errors.Is(err, kgo.ErrClientClosed) && s.open.Err() == nil {
 			err = errGivenUp
