@@ -9,7 +9,6 @@ import (
 const defaultInterval = 100 * time.Millisecond
 
 func TestIntervalFollowsTheCostOfACommit(t *testing.T) {
-	const ms = time.Millisecond
 	for name, c := range map[string]struct {
 		mayGrow             bool
 		timeout, cost, want time.Duration

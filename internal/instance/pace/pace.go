@@ -1,4 +1,3 @@
-// Package pace decides when a worker commits, and when it fetches.
 package pace
 
 import (
@@ -11,16 +10,15 @@ import (
 
 // Config has the settings that a Pacer goes by.
 type Config struct {
-	CommitEvery, TransactionTimeout time.Duration
+	CommitEvery, TransactionTimeout, MaxIdle time.Duration
 	// Adapts is set if CommitEvery is the default, and not the user's.
 	Adapts        bool
 	IsExactlyOnce bool
 	// OutputLingers is set if the producer keeps small amounts of output until the commit. It is
 	// not if the user has chosen a linger, for somebody who reads results before their commit.
 	OutputLingers bool
-	HasMaxIdle    bool
-	// Workers is the number of workers of the instance.
-	Workers int
+	// Instance is the same for all workers of an instance.
+	Instance *Instance
 	// IsUpstream reports whether the results of one sub-topology reach another.
 	IsUpstream func(from, to int) bool
 
@@ -34,6 +32,7 @@ type Config struct {
 type Task struct {
 	Sub     int // the id of its sub-topology
 	Backlog *Backlog
+	Lag     int64 // the records of its inputs that it knows of, and has not processed
 	// IsReady is set if the task can go on at once. Otherwise WaitsFor is the reason.
 	IsReady  bool
 	WaitsFor engine.Reason
@@ -41,7 +40,10 @@ type Task struct {
 	HasUncommitted bool
 	HasQueued      bool // it has records that are fetched and not processed
 	IsWatched      bool // somebody watches a key of its stores
-	IsPrompt       bool // it matters when the task gets its records
+	// IsPrompt is set if a later fetch could change a result, or show in the program's own code.
+	IsPrompt bool
+	// MayWaitForMaxIdle is set if its records can wait for those of other partitions.
+	MayWaitForMaxIdle bool
 }
 
 // Worker is what a Pacer knows of its worker at one moment. The functions look at all tasks, so a
@@ -55,7 +57,11 @@ type Worker struct {
 	IsResting bool // a pause forbids new work
 	HasCaller bool // a read waits for a commit
 
-	Tasks iter.Seq[Task]
+	// HasLargeBatches is set if a fetch brings only one of the batches that wait on a broker.
+	HasLargeBatches bool
+
+	TaskCount int
+	Tasks     iter.Seq[Task]
 	// Dirty returns the bytes of changes that are not committed.
 	Dirty func() int64
 	// NextTimer returns when the first timer of the wall clock is due, or latest.
@@ -77,11 +83,13 @@ type Pacer struct {
 	config    Config
 	interval  interval
 	extension extension
-	began     time.Time     // the current interval
-	headStart time.Duration // of the next interval
+	began     time.Time // the current interval
+	// headStart makes the next interval shorter, so that it ends with those of the other workers.
+	headStart time.Duration
 
-	light   lightTraffic
-	fetchAt time.Time // until then, records gather on the brokers
+	light  lightTraffic
+	wakeUp wakeUp
+	poll   lastPoll
 }
 
 // New returns a Pacer whose first interval begins now.

@@ -30,11 +30,12 @@ func (t *Task) Usage() Usage {
 func (w *Worker) noteBacklogs(period time.Duration) {
 	at, now, hadBacklog := time.Now(), w.clock.uptime(), w.hasBacklog()
 	for _, t := range w.tasks {
-		var next, lag int64
+		var next int64
 		for _, i := range t.inputs {
-			next, lag = next+t.Inputs().Next(i), lag+t.Inputs().Lag(i)
+			next += t.Inputs().Next(i)
 		}
-		t.backlog.Committed(at, pace.Progress{Next: next, Lag: lag, IsPacedByMaxIdle: t.Inputs().IsPacedByMaxIdle(now)})
+		isPaced := t.Inputs().IsPacedByMaxIdle(now)
+		t.backlog.Committed(at, pace.Progress{Next: next, Lag: t.lag(), IsPacedByMaxIdle: isPaced})
 		t.usage.offsets.Store(next)
 		if t.backlog.Lasts() && t.WaitsFor(now).Until <= now {
 			t.usage.behind.Add(int64(period))

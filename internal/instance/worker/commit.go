@@ -149,7 +149,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	mayContinue := w.handleOutcome(out, true)
 	hasReopened := w.reopenInDoubt()
 	if out.Kind == exactlyonce.Committed && mayContinue {
-		w.pacer.PlanSleep(w.forPacer(), done)
+		w.pacer.PlanWakeUp(w.forPacer(), done)
 	}
 	return mayContinue && !hasReopened
 }

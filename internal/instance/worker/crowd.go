@@ -4,9 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kolkstreams/kolk/internal/instance/fetcher"
 	"github.com/kolkstreams/kolk/internal/instance/pace"
 )
 
@@ -15,19 +12,6 @@ const (
 	restingReports = 5 * time.Second // after this time at rest, and then this far apart
 	freeEvery      = time.Second
 )
-
-// gather tells the pacer of a poll that has reached the ends of its partitions.
-func (w *Worker) gather(fs kgo.Fetches) {
-	records, isBehind := 0, false
-	fs.EachPartition(func(p kgo.FetchTopicPartition) {
-		if n := len(p.Records); n > 0 {
-			records, isBehind = records+n, isBehind || p.Records[n-1].Offset+1 < p.LastStableOffset
-		}
-	})
-	if records > 0 && records < fetcher.PollRecords && !isBehind {
-		w.pacer.Gather(w.forPacer(), len(w.tasks), records)
-	}
-}
 
 // skipsReport reports whether a task is at rest, and its last report is recent enough.
 func (w *Worker) skipsReport(t *Task, now time.Time) bool {

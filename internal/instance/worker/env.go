@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/container"
+	"github.com/kolkstreams/kolk/internal/instance/pace"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/peercopy"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -90,6 +91,7 @@ type Env struct {
 	Log      *slog.Logger
 
 	sent        sent
+	pacing      pace.Instance
 	lastCommits sync.Map                  // *confirmedCommit by inputKey
 	started     atomic.Pointer[time.Time] // see uptimeStart
 	atStart     offsetsAtStart

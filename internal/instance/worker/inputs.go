@@ -126,11 +126,19 @@ func (w *Worker) pollWait() time.Duration {
 	}
 	wait = w.untilSurvey(wait)
 	now, uptime := w.clock.wall(), w.clock.uptime()
+	// A record whose wait for MaxIdle ends needs a survey next. To wake before that would cost a
+	// fetch for each record.
+	untilSurvey := max(0, time.Until(w.pacer.EarliestSurvey(time.Now())).Milliseconds())
 	for _, t := range w.tasks {
 		if next := t.Clocks().NextWall(now); next < now+wait.Milliseconds() {
 			wait = time.Duration(next-now) * time.Millisecond
 		}
-		if until := t.WaitsFor(uptime).Until; until < uptime+wait.Milliseconds() {
+		x := t.WaitsFor(uptime)
+		until := x.Until
+		if x.Reason == engine.MaxIdle || x.Reason == engine.Frontier {
+			until = max(until, uptime+untilSurvey)
+		}
+		if until < uptime+wait.Milliseconds() {
 			wait = time.Duration(until-uptime) * time.Millisecond
 		}
 	}
@@ -139,7 +147,7 @@ func (w *Worker) pollWait() time.Duration {
 
 // takeFetched puts fetched records into the queues of their tasks.
 func (w *Worker) takeFetched(fs kgo.Fetches) {
-	w.gather(fs)
+	w.notePoll(fs)
 	w.dropVanished(fs)
 	// Errors first: the client reports the loss of records after the records that took their offsets.
 	fs.EachError(func(topic string, partition int32, err error) {

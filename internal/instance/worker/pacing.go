@@ -4,8 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/fetcher"
 	"github.com/kolkstreams/kolk/internal/instance/pace"
 )
 
@@ -17,7 +20,7 @@ func (w *Worker) newPacer(now time.Time) *pace.Pacer {
 	return pace.New(pace.Config{
 		CommitEvery: env.CommitEvery, TransactionTimeout: env.TransactionTimeout, Adapts: env.AdaptsCommits,
 		IsExactlyOnce: env.Guarantee == exactlyonce.ExactlyOnce, OutputLingers: w.sink.earlySends.isEnabled,
-		HasMaxIdle: env.MaxIdle > 0, Workers: env.Fit.Workers(), IsUpstream: env.Surveyor.Plan.IsUpstream,
+		MaxIdle: env.MaxIdle, Instance: &env.pacing, IsUpstream: env.Surveyor.Plan.IsUpstream,
 		MoreTasks: env.MoreTasks, FeignsBacklog: env.FeignsBacklog,
 	}, now)
 }
@@ -26,7 +29,8 @@ func (w *Worker) newPacer(now time.Time) *pace.Pacer {
 func (w *Worker) forPacer() pace.Worker {
 	return pace.Worker{
 		Now: time.Now(), Waited: w.driver.Waited(), Records: w.records, IsResting: w.isResting(),
-		HasCaller: len(w.callers.waiting) > 0, Tasks: w.tasksForPacer, NextTimer: w.nextTimer,
+		HasCaller: len(w.callers.waiting) > 0, HasLargeBatches: w.fetcher.HasLargeBatches(),
+		TaskCount: len(w.tasks), Tasks: w.tasksForPacer, NextTimer: w.nextTimer,
 		Dirty: func() int64 { return w.countDirty(w.tasks...) },
 	}
 }
@@ -38,7 +42,7 @@ func (w *Worker) tasksForPacer(yield func(pace.Task) bool) {
 		described := pace.Task{
 			Sub: t.sub.ID, Backlog: &t.backlog, IsReady: wait.Until <= now, WaitsFor: wait.Reason,
 			HasUncommitted: t.HasUncommitted(), HasQueued: t.hasQueued(), IsWatched: len(t.watchers.keys) > 0,
-			IsPrompt: t.isPrompt,
+			IsPrompt: t.isPrompt, MayWaitForMaxIdle: t.mayWaitForMaxIdle(), Lag: t.lag(),
 		}
 		if !yield(described) {
 			return
@@ -71,16 +75,49 @@ func (w *Worker) untilCommit() time.Duration {
 }
 
 // isPrompt reports whether it matters when the tasks of a sub-topology get their records.
-func isPrompt(sub *graph.Sub, isOrdered bool) bool {
+func isPrompt(g *graph.Graph, sub *graph.Sub) bool {
 	// Without Ordered, arrival decides whether a record finds its row. After a sleep, the responses of
 	// two brokers would race, although the row was written long before.
-	if len(sub.Inputs) > 1 && !isOrdered {
+	if len(sub.Inputs) > 1 && !g.IsOrdered {
 		return true
 	}
 	return slices.ContainsFunc(sub.Nodes, func(n *graph.Node) bool {
+		if n.Holds == graph.UntilAnswer { // the answer of its call would miss the commit
+			return true
+		}
+		// Released programs may count on the moment at which these run. Those of NewStrict cannot.
 		looksUpCurrentRows := len(n.Globals) > 0 // the table does not wait for the task
-		return looksUpCurrentRows || n.IsProcessor || n.Holds == graph.UntilAnswer || isOnlyForEffects(sub, n)
+		mayShowTiming := looksUpCurrentRows || n.IsProcessor || isOnlyForEffects(sub, n)
+		return mayShowTiming && g.Strict == nil
 	})
+}
+
+// mayWaitForMaxIdle reports whether the task merges partitions, and waits for quiet ones.
+func (t *Task) mayWaitForMaxIdle() bool {
+	merges := len(t.inputs) > 1 || t.sub.Inputs[0].IsSorted
+	return merges && t.worker.env.MaxIdle > 0
+}
+
+// lag returns how many records of its inputs the task knows of, and has not processed.
+func (t *Task) lag() (sum int64) {
+	for _, i := range t.inputs {
+		sum += t.Inputs().Lag(i)
+	}
+	return sum
+}
+
+// notePoll tells the pacer of a poll. Call it before the tasks get the records.
+func (w *Worker) notePoll(fs kgo.Fetches) {
+	records, isBehind := 0, false
+	fs.EachPartition(func(p kgo.FetchTopicPartition) {
+		if n := len(p.Records); n > 0 {
+			records += n
+			isBehind = isBehind || p.Records[n-1].Offset+1 < p.LastStableOffset
+		}
+	})
+	if records > 0 {
+		w.pacer.Polled(w.forPacer(), pace.Poll{Records: records, HasMore: isBehind || records == fetcher.PollRecords})
+	}
 }
 
 // isOnlyForEffects reports whether a node has no result to commit, like a Peek at the end.

@@ -130,6 +130,7 @@ func (w *Worker) askSurveys() {
 			all.IsUrgent, all.At = all.IsUrgent || need.IsUrgent, min(all.At, need.At)
 		}
 	}
+	earliest := w.pacer.EarliestSurvey(now)
 	for i := range w.lanes {
 		l := &w.lanes[i]
 		if l.need.IsUrgent && !l.wasUrgent && l.err == nil { // the pauses were for another question
@@ -139,8 +140,8 @@ func (w *Worker) askSurveys() {
 		if i == wholeSurveys && awaitsCommits && l.err == nil {
 			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
 		}
-		if at, mustWait := w.pacer.NextSurvey(now); i == wholeSurveys && mustWait && l.err == nil {
-			l.next = at
+		if !earliest.IsZero() && i != missingEnds && l.err == nil {
+			l.next = earliest
 		}
 		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
 			w.ask(i, now, uptime)
@@ -182,7 +183,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 	l.questions, l.askedAt = questions, uptime
 	begins := now
 	if index == wholeSurveys {
-		begins = w.pacer.SurveyAt(now)
+		begins = w.pacer.SurveyAt(w.forPacer())
 	}
 	w.env.Host.Go(func() {
 		var s *progress.Survey

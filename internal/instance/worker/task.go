@@ -121,7 +121,7 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
 		streaks: make([]uint8, len(sub.Stores)), finished: newFinishLines(sub),
-		isPrompt: isPrompt(sub, w.env.Surveyor.Plan.IsOneLog()),
+		isPrompt: isPrompt(w.env.Cluster.Graph, sub),
 	}
 	t.worker.bind(w)
 	for i, in := range sub.Inputs {

@@ -66,13 +66,15 @@ func (c cost) allRequests() (sum int) {
 
 func (c cost) median() time.Duration { return c.delays[len(c.delays)/2] }
 
-func (s service) measure(t *testing.T) (c cost) {
+// measure writes records to "events", and as many to each of the topics in busy.
+func (s service) measure(t *testing.T, b *topology.Builder, busy ...string) (c cost) {
 	const warmUp, seconds = 3 * time.Second, 6
 	partitions, ports := int32(4), []int{9092}
 	if s.isWide {
 		partitions, ports = 12, []int{9092, 9093, 9094}
 	}
-	apptest.Run(t, map[string]int32{"events": partitions, "totals": partitions}, func(w *apptest.World) {
+	topics := map[string]int32{"events": partitions, "rows": partitions, "totals": partitions}
+	apptest.Run(t, topics, func(w *apptest.World) {
 		var mu sync.Mutex
 		requests := make(map[string]int)
 		w.WrapConn = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms, Sent: func(_ string, key kmsg.Key) {
@@ -80,7 +82,7 @@ func (s service) measure(t *testing.T) (c cost) {
 			defer mu.Unlock()
 			requests[key.Name()]++
 		}}.Wrap
-		b, config := topology.New(), w.Config("app")
+		config := w.Config("app")
 		s.build(b)
 		config.Workers, config.Memory = s.workers, 512<<20
 		w.Start(b, config).Ready()
@@ -105,7 +107,7 @@ func (s service) measure(t *testing.T) (c cost) {
 			}
 		})
 		n := s.rate * (seconds + 1 + int(warmUp.Seconds()))
-		for _, r := range exchange(w, n, time.Second/time.Duration(s.rate)) {
+		for _, r := range exchange(w, n, time.Second/time.Duration(s.rate), []byte{}, busy...) {
 			if r.sent.After(began) && r.sent.Before(began.Add(seconds*time.Second)) {
 				c.delays = append(c.delays, r.delay)
 			}
@@ -128,7 +130,8 @@ func dueAfter(i int, gap time.Duration) time.Duration {
 }
 
 // exchange sends n new keys with a mean gap between them, and waits until each is counted once.
-func exchange(w *apptest.World, n int, gap time.Duration) []result {
+// The topics in also get records at the same rate.
+func exchange(w *apptest.World, n int, gap time.Duration, value []byte, also ...string) []result {
 	reader, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
 		kgo.ConsumeTopics("totals"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	w.OK(err)
@@ -136,12 +139,14 @@ func exchange(w *apptest.World, n int, gap time.Duration) []result {
 	all, began := make([]result, n), time.Now()
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	sending.Go(func() {
-		for i := range all {
-			<-time.After(time.Until(began.Add(dueAfter(i, gap))))
-			w.Client.Produce(w.T.Context(), &kgo.Record{Topic: "events", Key: []byte(strconv.Itoa(i)), Value: []byte{}}, nil)
-		}
-	})
+	for k, topic := range append([]string{"events"}, also...) {
+		sending.Go(func() {
+			for i := k * n; i < (k+1)*n; i++ {
+				<-time.After(time.Until(began.Add(dueAfter(i, gap) - time.Duration(k*n)*gap)))
+				w.Client.Produce(w.T.Context(), &kgo.Record{Topic: topic, Key: []byte(strconv.Itoa(i)), Value: value}, nil)
+			}
+		})
+	}
 	ctx, cancel := context.WithTimeout(w.T.Context(), time.Duration(n)*gap+time.Minute)
 	defer cancel()
 	for got := 0; got < n; {
@@ -174,7 +179,7 @@ func TestLightTrafficNeedsFewRequests(t *testing.T) {
 		"wide, ordered, 1 worker": {service{100, 1, true, countInOrder}, 220, 395 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := want.measure(t)
+			got := want.measure(t, topology.New())
 			if got.allRequests() > want.requests || got.median() > want.formerDelay*115/100 {
 				t.Errorf("want at most %d requests, and 1.15 times %v", want.requests, want.formerDelay)
 			}
@@ -184,14 +189,14 @@ func TestLightTrafficNeedsFewRequests(t *testing.T) {
 
 // longestUntilSeen runs a topology under steady traffic. It returns the longest time from sending a
 // record until seen is called for its key.
-func longestUntilSeen(t *testing.T, build func(b *topology.Builder, seen func(key string)),
+func longestUntilSeen(t *testing.T, b *topology.Builder, build func(b *topology.Builder, seen func(key string)),
 	configure func(*kolk.Config)) (longest time.Duration) {
 	const gap, records = 10 * ms, 300
 	apptest.Run(t, map[string]int32{"events": 1, "rows": 1, "totals": 1}, func(w *apptest.World) {
 		w.WrapConn = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms}.Wrap
 		var began time.Time
 		delays := make([]time.Duration, records)
-		b, config := topology.New(), w.Config("app")
+		config := w.Config("app")
 		build(b, func(key string) {
 			i, _ := strconv.Atoi(key)
 			delays[i] = time.Since(began) - dueAfter(i, gap)
@@ -200,7 +205,7 @@ func longestUntilSeen(t *testing.T, build func(b *topology.Builder, seen func(ke
 		app := w.Start(b, config).Ready()
 		w.Wait(time.Second)
 		began = time.Now()
-		exchange(w, records, gap)
+		exchange(w, records, gap, []byte{})
 		w.OK(app.Stop())
 		longest = slices.Max(delays[records/3:])
 	})
@@ -214,37 +219,40 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 	}
 	plain := func(b builder, seen func(string)) { countInto(peek(b.Stream(events), seen)) }
 	defaults := func(*kolk.Config) {}
+	const always, ifStrict, never = "always", "with NewStrict", "never"
 	for name, c := range map[string]struct {
 		build     func(builder, func(string))
 		configure func(*kolk.Config)
-		gathers   bool
+		gathers   string
 	}{
-		"a count":       {plain, defaults, true},
-		"CommitEvery":   {plain, func(c *kolk.Config) { c.CommitEvery = 100 * ms }, false},
-		"at-least-once": {plain, func(c *kolk.Config) { c.Guarantee = kolk.AtLeastOnce }, false},
-		"linger":        {plain, func(c *kolk.Config) { c.Kafka = []kgo.Opt{kgo.ProducerLinger(0)} }, false},
-		"MaxIdle":       {plain, func(c *kolk.Config) { c.MaxIdle = 20 * ms }, false},
+		"a count":       {plain, defaults, always},
+		"CommitEvery":   {plain, func(c *kolk.Config) { c.CommitEvery = 100 * ms }, never},
+		"at-least-once": {plain, func(c *kolk.Config) { c.Guarantee = kolk.AtLeastOnce }, never},
+		"linger":        {plain, func(c *kolk.Config) { c.Kafka = []kgo.Opt{kgo.ProducerLinger(0)} }, never},
+		"MaxIdle":       {plain, func(c *kolk.Config) { c.MaxIdle = 3 * time.Second }, always},
+		"a processor": {func(b builder, seen func(string)) {
+			peek(b.Stream(events), seen).Process("one", func() sendsOne { return sendsOne{} }).To(totals)
+		}, defaults, ifStrict},
 		"a Peek at the end": {func(b builder, seen func(string)) {
 			s := b.Stream(events)
 			peek(s, seen)
 			countInto(s)
-		}, defaults, false},
+		}, defaults, ifStrict},
 		"two inputs": {func(b builder, seen func(string)) {
-			rows := topology.NewTopic("rows", serde.String(), serde.String())
 			countInto(peek(b.Stream(events), seen).Merge(b.Stream(rows)))
-		}, defaults, false},
+		}, defaults, ifStrict},
 		"a global table": {func(b builder, seen func(string)) {
-			rows := b.GlobalTable("rows", topology.NewTopic("rows", serde.String(), serde.String()), store.FiniteKeys(1))
-			countInto(peek(b.Stream(events), seen).LeftJoinGlobal(rows, func(key, _ string) (string, bool) { return key, true },
+			table := b.GlobalTable("rows", rows, store.FiniteKeys(1))
+			countInto(peek(b.Stream(events), seen).LeftJoinGlobal(table, func(key, _ string) (string, bool) { return key, true },
 				func(v string, _ *string) string { return v }))
-		}, defaults, false},
+		}, defaults, ifStrict},
 		"an asynchronous call": {func(b builder, seen func(string)) {
 			call := func(_ context.Context, key, v string) (string, error) {
 				seen(key)
 				return v, nil
 			}
 			countInto(b.Stream(events).LookUpAsync("calls", topology.Calls{AtOnce: 64, Timeout: time.Second}, call))
-		}, defaults, false},
+		}, defaults, never},
 		"a function that is slow now and then": {func(b builder, seen func(string)) {
 			plain(b, func(key string) {
 				seen(key)
@@ -252,15 +260,20 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 					<-time.After(80 * ms)
 				}
 			})
-		}, defaults, false},
+		}, defaults, never},
 	} {
-		t.Run(name, func(t *testing.T) {
+		check := func(t *testing.T, b builder, shouldGather bool) {
 			const commit = 36 * ms // no record is processed during one
-			longest := longestUntilSeen(t, c.build, c.configure)
-			if gathers := longest > commit+30*ms; gathers != c.gathers {
-				t.Errorf("a record has waited for %v", longest)
+			longest := longestUntilSeen(t, b, c.build, c.configure)
+			if gathers := longest > commit+30*ms; gathers != shouldGather || longest > commit+110*ms {
+				t.Errorf("a record has waited for %v, and records should gather %s", longest, c.gathers)
 			}
-		})
+		}
+		t.Run(name, func(t *testing.T) { check(t, topology.New(), c.gathers == always) })
+		if name == "two inputs" { // NewStrict waits for the quiet one, which is another delay
+			continue
+		}
+		t.Run(name+", NewStrict", func(t *testing.T) { check(t, topology.NewStrict(2*time.Second), c.gathers != never) })
 	}
 }
 

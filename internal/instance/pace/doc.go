@@ -1,0 +1,36 @@
+// Package pace decides when a worker commits, and when it fetches. It sends no request and never
+// reads the clock: the worker describes itself and its tasks, and gets times back.
+//
+// # When a worker commits
+//
+// A worker commits at the end of each interval. An interval that the user has set is fixed. The
+// default one grows while the worker has a backlog and nobody expects a result soon, because a
+// worker stands still during a commit. See Pacer.Adapt, and Backlog for what counts as one.
+//
+// # When a worker fetches
+//
+// Nobody sees a result before its commit, and in light traffic a fetch for each record costs more
+// than the record does. So there is one rule:
+//
+// A worker that has caught up lets records wait on the brokers for as long as their results would
+// wait in the worker. That is until shortly before its next commit, or before its next timer of the
+// wall clock. Then it fetches them, asks for one survey if its tasks need one, and processes them.
+//
+// With the default interval of 100 ms, such an interval looks like this:
+//
+//	commit ends        asleep: no requests        fetch, survey, process    commit begins
+//	|---------------------------------------------|<------ the lead ------>|
+//
+// The lead is a round trip, plus the longest time that the tasks have needed in recent intervals. A
+// worker whose lead exceeds half of the interval does not sleep. A survey is the set of requests
+// that lets event time move: see package clocks.
+//
+// The rule applies after three small commits in a row, so a lone record is still processed at once.
+// It does not apply where somebody could tell the difference: see Pacer.mayDelay and Task.IsPrompt.
+// A caller, a backlog or batches that need a fetch each end a sleep: see Pacer.UntilFetch.
+//
+// A worker with many tasks also waits a few milliseconds between small polls where it may not
+// sleep, because each poll costs time for every task: see Pacer.Polled.
+//
+// Only the worker's goroutine may use its Pacer.
+package pace
