@@ -95,7 +95,7 @@ func (p *Pacer) Adapt(w Worker) Change {
 		return NotPostponed
 	}
 	elapsed := p.Elapsed(w.Now, w.Waited)
-	done := func() workDone { return workDone{elapsed: elapsed, records: w.Records, dirty: w.Dirty()} }
+	done := func() workDone { return workDone{elapsed: elapsed, records: w.Records, dirty: w.Tasks.Dirty()} }
 	switch {
 	case onlyAwaitsAlignment(w):
 		return CommitNow
@@ -124,7 +124,8 @@ func (p *Pacer) mayPostponeCommit(w Worker) bool {
 	}
 	var behind, live []int // ids of sub-topologies
 	isBusy := false
-	for t := range w.Tasks {
+	for i := range w.Tasks.Len() {
+		t := w.Tasks.At(i)
 		switch {
 		case t.IsWatched:
 			return false
@@ -166,7 +167,8 @@ func onlyAwaitsAlignment(w Worker) bool {
 		return false
 	}
 	awaits := false
-	for t := range w.Tasks {
+	for i := range w.Tasks.Len() {
+		t := w.Tasks.At(i)
 		if t.needsNoCommit() {
 			return false
 		}

@@ -41,10 +41,10 @@ type lastPoll struct {
 // Polled is called for each poll that has returned records, before the tasks get them.
 func (p *Pacer) Polled(w Worker, poll Poll) {
 	p.poll = lastPoll{at: w.Now}
-	tasks := w.TaskCount + p.config.MoreTasks
+	tasks := w.Tasks.Len() + p.config.MoreTasks
 	wasCostly := tasks >= ManyTasks && poll.Records < 2*tasks && !poll.HasMore
 	// A task that still has records waits for something, which the next poll may bring.
-	if wasCostly && !w.hasTask(func(t Task) bool { return t.HasQueued }) {
+	if wasCostly && !w.Tasks.HasQueued() {
 		p.poll.pause = min(time.Duration(tasks)*costPerTask, p.config.CommitEvery/4)
 	}
 }
@@ -77,7 +77,7 @@ func (p *Pacer) UntilFetch(w Worker) time.Duration {
 // then. The timer would overtake the records that wait on the brokers otherwise.
 func (p *Pacer) leadTimers(w Worker, fetchAt time.Time) time.Time {
 	lead := p.light.lead(w.Now, p.interval.shortest)
-	return w.NextTimer(fetchAt.Add(lead)).Add(-lead)
+	return w.Tasks.NextTimer(fetchAt.Add(lead)).Add(-lead)
 }
 
 // IsAsleep reports whether records wait on the brokers now, or may do so.

@@ -1,7 +1,6 @@
 package pace
 
 import (
-	"iter"
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -38,7 +37,6 @@ type Task struct {
 	WaitsFor engine.Reason
 
 	HasUncommitted bool
-	HasQueued      bool // it has records that are fetched and not processed
 	IsWatched      bool // somebody watches a key of its stores
 	// IsPrompt is set if a later fetch could change a result, or show in the program's own code.
 	IsPrompt bool
@@ -46,8 +44,7 @@ type Task struct {
 	MayWaitForMaxIdle bool
 }
 
-// Worker is what a Pacer knows of its worker at one moment. The functions look at all tasks, so a
-// Pacer calls them only when it must.
+// Worker is what a Pacer knows of its worker at one moment.
 type Worker struct {
 	Now time.Time
 	// Waited is how long this interval has waited for the end of the last transaction.
@@ -60,18 +57,26 @@ type Worker struct {
 	// HasLargeBatches is set if a fetch brings only one of the batches that wait on a broker.
 	HasLargeBatches bool
 
-	TaskCount int
-	Tasks     iter.Seq[Task]
+	Tasks Tasks
+}
+
+// Tasks are those of a worker. To look at all of them is costly, so a Pacer does it only when it
+// must.
+type Tasks interface {
+	Len() int
+	At(i int) Task
+	// HasQueued reports whether a task has records that are fetched and not processed.
+	HasQueued() bool
 	// Dirty returns the bytes of changes that are not committed.
-	Dirty func() int64
+	Dirty() int64
 	// NextTimer returns when the first timer of the wall clock is due, or latest.
-	NextTimer func(latest time.Time) time.Time
+	NextTimer(latest time.Time) time.Time
 }
 
 // hasTask reports whether the worker has a task for which f is true.
 func (w Worker) hasTask(f func(Task) bool) bool {
-	for t := range w.Tasks {
-		if f(t) {
+	for i := range w.Tasks.Len() {
+		if f(w.Tasks.At(i)) {
 			return true
 		}
 	}

@@ -16,11 +16,12 @@ const (
 	commitTime = 3 * roundTrip
 )
 
-// scene is a worker with one task, as a Pacer sees it.
+// scene is a worker whose tasks are all alike, as a Pacer sees it.
 type scene struct {
 	config   Config
 	worker   Worker
 	task     Task
+	tasks    int           // how many are like task
 	progress Progress      // of the task; Next and Lag
 	taken    int           // records in each interval
 	arriving int           // in each interval
@@ -37,20 +38,26 @@ func newScene(change func(*scene)) *scene {
 			Adapts: true, IsExactlyOnce: true, OutputLingers: true,
 			IsUpstream: func(from, to int) bool { return from == to },
 		},
-		worker: Worker{Now: time.Unix(1_800_000_000, 0), TaskCount: 1, Dirty: func() int64 { return 0 }},
+		worker: Worker{Now: time.Unix(1_800_000_000, 0)},
 		task:   Task{Backlog: &Backlog{}, WaitsFor: engine.NoInput, HasUncommitted: true},
-		taken:  10, arriving: 10,
+		tasks:  1, taken: 10, arriving: 10,
 	}
-	s.worker.Tasks = func(yield func(Task) bool) { yield(s.task) }
-	s.worker.NextTimer = func(latest time.Time) time.Time {
-		if s.timer == 0 {
-			return latest
-		}
-		return earlier(latest, s.worker.Now.Add(s.timer))
-	}
+	s.worker.Tasks = s
 	change(s)
 	s.pacer = New(s.config, s.worker.Now)
 	return s
+}
+
+func (s *scene) Len() int        { return s.tasks }
+func (s *scene) At(int) Task     { return s.task }
+func (s *scene) HasQueued() bool { return false }
+func (s *scene) Dirty() int64    { return 0 }
+
+func (s *scene) NextTimer(latest time.Time) time.Time {
+	if s.timer == 0 {
+		return latest
+	}
+	return earlier(latest, s.worker.Now.Add(s.timer))
 }
 
 func (s *scene) pass(d time.Duration) { s.worker.Now = s.worker.Now.Add(d) }
@@ -112,7 +119,7 @@ func TestWhenAWorkerCommitsAndFetches(t *testing.T) {
 		"at-least-once":       {func(s *scene) { s.config.IsExactlyOnce = false }, 100 * ms, 0},
 		"the user's interval": {func(s *scene) { s.config.Adapts = false }, 100 * ms, 0},
 		"heavy traffic":       {func(s *scene) { s.taken, s.arriving = 5000, 5000 }, 100 * ms, 0},
-		"many prompt tasks":   {func(s *scene) { s.task.IsPrompt, s.worker.TaskCount = true, 80 }, 100 * ms, 8 * ms},
+		"many prompt tasks":   {func(s *scene) { s.task.IsPrompt, s.tasks = true, 80 }, 100 * ms, 8 * ms},
 
 		"a long MaxIdle": {func(s *scene) {
 			s.config.MaxIdle, s.task.MayWaitForMaxIdle = 2*time.Second, true
@@ -200,5 +207,21 @@ func TestWorkersThatNeedSurveysCommitTogether(t *testing.T) {
 	}
 	if apart := commits[1].Sub(commits[0]); apart != 0 {
 		t.Errorf("their next commits are %v apart", apart)
+	}
+}
+
+// In light traffic a worker may have a round for each record.
+func TestARoundAllocatesNothing(t *testing.T) {
+	for name, change := range map[string]func(*scene){"light traffic": func(*scene) {}, "a backlog": backlog} {
+		s := newScene(change)
+		s.settle()
+		round := func() {
+			s.pacer.Adapt(s.worker)
+			s.pacer.UntilFetch(s.worker)
+			s.pacer.Polled(s.worker, Poll{Records: 1})
+		}
+		if n := testing.AllocsPerRun(10, round); n > 0 {
+			t.Errorf("%s: %v allocations", name, n)
+		}
 	}
 }

@@ -68,8 +68,8 @@ func (p *Pacer) awaitsQuietPartitions(w Worker) bool {
 		return false
 	}
 	var lag int64
-	for t := range w.Tasks {
-		lag += t.Lag
+	for i := range w.Tasks.Len() {
+		lag += w.Tasks.At(i).Lag
 	}
 	return lag < mostLight // a backlog needs its surveys promptly
 }

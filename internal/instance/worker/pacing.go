@@ -30,24 +30,34 @@ func (w *Worker) forPacer() pace.Worker {
 	return pace.Worker{
 		Now: time.Now(), Waited: w.driver.Waited(), Records: w.records, IsResting: w.isResting(),
 		HasCaller: len(w.callers.waiting) > 0, HasLargeBatches: w.fetcher.HasLargeBatches(),
-		TaskCount: len(w.tasks), Tasks: w.tasksForPacer, NextTimer: w.nextTimer,
-		Dirty: func() int64 { return w.countDirty(w.tasks...) },
+		Tasks: pacedTasks{w},
 	}
 }
 
-func (w *Worker) tasksForPacer(yield func(pace.Task) bool) {
-	now := w.clock.uptime()
-	for _, t := range w.tasks {
-		wait := t.WaitsFor(now)
-		described := pace.Task{
-			Sub: t.sub.ID, Backlog: &t.backlog, IsReady: wait.Until <= now, WaitsFor: wait.Reason,
-			HasUncommitted: t.HasUncommitted(), HasQueued: t.hasQueued(), IsWatched: len(t.watchers.keys) > 0,
-			IsPrompt: t.isPrompt, MayWaitForMaxIdle: t.mayWaitForMaxIdle(), Lag: t.lag(),
-		}
-		if !yield(described) {
-			return
-		}
+// pacedTasks implements pace.Tasks. It is only a pointer, so an interface holds it without an
+// allocation.
+type pacedTasks struct{ w *Worker }
+
+func (p pacedTasks) Len() int        { return len(p.w.tasks) }
+func (p pacedTasks) HasQueued() bool { return slices.ContainsFunc(p.w.tasks, (*Task).hasQueued) }
+func (p pacedTasks) Dirty() int64    { return p.w.countDirty(p.w.tasks...) }
+
+func (p pacedTasks) At(i int) pace.Task {
+	t, now := p.w.tasks[i], p.w.clock.uptime()
+	wait := t.WaitsFor(now)
+	return pace.Task{
+		Sub: t.sub.ID, Backlog: &t.backlog, Lag: t.lag(), IsReady: wait.Until <= now, WaitsFor: wait.Reason,
+		HasUncommitted: t.HasUncommitted(), IsWatched: len(t.watchers.keys) > 0,
+		IsPrompt: t.isPrompt, MayWaitForMaxIdle: t.mayWaitForMaxIdle(),
 	}
+}
+
+func (p pacedTasks) NextTimer(latest time.Time) time.Time {
+	now, due := time.Now().UnixMilli(), latest.UnixMilli()
+	for _, t := range p.w.tasks {
+		due = min(due, t.Clocks().NextWall(now))
+	}
+	return latest.Add(time.Duration(max(due, now)-latest.UnixMilli()) * time.Millisecond)
 }
 
 // adaptInterval moves the next commit, if the pacer says so.
@@ -125,14 +135,4 @@ func isOnlyForEffects(sub *graph.Sub, n *graph.Node) bool {
 	isSink := slices.ContainsFunc(sub.Outputs, func(o *graph.Output) bool { return o.Node == n })
 	hasChild := slices.ContainsFunc(sub.Nodes, func(c *graph.Node) bool { return slices.Contains(c.Parents, n) })
 	return n.IsRowByRow && n.WrittenStore == "" && !isSink && !hasChild
-}
-
-// nextTimer returns when the first timer of the wall clock is due, or latest. The timer must not
-// overtake records that wait on the brokers.
-func (w *Worker) nextTimer(latest time.Time) time.Time {
-	now, due := time.Now().UnixMilli(), latest.UnixMilli()
-	for _, t := range w.tasks {
-		due = min(due, t.Clocks().NextWall(now))
-	}
-	return latest.Add(time.Duration(max(due, now)-latest.UnixMilli()) * time.Millisecond)
 }
