@@ -21,13 +21,15 @@
 //	commit ends        asleep: no requests        fetch, survey, process    commit begins
 //	|---------------------------------------------|<------ the lead ------>|
 //
-// The lead is a round trip, plus the longest time that the tasks have needed in recent intervals. A
-// worker whose lead exceeds half of the interval does not sleep. A survey is the set of requests
-// that lets event time move: see package clocks.
+// The lead is a round trip or the time of a survey, plus the longest time that the tasks have
+// needed in recent intervals. A survey is the set of requests that lets event time move: see
+// package clocks. Workers that need surveys shorten an interval to commit together, so that one
+// survey serves them all. A worker whose lead exceeds half of the interval does not sleep.
 //
-// The rule applies after three small commits in a row, so a lone record is still processed at once.
+// The rule applies after three small commits in a row, so a lone record is still fetched at once.
 // It does not apply where somebody could tell the difference: see Pacer.mayDelay and Task.IsPrompt.
-// A caller, a backlog or batches that need a fetch each end a sleep: see Pacer.UntilFetch.
+// A caller, a backlog or batches that need a fetch each end a sleep: see mustStayAwake. A wait for
+// MaxIdle begins only with the fetch, so a worker that may have one polls ten times per MaxIdle.
 //
 // A worker with many tasks also waits a few milliseconds between small polls where it may not
 // sleep, because each poll costs time for every task: see Pacer.Polled.

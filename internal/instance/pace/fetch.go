@@ -19,9 +19,9 @@ const (
 
 // wakeUp is the end of the sleep in one interval of light traffic.
 type wakeUp struct {
-	fetchAt, surveyAt, commitAt time.Time
-	// longestSleep is how far apart the polls before fetchAt may be.
-	longestSleep time.Duration
+	fetchAt, commitAt time.Time
+	// pollEvery is how far apart the polls before fetchAt may be.
+	pollEvery time.Duration
 }
 
 // Poll describes a poll that has returned records.
@@ -54,23 +54,25 @@ func (p *Pacer) nextFetch(now time.Time) time.Time {
 	if !p.light.isSteady(now) {
 		return p.poll.at.Add(p.poll.pause)
 	}
-	return earlier(p.wakeUp.fetchAt, p.poll.at.Add(p.wakeUp.longestSleep))
+	return earlier(p.wakeUp.fetchAt, p.poll.at.Add(p.wakeUp.pollEvery))
 }
 
 // UntilFetch returns how long the worker should sleep before its next poll.
 func (p *Pacer) UntilFetch(w Worker) time.Duration {
 	at := p.nextFetch(w.Now)
-	if !at.After(w.Now) || w.HasCaller || w.HasLargeBatches {
-		return 0
-	}
-	mayHaveBacklog := func(t Task) bool { return t.WaitsFor == engine.Unfetched }
-	if w.hasTask(mayHaveBacklog) {
+	if !at.After(w.Now) || mustStayAwake(w) {
 		return 0
 	}
 	if p.light.isSteady(w.Now) { // a record may have started a timer since the commit
 		at = p.leadTimers(w, at)
 	}
 	return max(0, at.Sub(w.Now))
+}
+
+// mustStayAwake reports whether something has come up that does not wait for the end of a sleep.
+func mustStayAwake(w Worker) bool {
+	mayHaveBacklog := func(t Task) bool { return t.WaitsFor == engine.Unfetched }
+	return w.HasCaller || w.HasLargeBatches || w.hasTask(mayHaveBacklog)
 }
 
 // leadTimers returns a time for a fetch, or an earlier one if a timer of the wall clock is due by
@@ -80,13 +82,26 @@ func (p *Pacer) leadTimers(w Worker, fetchAt time.Time) time.Time {
 	return w.Tasks.NextTimer(fetchAt.Add(lead)).Add(-lead)
 }
 
-// IsAsleep reports whether records wait on the brokers now, or may do so.
-func (p *Pacer) IsAsleep(now time.Time) bool { return now.Before(p.nextFetch(now)) }
+// IsAsleep reports whether the worker may be asleep now. That stays true after light traffic has
+// ended, because the worker learns of it only when somebody wakes it.
+func (p *Pacer) IsAsleep(now time.Time) bool { return p.sleepsPast(now) }
 
-// HasSlept reports whether records have waited on the brokers in this interval.
-func (p *Pacer) HasSlept() bool {
-	hasPaused := p.poll.pause > 0 && p.poll.at.Add(p.poll.pause).After(p.began)
-	return hasPaused || p.wakeUp.fetchAt.After(p.began)
+// sleepsPast reports whether the last sleep that was planned ends after a time.
+func (p *Pacer) sleepsPast(t time.Time) bool {
+	isPausing := p.poll.pause > 0 && p.poll.at.Add(p.poll.pause).After(t)
+	return isPausing || p.wakeUp.fetchAt.After(t)
+}
+
+// MayRestDuringCommit reports whether records can wait on the brokers during the commit that begins
+// now, as they have done in its interval.
+func (p *Pacer) MayRestDuringCommit(w Worker) bool {
+	if !p.sleepsPast(p.began) {
+		return false
+	}
+	// A timer that falls due during the commit fires right after it, and would overtake them. Nobody
+	// knows how long the commit will take.
+	latestEnd := w.Now.Add(p.config.TransactionTimeout)
+	return !w.Tasks.NextTimer(latestEnd).Before(latestEnd)
 }
 
 // WakeUp ends a sleep, and light traffic with it.
@@ -112,9 +127,7 @@ func (p *Pacer) PlanWakeUp(w Worker, c Commit) {
 		p.headStart, commitAt = commitAt.Sub(shared), shared
 	}
 	fetchAt := p.leadTimers(w, commitAt.Add(-lead))
-	// A survey helps only with the records that the tasks have when they ask. So let the fetch lead.
-	surveyAt := fetchAt.Add(p.light.roundTrip / 4)
-	p.wakeUp = wakeUp{fetchAt: fetchAt, surveyAt: surveyAt, commitAt: commitAt, longestSleep: p.longestSleep(w)}
+	p.wakeUp = wakeUp{fetchAt: fetchAt, commitAt: commitAt, pollEvery: p.pollEvery(w)}
 }
 
 // mayDelay reports whether nobody can tell when the tasks take their records, as long as they do it
@@ -132,8 +145,8 @@ func (p *Pacer) mayDelay(w Worker) bool {
 	})
 }
 
-// longestSleep returns how far apart polls may be, if mayDelay is true.
-func (p *Pacer) longestSleep(w Worker) time.Duration {
+// pollEvery returns how far apart polls may be, if mayDelay is true.
+func (p *Pacer) pollEvery(w Worker) time.Duration {
 	if w.hasTask(func(t Task) bool { return t.MayWaitForMaxIdle }) {
 		return p.config.MaxIdle / maxIdleParts
 	}

@@ -210,6 +210,26 @@ func TestWorkersThatNeedSurveysCommitTogether(t *testing.T) {
 	}
 }
 
+func TestWhatEndsASleepAlsoLetsSurveysGo(t *testing.T) {
+	for name, c := range map[string]struct {
+		happen func(*scene)
+		hold   time.Duration
+	}{
+		"nothing":       {func(*scene) {}, 90*ms + roundTrip/4},
+		"a new timer":   {func(s *scene) { s.timer = 40 * ms }, 30*ms + roundTrip/4},
+		"a caller":      {func(s *scene) { s.pacer.Called(s.worker.Now) }, 0},
+		"large batches": {func(s *scene) { s.worker.HasLargeBatches = true }, 0},
+		"a backlog":     {func(s *scene) { s.task.WaitsFor = engine.Unfetched }, 0},
+	} {
+		s := newScene(func(*scene) {})
+		s.settle()
+		c.happen(s)
+		if hold := max(0, s.pacer.EarliestSurvey(s.worker).Sub(s.worker.Now)); hold != c.hold {
+			t.Errorf("after %s, surveys wait for %v, want %v", name, hold, c.hold)
+		}
+	}
+}
+
 // In light traffic a worker may have a round for each record.
 func TestARoundAllocatesNothing(t *testing.T) {
 	for name, change := range map[string]func(*scene){"light traffic": func(*scene) {}, "a backlog": backlog} {

@@ -35,13 +35,20 @@ func (in *Instance) join(earliest, latest time.Time) time.Time {
 	return in.commitAt
 }
 
-// EarliestSurvey returns before when the worker must ask neither for a survey nor for the ends of
-// its inputs. Once for each commit is enough. The result is zero if the worker need not wait.
-func (p *Pacer) EarliestSurvey(now time.Time) time.Time {
-	if !p.light.isSteady(now) || !now.Before(p.wakeUp.surveyAt) {
+// EarliestSurvey returns the time until which the worker asks for no survey and for no ends of its
+// inputs, because once for each commit is enough. The result is zero if the worker need not wait.
+func (p *Pacer) EarliestSurvey(w Worker) time.Time {
+	// A survey helps only with the records that the tasks have when they ask. So let the fetch lead.
+	afterFetch := p.light.roundTrip / 4
+	isAsleep := p.light.isSteady(w.Now) && w.Now.Before(p.wakeUp.fetchAt.Add(afterFetch))
+	if !isAsleep || mustStayAwake(w) {
 		return time.Time{}
 	}
-	return p.wakeUp.surveyAt
+	at := p.leadTimers(w, p.wakeUp.fetchAt).Add(afterFetch)
+	if !w.Now.Before(at) {
+		return time.Time{}
+	}
+	return at
 }
 
 // SurveyAt returns when a whole survey begins that the worker asks for now.
@@ -51,18 +58,19 @@ func (p *Pacer) SurveyAt(w Worker) time.Time {
 	switch {
 	case isForCommit:
 		return w.Now.Add(askTogether)
-	case p.awaitsQuietPartitions(w):
-		return nextMultiple(w.Now, min(p.longestSleep(w), every))
+	case p.mayAwaitQuietPartitions(w):
+		return nextMultiple(w.Now, min(p.pollEvery(w), every))
 	case isSteady: // it had nothing to commit, and waits for the commits of the others
 		return nextMultiple(w.Now, every/2)
 	}
 	return w.Now
 }
 
-// awaitsQuietPartitions reports whether the worker repeats its survey for a few records that wait
-// for MaxIdle. Commits are rare then, but nearly all the time some record waits. Without shared
-// times, ten records a second cause two hundred surveys: see TestNewStrictNeedsFewRequests.
-func (p *Pacer) awaitsQuietPartitions(w Worker) bool {
+// mayAwaitQuietPartitions reports whether the worker repeats its survey for a few records, in an
+// application with a MaxIdle. Some task upstream probably waits for a quiet partition then. Commits
+// are rare, but nearly all the time some record waits. Without shared times, ten records a second
+// cause two hundred surveys: see TestNewStrictNeedsFewRequests.
+func (p *Pacer) mayAwaitQuietPartitions(w Worker) bool {
 	isRepeat := w.Now.Sub(p.light.surveyed) < p.interval.shortest
 	if !isRepeat || p.config.MaxIdle <= 0 || !p.mayDelay(w) {
 		return false

@@ -38,7 +38,7 @@ type share struct {
 // The queue follows requests, and not the results of records. A partition whose records are retried
 // for a long time therefore does not hold up the others.
 type leaderQueue struct {
-	handOver func([]share) // is called with mu held, so that calls keep their order
+	handOver func([]share) // is called with mu held
 
 	mu      sync.Mutex
 	waiting []share

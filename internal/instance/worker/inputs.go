@@ -103,7 +103,7 @@ func (w *Worker) awaitRecords(wait time.Duration) (hasMore bool) {
 
 // prefetchDuringCommit prefetches if a caller waits, or the tasks will need more records.
 func (w *Worker) prefetchDuringCommit() {
-	needsRecords := !w.pacer.HasSlept() && w.fetcher.HasRoom()
+	needsRecords := !w.pacer.MayRestDuringCommit(w.forPacer()) && w.fetcher.HasRoom()
 	if needsRecords || len(w.callers.waiting) > 0 {
 		w.fetcher.Prefetch(w.ctx)
 	}
@@ -124,11 +124,12 @@ func (w *Worker) pollWait() time.Duration {
 	if w.reports.hasCommit {
 		wait = min(wait, reportEvery-time.Since(w.reports.last))
 	}
-	wait = w.untilSurvey(wait)
+	earliestSurvey := w.pacer.EarliestSurvey(w.forPacer())
+	wait = w.untilSurvey(wait, earliestSurvey)
 	now, uptime := w.clock.wall(), w.clock.uptime()
 	// A record whose wait for MaxIdle ends needs a survey next. To wake before that would cost a
 	// fetch for each record.
-	untilSurvey := max(0, time.Until(w.pacer.EarliestSurvey(time.Now())).Milliseconds())
+	untilSurvey := max(0, time.Until(earliestSurvey).Milliseconds())
 	for _, t := range w.tasks {
 		if next := t.Clocks().NextWall(now); next < now+wait.Milliseconds() {
 			wait = time.Duration(next-now) * time.Millisecond

@@ -60,6 +60,13 @@ func (m *mailbox) wakeLocked() {
 	}
 }
 
+// interruptOnlyIfAwake withdraws an interrupt, unless the worker was woken since take.
+func (m *mailbox) interruptOnlyIfAwake() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.interrupt.Store(m.isAwake)
+}
+
 // take returns the functions that were posted.
 func (m *mailbox) take() []func() {
 	m.mu.Lock()

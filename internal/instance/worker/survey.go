@@ -74,16 +74,29 @@ func (w *Worker) noticeWatermarks(problem string) {
 			"kolk keeps trying"})
 }
 
+// mayAskAt returns when a lane may send its next request. earliest is from Pacer.EarliestSurvey.
+func (l *lane) mayAskAt(index int, earliest time.Time) time.Time {
+	if l.followsSleep(index) && !earliest.IsZero() {
+		return earliest
+	}
+	return l.next
+}
+
+// followsSleep reports whether a lane asks once after each sleep of the worker. One that has
+// failed, or asks leaders that have not answered, keeps its own pauses.
+func (l *lane) followsSleep(index int) bool { return index != missingEnds && l.err == nil }
+
 // untilSurvey returns wait, or less if a request is due before.
-func (w *Worker) untilSurvey(wait time.Duration) time.Duration {
+func (w *Worker) untilSurvey(wait time.Duration, earliest time.Time) time.Duration {
 	for i := range w.lanes {
 		l := &w.lanes[i]
+		next := l.mayAskAt(i, earliest)
 		if left := l.need.At - w.clock.uptime(); l.isOpen || !l.need.IsUrgent && left >= wait.Milliseconds() {
 			continue
 		} else if l.need.IsUrgent {
-			wait = min(wait, max(0, time.Until(l.next)))
+			wait = min(wait, max(0, time.Until(next)))
 		} else {
-			wait = min(wait, max(0, time.Until(l.next), time.Duration(left)*time.Millisecond))
+			wait = min(wait, max(0, time.Until(next), time.Duration(left)*time.Millisecond))
 		}
 	}
 	return wait
@@ -130,7 +143,7 @@ func (w *Worker) askSurveys() {
 			all.IsUrgent, all.At = all.IsUrgent || need.IsUrgent, min(all.At, need.At)
 		}
 	}
-	earliest := w.pacer.EarliestSurvey(now)
+	earliest := w.pacer.EarliestSurvey(w.forPacer())
 	for i := range w.lanes {
 		l := &w.lanes[i]
 		if l.need.IsUrgent && !l.wasUrgent && l.err == nil { // the pauses were for another question
@@ -140,10 +153,12 @@ func (w *Worker) askSurveys() {
 		if i == wholeSurveys && awaitsCommits && l.err == nil {
 			l.next, l.pause = l.next.Add(askPrompt-l.pause), askPrompt
 		}
-		if !earliest.IsZero() && i != missingEnds && l.err == nil {
-			l.next = earliest
+		next := l.mayAskAt(i, earliest)
+		// A pause that outlasts the sleep would make the records miss their commit.
+		if next.Before(l.next) {
+			l.next = next
 		}
-		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
+		if !l.isOpen && !now.Before(next) && (l.need.IsUrgent || l.need.At <= uptime) {
 			w.ask(i, now, uptime)
 		}
 	}

@@ -60,7 +60,7 @@ func TestPollWaitsUntilALaneMayAsk(t *testing.T) {
 			"an open request":    {lane{need: clocks.Need{IsUrgent: true}, isOpen: true}, time.Second},
 		} {
 			w := &Worker{clock: clock{start: time.Now()}, lanes: [lanes]lane{{need: never}, c.lane, {need: never}}}
-			if got := w.untilSurvey(time.Second); got != c.want {
+			if got := w.untilSurvey(time.Second, time.Time{}); got != c.want {
 				t.Errorf("%s: %v, want %v", name, got, c.want)
 			}
 		}
