@@ -153,6 +153,9 @@ func (env *Env) isAnyLogGone(data replica.Contents) bool {
 
 // ReportAside sets a notice as long as stores are set aside.
 func (env *Env) ReportAside() {
+	// Otherwise a call that has looked before a store was set aside could clear the new notice.
+	env.asideReport.Lock()
+	defer env.asideReport.Unlock()
 	problem := ""
 	if path, isUsed := env.Dir.Aside(); isUsed {
 		problem = "their changelogs were deleted or have lost records, so " + path + " may have the last copy of some state"

@@ -95,6 +95,7 @@ type Env struct {
 	lastCommits sync.Map                  // *confirmedCommit by inputKey
 	started     atomic.Pointer[time.Time] // see uptimeStart
 	atStart     offsetsAtStart
+	asideReport sync.Mutex // is held by ReportAside
 }
 
 // taskCount returns the number of tasks of a graph, on all instances.
