@@ -34,5 +34,5 @@
 // A worker with many tasks also waits a few milliseconds between small polls where it may not
 // sleep, because each poll costs time for every task: see Pacer.Polled.
 //
-// Only the worker's goroutine may use its Pacer.
+// A Pacer has no lock. Only the worker's goroutine may use it, or a caller while the worker waits.
 package pace

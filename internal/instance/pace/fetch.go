@@ -98,8 +98,8 @@ func (p *Pacer) MayRestDuringCommit(w Worker) bool {
 	if !p.sleepsPast(p.began) {
 		return false
 	}
-	// A timer that falls due during the commit fires right after it, and would overtake them. Nobody
-	// knows how long the commit will take.
+	// A timer that falls due during the commit may fire right after it, and would overtake them.
+	// Nobody knows how long the commit will take.
 	latestEnd := w.Now.Add(p.config.TransactionTimeout)
 	return !w.Tasks.NextTimer(latestEnd).Before(latestEnd)
 }

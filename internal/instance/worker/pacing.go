@@ -79,6 +79,17 @@ func (w *Worker) setCommitTimer(after time.Duration) {
 	w.timer.Reset(after)
 }
 
+// withdrawCommitInterrupt follows a commit. If its timer still interrupted, the tasks would take a
+// single record, and timers of the wall clock would overtake the others that have come meanwhile.
+func (w *Worker) withdrawCommitInterrupt() {
+	w.interruptOnlyIfAwake()
+	// The timer of the next commit runs already, and fires only once. Without its interrupt, slow
+	// records could keep the transaction open until it times out.
+	if w.commitDueAt.Load() != 0 {
+		w.interrupt.Store(true)
+	}
+}
+
 // untilCommit returns the rest of the commit interval.
 func (w *Worker) untilCommit() time.Duration {
 	return w.pacer.UntilCommit(time.Now(), w.driver.Waited())

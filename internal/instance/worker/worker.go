@@ -90,9 +90,7 @@ func (w *Worker) run() {
 		w.adaptInterval()
 		if w.commitDue() {
 			w.commit()
-			// If the commit's timer still interrupted, the tasks would take a single record, and timers of
-			// the wall clock would overtake the others that have come during the commit.
-			w.interruptOnlyIfAwake()
+			w.withdrawCommitInterrupt()
 		} else if w.driver.Waited() > 0 {
 			w.timer.Reset(w.untilCommit())
 		}
