@@ -210,7 +210,7 @@ bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
 
-network: ## kolk and Kafka Streams through a delaying proxy, 30 minutes for each link: LINKS=2+10 (ms of a round trip + of a write; also 0,2,10,40,2+100) CASES=count,windows,call-0,call-3,live,hop,hop-ordered,start-2,start-16 (count@40: at that link) PRODUCTS=kolk,streams,streams-1s,streams-10ms RUNS=3 SECONDS=15 NODES=1 (BASE=commit: also kolk at that commit, or BASE=/path of make contender; PROFILES=dir)
+network: ## kolk and Kafka Streams through a delaying proxy, 40 minutes for each link: LINKS=2+10 (ms of a round trip + of a write; also 0,2,10,40,2+100) CASES=count,windows,call-0,call-3,live,hop,hop-ordered,hop-window,join,start-2,start-16 (count@40: at that link) PRODUCTS=kolk,kolk-strict,kolk-30ms,streams,streams-1s,streams-10ms RUNS=3 SECONDS=15 NODES=1 (BASE=commit: also kolk at that commit, or BASE=/path of make contender; PROFILES=dir)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/network -nodes $(NODES) $(if $(LINKS),-links '$(LINKS)') $(if $(CASES),-cases '$(CASES)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(RUNS),-runs $(RUNS)) $(if $(SECONDS),-seconds $(SECONDS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
 

@@ -30,12 +30,14 @@
 //	count         count per key                              key -> count, one record per input record
 //	count-cached  the same with the contender's usual cache  key -> count, the last per commit or eviction
 //	hop           count behind a repartition topic           key + "+" -> count, one record per input record
+//	hop-window    hop, in windows of 1 minute, grace 10 s    key + "+" -> count, one record per input record
 //	hops          count, and again behind each of three      key + "+++" -> count; Kafka Streams only
 //	              repartition topics
 //	window        tumbling windows of 1 minute, grace 10 s;  key + window start (8 bytes, ms) -> count, every update
 //	              one record in 1,000 comes 2 minutes late
 //	join          inner join with a table of all keys, the   key -> the numbers of both records
 //	              second topic, earlier in event time
+//	left-join     left join with a table, the second topic   key -> 1 without a row, or else 2, as a count
 //	ssjoin        inner join of two streams within 10 s,     key -> left number, right number
 //	              grace 30 s
 //	dedup         the first record of each key within an     the record
@@ -55,7 +57,7 @@
 //
 // Its orders of articles have 100 bytes, which begin with their number (8) and the article (12).
 // They pass the repartition topic "by-article". With the suffix -ordered, kolk runs any scenario
-// with Ordered.
+// with Ordered, and with the suffix -strict with NewStrict(2 * time.Second).
 //
 //	article-price  inner join with a table, the second topic  article -> number, price (8 bytes)
 //	article-count  count with a TTL of an hour; kolk only     article -> count, every update

@@ -3,13 +3,13 @@ package contract
 import "time"
 
 // NetworkVariable is the environment variable in which package network passes a Network, as JSON.
-// kolk then runs with its default commit interval and compression, and answers each SIGUSR2 with the
-// event "waited".
+// kolk then runs with its default compression, and answers each SIGUSR2 with the event "waited".
 const NetworkVariable = "CONTENDER_NETWORK"
 
-// Network says what kolk's contender measures in its own process.
+// Network says how kolk's contender commits, and what it measures in its own process.
 type Network struct {
-	ProfilesBlocking bool // needed for the event "waited"
+	CommitEvery      time.Duration // zero means kolk's default
+	ProfilesBlocking bool          // needed for the event "waited"
 
 	// With a CallRate, the contender runs requests.Counts in place of the scenario, and calls itself
 	// that often in a second. Its first event is then "called".

@@ -26,14 +26,19 @@ const (
 	Live       = "live"
 	Hop        = "hop"
 	HopOrdered = "hop-ordered"
+	HopWindow  = "hop-window"
+	Join       = "join"
 	Start2     = "start-2"
 	Start16    = "start-16"
 )
 
 // Cases lists all cases.
-var Cases = []string{Count, Windows, Call0, Call3, Live, Hop, HopOrdered, Start2, Start16}
+var Cases = []string{Count, Windows, Call0, Call3, Live, Hop, HopOrdered, HopWindow, Join, Start2, Start16}
 
 const partitions, workers = 4, 2
+
+// leftJoin is the only scenario here that has a second input.
+const leftJoin = "left-join"
 
 // workload is what a case runs.
 type workload struct {
@@ -51,6 +56,8 @@ var workloads = map[string]workload{
 	Live:       {"count", partitions, workers, 0, 1000, (*run).light},
 	Hop:        {"hop", partitions, workers, 1, 100, (*run).light},
 	HopOrdered: {"hop-ordered", partitions, workers, 1, 100, (*run).light},
+	HopWindow:  {"hop-window", partitions, workers, 1, 100, (*run).light},
+	Join:       {leftJoin, partitions, workers, 0, 1000, (*run).light},
 	Start2:     {"count", 16, 2, 0, 0, (*run).startUp},
 	Start16:    {"count", 16, 16, 0, 0, (*run).startUp},
 }

@@ -131,7 +131,9 @@ func TestProductsRunOnlyTheirCases(t *testing.T) {
 	for product, want := range map[string][]string{
 		bench.Kolk:    Cases,
 		bench.Base:    Cases,
-		bench.Streams: {Count, Windows, Call0, Call3, Live, Hop, Start2, Start16},
+		bench.Streams: {Count, Windows, Call0, Call3, Live, Hop, HopWindow, Join, Start2, Start16},
+		KolkStrict:    {Live, HopWindow, Join},
+		Kolk30ms:      {Live, Hop},
 		Streams1s:     {Count, Windows, Live},
 		Streams10ms:   {Call0, Call3},
 	} {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/maven"
@@ -17,10 +18,18 @@ const (
 	Streams10ms = "streams-10ms" // commits every 10 ms
 )
 
-// Products lists the products that Options can name.
-var Products = []string{bench.Kolk, bench.Streams, Streams1s, Streams10ms}
+// kolk with other settings.
+const (
+	KolkStrict = "kolk-strict" // is built with NewStrict
+	Kolk30ms   = "kolk-30ms"   // has one worker, which commits every 30 ms
+)
 
-func isKolk(product string) bool { return product == bench.Kolk || product == bench.Base }
+// Products lists the products that Options can name.
+var Products = []string{bench.Kolk, KolkStrict, Kolk30ms, bench.Streams, Streams1s, Streams10ms}
+
+func isKolk(product string) bool {
+	return slices.Contains([]string{bench.Kolk, bench.Base, KolkStrict, Kolk30ms}, product)
+}
 
 // takesPart reports whether a product runs a case.
 func takesPart(product, name string) bool {
@@ -29,6 +38,10 @@ func takesPart(product, name string) bool {
 		return name == Count || name == Windows || name == Live
 	case Streams10ms:
 		return name == Call0 || name == Call3
+	case KolkStrict:
+		return name == Live || name == HopWindow || name == Join
+	case Kolk30ms:
+		return name == Live || name == Hop
 	}
 	return isKolk(product) || name != HopOrdered
 }
@@ -44,6 +57,8 @@ func (o Options) build(ctx context.Context, dir string) (all []bench.Contender, 
 			program, args = bench.Streams, []string{"--commit-ms", "1000", "--batch-bytes", "262144"}
 		case Streams10ms:
 			program, args = bench.Streams, []string{"--commit-ms", "10"}
+		case KolkStrict, Kolk30ms: // their settings come with each run
+			program = bench.Kolk
 		}
 		built, err := bench.Build(ctx, dir, []string{program}, nil)
 		if err != nil {

@@ -46,7 +46,11 @@ func (s *session) runOnce(ctx context.Context, t trial, product bench.Contender,
 func (r *run) execute(ctx context.Context) (err error) {
 	limited, cancel := context.WithTimeout(ctx, 3*time.Minute+4*r.Length)
 	defer cancel()
-	r.job, err = bench.NewJob(limited, r.cluster, r.product, r.scenario, r.partitions, "in")
+	inputs := []string{"in"}
+	if r.scenario == leftJoin {
+		inputs = append(inputs, "table")
+	}
+	r.job, err = bench.NewJob(limited, r.cluster, r.product, r.scenario, r.partitions, inputs...)
 	if err != nil {
 		return err
 	}
@@ -77,10 +81,17 @@ func (r *run) warmUp() time.Duration {
 	return min(r.Length, 12*time.Second)
 }
 
-// launch starts the product on an input topic. Only kolk gets the settings.
+// launch starts the product with a topic as its first input. Only kolk gets the settings.
 func (r *run) launch(topic string, settings contract.Network) error {
 	flags, product := r.job.Flags, r.product
-	flags.Brokers, flags.Threads, flags.In = r.cluster.ProxiedSeeds(), r.workers, []string{topic}
+	flags.Brokers, flags.Threads = r.cluster.ProxiedSeeds(), r.workers
+	flags.In = append([]string{topic}, flags.In[1:]...)
+	switch product.Name {
+	case KolkStrict:
+		flags.Scenario += "-strict"
+	case Kolk30ms:
+		flags.Threads, settings.CommitEvery = 1, 30*time.Millisecond
+	}
 	if r.keepsProfiles() {
 		settings.ProfilesBlocking = true
 		product = product.With(nil, "--profiles", filepath.Join(r.Profiles, r.label))

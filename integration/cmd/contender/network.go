@@ -32,7 +32,7 @@ func init() {
 	if err != nil {
 		log.Fatalf("read %s: %v", contract.NetworkVariable, err)
 	}
-	adjust = func(c *kolk.Config) { c.CommitEvery, c.Kafka = 0, nil }
+	adjust = func(c *kolk.Config) { c.CommitEvery, c.Kafka = n.CommitEvery, nil }
 	if n.ProfilesBlocking {
 		runtime.SetBlockProfileRate(int(100 * time.Microsecond)) // shorter waits are sampled and scaled
 	}

@@ -30,13 +30,26 @@ var (
 // setOrdered is nil if package scale builds this file with a commit of kolk that has no Ordered.
 var setOrdered func(*topology.Builder)
 
+// newStrict is nil if this file is built with a commit of kolk that has no strict.go.
+var newStrict func(maxDelay time.Duration) *topology.Builder
+
+// builderFor returns the builder that the suffix of a scenario asks for, and the name without it.
+func builderFor(scenario string) (*topology.Builder, string) {
+	if name, ok := strings.CutSuffix(scenario, "-strict"); ok && newStrict != nil {
+		return newStrict(2 * time.Second), name
+	}
+	b := topology.New()
+	if name, ok := strings.CutSuffix(scenario, "-ordered"); ok && setOrdered != nil {
+		setOrdered(b)
+		return b, name
+	}
+	return b, scenario
+}
+
 // scenario builds the topology of a scenario.
 func scenario(f contract.Flags) (*topology.Topology, error) {
-	b := topology.New()
-	if name, ok := strings.CutSuffix(f.Scenario, "-ordered"); ok && setOrdered != nil {
-		f.Scenario = name
-		setOrdered(b)
-	}
+	b, name := builderFor(f.Scenario)
+	f.Scenario = name
 	in := topology.NewTopic(f.In[0], serde.String(), serde.Bytes())
 	switch f.Scenario {
 	case "count":
@@ -49,10 +62,14 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 		out := topology.NewTopic(f.Out, serde.String(), serde.Int64())
 		b.Stream(in).GroupBy(func(key string, _ []byte) string { return key + "+" }).
 			Count("counts", store.FiniteKeys(keys)).To(out)
+	case "hop-window":
+		b.Stream(in).GroupBy(func(key string, _ []byte) string { return key + "+" }).Windowed(minutes).
+			Count("counts").Stream().ByKey(func(_ window.Key[string], count int64) int64 { return count }).
+			To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	case "window":
 		out := topology.NewTopic(f.Out, window.KeySerde(serde.String(), minutes), serde.Int64())
 		b.Stream(in).GroupByKey().Windowed(minutes).Count("counts").To(out)
-	case "join", "ssjoin", "ssjoin-hour", "article-price":
+	case "join", "left-join", "ssjoin", "ssjoin-hour", "article-price":
 		if len(f.In) != 2 {
 			return nil, fmt.Errorf("scenario %s takes 2 input topics, not %q", f.Scenario, f.In)
 		}
@@ -61,6 +78,9 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 		switch f.Scenario {
 		case "join":
 			b.Stream(in).JoinTable(b.Table("table", right, store.FiniteKeys(keys)), numbers).To(out)
+		case "left-join":
+			b.Stream(in).LeftJoinTable(b.Table("table", right, store.FiniteKeys(keys)), sides).
+				To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 		case "article-price":
 			byArticle(b.Stream(in)).JoinTable(b.Table("prices", right, store.FiniteKeys(keys)), numbers).To(out)
 		case "ssjoin-hour":
@@ -105,9 +125,9 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			Stream().
 			MapValues(func(t total) int64 { return t.Cents }).To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
-		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, hop, window, join, "+
-			"ssjoin, ssjoin-hour, dedup, avro, tally, tally-ends, tally-hour, regroup, article-count, article-price, "+
-			"revenue and revenue-live", f.Scenario)
+		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, hop, hop-window, "+
+			"window, join, left-join, ssjoin, ssjoin-hour, dedup, avro, tally, tally-ends, tally-hour, regroup, "+
+			"article-count, article-price, revenue and revenue-live", f.Scenario)
 	}
 	return b.Build()
 }
@@ -179,6 +199,14 @@ type (
 )
 
 func add(_ string, o order, t total) total { return total{t.Orders + 1, t.Cents + int64(o.Cents)} }
+
+// sides counts the sides of a left join that are present.
+func sides(_ []byte, row *[]byte) int64 {
+	if row == nil {
+		return 1
+	}
+	return 2
+}
 
 // numbers is what both sides of a joined record begin with.
 func numbers(left, right []byte) []byte {

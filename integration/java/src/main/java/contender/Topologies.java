@@ -54,6 +54,11 @@ final class Topologies {
                 KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE), Materialized.as("table"));
                 input.join(table, Topologies::ids, Joined.with(KEY, VALUE, VALUE)).to(out, Produced.with(KEY, VALUE));
             }
+            case "left-join" -> {
+                KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE), Materialized.as("table"));
+                ValueJoiner<byte[], byte[], Long> sides = (value, row) -> row == null ? 1L : 2L;
+                input.leftJoin(table, sides, Joined.with(KEY, VALUE, VALUE)).to(out, Produced.with(KEY, COUNT));
+            }
             case "ssjoin", "ssjoin-hour" -> {
                 KStream<String, byte[]> right = b.stream(in[1], Consumed.with(KEY, VALUE));
                 Duration apart = scenario.equals("ssjoin") ? Duration.ofSeconds(10) : Duration.ofHours(1);
@@ -94,6 +99,12 @@ final class Topologies {
             case "hop" ->
                 input.groupBy((key, value) -> key + "+", Grouped.with(KEY, VALUE))
                     .count(Materialized.as("counts")).toStream().to(out, Produced.with(KEY, COUNT));
+            case "hop-window" ->
+                input.groupBy((key, value) -> key + "+", Grouped.with(KEY, VALUE))
+                    .windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofMinutes(1), Duration.ofSeconds(10)))
+                    .count(Materialized.as("counts"))
+                    .toStream((window, count) -> window.key())
+                    .to(out, Produced.with(KEY, COUNT));
             case "hops" -> {
                 KTable<String, Long> counts = grouped(input).count(Materialized.as("counts"));
                 for (int i = 0; i < 3; i++) {
