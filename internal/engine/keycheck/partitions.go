@@ -26,6 +26,7 @@ type PartitionCheck struct {
 	HasPartitioner bool
 	Hash           graph.KeyHash
 	With           []string // the topics that must be co-partitioned with it
+	HasRows        bool     // it feeds a table that is looked up
 	// For an internal topic only the Spelling is checked. Origins are the user's topics upstream of
 	// it. CopiesKeys is set if its keys have the bytes that they had there.
 	IsInternal, CopiesKeys bool
@@ -116,13 +117,15 @@ func (p *PartitionCheck) HasGrown() bool {
 }
 
 func (p *PartitionCheck) producerRemedy() string {
-	// With a join, PartitionedAs is not enough: the other side must follow.
 	declare := func(client string) string {
-		if len(p.With) > 0 {
-			return ", or, if a stream looks up a table, add .PartitionedAs(topology." + client + ") to this Topic and " +
-				".Repartitioned() to the stream's, which keeps the table's rows"
+		add := ", or add .PartitionedAs(topology." + client + ")"
+		switch {
+		case len(p.With) == 0:
+			return add + " to the Topic, which keeps all state"
+		case p.HasRows: // with a join, PartitionedAs is not enough: the other side must follow
+			return add + " to this Topic and .Repartitioned() to the stream's, which keeps the table's rows"
 		}
-		return ", or add .PartitionedAs(topology." + client + ") to the Topic, which keeps all state"
+		return ""
 	}
 	cure, sure := ", or "+repartitioned(p.Topic)+remedyCost, p.Misplaced >= sampleSure
 	switch {

@@ -124,7 +124,7 @@ func BenchmarkPartitionCheck(b *testing.B) {
 
 // A table with Repartitioned needs a reset, so a join is first told to repartition its stream.
 func TestRemedyForAJoinOffersToRepartitionTheStream(t *testing.T) {
-	p := &keycheck.PartitionCheck{Topic: "cities", With: []string{"orders"}}
+	p := &keycheck.PartitionCheck{Topic: "cities", With: []string{"orders"}, HasRows: true}
 	look(p, 1000, byLibrdkafka)
 	before, _, _ := strings.Cut(p.Remedy(), ".Repartitioned() to the Topic of cities")
 	const want = ".PartitionedAs(topology.Librdkafka) to this Topic and .Repartitioned() to the stream's"

@@ -79,7 +79,7 @@ func (t *Set) Open(c Config) {
 	for i, in := range c.Sub.Inputs {
 		var check *keycheck.PartitionCheck
 		if in.ChecksPartitions {
-			check = &keycheck.PartitionCheck{Topic: c.Topics[i], HasPartitioner: in.HasPartitioner}
+			check = &keycheck.PartitionCheck{Topic: c.Topics[i], HasPartitioner: in.HasPartitioner, HasRows: in.HasRows}
 		}
 		t.partitionChecks = append(t.partitionChecks, check)
 	}

@@ -57,7 +57,8 @@ func Notices(ctx context.Context, c *cluster.Cluster) (all []notice.Notice, seen
 			}
 			placing := in.Node.Placing(c.Application)
 			x := sample{tail: span.TailOf(placing.Own), partitions: c.Topics.Count(in.Name),
-				PartitionCheck: keycheck.PartitionCheck{Topic: in.Name, Hash: placing.Hash, With: peers(c.Application, s, i)}}
+				PartitionCheck: keycheck.PartitionCheck{Topic: in.Name, Hash: placing.Hash, HasRows: in.HasRows,
+					With: peers(c.Application, s, i)}}
 			if e := x.read(ctx, c, committed); e != nil {
 				err = cmp.Or(err, fmt.Errorf("sample the keys of %s: %w", in.Name, e))
 			} else if x.keys == 0 {

@@ -53,6 +53,12 @@ func TestPlanAndDoctorSampleTheKeysOfInputs(t *testing.T) {
 		reading(python, reduces).ok("plan").says("topic python: of 40 sampled keys", "PartitionedAs(topology.Librdkafka)")
 		reading(python, reduces).ok("doctor").says("keys warning of 40 sampled keys", "where: topic python")
 		reading(python, joins).ok("plan").says("must meet the keys of java", "Repartitioned()").lacks("PartitionedAs")
+		looksUpPython := func(b *topology.Builder, s topology.Stream[string, string]) {
+			s.JoinTable(b.Table("rows", python, store.FiniteKeys(99)), func(a, b string) string { return a + b }).
+				To(tallyTopic("out"))
+		}
+		reading(tallyTopic("java"), looksUpPython).ok("plan").
+			says("PartitionedAs(topology.Librdkafka) to this Topic and .Repartitioned() to the stream's")
 		reading(tallyTopic("grown"), reduces).ok("plan").says("topic grown: of 40", "probably got more partitions")
 		reading(tallyTopic("java"), reduces).ok("doctor").says("keys ok none of 40 sampled keys")
 		for _, in := range []topology.Topic[string, string]{tallyTopic("empty"),
