@@ -56,9 +56,10 @@ func (s *run) removeLiving(r *rand.Rand) {
 }
 
 // endWait breaks the connection on which a removed member waits for its group, so that it asks
-// again. Kafka fails such a request at once, but kfake never responds to it.
+// again. Kafka fails such a request at once, but kfake never responds to it. So it also forgets the
+// request, or awaitAnswer would hold the member's next one back.
 func (n *network) endWait(member string) {
-	last, ok := n.lastAsked.Load(member)
+	last, ok := n.lastAsked.LoadAndDelete(member)
 	if !ok {
 		return
 	}
