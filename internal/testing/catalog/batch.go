@@ -103,6 +103,14 @@ func (b *batch) mayDrop(d Drop) bool {
 		return b.isExcepted()
 	}
 	var observed [mostPartitions]int64
+	// The parent's topic spreads the keys of such a task over other partitions, so it does not show
+	// which of them came first.
+	if b.isForeign {
+		for _, r := range b.parent(0).events[sent] {
+			task := b.taskOf(b.node, r.key)
+			observed[task] = max(observed[task], r.time)
+		}
+	}
 	return slices.ContainsFunc(b.parent(0).events[sent], func(r rec) bool {
 		clock := &observed[b.taskOf(b.node, r.key)]
 		*clock = max(*clock, r.time)
