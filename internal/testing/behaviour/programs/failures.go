@@ -36,12 +36,18 @@ func (p *program) drawFailures() {
 // first ones, only every tenth is aborted.
 func (r *run) abortTransactions(cluster *kfake.Cluster) {
 	const firstOnes = 40
-	commits := make(map[string]int) // by transactional id; only the broker's goroutine uses it
+	// Only the broker's goroutine uses these. Their keys are transactional ids.
+	commits, lastRequests := make(map[string]int), make(map[string]kmsg.Request)
 	cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.TransactionAbortable, Count: -1,
 		When: func(request kmsg.Request) bool {
 			id := request.(*kmsg.TxnOffsetCommitRequest).TransactionalID
-			commits[id]++
+			// kfake asks for the group, for each topic and for each partition of a request. If these
+			// counted, no commit of ten partitions would ever pass.
+			if request != lastRequests[id] {
+				lastRequests[id] = request
+				commits[id]++
+			}
 			if commits[id] > firstOnes {
 				return commits[id]%10 == 1
 			}
