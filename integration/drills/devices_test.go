@@ -179,6 +179,18 @@ func (u *upkeep) runBugs(bugs ...string) {
 		return unless(showsAll, "%s have not all given a wrong result", bugs)
 	})
 	u.deploy(right...)
+	// Otherwise reconcile could list a window that is still open, and lacks readings of the batch.
+	u.until(u.hasSumsSinceDeploy)
+}
+
+// hasSumsSinceDeploy returns an error until a window has closed that ends after the last deploy.
+func (u *upkeep) hasSumsSinceDeploy() error {
+	for r := range u.received(u.records("site-energy")) {
+		if r.at.After(u.deployed) {
+			return nil
+		}
+	}
+	return errors.New("all sums are of windows from before the deploy")
 }
 
 func hasWrongValue[K comparable](got, want map[K]int64) bool {
