@@ -58,7 +58,10 @@ func TestWaitingSinkWithManyPartitionsTakesBoundedMemory(t *testing.T) {
 	c, reads := inserts(), new(fetched)
 	c.Timeout = time.Hour
 	c.Args = func(r record) []any {
-		<-waiting.Done()
+		// Waiting transactions would keep a partition that starts late from reading its offset.
+		if reads.count.Load() == partitions {
+			<-waiting.Done()
+		}
 		partition, i, _ := strings.Cut(r.Key, "-")
 		if want := next[must(strconv.Atoi(partition))].Add(1) - 1; i != fmt.Sprint(want) {
 			t.Errorf("record %s comes in place of number %d", r.Key, want)
