@@ -118,12 +118,14 @@ func (p *PartitionCheck) HasGrown() bool {
 
 func (p *PartitionCheck) producerRemedy() string {
 	declare := func(client string) string {
-		add := ", or add .PartitionedAs(topology." + client + ")"
+		add := "add .PartitionedAs(topology." + client + ")"
 		switch {
 		case len(p.With) == 0:
-			return add + " to the Topic, which keeps all state"
+			return ", or " + add + " to the Topic, which keeps all state"
 		case p.HasRows: // with a join, PartitionedAs is not enough: the other side must follow
-			return add + " to this Topic and .Repartitioned() to the stream's, which keeps the table's rows"
+			// It may be the stream here, and feed the table of another join.
+			return ", or, if it is the table of this join, " + add +
+				" to this Topic and .Repartitioned() to the stream's, which keeps the table's rows"
 		}
 		return ""
 	}
