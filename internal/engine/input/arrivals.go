@@ -10,6 +10,7 @@ import (
 type arrivals struct {
 	all      []arrival // ascending in both fields
 	surveyed int64     // the end in the last survey; a full queue gets none from fetches
+	found    int       // the last result of index, which most calls repeat
 }
 
 // arrival is for the records before end, from the end of the arrival before it on.
@@ -61,7 +62,13 @@ func (a *arrivals) thinOut(now, wait int64) {
 
 // index returns the index of the arrival of an offset, or the length of the list.
 func (a *arrivals) index(offset int64) int {
-	return sort.Search(len(a.all), func(i int) bool { return offset < a.all[i].end })
+	i := a.found
+	endsAfter := i < len(a.all) && offset < a.all[i].end
+	isSame := endsAfter && (i == 0 || offset >= a.all[i-1].end)
+	if !isSame {
+		a.found = sort.Search(len(a.all), func(i int) bool { return offset < a.all[i].end })
+	}
+	return a.found
 }
 
 // of returns since when a record is known. That is now if it was not noted yet.

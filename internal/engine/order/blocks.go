@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	defaultMemory         = 16 << 20
-	leastBlock, mostBlock = 256, 64 << 10
+	defaultMemory = 16 << 20
+	// The blocks that all runs are reading should fit into the CPU's cache together: see run.warm.
+	leastBlock, mostBlock = 256, 24 << 10
 	leastFile             = 16 << 20
 )
 

@@ -15,6 +15,7 @@ type run struct {
 	// The records after the head are in reading, then in full, and then in writing.
 	reading, writing []byte
 	full             []block
+	warmed           byte // keeps the compiler from dropping the loads of warm
 }
 
 // entrySize is the size of an Entry and of the length of its payload. Blocks never leave the
@@ -67,6 +68,7 @@ func (r *run) readHead(b *blocks) (err error) {
 		if err != nil {
 			return err
 		}
+		r.warm()
 		r.full[0] = block{}
 		r.full = r.full[1:]
 	default:
@@ -76,6 +78,17 @@ func (r *run) readHead(b *blocks) (err error) {
 	r.decodeHead()
 	b.inMemory -= before - len(r.reading)
 	return nil
+}
+
+// warm brings the next block back into the CPU's cache, which it has left during a backlog. The
+// loads of one loop overlap. Without it, each record would wait for the memory by itself.
+func (r *run) warm() {
+	const cacheLine = 64
+	var sum byte
+	for i := 0; i < len(r.reading); i += cacheLine {
+		sum += r.reading[i]
+	}
+	r.warmed = sum
 }
 
 func (r *run) decodeHead() {
