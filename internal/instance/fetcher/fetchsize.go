@@ -36,10 +36,11 @@ func (e *expansion) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m 
 		e.fetched, e.queued = e.fetched/2, e.queued/2
 		e.largest, e.formerLargest = 0, e.largest
 	}
-	e.fetched += int64(cluster.BatchHeader + m.CompressedBytes)
+	stored := int32(cluster.BatchHeader + m.CompressedBytes)
+	e.fetched += int64(stored)
 	e.queued += int64(m.UncompressedBytes + 2*slotCost*m.NumRecords)
-	e.largest = max(e.largest, int32(cluster.BatchHeader+m.CompressedBytes))
-	e.largestNew = max(e.largestNew, int32(cluster.BatchHeader+m.CompressedBytes))
+	e.largest = max(e.largest, stored)
+	e.largestNew = max(e.largestNew, stored)
 }
 
 // takeLargest returns the size of the largest batch since its last call.

@@ -33,7 +33,6 @@ const (
 	lastChance  = 5 * time.Second
 
 	mostUnsent = 16 << 20 // bytes
-	recordCost = 256      // about what a record takes in the client, beside its bytes
 )
 
 // Sender is safe for concurrent use.
@@ -98,7 +97,7 @@ func (s *Sender) producer(topic string) (_ *producer, err error) {
 	if s.current == nil {
 		s.current, err = newProducer(s.c.Batches().Options(append(s.c.Options("send"),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()),
-			kgo.MaxBufferedRecords(2*mostUnsent/recordCost), kgo.MaxBufferedBytes(0))))
+			kgo.MaxBufferedRecords(2*mostUnsent/cluster.RecordCost), kgo.MaxBufferedBytes(0))))
 	}
 	return s.current, err
 }
@@ -232,7 +231,7 @@ func (s *Sender) admit(records []*kgo.Record) (bytes int64, err error) {
 	topic, topics, now := records[0].Topic, s.c.Topics, time.Now()
 	limit, anywhere := int(topics.BatchLimit(topic)), rand.Int32N(max(1, topics.Count(topic)))
 	for _, r := range records {
-		size := recordCost + len(r.Key) + len(r.Value)
+		size := cluster.RecordCost + len(r.Key) + len(r.Value)
 		for _, h := range r.Headers {
 			size += len(h.Key) + len(h.Value)
 		}
