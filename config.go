@@ -51,9 +51,10 @@ type Config struct {
 	// while the lag lasts, and sources that only wait for each other commit early. Any other value
 	// is fixed, even 100 ms, and costs more requests in light traffic. With zero, a worker in
 	// steady light traffic fetches only shortly before each commit, so your functions may run up to
-	// 100 ms after a record has arrived. It does not do that while callers or watchers wait, or if
-	// it makes asynchronous calls. With topology.New, it also stays prompt for a processor, a global
-	// table, a Peek at the end of a stream, or a join without Ordered.
+	// 100 ms after a record has arrived. It does not do that for five minutes after a caller has
+	// waited, while it has watchers, or if it makes asynchronous calls. With topology.New, it also
+	// stays prompt for a processor, a global table, a Peek at the end of a stream, or a join without
+	// Ordered.
 	//
 	// Under AtLeastOnce, tasks commit at least once a second if several of them write a repartition
 	// topic, if Ordered sorts one, or if an operator downstream of one waits for a watermark. The
