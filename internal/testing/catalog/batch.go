@@ -102,20 +102,28 @@ func (b *batch) mayDrop(d Drop) bool {
 	if !b.isExcepted() || !isWindows || b.root == nil || b.feedsClock() || b.CloseIdle > 0 || b.IsOrdered {
 		return b.isExcepted()
 	}
-	var observed [mostPartitions]int64
-	// The parent's topic spreads the keys of such a task over other partitions, so it does not show
-	// which of them came first.
-	if b.isForeign {
-		for _, r := range b.parent(0).events[sent] {
-			task := b.taskOf(b.node, r.key)
-			observed[task] = max(observed[task], r.time)
+	events := b.parent(0).events[sent]
+	for i, r := range events {
+		if r.time == d.Time && r.time+b.windows.grace < b.newestBefore(events, i) {
+			return true
 		}
 	}
-	return slices.ContainsFunc(b.parent(0).events[sent], func(r rec) bool {
-		clock := &observed[b.taskOf(b.node, r.key)]
-		*clock = max(*clock, r.time)
-		return r.time == d.Time && r.time+b.windows.grace < *clock
-	})
+	return false
+}
+
+// newestBefore returns the newest time that the task of a record may have seen before it. records
+// are those of an output topic, which has Java's partitioner. So it may spread the keys that
+// librdkafka has put into one task, and shows their order only within each of its partitions. See
+// TestOutputShowsTheOrderOfForeignKeysOnlyWithinAPartition.
+func (b *batch) newestBefore(records []rec, i int) (newest int64) {
+	task, partition := b.taskOf(b.node, records[i].key), partitionOf(records[i].key, b.partitions)
+	for k, r := range records {
+		mayBeEarlier := k < i || partitionOf(r.key, b.partitions) != partition
+		if mayBeEarlier && b.taskOf(b.node, r.key) == task {
+			newest = max(newest, r.time)
+		}
+	}
+	return newest
 }
 
 func (n *node) feedsClock() bool {

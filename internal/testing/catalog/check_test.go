@@ -52,6 +52,18 @@ func example(operators, records string, change ...func(choices []choice)) *Case 
 	return c
 }
 
+// inTwoPartitions spreads the records of an example as their producers would.
+func inTwoPartitions(one *Case) *Case {
+	c := &Case{partitions: 2, end: one.end, Bursts: []Burst{{}}}
+	c.link(one.draft().choices)
+	one.eachRecord(func(source *node, _ int, r Record) {
+		r.Partition = int32(c.nodes[source.index].inputOf(string(r.Key)))
+		c.Bursts[0].Records = append(c.Bursts[0].Records, r)
+	})
+	c.derive()
+	return c
+}
+
 // predicted returns what the last model expects if the nodes before it have sent all.
 func predicted(t *testing.T, c *Case) string {
 	j := c.newJudge(observe(c, drive(t, c)))
@@ -174,6 +186,37 @@ func TestExceptionCoversOnlyOldRecordsAndTheNodesBehindThem(t *testing.T) {
 		o.Drops = []Drop{{"n04", processor.Late, epoch + 2000}, d}
 		if err := c.Check(o); (err == nil) != isAllowed {
 			t.Errorf("%v: %v", d, err)
+		}
+	}
+}
+
+func TestOutputShowsTheOrderOfForeignKeysOnlyWithinAPartition(t *testing.T) {
+	c := inTwoPartitions(example("Builder.Stream Stream.GroupByKey Grouped.Windowed Windowed.Count", "0/a@1"))
+	n := c.nodes[3]
+	n.isForeign, n.getsOld, c.old = true, true, []int64{epoch}
+	for _, row := range []struct {
+		name                        string
+		sharesTask, sharesPartition bool
+		isNewerFirst, isAllowed     bool
+	}{
+		{"before it", true, true, true, true},
+		{"behind it", true, true, false, false},
+		{"in another partition", true, false, false, true},
+		{"in another task", false, true, true, false},
+	} {
+		other := slices.IndexFunc(keys, func(key string) bool {
+			sharesTask := c.taskOf(n, key) == c.taskOf(n, "a")
+			sharesPartition := partitionOf(key, 2) == partitionOf("a", 2)
+			return sharesTask == row.sharesTask && sharesPartition == row.sharesPartition
+		})
+		events := []rec{{name: name{key: "a"}, time: epoch}, {name: name{key: keys[other]}, time: epoch + 15_000}}
+		if row.isNewerFirst {
+			slices.Reverse(events)
+		}
+		b := &batch{node: n, judge: c.newJudge(Observed{})}
+		b.parent(0).events[sent] = events
+		if got := b.mayDrop(Drop{n.id, processor.Late, epoch}); got != row.isAllowed {
+			t.Errorf("with the newer record %s, mayDrop is %v", row.name, got)
 		}
 	}
 }
