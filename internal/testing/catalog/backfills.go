@@ -212,11 +212,32 @@ func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 	}
 	isLeftOut := func(r Record) bool { return x.hasWindows() && isLossy[windowOf(r)] }
 	results = slices.DeleteFunc(slices.Clone(results), isLeftOut)
-	clock := int64(never)
-	for p := range c.partitions {
-		clock = min(clock, j.clock(n, p, always))
+	return x.checkRows(results, input, max(j.clockOfExtra(x), 0)-n.lag-n.delay)
+}
+
+// clockOfExtra returns a time that the windows of an extra must reach in all partitions.
+func (j *judge) clockOfExtra(x Extra) int64 {
+	n, observed := *j.nodeBefore(x), slices.Repeat([]int64{always}, j.partitions)
+	// Without Ordered or a topic upstream, windows wait for their own next record. The clocks of the
+	// node's children may go on, but say nothing about them. See
+	// TestFinalsOfAnExtraWaitForTheRecordsOfTheirOwnTask.
+	isOrdered := j.IsOrdered && !j.WasUnordered
+	if x.Kind == FinalCounts && !n.isRemote && !isOrdered {
+		n.isBehind = n.isBehind || n.has(holds)
+		for p := range j.partitions {
+			n.isFree[p] = n.isFree[p] && (n.isMoved[p] || !n.has(holds))
+			n.isMoved[p] = false
+		}
+		for _, r := range j.topics[x.Tapped()] {
+			p := j.taskOf(&n, string(r.Key))
+			observed[p] = max(observed[p], r.Time)
+		}
 	}
-	return x.checkRows(results, input, max(clock, 0)-n.lag-n.delay)
+	clock := int64(never)
+	for p := range j.partitions {
+		clock = min(clock, j.clock(&n, p, observed[p]))
+	}
+	return clock
 }
 
 // windowOf returns the key and the window of an extra's result.

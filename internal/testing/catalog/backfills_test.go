@@ -74,3 +74,27 @@ func TestWindowsOfAnExtraMayDropOnlyTheOldRecordsOfAnIdlePartition(t *testing.T)
 		}
 	}
 }
+
+func TestFinalsOfAnExtraWaitForTheRecordsOfTheirOwnTask(t *testing.T) {
+	const early, late = epoch + 1000, epoch + 60_000
+	for _, row := range []struct {
+		name             string
+		passed           []int64 // the times of the records that the filter has let through
+		isOrdered, isDue bool
+	}{
+		{"no later record", []int64{early}, false, false},
+		{"a later record", []int64{early, late}, false, true},
+		{"Ordered", []int64{early}, true, true},
+	} {
+		c := example("Builder.Stream Stream.Filter Builder.Stream Stream.LeftJoin", "0/a@1 0/a@60 0/a@1000 2/a@1000")
+		c.IsOrdered = row.isOrdered
+		x := Extra{Kind: FinalCounts, Name: "extra0", At: "n01"}
+		var o Observed
+		for _, at := range row.passed {
+			o.Outputs = append(o.Outputs, Record{Topic: x.Tapped(), Key: []byte("a"), Value: bytesOf(1), Time: at})
+		}
+		if err := c.CheckBackfilled(x, nil, o); (err != nil) != row.isDue {
+			t.Errorf("%s: the verdict is %v", row.name, err)
+		}
+	}
+}
