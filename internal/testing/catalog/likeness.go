@@ -129,3 +129,51 @@ func (j *judge) ignoresOrder(n *node, ref *reference) bool {
 	return !takesUpdates && !readsState &&
 		!slices.ContainsFunc(n.parents, func(p *node) bool { return !j.ignoresOrder(p, ref) })
 }
+
+// resultsOf returns the reference's results of a node, with the bursts that make them due in any
+// partition.
+//
+// A window is due once a partition that feeds it has passed its time. But entries expire by all
+// records of their task, such as the rows of a joined table. The update that an expiry sends can so
+// be ahead of the window's sources. In the reference it closes the windows of all keys, and in an
+// application at most those of its own task. The others wait for the sources. See
+// TestExpiryAheadOfAStreamMakesNoWindowOfAnotherTaskDue.
+func (j *judge) resultsOf(n *node, ref *reference) []result {
+	results := slices.Clone(ref.results[n.output()])
+	if j.partitions == 1 || j.CloseIdle > 0 {
+		return results
+	}
+	for _, holder := range n.upstream() {
+		if !holder.has(holds) {
+			continue
+		}
+		updates, reached := ref.expiringBefore(holder), j.newestByBurst(holder)
+		for i, r := range results {
+			if r.burst < 0 {
+				continue
+			}
+			ahead := int64(always)
+			for _, u := range updates {
+				if u.burst >= 0 && u.step <= r.step {
+					ahead = max(ahead, u.Time)
+				}
+			}
+			passedIn := slices.IndexFunc(reached, func(at int64) bool { return at >= ahead })
+			if passedIn < 0 || passedIn > r.burst {
+				results[i].burst = passedIn
+			}
+		}
+	}
+	return results
+}
+
+// expiringBefore returns the results of the nodes with a TTL whose records reach a node.
+func (ref *reference) expiringBefore(n *node) (all []result) {
+	for _, p := range n.leaders() {
+		if p.holder().ttl > 0 {
+			all = append(all, ref.results[p.output()]...)
+		}
+		all = append(all, ref.expiringBefore(p)...)
+	}
+	return all
+}

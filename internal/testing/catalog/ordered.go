@@ -70,7 +70,8 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 		}
 		return rec{name: r.name}
 	}
-	for _, r := range ref.results[n.output()] {
+	results := j.resultsOf(n, ref)
+	for _, r := range results {
 		group := groupOf(n.decoded(r.Record))
 		wanted[group] = append(wanted[group], r)
 	}
@@ -105,7 +106,7 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 		}
 		wanted[groupOf(got)] = rest[1:]
 	}
-	for _, r := range ref.results[n.output()] {
+	for _, r := range results {
 		rest := wanted[groupOf(n.decoded(r.Record))]
 		if len(rest) > 0 && (rest[0].burst >= 0 || j.isDueAtEnd(n, ref, rest[0])) {
 			return fmt.Errorf("%w: one log gives %v", ErrMissing, n.decoded(rest[0].Record))
@@ -118,7 +119,7 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 // a later one.
 func (j *judge) compareRows(n *node, ref *reference) error {
 	allowed, last := map[name][]rec{}, map[name]rec{}
-	for _, r := range ref.results[n.output()] {
+	for _, r := range j.resultsOf(n, ref) {
 		x := n.decoded(r.Record)
 		if r.burst >= 0 {
 			allowed[x.name], last[x.name] = nil, rec{name: x.name, isDelete: true}
@@ -138,6 +139,20 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 		}
 	}
 	return nil
+}
+
+// newestByBurst returns the newest time of the sources that reach a node, after each burst.
+func (c *Case) newestByBurst(n *node) []int64 {
+	reach, newest := union(n.reach), make([]int64, len(c.Bursts))
+	c.eachRecord(func(source *node, burst int, r Record) {
+		if reach&(1<<source.first) != 0 {
+			newest[burst] = max(newest[burst], r.Time)
+		}
+	})
+	for i := 1; i < len(newest); i++ {
+		newest[i] = max(newest[i], newest[i-1])
+	}
+	return newest
 }
 
 // decoded is decode for records whose form the models judge.
@@ -184,12 +199,7 @@ func (j *judge) orderedClock(n *node) int64 {
 	if !j.IsOrdered || j.WasUnordered || isCut {
 		return always
 	}
-	reach, newest := union(n.reach), int64(0)
-	j.eachRecord(func(source *node, _ int, r Record) {
-		if reach&(1<<source.first) != 0 {
-			newest = max(newest, r.Time)
-		}
-	})
+	newest := slices.Max(j.newestByBurst(n))
 	// Rows stay for a held record until its own input makes it due.
 	if n.waitsForReader && slices.Contains(n.isFree[:j.partitions], false) {
 		return always

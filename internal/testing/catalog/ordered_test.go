@@ -225,3 +225,36 @@ func TestAddedFinalWindowsMayTakeTheEndPastAnExpiry(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiryAheadOfAStreamMakesNoWindowOfAnotherTaskDue(t *testing.T) {
+	const (
+		operators = "Builder.Stream Builder.Table Stream.LeftJoinTable Stream.GroupByKey Grouped.CountDistinct/TTL " +
+			"Table.Stream Stream.Repartition Stream.GroupByKey Grouped.Windowed Windowed.Reduce WindowTable.Final"
+		events = "0/a@1 0/d@2 0/a@5 "
+		finals = "out-n10"
+	)
+	for _, row := range []struct {
+		name, last string
+		isDue      bool
+	}{
+		{"a row", "1/a@30", false},
+		{"an event", "0/a@30", true},
+	} {
+		c := inTwoPartitions(example(operators, events+row.last))
+		for i := range c.Bursts[0].Records { // with distinct members, the first expiry is an update
+			c.Bursts[0].Records[i].Value = bytesOf(valueOf(1<<i, 1))
+		}
+		c.IsOrdered = true
+		o, err := atRandomSpeeds(c, 0, Hooks{})
+		if err != nil {
+			t.Fatalf("%s: %v", row.name, err)
+		}
+		if sent := c.referenceFor(0).results[finals]; len(sent) < 2 || sent[1].burst < 0 {
+			t.Fatalf("%s: the reference has not closed the windows of both keys: %v", row.name, sent)
+		}
+		o.Outputs = slices.DeleteFunc(o.Outputs, func(r Record) bool { return r.Topic == finals && r.Key[0] == 'd' })
+		if err := c.newJudge(o).judgeOrder(); (err != nil) != row.isDue {
+			t.Errorf("%s: the verdict is %v", row.name, err)
+		}
+	}
+}
