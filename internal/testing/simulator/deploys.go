@@ -9,8 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
@@ -32,6 +35,8 @@ type release struct {
 	declaresNew, repartitions bool // see catalog.Hooks
 	reroutes                  int
 	isAged                    bool // see aging.restart
+	// begunAtPlan is run.begunPartitions before plan approved the release; nil if plan has not run.
+	begunAtPlan *int
 }
 
 func (h *History) drawDeploys(r *rand.Rand) {
@@ -121,6 +126,7 @@ func (s *run) approve(next *release) error {
 	s.starting <- struct{}{} // no instance starts with a release that is refused
 	defer func() { <-s.starting }()
 	for {
+		next.begunAtPlan = new(s.begunPartitions())
 		s.release.Store(new(*next))
 		c := s.execute(s.newCall(s.application(), "plan"))
 		if c.code != verbs.Negative {
@@ -128,10 +134,50 @@ func (s *run) approve(next *release) error {
 		}
 		_, cause, _ := strings.Cut(c.text, "Refused: ")
 		s.refused(deployMove, cause)
-		if next.declaresNew || !strings.Contains(cause, "store.Renamed") {
+		if next.declaresNew || !asksForRename(cause) {
 			return fmt.Errorf("plan refuses the deploy: %s", cause)
 		}
 		next.declaresNew = true
+	}
+}
+
+func asksForRename(refusal string) bool { return strings.Contains(refusal, "store.Renamed") }
+
+// begunPartitions counts the partitions of which the application has committed a record.
+func (s *run) begunPartitions() (count int) {
+	offsets, err := s.admin.FetchOffsets(s.ctx, s.application())
+	if err != nil {
+		return 0
+	}
+	offsets.Each(func(o kadm.OffsetResponse) {
+		m, err := meta.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata))
+		if err == nil && m.PartitionTime >= 0 {
+			count++
+		}
+	})
+	return count
+}
+
+// isAskedAfterPlan reports whether a start rightly asks for a rename although plan did not. Until
+// their inputs have records, a new store lacks none and a removed one has none, so kolk does not
+// ask. The old build may commit the first ones during the deploy, as in history 465784000978.
+func (s *run) isAskedAfterPlan(in *process, err error) bool {
+	mayBeAsked := in.release.begunAtPlan != nil && !in.release.declaresNew
+	isAsked := err != nil && asksForRename(err.Error())
+	return mayBeAsked && isAsked && s.begunPartitions() > *in.release.begunAtPlan
+}
+
+// restartAsNew answers that question: from now on, builds declare their stores as new.
+func (s *run) restartAsNew(in *process, err error, wasEnding bool) {
+	s.tell("%s has ended: %v", in.name, err)
+	s.refused(deployMove, "only at a start, "+err.Error())
+	s.starting <- struct{}{}
+	next := *s.release.Load()
+	next.declaresNew = true
+	s.release.Store(&next)
+	<-s.starting
+	if !wasEnding {
+		s.start(in.application, in.dir)
 	}
 }
 

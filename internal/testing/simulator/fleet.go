@@ -203,8 +203,9 @@ func (s *run) observe(c *kolk.Config, in *process) {
 	}
 }
 
-// supervise fails the history if an instance ends by itself, or with an error. Three errors are
-// documented: no broker answers at the start, a fault has outlasted the stop, an input has grown.
+// supervise fails the history if an instance ends by itself, or with an error. Four errors are
+// documented: no broker answers at the start, a fault has outlasted the stop, an input has grown,
+// a new store may be a renamed one.
 func (s *run) supervise(in *process) {
 	began := time.Now()
 	<-in.Ended()
@@ -219,6 +220,8 @@ func (s *run) supervise(in *process) {
 		}
 	case s.growth.explains(err):
 		s.restartAfterGrowth(in, err, wasEnding)
+	case s.isAskedAfterPlan(in, err):
+		s.restartAsNew(in, err, wasEnding)
 	default:
 		if stack := current.StackOf(err); stack != "" {
 			s.tell("%s has panicked in %s", in.name, stack)
