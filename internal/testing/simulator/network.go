@@ -148,6 +148,8 @@ type request struct {
 	header
 	// answered is nil unless the request waits for the other members of a group.
 	answered chan struct{}
+	// abandoned is nil if answered is. It is closed once no answer will come: see endWait.
+	abandoned chan struct{}
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -165,7 +167,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	isClosed := c.isClosed
 	if !isClosed {
 		if (q.key == kmsg.JoinGroup || q.key == kmsg.SyncGroup) && c.net.keepAlive != nil {
-			q.answered = make(chan struct{})
+			q.answered, q.abandoned = make(chan struct{}), make(chan struct{})
 			go c.net.attend(q, slices.Clone(b))
 		}
 		c.asked = append(c.asked, q)
@@ -201,6 +203,7 @@ func (c *conn) awaitAnswer(frame []byte) {
 		defer limit.Stop()
 		select {
 		case <-last.(request).answered:
+		case <-last.(request).abandoned:
 		case <-c.closed:
 		case <-limit.C:
 		}

@@ -4,7 +4,9 @@ package simulator
 
 import (
 	"context"
+	"io"
 	"maps"
+	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -98,6 +100,32 @@ func TestMemberIsKeptAliveOnlyUntilItsLastRequestIsAnswered(t *testing.T) {
 		close(second.answered)
 		if <-time.After(time.Minute); beats.Load() != 4 {
 			t.Errorf("%d heartbeats, want two for each request", beats.Load())
+		}
+	})
+}
+
+func TestRemovalReleasesAJoinThatWaitsForAnEarlierAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{keepAlive: func(string, string) {}}
+		frame := new(kmsg.RequestFormatter).AppendRequest(nil, &kmsg.JoinGroupRequest{Group: "g", MemberID: "m"}, 1)
+		join := func() {
+			client, broker := net.Pipe()
+			defer client.Close()
+			go io.Copy(io.Discard, broker)
+			c := &conn{Conn: client, net: n}
+			_, err := c.Write(frame)
+			if err != nil {
+				t.Error(err)
+			}
+			t.Cleanup(func() { c.answered() })
+		}
+		join()
+		synctest.Wait()
+		began := time.Now()
+		time.AfterFunc(time.Second, func() { n.endWait("m") })
+		join()
+		if waited := time.Since(began); waited != time.Second {
+			t.Errorf("the second request has waited for %v, want until the removal after 1s", waited)
 		}
 	})
 }

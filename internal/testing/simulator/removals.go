@@ -56,13 +56,14 @@ func (s *run) removeLiving(r *rand.Rand) {
 }
 
 // endWait breaks the connection on which a removed member waits for its group, so that it asks
-// again. Kafka fails such a request at once, but kfake never responds to it. So it also forgets the
-// request, or awaitAnswer would hold the member's next one back.
+// again. Kafka fails such a request at once, but kfake never responds to it. So it also abandons
+// the request, or awaitAnswer would hold the member's next one back.
 func (n *network) endWait(member string) {
 	last, ok := n.lastAsked.LoadAndDelete(member)
 	if !ok {
 		return
 	}
+	close(last.(request).abandoned)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
