@@ -21,6 +21,8 @@ import (
 // Timers are another matter. Behind a watermark, a record may come before or after a timer that is
 // due earlier. There is a first and a last moment for each timer, and an order for each. So only
 // the keys that differ between these two are in doubt.
+//
+// Records that operators have held need two more orders: see released.go.
 
 // live is the order of an application that keeps up with its producers.
 func (j *job) live() local.Order {
@@ -184,16 +186,21 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 	var first *ledger
 	for _, o := range orders {
 		var err error
-		if first, err = j.tryOrder(v, o, tallies, first); err != nil {
+		first, err = j.tryOrder(v, o, []local.Goal{j.lastGoal(v)}, tallies, first)
+		if err != nil {
 			return err
 		}
 	}
-	return first.Discard()
+	if err := first.Discard(); err != nil {
+		return err
+	}
+	return j.tryTurns(v, tallies)
 }
 
-// tryOrder recomputes some targets, and marks the keys whose rows are not those of first. It uses
-// first up, and returns a copy. If first is nil, it returns its own rows.
-func (j *job) tryOrder(v *view, o local.Order, tallies []*tally, first *ledger) (_ *ledger, err error) {
+// tryOrder recomputes some targets from goal to goal, and marks the keys whose rows are not those
+// of first. It uses first up, and returns a copy. If first is nil, it returns its own rows.
+func (j *job) tryOrder(v *view, o local.Order, goals []local.Goal, tallies []*tally, first *ledger) (
+	_ *ledger, err error) {
 	next, err := j.newLedger()
 	if err != nil {
 		return nil, err
@@ -220,7 +227,14 @@ func (j *job) tryOrder(v *view, o local.Order, tallies []*tally, first *ledger) 
 		return l.take(t, s, partition, key, value, at, keeps)
 	})
 	if err == nil {
-		err = j.replay(v, o, hooks, nil, func(r *recompute.Run) error { return r.Advance(j.lastGoal(v)) })
+		err = j.replay(v, o, hooks, nil, func(r *recompute.Run) error {
+			for _, goal := range goals {
+				if err := r.Advance(goal); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}
 	if err != nil || first == nil {
 		return next, err
