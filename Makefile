@@ -221,7 +221,7 @@ scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka
 buildtime: ## CPU seconds to rebuild examples/shop of 0.2.0 after an edit, against a program without a topology: RUNS=3
 	@.ci/buildtime $(RUNS)
 
-benchpage: ## measure a clean commit for about two hours, and write docs/benchmarks.md, its chart and README's figures; resumes (PARTS=calls,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)
+benchpage: ## measure the parts that have no results (all take over two hours), and write docs/benchmarks.md, its chart and README's figures (PARTS=calls,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)
 	@$(if $(RENDER),,.ci/tools java javac mvn python3 pip)
 	@cd integration && go run ./cmd/benchpage $(if $(PARTS),-parts '$(PARTS)') $(if $(RENDER),-render) $(if $(TINY),-tiny) $(if $(RESULTS),-results '$(abspath $(RESULTS))')
 
@@ -248,7 +248,7 @@ calls: ## time from Send to the answer, beside Kafka Streams with commits every 
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -timeout 1h -run '^$$' -benchtime 1x -bench Calls ./requests $(ARGS)
 
-history: ## final results of two hours of orders, and their join with changing prices, by kolk and Kafka Streams, compared with a batch: MODE=cases, years or delay measures more; MODE=cost or cost-live: what Ordered costs (ARGS=-h: more)
+history: ## final results of two hours of orders, and their join with changing prices, by kolk and Kafka Streams, compared with a batch: MODE=cases, years or delay measures more; MODE=cost or cost-live: what NewStrict costs (ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/history $(if $(MODE),-mode $(MODE)) $(ARGS)
 

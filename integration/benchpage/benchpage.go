@@ -6,9 +6,10 @@
 //	make benchpage RENDER=1               # only writes the pages, also at a later commit
 //	make benchpage TINY=1                 # tries the command; writes to integration/measured/tiny
 //
-// A part whose results are right is kept as a file in integration/measured/full. Delete the file to
-// measure the part again. All files must have the same commit, machine and sizes. The checkout must
-// stay clean during the run, except for the three generated files. To work meanwhile, measure in a
+// A part whose results are right is kept as a file in the directory results, which is committed.
+// Delete the file to measure the part again. Each section of the page names the commit of its
+// parts, so these must have the same commit, machine and sizes. The checkout must stay clean during
+// the run, except for the results and the three generated files. To work meanwhile, measure in a
 // second work tree, and pass the same RESULTS=directory in both.
 package benchpage
 
@@ -49,15 +50,20 @@ func (f figures) add(name, measure, product string, v float64) {
 // result is the file of a part.
 type result struct {
 	Origin  origin
-	Minutes float64
 	Figures figures
 }
 
 func (o Options) file(p part) string { return filepath.Join(o.Dir, p.name+".json") }
 
+// kept has the results of all parts that were measured.
+type kept struct {
+	figures figures
+	origins map[string]origin // by the name of the part
+}
+
 // load joins the kept results, and returns the parts that have none.
-func (o Options) load(parts []part) (all result, missing []part, _ error) {
-	all.Figures = figures{}
+func (o Options) load(parts []part) (all kept, missing []part, _ error) {
+	all = kept{figures: figures{}, origins: map[string]origin{}}
 	for _, p := range parts {
 		text, err := os.ReadFile(o.file(p))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -68,14 +74,11 @@ func (o Options) load(parts []part) (all result, missing []part, _ error) {
 		if err == nil {
 			err = json.Unmarshal(text, &r)
 		}
-		if err == nil {
-			err = all.Origin.admit(r.Origin)
-		}
 		if err != nil {
 			return all, nil, fmt.Errorf("%s: %w; delete the file to measure it again", o.file(p), err)
 		}
-		all.Origin, all.Minutes = r.Origin, all.Minutes+r.Minutes
-		maps.Copy(all.Figures, r.Figures)
+		all.origins[p.name] = r.Origin
+		maps.Copy(all.figures, r.Figures)
 	}
 	return all, missing, nil
 }
@@ -91,16 +94,13 @@ func (o Options) measure(ctx context.Context, parts []part, here func() (origin,
 			return fmt.Errorf("there is no part %q; there are %v", name, parts)
 		}
 	}
-	kept, missing, err := o.load(parts)
+	_, missing, err := o.load(parts)
 	if err != nil {
 		return err
 	}
 	from, err := here()
 	if err != nil {
 		return err
-	}
-	if err := kept.Origin.admit(from); err != nil {
-		return fmt.Errorf("%w; delete %s to measure anew, or pass RENDER=1 to write its pages", err, o.Dir)
 	}
 	if err := os.MkdirAll(o.Dir, 0o755); err != nil {
 		return err
@@ -110,8 +110,8 @@ func (o Options) measure(ctx context.Context, parts []part, here func() (origin,
 			continue
 		}
 		debug.FreeOSMemory() // or the last part's input would be freed during this measurement
-		began, f := time.Now(), figures{}
-		fmt.Fprintf(o.Progress, "== %s begins at %s\n", p, began.Format(time.TimeOnly))
+		f := figures{}
+		fmt.Fprintf(o.Progress, "== %s begins at %s\n", p, time.Now().Format(time.TimeOnly))
 		if err := p.run(ctx, f); ctx.Err() != nil {
 			return errors.Join(failed, fmt.Errorf("interrupted in part %s; run again to resume: %w", p, ctx.Err()))
 		} else if err != nil {
@@ -125,7 +125,7 @@ func (o Options) measure(ctx context.Context, parts []part, here func() (origin,
 			err = from.admit(now)
 		}
 		if err == nil {
-			err = result{from, time.Since(began).Minutes(), f}.save(o.file(p))
+			err = result{from, f}.save(o.file(p))
 		}
 		if err != nil {
 			return errors.Join(failed, fmt.Errorf("part %s is not kept: %w", p, err))

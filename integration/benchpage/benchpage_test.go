@@ -18,7 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/scale"
 )
 
-var somewhere = origin{Commit: "abc1234567", Machine: "2 CPUs", Host: "a", Sizes: Options{}.sizes()}
+var somewhere = origin{Commit: "abc1234567", Machine: "2 CPUs", Sizes: Options{}.sizes()}
 
 func ok(t *testing.T, err error) {
 	t.Helper()
@@ -36,7 +36,7 @@ func has(t *testing.T, text string, wants ...string) {
 	}
 }
 
-func TestARunResumesOnlyWhereItBegan(t *testing.T) {
+func TestARunMeasuresOnlyTheMissingParts(t *testing.T) {
 	o, here := Options{Dir: t.TempDir(), Progress: io.Discard}, somewhere
 	check := func(wantRun, wantErr string, b func() error) {
 		t.Helper()
@@ -62,13 +62,8 @@ func TestARunResumesOnlyWhereItBegan(t *testing.T) {
 	o.Parts = []string{"d"}
 	check("d", "<nil>", nil)
 	check("abc", "part b, which the next run repeats: a key is lost", func() error { return errors.New("a key is lost") })
-	here.Commit = "def"
-	check("", "cannot mix commits: abc1234567 and def", nil)
-	here.Host = "b"
-	check("", "cannot mix machines: a and b", nil)
-	here.Sizes = Options{IsTiny: true}.sizes()
-	check("", "cannot mix sizes", nil)
 	check("b", "part b is not kept", func() error { here.Commit = "def"; return nil })
+	here.Commit = "def"
 	check("b", "<nil>", nil)
 	check("", "<nil>", nil)
 }
@@ -79,7 +74,7 @@ func TestWrongResultsFailTheirPart(t *testing.T) {
 		f.addBench(&bench.Report{Results: []bench.Result{{Wrong: "a key is lost"}}}),
 		f.addNexmark(&nexmark.Report{Rows: []nexmark.Row{{Kolk: nexmark.Figure{Wrong: nexmark.ErrWrong}}}}),
 		f.addNexmark(&nexmark.Report{Rows: []nexmark.Row{{Flink: &nexmark.Figure{Wrong: nexmark.ErrWrong}}}}),
-		f.addPrices([]history.Priced{{Contender: bench.Kolk, IsOrdered: true, Orders: 2, Right: 1, Missing: 1}}),
+		f.addPrices([]history.Priced{{Contender: bench.Kolk, IsStrict: true, Orders: 2, Right: 1, Missing: 1}}),
 		f.addScale("scale/", &scale.Report{Wrong: []string{"a turn"}}),
 		f.addHistory([]history.Result{{Contender: bench.Kolk, Different: 1}}),
 	} {

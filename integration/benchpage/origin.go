@@ -14,11 +14,10 @@ import (
 	"syscall"
 )
 
-// origin is what all figures of a page have in common.
+// origin is what all figures of a part have in common.
 type origin struct {
 	Commit   string
 	Machine  string
-	Host     string // tells equal machines apart, and is not published
 	Versions string
 	Sizes    sizes
 }
@@ -29,11 +28,11 @@ func (o origin) admit(next origin) error {
 		return nil
 	}
 	for _, d := range [][3]any{
-		{"commits", o.Commit, next.Commit}, {"machines", o.Machine, next.Machine}, {"machines", o.Host, next.Host},
+		{"commits", o.Commit, next.Commit}, {"machines", o.Machine, next.Machine},
 		{"versions", o.Versions, next.Versions}, {"sizes", o.Sizes, next.Sizes},
 	} {
 		if d[1] != d[2] {
-			return fmt.Errorf("the page cannot mix %s: %+v and %+v", d[0], d[1], d[2])
+			return fmt.Errorf("a section cannot mix %s: %+v and %+v", d[0], d[1], d[2])
 		}
 	}
 	return nil
@@ -59,14 +58,17 @@ func (o Options) origin(ctx context.Context) (from origin, err error) {
 	kib, _ := strconv.ParseFloat(findIn("/proc/meminfo", `MemTotal:\s*(\d+)`), 64)
 	from.Machine = fmt.Sprintf("%d CPUs (%s) with %.0f GiB of memory", runtime.NumCPU(),
 		findIn("/proc/cpuinfo", `model name\s*: (.+)`), kib/(1<<20))
-	from.Host, err = os.Hostname()
-	return from, err
+	return from, nil
 }
 
-// cleanCommit returns the commit of a checkout in which at most the generated files have changed.
+// ShortCommit returns the commit as the pages print it.
+func (o origin) ShortCommit() string { return fmt.Sprintf("%.7s", o.Commit) }
+
+// cleanCommit returns the commit of a checkout in which at most the results and the generated
+// files have changed.
 func cleanCommit(ctx context.Context, root string) (string, error) {
 	changes, err := output(ctx, root, io.Discard, "git", "status", "--porcelain", "--untracked-files=normal",
-		"--", ".", ":!"+pageFile, ":!"+chartFile, ":!"+readmeFile)
+		"--", ".", ":!"+pageFile, ":!"+chartFile, ":!"+readmeFile, ":!"+resultsDir)
 	if err != nil {
 		return "", err
 	}

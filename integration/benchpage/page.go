@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -22,6 +23,7 @@ const (
 	pageFile   = "docs/benchmarks.md"
 	chartFile  = "docs/ratios.svg"
 	readmeFile = "README.md"
+	resultsDir = "integration/benchpage/results"
 	beginMark  = "<!-- begin: make benchpage -->\n"
 	endMark    = "<!-- end: make benchpage -->"
 
@@ -63,7 +65,7 @@ func orderedQueries() string {
 
 // Render writes the pages from the kept results. If a figure is missing, it writes nothing.
 func Render(o Options) error {
-	kept, missing, err := o.load(o.parts())
+	all, missing, err := o.load(o.parts())
 	if err != nil {
 		return err
 	}
@@ -77,7 +79,7 @@ func Render(o Options) error {
 			return err
 		}
 	}
-	files, err := (&page{result: kept, mayHaveGaps: o.IsTiny}).render(string(readme))
+	files, err := (&page{kept: all, mayHaveGaps: o.IsTiny}).render(string(readme))
 	if err != nil {
 		return fmt.Errorf("write the pages from %s: %w", o.Dir, err)
 	}
@@ -94,10 +96,10 @@ func Render(o Options) error {
 	return nil
 }
 
-// page is the data of the templates. Only Against prints a ratio to a peer, and it notes each for
+// page is the data of the templates. Only Beside prints a ratio to a peer, and it notes each for
 // the chart. So no such ratio can be left out there.
 type page struct {
-	result
+	kept
 	mayHaveGaps bool
 	gaps        []error
 	ratios      []ratio
@@ -106,8 +108,9 @@ type page struct {
 // ratio is kolk's cost over a peer's. A group is a row of the chart.
 type ratio struct {
 	Peer, Group, Label string
-	Name, Measure      string // of the figures
-	Value              float64
+	// Name, Measure and Product are the key of kolk's figure.
+	Name, Measure, Product string
+	Value                  float64
 }
 
 func (r ratio) String() string {
@@ -120,9 +123,8 @@ func (r ratio) String() string {
 // InPlainWords names a ratio for README.md, whose reader has not seen the page's terms. The usual
 // worst ratio has a description, and any other has the label of its row on the page.
 func (r ratio) InPlainWords() string {
-	isCallersCost := strings.HasPrefix(r.Name, "calls/") && r.Measure == "broker-CPU-%"
-	if isCallersCost && strings.HasSuffix(r.Name, "/hops=3") {
-		return "broker CPU while callers wait for results that pass three repartition topics"
+	if r.Name == "network/join@2+10" && r.Measure == network.Median {
+		return "median latency of a join with a quiet table, where `NewStrict(2*time.Second)` waits for late rows"
 	}
 	return fmt.Sprintf("%s (%s)", r.Group, r.Label)
 }
@@ -151,10 +153,41 @@ func (p *page) render(readme string) (map[string]string, error) {
 		readmeFile: before + beginMark + section.String() + endMark + after}, err
 }
 
+// Of returns the origin of the parts of a section. Its figures are compared with one another, so
+// these parts must have been measured alike.
+func (p *page) Of(parts ...string) origin {
+	var from origin
+	for _, name := range parts {
+		next, isKept := p.origins[name]
+		if !isKept {
+			p.gaps = append(p.gaps, fmt.Errorf("the template names the part %q, which has no results", name))
+			continue
+		}
+		err := from.admit(next)
+		if err != nil {
+			p.gaps = append(p.gaps, fmt.Errorf("%w; delete the files of %v, and run again", err, parts))
+		}
+		from = next
+	}
+	return from
+}
+
+// Origins returns the commits, machines and versions of all parts, each once and without sizes.
+func (p *page) Origins() (all []origin) {
+	for _, name := range slices.Sorted(maps.Keys(p.origins)) {
+		from := p.origins[name]
+		from.Sizes = sizes{}
+		if !slices.Contains(all, from) {
+			all = append(all, from)
+		}
+	}
+	return all
+}
+
 // cell returns the median of a figure, and its text with the range of the runs.
 func (p *page) cell(name, measure, product string) (float64, string) {
 	k := key(name, measure, product)
-	v := slices.Sorted(slices.Values(p.Figures[k]))
+	v := slices.Sorted(slices.Values(p.figures[k]))
 	if len(v) == 0 {
 		p.gaps = append(p.gaps, fmt.Errorf("%q was not measured; delete the file of its part, and run again", k))
 		return math.NaN(), "-"
@@ -186,12 +219,17 @@ var peerNames = map[string]string{
 	network.Streams10ms: "Kafka Streams with 10 ms commits", flink: "Flink",
 }
 
-// Against returns two cells: a peer, and the ratio of kolk's cost to the peer's.
+// Against is Beside for kolk with its defaults.
 func (p *page) Against(peer, group, label, name, measure string) string {
-	value, text := p.quotient(name, measure, bench.Kolk, peer)
+	return p.Beside(bench.Kolk, peer, group, label, name, measure)
+}
+
+// Beside returns two cells: a peer, and the ratio of the cost of a variant of kolk to the peer's.
+func (p *page) Beside(product, peer, group, label, name, measure string) string {
+	value, text := p.quotient(name, measure, product, peer)
 	if value > 0 {
 		p.ratios = append(p.ratios, ratio{Peer: peerNames[peer], Group: group, Label: label, Name: name,
-			Measure: measure, Value: value})
+			Measure: measure, Product: product, Value: value})
 	}
 	if value > 1 {
 		text = "**" + text + "**"
@@ -220,7 +258,7 @@ func (p *page) quotient(name, measure, product, other string) (float64, string) 
 	if !(above > 0 && below > 0) {
 		return 0, "-"
 	}
-	a, b := p.Figures[key(name, measure, product)], p.Figures[key(name, measure, other)]
+	a, b := p.figures[key(name, measure, product)], p.figures[key(name, measure, other)]
 	median := ratio{Value: above / below}
 	low, high := ratio{Value: slices.Min(a) / slices.Max(b)}, ratio{Value: slices.Max(a) / slices.Min(b)}
 	if low.String() == high.String() {
@@ -261,20 +299,20 @@ func (p *page) WorstBeside(peer string) *ratio {
 	return new(slices.MaxFunc(ratios, byValue))
 }
 
-// Headline returns three cells for README.md: the medians of kolk, of Kafka Streams and of a tuned
-// Kafka Streams, with their unit. A case has at most one tuned variant.
-func (p *page) Headline(name, measure string) string {
+// Headline returns three cells for README.md: the medians of a variant of kolk, of Kafka Streams
+// and of a tuned Kafka Streams, with their unit. A case has at most one tuned variant.
+func (p *page) Headline(name, measure, variant string) string {
 	withUnit := func(product string) string {
 		median, _ := p.cell(name, measure, product)
 		return number(median) + " " + unitOf(measure)
 	}
 	tuned := "not measured"
 	for _, product := range []string{network.Streams1s, network.Streams10ms} {
-		if len(p.Figures[key(name, measure, product)]) > 0 {
+		if len(p.figures[key(name, measure, product)]) > 0 {
 			tuned = withUnit(product)
 		}
 	}
-	return withUnit(bench.Kolk) + " | " + withUnit(bench.Streams) + " | " + tuned
+	return withUnit(variant) + " | " + withUnit(bench.Streams) + " | " + tuned
 }
 
 // unitOf returns the unit of a measure. The drivers end a measure's name with it, as in "p50-ms",
@@ -296,7 +334,7 @@ func unitOf(measure string) string {
 // Most returns the highest value of a measure in the cases with a prefix.
 func (p *page) Most(prefix, measure string) string {
 	var most float64
-	for k, v := range p.Figures {
+	for k, v := range p.figures {
 		if strings.HasPrefix(k, prefix) && strings.Contains(k, key("", measure, "")) {
 			most = max(most, slices.Max(v))
 		}

@@ -54,12 +54,12 @@ func whole(t *testing.T) figures {
 	ok(t, f.addHistory([]history.Result{{Contender: bench.Kolk, Orders: 9, Counted: 9, Windows: 3},
 		{Contender: bench.Streams, Orders: 9, Counted: 5, Late: 4, Windows: 3, Different: 2}}))
 	ok(t, f.addBuilds("program functions CPU seconds  runs\nshop  4057  10.60  10.60\nnotopology  1029  4.60  4.60\nratio 2.30"))
-	ok(t, f.addPrices([]history.Priced{{Contender: bench.Kolk, IsOrdered: true, Orders: 9, Right: 9},
+	ok(t, f.addPrices([]history.Priced{{Contender: bench.Kolk, IsStrict: true, Orders: 9, Right: 9},
 		{Contender: bench.Kolk, Orders: 9, Right: 6, Wrong: 3}, {Contender: bench.Streams, Orders: 9, Wrong: 8, Missing: 1}}))
 	for _, scenario := range []string{"article-count", "article-price"} {
 		for _, figure := range []string{"CPU µs for an order", "peak MiB", "CPU ms a second", "median delay, ms",
 			"99th percentile, ms"} {
-			f.addCosts([]history.Cost{{Scenario: scenario, Figure: figure, Without: []float64{2}, With: []float64{30}}})
+			f.addCosts([]history.Cost{{Scenario: scenario, Figure: figure, New: []float64{2}, Strict: []float64{30}}})
 		}
 	}
 	for trial, s := range map[string]float64{"restore": 50, "peer": 20, "peer/plain copy": 21} {
@@ -79,7 +79,7 @@ func callsOutput(call, product string, v float64) string {
 
 func networkReport() (r network.Report) {
 	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4, network.Streams1s: 4,
-		network.Streams10ms: 4, network.NoProduct: 7} {
+		network.Streams10ms: 4, network.KolkStrict: 2, network.Kolk30ms: 2, network.NoProduct: 7} {
 		add := func(link, name string, values map[string]float64) {
 			for measure, value := range values {
 				r.Figures = append(r.Figures,
@@ -91,7 +91,8 @@ func networkReport() (r network.Report) {
 		add("2+100", network.Count, backlog)
 		add("2+10", network.Windows, backlog)
 		add("2+10", network.Windows, map[string]float64{network.WrongWindows: v/2 - 1, network.InputRate: 5000 / v})
-		for _, name := range []string{network.Call0, network.Call3, network.Live, network.Hop, network.HopOrdered} {
+		for _, name := range []string{network.Call0, network.Call3, network.Live, network.Hop, network.HopWindow,
+			network.Join} {
 			add("2+10", name, map[string]float64{network.Median: 10 * v, network.P99: 20 * v, network.Requests: 50 * v,
 				network.ClientShare: 3 * v, network.BrokerShare: 4 * v, network.InputShare: v})
 		}
@@ -104,7 +105,7 @@ func measured(t *testing.T, f figures) Options {
 	o := Options{Root: t.TempDir(), Dir: t.TempDir(), Progress: io.Discard}
 	ok(t, os.WriteFile(filepath.Join(o.Root, readmeFile), []byte(staleReadme), 0o644))
 	for _, p := range o.parts() {
-		ok(t, result{somewhere, 10, f}.save(o.file(p)))
+		ok(t, result{somewhere, f}.save(o.file(p)))
 	}
 	return o
 }
@@ -123,14 +124,14 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	o := measured(t, f)
 	ok(t, Render(o))
 	const worst = "The worst ratio is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
-	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"| ", "commit abc1234, on 2 CPUs.",
+	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"| ",
 		"| 2,000 records/s | 1,000 records/s | 1,000 records/s |\n", "| 2 MiB | 4 MiB | not measured |\n",
 		"| 20 ms | 40 ms | 40 ms |\n",
 		"Large state: time for a backlog (stream-stream join) | 100 records/s | 1,000 records/s | not measured |\n",
 		".\n"+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
-	has(t, page, worst, "in 240 minutes", "5,000,000 records", "1,000,000 JSON events", "Medians of 3 runs",
-		"One run. Other processes took at most 13 %",
+	has(t, page, worst, "- abc1234, on 2 CPUs", "5,000,000 records", "1,000,000 JSON events", "Medians of 3 runs",
+		"Other processes took at most 13 %",
 		"|\n| count | 4 | 8 | 0.50 | 250,000 | 125,000 | 0.50 | 2 | 4 | 0.50 |\n|",
 		"| stream-stream join | 100 (50 to 900) | 1,000 | **10.00 (1.11 to 20.00)** |",
 		"|\n| q6 | 3 | | | 100 | | |\n| q7 | 3 | 600 | 0.005 |", "|\n| geometric mean | | | 0.40 | | | 0.50 |",
@@ -151,9 +152,10 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 
 func TestReadmeHasTheWorstResultInItsUnit(t *testing.T) {
 	for want, k := range map[string]string{
-		"topics | 90 % of a core | 4 % of a core | 4 % of a core |": key("calls/brokers=1/rate=100/hops=3", "broker-CPU-%", bench.Kolk),
-		"| 90 s | 4 s |":                         key("pause/standbys=1", takeover.Figures[0], bench.Kolk),
-		"| 90 s per million | 8 s per million |": key("bench/join", "CPU s/M", bench.Kolk),
+		"hops) | 90 % of a core | 4 % of a core | 4 % of a core |": key("calls/brokers=1/rate=100/hops=3", "broker-CPU-%", bench.Kolk),
+		"late rows | 90 ms | 40 ms | 40 ms |":                      key("network/join@2+10", network.Median, network.KolkStrict),
+		"| 90 s | 4 s |":                                           key("pause/standbys=1", takeover.Figures[0], bench.Kolk),
+		"| 90 s per million | 8 s per million |":                   key("bench/join", "CPU s/M", bench.Kolk),
 	} {
 		f := whole(t)
 		f[k] = []float64{90}
@@ -182,14 +184,15 @@ func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
 	ok(t, Render(o))
 	has(t, read(t, o.Root, pageFile), "0 for kolk, 1 for Kafka Streams", "at most 25 % of a core during",
 		"| 4,000 (2,000 to 5,000) | 1,000 | 0.25 (0.20 to 0.50) | 1,600 (1,000 to 3,000) | 0.40 (0.20 to 1.50) | 0.10 |")
-	has(t, read(t, o.Root, pageFile), "request takes 0.50 times", "topics, the ratio is 0.75 (0.50 to 1.10)",
-		"0.25 (0.20 to 0.50) of the time, or 0.40 (0.20 to 1.50) if")
+	has(t, read(t, o.Root, pageFile), "request** takes 0.50 times", "topics, the ratio is 0.75 (0.50 to 1.10)",
+		"a backlog takes 0.80 (0.50 to 1.50) of the time of a tuned")
 	has(t, read(t, o.Root, chartFile), "Beside tuned Kafka Streams")
 }
 
 func TestPageShowsLightTrafficAndShortCommits(t *testing.T) {
 	f := whole(t)
-	f[key("network/hop-ordered@2+10", network.Requests, bench.Kolk)] = []float64{190}
+	f[key("network/hop-window@2+10", network.Requests, network.KolkStrict)] = []float64{190}
+	f[key("network/hop@2+10", network.Median, network.Kolk30ms)] = []float64{10}
 	f[key("network/call-3@2+10", network.Median, network.Streams10ms)] = []float64{25}
 	f[key("calls/brokers=1/rate=1000/hops=3", "broker-CPU-%", network.Streams10ms)] = []float64{10}
 	o := measured(t, f)
@@ -198,22 +201,33 @@ func TestPageShowsLightTrafficAndShortCommits(t *testing.T) {
 		"|\n| count of 1,000 records/s: requests to the broker a second | 100 | 200 | 0.50 |\n|",
 		"|\n| hop at 100 records/s: client's CPU, % of a core | 6 | 12 | 0.50 |\n|",
 		"|\n| hop at 100 records/s: broker's CPU beyond the input, % | 8 | 16 | 0.50 |\n|",
-		"|\n| that hop with `Ordered`: requests to the broker a second | 190 | | |\n|", "consumer take 7 % of a core",
+		"|\n| windowed count: requests to the broker a second | 190 | 200 | 0.95 | 200 | 0.95 |\n|",
+		"|\n| hop at 100 records/s: median latency, ms | 10 | 40 | 0.25 | 40 | 0.25 |\n|", "they take 7 % of a core",
 		"|\n| 3 hops: median latency, ms | 20 | 40 | 0.50 | 25 | 0.80 |\n|", "these ratios are 0.50 and 0.80.",
 		"|\n| 1,000 requests/s, 3 hops: broker's CPU, % | 2 | 4 | 0.50 | 10 | 0.20 |\n\n")
 	has(t, read(t, o.Root, chartFile), "Beside Kafka Streams with 10 ms commits", "Light traffic: requests")
 }
 
-func TestPageShowsOrderedAndRecovery(t *testing.T) {
+func TestPageShowsNewStrictAndRecovery(t *testing.T) {
 	o := measured(t, whole(t))
 	ok(t, Render(o))
 	has(t, read(t, o.Root, pageFile),
-		"`Ordered` | 9 | 0 | 0 |\n| kolk without it | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
+		"`NewStrict` | 9 | 0 | 0 |\n| kolk with `New` | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
 		"|\n| join, live: median delay, ms | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
 		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "at a time | 21 |",
 		"| restore from the changelog, s | 2 | 4 |", "| count, backlog: peak MiB | 30 | 2 |")
 	has(t, read(t, o.Root, pageFile), "9 get the price", "a race: 6 were right with kolk, and 0 with Kafka",
 		"5,000 MiB of state from a peer in 20 s", "changelog in 50 s", "0.25 s with a standby, and for 0.75 s")
+}
+
+func TestEachSectionNamesItsCommit(t *testing.T) {
+	f := whole(t)
+	o, later := measured(t, f), somewhere
+	later.Commit, later.Machine, later.Sizes.Builds = "def5678901", "8 CPUs", 5
+	ok(t, result{later, f}.save(filepath.Join(o.Dir, "buildtime.json")))
+	ok(t, Render(o))
+	has(t, read(t, o.Root, pageFile), "- abc1234, on 2 CPUs", "- def5678, on 8 CPUs",
+		"Medians of 5 runs. Measured at commit def5678.", "writes files. Measured at commit abc1234.")
 }
 
 func TestPagesStayIfSomethingIsMissing(t *testing.T) {
@@ -222,7 +236,7 @@ func TestPagesStayIfSomethingIsMissing(t *testing.T) {
 	zero[key("scale/restore", "s", bench.Streams)] = []float64{0}
 	part, mixed, unmarked := measured(t, whole(t)), measured(t, whole(t)), measured(t, whole(t))
 	ok(t, os.Remove(filepath.Join(part.Dir, "tasks.json")))
-	ok(t, result{Origin: origin{Commit: "def"}}.save(filepath.Join(mixed.Dir, "tasks.json")))
+	ok(t, result{Origin: origin{Commit: "def"}}.save(filepath.Join(mixed.Dir, "pause-streams.json")))
 	ok(t, os.WriteFile(filepath.Join(unmarked.Root, readmeFile), []byte(beginMark+"stale"), 0o644))
 	for want, o := range map[string]Options{
 		`flink" was not measured`: measured(t, gap), "s of scale/restore is 0": measured(t, zero),

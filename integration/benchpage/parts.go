@@ -32,12 +32,13 @@ var onlyKolk = []string{bench.Kolk}
 // sizes are kept with the results, so that the page states what was measured.
 type sizes struct {
 	Records, Keys, BenchRuns int
+	WindowRuns               int // of the scenarios whose peak memory differs most from run to run
 	Events, NexmarkRuns      int
 	Rows, Seconds, StateRuns int
 	Tasks, TaskRuns          int
 	CallSeconds              int
 	PauseKeys, Rounds        int
-	Orders                   int
+	Orders, CostRuns         int
 	Builds                   int
 	NetworkSeconds           int
 	NetworkRuns              int
@@ -46,17 +47,17 @@ type sizes struct {
 // sizes spends the time on long runs and not on repetitions.
 func (o Options) sizes() sizes {
 	if o.IsTiny {
-		return sizes{Records: 20_000, Keys: 1000, BenchRuns: 1, Events: 20_000, NexmarkRuns: 1, Rows: 2000, Seconds: 1,
-			StateRuns: 1, Tasks: 4, TaskRuns: 1, CallSeconds: 1, PauseKeys: 1000, Rounds: 1, Orders: 20_000, Builds: 1,
-			NetworkSeconds: 1, NetworkRuns: 1}
+		return sizes{Records: 20_000, Keys: 1000, BenchRuns: 1, WindowRuns: 1, Events: 20_000, NexmarkRuns: 1,
+			Rows: 2000, Seconds: 1, StateRuns: 1, Tasks: 4, TaskRuns: 1, CallSeconds: 1, PauseKeys: 1000, Rounds: 1,
+			Orders: 20_000, CostRuns: 1, Builds: 1, NetworkSeconds: 1, NetworkRuns: 1}
 	}
 	return sizes{
-		Records: 5_000_000, Keys: 100_000, BenchRuns: 1,
+		Records: 5_000_000, Keys: 100_000, BenchRuns: 1, WindowRuns: 3,
 		Events: 1_000_000, NexmarkRuns: 1,
 		Rows: 12_000_000, Seconds: 20, StateRuns: 1,
 		Tasks: 512, TaskRuns: 1,
 		PauseKeys: 3_000_000, Rounds: 3,
-		CallSeconds: 10, Orders: 1_000_000, Builds: 3,
+		CallSeconds: 10, Orders: 1_000_000, CostRuns: 9, Builds: 3,
 		NetworkSeconds: 15, NetworkRuns: 3,
 	}
 }
@@ -85,13 +86,14 @@ func (o Options) parts() []part {
 		{"state-window-dedup", o.scale(s.StateRuns, "window", "dedup")},
 		{"state-join", o.scale(s.StateRuns, "join")},
 		{"peer", o.peerCopy},
-		{"network-count", o.network("2+10", s.NetworkRuns, network.Products, network.Count)},
-		{"network-windows", o.network("2+10", s.NetworkRuns, network.Products, network.Windows)},
-		{"network-calls", o.network("2+10", s.NetworkRuns, network.Products, network.Call0, network.Call3)},
-		{"network-light", o.network("2+10", s.NetworkRuns, both, network.Live, network.Hop, network.HopOrdered)},
-		{"network-slow", o.network("2+100", 1, network.Products, network.Count)},
-		{"bench-counts", o.bench(bench.Count, bench.CountCached, bench.Window)},
-		{"bench-joins", o.bench(bench.Join, bench.StreamJoin)},
+		{"network-strict", o.network("2+10", s.NetworkRuns, strictInTraffic, network.HopWindow, network.Join)},
+		{"network-count", o.network("2+10", s.NetworkRuns, strictInBacklogs, network.Count)},
+		{"network-windows", o.network("2+10", s.NetworkRuns, inBacklogs, network.Windows)},
+		{"network-calls", o.network("2+10", s.NetworkRuns, inCalls, network.Call0, network.Call3)},
+		{"network-light", o.network("2+10", s.NetworkRuns, inTraffic, network.Live, network.Hop)},
+		{"network-slow", o.network("2+100", 1, inBacklogs, network.Count)},
+		{"bench-keys", o.bench(s.BenchRuns, bench.Count, bench.CountCached, bench.Join)},
+		{"bench-windows", o.bench(s.WindowRuns, bench.Window, bench.StreamJoin)},
 		{"nexmark-1", o.nexmark(thirds[0])},
 		{"nexmark-2", o.nexmark(thirds[1])},
 		{"nexmark-3", o.nexmark(thirds[2])},
@@ -103,7 +105,7 @@ func (o Options) parts() []part {
 		{"kills", o.kills},
 		{"history", o.history},
 		{"prices", o.prices},
-		{"ordered", o.orderedCosts},
+		{"strict-cost", o.strictCosts},
 		{"buildtime", o.buildTime},
 	}
 }
@@ -115,12 +117,12 @@ func wrong(runs []string) error {
 	return fmt.Errorf("wrong results: %s", strings.Join(runs, "; "))
 }
 
-func (o Options) bench(scenarios ...string) driver {
+func (o Options) bench(runs int, scenarios ...string) driver {
 	return func(ctx context.Context, f figures) error {
 		s := o.sizes()
 		// Brokers refuse records of the future.
 		base := time.Now().Add(-time.Hour - time.Duration(s.Records)*time.Millisecond).Truncate(time.Hour).UTC()
-		report, err := bench.Run(ctx, bench.Options{Contenders: both, Scenarios: scenarios, Runs: s.BenchRuns,
+		report, err := bench.Run(ctx, bench.Options{Contenders: both, Scenarios: scenarios, Runs: runs,
 			Guarantees: []string{contract.ExactlyOnce}, Threads: 2, Nodes: 1, Progress: o.Progress,
 			Input: bench.Input{Records: s.Records, Keys: s.Keys, Dist: bench.Uniform, Seed: 1, Partitions: 4,
 				Step: time.Millisecond, Base: base}})

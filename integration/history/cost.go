@@ -21,33 +21,34 @@ const (
 	priceJoin    = "article-price"
 )
 
-func scenarioOf(name string, isOrdered bool) string {
-	if isOrdered {
-		return name + "-ordered"
+// scenarioOf returns the name of a scenario that is built with NewStrict, or else with New.
+func scenarioOf(name string, isStrict bool) string {
+	if isStrict {
+		return name + "-strict"
 	}
 	return name
 }
 
-// Cost has a figure of a scenario without and with Ordered, for each run.
+// Cost has a figure of a scenario with New and with NewStrict, for each run.
 type Cost struct {
 	Scenario, Figure string
-	Without, With    []float64
+	New, Strict      []float64
 }
 
-func (c *Cost) add(isOrdered bool, value float64) {
-	if isOrdered {
-		c.With = append(c.With, value)
+func (c *Cost) add(isStrict bool, value float64) {
+	if isStrict {
+		c.Strict = append(c.Strict, value)
 	} else {
-		c.Without = append(c.Without, value)
+		c.New = append(c.New, value)
 	}
 }
 
-// inTurns measures without and with Ordered in each run. Which comes first changes, since the
+// inTurns measures with New and with NewStrict in each run. Which comes first changes, since the
 // broker becomes faster over time.
-func inTurns(runs int, measure func(isOrdered bool) error) error {
+func inTurns(runs int, measure func(isStrict bool) error) error {
 	for run := range runs {
-		for _, isOrdered := range []bool{run%2 == 0, run%2 != 0} {
-			if err := measure(isOrdered); err != nil {
+		for _, isStrict := range []bool{run%2 == 0, run%2 != 0} {
+			if err := measure(isStrict); err != nil {
 				return err
 			}
 		}
@@ -70,13 +71,13 @@ func (b *Bed) BacklogCosts(ctx context.Context, orders, runs int) (all []Cost, e
 	for _, name := range []string{articleCount, priceJoin} {
 		cpu := Cost{Scenario: name, Figure: "CPU µs for an order"}
 		peak := Cost{Scenario: name, Figure: "peak MiB"}
-		err := inTurns(runs, func(isOrdered bool) error {
-			scenario := scenarioOf(name, isOrdered)
+		err := inTurns(runs, func(isStrict bool) error {
+			scenario := scenarioOf(name, isStrict)
 			b.Progress("%s", scenario)
 			return b.alone(ctx, client, b.Contenders[0], scenario, s.topic, shopPartitions, func(a *app) error {
 				err := a.drained(ctx)
-				cpu.add(isOrdered, 1e6*bench.CPUSeconds(a.instances[0].Pid())/float64(orders))
-				peak.add(isOrdered, bench.PeakMB(a.instances[0].Pid()))
+				cpu.add(isStrict, 1e6*bench.CPUSeconds(a.instances[0].Pid())/float64(orders))
+				peak.add(isStrict, bench.PeakMB(a.instances[0].Pid()))
 				return err
 			})
 		})
@@ -100,19 +101,19 @@ func (b *Bed) LiveCosts(ctx context.Context, perSecond int, d time.Duration, run
 		cpu := Cost{Scenario: name, Figure: "CPU ms a second"}
 		median := Cost{Scenario: name, Figure: "median delay, ms"}
 		p99 := Cost{Scenario: name, Figure: "99th percentile, ms"}
-		err := inTurns(runs, func(isOrdered bool) error {
+		err := inTurns(runs, func(isStrict bool) error {
 			s, err := b.newShop(ctx, client, 0)
 			if err != nil {
 				return err
 			}
-			scenario := scenarioOf(name, isOrdered)
+			scenario := scenarioOf(name, isStrict)
 			b.Progress("%s", scenario)
 			return b.alone(ctx, client, b.Contenders[0], scenario, s.topic, shopPartitions, func(a *app) error {
 				load, delays, err := s.live(ctx, client, a, perSecond, d)
 				if err == nil {
-					cpu.add(isOrdered, 1000*load)
-					median.add(isOrdered, quantile(delays, 0.5))
-					p99.add(isOrdered, quantile(delays, 0.99))
+					cpu.add(isStrict, 1000*load)
+					median.add(isStrict, quantile(delays, 0.5))
+					p99.add(isStrict, quantile(delays, 0.99))
 				}
 				return err
 			})
@@ -173,14 +174,14 @@ func quantile(values []float64, q float64) float64 {
 // PrintCosts writes a table of medians. Ratios and differences are taken within each run.
 func PrintCosts(w io.Writer, costs []Cost) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tfigure\twithout\twith Ordered\tdifference\tratio\tratios of the runs\t")
+	fmt.Fprintln(t, "scenario\tfigure\tNew\tNewStrict\tdifference\tratio\tratios of the runs\t")
 	for _, c := range costs {
 		var differences, ratios []float64
-		for run, with := range c.With {
-			differences, ratios = append(differences, with-c.Without[run]), append(ratios, with/c.Without[run])
+		for run, with := range c.Strict {
+			differences, ratios = append(differences, with-c.New[run]), append(ratios, with/c.New[run])
 		}
-		fmt.Fprintf(t, "%s\t%s\t%.1f\t%.1f\t%.1f\t%.2f\t%.2f\t\n", c.Scenario, c.Figure, quantile(c.Without, 0.5),
-			quantile(c.With, 0.5), quantile(differences, 0.5), quantile(ratios, 0.5), ratios)
+		fmt.Fprintf(t, "%s\t%s\t%.1f\t%.1f\t%.1f\t%.2f\t%.2f\t\n", c.Scenario, c.Figure, quantile(c.New, 0.5),
+			quantile(c.Strict, 0.5), quantile(differences, 0.5), quantile(ratios, 0.5), ratios)
 	}
 	return t.Flush()
 }

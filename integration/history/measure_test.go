@@ -28,8 +28,8 @@ func TestMeasurements(t *testing.T) {
 		t.Fatal(backlogErr, liveErr)
 	}
 	for _, c := range append(backlog, live...) {
-		if c.With[0] <= 0 || c.Without[0] <= 0 {
-			t.Errorf("the cost of Ordered: %+v", c)
+		if c.Strict[0] <= 0 || c.New[0] <= 0 {
+			t.Errorf("the cost of NewStrict: %+v", c)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (s *shop) record(topic string, key, value []byte, at time.Time) *kgo.Record
 // Priced compares the results of a join with the prices at the times of the orders.
 type Priced struct {
 	Contender string
-	IsOrdered bool
+	IsStrict  bool
 	Orders    int
 	Right     int
 	Wrong     int // results with another price, and second results of an order
@@ -103,7 +103,7 @@ type Priced struct {
 func (p Priced) Exact() bool { return p.Right == p.Orders && p.Wrong == 0 }
 
 // Prices lets one instance of each contender join a history of orders with changing prices. kolk
-// runs with and without Ordered.
+// runs with NewStrict and with New.
 func (b *Bed) Prices(ctx context.Context, orders int) (all []Priced, err error) {
 	client, err := b.client()
 	if err != nil {
@@ -115,12 +115,12 @@ func (b *Bed) Prices(ctx context.Context, orders int) (all []Priced, err error) 
 		return nil, err
 	}
 	for _, c := range b.Contenders {
-		for _, isOrdered := range []bool{true, false} {
-			if isOrdered && c.Name != bench.Kolk {
+		for _, isStrict := range []bool{true, false} {
+			if isStrict && c.Name != bench.Kolk {
 				continue
 			}
-			p := Priced{Contender: c.Name, IsOrdered: isOrdered}
-			err := b.alone(ctx, client, c, scenarioOf(priceJoin, isOrdered), s.topic, shopPartitions, func(a *app) error {
+			p := Priced{Contender: c.Name, IsStrict: isStrict}
+			err := b.alone(ctx, client, c, scenarioOf(priceJoin, isStrict), s.topic, shopPartitions, func(a *app) error {
 				return s.compare(ctx, a, &p)
 			})
 			if err != nil {
@@ -163,8 +163,8 @@ func PrintPrices(w io.Writer, results []Priced) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "join with changing prices\torders\tright\twrong\tmissing\t")
 	for _, p := range results {
-		if p.IsOrdered {
-			p.Contender += " with Ordered"
+		if p.IsStrict {
+			p.Contender += " with NewStrict"
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t\n", p.Contender, p.Orders, p.Right, p.Wrong, p.Missing)
 	}

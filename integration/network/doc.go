@@ -39,7 +39,7 @@
 //
 // The product kolk-strict is built with NewStrict(2 * time.Second), so each record of that join waits
 // for 2 s. The product kolk-30ms has the settings for low latency: one worker, which commits every
-// 30 ms.
+// 30 ms. Kafka Streams also runs with a commit every 10 ms here.
 //
 // The driver connects directly, so all delayed and counted requests are the product's. Its producer
 // lingers for 5 ms, so in the case live several records share a request.

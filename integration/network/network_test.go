@@ -132,10 +132,10 @@ func TestProductsRunOnlyTheirCases(t *testing.T) {
 		bench.Kolk:    Cases,
 		bench.Base:    Cases,
 		bench.Streams: {Count, Windows, Call0, Call3, Live, Hop, HopWindow, Join, Start2, Start16},
-		KolkStrict:    {Live, HopWindow, Join},
+		KolkStrict:    {Count, Live, HopWindow, Join},
 		Kolk30ms:      {Live, Hop},
 		Streams1s:     {Count, Windows, Live},
-		Streams10ms:   {Call0, Call3},
+		Streams10ms:   {Call0, Call3, Live, Hop, HopWindow, Join},
 	} {
 		got := slices.DeleteFunc(slices.Clone(Cases), func(name string) bool { return !takesPart(product, name) })
 		if !slices.Equal(got, want) {

@@ -37,9 +37,9 @@ func takesPart(product, name string) bool {
 	case Streams1s:
 		return name == Count || name == Windows || name == Live
 	case Streams10ms:
-		return name == Call0 || name == Call3
+		return slices.Contains([]string{Call0, Call3, Live, Hop, HopWindow, Join}, name)
 	case KolkStrict:
-		return name == Live || name == HopWindow || name == Join
+		return name == Count || name == Live || name == HopWindow || name == Join
 	case Kolk30ms:
 		return name == Live || name == Hop
 	}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -28,7 +27,7 @@ func main() {
 func run(ctx context.Context) error {
 	o := benchpage.Options{Root: "..", Progress: os.Stderr}
 	flag.BoolVar(&o.IsTiny, "tiny", false, "try the command with tiny sizes; the pages go beside the results")
-	flag.StringVar(&o.Dir, "results", "", "`directory` of the results; default measured/full or measured/tiny")
+	flag.StringVar(&o.Dir, "results", "", "`directory` of the results; default benchpage/results or measured/tiny")
 	flag.Func("parts", "measure only the parts with these `names`, with commas", func(s string) error {
 		o.Parts = strings.Split(s, ",")
 		return nil
@@ -37,14 +36,14 @@ func run(ctx context.Context) error {
 	flag.Parse()
 
 	// The page states the settings, so the caller's environment must not change them.
-	mode, ignored := "full", []string{"KAFKA", "GOFLAGS", "GOGC", "GOMEMLIMIT", "GOMAXPROCS"}
+	dir, ignored := "benchpage/results", []string{"KAFKA", "GOFLAGS", "GOGC", "GOMEMLIMIT", "GOMAXPROCS"}
 	if o.IsTiny {
-		mode, ignored = "tiny", []string{"KAFKA"}
+		dir, ignored = "measured/tiny", []string{"KAFKA"}
 	}
 	for _, name := range ignored {
 		os.Unsetenv(name)
 	}
-	o.Dir = cmp.Or(o.Dir, filepath.Join("measured", mode))
+	o.Dir = cmp.Or(o.Dir, dir)
 	if !*onlyRender {
 		if err := benchpage.Measure(ctx, o); err != nil || o.Parts != nil && !o.IsTiny {
 			return err

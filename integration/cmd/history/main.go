@@ -119,7 +119,7 @@ func prices(ctx context.Context, b *history.Bed, orders int) error {
 		return fmt.Errorf("changing prices: %w", err)
 	}
 	for _, p := range all {
-		if p.IsOrdered && !p.Exact() {
+		if p.IsStrict && !p.Exact() {
 			err = errDifferent
 		}
 	}

@@ -8,10 +8,8 @@ import (
 	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/history"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/network"
 )
-
-// ordered is the product name of kolk with Builder.Ordered.
-const ordered = "ordered"
 
 // onBed calls do with a new broker for package history.
 func (o Options) onBed(ctx context.Context, products []string, do func(*history.Bed) error) error {
@@ -31,15 +29,15 @@ func (o Options) prices(ctx context.Context, f figures) error {
 	})
 }
 
-// addPrices requires the right prices only with Ordered. The part counts the others' wrong ones.
+// addPrices requires the right prices only with NewStrict. The part counts the others' wrong ones.
 func (f figures) addPrices(results []history.Priced) error {
 	for _, r := range results {
-		if r.IsOrdered && !r.Exact() {
+		if r.IsStrict && !r.Exact() {
 			return fmt.Errorf("wrong results: %+v", r)
 		}
 		product := r.Contender
-		if r.IsOrdered {
-			product = ordered
+		if r.IsStrict {
+			product = network.KolkStrict
 		}
 		f.add("prices", "right", product, float64(r.Right))
 		f.add("prices", "wrong", product, float64(r.Wrong))
@@ -48,10 +46,10 @@ func (f figures) addPrices(results []history.Priced) error {
 	return nil
 }
 
-func (o Options) orderedCosts(ctx context.Context, f figures) error {
+func (o Options) strictCosts(ctx context.Context, f figures) error {
 	s := o.sizes()
 	return o.onBed(ctx, onlyKolk, func(bed *history.Bed) error {
-		backlog, err := bed.BacklogCosts(ctx, s.Orders, s.Rounds)
+		backlog, err := bed.BacklogCosts(ctx, s.Orders, s.CostRuns)
 		if err != nil {
 			return err
 		}
@@ -63,7 +61,7 @@ func (o Options) orderedCosts(ctx context.Context, f figures) error {
 
 func (f figures) addCosts(costs []history.Cost) {
 	for _, c := range costs {
-		f[key("cost/"+c.Scenario, c.Figure, bench.Kolk)] = c.Without
-		f[key("cost/"+c.Scenario, c.Figure, ordered)] = c.With
+		f[key("cost/"+c.Scenario, c.Figure, bench.Kolk)] = c.New
+		f[key("cost/"+c.Scenario, c.Figure, network.KolkStrict)] = c.Strict
 	}
 }
