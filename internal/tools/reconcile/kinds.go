@@ -127,7 +127,7 @@ var (
 	unstable = define(kind{name: "unstable", in: allKeys | withVersion,
 		text: "two recomputations disagree: the rows depend on the order in which partitions are read, on the " +
 			"moments of commits, or on more than the input",
-		help: useOrdered})
+		help: useOrdered + ", unless `plan` names the operator in an \"Order:\" line"})
 	unstableWindows = define(kind{name: "unstable_windows", in: allKeys | withVersion,
 		text: "other windows of some keys depend on the order in which partitions are read",
 		help: useOrdered})

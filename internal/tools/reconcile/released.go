@@ -19,7 +19,7 @@ import (
 // does not depend on that, such as a sum, gets no excuse.
 
 // mostTurns limits the turns of a sub-topology, since each costs commits of all tasks. Beyond it,
-// neighbours share a turn.
+// neighbours share a turn. They are never swapped, so their order can still make a row differ.
 const mostTurns = 32
 
 // meetsReleased reports whether records that several tasks have held may meet on the way to a
@@ -72,7 +72,7 @@ func (j *job) turns(v *view, isBackwards bool) []local.Goal {
 	}
 	// These wait until all input is read, or their clocks would make the rest of it late. See
 	// TestReleasedRecordsDoNotExcuseWrongWindows.
-	for _, sub := range j.graph.Subs {
+	for _, sub := range j.graph.UpstreamFirst() {
 		if !isFedByTasks(sub) {
 			continue
 		}
@@ -107,13 +107,16 @@ type schedule struct {
 }
 
 // newSchedule returns one in which no watermark moves a clock, and only joined tables are read. A
-// task must have their rows before another one sends it records.
+// task must have their rows before another one sends it records. Otherwise the turns would decide
+// whether a record finds its row, which would excuse any wrong join.
 func (j *job) newSchedule(v *view) *schedule {
 	s := &schedule{app: j.Env.App, last: j.lastGoal(v), next: j.source.Goal(nil)}
 	tables := j.tableInputs()
+	isBehindTopic := func(join *graph.Node) bool { return isFedByTasks(j.Sub[join]) }
 	for p, r := range v.Ranges {
 		s.next.Offsets[p] = r.From
-		if in := j.inputs[p.Topic]; in != nil && tables[p.Topic] != nil && isFedByTasks(j.Sub[in.Node]) {
+		isTable := j.inputs[p.Topic] != nil && tables[p.Topic] != nil
+		if isTable && slices.ContainsFunc(tables[p.Topic].joins, isBehindTopic) {
 			s.next.Offsets[p], s.hasWork = r.End, true
 		}
 	}

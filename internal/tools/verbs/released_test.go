@@ -72,6 +72,29 @@ func TestReleasedRecordsDoNotExcuseAWrongSum(t *testing.T) {
 	}
 }
 
+func TestReleasedRecordsDoNotExcuseAWrongJoin(t *testing.T) {
+	for where, rows := range map[string]topology.Topic[string, string]{
+		"as it is": migrateTopic("table"), "repartitioned": migrateTopic("table").Repartitioned(),
+	} {
+		t.Run(where, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w heldShop) {
+				adding := func(more int) declaration {
+					add := func(x, y string) string { return fmt.Sprint(judgedScore(x) + judgedScore(y)) }
+					join := func(x, y string) string { return fmt.Sprint(judgedScore(x)*judgedScore(y) + more) }
+					return func(b *topology.Builder) migrateStream {
+						return releasedTogether(b, judgedIn).JoinTable(b.Table("rows", rows, migrateBound), join).
+							GroupByKey().Reduce("sums", migrateBound, add).Stream()
+					}
+				}
+				w.send(w.record("table", 0, "all", "10"))
+				w.releaseByNudge(adding(0)).ok("reconcile", "--store=sums").says("store sums equal 1")
+				migrateBinary(w.World, "shop", adding(1)).
+					exits(verbs.Negative, "reconcile", "--store=sums", "-o", "json").finds("store sums all different")
+			})
+		})
+	}
+}
+
 // If the task that goes first closed windows, the records of the other would be late in one order.
 func TestReleasedRecordsDoNotExcuseWrongWindows(t *testing.T) {
 	for where, before := range releasingTasks {
