@@ -19,9 +19,9 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 // repartition partitions.
 //
 // A window or timeout is due once any partition that feeds its operator has passed that time, so a
-// record that is further behind than the grace period is always late. If all tasks run and keep up,
-// a result that is due comes within 15 seconds for each operator that holds it. MaxIdle and a
-// longer commit interval add to that.
+// record that is further behind than the grace period is always late. A table that is only looked
+// up on the way does not count. If all tasks run and keep up, a result that is due comes within
+// 15 seconds for each operator that holds it. MaxIdle and a longer commit interval add to that.
 //
 // The command plan names the operators of a topology that Ordered cannot help, such as those in a
 // cycle of sub-topologies. The comment of NewStrict lists the other exceptions.
