@@ -35,8 +35,8 @@ type release struct {
 	declaresNew, repartitions bool // see catalog.Hooks
 	reroutes                  int
 	isAged                    bool // see aging.restart
-	// begunAtPlan is run.begunPartitions before plan approved the release; nil if plan has not run.
-	begunAtPlan *int
+	// begunAtPlan is run.begunTopics before plan approved the release; nil if that is not known.
+	begunAtPlan map[string]bool
 }
 
 func (h *History) drawDeploys(r *rand.Rand) {
@@ -126,7 +126,7 @@ func (s *run) approve(next *release) error {
 	s.starting <- struct{}{} // no instance starts with a release that is refused
 	defer func() { <-s.starting }()
 	for {
-		next.begunAtPlan = new(s.begunPartitions())
+		next.begunAtPlan = s.begunTopics()
 		s.release.Store(new(*next))
 		c := s.execute(s.newCall(s.application(), "plan"))
 		if c.code != verbs.Negative {
@@ -143,19 +143,21 @@ func (s *run) approve(next *release) error {
 
 func asksForRename(refusal string) bool { return strings.Contains(refusal, "store.Renamed") }
 
-// begunPartitions counts the partitions of which the application has committed a record.
-func (s *run) begunPartitions() (count int) {
+// begunTopics returns the topics of which the application has committed a record, or nil if the
+// brokers do not tell.
+func (s *run) begunTopics() map[string]bool {
 	offsets, err := s.admin.FetchOffsets(s.ctx, s.application())
 	if err != nil {
-		return 0
+		return nil
 	}
+	begun := map[string]bool{}
 	offsets.Each(func(o kadm.OffsetResponse) {
 		m, err := meta.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata))
 		if err == nil && m.PartitionTime >= 0 {
-			count++
+			begun[o.Topic] = true
 		}
 	})
-	return count
+	return begun
 }
 
 // isAskedAfterPlan reports whether a start rightly asks for a rename although plan did not. Until
@@ -164,7 +166,15 @@ func (s *run) begunPartitions() (count int) {
 func (s *run) isAskedAfterPlan(in *process, err error) bool {
 	mayBeAsked := in.release.begunAtPlan != nil && !in.release.declaresNew
 	isAsked := err != nil && asksForRename(err.Error())
-	return mayBeAsked && isAsked && s.begunPartitions() > *in.release.begunAtPlan
+	if !mayBeAsked || !isAsked {
+		return false
+	}
+	for topic := range s.begunTopics() {
+		if !in.release.begunAtPlan[topic] {
+			return true
+		}
+	}
+	return false
 }
 
 // restartAsNew answers that question: from now on, builds declare their stores as new.
