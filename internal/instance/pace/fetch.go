@@ -34,25 +34,26 @@ type Poll struct {
 // lastPoll is what the time of the next poll depends on.
 type lastPoll struct {
 	at time.Time
-	// pause is how long the next poll should wait, even if the tasks want their records promptly.
-	pause time.Duration
+	// pausedUntil is when the next poll should begin, even if the tasks want their records promptly.
+	// It outlasts further polls, since these may only take what the client has fetched already.
+	pausedUntil time.Time
 }
 
 // Polled is called for each poll that has returned records, before the tasks get them.
 func (p *Pacer) Polled(w Worker, poll Poll) {
-	p.poll = lastPoll{at: w.Now}
+	p.poll.at = w.Now
 	tasks := w.Tasks.Len() + p.config.MoreTasks
 	wasCostly := tasks >= ManyTasks && poll.Records < 2*tasks && !poll.HasMore
 	// A task that still has records waits for something, which the next poll may bring.
 	if wasCostly && !w.Tasks.HasQueued() {
-		p.poll.pause = min(time.Duration(tasks)*costPerTask, p.config.CommitEvery/4)
+		p.poll.pausedUntil = w.Now.Add(min(time.Duration(tasks)*costPerTask, p.config.CommitEvery/4))
 	}
 }
 
 // nextFetch returns until when records may wait on the brokers: see the package comment.
 func (p *Pacer) nextFetch(now time.Time) time.Time {
 	if !p.light.isSteady(now) {
-		return p.poll.at.Add(p.poll.pause)
+		return p.poll.pausedUntil
 	}
 	return earlier(p.wakeUp.fetchAt, p.poll.at.Add(p.wakeUp.pollEvery))
 }
@@ -88,8 +89,7 @@ func (p *Pacer) IsAsleep(now time.Time) bool { return p.sleepsPast(now) }
 
 // sleepsPast reports whether the last sleep that was planned ends after a time.
 func (p *Pacer) sleepsPast(t time.Time) bool {
-	isPausing := p.poll.pause > 0 && p.poll.at.Add(p.poll.pause).After(t)
-	return isPausing || p.wakeUp.fetchAt.After(t)
+	return p.poll.pausedUntil.After(t) || p.wakeUp.fetchAt.After(t)
 }
 
 // MayRestDuringCommit reports whether records can wait on the brokers during the commit that begins

@@ -230,6 +230,16 @@ func TestWhatEndsASleepAlsoLetsSurveysGo(t *testing.T) {
 	}
 }
 
+func TestPauseOfManyTasksOutlastsAFurtherPoll(t *testing.T) {
+	s := newScene(func(s *scene) { s.task.IsPrompt, s.tasks = true, 80 })
+	s.settle()
+	s.pass(ms)
+	s.pacer.Polled(s.worker, Poll{Records: 1, HasMore: true})
+	if sleep := s.pacer.UntilFetch(s.worker); sleep != 7*ms {
+		t.Errorf("the worker sleeps for %v, want the rest of 8 ms", sleep)
+	}
+}
+
 // In light traffic a worker may have a round for each record.
 func TestARoundAllocatesNothing(t *testing.T) {
 	for name, change := range map[string]func(*scene){"light traffic": func(*scene) {}, "a backlog": backlog} {
