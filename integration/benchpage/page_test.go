@@ -230,6 +230,20 @@ func TestEachSectionNamesItsCommit(t *testing.T) {
 		"Medians of 5 runs. Measured at commit def5678.", "writes files. Measured at commit abc1234.")
 }
 
+func TestASectionMixesNeitherMachinesNorSizes(t *testing.T) {
+	elsewhere, smaller := somewhere, somewhere
+	elsewhere.Machine, smaller.Sizes = "8 CPUs", Options{IsTiny: true}.sizes()
+	for want, from := range map[string]origin{
+		"cannot mix machines: 2 CPUs and 8 CPUs": elsewhere, "cannot mix sizes": smaller,
+	} {
+		f := whole(t)
+		o := measured(t, f)
+		ok(t, result{from, f}.save(filepath.Join(o.Dir, "pause-streams.json")))
+		has(t, fmt.Sprint(Render(o)), want)
+		untouched(t, o)
+	}
+}
+
 func TestPagesStayIfSomethingIsMissing(t *testing.T) {
 	gap, zero := whole(t), whole(t)
 	delete(gap, key("nexmark/q9", "CPU s/M", flink))
