@@ -143,8 +143,8 @@ func (s *run) approve(next *release) error {
 
 func asksForRename(refusal string) bool { return strings.Contains(refusal, "store.Renamed") }
 
-// begunTopics returns the topics of which the application has committed a record, or nil if the
-// brokers do not tell.
+// begunTopics returns the topics from which the application has processed and committed a record.
+// It returns nil if the request for the offsets fails.
 func (s *run) begunTopics() map[string]bool {
 	offsets, err := s.admin.FetchOffsets(s.ctx, s.application())
 	if err != nil {

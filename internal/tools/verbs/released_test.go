@@ -11,7 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// releasedTogether holds each record for five seconds, and then gives all the same key.
+// releasedTogether delays each record by five seconds, and then sends all records to one task.
 func releasedTogether(b *topology.Builder, before declaration) migrateStream {
 	b.Ordered()
 	return before(b).InOrder("held", 5*time.Second).SelectKey(func(_, _ string) string { return "all" }).
