@@ -13,15 +13,24 @@ import (
 
 // weighsTombstones reports whether the tombstones of an input can go by the other inputs.
 func weighsTombstones(c *Config, in *graph.Input) bool {
-	isJoined := in.HasOwnTime && in.HasRows && len(c.Sub.Inputs) > 1
-	if !c.Plan.IsOneLog() {
-		// The event time of a tombstone is today. In an import, it would fire all timers, and empty
-		// all stores with a TTL.
-		return isJoined && !c.Plan.MayMoveClocks(in)
+	if c.Plan.IsOneLog() {
+		return WeighsOrderedTombstones(c.Sub, in)
 	}
+	// The event time of a tombstone is today. In an import, it would fire all timers, and empty all
+	// stores with a TTL.
+	return isJoinedByOwnTime(c.Sub, in) && !c.Plan.MayMoveClocks(in)
+}
+
+// WeighsOrderedTombstones reports whether the tombstones of an input go by the other inputs of its
+// sub-topology, under Ordered.
+func WeighsOrderedTombstones(sub *graph.Sub, in *graph.Input) bool {
 	// Tasks downstream have other inputs, and would get the rows behind the tombstone too late.
-	feedsTopic := slices.ContainsFunc(in.Outputs, func(i int) bool { return c.Sub.Outputs[i].Repartition })
-	return isJoined && !feedsTopic
+	feedsTopic := slices.ContainsFunc(in.Outputs, func(i int) bool { return sub.Outputs[i].Repartition })
+	return isJoinedByOwnTime(sub, in) && !feedsTopic
+}
+
+func isJoinedByOwnTime(sub *graph.Sub, in *graph.Input) bool {
+	return in.HasOwnTime && in.HasRows && len(sub.Inputs) > 1
 }
 
 // settleTombstones moves the heads that are part of an import to their estimates.

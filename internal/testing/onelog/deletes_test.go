@@ -130,3 +130,31 @@ func TestReplayGivesDeletesThePlacesOfTheApplication(t *testing.T) {
 		})
 	}
 }
+
+// A command that picks offsets by places must put a tombstone where a task would. If it takes the
+// tombstone of a backdated row for part of an import, the row is deleted before earlier orders.
+func TestCommandsStopAtThePlaceOfADelete(t *testing.T) {
+	modes := map[string]job{
+		"direct":  ordered(func(b *topology.Builder) { priceOrNone(b.Stream(in), table(b)) }),
+		"rekeyed": ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) }),
+	}
+	for name, c := range map[string]struct{ before, command string }{
+		"catch-up":                 {"tea=1@-900 start ?1 stop ?1 ?1 -tea ?none", "savepoint catch-up --execute"},
+		"nightly run in an import": {"tea=1@-900 ?1@-900 -tea ?none@-800", nightly + " --max-idle 1m"},
+		"nightly run":              {"tea=1@-900 start ?1 stop ?1 ?1 -tea ?none", nightly + " --max-idle 1m"},
+	} {
+		for mode, declare := range modes {
+			t.Run(name+", "+mode, func(t *testing.T) {
+				inWorld(t, 1, func(w *world) {
+					var want []string
+					for step := range strings.FieldsSeq(c.before) {
+						want = append(want, w.playStep(step, declare)...)
+					}
+					w.verb(0, declare, c.command)
+					w.playStep("start", declare)
+					w.expect(want...)
+				})
+			})
+		}
+	}
+}

@@ -40,16 +40,22 @@ func (j *job) cutEnds(ctx context.Context) error {
 	}
 	reader := places.Reader{Cluster: c.Cluster, Catalog: text.New(ctx, j.graph, j.cluster.Application),
 		MaxAhead: j.maxAhead.Milliseconds(), MaxIdle: j.maxIdle.Milliseconds()}
-	arrived := j.endedAt.Add(-j.maxIdle).UnixMilli()
+	var unread []places.Unread
 	for _, r := range ranges {
 		r.End = j.ends[r.Topic][r.Partition]
-		unread := unreadIn(r, j.source(r.Topic), committed.At(r.Topic, r.Partition).Committed)
-		cut, err := reader.FirstAfter(ctx, unread, arrived)
+		unread = append(unread, unreadIn(r, j.source(r.Topic), committed.At(r.Topic, r.Partition).Committed))
+	}
+	if err := reader.Relate(ctx, unread); err != nil {
+		return err
+	}
+	arrived := j.endedAt.Add(-j.maxIdle).UnixMilli()
+	for _, u := range unread {
+		cut, err := reader.FirstAfter(ctx, u, arrived)
 		if err != nil {
 			return err
 		}
-		if cut < r.End {
-			j.ends[r.Topic][r.Partition] = cut
+		if cut < u.End {
+			j.ends[u.Topic][u.Partition] = cut
 			j.cutAt = time.UnixMilli(arrived).UTC()
 		}
 	}

@@ -47,6 +47,9 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.St
 }
 
 func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread) error {
+	if err := r.Relate(ctx, group); err != nil {
+		return err
+	}
 	latest := int64(order.Beginning)
 	for _, u := range group {
 		if taken, ok := u.Marks.Order.Place.Get(); ok {

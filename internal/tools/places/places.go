@@ -22,6 +22,8 @@ type Unread struct {
 	changelog.Range
 	Input *graph.Input
 	Marks meta.Marks // of the offset
+
+	partners partners // see Reader.Relate
 }
 
 // Reader reads the sources of an application.
@@ -35,14 +37,14 @@ type Reader struct {
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
-// false. It leaves out those that have no event time. A tombstone gets the earliest place that it
-// can have.
+// false. It leaves out those that have no event time. Without Relate, a tombstone gets the
+// earliest place that it can have.
 func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int64) bool) error {
 	if u.From >= u.End {
 		return nil
 	}
 	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, maxIdle: r.MaxIdle,
-		visit: visit}
+		partners: u.partners, heldUntil: order.Beginning, visit: visit}
 	s.rules.MaxAhead = r.MaxAhead
 	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
@@ -71,6 +73,8 @@ type scan struct {
 	rules     order.Rules
 	fillsTime bool
 	maxIdle   int64
+	partners  partners
+	heldUntil int64         // the time of the last tombstone that goes at its timestamp
 	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
 	visit     func(offset, place int64) bool
 	isStopped bool
@@ -95,7 +99,10 @@ func (s *scan) place(isAtEnd bool) {
 		}
 		turn := s.source.Next(times, look.Behind, s.rules)
 		s.source.Take(turn)
-		s.isStopped = !s.visit(times.Offset, turn.Time)
+		if turn.IsInDoubt() && len(s.partners) > 0 && !s.partners.showImport(&turn) {
+			s.heldUntil = max(s.heldUntil, times.Timestamp) // the rows behind it wait too
+		}
+		s.isStopped = !s.visit(times.Offset, max(turn.Time, s.heldUntil))
 	}
 }
 
