@@ -57,14 +57,18 @@ func (w *world) playStep(step string, declare job) (want []string) {
 	return want
 }
 
-// playScript compares the results of all steps at the end.
-func (w *world) playScript(script string, declare job) {
-	w.T.Helper()
-	var want []string
+// playSteps is playStep for steps with spaces between them.
+func (w *world) playSteps(script string, declare job) (want []string) {
 	for step := range strings.FieldsSeq(script) {
 		want = append(want, w.playStep(step, declare)...)
 	}
-	w.expect(want...)
+	return want
+}
+
+// playScript compares the results of all steps at the end.
+func (w *world) playScript(script string, declare job) {
+	w.T.Helper()
+	w.expect(w.playSteps(script, declare)...)
 }
 
 func TestDeleteKeepsItsPlace(t *testing.T) {
@@ -146,10 +150,7 @@ func TestCommandsStopAtThePlaceOfADelete(t *testing.T) {
 		for mode, declare := range modes {
 			t.Run(name+", "+mode, func(t *testing.T) {
 				inWorld(t, 1, func(w *world) {
-					var want []string
-					for step := range strings.FieldsSeq(c.before) {
-						want = append(want, w.playStep(step, declare)...)
-					}
+					want := w.playSteps(c.before, declare)
 					w.verb(0, declare, c.command)
 					w.playStep("start", declare)
 					w.expect(want...)
@@ -157,4 +158,33 @@ func TestCommandsStopAtThePlaceOfADelete(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The source of the orders is at its end, but the join has yet to take them.
+func TestCatchUpTakesADeleteOfAnImportBeforeRecordsInFlight(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) })
+	inWorld(t, 1, func(w *world) {
+		want := w.playSteps("tea=1@-900 ?none@-800 ?2@-600", declare)
+		r := w.start(kolk.Config{MaxIdle: hour}, declare)
+		w.Wait(2 * second)
+		w.OK(r.Stop())
+		w.playSteps("-tea tea=2@-700", declare)
+		w.verb(0, declare, "savepoint catch-up --execute")
+		w.expect(want...)
+	})
+}
+
+// A slow table is in the past of the tombstone, but the orders have left that behind.
+func TestCatchUpPlacesADeleteByTheNewestInput(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) {
+		priceOrNone(b.Stream(in).LeftJoinTable(b.Table("slow", other, few), withRow), table(b))
+	})
+	inWorld(t, 1, func(w *world) {
+		want := w.playSteps("tea=1@-900 start ?1 stop ?1", declare)
+		w.send(other, event{ID: "jam", At: w.at(-hour)})
+		want = append(want, w.playSteps("-tea ?none", declare)...)
+		w.verb(0, declare, "savepoint catch-up --execute")
+		w.playSteps("start", declare)
+		w.expect(want...)
+	})
 }

@@ -47,7 +47,8 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.St
 }
 
 func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread) error {
-	if err := r.Relate(ctx, group); err != nil {
+	group, err := r.WithOtherInputs(ctx, group)
+	if err != nil {
 		return err
 	}
 	latest := int64(order.Beginning)

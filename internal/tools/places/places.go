@@ -23,7 +23,7 @@ type Unread struct {
 	Input *graph.Input
 	Marks meta.Marks // of the offset
 
-	partners partners // see Reader.Relate
+	others *otherInputs // nil unless its tombstones go by them: see Reader.WithOtherInputs
 }
 
 // Reader reads the sources of an application.
@@ -37,14 +37,14 @@ type Reader struct {
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
-// false. It leaves out those that have no event time. Without Relate, a tombstone gets the
+// false. It leaves out those that have no event time. Without WithOtherInputs, a tombstone gets the
 // earliest place that it can have.
 func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int64) bool) error {
 	if u.From >= u.End {
 		return nil
 	}
 	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, maxIdle: r.MaxIdle,
-		partners: u.partners, heldUntil: order.Beginning, visit: visit}
+		others: u.others, heldUntil: order.Beginning, visit: visit}
 	s.rules.MaxAhead = r.MaxAhead
 	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
@@ -73,7 +73,7 @@ type scan struct {
 	rules     order.Rules
 	fillsTime bool
 	maxIdle   int64
-	partners  partners
+	others    *otherInputs
 	heldUntil int64         // the time of the last tombstone that goes at its timestamp
 	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
 	visit     func(offset, place int64) bool
@@ -99,7 +99,7 @@ func (s *scan) place(isAtEnd bool) {
 		}
 		turn := s.source.Next(times, look.Behind, s.rules)
 		s.source.Take(turn)
-		if turn.IsInDoubt() && len(s.partners) > 0 && !s.partners.showImport(&turn) {
+		if turn.IsInDoubt() && s.others != nil && s.others.areLive(&turn) {
 			s.heldUntil = max(s.heldUntil, times.Timestamp) // the rows behind it wait too
 		}
 		s.isStopped = !s.visit(times.Offset, max(turn.Time, s.heldUntil))

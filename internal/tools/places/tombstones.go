@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -11,52 +13,112 @@ import (
 
 // A tombstone after a backdated row goes at an estimate if it is part of an import, and at its
 // timestamp otherwise. The other inputs of its task decide: see internal/engine/order/tombstone.go.
-// A command that stops sources at a place must decide in the same way. Otherwise it lets a task
-// delete a row, and leaves earlier records for later.
+// A command that stops sources at a place must foresee that. Otherwise it lets a task delete a row,
+// and leaves earlier records for later.
+//
+// It goes by the committed places and the first unread records. Where these leave a doubt, it keeps
+// the estimate, so the tombstone may still go too early:
+//
+//   - The backlog of another input begins before the estimate, and then skips to the present.
+//   - The task has taken nothing recent yet, and gets records through a repartition topic.
+//   - The tombstone lies before the tail that FirstAfter reads, and only backdated rows follow it.
 
-// partners are the other sources whose records reach the tasks of a table.
-type partners []partner
-
-// partner has the times of two places in a partition.
-type partner struct {
-	reached int64 // of the last record that was taken
-	next    int64 // of the first unread one
+// otherInputs says how far the task of a table has come with its other inputs.
+type otherInputs struct {
+	reached int64 // the latest place that it has taken from them
+	next    int64 // the earliest place that they may still bring, or engine.Never
 }
 
-// showImport reports whether a tombstone in doubt goes at its estimate.
-func (all partners) showImport(turn *order.Turn) bool {
-	return slices.ContainsFunc(all, func(p partner) bool {
-		return !turn.IsLeftBehind(p.reached) && turn.IsDueBefore(max(p.next, turn.Time))
-	})
+// areLive reports whether a tombstone in doubt goes at its timestamp.
+func (o *otherInputs) areLive(turn *order.Turn) bool {
+	// Inputs that are still before the estimate will most likely pass through the time after it.
+	mayShowImport := turn.IsDueBefore(max(o.next, turn.Time))
+	return turn.IsLeftBehind(o.reached) || !mayShowImport
 }
 
-// Relate tells each table among some sources how far the others have come. Scan then gives its
-// tombstones the places that a task would give them.
-func (r Reader) Relate(ctx context.Context, sources []Unread) error {
-	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, r.Cluster.Graph.Subs...)
-	known := make(map[int]partner) // by index in sources, so that each is read once
-	for i := range sources {
-		table := &sources[i]
-		sub := flow.Sub[table.Input.Node]
-		if !input.WeighsOrderedTombstones(sub, table.Input) {
+// WithOtherInputs returns a copy of some sources, in which the tables know how far their tasks have
+// come. Scan then tells a live tombstone from one of an import. The application must be at rest.
+func (r Reader) WithOtherInputs(ctx context.Context, sources []Unread) ([]Unread, error) {
+	s := standings{reader: r, sources: sources, first: make(map[int]int64),
+		flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, r.Cluster.Graph.Subs...)}
+	if !slices.ContainsFunc(sources, s.weighsTombstones) {
+		return sources, nil
+	}
+	var err error
+	s.committed, err = r.Cluster.Committed(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	out := slices.Clone(sources)
+	for i, table := range sources {
+		if !s.weighsTombstones(table) {
 			continue
 		}
-		upstream := flow.Upstream(nil, sub.Nodes...)
-		var found partners
-		for k, other := range sources {
-			if other.Topic == table.Topic || !slices.Contains(upstream, other.Input.Node) {
-				continue
-			}
-			if _, isKnown := known[k]; !isKnown {
-				next, err := r.First(ctx, sources[k:k+1])
-				if err != nil {
-					return err
-				}
-				known[k] = partner{reached: other.source().Time, next: next}
-			}
-			found = append(found, known[k])
+		out[i].others, err = s.otherInputsOf(ctx, table)
+		if err != nil {
+			return nil, err
 		}
-		table.partners = found
 	}
-	return nil
+	return out, nil
 }
+
+// standings finds out where the inputs of an application stand.
+type standings struct {
+	reader    Reader
+	flow      *graph.Flow
+	sources   []Unread
+	committed cluster.GroupOffsets
+	first     map[int]int64 // see firstUnread
+}
+
+func (s *standings) weighsTombstones(u Unread) bool {
+	return input.WeighsOrderedTombstones(s.flow.Sub[u.Input.Node], u.Input)
+}
+
+func (s *standings) otherInputsOf(ctx context.Context, table Unread) (*otherInputs, error) {
+	c, sub := s.reader.Cluster, s.flow.Sub[table.Input.Node]
+	others := &otherInputs{reached: order.Beginning, next: engine.Never}
+	var upstream []*graph.Node
+	for _, in := range sub.Inputs {
+		if !c.Graph.IsSource(in) {
+			at := s.committed.At(in.Full(c.Application), table.Partition)
+			others.reached = max(others.reached, at.Meta.Marked().Order.Place.Or(order.Beginning))
+			upstream = append(upstream, s.flow.Upstream(nil, in.Node)...)
+		}
+	}
+	for i, u := range s.sources {
+		isOfSameTask := s.flow.Sub[u.Input.Node] == sub && u.Partition == table.Partition
+		isUpstream := slices.Contains(upstream, u.Input.Node)
+		if u.Topic == table.Topic || !isOfSameTask && !isUpstream {
+			continue
+		}
+		first, err := s.firstUnread(ctx, i)
+		if err != nil {
+			return nil, err
+		}
+		others.next = min(others.next, first)
+		if isOfSameTask {
+			others.reached = max(others.reached, u.source().Time)
+		}
+		if isUpstream && u.hasTaken() { // any of those records may still be in flight
+			others.next = order.Beginning
+		}
+	}
+	return others, nil
+}
+
+// firstUnread returns the place at which a source goes on. It reads each source only once.
+func (s *standings) firstUnread(ctx context.Context, source int) (int64, error) {
+	if at, isKnown := s.first[source]; isKnown {
+		return at, nil
+	}
+	at, err := s.reader.First(ctx, s.sources[source:source+1])
+	if err != nil {
+		return 0, err
+	}
+	s.first[source] = at
+	return at, nil
+}
+
+// hasTaken reports whether a task has committed the place of a record. Until then, that is -1.
+func (u Unread) hasTaken() bool { return u.source().Time >= 0 }

@@ -99,6 +99,7 @@ func (r *Run) approach(at, passed Position, before int64, catalog *text.Catalog)
 				Range: changelog.Range{Topic: p.Topic, Partition: p.Number, From: max(c.Next, x.From), End: x.End}})
 		}
 	}
+	// A tombstone counts with its earliest place. A later one might let the run pass it.
 	first, err := places.Reader{Cluster: j.c.Cluster, Catalog: catalog, MaxAhead: j.Env.MaxAhead}.First(j.ctx, beyond)
 	if err != nil {
 		return UnlessDeleted(err)
