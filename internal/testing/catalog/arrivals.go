@@ -278,9 +278,7 @@ func (c *Case) OutrunsMaxIdle(backlog int) (does bool) {
 // isUnawaited reports whether a producer may have been slower than the application has waited for.
 func (c *Case) isUnawaited(o Observed) bool {
 	hasOvertaken := c.IsStrict() && len(c.lagsInPartitions()) > 0 // which shows in a backlog too
-	// A command that processes all written input does not wait for the records that are on their way.
-	wasNotAwaited := c.hasArrivals && (o.WasUnordered || o.WasPausedAtEnd)
-	return c.OutrunsMaxIdle(o.Backlog) || wasNotAwaited || hasOvertaken
+	return c.OutrunsMaxIdle(o.Backlog) || c.hasArrivals && o.WasUnordered || hasOvertaken
 }
 
 // CheckSilence returns an error if a slow producer has changed the result of a look-up. Call it if

@@ -110,7 +110,8 @@ func (c *Case) nodeBefore(x Extra) *node {
 
 // IsRepeatable reports whether a recomputation must give an extra the records of Extra.Tapped.
 func (c *Case) IsRepeatable(x Extra, o Observed) bool {
-	mayBeLate := x.hasWindows() && (o.WasUnsteady || o.WasCutShort || c.isUnawaited(o))
+	wasOvertaken := c.isUnawaited(o) || c.hasArrivals && o.WasPausedAtEnd
+	mayBeLate := x.hasWindows() && (o.WasUnsteady || o.WasCutShort || wasOvertaken)
 	return !mayBeLate && !c.newJudge(o).mayDiffer()(c.nodeBefore(x))
 }
 

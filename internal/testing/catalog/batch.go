@@ -95,7 +95,8 @@ func (b *batch) mayDrop(d Drop) bool {
 	if d.Reason == processor.Expired && b.mayBeForgotten(d.Time) {
 		return true
 	}
-	if b.keepsTimes && !b.isExposed && !b.mayHaveClosed && !slices.Contains(b.old, d.Time) {
+	mayBeLate := slices.Contains(b.old, d.Time) || b.overtaken.times[d.Time]
+	if b.keepsTimes && !b.isExposed && !b.mayHaveClosed && !mayBeLate {
 		return false
 	}
 	isWindows := b.has(hasClock) && len(b.parents) == 1 && b.parents[0].has(makesWindow)

@@ -138,6 +138,8 @@ type Observed struct {
 	// WasPausedAtEnd says that a command has asked for all written records to be processed. The next
 	// ones of a slow producer then come after later ones.
 	WasPausedAtEnd bool
+	// Drains say when such commands have run. The records that were then on their way may be late.
+	Drains []Drain
 	// WasCut says that a pause has stopped the inputs at offsets which may be no consistent cut. Joins
 	// and timers then get the remaining records out of order, but none may be lost.
 	WasCut bool

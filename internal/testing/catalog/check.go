@@ -61,6 +61,7 @@ type judge struct {
 	// mayHaveClosed is set if CloseIdle may have been over before the last burst, or if nothing has
 	// waited for a slow producer.
 	mayHaveClosed bool
+	overtaken     overtaken
 	facts         []facts    // by node
 	reference     *reference // nil unless it is what is judged
 }
@@ -70,6 +71,7 @@ func (c *Case) newJudge(o Observed) *judge {
 	j.newest = max(c.newest, o.EndedAt)
 	j.mayHaveClosed = c.CloseIdle > 0 && (!c.closesAll || o.Took >= c.CloseIdle)
 	j.mayHaveClosed = j.mayHaveClosed || o.WasUnsteady || o.WasCutShort || c.isUnawaited(o)
+	j.overtaken = c.findOvertaken(o)
 	for _, r := range o.Outputs {
 		j.topics[r.Topic] = append(j.topics[r.Topic], r)
 	}
@@ -82,7 +84,9 @@ func (c *Case) newJudge(o Observed) *judge {
 }
 
 // excepts reports whether an exception of the guarantee applies to a node.
-func (j *judge) excepts(n *node) bool { return n.isExposed || n.getsOld || j.mayHaveClosed }
+func (j *judge) excepts(n *node) bool {
+	return n.isExposed || n.getsOld || j.mayHaveClosed || j.overtaken.reaches[n]
+}
 
 // facts are the results of a node, for the models behind it.
 type facts struct {
@@ -99,8 +103,8 @@ func (j *judge) judgeLosses() error {
 		mayDrop := func(n *node) bool { return (id == "" || id == n.id) && (&batch{node: n, judge: j}).mayDrop(d) }
 		switch d.Reason {
 		case processor.Late, processor.Expired, processor.Closed:
-			isOldForExtra := slices.ContainsFunc(j.Extras, func(x Extra) bool { return j.dropsOld(x, d) })
-			if !j.AtLeastOnce && !isOldForExtra && !slices.ContainsFunc(j.nodes, mayDrop) {
+			extraMayDrop := func(x Extra) bool { return j.dropsOld(x, d) || j.dropsOvertaken(x, d) }
+			if !j.AtLeastOnce && !slices.ContainsFunc(j.Extras, extraMayDrop) && !slices.ContainsFunc(j.nodes, mayDrop) {
 				why = "it was within the grace"
 			}
 		case processor.Ahead:

@@ -3,8 +3,11 @@
 package simulator
 
 import (
+	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
@@ -40,6 +43,8 @@ func (h *History) fitToArrivals(forced string) {
 	}
 }
 
+const atEnd = "--at end"
+
 // verbsAtEnds process all that the inputs have, as `pause --at end` does.
 var verbsAtEnds = []string{"dualrun compare", "dualrun cutover", "savepoint catch-up"}
 
@@ -49,6 +54,45 @@ func (s *run) noteVerb(verb string) {
 	if mayArrive && slices.Contains(verbsAtEnds, verb) {
 		s.wasPausedAtEnd.Store(true)
 	}
+}
+
+// takesEnds reports whether the call processes all that the inputs have.
+func (c *call) takesEnds() bool {
+	isPauseAtEnd := c.verb == "pause" && slices.Contains(c.args, atEnd)
+	return !c.isStep && (isPauseAtEnd || slices.Contains(verbsAtEnds, c.verb))
+}
+
+// drains notes when the calls run that take the ends of the inputs.
+type drains struct {
+	mu     sync.Mutex
+	byCall map[*call]catalog.Drain
+}
+
+func (d *drains) begin(c *call) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.byCall == nil {
+		d.byCall = map[*call]catalog.Drain{}
+	}
+	if c.takesEnds() {
+		d.byCall[c] = catalog.Drain{From: time.Now()}
+	}
+}
+
+// end leaves the drain of a killed call open, because tasks may learn of its pause only later.
+func (d *drains) end(c *call) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c.takesEnds() && !c.isKilled.Load() {
+		d.byCall[c] = catalog.Drain{From: d.byCall[c].From, To: time.Now()}
+	}
+}
+
+// all returns the drains, in any order.
+func (d *drains) all() []catalog.Drain {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Values(d.byCall))
 }
 
 func namesMaxIdle(n notice.Notice) bool {

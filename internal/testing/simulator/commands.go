@@ -34,11 +34,11 @@ func maybeAlone(do func(*run, *rand.Rand)) func(*run, *rand.Rand) {
 
 func (s *run) pause(r *rand.Rand) {
 	app := s.application()
-	how := pick(r, "", "--no-drain", "--at end")
-	if how == "--at end" && s.Case.IsStrict() { // see notStrict
+	how := pick(r, "", "--no-drain", atEnd)
+	if how == atEnd && s.Case.IsStrict() { // see notStrict
 		how = ""
 	}
-	if how == "--at end" {
+	if how == atEnd {
 		s.wasPausedAtEnd.Store(true)
 	}
 	<-s.risk(r, app, "pause", how, "--wait 1m").ended

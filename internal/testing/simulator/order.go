@@ -26,6 +26,7 @@ type ordering struct {
 	isUnordered        atomic.Bool // new builds leave Ordered out
 	wasUnsteady        bool        // see catalog.Observed
 	wasPausedAtEnd     atomic.Bool // likewise
+	drains             drains      // likewise
 	wasCut             atomic.Bool // likewise
 	wasCutShort        atomic.Bool // likewise
 	wasDelayNoticed    atomic.Bool // see namesMaxIdle

@@ -376,7 +376,7 @@ func (s *run) observed() catalog.Observed {
 		WasCutOver: s.wasCutOver.Load(), Backlog: s.backlog(), WasUnsteady: s.wasUnsteady,
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
 		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(), Extras: s.extras(),
-		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load(),
+		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load(), Drains: s.drains.all(),
 		ResumedAtLeastOnce: s.Settings.AtLeastOnce && s.hasKeptOpen, Alerts: alerts}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,

@@ -134,7 +134,9 @@ func (s *run) execute(c *call) *call {
 		s.noteVerb(c.verb)
 	}
 	s.tell("%s: %s %s", c.name, c.application, strings.Join(line, " "))
+	s.drains.begin(c)
 	c.code, c.text = e.Execute(c.ctx, root, line), strings.TrimSpace(out.Take())
+	s.drains.end(c)
 	if c.endedAt = time.Now(); c.isKilled.Load() {
 		c.code, c.text = killed, "it was killed"
 	}
