@@ -213,20 +213,24 @@ func (c *Case) endsWithTimedDelete() bool {
 // goes by event time. A wrong date still moves such a clock: see
 // internal/engine/order/lookahead.go.
 func (n *node) meetsClock() bool {
-	connected := []*node{n}
-	for i := 0; i < len(connected); i++ {
-		m := connected[i]
-		// Options are chosen in the order of the nodes, so later ones do not have their traits yet.
-		if m.has(hasClock) || m.expires && m.has(bounded) || m.out == aVersioned || m.name == "Stream.LeftJoinGlobal" {
-			return true
-		}
-		for _, next := range slices.Concat(m.parents, m.children) {
-			if !slices.Contains(connected, next) {
-				connected = append(connected, next)
+	// Options are chosen in the order of the nodes, so later ones do not have their traits yet.
+	return slices.ContainsFunc(n.connected(), func(m *node) bool {
+		hasTTL := m.expires && m.has(bounded)
+		return m.has(hasClock) || hasTTL || m.out == aVersioned || m.name == "Stream.LeftJoinGlobal"
+	})
+}
+
+// connected returns the node, and all that are connected with it in whichever direction.
+func (n *node) connected() []*node {
+	all := []*node{n}
+	for i := 0; i < len(all); i++ {
+		for _, next := range slices.Concat(all[i].parents, all[i].children) {
+			if !slices.Contains(all, next) {
+				all = append(all, next)
 			}
 		}
 	}
-	return false
+	return all
 }
 
 // feedsJoinedTable reports whether the records of a node become rows that a join may look up. A

@@ -107,6 +107,20 @@ func (c *Case) Admits(x Extra) bool {
 	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.id == x.At && c.admits(n, x.Kind) })
 }
 
+// MayRaiseRename reports whether the first record of a topic can cause a refusal that asks about a
+// rename. kolk goes by the inputs of the new store and of the removed one. So if both are of
+// extras, the topics of nodes that are connected with neither cannot.
+func (c *Case) MayRaiseRename(topic, refusal string, extras []Extra) bool {
+	named := slices.DeleteFunc(slices.Clone(extras), func(x Extra) bool { return !strings.Contains(refusal, x.Name) })
+	ownsTopic := func(n *node) bool { return n.id == idIn(topic) }
+	if len(named) < 2 || !slices.ContainsFunc(c.nodes, ownsTopic) {
+		return true
+	}
+	return slices.ContainsFunc(named, func(x Extra) bool {
+		return slices.ContainsFunc(c.nodeBefore(x).connected(), ownsTopic)
+	})
+}
+
 // withExtras declares the extras of a node, and returns what its children get.
 func (s site) withExtras(results any) any {
 	for _, x := range s.hooks.Extras {

@@ -170,7 +170,8 @@ func (s *run) isAskedAfterPlan(in *process, err error) bool {
 		return false
 	}
 	for topic := range s.begunTopics() {
-		if !in.release.begunAtPlan[topic] {
+		mayBeCause := s.Case.MayRaiseRename(strings.TrimPrefix(topic, s.Prefix), err.Error(), s.extras())
+		if mayBeCause && !in.release.begunAtPlan[topic] {
 			return true
 		}
 	}
