@@ -144,7 +144,8 @@ var (
 	// event time, has found an entry after its TTL, or has canceled a timer that was due. To
 	// correct earlier results, reprocess their input. The notice stays until the next start. kolk
 	// checks only a sample of the keys. It cannot check the TTLs of collections and rankings, or
-	// operators downstream of processors, windows, `Deduplicate`, calls or joins of streams.
+	// operators downstream of processors, windows, `Deduplicate`, calls or joins of streams. Nor
+	// can it check the TTL of a table that such an operator looks up.
 	// Subject: `order at operator price (main.go:31)`
 	// See: event-time.md#if-you-use-new
 	Order = defineWrong("order", Info)

@@ -49,10 +49,14 @@ func (p *Plan) exposure(s *graph.Sub, d *state.Decl, n *graph.Node) *Exposure {
 		return nil
 	}
 	// Only reads may wait in InOrder. A barrier would pass before a write that waits there.
-	keepsReads := func(m *graph.Node) bool { return p.keepsPlaces(m) || onlySorts(m) }
-	x.Reads, x.Writes = p.inputsBefore(keepsReads, n), p.inputsBefore(p.keepsPlaces, x.Writers...)
+	x.Reads, x.Writes = p.inputsBefore(p.keepsReads, n), p.inputsBefore(p.keepsPlaces, x.Writers...)
 	hasTopic := slices.ContainsFunc(slices.Concat(x.Reads, x.Writes), (*graph.Input).HasUpstream)
 	if x.Reads == nil || x.Writes == nil || !hasTopic || !p.lagsTask(s, append([]*graph.Node{n}, x.Writers...)) {
+		return nil
+	}
+	// Ordered would find the overdue entry too, so the notice would name a useless remedy
+	// (TestTTLThatAWaitingRecordHoldsBackHasNoOrderNotice).
+	if x.JudgesDeadlines && p.mayTrailLog(p.clockOfDeadlines(s, d, n)) {
 		return nil
 	}
 	x.WritesKeepOrder = len(x.Writes) == 1
@@ -74,6 +78,20 @@ func (p *Plan) canJudge(x *Exposure, isTable bool) bool {
 	}
 	looksUpOneStore := n.LooksUpRows && slices.Equal(n.Lookups, []string{d.Name}) && len(n.Buffers) == 0
 	return isTable && (n.IsProcessor || looksUpOneStore)
+}
+
+// clockOfDeadlines returns the clock by which the timers or entries of a node's store fall due.
+func (p *Plan) clockOfDeadlines(s *graph.Sub, d *state.Decl, n *graph.Node) *Clock {
+	if d.Kind == collection.TimersKind {
+		return p.OfProcessor(s, n)
+	}
+	return p.OfStore(s, d.Name)
+}
+
+// mayTrailLog reports whether a clock may be behind its records even in one log. It waits for all
+// users of its stores, so a record that is held on the way to any of them keeps it back.
+func (p *Plan) mayTrailLog(c *Clock) bool {
+	return slices.ContainsFunc(graph.Walk(p.before, c.Inputs...), func(m *graph.Node) bool { return !p.keepsReads(m) })
 }
 
 // inputsBefore returns the inputs upstream of some nodes, each after those that feed it. It returns
@@ -109,6 +127,9 @@ func (p *Plan) keepsPlaces(n *graph.Node) bool {
 	sources := p.sourcesOf(n)
 	return len(n.Lookups) == 0 && len(sources) == 1 && !p.flow.Input[sources[0]].HasUpstream()
 }
+
+// keepsReads is keepsPlaces for records that read a store, which may also be sorted.
+func (p *Plan) keepsReads(n *graph.Node) bool { return p.keepsPlaces(n) || onlySorts(n) }
 
 // onlySorts reports whether a node is an InOrder for which no record of an ordered log would wait.
 func onlySorts(n *graph.Node) bool {

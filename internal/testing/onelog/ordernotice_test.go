@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -174,6 +175,31 @@ func TestDisorderWithoutAGapHasNoOrderNotice(t *testing.T) {
 				}
 				w.start(kolk.Config{}, c.declare)
 				w.expectWithoutOrderNotice(c.want...)
+			})
+		})
+	}
+}
+
+// The order waits for a row that never comes, and so keeps the clock of the prices back. With
+// Ordered too, the second price replaces the first without a delete, although its TTL is over.
+func TestTTLThatAWaitingRecordHoldsBackHasNoOrderNotice(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		prices := b.Table("rows", rows.Repartitioned(), store.TTL(10*second))
+		keep := func(order event, _ *event) event { return order }
+		waited := b.Stream(in).LeftJoinTableWithin("waiting", b.Table("other", other, few), minute, keep)
+		repartitionedByRef(waited).LeftJoinTable(prices, keep)
+		prices.MapValues(number).To(out)
+	}
+	for name, declare := range map[string]job{"without Ordered": declare, "with Ordered": ordered(declare)} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, func(w *world) {
+				w.send(in, w.teaAt("o", 0, 0))
+				w.send(rows, w.teaAt("tea", 10, 1), w.teaAt("tea", 30, 2))
+				w.start(kolk.Config{}, declare)
+				w.expectWithoutOrderNotice("tea=1", "tea=2")
+				if got := len(w.Read("out")); got != 2 {
+					w.T.Errorf("got %d records, want the two prices and no delete", got)
+				}
 			})
 		})
 	}

@@ -54,6 +54,11 @@ var races = []race{
 		kinds(b.Stream(in).Process("look", func() rowFinder { return rowFinder{table} }, table).Stream)
 	}, earlierRows("k"), tooOld},
 	{"TTL", 3, failedLogins, rareLogins, `key "ann", whose TTL was over`},
+	{"TTL of a joined table", 3, func(b *topology.Builder) {
+		counts := b.Stream(in).GroupBy(byRef).Count("failed-logins", store.TTL(10*second))
+		repartitionedByRef(b.Stream(other)).JoinTable(counts, func(e event, _ int64) event { return e })
+		counts.MapValues(text).To(out)
+	}, rareLogins, `key "ann", whose TTL was over`},
 	{"timer", 3, timingOut, func(w *world, declare job) []string {
 		w.start(kolk.Config{}, declare)
 		return w.payHalfTooLate("o")
