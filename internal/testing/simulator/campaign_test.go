@@ -26,8 +26,9 @@ const fixedSet, longSet, shortSet = simulator.FixedSet, 100, 10
 // agedSet has the histories that the long form adds. They need a repair to keep cut windows (7, 49),
 // a dry run to name compaction (11), explain to list only true drops (16), a replay to hold back what
 // a backfill has counted (19), an erasure to outlast a restore (5), and reconcile to allow for
-// disorder at a cut (277).
-var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+aged", "277+aged"}
+// disorder at a cut (277). The last one needs the first snapshot to wait for an expiry that traffic
+// makes due only after about three times MaxIdle.
+var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+aged", "277+aged", "23402459"}
 
 // strictSet has more of them. They need the alert for a slow producer at a join (4, 20), and the
 // drop of wrong dates by their Kafka timestamps (18, 24).

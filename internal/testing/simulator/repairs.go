@@ -123,11 +123,28 @@ func (a *aging) restart(extras ...catalog.Extra) bool {
 	a.shelves = a.findShelves(graph.GraphOf(top))
 	a.startAndWait()
 	if a.traffic.flows() {
-		a.sleep(a.Case.LastDue())
+		a.awaitLastResults()
 	}
 	a.followSteps()
 	a.last = a.snapshot()
 	return a.ctx.Err() == nil
+}
+
+// awaitLastResults waits for the results that traffic makes due, which would otherwise count as
+// changes of the next command. No fixed time is enough: records may wait for MaxIdle in each task
+// on their way, and each clock that gets no traffic waits as long for its nudge. See agedSet.
+func (a *aging) awaitLastResults() {
+	a.sleep(a.Case.LastDue())
+	a.last = a.snapshot()
+	for end := time.Now().Add(recovery); a.sleep(a.settlingTime()); {
+		changes := a.newChanges()
+		if len(changes) == 0 {
+			return
+		}
+		if time.Now().After(end) {
+			a.check(fmt.Errorf("in traffic with other keys, results still change after %v: %v", recovery, changes[0]))
+		}
+	}
 }
 
 func (a *aging) startAndWait() {
