@@ -47,6 +47,7 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 		// This waits for a dead leader. kadm looks up the ends of quiet partitions in a second request,
 		// which it would never send if the first were cut short.
 		l.found, l.err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
+		l.recheckEnds(ctx, client, int64(b))
 		return l
 	}
 	l.err = unlessLeaderIsDead(ctx, client, topics, func(ctx context.Context) (err error) {
@@ -61,6 +62,53 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 		return err
 	})
 	return l
+}
+
+// recheckEnds asks for a time again where kadm has found no record that late, and has then taken
+// the end. A record that arrived between its two requests lies before that end, and would be
+// skipped. See TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp.
+func (l *Listing) recheckEnds(ctx context.Context, client *kgo.Client, at int64) {
+	req, ends := kmsg.NewPtrListOffsetsRequest(), make(map[progress.TopicPartition]int64)
+	for topic, partitions := range l.found {
+		asked := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for p, o := range partitions {
+			if o.Err != nil || o.Offset <= 0 || o.Timestamp >= at {
+				continue
+			}
+			x := kmsg.NewListOffsetsRequestTopicPartition()
+			x.Partition, x.Timestamp = p, at
+			asked.Partitions = append(asked.Partitions, x)
+			ends[progress.TopicPartition{Topic: topic, Partition: p}] = o.Offset
+			o.Offset = -1 // until its leader has answered
+			partitions[p] = o
+		}
+		if len(asked.Partitions) > 0 {
+			req.Topics = append(req.Topics, asked)
+		}
+	}
+	if len(ends) == 0 {
+		return
+	}
+	for _, shard := range client.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			l.err = cmp.Or(l.err, shard.Err)
+			continue
+		}
+		for _, topic := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range topic.Partitions {
+				offset, wasAsked := ends[progress.TopicPartition{Topic: topic.Topic, Partition: p.Partition}]
+				if !wasAsked {
+					continue
+				}
+				if p.Offset >= 0 {
+					offset = min(offset, p.Offset)
+				}
+				o := l.found[topic.Topic][p.Partition]
+				o.Offset, o.Err = offset, kerr.ErrorForCode(p.ErrorCode)
+				l.found[topic.Topic][p.Partition] = o
+			}
+		}
+	}
 }
 
 // wholeTopic is the partition under which kadm keeps the error of a topic.

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func TestBoundsDifferByDeletedRecordsAndOpenTransactions(t *testing.T) {
@@ -36,6 +38,66 @@ func TestBoundsDifferByDeletedRecordsAndOpenTransactions(t *testing.T) {
 			}
 		}
 	})
+}
+
+// It takes one request to learn that no record is late enough, and another to learn the end.
+func TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp(t *testing.T) {
+	at := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // when virtual time begins
+	old := at.Add(-time.Hour)
+	for name, x := range map[string]struct {
+		start    graph.Start
+		arrivals []time.Time // between these requests, after one old record
+		refusal  *kerr.Error // of the requests by time after them
+		want     int64
+	}{
+		"At":           {start: graph.Start{At: at.UnixMilli()}, arrivals: []time.Time{at, old, at}, want: 1},
+		"Ago":          {start: graph.Start{Back: 60_000}, arrivals: []time.Time{old, at, at}, want: 2},
+		"only old":     {start: graph.Start{At: at.UnixMilli()}, arrivals: []time.Time{old, old}, want: 3},
+		"not answered": {graph.Start{At: at.UnixMilli()}, []time.Time{at}, kerr.NotLeaderForPartition, -1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, fake := openVirtual(t, kfake.SeedTopics(1, "one"))
+				producer, err := kgo.NewClient(c.Options("other")...)
+				must(t, err)
+				defer producer.Close()
+				write := func(times ...time.Time) {
+					for _, at := range times {
+						r := &kgo.Record{Topic: "one", Timestamp: at}
+						err := producer.ProduceSync(t.Context(), r).FirstErr()
+						if err != nil {
+							t.Error(err)
+						}
+					}
+				}
+				write(old)
+				var hasArrived bool
+				fake.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+					isForEnd := req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp == -1
+					switch {
+					case isForEnd && !hasArrived:
+						hasArrived = true
+						fake.SleepControl(func() { write(x.arrivals...) })
+					case !isForEnd && hasArrived && x.refusal != nil:
+						fake.KeepControl()
+						resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+						resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "one",
+							Partitions: []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: x.refusal.Code}}}}
+						return resp, nil, true
+					}
+					return nil, nil, false
+				})
+				got, err := c.Beginning(t.Context(), "one", 0, x.start)
+				if x.refusal != nil {
+					if !errors.Is(err, x.refusal) {
+						t.Errorf("the input begins at %d, %v; want %v", got, err, x.refusal)
+					}
+				} else if got != x.want || err != nil {
+					t.Errorf("the input begins at %d, %v; want %d", got, err, x.want)
+				}
+			})
+		})
+	}
 }
 
 func TestPartitionWithoutLeaderFailsOnlyThoseWhoNeedIt(t *testing.T) {
