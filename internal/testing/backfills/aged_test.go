@@ -16,6 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -391,4 +392,45 @@ func TestCompactionExcusesNoRecentRecordWithoutARow(t *testing.T) {
 		defer w.keeps("app.finals")()
 		w.exits(verbs.Negative, execute+"hours --send-past app.finals", "finds fewer rows")
 	})
+}
+
+// The last records of a compacted topic give the right rows, but other updates on the way there.
+func TestPastEventsOfACompactedTableNeedTheFlag(t *testing.T) {
+	const why = "compaction may have removed records of levels"
+	type table = topology.Table[string, int64]
+	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
+	for name, events := range map[string]func(table) topology.Stream[string, int64]{
+		"changes": func(s table) topology.Stream[string, int64] {
+			return s.Changes(func(_ string, c topology.Change[int64]) int64 {
+				if c.Old != nil {
+					return *c.New - *c.Old
+				}
+				return *c.New
+			})
+		},
+		"some updates of a count": func(s table) topology.Stream[string, int64] {
+			counts := s.GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).Count("counts", few)
+			return counts.Stream().Filter(func(_ string, n int64) bool { return n > 0 })
+		},
+	} {
+		inWorld(t, name, func(b build) {
+			events(b.Table("s", levels, few)).To(topology.NewTopic(b.app+".finals", serde.String(), serde.JSON[int64]()))
+		}, func(w *world) {
+			w.Create("levels", 1, "cleanup.policy", "compact")
+			w.deploy(false)
+			for _, record := range []string{"a=1", "b=2", "a=4", "c=8"} {
+				w.Send("levels", record)
+				w.Wait(5 * time.Second)
+			}
+			const line = "s --send-past app.finals"
+			checkKept := w.keeps("app.finals")
+			w.exits(0, execute+line, "Records sent to app.finals: 0.")
+			w.Fake.Compact()
+			w.exits(0, "backfill "+line, "Not checked yet: "+why)
+			w.exits(verbs.Negative, execute+line, why, accepting)
+			w.exits(0, execute+"s")
+			checkKept()
+			w.exits(0, execute+line+accepting, "Accepted: "+why, "overwritten with wrong ones in: app.finals.")
+		})
+	}
 }

@@ -28,7 +28,7 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 	if err := p.checkStart(); err != nil {
 		return err
 	}
-	p.reach, err = p.job.Reach(at, p.span, p.catalog, p.scope.upstream...)
+	p.reach, err = p.job.Reach(at, p.span, p.catalog, p.scope.upstream, p.updateSinks())
 	if err != nil {
 		return err
 	}
@@ -40,6 +40,19 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 		}
 	}
 	return p.judgeHistory(at)
+}
+
+// updateSinks returns the sinks that get past events which come from the updates of a table. The
+// events of a plain stream are left out: compaction makes them fewer, but none of them wrong.
+func (p *Plan) updateSinks() (all []*graph.Node) {
+	for _, out := range p.outputs {
+		if out.HasEvents {
+			all = append(all, out.sinks...)
+		}
+	}
+	return filter(all, func(sink *graph.Node) bool {
+		return slices.ContainsFunc(p.scope.records.Upstream(nil, sink), sendsUpdates)
+	})
 }
 
 func appendNew(all []string, s string) []string {
