@@ -1,8 +1,6 @@
 package clocks
 
 import (
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
@@ -17,8 +15,6 @@ type ending struct {
 	round   *progress.Round // nil unless the input has ended
 	isPaced bool            // see Goal
 	inputs  []endedInput
-	// unblocked is like inputs, as if all sources took the goal: see progress.Round.Unblocks.
-	unblocked []endedInput
 
 	// The last round with a goal, as it is committed.
 	input, goal, depth, planned *int64
@@ -61,11 +57,10 @@ func (e *ending) committed() progress.Round {
 // openEnding is called once, before the committed marks are read.
 func (gl *goals) openEnding() {
 	gl.ending = ending{inputs: make([]endedInput, len(gl.sub.Inputs)), lastTimers: make(map[*graph.Node]*int64),
-		unblocked: make([]endedInput, len(gl.sub.Inputs)),
-		input:     gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Input }),
-		goal:      gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Goal }),
-		depth:     gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Depth }),
-		planned:   gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Planned })}
+		input:   gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Input }),
+		goal:    gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Goal }),
+		depth:   gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Depth }),
+		planned: gl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.End.Planned })}
 	for n := range gl.agenda.processors {
 		gl.ending.lastTimers[n] = gl.carried.Mark(meta.LastTimer.Of(n.Name))
 	}
@@ -82,7 +77,6 @@ func (gl *goals) beginRound() {
 	e := &gl.ending
 	for i := range e.inputs {
 		e.inputs[i] = endedInput{reached: -1, next: -1}
-		e.unblocked[i] = e.inputs[i]
 	}
 	if !e.hasGoal() || len(gl.limits.gates) == 0 || *e.round == e.committed() {
 		return
@@ -133,45 +127,23 @@ func (gl *goals) deriveRoundWatermarks(s *progress.Survey) bool {
 	if !e.hasGoal() || !s.HasOffsets {
 		return false
 	}
-	gl.endInputs(e.inputs, *e.round, s)
-	if e.round.Unblocks {
-		gl.endInputs(e.unblocked, e.round.EndingAll(), s)
+	for i, in := range gl.sub.Inputs {
+		end, hasEnd := s.End(gl.partitionOf(i))
+		if !hasEnd || !gl.env.Plan.TakesGoal(in.Node, *e.round) {
+			continue
+		}
+		x := endedInput{reached: e.inputs[i].watermark(gl.queues.Next(i))}
+		if in.HasUpstream() {
+			x.next, x.end = s.WatermarkIn(*e.round, in.Node), end
+		} else {
+			// A source that stops before its end never reaches that end, and would get no goal.
+			x.next, x.end = e.round.Goal, min(end, s.Limit(gl.partitionOf(i)))
+		}
+		e.inputs[i] = x
 	}
 	canStep := !e.isPaced && gl.nextStop() != Never
 	gl.limits.staleIf(canStep)
 	return canStep
-}
-
-// endInputs sets the watermarks that the inputs have in a round.
-func (gl *goals) endInputs(inputs []endedInput, r progress.Round, s *progress.Survey) {
-	for i, in := range gl.sub.Inputs {
-		end, hasEnd := s.End(gl.partitionOf(i))
-		if !hasEnd || !gl.env.Plan.TakesGoal(in.Node, r) {
-			continue
-		}
-		x := endedInput{reached: inputs[i].watermark(gl.queues.Next(i))}
-		if in.HasUpstream() {
-			x.next, x.end = s.WatermarkIn(r, in.Node), end
-		} else {
-			// A source that stops before its end never reaches that end, and would get no goal.
-			x.next, x.end = r.Goal, min(end, s.Limit(gl.partitionOf(i)))
-		}
-		inputs[i] = x
-	}
-}
-
-// watermarkFor returns the watermark that the round gives an input for the clock of an item.
-func (gl *goals) watermarkFor(x *Item, input int) int64 {
-	inputs := gl.ending.inputs
-	// Without this, results behind a TTL would wait for a reader that ends only after them. See
-	// TestEndReleasesResultsThatWaitForATopicWhichEndsLater.
-	if gl.ending.round.Unblocks && x.Time.ofTask {
-		source := gl.sub.Inputs[input].Node
-		if source != x.Node && !slices.Contains(x.Node.Upstream(), source) {
-			inputs = gl.ending.unblocked
-		}
-	}
-	return inputs[input].watermark(gl.queues.Next(input))
 }
 
 // goalOf returns how far the round lets the clock of an item go for now.
@@ -181,7 +153,7 @@ func (gl *goals) goalOf(x *Item) int64 {
 	}
 	g := gl.limits.gateOf(x.Time)
 	watermark := g.least(func(i int) int64 {
-		return max(gl.limits.watermarkOf(g, i), gl.watermarkFor(x, i))
+		return max(gl.limits.watermarkOf(g, i), gl.ending.inputs[i].watermark(gl.queues.Next(i)))
 	})
 	return min(watermark.At, gl.ending.round.Goal)
 }

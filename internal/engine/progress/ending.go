@@ -32,11 +32,6 @@ type Round struct {
 	// Planned is the goal with which this depth began. The results that it makes due must be sent
 	// before the next depth begins.
 	Planned int64
-	// Unblocks is set if the round is repeated for results that its goal has not released. A TTL or a
-	// timer may wait for a topic that only a later depth ends, although it gets none of its records.
-	// It now goes on without that topic, as it does in a service once the topic is read. This is not
-	// committed, and 0.6.0 ignores it.
-	Unblocks bool `json:",omitzero"`
 }
 
 // FirstRound returns the round in which tasks read the rest of an input.
@@ -88,7 +83,7 @@ func (r Round) Next(tasks []Remains) (next Round, isDone bool, err error) {
 			r.Goal = max(r.Goal, w.Last)
 		}
 	}
-	r.Planned, r.Unblocks = r.Goal, false
+	r.Planned = r.Goal
 	return r, false, nil
 }
 
@@ -109,8 +104,6 @@ func (r Round) second(tasks []Remains) Round {
 
 // extended returns r with a later goal, for a result that the planned one did not release. Periodic
 // timers or deletes have filled an operator upstream again, whose hold keeps the watermark back.
-// Without such a hold, it tries Unblocks. That comes last, so that all other results that are due
-// have looked up their rows before those expire.
 func (r Round) extended(waiting []Waiting, overdue Waiting) (Round, error) {
 	next := r
 	for _, w := range waiting {
@@ -118,7 +111,6 @@ func (r Round) extended(waiting []Waiting, overdue Waiting) (Round, error) {
 			next.Goal = max(next.Goal, w.Last)
 		}
 	}
-	next.Unblocks = next.Goal == r.Goal
 	if next == r {
 		return r, fmt.Errorf("operator %q still holds results that are due, so a task did not finish its work; "+
 			"check the notices of the application, and try again", overdue.Node)

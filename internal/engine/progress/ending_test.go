@@ -13,8 +13,6 @@ func TestNextRound(t *testing.T) {
 		waiting = []progress.Waiting
 	)
 	first, at2 := progress.FirstRound(7), round{Input: 7, Goal: 100, Depth: 2, Planned: 100}
-	unblocking := at2
-	unblocking.Unblocks = true
 	for name, c := range map[string]struct {
 		from, want    round
 		tasks         tasks
@@ -32,13 +30,7 @@ func TestNextRound(t *testing.T) {
 			tasks: tasks{{Waiting: waiting{{Depth: 1, First: 101, Last: 150}, {Depth: 2, First: 101, Last: 150}}}}},
 		"past a hold upstream": {from: at2, want: round{Input: 7, Goal: 150, Depth: 2, Planned: 100},
 			tasks: tasks{{Waiting: waiting{{Depth: 1, Last: 150}, {Depth: 2, First: 100, Last: 400}}}}},
-		"unblocks a result that nothing holds": {from: at2, want: unblocking,
-			tasks: tasks{{Waiting: waiting{{Depth: 2, First: 100}}}}},
-		"unblocks no later goal": {from: unblocking, want: round{Input: 7, Goal: 150, Depth: 2, Planned: 100},
-			tasks: tasks{{Waiting: waiting{{Depth: 1, Last: 150}, {Depth: 2, First: 100}}}}},
-		"unblocks no later depth": {from: unblocking, want: round{Input: 7, Goal: 300, Depth: 3, Planned: 300},
-			tasks: tasks{{Waiting: waiting{{Depth: 3, Last: 300}}}}},
-		"a result that stays": {from: unblocking, want: unblocking, fails: true,
+		"a result that nothing holds": {from: at2, want: at2, fails: true,
 			tasks: tasks{{Waiting: waiting{{Depth: 1, Last: 150, AreTimers: true}, {Depth: 2, First: 100}}}}},
 	} {
 		got, isDone, err := c.from.Next(c.tasks)

@@ -2,7 +2,6 @@ package progress
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -50,12 +49,6 @@ func (p *Plan) Depth(n *graph.Node) int { return p.depths().of[n] }
 // TakesGoal reports whether a source at its end takes the goal of a round.
 func (p *Plan) TakesGoal(source *graph.Node, r Round) bool {
 	return r.Depth >= p.depths().endsAt[source]
-}
-
-// EndingAll returns r with a depth at which all sources take its goal.
-func (r Round) EndingAll() Round {
-	r.Depth = math.MaxInt
-	return r
 }
 
 // RoundsTo returns the rounds that advance all sources to a time, whatever waits.
