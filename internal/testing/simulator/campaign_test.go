@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -62,12 +63,17 @@ func TestSimulation(t *testing.T) {
 		serve(t)
 		return
 	}
-	c := &campaign{waiting: chosen(), failed: make(map[string]string)}
-	var all sync.WaitGroup
-	for range max(1, *processes) {
-		all.Go(func() { c.work(t) })
+	c, names := &campaign{failed: make(map[string]string)}, chosen()
+	c.runAll(t, names)
+	// Fewer histories cannot have all pairs, and finding the possible ones takes seconds.
+	needsAllPairs := c.coverage.Histories >= 5000 && *withMove+*withEntry == ""
+	if needsAllPairs && *only+*forced == "" {
+		last, err := strconv.ParseUint(names[len(names)-1], 10, 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.runAll(t, simulator.SeedsWith(c.coverage.Missing(), last))
 	}
-	all.Wait()
 	n := c.coverage.Histories
 	if *histories > 0 && *only == "" {
 		fmt.Print(c.coverage.String())
@@ -96,7 +102,7 @@ func TestSimulation(t *testing.T) {
 	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only+*withMove+*withEntry+*forced == "" {
 		t.Errorf("these verbs write, and no move has run them with success: %q; add them to moves.go", unused)
 	}
-	if n < 5000 || *withMove+*withEntry != "" { // too few for all pairs, and finding the possible ones takes seconds
+	if !needsAllPairs {
 		return
 	}
 	if missing := c.coverage.Missing(); len(missing) > 0 {
@@ -138,6 +144,16 @@ func hasMove(name string) bool {
 	return err != nil || slices.ContainsFunc(h.Moves, func(m simulator.Move) bool {
 		return slices.Contains(strings.Split(*withMove, ","), m.Kind)
 	})
+}
+
+// runAll runs some histories side by side, and waits for them.
+func (c *campaign) runAll(t *testing.T, names []string) {
+	c.waiting = names
+	var all sync.WaitGroup
+	for range max(1, *processes) {
+		all.Go(func() { c.work(t) })
+	}
+	all.Wait()
 }
 
 func (c *campaign) next() (name string, ok bool) {

@@ -127,6 +127,25 @@ func (c *Coverage) Missing() []string {
 	return slices.DeleteFunc(pairNames(catalog.PossiblePairs()), func(name string) bool { return c.pairs[name] > 0 })
 }
 
+// mostSeedsForPairs is enough to steer to each pair several times.
+const mostSeedsForPairs = 20_000
+
+// SeedsWith returns seeds after a given one whose histories have some pairs of Coverage.Missing. It
+// leaves out a pair that it does not find. Each seed steers to one pair, but a service ignores
+// that, so a run of seeds can lack a few.
+func SeedsWith(pairs []string, after uint64) (names []string) {
+	left := slices.Clone(pairs)
+	for seed := after + 1; len(left) > 0 && seed <= after+mostSeedsForPairs; seed++ {
+		h, wanted := Draw(seed), len(left)
+		has := pairNames(h.Case.Pairs())
+		left = slices.DeleteFunc(left, func(pair string) bool { return slices.Contains(has, pair) })
+		if len(left) < wanted {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
 // String has a line for each operator, with the operators that have followed it.
 func (c *Coverage) String() string {
 	var b strings.Builder

@@ -61,3 +61,24 @@ func TestKindsOfDoubtAreCountedByHistory(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestLaterSeedsSupplyMissingPairs(t *testing.T) {
+	var missing []string
+	for _, seed := range []uint64{7, 12} {
+		pair := simulator.Draw(seed).Case.Pairs()[0]
+		missing = append(missing, pair[0]+" > "+pair[1])
+	}
+	names := simulator.SeedsWith(missing, 5)
+	for _, name := range names {
+		h, err := simulator.Named(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, pair := range h.Case.Pairs() {
+			missing = slices.DeleteFunc(missing, func(m string) bool { return m == pair[0]+" > "+pair[1] })
+		}
+	}
+	if len(missing) > 0 || len(names) > 2 {
+		t.Errorf("the histories %v lack the pairs %v, or one is needless", names, missing)
+	}
+}
