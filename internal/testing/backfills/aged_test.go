@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
@@ -408,6 +409,11 @@ func TestPastEventsOfACompactedTableNeedTheFlag(t *testing.T) {
 				return *c.New
 			})
 		},
+		"some updates of a join": func(s table) topology.Stream[string, int64] {
+			doubled := s.MapValues(func(n int64) int64 { return 2 * n })
+			sums := s.Join(doubled, func(a, b int64) int64 { return a + b })
+			return sums.Stream().Filter(func(_ string, n int64) bool { return n > 0 })
+		},
 		"some updates of a count": func(s table) topology.Stream[string, int64] {
 			counts := s.GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).Count("counts", few)
 			return counts.Stream().Filter(func(_ string, n int64) bool { return n > 0 })
@@ -433,4 +439,53 @@ func TestPastEventsOfACompactedTableNeedTheFlag(t *testing.T) {
 			w.exits(0, execute+line+accepting, "Accepted: "+why, "overwritten with wrong ones in: app.finals.")
 		})
 	}
+}
+
+func TestRightPastEventsOfACompactedTableNeedNoFlag(t *testing.T) {
+	const line = execute + "s --send-past app.finals"
+	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
+	finals := func(b build) topology.Topic[string, int64] {
+		return topology.NewTopic(b.app+".finals", serde.String(), serde.JSON[int64]())
+	}
+	changes := func(b build) {
+		b.Table("s", levels, few).Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New }).To(finals(b))
+	}
+	inWorld(t, "markers and aborted records", changes, func(w *world) {
+		w.Create("levels", 1, "cleanup.policy", "compact")
+		w.deploy(false)
+		producer, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+			kgo.TransactionalID("upstream"), kgo.DefaultProduceTopic("levels"))
+		w.OK(err)
+		defer producer.Close()
+		for i, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
+			w.OK(producer.BeginTransaction())
+			w.OK(producer.ProduceSync(w.T.Context(), kgo.KeyStringRecord("a", fmt.Sprint(i))).FirstErr())
+			w.OK(producer.EndTransaction(w.T.Context(), end))
+			w.Wait(5 * time.Second)
+		}
+		w.exits(0, line, "Records sent to app.finals: 0.")
+	})
+	inWorld(t, "replayed dead letter", changes, func(w *world) {
+		w.Create("levels", 1, "cleanup.policy", "compact")
+		w.deploy(false)
+		w.SendAtOnce(&kgo.Record{Topic: "levels", Key: []byte("a"), Value: []byte("1"),
+			Headers: []kgo.RecordHeader{{Key: engine.ReplayHeader, Value: []byte("1")}}})
+		w.Wait(5 * time.Second)
+		w.exits(0, line, "Records sent to app.finals: 0.")
+	})
+	inWorld(t, "filters and maps", func(b build) {
+		table := b.Table("s", levels, few)
+		table.Store()
+		doubled := table.MapValues(func(n int64) int64 { return 2 * n })
+		doubled.Stream().Filter(func(_ string, n int64) bool { return n > 0 }).To(finals(b))
+	}, func(w *world) {
+		w.Create("levels", 1, "cleanup.policy", "compact")
+		w.deploy(false)
+		for _, record := range []string{"a=1", "b=2", "a=4", "c=8"} {
+			w.Send("levels", record)
+			w.Wait(5 * time.Second)
+		}
+		w.Fake.Compact()
+		w.exits(0, line, "Records sent to app.finals: 0.")
+	})
 }

@@ -28,7 +28,7 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 	if err := p.checkStart(); err != nil {
 		return err
 	}
-	p.reach, err = p.job.Reach(at, p.span, p.catalog, p.scope.upstream, p.updateSinks())
+	p.reach, err = p.job.Reach(at, p.span, p.catalog, p.scope.upstream...)
 	if err != nil {
 		return err
 	}
@@ -39,20 +39,11 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 			p.MayBeMissing = appendNew(p.MayBeMissing, c.Why)
 		}
 	}
-	return p.judgeHistory(at)
-}
-
-// updateSinks returns the sinks that get past events which come from the updates of a table. The
-// events of a plain stream are left out: compaction makes them fewer, but none of them wrong.
-func (p *Plan) updateSinks() (all []*graph.Node) {
-	for _, out := range p.outputs {
-		if out.HasEvents {
-			all = append(all, out.sinks...)
-		}
+	p.compactable = p.compactables()
+	for _, c := range p.compactable {
+		p.MayBeMissing = appendNew(p.MayBeMissing, c.cause.Why)
 	}
-	return filter(all, func(sink *graph.Node) bool {
-		return slices.ContainsFunc(p.scope.records.Upstream(nil, sink), sendsUpdates)
-	})
+	return p.judgeHistory(at)
 }
 
 func appendNew(all []string, s string) []string {
@@ -89,6 +80,15 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 	for _, out := range p.outputs {
 		judge(&out.Keeping, out.sinks, p.scope.windowsBefore(out.sinks))
 		out.GetsCutWindows = out.GetsCutWindows && !out.HasEvents
+		for _, c := range p.compactable {
+			switch {
+			case !c.spoils(out):
+			case p.o.AllowsMissingHistory:
+				p.MissingHistory, out.IsAtRisk = appendNew(p.MissingHistory, c.cause.Why), true
+			default:
+				refused = append(refused, c.cause)
+			}
+		}
 	}
 	if len(refused) == 0 {
 		return nil

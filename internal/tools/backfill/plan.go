@@ -66,6 +66,8 @@ type Plan struct {
 	reach   *recompute.Reach
 	outputs []*output
 	replays dlq.UnreadReplays
+	// compactable has the causes of missing history that concern only past events.
+	compactable []*compactable
 	// since is the event time from which on the recomputation has all records; -1 if none is missing.
 	since int64
 }

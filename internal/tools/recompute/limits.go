@@ -130,11 +130,6 @@ func (r *Reach) follow(from *graph.Node, first lack, visit func(*graph.Node, lac
 
 // through returns the lack in the results of a node, for a lack in its records or rows.
 func (r *Reach) through(n *graph.Node, l lack) lack {
-	// A change has the old row, however long ago that was written, so no time bounds the wrong events.
-	// See TestPastEventsOfACompactedTableNeedTheFlag.
-	if l.keepsLast && slices.Contains(r.updateSinks, n) {
-		return doubted
-	}
 	if l.keepsLast && !TakesEvents(n) && !n.IsProcessor {
 		return l
 	}

@@ -11,17 +11,15 @@ import (
 type lineage struct {
 	*graph.Flow
 	nodes []*graph.Node // those of interest, and all upstream
-	// updateSinks send the updates of a table as events, of which each one counts.
-	updateSinks []*graph.Node
 }
 
 // newLineage takes the nodes of interest. Without any, all are.
 func newLineage(g *graph.Graph, ends ...*graph.Node) *lineage {
 	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.SharedStores, g.Subs...)
 	if len(ends) == 0 {
-		return &lineage{Flow: f, nodes: f.Nodes}
+		return &lineage{f, f.Nodes}
 	}
-	return &lineage{Flow: f, nodes: f.Upstream(nil, ends...)}
+	return &lineage{f, f.Upstream(nil, ends...)}
 }
 
 // TakesEvents reports whether each record counts at a node, and not only the last one of a key.
@@ -34,8 +32,7 @@ func TakesEvents(n *graph.Node) bool {
 // NeedsEachRecord reports whether the compaction of a source changes the results of interest.
 func (f *lineage) NeedsEachRecord(source *graph.Node) bool {
 	return slices.ContainsFunc(f.Downstream(nil, source), func(n *graph.Node) bool {
-		countsEach := TakesEvents(n) || n.IsProcessor || slices.Contains(f.updateSinks, n)
-		return countsEach && slices.Contains(f.nodes, n)
+		return (TakesEvents(n) || n.IsProcessor) && slices.Contains(f.nodes, n)
 	})
 }
 

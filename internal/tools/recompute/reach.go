@@ -64,12 +64,10 @@ type Cause struct {
 func (c *Cause) find(l lack) { c.isFound, c.lack = true, l }
 
 // Reach returns the reach of a recomputation of a span, for some nodes or else for all. It reads
-// only the first records of the partitions that retention has cut. updateSinks are the sinks
-// for which each update of a table must be right, and not only the last one of a key.
-func (j *Job) Reach(at Position, span Span, catalog *text.Catalog, nodes, updateSinks []*graph.Node) (*Reach, error) {
+// only the first records of the partitions that retention has cut.
+func (j *Job) Reach(at Position, span Span, catalog *text.Catalog, nodes ...*graph.Node) (*Reach, error) {
 	r := &Reach{lineage: newLineage(j.Graph, nodes...), Inputs: j.FindInputs(span), job: j, catalog: catalog,
 		cuts: make(map[string]int64)}
-	r.updateSinks = updateSinks
 	saved, _ := j.StartPosition() // without offsets, it has no short store
 	for _, n := range r.nodes {
 		if in := r.Input[n]; in != nil && !in.IsInternal() {

@@ -64,7 +64,7 @@ func (j *job) watchReach(v *view, pass *recompute.Pass) error {
 		v.missingOf = inputs.MissingOf
 		return nil
 	}
-	reach, err := j.source.Reach(v.after, v.Span, j.catalog, nil, nil)
+	reach, err := j.source.Reach(v.after, v.Span, j.catalog)
 	if err != nil {
 		return err
 	}
