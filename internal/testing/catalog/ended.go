@@ -2,7 +2,30 @@
 
 package catalog
 
-import "slices"
+import (
+	"regexp"
+	"slices"
+
+	"github.com/kolkstreams/kolk/topology"
+)
+
+var stillHolds = regexp.MustCompile(`operator "([^"]+)" still holds results that are due`)
+
+// ExpectsAtEnd reports whether the end of the input may fail with an error in a build of the case.
+// It may if results wait behind a TTL or a timer, which waits for a topic that the topology writes
+// and that ends only after them. See TestEndMayFailOnlyBehindAClockThatWaitsForALaterTopic.
+func (c *Case) ExpectsAtEnd(top *topology.Topology, err error) bool {
+	if err == nil {
+		return false
+	}
+	named := stillHolds.FindStringSubmatch(err.Error())
+	return named != nil && c.waitsForLaterTopic(top, named[1])
+}
+
+// setsTimers reports whether the processors of a node may have timers of stream time.
+func (c *Case) setsTimers(id string) bool {
+	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.id == id && n.has(holds) })
+}
 
 // orAtEnd adds to a dueTest what the end of the input has made due: all that the node held back,
 // unless expiry or a periodic timer may have caused it.
@@ -35,7 +58,11 @@ func (j *judge) isDueAtEnd(n *node, ref *reference, r result) bool {
 // mayComeFromLaterEnd reports whether a result that the reference lacks can come from an expiry or
 // a periodic timer that only the application's end of the input has reached. Time advances for the
 // whole application, so also for the final windows of an extra, which the reference does not have.
+// If the reference's end has failed, it lacks all that operators still held.
 func (j *judge) mayComeFromLaterEnd(n *node, ref *reference, r rec) bool {
+	if ref.lacksEnd {
+		return n.follows(func(m *node) bool { return m.has(holds) })
+	}
 	mayEndLater := !j.isEndDecided(ref) || slices.ContainsFunc(j.Extras, Extra.SendsFinals)
 	reached := j.Case.newest
 	for _, sent := range ref.results[n.output()] {

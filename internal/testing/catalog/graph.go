@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -71,4 +72,41 @@ func outputsBehind(top *topology.Topology, isNamed func(*graph.Node) bool) map[s
 // outputsBehindName returns the topics that the results of a node reach.
 func outputsBehindName(top *topology.Topology, name string) map[string]bool {
 	return outputsBehind(top, func(n *graph.Node) bool { return n.Name == name || n.Alias == name })
+}
+
+// waitsForLaterTopic reports whether an operator is behind the clock of a TTL or of timers, whose
+// task gets records from a topic that ends only after that operator. The topology writes such a
+// topic itself, and reads it without a watermark.
+func (c *Case) waitsForLaterTopic(top *topology.Topology, label string) bool {
+	g := graph.GraphOf(top)
+	flow, plan := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), progress.New(g, nil)
+	written := graph.NewFlow(graph.Rereads, g.Subs...).Before
+	before := func(n *graph.Node) []*graph.Node {
+		if n.Rows != nil {
+			return append(slices.Clone(flow.Before[n]), n.Rows)
+		}
+		return flow.Before[n]
+	}
+	awaitedByClocks := func(n *graph.Node) (sources []*graph.Node) {
+		for _, m := range graph.Walk(before, n) {
+			hasTimers := m.IsProcessor && c.setsTimers(idIn(m.Name))
+			if !hasTimers && flow.TTLOf(m) <= 0 {
+				continue
+			}
+			for _, in := range flow.Sub[m].Inputs {
+				sources = append(sources, in.Node)
+			}
+		}
+		return sources
+	}
+	return slices.ContainsFunc(flow.Nodes, func(n *graph.Node) bool {
+		if n.Label() != label {
+			return false
+		}
+		awaited := graph.Walk(awaitedByClocks, awaitedByClocks(n)...)
+		return slices.ContainsFunc(graph.Walk(before, awaited...), func(m *graph.Node) bool {
+			isOwnTopic := len(written[m]) > 0 && !flow.Input[m].HasUpstream()
+			return isOwnTopic && !plan.TakesGoal(m, progress.Round{Depth: plan.Depth(n)})
+		})
+	})
 }

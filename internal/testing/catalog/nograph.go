@@ -13,3 +13,4 @@ func (*Case) subOf(*node) *subTopology                             { panic(needs
 func (*Case) exceptedOutputs(*topology.Topology) map[string]bool   { panic(needsGraph) }
 func unsortedOutputs(*topology.Topology) map[string]bool           { panic(needsGraph) }
 func outputsBehindName(*topology.Topology, string) map[string]bool { panic(needsGraph) }
+func (*Case) waitsForLaterTopic(*topology.Topology, string) bool   { panic(needsGraph) }

@@ -16,6 +16,7 @@ type reference struct {
 	results  map[string][]result // by topic
 	excepted map[string]bool     // the output topics of the nodes that plan names, and of those downstream
 	unsorted map[string]bool     // the output topics downstream of a topic that closes a cycle
+	lacksEnd bool                // End has failed as ExpectsAtEnd allows, so its results are left out
 	err      error               // why the driver has failed, or the models reject the results
 }
 
@@ -128,6 +129,10 @@ func (c *Case) runReference() *reference {
 	collect(step+1, len(c.Bursts))
 	ref.err = c.judgeReference(ref, d.Drops())
 	d.End()
+	if c.ExpectsAtEnd(top, failure.err) {
+		ref.lacksEnd = true
+		return ref
+	}
 	collect(step+1, -1)
 	if failure.err != nil {
 		ref.err = failure.err

@@ -68,6 +68,7 @@ type run struct {
 	versions     versions
 	isUnjudged   bool  // see versions
 	endedAt      int64 // see catalog.Observed
+	hasEndFailed bool  // as catalog.Case.ExpectsAtEnd allows
 	hasKeptOpen  bool  // a run with --keep-open has started the tasks again
 	wasCutOver   atomic.Bool
 	wasReset     atomic.Bool
@@ -200,7 +201,7 @@ func (s *run) run() (err error) {
 	s.net.heal()
 	s.stop("")
 	s.background.Wait()
-	if s.Settings.Callers || ages {
+	if s.Settings.Callers || ages || s.hasEndFailed {
 		return nil
 	}
 	return s.judgeStopped()

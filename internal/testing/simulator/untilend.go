@@ -4,6 +4,7 @@ package simulator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -43,7 +44,7 @@ func (s *run) endInput() error {
 	}
 	c := s.execute(s.newCall(s.application(), untilEnd, allowFuture))
 	if err := c.err(); err != nil {
-		return err
+		return s.judgeFailedEnd(err)
 	}
 	s.stop("")
 	s.endedAt = s.Case.Oldest() // if the topology has no clock
@@ -57,6 +58,18 @@ func (s *run) endInput() error {
 	if err := s.judgeBatch(); err != nil {
 		return fmt.Errorf("after %s: %w", untilEnd, err)
 	}
+	return nil
+}
+
+// judgeFailedEnd returns the error of the command, unless the topology's shape explains it. The
+// command then does not say how far event time has come, so the verdict before it is the last one.
+func (s *run) judgeFailedEnd(failure error) error {
+	top, err := s.build(s.application())
+	if err != nil || !s.Case.ExpectsAtEnd(top, failure) {
+		return errors.Join(failure, err)
+	}
+	s.hasEndFailed = true
+	s.tell("that is expected, since the results wait for a topic that ends after them")
 	return nil
 }
 
