@@ -14,10 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -392,100 +390,5 @@ func TestCompactionExcusesNoRecentRecordWithoutARow(t *testing.T) {
 		w.sendAt("new", 300, 420, 540) // the first finds its row only because that has arrived early
 		defer w.keeps("app.finals")()
 		w.exits(verbs.Negative, execute+"hours --send-past app.finals", "finds fewer rows")
-	})
-}
-
-// The last records of a compacted topic give the right rows, but other updates on the way there.
-func TestPastEventsOfACompactedTableNeedTheFlag(t *testing.T) {
-	const why = "compaction may have removed records of levels"
-	type table = topology.Table[string, int64]
-	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
-	for name, events := range map[string]func(table) topology.Stream[string, int64]{
-		"changes": func(s table) topology.Stream[string, int64] {
-			return s.Changes(func(_ string, c topology.Change[int64]) int64 {
-				if c.Old != nil {
-					return *c.New - *c.Old
-				}
-				return *c.New
-			})
-		},
-		"some updates of a join": func(s table) topology.Stream[string, int64] {
-			doubled := s.MapValues(func(n int64) int64 { return 2 * n })
-			sums := s.Join(doubled, func(a, b int64) int64 { return a + b })
-			return sums.Stream().Filter(func(_ string, n int64) bool { return n > 0 })
-		},
-		"some updates of a count": func(s table) topology.Stream[string, int64] {
-			counts := s.GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).Count("counts", few)
-			return counts.Stream().Filter(func(_ string, n int64) bool { return n > 0 })
-		},
-	} {
-		inWorld(t, name, func(b build) {
-			events(b.Table("s", levels, few)).To(topology.NewTopic(b.app+".finals", serde.String(), serde.JSON[int64]()))
-		}, func(w *world) {
-			w.Create("levels", 1, "cleanup.policy", "compact")
-			w.deploy(false)
-			for _, record := range []string{"a=1", "b=2", "a=4", "c=8"} {
-				w.Send("levels", record)
-				w.Wait(5 * time.Second)
-			}
-			const line = "s --send-past app.finals"
-			checkKept := w.keeps("app.finals")
-			w.exits(0, execute+line, "Records sent to app.finals: 0.")
-			w.Fake.Compact()
-			w.exits(0, "backfill "+line, "Not checked yet: "+why)
-			w.exits(verbs.Negative, execute+line, why, accepting)
-			w.exits(0, execute+"s")
-			checkKept()
-			w.exits(0, execute+line+accepting, "Accepted: "+why, "overwritten with wrong ones in: app.finals.")
-		})
-	}
-}
-
-func TestRightPastEventsOfACompactedTableNeedNoFlag(t *testing.T) {
-	const line = execute + "s --send-past app.finals"
-	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
-	finals := func(b build) topology.Topic[string, int64] {
-		return topology.NewTopic(b.app+".finals", serde.String(), serde.JSON[int64]())
-	}
-	changes := func(b build) {
-		b.Table("s", levels, few).Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New }).To(finals(b))
-	}
-	inWorld(t, "markers and aborted records", changes, func(w *world) {
-		w.Create("levels", 1, "cleanup.policy", "compact")
-		w.deploy(false)
-		producer, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
-			kgo.TransactionalID("upstream"), kgo.DefaultProduceTopic("levels"))
-		w.OK(err)
-		defer producer.Close()
-		for i, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
-			w.OK(producer.BeginTransaction())
-			w.OK(producer.ProduceSync(w.T.Context(), kgo.KeyStringRecord("a", fmt.Sprint(i))).FirstErr())
-			w.OK(producer.EndTransaction(w.T.Context(), end))
-			w.Wait(5 * time.Second)
-		}
-		w.exits(0, line, "Records sent to app.finals: 0.")
-	})
-	inWorld(t, "replayed dead letter", changes, func(w *world) {
-		w.Create("levels", 1, "cleanup.policy", "compact")
-		w.deploy(false)
-		w.SendAtOnce(&kgo.Record{Topic: "levels", Key: []byte("a"), Value: []byte("1"),
-			Headers: []kgo.RecordHeader{{Key: engine.ReplayHeader, Value: []byte("1")}}})
-		w.Wait(5 * time.Second)
-		w.exits(0, line, "Records sent to app.finals: 0.")
-	})
-	inWorld(t, "filters and maps", func(b build) {
-		table := b.Table("s", levels, few)
-		table.Store()
-		doubled := table.MapValues(func(n int64) int64 { return 2 * n })
-		doubled.Stream().Filter(func(_ string, n int64) bool { return n > 0 }).To(finals(b))
-	}, func(w *world) {
-		w.Create("levels", 1, "cleanup.policy", "compact")
-		w.deploy(false)
-		for _, record := range []string{"a=1", "b=2", "a=4", "c=8"} {
-			w.Send("levels", record)
-			w.Wait(5 * time.Second)
-		}
-		w.Fake.Compact()
-		w.exits(0, line, "Records sent to app.finals: 0.")
 	})
 }

@@ -163,6 +163,7 @@ var (
 	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
 	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
 	atRiskLine   = regexp.MustCompile(`(?m)^Right values may be overwritten with wrong ones in: (.*)\.$`)
+	warnedLine   = regexp.MustCompile(`(?m)^Warning: (\S+) may get events that never happened, if compaction .* of (.*)\. L`)
 	// recomputedLine names the stores to which an erased key returns.
 	recomputedLine = regexp.MustCompile(`(?m)is recomputed from all its records in (.*?)(?:, and |\.$)`)
 )
@@ -188,6 +189,8 @@ type consent struct {
 	hasStart bool             // a savepoint may have what retention has removed
 	kept     map[string]int64 // by store or output: the command says that it keeps what is earlier
 	atRisk   []string         // the dry run says that right values in these may be overwritten
+	// warned has the outputs of --send-past that the dry run warns of, each with its compacted inputs.
+	warned map[string][]string
 }
 
 // consentTo returns that of a backfill which has succeeded after a dry run.
@@ -198,8 +201,12 @@ func (a *aging) consentTo(plan, c *call) consent {
 			a.check(fmt.Errorf("backfill has accepted %q, which the dry run has not named:\n%s", reason, plan.text))
 		}
 	}
+	warned := make(map[string][]string)
+	for _, match := range warnedLine.FindAllStringSubmatch(plan.text, -1) {
+		warned[match[1]] = strings.Split(match[2], ", ")
+	}
 	if !slices.Contains(c.args, allowMissing) {
-		return consent{}
+		return consent{lost: a.lost, warned: warned}
 	}
 	kept := make(map[string]int64)
 	for _, match := range keptLine.FindAllStringSubmatch(c.text, -1) {
@@ -212,7 +219,7 @@ func (a *aging) consentTo(plan, c *call) consent {
 	if match := atRiskLine.FindStringSubmatch(plan.text); match != nil {
 		atRisk = strings.Split(match[1], ", ")
 	}
-	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept, atRisk}
+	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept, atRisk, warned}
 }
 
 // acceptsCompaction reports whether a node may have other results for want of old rows.
@@ -229,11 +236,22 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 	})
 }
 
+// wasWarnedOf reports whether a change is a past event from a table that the broker has compacted,
+// and the dry run has warned of just that.
+func (u consent) wasWarnedOf(c change) bool {
+	return c.IsEvents && slices.ContainsFunc(c.Tables, func(t string) bool {
+		return u.lost.compacted[t] && slices.Contains(u.warned[c.topic], t)
+	})
+}
+
 // covers reports whether the flag excuses a change. Totals may become short. A window may change
 // only after compaction or downstream of a processor, and not if retention has cut it, or the
 // command says that it is kept. Which windows compaction has touched is not known here, so the
 // command's word decides that.
 func (u consent) covers(c change) bool {
+	if u.wasWarnedOf(c) {
+		return true
+	}
 	start, hasStart := c.start()
 	name := c.topic
 	if c.store != nil {

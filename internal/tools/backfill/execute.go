@@ -129,11 +129,6 @@ func (x *execution) catchUp(ctx context.Context) error {
 	x.run.Extend(span.Ends)
 	err = together(func() error { return x.run.ApproachBefore(at, waiting, x.catalog) },
 		func() error { return x.ledger.follow(ctx, cluster.Stable) })
-	for _, c := range x.compactable {
-		if err == nil {
-			err = c.check(ctx, x.Plan, at, span)
-		}
-	}
 	return cmp.Or(err, x.judgeHistory(at))
 }
 

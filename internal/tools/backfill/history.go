@@ -39,9 +39,8 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 			p.MayBeMissing = appendNew(p.MayBeMissing, c.Why)
 		}
 	}
-	p.compactable = p.compactables()
-	for _, c := range p.compactable {
-		p.MayBeMissing = appendNew(p.MayBeMissing, c.cause.Why)
+	for _, out := range p.outputs {
+		out.CompactedInputs = p.compactedInputsOf(out)
 	}
 	return p.judgeHistory(at)
 }
@@ -80,15 +79,6 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 	for _, out := range p.outputs {
 		judge(&out.Keeping, out.sinks, p.scope.windowsBefore(out.sinks))
 		out.GetsCutWindows = out.GetsCutWindows && !out.HasEvents
-		for _, c := range p.compactable {
-			switch {
-			case !c.spoils(out):
-			case p.o.AllowsMissingHistory:
-				p.MissingHistory, out.IsAtRisk = appendNew(p.MissingHistory, c.cause.Why), true
-			default:
-				refused = append(refused, c.cause)
-			}
-		}
 	}
 	if len(refused) == 0 {
 		return nil

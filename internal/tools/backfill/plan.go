@@ -66,8 +66,6 @@ type Plan struct {
 	reach   *recompute.Reach
 	outputs []*output
 	replays dlq.UnreadReplays
-	// compactable has the causes of missing history that concern only past events.
-	compactable []*compactable
 	// since is the event time from which on the recomputation has all records; -1 if none is missing.
 	since int64
 }
@@ -97,6 +95,8 @@ type TopicReport struct {
 	Unmatched int64 `json:"unmatched"`
 	// Withheld counts the past results that would bring an erased key back.
 	Withheld int64 `json:"withheld"`
+	// CompactedInputs has the topics whose compaction may make its past events wrong.
+	CompactedInputs []string `json:"compacted_inputs,omitempty"`
 	// Kept counts the results of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`
 	// Absent counts those of Kept that only the recomputation has.

@@ -116,6 +116,11 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	v.Out.Say("Recompute %d offsets of the inputs, pause, and replace: %s.", p.Offsets, strings.Join(names, ", "))
 	for _, t := range p.Topics {
 		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
+		if len(t.CompactedInputs) > 0 {
+			v.Out.Say("Warning: %s may get events that never happened, if compaction has removed records of %s. "+
+				"Leave it out of --send-past if its events depend on rows that were replaced since.",
+				t.Name, strings.Join(t.CompactedInputs, ", "))
+		}
 	}
 	for _, out := range p.Uncorrected {
 		v.Out.Say("Output %s is not corrected, because it is not downstream of these stores. If it is wrong too, %s.",

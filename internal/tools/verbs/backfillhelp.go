@@ -18,6 +18,9 @@ Outputs:
   an event whose time has changed is sent as a new one. Surplus events stay in the topic, and so do
   surplus keys of a shared output. Open windows send their final result once, when they close.
 
+  Compaction leaves the right rows of a table, but not its past updates. The command warns if an
+  output gets past events from Changes, a join of tables or an aggregate of such a table.
+
 The pause:
   It is longer if the stores have more rows. In an ordered topology, it also waits for the records
   in repartition topics, which can take up to twice MaxIdle. "resume" does not end it. Queries see
