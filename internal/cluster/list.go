@@ -44,10 +44,11 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 		return l
 	}
 	if b > 0 {
-		// This waits for a dead leader. kadm looks up the ends of quiet partitions in a second request,
-		// which it would never send if the first were cut short.
-		l.found, l.err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
-		l.recheckEnds(ctx, client, int64(b))
+		// The ends come first. kadm.ListOffsetsAfterMilli asks for them last, and so skips the records
+		// that arrive between its requests: see TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp.
+		// This waits for a dead leader, because the second request could not follow one that was cut short.
+		l.found, l.err = admin.ListEndOffsets(ctx, topics...)
+		l.findTime(ctx, client, int64(b))
 		return l
 	}
 	l.err = unlessLeaderIsDead(ctx, client, topics, func(ctx context.Context) (err error) {
@@ -64,22 +65,20 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 	return l
 }
 
-// recheckEnds asks for a time again where kadm has found no record that late, and has then taken
-// the end. A record that arrived between its two requests lies before that end, and would be
-// skipped. See TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp.
-func (l *Listing) recheckEnds(ctx context.Context, client *kgo.Client, at int64) {
+// findTime replaces the ends in l with the first offsets of a time, where a record is that late.
+func (l *Listing) findTime(ctx context.Context, client *kgo.Client, at int64) {
 	req, ends := kmsg.NewPtrListOffsetsRequest(), make(map[progress.TopicPartition]int64)
 	for topic, partitions := range l.found {
 		asked := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for p, o := range partitions {
-			if o.Err != nil || o.Offset <= 0 || o.Timestamp >= at {
+			if o.Err != nil { // At returns that error
 				continue
 			}
 			x := kmsg.NewListOffsetsRequestTopicPartition()
 			x.Partition, x.Timestamp = p, at
 			asked.Partitions = append(asked.Partitions, x)
 			ends[progress.TopicPartition{Topic: topic, Partition: p}] = o.Offset
-			o.Offset = -1 // until its leader has answered
+			o.Offset = -1 // if its leader does not answer, the end must not pass for the result
 			partitions[p] = o
 		}
 		if len(asked.Partitions) > 0 {
@@ -101,7 +100,7 @@ func (l *Listing) recheckEnds(ctx context.Context, client *kgo.Client, at int64)
 					continue
 				}
 				if p.Offset >= 0 {
-					offset = min(offset, p.Offset)
+					offset = p.Offset
 				}
 				o := l.found[topic.Topic][p.Partition]
 				o.Offset, o.Err = offset, kerr.ErrorForCode(p.ErrorCode)
