@@ -112,8 +112,9 @@ func (r Round) extended(waiting []Waiting, overdue Waiting) (Round, error) {
 		}
 	}
 	if next == r {
-		return r, fmt.Errorf("operator %q still holds results that are due, so a task did not finish its work; "+
-			"check the notices of the application, and try again", overdue.Node)
+		return r, fmt.Errorf("operator %q still holds results that are due; check the notices of the application, "+
+			"and try again. If that does not help, the results may wait for a topic that the topology both writes and "+
+			"reads, so use Repartition in its place", overdue.Node)
 	}
 	return next, nil
 }
