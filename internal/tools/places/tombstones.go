@@ -92,17 +92,21 @@ func (s *standings) otherInputsOf(ctx context.Context, table Unread) (*otherInpu
 		if u.Topic == table.Topic || !isOfSameTask && !isUpstream {
 			continue
 		}
+		reached := u.source().Time
+		if isOfSameTask {
+			others.reached = max(others.reached, reached)
+		}
+		// Any record that an upstream task has taken may still be in flight. Loaded rows do not count:
+		// their places are negative, so they come before every tombstone.
+		if isUpstream && reached >= 0 {
+			others.next = order.Beginning
+			continue
+		}
 		first, err := s.firstUnread(ctx, i)
 		if err != nil {
 			return nil, err
 		}
 		others.next = min(others.next, first)
-		if isOfSameTask {
-			others.reached = max(others.reached, u.source().Time)
-		}
-		if isUpstream && u.hasTaken() { // any of those records may still be in flight
-			others.next = order.Beginning
-		}
 	}
 	return others, nil
 }
@@ -119,6 +123,3 @@ func (s *standings) firstUnread(ctx context.Context, source int) (int64, error) 
 	s.first[source] = at
 	return at, nil
 }
-
-// hasTaken reports whether a task has committed the place of a record. Until then, that is -1.
-func (u Unread) hasTaken() bool { return u.source().Time >= 0 }
