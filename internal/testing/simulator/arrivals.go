@@ -48,10 +48,10 @@ const atEnd = "--at end"
 // verbsAtEnds process all that the inputs have, as `pause --at end` does.
 var verbsAtEnds = []string{"dualrun compare", "dualrun cutover", "savepoint catch-up"}
 
-// noteVerb is called when a verb begins.
-func (s *run) noteVerb(verb string) {
+// noteCall is called when a call begins.
+func (s *run) noteCall(c *call) {
 	mayArrive := s.Case.IsLive() && s.times.bursts() < len(s.Case.Bursts)
-	if mayArrive && slices.Contains(verbsAtEnds, verb) {
+	if c.takesEnds() && (mayArrive || c.verb == "pause") {
 		s.wasPausedAtEnd.Store(true)
 	}
 }

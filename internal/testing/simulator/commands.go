@@ -38,9 +38,6 @@ func (s *run) pause(r *rand.Rand) {
 	if how == atEnd && s.Case.IsStrict() { // see notStrict
 		how = ""
 	}
-	if how == atEnd {
-		s.wasPausedAtEnd.Store(true)
-	}
 	<-s.risk(r, app, "pause", how, "--wait 1m").ended
 	s.sleep(upTo(r, time.Second, 20*time.Second))
 	// Any other name would take the outputs back from a version that is being reset.

@@ -130,9 +130,7 @@ func (s *run) execute(c *call) *call {
 	}
 	c.situation = s.situation()
 	s.watchPauses(c)
-	if !c.isStep {
-		s.noteVerb(c.verb)
-	}
+	s.noteCall(c)
 	s.tell("%s: %s %s", c.name, c.application, strings.Join(line, " "))
 	s.drains.begin(c)
 	c.code, c.text = e.Execute(c.ctx, root, line), strings.TrimSpace(out.Take())
