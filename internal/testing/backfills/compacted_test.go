@@ -47,6 +47,9 @@ func TestPastEventsOfACompactedTableGetAWarning(t *testing.T) {
 			counts := s.GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).Count("counts", few)
 			return counts.Stream().Filter(isPositive)
 		}},
+		"some updates that change a row": {policy: "compact", warns: true, events: func(s table) stream {
+			return s.SkipUnchanged().Stream().Filter(isPositive)
+		}},
 		"filters and maps": {policy: "compact", isRight: true, events: func(s table) stream {
 			s.Store()
 			return s.MapValues(double).Stream().Filter(isPositive)

@@ -29,7 +29,7 @@ func (p *Plan) compactedInputsOf(out *output) (topics []string) {
 // how far other rows have got. Filters and maps only have fewer results after compaction.
 func usesOtherRows(n *graph.Node) bool {
 	combinesRows := sendsUpdates(n) && n.Order != graph.AnyOrder && !n.ReplacesRows
-	return n.ShowsChanges || combinesRows
+	return n.ShowsChanges || n.ComparesRows || combinesRows
 }
 
 // sourcesOfUpdates returns the nodes whose records reach some sinks through such a node. It stops

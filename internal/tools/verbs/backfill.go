@@ -118,7 +118,7 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
 		if len(t.CompactedInputs) > 0 {
 			v.Out.Say("Warning: %s may get events that never happened, if compaction has removed records of %s. "+
-				"Leave it out of --send-past if its events depend on rows that were replaced since.",
+				"Leave it out of --send-past if its events depend on earlier values of a row.",
 				t.Name, strings.Join(t.CompactedInputs, ", "))
 		}
 	}

@@ -19,7 +19,8 @@ Outputs:
   surplus keys of a shared output. Open windows send their final result once, when they close.
 
   Compaction leaves the right rows of a table, but not its past updates. The command warns if an
-  output gets past events from Changes, a join of tables or an aggregate of such a table.
+  output gets past events from such a table through Changes, SkipUnchanged, a join of tables or an
+  aggregate.
 
 The pause:
   It is longer if the stores have more rows. In an ordered topology, it also waits for the records
