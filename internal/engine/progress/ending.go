@@ -113,8 +113,8 @@ func (r Round) extended(waiting []Waiting, overdue Waiting) (Round, error) {
 	}
 	if next == r {
 		return r, fmt.Errorf("operator %q still holds results that are due; check the notices of the application, "+
-			"and try again. If that does not help, the results may wait for a topic that the topology both writes and "+
-			"reads, so use Repartition in its place", overdue.Node)
+			"and try again. If it fails again, check whether the topology reads a topic that it writes, "+
+			"because results behind a TTL or a timer can wait for that topic", overdue.Node)
 	}
 	return next, nil
 }
