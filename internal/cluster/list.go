@@ -46,7 +46,7 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 	if b > 0 {
 		// The ends come first. kadm.ListOffsetsAfterMilli asks for them last, and so skips the records
 		// that arrive between its requests: see TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp.
-		// This waits for a dead leader, because the second request could not follow one that was cut short.
+		// This waits for a dead leader, because the second request cannot follow one that is cut short.
 		l.found, l.err = admin.ListEndOffsets(ctx, topics...)
 		l.findTime(ctx, client, int64(b))
 		return l

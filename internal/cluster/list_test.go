@@ -45,15 +45,19 @@ func TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp(t *testing.T) {
 	at := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // when virtual time begins
 	old := at.Add(-time.Hour)
 	for name, x := range map[string]struct {
-		start    graph.Start
-		arrivals []time.Time // between these requests, after one old record
-		refusal  *kerr.Error // of the requests by time after them
-		want     int64
+		start     graph.Start
+		arrivals  []time.Time // after one old record, while the broker has the request for the end
+		later     []time.Time // while it has the request by time
+		refusal   *kerr.Error // of the request by time
+		isOmitted bool        // the response by time lacks the partition
+		want      int64
 	}{
-		"At":           {start: graph.Start{At: at.UnixMilli()}, arrivals: []time.Time{at, old, at}, want: 1},
-		"Ago":          {start: graph.Start{Back: 60_000}, arrivals: []time.Time{old, at, at}, want: 2},
-		"only old":     {start: graph.Start{At: at.UnixMilli()}, arrivals: []time.Time{old, old}, want: 3},
-		"not answered": {graph.Start{At: at.UnixMilli()}, []time.Time{at}, kerr.NotLeaderForPartition, -1},
+		"At":            {start: graph.Start{At: at.UnixMilli()}, arrivals: []time.Time{at, old, at}, want: 1},
+		"Ago":           {start: graph.Start{Back: 60_000}, arrivals: []time.Time{old, at, at}, want: 2},
+		"only old":      {start: graph.Start{At: at.UnixMilli()}, arrivals: []time.Time{old, old}, want: 3},
+		"after the end": {start: graph.Start{At: at.UnixMilli()}, later: []time.Time{old, at, at}, want: 2},
+		"refused":       {start: graph.Start{At: at.UnixMilli()}, refusal: kerr.NotLeaderForPartition},
+		"omitted":       {start: graph.Start{At: at.UnixMilli()}, refusal: kerr.OffsetNotAvailable, isOmitted: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -77,12 +81,20 @@ func TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp(t *testing.T) {
 					switch {
 					case isForEnd && !hasArrived:
 						hasArrived = true
+						fake.KeepControl()
 						fake.SleepControl(func() { write(x.arrivals...) })
+					case !isForEnd && len(x.later) > 0:
+						later := x.later
+						x.later = nil
+						fake.SleepControl(func() { write(later...) })
 					case !isForEnd && hasArrived && x.refusal != nil:
 						fake.KeepControl()
 						resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 						resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "one",
 							Partitions: []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: x.refusal.Code}}}}
+						if x.isOmitted {
+							resp.Topics = nil
+						}
 						return resp, nil, true
 					}
 					return nil, nil, false
