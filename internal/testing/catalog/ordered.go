@@ -126,15 +126,18 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 		}
 		allowed[x.name] = append(allowed[x.name], x)
 	}
+	wasSent := map[name]bool{}
 	for _, r := range j.topics[n.output()] {
-		last[n.decoded(r).name] = n.decoded(r)
+		got := n.decoded(r)
+		last[got.name], wasSent[got.name] = got, true
 	}
 	for name, got := range last {
 		isSame := func(x rec) bool { return x.value == got.value && x.isDelete == got.isDelete }
 		// The reference sends nothing for a row that came and went between two of its commits.
 		isAbsentInBoth := got.isDelete && len(allowed[name]) == 0
 		isAllowed := isAbsentInBoth || slices.ContainsFunc(allowed[name], isSame)
-		if !isAllowed && !j.mayComeFromLaterEnd(n, ref, got) {
+		mayBeLater := wasSent[name] && j.mayComeFromLaterEnd(n, ref, got)
+		if !isAllowed && !mayBeLater {
 			return fmt.Errorf("%w: the row is %v, and one log gives %v", ErrMissing, got, allowed[name])
 		}
 	}

@@ -163,7 +163,7 @@ var (
 	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
 	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
 	atRiskLine   = regexp.MustCompile(`(?m)^Right values may be overwritten with wrong ones in: (.*)\.$`)
-	warnedLine   = regexp.MustCompile(`(?m)^Warning: (\S+) may get events that never happened, if compaction .* of (.*)\. L`)
+	warnedLine   = regexp.MustCompile(`(?m)^Warning: (\S+) may get events that never happened, .* records of (.*)\. L`)
 	// recomputedLine names the stores to which an erased key returns.
 	recomputedLine = regexp.MustCompile(`(?m)is recomputed from all its records in (.*?)(?:, and |\.$)`)
 )
@@ -239,15 +239,17 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 // wasWarnedOf reports whether a change is a past event from a table that the broker has compacted,
 // and the dry run has warned of just that.
 func (u consent) wasWarnedOf(c change) bool {
-	return c.IsEvents && slices.ContainsFunc(c.Tables, func(t string) bool {
+	added, _ := strings.CutPrefix(c.after, c.before)
+	isSecondCopy := c.before != "" && strings.HasSuffix(c.before, added)
+	return c.IsEvents && !isSecondCopy && slices.ContainsFunc(c.Tables, func(t string) bool {
 		return u.lost.compacted[t] && slices.Contains(u.warned[c.topic], t)
 	})
 }
 
-// covers reports whether the flag excuses a change. Totals may become short. A window may change
-// only after compaction or downstream of a processor, and not if retention has cut it, or the
-// command says that it is kept. Which windows compaction has touched is not known here, so the
-// command's word decides that.
+// covers reports whether a warning or the flag excuses a change. Totals may become short. A window
+// may change only after compaction or downstream of a processor, and not if retention has cut it,
+// or the command says that it is kept. Which windows compaction has touched is not known here, so
+// the command's word decides that.
 func (u consent) covers(c change) bool {
 	if u.wasWarnedOf(c) {
 		return true
