@@ -174,6 +174,21 @@ func TestCatchUpTakesADeleteOfAnImportBeforeRecordsInFlight(t *testing.T) {
 	})
 }
 
+// The join has taken no order yet, and those in flight are of the present.
+func TestCatchUpLeavesALiveDeleteBehindRecordsInFlight(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) })
+	inWorld(t, 1, func(w *world) {
+		want := w.playSteps("tea=1@-900 ?1", declare)
+		r := w.start(kolk.Config{MaxIdle: hour}, declare)
+		w.Wait(2 * second)
+		w.OK(r.Stop())
+		want = append(want, w.playSteps("?1 -tea ?none", declare)...)
+		w.verb(0, declare, "savepoint catch-up --execute")
+		w.playSteps("start", declare)
+		w.expect(want...)
+	})
+}
+
 // A slow table is in the past of the tombstone, but the orders have left that behind.
 func TestCatchUpPlacesADeleteByTheNewestInput(t *testing.T) {
 	declare := ordered(func(b *topology.Builder) {

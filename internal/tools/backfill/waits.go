@@ -3,13 +3,11 @@ package backfill
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/order"
+	"github.com/kolkstreams/kolk/internal/tools/places"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -55,34 +53,16 @@ func (x *execution) firstWaitingPlace(ctx context.Context, at recompute.Position
 	}
 	for _, r := range ranges {
 		c, isKnown := at[local.Partition{Topic: r.Topic, Number: r.Partition}]
-		r.From = max(r.From, c.Next)
-		if !isKnown || !x.job.Inputs[r.Topic].IsSorted || r.From >= r.End {
+		if !isKnown || !x.job.Inputs[r.Topic].IsSorted {
 			continue
 		}
-		err := x.c.Read(ctx, r, func(record changelog.Record) error {
-			first = min(first, placeOf(record))
-			return nil
-		})
-		if errors.Is(err, changelog.ErrTruncated) { // the application has gone on, and has purged them
-			first = min(first, c.Meta.Marked().Order.Place.Or(order.Beginning))
-		} else if err != nil {
+		place, err := places.FirstInFlight(ctx, x.c.Cluster, r, c)
+		if err != nil {
 			return 0, err
 		}
+		first = min(first, place)
 	}
 	return first, nil
-}
-
-// placeOf returns the time in the stamp of a record, or engine.Never if it has no place.
-func placeOf(r changelog.Record) int64 {
-	for _, h := range slices.Backward(r.Headers) {
-		if h.Key != order.Header {
-			continue
-		}
-		if s, ok := order.ParseStamp(h.Value); ok && s.Time > order.Beginning {
-			return s.Time
-		}
-	}
-	return engine.Never
 }
 
 // mayHaveWaitingRecords reports whether records are in flight that MaxIdle can hold back. It leaves

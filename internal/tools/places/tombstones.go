@@ -16,11 +16,12 @@ import (
 // A command that stops sources at a place must foresee that. Otherwise it lets a task delete a row,
 // and leaves earlier records for later.
 //
-// It goes by the committed places and the first unread records. Where these leave a doubt, it keeps
-// the estimate, so the tombstone may still go too early:
+// It goes by the committed places, the first unread records, and those in repartition topics. Where
+// these leave a doubt, it keeps the estimate, so the tombstone may still go too early:
 //
 //   - The backlog of another input begins before the estimate, and then skips to the present.
-//   - The task has taken nothing recent yet, and gets records through a repartition topic.
+//   - The task has taken nothing recent yet, and gets records through a loop, or through a
+//     topic that the application writes with To.
 //   - The tombstone lies before the tail that FirstAfter reads, and only backdated rows follow it.
 
 // otherInputs says how far the task of a table has come with its other inputs.
@@ -40,7 +41,8 @@ func (o *otherInputs) areLive(turn *order.Turn) bool {
 // come. Scan then tells a live tombstone from one of an import. The application must be at rest.
 func (r Reader) WithOtherInputs(ctx context.Context, sources []Unread) ([]Unread, error) {
 	s := standings{reader: r, sources: sources, first: make(map[int]int64),
-		flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, r.Cluster.Graph.Subs...)}
+		inFlight: make(map[*graph.Input]map[int32]int64),
+		flow:     graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, r.Cluster.Graph.Subs...)}
 	if !slices.ContainsFunc(sources, s.weighsTombstones) {
 		return sources, nil
 	}
@@ -68,7 +70,8 @@ type standings struct {
 	flow      *graph.Flow
 	sources   []Unread
 	committed cluster.GroupOffsets
-	first     map[int]int64 // see firstUnread
+	first     map[int]int64                    // see firstUnread
+	inFlight  map[*graph.Input]map[int32]int64 // see firstsInFlight
 }
 
 func (s *standings) weighsTombstones(u Unread) bool {
@@ -86,20 +89,11 @@ func (s *standings) otherInputsOf(ctx context.Context, table Unread) (*otherInpu
 			upstream = append(upstream, s.flow.Upstream(nil, in.Node)...)
 		}
 	}
+	mayBeInFlight := false
 	for i, u := range s.sources {
 		isOfSameTask := s.flow.Sub[u.Input.Node] == sub && u.Partition == table.Partition
 		isUpstream := slices.Contains(upstream, u.Input.Node)
 		if u.Topic == table.Topic || !isOfSameTask && !isUpstream {
-			continue
-		}
-		reached := u.source().Time
-		if isOfSameTask {
-			others.reached = max(others.reached, reached)
-		}
-		// Any record that an upstream task has taken may still be in flight. Loaded rows do not count:
-		// their places are negative, so they come before every tombstone.
-		if isUpstream && reached >= 0 {
-			others.next = order.Beginning
 			continue
 		}
 		first, err := s.firstUnread(ctx, i)
@@ -107,8 +101,71 @@ func (s *standings) otherInputsOf(ctx context.Context, table Unread) (*otherInpu
 			return nil, err
 		}
 		others.next = min(others.next, first)
+		reached := u.source().Time
+		if isOfSameTask {
+			others.reached = max(others.reached, reached)
+		}
+		// Loaded rows do not count: their places are negative, so they come before every tombstone.
+		mayBeInFlight = mayBeInFlight || isUpstream && reached >= 0
+	}
+	if mayBeInFlight {
+		first, err := s.firstOnItsWay(ctx, upstream, sub, table.Partition)
+		if err != nil {
+			return nil, err
+		}
+		others.next = min(others.next, first)
 	}
 	return others, nil
+}
+
+// firstOnItsWay returns the earliest place that a task may still get from the topics between the
+// nodes upstream of it, or engine.Never.
+func (s *standings) firstOnItsWay(ctx context.Context, upstream []*graph.Node, sub *graph.Sub, task int32) (
+	int64, error) {
+	earliest := int64(engine.Never)
+	for _, n := range upstream {
+		in := s.flow.Input[n]
+		if in == nil || s.reader.Cluster.Graph.IsSource(in) {
+			continue
+		}
+		if !in.IsSorted { // its records may have any place
+			return order.Beginning, nil
+		}
+		firsts, err := s.firstsInFlight(ctx, in)
+		if err != nil {
+			return 0, err
+		}
+		for partition, first := range firsts {
+			// Records further upstream may go to any task.
+			isForOtherTask := s.flow.Sub[n] == sub && partition != task
+			if !isForOtherTask {
+				earliest = min(earliest, first)
+			}
+		}
+	}
+	return earliest, nil
+}
+
+// firstsInFlight returns the earliest unread place in each partition of a repartition topic. It
+// reads each topic only once.
+func (s *standings) firstsInFlight(ctx context.Context, in *graph.Input) (map[int32]int64, error) {
+	if firsts, isKnown := s.inFlight[in]; isKnown {
+		return firsts, nil
+	}
+	c := s.reader.Cluster
+	ranges, err := c.Ranges(ctx, cluster.Stable, in.Full(c.Application))
+	if err != nil && !cluster.IsGone(err) { // a new build's topic does not exist before its first run
+		return nil, err
+	}
+	firsts := make(map[int32]int64)
+	for _, r := range ranges {
+		firsts[r.Partition], err = FirstInFlight(ctx, c, r, s.committed.At(r.Topic, r.Partition).Committed)
+		if err != nil {
+			return nil, err
+		}
+	}
+	s.inFlight[in] = firsts
+	return firsts, nil
 }
 
 // firstUnread returns the place at which a source goes on. It reads each source only once.
