@@ -28,6 +28,9 @@ const negative = 3
 // cannotTell is the exit code for a comparison without a verdict.
 const cannotTell = 4
 
+// refusal is the exit code of a command that has changed nothing.
+const refusal = 3
+
 var roles = []admin.Role{admin.Runs, admin.Reads, admin.Writes}
 
 // user is also the password.
@@ -133,7 +136,12 @@ func (d *drill) do(code int, documented string, values ...string) printout {
 	case !writes:
 		p = d.spawn(admin.Reads, line)
 	case *kills > 0 && code == 0:
-		p = d.interrupt(documented, line)
+		var wasKilled bool
+		p, wasKilled = d.interrupt(documented, line)
+		// A kill may come after the savepoint is finished. The drill then uses it, as the refusal advises.
+		if wasKilled && strings.Contains(d.await(p), "has a finished savepoint already; use it") {
+			code = refusal
+		}
 	default:
 		p = d.spawn(admin.Writes, line)
 	}

@@ -44,7 +44,7 @@ const killsInARow = 7
 
 // interrupt kills a command at random parts of its mean time, and starts it again. The first round
 // only measures that time.
-func (d *drill) interrupt(documented, line string) *process {
+func (d *drill) interrupt(documented, line string) (last *process, wasKilled bool) {
 	k := d.killer
 	k.Lock()
 	v := k.verbs[documented]
@@ -72,14 +72,15 @@ func (d *drill) interrupt(documented, line string) *process {
 		if p.State().Exited() {
 			v.took, v.runs = v.took+time.Since(began), v.runs+1
 			k.Unlock()
-			return p
+			return p, wasKilled
 		}
 		v.kills++
+		wasKilled = true
 		k.Unlock()
 		d.Logf("killed after %v: %s\n%s", moment, line, p.output())
 		if strings.Contains(line, "catch-up") { // its instance stays a member for the session timeout
 			d.joined()
 		}
 	}
-	return d.spawn(admin.Writes, line)
+	return d.spawn(admin.Writes, line), wasKilled
 }
