@@ -20,8 +20,9 @@ import (
 // these leave a doubt, it keeps the estimate, so the tombstone may still go too early:
 //
 //   - The backlog of another input begins before the estimate, and then skips to the present.
-//   - The task has taken nothing recent yet, and gets records through a loop, or through a
-//     topic that the application writes with To.
+//   - The task has taken nothing recent yet, and the records on their way to it cannot be read:
+//     behind an operator that holds results, a loop, a topic that is written with To, or an open
+//     transaction.
 //   - The tombstone lies before the tail that FirstAfter reads, and only backdated rows follow it.
 
 // otherInputs says how far the task of a table has come with its other inputs.
@@ -105,7 +106,7 @@ func (s *standings) otherInputsOf(ctx context.Context, table Unread) (*otherInpu
 		if isOfSameTask {
 			others.reached = max(others.reached, reached)
 		}
-		// Loaded rows do not count: their places are negative, so they come before every tombstone.
+		// A source that has only loaded rows has a negative place, before that of every tombstone.
 		mayBeInFlight = mayBeInFlight || isUpstream && reached >= 0
 	}
 	if mayBeInFlight {
@@ -128,7 +129,9 @@ func (s *standings) firstOnItsWay(ctx context.Context, upstream []*graph.Node, s
 		if in == nil || s.reader.Cluster.Graph.IsSource(in) {
 			continue
 		}
-		if !in.IsSorted { // its records may have any place
+		// A result that an operator still holds gets its own time as its place, which may be long past.
+		mayGetHeldResults := in.Delay > graph.MaybeTimers
+		if !in.IsSorted || mayGetHeldResults {
 			return order.Beginning, nil
 		}
 		firsts, err := s.firstsInFlight(ctx, in)
@@ -153,12 +156,21 @@ func (s *standings) firstsInFlight(ctx context.Context, in *graph.Input) (map[in
 		return firsts, nil
 	}
 	c := s.reader.Cluster
-	ranges, err := c.Ranges(ctx, cluster.Stable, in.Full(c.Application))
-	if err != nil && !cluster.IsGone(err) { // a new build's topic does not exist before its first run
+	ranges, err := c.Ranges(ctx, cluster.Written, in.Full(c.Application))
+	if cluster.IsGone(err) { // a new build's topic does not exist before its first run
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
+	stable := cluster.List(ctx, c.Client, cluster.Stable, in.Full(c.Application))
 	firsts := make(map[int32]int64)
 	for _, r := range ranges {
+		// An open transaction hides the committed records behind it, and a read would wait for it.
+		end, err := stable.At(r.Topic, r.Partition)
+		if err != nil || end < r.End {
+			firsts[r.Partition] = order.Beginning
+			continue
+		}
 		firsts[r.Partition], err = FirstInFlight(ctx, c, r, s.committed.At(r.Topic, r.Partition).Committed)
 		if err != nil {
 			return nil, err
