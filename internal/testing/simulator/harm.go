@@ -240,7 +240,7 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 // and the dry run has warned of just that.
 func (u consent) wasWarnedOf(c change) bool {
 	added, _ := strings.CutPrefix(c.after, c.before)
-	isSecondCopy := c.before != "" && strings.HasSuffix(c.before, added)
+	isSecondCopy := c.before != "" && strings.Contains(";"+c.before, ";"+added)
 	return c.IsEvents && !isSecondCopy && slices.ContainsFunc(c.Tables, func(t string) bool {
 		return u.lost.compacted[t] && slices.Contains(u.warned[c.topic], t)
 	})
