@@ -350,6 +350,8 @@ const (
 	//     the time of a join of two streams, or of a join with expiring rows.
 	//   - OnCommit and Throttle send tombstones for rows that they never sent, and SkipUnchanged
 	//     sends some updates that change nothing.
+	//   - When an input gets more partitions, a window can send a final result that lacks their
+	//     records before the instance stops. The complete result follows after the restart.
 	//   - A stale read can show an unfinished commit.
 	//   - A call of LookUpAsync that blocks for long continues in the background, which can change
 	//     the order of records.

@@ -252,7 +252,9 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 	}
 	m, extra := match(all.events, results, j.AtLeastOnce, func(want) bool { return true })
 	// Under an exception, one attempt may close a window before a record, and the next one after it.
-	mayDiffer := j.AtLeastOnce && n.has(holds) && j.excepts(n)
+	// So may an attempt that has not seen the new partitions of an input: its commit is refused, but
+	// its output stays. The right result must still follow.
+	mayDiffer := j.AtLeastOnce && n.has(holds) && (j.excepts(n) || n.follows((*node).grows))
 	if extra >= 0 && !mayDiffer {
 		return wrongResult(results[extra], all.events)
 	}
