@@ -28,9 +28,6 @@ const negative = 3
 // cannotTell is the exit code for a comparison without a verdict.
 const cannotTell = 4
 
-// refusal is the exit code of a command that has changed nothing.
-const refusal = 3
-
 var roles = []admin.Role{admin.Runs, admin.Reads, admin.Writes}
 
 // user is also the password.
@@ -140,7 +137,7 @@ func (d *drill) do(code int, documented string, values ...string) printout {
 		p, wasKilled = d.interrupt(documented, line)
 		// A kill may come after the savepoint is finished. The drill then uses it, as the refusal advises.
 		if wasKilled && strings.Contains(d.await(p), "has a finished savepoint already; use it") {
-			code = refusal
+			code = negative
 		}
 	default:
 		p = d.spawn(admin.Writes, line)
