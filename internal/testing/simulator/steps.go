@@ -185,7 +185,7 @@ func (s *run) fillIn(x step) (args []string, lacking string) {
 	if operands[verb] != "" && lacksOperand {
 		args = slices.Insert(args, 0, operands[verb])
 	}
-	values := map[string]string{"LABEL": "next", "SAVEPOINT": s.newestSavepoint()}
+	values := map[string]string{"LABEL": "next", "SAVEPOINT": s.newestSavepoint(verb)}
 	extras := x.by.situation.release.extras
 	if x.by.verb == backfillMove {
 		values["STORE"] = x.by.args[0]
@@ -201,12 +201,16 @@ func (s *run) fillIn(x step) (args []string, lacking string) {
 	return args, ""
 }
 
-// newestSavepoint returns the directory of the last one of the application, or none.
-func (s *run) newestSavepoint() string {
+// newestSavepoint returns the directory of the last one that a verb can use, or none. Only a
+// restore takes one from before the inputs have changed, as docs/rescaling.md says.
+func (s *run) newestSavepoint(verb string) string {
+	now := s.situation()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range slices.Backward(s.savepoints) {
-		if c.application == s.live {
+		then := c.situation
+		hasSameInputs := then.hasGrown == now.hasGrown && then.release.repartitions == now.release.repartitions
+		if c.application == s.live && (hasSameInputs || verb == "savepoint restore") {
 			return c.args[0]
 		}
 	}
