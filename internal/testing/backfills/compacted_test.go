@@ -13,7 +13,7 @@ import (
 
 // The last records of a compacted topic give the right rows, but other updates on the way there.
 func TestPastEventsOfACompactedTableGetAWarning(t *testing.T) {
-	const warning = "Warning: app.finals may get events that never happened, if compaction has removed records of levels."
+	const warning = "Warning: output app.finals may get wrong results if compaction has removed records of levels."
 	type (
 		table  = topology.Table[string, int64]
 		stream = topology.Stream[string, int64]
@@ -78,6 +78,39 @@ func TestPastEventsOfACompactedTableGetAWarning(t *testing.T) {
 			checkKept()
 			if c.isRight {
 				expect(execute+past, c.warns, "Records sent to app.finals: 0.")
+			}
+		})
+	}
+}
+
+// A table of events has the right rows only if the last record of each key gives its last event.
+func TestTableOfTheEventsOfACompactedTableGetsAWarning(t *testing.T) {
+	const warning = "Warning: store last may get wrong results if compaction has removed records of levels."
+	type stream = topology.Stream[string, int64]
+	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
+	for name, c := range map[string]struct {
+		events func(b build) stream
+		warns  bool
+	}{
+		"changes": {warns: true, events: func(b build) stream {
+			return b.Table("s", levels, few).Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New })
+		}},
+		"a filter": {warns: true, events: func(b build) stream {
+			return b.Stream(levels).Filter(func(_ string, n int64) bool { return n < 3 })
+		}},
+		"a map": {events: func(b build) stream {
+			return b.Stream(levels).MapValues(func(n int64) int64 { return 2 * n })
+		}},
+	} {
+		inWorld(t, name, func(b build) { c.events(b).ToTable("last", few).Store() }, func(w *world) {
+			w.Create("levels", 1, "cleanup.policy", "compact")
+			w.deploy(false)
+			w.Send("levels", "a=1", "b=2", "a=4")
+			w.Wait(5 * time.Second)
+			w.Fake.Compact()
+			code, text := w.command(w.T.Context(), execute+"last")
+			if code != 0 || strings.Contains(text, warning) != c.warns {
+				w.T.Errorf("backfill exits with %d; want 0 and a warning: %v\n%s", code, c.warns, text)
 			}
 		})
 	}

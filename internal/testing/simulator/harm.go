@@ -163,7 +163,7 @@ var (
 	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
 	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
 	atRiskLine   = regexp.MustCompile(`(?m)^Right values may be overwritten with wrong ones in: (.*)\.$`)
-	warnedLine   = regexp.MustCompile(`(?m)^Warning: (\S+) may get events that never happened, .* records of (.*)\. L`)
+	warnedLine   = regexp.MustCompile(`(?m)^Warning: \w+ (\S+) may get wrong results if compaction .* of (.*)\. If `)
 	// recomputedLine names the stores to which an erased key returns.
 	recomputedLine = regexp.MustCompile(`(?m)is recomputed from all its records in (.*?)(?:, and |\.$)`)
 )
@@ -189,7 +189,7 @@ type consent struct {
 	hasStart bool             // a savepoint may have what retention has removed
 	kept     map[string]int64 // by store or output: the command says that it keeps what is earlier
 	atRisk   []string         // the dry run says that right values in these may be overwritten
-	// warned has the outputs of --send-past that the dry run warns of, each with its compacted inputs.
+	// warned has the stores and outputs that the dry run warns of, each with its compacted inputs.
 	warned map[string][]string
 }
 
@@ -236,14 +236,18 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 	})
 }
 
-// wasWarnedOf reports whether a change is a past event from a table that the broker has compacted,
-// and the dry run has warned of just that.
-func (u consent) wasWarnedOf(c change) bool {
-	added, _ := strings.CutPrefix(c.after, c.before)
-	isSecondCopy := c.before != "" && strings.Contains(";"+c.before, ";"+added)
-	return c.IsEvents && !isSecondCopy && slices.ContainsFunc(c.Tables, func(t string) bool {
-		return u.lost.compacted[t] && slices.Contains(u.warned[c.topic], t)
+// wasWarnedOf reports whether the dry run has warned that a store or an output may get wrong
+// results from a table that the broker has really compacted.
+func (u consent) wasWarnedOf(name string, l catalog.Lineage) bool {
+	return slices.ContainsFunc(l.Tables, func(t string) bool {
+		return u.lost.compacted[t] && slices.Contains(u.warned[name], t)
 	})
+}
+
+// isSecondCopy reports whether an event was sent that the output had already.
+func (c change) isSecondCopy() bool {
+	added, _ := strings.CutPrefix(c.after, c.before)
+	return c.IsEvents && c.before != "" && strings.Contains(";"+c.before, ";"+added)
 }
 
 // covers reports whether a warning or the flag excuses a change. Totals may become short. A window
@@ -251,13 +255,13 @@ func (u consent) wasWarnedOf(c change) bool {
 // or the command says that it is kept. Which windows compaction has touched is not known here, so
 // the command's word decides that.
 func (u consent) covers(c change) bool {
-	if u.wasWarnedOf(c) {
-		return true
-	}
 	start, hasStart := c.start()
 	name := c.topic
 	if c.store != nil {
 		name = c.store.Name
+	}
+	if u.wasWarnedOf(name, c.Lineage) && !c.isSecondCopy() {
+		return true
 	}
 	if hasStart && start < u.kept[name] {
 		return false

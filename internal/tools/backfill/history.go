@@ -39,9 +39,7 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 			p.MayBeMissing = appendNew(p.MayBeMissing, c.Why)
 		}
 	}
-	for _, out := range p.outputs {
-		out.CompactedInputs = p.compactedInputsOf(out)
-	}
+	p.noteCompactedInputs()
 	return p.judgeHistory(at)
 }
 

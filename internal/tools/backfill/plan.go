@@ -79,6 +79,8 @@ type StoreReport struct {
 	Unchanged int64  `json:"unchanged"`
 	// Expired counts those of Deleted that had left the store already, and were only in its changelog.
 	Expired int64 `json:"-"`
+	// CompactedInputs has the topics whose compaction may make its rows wrong.
+	CompactedInputs []string `json:"compacted_inputs,omitempty"`
 	// Kept counts the rows of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`
 	// Absent counts those of Kept that only the recomputation has.
@@ -95,7 +97,7 @@ type TopicReport struct {
 	Unmatched int64 `json:"unmatched"`
 	// Withheld counts the past results that would bring an erased key back.
 	Withheld int64 `json:"withheld"`
-	// CompactedInputs has the topics whose compaction may make its past events wrong.
+	// CompactedInputs has the topics whose compaction may make its results wrong.
 	CompactedInputs []string `json:"compacted_inputs,omitempty"`
 	// Kept counts the results of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`

@@ -116,12 +116,8 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	v.Out.Say("Recompute %d offsets of the inputs, pause, and replace: %s.", p.Offsets, strings.Join(names, ", "))
 	for _, t := range p.Topics {
 		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
-		if len(t.CompactedInputs) > 0 {
-			v.Out.Say("Warning: %s may get events that never happened, if compaction has removed records of %s. "+
-				"Leave it out of --send-past if its events depend on earlier values of a row.",
-				t.Name, strings.Join(t.CompactedInputs, ", "))
-		}
 	}
+	v.warnOfCompaction(p)
 	for _, out := range p.Uncorrected {
 		v.Out.Say("Output %s is not corrected, because it is not downstream of these stores. If it is wrong too, %s.",
 			out.Name, v.hint(out.Step))
@@ -146,6 +142,23 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	}
 	if !v.execute {
 		v.Out.Say("To see the differences first, run `%s`.", v.Command(p.Preview()...))
+	}
+}
+
+// warnOfCompaction names the stores and outputs that may need records which compaction removes.
+func (v *backfillVerb) warnOfCompaction(p *backfill.Plan) {
+	warn := func(kind, name string, inputs []string) {
+		if len(inputs) > 0 {
+			v.Out.Say("Warning: %s %s may get wrong results if compaction has removed records of %s. "+
+				"If it depends on more than the last record of each key, give --start a recent savepoint.",
+				kind, name, strings.Join(inputs, ", "))
+		}
+	}
+	for _, s := range p.Stores {
+		warn("store", s.Name, s.CompactedInputs)
+	}
+	for _, t := range p.Topics {
+		warn("output", t.Name, t.CompactedInputs)
 	}
 }
 

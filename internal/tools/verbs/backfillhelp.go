@@ -18,10 +18,6 @@ Outputs:
   an event whose time has changed is sent as a new one. Surplus events stay in the topic, and so do
   surplus keys of a shared output. Open windows send their final result once, when they close.
 
-  Compaction leaves the right rows of a table, but not its past updates. The command warns if an
-  output gets past events from such a table through Changes, SkipUnchanged, a join of tables or an
-  aggregate.
-
 The pause:
   It is longer if the stores have more rows. In an ordered topology, it also waits for the records
   in repartition topics, which can take up to twice MaxIdle. "resume" does not end it. Queries see
@@ -41,7 +37,11 @@ Missing history:
   --start a savepoint that covers the gap. A dry run reads too little to find all of these, and says
   "Not checked yet". --execute checks them before it replaces anything.
 
-  It also refuses a join with a global table, which has only its present rows. No savepoint helps
+  Compaction leaves the right rows of a table, but not its past updates. So the command warns if past
+  events come from such a table through Changes, SkipUnchanged, a join of tables or an aggregate. It
+  also warns if ToTable gets records of a compacted topic after Changes, a filter or a new key.
+
+  It refuses a join with a global table, which has only its present rows. No savepoint helps
   there, but you can accept today's rows with --allow-missing-history.
 
   After "dlq replay", the input has a record twice, so the savepoint must be from after the replay.
