@@ -138,6 +138,26 @@ func TestCloseIdleCountsFromANewerRecord(t *testing.T) {
 	}
 }
 
+// An abort must not add the idle time to a clock that has it already.
+func TestCloseIdleCountsOnceOverAnAbort(t *testing.T) {
+	w := windows(t, countedIn(window.Hopping(millis(120_000), millis(60_000))), idleFor(1000), topologytest.ManualCommit())
+	advance := func(ms int64) {
+		w.Advance(millis(ms))
+		w.Commit()
+	}
+	w.send("a@60000")
+	advance(60_000)
+	w.wants("finals", false, 120_000, "a[0,120000]=1@60000")
+	w.Abort()
+	advance(30_000)
+	w.wants("finals", false, 120_000, "")
+	w.send("a@150000")
+	w.Commit()
+	w.late(0)
+	advance(30_000)
+	w.wants("finals", false, 120_000, "a[60000,180000]=2@150000")
+}
+
 func TestCloseIdleSessions(t *testing.T) {
 	w := windows(t, sessioned(window.Sessions(millis(100)).Grace(millis(50))), idleFor(10))
 	w.send("u@0", "u@80", "v@90")
@@ -317,19 +337,28 @@ func TestCloseIdleChain(t *testing.T) {
 // Runs with restarts, crashes and aborts give the same results as runs without, if idle times lie
 // between the same records. Idle time that has closed nothing is not committed, so an abort loses
 // it. A window that a record opens within that time then closes later, and not at once. Runs with
-// such a record are compared only up to there.
+// such a record are compared only up to there. An open window may close later too. The run then
+// ends, and the results must be equal once all windows have closed.
 func TestCloseIdleProperty(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		spec := window.Hopping(millis(20), millis(10)).Grace(millis(rapid.SampledFrom([]int64{0, 7}).Draw(rt, "grace")))
 		straight := windows(t, countedIn(spec), idleFor(5))
 		broken := windows(t, countedIn(spec), idleFor(5), topologytest.ManualCommit())
 		var sent []topologytest.Raw
+		var wasIdle, mayHaveLostIdle bool
 		for range rapid.IntRange(1, 25).Draw(rt, "steps") {
 			if rapid.IntRange(0, 3).Draw(rt, "idle") == 0 {
 				d := millis(rapid.Int64Range(1, 60).Draw(rt, "for"))
 				straight.Advance(d)
 				broken.Advance(d)
 				broken.Commit()
+				wasIdle = true
+				if mayHaveLostIdle && len(broken.Records("finals")) < len(straight.Records("finals")) {
+					straight.Advance(time.Hour)
+					broken.Advance(time.Hour)
+					sent = straight.Records("finals")
+					break
+				}
 			} else {
 				key, at := rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key"), rapid.Int64Range(0, 200).Draw(rt, "time")
 				r := fmt.Sprintf("%s@%d", key, at)
@@ -346,6 +375,7 @@ func TestCloseIdleProperty(t *testing.T) {
 					straight.Restart()
 				case 1:
 					broken.Abort()
+					mayHaveLostIdle = wasIdle
 				case 2:
 					broken.Commit()
 				}

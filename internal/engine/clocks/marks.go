@@ -182,9 +182,9 @@ func (lim *limits) readMarks(input int, m *meta.Meta) {
 			}
 		}
 		if g.time != nil {
-			g.anchor = g.time.Now()
+			g.noteStart(g.time.Now())
 			if m.IdlesFromClocks() {
-				*g.idleFrom = g.anchor
+				*g.idleFrom = g.time.Now()
 			}
 		}
 	}

@@ -24,6 +24,7 @@ type nudging struct {
 	// loses little more than the time in which the task did not run. It ends with a record that is
 	// newer than idleFrom.
 	anchor       int64
+	hasDecided   bool  // see noteStart
 	goal, atMost int64 // see Goal.AtLeast and AtMost; -1 and Never if there is none
 }
 
@@ -36,6 +37,15 @@ func newNudging(idleFrom, idleTo *int64) nudging {
 	n := nudging{idleFrom: idleFrom, idleTo: idleTo, anchor: -1, goal: -1, atMost: Never}
 	n.reset()
 	return n
+}
+
+// noteStart takes the committed time of the clock, when an input starts or starts again.
+func (n *nudging) noteStart(clock int64) {
+	// The idle time outlives a rollback, and the clock has it already. From there it would count
+	// twice, and close windows early. See TestCloseIdleCountsOnceOverAnAbort.
+	if !n.hasDecided {
+		n.anchor = clock
+	}
 }
 
 // noteMove takes how far records have moved the clock by now, and reports whether that is new.
@@ -75,7 +85,7 @@ func (n *nudging) decide(f nudgeFacts) (at idleWatermark, mustCommit bool) {
 	if f.sources.own != n.sources || !n.isStalled {
 		n.surveyEvery = surveyForNudge
 	}
-	n.sources, n.ceiling = f.sources.own, f.ceiling
+	n.sources, n.ceiling, n.hasDecided = f.sources.own, f.ceiling, true
 	n.moveAnchor(f)
 	n.planIdle(f)
 
