@@ -99,6 +99,14 @@ func (m *Meta) encodeWhole() []byte { return m.appendOpenWindows(m.encodeUnpadde
 func (m *Meta) encode(without int) []byte { return pad(m.encodeUnpadded(without)) }
 
 func (m *Meta) encodeUnpadded(without int) []byte {
+	parts := slices.Clone(m.Parts)
+	m.toggleBookmarked(parts)
+	// Decoded metadata may have short formats. The long form has no room for them, so a command that
+	// commits it again would turn each store into a topic.
+	isShort := func(p Part) bool { return p.Format != 0 && p.Format>>16 == 0 }
+	if slices.ContainsFunc(parts, isShort) {
+		without |= withoutFields
+	}
 	b := append(make([]byte, 0, 128), streamsVersion)
 	b = binary.BigEndian.AppendUint64(b, uint64(m.PartitionTime))
 	entries := m.appendEntries(make([]named, 0, 16), without&withoutSent == 0)
@@ -123,7 +131,7 @@ func (m *Meta) encodeUnpadded(without int) []byte {
 		b = append(binary.AppendUvarint(b, uint64(len(n.name))), n.name...)
 		b = binary.BigEndian.AppendUint64(b, uint64(n.value))
 	}
-	b = m.encodeParts(b, without)
+	b = m.encodeParts(b, parts, without)
 	if m.Marks != nil {
 		b = m.Marks.append(b, m.PartitionTime, without&withoutTimes == 0)
 	}
@@ -142,12 +150,10 @@ func pad(b []byte) []byte {
 	return b
 }
 
-// encodeParts appends the parts. Parts with the same format and the same set of clocks are a group,
-// and these two are written once for the group. Each clock is written as the difference to the one
-// before, since most clocks are close together.
-func (m *Meta) encodeParts(b []byte, without int) []byte {
-	parts := slices.Clone(m.Parts)
-	m.toggleBookmarked(parts)
+// encodeParts appends parts, and may change them. Parts with the same format and the same set of
+// clocks are a group, and these two are written once for the group. Each clock is written as the
+// difference to the one before, since most clocks are close together.
+func (m *Meta) encodeParts(b []byte, parts []Part, without int) []byte {
 	if without&withoutFields != 0 {
 		for i := range parts {
 			parts[i].Format = shortFormat(parts[i].Format)

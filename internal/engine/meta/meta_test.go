@@ -195,6 +195,28 @@ func FuzzDecodeMeta(f *testing.F) {
 	})
 }
 
+// backfill and the commands that lock a group commit metadata that they have decoded.
+func TestShortFormatsSurviveASecondEncoding(t *testing.T) {
+	var m meta.Meta
+	for name := range uint32(250) {
+		format := meta.FormatHash("key="+strconv.Itoa(int(name))) &^ math.MaxUint16
+		m.Parts = append(m.Parts, meta.Part{Name: name, Format: format, Since: -1, Left: -1})
+	}
+	got := m
+	for round := range 2 {
+		var err error
+		got, err = meta.DecodeMeta(got.Encode())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range m.Parts {
+			if format := got.Part(p.Name).Format; format > math.MaxUint16 || !meta.SameFormat(format, p.Format) {
+				t.Fatalf("round %d: store %d has the format %x, want the short form of %x", round, p.Name, format, p.Format)
+			}
+		}
+	}
+}
+
 func TestReaderWithoutBookmarksSeesAnotherFormat(t *testing.T) {
 	for _, stores := range []uint32{2, 250} { // so many get short formats
 		bookmark, _ := meta.BookmarkClocks(1)
