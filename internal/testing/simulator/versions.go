@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,7 +43,7 @@ type handover struct {
 	former    []*kgo.Record  // the results of the old version at the first cut-over
 	own       []*kgo.Record  // those of the heir at the last one
 	seen      int            // how many records of the outputs were read by then
-	sides     map[string]int // by topic: the most versions that had a result which the other lacked
+	sides     map[string]int // by topic: the most versions with a result or an order of their own
 	onWayBack []string       // the topics that differed while the new version was live
 }
 
@@ -111,6 +112,10 @@ func (s *run) compareVersions(h *handover, heir string) error {
 			if heir != h.trial {
 				h.onWayBack = append(h.onWayBack, topic)
 			}
+		} else if !hasSameOrder(topic, given, tried) {
+			// An operator behind it may then have a result in one version alone, as a Sequence does.
+			s.tell("  %s has the results of the trial topic in another order", topic)
+			h.sides[topic] = 2
 		}
 	}
 	return nil
@@ -173,6 +178,21 @@ func difference(topic string, a, b []*kgo.Record) (onlyA, onlyB int) {
 		onlyA, onlyB = onlyA+max(0, n), onlyB+max(0, -n)
 	}
 	return onlyA, onlyB
+}
+
+// hasSameOrder reports whether each key of a topic has the same sequence of results in two lists.
+func hasSameOrder(topic string, a, b []*kgo.Record) bool {
+	byKey := func(records []*kgo.Record) map[string][]string {
+		all := make(map[string][]string)
+		for _, r := range records {
+			if r.Topic == topic {
+				key := fmt.Sprint(r.Partition, r.Key)
+				all[key] = append(all[key], fmt.Sprint(r.Value, r.Timestamp.UnixMilli()))
+			}
+		}
+		return all
+	}
+	return maps.EqualFunc(byKey(a), byKey(b), slices.Equal)
 }
 
 // followHeir decides what the oracle gets after a dual run.
