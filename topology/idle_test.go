@@ -149,13 +149,10 @@ func TestCloseIdleCountsOnceOverAnAbort(t *testing.T) {
 	advance(60_000)
 	w.wants("finals", false, 120_000, "a[0,120000]=1@60000")
 	w.Abort()
-	advance(30_000)
+	advance(59_999)
 	w.wants("finals", false, 120_000, "")
-	w.send("a@150000")
-	w.Commit()
-	w.late(0)
-	advance(30_000)
-	w.wants("finals", false, 120_000, "a[60000,180000]=2@150000")
+	advance(1)
+	w.wants("finals", false, 120_000, "a[60000,180000]=1@60000")
 }
 
 func TestCloseIdleSessions(t *testing.T) {

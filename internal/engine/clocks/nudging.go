@@ -41,8 +41,8 @@ func newNudging(idleFrom, idleTo *int64) nudging {
 
 // noteStart takes the committed time of the clock, when an input starts or starts again.
 func (n *nudging) noteStart(clock int64) {
-	// The idle time outlives a rollback, and the clock has it already. From there it would count
-	// twice, and close windows early. See TestCloseIdleCountsOnceOverAnAbort.
+	// Driver.Abort of topologytest starts a task again. The idle time outlives that, and the clock
+	// has it already, so it would count twice. See TestCloseIdleCountsOnceOverAnAbort.
 	if !n.hasDecided {
 		n.anchor = clock
 	}
