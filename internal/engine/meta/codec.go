@@ -101,6 +101,9 @@ func (m *Meta) encode(without int) []byte { return pad(m.encodeUnpadded(without)
 func (m *Meta) encodeUnpadded(without int) []byte {
 	parts := slices.Clone(m.Parts)
 	m.toggleBookmarked(parts)
+	if without&withoutLeft != 0 {
+		parts = slices.DeleteFunc(parts, func(p Part) bool { return p.Left >= 0 })
+	}
 	// Decoded metadata may have short formats. The long form has no room for them, so a command that
 	// commits it again would turn each store into a topic.
 	isShort := func(p Part) bool { return p.Format != 0 && p.Format>>16 == 0 }
@@ -160,9 +163,6 @@ func (m *Meta) encodeParts(b []byte, parts []Part, without int) []byte {
 		}
 	}
 	slices.SortStableFunc(parts, compareGroups)
-	if without&withoutLeft != 0 {
-		parts = slices.DeleteFunc(parts, func(p Part) bool { return p.Left >= 0 })
-	}
 	groups := 0
 	for i := range parts {
 		if i == 0 || compareGroups(parts[i-1], parts[i]) != 0 {

@@ -195,7 +195,7 @@ func FuzzDecodeMeta(f *testing.F) {
 	})
 }
 
-// backfill and the commands that lock a group commit metadata that they have decoded.
+// backfill commits metadata that it has decoded, and so does a task for its former stores.
 func TestShortFormatsSurviveASecondEncoding(t *testing.T) {
 	var m meta.Meta
 	for name := range uint32(250) {
