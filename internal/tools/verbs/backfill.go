@@ -147,18 +147,23 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 
 // warnOfCompaction names the stores and outputs that may need records which compaction removes.
 func (v *backfillVerb) warnOfCompaction(p *backfill.Plan) {
-	warn := func(kind, name string, inputs []string) {
+	warn := func(kind, name string, inputs []string, remedy string) {
 		if len(inputs) > 0 {
 			v.Out.Say("Warning: %s %s may get wrong results if compaction has removed records of %s. "+
-				"If it depends on more than the last record of each key, give --start a recent savepoint.",
-				kind, name, strings.Join(inputs, ", "))
+				"If it depends on more than the last record of each key, %s.",
+				kind, name, strings.Join(inputs, ", "), remedy)
 		}
 	}
+	const startLater = "use --start with the newest savepoint from when it was still right"
 	for _, s := range p.Stores {
-		warn("store", s.Name, s.CompactedInputs)
+		warn("store", s.Name, s.CompactedInputs, startLater)
 	}
 	for _, t := range p.Topics {
-		warn("output", t.Name, t.CompactedInputs)
+		remedy := startLater
+		if slices.Contains(v.o.SendPast, t.Name) {
+			remedy = "leave it out of --send-past"
+		}
+		warn("output", t.Name, t.CompactedInputs, remedy)
 	}
 }
 

@@ -39,7 +39,8 @@ Missing history:
 
   Compaction leaves the right rows of a table, but not its past updates. So the command warns if past
   events come from such a table through Changes, SkipUnchanged, a join of tables or an aggregate. It
-  also warns if ToTable gets records of a compacted topic after Changes, a filter or a new key.
+  also warns if ToTable gets records of a compacted topic after Changes, or after a step that may
+  drop records or change keys. A topic whose settings it cannot read counts as compacted.
 
   It refuses a join with a global table, which has only its present rows. No savepoint helps
   there, but you can accept today's rows with --allow-missing-history.
