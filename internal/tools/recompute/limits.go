@@ -188,6 +188,9 @@ func (r *Reach) inWindows(n *graph.Node, records Bound) lack {
 	l.times = Bound{l.starts.Partial, engine.Never}
 	if cut := r.sessions[d]; cut != nil && l.starts.From <= cut.startsBefore {
 		l.times = l.starts.moved(func(before int64) int64 { return max(before, cut.lastEnd+1) })
+		if d.SplitsSessions { // with the missing records, another session may have begun anywhere in it
+			l.starts.From = l.times.From
+		}
 	}
 	return l
 }

@@ -55,6 +55,11 @@ func (f *lineage) isJoined(source *graph.Node) bool {
 // graceOf returns the grace of a node's operator. Only one of its nodes declares it.
 func (f *lineage) graceOf(n *graph.Node) int64 {
 	grace := n.Grace
+	for _, next := range f.After[n] {
+		if next.OnlyForwards && next.Sends == graph.Updates { // a cogroup declares it where its inputs meet
+			grace = max(grace, next.Grace)
+		}
+	}
 	for _, store := range n.Together {
 		for _, writer := range f.Writers[store] {
 			grace = max(grace, writer.Grace)

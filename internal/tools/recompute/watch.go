@@ -37,9 +37,6 @@ type nodeDrops struct {
 	lastMiss int64 // the latest event time of a record that has found no row
 }
 
-// cutSessions has the latest end of the sessions that begin before a time.
-type cutSessions struct{ startsBefore, lastEnd int64 }
-
 // Watch adds the Reach to the hooks of a pass. A Reach watches only one pass.
 func (r *Reach) Watch(pass *Pass) {
 	r.watchInputs(pass)
@@ -169,31 +166,6 @@ func (r *Reach) watchDrops(h *local.Hooks) {
 		if inner != nil {
 			inner(d, from)
 		}
-	}
-}
-
-func (r *Reach) watchSessions(h *local.Hooks) {
-	all := make(map[*state.Decl]*cutSessions)
-	for _, n := range r.nodes {
-		if d := r.StoreOf(n); d.Layout.Form == state.BySession {
-			all[d] = &cutSessions{startsBefore: r.Of(n).Starts().From}
-		}
-	}
-	if len(all) == 0 {
-		return
-	}
-	r.sessions = all
-	inner := h.Row
-	h.Row = func(partition int32, d *state.Decl, key, value []byte, at int64) error {
-		if cut := all[d]; cut != nil {
-			if _, start, end, err := d.Split(key); err == nil && start < cut.startsBefore {
-				cut.lastEnd = max(cut.lastEnd, end)
-			}
-		}
-		if inner == nil {
-			return nil
-		}
-		return inner(partition, d, key, value, at)
 	}
 }
 
