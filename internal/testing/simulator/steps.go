@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
 
@@ -44,6 +45,16 @@ type situation struct {
 	release     *release
 	hasGrown    bool
 	replacings  int // how many calls of replacingVerbs were not refused
+}
+
+// hasInputsOf reports whether a savepoint has all inputs of a later build, with their counts.
+func (x situation) hasInputsOf(later situation) bool {
+	isAdded := func(e catalog.Extra) bool {
+		isSame := func(had catalog.Extra) bool { return had.Name == e.Name }
+		return e.HasInput() && !slices.ContainsFunc(x.release.extras, isSame)
+	}
+	hasSameCounts := x.hasGrown == later.hasGrown && x.release.repartitions == later.release.repartitions
+	return hasSameCounts && !slices.ContainsFunc(later.release.extras, isAdded)
 }
 
 // replacingVerbs change where the state of an application comes from.
@@ -208,9 +219,7 @@ func (s *run) newestSavepoint(verb string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range slices.Backward(s.savepoints) {
-		then := c.situation
-		hasSameInputs := then.hasGrown == now.hasGrown && then.release.repartitions == now.release.repartitions
-		if c.application == s.live && (hasSameInputs || verb == "savepoint restore") {
+		if c.application == s.live && (c.situation.hasInputsOf(now) || verb == "savepoint restore") {
 			return c.args[0]
 		}
 	}
