@@ -129,7 +129,8 @@ func (j *judge) judgeNode(n *node) error {
 			b.pass = sent // the node need not wait for the rest
 		}
 		n.model(b)
-		if f.expected[p] = b.expected; b.isBlind {
+		f.expected[p] = b.expected
+		if b.isBlind || slices.ContainsFunc(n.parents, j.hasNegativeCount) {
 			f.expected[p] = expected{anyEvents: true, anyRows: true, isBlind: true}
 		}
 	}
@@ -161,6 +162,13 @@ func (j *judge) judgeNode(n *node) error {
 		}
 	}
 	return missing
+}
+
+// hasNegativeCount reports whether a crash has taken a count below zero, as at-least-once allows.
+// The models expect only that sums grow by repeats, and so cannot follow it.
+func (j *judge) hasNegativeCount(n *node) bool {
+	isNegative := func(r rec) bool { return r.value < 0 }
+	return j.AtLeastOnce && n.name == "GroupedTable.Count" && slices.ContainsFunc(j.facts[n.index].seen, isNegative)
 }
 
 func (n *node) decode(r Record) (rec, error) {
