@@ -63,6 +63,11 @@ func (j *judge) mayComeFromLaterEnd(n *node, ref *reference, r rec) bool {
 	if ref.lacksEnd {
 		return n.follows(func(m *node) bool { return m.has(holds) })
 	}
+	// The reference's wall clock stops at its end. An application's goes on, as between a killed run
+	// and the next. The model of the node still checks these results against its input.
+	if j.EndedAt != 0 && n.uses("wall timers") {
+		return true
+	}
 	mayEndLater := !j.isEndDecided(ref) || slices.ContainsFunc(j.Extras, Extra.SendsFinals)
 	reached := j.Case.newest
 	for _, sent := range ref.results[n.output()] {
