@@ -55,7 +55,9 @@ func (r *windowStore[K, V]) declared(name string, ks serde.Serde[K], vs serde.Se
 	if r.spans.session {
 		d := state.Of(store.NewSession(name, ks, vs, millis(r.spans.s.Retention()), r.o.store...))
 		d.Beyond = 1 // a session is still open when it is exactly as old as the retention
-		_, d.SplitsSessions = r.spans.s.Limit()
+		if _, hasLimit := r.spans.s.Limit(); hasLimit {
+			d.SplitGap = r.spans.s.Gap()
+		}
 		return d
 	}
 	w := r.spans.w

@@ -49,9 +49,9 @@ type Decl struct {
 	WindowEnds func(start int64) int64
 	// Windows is set for the windows of a table, unless they are Sliced or sessions.
 	Windows Windowing
-	// SplitsSessions is set for sessions with a MaxLength. Where one begins then depends on those of
-	// its key before it.
-	SplitsSessions bool
+	// SplitGap is the gap in ms of sessions with a MaxLength, and else 0. Where such a session begins
+	// depends on the ones of its key before it, back to a longer pause.
+	SplitGap int64
 	// IsLate reports whether a record misses a window, or the horizon, at a stream time of the
 	// store's operator. Only windowed aggregations and deduplications have it.
 	IsLate func(at, streamTime int64) bool

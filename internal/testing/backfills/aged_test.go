@@ -394,7 +394,7 @@ func TestCompactionExcusesNoRecentRecordWithoutARow(t *testing.T) {
 }
 
 // Without its first record, the sessions of a busy key are split at other times, however late.
-func TestRepairKeepsTheSessionsThatFollowACutOneWithoutAPause(t *testing.T) {
+func TestSessionsThatFollowACutOneWithoutAPauseAreInDoubt(t *testing.T) {
 	inWorld(t, "max length", func(b build) {
 		sessions := window.Sessions(20 * time.Minute).MaxLength(25 * time.Minute)
 		b.priced().GroupByKey().Sessions(sessions).Count("s").Final().To(windowed[int64](b, ".finals"))
@@ -402,7 +402,7 @@ func TestRepairKeepsTheSessionsThatFollowACutOneWithoutAPause(t *testing.T) {
 		w.begin(false)
 		w.sendAt("busy", 0, 10, 20, 30, 40, 50, 60, 70, 80, 90, 100, 110, 120, 130, 140, 150, 160, 170, 400, 500)
 		w.expireFirst()
-		defer w.keeps("app.finals")()
-		w.exits(0, execute+"s --send-past app.finals", "Records sent to app.finals: 0.")
+		w.exits(verbs.CannotTell, "reconcile --topic app.finals", "retention has removed records of usage")
+		w.exits(0, "backfill s", "Warning: if a key of s has not paused since then")
 	})
 }

@@ -51,7 +51,8 @@
 //   - If a store lacks history in the savepoint of the start: when that store began.
 //   - Downstream of other state: when that state is complete again. Deduplicate adds up to twice
 //     its horizon, a join of streams its window and grace period, a session its gap, and an earlier
-//     window its length.
+//     window its length. With a MaxLength, the sessions of a key that has not paused since may be
+//     split at other times. The command only warns of that: see recompute.Limit.SplitUntil.
 //
 // Removed records leave no trace, so that time can be too early in two cases. reconcile then shows
 // differences in the oldest replaced windows.

@@ -81,6 +81,8 @@ type StoreReport struct {
 	Expired int64 `json:"-"`
 	// CompactedInputs has the topics whose compaction may make its rows wrong.
 	CompactedInputs []string `json:"compacted_inputs,omitempty"`
+	// SplitsSessions is set for sessions with a MaxLength: see recompute.Limit.SplitUntil.
+	SplitsSessions bool `json:"-"`
 	// Kept counts the rows of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`
 	// Absent counts those of Kept that only the recomputation has.
@@ -99,6 +101,8 @@ type TopicReport struct {
 	Withheld int64 `json:"withheld"`
 	// CompactedInputs has the topics whose compaction may make its results wrong.
 	CompactedInputs []string `json:"compacted_inputs,omitempty"`
+	// GetsPastEvents is set if it gets results only because Options.SendPast names it.
+	GetsPastEvents bool `json:"-"`
 	// Kept counts the results of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`
 	// Absent counts those of Kept that only the recomputation has.
@@ -133,7 +137,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 		if c.Topics.IsMissing(graph.LogTopic(c.Application, s.Decl)) {
 			return nil, notDeployed(s.Name)
 		}
-		p.Stores = append(p.Stores, &StoreReport{Name: s.Name})
+		p.Stores = append(p.Stores, &StoreReport{Name: s.Name, SplitsSessions: s.SplitGap > 0})
 	}
 	replay := o.Options
 	replay.Memory /= 2 // the spools, the savepoint and the transaction run beside it
@@ -281,7 +285,7 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 		case p.job.Settings(to.Name).HasAppendTime:
 			out.Gets = "nothing: with LogAppendTime, its events cannot be matched"
 		case slices.Contains(p.o.SendPast, to.Name):
-			out.Gets = "the past results that it lacks, or has with another value"
+			out.Gets, out.GetsPastEvents = "the past results that it lacks, or has with another value", true
 			p.outputs = append(p.outputs, out)
 		default:
 			out.Gets = "no past results without --send-past"

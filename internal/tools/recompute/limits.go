@@ -33,6 +33,10 @@ type Limit struct {
 	*Cause
 	Starts Bound // for results with a window, by its start
 	Times  Bound // for any result, by its event time
+	// SplitUntil is until when the sessions of some keys may be split at other times, because of a
+	// MaxLength; 0 if none is. It is no part of the bounds: one busy key would leave no session to
+	// repair for any other.
+	SplitUntil int64
 }
 
 // Limits has a Limit for each cause.
@@ -72,6 +76,7 @@ func (r *Reach) limits(nodes []*graph.Node, skipsMargins bool) (all Limits) {
 		r.follow(c.Node, first, func(n *graph.Node, l lack) {
 			if !l.keepsLast && slices.Contains(nodes, n) {
 				limit.Starts, limit.Times = limit.Starts.max(l.starts), limit.Times.max(l.times)
+				limit.SplitUntil = max(limit.SplitUntil, l.splitUntil)
 			}
 		})
 		if limit.Times.From > 0 {
@@ -88,6 +93,7 @@ func (r *Reach) limits(nodes []*graph.Node, skipsMargins bool) (all Limits) {
 // pass until 12:10. So the hours of 11:00 and 12:00 are partial, and a day of their final results.
 type lack struct {
 	starts, times Bound
+	splitUntil    int64 // see Limit.SplitUntil
 	// atMost, unless it is 0, says that disorder is not allowed for yet, and can move the bounds up
 	// to this time.
 	atMost int64
@@ -188,9 +194,7 @@ func (r *Reach) inWindows(n *graph.Node, records Bound) lack {
 	l.times = Bound{l.starts.Partial, engine.Never}
 	if cut := r.sessions[d]; cut != nil && l.starts.From <= cut.startsBefore {
 		l.times = l.starts.moved(func(before int64) int64 { return max(before, cut.lastEnd+1) })
-		if d.SplitsSessions { // with the missing records, another session may have begun anywhere in it
-			l.starts.From = l.times.From
-		}
+		l.splitUntil = cut.splitEnd
 	}
 	return l
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -55,8 +56,10 @@ func (f *lineage) isJoined(source *graph.Node) bool {
 // graceOf returns the grace of a node's operator. Only one of its nodes declares it.
 func (f *lineage) graceOf(n *graph.Node) int64 {
 	grace := n.Grace
+	// A cogroup declares it where its inputs meet. Its sessions would lack the margin of their gap.
+	hasSessions := f.StoreOf(n).Layout.Form == state.BySession
 	for _, next := range f.After[n] {
-		if next.OnlyForwards && next.Sends == graph.Updates { // a cogroup declares it where its inputs meet
+		if hasSessions && next.OnlyForwards {
 			grace = max(grace, next.Grace)
 		}
 	}

@@ -8,35 +8,41 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// cutSessions follows the sessions of a store that may depend on missing records. These are the
-// ones that begin before a time. With a MaxLength, so are the next ones of their keys, until a key
-// pauses: a missing record moves each place at which its session is split.
+// cutSessions has the latest end of the sessions of a store that begin before a time, and so may
+// lack records.
+//
+// With a MaxLength, a missing record also moves each later split of its key's session, until that
+// key pauses. A late record that bridges a pause is not followed.
 type cutSessions struct {
-	startsBefore int64
-	lastEnd      int64
-	pause        int64            // the longest that a split session may have, with the grace
-	ends         map[string]int64 // of the last such session, by key; nil without a MaxLength
+	startsBefore, lastEnd int64
+
+	gap       int64            // see state.Decl.SplitGap
+	splitEnds map[string]int64 // how far each such key has gone without a pause; nil without a gap
+	splitEnd  int64            // the latest of these
 }
 
 func (r *Reach) newCutSessions(n *graph.Node) *cutSessions {
-	cut := &cutSessions{startsBefore: r.Of(n).Starts().From, pause: r.graceOf(n)}
+	cut := &cutSessions{startsBefore: r.Of(n).Starts().From, gap: r.StoreOf(n).SplitGap}
 	// If all sessions are in doubt anyway, the map would only grow with every key.
-	if r.StoreOf(n).SplitsSessions && cut.startsBefore != engine.Never {
-		cut.ends = make(map[string]int64)
+	if cut.gap > 0 && cut.startsBefore != engine.Never {
+		cut.splitEnds = make(map[string]int64)
 	}
 	return cut
 }
 
 // note takes a session that the run has written.
 func (c *cutSessions) note(key []byte, start, end int64) {
-	before, hasCutOne := c.ends[string(key)]
-	follows := hasCutOne && start <= span.Add(before, c.pause)
-	if start >= c.startsBefore && !follows {
+	isCut := start < c.startsBefore
+	if isCut {
+		c.lastEnd = max(c.lastEnd, end)
+	}
+	if c.splitEnds == nil {
 		return
 	}
-	c.lastEnd = max(c.lastEnd, end)
-	if c.ends != nil {
-		c.ends[string(key)] = max(before, end)
+	before, hasCutOne := c.splitEnds[string(key)]
+	if isCut || hasCutOne && start <= span.Add(before, c.gap) {
+		c.splitEnds[string(key)] = max(before, end)
+		c.splitEnd = max(c.splitEnd, end)
 	}
 }
 

@@ -27,6 +27,9 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 			continue
 		}
 		from := t.completeFrom(l)
+		if l.SplitUntil > 0 {
+			from = max(from, l.SplitUntil+1)
+		}
 		isOfEvents := !t.hasWindows() && from != engine.Never
 		if isOfEvents && l.Kind == recompute.Retention {
 			d.endAtCut(from)

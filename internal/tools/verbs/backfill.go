@@ -160,7 +160,7 @@ func (v *backfillVerb) warnOfCompaction(p *backfill.Plan) {
 	}
 	for _, t := range p.Topics {
 		remedy := startLater
-		if slices.Contains(v.o.SendPast, t.Name) {
+		if t.GetsPastEvents {
 			remedy = "leave it out of --send-past"
 		}
 		warn("output", t.Name, t.CompactedInputs, remedy)
@@ -205,6 +205,10 @@ func describeHistory(p *backfill.Plan) (lines []string) {
 	}
 	for _, s := range p.Stores {
 		describe(s.Keeping, s.Name, "windows of "+s.Name, " that begin before ")
+		if s.SplitsSessions && s.KeptBefore > 0 && s.KeptBefore != engine.Never {
+			lines = append(lines, "Warning: if a key of "+s.Name+" has not paused since then, MaxLength may split its "+
+				"sessions at other times than before. To avoid that, use --start with a savepoint from when they were right.")
+		}
 	}
 	for _, t := range p.Topics {
 		describe(t.Keeping, t.Name, "results in "+t.Name, " from before ")
