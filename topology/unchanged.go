@@ -33,7 +33,7 @@ import (
 // Some updates are sent although they change nothing: deletes, corrections, and replayed dead
 // letters. Downstream of OnCommit, Throttle or Suppress, only deletes are. Where the old value may
 // not be the last one sent, a task skips only what it has itself sent, and remembers at least
-// 100,000 rows for that. So it sends each row's first update:
+// 100,000 rows for that. So it skips a second delete, and sends each row's first update:
 //
 //   - with kolk.AtLeastOnce, or SourceIsChangelog
 //   - downstream of OnCommit, Throttle or Suppress

@@ -69,6 +69,7 @@ type run struct {
 	isUnjudged   bool  // see versions
 	endedAt      int64 // see catalog.Observed
 	hasEndFailed bool  // as catalog.Case.ExpectsAtEnd allows
+	hasKeptOpen  bool  // a run with --keep-open has started the tasks again
 	wasCutOver   atomic.Bool
 	wasReset     atomic.Bool
 	hasBug       atomic.Bool   // see poison
@@ -377,7 +378,8 @@ func (s *run) observed() catalog.Observed {
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
 		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(), Extras: s.extras(),
 		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load(), Drains: s.drains.all(),
-		LacksTransactions: s.Settings.AtLeastOnce, Alerts: alerts}
+		ResumedAtLeastOnce: s.Settings.AtLeastOnce && s.hasKeptOpen, LacksTransactions: s.Settings.AtLeastOnce,
+		Alerts: alerts}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})

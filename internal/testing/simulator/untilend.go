@@ -80,6 +80,7 @@ func (s *run) mayKeepOpen() error {
 	if r.IntN(2) == 0 {
 		return nil
 	}
+	s.hasKeptOpen = true
 	// At least once, a killed run may repeat results, which the verdict excuses only after a move.
 	mayBeKilled := !s.Settings.AtLeastOnce || len(s.Moves) > 0
 	if r.IntN(2) == 0 && mayBeKilled {

@@ -112,7 +112,7 @@ func (s *run) compareVersions(h *handover, heir string) error {
 			if heir != h.trial {
 				h.onWayBack = append(h.onWayBack, topic)
 			}
-		} else if !hasSameOrder(topic, given, tried) {
+		} else if h.sides[topic] == 0 && !hasSameOrder(topic, given, tried) {
 			// An operator behind it may then have a result in one version alone, as a Sequence does.
 			s.tell("  %s has the results of the trial topic in another order", topic)
 			h.sides[topic] = 2
