@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -56,13 +55,6 @@ func (f *lineage) isJoined(source *graph.Node) bool {
 // graceOf returns the grace of a node's operator. Only one of its nodes declares it.
 func (f *lineage) graceOf(n *graph.Node) int64 {
 	grace := n.Grace
-	// A cogroup declares it where its inputs meet. Its sessions would lack the margin of their gap.
-	hasSessions := f.StoreOf(n).Layout.Form == state.BySession
-	for _, next := range f.After[n] {
-		if hasSessions && next.OnlyForwards {
-			grace = max(grace, next.Grace)
-		}
-	}
 	for _, store := range n.Together {
 		for _, writer := range f.Writers[store] {
 			grace = max(grace, writer.Grace)
