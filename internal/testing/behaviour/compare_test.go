@@ -121,7 +121,9 @@ func (c *comparison) deviates(a aspect, o *programs.Outcome) bool {
 		return holdsForAll(func(released []programs.Result) bool { return len(results) > 2*len(released)+1 }) ||
 			holdsForAll(func(released []programs.Result) bool { return len(released) > 2*len(results)+1 })
 	case arrival:
-		return holdsForAll(func(released []programs.Result) bool { return hasMuchLater(results, released) })
+		return !slices.ContainsFunc(c.release, func(r *programs.Outcome) bool {
+			return !hasMuchLater(results, r.Results[a.topic][a.key], steadyPause(r))
+		})
 	case medianDelay:
 		isExcusedBy := func(r *programs.Outcome) bool { return isAboutAsQuick(o, r, a.topic) }
 		return !slices.ContainsFunc(c.release, isExcusedBy)
@@ -138,9 +140,31 @@ func isAboutAsQuick(o, released *programs.Outcome, of string) bool {
 	return isMeasured == wasMeasured && delay <= usual*3/2+5
 }
 
+// steadyPause returns the longest time without any result in steady traffic, and else 0. The commits
+// of two builds drift apart there, so either may have a result one commit after the other.
+func steadyPause(o *programs.Outcome) (longest int64) {
+	if len(o.Delays) == 0 {
+		return 0
+	}
+	var times []int64
+	for _, keys := range o.Results {
+		for _, results := range keys {
+			for _, r := range results {
+				times = append(times, r.CameAt)
+			}
+		}
+	}
+	slices.Sort(times)
+	for i := 1; i < len(times); i++ {
+		longest = max(longest, times[i]-times[i-1])
+	}
+	return longest
+}
+
 // hasMuchLater reports whether a result came over a second later than with the release, and a
-// quarter of the release's wait. If their numbers differ, only the first and the last correspond.
-func hasMuchLater(results, released []programs.Result) bool {
+// quarter of the release's wait. A pause of the release that is longer takes the place of the second.
+// If their numbers differ, only the first and the last correspond.
+func hasMuchLater(results, released []programs.Result, pause int64) bool {
 	if len(results) == 0 || len(released) == 0 {
 		return false
 	}
@@ -149,7 +173,7 @@ func hasMuchLater(results, released []programs.Result) bool {
 		released = []programs.Result{released[0], released[len(released)-1]}
 	}
 	for i, r := range results {
-		if r.CameAt > released[i].CameAt+1000+released[i].Waited/4 {
+		if r.CameAt > released[i].CameAt+max(1000, pause)+released[i].Waited/4 {
 			return true
 		}
 	}

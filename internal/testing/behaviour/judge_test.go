@@ -33,6 +33,11 @@ func TestDifferencesFailUnlessTheReleaseVaries(t *testing.T) {
 		o.Delays = map[string]int64{"Peek": median}
 		return o
 	}
+	steady := func(secondAt int64) *programs.Outcome {
+		o := outcomeOf("a b", 200)
+		o.Results["out"]["k"][1].CameAt, o.Delays = secondAt, map[string]int64{"out": 700}
+		return o
+	}
 	varied := runs{outcomeOf("a c", 200), outcomeOf("b c", 3000), outcomeOf("c", 200)}
 	for name, c := range map[string]struct {
 		release, code runs
@@ -45,6 +50,8 @@ func TestDifferencesFailUnlessTheReleaseVaries(t *testing.T) {
 		"an end":                    {runs{plain}, runs{ending}, []facet{endings}},
 		"a little later":            {runs{plain}, runs{outcomeOf("a b", 1200)}, nil},
 		"much later":                {runs{plain}, runs{outcomeOf("a b", 1300)}, []facet{arrival}},
+		"one slow commit later":     {runs{steady(1600)}, runs{steady(3000)}, nil},
+		"two slow commits later":    {runs{steady(1600)}, runs{steady(4400)}, []facet{arrival}},
 		"much earlier":              {runs{outcomeOf("a b", 9000)}, runs{plain}, nil},
 		"within the variation":      {varied, runs{outcomeOf("d d c", 3500)}, nil},
 		"another last value":        {varied, runs{outcomeOf("a d", 200)}, []facet{lastValue}},
