@@ -84,7 +84,15 @@ groups:
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkrecordsdropped
 
       - alert: KolkDeadLetters
-        expr: sum by (application, operator) (increase(kolk_dead_letters_total[10m])) > 0
+        # increase() misses what a task has counted before its first scrape, so the second part takes the series that are new.
+        expr: >-
+          sum by (application, operator) (
+            increase(kolk_dead_letters_total[10m]) > 0
+            or (
+              max_over_time(kolk_dead_letters_total[10m]) > 0
+              unless last_over_time(kolk_dead_letters_total[1h] offset 10m)
+            )
+          )
         labels:
           severity: warning
         annotations:
@@ -202,3 +210,43 @@ groups:
         annotations:
           summary: "{{ $labels.application }} on {{ $labels.instance }} has {{ $value }} notices"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolknotice
+
+      - alert: KolkWrongResults
+        # One sample is enough, so there is no "for". The hour outlasts a restart, which ends most notices but corrects nothing.
+        expr: max by (application, kind) (max_over_time(kolk_notices_by_kind{wrong_results="true"}[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "results of {{ $labels.application }} may be wrong: it has had the notice {{ $labels.kind }}"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkwrongresults
+
+      - alert: KolkSlowProducer
+        # One record is enough, so there is no "for". increase() misses what a task has counted before its first scrape,
+        # so the second part takes the series that are new.
+        expr: >-
+          max by (application, topic) (
+            increase(kolk_input_overdue_records_total[1h]) > 0
+            or (
+              max_over_time(kolk_input_overdue_records_total[1h]) > 0
+              unless last_over_time(kolk_input_overdue_records_total[10m] offset 1h)
+            )
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "records of {{ $labels.topic }} reached Kafka too late or out of order, so joins or sessions of {{ $labels.application }} may be wrong"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkslowproducer
+
+      - alert: KolkGlobalTableStuck
+        # resets() counts how often the lag has fallen. It does so in a table that is loading, or that keeps up with a busy topic.
+        expr: >-
+          max by (application, instance) (
+            (kolk_global_lag_records > 0 and resets(kolk_global_lag_records[5m]) == 0)
+            or kolk_notices_by_kind{kind="denied-topic"} > 0
+          )
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a global table of {{ $labels.application }} on {{ $labels.instance }} has stopped following its topic"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkglobaltablestuck

@@ -89,14 +89,7 @@ func TestDashboardsAndAlertsUseMetricsThatExist(t *testing.T) {
 
 // Each alert leads to a section that says what to look at and what to do.
 func TestAlertsHaveARunbook(t *testing.T) {
-	checkRunbooks(t, "kolk.rules.yml")
-	checkRunbooks(t, "kolk.results.yml")
-	checkRunbooks(t, "kolk.inputs.yml")
-}
-
-func checkRunbooks(t *testing.T, file string) {
-	t.Helper()
-	rules, err := os.ReadFile("../../../deploy/prometheus/" + file)
+	rules, err := os.ReadFile("../../../deploy/prometheus/kolk.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
