@@ -25,7 +25,7 @@ FAST = -toolexec 'env GOGC=400 GOMEMLIMIT=3GiB'
 FLIGHTS = echo 'Compiling the demo. The first time, this takes a few minutes.' && cd examples && go run $(FAST) ./flights
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live site bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog behaviour slowrace starts
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live site bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog oldexamples slowrace starts
 
 ##@ Daily work
 
@@ -42,7 +42,7 @@ short: ## the quick tests: those of "go test ./...", compiled faster and without
 fmt: ## format everything with the toolchain's gofmt
 	@"$$(go env GOROOT)/bin/gofmt" -w .
 
-lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases, and other tests that start the compiler; promtool for the alerts
+lint: ## gofmt, go vet and staticcheck, in all modules; the API of the latest release, and other tests that start the compiler; promtool for the alerts
 	@.ci/lint
 
 test: ## the full tests: the long forms, the examples, Chromium, PostgreSQL and a real Apache Kafka (KAFKA=host:port: on that one); -race where goroutines meet
@@ -69,10 +69,10 @@ bundle: ## format and build the web UI, after a change of its sources
 cover: ## test coverage of the library, by package
 	@go test -tags scenarios -count 1 -timeout 1h -cover ./...
 
-apidiff: ## lists the exports, defaults and flags that no release has, and fails if one of a release has changed
-	@go test -tags compiler -vet=off -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/testing/lint $(if $(RECORD),-release '$(RECORD)')
-	@KOLKTEST_RECORD='$(RECORD)' go test -vet=off -count 1 -v -run TestDefaultsOfEveryReleaseHold \
-		$$(git ls-files '*testdata/defaults/*' | sed 's,^,./,; s,testdata/.*,,' | sort -u)
+apidiff: ## lists the exports, defaults and flags that the latest release lacks, and fails for a break of it that has no upgrade step
+	@$(if $(RECORD),: >internal/testing/breaks/breaks.txt)
+	@KOLKTEST_RECORD='$(RECORD)' go test -tags compiler -vet=off -count 1 -v -run 'OfTheLatestRelease|EachBreak' \
+		./internal/testing/breaks ./internal/testing/lint $$(git ls-files '*testdata/defaults.txt' | sed 's,^,./,; s,testdata/.*,,')
 
 clean: ## remove what builds and tests left here and in Go's test cache; jars stay in KOLK_CACHE
 	@rm -rf bin integration/bin integration/results*.json cover*.html
@@ -123,8 +123,9 @@ simulate: WHICH = $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(H
 starts: ## each pair of changes of small topologies, with every subset of the tasks committing first
 	@go test -tags scenarios -vet=off -count 1 -timeout 30m ./internal/testing/starts -changes 2
 
-behaviour: ## seeded programs with the latest release and with this code, which must have the same results: PROGRAMS=600 SEED=1
-	@go test -tags scenarios -vet=off -count 1 -timeout 2h -v -run TestProgramsBehaveAsInTheRelease ./internal/testing/behaviour -programs $(or $(PROGRAMS),600) -seed $(SEED) $(ARGS)
+oldexamples: ## the tests of the latest release's examples, which include its manual's samples, with this code
+	@.ci/tools cc
+	@cd integration && go test -tags drills -vet=off -count 1 -timeout 1h -v -run ExamplesOfTheLatestRelease ./release
 
 chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=20 SEED=1, JOB=flights for one job, NODES=3 for three brokers, LINK=2+10 through a delaying proxy (ARGS=-h: more)
 	@.ci/tools java javac mvn

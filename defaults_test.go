@@ -8,7 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/defaults"
 )
 
-func TestDefaultsOfEveryReleaseHold(t *testing.T) {
+func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	top, err := counting().Build()
 	if err != nil {
 		t.Fatal(err)
@@ -34,5 +34,5 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 	contained := filled(Config{})
 	list.Add("in a container with 256 MiB and 4 CPUs, Config.Memory", contained.Memory)
 	list.Add("in a container with 256 MiB and 4 CPUs, Config.Workers", contained.Workers)
-	list.Check(t)
+	list.Check(t, "kolk")
 }

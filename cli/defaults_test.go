@@ -38,7 +38,7 @@ func addCommand(list *defaults.List, cmd *cobra.Command) {
 	}
 }
 
-func TestDefaultsOfEveryReleaseHold(t *testing.T) {
+func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	var list defaults.List
 	service := verbs.Service{Topology: func(*registry.Registry) (*topology.Topology, error) { return nil, nil }}
 	addCommand(&list, (&verbs.Env{Service: service}).Root("shop"))
@@ -49,5 +49,5 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 			list.Add("setting "+alias, s.Name)
 		}
 	}
-	list.Check(t)
+	list.Check(t, "cli")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-func TestDefaultsOfEveryReleaseHold(t *testing.T) {
+func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	db, topic := new(sql.DB), topology.NewTopic("in", serde.String(), serde.String())
 	plain, err := New(db, topic, Config[string, string]{Name: "required", Statement: "required",
 		Args: func(processor.Record[string, string]) []any { return nil }})
@@ -27,5 +27,5 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 		list.Add(config+".Timeout", sink.timeout)
 	}
 	list.Add("UpsertConfig.Name for the table orders", upsert.name)
-	list.Check(t)
+	list.Check(t, "sqlsink")
 }

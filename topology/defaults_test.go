@@ -2,14 +2,20 @@ package topology
 
 import (
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/testing/defaults"
 )
 
-// The guard of behaviour sees the other defaults of operators in their results. Its programs have
-// too few records to reach this limit.
-func TestDefaultsOfEveryReleaseHold(t *testing.T) {
+func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	var list defaults.List
 	list.Add("Pattern.MaxPartial", defaultMaxPartial)
-	list.Check(t)
+	for name, b := range map[string]*Builder{"New": New(), "NewStrict(2s)": NewStrict(2 * time.Second)} {
+		maxIdle, maxAhead := b.strict.Resolve(0, 0)
+		list.Add("with "+name+", Ordered", b.isOrdered)
+		list.Add("with "+name+", MaxIdle", maxIdle)
+		list.Add("with "+name+", MaxAhead", maxAhead)
+		list.Add("with "+name+", Grace", b.strict.Grace())
+	}
+	list.Check(t, "topology")
 }

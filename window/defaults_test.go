@@ -9,7 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-func TestDefaultsOfEveryReleaseHold(t *testing.T) {
+func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	var list defaults.List
 	add := func(name string, grace, retention int64) {
 		list.Add(name+".Grace", time.Duration(grace)*time.Millisecond)
@@ -27,5 +27,5 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 	add("Sessions(1h)", sessions.Grace(), sessions.Retention())
 	join := span.OfJoin(window.Within(time.Hour))
 	add("Within(1h)", join.Grace(), join.Retention())
-	list.Check(t)
+	list.Check(t, "window")
 }

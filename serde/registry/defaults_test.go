@@ -6,7 +6,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/defaults"
 )
 
-func TestDefaultsOfEveryReleaseHold(t *testing.T) {
+func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	r, err := New("http://localhost:8081") // sends no request
 	if err != nil {
 		t.Fatal(err)
@@ -18,5 +18,5 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 		"Latest": Latest()} {
 		list.Add(name, r.With(option).defaults == r.defaults)
 	}
-	list.Check(t)
+	list.Check(t, "registry")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-func TestDefaultsOfEveryReleaseHold(t *testing.T) {
+func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	b := topology.New()
 	b.Stream(topology.NewTopic("in", serde.String(), serde.String())).
 		To(topology.NewTopic("out", serde.String(), serde.String()))
@@ -21,5 +21,5 @@ func TestDefaultsOfEveryReleaseHold(t *testing.T) {
 	list.Add("MaxAhead", o.maxAhead)
 	list.Add("CloseIdle", o.closeIdle)
 	list.Add("RandomSpeeds", o.random)
-	list.Check(t)
+	list.Check(t, "topologytest")
 }

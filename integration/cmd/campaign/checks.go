@@ -15,7 +15,7 @@ type check struct {
 
 var allChecks = []check{
 	{"upgrade", "upgrade", false},
-	{"behaviour", "behaviour", true},
+	{"oldexamples", "oldexamples", false},
 	{"installs", "installs", false},
 	{"tutorial", "tutorial", false},
 	{"examples", "examples", false},

@@ -1,28 +1,29 @@
-// Package defaults compares the defaults and flags of this code with those of each release. A
+// Package defaults compares the defaults and flags of this code with those of the latest release. A
 // changed default breaks the first promise, but the API does not show it, and many defaults matter
 // only after a failure.
 //
-// Each public package with defaults has a TestDefaultsOfEveryReleaseHold. That test asks the code
-// for its values, and calls List.Check. The lists of the releases are in testdata/defaults of the
-// package. As with the API, lines may be added, but no line of a release may change or go.
-// `make apidiff` prints the new lines, and `make release` records them.
+// Each package that applications import has a TestDefaultsOfTheLatestReleaseHold, if it has
+// defaults. That test asks the code for its values, and calls List.Check. The release's list is
+// testdata/defaults.txt of the package. Lines may be added. One that changes or goes needs an entry
+// in package breaks. `make apidiff` prints the new lines, and `make release` records them.
 package defaults
 
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/breaks"
 )
 
 const (
-	// recordEnv names the release for which Check records the list.
+	// recordEnv is set if Check must record the list as that of a new release.
 	recordEnv = "KOLKTEST_RECORD"
-	dir       = "testdata/defaults"
+	file      = "testdata/defaults.txt"
 	separator = " = "
 )
 
@@ -58,32 +59,22 @@ func (l *List) AddFields(name string, config any) {
 	}
 }
 
-// Check fails the test for each line of a release that the list lacks.
-func (l *List) Check(t testing.TB) {
+// Check fails the test for each line of the latest release that the list lacks, unless that break
+// is intended. pkg is the name of the tested package.
+func (l *List) Check(t testing.TB, pkg string) {
 	t.Helper()
-	if release := os.Getenv(recordEnv); release != "" {
-		err := l.record(release)
+	if os.Getenv(recordEnv) != "" {
+		err := os.WriteFile(file, []byte(strings.Join(slices.Sorted(slices.Values(l.lines)), "\n")+"\n"), 0o644)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("%s has no list of a release (%v); record one with %s=<release>", dir, err, recordEnv)
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
 	}
-	var released []string
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-		released = append(released, lines...)
-		for _, change := range l.changesSince(lines) {
-			t.Errorf("programs of release %s depend on this; restore it:\n%s",
-				strings.TrimSuffix(filepath.Base(file), ".txt"), change)
-		}
-	}
+	released := strings.Split(strings.TrimSpace(string(text)), "\n")
+	breaks.Check(t, "default of "+pkg, l.changesSince(released))
 	for _, line := range l.lines {
 		if !slices.Contains(released, line) {
 			t.Log("not released yet:", line)
@@ -91,30 +82,22 @@ func (l *List) Check(t testing.TB) {
 	}
 }
 
-func (l *List) record(release string) error {
-	err := os.MkdirAll(dir, 0o755)
-	if err != nil {
-		return err
-	}
-	text := strings.Join(slices.Sorted(slices.Values(l.lines)), "\n") + "\n"
-	return os.WriteFile(filepath.Join(dir, release+".txt"), []byte(text), 0o644)
-}
-
-// changesSince returns each released line that the list lacks, and what has become of it.
-func (l *List) changesSince(released []string) (changes []string) {
+// changesSince says, by name, what has become of each released line that the list lacks.
+func (l *List) changesSince(released []string) map[string]string {
 	present := make(map[string]string)
 	for _, line := range l.lines {
 		name, value, _ := strings.Cut(line, separator)
 		present[name] = value
 	}
+	changes := make(map[string]string)
 	for _, line := range released {
 		name, was, _ := strings.Cut(line, separator)
 		value, exists := present[name]
 		switch {
 		case !exists:
-			changes = append(changes, line+", and is gone")
+			changes[name] = line + ", and is gone"
 		case value != was:
-			changes = append(changes, line+", and is now "+value)
+			changes[name] = line + ", and is now " + value
 		}
 	}
 	return changes

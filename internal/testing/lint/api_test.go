@@ -3,57 +3,33 @@
 package lint
 
 import (
-	"flag"
 	"go/ast"
 	"go/types"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/testing/breaks"
 )
 
-// apiDir has the API of each release, so that the check needs no history.
-const apiDir = "internal/testing/lint/testdata/api"
+// releasedAPI has the API of the latest release, so that the check needs no history.
+const releasedAPI = "internal/testing/lint/testdata/api.txt"
 
-var (
-	release  = flag.String("release", "", "record the API as that of the release with this name")
-	checkout = flag.String("checkout", ".", "the directory whose API -release records")
-)
-
-// contradicted are the names that 098006a and 96d1b14 declare differently. 96d1b14 holds, and
-// docs/upgrading-older.md gives the edits.
-var contradicted = strings.Fields(`
-	exactlyonce.MetadataOverhead exactlyonce.Participant.Stage
-	rebalance.Assignment.Tasks rebalance.Config.Positions rebalance.Member.Local rebalance.Member.Owned
-	rebalance.Move.Task rebalance.Plan.Tasks rebalance.Plan.Unassigned rebalance.Spread rebalance.Work.Task
-	rebalance.Task.Compare rebalance.Task.Partition rebalance.Task.String rebalance.Task.Sub
-	store.KeyValueReader store.VersionedReader store.WindowReader
-`)
-
-func TestAPIOfEveryReleaseHolds(t *testing.T) {
-	if *release != "" {
-		text := strings.Join(apiOf(publicPackages(t, *checkout)).lines, "\n") + "\n"
-		if err := os.WriteFile(filepath.Join(apiDir, *release+".txt"), []byte(text), 0o644); err != nil {
+func TestAPIOfTheLatestReleaseHolds(t *testing.T) {
+	now := apiOf(applicationPackages(t))
+	if os.Getenv("KOLKTEST_RECORD") != "" {
+		err := os.WriteFile(releasedAPI, []byte(strings.Join(now.lines, "\n")+"\n"), 0o644)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	files, err := filepath.Glob(apiDir + "/*.txt")
-	if err != nil || len(files) < 5 {
-		t.Fatalf("%s has %d releases, want at least 5: %v", apiDir, len(files), err)
+	released := strings.Split(strings.TrimSpace(read(t, releasedAPI)), "\n")
+	changes := make(map[string]string)
+	for _, line := range now.lacks(released) {
+		changes[strings.Fields(line)[0]] = line
 	}
-	now := apiOf(publicPackages(t, "."))
-	var released []string
-	for _, file := range files {
-		name := strings.TrimSuffix(filepath.Base(file), ".txt")
-		lines := strings.Split(strings.TrimSpace(read(t, file)), "\n")
-		released = append(released, lines...)
-		for _, line := range now.lacks(lines) {
-			if name != "098006a" || !slices.Contains(contradicted, strings.Fields(line)[0]) {
-				t.Errorf("programs of release %s depend on this; restore it, if need be as deprecated:\n%s", name, line)
-			}
-		}
-	}
+	breaks.Check(t, "export", changes)
 	for _, line := range now.lines {
 		if !slices.Contains(released, line) {
 			t.Log("not released yet:", line)

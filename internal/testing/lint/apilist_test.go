@@ -16,14 +16,17 @@ import (
 	"testing"
 )
 
-// publicPackages loads the packages that users can import from the module in dir.
-func publicPackages(t *testing.T, dir string) (all []*types.Package) {
+// notForApplications are the packages outside internal that change without notice.
+const notForApplications = standAlone + " store/badgerstore store/memstore"
+
+// applicationPackages loads the packages that applications import.
+func applicationPackages(t *testing.T) (all []*types.Package) {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./...")
-	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("go list in %s: %v", dir, err)
+		t.Fatalf("go list: %v", err)
 	}
 	files := make(map[string]string)
 	from := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
@@ -31,7 +34,8 @@ func publicPackages(t *testing.T, dir string) (all []*types.Package) {
 	})
 	for line := range strings.Lines(string(out)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if files[path] = file; file == "" || strings.Contains(path, "/internal/") {
+		files[path] = file
+		if file == "" || strings.Contains(path, "/internal/") || permits(short(path), notForApplications) {
 			continue
 		}
 		p, err := from.Import(path)

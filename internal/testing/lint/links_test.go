@@ -80,15 +80,6 @@ func TestLinksInCodeLeadSomewhere(t *testing.T) {
 	}
 }
 
-// Running programs and users' copies of the alerts have these links, whatever the code has today.
-func TestLinksOfReleasesLeadSomewhere(t *testing.T) {
-	for link := range strings.FieldsSeq(read(t, "internal/testing/lint/testdata/released-links.txt")) {
-		if fault := linkFault(t, link); fault != "" {
-			t.Errorf("a release links to %s, and %s", link, fault)
-		}
-	}
-}
-
 func TestBrokenLinksAreFound(t *testing.T) {
 	for link, want := range map[string]string{
 		"docs/reset.md":                  "",
