@@ -14,12 +14,7 @@ const mostNodes = 24
 // Draw returns the case of a seed. The seed also names a pair of neighbours that the topology has,
 // so any len(candidates()) seeds in a row have all pairs.
 // One seed of nine also gets an operator that is newer than 0.5.0.
-func Draw(seed uint64) *Case { return drawCase(seed, slices.Concat(laterEntries, newEntries)) }
-
-// DrawReleased is Draw without the operators that the latest release lacks.
-func DrawReleased(seed uint64) *Case { return drawCase(seed, laterEntries) }
-
-func drawCase(seed uint64, newer []entry) *Case {
+func Draw(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 1))
 	d := steered(r, seed)
 	c, w := &Case{IsOrdered: isOrderedSeed(seed)}, writer{Rand: r}
@@ -64,7 +59,7 @@ func drawCase(seed uint64, newer []entry) *Case {
 		d.extend(d.addPlainLookUp)
 	}
 	if seed%9 == 3 {
-		d.extend(func() { d.addOneOf(newer) })
+		d.extend(func() { d.addOneOf(laterEntries) })
 	}
 	d.vary(hasLoad)
 	c.partitions = d.partitions

@@ -26,12 +26,12 @@ type entry struct {
 
 var entries = slices.Concat(sourceEntries, streamEntries, orderEntries, joinEntries, aggregateEntries, windowEntries,
 	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries, tableRankingEntries, windowRecordEntries,
-	laterEntries, newEntries)
+	laterEntries)
 
 // firstEntries are those of 0.5.0. A seed draws its topology from them, and Draw adds one of the
 // others at the end. One more entry here would give every seed another topology, and the tests that
 // name a seed would no longer have their case.
-var firstEntries = entries[:len(entries)-len(laterEntries)-len(newEntries)]
+var firstEntries = entries[:len(entries)-len(laterEntries)]
 
 // laterEntries are the operators that releases after 0.5.0 have added.
 var laterEntries = []entry{
@@ -194,7 +194,7 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	s := site{b: topology.New(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
 	s.timeOf = c.timeOf
 	if c.IsStrict() {
-		s.b = newStrict(c.MaxDelay)
+		s.b = topology.NewStrict(c.MaxDelay)
 	}
 	s.b.DefaultJSON()
 	if c.IsOrdered && !c.IsStrict() && !hooks.WithoutOrder {

@@ -1,4 +1,4 @@
-//go:build scenarios && !publicapi
+//go:build scenarios
 
 package catalog
 
@@ -9,8 +9,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/topology"
 )
-
-// This file has all that the catalogue takes from kolk's internal packages: see nograph.go.
 
 // subOf returns the sub-topology that reads the topic of a source by its name, or nil.
 func (c *Case) subOf(source *node) *subTopology {

@@ -101,7 +101,7 @@ var foreign = map[string]rule{
 	"github.com/twmb/franz-go": {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},
-	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/tools/dev internal/tools/page/testbroker internal/cluster/admin/admintest internal/testing/apptest internal/testing/behaviour/programs", tests: client},
+	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/tools/dev internal/tools/page/testbroker internal/cluster/admin/admintest internal/testing/apptest", tests: client},
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
 		production: "debezium internal/tools/dev internal/tools/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
