@@ -54,7 +54,7 @@
 //
 // Memory is the largest RssAnon, sampled every 10 ms. That of a backlog includes the wait and the
 // warm-up. In limits, nexmark and tasks, kolk has its default memory settings. It reads a limit
-// from files that look like a cgroup with two CPUs, and nothing enforces it. Kafka Streams has its
+// from a variable, and nothing enforces it. GOMAXPROCS is 2. Kafka Streams has its
 // default RocksDB, and no record cache.
 //
 // Results are checked by the number of committed records and a checksum of their keys and values.

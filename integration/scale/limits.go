@@ -4,22 +4,18 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/nexmark"
-	"github.com/kolkstreams/kolk/internal/testing/cgrouptest"
+	"github.com/kolkstreams/kolk/internal/instance/container"
 )
 
 // containerEnv returns the variables with which kolk finds a memory limit, or none for zero. They
 // also hide the limits of the machine. Nothing enforces the limit.
-func (s *session) containerEnv(mib int) ([]string, error) {
-	dir, err := os.MkdirTemp(s.dir, "cgroup-")
-	if err != nil {
-		return nil, err
-	}
-	return []string{"GOMEMLIMIT=", "GOGC=100", cgrouptest.Env + "=" + dir}, cgrouptest.Write(dir, int64(mib)<<20, workers)
+func containerEnv(mib int) []string {
+	return []string{"GOMEMLIMIT=", "GOGC=100", fmt.Sprint("GOMAXPROCS=", workers),
+		fmt.Sprint(container.LimitEnv, "=", mib<<20)}
 }
 
 // nexmark runs the queries under each limit, on a broker of their own.
@@ -35,11 +31,7 @@ func (s *session) nexmark(ctx context.Context, report *Report) error {
 	}
 	var containers []nexmark.Container
 	for _, mib := range s.limits() {
-		env, err := s.containerEnv(mib)
-		if err != nil {
-			return err
-		}
-		containers = append(containers, nexmark.Container{Name: sized("limit", mib), Env: env})
+		containers = append(containers, nexmark.Container{Name: sized("limit", mib), Env: containerEnv(mib)})
 	}
 	return nexmark.RunContained(ctx, o, containers, func(j nexmark.Contained) {
 		sample := Sample{j.Container + "/" + j.Query, bench.Kolk, j.Run,

@@ -109,9 +109,7 @@ func (t *turn) configure(c bench.Contender) bench.Contender {
 	if t.container > 0 {
 		t.job.Threads = 0 // a small container may get fewer
 	}
-	env, err := t.containerEnv(t.container)
-	t.check(err)
-	c = c.With(env, "--memory-mib", fmt.Sprint(t.goLimit))
+	c = c.With(containerEnv(t.container), "--memory-mib", fmt.Sprint(t.goLimit))
 	if t.hasPeer() {
 		t.contender, c = c, asPeer(c, contract.Sender)
 	}

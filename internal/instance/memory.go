@@ -12,11 +12,11 @@ import (
 func (in *Instance) logLimits() {
 	fit := in.cfg.Fit
 	if fit.Err != nil {
-		in.cfg.Log.Warn("cannot read all limits of the container; set GOMEMLIMIT to four fifths of its memory, "+
+		in.cfg.Log.Warn("cannot read the memory limit of the container; set GOMEMLIMIT to four fifths of it, "+
 			"and Config.Memory to a quarter", "error", fit.Err)
 	}
-	if fit.Limits != (container.Limits{}) {
-		in.cfg.Log.Info("the container has limits", "memory_limit", fit.Memory, "cpu_limit", fit.CPUs,
+	if fit.Memory > 0 {
+		in.cfg.Log.Info("the container has limits", "memory_limit", fit.Memory,
 			"memory", in.cfg.Memory, "workers", in.cfg.Workers)
 	}
 	in.env.Observer.Notice(fit.GoLimitNotice())

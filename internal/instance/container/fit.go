@@ -30,9 +30,9 @@ var ownLimit atomic.Int64
 // LimitGo sets Go's memory limit to four fifths of the container's, unless the program or its
 // environment has chosen one. Only the owner of the process may call it.
 func LimitGo() {
-	l, _ := Detect() // an instance logs the error
-	if l.Memory > 0 && os.Getenv("GOMEMLIMIT") == "" && debug.SetMemoryLimit(-1) == math.MaxInt64 {
-		ownLimit.Store(l.Memory / 5 * 4)
+	limit, _ := memoryLimit() // an instance logs the error
+	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" && debug.SetMemoryLimit(-1) == math.MaxInt64 {
+		ownLimit.Store(limit / 5 * 4)
 		debug.SetMemoryLimit(ownLimit.Load())
 	}
 }
@@ -45,8 +45,8 @@ func LimitGo() {
 // batch that is larger than its buffer is still accepted. kgo.FetchMaxBytes in Config.Kafka
 // replaces the share for the fetches of workers, but a small Config.Memory still lowers them.
 type Fit struct {
-	Limits
-	Err error // why a limit may be missing
+	Memory int64 // the container's limit in bytes; 0 for none
+	Err    error // why the limit may be missing
 
 	memory  int64 // that the program has chosen; 0 if it has not
 	workers int   // the same
@@ -58,7 +58,7 @@ type Fit struct {
 // New returns the Fit of this process for the Memory and Workers of a Config, which may be zero.
 func New(memory int64, workers int) Fit {
 	f := Fit{memory: memory, workers: workers, procs: int64(runtime.GOMAXPROCS(0))}
-	f.Limits, f.Err = Detect()
+	f.Memory, f.Err = memoryLimit()
 	if limit := debug.SetMemoryLimit(-1); memory == 0 && limit < math.MaxInt64 && limit != ownLimit.Load() {
 		f.memory, f.isFromGoLimit = limit/2, true
 	}
@@ -90,7 +90,7 @@ func (f Fit) Workers() int {
 	if f.workers != 0 {
 		return f.workers
 	}
-	n := lowest(f.procs, f.CPUs)
+	n := f.procs
 	if f.memory == 0 && f.Memory > 0 { // a small pod without a quota may see all cores of a large node
 		n = min(n, f.Memory/workerShare)
 	}
@@ -108,7 +108,10 @@ func (f Fit) Fetch() int64 { return f.share(128*f.Workers(), 128<<10, 1<<30) }
 // trips, but small records take many times their size once they are parsed.
 func (f Fit) Restore() int64 {
 	const least, most = 8 << 20, 32 << 20
-	n := lowest(f.Stores()/16, f.Memory/64) // a large Config.Memory leaves less of the container
+	n := f.Stores() / 16
+	if f.Memory > 0 {
+		n = min(n, f.Memory/64) // a large Config.Memory leaves less of the container
+	}
 	return min(max(n, least), most)
 }
 

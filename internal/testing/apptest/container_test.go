@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kolkstreams/kolk/internal/testing/cgrouptest"
+	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -28,10 +28,8 @@ func (u *unsentBytes) OnProduceRecordUnbuffered(r *kgo.Record, _ error) {
 }
 
 func TestSmallContainerLimitsBuffersAndHasANotice(t *testing.T) {
-	dir := t.TempDir()
-	t.Setenv(cgrouptest.Env, dir)
+	t.Setenv(container.LimitEnv, fmt.Sprint(32<<20))
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		w.OK(cgrouptest.Write(dir, 32<<20, 1))
 		w.SendN(100, func(int) *kgo.Record { return &kgo.Record{Topic: "words", Key: []byte("a"), Value: []byte("x")} })
 		w.Slow(kmsg.Produce, 10*time.Millisecond)
 		var fetch atomic.Int32

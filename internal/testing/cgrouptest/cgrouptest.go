@@ -1,43 +1,27 @@
-// Package cgrouptest gives kolk the limits of a container through plain files. Nothing enforces
-// them.
+// Package cgrouptest gives kolk the limits of a container. Nothing enforces them.
 package cgrouptest
 
 import (
+	"cmp"
 	"fmt"
-	"os"
-	"path/filepath"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"testing"
 
 	"github.com/kolkstreams/kolk/internal/instance/container"
 )
 
-// Env is the variable that must name the directory, in this process or in a child.
-const Env = container.RootEnv
-
-// Write fills an empty directory with a cgroup of version 2. Zero means no limit.
-func Write(dir string, memory int64, cpus int) error {
-	files := map[string]string{
-		"proc/1/cgroup":    "0::/",
-		"proc/1/mountinfo": "30 20 0:26 / /sys/fs/cgroup ro - cgroup2 cgroup rw",
-	}
-	if memory > 0 {
-		files["sys/fs/cgroup/memory.max"] = fmt.Sprint(memory)
-	}
-	if cpus > 0 {
-		files["sys/fs/cgroup/cpu.max"] = fmt.Sprint(cpus*100000, 100000)
-	}
-	return WriteFiles(dir, files)
-}
-
-// WriteFiles fills an empty directory with files by their paths. The process is proc/1.
-func WriteFiles(dir string, files map[string]string) error {
-	for name, text := range files {
-		file := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(file, []byte(text+"\n"), 0o644); err != nil {
-			return err
-		}
-	}
-	return os.Symlink("1", filepath.Join(dir, "proc", "self"))
+// Enter gives this process the limits of a container until the test ends. Zero means no limit. The
+// machine then has 16 CPUs, and Go has no memory limit, wherever the test runs.
+func Enter(t testing.TB, memory int64, cpus int) {
+	t.Setenv(container.LimitEnv, fmt.Sprint(memory))
+	t.Setenv("GOMEMLIMIT", "")
+	t.Setenv("GOMAXPROCS", "")
+	goLimit := debug.SetMemoryLimit(math.MaxInt64)
+	procs := runtime.GOMAXPROCS(cmp.Or(cpus, 16)) // as the runtime does for a quota
+	t.Cleanup(func() {
+		debug.SetMemoryLimit(goLimit)
+		runtime.GOMAXPROCS(procs)
+	})
 }

@@ -123,11 +123,12 @@ var foreign = map[string]rule{
 	"github.com/jhump/protoreflect":    {production: "serde/protobuf"},   // prints them
 	"github.com/prometheus": {production: "metrics/promcollector internal/tools/verbs",
 		tests: "internal/testing/apptest"},
-	"github.com/prometheus/procfs":      {production: "internal/instance/container"},
-	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/testing/apptest internal/testing/alerting"},
-	"github.com/twmb/franz-go/plugin":   {production: "tracing"},
-	"github.com/google/go-cmp":          {production: "store/storetest", tests: "*"},
-	"github.com/anishathalye/porcupine": {tests: "internal/testing/apptest"},
+	"github.com/KimMachineGun/automemlimit": {production: "internal/instance/container"},
+	"github.com/twmb/murmur3":               {production: "internal/operator"},
+	"go.opentelemetry.io/otel":              {production: "metrics/otelproducer tracing", tests: "internal/testing/apptest internal/testing/alerting"},
+	"github.com/twmb/franz-go/plugin":       {production: "tracing"},
+	"github.com/google/go-cmp":              {production: "store/storetest", tests: "*"},
+	"github.com/anishathalye/porcupine":     {tests: "internal/testing/apptest"},
 	// checks whether a history of reads and writes is linearizable
 	"pgregory.net/rapid": {production: "store/storetest internal/testing/statetest internal/testing/tier", tests: "*"},
 }

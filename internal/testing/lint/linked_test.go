@@ -10,7 +10,8 @@ import (
 const linkedByRoot = `
 	github.com/cespare/xxhash/v2 github.com/dgraph-io/badger/v4 github.com/dgraph-io/ristretto/v2
 	github.com/dustin/go-humanize github.com/go-logr/logr github.com/go-logr/stdr github.com/google/flatbuffers
-	github.com/klauspost/compress github.com/pierrec/lz4/v4 github.com/prometheus/procfs github.com/tidwall/btree
+	github.com/klauspost/compress github.com/pierrec/lz4/v4 github.com/tidwall/btree
+	github.com/KimMachineGun/automemlimit github.com/pbnjay/memory github.com/twmb/murmur3
 	github.com/twmb/franz-go github.com/twmb/franz-go/pkg/kadm github.com/twmb/franz-go/pkg/kmsg
 	go.opentelemetry.io/auto/sdk go.opentelemetry.io/otel go.opentelemetry.io/otel/log
 	go.opentelemetry.io/otel/metric go.opentelemetry.io/otel/trace
