@@ -4,14 +4,11 @@
 package properties
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
-	"unicode/utf8"
 )
 
 // Property is a line of a file, with the lines that continue it.
@@ -29,8 +26,9 @@ var (
 )
 
 // Parse returns the properties of a file. Like Kafka's clients, it trims the values.
-func Parse(file []byte) (all []Property) {
-	lines := newline.Split(Text(file), -1)
+func Parse(file string) (all []Property) {
+	// Files that were concatenated have byte order marks in the middle.
+	lines := newline.Split(strings.ReplaceAll(file, "\ufeff", ""), -1)
 	for i := 0; i < len(lines); i++ {
 		p, line := Property{Line: i + 1}, strings.TrimSpace(lines[i])
 		if line == "" || line[0] == '#' || line[0] == '!' {
@@ -50,27 +48,6 @@ func Parse(file []byte) (all []Property) {
 		all = append(all, p)
 	}
 	return all
-}
-
-// Text decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1, which is Java's encoding.
-func Text(file []byte) string {
-	var units []uint16
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(file) >= 2 && order.Uint16(file) == 0xfeff {
-			for i := 2; i+1 < len(file); i += 2 {
-				units = append(units, order.Uint16(file[i:]))
-			}
-			return string(utf16.Decode(units))
-		}
-	}
-	file = bytes.ReplaceAll(file, []byte("\ufeff"), nil) // files that were concatenated have several
-	if utf8.Valid(file) {
-		return string(file)
-	}
-	for _, b := range file {
-		units = append(units, uint16(b))
-	}
-	return string(utf16.Decode(units))
 }
 
 // Unescape resolves Java's escapes. Java drops the backslash of C:\certs, which nobody means, so

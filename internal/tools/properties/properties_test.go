@@ -10,7 +10,7 @@ import (
 )
 
 func TestLinesKeepTheirNumbers(t *testing.T) {
-	got := Parse([]byte("# c\\\r\na = 1\\\r\n  2\\\\\r\n\r\nb x=y\nc:\\"))
+	got := Parse("# c\\\r\na = 1\\\r\n  2\\\\\r\n\r\nb x=y\nc:\\")
 	if want := []Property{{2, "a", `12\\`, true, false}, {5, "b", "x=y", false, false}, {6, "c", "", true, true}}; !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}
@@ -21,8 +21,8 @@ func FuzzProperties(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, p := range Parse([]byte(text)) {
-			if value, _ := Unescape(p.Value); !utf8.ValidString(p.Name + value) {
+		for _, p := range Parse(text) {
+			if value, _ := Unescape(p.Value); utf8.ValidString(text) && !utf8.ValidString(p.Name+value) {
 				t.Errorf("%+v is no text", p)
 			}
 		}
@@ -30,7 +30,7 @@ func FuzzProperties(f *testing.F) {
 		for _, u := range utf16.Encode([]rune(text)) {
 			fmt.Fprintf(&escaped, "\\u%04x\\\r\n ", u)
 		}
-		if got, err := Unescape(Parse([]byte("a=" + escaped.String()))[0].Value); got != string([]rune(text)) || err != nil {
+		if got, err := Unescape(Parse("a=" + escaped.String())[0].Value); got != string([]rune(text)) || err != nil {
 			t.Errorf("%q, %v", got, err)
 		}
 	})

@@ -79,7 +79,8 @@ func TestFilesAsPeopleSaveThemGiveTheSameConfig(t *testing.T) {
 		"UTF-16": func(s string) string {
 			return string(must(binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+s)))))
 		},
-		"Latin-1": replace("é", "\xe9"), "spaces": replace("\n", " \t\n\n  ", ",", " , "),
+		"Latin-1 in a comment": replace("\n", "\n# caf\xe9\n"), "concatenated": replace("\n", "\n\ufeff"),
+		"spaces":    replace("\n", " \t\n\n  ", ",", " , "),
 		"comments":  replace("\n", "\n# sasl.password=old\\\n  ! too\n"),
 		"continued": replace(",", ",\\\r\n  ", " ", " \\ \n\t", "madeup", "made\\\n  up"),
 		"spaced":    separator(" = "), "colon": separator(": "), "tab": separator("\t"), "no-break space": separator("\u00a0=\u00a0"),
@@ -98,6 +99,15 @@ func TestFilesAsPeopleSaveThemGiveTheSameConfig(t *testing.T) {
 			if !reflect.DeepEqual(r.Config, want) || string(login) != "\x00app\x00madeup/+x=" {
 				t.Errorf("%s: %+v, %q", name, r.Config, login)
 			}
+		}
+	}
+}
+
+func TestValueInLatin1IsRefused(t *testing.T) {
+	for _, file := range []string{javaFile, cFile} {
+		for _, text := range []string{"é", "madeup"} {
+			r := load(t, kolk.Config{}, strings.Replace(file, text, "madeup\xe9", 1))
+			expect(t, text, r.err, "is not UTF-8; save the file as UTF-8")
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,8 +12,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/properties"
 )
 
@@ -108,9 +111,9 @@ func (l *loader) file(path, place string, env map[string]string) {
 	if path == "" {
 		return
 	}
-	data, err := readFile(path)
+	content, err := readText(path)
 	l.check(value{place: place, name: "the file"}, err)
-	all := properties.Parse(data)
+	all := properties.Parse(content)
 	has := func(names *regexp.Regexp) bool {
 		return slices.ContainsFunc(all, func(p properties.Property) bool { return names.MatchString(normal(p.Name)) })
 	}
@@ -124,6 +127,9 @@ func (l *loader) file(path, place string, env map[string]string) {
 			l.fail(value{place: v.place, name: "the line"},
 				"is not name=value; begin a comment with #, and end a line that continues with a backslash")
 			continue
+		case !utf8.ValidString(p.Value):
+			// A guess at the encoding could change a password.
+			v.err = errors.New("is not UTF-8; save the file as UTF-8")
 		case !isC && !onlyC.MatchString(v.name):
 			v.text, v.err = properties.Unescape(v.text)
 		case p.Flush && s.Secret && !strings.HasSuffix(v.name, ".pem"):
@@ -210,6 +216,15 @@ func readFile(path string) (data []byte, err error) {
 		return nil, fmt.Errorf("cannot be read: %w; check the path, which counts from the working directory", err)
 	}
 	return data, nil
+}
+
+func readText(path string) (string, error) {
+	data, err := readFile(path)
+	if err != nil {
+		return "", err
+	}
+	data, err = io.ReadAll(text.UTF8(bytes.NewReader(data)))
+	return string(data), err
 }
 
 func list(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }

@@ -13,8 +13,6 @@ import (
 
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
-
-	"github.com/kolkstreams/kolk/internal/tools/properties"
 )
 
 // tokens returns a function that gives a current OAuth token by the settings with a prefix.
@@ -29,11 +27,11 @@ func (l *loader) tokens(prefix, endpoint, tlsPrefix string) func(context.Context
 	}
 	if path, ok := strings.CutPrefix(v.text, "file:"); ok {
 		return func(context.Context) (string, error) {
-			data, err := readFile(strings.TrimPrefix(path, "//")) // each time: another program renews it
+			token, err := readText(strings.TrimPrefix(path, "//")) // each time: another program renews it
 			if err != nil {
 				return "", fmt.Errorf("get an OAuth token: %s: %s %w", v.place, v.name, err)
 			}
-			return strings.TrimSpace(properties.Text(data)), nil
+			return strings.TrimSpace(token), nil
 		}
 	}
 	if u, err := url.Parse(v.text); err != nil || u.Host == "" || strings.Contains(v.text, "@") ||
