@@ -1,10 +1,8 @@
 package upgrade
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -31,19 +29,23 @@ func buildMain(t *testing.T) string {
 	return binary
 }
 
-// buildRelease builds the program with a release.
-func buildRelease(t *testing.T, name string) string {
+// buildRelease builds the program with the latest release.
+func buildRelease(t *testing.T) string {
 	const state = "internal/testing/everystate"
-	files := map[string]string{"program/main.go": "program/main.go", state + "/topology.go": root + "/" + state + "/topology.go"}
-	for _, r := range everystate.Releases[:slices.Index(everystate.Releases, name)+1] {
-		for to, from := range map[string]string{state: root + "/" + state, "program": "program"} {
-			file := "/since_" + r + ".go"
-			if _, err := os.Stat(from + file); err == nil {
-				files[to+file] = from + file
-			}
+	files := make(map[string]string)
+	for dir, pattern := range map[string]string{
+		"program":          "program/*.go",
+		state:              root + "/" + state + "/topology*.go",
+		state + "/formats": root + "/" + state + "/formats/*.go",
+	} {
+		paths, err := filepath.Glob(pattern)
+		must(t, err)
+		for _, path := range paths {
+			files[filepath.Join(dir, filepath.Base(path))] = path
 		}
 	}
-	binary, err := release.Build(name, release.Program{Root: root, Files: files, Command: []string{"build"}, Package: "./program"})
+	binary, err := release.Build(everystate.Latest,
+		release.Program{Root: root, Files: files, Command: []string{"build"}, Package: "./program"})
 	must(t, err)
 	return binary
 }

@@ -8,19 +8,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
-	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/everystate/formats"
 )
 
-// useRegistry adds state to the application, in those formats of a schema registry that a release has.
-func (r *run) useRegistry(release string) {
+// useRegistry adds state in the formats of a schema registry to the application.
+func (r *run) useRegistry() *srfake.Registry {
 	fake := srfake.New()
 	r.t.Cleanup(fake.Close)
 	r.args = append(r.args, "-registry", fake.URL())
-	r.formats = []string{"avro-record", "avro-bytes", "protobuf", "json-schema"}
-	if !everystate.IsBefore(release, "a8863585") {
-		r.args = append(r.args, "-one-of")
-		r.formats = append(r.formats, "avro-one-of", "protobuf-one-of")
-	}
+	return fake
 }
 
 // checkFormats compares the results of each format with those of plain strings, and returns the
@@ -44,7 +40,7 @@ func (r *run) checkFormats(output []string) []string {
 	if mode != noRepeats {
 		want = slices.Compact(want)
 	}
-	for _, format := range r.formats {
+	for _, format := range slices.Concat(formats.Names, formats.OneOfNames) {
 		if diff := mode.diff(want, results[format]); diff != "" || len(results[format]) == 0 {
 			r.t.Errorf("%s has %d results (-plain +got):\n%s", format, len(results[format]), diff)
 		}

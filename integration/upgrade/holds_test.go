@@ -20,10 +20,10 @@ import (
 // Tasks move between the last release and main while they hold results back: see addHolds in package
 // program. The expected results follow from the input alone.
 func TestDeployWithHolds(t *testing.T) {
-	if *record != "" {
+	if *record {
 		return
 	}
-	latest, main := buildRelease(t, everystate.Latest), buildMain(t)
+	latest, main := buildRelease(t), buildMain(t)
 	try := func(name string, inShortForm bool, body func(h *holdsRun)) {
 		if *all || inShortForm {
 			t.Run(name, func(t *testing.T) {
@@ -43,11 +43,7 @@ func TestDeployWithHolds(t *testing.T) {
 	})
 	try("due_window_beside_the_release", false, func(h *holdsRun) { h.handOverDueWindow(latest, main) })
 	try("due_window_if_main_leads", true, func(h *holdsRun) { h.handOverDueWindow(main, latest) })
-	if *all {
-		old := buildRelease(t, tooOld)
-		try("calls_of_"+tooOld, false, func(h *holdsRun) { h.replaceDuringCalls(old, main) })
-		try("refused_rollback_to_"+tooOld, false, func(h *holdsRun) { h.refusedRollback(old, main) })
-	}
+	try("kill_during_calls", false, func(h *holdsRun) { h.replaceDuringCalls(latest, main) })
 }
 
 type holdsRun struct {
@@ -229,37 +225,6 @@ func (h *holdsRun) waitingOrders() {
 	h.order(1, true)
 	h.order(8, false)
 	h.order(35, true)
-}
-
-// refusedRollback goes back while a limit that the release lacks holds a due window back. Nothing
-// may be lost, and the rollback must work once the window is sent.
-func (h *holdsRun) refusedRollback(old, main string) {
-	dir := h.t.TempDir()
-	in := h.start(main, dir, static)
-	h.waitingOrders()
-	in.stop()
-	before := h.Committed()
-
-	refused := h.launch(old, dir, static)
-	h.await("the release to end", func() bool { return refused.said(meta.ErrNewer.Error()) })
-	if err := refused.process.Err(); err == nil || refused.said("running tasks:") {
-		h.t.Errorf("the release has run, and ended with %v", err)
-	}
-	if diff := cmp.Diff(before, h.Committed()); diff != "" {
-		h.t.Errorf("the release has committed (-before +after):\n%s", diff)
-	}
-
-	in = h.start(main, dir, static)
-	h.order(100, true)
-	for _, key := range h.keys {
-		h.OutputWith("orders " + key + " 30 ")
-	}
-	in.stop()
-	in.keptLocalStores()
-	in = h.start(old, dir, static)
-	h.order(lastSecond, true)
-	h.finish(in)
-	in.keptLocalStores()
 }
 
 // handOverDueWindow lets two builds share the group while a limit holds a due window back. Then the

@@ -11,15 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
-// beforeOrdered is the last release without Ordered.
-const beforeOrdered = "0fb7daf8"
-
-// switchOrdered rolls from a release to a build with Ordered. The release must refuse to come back
-// until a build without Ordered has drained the topics. See addSales in package program.
+// switchOrdered rolls from the release to a build with Ordered, and goes back. See addSales in
+// package program.
 func switchOrdered(t *testing.T, old, main string) {
 	r := &salesRun{run: newRun(t, kafka.Shared(t).Name(t), everystate.BaseOnly, false)}
 	r.args = append(r.args, "-without-base", "-sales")
@@ -50,20 +46,6 @@ func switchOrdered(t *testing.T, old, main string) {
 		r.changePrices()
 	}
 	drain(main, "-ordered")
-
-	before := r.Committed()
-	r.sell()
-	refused := r.launch(old, dir, static)
-	r.await("the release to refuse the offsets", func() bool { return refused.said(meta.ErrNewer.Error()) })
-	if err := refused.process.Err(); err == nil {
-		t.Error("the release has ended without an error")
-	}
-	t.Log(refused.log())
-	if diff := cmp.Diff(before, r.Committed()); diff != "" {
-		t.Errorf("the release has committed (-before +after):\n%s", diff)
-	}
-
-	drain(main)
 	drain(old)
 	r.Ignores = func(result *kgo.Record) bool { return len(result.Headers) > 0 } // so it counts as missing
 	slices.Sort(r.want)

@@ -13,93 +13,122 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sr"
+
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
-// recordRelease writes what a release has stored after the first half, at each moment, and after each
+// recordAs runs the case of a recording, whose application has the same name.
+func recordAs(t *testing.T, name string, scope everystate.Scope, body func(r *run, dir string)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		body(newRun(t, strings.TrimSuffix(name, ".txt"), scope, name == everystate.Killed), t.TempDir())
+	})
+}
+
+// recordRelease writes what the release has stored after the first half, at each moment, and after each
 // script. It writes the uninterrupted output of new parts, and checks that of the others.
-func recordRelease(t *testing.T, release string) {
-	binary := buildRelease(t, release)
-	as := func(name string, scope everystate.Scope, body func(r *run, dir string)) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			app := "app" // short names keep the recordings small
-			if name != "half" {
-				app = strings.TrimSuffix(name, ".txt")
-			}
-			body(newRun(t, app, scope, false), t.TempDir())
-		})
-	}
-	output := func(scope everystate.Scope) {
-		as(everystate.OutputFiles[scope], scope, func(r *run, dir string) {
+func recordRelease(t *testing.T, binary string) {
+	for scope, file := range everystate.OutputFiles {
+		recordAs(t, file, scope, func(r *run, dir string) {
 			r.steps(binary, dir, 0, end)
-			_, err := os.Stat(filepath.Join(testdata, everystate.OutputFiles[scope]))
+			_, err := os.Stat(filepath.Join(testdata, file))
 			if errors.Is(err, fs.ErrNotExist) {
-				r.write(everystate.OutputFiles[scope], []byte(strings.Join(r.Output(), "\n")+"\n"))
+				r.write(file, []byte(strings.Join(r.Output(), "\n")+"\n"))
 				return
 			}
 			r.compare(r.Output())
 		})
 	}
-	output(everystate.BaseOnly)
-	as("half", everystate.BaseOnly, func(r *run, dir string) {
+	recordBase(t, binary)
+	recordExtension(t, binary)
+	recordPausesAtOffsets(t, binary)
+	recordAs(t, "tables", everystate.TablesOnly, func(r *run, dir string) {
+		in := r.start(binary, dir)
+		r.Process(0, half)
+		r.AwaitHalf()
+		r.archive(dir, r.Record(in.stop))
+	})
+	for name, script := range everystate.Scripts {
+		recordAs(t, name, everystate.PaymentsOnly, func(r *run, dir string) {
+			// Tests begin ten minutes after the recording.
+			script(r.Driver, scripted{r, binary, dir}, time.Now().Add(15*time.Minute))
+			r.archive(dir, r.Stored())
+		})
+	}
+	for _, name := range everystate.TradeMoments {
+		recordAs(t, name, everystate.TradesOnly, func(r *run, dir string) {
+			recording := r.leaveTrades(name, binary, dir)
+			if name == everystate.AtCursor || name == everystate.Strict {
+				r.call(binary, "savepoint", "create", filepath.Join(dir, "savepoint"))
+			}
+			r.archive(dir, recording)
+		})
+	}
+}
+
+func recordBase(t *testing.T, binary string) {
+	recordAs(t, "app", everystate.BaseOnly, func(r *run, dir string) {
 		in := r.start(binary, dir)
 		r.Process(0, half)
 		r.awaitWatermark(".owners", time.Minute+time.Second)
-		r.write(release+"/kafka.json", r.encode(r.Record(in.stop)))
-		r.write(release+"/statedir.zip", r.pack(dir))
+		r.write(everystate.Latest+"/kafka.json", r.encode(r.Record(in.stop)))
+		r.write(everystate.Latest+"/statedir.zip", r.pack(dir))
 	})
-	if everystate.ScopeOf(release) == everystate.BaseOnly {
-		return
-	}
-	output(everystate.ExtensionOnly)
-	for _, m := range everystate.Moments {
-		as(m.Name, everystate.ExtensionOnly, func(r *run, dir string) {
-			in := r.reach(m, binary, dir)
-			r.archive(release, dir, r.Record(func() { in.leave(m) }))
+	for name, scope := range map[string]everystate.Scope{
+		everystate.Aborted: everystate.BaseOnly,
+		everystate.Killed:  everystate.ScopeOf(everystate.Latest),
+	} {
+		recordAs(t, name, scope, func(r *run, dir string) {
+			recording := r.Record(r.untilKill(binary, dir).kill)
+			if r.repeats() == repeatedRecords {
+				r.t.Fatal("a commit has failed, so results may repeat; record this case again")
+			}
+			r.archive(dir, recording)
 		})
 	}
-	as("savepoint", everystate.ExtensionOnly, func(r *run, dir string) {
+	recordAs(t, everystate.Formats, everystate.FormatsOnly, func(r *run, dir string) {
+		fake := r.useRegistry()
+		in := r.start(binary, dir)
+		r.Process(0, half)
+		recording := r.Record(in.stop)
+		must(r.t, os.WriteFile(filepath.Join(dir, "schemas.json"), r.schemas(fake.URL()), 0o644))
+		r.archive(dir, recording)
+	})
+}
+
+// schemas returns all versions of all subjects of a registry, as JSON.
+func (r *run) schemas(url string) []byte {
+	client, err := sr.NewClient(sr.URLs(url))
+	must(r.t, err)
+	subjects, err := client.Subjects(r.ctx)
+	must(r.t, err)
+	var schemas []sr.SubjectSchema
+	for _, subject := range subjects {
+		versions, err := client.Schemas(r.ctx, subject)
+		must(r.t, err)
+		schemas = append(schemas, versions...)
+	}
+	text, err := json.Marshal(schemas)
+	must(r.t, err)
+	return text
+}
+
+func recordExtension(t *testing.T, binary string) {
+	for _, m := range everystate.Moments {
+		recordAs(t, m.Name, everystate.ExtensionOnly, func(r *run, dir string) {
+			in := r.reach(m, binary, dir)
+			r.archive(dir, r.Record(func() { in.leave(m) }))
+		})
+	}
+	recordAs(t, "savepoint", everystate.ExtensionOnly, func(r *run, dir string) {
 		m := everystate.Moments[slices.IndexFunc(everystate.Moments,
 			func(m everystate.Moment) bool { return m.Name == "calls" })]
 		in := r.reach(m, binary, r.t.TempDir())
 		r.call(binary, "savepoint", "create", dir)
-		r.archive(release, dir, r.Record(in.kill)) // for the outputs
+		r.archive(dir, r.Record(in.kill)) // for the outputs
 	})
-	if everystate.IsBefore(release, "0fb7daf8") {
-		return
-	}
-	output(everystate.TablesOnly)
-	as("tables", everystate.TablesOnly, func(r *run, dir string) {
-		in := r.start(binary, dir)
-		r.Process(0, half)
-		r.AwaitHalf()
-		r.archive(release, dir, r.Record(in.stop))
-	})
-	for name, script := range everystate.Scripts {
-		if !everystate.HasScript(release, name) {
-			continue
-		}
-		as(name, everystate.PaymentsOnly, func(r *run, dir string) {
-			// Tests begin ten minutes after the recording.
-			script(r.Driver, scripted{r, binary, dir}, time.Now().Add(15*time.Minute))
-			r.archive(release, dir, r.Stored())
-		})
-	}
-	if everystate.IsBefore(release, "c69c8e81") {
-		return
-	}
-	output(everystate.TradesOnly)
-	for _, name := range everystate.TradeMoments {
-		as(name, everystate.TradesOnly, func(r *run, dir string) {
-			recording := r.leaveTrades(name, binary, dir)
-			if name == everystate.AtCursor {
-				r.call(binary, "savepoint", "create", filepath.Join(dir, "savepoint"))
-			}
-			r.archive(release, dir, recording)
-		})
-	}
 }
 
 // awaitWatermark waits until the tasks with records of an input have committed a stream time. A
@@ -175,14 +204,14 @@ func (r *run) call(binary string, args ...string) {
 }
 
 func (r *run) commandLine(application, dir string, args ...string) []string {
-	return slices.Concat(args, flagsOf[r.Scope], []string{"--topics", r.App, "--application", application,
+	return slices.Concat(args, r.parts, []string{"--topics", r.App, "--application", application,
 		"--brokers", strings.Join(kafka.Shared(r.t).Seeds(), ","), "--state-dir", dir})
 }
 
 // archive writes a recording together with a directory.
-func (r *run) archive(release, dir string, recording *everystate.Recording) {
+func (r *run) archive(dir string, recording *everystate.Recording) {
 	must(r.t, os.WriteFile(filepath.Join(dir, "kafka.json"), r.encode(recording), 0o644))
-	r.write(release+"/"+r.App+".zip", r.pack(dir))
+	r.write(everystate.Latest+"/"+r.App+".zip", r.pack(dir))
 }
 
 // encode returns JSON with a line for each topic.

@@ -24,13 +24,13 @@ import (
 // run is one application, on topics of its own.
 type run struct {
 	*everystate.Driver
-	t    *testing.T
-	args []string
-	ctx  context.Context
-	fail context.CancelCauseFunc
+	t     *testing.T
+	args  []string // of an instance
+	parts []string // the flags that choose the topology
+	ctx   context.Context
+	fail  context.CancelCauseFunc
 
 	atLeastOnce bool
-	formats     []string // see useRegistry
 	instances   []*instance
 	builds      [everystate.Steps][]string // that may have processed a step
 	unfinished  []int                      // the steps that were sent, and not awaited
@@ -43,6 +43,8 @@ var flagsOf = map[everystate.Scope][]string{
 	everystate.TablesOnly:    {"--without-base", "--tables"},
 	everystate.PaymentsOnly:  {"--without-base", "--payments"},
 	everystate.TradesOnly:    {"--without-base", "--trades"},
+	everystate.VisitsOnly:    {"--without-base", "--visits"},
+	everystate.FormatsOnly:   {"--without-base"},
 }
 
 func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) *run {
@@ -54,7 +56,7 @@ func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) 
 		atLeastOnce: atLeastOnce,
 		args:        []string{"-app", app, "-brokers", strings.Join(seeds, ","), fmt.Sprint("-at-least-once=", atLeastOnce)}}
 	r.Scope = scope
-	r.args = append(r.args, flagsOf[scope]...)
+	r.parts = slices.Clone(flagsOf[scope])
 	if scope == everystate.TradesOnly {
 		r.args = append(r.args, fmt.Sprint("-idle=", everystate.TradesIdle))
 	}
@@ -121,7 +123,7 @@ func (r *run) launch(binary, dir string, args ...string) *instance {
 	for _, step := range r.unfinished {
 		r.builds[step] = append(r.builds[step], buildOf(binary))
 	}
-	return r.spawn(binary, slices.Concat(args, []string{"-dir", dir}, r.args))
+	return r.spawn(binary, slices.Concat(args, []string{"-dir", dir}, r.parts, r.args))
 }
 
 func (r *run) spawn(binary string, args []string) *instance {

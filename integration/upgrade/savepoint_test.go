@@ -45,7 +45,7 @@ type growth struct {
 func TestSavepoints(t *testing.T) {
 	want, err := os.ReadFile(testdata + "/spread.txt")
 	must(t, err)
-	binary, old := buildMain(t), buildRelease(t, "96d1b14")
+	binary, old := buildMain(t), buildRelease(t)
 	try := func(name string, kills int, body func(*growth)) {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -55,7 +55,7 @@ func TestSavepoints(t *testing.T) {
 			r := &run{Driver: everystate.NewDriver(ctx, t, c.Name(t), kgo.SeedBrokers(c.Seeds()...)), t: t,
 				ctx: ctx, fail: fail, args: []string{"-brokers", strings.Join(c.Seeds(), ",")}}
 			g := &growth{r, binary, t.TempDir(), kadm.NewClient(c.Client(t)), rand.New(rand.NewPCG(*seed, 0)), kills}
-			g.useRegistry("96d1b14")
+			g.useRegistry()
 			g.Recreate(4, append(everystate.Inputs, "out")...)
 			g.Produce(g.Spread(-1))
 			body(g)
@@ -156,15 +156,17 @@ func (g *growth) refusesHalfRestored(old string) {
 		return len(offsets) > 0
 	})
 	must(g.t, p.Kill())
-	refuses := func(binary, want string) {
-		ctx, cancel := context.WithTimeout(g.t.Context(), 3*time.Minute)
-		out, _ := exec.CommandContext(ctx, binary, append(g.args, "-app", g.App, "-dir", g.t.TempDir())...).CombinedOutput()
-		if cancel(); !bytes.Contains(out, []byte(want)) {
-			g.t.Fatalf("%s does not refuse to start:\n%s", binary, out)
+	bothRefuse := func() {
+		for _, binary := range []string{g.binary, old} {
+			ctx, cancel := context.WithTimeout(g.t.Context(), 3*time.Minute)
+			out, _ := exec.CommandContext(ctx, binary, append(g.args, "-app", g.App, "-dir", g.t.TempDir())...).CombinedOutput()
+			cancel()
+			if !bytes.Contains(out, []byte("has not finished")) {
+				g.t.Fatalf("%s does not refuse to start:\n%s", binary, out)
+			}
 		}
 	}
-	refuses(g.binary, "has not finished")
-	refuses(old, "state does not fit")
+	bothRefuse()
 
 	// The lock of an application whose inputs feed only repartition topics.
 	g.awaitEmptyGroup()
@@ -181,8 +183,7 @@ func (g *growth) refusesHalfRestored(old string) {
 		}
 	}
 	must(g.t, g.admin.CommitAllOffsets(g.t.Context(), g.App, locks))
-	refuses(old, "brokers accept 4080")
-	refuses(g.binary, "has not finished")
+	bothRefuse()
 }
 
 func (g *growth) launch(args ...string) (*child.Process, *bytes.Buffer) {

@@ -18,6 +18,8 @@ func (r *run) leaveTrades(moment, binary, dir string) *everystate.Recording {
 		return in
 	}
 	switch moment {
+	case everystate.Strict:
+		r.parts = append(r.parts, "--strict")
 	case everystate.AtCursor:
 		in := process(0, half-1)
 		r.SendUnevenly()

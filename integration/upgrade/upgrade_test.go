@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"flag"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -12,7 +11,7 @@ import (
 
 var (
 	all    = flag.Bool("all", false, "run all cases")
-	record = flag.String("record", "", "write the testdata of this release, and run no cases")
+	record = flag.Bool("record", false, "write the recordings of the latest release, and run no cases")
 )
 
 const (
@@ -23,91 +22,67 @@ const (
 
 func TestMain(m *testing.M) { kafka.Main(m) }
 
-// tooOld is the last release with which main shares no group.
-const tooOld = "598abfd"
-
-// oldestMember is the oldest release with which main shares a group. Only the latest is promised.
-const oldestMember = "0fb7daf8"
-
-// firstOrdered is the oldest release that can share a group with Ordered.
-const firstOrdered = "c69c8e81"
-
-// upgradeCase is a way from a release to main. body gets the binaries of both.
+// upgradeCase is a way between the latest release and main. body gets the binaries of both.
 type upgradeCase struct {
-	release, name string
-	scope         everystate.Scope
-	atLeastOnce   bool
-	body          func(r *run, old, main string)
+	name        string
+	scope       everystate.Scope
+	atLeastOnce bool
+	body        func(r *run, old, main string)
 }
 
-// shortForm names the cases that run without -all. Another release in it would cost another build.
-var shortForm = []string{
-	everystate.Latest + "_one-group_exactly-once",
-	everystate.Latest + "_rollback-at-cursor_exactly-once",
-}
+// shortForm names the cases that run without -all.
+var shortForm = []string{"one-group_exactly-once", "rollback-at-cursor_exactly-once"}
 
 // Every case must have the output of an uninterrupted run.
 func TestUpgrade(t *testing.T) {
-	if *record != "" {
-		recordRelease(t, *record)
+	old := buildRelease(t)
+	if *record {
+		recordRelease(t, old)
 		return
 	}
 	main := buildMain(t)
 	chosen := 0
 	for _, c := range slices.Concat(casesWithAStop(), rollingCases()) {
-		name := c.release + "_" + c.name + map[bool]string{false: "_exactly-once", true: "_at-least-once"}[c.atLeastOnce]
+		name := c.name + map[bool]string{false: "_exactly-once", true: "_at-least-once"}[c.atLeastOnce]
 		if *all || slices.Contains(shortForm, name) {
 			chosen++
-			t.Run(name, func(t *testing.T) { c.run(t, main) })
+			t.Run(name, func(t *testing.T) { c.run(t, old, main) })
 		}
 	}
 	if chosen < len(shortForm) {
 		t.Errorf("only %d of the cases %q exist", chosen, shortForm)
 	}
 	if *all {
-		t.Run(everystate.Latest+"_large-stores", func(t *testing.T) {
-			largeStores(t, buildRelease(t, everystate.Latest), main)
-		})
-		t.Run(beforeOrdered+"_ordered", func(t *testing.T) { switchOrdered(t, buildRelease(t, beforeOrdered), main) })
-		t.Run("0fb7daf8_recommended-forms", runRecommendedForms)
+		t.Run("large-stores", func(t *testing.T) { largeStores(t, old, main) })
+		t.Run("switch-to-Ordered", func(t *testing.T) { switchOrdered(t, old, main) })
 	}
 }
 
-func (c upgradeCase) run(t *testing.T, main string) {
-	// Builds come before t.Parallel: each is made once, and counts for no case's timeout.
-	old := main
-	if c.release != everystate.Main {
-		old = buildRelease(t, c.release)
-	}
-	if c.release == tooOld { // some of its cases pass through the next release
-		buildRelease(t, "0fb7daf8")
-	}
+func (c upgradeCase) run(t *testing.T, old, main string) {
 	t.Parallel()
 	r := newRun(t, kafka.Shared(t).Name(t), c.scope, c.atLeastOnce)
-	hasRegistry := c.release != everystate.Releases[0] && c.scope.HasBase()
-	if hasRegistry {
-		r.useRegistry(c.release)
+	if c.scope.HasBase() {
+		r.useRegistry()
 	}
 	c.body(r, old, main)
 	got := r.Output()
-	if hasRegistry {
+	if c.scope.HasBase() {
 		got = r.checkFormats(got)
 	}
 	r.compare(got)
 }
 
 func casesWithAStop() []upgradeCase {
-	alone := func(r *run, binary, _ string) { r.steps(binary, r.t.TempDir(), 0, end) }
-	cases := []upgradeCase{{everystate.Main, "uninterrupted", everystate.Both, false, alone}}
-	for _, release := range everystate.Releases {
-		scope := everystate.ScopeOf(release)
-		cases = append(cases, upgradeCase{release, "uninterrupted", scope, false, alone})
-		for _, atLeastOnce := range []bool{false, true} {
-			for _, ending := range []string{"stop", "kill"} {
-				for _, disk := range []string{"disk", "no-disk"} {
-					cases = append(cases, upgradeCase{release, ending + "_" + disk, scope, atLeastOnce,
-						func(r *run, old, main string) { r.replace(old, main, ending == "kill", disk == "disk") }})
-				}
+	both := everystate.Both
+	cases := []upgradeCase{
+		{"main-alone", both, false, func(r *run, _, main string) { r.steps(main, r.t.TempDir(), 0, end) }},
+		{"release-alone", both, false, func(r *run, old, _ string) { r.steps(old, r.t.TempDir(), 0, end) }},
+	}
+	for _, atLeastOnce := range []bool{false, true} {
+		for _, ending := range []string{"stop", "kill"} {
+			for _, disk := range []string{"disk", "no-disk"} {
+				cases = append(cases, upgradeCase{ending + "_" + disk, both, atLeastOnce,
+					func(r *run, old, main string) { r.replace(old, main, ending == "kill", disk == "disk") }})
 			}
 		}
 	}
@@ -115,49 +90,33 @@ func casesWithAStop() []upgradeCase {
 }
 
 func rollingCases() []upgradeCase {
-	latest, both := everystate.Latest, everystate.Both
+	both := everystate.Both
 	cases := []upgradeCase{
-		{latest, "one-group-with-tables", everystate.TablesOnly, false, (*run).oneGroup},
-		{latest, "rollback-with-tables", everystate.TablesOnly, false, (*run).rollBack},
-		{latest, "one-group-with-Ordered", everystate.TradesOnly, false, (*run).oneGroup},
-		{latest, "rollback-with-Ordered", everystate.TradesOnly, false, (*run).rollBack},
-		{latest, "deploy-at-cursor", everystate.TradesOnly, false, func(r *run, old, main string) {
+		{"one-group-with-tables", everystate.TablesOnly, false, (*run).oneGroup},
+		{"rollback-with-tables", everystate.TablesOnly, false, (*run).rollBack},
+		{"one-group-with-Ordered", everystate.TradesOnly, false, (*run).oneGroup},
+		{"rollback-with-Ordered", everystate.TradesOnly, false, (*run).rollBack},
+		{"deploy-at-cursor", everystate.TradesOnly, false, func(r *run, old, main string) {
 			r.handOverTrades(everystate.AtCursor, old, main)
 		}},
-		{oldestMember, "one-group", both, false, (*run).oneGroup},
-		{oldestMember, "rollback", both, false, (*run).rollBack},
-		{firstOrdered, "one-group", both, false, (*run).oneGroup},
-		{firstOrdered, "rollback", both, false, (*run).rollBack},
-		{firstOrdered, "one-group-with-Ordered", everystate.TradesOnly, false, (*run).oneGroup},
-		{firstOrdered, "rollback-with-Ordered", everystate.TradesOnly, false, (*run).rollBack},
-		{tooOld, "rolling-through-0fb7daf8", both, false, func(r *run, old, main string) {
-			r.rollThrough(old, buildRelease(r.t, "0fb7daf8"), main)
-		}},
-		// Only after 598abfd does main write remark 11, which 0fb7daf8 must skip.
-		{tooOld, "stop-and-rollback-to-0fb7daf8", both, false, func(r *run, old, main string) {
-			dir := r.firstHalf(old, false)
-			r.steps(main, dir, half, lastMinute).keptLocalStores()
-			r.steps(buildRelease(r.t, "0fb7daf8"), dir, lastMinute, end).keptLocalStores()
-		}},
-		{tooOld, "too-old", both, false, (*run).besideTooOld},
 	}
 	for _, atLeastOnce := range []bool{false, true} {
 		cases = append(cases, []upgradeCase{
-			{latest, "one-group", both, atLeastOnce, (*run).oneGroup},
-			{latest, "leads", both, atLeastOnce, func(r *run, old, main string) { r.ledBy(old, main, main) }},
-			{latest, "follows", both, atLeastOnce, func(r *run, old, main string) { r.ledBy(main, old, main) }},
-			{latest, "rollback", both, atLeastOnce, (*run).rollBack},
+			{"one-group", both, atLeastOnce, (*run).oneGroup},
+			{"leads", both, atLeastOnce, func(r *run, old, main string) { r.ledBy(old, main, main) }},
+			{"follows", both, atLeastOnce, func(r *run, old, main string) { r.ledBy(main, old, main) }},
+			{"rollback", both, atLeastOnce, (*run).rollBack},
 		}...)
 	}
 	for _, m := range everystate.Moments {
 		if m.Kind != everystate.Stopped {
-			cases = append(cases, upgradeCase{latest, "rollback-at-" + m.Name, everystate.ExtensionOnly, false,
+			cases = append(cases, upgradeCase{"rollback-at-" + m.Name, everystate.ExtensionOnly, false,
 				func(r *run, old, main string) { r.rollBackAt(m, old, main) }})
 		}
 	}
 	for _, moment := range everystate.TradeMoments {
 		if moment != everystate.Sorted {
-			cases = append(cases, upgradeCase{latest, "rollback-at-" + moment, everystate.TradesOnly, false,
+			cases = append(cases, upgradeCase{"rollback-at-" + moment, everystate.TradesOnly, false,
 				func(r *run, old, main string) { r.handOverTrades(moment, main, old) }})
 		}
 	}
@@ -195,39 +154,36 @@ func (r *run) expected(got []string) []string {
 	return want
 }
 
-// replace ends a release after the first half of the input, and gives main the rest.
+// replace ends the release after the first half of the input, and gives main the rest.
 func (r *run) replace(old, main string, kill, keepsDisk bool) {
-	dir := r.firstHalf(old, kill)
+	dir := r.t.TempDir()
+	if kill {
+		r.untilKill(old, dir).kill()
+	} else {
+		r.steps(old, dir, 0, half)
+	}
 	if !keepsDisk {
 		dir = r.t.TempDir()
 	}
-	in := r.steps(main, dir, half, lastMinute)
-	if buildOf(old) != everystate.Releases[0] { // no later release uses the local stores of the first
-		in.keptLocalStores()
-	}
+	r.steps(main, dir, half, lastMinute).keptLocalStores()
 	r.steps(main, dir, lastMinute, end).keptLocalStores()
 }
 
-// firstHalf gives a build the first half of the input, and returns its state directory.
-func (r *run) firstHalf(binary string, kill bool) string {
-	dir := r.t.TempDir()
-	switch {
-	case !kill:
-		r.steps(binary, dir, 0, half)
-	case r.atLeastOnce: // a kill before the commit would rightly repeat results
+// untilKill gives a build the first half of the input. Under exactly-once, it then hangs in a
+// transaction. Under at-least-once it has committed, since a kill before that would repeat results.
+func (r *run) untilKill(binary, dir string) *instance {
+	if r.atLeastOnce {
 		in := r.start(binary, dir, static)
 		r.Process(0, half)
 		r.AwaitHalf()
 		r.Settle()
-		in.kill()
-	default:
-		in := r.start(binary, dir, static, "-hang-at", everystate.KillAt)
-		r.Process(0, half-1)
-		r.Send(half - 1)
-		r.await("the instance to hang", func() bool { return in.said("hangs\n") })
-		in.kill()
+		return in
 	}
-	return dir
+	in := r.start(binary, dir, static, "-hang-at", everystate.KillAt)
+	r.Process(0, half-1)
+	r.Send(half - 1)
+	r.await("the instance to hang", func() bool { return in.said("hangs\n") })
+	return in
 }
 
 // oneGroup moves tasks in both directions, and lets each build lead the group.
@@ -245,51 +201,7 @@ func (r *run) oneGroup(old, main string) {
 	second.stop()
 }
 
-// rollThrough makes two rolling deploys. Each pair of builds shares some steps.
-func (r *run) rollThrough(old, between, main string) {
-	first := r.start(old, r.t.TempDir())
-	r.Process(0, 2)
-	second := r.start(between, r.t.TempDir())
-	r.Process(2, half)
-	first.stop()
-	third := r.start(main, r.t.TempDir())
-	r.Process(half, lastMinute)
-	second.stop()
-	r.Process(lastMinute, end)
-	r.Output() // waits for the last results
-	third.stop()
-}
-
-// besideTooOld starts main beside a release with which it must not share tasks. The release must
-// keep them all, and main must take them without a restart once the release has stopped.
-func (r *run) besideTooOld(old, main string) {
-	first := r.start(old, r.t.TempDir())
-	r.Process(0, 2)
-	dir := r.t.TempDir()
-	second := r.launch(main, dir)
-	r.watch(second)
-	r.await("the notice of main", func() bool { return second.said("this instance takes no tasks: member") })
-	r.Process(2, half)
-	for step := range half { // the results must be those of the release alone
-		r.builds[step] = []string{buildOf(old)}
-	}
-	openedStores := func() bool {
-		stores, err := filepath.Glob(filepath.Join(dir, r.App, "tasks/*/STATE"))
-		must(r.t, err)
-		return len(stores) > 0
-	}
-	if second.said("running tasks:") || openedStores() {
-		r.t.Error("main has opened tasks beside the release")
-	}
-	first.stop()
-	r.await("main to run tasks", func() bool { return second.said("running tasks:") && openedStores() })
-	r.Process(half, end)
-	r.Output() // waits for the last results
-	second.stop()
-}
-
-// ledBy lets two builds join and leave a group that a third one leads. Builds that can do so keep
-// standbys and drain.
+// ledBy lets two builds join and leave a group that a third one leads.
 func (r *run) ledBy(leader string, others ...string) {
 	first := r.start(leader, r.t.TempDir())
 	r.Process(0, 2)

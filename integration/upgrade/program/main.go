@@ -1,5 +1,5 @@
-// Program runs the application of package everystate. It is built against every release, so it uses
-// only the API of the first. It prints each notice, and the number of its tasks when all run.
+// Program runs the application of package everystate. It is built against the working tree and the
+// latest release. It prints each notice, and the number of its tasks when all run.
 package main
 
 import (
@@ -10,23 +10,17 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
+	"github.com/kolkstreams/kolk/internal/state/diskimage"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/topology"
 )
-
-// additions extend the topology by what later releases have.
-var additions []func(b *topology.Builder, app string)
-
-var withoutBase = flag.Bool("without-base", false, "run only what later releases add")
-
-// verbs is the main function if the arguments begin with a verb.
-var verbs func()
 
 func main() {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
@@ -34,7 +28,7 @@ func main() {
 		return
 	}
 	c := kolk.Config{Workers: 1, Memory: 64 << 20, MinFreeDisk: 1, CheckpointEvery: time.Second,
-		CommitEvery: 100 * time.Millisecond, SessionTimeout: time.Minute,
+		CommitEvery: 100 * time.Millisecond, SessionTimeout: time.Minute, Standbys: 1,
 		InternalTopics: kolk.InternalTopics{Config: map[string]string{"retention.ms": "-1"}}}
 	flag.StringVar(&c.Application, "app", "", "name of the application")
 	flag.StringVar(&c.StateDir, "dir", "", "state directory")
@@ -44,11 +38,12 @@ func main() {
 	brokers := flag.String("brokers", "", "seed brokers, separated by commas")
 	atLeastOnce := flag.Bool("at-least-once", false, "use no transactions")
 	hangAt := flag.String("hang-at", "", "hang at the event with this value, to be killed in a transaction")
+	withImages := flag.Bool("images", false, "let stores of any size save images")
 	flag.Parse()
 	c.Logger = slog.New(leaderLog{slog.Default().Handler()})
 	c.Brokers = strings.Split(*brokers, ",")
-	if standbys := reflect.ValueOf(&c).Elem().FieldByName("Standbys"); standbys.IsValid() {
-		standbys.SetInt(1)
+	if *withImages {
+		diskimage.SetMinSize(1)
 	}
 	if *atLeastOnce {
 		c.Guarantee = kolk.AtLeastOnce
@@ -59,13 +54,7 @@ func main() {
 			select {}
 		}
 	})
-	if *withoutBase {
-		b = topology.New()
-	}
-	for _, add := range additions {
-		add(b, c.Application)
-	}
-	top, err := b.Build()
+	top, err := build(b, c.Application)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -79,6 +68,21 @@ func main() {
 	if err := app.Run(ctx); err != nil {
 		log.Fatal(err)
 	}
+}
+
+// verbs is the main function if the arguments begin with a verb.
+func verbs() {
+	topics := flag.String("topics", "", "prefix of the inputs and the output")
+	topicConfig := map[string]string{"retention.ms": "-1"} // a recording needs every record
+	if !slices.Contains(os.Args, "--without-base") {
+		topicConfig = map[string]string{"segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"} // compacts early
+	}
+	cli.Main(cli.Service{
+		NoSideEffects: true,
+		Config: kolk.Config{Workers: 1, Memory: 64 << 20, MinFreeDisk: 1, SessionTimeout: 6 * time.Second,
+			InternalTopics: kolk.InternalTopics{Config: topicConfig}},
+		Topology: func() (*topology.Topology, error) { return build(everystate.Growing(*topics), *topics) },
+	})
 }
 
 func report(app *kolk.App) {
@@ -98,8 +102,7 @@ func report(app *kolk.App) {
 	}
 }
 
-// leaderLog has the line of the group's leader at level info in every release. Tests find the leader
-// by that line.
+// leaderLog has the line of the group's leader at level info. Tests find the leader by that line.
 type leaderLog struct{ slog.Handler }
 
 func (leaderLog) Enabled(context.Context, slog.Level) bool { return true }

@@ -89,6 +89,10 @@ func (d *Driver) CreateTopics() {
 		streams, tables, partitions = "out out-paid dead payments alarms invoices receipts", "accounts", 1
 	case TradesOnly:
 		streams, tables = "out trades fees old-fees", "quotes out-volumes"
+	case VisitsOnly:
+		streams, partitions = "out web phone", 1
+	case FormatsOnly:
+		streams = "out events"
 	}
 	for policy, names := range map[string][]string{"delete": strings.Fields(streams), "compact": strings.Fields(tables)} {
 		for i := range names {
@@ -128,6 +132,9 @@ func (d *Driver) Send(step int) {
 	if d.Scope.HasExtension() {
 		records = append(records, extensionInput(d.App, step)...)
 	}
+	if d.Scope == FormatsOnly {
+		records = Events(d.App, step)
+	}
 	if d.Scope == TablesOnly {
 		records = tablesInput(d.App, step)
 	}
@@ -157,7 +164,7 @@ func (d *Driver) topics() kadm.TopicDetails {
 // consumed matches the topics for which the group commits offsets.
 var consumed = regexp.MustCompile(`^\.(events|prices|rates|owners|shops)$|-repartition$|-subscription-.*-topic$|` +
 	`^\.(bids|claims|orders|feed-.|sellers|lots|customers|stock|sales|payments|accounts|alarms|invoices|receipts)$|` +
-	`^\.(trades|quotes|fees|old-fees)$`)
+	`^\.(trades|quotes|fees|old-fees|web|phone)$`)
 
 // Settle waits until the application has committed the ends of its inputs and repartition topics,
 // and has no steps or calls left.

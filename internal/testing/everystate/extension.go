@@ -22,6 +22,8 @@ const (
 	TablesOnly                 // AddTables
 	PaymentsOnly               // AddPayments
 	TradesOnly                 // AddTrades
+	VisitsOnly                 // AddVisits
+	FormatsOnly                // package formats, with the input of Topology
 )
 
 // HasBase reports whether the application has Topology.

@@ -3,6 +3,7 @@ package everystate
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -74,4 +75,9 @@ func input(app string, step int) (out []*kgo.Record) {
 		}
 	}
 	return out
+}
+
+// Events returns the records of a step for the topic of events.
+func Events(app string, step int) []*kgo.Record {
+	return slices.DeleteFunc(input(app, step), func(r *kgo.Record) bool { return r.Topic != app+".events" })
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Releases are the released commits, oldest first. Each has a directory in testdata.
-var Releases = []string{"098006a", "96d1b14", "598abfd", "0fb7daf8", "c69c8e81", "a8863585"}
+var Releases = []string{"098006a", "96d1b14", "598abfd", "0fb7daf8", "c69c8e81", "a8863585", "e52e1da4"}
 
 // Latest is the last of Releases.
 var Latest = Releases[len(Releases)-1]
@@ -26,6 +26,35 @@ const Main = "main"
 func IsBefore(build, other string) bool {
 	builds := append(slices.Clone(Releases), Main)
 	return slices.Index(builds, build) < slices.Index(builds, other)
+}
+
+// These recordings are made with every release, after the first half of the input.
+const (
+	// Aborted is a kill of Topology in a transaction, at the event KillAt.
+	Aborted = "aborted"
+	// Killed is a kill under at-least-once, after a commit, with the parts of ScopeOf.
+	Killed = "killed"
+	// Formats is a stop of package formats. The file schemas.json has what the registry had.
+	Formats = "formats"
+)
+
+// Has reports whether a release has a recording with this name.
+func Has(release, name string) bool { return !IsBefore(release, firstWith(name)) }
+
+func firstWith(name string) (release string) {
+	switch {
+	case name == Strict:
+		return "e52e1da4"
+	case name == "ended" || slices.Contains(TradeMoments, name):
+		return "c69c8e81"
+	case name == "tables" || Scripts[name] != nil:
+		return "0fb7daf8"
+	case name == Formats:
+		return "96d1b14"
+	case name == "app" || name == Aborted || name == Killed:
+		return Releases[0]
+	}
+	return "598abfd" // the extension
 }
 
 // Recording is what an application has left in Kafka.
@@ -148,12 +177,12 @@ func (d *Driver) Replay(from *Recording) {
 				}
 				p.Records = []Record{{Key: []byte("never read")}}
 			}
-			if d.Scope == PaymentsOnly && !strings.HasSuffix(name, "-changelog") {
-				d.replayWithMarkers(name, int32(i), p)
+			if (d.Scope == TradesOnly || d.Scope == VisitsOnly) && strings.HasSuffix(name, "-repartition") {
+				d.replaySorted(name, int32(i), p)
 				continue
 			}
-			if d.Scope == TradesOnly && strings.HasSuffix(name, "-repartition") {
-				d.replaySorted(name, int32(i), p)
+			if (d.Scope == PaymentsOnly || d.Scope == VisitsOnly) && !strings.HasSuffix(name, "-changelog") {
+				d.replayWithMarkers(name, int32(i), p)
 				continue
 			}
 			for offset := range p.End {

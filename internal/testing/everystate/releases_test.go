@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,17 +23,14 @@ import (
 // give the output of an uninterrupted run.
 func TestStateOfReleasesOpens(t *testing.T) {
 	t.Parallel()
+	moments := slices.Clone(everystate.Moments)
+	for _, name := range []string{"app", "tables", everystate.Aborted, everystate.Killed} {
+		moments = append(moments, everystate.Moment{Name: name, Step: everystate.Half - 1})
+	}
 	for i, release := range everystate.Releases {
-		moments := []everystate.Moment{{Name: "app", Step: everystate.Half - 1}}
-		if everystate.ScopeOf(release) != everystate.BaseOnly {
-			moments = append(moments, everystate.Moments...)
-		}
-		if !everystate.IsBefore(release, "0fb7daf8") {
-			moments = append(moments, everystate.Moment{Name: "tables", Step: everystate.Half - 1})
-		}
 		for _, m := range moments {
 			for _, hasDisk := range []bool{true, false} {
-				if !isInTier(release, m, hasDisk) {
+				if !everystate.Has(release, m.Name) || !isInTier(release, m, hasDisk) {
 					continue
 				}
 				t.Run(fmt.Sprint(release, " ", m.Name, " disk=", hasDisk), func(t *testing.T) {
@@ -49,12 +47,11 @@ func TestStateOfReleasesOpens(t *testing.T) {
 
 var everyCase = flag.Bool("all", false, "open every recording of every release, with its state directory and without")
 
-// chosenReleases returns the latest release, and with -all the earlier ones too.
-func chosenReleases() []string {
-	if *everyCase {
-		return everystate.Releases
-	}
-	return []string{everystate.Latest}
+// chosenReleases returns those that have a recording: the latest, and with -all the earlier ones too.
+func chosenReleases(recording string) []string {
+	return slices.DeleteFunc(slices.Clone(everystate.Releases), func(release string) bool {
+		return !everystate.Has(release, recording) || !*everyCase && release != everystate.Latest
+	})
 }
 
 // isInTier chooses the cases of TestStateOfReleasesOpens. The long tier opens each part of each
@@ -63,6 +60,8 @@ func isInTier(release string, m everystate.Moment, hasDisk bool) bool {
 	switch {
 	case *everyCase:
 		return true
+	case isKillOfBase(m): // make test has other kills, and these take longest
+		return false
 	case !tier.IsLong():
 		isLatestStop := release == everystate.Latest && m.Kind == everystate.Stopped
 		return hasDisk && (isLatestStop || m.Name == "app")
@@ -72,17 +71,21 @@ func isInTier(release string, m everystate.Moment, hasDisk bool) bool {
 	return hasDisk && m.Kind == everystate.Stopped
 }
 
+func isKillOfBase(m everystate.Moment) bool {
+	return m.Name == everystate.Aborted || m.Name == everystate.Killed
+}
+
 func (w *releaseWorld) goOn(m everystate.Moment, hasDisk, isWiped bool) {
 	d := w.driver
 	d.Replay(&w.recorded)
 	if left := everystate.Left(d.Committed()); left != m.Kind && m.Kind != everystate.Paused {
 		w.T.Fatalf("the offsets are of a moment of kind %d, want %d", left, m.Kind)
 	}
-	c := w.Config(d.App)
+	c := w.config(d.App)
 	if hasDisk {
 		c.StateDir = w.stateDir
-		if m.Kind == everystate.CallsUnderWay || m.Kind == everystate.BetweenSteps {
-			isWiped = !w.keepBoot()
+		if m.Kind == everystate.CallsUnderWay || m.Kind == everystate.BetweenSteps || isKillOfBase(m) {
+			isWiped = !w.keepBoot() || isWiped
 		}
 	}
 	var log logtest.Buffer
@@ -122,14 +125,11 @@ func (w *releaseWorld) checkPause(app *kolk.App) {
 // The savepoint has the extension with calls under way. Only the outputs of the recording are used.
 func TestSavepointOfReleasesGoesOn(t *testing.T) {
 	t.Parallel()
-	releases := chosenReleases()
+	releases := chosenReleases("savepoint")
 	if tier.IsLong() && !*everyCase {
 		releases = append(releases, "598abfd") // the first with savepoints
 	}
 	for _, release := range releases {
-		if everystate.ScopeOf(release) == everystate.BaseOnly {
-			continue
-		}
 		runRelease(t, release, "savepoint", func(w *releaseWorld) {
 			d := w.driver
 			var outputs []*kgo.Record

@@ -16,7 +16,7 @@ type Build interface {
 }
 
 // Scripts leave what commands store. Each has recordings, whose application has the script's name:
-// see HasScript. due is when a timer of the wall clock fires, which must be after the script.
+// see Has. due is when a timer of the wall clock fires, which must be after the script.
 // A change of a script needs new recordings.
 var Scripts = map[string]func(d *Driver, b Build, due time.Time){
 	"letters": replayLetters,
@@ -24,14 +24,6 @@ var Scripts = map[string]func(d *Driver, b Build, due time.Time){
 	"reset":   reset,
 	"poison":  failAtPoison,
 	"ended":   runUntilEnd,
-}
-
-// HasScript reports whether a release has the commands of a script, and so a recording of it.
-func HasScript(release, script string) bool {
-	if script == "ended" {
-		return !IsBefore(release, "c69c8e81")
-	}
-	return !IsBefore(release, "0fb7daf8")
 }
 
 // DualRun returns the name of the version to which the script "cutover" gives the outputs.

@@ -25,10 +25,7 @@ import (
 // afterScript runs body on what each chosen release has left after a script, with the fixed topology.
 func afterScript(t *testing.T, script string, body func(w *releaseWorld)) {
 	t.Parallel()
-	for _, release := range chosenReleases() {
-		if !everystate.HasScript(release, script) {
-			continue
-		}
+	for _, release := range chosenReleases(script) {
 		t.Run(release, func(t *testing.T) {
 			runRelease(t, release, script, func(w *releaseWorld) {
 				w.isFixed = true

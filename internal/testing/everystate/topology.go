@@ -2,7 +2,7 @@
 // each release stored for it. Tests across releases use it: see internal/stored-formats.md.
 package everystate
 
-// This file is compiled against every release, so it uses only the API of the first.
+// The files topology*.go are also compiled against the latest release, without the others.
 
 import (
 	"fmt"
@@ -16,9 +16,6 @@ import (
 )
 
 type stream = topology.Stream[string, string]
-
-// hotKeys is empty in a release without topology.HotKeys: see since_96d1b14.go.
-var hotKeys []topology.GroupOption
 
 var keys = store.FiniteKeys(1000)
 
@@ -144,5 +141,5 @@ func (p *program) tableJoins() {
 		Stream())
 	p.send("last-grouped", owners.GroupBy(func(k, v string) (string, string) { return v, k }).Count("grouped", keys).
 		MapValues(decimal).Stream())
-	p.send("last-hot", p.events.GroupBy(letter, hotKeys...).Count("hot", keys).MapValues(decimal).Stream())
+	p.send("last-hot", p.events.GroupBy(letter, topology.HotKeys()).Count("hot", keys).MapValues(decimal).Stream())
 }

@@ -24,10 +24,12 @@ const (
 	Filled = "filled"
 	// Replaced is a deploy from WithOldFees, and a stop.
 	Replaced = "replaced"
+	// Strict is Sorted with the builder NewStrict(TradesIdle). The recording also has a savepoint.
+	Strict = "strict"
 )
 
-// TradeMoments have a recording each, from c69c8e81 on. The application has the moment's name.
-var TradeMoments = []string{Sorted, AtCursor, WithImage, Filled, Replaced}
+// TradeMoments have a recording each: see Has. The application has the moment's name.
+var TradeMoments = []string{Sorted, AtCursor, WithImage, Filled, Replaced, Strict}
 
 // DeployStep is the first step after the deploy of Filled and Replaced, and the first with fees.
 const DeployStep = 2

@@ -28,10 +28,7 @@ import (
 // atTrades runs body on what each chosen release has left at one of everystate.TradeMoments.
 func atTrades(t *testing.T, moment string, body func(w *releaseWorld)) {
 	t.Parallel()
-	for _, release := range chosenReleases() {
-		if everystate.IsBefore(release, "c69c8e81") {
-			continue
-		}
+	for _, release := range chosenReleases(moment) {
 		t.Run(release, func(t *testing.T) {
 			runRelease(t, release, moment, func(w *releaseWorld) {
 				w.driver.Replay(&w.recorded)
@@ -155,6 +152,27 @@ func TestSavepointOfReleasesWithCursorsGoesOn(t *testing.T) {
 		d.Group = d.App + "2"
 		w.call(0, "savepoint", "restore", filepath.Join(w.stateDir, "savepoint"), "--execute")
 		d.SendRest()
+		w.Start(w.topology(), w.config(d.Group)).Ready()
+		w.finish(everystate.Half, everystate.Half)
+	})
+}
+
+func TestStrictStateOfReleasesOpens(t *testing.T) {
+	atTrades(t, everystate.Strict, func(w *releaseWorld) {
+		w.eachMeta(".trades", func(at string, m meta.Meta) {
+			if !m.IsStrict {
+				w.T.Errorf("%s does not say that the topology is of NewStrict", at)
+			}
+		})
+		w.resumeTrades(w.stateDir)
+	})
+}
+
+func TestStrictSavepointOfReleasesGoesOn(t *testing.T) {
+	atTrades(t, everystate.Strict, func(w *releaseWorld) {
+		d := w.driver
+		d.Group = d.App + "2"
+		w.call(0, "savepoint", "restore", filepath.Join(w.stateDir, "savepoint"), "--execute")
 		w.Start(w.topology(), w.config(d.Group)).Ready()
 		w.finish(everystate.Half, everystate.Half)
 	})

@@ -43,8 +43,7 @@ type releaseWorld struct {
 	isFixed  bool   // see everystate.AddPayments
 }
 
-// runRelease runs body for a recording: "app" for the base, "tables", a script, or a moment of the
-// extension or of the trades.
+// runRelease runs body for the recording with a name. That of the base is "app".
 func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) {
 	w := &releaseWorld{World: &apptest.World{T: t}, release: release, stateDir: t.TempDir()}
 	scope, packed, recording := everystate.ExtensionOnly, name+".zip", w.stateDir
@@ -55,6 +54,14 @@ func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) 
 		scope = everystate.PaymentsOnly
 	case slices.Contains(everystate.TradeMoments, name):
 		scope = everystate.TradesOnly
+	case slices.Contains(pausesAtOffsets, name):
+		scope = everystate.VisitsOnly
+	case name == everystate.Formats:
+		scope = everystate.FormatsOnly
+	case name == everystate.Killed:
+		scope = everystate.ScopeOf(release)
+	case name == everystate.Aborted:
+		scope = everystate.BaseOnly
 	case name == "app":
 		scope, packed, recording = everystate.BaseOnly, "statedir.zip", "testdata/"+release
 	}
@@ -97,7 +104,7 @@ func (w *releaseWorld) keepBoot() bool {
 		State    string `json:"state"`
 		Boot     string `json:"boot"`
 		Memtable int64  `json:"memtable"`
-		Sum      uint32 `json:"sum"`
+		Sum      uint32 `json:"sum,omitzero"`
 	}
 	var now mark
 	dir := w.T.TempDir()
@@ -111,8 +118,10 @@ func (w *releaseWorld) keepBoot() bool {
 		var m mark
 		w.OK(json.Unmarshal(w.file(path), &m))
 		m.Boot = now.Boot
-		m.Sum = max(1, crc32.Checksum(fmt.Appendln(nil, m.Format, m.State, m.Boot, m.Memtable),
-			crc32.MakeTable(crc32.Castagnoli)))
+		if m.Sum != 0 { // 0.1.0 and 0.2.0 have none
+			m.Sum = max(1, crc32.Checksum(fmt.Appendln(nil, m.Format, m.State, m.Boot, m.Memtable),
+				crc32.MakeTable(crc32.Castagnoli)))
+		}
 		text, err := json.Marshal(m)
 		w.OK(errors.Join(err, os.WriteFile(path, text, 0o644)))
 	}
@@ -121,17 +130,28 @@ func (w *releaseWorld) keepBoot() bool {
 
 // topology declares what was recorded.
 func (w *releaseWorld) topology() *topology.Builder {
+	app, b := w.driver.App, topology.New()
+	switch {
+	case app == everystate.Strict:
+		b = topology.NewStrict(everystate.TradesIdle)
+	case app == peeked:
+		b.Ordered()
+	case w.driver.Scope.HasBase():
+		b = everystate.Topology(app, func(_, _ string) {})
+	}
 	switch w.driver.Scope {
 	case everystate.TablesOnly:
-		return everystate.AddTables(topology.New(), w.driver.App)
+		return everystate.AddTables(b, app)
 	case everystate.PaymentsOnly:
-		return everystate.AddPayments(topology.New(), w.driver.App, w.isFixed)
+		return everystate.AddPayments(b, app, w.isFixed)
 	case everystate.TradesOnly:
-		return everystate.AddTrades(topology.New(), w.driver.App, "")
-	case everystate.BaseOnly:
-		return everystate.Topology(w.driver.App, func(_, _ string) {})
+		return everystate.AddTrades(b, app, "")
+	case everystate.VisitsOnly:
+		return everystate.AddVisits(b, app)
+	case everystate.ExtensionOnly, everystate.Both:
+		return everystate.Extend(b, app, func(context.Context, string) {})
 	}
-	return everystate.Extend(topology.New(), w.driver.App, func(context.Context, string) {})
+	return b
 }
 
 // config returns the settings for what was recorded.
@@ -139,6 +159,9 @@ func (w *releaseWorld) config(application string) kolk.Config {
 	c := w.Config(application)
 	if w.driver.Scope == everystate.TradesOnly {
 		c.MaxIdle = everystate.TradesIdle
+	}
+	if w.driver.App == everystate.Killed {
+		c.Guarantee = kolk.AtLeastOnce
 	}
 	return c
 }

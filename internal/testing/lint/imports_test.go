@@ -105,7 +105,7 @@ var foreign = map[string]rule{
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
 		production: "debezium internal/tools/dev internal/tools/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
-		tests:      "internal/testing/apptest internal/testing/plainproto",
+		tests:      "internal/testing/apptest internal/testing/everystate internal/testing/plainproto",
 	},
 	"github.com/twmb/avro":          {production: "serde/avro"},
 	"github.com/dgraph-io":          {production: "internal/state/scratch internal/state/sst store/badgerstore"},
@@ -115,7 +115,7 @@ var foreign = map[string]rule{
 	"golang.org/x/sys":              {production: "internal/state/diskfree internal/state/sst store/badgerstore"},
 	"github.com/tidwall/btree":      {production: "internal/state/rows store/memstore"},
 	"github.com/linkedin/goavro":    {production: "serde/avro"},
-	"google.golang.org/protobuf":    {production: "serde/protobuf internal/engine/text store/badgerstore", tests: "internal/testing/plainproto internal/testing/usercode"},
+	"google.golang.org/protobuf":    {production: "serde/protobuf internal/engine/text internal/testing/everystate/formats store/badgerstore", tests: "internal/testing/plainproto internal/testing/usercode"},
 	// Badger's manifest
 	"github.com/google/jsonschema-go":  {production: "serde/jsonschema"},
 	"github.com/santhosh-tekuri":       {production: "serde/jsonschema"}, // validates

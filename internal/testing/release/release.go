@@ -23,6 +23,7 @@ var commits = map[string]string{
 	"0fb7daf8": "0fb7daf8c047c23c8b6245a7a7b56bf3a1b67ed1",
 	"c69c8e81": "c69c8e813deb31f6fece54ec395beb54d8a41c5a",
 	"a8863585": "a886358529089982d98e022de644c0579c373a96",
+	"e52e1da4": "e52e1da4f36e48ff9a051fe53783bf4ea30d5857",
 }
 
 // quickCompile turns optimisations off for the release's own packages. The others keep their flags,

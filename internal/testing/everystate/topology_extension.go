@@ -1,7 +1,5 @@
 package everystate
 
-// Builds against earlier releases leave this file out.
-
 import (
 	"context"
 	"fmt"
@@ -17,8 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-// extension has the kinds of state that came with 598abfd. It has its own inputs, so it runs alone
-// or beside Topology.
+// extension has further kinds of state. It has its own inputs, so it runs alone or beside Topology.
 type extension struct {
 	program
 	stall func(ctx context.Context, at string)

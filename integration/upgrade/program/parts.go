@@ -1,7 +1,5 @@
 package main
 
-// Builds against earlier releases leave this file out: they have no extension, and no package cli.
-
 import (
 	"context"
 	"flag"
@@ -9,65 +7,98 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/everystate/formats"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
 
 var (
-	extended = flag.Bool("extended", false, "add the extension")
-	stallAt  = flag.String("stall", "", "never finish the work of the moment with this name")
-	gates    = flag.String("gates", "", "add the part with holds, whose slow calls wait for files in this directory")
-	withLots = flag.Bool("lots", false, "add a grouped table with a TTL to that part")
-	isLarge  = flag.Bool("large", false, "add stores whose results show every byte of their rows")
-	stalls   atomic.Int64
+	withoutBase   = flag.Bool("without-base", false, "run only the parts that other flags add")
+	isStrict      = flag.Bool("strict", false, "with -without-base, begin with NewStrict")
+	isOrdered     = flag.Bool("ordered", false, "make the topology Ordered")
+	extended      = flag.Bool("extended", false, "add the extension")
+	stallAt       = flag.String("stall", "", "never finish the work of the moment with this name")
+	withTables    = flag.Bool("tables", false, "add the part with grouped tables")
+	withPayments  = flag.Bool("payments", false, "add the part on which scripts run commands")
+	withTrades    = flag.Bool("trades", false, "add the part with Ordered")
+	tradesVersion = flag.String("trades-version", "", "an earlier version of that part")
+	withVisits    = flag.Bool("visits", false, "add windows over two inputs")
+	registryURL   = flag.String("registry", "", "add state in the formats of the schema registry at this URL")
+	withSales     = flag.Bool("sales", false, "add a join and a count behind a repartition topic")
+	gates         = flag.String("gates", "", "add the part with holds, whose slow calls wait for files in this directory")
+	withLots      = flag.Bool("lots", false, "add a grouped table with a TTL to that part")
+	isLarge       = flag.Bool("large", false, "add stores whose results show every byte of their rows")
 )
 
-func init() {
-	additions = append(additions, func(b *topology.Builder, app string) {
-		if *extended {
-			everystate.Extend(b, app, stall)
-		}
-		if *gates != "" {
-			addHolds(b, app)
-		}
-		if *isLarge {
-			addLarge(b, app)
-		}
-	})
-	verbs = func() {
-		topics := flag.String("topics", "", "prefix of the inputs and the output")
-		topicConfig := map[string]string{"segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"} // compacts early
-		if slices.Contains(os.Args, "--payments") {                                                 // a recording needs every record
-			topicConfig = map[string]string{"retention.ms": "-1"}
-		}
-		cli.Main(cli.Service{
-			NoSideEffects: true,
-			Config: kolk.Config{Workers: 1, Memory: 64 << 20, MinFreeDisk: 1, SessionTimeout: 6 * time.Second,
-				InternalTopics: kolk.InternalTopics{Config: topicConfig}},
-			Topology: func() (*topology.Topology, error) {
-				b := everystate.Growing(*topics)
-				if *withoutBase {
-					b = topology.New()
-				}
-				for _, add := range additions {
-					add(b, *topics)
-				}
-				return b.Build()
-			},
-		})
+// build returns the topology of the base b, with the parts that the flags choose.
+func build(b *topology.Builder, app string) (*topology.Topology, error) {
+	switch {
+	case *isStrict:
+		b = topology.NewStrict(everystate.TradesIdle)
+	case *withoutBase:
+		b = topology.New()
 	}
+	if *isOrdered {
+		b.Ordered()
+	}
+	if *registryURL != "" {
+		reg, err := registry.New(*registryURL)
+		if err != nil {
+			return nil, err
+		}
+		formats.Add(b, app, reg)
+		formats.AddOneOf(b, app, reg)
+	}
+	if *extended {
+		everystate.Extend(b, app, stall)
+	}
+	if *withTables {
+		everystate.AddTables(b, app)
+	}
+	if *withPayments {
+		everystate.AddPayments(b, app, false)
+	}
+	if *withTrades {
+		everystate.AddTrades(b, app, *tradesVersion)
+	}
+	if *withVisits {
+		everystate.AddVisits(b, app)
+	}
+	if *withSales {
+		addSales(b, app)
+	}
+	if *gates != "" {
+		addHolds(b, app)
+	}
+	if *isLarge {
+		addLarge(b, app)
+	}
+	return b.Build()
 }
+
+// addSales sends the price and the count of the article that is the value of an event.
+func addSales(b *topology.Builder, app string) {
+	topic := func(name string) topology.Topic[string, string] {
+		return topology.NewTopic(app+"."+name, serde.String(), serde.String())
+	}
+	keys := store.FiniteKeys(100)
+	sales := b.Stream(topic("events")).SelectKey(func(_, article string) string { return article }).Repartition("sales")
+	sales.JoinTable(b.Table("prices", topic("prices"), keys), func(_, price string) string { return "price " + price }).
+		To(topic("out"))
+	sales.GroupByKey().Count("sold", keys).Stream().MapValues(func(n int64) string { return fmt.Sprint("count ", n) }).
+		To(topic("out"))
+}
+
+var stalls atomic.Int64
 
 // stall lets calls hang. Of other work, the first result takes so long that the step ends with it,
 // and the second hangs.
@@ -119,7 +150,7 @@ func addHolds(b *topology.Builder, app string) {
 		send("last-lots", lots.MapValues(func(n int64) string { return fmt.Sprint(n) }).Stream())
 	}
 
-	// 598abfd has no watermark here, so an order without a partner is late.
+	// An order that waits for its partner keeps its window open.
 	count("orders", b.Stream(topic("orders")).
 		LeftJoin("paid", b.Stream(topic("feed-1")), window.Within(30*time.Second), left))
 }
