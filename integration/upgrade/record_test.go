@@ -43,7 +43,6 @@ func recordRelease(t *testing.T, binary string) {
 	}
 	recordBase(t, binary)
 	recordExtension(t, binary)
-	recordPausesAtOffsets(t, binary)
 	recordAs(t, "tables", everystate.TablesOnly, func(r *run, dir string) {
 		in := r.start(binary, dir)
 		r.Process(0, half)

@@ -43,7 +43,6 @@ var flagsOf = map[everystate.Scope][]string{
 	everystate.TablesOnly:    {"--without-base", "--tables"},
 	everystate.PaymentsOnly:  {"--without-base", "--payments"},
 	everystate.TradesOnly:    {"--without-base", "--trades"},
-	everystate.VisitsOnly:    {"--without-base", "--visits"},
 	everystate.FormatsOnly:   {"--without-base"},
 }
 

@@ -31,7 +31,6 @@ var (
 	withPayments  = flag.Bool("payments", false, "add the part on which scripts run commands")
 	withTrades    = flag.Bool("trades", false, "add the part with Ordered")
 	tradesVersion = flag.String("trades-version", "", "an earlier version of that part")
-	withVisits    = flag.Bool("visits", false, "add windows over two inputs")
 	registryURL   = flag.String("registry", "", "add state in the formats of the schema registry at this URL")
 	withSales     = flag.Bool("sales", false, "add a join and a count behind a repartition topic")
 	gates         = flag.String("gates", "", "add the part with holds, whose slow calls wait for files in this directory")
@@ -69,9 +68,6 @@ func build(b *topology.Builder, app string) (*topology.Topology, error) {
 	}
 	if *withTrades {
 		everystate.AddTrades(b, app, *tradesVersion)
-	}
-	if *withVisits {
-		everystate.AddVisits(b, app)
 	}
 	if *withSales {
 		addSales(b, app)

@@ -90,7 +90,7 @@ var foreign = map[string]rule{
 	"golang.org/x/oauth2":                     {production: "internal/tools/setup"},
 
 	// Only programs that import package cli link these.
-	"github.com/spf13":             {production: "cli internal/tools/verbs", tests: "internal/testing/bothreleases"},
+	"github.com/spf13":             {production: "cli internal/tools/verbs"},
 	"github.com/rs/zerolog":        {production: "internal/tools/output internal/tools/verbs"},
 	"github.com/jedib0t/go-pretty": {production: "internal/tools/output"},
 	"golang.org/x/term":            {production: "internal/tools/output"},

@@ -54,7 +54,6 @@ func codeIn(t *testing.T, dir string) string {
 
 // What the pages show must be what compiles and is tested: the program of the first page as it is,
 // everything else as a part of an example. `make tutorial` compiles the tutorial from its page.
-// The samples of docs/upgrading-older.md are parts of the tests that also run with an earlier release.
 func TestPagesShowExamples(t *testing.T) {
 	blocks := code.FindAllStringSubmatch(read(t, "README.md"), -1)
 	if len(blocks) == 0 || blocks[0][1] != read(t, "examples/wordcount/main.go") {
@@ -62,12 +61,8 @@ func TestPagesShowExamples(t *testing.T) {
 	}
 	examples := codeIn(t, "examples")
 	for _, page := range pages(t) {
-		all := examples
-		if page == "docs/upgrading-older.md" {
-			all = codeIn(t, "internal/testing/bothreleases")
-		}
 		for _, b := range code.FindAllStringSubmatch(read(t, page), -1) {
-			if page != "docs/tutorial.md" && !strings.Contains(all, unindented(b[1])) {
+			if page != "docs/tutorial.md" && !strings.Contains(examples, unindented(b[1])) {
 				t.Errorf("%s shows what is in no example:\n%s", page, b[1])
 			}
 		}

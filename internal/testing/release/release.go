@@ -1,5 +1,5 @@
-// Package release compiles today's test programs against the code of a release. It needs git, and
-// the history of the repository.
+// Package release compiles today's test programs against the code of the latest release. It needs
+// git, and the history of the repository.
 package release
 
 import (
@@ -13,18 +13,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 )
 
-// commits has the full hash of each release: a server gives out a commit by no other name.
-var commits = map[string]string{
-	"098006a":  "098006a3fc23689f95c12ec64d9d416eadbe7adf",
-	"96d1b14":  "96d1b14c677af1e7d152c3db14bf99a0fe57e6fa",
-	"598abfd":  "598abfd1112113cd9b24b0f9dcaf65c268976e74",
-	"0fb7daf8": "0fb7daf8c047c23c8b6245a7a7b56bf3a1b67ed1",
-	"c69c8e81": "c69c8e813deb31f6fece54ec395beb54d8a41c5a",
-	"a8863585": "a886358529089982d98e022de644c0579c373a96",
-	"e52e1da4": "e52e1da4f36e48ff9a051fe53783bf4ea30d5857",
-}
+// latest is the full hash of the latest release: a server gives out a commit by no other name.
+const latest = "e52e1da4f36e48ff9a051fe53783bf4ea30d5857"
 
 // quickCompile turns optimisations off for the release's own packages. The others keep their flags,
 // so those that main has too come from the build cache.
@@ -42,12 +35,12 @@ type Program struct {
 	Package string
 }
 
-// Build compiles a program with a release and its dependencies, and returns the binary. Its name
-// is the release, a hyphen and a hash. It stays in KOLK_CACHE.
+// Build compiles a program with the release and its dependencies, and returns the binary. Its name
+// is the release, a hyphen and a hash. It stays in KOLK_CACHE. release is the beginning of the
+// latest release's commit.
 func Build(release string, p Program) (string, error) {
-	commit, isKnown := commits[release]
-	if !isKnown {
-		return "", fmt.Errorf("%q is no release; use a commit of the table in docs/upgrading.md", release)
+	if !strings.HasPrefix(latest, release) {
+		return "", fmt.Errorf("%q is not the latest release; see \"Adding a release\" in internal/stored-formats.md", release)
 	}
 	cache, err := CacheDir()
 	if err != nil {
@@ -64,8 +57,8 @@ func Build(release string, p Program) (string, error) {
 	}
 	// The build cache goes by paths. With one directory for each release, all programs share the
 	// compiled library.
-	dir := filepath.Join(cache, "upgrade", commit)
-	err = checkOut(p.Root, commit, dir)
+	dir := filepath.Join(cache, "upgrade", latest)
+	err = checkOut(p.Root, latest, dir)
 	if err != nil {
 		return "", err
 	}
