@@ -55,13 +55,12 @@ func Open(root, application string, g *graph.Graph) (*Dir, error) {
 		return &Dir{process: newProcessID()}, nil
 	}
 	d := &Dir{path: filepath.Join(root, application)}
-	var err error
+	err := create(d.path)
+	if err != nil {
+		return nil, fmt.Errorf("%w: create %s: %w; give a folder that this user may write", Err, d.path, err)
+	}
 	if d.lock, err = badgerstore.Lock(d.path); err != nil {
 		return nil, fmt.Errorf("%w: %w", Err, err)
-	}
-	if err := os.MkdirAll(filepath.Join(d.path, "tasks"), 0o755); err != nil {
-		d.Close()
-		return nil, fmt.Errorf("%w: create %s: %w; give a folder that this user may write", Err, d.path, err)
 	}
 	if err := d.identify(); err != nil {
 		d.Close()
