@@ -236,8 +236,7 @@ func (a *App) settings() instance.Config {
 			SharedOutputs: slices.Clone(c.SharedOutputs), AllowDroppedFields: c.AllowDroppedFields,
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
-		Internal: cluster.InternalTopics{Replicas: c.InternalTopics.Replicas, Config: c.InternalTopics.Config,
-			FollowsInputs: a.graph.Strict != nil},
+		Internal: cluster.InternalTopics{Replicas: c.InternalTopics.Replicas, Config: c.InternalTopics.Config},
 		Standbys: c.Standbys, HTTP: serve.Config(c.HTTP),
 		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.status, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}

@@ -66,7 +66,7 @@ func (c *Config) validate(g *graph.Graph) error {
 		f.add("HTTP.%w", err)
 	}
 	if n := c.InternalTopics.Replicas; n < 0 {
-		f.add("InternalTopics.Replicas is %d; give a count, or zero for the broker's default", n)
+		f.add("InternalTopics.Replicas is %d; give a count, or zero to let kolk choose", n)
 	}
 	for _, key := range []string{"cleanup.policy", "message.timestamp.type"} {
 		if v, ok := c.InternalTopics.Config[key]; ok {

@@ -33,8 +33,6 @@ import (
 //   - kolk.Config.MaxAhead is a minute. A record that is dated further ahead of its Kafka timestamp
 //     is dropped in a backlog too, if the records around it have plausible times.
 //   - Windows, sessions and joins of streams have a grace period of maxDelay plus a minute.
-//   - New internal topics get at least the replication factor of the inputs, and their
-//     min.insync.replicas if the brokers allow it.
 //
 // Package topologytest takes the order and the grace period, but MaxIdle and MaxAhead only from its
 // options. An application can switch between New and NewStrict by a rolling deploy, and keeps its

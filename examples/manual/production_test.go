@@ -10,11 +10,7 @@ import (
 var _ = func() (*topology.Builder, kolk.Config) {
 	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	config := kolk.Config{
-		Application: "shop",
-		InternalTopics: kolk.InternalTopics{
-			Replicas: 3,
-			Config:   map[string]string{"min.insync.replicas": "2"},
-		},
+		Application:    "shop",
 		Standbys:       1,
 		OnDecodeError:  topology.DeadLetter("bad-orders").AtMost(100, time.Minute),
 		OnProcessError: topology.DeadLetter("bad-orders").AtMost(100, time.Minute),

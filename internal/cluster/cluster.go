@@ -59,8 +59,6 @@ type Config struct {
 type InternalTopics struct {
 	Replicas int16
 	Config   map[string]string
-	// FollowsInputs gives new topics the replication of the inputs, where the fields above are silent.
-	FollowsInputs bool
 }
 
 // Cluster is the connection of an instance to its brokers.

@@ -55,7 +55,12 @@ func (c *Cluster) createLike(ctx context.Context, name, model string) error {
 		}
 	}
 	partitions := found[model].Partitions
-	_, err = c.Admin.CreateTopic(ctx, int32(len(partitions)), int16(partitions.NumReplicas()), configs, name)
+	ofModel := int16(partitions.NumReplicas())
+	factor, err := c.newFactor(ctx, []string{name}, ofModel)
+	if err != nil {
+		return err
+	}
+	_, err = c.Admin.CreateTopic(ctx, int32(len(partitions)), max(factor, ofModel), configs, name)
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil
 	}

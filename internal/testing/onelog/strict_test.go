@@ -4,16 +4,13 @@ package onelog
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/debezium"
@@ -244,7 +241,7 @@ func TestPlanPrintsTheValuesAndNoAdviceForACorrectService(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		w.plan(strict(fleet), "--max-ahead", "2m").
 			Says("With NewStrict(2s), the topology is Ordered, MaxIdle is 2s, and MaxAhead is 2m0s.",
-				"a grace period of 1m2s", "a replication factor of at least 1").
+				"a grace period of 1m2s").
 			Lacks("Order:").Lacks("Warning:").Lacks("Notice:")
 		w.plan(ordered(fleet)).Lacks("Settings:").Lacks("Order:")
 		w.plan(ordered(func(b *topology.Builder) { // nothing tells that a processor has no punctuator
@@ -294,80 +291,22 @@ func TestJoinedTableThatLosesItsHistoryIsNamed(t *testing.T) {
 	})
 }
 
-func TestNewInternalTopicsAreReplicatedLikeTheInputs(t *testing.T) {
-	for name, c := range map[string]struct {
-		declare          job
-		ofInput, own     int16
-		refusesSetting   bool
-		want             int
-		wantSync, warned string
-	}{
-		"strict": {strict(countByMinute), 4, 0, false, 4, "3", ""},
-		"pattern": {strict(func(b *topology.Builder) {
-			finals(repartitionedByRef(b.StreamMatching(timed("all"), "^in$", 1)).GroupByKey().Windowed(window.Tumbling(hour)).Count("n"))
-		}), 4, 0, false, 4, "3", ""},
-		"higher default":  {strict(countByMinute), 2, 0, false, 3, "1", ""},
-		"setting refused": {strict(countByMinute), 4, 0, true, 4, "1", ""},
-		"explicit":        {strict(countByMinute), 4, 2, false, 2, "1", "leave InternalTopics.Replicas out"},
-		"not strict":      {countByMinute, 4, 0, false, 3, "1", "set InternalTopics.Replicas to 4"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			apptest.Run(t, map[string]int32{"out": 1}, func(inner *apptest.World) {
-				w, ctx := &world{World: inner}, inner.T.Context()
-				inSync := fmt.Sprint(c.ofInput - 1)
-				_, err := w.Admin.CreateTopic(ctx, 1, c.ofInput, map[string]*string{"min.insync.replicas": &inSync}, "in")
-				w.OK(err)
-				if c.refusesSetting {
-					w.Fake.ControlKey(kmsg.CreateTopics.Int16(), w.refuseMinInSync)
-				}
-				own := []string{"--replication-factor", fmt.Sprint(c.own)}
-				if before := w.plan(c.declare, own...); c.warned == "" {
-					before.Lacks("fewer replicas")
-				} else {
-					before.Says("fewer replicas than the input in", c.warned)
-				}
-				config := w.Config("app")
-				config.InternalTopics.Replicas = c.own
-				w.Start(builder(c.declare), config).Ready()
-				for _, topic := range []string{"app-n-changelog", "app-by-ref-repartition"} {
-					if replicas, inSync := w.replicationOf(ctx, topic); replicas != c.want || inSync != c.wantSync {
-						w.T.Errorf("%s has %d replicas, and needs %s in sync; want %d and %s", topic, replicas, inSync, c.want, c.wantSync)
-					}
-				}
-				if c.warned != "" {
-					w.plan(strict(countByMinute)).Says("they have fewer replicas", "kafka-reassign-partitions.sh").Lacks("Notice:")
-				}
-			}, kfake.NumBrokers(4), kfake.Ports(9092, 9093, 9094, 9095))
-		})
-	}
-}
-
-func (w *world) refuseMinInSync(r kmsg.Request) (kmsg.Response, error, bool) {
-	w.Fake.KeepControl()
-	request := r.(*kmsg.CreateTopicsRequest)
-	response := request.ResponseKind().(*kmsg.CreateTopicsResponse)
-	for _, topic := range request.Topics {
-		for _, config := range topic.Configs {
-			if config.Name == "min.insync.replicas" {
-				response.Topics = append(response.Topics,
-					kmsg.CreateTopicsResponseTopic{Topic: topic.Topic, ErrorCode: kerr.PolicyViolation.Code})
+func TestNewInternalTopicsAreReplicatedLikeTheMatchesOfAPattern(t *testing.T) {
+	apptest.Run(t, map[string]int32{"out": 1}, func(w *apptest.World) {
+		_, err := w.Admin.CreateTopic(w.T.Context(), 1, 4, nil, "in")
+		w.OK(err)
+		w.Start(builder(strict(func(b *topology.Builder) {
+			matches := repartitionedByRef(b.StreamMatching(timed("all"), "^in$", 1))
+			finals(matches.GroupByKey().Windowed(window.Tumbling(hour)).Count("n"))
+		})), w.Config("app")).Ready()
+		topics, err := w.Admin.ListTopics(w.T.Context(), "app-n-changelog", "app-by-ref-repartition")
+		w.OK(err)
+		for name, topic := range topics {
+			if n := topic.Partitions.NumReplicas(); n != 4 {
+				w.T.Errorf("%s has %d replicas, want 4", name, n)
 			}
 		}
-	}
-	return response, nil, len(response.Topics) > 0
-}
-
-func (w *world) replicationOf(ctx context.Context, topic string) (replicas int, inSync string) {
-	details, err := w.Admin.ListTopics(ctx, topic)
-	w.OK(err)
-	configs, err := w.Admin.DescribeTopicConfigs(ctx, topic)
-	w.OK(err)
-	for _, kv := range configs[0].Configs {
-		if kv.Key == "min.insync.replicas" {
-			inSync = kv.MaybeValue()
-		}
-	}
-	return details[topic].Partitions.NumReplicas(), inSync
+	}, kfake.NumBrokers(4), kfake.Ports(9092, 9093, 9094, 9095))
 }
 
 // Each partition gets a sale every ten seconds, through two rolling deploys.

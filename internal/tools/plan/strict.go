@@ -21,24 +21,16 @@ type times struct{ maxIdle, maxAhead time.Duration }
 // checkStrictness sets Plan.Settings and Plan.Warnings.
 func (p *planner) checkStrictness(ctx context.Context, g *graph.Graph, t times) error {
 	p.Warnings = slices.Concat(mistakes(g), unawaited(g, t), unprotected(g, t), p.describeSwitch(g, t))
-	input, factor, err := p.c.MostReplicatedInput(ctx)
 	if g.Strict != nil {
-		p.Settings = describeSettings(g.Strict, t, p.c.Internal.Replicas, factor)
+		p.Settings = describeSettings(g.Strict, t)
 	}
-	if err != nil {
-		return err
-	}
-	return p.checkReplicas(ctx, input, factor)
+	return p.checkReplicas(ctx)
 }
 
-func describeSettings(s *graph.Strict, t times, declared, ofInputs int16) string {
-	replicas := fmt.Sprintf("a replication factor of at least %d", max(ofInputs, 1))
-	if declared > 0 {
-		replicas = fmt.Sprintf("a replication factor of %d", declared)
-	}
+func describeSettings(s *graph.Strict, t times) string {
 	return fmt.Sprintf("With NewStrict(%v), the topology is Ordered, MaxIdle is %v, and MaxAhead is %v. "+
-		"Windows and joins of streams without a Grace have a grace period of %v. New internal topics get %s.",
-		s.MaxDelay, max(t.maxIdle, 0), t.maxAhead, s.Grace(), replicas)
+		"Windows and joins of streams without a Grace have a grace period of %v.",
+		s.MaxDelay, max(t.maxIdle, 0), t.maxAhead, s.Grace())
 }
 
 func operators(g *graph.Graph, nodes ...*graph.Node) string {
@@ -93,9 +85,10 @@ func unprotected(g *graph.Graph, t times) []Notice {
 const anyGrace = 1 << 62
 
 // checkReplicas warns of internal topics that have, or would get, fewer replicas than an input.
-func (p *planner) checkReplicas(ctx context.Context, input string, factor int16) error {
-	if factor <= 1 {
-		return nil
+func (p *planner) checkReplicas(ctx context.Context) error {
+	input, factor, err := p.c.MostReplicatedInput(ctx)
+	if err != nil || factor <= 1 {
+		return err
 	}
 	var names []string
 	for _, s := range cluster.Specs(p.c.Config, nil) {
@@ -108,26 +101,15 @@ func (p *planner) checkReplicas(ctx context.Context, input string, factor int16)
 	isMissingOrSafe := func(topic string) bool { return replicas[topic] == 0 || replicas[topic] >= factor }
 	fewer := slices.DeleteFunc(slices.Clone(names), isMissingOrSafe)
 	problem := fmt.Sprintf("than the input %s, which has %d, so a lost disk can lose state", input, factor)
-	remedy := fmt.Sprintf("set InternalTopics.Replicas to %d, or leave it out and %s", factor, useStrict)
-	if p.c.Graph.Strict != nil {
-		remedy = "leave InternalTopics.Replicas out"
-	}
 	declared, isAnyMissing := p.c.Internal.Replicas, len(replicas) < len(names)
 	switch {
 	case len(fewer) > 0:
-		existing := "add replicas with kafka-reassign-partitions.sh, since kolk changes no existing topic"
-		if p.c.Graph.Strict == nil {
-			existing += "; for new ones, " + remedy
-		}
 		p.Warnings = append(p.Warnings, Notice{fmt.Sprintf("%d of %d internal topics, such as %s", len(fewer),
-			len(names), fewer[0]), "they have fewer replicas " + problem, existing})
-	case !isAnyMissing:
-	case declared > 0 && declared < factor:
-		p.Warnings = append(p.Warnings, Notice{"new internal topics", "they would get fewer replicas " + problem, remedy})
-	case declared == 0 && !p.c.Internal.FollowsInputs && len(replicas) == 0:
-		// An existing topic would show the brokers' default. Asking for it needs the right to create.
-		p.Warnings = append(p.Warnings, Notice{"new internal topics",
-			"they get the brokers' default, which may be fewer replicas " + problem, remedy})
+			len(names), fewer[0]), "they have fewer replicas " + problem,
+			"add replicas with kafka-reassign-partitions.sh, since kolk changes no existing topic"})
+	case isAnyMissing && declared > 0 && declared < factor:
+		p.Warnings = append(p.Warnings, Notice{"new internal topics", "they would get fewer replicas " + problem,
+			"leave InternalTopics.Replicas out"})
 	}
 	return nil
 }
@@ -152,7 +134,7 @@ func (p *planner) describeSwitch(g *graph.Graph, t times) []Notice {
 	return []Notice{{"switch from New to NewStrict", fmt.Sprintf(state+"results and reads with a token can wait "+
 		"for %v; final results and unmatched records wait for a grace period of %v, unless they have their own; "+
 		"records and rows that are dated more than %v ahead are dropped, such as tomorrow's price; "+
-		"the first late record fires the alert; existing topics keep their replicas",
+		"the first late record fires the alert",
 		max(t.maxIdle, 0), g.Strict.Grace(), t.maxAhead),
 		"check the timeouts of callers, and that no producer dates its records ahead on purpose"}}
 }
