@@ -23,7 +23,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/metrics"
 	"github.com/kolkstreams/kolk/store"
@@ -157,11 +156,8 @@ func (a *App) Run(ctx context.Context) error {
 func (a *App) run(ctx context.Context) (err error) {
 	a.config.Logger.Info("starting", "version", Version, "build", buildinfo.Describe())
 	failover, routes, stopFailover := failoverOf(&a.config)
-	routes = append(routes, a.routes...)
+	routes = slices.Concat(routes, a.routes, a.stateRoutes())
 	server, err := serve.ListenWith(host.Of(a).Listen, serve.Config(a.config.HTTP), a.config.Logger, append(routes,
-		serve.Route{Pattern: "/health", Handler: a.healthHandler()},
-		serve.Route{Pattern: "/stores", Handler: a.queries.Handler()},
-		serve.Route{Pattern: "/stores/", Handler: a.queries.Handler()},
 		serve.Route{Pattern: "/livez", Handler: a.Live(), Open: true},
 		serve.Route{Pattern: "/readyz", Handler: a.Ready(), Open: true},
 		serve.Route{Pattern: "/activez", Handler: a.Active(), Open: true, Added: true},
@@ -176,11 +172,6 @@ func (a *App) run(ctx context.Context) (err error) {
 	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*graph.Sub).Stateful) {
 		a.config.Logger.Info("other instances cannot ask this one about its state: HTTP.Listen names no host; "+
 			"if there are others, set HTTP.URL", "listen", a.config.HTTP.Listen)
-	}
-	if serve.Config(a.config.HTTP).IsUnguarded() {
-		a.status.Notice(notice.Notice{Kind: notice.Unguarded, Subject: "HTTP.URL",
-			Problem: "it is for other machines, and kolk lets everybody who reaches it read all state",
-			Remedy:  "set HTTP.Token in all instances; if your own server checks requests, set HTTP.Authorize to say so"})
 	}
 	a.status.SetURL(server.URL())
 	a.status.Set(report.Joining, "connecting to the brokers")
@@ -312,8 +303,9 @@ func (a *App) Handle(pattern string, h http.Handler) {
 // Handler returns the handler through which other instances, and people with curl, read the state
 // of this one: the stores at /stores, and Health at /health. If Config.HTTP.Listen is empty, mount
 // it in your own server, under any prefix with http.StripPrefix, and set Config.HTTP.URL to that
-// address. It responds to everybody whom Token and Authorize of Config.HTTP let pass. For an App of
-// cli.New, it also serves the web UI, metrics and probes.
+// address. It responds to those whom Token and Authorize of Config.HTTP let pass, and without
+// either only on the loopback interface. For an App of cli.New, it also serves the web UI, metrics
+// and probes.
 //
 // # The HTTP API
 //
@@ -354,11 +346,20 @@ func (a *App) Handle(pattern string, h http.Handler) {
 //   - 504: the query has taken 30 seconds.
 //   - 508: the request was forwarded twice.
 func (a *App) Handler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("/health", a.healthHandler())
-	mux.Handle("/", a.queries.Handler())
-	access := serve.Config(a.config.HTTP)
-	return access.WithAdded(access.Guard(mux, false, a.config.Logger), a.routes, a.config.Logger)
+	routes := a.stateRoutes()
+	for _, r := range a.routes {
+		if r.Added { // the others are from Handle
+			routes = append(routes, r)
+		}
+	}
+	return serve.Config(a.config.HTTP).Handler(routes, a.config.Logger)
+}
+
+// stateRoutes returns the routes of health and queries.
+func (a *App) stateRoutes() []serve.Route {
+	queries := a.queries.Handler()
+	return []serve.Route{{Pattern: "/health", Handler: a.healthHandler()},
+		{Pattern: "/stores", Handler: queries}, {Pattern: "/stores/", Handler: queries}}
 }
 
 // running returns the instance that answers queries.

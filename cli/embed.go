@@ -22,7 +22,8 @@ import (
 //   - /kolk/, the static files of the web UI, without credentials.
 //   - /livez, /readyz, /startupz and /activez, the probes, without credentials.
 //   - /kolk/api/, /health and /stores, the data for the web UI, commands and queries. HTTP.Token
-//     and HTTP.Authorize guard them.
+//     and HTTP.Authorize guard them. Records and the contents of dead letters also need
+//     HTTP.ShowRecords.
 //   - /metrics, including those of Prometheus' default registry. It also accepts HTTP.MetricsToken.
 //
 // Without HTTP.Token and HTTP.Authorize, only requests on the loopback interface get data, and an

@@ -7,9 +7,7 @@ import (
 	"flag"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"regexp"
 	"strconv"
@@ -22,7 +20,6 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/cli"
-	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -84,6 +81,7 @@ func serveUnderPrefix(w *apptest.World, app *kolk.App) *http.Server {
 // shown runs an instance until a poison record ends it, and returns what an operator has seen.
 func shown(w *apptest.World, hasOwnMain bool) map[string]string {
 	s, ctx, ended := serviceIn(w), w.T.Context(), make(chan error, 1)
+	s.Config.HTTP.ShowRecords = "always"
 	s.Setup = func(_ context.Context, app *kolk.App) error {
 		host.Of(app).Listen = w.Net.Listen
 		host.Of(app).Settings().Observer.Sink(func() report.SinkState {
@@ -231,62 +229,8 @@ func idle(t *testing.T, access kolk.HTTP) cli.Service {
 		StateDir: t.TempDir(), HTTP: access, Logger: slog.New(slog.DiscardHandler)}}
 }
 
-func TestAccessRulesHoldOnTheProgramsServer(t *testing.T) {
-	const local, public, api = "127.0.0.1", "192.0.2.1", "/kolk/api/v1/"
-	tokens := kolk.HTTP{Token: "read", MetricsToken: "scrape", WriteToken: "write"}
-	noStores := kolk.HTTP{Authorize: func(r *http.Request) error {
-		if strings.HasPrefix(r.URL.Path, "/stores/") {
-			return errors.New("closed")
-		}
-		return nil
-	}}
-	for _, c := range []struct {
-		access           kolk.HTTP
-		at, path, header string
-		want             int
-	}{
-		{tokens, public, "/kolk/", "", 200},
-		{tokens, public, "/livez", "", 200},
-		{tokens, public, api + "status", "", 401},
-		{tokens, public, api + "dead-letters", "", 401},
-		{tokens, public, "/metrics", "", 401},
-		{tokens, public, "/stores", "", 403},
-		{tokens, public, api + "status", "Authorization: Bearer read", 200},
-		{tokens, public, api + "status", "Authorization: Bearer scrape", 401},
-		{tokens, public, "/metrics", "Authorization: Bearer scrape", 200},
-		{tokens, public, correction.Path, "Authorization: Bearer read", 403},
-		{noStores, public, api + "status", "", 200},
-		{noStores, public, api + "records?topic=in", "", 403},
-		{kolk.HTTP{ShowRecords: "never"}, local, api + "records?topic=in", "", 403},
-		{kolk.HTTP{}, local, api + "status", "", 200},
-		{kolk.HTTP{}, local, api + "status", "Sec-Fetch-Site: cross-site", 403},
-		{kolk.HTTP{}, local, api + "status", "Host: other.example", 403},
-		{kolk.HTTP{}, public, api + "status", "", 403},
-		{kolk.HTTP{}, public, api + "records?topic=in", "", 403},
-		{kolk.HTTP{}, public, "/stores", "", 403},
-		{kolk.HTTP{}, public, "/health", "", 403},
-		{kolk.HTTP{}, public, "/livez", "", 200},
-	} {
-		app, err := cli.New(t.Context(), idle(t, c.access))
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(c.at), Port: 80})
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "http://localhost"+prefix+c.path, nil)
-		if c.path == correction.Path {
-			r.Method = "POST"
-		}
-		name, value, _ := strings.Cut(c.header, ": ")
-		r.Header.Set(name, value)
-		if name == "Host" {
-			r.Host = value
-		}
-		http.StripPrefix(prefix, app.Handler()).ServeHTTP(w, r)
-		if w.Code != c.want {
-			t.Errorf("%+v: status %d, %.200s", c, w.Code, w.Body)
-		}
-	}
-	for _, open := range []kolk.HTTP{{Listen: ":8080"}, {URL: "http://" + public}, {MetricsToken: "scrape"}} {
+func TestSettingsThatWouldOpenTheStateAreRefused(t *testing.T) {
+	for _, open := range []kolk.HTTP{{Listen: ":8080"}, {URL: "http://192.0.2.1"}, {MetricsToken: "scrape"}} {
 		_, err := cli.New(t.Context(), idle(t, open))
 		if err == nil || !strings.Contains(err.Error(), "Authorize") {
 			t.Errorf("%+v: error %v, want one that asks for credentials", open, err)

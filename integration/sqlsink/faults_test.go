@@ -423,8 +423,10 @@ func figures(w *world) {
 	b := topology.New()
 	b.Stream(topic(w.name + ".in")).To(topic(w.out))
 	top := must(b.Build())
-	app := must(kolk.New(top, w.config))
-	overview.Mount(app, top, kolk.HTTP{}, func(...string) string { return "" })
+	config := w.config
+	config.HTTP.Authorize = func(*http.Request) error { return nil }
+	app := must(kolk.New(top, config))
+	overview.Mount(app, top, config.HTTP, func(...string) string { return "" })
 	w.sink(inserts()).Attach(app)
 	get := func(path string, to any) {
 		answer := httptest.NewRecorder()

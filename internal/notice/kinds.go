@@ -400,10 +400,6 @@ var (
 	// Subject: `instance 5d0c7a`
 	// See: queries.md#several-instances
 	NoAddress = define("no-address", Warning)
-	// `HTTP.URL` names another host than this one's loopback, and reading state needs no token.
-	// Subject: `HTTP.URL`
-	// See: queries.md#several-instances
-	Unguarded = define("unguarded", Warning)
 	// The instance cannot look for a pause or acknowledge one.
 	// Subject: `topic shop-control-topic`, `acknowledgement of the pause`
 	// See: which-tool.md#pause

@@ -42,10 +42,19 @@ const (
 //	POST /stores/{store}/{partition}  the question of another instance
 func (s *Service) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /stores", s.list)
-	mux.HandleFunc("GET /stores/{store}", s.serve(s.text))
-	mux.HandleFunc("POST /stores/{store}/{partition}", s.serve(s.bytes))
+	for pattern, h := range s.Routes() {
+		mux.Handle(pattern, h)
+	}
 	return mux
+}
+
+// Routes returns the parts of Handler, by pattern.
+func (s *Service) Routes() map[string]http.HandlerFunc {
+	return map[string]http.HandlerFunc{
+		"GET /stores":                      s.list,
+		"GET /stores/{store}":              s.serve(s.text),
+		"POST /stores/{store}/{partition}": s.serve(s.bytes),
+	}
 }
 
 // list shows the stores.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,6 +15,12 @@ import (
 // WriteHeader carries Config.WriteToken. It is not the header Authorization, so a write needs the
 // credentials of a read too.
 const WriteHeader = "Kolk-Write-Token"
+
+const setCredentials = "set HTTP.Token or KOLK_HTTP_TOKEN in all instances, " +
+	"or HTTP.Authorize if your own server checks requests"
+
+// hasCredentials reports whether anything checks who reads.
+func (c Config) hasCredentials() bool { return c.Token != "" || c.Authorize != nil }
 
 func (c Config) validateTokens() error {
 	names, tokens := []string{"Token", "MetricsToken", "WriteToken"}, []string{c.Token, c.MetricsToken, c.WriteToken}
@@ -26,7 +33,7 @@ func (c Config) validateTokens() error {
 			return fmt.Errorf("%s equals %s, so each has the rights of both; choose another", names[i], names[first])
 		}
 	}
-	if c.MetricsToken != "" && c.Token == "" && c.Authorize == nil {
+	if c.MetricsToken != "" && !c.hasCredentials() {
 		return fmt.Errorf("%s protects nothing while every request may read state; set Token or Authorize too", names[1])
 	}
 	return nil
@@ -48,6 +55,8 @@ func (c Config) authorize(route Route, r *http.Request) error {
 	switch {
 	case route.Open, isScrape && isSecret(token, c.MetricsToken):
 		return nil
+	case !c.hasCredentials() && !isOnLoopback(r):
+		return errors.New("without credentials, only localhost is served; " + setCredentials)
 	case c.Token != "" && !isSecret(token, c.Token):
 		return errNoToken
 	case route.Writes && c.WriteToken == "":
@@ -61,15 +70,38 @@ func (c Config) authorize(route Route, r *http.Request) error {
 	return nil
 }
 
-// isCrossOrigin reports whether a browser sends the request for a page of another origin.
-// Other ports of localhost are other origins too. No route of kolk sends CORS headers.
-func isCrossOrigin(r *http.Request) bool {
-	asWrite := *r
-	asWrite.Method = http.MethodPost // Check lets all reads pass
-	return new(http.CrossOriginProtection).Check(&asWrite) != nil
+// isOnLoopback reports whether a request has arrived on the loopback interface. It is false if the
+// server does not say. RemoteAddr is no evidence, because middleware often takes it from a header.
+func isOnLoopback(r *http.Request) bool {
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	return ok && isLoopback(local.String())
 }
 
-// guard returns the handler of a route behind the checks of Guard.
+// isForeignHost protects a server on the loopback interface from DNS rebinding. A web page can make
+// its own name point to 127.0.0.1, and the browser then lets it read the responses. But the
+// requests still name the page's host.
+func isForeignHost(r *http.Request, known string) bool {
+	isKnown := isLoopback(r.Host) || known != "" && strings.EqualFold(hostname(r.Host), known)
+	return isOnLoopback(r) && !isKnown
+}
+
+// isForeignOrigin reports whether a browser sends the request for a page of another origin, and the
+// route does not take that. Other ports of localhost are other origins too.
+func (c Config) isForeignOrigin(route Route, r *http.Request) bool {
+	var origins http.CrossOriginProtection
+	switch {
+	case route.Open:
+		return false
+	case route.Added:
+		asWrite := *r
+		asWrite.Method = http.MethodPost // Check lets all reads pass
+		return origins.Check(&asWrite) != nil
+	}
+	// With credentials, the user's handlers and middleware may have CORS rules of their own.
+	return !c.hasCredentials() && origins.Check(r) != nil
+}
+
+// guard returns the handler of a route behind all checks of host, origin and credentials.
 func (c Config) guard(route Route, log *slog.Logger) http.Handler {
 	known := ""
 	if u, err := url.Parse(c.URL); err == nil {
@@ -89,10 +121,10 @@ func (c Config) guard(route Route, log *slog.Logger) http.Handler {
 		}
 		if route.Added && !route.Open {
 			w.Header().Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
-			if isCrossOrigin(r) {
-				refuse(http.StatusForbidden, "foreign origin", "a page of another origin may not send this request")
-				return
-			}
+		}
+		if c.isForeignOrigin(route, r) {
+			refuse(http.StatusForbidden, "foreign origin", "a page of another origin may not send this request")
+			return
 		}
 		err := c.authorize(route, r)
 		if err == nil && route.Check != nil {

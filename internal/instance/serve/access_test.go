@@ -1,9 +1,11 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -33,7 +35,8 @@ func send(t *testing.T, c Config, pattern, request string) (w *httptest.Response
 	}
 	parts := strings.Split(request, "|")
 	method, path, _ := strings.Cut(parts[0], " ")
-	w, r := httptest.NewRecorder(), httptest.NewRequest(method, "http://localhost:8080"+path, nil)
+	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv6loopback})
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, method, "http://localhost:8080"+path, nil)
 	for _, header := range parts[1:] {
 		name, value, _ := strings.Cut(header, ": ")
 		r.Header.Set(name, value)
@@ -88,7 +91,12 @@ func TestEachCredentialHasOnlyItsRights(t *testing.T) {
 		{Config{}, "/", "GET /kolk/read|Sec-Fetch-Site: same-site", 403},
 		{Config{}, "/", "GET /kolk/read|Origin: null", 403},
 		{Config{}, "/", "GET /kolk/read|Sec-Fetch-Site: same-origin", 200},
-		{Config{}, "/", "POST /mine|Sec-Fetch-Site: cross-site", 200}, // it may have CORS of its own
+		{Config{}, "/", "POST /mine|Sec-Fetch-Site: cross-site", 403},
+		{Config{}, "/", "POST /mine|Origin: http://localhost:3000", 403},
+		{Config{}, "/", "POST /mine|Sec-Fetch-Site: same-origin", 200},
+		{Config{}, "/", "POST /mine", 200},                              // curl
+		{Config{}, "/", "GET /mine|Sec-Fetch-Site: cross-site", 200},    // a link
+		{all, "/", "POST /mine|Sec-Fetch-Site: cross-site" + read, 200}, // it may have CORS of its own
 	} {
 		w, log := send(t, c.config, c.pattern, c.request)
 		wrote := c.want == 200 && strings.Contains(c.request, "/write")

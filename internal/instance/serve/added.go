@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// WithAdded returns a handler that serves the routes with Added, and passes other requests to next.
-// If next is a ServeMux, its patterns come first: see keeps.
-func (c Config) WithAdded(next http.Handler, routes []Route, log *slog.Logger) http.Handler {
-	added := http.NewServeMux()
+// Handler returns a handler that serves each route behind the guard. The routes without Added come
+// first: see keeps.
+func (c Config) Handler(routes []Route, log *slog.Logger) http.Handler {
+	first, added := http.NewServeMux(), http.NewServeMux()
 	for _, r := range routes {
+		mux := first
 		if r.Added {
-			added.Handle(r.Pattern, c.guard(r, log))
+			mux = added
 		}
+		mux.Handle(r.Pattern, c.guard(r, log))
 	}
-	mux, _ := next.(*http.ServeMux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, pattern := added.Handler(r); pattern == "" || mux != nil && keeps(mux, r) {
-			next.ServeHTTP(w, r)
+		if _, pattern := added.Handler(r); pattern == "" || keeps(first, r) {
+			first.ServeHTTP(w, r)
 			return
 		}
 		added.ServeHTTP(w, r)

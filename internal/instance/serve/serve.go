@@ -37,7 +37,7 @@ type Config struct {
 // Validate returns what is wrong with the configuration. The error begins with the name of the
 // field.
 func (c Config) Validate() error {
-	if c.Listen != "" && !isLoopback(c.Listen) && c.Authorize == nil && c.Token == "" {
+	if c.Listen != "" && !isLoopback(c.Listen) && !c.hasCredentials() {
 		return fmt.Errorf("Listen is %q, which other machines can reach, but HTTP has no Token and no Authorize; "+
 			"set one of them, or listen on 127.0.0.1", c.Listen)
 	}
@@ -51,9 +51,8 @@ func (c Config) Validate() error {
 	if !slices.Contains([]string{"", showAuto, showAlways, showNever}, c.ShowRecords) {
 		return fmt.Errorf("ShowRecords is %q; give auto, always or never", c.ShowRecords)
 	}
-	if u, err := url.Parse(c.URL); c.URL != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" ||
-		u.Host == "") {
-		return fmt.Errorf("URL is %q; give a URL such as http://10.0.0.7:8080", c.URL)
+	if err := c.validateURL(); err != nil {
+		return err
 	}
 	if c.Listen != "" && c.TLS != nil && len(c.TLS.Certificates) == 0 && c.TLS.GetCertificate == nil &&
 		c.TLS.GetConfigForClient == nil {
@@ -62,10 +61,18 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// IsUnguarded reports whether URL invites other machines, although a request needs no credentials.
-func (c Config) IsUnguarded() bool {
+func (c Config) validateURL() error {
+	if c.URL == "" {
+		return nil
+	}
 	u, err := url.Parse(c.URL)
-	return err == nil && u.Host != "" && !isLoopback(u.Host) && c.Authorize == nil && c.Token == ""
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return fmt.Errorf("URL is %q; give a URL such as http://10.0.0.7:8080", c.URL)
+	}
+	if !isLoopback(u.Host) && !c.hasCredentials() {
+		return fmt.Errorf("URL is %q, so other machines could read all state; %s", c.URL, setCredentials)
+	}
+	return nil
 }
 
 // BracketedURL returns URL with brackets around an IPv6 address that the port of Listen follows.
@@ -111,22 +118,6 @@ func (t withToken) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// Guard returns a handler that refuses requests with status 403 if they are not authorized, or if
-// they name a foreign host. An open handler needs no authorization, as probes of Kubernetes.
-//
-// The second check protects a server on the loopback interface from web pages. The page of an
-// attacker can make its own name point to 127.0.0.1. Then the browser lets the page read what the
-// server answers. But the requests still name the attacker's host.
-func (c Config) Guard(h http.Handler, open bool, log *slog.Logger) http.Handler {
-	return c.guard(Route{Handler: h, Open: open}, log)
-}
-
-func isForeignHost(r *http.Request, known string) bool {
-	addr, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	isKnown := isLoopback(r.Host) || known != "" && strings.EqualFold(hostname(r.Host), known)
-	return ok && isLoopback(addr.String()) && !isKnown
-}
-
 // Logged returns a handler that logs a line for each request. The line has no status: h must get
 // the server's own ResponseWriter, with all its optional interfaces.
 func Logged(h http.Handler, log *slog.Logger) http.Handler {
@@ -159,8 +150,9 @@ func isLoopback(address string) bool {
 type Route struct {
 	Pattern string
 	Handler http.Handler
-	Open    bool // see Config.Guard
-	// Added marks a route whose pattern users were free to take: see Config.WithAdded. Unless it is
+	// Open marks a route that needs no credentials, such as a probe of Kubernetes.
+	Open bool
+	// Added marks a route whose pattern users were free to take: see Config.Handler. Unless it is
 	// open, it refuses other origins.
 	Added bool
 	// Writes marks a route that needs Config.WriteToken too. Its handler must log each write as a
@@ -203,17 +195,19 @@ func ListenWith(listen ListenFunc, c Config, log *slog.Logger, routes ...Route) 
 		return nil, err
 	}
 	log.Info("listening", "address", l.Addr().String())
+	for _, r := range routes {
+		log.Debug("serving a route", "pattern", r.Pattern)
+	}
 	return c.start(l, h, log), nil
 }
 
-// handler returns the handler of all routes.
+// handler is Handler for the built-in server.
 func (c Config) handler(routes []Route, log *slog.Logger) (h http.Handler, err error) {
 	defer func() { // http.ServeMux panics if two patterns conflict
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%v", p)
 		}
 	}()
-	mux := http.NewServeMux()
 	routes = slices.Clone(routes)
 	for i, r := range routes {
 		switch {
@@ -222,11 +216,8 @@ func (c Config) handler(routes []Route, log *slog.Logger) (h http.Handler, err e
 		case !r.Open:
 			routes[i].Handler = unlimited(r.Handler)
 		}
-		if !r.Added {
-			mux.Handle(r.Pattern, c.guard(routes[i], log))
-		}
 	}
-	return c.WithAdded(mux, routes, log), nil
+	return c.Handler(routes, log), nil
 }
 
 // unlimited returns a handler that takes the limit of strangers from a request.

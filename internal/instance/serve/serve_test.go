@@ -32,7 +32,10 @@ func TestValidate(t *testing.T) {
 		{"a token with a line break", Config{Listen: ":8080", Token: "secret\n"}, "Token"},
 		{"TLS without a certificate", Config{Listen: "127.0.0.1:0", TLS: &tls.Config{}}, "TLS has no certificate"},
 		{"TLS for requests only", Config{TLS: &tls.Config{}}, ""},
-		{"a URL", Config{URL: "https://10.0.0.7/kolk"}, ""},
+		{"a URL on loopback", Config{URL: "http://localhost:8080/kolk"}, ""},
+		{"a URL for others", Config{URL: "https://10.0.0.7/kolk"}, "other machines could read all state"},
+		{"a URL for others with a token", Config{URL: "https://10.0.0.7/kolk", Token: "secret"}, ""},
+		{"a URL for others with an authorizer", Config{URL: "https://10.0.0.7/kolk", Authorize: pass}, ""},
 		{"a URL without a scheme", Config{URL: "10.0.0.7:8080"}, "URL"},
 	} {
 		err := c.cfg.Validate()

@@ -47,7 +47,7 @@ func (w *world) expectNotice(r *apptest.Instance, want bool) {
 	w.T.Helper()
 	w.Wait(15 * time.Second)
 	page := httptest.NewRecorder()
-	r.App.Handler().ServeHTTP(page, httptest.NewRequest("GET", "http://localhost/health", nil))
+	apptest.Local(r.App.Handler()).ServeHTTP(page, httptest.NewRequest("GET", "/health", nil))
 	if got := strings.Contains(page.Body.String(), "deletes of in/0"); got != want || r.App.Health().Degraded() {
 		w.T.Errorf("notice of severity info: %t, want %t\n%s", got, want, page.Body)
 	}

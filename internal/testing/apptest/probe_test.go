@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -47,27 +46,6 @@ func TestProbesQuoteNoRecord(t *testing.T) {
 		for _, h := range []http.Handler{r.App.Live(), r.App.Ready(), r.App.Started()} {
 			if _, body := probe(h); strings.Contains(body, "4111") || !strings.Contains(body, "failed") {
 				t.Errorf("without a token: %s", body)
-			}
-		}
-	})
-}
-
-func TestStateAtAPublicURLWithoutATokenHasANotice(t *testing.T) {
-	t.Parallel()
-	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
-		for want, all := range map[int][]kolk.HTTP{
-			1: {{URL: "http://10.0.0.7:8080"}},
-			0: {{URL: "http://localhost:8080"}, {URL: "http://10.0.0.7:8080", Token: "madeup"},
-				{URL: "http://10.0.0.7:8080", Authorize: func(*http.Request) error { return nil }}},
-		} {
-			for _, h := range all {
-				c := w.Config("app")
-				c.HTTP = h
-				r := w.Start(counting(), c).Ready()
-				if got := r.App.Health().Notices; len(got) != want || want > 0 && !strings.Contains(got[0].Remedy, "HTTP.Token") {
-					t.Errorf("%+v: %v", h, got)
-				}
-				w.OK(r.Stop())
 			}
 		}
 	})

@@ -1,7 +1,9 @@
 package apptest
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 
 	"github.com/kolkstreams/kolk"
@@ -18,7 +20,7 @@ func (w *World) Reached(b *topology.Builder, c kolk.Config, port int) *Instance 
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	server := &http.Server{Handler: http.StripPrefix("/kolk", r.App.Handler())}
+	server := &http.Server{Handler: http.StripPrefix("/kolk", Local(r.App.Handler()))}
 	go server.Serve(l)
 	stop := r.Stop
 	r.Stop = func() error {
@@ -28,4 +30,14 @@ func (w *World) Reached(b *topology.Builder, c kolk.Config, port int) *Instance 
 		return err
 	}
 	return r
+}
+
+// Local returns a handler whose requests seem to arrive at localhost, where kolk needs no
+// credentials. Neither the virtual network nor httptest.NewRequest gives a request such an address.
+func Local(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv6loopback}))
+		r.Host = "localhost"
+		h.ServeHTTP(w, r)
+	})
 }

@@ -28,7 +28,7 @@ func TestHealthAndMetricsShowStandbysAndPlannedMoves(t *testing.T) {
 		shows := func(r *Instance, wants ...string) {
 			w.T.Helper()
 			page := httptest.NewRecorder()
-			r.App.Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/health", nil))
+			Local(r.App.Handler()).ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/health", nil))
 			for _, f := range r.App.Metrics().Families {
 				for _, s := range f.Series {
 					fmt.Fprintf(page, "%s%v=%d;\n", f.Name, s.Values, int(s.Value))

@@ -131,13 +131,13 @@ func (w *world) traffic(n int) {
 // RoundTrip passes the requests of commands to the first instance.
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	page := httptest.NewRecorder()
-	w.running[0].App.Handler().ServeHTTP(page, r)
+	apptest.Local(w.running[0].App.Handler()).ServeHTTP(page, r)
 	return page.Result(), nil
 }
 
 func (w *world) health() string {
 	page := httptest.NewRecorder()
-	w.running[0].App.Handler().ServeHTTP(page, httptest.NewRequest("GET", "http://localhost/health", nil))
+	apptest.Local(w.running[0].App.Handler()).ServeHTTP(page, httptest.NewRequest("GET", "/health", nil))
 	return page.Body.String()
 }
 

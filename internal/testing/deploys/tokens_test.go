@@ -44,7 +44,7 @@ func (w *world) serve(v version, port, workers int, wrap func(http.Handler) http
 	r := w.Start(b, c)
 	l, err := w.Net.Listen("tcp", address)
 	w.OK(err)
-	web := &http.Server{Handler: r.App.Handler()}
+	web := &http.Server{Handler: apptest.Local(r.App.Handler())}
 	if wrap != nil {
 		web.Handler = wrap(web.Handler)
 	}

@@ -90,7 +90,7 @@ func (w *world) expect(want counts) {
 // notices returns those of all severities.
 func (w *world) notices() (health struct{ Notices, Infos []kolk.Notice }) {
 	page := httptest.NewRecorder()
-	w.running.App.Handler().ServeHTTP(page, httptest.NewRequest("GET", "http://localhost/health", nil))
+	apptest.Local(w.running.App.Handler()).ServeHTTP(page, httptest.NewRequest("GET", "/health", nil))
 	w.OK(json.Unmarshal(page.Body.Bytes(), &health))
 	return health
 }

@@ -64,6 +64,7 @@ func TestDeniedGlobalTableHasANoticeAndLag(t *testing.T) {
 	apptest.Run(t, map[string]int32{}, func(w *apptest.World) {
 		w.Create("flags", 2, "cleanup.policy", "compact")
 		v, c := newView(store.InMemory()), w.Config("app")
+		c.HTTP.Token = "secret"
 		served := c
 		served.HTTP.Listen, served.Kafka = "localhost:8080", append(served.Kafka, kgo.DisableFetchSessions())
 		top := build(w.T, v.Builder)

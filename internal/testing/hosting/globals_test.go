@@ -184,6 +184,7 @@ func TestCommandsKnowAGlobalTableAlone(t *testing.T) {
 	apptest.Run(t, topics, func(w *apptest.World) {
 		v, c := newView(store.InMemory()), w.Config("app")
 		w.Send("flags", "k=on")
+		c.HTTP.Token = "secret"
 		served := c
 		served.HTTP.Listen = "localhost:8080"
 		top := build(w.T, v.Builder)

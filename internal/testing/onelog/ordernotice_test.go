@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -25,7 +26,7 @@ func (w *world) orderNotices() []notice.Notice { return w.infosOf(notice.Order) 
 func (w *world) infosOf(kind notice.Kind) []notice.Notice {
 	var health struct{ Infos []notice.Notice }
 	page := httptest.NewRecorder()
-	w.last.App.Handler().ServeHTTP(page, httptest.NewRequest("GET", "http://localhost/health", nil))
+	apptest.Local(w.last.App.Handler()).ServeHTTP(page, httptest.NewRequest("GET", "/health", nil))
 	w.OK(json.Unmarshal(page.Body.Bytes(), &health))
 	return slices.DeleteFunc(health.Infos, func(n notice.Notice) bool { return n.Kind != kind })
 }

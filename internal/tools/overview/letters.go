@@ -18,6 +18,7 @@ type DeadLetters struct {
 	Topics  []string     `json:"topics"`
 	Command string       `json:"command"` // that replays them
 	Letters []dlq.Letter `json:"letters"`
+	Hidden  string       `json:"hidden,omitzero"` // why all keys and values are null
 }
 
 func (s *server) letters(ctx context.Context) (any, error) {
@@ -31,10 +32,14 @@ func (s *server) letters(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the dead letters: %w; or use %s", err, s.Command("dlq", "list"))
 	}
+	out := DeadLetters{Topics: c.DeadLetters, Command: s.Command(dlqWords("replay", c.DeadLetters)...), Letters: all}
 	for i, l := range all {
 		all[i].Error, all[i].Key, all[i].Value = cut(l.Error), cutJSON(l.Key), cutJSON(l.Value)
+		if s.hidden != nil {
+			all[i].Key, all[i].Value, out.Hidden = nil, nil, s.hidden.Error()
+		}
 	}
-	return DeadLetters{c.DeadLetters, s.Command(dlqWords("replay", c.DeadLetters)...), all}, nil
+	return out, nil
 }
 
 // cutJSON replaces a long value by a string with its beginning.

@@ -49,7 +49,7 @@ func inOutage(t *testing.T, cause string, check func(*overview.Status, overview.
 		plain := app.Handler()
 		overview.Mount(app, top, c.HTTP, command)
 		for i, h := range []http.Handler{plain, app.Handler()} {
-			r := overview.Reader{Application: "app", HTTP: serve.NewClient(serve.Config{Transport: handled{h}}),
+			r := overview.Reader{Application: "app", HTTP: serve.NewClient(serve.Config{Transport: handled{apptest.Local(h)}}),
 				Command: command, Within: 10 * time.Second}
 			s, err := r.FromInstance(w.T.Context(), "http://app.test")
 			w.OK(err)

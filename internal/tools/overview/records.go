@@ -17,8 +17,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/text"
-	"github.com/kolkstreams/kolk/internal/instance/query"
-	"github.com/kolkstreams/kolk/internal/instance/serve"
 )
 
 // The view has the latest 50 committed records of a topic. The partitions share these, and each
@@ -47,18 +45,6 @@ type TopicRecord struct {
 	Key       jsontext.Value `json:"key"`
 	Value     jsontext.Value `json:"value"`
 	Error     string         `json:"error,omitzero"` // why key or value is shown as its bytes
-}
-
-// recordsCheck returns the function that decides who may read records.
-func (s *server) recordsCheck(access serve.Config) func(*http.Request) error {
-	var stores []string
-	for _, d := range s.settings.Graph.Stores() {
-		stores = append(stores, d.Name)
-	}
-	for _, table := range s.settings.Graph.Globals {
-		stores = append(stores, table.Store.Name)
-	}
-	return func(r *http.Request) error { return access.AuthorizeRecords(r, stores, query.Selectors()) }
 }
 
 // records serves one request at a time, because the reads compete with restores.

@@ -27,6 +27,7 @@ type server struct {
 	inside   *host.Inside
 	settings instance.Config
 	topology Topology
+	hidden   error // why keys and values of records are not shown; nil if they are
 	meter    *meter
 	samples  map[string][]sample // by instance, also if it is gone; only history uses it
 	heir     lastHeir            // only status uses it
@@ -47,6 +48,7 @@ type server struct {
 func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func(...string) string) {
 	s := &server{app: app, inside: host.Of(app), meter: newMeter(), samples: make(map[string][]sample)}
 	s.settings = s.inside.Settings()
+	s.hidden = serve.Config(access).RecordsHidden()
 	s.Reader = Reader{s.settings.Application, serve.NewClient(serve.Config(access)), command, 2 * time.Second}
 	s.topology = TopologyOf(top, s.Application)
 	s.inside.Beside = append(s.inside.Beside, s.run)
@@ -62,7 +64,7 @@ func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func
 	s.inside.Mount(serve.Route{Pattern: "GET " + api + "dead-letters", Handler: cached(4*time.Second, s.letters),
 		Added: true})
 	s.inside.Mount(serve.Route{Pattern: "GET " + api + "records", Handler: s.records(), Added: true,
-		Check: s.recordsCheck(serve.Config(access))})
+		Check: func(*http.Request) error { return s.hidden }})
 }
 
 // picture is made for each request, because sinks are attached after Mount.

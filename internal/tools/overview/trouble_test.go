@@ -42,7 +42,7 @@ func start(w *apptest.World, b *topology.Builder) served {
 	top, err := b.Build()
 	w.OK(err)
 	c := w.Config("app")
-	c.HTTP.Token, c.OnDecodeError = "secret", topology.Skip
+	c.HTTP.Token, c.HTTP.ShowRecords, c.OnDecodeError = "secret", "always", topology.Skip
 	in := w.Start(b, c).Ready()
 	overview.Mount(in.App, top, c.HTTP, func(words ...string) string { return strings.Join(words, " ") })
 	return served{in, w}

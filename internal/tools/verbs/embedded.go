@@ -3,10 +3,7 @@ package verbs
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -26,10 +23,6 @@ func (e *Env) NewEmbedded(ctx context.Context, subcommand string) (*kolk.App, er
 	if err != nil {
 		return nil, err
 	}
-	t.Given.HTTP, err = guarded(t.Given.HTTP)
-	if err != nil {
-		return nil, err
-	}
 	app, err := e.newInstance(ctx, t)
 	if err != nil {
 		return nil, err
@@ -44,35 +37,6 @@ func (e *Env) NewEmbedded(ctx context.Context, subcommand string) (*kolk.App, er
 
 func (e *Env) programWith(subcommand string) string {
 	return strings.TrimSpace(e.OwnMain + " " + subcommand)
-}
-
-const setCredentials = "set KOLK_HTTP_TOKEN in all instances, or HTTP.Authorize if your server checks requests"
-
-// guarded applies the rule of the built-in server that other machines need credentials. Only a
-// request shows where the program's own server listens.
-func guarded(access kolk.HTTP) (kolk.HTTP, error) {
-	if access.Token != "" || access.Authorize != nil {
-		return access, nil
-	}
-	checked := serve.Config(access)
-	checked.URL = checked.BracketedURL()
-	// kolk.New would take the Authorize below for credentials.
-	if err := checked.Validate(); err != nil {
-		return access, fmt.Errorf("kolk: Config.HTTP.%w", err)
-	}
-	if checked.IsUnguarded() {
-		return access, fmt.Errorf("kolk: Config.HTTP.URL is %q, so other machines could read all state; %s",
-			access.URL, setCredentials)
-	}
-	access.Authorize = func(r *http.Request) error {
-		// Not RemoteAddr, which middleware often takes from a header.
-		local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-		if ok && local.IP.IsLoopback() {
-			return nil
-		}
-		return errors.New("without credentials, only localhost is served; " + setCredentials)
-	}
-	return access, nil
 }
 
 // RunCommand gives the process to the command in args. Only with OwnMain may there be none. root is

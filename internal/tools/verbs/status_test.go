@@ -188,7 +188,7 @@ func TestStatusShowsFailedRecordsAndAPause(t *testing.T) {
 		w.Create("dead", 1)
 		shop, server := binaryOf(w, "shop", s.Builder).servingAt(w, 8001)
 		defer server.Close()
-		app, stop := shop.start("--on-process-error", "dead-letter:dead")
+		app, stop := shop.start("--on-process-error", "dead-letter:dead", "--http-show-records", "always")
 		defer stop()
 		refund := s.Record(shoptest.Event{ID: "refund", Customer: "c1", Cents: -1}, shoptest.At(0))
 		totalsBecome(w, s, produce(w, s.Plans(), []*kgo.Record{refund}, s.Events(0, 50)))

@@ -111,8 +111,8 @@ func (w writersWorld) serves(r *apptest.Instance, want bool) {
 	}
 	_, _, err := r.App.Store(store.NewKeyValue("a", serde.String(), serde.String(), store.FiniteKeys(10))).
 		Get(w.T.Context(), "k")
-	got := fmt.Sprint(r.App.Health().Ready, status(r.App.Ready(), "/"), status(r.App.Handler(), "/stores/a?key=k"),
-		status(r.App.Live(), "/"))
+	got := fmt.Sprint(r.App.Health().Ready, status(r.App.Ready(), "/"),
+		status(apptest.Local(r.App.Handler()), "/stores/a?key=k"), status(r.App.Live(), "/"))
 	if want && (got != "true 200 200 200" || err != nil) ||
 		!want && (got != "false 503 503 200" || !errors.Is(err, store.ErrMoved)) {
 		w.T.Errorf("ready, /readyz, /stores and /livez are %s; the query: %v", got, err)
@@ -141,7 +141,7 @@ func TestSecondWriterIsNoticedInBothApplications(t *testing.T) {
 		w.notices(other.App)
 		w.as("shop").ok("doctor").says("application shpo runs")
 		rec := httptest.NewRecorder()
-		w.shop.App.Handler().ServeHTTP(rec, httptest.NewRequest("GET", "/health", nil))
+		apptest.Local(w.shop.App.Handler()).ServeHTTP(rec, httptest.NewRequest("GET", "/health", nil))
 		if !strings.Contains(rec.Body.String(), `"second-writer"`) {
 			t.Errorf("/health lacks the kind: %s", rec.Body)
 		}

@@ -41,6 +41,8 @@ export interface DeadLetters {
   topics: Array<string>;
   command: string;
   letters: Array<Letter>;
+  /** Why all keys and values are null. */
+  hidden?: string;
 }
 
 export interface Records {

@@ -25,7 +25,8 @@ const long = short ? () => {} : test;
 
 const shop = new Shop();
 for (const customer of [markup, hostile]) shop.enrol(customer);
-const [a, b, c] = await Promise.all([shop.start(), shop.start(), shop.start()]);
+const showing = { KOLK_HTTP_SHOW_RECORDS: "always" };
+const [a, b, c] = await Promise.all([shop.start(showing), shop.start(), shop.start()]);
 const page = await newTab(`${a.url}/kolk/`);
 const main = page.locator("main");
 const header = page.locator("header.top");
@@ -108,6 +109,16 @@ test("a record that fails shows with its remedy and its dead letter", async () =
   await attention.getByText("Show dropped records").click();
   await says(card(page, "Dead letters"), "refunds have no price", markup, "shop dlq replay");
   assert.equal(await main.locator("img").count(), 0);
+});
+
+long("an instance that may not show records hides the keys and values of dead letters", async () => {
+  const other = await newTab(`${b.url}/kolk/`);
+  await signIn(other);
+  await show(other, "Dead letters");
+  const letters = card(other, "Dead letters");
+  await says(letters, "refunds have no price", "hidden hidden", "KOLK_HTTP_SHOW_RECORDS");
+  assert.equal(await words(letters.locator("tbody td").last()), "hidden");
+  await other.close();
 });
 
 long("a hot key shows with its task's skew", async () => {

@@ -17,19 +17,21 @@ export const DeadLetters = ({ status }: ViewProps) => (
 function Letters({ status }: { status: Status }) {
   const polled = usePoll<List>("dead-letters", 10);
   if (!polled.data) return <Pending title="Dead letters" polled={polled} />;
-  const { topics, command } = polled.data;
+  const { topics, command, hidden } = polled.data;
   const exact = parts(members(polled.json!).letters!).map(members);
   const letters = polled.data.letters.map((l, i) => ({
     ...l,
     key: unquoted(exact[i]!.key),
     value: unquoted(exact[i]!.value),
   }));
+  const data = (text: string) => (hidden ? <i class="muted">hidden</i> : <Data text={text} />);
   return (
     <Card
       title="Dead letters"
       note={topics.length > 0 && `the newest in topic ${topics.join(", ")}, read at ${clock(polled.at!)}`}
     >
       {polled.failure && <p class="body error">This list is stale: {polled.failure.text}.</p>}
+      {hidden && <p class="body muted">The {hidden}.</p>}
       {letters.some((letter) => letter.state !== "replayed") && (
         <div class="body">
           <p>Fix the cause first. Then this command prints the plan of a replay:</p>
@@ -78,8 +80,8 @@ function Letters({ status }: { status: Status }) {
               </>
             ),
           },
-          { title: "Key", value: (l) => l.key, cell: (l) => <Data text={l.key} />, wrap: true },
-          { title: "Value", cell: (l) => <Data text={l.value} />, wrap: true },
+          { title: "Key", value: (l) => l.key, cell: (l) => data(l.key), wrap: true },
+          { title: "Value", cell: (l) => data(l.value), wrap: true },
         ]}
       />
     </Card>
