@@ -16,8 +16,8 @@ type PauseHealth struct {
 	Holder string
 	Reason string
 	Since  time.Time
-	// Stage is "approaching" on the way to given offsets, then "draining" and "stopping", and "paused"
-	// once every task has acknowledged the pause.
+	// Stage is "approaching" on the way to a command's offsets, then "draining" and "stopping", and
+	// "paused" once every task has acknowledged the pause.
 	Stage string
 }
 
@@ -27,42 +27,22 @@ type PauseHealth struct {
 //
 // Do not wait for Pause in a function of the topology or in a hook: their task could not stop.
 func (a *App) Pause(ctx context.Context, reason string) error {
-	return a.pause(ctx, pause.Request{Reason: reason})
-}
-
-// PauseAt is like Pause, but first processes the inputs up to the given offsets, by topic and
-// partition. Each offset is the first one that is not processed, and it is an error if it has been
-// processed already. Other input partitions pause at their present ends. If the application is
-// paused, it resumes and runs up to the new offsets.
-//
-// Event time stops at the earliest unprocessed record, so the pause makes no record late. For that,
-// all instances must be able to read the control topic, and PauseAt must return before you call
-// Resume. The order can still change: if a record before the offsets is later in event time than
-// one after them, joins and timers get the later one first.
-func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map[int32]int64) error {
-	if offsets == nil {
-		offsets = make(pause.Offsets)
-	}
-	return a.pause(ctx, pause.Request{Reason: reason, At: offsets})
-}
-
-// Resume ends the pause of Pause, PauseAt or the command pause, if there is one.
-func (a *App) Resume(ctx context.Context) error {
-	return withPauses(a, "resume", func(c *pause.Client) error { return c.Remove(ctx, pause.Operator) })
-}
-
-func (a *App) pause(ctx context.Context, r pause.Request) error {
 	return withPauses(a, "pause", func(c *pause.Client) error {
-		r, err := c.Plan(ctx, a.graph, r)
+		r, err := c.Plan(ctx, a.graph, pause.Request{Reason: reason})
 		if err != nil {
 			return err
 		}
-		p, err := c.StoreInOrder(ctx, a.graph, r, 0)
+		p, err := c.Store(ctx, r)
 		if err == nil {
 			_, err = c.Confirm(ctx, p)
 		}
 		return err
 	})
+}
+
+// Resume ends the pause of Pause or the command pause, if there is one.
+func (a *App) Resume(ctx context.Context) error {
+	return withPauses(a, "resume", func(c *pause.Client) error { return c.Remove(ctx, pause.Operator) })
 }
 
 // withPauses is no method for the same reason as instanceOf.

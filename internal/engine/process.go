@@ -56,7 +56,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 func (t *Task) processRecord(now int64) (did bool) {
 	qs := t.queues
 	if qs.IsHalted() { // nothing may be decoded, since that could drop records
-		return t.peek() || t.clocks.FollowAtRest()
+		return t.clocks.FollowAtRest()
 	}
 	t.current.BeginSample()
 	for i := range t.Sub.Inputs {
@@ -64,12 +64,6 @@ func (t *Task) processRecord(now int64) (did bool) {
 		if !qs.IsSorted(i) && qs.Undecoded(i) != nil {
 			t.readers.DecodeHead(i)
 		}
-	}
-	// With Ordered, clocks would stop at the last record before a pause without the cut. Windows
-	// would then count records that the log drops as late. See
-	// TestPauseAtOffsetsFollowsTheLogUpToTheNextRecord.
-	if qs.NextToPeek() >= 0 {
-		return t.peek()
 	}
 	i := qs.Choose(now)
 	if i < 0 {
@@ -94,9 +88,6 @@ func (t *Task) processRecord(now int64) (did bool) {
 		return t.clocks.FollowAtRest()
 	}
 	// Each of these is a step of its own. The next call chooses a record again.
-	if t.clocks.LimitFor(i) {
-		return true
-	}
 	if t.isOrdered && t.readers.DropInTurn(i) {
 		return true
 	}
@@ -105,15 +96,6 @@ func (t *Task) processRecord(now int64) (did bool) {
 		t.take(i)
 	}
 	return true
-}
-
-// peek looks for the time at which a pause cuts one input, and reports whether there was one.
-func (t *Task) peek() bool {
-	hasPeeked := t.readers.Peek()
-	if hasPeeked {
-		t.clocks.NoteCut()
-	}
-	return hasPeeked
 }
 
 // take passes the head of an input's queue to the operators, and does what is due after it.

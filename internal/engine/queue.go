@@ -15,6 +15,7 @@ func (t *Task) Inputs() *input.Queues { return t.queues }
 // partition if it is known, else -1. next and m are those of an upgrade.Start. Call Start for each
 // input whose topic has the task's partition, after the stores are restored.
 func (t *Task) Start(input int, next, end int64, m meta.Meta) {
+	m.PartitionTime = min(m.PartitionTime, m.InOrderUntil())
 	trusted := t.clocks.BeforeStart(input, &m)
 	t.queues.Start(input, next, end, &m, trusted)
 	t.carried.Start(input, next, &m)

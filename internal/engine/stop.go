@@ -10,12 +10,9 @@ import (
 // see package clocks. Only a Goal takes them further. The zero Stop lets the task run.
 type Stop struct {
 	Stage Stage
-	// Offsets has, by input, the first offset that is not taken. Nil means NoLimit for all.
+	// Offsets has, by input, the first offset that is not taken. Nil means NoLimit for all. They
+	// count as the ends of the inputs, so they must leave no earlier record unread.
 	Offsets []int64
-	Cut     Cut
-	// IsUnheard says that a task downstream may not have this Stop yet. No record overtakes another
-	// meanwhile, since it would take the clocks of that task along.
-	IsUnheard bool
 	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
 	// next one, so the order is the same as without a pause. It may be nil.
 	Stopped []bool
@@ -42,16 +39,6 @@ const (
 	Frozen        // it does nothing, and has nothing to commit; commit before
 )
 
-// Cut says what may lie behind the offsets of a Stop.
-type Cut uint8
-
-// The cuts.
-const (
-	Complete Cut = iota // a command has chosen the offsets, and leaves no earlier record unread
-	AtEnds              // a user has asked for the ends of one moment, which a slow producer may follow
-	Anywhere            // a user has named offsets
-)
-
 // NoLimit is the offset of an input that does not stop.
 const NoLimit = input.NoLimit
 
@@ -60,13 +47,11 @@ const NoLimit = input.NoLimit
 // lies before records that are done. After an error, the task must be rolled back or closed.
 func (t *Task) StopAt(s Stop) (mustFetch bool, err error) {
 	rests, isFrozen := s.Stage >= Resting, s.Stage == Frozen
-	mustFetch, err = t.queues.SetHalt(input.Halt{Limits: s.Offsets, Stopped: s.Stopped, CutsLog: s.Cut != Complete,
-		CutsAnywhere: s.Cut == Anywhere, Levels: s.Levels, KeepsWaits: s.KeepsWaits, AwaitsAll: s.AwaitsAll,
-		Rests: rests, IsFrozen: isFrozen})
+	mustFetch, err = t.queues.SetHalt(input.Halt{Limits: s.Offsets, Stopped: s.Stopped, Levels: s.Levels,
+		KeepsWaits: s.KeepsWaits, AwaitsAll: s.AwaitsAll, Rests: rests, IsFrozen: isFrozen})
 	t.failOn(err)
 	t.isFrozen = isFrozen
-	t.clocks.StopAt(clocks.Stop{Rests: rests, IsFrozen: isFrozen, IsUnheard: s.IsUnheard, Flushes: s.Flushes,
-		Goal: s.Clocks})
+	t.clocks.StopAt(clocks.Stop{Rests: rests, Flushes: s.Flushes, Goal: s.Clocks})
 	if s.Clocks.Round != nil && t.failed == nil && t.hasBegun { // otherwise Begin does it
 		err = t.guarded(t.clocks.BeginRound)
 	}

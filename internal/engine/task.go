@@ -296,9 +296,7 @@ func (t *Context) RequestCommit() { t.commitRequested = true }
 
 // WantsCommit reports whether the task needs a commit now: a processor requested one, or
 // CommitFirst was called.
-func (t *Task) WantsCommit() bool {
-	return t.commitRequested || t.commitFirst || t.clocks.WantsCommit()
-}
+func (t *Task) WantsCommit() bool { return t.commitRequested || t.commitFirst }
 
 // Close closes the operators and drops all entries that are not committed. Committed entries can
 // still be frozen. The owner of the backends closes them.

@@ -85,10 +85,6 @@ func (t *Task) waitForRecord(now int64) Wait {
 		return Wait{Reason: Calls, Until: Never}
 	case clocks.TooFarAhead:
 		return Wait{Reason: Alignment, Until: Never}
-	case clocks.UnknownCuts:
-		return Wait{Reason: Unconfirmed, Input: i, Until: Never}
-	case clocks.UnheardStop:
-		return Wait{Reason: Paused, Until: Never}
 	}
 	return Wait{}
 }

@@ -28,8 +28,7 @@ type agenda struct {
 	storeClocks []*taskClock // nil for a store that needs none
 
 	readLater []int // see progress.Plan.IsReadLater
-	// wasLimited is set if a limit held a clock back at a commit that the task was restored by, or if
-	// records have overtaken others since.
+	// wasLimited is set if a limit held a clock back at a commit that the task was restored by.
 	wasLimited bool
 	formerHold int64 // the hold that a commit of 0.3.0 has for all calls; Never after a later one
 	holdsDue   bool  // see meta.Marks

@@ -33,7 +33,6 @@ func (cs *Clocks) Needs(now int64, wantsSurveys bool) Needs {
 		}
 	}
 	cs.limits.needsOfBacklog(&n)
-	cs.limits.needsOfOvertaking(&n)
 	return n
 }
 
@@ -54,7 +53,7 @@ func (cs *Clocks) Answer(q *Question, s *progress.Survey) bool {
 
 	next := make([]pendingWatermarks, len(cs.sub.Inputs))
 	for _, g := range cs.limits.gates {
-		if g.isCoveredBy(q, s) {
+		if g.isCoveredBy(s) {
 			nudge := cs.goals.idleWatermarkForNudge(g, q, s)
 			cs.limits.deriveWatermarks(g, q, s, nudge, next)
 		}
@@ -62,9 +61,6 @@ func (cs *Clocks) Answer(q *Question, s *progress.Survey) bool {
 	hasWatermarks := cs.limits.addWatermarks(next, q, s)
 	cs.limits.takeSurveys()
 	canStepToGoal := cs.goals.deriveRoundWatermarks(s)
-	hasNewLimits := cs.limits.joinOvertaking()
-	canEndLimits := cs.limits.answerOvertaking(q, s)
-	cs.limits.staleIf(canEndLimits)
 
 	// A task with work ahead looks for a nudge when that is done. One at rest must look now, or it
 	// would not be called again.
@@ -75,5 +71,5 @@ func (cs *Clocks) Answer(q *Question, s *progress.Survey) bool {
 		cs.limits.setStale(canNudge)
 	}
 	cs.goals.lookForNudge(cs.limits.areStale() || cs.agenda.steps.isUnfinished)
-	return hasPermits || hasEndedHold || hasWatermarks || canStepToGoal || hasNewLimits || canEndLimits || canNudge
+	return hasPermits || hasEndedHold || hasWatermarks || canStepToGoal || canNudge
 }

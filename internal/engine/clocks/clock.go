@@ -45,27 +45,14 @@ func (ag *agenda) newClock(store, suffix string) *Clock {
 	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), nudged: -1}
 	o.received, o.doneUpTo = o.now, *o.now
 	if ag.hasPlannedLimits {
-		o.keepReceivedIn(ag.carried.OperatorClock(store + meta.ReceivedSuffix))
+		o.received = ag.carried.OperatorClock(store + meta.ReceivedSuffix)
+		*o.received = max(*o.received, *o.now)
 	}
 	ag.times = append(ag.times, o)
 	if slot := ag.stores.Slot(store); slot >= 0 {
 		ag.writers[slot] = o
 	}
 	return o
-}
-
-// keepReceivedIn gives the clock a number of its own for the time that it has received.
-func (o *Clock) keepReceivedIn(received *int64) {
-	*received = max(*received, *o.now)
-	o.received = received
-}
-
-// limitBy gives the clock of an operator a limit for a while. With nil for both, it ends that.
-func (o *Clock) limitBy(limit, received *int64) {
-	o.received, o.limit = o.now, limit
-	if received != nil {
-		o.keepReceivedIn(received)
-	}
 }
 
 // allow lets the clock go at least to a time, although no record has come. The next step moves it.

@@ -87,9 +87,6 @@ func (cs *Clocks) SaveStep(input int, m *meta.Meta) { cs.agenda.writeSteps(input
 // HasUncommitted reports whether a clock has moved, or a timer has fired, since the last commit.
 func (cs *Clocks) HasUncommitted() bool { return cs.hasUncommitted }
 
-// WantsCommit reports whether other tasks must learn of a change at once.
-func (cs *Clocks) WantsCommit() bool { return cs.wantsCommit }
-
 // MarkCommitted makes the present times those to which Rollback returns, and all numbers of
 // carried.Facts with them. It is all that a commit without records needs.
 func (cs *Clocks) MarkCommitted() {

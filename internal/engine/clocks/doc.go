@@ -53,8 +53,6 @@
 //	goal     A time to which a driver asks the clocks to go, in a replay or at the end of the input.
 //	round    One goal of the end of the input, for all tasks: see progress.Round.
 //	rest     A pause in which timers of the wall clock and nudges stop.
-//	cut      The event time of the first record after the offset at which a user pauses an input.
-//	         Records of other inputs overtake it if they are later: see overtake.go.
 //	place    The position of a record in the one log that Ordered makes of all inputs: see package
 //	         order. It is a watermark once the record's turn has come.
 //

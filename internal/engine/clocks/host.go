@@ -49,17 +49,17 @@ type host struct {
 	stores  *stores.Set
 	calls   *inflight.Calls
 
-	hasPlannedLimits bool // see progress.Plan.HasLimits; a pause can give limits to any task
+	hasPlannedLimits bool // see progress.Plan.HasLimits
 	isOrdered        bool // the topology is Ordered
 	halt             halt
 
-	hasUncommitted, wantsCommit bool
+	hasUncommitted bool
 }
 
 // halt is what the clocks keep of a Stop, beside the goals of their gates.
 type halt struct {
-	rests, flushes, isFrozen bool
-	restSince                int64 // wall clock, ms
+	rests, flushes bool
+	restSince      int64 // wall clock, ms
 }
 
 func newHost(c Config) host {
@@ -76,10 +76,7 @@ func (h *host) noteChange() { h.hasUncommitted = true }
 
 func (h *host) noteChangeIf(is bool) { h.hasUncommitted = h.hasUncommitted || is }
 
-// requestCommit is noteChange for what other tasks must learn at once.
-func (h *host) requestCommit() { h.hasUncommitted, h.wantsCommit = true, true }
-
-func (h *host) endTransaction() { h.hasUncommitted, h.wantsCommit = false, false }
+func (h *host) endTransaction() { h.hasUncommitted = false }
 
 // setHalt takes a Stop. If that ends a rest, it returns how many ms the rest has taken; else -1.
 func (h *host) setHalt(s *Stop) (rested int64) {
@@ -89,6 +86,6 @@ func (h *host) setHalt(s *Stop) (rested int64) {
 	} else if !s.Rests {
 		rested = max(0, now-h.halt.restSince)
 	}
-	h.halt.rests, h.halt.flushes, h.halt.isFrozen = s.Rests, s.Flushes, s.IsFrozen
+	h.halt.rests, h.halt.flushes = s.Rests, s.Flushes
 	return rested
 }

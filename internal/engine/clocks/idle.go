@@ -18,11 +18,7 @@ import (
 type idleWatermark struct{ own, remote int64 }
 
 // isCoveredBy reports whether a survey says anything about the gate.
-func (g *gate) isCoveredBy(q *Question, s *progress.Survey) bool {
-	isNewGate := q.times[g] == nil // see addInputGates
-	lacksOffsets := g.followsTopic && !s.HasOffsets
-	return !isNewGate && !lacksOffsets
-}
+func (g *gate) isCoveredBy(s *progress.Survey) bool { return !g.followsTopic || s.HasOffsets }
 
 // deriveWatermarks adds the watermarks that a survey has for the inputs of a gate to next, which
 // goes by input. nudge is the time that sources take for a nudge.
@@ -36,7 +32,7 @@ func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nu
 	}
 	newest, idle := lim.newestOf(g, g.Lenders(false), q, s)
 	limit := lim.withinMaxIdle(newest, newest, idle, q)
-	if !g.isLimited() && nudge.own < 0 {
+	if !g.HasLimit && nudge.own < 0 {
 		return
 	}
 	for _, o := range g.origins {

@@ -36,15 +36,14 @@ type limits struct {
 	looksAhead                   bool // something may have to be done before a record
 	staleness                    staleness
 
-	sinks      []sink
-	returns    []*returned
-	surveys    surveys
-	surveyed   []int64 // by input: the latest watermark that surveys have given to an internal one; else 0
-	slack      int64   // see findSlack
-	frontier   frontierWait
-	overtaking overtaking
-	lags       lags
-	committed  []int64 // by input: the watermark at the last commit
+	sinks     []sink
+	returns   []*returned
+	surveys   surveys
+	surveyed  []int64 // by input: the latest watermark that surveys have given to an internal one; else 0
+	slack     int64   // see findSlack
+	frontier  frontierWait
+	lags      lags
+	committed []int64 // by input: the watermark at the last commit
 }
 
 func (lim *limits) open(h *host, s *sources, a *agenda) {
@@ -60,7 +59,6 @@ func (lim *limits) open(h *host, s *sources, a *agenda) {
 	for _, s := range lim.env.Plan.Sinks(lim.sub) {
 		lim.sinks = append(lim.sinks, sink{Sink: s, hold: Never})
 	}
-	lim.openOvertaking()
 }
 
 // gate has the limit of a clock, or only a watermark. It outlives the operators.
@@ -73,8 +71,6 @@ type gate struct {
 	time   *Clock      // nil if there is only a watermark
 	input  int         // whose watermark this is; else -1
 	limit  int64       // ms; Never if there is none
-	// isOvertaken is set while the gate has a limit only for a pause: see overtaking.
-	isOvertaken bool
 	// These are FollowsTopic, FollowsRegroup and HasProcessorBehind of progress.Clock.
 	followsTopic, followsRegroup, feedsProcessor bool
 	// isAlwaysNudged is set if the clock is nudged even if no other clock waits for it.
@@ -150,9 +146,6 @@ func (g *gate) attach(o *Clock) { g.time = o }
 // setLimited is for the gate of a Caller, which needs a watermark only if it feeds state.
 func (g *gate) setLimited(is bool) { g.HasLimit = is }
 
-// isLimited reports whether the gate follows its watermark now.
-func (g *gate) isLimited() bool { return g.HasLimit || g.isOvertaken }
-
 // gateNamed returns the gate that an earlier build has added, or adds one.
 func (lim *limits) gateNamed(name string, n *graph.Node, stores ...string) *gate {
 	if i := slices.IndexFunc(lim.gates, func(g *gate) bool { return g.name == name }); i >= 0 {
@@ -200,32 +193,21 @@ func (b *binding) least(input func(i int) int64) progress.Value {
 func (lim *limits) bindLimits() {
 	lim.active, lim.afterCalls = nil, nil
 	lim.followsRecords, lim.followsHolds = false, false
-	lim.bindOvertaken()
 	for _, g := range lim.gates {
 		isOfOperator := g.time != nil && !g.time.ofTask
 		mayHaveLimit := lim.hasPlannedLimits || !isOfOperator
-		hasOwnLimit := g.HasLimit && mayHaveLimit
-		isClockOrInput := g.time != nil || g.input >= 0
-		wasOvertaken := g.isOvertaken
-		g.isOvertaken = !hasOwnLimit && lim.overtaking.limitsAll() && isClockOrInput
-		if g.isOvertaken {
-			// A stopped source must not keep back a clock whose users get none of its records.
-			g.binding = lim.bind(g.OwnInputs()...)
-		} else {
-			g.binding = lim.bind(g.Inputs...)
-		}
+		g.binding = lim.bind(g.Inputs...)
 		lim.passNudgesOn(g)
-		if len(g.callers) > 0 && !g.isOvertaken { // else their holds are part of the watermark
+		if len(g.callers) > 0 {
 			lim.afterCalls, lim.followsRecords = append(lim.afterCalls, g), true
 		}
-		if !hasOwnLimit && !g.isOvertaken {
+		if !g.HasLimit || !mayHaveLimit {
 			g.limit = Never
 			continue
 		}
 		lim.active = append(lim.active, g)
 		// computeLimits only raises a limit, so a new limit must begin below all times.
-		isNewlyOvertaken := g.isOvertaken && !wasOvertaken
-		if g.limit == Never || isNewlyOvertaken {
+		if g.limit == Never {
 			g.limit = -1
 		}
 		for _, o := range g.origins {
@@ -240,19 +222,18 @@ func (lim *limits) bindLimits() {
 	}
 	keepsTimesOfTimers := lim.isOrdered && len(lim.agenda.of(PeriodicTimers)) > 0
 	lim.looksAhead = lim.followsRecords || keepsTimesOfTimers || len(lim.agenda.span(KeyedTimers, Expiry)) > 0
-	lim.setStale(len(lim.active) > 0 || lim.hasLimits())
+	lim.setStale(len(lim.active) > 0 || lim.hasPlannedLimits)
 	lim.least = Never
 	if len(lim.active) > 0 {
 		lim.least = -1
 	}
 }
 
-// hasLimits reports whether a clock may be behind its records.
-func (lim *limits) hasLimits() bool { return lim.hasPlannedLimits || lim.overtaking.hasBegun() }
+// isInOrder reports whether the time of an input's partition is a watermark.
+func (lim *limits) isInOrder(input int) bool { return lim.sources.inputs[input].isOrdered }
 
 // resetLimits takes the limits back to the watermarks of the last commit.
 func (lim *limits) resetLimits() {
-	lim.overtaking.forgetEnd()
 	for _, g := range lim.gates {
 		g.limit = Never
 		g.nudging.reset()
@@ -273,10 +254,6 @@ func (lim *limits) watermarkOf(g *gate, input int) int64 {
 		return g.watermarks[input].limit
 	case qs.IsDecoded(input):
 		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
-	case g.isOvertaken:
-		// The cut is the time of the next record. Without it, a pause would keep windows open that
-		// are due. See TestStoppedInputLetsClocksGoToItsNextRecord.
-		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.Cut(input))
 	default:
 		return max(g.watermarks[input].limit, qs.PartitionTime(input))
 	}

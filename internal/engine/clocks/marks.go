@@ -155,11 +155,6 @@ func (lim *limits) readMarks(input int, m *meta.Meta) {
 	lim.sources.readSourceMarks(input, m)
 	lim.lags.readMarks(m)
 	lim.carried.StartMarks(m.Marked())
-	if lim.overtaking.hasBegun() {
-		// A pause at offsets has made all clocks follow their watermarks. An input without a gate
-		// would have none to commit for the tasks downstream.
-		lim.addInputGates()
-	}
 	lim.agenda.readTaskClocks(m)
 	in := lim.sub.Inputs[input]
 	for i := range lim.sinks {

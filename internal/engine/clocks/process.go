@@ -16,7 +16,7 @@ func (cs *Clocks) Continue() {
 	}
 	hasReachedTimers := cs.agenda.resume()
 	if hasReachedTimers { // the clocks may go further now, which the steps have put off
-		cs.limits.staleIf(cs.limits.hasLimits() || cs.goals.mayHaveNudge)
+		cs.limits.staleIf(cs.limits.hasPlannedLimits || cs.goals.mayHaveNudge)
 	}
 }
 
@@ -28,8 +28,7 @@ func (cs *Clocks) follow() {
 	}
 	cs.limits.computeLimits()
 	cs.goals.leadAfterNudges()
-	hasStepped := cs.limits.advance(-1) || cs.agenda.flush() || cs.goals.followRound() ||
-		cs.goals.nudge() || cs.limits.endOvertaking()
+	hasStepped := cs.limits.advance(-1) || cs.agenda.flush() || cs.goals.followRound() || cs.goals.nudge()
 	cs.limits.setStale(hasStepped)
 }
 
@@ -66,10 +65,6 @@ func (cs *Clocks) FollowAtRest() bool {
 	return isNeeded
 }
 
-// NoteCut says that the queues have found the time at which a pause stops an input. That is a
-// watermark if records overtake the input.
-func (cs *Clocks) NoteCut() { cs.limits.staleIf(cs.limits.overtaking.limitsAll()) }
-
 // Obstacle says why the head of an input must wait.
 type Obstacle uint8
 
@@ -78,8 +73,6 @@ const (
 	NoObstacle  Obstacle = iota
 	CallsFirst           // it would overtake the results of calls
 	TooFarAhead          // the task is far ahead of the slowest source
-	UnknownCuts          // a survey must show whether it has overtaken records upstream
-	UnheardStop          // the tasks downstream do not know yet that records may overtake others
 )
 
 // Obstacle returns why the decoded head of an input must wait.
@@ -89,21 +82,8 @@ func (cs *Clocks) Obstacle(input int) Obstacle {
 		return CallsFirst
 	case cs.queues.IsTooFarAhead(input):
 		return TooFarAhead
-	case !cs.limits.overtaking.isPossible:
-		return NoObstacle
-	case cs.limits.awaitsCuts(input):
-		return UnknownCuts
-	case cs.limits.awaitsStopDownstream(input):
-		return UnheardStop
 	}
 	return NoObstacle
-}
-
-// LimitFor gives the clocks limits if the head of an input overtakes an input that a pause has
-// stopped.
-func (cs *Clocks) LimitFor(input int) bool {
-	// One expression, so that the compiler inlines this method: it runs for each record.
-	return (cs.limits.overtaking.isPossible || cs.limits.overtaking.hasBegun()) && cs.limits.limitClocksFor(input)
 }
 
 // Before does one step of what must come before the head of an input.

@@ -109,12 +109,6 @@ func (ag *agenda) keepExpired(slot int, previous *meta.Part) {
 	e.KeepExpired(previous)
 }
 
-// noteLimited says that a pause has given the clocks limits.
-func (ag *agenda) noteLimited() {
-	ag.wasLimited = true
-	ag.expireByClocks()
-}
-
 // commitStoreTimes tells each store what its clock shows at a commit.
 func (ag *agenda) commitStoreTimes() {
 	for slot := range ag.sub.Stores {

@@ -295,7 +295,7 @@ func (s *simulation) processRecord() (did bool) {
 		s.calls.Turns().SetRecordWaiting(obstacle == CallsFirst)
 		return s.clocks.FollowAtRest()
 	}
-	hasStepped := s.clocks.LimitFor(i) || s.clocks.Before(i)
+	hasStepped := s.clocks.Before(i)
 	if !hasStepped {
 		s.take(i)
 	}

@@ -42,7 +42,7 @@ func (lim *limits) advance(next int64) bool {
 	case done&ranItems != 0:
 		// The step has stopped at the first due time. Without a record, nothing else would ask for
 		// the next.
-		lim.staleIf(lim.followsHolds || isWithoutRecord && lim.hasLimits())
+		lim.staleIf(lim.followsHolds || isWithoutRecord && lim.hasPlannedLimits)
 	case done&expired != 0:
 		lim.staleIf(lim.followsHolds && isWithoutRecord)
 	default:

@@ -46,7 +46,7 @@ func (ag *agenda) startClocks(input int, m *meta.Meta, hasBegun bool) {
 		}
 	}
 	for _, o := range ag.times {
-		*o.received = max(*o.received, *o.now)
+		*o.received = max(min(*o.received, m.InOrderUntil()), *o.now)
 	}
 	ag.inheritClocks(input)
 }

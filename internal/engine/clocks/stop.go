@@ -1,15 +1,14 @@
 package clocks
 
 import (
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 // Stop is what an engine.Stop means for the clocks.
 type Stop struct {
-	Rests, IsFrozen    bool // see engine.Stage
-	IsUnheard, Flushes bool
-	Goal               Goal
+	Rests   bool // see engine.Stage
+	Flushes bool
+	Goal    Goal
 }
 
 // Goal takes clocks elsewhere than their input does. Its times go by the name of a store, or by the
@@ -25,8 +24,6 @@ type Goal struct {
 	// advances only when the driver calls StepToGoal.
 	Round   *progress.Round
 	IsPaced bool
-	// Overtaken is meta.Marks.Overtaken of the other run. Later records move no clock past AtMost.
-	Overtaken meta.Number
 }
 
 // StopAt replaces the last Stop. The queues must have theirs already. If the goal has a round,
@@ -39,7 +36,6 @@ func (cs *Clocks) StopAt(s Stop) {
 		cs.limits.postponeGates(rested)
 		cs.agenda.awaitBacklog()
 	}
-	cs.limits.allowOvertaking(&s)
 	cs.limits.setGoal(s.Goal)
 	cs.goals.setRound(s.Goal.Round, s.Goal.IsPaced)
 }

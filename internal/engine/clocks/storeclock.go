@@ -115,7 +115,7 @@ func (view View) clockOfStore(slot int, name string, compared *graph.Graph) Stor
 		c.Oldest, holders = min(c.Oldest, x.Hold()), append(holders, x.holder)
 		c.SendsWindows = c.SendsWindows || x.ClosesWindows || x.holder.Sends == graph.Finals
 		h := Holder{Now: x.Time.Now(), Due: x.Due(), Waits: cmp.Or(x.Waits, x.Node.Waits), SideWaits: x.SideWaits,
-			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: view.limits.gateOf(x.Time).isLimited()}
+			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: view.limits.gateOf(x.Time).HasLimit}
 		if x.kind == KeyedTimers {
 			h.Waits = -1
 		}

@@ -75,8 +75,7 @@ type Question struct {
 func (lim *limits) mayAsk() bool {
 	awaitsRows := func(in *graph.Input) bool { return in.AwaitsRows }
 	return len(lim.gates) > 0 || lim.isOrdered || lim.env.AheadRecords > 0 || lim.queues.HasMeetings() ||
-		len(lim.returns) > 0 || lim.overtaking.isPossible || lim.overtaking.hasBegun() ||
-		slices.ContainsFunc(lim.sub.Inputs, awaitsRows)
+		len(lim.returns) > 0 || slices.ContainsFunc(lim.sub.Inputs, awaitsRows)
 }
 
 // needsOfBacklog asks for surveys while keyed timers of the wall clock wait for the backlog.
@@ -216,7 +215,7 @@ func (lim *limits) addPending(input int, p pendingWatermarks) (isLater bool) {
 		if len(all) > 0 {
 			before = max(before, all[len(all)-1].watermarks[k].limit)
 		}
-		isLater = isLater || g.isLimited() && p.watermarks[k].limit > before
+		isLater = isLater || g.HasLimit && p.watermarks[k].limit > before
 		g.watermarks[input].by = p.watermarks[k].by
 	}
 	switch {
@@ -270,7 +269,7 @@ func (lim *limits) takeSurveys() (hasTaken bool) {
 			p := &s.pending[i][0]
 			for k, g := range lim.gates {
 				own := &g.watermarks[i]
-				lim.staleIf(g.isLimited() && p.watermarks[k].limit > own.limit)
+				lim.staleIf(g.HasLimit && p.watermarks[k].limit > own.limit)
 				own.limit = max(own.limit, p.watermarks[k].limit)
 				if p.asked >= g.movedAt { // a record since the question has ended the stall
 					own.nudge = max(own.nudge, p.watermarks[k].nudge)

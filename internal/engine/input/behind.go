@@ -5,14 +5,11 @@ import "github.com/kolkstreams/kolk/internal/engine/order"
 // The turn of a few records depends on those behind them: see order.Lookahead. It must not depend
 // on where a fetch ends. So such a head waits for the fetch, and is decoded again after it.
 
-// LookAhead returns the lookahead for the record that is being decoded or peeked at, and the
-// records behind it. Peek at these while it is open, and put the result into EventTime.Behind.
+// LookAhead returns the lookahead for the record that is being decoded, and the records behind it.
+// Peek at these while it is open, and put the result into EventTime.Behind.
 func (qs *Queues) LookAhead(input int, t EventTime) (order.Lookahead, []Record) {
 	q := &qs.all[input]
 	recs := q.recs[q.head:]
-	if len(recs) == 0 {
-		recs = q.pastLimit.recs
-	}
 	return q.source.LookAhead(t.Of(&recs[0]), q.rules(t)), recs[1:]
 }
 

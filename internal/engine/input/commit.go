@@ -112,7 +112,7 @@ func (qs *Queues) Rollback() {
 		q := &qs.all[i]
 		q.free()
 		q.progressed, q.position = q.committed.progressed, q.committed.next
-		q.idleSince, q.pastLimit = -1, lookahead{}
+		q.idleSince = -1
 		if q.sorted != nil {
 			q.sorted.Reset(q.committed.cursor)
 		}

@@ -33,5 +33,5 @@
 //	rows.go, ahead.go                 how long for the rows of a table, and for slower tasks
 //	promise.go, quiet.go, disorder.go what its turn says of other inputs; idle ones; late records
 //	deadlines.go                      which late records can have changed a result
-//	halt.go, cut.go                   where a pause stops
+//	halt.go                           where a pause stops
 package input

@@ -55,7 +55,7 @@ func (qs *Queues) firstUnconfirmed(input int, began, now int64) int {
 	q := &qs.all[input]
 	for i := range qs.all {
 		other := &qs.all[i]
-		if !other.meets || !other.started || other.len() > 0 || !qs.isAheadOf(q, other) || qs.isCutOff(i) {
+		if !other.meets || !other.started || other.len() > 0 || !qs.isAheadOf(q, other) || qs.AtLimit(i) {
 			continue
 		}
 		coversHead := other.confirms != nil && q.recs[q.head].Offset < other.confirms[input]
@@ -94,7 +94,7 @@ func (qs *Queues) NeedsEnds(now int64) bool {
 		}
 		began := qs.waitBegan(&qs.all[i], now)
 		k := qs.unconfirmed(i, began, now)
-		if k >= 0 && !qs.all[k].hasUnseen() && now >= qs.idleUntil(&qs.all[k], began, now) {
+		if k >= 0 && !qs.all[k].hasUnfetched() && now >= qs.idleUntil(&qs.all[k], began, now) {
 			return true
 		}
 	}

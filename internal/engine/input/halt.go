@@ -13,16 +13,13 @@ import (
 
 // Halt is what a pause asks of the inputs: see engine.Stop. The zero Halt asks nothing.
 type Halt struct {
-	Limits  []int64 // engine.Stop.Offsets
-	Stopped []bool
-	CutsLog bool // a user has chosen the Limits, so earlier records may lie behind them
-	// CutsAnywhere is set if these Limits need not be the ends of one moment.
-	CutsAnywhere bool
-	Levels       bool
-	KeepsWaits   bool
-	AwaitsAll    bool
-	Rests        bool
-	IsFrozen     bool
+	Limits     []int64 // engine.Stop.Offsets
+	Stopped    []bool
+	Levels     bool
+	KeepsWaits bool
+	AwaitsAll  bool
+	Rests      bool
+	IsFrozen   bool
 }
 
 // NoLimit is the limit of an input that has none.
@@ -33,19 +30,15 @@ type halt struct {
 	isStrict      bool  // an input is stopped
 	touchesSorted bool  // see progress.Plan.TouchesSorted
 	commonPlace   int64 // see Levels
-	upstream      upstreamCuts
 }
 
 // SetHalt replaces the last Halt. Records past a limit are dropped from the queues, so mustFetch
 // says that an input has to be fetched again from its Position. It raises a limit of h that lies
 // before records that are done. After an error, call Rollback or Close.
 func (qs *Queues) SetHalt(h Halt) (mustFetch bool, err error) {
-	hasNewLimits := !slices.Equal(h.Limits, qs.halt.Limits) || h.CutsLog != qs.halt.CutsLog ||
-		h.CutsAnywhere != qs.halt.CutsAnywhere
-	if hasNewLimits {
+	if !slices.Equal(h.Limits, qs.halt.Limits) {
 		qs.awaited = awaitedRows{} // a round takes the limits of tables for their ends
 		qs.frontiers.forgetSurveys()
-		qs.halt.upstream = upstreamCuts{}
 	}
 	for i := range qs.all {
 		q := &qs.all[i]
@@ -58,16 +51,12 @@ func (qs *Queues) SetHalt(h Halt) (mustFetch bool, err error) {
 			limit = max(limit, q.sorted.Cursor().Seen)
 			h.Limits[i] = limit // also for the driver, which waits for it
 		}
-		end, pastLimit := q.end, q.pastLimit
+		end := q.end
 		err = cmp.Or(err, qs.Truncate(i, max(limit, q.next)))
-		q.end, q.pastLimit = end, pastLimit
+		q.end = end
 	}
 	qs.halt.Halt, qs.halt.isStrict = h, slices.Contains(h.Stopped, true)
 	qs.hasUncommitted = qs.hasUncommitted || qs.Levels() // see placeHead
-	for i := 0; hasNewLimits && i < len(qs.all); i++ {
-		qs.all[i].pastLimit = lookahead{}
-		mustFetch = mustFetch || qs.AtLimit(i) && qs.seeksCut(i) // its next record may have been dropped
-	}
 	return mustFetch, err
 }
 
@@ -79,11 +68,8 @@ func (qs *Queues) AtLimit(input int) bool {
 	return qs.halt.Limits != nil && qs.all[input].position >= qs.halt.Limits[input]
 }
 
-// IsDrained reports whether an input is done up to a limit that leaves none of its backlog unread.
-// Offsets that a user has chosen may leave much.
-func (qs *Queues) IsDrained(input int) bool {
-	return qs.AtLimit(input) && qs.all[input].len() == 0 && !qs.halt.CutsLog
-}
+// IsDrained reports whether an input is done up to its limit.
+func (qs *Queues) IsDrained(input int) bool { return qs.AtLimit(input) && qs.all[input].len() == 0 }
 
 // IsStopped reports whether the records in the queue of an input wait for the end of a pause.
 func (qs *Queues) IsStopped(input int) bool {
@@ -110,9 +96,6 @@ func (qs *Queues) withinLimit(input int, recs []Record, position int64) ([]Recor
 		return recs, position
 	}
 	limit := qs.halt.Limits[input]
-	if q := &qs.all[input]; qs.seeksCut(input) {
-		q.pastLimit.add(recs, max(limit, q.position), position)
-	}
 	for len(recs) > 0 && recs[len(recs)-1].Offset >= limit {
 		recs = recs[:len(recs)-1]
 	}

@@ -164,7 +164,7 @@ func (qs *Queues) endOfWait(began int64) int64 {
 
 // endOfWaitUpstream returns the end of a wait for the sources upstream of sorted topics.
 func (qs *Queues) endOfWaitUpstream(began int64) int64 {
-	if qs.halt.Rests && !qs.halt.CutsLog && !qs.halt.KeepsWaits {
+	if qs.halt.Rests && !qs.halt.KeepsWaits {
 		return min(qs.endOfWait(began), began+MostWaitAtRest)
 	}
 	return qs.endOfWait(began)

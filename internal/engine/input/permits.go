@@ -185,7 +185,7 @@ func (qs *Queues) permitOf(s *progress.Survey) (p order.Permit, ok bool) {
 			return p, false
 		}
 		if q.in.IsSorted { // confirmEnds sees to the sources
-			p.Ends[i], p.Holds[i] = end, min(s.Hold(q.in), qs.holdOfCut(s, q.in))
+			p.Ends[i], p.Holds[i] = end, s.Hold(q.in)
 		}
 	}
 	return p, true
@@ -222,9 +222,6 @@ func (qs *Queues) frontierOf(f *progress.Frontier, s *progress.Survey, waitsForS
 			continue
 		}
 		m, isRead := f.At(s, q.in.Node, waitsForSources)
-		if cut := qs.frontierOfCut(s, q.in, waitsForSources); cut.At < m.At {
-			m, isRead = cut, false
-		}
 		isFinal = isFinal && isRead
 		if m.At < least.At {
 			least = m

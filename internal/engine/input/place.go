@@ -186,7 +186,6 @@ func (qs *Queues) savePlaces(q *queue, m *meta.Meta) {
 	if qs.waits.areReported {
 		q.saveLeast(x)
 	}
-	q.pastLimit.writeMarks(x)
 }
 
 // saveLeast adds the place of a sorted input's head. That is no next place: an earlier record may

@@ -19,11 +19,7 @@ func (qs *Queues) Promise(input int, place, mostAtEnd int64, last *progress.Surv
 		return -1
 	}
 	switch {
-	case q.pastLimit.hasCut:
-		return max(min(place, q.pastLimit.cut), -1)
 	case !in.IsSorted && q.len() == 0 && mostAtEnd < place-slowProducer:
-		return -1
-	case qs.halt.CutsLog && in.Repartition && q.len() == 0 && qs.AtLimit(input): // its next record may be earlier
 		return -1
 	case !in.IsSorted || !q.started: // its head is later, or its end is confirmed
 		return place

@@ -91,7 +91,7 @@ func (r *run) keepUp() {
 
 // pause gives some inputs a limit that they have not passed.
 func (r *run) pause() {
-	h := input.Halt{Limits: slices.Repeat([]int64{input.NoLimit}, len(r.logs)), CutsLog: pick(r.world, true, false)}
+	h := input.Halt{Limits: slices.Repeat([]int64{input.NoLimit}, len(r.logs))}
 	for i, l := range r.logs {
 		if r.rand.IntN(3) == 0 {
 			h.Limits[i] = min(r.Next(i)+r.rand.Int64N(5), l.end())

@@ -75,7 +75,6 @@ type queue struct {
 	// is -1, also while records wait for others that are not fetched yet.
 	idleSince int64
 	arrivals  arrivals
-	pastLimit lookahead // empty unless Halt.CutsLog is set
 
 	sorting
 	placing
@@ -158,9 +157,6 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 // After an error, call Rollback or Close.
 func (qs *Queues) Truncate(input int, from int64) error {
 	q := &qs.all[input]
-	if from < q.pastLimit.fetched {
-		q.pastLimit, q.end = lookahead{}, from
-	}
 	if from >= q.position {
 		return nil
 	}

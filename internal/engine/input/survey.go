@@ -30,8 +30,7 @@ func (qs *Queues) Answer(question Question, s *progress.Survey) (isNew bool) {
 		hasCommonPlace := qs.noteCommonPlace(s)
 		hasPermit := qs.notePermits(question, s)
 		hasLimit := qs.noteTurn(s)
-		hasCuts := qs.noteCuts(question, s)
-		isNew = hasRows || hasCuts || hasCommonPlace || hasPermit || hasLimit
+		isNew = hasRows || hasCommonPlace || hasPermit || hasLimit
 	}
 	hasEnds := qs.confirmEnds(question, s)
 	return isNew || hasEnds

@@ -25,11 +25,8 @@ type Wait struct {
 }
 
 // Wait is Choose for a caller that decodes nothing, and wants to know the reason. Without a reason,
-// input is the one that goes next, or -1 if a record must be decoded or peeked at first.
+// input is the one that goes next, or -1 if a record must be decoded first.
 func (qs *Queues) Wait(now int64) (input int, w Wait) {
-	if qs.NextToPeek() >= 0 {
-		return -1, Wait{}
-	}
 	if !qs.HasRecords() {
 		return -1, qs.waitForFetch()
 	}
@@ -61,7 +58,7 @@ func (qs *Queues) waitOf(input int, now int64) (w Wait) {
 	began := qs.waitBegan(head, now)
 	qs.waits.noteChosen(began, now, qs.config.MaxIdle)
 	for i := range qs.all { // all of them, so that the wait for every empty queue begins at once
-		if q := &qs.all[i]; !q.known && q.started && !qs.isCutOff(i) && !qs.IsSorted(i) {
+		if q := &qs.all[i]; !q.known && q.started && !qs.AtLimit(i) && !qs.IsSorted(i) {
 			if until := qs.waitsUntil(head, i, began, now); until > max(now, w.Until) {
 				w = Wait{Reason: MaxIdle, Input: i, Until: until}
 			}
@@ -70,7 +67,7 @@ func (qs *Queues) waitOf(input int, now int64) (w Wait) {
 	switch {
 	case qs.IsStopped(input):
 		return Wait{Reason: Paused, Until: never}
-	case w.Reason == MaxIdle && qs.all[w.Input].hasUnseen():
+	case w.Reason == MaxIdle && qs.all[w.Input].hasUnfetched():
 		w.Reason = Unfetched
 	case w.Reason == NoReason && qs.HasMeetings():
 		if i := qs.unconfirmed(input, began, now); i >= 0 {
@@ -92,13 +89,10 @@ func (qs *Queues) waitsUntil(head *queue, empty int, began, now int64) int64 {
 		return now
 	case qs.config.MaxIdle < 0 && q.position >= min(q.source.LoadEnd, q.end): // a load is always awaited
 		return now
-	case q.hasUnseen():
+	case q.hasUnfetched():
 		q.idleSince = -1
 		return never
 	case qs.expectsNoMore:
-		return now
-	case !qs.isOneLog && qs.AtLimit(empty): // a quiet input would delay the pause: see LeastCut
-		q.idleSince = -1
 		return now
 	case qs.isOneLog && q.in.Repartition:
 		// The topic closes a cycle. Each round trip would stop a backlog for MaxIdle again.
@@ -110,6 +104,9 @@ func (qs *Queues) waitsUntil(head *queue, empty int, began, now int64) int64 {
 	}
 	return qs.idleUntil(q, began, now)
 }
+
+// hasUnfetched reports whether the broker has records that are not in the queue.
+func (q *queue) hasUnfetched() bool { return q.position < q.end }
 
 // ExpectNoMore says whether the input has ended, so that no record waits MaxIdle for another.
 func (qs *Queues) ExpectNoMore(hasEnded bool) { qs.expectsNoMore = hasEnded }

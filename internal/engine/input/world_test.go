@@ -262,7 +262,7 @@ func (w *world) setHalt(h input.Halt) {
 // fetch adds some offsets of an input. It may begin with some that the queue has had.
 func (w *world) fetch(i int, again, n int64) {
 	l := w.logs[i]
-	from, to := max(0, w.Fetched(i)-again), min(w.Fetched(i)+n, l.end())
+	from, to := max(0, w.Position(i)-again), min(w.Position(i)+n, l.end())
 	w.note("fetch %d up to %d", i, to)
 	recs := slices.DeleteFunc(slices.Clone(l.recs), func(r input.Record) bool { return r.Offset < from || r.Offset >= to })
 	w.must(w.Add(i, recs, to, l.end()))
@@ -327,22 +327,12 @@ func (w *world) decode(i int) {
 	}
 }
 
-// prepare decodes all that must be decoded before a choice, and looks for cuts.
+// prepare decodes all that must be decoded before a choice.
 func (w *world) prepare() {
 	for i := range w.logs {
 		for !w.IsSorted(i) && w.Undecoded(i) != nil {
 			w.decode(i)
 		}
-	}
-	for i := w.NextToPeek(); i >= 0; i = w.NextToPeek() {
-		for r := w.Unpeeked(i); r != nil; r = w.Unpeeked(i) {
-			if e := w.eventOf(i, r); e.isDropped {
-				w.SkipUnpeeked(i)
-			} else {
-				w.CutAt(i, input.EventTime{At: e.time})
-			}
-		}
-		w.EndPeek(i)
 	}
 }
 

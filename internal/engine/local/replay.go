@@ -97,7 +97,7 @@ func (r *Replay) pursue(isEnding bool) error {
 	for _, t := range r.tasks {
 		var goal clocks.Goal
 		if committed, ok := r.goal.Clocks[t.ID]; ok {
-			goal.AtMost, goal.Overtaken = t.Clocks().View().ClocksIn(committed), clocks.OvertakenIn(committed)
+			goal.AtMost = t.Clocks().View().ClocksIn(committed)
 		}
 		if isEnding {
 			goal.AtLeast = maps.Clone(goal.AtMost) // raiseCaps changes the other

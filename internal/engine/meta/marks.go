@@ -35,8 +35,8 @@ type Marks struct {
 	Lag       Number // how far the records of a source were behind its partition's time, at most
 	LagFrom   Number // the partition's time from which on Lag holds
 	LoadEnd   Number // the first offset of a table that is not loaded first
-	// Overtaken is set while all clocks follow their watermarks, because the task has taken records
-	// that are later than this time, and a user's pause has left earlier ones unread.
+	// Overtaken is only read. Up to 0.7.0 it said that the task had taken records which are later than
+	// this time, while an operator's pause at offsets left earlier ones unread: see InOrderUntil.
 	Overtaken Number
 	End       End
 	Order     Order

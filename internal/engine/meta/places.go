@@ -8,8 +8,8 @@ type Order struct {
 	NextPlace Number // of its next record, if that is known and later
 	Least     Number // of the records of a sorted input that wait before the offset LeastEnd
 	LeastEnd  Number
-	Cut       Number // the place of the first record past the offset of a user's pause
-	Peeked    Number // no record from the offset of that pause up to this one has a place
+	Cut       Number // this and Peeked are only read: up to 0.7.0, a pause at offsets wrote them
+	Peeked    Number
 	Skew      Number // see order.Source
 	SetsBack  Number // 1 if user code has given a record of an Ordered task an earlier time
 	Disorder  Number // the wall clock when the task last deviated from the order of the log

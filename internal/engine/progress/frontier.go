@@ -125,7 +125,6 @@ type places struct {
 	least   Mark     // also of those at their ends
 	delayed Mark     // the least time that a busy producer may have yet to deliver
 	latest  int64    // the latest place that was taken
-	cut     Cut      // of those that a pause ends
 }
 
 // placed is a partition with the least time that its next place can have.
@@ -145,14 +144,11 @@ func (p placed) placeBefore(end int64) int64 {
 }
 
 func placesOf(partitions []*Partition) *places {
-	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: logorder.Beginning, cut: noCut()}
+	x := &places{least: Mark{At: Never}, delayed: Mark{At: Never}, latest: logorder.Beginning}
 	for _, p := range partitions {
 		last, next := p.committedPlaces()
 		x.latest = max(x.latest, last)
 		if max(p.Next, 0) >= p.Limit || p.Input.Pattern != nil {
-			if p.Input.Pattern == nil {
-				x.cut.add(p, next)
-			}
 			continue
 		}
 		by := Cause{TopicPartition: p.TopicPartition}

@@ -78,50 +78,19 @@ func (t *Set) decode(i int, r *input.Record) (at int64, ok bool) {
 	return at, ok
 }
 
-// peekTime is Reader.Peek with MaxAhead. An outage ends the call of Process.
-func (t *Set) peekTime(i int, r *input.Record) (at int64, err error) {
+// peekTime is Reader.Peek with MaxAhead. It returns -1 for a record that is dropped or fails in its
+// turn. An outage ends the call of Process.
+func (t *Set) peekTime(i int, r *input.Record) int64 {
 	t.beginDecoding(i, r)
-	at, err = t.sources[i].reader.Peek(r)
+	at, err := t.sources[i].reader.Peek(r)
 	if current.IsOutage(err) {
 		t.isDecoding = true // so the driver tries again
 		current.Fatal(t.env.Current.Wrap("decode", t.env.Sub.Inputs[i].Node, err))
 	}
 	if err != nil || t.exceedsMaxAhead(i, at) {
-		return -1, err
+		return -1
 	}
-	return at, nil
-}
-
-// Peek looks for the time at which a pause cuts one input, and reports whether there was one to
-// look at.
-func (t *Set) Peek() bool {
-	i := t.env.Queues.NextToPeek()
-	if i < 0 {
-		return false
-	}
-	for r := t.env.Queues.Unpeeked(i); r != nil; r = t.env.Queues.Unpeeked(i) {
-		t.peekAt(i, r)
-	}
-	t.env.Queues.EndPeek(i)
-	return true
-}
-
-// peekAt tells the queues what time a record past the limit of a pause will have.
-func (t *Set) peekAt(i int, r *input.Record) {
-	at, err := t.peekTime(i, r)
-	if err != nil { // it fails in its turn, and a corrected build may give it any time
-		t.env.Queues.CutAtLastPlace(i)
-		return
-	}
-	var e input.EventTime
-	if at >= 0 {
-		e = t.eventTime(i, at)
-	}
-	if at < 0 || e.Behind.IsWrongDate() { // it will be dropped
-		t.env.Queues.SkipUnpeeked(i)
-		return
-	}
-	t.env.Queues.CutAt(i, e)
+	return at
 }
 
 // beginDecoding makes a record of an input the current one.
@@ -141,7 +110,7 @@ func (t *Set) eventTime(i int, at int64) input.EventTime {
 	e.Wall = t.wallOfPlaces(e)
 	look, behind := t.env.Queues.LookAhead(i, e)
 	for k := 0; look.IsOpen() && k < len(behind); k++ {
-		at, _ := t.peekTime(i, &behind[k]) // the record fails in its turn
+		at := t.peekTime(i, &behind[k])
 		look.See(input.EventTime{At: at, HasOtherClock: t.hasOtherClock}.Of(&behind[k]))
 	}
 	e.Behind = look.Behind

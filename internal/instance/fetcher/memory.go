@@ -29,7 +29,7 @@ func (q *queue) hasUnfetched() bool {
 	return queues.Position(q.Index) < queues.Next(q.Index)+queues.Lag(q.Index)
 }
 
-func (q *queue) hasFetchedEnough() bool { return q.reader.Inputs().HasFetchedEnough(q.Index) }
+func (q *queue) hasFetchedEnough() bool { return q.reader.Inputs().AtLimit(q.Index) }
 
 // shareMemory divides the memory among the queues. All of them are long when readers wait for one
 // another: while history is read, or for the other side of a join.

@@ -27,7 +27,7 @@ const (
 type Host struct {
 	IsDual     bool   // see the function
 	ConfinedTo string // see the function
-	// Changed is called when there is another order, or IsUnheard may have changed.
+	// Changed is called when there is another order.
 	Changed func()
 	// Backfilled is called with the stamps of backfills whose pauses have ended.
 	Backfilled func(stamps []int64)
@@ -152,7 +152,7 @@ func (a *Agent) refresh() (expired map[string]any) {
 	if o.Role.Generation != before.Role.Generation {
 		a.c.Log.Info("role in a dual run", "writes_real_outputs", o.Role.IsLive)
 	}
-	if o.Epoch != before.Epoch || o.WantsHearing() {
+	if o.Epoch != before.Epoch {
 		a.host.Changed()
 	}
 	if len(o.Backfills) > len(before.Backfills) {
@@ -232,7 +232,11 @@ func (a *Agent) write(ctx context.Context) {
 	a.mu.Unlock()
 	err := errors.Join(a.log.Mend(ctx), a.log.Put(ctx, values))
 	o := a.Order()
-	if err == nil && o.WantsAcks && a.host.Leads() {
+	switch {
+	case err != nil:
+	case o.hasFormerOffsets():
+		err = a.replaceFormerOffsets(ctx)
+	case o.WantsAcks && a.host.Leads():
 		err = a.coordinate(ctx, o)
 	}
 	n := notice.Notice{Kind: notice.Pause, Subject: "acknowledgement of the pause"}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -80,32 +79,6 @@ func (c *Client) Members(ctx context.Context) (n int, err error) {
 		return 0, fmt.Errorf("%s runs %w", found.OldMember, cluster.ErrOldMember)
 	}
 	return found.Size, err
-}
-
-// subscribed returns the topics that the members read, or have found for a pattern, unless they are
-// gone. It waits for the end of a rebalance.
-func (c *Client) subscribed(ctx context.Context) (topics []string, err error) {
-	app := c.cluster.Application
-	err = patiently.Do(ctx, func() error {
-		groups, err := c.cluster.Admin.DescribeGroups(ctx, app)
-		if err = cmp.Or(err, groups[app].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			return fmt.Errorf("describe group %s: %w", app, err)
-		}
-		if strings.HasSuffix(groups[app].State, "Rebalance") {
-			return fmt.Errorf("find the inputs of %s: its group rebalances: %w", app, kerr.CoordinatorLoadInProgress)
-		}
-		if topics = groups.JoinTopics(); len(topics) == 0 {
-			return nil
-		}
-		found, err := c.cluster.Admin.ListTopics(ctx, topics...) // by name, so that a denial shows
-		if err != nil {
-			return fmt.Errorf("look up the inputs of %s, %v: %w", app, topics, err)
-		}
-		isGone := func(t string) bool { return errors.Is(found[t].Err, kerr.UnknownTopicOrPartition) }
-		topics = slices.DeleteFunc(topics, isGone)
-		return nil
-	})
-	return topics, err
 }
 
 // patiently repeats a request for up to two minutes. By then the brokers have ended the transaction

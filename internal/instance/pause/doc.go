@@ -11,6 +11,7 @@
 // acknowledged it:
 //
 //   - Approaching: tasks cut their fetches at the offsets. The stage ends when all are there.
+//     Only commands such as a cut-over give offsets, which are the ends of one moment.
 //   - Draining: tasks take no source records, wall timers or nudges, and commit at once. The stage
 //     ends when they are at rest: the topics between sub-topologies are read to their ends, and
 //     nothing was committed since a survey that moved no clock. What operators hold stays stored.
@@ -39,11 +40,6 @@
 // the inputs of an Ordered topology to reach a common event time. It waits 2 s for watermarks to
 // catch up, and leaves a record unread whose task has waited for 2 s. A paused partition does not
 // count as idle.
-//
-// With offsets, a task looks at the first record after each one to learn its time. If there is
-// none, or downstream of a repartition topic, event time may stop at the last processed record. A
-// poison pill there does not prevent the pause. A task downstream needs about a second to learn
-// where event time stops, and learns nothing while it restores.
 //
 // An instance that may not describe the control topic runs as if there were no pause, and no pause
 // is confirmed while it has a task. One that finds the topic and cannot read it keeps its tasks as

@@ -123,6 +123,8 @@ type Pause struct {
 
 	notes   [Paused + 1]note
 	renewed cluster.Entry
+	// hadOffsets is set if the stored request has offsets that no longer count: see former.go.
+	hadOffsets bool
 }
 
 func (p *Pause) key(note any) string { return fmt.Sprint(pausePrefix, p.Name, "/", note) }
@@ -161,6 +163,7 @@ func parse(entries map[string]cluster.Entry) (all []Pause) {
 			p.Request = Request{Holder: name, Reason: "this release cannot read the request", NoDrain: true,
 				ID: fmt.Sprint(e.Offset), Since: e.Time}
 		}
+		p.dropFormerOffsets()
 		if p.NoDrain {
 			p.Stage = Stopping
 		} else if p.At == nil {
@@ -218,18 +221,6 @@ func orderOf(role Role, pauses []Pause) *Order {
 // OwnsOutputs reports whether no other version of a dual run can be writing the real outputs.
 func (o *Order) OwnsOutputs() bool {
 	return o.Role.IsLive && !slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Name == Cutover })
-}
-
-// Cut says what may lie behind the offsets of the pauses.
-func (o *Order) Cut() engine.Cut {
-	i := slices.IndexFunc(o.Pauses, func(p Pause) bool { return p.Holder == Operator && p.At != nil })
-	switch {
-	case i < 0:
-		return engine.Complete
-	case len(o.Pauses[i].At) == 0:
-		return engine.AtEnds
-	}
-	return engine.Anywhere
 }
 
 // Compares reports whether a verb of a dual run is waiting to compare what two versions hold.

@@ -12,9 +12,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-const records = `pause/operator {"Holder":"operator","At":{"in":{"0":7}},"Others":{"in":{"1":3}},"Version":1,"ID":"A"}
-pause/operator/draining {"ID":"A","Watermarks":{"1_0":99},"Later":true}
-pause/operator/paused {"ID":"former"}
+const records = `pause/dualrun {"Holder":"dualrun","At":{"in":{"0":7}},"Others":{"in":{"1":3}},"Version":1,"ID":"A"}
+pause/dualrun/draining {"ID":"A","Watermarks":{"1_0":99},"Later":true}
+pause/dualrun/paused {"ID":"former"}
 ack/0_0 {"Epoch":"18446744073709551615","Process":"p","Next":{"in":7}}
 role/9/a {"IsLive":true,"IsStarted":true}
 role/10/z {"IsStarted":true,"Heir":"first","HeirGeneration":3}
@@ -61,6 +61,26 @@ func TestAcknowledgementsTellTheirRelease(t *testing.T) {
 	present, _ := ackOf(entriesOf("ack/0_0 "+string(text)), "0_0")
 	if err != nil || former.Outputs != nil || present.Outputs == nil {
 		t.Errorf("%+v and %+v are not told apart; the error is %v", former, present, err)
+	}
+}
+
+func TestOperatorsPauseAtOffsetsIsAPlainOne(t *testing.T) {
+	for _, offsets := range []string{`"At":{"in":{"0":7}},"Others":{"in":{"1":3}}`, `"At":{},"Others":{"in":{"0":7}}`} {
+		request := `pause/operator {"Holder":"operator","Reason":"audit",` + offsets + `,"Version":1,"ID":"A"}`
+		for note, stage := range map[string]Stage{
+			"waits": Draining, "draining": Draining, "stopping": Stopping, "paused": Paused,
+		} {
+			o := orderIn(request + "\npause/operator/" + note + ` {"ID":"A"}`)
+			if o.Stage != stage || !o.IsNow || o.Limit("in", 0, true) != engine.NoLimit || o.Pauses[0].Reason != "audit" {
+				t.Errorf("%s, %s: order %+v", offsets, note, o)
+			}
+			if got, want := o.hasFormerOffsets(), stage == Draining; got != want {
+				t.Errorf("%s, %s: it is to be replaced: %v", offsets, note, got)
+			}
+		}
+	}
+	if orderIn(records).hasFormerOffsets() || orderIn(`pause/operator {"Version":1,"ID":"A"}`).hasFormerOffsets() {
+		t.Error("a cut-over or a plain pause is to be replaced")
 	}
 }
 

@@ -174,7 +174,7 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.epochs[r.input], r.task.activeAt = last.LeaderEpoch, w.clock.uptime()
 		r.task.keys.inputs[r.input].Read(recs)
 		if x := r.task.tombstones[r.input]; x != nil {
-			x.fetched(r.task.Inputs().Fetched(r.input), p.Records, w.clock.wall())
+			x.fetched(r.task.Inputs().Position(r.input), p.Records, w.clock.wall())
 			r.task.checkTombstones(x)
 		}
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)

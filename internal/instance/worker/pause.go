@@ -30,7 +30,6 @@ type pausing struct {
 	since      time.Time // when the order came
 	tookRecord time.Time // when a resting task last did
 	stopsLoops bool
-	isUnheard  bool            // see engine.Stop
 	ownRound   *progress.Round // see Worker.SetRound
 }
 
@@ -56,8 +55,7 @@ func (w *Worker) isFrozen() bool { return w.pausing.stage >= pause.Stopping }
 func (w *Worker) followOrder() {
 	p, o := &w.pausing, w.env.Pauses.Order()
 	stopsLoops := o.IsNow && (p.stopsLoops || o == p.order && time.Since(p.since) >= loopFor)
-	isUnheard := o != p.order && o.WantsHearing() || p.isUnheard && w.env.Pauses.IsUnheard(o, p.since)
-	if o == p.order && stopsLoops == p.stopsLoops && isUnheard == p.isUnheard {
+	if o == p.order && stopsLoops == p.stopsLoops {
 		return
 	}
 	w.reopenBackfilled(o)
@@ -71,7 +69,6 @@ func (w *Worker) followOrder() {
 		p.since = time.Now()
 	}
 	p.order, p.stage, p.stopsLoops = o, o.Stage, stopsLoops
-	p.isUnheard = isUnheard && w.env.Pauses.IsUnheard(o, p.since)
 	w.clock.read()
 	w.haltTasks()
 	if w.isFrozen() {
@@ -103,8 +100,7 @@ func (t *Task) followOrder() (mustFetch bool) {
 func (t *Task) orderedStop() engine.Stop {
 	w := t.Worker()
 	p := &w.pausing
-	s := engine.Stop{Cut: p.order.Cut(), AwaitsAll: p.order.AwaitsAll(), IsUnheard: p.isUnheard,
-		Clocks: clocks.Goal{Round: t.round()}}
+	s := engine.Stop{AwaitsAll: p.order.AwaitsAll(), Clocks: clocks.Goal{Round: t.round()}}
 	// A slow row may come at any time of a wait. The records behind it cannot go on without it.
 	s.Levels = p.stage == pause.Draining && (!p.stopsLoops || s.AwaitsAll)
 	s.KeepsWaits = p.stage != pause.None && t.Env().Plan.IsStrict()
@@ -143,8 +139,7 @@ func (w *Worker) acknowledge() {
 	}
 	for _, t := range w.tasks {
 		isShort := func(i int) bool { return t.acked.limits[i] != engine.NoLimit && t.Inputs().Next(i) < t.acked.limits[i] }
-		isAwaited := t.acked.at.IsZero() && w.pausing.order.WantsHearing() && pause.MustHear(t.sub)
-		isOnItsWay := !w.isResting() && !isAwaited && slices.ContainsFunc(t.inputs, isShort)
+		isOnItsWay := !w.isResting() && slices.ContainsFunc(t.inputs, isShort)
 		if isOnItsWay || t.acked.survey == 0 && t.settles() {
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -39,15 +38,7 @@ func (w *World) pauseContext() context.Context {
 	return ctx
 }
 
-func (w *World) pauseClient(cable *Cable) *pause.Client {
-	conn, err := cluster.New(cluster.Config{Application: "app", Brokers: w.Fake.ListenAddrs(),
-		Kafka: []kgo.Opt{kgo.Dialer(cable.through(w.dial))}, Log: slog.New(slog.DiscardHandler)})
-	w.OK(err)
-	w.T.Cleanup(conn.Close)
-	c := pause.NewClient(conn)
-	w.T.Cleanup(c.Close)
-	return c
-}
+func (w *World) pauseClient(cable *Cable) *pause.Client { return w.pausesThrough(cable, "app") }
 
 func TestWaitForTasksStopsNoNewMatchOfAPattern(t *testing.T) {
 	t.Parallel()
@@ -199,27 +190,52 @@ func TestPauseAtOffsetsSendsWhatIsDueAndClosesNothingElse(t *testing.T) {
 		c := w.Config("app")
 		c.CloseIdle = time.Second
 		plans := w.pauseSends(s.Plans())
-		r := w.Start(s.Builder(), c).Ready()
-		w.OK(r.App.Pause(w.pauseContext(), ""))
+		w.Start(s.Builder(), c).Ready()
+		l := w.Lease("app")
 		events := w.pauseSends(s.Events(0, 660))
 		at, taken := make(pause.Offsets), slices.Clone(plans)
+		for _, p := range plans {
+			at.Raise("plans", p.Partition, p.Offset+1)
+		}
 		for i, e := range events {
-			if i < []int{180, 540}[e.Partition] {
+			if i < 180 {
 				at.Raise("events", e.Partition, e.Offset+1)
 				taken = append(taken, e)
 			}
 		}
-		w.OK(r.App.PauseAt(w.pauseContext(), "", at))
+		w.OK(l.Move(w.pauseContext(), pause.Request{Holder: "test", At: at}))
 		w.pauseResults(taken, 120)
-		w.staysPaused(func() {
-			w.OK(r.App.PauseAt(w.pauseContext(), "again", at))
-			if err := r.App.PauseAt(w.T.Context(), "", pause.Offsets{"events": {0: 3}}); !errors.Is(err, pause.ErrOffsets) {
-				t.Errorf("at an offset that has passed: %v", err)
-			}
-		})
-		w.OK(r.App.Resume(w.T.Context()))
+		w.staysPaused(func() { w.Wait(5 * time.Second) })
+		w.Release(l)
 		w.Wait(5 * time.Second)
 		w.pauseResults(append(plans, events...), 600)
+	})
+}
+
+// A command of 0.7.0 asks for offsets that do not exist yet, and waits for them.
+func TestOperatorsPauseAtOffsetsIsReplacedByAPlainOne(t *testing.T) {
+	t.Parallel()
+	var s shoptest.Shop
+	Run(t, s.Topics(1), func(w *World) {
+		input := w.pauseSends(s.Plans(), s.Events(0, 20))
+		r := w.Start(s.Builder(), w.Config("app")).Ready()
+		w.Settled("app", "events")
+		c := w.Pauses("app")
+		w.OK(c.Prepare(w.T.Context()))
+		p, err := c.Set(w.T.Context(), pause.Operator,
+			pause.Request{Holder: pause.Operator, Reason: "audit", At: pause.Offsets{"events": {0: 50}}})
+		w.OK(err)
+		if _, err := c.Wait(w.pauseContext(), p); !errors.Is(err, pause.ErrEnded) {
+			t.Errorf("the command has got %v, although the offsets are not reached", err)
+		}
+		w.Wait(5 * time.Second)
+		if all := r.App.Health().Pauses; len(all) != 1 || all[0].Stage != "paused" || all[0].Reason != "audit" {
+			t.Errorf("the pauses are %+v", all)
+		}
+		w.staysPaused(func() { input = append(input, w.pauseSends(s.Events(20, 90))...) }, "events")
+		w.OK(r.App.Resume(w.T.Context()))
+		w.Wait(5 * time.Second)
+		w.pauseResults(input, 0)
 	})
 }
 
@@ -227,14 +243,14 @@ func TestPauseAtOffsetsWaitsForNoPausedSource(t *testing.T) {
 	t.Parallel()
 	var s shoptest.Shop
 	Run(t, s.Topics(2), func(w *World) {
-		r := w.Start(s.Builder(), w.Config("app")).Ready()
-		w.OK(r.App.Pause(w.pauseContext(), ""))
+		w.Start(s.Builder(), w.Config("app")).Ready()
+		l := w.Lease("app")
 		w.SendN(11_002, func(i int) *kgo.Record {
 			e := s.Record(shoptest.Event{ID: "same"}, shoptest.Start.Add(time.Duration(min(i, 9))*48*time.Hour))
 			e.Partition = int32(min(i/2, 1))
 			return e
 		})
-		w.OK(r.App.PauseAt(w.pauseContext(), "", pause.Offsets{"events": {0: 1, 1: 11_000}}))
+		w.OK(l.Move(w.pauseContext(), pause.Request{Holder: "test", At: pause.Offsets{"events": {0: 1, 1: 11_000}}}))
 	})
 }
 
@@ -316,7 +332,7 @@ func TestPausesChangeNoResultOfAnyKindOfState(t *testing.T) {
 				kgo.Dialer(w.Net.DialContext))
 			d.CreateTopics()
 			d.FillGlobal()
-			r := w.Start(everystate.Topology("app", func(_, _ string) {}), w.Config("app")).Ready()
+			w.Start(everystate.Topology("app", func(_, _ string) {}), w.Config("app")).Ready()
 			c := w.pauseClient(new(Cable))
 			w.OK(c.Prepare(w.T.Context()))
 			for step := range 12 {
@@ -325,11 +341,12 @@ func TestPausesChangeNoResultOfAnyKindOfState(t *testing.T) {
 					w.OK(err)
 					w.Wait(time.Second)
 					w.OK(l.Check(w.T.Context()))
-					_, err = l.Release(w.T.Context())
+					inputs := slices.DeleteFunc(l.Offsets.Topics(), func(t string) bool { return graph.IsInternalName("app", t) })
+					ends, err := c.Ends(w.T.Context(), inputs)
 					w.OK(err)
-					w.OK(r.App.PauseAt(w.pauseContext(), "", nil))
+					w.OK(l.Move(w.pauseContext(), pause.Request{Holder: "test", At: ends}))
 					d.Settle() // all is drained, the loop of the foreign-key join too
-					w.OK(r.App.Resume(w.T.Context()))
+					w.Release(l)
 				}
 				d.Settle()
 			}
@@ -383,7 +400,7 @@ func TestPauseOfPatternsAndAwaitedRows(t *testing.T) {
 		rows := b.Table("rows", topology.NewTopic("rows", text, text).Repartitioned(), store.FiniteKeys(9))
 		b.StreamMatching(words, "words-.*", 1).JoinTable(rows, func(v, row string) string { return v + row }).To(texts)
 		r := w.Start(b, w.Config("app")).Ready()
-		w.OK(r.App.Pause(w.pauseContext(), ""))
+		l := w.Lease("app")
 		w.Send("rows", "a=A", "b=B")
 		w.Send("words-a", "x=0", "a=1", "b=2")
 		joined := func(want string) {
@@ -396,29 +413,14 @@ func TestPauseOfPatternsAndAwaitedRows(t *testing.T) {
 				t.Fatalf("joined %q, want %q", got, want)
 			}
 		}
-		w.OK(r.App.PauseAt(w.pauseContext(), "", pause.Offsets{"rows": {0: 1}, "words-a": {0: 2}}))
+		w.OK(l.Move(w.pauseContext(), pause.Request{Holder: "test", At: pause.Offsets{"rows": {0: 1}, "words-a": {0: 2}}}))
 		joined("1A")
-		w.OK(r.App.Resume(w.T.Context()))
+		w.Release(l)
 		w.Wait(3 * time.Second)
 		joined("1A2B")
 		w.OK(r.App.Pause(w.pauseContext(), ""))
 		w.Create("words-b", 1)
 		w.staysPaused(func() { w.Send("words-b", "a=3"); w.Wait(time.Minute) }, "words-b")
-		withoutTopology := func(at pause.Offsets) (pause.Request, error) {
-			return w.pauseClient(new(Cable)).Plan(w.pauseContext(), new(graph.Graph), pause.Request{At: at})
-		}
-		if plan, err := withoutTopology(pause.Offsets{}); err != nil || plan.Others["words-b"][0] != 1 {
-			t.Errorf("got %v, %v; want a pause after the record of words-b", plan.Others, err)
-		}
-		if _, err := withoutTopology(pause.Offsets{"words-b": {0: 5}}); err != nil {
-			t.Errorf("an input without an offset cannot be named: %v", err)
-		}
-		denied := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "words-b",
-			Err: kerr.TopicAuthorizationFailed, Count: -1})
-		if plan, err := withoutTopology(pause.Offsets{}); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-			t.Errorf("got %v, %v; want the denial of words-b", plan.Others, err)
-		}
-		denied.Remove()
 		w.OK(r.App.Resume(w.T.Context()))
 		w.Wait(3 * time.Second)
 		joined("1A2B3A")

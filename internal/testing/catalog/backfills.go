@@ -111,7 +111,7 @@ func (c *Case) nodeBefore(x Extra) *node {
 // IsRepeatable reports whether a recomputation must give an extra the records of Extra.Tapped.
 func (c *Case) IsRepeatable(x Extra, o Observed) bool {
 	wasOvertaken := c.isUnawaited(o) || c.hasArrivals && o.WasPausedAtEnd
-	mayBeLate := x.hasWindows() && (o.WasUnsteady || o.WasCutShort || wasOvertaken)
+	mayBeLate := x.hasWindows() && (o.WasUnsteady || wasOvertaken)
 	return !mayBeLate && !c.newJudge(o).mayDiffer()(c.nodeBefore(x))
 }
 

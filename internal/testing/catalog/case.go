@@ -142,12 +142,6 @@ type Observed struct {
 	WasPausedAtEnd bool
 	// Drains say when such commands have run. The records that were then on their way may be late.
 	Drains []Drain
-	// WasCut says that a pause has stopped the inputs at offsets which may be no consistent cut. Joins
-	// and timers then get the remaining records out of order, but none may be lost.
-	WasCut bool
-	// WasCutShort says that such a pause was ended before all tasks had stopped, so records may be
-	// late.
-	WasCutShort bool
 	// HaveInputsChanged says that a deploy has added or removed an input, so ties may have swapped.
 	HaveInputsChanged bool
 	// Extras are those that any build has had.

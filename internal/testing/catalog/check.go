@@ -70,7 +70,7 @@ func (c *Case) newJudge(o Observed) *judge {
 	j := &judge{Case: c, Observed: o, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
 	j.newest = max(c.newest, o.EndedAt)
 	j.mayHaveClosed = c.CloseIdle > 0 && (!c.closesAll || o.Took >= c.CloseIdle)
-	j.mayHaveClosed = j.mayHaveClosed || o.WasUnsteady || o.WasCutShort || c.isUnawaited(o)
+	j.mayHaveClosed = j.mayHaveClosed || o.WasUnsteady || c.isUnawaited(o)
 	j.overtaken = c.findOvertaken(o)
 	for _, r := range o.Outputs {
 		j.topics[r.Topic] = append(j.topics[r.Topic], r)

@@ -248,7 +248,7 @@ func anyVersion(b *batch, r rec, updates map[name][]rec) found {
 		slices.ContainsFunc(f.rows, func(row rec) bool { return row.origin == 0 }) {
 		return f
 	}
-	if b.root != table.root && !b.isExposed && !b.WasCut {
+	if b.root != table.root && !b.isExposed {
 		last := b.lastBefore(table.root, r)
 		from := len(where(f.rows, func(row rec) bool { return row.origin <= last }))
 		if f.mayMiss = from == 0; !b.AtLeastOnce {

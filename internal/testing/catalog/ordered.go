@@ -25,7 +25,7 @@ type Timing struct {
 
 // promisesOneLog reports whether results must equal the reference.
 func (j *judge) promisesOneLog() bool {
-	if j.WasCut || j.WasPausedAtEnd && j.IsLive() {
+	if j.WasPausedAtEnd && j.IsLive() {
 		return false
 	}
 	if j.IsStrict() { // likeness knows what a slow producer may change

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// This file has the exception for commands that process all written input, such as `pause --at
-// end`. They do not wait for the records that are on their way to Kafka.
+// This file has the exception for commands that process all written input, such as a cut-over.
+// They do not wait for the records that are on their way to Kafka.
 
 // A Drain is the time in which such a command has taken the ends of the inputs.
 type Drain struct {

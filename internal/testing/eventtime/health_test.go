@@ -112,9 +112,9 @@ func TestHealthNamesThePartitionThatIsNotRead(t *testing.T) {
 func TestPauseThatHoldsAClockBackHasNoNotice(t *testing.T) {
 	inWorld(t, 2, func(w world) {
 		r := w.start(0, func(b *topology.Builder) { countAllByHour(b.Stream(in)) })
-		w.OK(r.App.Pause(w.T.Context(), ""))
+		l := w.Lease("app")
 		w.SendAtOnce(record("in", keyIn(1), "x", oClock(9, 0)), record("in", keyIn(0), "x", oClock(12, 0)))
-		w.OK(r.App.PauseAt(w.T.Context(), "", pause.Offsets{"in": {0: 1, 1: 0}}))
+		w.OK(l.Move(w.T.Context(), pause.Request{Holder: "test", At: pause.Offsets{"in": {0: 1, 1: 0}}}))
 		w.Wait(2 * time.Minute)
 		w.wantHeld(r, 0, "the pause")
 		w.wantNotice(r)

@@ -212,19 +212,3 @@ func TestJoinThatWaitsForACogroupKeepsItsFingerprint(t *testing.T) {
 		t.Errorf("the fingerprint is %v", got)
 	}
 }
-
-func TestPauseAtTheEndReadsATopicOfAPatternWithoutAnOffset(t *testing.T) {
-	inWorld(t, 1, func(w world) {
-		w.SendAtOnce(record("in", "k", "record", second(3)), record("other", "k", "row", second(8)),
-			record("in", "k", "record", second(70)))
-		r := w.Start(builder(func(b *topology.Builder) {
-			b.Default(serde.String())
-			rows := b.StreamMatching(topology.NewTopic("rows", serde.String(), serde.String()), "oth.*", 1).ToTable("rows", many)
-			b.Stream(in).JoinTableWithin("waits", rows, 10*time.Second, func(_, row string) string { return row }).To(out)
-		}), w.Config("app"))
-		w.OK(r.App.PauseAt(w.T.Context(), "", map[string]map[int32]int64{"in": {0: 2}}))
-		if got := w.valuesOf("k"); got != "row row" {
-			w.T.Errorf("got %q, want the row for both records", got)
-		}
-	})
-}

@@ -17,25 +17,6 @@ func countByMinute(b *topology.Builder) {
 	finals(rekeyed(b).GroupByKey().Windowed(window.Tumbling(minute)).Count("n"))
 }
 
-// Only a record of another task closes the window of the late one.
-func TestPauseAtOffsetsKeepsTheGraceStrictBeforeThem(t *testing.T) {
-	inWorld(t, 2, func(w *world) {
-		declare := ordered(countByMinute)
-		id, tea, late := keyIn("k", 0, 2), keyIn("tea", 0, 2), keyIn("late", 1, 2)
-		events := []event{
-			{ID: id, Ref: tea, At: w.at(-hour)},
-			{ID: id, Ref: late, At: w.at(-2 * hour)},
-			{ID: id, Ref: tea, At: w.at(-minute)},
-		}
-		w.start(kolk.Config{}, declare)
-		time.AfterFunc(15*second, func() { w.send(in, events...) })
-		w.verb(0, declare, "pause --at in/0@2,in/1@0 --wait 1m --execute")
-		w.verb(0, declare, "resume --execute")
-		w.Wait(20 * second)
-		w.expect(batchFinals(events[:1], minute)...)
-	})
-}
-
 func TestCatchUpReadsALastPartitionThatHasNoOffset(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		declare := ordered(countByMinute)

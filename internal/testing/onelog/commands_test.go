@@ -411,31 +411,6 @@ func TestUnreadRecordsOfARemovedBranchBlockNoRestore(t *testing.T) {
 	}
 }
 
-// The command takes some seconds to create the control topic. One task passes the ends meanwhile.
-func TestPauseAtTheEndKeepsTheOrderUnderTraffic(t *testing.T) {
-	inWorld(t, 2, func(w *world) {
-		declare := ordered(func(b *topology.Builder) {
-			slowly := b.Stream(in).Peek(func(_ string, e event) { <-time.After(time.Duration(e.N) * ms) })
-			repartitionedByRef(slowly).MapValues(func(e event) string { return e.Kind }).To(out)
-		})
-		w.start(kolk.Config{Workers: 4}, declare)
-		var want []string
-		var records []*kgo.Record
-		for i := range 60 {
-			e := event{ID: keyIn("k", i%2, 2), Ref: "all", Kind: fmt.Sprint(i), N: int64(i % 2 * 150),
-				At: w.at(time.Duration(i)*ms - hour)}
-			want, records = append(want, "all="+e.Kind), append(records, record(in, e))
-		}
-		time.AfterFunc(second, func() { w.SendAtOnce(records...) })
-		w.verb(0, declare, "pause --at end --execute")
-		w.verb(0, declare, "resume --execute")
-		w.Wait(10 * second)
-		if got := w.lines(); !slices.Equal(got, want) {
-			w.T.Errorf("got %q", got)
-		}
-	})
-}
-
 func TestSavepointNoticesAnInstanceThatStartsDuringTheCopy(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		declare := func(b *topology.Builder) { b.Stream(rows).GroupByKey().Count("n", few) }

@@ -18,7 +18,6 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func pricedOrders(b *topology.Builder) {
@@ -215,30 +214,6 @@ func TestTombstoneTakesItsPlaceAmongTheRows(t *testing.T) {
 			w.expect("tea=o1 at 0", "tea=o5 at 4")
 		})
 	}
-}
-
-func TestPauseAtAnOffsetClosesNoWindowOverItsBacklog(t *testing.T) {
-	inWorld(t, 2, func(w *world) {
-		r := w.start(kolk.Config{CloseIdle: 10 * second}, ordered(func(b *topology.Builder) {
-			finals(b.Stream(in).GroupBy(byRef).Windowed(window.Tumbling(10 * second)).Count("n"))
-		}))
-		paused := make(chan error, 1)
-		go func() {
-			paused <- r.App.PauseAt(w.T.Context(), "test", map[string]map[int32]int64{"in": {0: 2, 1: 30}})
-		}()
-		w.Wait(5 * second)
-		var all []event
-		var records []*kgo.Record
-		for i := range 60 {
-			all = append(all, event{ID: keyIn("a", i%2, 2), Ref: "k", At: w.at(time.Duration(i)*second - hour)})
-			records = append(records, record(in, all[i]))
-		}
-		w.SendAtOnce(records...)
-		w.OK(<-paused)
-		w.OK(r.App.Resume(w.T.Context()))
-		w.Wait(30 * second)
-		w.expect(batchFinals(all, 10*second)...)
-	})
 }
 
 // The build before has left records in the repartition topic, and rows in theirs.

@@ -122,6 +122,8 @@ func TestPriceDoesNotPassTheEndOfAWaitOfASlowOrder(t *testing.T) {
 	}
 }
 
+func bothSources(b *topology.Builder) stream { return b.Stream(in).Merge(b.Stream(other)) }
+
 func mergedTimeOuts(b *topology.Builder) { kinds(unpaidBySequence(bothSources(b), 6*second)) }
 
 func TestPaymentsWaitForOrdersThatAreASecondBehind(t *testing.T) {

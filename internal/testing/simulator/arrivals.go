@@ -43,24 +43,19 @@ func (h *History) fitToArrivals(forced string) {
 	}
 }
 
-const atEnd = "--at end"
-
-// verbsAtEnds process all that the inputs have, as `pause --at end` does.
+// verbsAtEnds process all that the inputs have.
 var verbsAtEnds = []string{"dualrun compare", "dualrun cutover", "savepoint catch-up"}
 
 // noteCall is called when a call begins.
 func (s *run) noteCall(c *call) {
 	mayArrive := s.Case.IsLive() && s.times.bursts() < len(s.Case.Bursts)
-	if c.takesEnds() && (mayArrive || c.verb == "pause") {
+	if c.takesEnds() && mayArrive {
 		s.wasPausedAtEnd.Store(true)
 	}
 }
 
 // takesEnds reports whether the call processes all that the inputs have.
-func (c *call) takesEnds() bool {
-	isPauseAtEnd := c.verb == "pause" && slices.Contains(c.args, atEnd)
-	return !c.isStep && (isPauseAtEnd || slices.Contains(verbsAtEnds, c.verb))
-}
+func (c *call) takesEnds() bool { return !c.isStep && slices.Contains(verbsAtEnds, c.verb) }
 
 // drains notes when the calls run that take the ends of the inputs.
 type drains struct {

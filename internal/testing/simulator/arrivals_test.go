@@ -15,7 +15,7 @@ func comparesLiveLookUp(h *History) bool {
 	s := run{History: h, Cluster: Cluster{IsVirtual: true}}
 	s.growth.Growth = h.Case.Growth()
 	o := catalog.Observed{AtLeastOnce: h.Settings.AtLeastOnce && len(h.Moves) > 0, Backlog: s.backlog()}
-	mayStopAtEnds := slices.ContainsFunc([]string{"pause", offsetsMove, "dual run", "restore"}, h.has)
+	mayStopAtEnds := slices.ContainsFunc([]string{"dual run", "restore"}, h.has)
 	return h.Case.HasArrivals() && o.Backlog <= len(h.Case.Bursts)/2 && !mayStopAtEnds && h.Case.ComparesLookUp(o)
 }
 

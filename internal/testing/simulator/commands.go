@@ -34,10 +34,7 @@ func maybeAlone(do func(*run, *rand.Rand)) func(*run, *rand.Rand) {
 
 func (s *run) pause(r *rand.Rand) {
 	app := s.application()
-	how := pick(r, "", "--no-drain", atEnd)
-	if how == atEnd && s.Case.IsStrict() { // see notStrict
-		how = ""
-	}
+	how := pick(r, "", "--no-drain")
 	<-s.risk(r, app, "pause", how, "--wait 1m").ended
 	s.sleep(upTo(r, time.Second, 20*time.Second))
 	// Any other name would take the outputs back from a version that is being reset.

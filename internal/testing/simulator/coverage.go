@@ -116,9 +116,6 @@ func (c *Coverage) Unused() []string {
 		oldOffsetsNotice, readInBacklog,
 		orderNotice, resumedUnchanged, resumedRepartitioned, filledNew, filledRight, "dualrun cutover"+changedBuild)
 	all = append(all, removalMove)
-	if drawsOffsets {
-		all = append(all, pausedAtOffset)
-	}
 	return slices.DeleteFunc(all, func(verb string) bool { return c.worked[verb] > 0 })
 }
 

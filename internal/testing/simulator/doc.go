@@ -45,7 +45,7 @@
 //	untilend.go              run --until-end, after the verdict
 //	judgements.go, doubts.go what reconcile and dualrun compare may say; planted flaws
 //	order.go, timetable.go   moves and notices of Ordered; by when results must come
-//	arrivals.go, cuts.go     histories with real producers; pauses at offsets
+//	arrivals.go              histories with real producers
 //	strict.go                histories of NewStrict, and their alerts
 //	versions.go              what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed

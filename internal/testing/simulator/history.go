@@ -130,7 +130,6 @@ func drawAround(c *catalog.Case, seed uint64, forced string) *History {
 	h.drawWorkerMoves(forced)
 	h.drawChanges(forced)
 	h.fitToArrivals(forced)
-	h.drawOffsets(forced)
 	s.LongIntervals = s.CommitEvery == 0 && !s.AtLeastOnce && seed%4 == 0
 	return h
 }

@@ -36,7 +36,6 @@ var kinds = []kind{
 	{"slow call", 2, (*run).slowCall},
 	{sinkMove, 2, (*run).hitDatabase},
 	{"pause", 2, maybeAlone((*run).pause)},
-	{offsetsMove, 0, alone((*run).pauseAtOffsets)}, // see drawOffsets
 	{"savepoint", 1, maybeAlone((*run).savepoint)},
 	{"savepoint in a restore", 1, alone((*run).savepointInRestore)},
 	{"reconcile", 0, alone((*run).reconcile)}, // see Draw

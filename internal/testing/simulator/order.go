@@ -27,8 +27,6 @@ type ordering struct {
 	wasUnsteady        bool        // see catalog.Observed
 	wasPausedAtEnd     atomic.Bool // likewise
 	drains             drains      // likewise
-	wasCut             atomic.Bool // likewise
-	wasCutShort        atomic.Bool // likewise
 	wasDelayNoticed    atomic.Bool // see namesMaxIdle
 	noticed            sync.Map    // the notices of order, by node
 	stateful, compared int         // see Result

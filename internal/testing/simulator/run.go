@@ -82,7 +82,6 @@ type run struct {
 	times        timetable
 	release      atomic.Pointer[release]
 	growth       growth
-	inputOffsets inputOffsets
 	steps        steps
 	ordering
 
@@ -226,7 +225,6 @@ func (s *run) feed() {
 	if !s.has("dual run") && !s.check(s.write(s.Case.BeforeStart())) {
 		return
 	}
-	s.inputOffsets.clear()
 	for i, b := range bursts {
 		if s.Case.IsLive() {
 			s.awaitGrowth(i)
@@ -292,10 +290,6 @@ func (s *run) begin(m Move) {
 	switch m.Kind {
 	case backfillMove:
 		k.do = alone(func(s *run, r *rand.Rand) { s.backfill(r, m.Edit) })
-	case "pause":
-		if s.has(offsetsMove) { // else it could end that pause before all tasks have stopped
-			k.do = alone((*run).pause)
-		}
 	case deployMove:
 		k.do = alone(func(s *run, r *rand.Rand) { s.deploy(r, m.Edit) })
 	}
@@ -377,7 +371,7 @@ func (s *run) observed() catalog.Observed {
 		WasCutOver: s.wasCutOver.Load(), Backlog: s.backlog(), WasUnsteady: s.wasUnsteady,
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
 		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(), Extras: s.extras(),
-		WasCut: s.wasCut.Load(), WasCutShort: s.wasCutShort.Load(), Drains: s.drains.all(),
+		Drains:             s.drains.all(),
 		ResumedAtLeastOnce: s.Settings.AtLeastOnce && s.hasKeptOpen, LacksTransactions: s.Settings.AtLeastOnce,
 		Alerts: alerts}
 	for _, r := range s.outputs.records {

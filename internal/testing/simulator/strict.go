@@ -26,10 +26,9 @@ const untilDatesPass = 200 * time.Second
 
 // notStrict are the moves that strict histories leave out.
 var notStrict = []string{
-	// These do not wait for records that are on their way, so right producers can seem slow: see
-	// the exceptions in the comment of NewStrict. The same is true of `pause --at end` and
-	// `savepoint catch-up`.
-	offsetsMove, "dual run",
+	// This does not wait for records that are on their way, so right producers can seem slow: see
+	// the exceptions in the comment of NewStrict. The same is true of `savepoint catch-up`.
+	"dual run",
 	deployMove,     // ties may swap, and a new store rightly alerts that it starts empty
 	lettersMove,    // its failures rightly fire the alert
 	switchMove,     // NewStrict is always Ordered

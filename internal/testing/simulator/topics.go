@@ -122,7 +122,6 @@ func (s *run) write(burst []catalog.Record) error {
 		if err := s.producer.ProduceSync(s.ctx, records...).FirstErr(); err != nil {
 			return err
 		}
-		s.inputOffsets.add(records)
 	}
 	if s.IsVirtual {
 		return s.producer.EndTransaction(s.ctx, kgo.TryCommit)

@@ -154,7 +154,7 @@ func (p *Start) checkRead(ctx context.Context, starts *upgrade.Starts, t *savepo
 		}
 		err = p.r.Old.Read(ctx, unread, func(r changelog.Record) error {
 			return refuse("%s was unread at the savepoint; take another while the application runs without lag, "+
-				"or after `pause --at end`", current.RecordName(t.Name, i, r.Offset))
+				"if need be after you have stopped the producers of its inputs", current.RecordName(t.Name, i, r.Offset))
 		})
 		if err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
@@ -208,11 +209,12 @@ func TestPauseAtOffsetsSendsWhatIsDueInAllStages(t *testing.T) {
 		w.run("shop", w.heldStages)
 		w.run("shop", w.heldStages)
 		w.Wait(30 * time.Second)
-		b := migrateBinary(w.World, "shop", w.heldStages)
+		pauses, lease := w.Pauses("shop"), w.Lease("shop")
 		for minute := range 5 {
-			b.ok("pause", "--execute")
 			w.send(slices.Concat(w.everywhere(60*minute+30), w.everywhere(60*minute+61), w.everywhere(60*minute+75))...)
-			b.ok("pause", "--at", "end", "--execute")
+			ends, err := pauses.Ends(w.T.Context(), []string{"in"})
+			w.OK(err)
+			w.OK(lease.Move(w.T.Context(), pause.Request{Holder: "test", At: ends}))
 			if got := len(w.Read("out")); got != minute+1 {
 				t.Fatalf("%d results in the pause after %d minutes", got, minute+1)
 			}

@@ -50,7 +50,7 @@ To judge that, the command recomputes all retained input after the pause, in sev
 calls your functions again, and needs room in TMPDIR.
 
 The pause closes no window. In an ordered topology, it can change the order of a slow producer's
-records, as any pause at offsets can, so run the command when your producers keep up.
+records, so run the command when your producers keep up.
 
 With --stores or --store:
   Stores are compared row by row, and a difference gives exit code 3 even if timing is the cause.

@@ -3,15 +3,11 @@ package verbs
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -29,7 +25,7 @@ func (e *Env) withPauses(f func(*Target, *pause.Client) error) error {
 	client := pause.NewClient(c)
 	defer client.Close()
 	err = f(t, client)
-	if errors.Is(err, pause.ErrRetired) || errors.Is(err, cluster.ErrOldMember) || errors.Is(err, pause.ErrOffsets) {
+	if errors.Is(err, pause.ErrRetired) || errors.Is(err, cluster.ErrOldMember) {
 		return exitError{err, Negative}
 	}
 	return err
@@ -39,33 +35,18 @@ const aboutPause = `Pause stops all instances from processing and writing, until
 and ready, and answer queries. The pause is stored in Kafka, so it also applies to instances that
 start later. status and the metric kolk_paused show it, and after an hour KolkPaused fires.
 
-The repartition topics, and your own topics between sub-topologies, are drained first. Without
---at, a record stays unread if it would overtake an earlier one of a paused input. A record can
-also stay because it has a long wait for another input, or because of an outage. The command says
-how many are left. If other producers also write one of your topics between sub-topologies, name
-that topic in --at.
+The repartition topics, and your own topics between sub-topologies, are drained first. A record
+stays unread if it would overtake an earlier one of a paused input. A record can also stay because
+it has a long wait for another input, or because of an outage. The command says how many are left.
 
 Calls of LookUpAsync get 10 s to finish, and the remaining records stay stored. CloseIdle and
 periodic timers of the wall clock are postponed by the length of the pause. Keyed timers keep their
 times, and fire after the backlog. Global tables, standbys, rebalances and checkpoints continue,
 and a SQL sink writes the rest of its topic.
 
-With NewStrict or Ordered, all inputs first continue to a common event time, so a pause without
---at changes no result. There is one exception with New and a MaxIdle above 3 s: the pause ends the
-wait for inputs upstream of a repartition topic after 3 s, so a slower record comes out of order.
-
-Pausing at offsets:
-
-"--at end" processes what the inputs have now, sends the final results that are due, and pauses.
-"--at events/0@2177,events/1@90" names the first records that must not be processed. They need not
-exist yet, and all other partitions pause at their present ends. An application that is paused
-already runs up to the new offsets. MaxIdle and slow producers can delay such a pause.
-
-Event time stops at the earliest unprocessed record, so no record becomes late, provided that you
-let the command return before you resume. But the order can change: after resume, joins and timers
-get the remaining records after later ones, and so they do with the records of a slow producer. To
-avoid the former, name all partitions, with offsets such that all records before them are earlier
-in event time than all records after them. To avoid the latter, pause when your producers keep up.
+With NewStrict or Ordered, all inputs first continue to a common event time, so a pause changes no
+result. There is one exception with New and a MaxIdle above 3 s: the pause ends the wait for inputs
+upstream of a repartition topic after 3 s, so a slower record comes out of order.
 
 Permissions:
 
@@ -75,14 +56,10 @@ inputs. Instances need READ and WRITE on it.
 
 Exit codes:
 
-  3  An offset of --at is already processed. If the application passes it while the command runs,
-     it pauses where it is.
   4  The pause is not complete after --wait, but the instances still complete it. Or the
      application has never run, so its name may be mistyped.
 
-The command fails if another one has changed the pause meanwhile. With --at, it also fails if the
-brokers cannot tell the end offsets in time, or if, with NewStrict or Ordered, the tasks do not
-stop within --wait for "--at end". It then stores nothing, so try again.`
+The command fails if another one has changed the pause meanwhile.`
 
 const aboutResume = `Resume ends the pause that the command pause has begun, and the instances catch up.
 
@@ -96,54 +73,20 @@ results since its retirement again.`
 func pauseCommand(e *Env) *cobra.Command {
 	var (
 		r    pause.Request
-		at   []string
 		wait time.Duration
 	)
 	cmd := &cobra.Command{
-		Use: "pause", Short: "Pause all instances, now or at offsets; queries still work",
+		Use: "pause", Short: "Pause all instances; queries still work",
 		Long: aboutPause,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if r.At, err = pauseOffsets(at); err != nil {
-				return err
-			}
-			if r.NoDrain && r.At != nil {
-				return exit(Usage, "--no-drain stops at once, so it cannot come to the offsets of --at; give one of them")
-			}
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			return e.withPauses(func(t *Target, c *pause.Client) error { return e.pause(cmd.Context(), t, c, r, wait) })
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&at, "at", nil, "pause before these `records`, such as orders/0@2177,orders/1@90, "+
-		"and in all other partitions at their present \"end\"")
 	f.StringVar(&r.Reason, "reason", "", "a `text` for others, which status and health show")
 	f.BoolVar(&r.NoDrain, "no-drain", false, "stop at once, and leave the records in repartition topics unread")
 	f.DurationVar(&wait, "wait", 5*time.Minute, "how long to wait until the pause holds; it stays stored afterwards")
 	return e.writes(cmd)
-}
-
-func pauseOffsets(lists []string) (pause.Offsets, error) {
-	if lists == nil {
-		return nil, nil
-	}
-	names := strings.Fields(strings.ReplaceAll(strings.Join(lists, ","), ",", " "))
-	if len(names) == 0 {
-		return nil, exit(Usage, "--at is empty; give offsets such as orders/3@2177, or end")
-	}
-	offsets := make(pause.Offsets)
-	for _, name := range names {
-		topic, partition, offset, ok := current.ParseRecordName(name)
-		other, isTwice := offsets[topic][partition]
-		switch {
-		case strings.EqualFold(name, "end"):
-		case !ok:
-			return nil, exit(Usage, "--at: %q is no offset; write topic/partition@offset, as in orders/3@2177, or end", name)
-		case isTwice && other != offset:
-			return nil, exit(Usage, "--at has two offsets for %s/%d: %d and %d; give one", topic, partition, other, offset)
-		default:
-			offsets.Raise(topic, partition, offset)
-		}
-	}
-	return offsets, nil
 }
 
 func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Request, wait time.Duration) error {
@@ -152,24 +95,14 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		return err
 	}
 	plan := struct {
-		At       pause.Offsets `json:"at,omitempty"`
-		Others   pause.Offsets `json:"others,omitempty"`
 		PausedAt pause.Offsets `json:"paused_at,omitempty"`
 		Unread   int64         `json:"unread"`
-	}{At: r.At, Others: r.Others, PausedAt: make(pause.Offsets)}
-	return e.Apply(&plan, func() {
-		if r.At == nil {
-			e.Out.Say("Pause all instances of %s now.", t.Application)
-			return
-		}
-		e.Out.Say("Pause all instances of %s before these offsets:", t.Application)
-		e.printOffsets(r.At, r.Others)
-	}, func() error {
-		p, err := c.StoreInOrder(ctx, t.Graph, r, wait)
+	}{PausedAt: make(pause.Offsets)}
+	return e.Apply(&plan, func() { e.Out.Say("Pause all instances of %s now.", t.Application) }, func() error {
+		p, err := c.Store(ctx, r)
 		if err != nil {
 			return err
 		}
-		plan.Others = p.Others
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		h, err := c.Confirm(ctx, p)
@@ -194,18 +127,6 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		e.Out.Say("%s is paused, also after restarts. To go on: %s", t.Application, e.Command("resume", "--execute"))
 		return nil
 	})
-}
-
-func (e *Env) printOffsets(lists ...pause.Offsets) {
-	table := e.Out.Table("Topic", "Partition", "Offset")
-	for _, offsets := range lists {
-		for _, topic := range slices.Sorted(maps.Keys(offsets)) {
-			for _, partition := range slices.Sorted(maps.Keys(offsets[topic])) {
-				table.Row(topic, partition, offsets[topic][partition])
-			}
-		}
-	}
-	table.End()
 }
 
 func resumeCommand(e *Env) *cobra.Command {

@@ -24,21 +24,14 @@ func TestPauseAndResumeWithoutATopology(t *testing.T) {
 		input := produce(w, s.Plans(), s.Events(0, 20))
 		totalsBecome(w, s, input)
 
-		for at, says := range map[string]string{"events/0@5": "has passed offset 5", "event/0@50": "one of events, plans",
-			"events/1@50": "from 0 to 0", "shop-by-customer-repartition/0@99": "one of events, plans"} {
-			kolk.exits(verbs.Negative, "pause", "--at", at, "--execute").says(says)
+		kolk.ok("pause", "--reason", "audit", "--execute").says("shop is paused")
+		more := produce(w, s.Events(20, 90))
+		w.Wait(time.Second)
+		if pauses := r.App.Health().Pauses; pauses[0].Stage != "paused" {
+			t.Errorf("after the command: %+v", pauses)
 		}
-		for _, at := range []string{"", "events:0:50", "events/0@-1", "events/0@50,events/0@51"} {
-			kolk.exits(verbs.Usage, "pause", "--at", at, "--execute").says("--at")
-		}
-		at := []string{"pause", "--at", " events/0@50, END", "--reason", "audit", "--wait", "9s", "--execute"}
-		kolk.exits(verbs.CannotTell, at...).says("plans 0 40", "1 of 2 tasks", "shop resume --execute")
-		input = append(input, produce(w, s.Events(20, 90))...)
-		if w.Wait(time.Second); r.App.Health().Pauses[0].Stage != "paused" {
-			t.Errorf("without the command: %+v", r.App.Health().Pauses)
-		}
-		kolk.ok(at...).says("shop is paused")
-		totalsBecome(w, s, input[:shoptest.Customers+50])
+		totalsBecome(w, s, input)
+		input = append(input, more...)
 		kolk.ok("resume", "--execute").says(`"audit"`)
 		totalsBecome(w, s, input)
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
@@ -47,9 +48,10 @@ func TestResetWipesEveryDiskOfASourceTable(t *testing.T) {
 		migrateSend(w, "users", "Oslo", 1, graph.Partition)
 		second.whileRunning(func() { w.Wait(2 * time.Second) })
 		first.ok("reset", "--execute")
-		first.call(w.T.Context(), "pause", "--at", "users/0@10", "--execute", "--wait=1s") // stands for a backlog
+		backlog := w.Lease("shop")
+		w.OK(backlog.Post(w.T.Context(), pause.Request{Holder: "test", At: pause.Offsets{"users": {0: 10}}}))
 		first.whileRunning(func() { w.Wait(5 * time.Second) })
-		first.ok("resume", "--execute")
+		w.Release(backlog)
 		second.whileRunning(func() { w.Wait(5 * time.Second) })
 		tallyIs(w, "out", fmt.Sprint(migrateKeys))
 	})
