@@ -56,6 +56,7 @@ func (t *Task) PresentOffsets() (all []InputOffset, err error) {
 func (t *Task) meta(input int) meta.Meta {
 	m := meta.Meta{PartitionTime: t.queues.PartitionTime(input), TransactionalID: t.env.TransactionalID}
 	t.carried.Save(input, t.queues.Next(input), &m)
+	m.Source.ConfluentKeys = t.env.ConfluentKeys
 	marks := new(meta.Marks)
 	t.samples.lags[input].shareLag(marks)
 	t.clocks.Save(input, &m, marks)

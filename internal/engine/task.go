@@ -91,6 +91,8 @@ type Env struct {
 	HasOtherProducers bool
 	// Writes is committed as meta.Remarks.Writes.
 	Writes []uint32
+	// ConfluentKeys is committed as meta.Source.ConfluentKeys.
+	ConfluentKeys meta.Number
 	// Dropped is called for every dropped record; may be nil.
 	Dropped func(drops.Drop)
 	// Missed is called for every record for which a join finds no partner, with the cause; may be

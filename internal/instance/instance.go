@@ -16,8 +16,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/failover"
@@ -292,20 +294,27 @@ func (in *Instance) checkState(ctx context.Context) error {
 func (in *Instance) bindSerdes() error {
 	env := in.env
 	waiting := slices.Clone(env.Graph.Bind)
-	return env.Retry(env.Context, worker.Owner{Name: "the topology"}, func() error {
+	var keys usertopic.KeyChanges
+	ctx := keys.Collect(env.ForSerdes(env.Context))
+	err := env.Retry(env.Context, worker.Owner{Name: "the topology"}, func() error {
 		var errs []error
 		waiting = slices.DeleteFunc(waiting, func(bind func(context.Context, string) error) bool {
-			err := in.bindSerde(bind)
+			err := in.bindSerde(ctx, bind)
 			errs = append(errs, err)
 			return err == nil
 		})
 		return errors.Join(errs...)
 	})
+	if err != nil {
+		return err
+	}
+	env.ConfluentKeys = meta.Number{Value: 1, IsSet: len(keys.All()) > 0}
+	return env.Cluster.CheckKeyChanges(env.Context, keys.All())
 }
 
-func (in *Instance) bindSerde(bind func(context.Context, string) error) (err error) {
+func (in *Instance) bindSerde(ctx context.Context, bind func(context.Context, string) error) (err error) {
 	defer current.Catch(&err)
-	return bind(in.env.ForSerdes(in.env.Context), in.env.Application)
+	return bind(ctx, in.env.Application)
 }
 
 // Err returns a channel with the first error that ends the instance.

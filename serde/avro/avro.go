@@ -166,10 +166,16 @@ func (f typed[T]) Encoder(own, with registry.Schema) (func([]byte, T) ([]byte, e
 		return f.encoder(o, w)
 	}
 	encode, err := encodeEvents(o, w, f.encoder)
-	if err == nil && f.isBare(w) {
-		encode = encodeBare(f.at, encode)
+	if err != nil {
+		return nil, err
 	}
-	return encode, err
+	if kept, _ := keepingTypes(w); kept != w || f.isBare(w) {
+		f.at.NoteKeyChange(usertopic.KeyChange{IsWritten: true})
+	}
+	if f.isBare(w) {
+		encode = encodeBare(encode)
+	}
+	return encode, nil
 }
 
 func (f typed[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error), error) {
@@ -182,7 +188,8 @@ func (f typed[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error),
 	}
 	decode, err := decodeEvents(o, w, f.decoder)
 	if err == nil && f.isBare(w) {
-		decode = decodeBare(f.at, decode)
+		f.at.NoteKeyChange(usertopic.KeyChange{MayBeUnchanged: true})
+		decode = decodeBare(decode)
 	}
 	return decode, err
 }
@@ -221,14 +228,11 @@ func (f typed[T]) encoder(own, with *avro.Schema) (encodeFunc[T], error) {
 		}
 	}
 	m, _ := measureOf(s, view.conversions)
-	switch kept, err := keepingTypes(s); {
-	case err != nil:
-		return nil, err
-	case !keepsKeys(f.at):
-		s = kept
-	case kept != s && f.at.Encoding == usertopic.Either:
-		f.at.Topic.Notice("encoding", "keys are written as the first record of their union that fits, whatever its name",
-			usertopic.ChooseEncoding)
+	if !keepsKeys(f.at) {
+		s, err = keepingTypes(s)
+		if err != nil {
+			return nil, err
+		}
 	}
 	converts := len(view.conversions) > 0
 	return func(dst []byte, v T) ([]byte, error) {
@@ -254,6 +258,7 @@ func (f typed[T]) decoder(own, writer *avro.Schema) (decodeFunc[T], error) {
 			return nil, err
 		}
 		if reader != view.own {
+			f.at.NoteKeyChange(usertopic.KeyChange{})
 			opts = append(opts, avro.SkipUnknown()) // a struct has no field for the name
 		}
 	}

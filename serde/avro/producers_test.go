@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +49,7 @@ type topic[T any] struct {
 	opts    []registry.Option
 	key     bool
 	notices string
+	changes usertopic.KeyChanges
 }
 
 func values[T any](t *testing.T, schema string, opts ...registry.Option) *topic[T] {
@@ -67,7 +69,7 @@ func generics(t *testing.T, schema string, opts ...registry.Option) *topic[entri
 func (c *topic[T]) start(use serde.Use) (serde.Serde[T], error) {
 	reg, _ := seed(c.t, "s", c.schema)
 	ctx := usertopic.WithNotices(c.t.Context(), func(n notice.Notice) { c.notices += n.Problem + ": " + n.Remedy })
-	return serde.Bind(ctx, c.serde(reg.With(registry.Subject("s")), c.opts...), serde.Target{Topic: "t", Key: c.key, Use: use})
+	return serde.Bind(c.changes.Collect(ctx), c.serde(reg.With(registry.Subject("s")), c.opts...), serde.Target{Topic: "t", Key: c.key, Use: use})
 }
 
 func (c *topic[T]) started(use serde.Use) serde.Serde[T] {
@@ -125,6 +127,15 @@ func (c *topic[T]) cannotWrite(want string, v T) *topic[T] {
 	c.t.Helper()
 	_, err := c.started(serde.Writes).Encode(nil, v)
 	return c.says(err, want)
+}
+
+// changed checks how the keys differ from those of the legacy encoding.
+func (c *topic[T]) changed(want ...usertopic.KeyChange) *topic[T] {
+	c.t.Helper()
+	if got := c.changes.All(); !slices.Equal(got, want) {
+		c.t.Errorf("%.300s: the keys change by %+v, want %+v", c.schema, got, want)
+	}
+	return c
 }
 
 // noticed checks the notices since its last call. An empty text stands for none.
@@ -315,23 +326,32 @@ func TestDecimalModes(t *testing.T) {
 	values[amount](t, twice).reads(number, 2, "\xcf\xc7", 0, "\x01")
 }
 
-func TestMisreadKeysKeepTheirValuesWithANotice(t *testing.T) {
-	keys[row[time.Time]](t, column(micros)).reads(row[time.Time]{time.UnixMilli(5)}, 5).
-		noticed("tag timestamp-micros").refuses(serde.Writes, "tag timestamp-micros")
-	keys[exact](t, column(micros)).has(exact{time.UnixMicro(5)}, 5).noticed("")
-	keys[row[string]](t, column(decimal)).reads(row[string]{"09"}, "09").noticed("*big.Rat with the tag decimal(10,2)")
-	keys[amount](t, column(decimal)).has(amount{big.NewRat(12345, 100)}, "09").noticed("")
+func TestKeysAreReadAsValuesAre(t *testing.T) {
 	upper := record("Key", field("V", `"string"`))
-	keys[row[*string]](t, upper).reads(row[*string]{}, "x").noticed("put the name V into its tag")
+	read, written := usertopic.KeyChange{Topic: "t"}, usertopic.KeyChange{Topic: "t", IsWritten: true}
+	keys[row[string]](t, column(decimal)).has(row[string]{"123.45"}, "09").noticed("").changed(read, written)
+	keys[row[*string]](t, upper).reads(row[*string]{new("x")}, "x").noticed("").changed(read)
+	keys[row[time.Time]](t, column(debezium("int", "Date"))).has(row[time.Time]{day}, 19675).noticed("").changed(read)
+	keys[row[time.Time]](t, column(micros)).refuses(serde.Reads, "tag timestamp-micros").
+		refuses(serde.Reads, "LegacyEncoding").writes(row[time.Time]{time.UnixMicro(5)}, 5)
 
-	// Keys that could not be read before are converted.
-	keys[row[string]](t, upper).has(row[string]{"x"}, "x").noticed("")
-	keys[row[string]](t, column(variable)).has(row[string]{"123.45"}, 2, "09").noticed("")
+	// The encodings agree on these.
+	keys[exact](t, column(micros)).has(exact{time.UnixMicro(5)}, 5).noticed("").changed()
+	keys[amount](t, column(decimal)).has(amount{big.NewRat(12345, 100)}, "09").noticed("").changed()
+	keys[row[string]](t, upper).has(row[string]{"x"}, "x").noticed("").changed()
+	keys[row[string]](t, column(variable)).has(row[string]{"123.45"}, 2, "09").noticed("").changed()
 
-	right := registry.ConfluentEncoding()
-	keys[row[string]](t, column(decimal), right).has(row[string]{"123.45"}, "09").noticed("")
-	keys[row[time.Time]](t, column(debezium("int", "Date")), right).has(row[time.Time]{day}, 19675).noticed("")
-	keys[row[time.Time]](t, column(micros), right).refuses(serde.Reads, "tag timestamp-micros")
+	keys[row[string]](t, column(decimal), registry.ConfluentEncoding()).has(row[string]{"123.45"}, "09").changed()
+	values[row[string]](t, column(decimal)).has(row[string]{"123.45"}, "09").changed()
+}
+
+func TestLegacyEncodingKeepsMisreadKeysWithANotice(t *testing.T) {
+	legacy := registry.LegacyEncoding()
+	keys[row[time.Time]](t, column(micros), legacy).reads(row[time.Time]{time.UnixMilli(5)}, 5).
+		noticed("tag timestamp-micros").refuses(serde.Writes, "tag timestamp-micros").changed()
+	keys[row[string]](t, column(decimal), legacy).reads(row[string]{"09"}, "09").noticed("*big.Rat with the tag decimal(10,2)")
+	keys[row[*string]](t, record("Key", field("V", `"string"`)), legacy).reads(row[*string]{}, "x").
+		noticed("put the name V into its tag")
 }
 
 func TestFieldsInAnotherCase(t *testing.T) {
@@ -389,27 +409,12 @@ func TestPrimitiveSchemas(t *testing.T) {
 	values[string](t, decimal).has("123.45", []byte("09"))
 
 	hello, sized := []byte("hello"), []byte("\x0ahello")
-	values[[]byte](t, `"bytes"`).has(hello, hello).has([]byte{}).noticed("").
-		reads(hello, sized).noticed("LegacyEncoding").has(sized, string(sized)).noticed("was written with its length")
-	keys[[]byte](t, `"bytes"`).reads(hello, hello).writes(hello, sized).noticed("ConfluentEncoding")
-	keys[[]byte](t, `"bytes"`, registry.ConfluentEncoding()).has(sized, sized).noticed("")
+	values[[]byte](t, `"bytes"`).has(hello, hello).has([]byte{}).has(sized, sized).noticed("").changed()
+	keys[[]byte](t, `"bytes"`).has(hello, hello).has(sized, sized).noticed("").
+		changed(usertopic.KeyChange{Topic: "t", MayBeUnchanged: true}, usertopic.KeyChange{Topic: "t", IsWritten: true})
+	keys[[]byte](t, `"bytes"`, registry.ConfluentEncoding()).has(sized, sized).changed()
+	keys[[]byte](t, `"bytes"`, registry.LegacyEncoding()).has(hello, sized).changed()
 	values[[]byte](t, `"bytes"`, registry.LegacyEncoding()).has(hello, sized).noticed("")
-}
-
-func TestBytesOfBothEncodingsAreNeverMisread(t *testing.T) {
-	now := values[[]byte](t, `"bytes"`).started(serde.Unsaid)
-	old := values[[]byte](t, `"bytes"`, registry.LegacyEncoding()).started(serde.Unsaid)
-	for i := range 5 * 256 {
-		v := []byte{byte(i), 0, 2, 0}[:i/256]
-		for _, writer := range []serde.Serde[[]byte]{now, old} {
-			if got, err := now.Decode(encode(t, writer, v)); err != nil || string(got) != string(v) {
-				t.Fatalf("%x is read as %x, %v", v, got, err)
-			}
-		}
-		if got, err := old.Decode(encode(t, now, v)); err == nil && string(got) != string(v) {
-			t.Fatalf("%x is %x in the legacy encoding", v, got)
-		}
-	}
 }
 
 func TestStoreThatLosesTimesHasANotice(t *testing.T) {
@@ -444,8 +449,8 @@ func TestEventsKeepTheirType(t *testing.T) {
 	values[Event](t, "["+record("Created", idField)+"]").reads(Event{Created: &Created{"x"}}, 0, "x").
 		refuses(serde.Writes, "field Deleted is no type")
 	values[exact](t, union).refuses(serde.Reads, "name the Go type like one of them")
-	keys[Deleted](t, union).writes(Deleted{"x"}, 0, "x").noticed("ConfluentEncoding")
-	keys[Deleted](t, union, registry.ConfluentEncoding()).has(Deleted{"x"}, 1, "x").noticed("")
+	keys[Deleted](t, union).has(Deleted{"x"}, 1, "x").changed(usertopic.KeyChange{Topic: "t", IsWritten: true})
+	keys[Deleted](t, union, registry.LegacyEncoding()).writes(Deleted{"x"}, 0, "x").changed()
 
 	generics(t, union).has(entries{"com.example.Deleted": entries{"id": "x"}}, 1, "x")
 	generics(t, union, registry.WithSchema(record("Deleted", idField))).has(entries{"id": "x"}, 1, "x")

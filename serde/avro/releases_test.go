@@ -7,12 +7,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
-
-// This file also passes in a checkout of 96d1b14.
 
 // keepsBytes checks that v is written as want, which begins with the last byte of the schema id.
 func keepsBytes[T any](t *testing.T, s serde.Serde[T], at serde.Target, v T, want string) {
@@ -26,7 +25,7 @@ func keepsBytes[T any](t *testing.T, s serde.Serde[T], at serde.Target, v T, wan
 	}
 }
 
-func TestStateAndKeysHaveTheBytesOfTheLastRelease(t *testing.T) {
+func TestStateAndLegacyKeysKeepTheirBytes(t *testing.T) {
 	type paid struct {
 		At    time.Time
 		Took  time.Duration
@@ -36,17 +35,22 @@ func TestStateAndKeysHaveTheBytesOfTheLastRelease(t *testing.T) {
 	given := record("Paid", `{"name":"At","type":{"type":"string","connect.name":"io.debezium.time.ZonedTimestamp"}},`+
 		`{"name":"Took","type":{"type":"long","connect.name":"io.debezium.time.MicroTime"}},{"name":"Price","type":"string"}`)
 	v.At = v.At.In(time.FixedZone("", 3600))
-	empty := func() *registry.Registry {
-		reg, _ := seed(t, "unused")
-		return reg.With(registry.AutoRegister())
-	}
 	for _, at := range []serde.Target{{Use: serde.Owns}, {Use: serde.Owns, Key: true}, {Use: serde.Writes, Key: true}} {
 		at.Topic = "t"
+		empty := func() *registry.Registry {
+			reg, _ := seed(t, "unused")
+			if at.Use == serde.Writes {
+				reg = reg.With(registry.LegacyEncoding())
+			}
+			return reg.With(registry.AutoRegister())
+		}
 		keepsBytes(t, avro.For[[]byte](empty()), at, []byte("hello"), "\x01\x0ahello")
 		keepsBytes(t, avro.For[paid](empty()), at, v, "\x01\x02\x04\x02\x02\x7d")
 		keepsBytes(t, avro.For[paid](empty(), registry.WithSchema(given)), at, v,
 			"\x01\x3a1970-01-01T01:00:00.001+01:00\x80\x92\xf4\x01\x065/4")
 	}
+	keys[paid](t, given, registry.WithSchema(given)).writes(v, "1970-01-01T01:00:00.001+01:00", 2000, "5/4").
+		changed(usertopic.KeyChange{Topic: "t", IsWritten: true})
 }
 
 // Versions that fit only now must not take the place of the one that keys were written with.

@@ -38,7 +38,7 @@ func (u unbound[T]) Bind(_ context.Context, at serde.Target) (serde.Serde[T], er
 	if err != nil {
 		return nil, fmt.Errorf("serde: avro: %w", err)
 	}
-	format := typed[T]{usertopic.Binding{Owned: true, Key: at.Key}}
+	format := typed[T]{usertopic.Binding{Owned: true, Key: at.Key, Encoding: usertopic.Legacy}}
 	decode, err := format.decoder(s, s)
 	if err != nil {
 		return nil, fmt.Errorf("serde: avro: %w", err)

@@ -54,9 +54,9 @@ type viewed struct {
 
 var anyType = reflect.TypeFor[any]()
 
-// keepsKeys reports whether keys must keep the values and bytes that they had in 96d1b14, also
-// wrong ones. Rows and partitions are found by them.
-func keepsKeys(at usertopic.Binding) bool { return at.Key && at.Encoding != usertopic.Confluent }
+// keepsKeys reports whether keys must have the values and bytes of the legacy encoding, also wrong
+// ones. Rows and partitions are found by them.
+func keepsKeys(at usertopic.Binding) bool { return at.Key && at.Encoding == usertopic.Legacy }
 
 // viewOf returns the view for reading or for writing.
 func viewOf(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, writes bool) (*view, error) {
@@ -71,25 +71,31 @@ func viewOf(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, 
 			v = newView(at, t, own, registered, false, false)
 		}
 	}
-	if !keepsKeys(at) {
+	if !at.Key || at.Encoding == usertopic.Confluent {
 		return v, v.err
 	}
-	read := v
-	if writes {
-		read = newView(usertopic.Binding{Key: true}, t, own, registered, false, true)
-	}
+	read := newView(usertopic.Binding{Key: true}, t, own, registered, false, true)
 	if read.misread == nil {
 		return v, v.err
 	}
 	if _, err := resolve(own, registered); err != nil {
 		return v, v.err
 	}
-	if writes && read.misreadTime {
-		return nil, read.misread // such keys could never be written
+	// From here on, the legacy encoding accepts the schema, and misreads it.
+	switch isUnwritable := writes && read.misreadTime; {
+	case isUnwritable && keepsKeys(at):
+		return nil, read.misread
+	case isUnwritable:
+		return v, v.err
+	case keepsKeys(at):
+		at.Topic.Notice("misread", "a field of the keys is misread by registry.LegacyEncoding",
+			read.misread.Error()+"; then remove that option, and empty the stores that have these keys, by store.Version")
+		return &view{own: own, registered: registered}, nil
+	case v.err != nil: // a corrected Go type would move the stored keys, and nothing would show that
+		return nil, fmt.Errorf("%w (to keep keys that kolk 0.7.0 has stored, give the serde registry.LegacyEncoding)", v.err)
 	}
-	at.Topic.Notice("misread", "a field of the keys is misread as by kolk 0.2.0, so that stored rows are still found",
-		read.misread.Error()+"; then empty the stores that have these keys, by store.Version")
-	return &view{own: own, registered: registered}, nil
+	at.NoteKeyChange(usertopic.KeyChange{IsWritten: writes})
+	return v, nil
 }
 
 func (v *view) unreadable() error {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -15,52 +14,38 @@ import (
 )
 
 // indexes has the message indexes of a message. Confluent's Java serdes count the messages in the
-// text of the schema. 96d1b14 also counted the entry message that a compiler adds for each map.
+// text of the schema. The legacy encoding also counts the entry message that a compiler adds for
+// each map, and so does Confluent's Python client.
 type indexes struct {
 	at                usertopic.Binding
 	message           protoreflect.MessageDescriptor
-	confluent, legacy []int  // nil if records with them are not read
-	readLegacy        func() // gives a notice if legacy is another message to Confluent
+	confluent, legacy []int // nil if records with them are not read
 }
 
 func indexesOf(at usertopic.Binding, m protoreflect.MessageDescriptor) *indexes {
-	x := &indexes{at: at, message: m, confluent: place(m, false), legacy: place(m, true), readLegacy: func() {}}
+	x := &indexes{at: at, message: m, confluent: place(m, false), legacy: place(m, true)}
 	switch {
-	case at.Encoding == usertopic.Confluent || slices.Equal(x.confluent, x.legacy):
-		x.legacy = nil
-	case at.Encoding == usertopic.Legacy:
+	case at.Encoding == usertopic.Legacy && !slices.Equal(x.confluent, x.legacy):
 		x.confluent = nil
-	default:
-		if messageAt(m.ParentFile(), x.confluent, true) != "" {
-			x.confluent = nil // 96d1b14 wrote them for another message
-		}
-		if other := messageAt(m.ParentFile(), x.legacy, false); other != "" {
-			x.readLegacy = x.notice("was read from", "take for a "+other)
-		}
+	case at.Encoding == usertopic.Confluent || messageAt(m.ParentFile(), x.legacy, false) != "":
+		x.legacy = nil // else they mean nothing to Java's serdes, so Python's records are safe to read
 	}
 	return x
 }
 
-func (x *indexes) notice(done, java string) func() {
-	return sync.OnceFunc(func() {
-		x.at.Topic.Notice("encoding", fmt.Sprintf("a %s %s the message indexes %v, which Confluent's Java serdes %s",
-			x.message.FullName(), done, x.legacy, java), usertopic.ChooseEncoding)
-	})
-}
-
-// prefix returns the bytes before a message: the number of indexes, then each index. The caller
-// calls notice when it writes them.
-func (x *indexes) prefix() (b []byte, notice func()) {
-	path, notice := x.confluent, func() {}
-	if path == nil || x.at.Key && x.legacy != nil {
-		if path = x.legacy; x.at.Encoding == usertopic.Either {
-			notice = x.notice("was written with", "do not take for this message")
-		}
+// prefix returns the bytes before a message: the number of indexes, then each index.
+func (x *indexes) prefix() []byte {
+	path := x.confluent
+	if path == nil {
+		path = x.legacy
+	}
+	if !slices.Equal(path, place(x.message, true)) {
+		x.at.NoteKeyChange(usertopic.KeyChange{IsWritten: true})
 	}
 	if isFirst(path) {
-		return []byte{0}, notice
+		return []byte{0}
 	}
-	return longForm(path), notice
+	return longForm(path)
 }
 
 func longForm(path []int) []byte {
@@ -88,10 +73,7 @@ func (x *indexes) cut(src []byte) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, errNoIndexes
-	case slices.Equal(got, x.confluent):
-		return rest, nil
-	case slices.Equal(got, x.legacy):
-		x.readLegacy()
+	case slices.Equal(got, x.confluent), slices.Equal(got, x.legacy):
 		return rest, nil
 	}
 	return nil, otherMessage(x.at.Encoding, x.message.ParentFile(), got, wrongType, x.message.FullName())
@@ -113,10 +95,11 @@ func otherMessage(
 	case confluent == "" && legacy == "":
 		return fmt.Errorf("the record names message %v of its schema, which does not exist", got)
 	case isWanted(confluent), isWanted(legacy) && confluent != "":
-		return fmt.Errorf("the record is a %s, or a %s if the message indexes count the entries of maps: %s",
-			confluent, legacy, usertopic.ChooseEncoding)
+		return fmt.Errorf("the record is a %s, or a %s if the message indexes count the entries of maps: give the "+
+			"serde registry.LegacyEncoding if they do, else registry.ConfluentEncoding (docs/formats.md#two-encodings)",
+			confluent, legacy)
 	}
-	return unwanted(cmp.Or(legacy, confluent))
+	return unwanted(cmp.Or(confluent, legacy))
 }
 
 func wrongType(name string) error { return fmt.Errorf("the record is a %s", name) }

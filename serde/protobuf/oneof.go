@@ -168,11 +168,7 @@ func (f *oneType[T]) Own(registry.Schema) (registry.Schema, string, error) {
 }
 
 func (f *oneType[T]) Encoder(_, with registry.Schema) (func([]byte, T) ([]byte, error), error) {
-	at := f.at
-	if at.Encoding == usertopic.Either { // no release has written these records with the legacy indexes
-		at.Encoding = usertopic.Confluent
-	}
-	prefix, _, err := prefixIn(at, with, f.message)
+	prefix, err := prefixIn(f.at, with, f.message)
 	if err != nil {
 		return nil, err
 	}
@@ -239,16 +235,17 @@ func newReader(
 }
 
 func (r *reader) addIndexes(x *indexes, field int, err error) {
+	// Python's client counts the entries of maps, and Java's does not. A guess could decode one
+	// message as another.
+	toPython := messageAt(r.file, x.confluent, true)
+	isAmbiguous := r.encoding == usertopic.Unchosen && toPython != "" && toPython != string(x.message.FullName())
 	if isFirst(x.confluent) {
 		r.choices = append(r.choices, choice{prefix: []byte{0}, field: field, err: err})
 	}
-	if x.confluent != nil {
+	if x.confluent != nil && !isAmbiguous {
 		r.choices = append(r.choices, choice{prefix: longForm(x.confluent), field: field, err: err})
 	}
-	// Python's client counts the entries of maps, and Java's does not. A guess could decode one
-	// message as another.
-	isAmbiguous := r.encoding == usertopic.Either && messageAt(r.file, x.legacy, false) != ""
-	if x.legacy != nil && !isAmbiguous {
+	if x.legacy != nil {
 		r.choices = append(r.choices, choice{prefix: longForm(x.legacy), field: field, err: err})
 	}
 }

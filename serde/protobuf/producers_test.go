@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,23 +56,22 @@ func TestSchemaMayBeADescriptorInBase64(t *testing.T) {
 
 func TestMessageIndexesAfterAMap(t *testing.T) {
 	const note = "message Note { string text = 1; } "
-	either, confluent, legacy := registry.ByTopic(), registry.ConfluentEncoding(), registry.LegacyEncoding()
+	unchosen, confluent, legacy := registry.ByTopic(), registry.ConfluentEncoding(), registry.LegacyEncoding()
 	for n, c := range []struct {
 		nested  string
 		option  registry.Option
 		written int
 		errors  [3]string // by index; empty if it is read
-		notice  string
 	}{
-		{mapField + itemType, either, 0, [3]string{"", "", "does not exist"}, ""},
-		{mapField + itemType + note, either, 0, [3]string{"", "", "Note"}, "take for a shop.Order.Note"},
-		{mapField + itemType + note, confluent, 0, [3]string{"", "Note", "does not exist"}, ""},
-		{mapField + itemType + note, legacy, 1, [3]string{"does not exist", "", "Note"}, ""},
-		{mapField + note + itemType, either, 2, [3]string{"Note", "ConfluentEncoding", ""}, "was written with"},
-		{mapField + note + itemType, confluent, 1, [3]string{"Note", "", "does not exist"}, ""},
-		{mapEntry + itemType + note, either, 1, [3]string{"PointsEntry", "", "Note"}, ""},
+		{mapField + itemType, unchosen, 0, [3]string{"", "", "does not exist"}},
+		{mapField + itemType + note, unchosen, 0, [3]string{"", "LegacyEncoding", "Note"}},
+		{mapField + itemType + note, confluent, 0, [3]string{"", "Note", "does not exist"}},
+		{mapField + itemType + note, legacy, 1, [3]string{"does not exist", "", "Note"}},
+		{mapField + note + itemType, unchosen, 1, [3]string{"Note", "", ""}},
+		{mapField + note + itemType, confluent, 1, [3]string{"Note", "", "does not exist"}},
+		{mapEntry + itemType + note, unchosen, 1, [3]string{"PointsEntry", "", "Note"}},
 	} {
-		s, notices := produced[*Order_Item](t, orderBegins+c.nested+"}", c.option)
+		s, _ := produced[*Order_Item](t, orderBegins+c.nested+"}", c.option)
 		record := func(i int) string { return fmt.Sprintf("%s\x04\x00%c\x0a\x01x", firstID, 2*i) }
 		if b, err := s.Encode(nil, &Order_Item{Product: "x"}); err != nil || string(b) != record(c.written) {
 			t.Errorf("case %d: wrote %q, %v", n, b, err)
@@ -82,8 +82,20 @@ func TestMessageIndexesAfterAMap(t *testing.T) {
 				t.Errorf("case %d, index %d: %v, %v, want error %q", n, i, v, err, want)
 			}
 		}
-		if !strings.Contains(*notices, c.notice) || c.notice == "" && *notices != "" {
-			t.Errorf("case %d: notices %q, want %q", n, *notices, c.notice)
+	}
+}
+
+func TestKeysAfterAMapDifferFromLegacyOnes(t *testing.T) {
+	for nested, want := range map[string][]usertopic.KeyChange{
+		mapField + itemType: {{Topic: "t", IsWritten: true}},
+		itemType + mapField: nil,
+	} {
+		reg, fake := registrytest.New()
+		fake.SeedSchema("t-key", 1, 1, sr.Schema{Schema: orderBegins + nested + "}", Type: sr.TypeProtobuf})
+		var changes usertopic.KeyChanges
+		s := must(serde.Bind(changes.Collect(t.Context()), protobuf.For[*Order_Item](reg), serde.Target{Topic: "t", Key: true}))
+		if got := must(s.Encode(nil, &Order_Item{})); string(got) != firstID+"\x04\x00\x00" || !slices.Equal(changes.All(), want) {
+			t.Errorf("%s: wrote %q, and the keys change by %+v", nested, got, changes.All())
 		}
 	}
 }

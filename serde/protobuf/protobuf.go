@@ -110,12 +110,11 @@ func (f format[M]) Encoder(_, with registry.Schema) (func(dst []byte, v M) ([]by
 	if err != nil {
 		return nil, err
 	}
-	prefix, notice, err := prefixIn(f.at, with, m)
+	prefix, err := prefixIn(f.at, with, m)
 	if err != nil {
 		return nil, err
 	}
 	return func(dst []byte, v M) ([]byte, error) {
-		notice()
 		return deterministic.MarshalAppend(append(dst, prefix...), v)
 	}, nil
 }
@@ -123,19 +122,16 @@ func (f format[M]) Encoder(_, with registry.Schema) (func(dst []byte, v M) ([]by
 // deterministic writes maps in the order of their keys, so that equal values have equal bytes.
 var deterministic = proto.MarshalOptions{Deterministic: true}
 
-// prefixIn returns the results of indexes.prefix for m in a schema, which must hold m.
-func prefixIn(
-	at usertopic.Binding, with registry.Schema, m protoreflect.MessageDescriptor,
-) (prefix []byte, notice func(), err error) {
+// prefixIn returns the message indexes of m in a schema, which must hold m.
+func prefixIn(at usertopic.Binding, with registry.Schema, m protoreflect.MessageDescriptor) ([]byte, error) {
 	registered, err := find(with, m.FullName())
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := holds(registered, m); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	prefix, notice = indexesOf(at, registered).prefix()
-	return prefix, notice, nil
+	return indexesOf(at, registered).prefix(), nil
 }
 
 // checkReads is reads, with a notice for data that m would miss without an error.

@@ -7,10 +7,9 @@ import (
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/protobuf"
+	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"
 )
-
-// The first test also passes in a checkout of 96d1b14.
 
 const (
 	orderBegins = `syntax = "proto3"; package shop; message Order { `
@@ -20,13 +19,14 @@ const (
 	itemType = `message Item { string product = 1; uint32 pieces = 2; } `
 )
 
-func TestStateAndKeysHaveTheBytesOfTheLastRelease(t *testing.T) {
+func TestStateAndLegacyKeysKeepTheirBytes(t *testing.T) {
 	const want = "\x00\x00\x00\x00\x02" + "\x04\x00\x02" + "\x0a\x01x"
 	for _, at := range []serde.Target{{Use: serde.Owns}, {Use: serde.Owns, Key: true}, {Use: serde.Writes, Key: true}} {
 		reg, fake := registrytest.New()
 		if at.Topic = "t"; at.Use == serde.Writes { // the release could not parse the first version
 			fake.SeedSchema("t-key", 1, 1, sr.Schema{Schema: orderBegins + mapEntry + itemType + "}", Type: sr.TypeProtobuf})
 			fake.SeedSchema("t-key", 2, 2, sr.Schema{Schema: orderBegins + mapField + itemType + "}", Type: sr.TypeProtobuf})
+			reg = reg.With(registry.LegacyEncoding())
 		}
 		s, err := serde.Bind(t.Context(), protobuf.For[*Order_Item](reg), at)
 		if err != nil {

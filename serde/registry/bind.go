@@ -45,10 +45,11 @@ func (u unbound[T]) JSONType() *shape.Type { return shape.OfSerde(u.format) }
 
 // binding is the last result of Bind for one serde and target.
 type binding struct {
-	turn  chan struct{} // has one element while a call of Bind sends requests
-	topic *usertopic.Topic
-	serde any
-	began int64 // value of client.clock when these requests began
+	turn       chan struct{} // has one element while a call of Bind sends requests
+	topic      *usertopic.Topic
+	keyChanges usertopic.KeyChanges
+	serde      any
+	began      int64 // value of client.clock when these requests began
 }
 
 // Bind implements serde.Binder. It sends its requests each time: another version of the application
@@ -78,6 +79,7 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	}
 	c.mu.Unlock()
 	b.topic.Attach(ctx)
+	defer b.keyChanges.Report(ctx)
 	select {
 	case b.turn <- struct{}{}:
 		defer func() { <-b.turn }()
@@ -92,7 +94,7 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	c.clock++
 	began := c.clock
 	c.mu.Unlock()
-	u = u.usedAs(at.Use, b.topic).boundTo(at, b.topic)
+	u = u.usedAs(at.Use, b.topic).boundTo(at, b.topic, &b.keyChanges)
 	s, err := (&binder[T]{unbound: u, at: at, notices: b.topic}).bind(ctx)
 	if _, ok := errors.AsType[*serde.Outage](err); ok && last != nil {
 		s, err = last, nil

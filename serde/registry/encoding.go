@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -9,26 +10,24 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// ConfluentEncoding reads and writes a topic only as Confluent's Java serdes do. It matters in the
-// few cases in which kolk 0.2.0 differs from them:
-//
-//   - The Avro schema "bytes" has the bare bytes. 0.2.0 writes their length first.
-//   - The indexes of a Protobuf message that is nested after a map count only the messages in the
-//     text. 0.2.0 also counts an entry for each map, and so does Confluent's Python client.
-//   - An Avro key with a time in another unit than its tag, a decimal as text, or an optional field
-//     in another letter case is read correctly, or refused at the start. 0.2.0 misreads it.
-//   - An Avro key with a union of similar records is written as the type with its name. 0.2.0
-//     writes the first type that fits.
-//
-// Without this option or LegacyEncoding, both encodings are read, and ambiguous records cause a
-// notice or an error. Values are then written as Confluent writes them, but keys keep the legacy
-// encoding, and so do values whose bytes are valid in both.
-//
-// The option can change the bytes of keys, and so their partitions: set it before they are stored.
-// Internal topics keep the legacy encoding, except for keys that are repartitioned for a join.
+// ConfluentEncoding says that a topic has the encoding of Confluent's Java serdes. That is the
+// default, so you need it only if an error asks for it: see LegacyEncoding.
 func ConfluentEncoding() Option { return func(s *settings) { s.encoding = usertopic.Confluent } }
 
-// LegacyEncoding reads and writes the cases of ConfluentEncoding only as kolk 0.2.0 does.
+// LegacyEncoding reads and writes a topic as kolk 0.2.0 did, and as kolk did with keys up to 0.7.0.
+// It differs from Confluent's Java serdes in a few cases:
+//
+//   - The Avro schema "bytes" has the length before the bytes.
+//   - The indexes of a Protobuf message that is nested after a map also count an entry for each map,
+//     as those of Confluent's Python client do.
+//   - An Avro key with a time in another unit than its tag, a decimal as text, or an optional field
+//     in another letter case is misread.
+//   - An Avro key with a union of similar records is written as the first type that fits, whatever
+//     its name.
+//
+// The encoding decides the values and partitions of keys, so do not change it once they are stored.
+// An application that has stored such keys with 0.7.0 or earlier does not start without a choice.
+// Internal topics always have the legacy encoding, except for keys that are repartitioned for a join.
 func LegacyEncoding() Option { return func(s *settings) { s.encoding = usertopic.Legacy } }
 
 // adaptingFormat is a Format that accepts more schemas than it did in 96d1b14.
@@ -39,7 +38,7 @@ type adaptingFormat[T any] interface {
 }
 
 // boundTo returns the serde with a format that knows its topic.
-func (u unbound[T]) boundTo(at serde.Target, topic *usertopic.Topic) unbound[T] {
+func (u unbound[T]) boundTo(at serde.Target, topic *usertopic.Topic, changes *usertopic.KeyChanges) unbound[T] {
 	f, ok := u.format.(adaptingFormat[T])
 	if !ok {
 		return u
@@ -47,9 +46,12 @@ func (u unbound[T]) boundTo(at serde.Target, topic *usertopic.Topic) unbound[T] 
 	b := usertopic.Binding{Topic: topic, Key: at.Key, Encoding: u.set.encoding}
 	if at.Use == serde.Owns {
 		b.Topic, b.State, b.Owned = nil, topic, true
-		if at.JoinedWith == "" || b.Encoding == usertopic.Either { // joined keys must have equal bytes
+		if at.JoinedWith == "" { // joined keys must have equal bytes
 			b.Encoding = usertopic.Legacy
 		}
+	}
+	if at.Key && b.Encoding == usertopic.Unchosen {
+		b.Changes, b.KeysOf = changes, cmp.Or(at.JoinedWith, at.Topic)
 	}
 	u.format = f.BoundTo(b)
 	return u

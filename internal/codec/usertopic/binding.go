@@ -2,21 +2,17 @@ package usertopic
 
 import "errors"
 
-// Encoding settles the few cases in which 96d1b14 and Confluent's Java serdes disagree.
+// Encoding settles the few cases in which release 0.2.0 and Confluent's Java serdes disagree.
 type Encoding uint8
 
 // The encodings.
 const (
-	// Either reads both. It writes values as Confluent does, and keys as 96d1b14 did. Bytes that
-	// have a meaning in both keep that of 96d1b14.
-	Either Encoding = iota
+	// Unchosen is Confluent's encoding, but the program has not said so. So a format reports its
+	// KeyChanges, and refuses a record that it cannot tell from one in the other encoding.
+	Unchosen Encoding = iota
 	Confluent
 	Legacy
 )
-
-// ChooseEncoding is the remedy where Either is not enough.
-const ChooseEncoding = "give the serde registry.ConfluentEncoding if the topic is shared with Confluent's Java " +
-	"serdes, or registry.LegacyEncoding if it has records of kolk 0.2.0 (docs/formats.md)"
 
 // Binding is what a format of a schema registry knows of its topic.
 type Binding struct {
@@ -25,6 +21,19 @@ type Binding struct {
 	Key      bool
 	Owned    bool // a changelog or a repartition topic
 	Encoding Encoding
+
+	// Changes takes the KeyChanges of the topic with the name KeysOf. It is nil for values, and if
+	// an encoding is chosen.
+	Changes *KeyChanges
+	KeysOf  string
+}
+
+// NoteKeyChange is called for a schema whose keys differ between the encodings.
+func (b Binding) NoteKeyChange(change KeyChange) {
+	if b.Changes != nil {
+		change.Topic = b.KeysOf
+		b.Changes.add(change)
+	}
 }
 
 // ErrSchema marks the error of a schema that no Go type can read.

@@ -25,6 +25,9 @@ type Source struct {
 	// Began is the offset at which the application began to read the partition, if its input had a
 	// start position then. Recomputations begin there too.
 	Began Number
+	// ConfluentKeys is 1 if the application has keys that differ between the two encodings of a schema
+	// registry, and has stored them in Confluent's. Up to 0.7.0, the default was the legacy one.
+	ConfluentKeys Number
 }
 
 // ShortID returns the part of a topic id that Source.TopicID has.

@@ -13,6 +13,7 @@ var table = []spec{
 	{"/loaded", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.Source.LoadedCount })},
 	{"/tasks", entry, spare, dropped, metaField(func(m *Meta) *Number { return &m.Source.TaskCount })},
 	{"/began", entry, mayGo, droppedIfMoved, metaField(func(m *Meta) *Number { return &m.Source.Began })},
+	{"/keys", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.Source.ConfluentKeys })},
 	{"/reset", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.SetBy.Reset })},
 	{"/restore", entry, mayGo, newStamp, metaField(func(m *Meta) *Number { return &m.SetBy.Restore })},
 	{"/<other>", entry, mayGo, kept, home{entries: unknownEntries, api: "Unknown"}},

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/instance/pace"
@@ -83,7 +84,10 @@ type Env struct {
 	Copier    *peercopy.Client
 	Globals   Globals
 	// Past is what the start of the instance has found.
-	Past     upgrade.Result
+	Past upgrade.Result
+	// ConfluentKeys is that of engine.Env. The start sets it when it has bound the serdes.
+	ConfluentKeys meta.Number
+
 	Surveyor *Surveyor
 	Pauses   *pause.Agent
 	Host     Host

@@ -462,6 +462,7 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		TopicID:      env.Cluster.Topics.ID, Former: former, ScratchDir: env.Dir.Scratch(),
 		Globals: env.Globals.load().tables, Plan: env.Surveyor.Plan, HasOldEnds: true,
 		IgnoresDelays: env.IgnoresDelays,
+		ConfluentKeys: env.ConfluentKeys,
 		Advise:        env.Advise,
 		WatchesOrder:  !env.Cluster.Graph.IsOrdered,
 		AheadRecords:  env.Surveyor.aheadOf(sub, env.CommitEvery),

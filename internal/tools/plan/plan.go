@@ -266,13 +266,19 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 	}
 	binding, end := context.WithCancel(ctx) // serdes send notices until it ends
 	defer end()
-	binding = usertopic.WithNotices(usertopic.DryRun(binding), p.notice)
+	var keys usertopic.KeyChanges
+	binding = keys.Collect(usertopic.WithNotices(usertopic.DryRun(binding), p.notice))
 	for _, bind := range c.Graph.Bind {
 		err := bind(binding, c.Application)
 		if current.IsOutage(err) {
 			return err
 		}
 		p.refuse(err)
+	}
+	if err := c.CheckKeyChanges(ctx, keys.All()); errors.Is(err, upgrade.ErrIncompatible) {
+		p.refuse(err)
+	} else if err != nil {
+		return err
 	}
 	return p.checkInputs(ctx)
 }
