@@ -50,7 +50,8 @@ func TestEachReleaseHasItsCommit(t *testing.T) {
 	}
 	want := find("CHANGELOG.md", `(?m)^## (\d+\.\d+\.\d+)`)
 	got := find("docs/upgrading.md", `(?m)^\| (\d+\.\d+\.\d+)[^|]*\| [0-9a-f]{7,} \|`)
-	if len(want) == 0 || !slices.Equal(got, want) {
+	// The table goes further back: the state of every release still opens.
+	if len(want) == 0 || len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
 		t.Errorf("docs/upgrading.md has commits for %v, and CHANGELOG.md has the releases %v", got, want)
 	}
 	if next := strings.TrimSuffix(kolk.Version, "-dev"); slices.Contains(want, next) {

@@ -232,9 +232,9 @@ func limitRemedy(err error) string {
 	case errors.Is(err, badgerstore.ErrDiskFull):
 		return "free space, or give a larger disk: nothing is lost, the state is read from the changelog"
 	case strings.Contains(fmt.Sprint(err), syscall.EMFILE.Error()):
-		return "nothing is lost: raise the limit of open files (`ulimit -n`, docs/growth.md), and start again"
+		return "nothing is lost: raise the limit of open files (`ulimit -n`, docs/operations.md), and start again"
 	case strings.Contains(fmt.Sprint(err), syscall.ENOMEM.Error()):
-		return "nothing is lost: the likely cause is vm.max_map_count (docs/growth.md); raise it, and start again"
+		return "nothing is lost: the likely cause is vm.max_map_count (docs/operations.md); raise it, and start again"
 	}
 	return ""
 }

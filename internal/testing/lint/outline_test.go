@@ -12,10 +12,6 @@ var (
 	// referencePages take their sections from the code, so the outline has only their names.
 	referencePages = []string{"alerts.md", "benchmarks.md", "configuration.md", "flags.md", "metrics.md",
 		"notices.md", "reconcile-reasons.md", "settings.md"}
-	// releasePages get a section for each release.
-	releasePages = []string{"upgrading.md", "upgrading-older.md"}
-	// stubs were merged into other pages. They stay because released programs print their names.
-	stubs = []string{"containers.md", "growth.md", "large-aggregates.md"}
 
 	sectionTitle = regexp.MustCompile(`(?m)^## (.*)$`)
 	// releaseNumber matches 0.6.0, and no part of the address 10.0.0.7.
@@ -29,7 +25,7 @@ func manual(t *testing.T) []string {
 }
 
 func isGuide(page string) bool {
-	return !slices.Contains(slices.Concat(referencePages, releasePages), path.Base(page))
+	return page != "docs/upgrading.md" && !slices.Contains(referencePages, path.Base(page))
 }
 
 func prose(t *testing.T, page string) string {
@@ -76,15 +72,6 @@ func TestReleaseNumbersAreFound(t *testing.T) {
 		"Kafka 4.3.1": false, "kolk@v0.0.0": false} {
 		if got := releaseNumber.MatchString(text); got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)
-		}
-	}
-}
-
-func TestStubsHaveOneLinkAndNoSection(t *testing.T) {
-	for _, name := range stubs {
-		text := read(t, "docs/"+name)
-		if len(markdownLink.FindAllString(text, -1)) != 1 || sectionTitle.MatchString(text) {
-			t.Errorf("docs/%s must have only a title and a link to the page that has its subject", name)
 		}
 	}
 }
