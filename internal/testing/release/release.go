@@ -58,7 +58,7 @@ func Build(release string, p Program) (string, error) {
 	// The build cache goes by paths. With one directory for each release, all programs share the
 	// compiled library.
 	dir := filepath.Join(cache, "upgrade", latest)
-	err = checkOut(p.Root, latest, dir)
+	err = CheckOut(p.Root, dir)
 	if err != nil {
 		return "", err
 	}
@@ -131,16 +131,17 @@ func (p Program) overlay(dir string) ([]byte, error) {
 	return json.Marshal(map[string]any{"Replace": replace})
 }
 
-// checkOut creates a directory with the files of a commit, unless it exists.
-func checkOut(root, commit, dir string) error {
+// CheckOut creates a directory with the files of the latest release, unless it exists. root is the
+// root of this repository.
+func CheckOut(root, dir string) error {
 	_, err := os.Stat(dir)
 	if err == nil {
 		return nil
 	}
-	if run(root, "git", "cat-file", "-e", commit) != nil {
-		err = run(root, "git", "fetch", "origin", commit)
+	if run(root, "git", "cat-file", "-e", latest) != nil {
+		err = run(root, "git", "fetch", "origin", latest)
 		if err != nil {
-			return fmt.Errorf("this clone lacks the release %s; run: git fetch --unshallow origin\n%w", commit, err)
+			return fmt.Errorf("this clone lacks the release %s; run: git fetch --unshallow origin\n%w", latest, err)
 		}
 	}
 	unfinished := fmt.Sprint(dir, ".", os.Getpid())
@@ -151,7 +152,7 @@ func checkOut(root, commit, dir string) error {
 	if err != nil {
 		return err
 	}
-	err = run(root, "git", "archive", "-o", archive, commit)
+	err = run(root, "git", "archive", "-o", archive, latest)
 	if err != nil {
 		return err
 	}
