@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -74,7 +73,7 @@ func TestIndexListsEachPageOnce(t *testing.T) {
 	for _, page := range pages(t) {
 		name, ok := strings.CutPrefix(page, "docs/")
 		want := 1
-		if name == "README.md" || slices.Contains(stubs, name) {
+		if name == "README.md" {
 			want = 0
 		}
 		if n := strings.Count(index, "("+name); ok && n != want {
