@@ -18,8 +18,8 @@ func ConfluentEncoding() Option { return func(s *settings) { s.encoding = userto
 // It differs from Confluent's Java serdes in a few cases:
 //
 //   - The Avro schema "bytes" has the length before the bytes.
-//   - The indexes of a Protobuf message that is nested after a map also count an entry for each map,
-//     as those of Confluent's Python client do.
+//   - The indexes of a Protobuf message that is nested after a map also count an entry for each
+//     map, as those of Confluent's Python client do.
 //   - An Avro key with a time in another unit than its tag, a decimal as text, or an optional field
 //     in another letter case is misread.
 //   - An Avro key with a union of similar records is written as the first type that fits, whatever
@@ -27,7 +27,8 @@ func ConfluentEncoding() Option { return func(s *settings) { s.encoding = userto
 //
 // The encoding decides the values and partitions of keys, so do not change it once they are stored.
 // An application that has stored such keys with 0.7.0 or earlier does not start without a choice.
-// Internal topics always have the legacy encoding, except for keys that are repartitioned for a join.
+// Internal topics always have the legacy encoding, except for keys that are repartitioned for a
+// join.
 func LegacyEncoding() Option { return func(s *settings) { s.encoding = usertopic.Legacy } }
 
 // adaptingFormat is a Format that accepts more schemas than it did in 96d1b14.
