@@ -127,7 +127,7 @@ func TestVerbsSayThatAnApplicationWasCutOver(t *testing.T) {
 		b.ok(append(create, "--retired")...).says("--application " + dualrunName)
 		b.exits(verbs.Negative, "pause", "--execute").says("--application " + dualrunName)
 		b.ok("pause", "--application", dualrunName, "--reason=upgrade", "--execute")
-		b.ok("pause", "--application", dualrunName, "--at=end", "--execute")
+		b.ok("pause", "--application", dualrunName, "--execute") // it keeps the reason
 		b.ok("resume", "--application", dualrunName, "--execute").says("upgrade", "is resumed")
 	})
 }
