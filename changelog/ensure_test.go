@@ -238,7 +238,8 @@ func TestEnsureCannotCreate(t *testing.T) {
 	}
 	want := fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --create --topic app-windows-changelog --partitions 2 "+
 		"--replication-factor 3 "+
-		"--config 'cleanup.policy=compact,delete' --config 'message.timestamp.after.max.ms=9223372036854775807' --config "+
+		"--config 'cleanup.policy=compact,delete' --config 'max.compaction.lag.ms=604800000' "+
+		"--config 'message.timestamp.after.max.ms=9223372036854775807' --config "+
 		"'message.timestamp.before.max.ms=9223372036854775807' "+
 		"--config 'message.timestamp.type=CreateTime' --config 'retention.bytes=-1' --config 'retention.ms=90000000'",
 		k.cluster.ListenAddrs()[0])

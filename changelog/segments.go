@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -11,8 +12,11 @@ import (
 // controlSuffix ends the name of the topic through which operators reach all instances.
 const controlSuffix = "-control-topic"
 
-// preferred returns the defaults that only save room or time. They are left out where a broker
-// refuses them, as some hosted ones do.
+// week is in milliseconds.
+const week = 7 * 24 * 60 * 60 * 1000
+
+// preferred returns the defaults that the state does not depend on. They are left out where a
+// broker refuses them, as some hosted ones do.
 func (s Spec) preferred() map[string]string {
 	switch {
 	case s.Kind == RepartitionTopic:
@@ -20,6 +24,11 @@ func (s Spec) preferred() map[string]string {
 	case strings.HasSuffix(s.Name, controlSuffix):
 		// Each start reads the topic, and only closed segments are compacted.
 		return map[string]string{segmentMS: "86400000"}
+	case strings.HasSuffix(s.Name, "-changelog") && (s.Kind == KeyValue || s.Kind == Windowed):
+		// Brokers compact only when enough is dirty, so an erased value could stay for good. They refuse
+		// a maximum below the minimum, which Protect raises without limit for a versioned store.
+		least := number(cmp.Or(s.Overrides[compactionLag], s.Common[compactionLag]))
+		return map[string]string{maxCompactionLag: strconv.FormatInt(max(week, least), 10)}
 	}
 	return nil
 }
@@ -29,7 +38,10 @@ func (s Spec) preferred() map[string]string {
 // Spec.Config, because an existing topic with other segments is as it should be.
 const smallSegment = 100 << 20
 
-const maxMessageBytes = "max.message.bytes"
+const (
+	maxMessageBytes  = "max.message.bytes"
+	maxCompactionLag = "max.compaction.lag.ms"
+)
 
 // createSmall tries to create topics of one configuration with small segments, and returns those
 // that are left. Any failure leaves them to the attempt without this setting.

@@ -36,7 +36,7 @@ func TestPreferredSettingsAreLeftOutOnlyWhereRefused(t *testing.T) {
 	count := func(b *topology.Builder) {
 		b.Stream(topic("in")).Repartition("again").GroupByKey().Count("totals", few).To(out)
 	}
-	pauseAndResume := func(w *world, segmentMS, segmentBytes string) {
+	pauseAndResume := func(w *world, segmentMS, segmentBytes, compactionLag string) {
 		w.deploy(count)
 		w.OK(w.running.App.Pause(w.T.Context(), "test"))
 		w.send("in", "a=x")
@@ -49,11 +49,18 @@ func TestPreferredSettingsAreLeftOutOnlyWhereRefused(t *testing.T) {
 		if got := w.ownSetting("app-again-repartition", "segment.bytes"); got != segmentBytes {
 			w.T.Errorf("segment.bytes of the repartition topic is %q, want %q", got, segmentBytes)
 		}
+		if got := w.ownSetting("app-totals-changelog", "max.compaction.lag.ms"); got != compactionLag {
+			w.T.Errorf("max.compaction.lag.ms of the changelog is %q, want %q", got, compactionLag)
+		}
 	}
-	inWorld(t, "allowed", func(w *world) { pauseAndResume(w, "86400000", "52428800") })
+	inWorld(t, "allowed", func(w *world) { pauseAndResume(w, "86400000", "52428800", "604800000") })
+	inWorld(t, "one is refused", func(w *world) {
+		w.RefuseTopicSettings(func(name, _ string) bool { return name == "max.compaction.lag.ms" })
+		pauseAndResume(w, "86400000", "52428800", "")
+	})
 	inWorld(t, "refused", func(w *world) {
 		w.LimitTopicSettings(mskExpressSettings...)
-		pauseAndResume(w, "", "")
+		pauseAndResume(w, "", "", "604800000")
 	})
 	inWorld(t, "set by the user", func(w *world) {
 		w.LimitTopicSettings(mskExpressSettings...)
