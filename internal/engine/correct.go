@@ -26,7 +26,7 @@ func (t *Task) correctWith(change func() error) error {
 	defer t.stores.Edits().SetCorrecting(false)
 	before := t.drops.Dropped()["skipped"]
 	err := t.inOneStep(change)
-	t.current.Rec().IsErasure = false // Prepare also sends the updates of other keys
+	t.current.Rec().Erasure = nil // Prepare also sends the updates of other keys
 	if err == nil {
 		err = t.Prepare()
 	}

@@ -3,7 +3,6 @@ package engine
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -11,8 +10,8 @@ import (
 // writes the topic decides.
 func (t *Context) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
 	t.hasUncommitted = true
-	if t.current.Rec().IsErasure && t.isRepartition(topic) {
-		headers = current.MarkErasure(headers)
+	if e := t.current.Rec().Erasure; e != nil && t.isRepartition(topic) {
+		headers = e.Mark(headers)
 	}
 	headers = t.Clocks().Send(topic, at, headers)
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {

@@ -136,7 +136,8 @@ func NewSubscriber[K comparable, V any, K2 comparable](
 
 // Receive handles an update of the left table. Updates must have their old values.
 func (s *Subscriber[K, V, K2]) Receive(r *engine.Rec, k K, c Change[V]) {
-	mayHaveOtherResult := s.MayForgetRows || r.IsErasure
+	erases := r.Erasure != nil && s.task.Stores().Edits().MayTell(r.Erasure, s.node)
+	mayHaveOtherResult := s.MayForgetRows || erases
 	if !c.HasOld && !c.HasNew && !mayHaveOtherResult {
 		return // there was no row before either
 	}
@@ -260,7 +261,7 @@ func (s *Subscriber[K, V, K2]) subscription(r *engine.Rec, k K, row Row[V]) (sub
 
 // subscribe sends the subscriptions that follow from the change of a row. known is false if the row
 // may have a result that oldKey does not show: the old foreign key could not be determined, or see
-// MayForgetRows and engine.Rec.IsErasure.
+// MayForgetRows and engine.Rec.Erasure.
 func (s *Subscriber[K, V, K2]) subscribe(
 	r *engine.Rec, k K, c Change[V], oldKey, newKey foreignKey, failed, known bool,
 ) {

@@ -170,7 +170,8 @@ func (x *resolver[K, V, V2, R]) isSuperseded(r *engine.Rec, a *answer, hasPartne
 func (x *resolver[K, V, V2, R]) takeStale(r *engine.Rec, k K, row Row[V], a *answer, hasPartner bool) {
 	x.noteOwed(r, true)
 	x.busy.forget(r.RawKey)
-	if r.IsErasure && !row.Exists && x.resubscribe == nil {
+	erases := r.Erasure != nil && x.task.Stores().Edits().MayTell(r.Erasure, x.node)
+	if erases && !row.Exists && x.resubscribe == nil {
 		// A deploy may have filtered the row out, and left its result with the erased partner.
 		x.early.remove(r.RawKey)
 		x.next(r, k, Change[R]{})

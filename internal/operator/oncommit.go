@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 
@@ -36,8 +37,8 @@ type bufferedRow[K comparable, V any] struct {
 	change Change[V]
 	time   int64
 
-	fingerprint uint64 // of change.Old, for checkReuse
-	isErasure   bool   // for one of the updates
+	fingerprint uint64           // of change.Old, for checkReuse
+	erasure     *current.Erasure // of one of the updates
 }
 
 // NewCommitBuffer returns a CommitBuffer whose Next is not set yet. key is the serde by whose bytes
@@ -124,7 +125,7 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 		case err == nil:
 			h.byName[name] = len(h.rows)
 		}
-		h.rows = append(h.rows, bufferedRow[K, V]{k, name, c, r.Time, 0, r.IsErasure})
+		h.rows = append(h.rows, bufferedRow[K, V]{k, name, c, r.Time, 0, r.Erasure})
 		return
 	}
 	row := &h.rows[i]
@@ -138,7 +139,7 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 		}
 	}
 	row.change.New, row.change.HasNew, row.time = c.New, c.HasNew, r.Time
-	row.isErasure = row.isErasure || r.IsErasure
+	row.erasure = cmp.Or(r.Erasure, row.erasure)
 }
 
 // Flush sends the held updates, in the order in which the rows first changed. The updates have no
@@ -154,10 +155,10 @@ func (h *CommitBuffer[K, V]) Flush() {
 		} else if h.byName[row.name] == i { // else the key could not be encoded
 			delete(h.byName, row.name)
 		}
-		if h.skipsAbsent && !row.change.HasOld && !row.change.HasNew && !row.isErasure {
+		if h.skipsAbsent && !row.change.HasOld && !row.change.HasNew && row.erasure == nil {
 			continue
 		}
-		r.Time, r.NullKey, r.Headers, r.IsErasure = row.time, false, nil, row.isErasure
+		r.Time, r.NullKey, r.Headers, r.Erasure = row.time, false, nil, row.erasure
 		checkReuse(h.watch, &row.fingerprint, row.change.Old)
 		h.Next(r, row.key, row.change)
 		*r = previous

@@ -121,7 +121,7 @@ func (s *SentRows[K, V]) Send(sendsAll bool, next engine.Receive[K, Change[V]]) 
 				sent.Value, _, sent.Exists, _ = s.Rows(nil, k)
 			}
 		}
-		if c.HasOld || c.HasNew || sendsAll || r.IsErasure {
+		if c.HasOld || c.HasNew || sendsAll || r.Erasure != nil {
 			next(r, k, c)
 		}
 	}

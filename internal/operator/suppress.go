@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -105,15 +106,15 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 	}
 	update.Old = s.bytes(c.Old, (c.HasOld || c.OldIsInitial) && !(s.Sessions && c.HasNew))
 	update.New = s.bytes(c.New, c.HasNew)
-	isErasure := r.IsErasure
+	erasure := r.Erasure
 	if earlier, ok := s.rows.Find(key); ok {
-		_, replacesErasure := current.CutErasure(earlier.Headers)
-		isErasure = isErasure || replacesErasure
+		_, replaced := current.CutErasure(earlier.Headers)
+		erasure = cmp.Or(erasure, replaced)
 		if update.Prior, update.Since = earlier.Prior, earlier.Since; s.Since == nil {
 			// Behind a limit, the first update may be from a fast partition, and this one from a slow one.
 			update.Since = min(update.Since, max(r.Time, s.time.Now()))
 		}
-	} else if (s.PassesAbsent || isErasure) && !c.HasOld && !c.HasNew {
+	} else if (s.PassesAbsent || erasure != nil) && !c.HasOld && !c.HasNew {
 		return false
 	} else if s.Since != nil {
 		update.Prior, update.Since = update.Old, s.Since(k)
@@ -122,8 +123,8 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 		// initial value, and a session that gets another value seems to be new.
 		update.Prior, update.Since = s.bytes(c.Old, c.HasOld), r.Time
 	}
-	if isErasure {
-		update.Headers = current.MarkErasure(update.Headers)
+	if erasure != nil {
+		update.Headers = erasure.Mark(update.Headers)
 	}
 	s.rows.Put(key, &update)
 	return true
@@ -243,9 +244,12 @@ func (s *suppressor[K, V]) send(r *engine.Rec, key []byte, isErased bool) {
 	if s.SendsOld {
 		c.Old, c.HasOld = s.value(key, update.Prior)
 	}
-	headers, isErasure := current.CutErasure(update.Headers)
+	headers, erasure := current.CutErasure(update.Headers)
+	if isErased {
+		erasure = cmp.Or(erasure, r.Erasure)
+	}
 	saved := r.Keep(update.Time, headers)
-	r.IsErasure = isErasure || isErased
+	r.Erasure = erasure
 	s.next(r, k, c)
 	*r = saved
 	s.task.Current().SetNode(s.node)

@@ -165,7 +165,7 @@ func deriveRows[K comparable, V, V2 any](
 			}
 		}
 		isDelete := !out.HasNew
-		erases := isDelete && r.IsErasure && t.Stores().Edits().ErasesUnsent(n, c.HasNew)
+		erases := isDelete && r.Erasure != nil && t.Stores().Edits().ErasesUnsent(r.Erasure, n, c.HasNew)
 		mayBeSkipped := isDelete && to.Old && !to.AllDeletes && !erases
 		if skipAbsent && mayBeSkipped && to.Rows != nil {
 			if _, _, had := to.Rows.Lookup(k); !had {
@@ -283,7 +283,7 @@ func ChangeEvents[K comparable, V, R any](
 	})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		// Such a delete is meant for outputs. After a Filter, f may rely on getting one of the values.
-		if r.IsErasure && !c.HasOld && !c.HasNew && !allDeletes {
+		if r.Erasure != nil && !c.HasOld && !c.HasNew && !allDeletes {
 			return
 		}
 		if v, done := call(r, k, c); done {

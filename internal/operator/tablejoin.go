@@ -125,7 +125,7 @@ func joinUpdates[K comparable, V, V2, R any](
 		// earlier build has found a partner, which counts only for an erasure.
 		standsAlone := keep && (c.HasOld || c.HasNew)
 		mayHaveLostPartner := (side.SendsDeletes || !done) && !c.HasNew
-		erases := r.IsErasure && t.Stores().Edits().ErasesUnsent(n, c.HasNew)
+		erases := r.Erasure != nil && t.Stores().Edits().ErasesUnsent(r.Erasure, n, c.HasNew)
 		if !ok && !standsAlone && !mayHaveLostPartner && !erases {
 			return
 		}
@@ -169,7 +169,7 @@ func StoreRows[K comparable, V any](
 		t.Current().SetNode(n)
 		var done bool
 		c.Old, c.HasOld, done = update(k, c.New, c.HasNew, r.Time)
-		erases := r.IsErasure && !c.HasNew
+		erases := r.Erasure != nil && !c.HasNew
 		if !done && !erases {
 			expired.Drop(r)
 			return

@@ -38,7 +38,7 @@ func SkipUnchanged(t *engine.Context, in *Port, isInDoubt bool, next any) any {
 			isRepeat = isRepeat && isKeyData
 		}
 		isUnchanged := isEqual && isRepeat
-		erases := r.IsErasure && len(newRow) == 0
+		erases := r.Erasure != nil && len(newRow) == 0
 		// A correction or a replayed dead letter may be meant to repair what is downstream.
 		if !isUnchanged || t.Stores().Edits().IsCorrecting() || erases || slices.ContainsFunc(r.Headers, isReplayHeader) {
 			send(r)

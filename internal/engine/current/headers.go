@@ -41,19 +41,27 @@ func SchemaOf(h input.Header) (ofKey, ofValue bool) {
 	return ofKey, !ofKey
 }
 
-// erasureHeader carries Rec.IsErasure through a repartition topic or a store. It is the first
-// header, so that other records cost no search.
-const erasureHeader = "kolk.erasure"
-
-// MarkErasure returns a copy of the headers of a record that follows from an erasure.
-func MarkErasure(headers []input.Header) []input.Header {
-	return append([]input.Header{{Key: erasureHeader, Value: []byte{}}}, headers...)
+// Erasure marks the updates that follow from an erasure. Operators of tables then also delete rows
+// that they seem never to have sent: they compute that with today's functions, and an earlier build
+// may have sent the row.
+type Erasure struct {
+	// Outputs are the topics that may get such deletes. Any other would learn the key from them.
+	Outputs []string
 }
 
-// CutErasure undoes MarkErasure, and reports whether the headers had the mark.
-func CutErasure(headers []input.Header) (others []input.Header, isErasure bool) {
+// erasureHeader carries Rec.Erasure through a repartition topic or a store. It is the first header,
+// so that other records cost no search.
+const erasureHeader = "kolk.erasure"
+
+// Mark returns a copy of the headers of a record that follows from the erasure.
+func (e *Erasure) Mark(headers []input.Header) []input.Header {
+	return append([]input.Header{{Key: erasureHeader, Value: []byte(strings.Join(e.Outputs, " "))}}, headers...)
+}
+
+// CutErasure undoes Erasure.Mark. e is nil if the headers have no mark.
+func CutErasure(headers []input.Header) (others []input.Header, e *Erasure) {
 	if len(headers) == 0 || headers[0].Key != erasureHeader {
-		return headers, false
+		return headers, nil
 	}
-	return headers[1:], true
+	return headers[1:], &Erasure{Outputs: strings.Fields(string(headers[0].Value))}
 }

@@ -28,13 +28,15 @@ func TestOnlyHeadersThatCameInNameASchema(t *testing.T) {
 }
 
 func TestErasureIsMarkedByTheFirstHeader(t *testing.T) {
-	headers, mark := []input.Header{{Key: "a"}}, input.Header{Key: "kolk.erasure", Value: []byte{}}
-	marked := MarkErasure(headers)
+	headers, mark := []input.Header{{Key: "a"}}, input.Header{Key: "kolk.erasure", Value: []byte("x y")}
+	erasure := &Erasure{Outputs: []string{"x", "y"}}
+	marked := erasure.Mark(headers)
 	equal(t, "marked", marked, []input.Header{mark, {Key: "a"}})
-	equal(t, "cut", results(CutErasure(marked)), results(headers, true))
-	equal(t, "the mark alone", results(CutErasure(MarkErasure(nil))), results([]input.Header{}, true))
+	equal(t, "cut", results(CutErasure(marked)), results(headers, erasure))
+	equal(t, "the mark of 0.7.0", results(CutErasure([]input.Header{{Key: mark.Key, Value: []byte{}}})),
+		results([]input.Header{}, &Erasure{Outputs: []string{}}))
 	for _, others := range [][]input.Header{nil, headers, {{Key: "a"}, mark}} {
-		equal(t, "not marked", results(CutErasure(others)), results(others, false))
+		equal(t, "not marked", results(CutErasure(others)), results(others, (*Erasure)(nil)))
 	}
 }
 

@@ -27,10 +27,8 @@ type Rec struct {
 	// IsRestored is set if an operator has read the input record from its store. Other records that
 	// follow from this input record may have gone ahead before a restart.
 	IsRestored bool
-	// IsErasure is set if the update follows from an erasure. Operators of tables then also delete
-	// rows that they seem never to have sent: they compute that with today's functions, and an
-	// earlier build may have sent the row.
-	IsErasure bool
+	// Erasure is nil unless the update follows from an erasure.
+	Erasure *Erasure
 	// Sender has the dead letter of a kept record, or of one that a timer sends; may be nil.
 	Sender *Sender
 	// Reentry is set for a replayed dead letter that is meant for one node.

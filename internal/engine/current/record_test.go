@@ -33,7 +33,7 @@ func recOf(offset, at int64) Rec {
 // usedRec has every field set, as operators may leave it when they panic.
 func usedRec() Rec {
 	r := recOf(5, 6)
-	r.NullKey, r.Kept, r.IsRestored, r.IsErasure = true, true, true, true
+	r.NullKey, r.Kept, r.IsRestored, r.Erasure = true, true, true, new(Erasure)
 	r.Repaired, r.Sender, r.Reentry = new(Repaired), new(Sender), new(Reentry)
 	return r
 }

@@ -17,7 +17,7 @@ func (t *Set) Take(i int) {
 	t.env.Current.Take(i, r, t.env.Queues.HeadTime(i).At)
 	if len(r.Headers) > 0 && in.Repartition {
 		rec := t.env.Current.Rec()
-		rec.Headers, rec.IsErasure = current.CutErasure(r.Headers)
+		rec.Headers, rec.Erasure = current.CutErasure(r.Headers)
 	}
 	if t.env.Current.IsTimed() { // otherwise the source sets its node only when it needs to
 		t.env.Current.SetNode(in.Node)
@@ -35,7 +35,7 @@ func (t *Set) Process(i int) {
 	if !isReplayed || t.reenter(t.env.Sub.Inputs[i].Node) {
 		t.sources[i].reader.Process(rec)
 	}
-	rec.IsErasure = false // what is due now does not follow from it
+	rec.Erasure = nil // what is due now does not follow from it
 	if len(suspicions) > 0 {
 		t.countOverdue(i, suspicions)
 	}

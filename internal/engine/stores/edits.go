@@ -1,9 +1,11 @@
 package stores
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -19,6 +21,7 @@ type Edits struct {
 	members map[string]func(row state.Found, key []byte) // by store
 
 	isCorrecting bool
+	erasure      *current.Erasure                   // from SetOutputs
 	risks        map[*graph.Node]graph.ErasureRisks // filled by the first erasure that needs them
 }
 
@@ -53,9 +56,26 @@ func (x *Edits) IsCorrecting() bool { return x.isCorrecting }
 // repartition topic.
 func (x *Edits) SetCorrecting(is bool) { x.isCorrecting = is }
 
+// SetOutputs sets current.Erasure.Outputs for the next erasures.
+func (x *Edits) SetOutputs(topics []string) { x.erasure = &current.Erasure{Outputs: topics} }
+
 // ErasesUnsent reports whether an erasure makes a node delete a row that it seems never to have
 // sent. keepsRow is set if the node's input still has a row, as an aggregate of the erased key may.
-func (x *Edits) ErasesUnsent(n *graph.Node, keepsRow bool) bool {
+func (x *Edits) ErasesUnsent(e *current.Erasure, n *graph.Node, keepsRow bool) bool {
+	risks := x.risksOf(n)
+	// Another branch may just have written that row, and the delete would remove it.
+	mayHitRightRow := keepsRow && risks.SharesOutput
+	return x.MayTell(e, n) && !mayHitRightRow && !risks.CountsJoins
+}
+
+// MayTell reports whether the outputs downstream of a node may learn the keys of an erasure.
+func (x *Edits) MayTell(e *current.Erasure, n *graph.Node) bool {
+	outputs := x.risksOf(n).Outputs
+	isAllowed := func(topic string) bool { return slices.Contains(e.Outputs, topic) }
+	return len(outputs) == 0 || slices.ContainsFunc(outputs, isAllowed)
+}
+
+func (x *Edits) risksOf(n *graph.Node) graph.ErasureRisks {
 	risks, isKnown := x.risks[n]
 	if !isKnown {
 		if x.risks == nil {
@@ -64,9 +84,7 @@ func (x *Edits) ErasesUnsent(n *graph.Node, keepsRow bool) bool {
 		risks = x.set.config.Graph.ErasureRisksOf(n)
 		x.risks[n] = risks
 	}
-	// Another branch may just have written that row, and the delete would remove it.
-	mayHitRightRow := keepsRow && risks.SharesOutput
-	return !mayHitRightRow && !risks.CountsJoins
+	return risks
 }
 
 // Edit gives entries of a store another value, or deletes them if value is nil, the last entry
@@ -131,5 +149,8 @@ func (x *Edits) EraseMember(slot int, rows []state.Found, key []byte) {
 func (x *Edits) begin(at int64, isErasure bool) {
 	now := x.set.config.Current
 	now.BeginTimer(max(at, 0))
-	now.Rec().IsErasure = isErasure
+	now.Rec().Erasure = nil
+	if isErasure {
+		now.Rec().Erasure = cmp.Or(x.erasure, new(current.Erasure))
+	}
 }

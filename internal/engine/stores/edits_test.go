@@ -5,6 +5,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -41,7 +42,7 @@ func withRows(t *testing.T) *world {
 // doing describes the current record.
 func (w *world) doing() string {
 	r := w.Current.Rec()
-	return fmt.Sprintf("at %d, input %d, erasure %t", r.Time, r.Input, r.IsErasure)
+	return fmt.Sprintf("at %d, input %d, erasure %t", r.Time, r.Input, r.Erasure != nil)
 }
 
 // watchTable makes "a" the store of a table, and returns the updates that it sends.
@@ -170,10 +171,13 @@ func TestUnsentRowsAreErasedOnlyWhereThatHarmsNothing(t *testing.T) {
 	join := node(counted)
 	join.Sends, join.Lookups = graph.Updates, []string{"a"}
 	node(join).ShowsChanges = true
+	e := &current.Erasure{Outputs: []string{"out"}}
 	answers := func(n *graph.Node) []bool {
-		return []bool{w.Edits().ErasesUnsent(n, false), w.Edits().ErasesUnsent(n, true)}
+		return []bool{w.Edits().ErasesUnsent(e, n, false), w.Edits().ErasesUnsent(e, n, true)}
 	}
 	equal(t, "without risks", answers(alone), []bool{true, true})
 	equal(t, "with a shared output", answers(sharing), []bool{true, false})
 	equal(t, "with a join whose updates count", answers(counted), []bool{false, false})
+	e.Outputs = nil
+	equal(t, "with an output that lacks the key", answers(sharing), []bool{false, false})
 }

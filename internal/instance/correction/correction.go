@@ -33,6 +33,8 @@ type correction struct {
 	partition   int32
 	value       []byte // encoded
 	plan        Plan
+	lookups     []Lookup
+	outputs     []string // see findOutputs
 	// upstreamTime is the least event time of the source partitions: see readUpstreamTime.
 	upstreamTime int64
 }
@@ -89,6 +91,9 @@ func (x *correction) parse(ctx context.Context) (err error) {
 	if len(x.main.key) > state.MaxKey || len(x.main.key)+len(x.value) > limit {
 		return invalid{fmt.Errorf("the entry is too large: a key may have %d bytes, and %s takes %d for key and value",
 			state.MaxKey, x.main.Changelog, limit)}
+	}
+	if x.Op == Erase && !x.isNote() {
+		return x.findOutputs(catalog)
 	}
 	return nil
 }

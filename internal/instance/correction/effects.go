@@ -47,7 +47,7 @@ func (x *correction) describe() {
 	if x.Op == Set {
 		p.Value, _ = x.main.Value.JSON(x.value)
 	} else {
-		p.Remains = x.remains()
+		p.Remains, p.Lookups = x.remains(), x.lookups
 	}
 	warn := func(applies bool, text string) {
 		if applies {
@@ -180,7 +180,7 @@ func (all *remainders) addTopics(c *cluster.Cluster) {
 	for _, g := range c.Graph.Globals {
 		inputs = append(inputs, g.Topic)
 	}
-	all.add("inputs:", inputs, "their retention ends; new records, or a reset, bring the key back")
+	all.add("inputs:", inputs, "their retention ends; new records bring the key back")
 	all.add("outputs and their readers:", outputs, "their retention ends, or a tombstone is compacted")
 	all.add("repartition topics:", internal, "kolk deletes the processed records")
 }
@@ -190,5 +190,5 @@ func (all *remainders) addCopies(c *cluster.Cluster) {
 	*all = append(*all,
 		Remainder{"state directories, also of standbys, and the copies that new instances take of them",
 			"a minute after their files are compacted, or you delete them"},
-		Remainder{"dead letters, savepoints, dual runs, errors in logs and in the failures topic", "you delete them"})
+		Remainder{"dead letters, earlier savepoints, dual runs, errors in logs and in the failures topic", "you delete them"})
 }

@@ -12,6 +12,8 @@ import (
 type Erasure struct {
 	Request Request // with a Partition, the erase is only there
 	Send    func(Request) (Plan, error)
+	// Holders returns Request.Holders. It is called only if there are rows to erase.
+	Holders func([]Lookup) []string
 
 	partitions []int32
 	plans      []Plan // of the partitions
@@ -64,6 +66,9 @@ func (e *Erasure) Execute() (_ Plan, tasks []string, err error) {
 			now[i].Conflict = hasChanged
 			return e.merge(now), nil, nil
 		}
+	}
+	if all := e.merge(now); !all.isEmpty() && len(all.Lookups) > 0 {
+		e.Request.Holders = e.Holders(all.Lookups)
 	}
 	for i, partition := range e.partitions {
 		r := e.request(partition)

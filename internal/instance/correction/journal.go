@@ -63,15 +63,52 @@ func Journal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the journal of corrections: %w", err)
 	}
-	all := make([]Entry, len(found))
-	byOffset := func(a, b cluster.Entry) int { return cmp.Compare(a.Offset, b.Offset) }
-	for i, record := range slices.SortedFunc(maps.Values(found), byOffset) {
-		if err := json.Unmarshal(record.Value, &all[i]); err != nil {
-			return nil, fmt.Errorf("read the journal of corrections, offset %d of %s: %w", record.Offset,
-				control.Topic(c.Application), err)
+	return Decode(c.Application, found)
+}
+
+// Decode returns the corrections among the entries of an application's control topic, the oldest
+// first. The result is not nil.
+func Decode(app string, records map[string]cluster.Entry) ([]Entry, error) {
+	all := []Entry{}
+	byOffset := func(a, b string) int { return cmp.Compare(records[a].Offset, records[b].Offset) }
+	for _, key := range slices.SortedFunc(maps.Keys(records), byOffset) {
+		if !strings.HasPrefix(key, JournalPrefix) {
+			continue
 		}
+		var e Entry
+		if err := json.Unmarshal(records[key].Value, &e); err != nil {
+			return nil, fmt.Errorf("read the journal of corrections, offset %d of %s: %w", records[key].Offset,
+				control.Topic(app), err)
+		}
+		all = append(all, e)
 	}
+	slices.SortStableFunc(all, func(a, b Entry) int { return a.Time.Compare(b.Time) }) // Append keeps no order
 	return all, nil
+}
+
+// Append adds entries to the journal, outside of any transaction.
+func Append(ctx context.Context, c *cluster.Cluster, entries []Entry) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	values := make(map[string]any)
+	for _, e := range entries {
+		values[JournalPrefix+e.ID] = e
+	}
+	return put(ctx, c, values)
+}
+
+// put creates the control topic unless it exists, and writes to it.
+func put(ctx context.Context, c *cluster.Cluster, values map[string]any) error {
+	if _, err := control.Create(ctx, c); err != nil {
+		return err
+	}
+	log := control.NewLog(c)
+	defer log.Close()
+	if err := log.Retry(ctx); err != nil {
+		return err
+	}
+	return log.Put(ctx, values)
 }
 
 // Corrected returns repair.Situation.IsCorrected. It reads the journal once, and only if it is

@@ -17,7 +17,6 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -199,6 +198,7 @@ func (x *correction) change(task *worker.Task) (c worker.Correction, err error) 
 		return worker.Correction{Slots: []int{x.main.slot}, Value: x.value,
 			Entries: func(int) ([]state.Found, error) { return entry, nil }}, err
 	}
+	c.Outputs = x.outputs
 	if x.isMember() {
 		c.Member = x.main.key
 	}
@@ -247,21 +247,8 @@ func journalError(err error) error {
 // openJournal reads the journal, and makes sure that it can be written: a record that the brokers
 // refuse in a transaction would end the instance.
 func openJournal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
-	if err := putInJournal(ctx, c, "", nil); err != nil {
+	if err := put(ctx, c, map[string]any{JournalPrefix: nil}); err != nil {
 		return nil, err
 	}
 	return Journal(ctx, c)
-}
-
-// putInJournal writes an entry outside of any transaction.
-func putInJournal(ctx context.Context, c *cluster.Cluster, id string, entry any) error {
-	if _, err := control.Create(ctx, c); err != nil {
-		return err
-	}
-	log := control.NewLog(c)
-	defer log.Close()
-	if err := log.Retry(ctx); err != nil {
-		return err
-	}
-	return log.Put(ctx, map[string]any{JournalPrefix + id: entry})
 }

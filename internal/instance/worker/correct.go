@@ -19,6 +19,8 @@ type Correction struct {
 	Value   []byte // nil deletes them
 	// Member, if not nil, is the key of a row upstream. The entries are that row in its groups.
 	Member []byte
+	// Outputs is as in current.Erasure.
+	Outputs []string
 	// JournalKey and JournalValue go to the control topic. At-least-once, they arrive before the
 	// changelog records.
 	JournalKey, JournalValue []byte
@@ -73,6 +75,7 @@ func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Corre
 	if err != nil || len(c.Slots) == 0 {
 		return err
 	}
+	t.Stores().Edits().SetOutputs(c.Outputs)
 	w.calls.task.Store(t)
 	for i := 0; i < len(c.Slots) && err == nil; i++ {
 		var entries []state.Found

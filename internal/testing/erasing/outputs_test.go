@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -196,6 +199,98 @@ func TestOnlyAnErasureDeletesARowThatAFilterLeavesOut(t *testing.T) {
 		}
 		if fmt.Sprint(got) != "[ann=]" || len(events) > 0 {
 			t.Errorf("the output got %v, want only the delete of ann; Changes got no value for %v", got, events)
+		}
+	})
+}
+
+// keysOf returns the keys of all records of a topic, tombstones included.
+func (w *world) keysOf(topic string) string {
+	w.Wait(5 * time.Second)
+	var keys []string
+	for _, r := range w.Read(topic) {
+		keys = append(keys, string(r.Key))
+	}
+	return strings.Join(keys, " ")
+}
+
+func isPaid(_, v string) bool { return v == "paid" }
+
+func TestOutputThatNeverHadTheKeyDoesNotLearnIt(t *testing.T) {
+	for name, declare := range map[string]func(plans, orders table) table{
+		"filter":       func(plans, _ table) table { return plans.Filter(isPaid) },
+		"held updates": func(plans, _ table) table { return plans.OnCommit().Filter(isPaid).OnCommit() },
+		"join":         func(plans, orders table) table { return plans.Join(orders, both) },
+		"foreign-key join": func(plans, orders table) table {
+			return plans.Filter(isPaid).JoinForeign("fk", orders, func(k, _ string) (string, bool) { return k, true }, both)
+		},
+		"filter before groups too": func(plans, _ table) table {
+			paid := plans.Filter(isPaid)
+			paid.GroupBy(func(_, v string) (string, string) { return v, v }).Count("groups", many)
+			return paid
+		},
+	} {
+		for _, command := range []string{eraseAnn, "state erase plans ann --execute"} {
+			t.Run(name, func(t *testing.T) {
+				inWorld(t, 1, func(b *topology.Builder) {
+					plans, orders := b.Table("plans", in, many), b.Table("orders", other, many)
+					plans.Store()
+					orders.Store()
+					declare(plans, orders).To(out)
+				}, func(w *world) {
+					w.SendAtOnce(&kgo.Record{Topic: "other", Key: []byte("bo"), Value: []byte("tea"), Timestamp: start})
+					w.send(0, "ann=trial bo=paid")
+					before := w.keysOf("out")
+					w.run(0, command)
+					if got := w.keysOf("out"); before != "bo" || got != "bo" {
+						t.Errorf("the output had the keys %q, and has %q; want only bo", before, got)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestErasureReachesOnlyTheOutputThatHasTheKey(t *testing.T) {
+	narrowed(t, false, func(plans, _ table, filter narrow) table {
+		plans.Filter(func(k, _ string) bool { return k == "bo" }).To(topology.NewTopic("partner", serde.String(), serde.String()))
+		return filter(plans)
+	}, func(w *world) {
+		w.run(0, eraseAnn)
+		if keys, rows := w.keysOf("partner"), w.rowsOf("ann bo"); keys != "bo" || rows != "bo=bo:paid" {
+			t.Errorf("the partner has the keys %q, and the output the rows %q; want only bo in both", keys, rows)
+		}
+	})
+}
+
+func TestErasureKeepsTheRowOfAnotherTableInTheSameOutput(t *testing.T) {
+	inWorld(t, 1, func(b *topology.Builder) {
+		leads, customers := b.Table("leads", in, many), b.Table("customers", other, many)
+		leads.Store()
+		customers.Store()
+		leads.Filter(isPaid).To(out)
+		customers.To(out)
+	}, func(w *world) {
+		w.Send("other", "ann=customer")
+		w.send(0, "ann=trial")
+		w.run(0, "state erase leads ann --execute")
+		w.Wait(5 * time.Second)
+		if got := w.rowsOf("ann"); got != "ann=customer" {
+			t.Errorf("the output has %q, want ann=customer", got)
+		}
+	})
+}
+
+func TestOutputThatCannotBeReadGetsOnlyTheDeletesOfSentRows(t *testing.T) {
+	narrowed(t, false, func(plans, _ table, filter narrow) table { return filter(plans) }, func(w *world) {
+		fault := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "out", Err: kerr.TopicAuthorizationFailed,
+			Count: -1})
+		w.run(4, eraseAnn).Says("the erase is committed", "read output out")
+		w.run(4, "state erase plans bo --execute").Says("the erase is committed", "read output out")
+		fault.Remove()
+		w.run(3, "state get plans ann")
+		w.Wait(5 * time.Second)
+		if got := w.rowsOf("ann bo"); got != "ann=ann:trial" {
+			t.Errorf("the output has %q, want only the old row of ann", got)
 		}
 	})
 }

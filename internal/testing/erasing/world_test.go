@@ -45,7 +45,7 @@ type world struct {
 
 func inWorld(t *testing.T, partitions int32, declare func(*topology.Builder), body func(*world)) {
 	t.Helper()
-	apptest.Run(t, map[string]int32{"in": partitions, "other": partitions, "out": 1}, func(base *apptest.World) {
+	apptest.Run(t, map[string]int32{"in": partitions, "other": partitions, "out": 1, "partner": 1}, func(base *apptest.World) {
 		w := &world{World: base, declare: declare}
 		w.start()
 		body(w)

@@ -1,9 +1,7 @@
 // Package erase erases a key from all stores of a running application, and finds what remains.
 //
 // After a deploy has narrowed a table's Filter, an output can have a stale row of the key. An
-// erasure deletes that row only while the table still has the key. It does not if the filter feeds
-// a join whose updates become a stream, or for an aggregate in a topic that several operators
-// write.
+// erasure deletes that row only while the table still has the key: see Outputs.
 //
 // It sends the corrections of package correction store by store, upstream first. Before each, it
 // waits for the records in flight to that store: an earlier delete may empty a group there, or
@@ -35,6 +33,7 @@ type Job struct {
 	Except   []string           // stores
 	Wait     time.Duration      // for the records in flight to a store
 	Send     func(correction.Request) (correction.Plan, error)
+	Outputs  *Outputs
 	Progress interface {
 		Set(records, total int64)
 		End()
@@ -153,12 +152,12 @@ func (p *pass) visit(ctx context.Context, s *Store) error {
 		}
 	}
 	if s.Skipped == "" && !s.isDone {
-		if err := p.erase(s, correction.Sweep{}); err != nil {
+		if err := p.erase(ctx, s, correction.Sweep{}); err != nil {
 			return err
 		}
 	}
 	if s.table != nil {
-		if err := p.erase(s, correction.Sweep{Table: s.table.Name}); err != nil {
+		if err := p.erase(ctx, s, correction.Sweep{Table: s.table.Name}); err != nil {
 			return err
 		}
 	}
@@ -185,8 +184,9 @@ func (p *pass) request(s *Store, step correction.Sweep) correction.Request {
 }
 
 // erase makes one step in all partitions.
-func (p *pass) erase(s *Store, step correction.Sweep) error {
-	e := correction.Erasure{Request: p.request(s, step), Send: p.Send}
+func (p *pass) erase(ctx context.Context, s *Store, step correction.Sweep) error {
+	e := correction.Erasure{Request: p.request(s, step), Send: p.Send,
+		Holders: func(all []correction.Lookup) []string { return p.Outputs.Holders(ctx, all) }}
 	plan, err := e.Plan()
 	status, hasStatus := errors.AsType[*serve.StatusError](err)
 	switch {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -63,32 +62,8 @@ func (p *pass) remains(ctx context.Context) (all []correction.Remainder, err err
 // countLeft counts the rows of the key that compaction would leave in a changelog. A window expires
 // without a tombstone, and its task cannot find it afterwards.
 func (p *pass) countLeft(ctx context.Context, s *Store, topic string) (n int, err error) {
-	ranges, err := p.Cluster.Ranges(ctx, cluster.Written, topic)
-	if err != nil {
-		return 0, err
-	}
 	defer p.Progress.End()
-	var read int64
-	for _, r := range ranges {
-		live := make(map[string]bool)
-		err := p.Cluster.Read(ctx, r, func(record changelog.Record) error {
-			read++
-			if read%4096 == 0 {
-				p.Progress.Set(read, 0)
-			}
-			if record.Value == nil {
-				delete(live, string(record.Key))
-			} else if s.isOfKey(record.Key) {
-				live[string(record.Key)] = true
-			}
-			return nil
-		})
-		if err != nil {
-			return 0, err
-		}
-		n += len(live)
-	}
-	return n, nil
+	return countRows(ctx, p.Cluster, topic, cluster.Written, s.isOfKey, func(read int64) { p.Progress.Set(read, 0) })
 }
 
 func (s *Store) isOfKey(name []byte) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -69,7 +70,10 @@ func (e *Env) eraseEverywhere(cmd *cobra.Command, r correction.Request, wait tim
 	ctx := cmd.Context()
 	except, _ := cmd.Flags().GetStringSlice("except")
 	return e.withChangelogs(ctx, except, func(_ *Target, c *inspect.Changelogs, _ []*text.Store) error {
-		job := erase.Job{Cluster: c.Cluster, Request: r, Except: except, Wait: wait, Send: send, Progress: c.Progress}
+		outputs := &erase.Outputs{IsEverywhere: len(except) == 0,
+			WithCluster: func(f func(*cluster.Cluster) error) error { return f(c.Cluster) }}
+		job := erase.Job{Cluster: c.Cluster, Request: r, Except: except, Wait: wait, Send: send, Outputs: outputs,
+			Progress: c.Progress}
 		report, err := job.Plan(ctx)
 		if err != nil {
 			return correctionError(err, false)
@@ -90,8 +94,18 @@ func (e *Env) eraseEverywhere(cmd *cobra.Command, r correction.Request, wait tim
 		if err != nil || !e.execute {
 			return err
 		}
-		return e.eraseVerdict(report)
+		return cmp.Or(e.eraseVerdict(report), unreadOutputs(outputs))
 	})
+}
+
+// unreadOutputs is the result of an erase that is committed. A second one would find no row, and
+// send nothing.
+func unreadOutputs(o *erase.Outputs) error {
+	if o.Err() == nil {
+		return nil
+	}
+	return exit(CannotTell, "the erase is committed, but an output may keep a row that an earlier build has sent: %v; "+
+		"look the key up there, and produce a tombstone if you find it", o.Err())
 }
 
 func showErasePlan(out *output.Printer, r erase.Report) {

@@ -80,9 +80,8 @@ tables and tables with SourceIsChangelog change only through their topics.`
 
 const aboutStateErase = "" +
 	`Deletes a key from the stores of one operator, with its windows, sessions, versions, elements and
-timers, and lists where its data remains. Tables send deletes downstream, also for rows that a
-filter or a join leaves out. It has the same needs as "state set". After a failure, run it again.
-docs/state.md has the other steps of an erasure.
+timers, and lists where its data remains. Tables send deletes downstream. It has the same needs as
+"state set". After a failure, run it again. docs/state.md has the other steps of an erasure.
 
 "state erase --all-stores KEY" erases the key from all stores, from upstream to downstream, with one
 transaction for each store and partition. Before each store, it waits up to --wait for the records
@@ -96,13 +95,15 @@ exit code only if no store was searched.
 Afterwards, check "status": a SQL sink without the right key columns waits at the deletes. Under
 at-least-once, a crash can leave an erase half done.
 
-If a deploy has narrowed a table's Filter, an output can still have an old row of the key. An erase
-does not delete that row if the table no longer has the key, if the filter feeds a join whose
-updates become a stream, or if it is an aggregate in a topic that several operators write.
+An output can have a row that an earlier build has sent, and that a filter or a join now leaves out.
+So the command reads the outputs downstream of these operators in full, and sends such a delete only
+to those that have the key. If it cannot read one, it sends none there, and exits with 4. Groups and
+the results of foreign-key joins have other keys, and get such deletes unchecked. The old row stays
+if the table no longer has the key, if the filter feeds ToEach or a join whose updates become a
+stream, or if it may be the row of another table that writes the same topic.
 
-A key stays erased through a backfill, and through "savepoint restore --replace". That may refuse a
-savepoint from before the erasure, so create a new one. A reset, or a restore under a new name,
-forgets the erasure.
+The key stays erased through a backfill, a restore, a cut-over and a reset, or that command refuses.
+A restore may refuse a savepoint from before the erasure, so create a new one.
 
 What is erased:
   - For a ranking, a distinct count, Min or Max, give its own key, without a slot. To take a row out
@@ -130,8 +131,9 @@ const aboutStateJournal = "" +
 the input offsets of each correction and a salted hash of its key, but no values. An erase from all
 stores also lists the stores that had no row of the key, without a partition.
 
-"reset" clears the journal, and "savepoint restore --replace" keeps it. The first correction creates
-the topic, so instances need READ and WRITE on it, and the ACLs with which they create changelogs.`
+Savepoints and restores carry the journal, and "reset" keeps its erasures. The first correction
+creates the topic, so instances need READ and WRITE on it, and the ACLs with which they create
+changelogs.`
 
 const aboutStateVerify = "" +
 	`Compares the stores in --state-dir with their changelogs. It checks the checkpoint from which a
