@@ -64,6 +64,9 @@ func (s *run) correct(r *rand.Rand) {
 		}
 	}
 	s.moving.Wait()
+	if !s.Settings.Callers && s.ctx.Err() == nil { // they expect the state that the verdict has seen
+		s.eraseAndRebuild(r, graph.GraphOf(top))
+	}
 }
 
 // secrets returns a record with the secret key for each input. It may be in any partition, as with

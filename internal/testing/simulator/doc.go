@@ -40,6 +40,7 @@
 //	sink.go, database.go     a SQL sink, and what it writes to
 //	letters.go               records that fail, and their replay
 //	corrections.go           verbs that change a key, after the verdict
+//	stayserased.go           restores, resets, cut-overs and backfills after an erasure
 //	backlogs.go              the backlogs that those callers meet
 //	callers.go, watchers.go  Send, reads with tokens and Watch, after the verdict
 //	untilend.go              run --until-end, after the verdict
