@@ -64,11 +64,21 @@ func Create(ctx context.Context, c *cluster.Cluster) (isNew bool, err error) {
 // Read returns the committed entries whose keys have a prefix; none if there is no topic. It waits
 // for open transactions.
 func Read(ctx context.Context, c *cluster.Cluster, prefix string) (map[string]cluster.Entry, error) {
-	r, err := Table(c).Range(ctx, cluster.Written)
+	entries, _, err := ReadOf(ctx, c, c.Application, prefix)
+	return entries, err
+}
+
+// ReadOf is Read for any application of the cluster.
+func ReadOf(ctx context.Context, c *cluster.Cluster, app, prefix string) (
+	entries map[string]cluster.Entry, exists bool, err error) {
+	t := Table(c)
+	t.Name = Topic(app)
+	r, err := t.Range(ctx, cluster.Written)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return Table(c).Entries(ctx, r, prefix)
+	entries, err = t.Entries(ctx, r, prefix)
+	return entries, r.Topic != "", err
 }
 
 func topicError(doing, topic string, err error) error {

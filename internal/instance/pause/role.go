@@ -41,6 +41,9 @@ type Role struct {
 	key string
 }
 
+// HeirIn returns Role.Heir, given the entries of a control topic.
+func HeirIn(entries map[string]cluster.Entry) string { return roleOf(entries, false).Heir }
+
 func roleOf(entries map[string]cluster.Entry, isDual bool) Role {
 	var r Role
 	for key, e := range entries {

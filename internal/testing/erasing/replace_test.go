@@ -4,10 +4,10 @@ package erasing
 
 import (
 	"crypto/sha256"
+	"encoding/json/v2"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -138,15 +139,22 @@ func TestFlagsOfARestoreDoNotUndoAnEarlierErasure(t *testing.T) {
 	})
 }
 
-// setCreated gives a savepoint the time of another machine's clock.
-func (w *world) setCreated(dir string, at time.Time) {
-	path := filepath.Join(dir, "manifest.json")
-	manifest, err := os.ReadFile(path)
+func (w *world) editManifest(dir string, edit func(*savepoint.Manifest)) {
+	s, err := savepoint.Open(dir)
 	w.OK(err)
-	created := fmt.Appendf(nil, `"created": %q`, at.UTC().Format(time.RFC3339))
-	manifest = regexp.MustCompile(`"created": *"[^"]*"`).ReplaceAll(manifest, created)
-	w.OK(os.WriteFile(path, manifest, 0o600))
+	edit(&s.Manifest)
+	manifest, err := json.Marshal(s.Manifest)
+	w.OK(err)
+	w.OK(os.WriteFile(filepath.Join(dir, "manifest.json"), manifest, 0o600))
 	w.OK(os.WriteFile(filepath.Join(dir, "manifest.sha256"), fmt.Appendf(nil, "%x", sha256.Sum256(manifest)), 0o600))
+}
+
+// withoutJournal makes a manifest one of 0.7.0.
+func withoutJournal(m *savepoint.Manifest) { m.Journal = nil }
+
+// setCreated gives a savepoint of 0.7.0 the time of another machine's clock.
+func (w *world) setCreated(dir string, at time.Time) {
+	w.editManifest(dir, func(m *savepoint.Manifest) { m.Journal, m.Created = nil, at })
 }
 
 func TestOffsetsOrderAnErasureAndASavepointWhoseClocksDiffer(t *testing.T) {

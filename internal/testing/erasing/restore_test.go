@@ -90,9 +90,6 @@ func TestRestoreLeavesAnErasedKeyOutOfItsFollowersAndKeepsItsNewRecords(t *testi
 }
 
 func TestRestoreThatWouldBringAnErasedKeyBackIsRefused(t *testing.T) {
-	byValue := func(b *topology.Builder) {
-		b.Stream(in).GroupBy(func(_, v string) string { return v }).Count("totals", many)
-	}
 	for _, c := range []struct {
 		declare     func(*topology.Builder)
 		since, says string

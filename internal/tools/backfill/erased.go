@@ -91,8 +91,8 @@ func (x *execution) findCorrectedKeys() error {
 			return nil
 		}
 		for _, c := range open {
-			isElsewhere := c.Store == s.Name && !c.FoundNothing() && c.Partition != want.partition
-			if c.key != nil || isElsewhere || !slices.Contains(c.stores, s) {
+			// The entry's partition is no help: a restore may have moved the key to another one.
+			if c.key != nil || !slices.Contains(c.stores, s) {
 				continue
 			}
 			if erase.IsOf(c.Entry, key) {

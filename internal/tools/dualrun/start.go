@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/grown"
+	"github.com/kolkstreams/kolk/internal/tools/replace"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -233,7 +234,11 @@ func (p *Start) restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 		}
 		return r.New.setRole(ctx, role)
 	}
-	plan, err := savepoint.Prepare(ctx, v.Client, s, o)
+	prepare := replace.Prepare
+	if s.ID == "" { // it rebuilds its state from the inputs, which has checks of its own
+		prepare = savepoint.Prepare
+	}
+	plan, err := prepare(ctx, v.Client, s, o)
 	if err != nil {
 		return err
 	}

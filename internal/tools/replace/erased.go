@@ -47,7 +47,8 @@ type store struct {
 // erasure is an entry of the journal.
 type erasure struct {
 	correction.Entry
-	isEarlier, isSure bool // than the savepoint: see savepoint.Manifest.Order
+	app               string // in whose journal it was found first
+	isEarlier, isSure bool   // than the savepoint: see savepoint.Manifest.Order
 
 	in   *store
 	key  []byte          // nil unless the savepoint has records of it
@@ -73,7 +74,7 @@ func repeatErasures(ctx context.Context, p *savepoint.Plan, entries []*erasure) 
 		case e.in != nil:
 			x.all = append(x.all, e)
 		case isInBuild || e.FoundNothing():
-		case !e.isEarlier || slices.ContainsFunc(p.Positions, goesBack):
+		case !e.isEarlier || slices.ContainsFunc(p.Positions, x.goesBack):
 			return x.refuse(e, "this build lacks that store, so another one may get the key")
 		}
 	}
@@ -176,12 +177,12 @@ func (x *erasures) refuse(e *erasure, format string, args ...any) error {
 	s, why := x.plan.Savepoint, fmt.Sprintf(format, args...)
 	switch {
 	case e.isEarlier:
-		return savepoint.Refuse("%s, before the savepoint, and %s; give no --from before the saved offsets", e, why)
-	case s.Application != x.plan.Application:
-		return savepoint.Refuse("%s, and %s; restore a savepoint of %s from after the erasure", e, why, x.plan.Application)
+		return savepoint.Refuse("%s, before the savepoint, and %s; give a later --from", e, why)
+	case s.Application != e.app:
+		return savepoint.Refuse("%s, and %s; restore a savepoint of %s from after the erasure", e, why, e.app)
 	}
 	stores := x.backfillable()
-	if len(stores) == 0 {
+	if len(stores) == 0 || len(x.plan.Deleted) == 0 { // a backfill needs the present state
 		return savepoint.Refuse("%s, after the savepoint, and %s; restore a savepoint from after the erasure", e, why)
 	}
 	return savepoint.Refuse("%s, after the savepoint, and %s; start the instances, and repair the wrong stores with "+
@@ -216,14 +217,25 @@ func (e *erasure) mayBeLater() bool {
 
 // checkEarlier refuses rows of a key that was erased before the savepoint. They cannot be left out,
 // because they may be from later records.
-func (e *erasure) checkEarlier() error {
-	switch {
-	case len(e.rows) == 0:
+func (x *erasures) checkEarlier(ctx context.Context, e *erasure) error {
+	if len(e.rows) == 0 {
 		return nil
-	case e.in.isLoaded():
-		return savepoint.Refuse("%s, and the file of --rows has it; take its rows out of the file", e)
 	}
-	return savepoint.Refuse("%s, at about the time of the savepoint, which still has it; restore a later savepoint", e)
+	if !e.in.isLoaded() {
+		return savepoint.Refuse("%s, at about the time of the savepoint, which still has it; restore a later savepoint", e)
+	}
+	// The file may be an export of the savepoint, to which later records have brought the key back.
+	s, saved := x.plan.Savepoint, &erasure{Entry: e.Entry, key: e.key, rows: make(map[string]bool)}
+	err := s.Rows(s.Log(e.in.Decl))(ctx, func(_ int32, r *engine.Record) error {
+		if key, err := e.in.Owner(r.Key); err == nil && saved.isOf(key) && saved.covers(e.in, r.Key) {
+			saved.found(key, r)
+		}
+		return nil
+	})
+	if err != nil || len(saved.rows) > 0 {
+		return err
+	}
+	return savepoint.Refuse("%s, and the file of --rows has it; take its rows out of the file", e)
 }
 
 // hasVisited reports whether the command of an erasure has an entry for a store.
@@ -236,7 +248,7 @@ func (x *erasures) hasVisited(e *erasure, store string) bool {
 // leaveOut takes the key out of the stores of its operator, and of the tables that follow it.
 func (x *erasures) leaveOut(ctx context.Context, e *erasure) error {
 	if e.isEarlier {
-		return e.checkEarlier()
+		return x.checkEarlier(ctx, e)
 	}
 	if len(e.rows) == 0 {
 		// Such an entry may be of a key in a table upstream, whose window has expired there.

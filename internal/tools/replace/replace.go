@@ -1,12 +1,13 @@
-// Package replace restores a savepoint in place of the state that an application has.
+// Package replace restores a savepoint so that erased keys stay erased, also in place of the state
+// that an application has.
 //
-// It plans a reset, and then the restore as if that reset had happened. So all checks of both come
-// before the first deletion. They run as one member of the group, and the restore's lock replaces
-// that of the reset. So no instance starts in between, also not after a kill. Both locks name this
-// command, whose next attempt resets whatever it finds.
+// The journal of corrections follows the state. The savepoint has the earlier corrections. Later
+// erasures are repeated on its rows, and later entries of `state set` are left out or cleared.
 //
-// The journal of corrections stays true. The savepoint has the earlier corrections. Later erasures
-// are repeated on its rows, and later entries of `state set` are cleared.
+// To replace state, it plans a reset, and then the restore as if that reset had happened. So all
+// checks of both come before the first deletion. They run as one member of the group, and the
+// restore's lock replaces that of the reset. So no instance starts in between, also not after a
+// kill. Both locks name this command, whose next attempt resets whatever it finds.
 package replace
 
 import (
@@ -18,8 +19,8 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
-	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/reset"
@@ -45,41 +46,34 @@ func CheckStopped(p *savepoint.Plan) error {
 		ErrMustStop, p.Application, strings.Join(p.MustStop, ", "), reset.StaysMember)
 }
 
-// Prepare is savepoint.Prepare for an application that may have state. restore must have a Migrate,
-// and no Before.
+// Prepare is the function Prepare for an application that may have state. restore has no Before.
 func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Savepoint,
 	restore savepoint.RestoreOptions) (p *savepoint.Plan, err error) {
 	old, err := reset.PrepareForRestore(ctx, c, o.Reset, o.IsDryRun)
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", c.Application, err)
 	}
-	erased, undone, err := readJournal(ctx, c, s) // only now can no instance add to them
+	j, err := readJournal(ctx, c, s) // only now can no instance add to it
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("restore %s: %w", c.Application, err)
 	}
+	undone := j.undone()
 	for _, id := range undone {
 		old.Undo(id)
 	}
-	migrate := restore.Migrate
 	restore.Old = old
-	restore.Variant += " replace" // a plain restore of the same savepoint has kept the erased keys
-	restore.Migrate = func(ctx context.Context, p *savepoint.Plan) error {
-		if err := migrate(ctx, p); err != nil {
-			return err
-		}
-		return repeatErasures(ctx, p, erased)
-	}
+	restore.Variant += " replace" // a plain restore of the same savepoint has cleared no entry
 	restore.Before = func(ctx context.Context) error {
 		if err := old.CheckUnchanged(ctx); err != nil {
 			return err
 		}
 		return checkCreation(ctx, p)
 	}
-	p, err = savepoint.Prepare(ctx, c, s, restore)
+	p, err = j.prepare(ctx, restore)
 	if err != nil || p.IsDone {
 		return p, err
 	}
-	if err := errors.Join(checkSources(c, c.TopicFaults), old.CheckACLs(ctx, needs(p))); err != nil {
+	if err := errors.Join(checkSources(c, c.TopicFaults), old.CheckACLs(ctx, needs(p, j))); err != nil {
 		return nil, fmt.Errorf("restore %s: %w", c.Application, err)
 	}
 	if len(undone) > 0 {
@@ -89,31 +83,16 @@ func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Save
 	return p, nil
 }
 
-// readJournal returns all erasures, and the ids of the other entries that the savepoint lacks. The
-// savepoint of another application may lack any.
-func readJournal(ctx context.Context, c *admin.Client, s *savepoint.Savepoint) (
-	erased []*erasure, undone []string, _ error) {
-	journal, err := correction.Journal(ctx, c.Cluster)
-	for _, e := range journal {
-		includes, isSure := s.Order(e)
-		isEarlier := includes && s.Application == c.Application
-		switch {
-		case e.Op == correction.Erase:
-			erased = append(erased, &erasure{Entry: e, isEarlier: isEarlier, isSure: isSure, rows: make(map[string]bool)})
-		case !isEarlier:
-			undone = append(undone, e.ID)
-		}
-	}
-	return erased, undone, err
-}
-
 // isOptional reports whether the restore does without a topic that it cannot get.
 func isOptional(f *savepoint.Fill) bool { return f.Decl != nil && f.Decl.MayLag && f.Records == 0 }
 
 // needs returns the ACLs without which the restore would fail after the deletion.
-func needs(p *savepoint.Plan) (all []admin.ACL) {
+func needs(p *savepoint.Plan, j *journal) (all []admin.ACL) {
 	need := func(topic, operation string) {
 		all = append(all, admin.ACL{Resource: "topic", Name: topic, Operations: []string{operation}})
+	}
+	if len(j.missing()) > 0 {
+		need(control.Topic(p.Application), "WRITE")
 	}
 	for _, f := range p.Fills {
 		if !isOptional(f) {

@@ -17,7 +17,8 @@ import (
 // input is a topic whose records the restored application reads again.
 type input struct {
 	*savepoint.Position
-	keys *text.Codec
+	keys    *text.Codec
+	isMoved bool
 	// byKey are the hazards of records with the erased key. Any record may cause those of byAny.
 	byKey, byAny []hazard
 }
@@ -63,8 +64,16 @@ func (x *erasures) hazards(e *erasure) []hazard {
 	return all
 }
 
+// isMoved reports whether the saved offsets of a user's topic mean nothing, as after a failover.
+func isMoved(p *savepoint.Plan, position *savepoint.Position) bool {
+	return position.Saved != nil && !position.Input.IsInternal() && !p.KeepsOffsets(position, 0)
+}
+
 // goesBack reports whether --from makes the application read what the savepoint has counted.
-func goesBack(position *savepoint.Position) bool {
+func (x *erasures) goesBack(position *savepoint.Position) bool {
+	if isMoved(x.plan, position) {
+		return false
+	}
 	for partition, next := range position.Offsets {
 		if next < position.Saved.Committed(int32(partition)).Next {
 			return true
@@ -74,10 +83,10 @@ func goesBack(position *savepoint.Position) bool {
 }
 
 func (x *erasures) newInput(position *savepoint.Position, keys *text.Codec) *input {
-	in := &input{Position: position, keys: keys}
-	rereadsSaved := goesBack(position)
+	in := &input{Position: position, keys: keys, isMoved: isMoved(x.plan, position)}
+	rereadsSaved := x.goesBack(position)
 	for _, e := range x.all {
-		if e.isEarlier && !rereadsSaved {
+		if e.isEarlier && !rereadsSaved && !in.isMoved {
 			continue
 		}
 		for _, h := range x.hazards(e) {
@@ -88,6 +97,7 @@ func (x *erasures) newInput(position *savepoint.Position, keys *text.Codec) *inp
 			case !slices.Contains(upstream, in.Input.Node):
 			case showsKeys:
 				in.byKey = append(in.byKey, h)
+			case e.isEarlier && in.isMoved: // --from says that the savepoint lacks these records, and no key contradicts
 			case !e.FoundNothing() || len(e.rows) > 0: // else these records had left no row of the key
 				in.byAny = append(in.byAny, h)
 			}
@@ -129,7 +139,7 @@ func (x *erasures) read(ctx context.Context, in *input) error {
 		saved, read := in.Saved.Committed(r.Partition).Next, x.readBefore(r)
 		err := x.plan.Client.Read(ctx, r, func(record changelog.Record) error {
 			isLater := func(h hazard) bool {
-				if h.isEarlier && record.Offset >= saved {
+				if h.isEarlier && !in.isMoved && record.Offset >= saved {
 					return false
 				}
 				return h.follows(r, record, read[h.Command()])

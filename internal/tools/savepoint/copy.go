@@ -44,9 +44,10 @@ type copier struct {
 // logCopy is the copy of one partition.
 type logCopy struct {
 	*Partition
-	topic      *Topic
-	number     int32
-	tombstones time.Duration // how long the topic keeps them; 0 if it is not compacted
+	topic       *Topic
+	number      int32
+	isCompacted bool
+	tombstones  time.Duration // how long the topic keeps them; 0 if it is not compacted
 
 	position   int64     // all before it is copied
 	asOf       time.Time // the log had not gone past position then
@@ -80,6 +81,7 @@ func (x *copier) open(ctx context.Context) (err error) {
 		}
 		for _, l := range x.logs {
 			s := found[l.topic.Name]
+			l.isCompacted = s.Compacts
 			ms := s.DeleteRetentionMs.Or(math.MaxInt64)
 			if s.Compacts && ms < 1<<39 { // 17 years count as no limit, and a far longer time would overflow
 				l.tombstones = time.Duration(max(ms, 1)) * time.Millisecond
@@ -170,26 +172,19 @@ func (x *copier) copyLog(ctx context.Context, l *logCopy) (err error) {
 func (x *copier) extend(ctx context.Context, l *logCopy) error {
 	r := l.left()
 	l.position = r.From
-	var plain, packed []byte
+	var plain []byte
 	flush := func(next int64) error {
 		x.advance(next - l.position)
-		if l.position = next; len(plain) == 0 {
-			return nil
-		}
-		plain, packed = plain[:0], x.zip.EncodeAll(plain, packed[:0])
-		l.sum.Write(packed)
-		l.Bytes += int64(len(packed))
-		if free, err := diskfree.Bytes(x.Dir); err == nil && free-int64(len(packed)) < x.o.MinFreeDisk {
-			return fmt.Errorf("the disk has only %d bytes free, and min.free.disk is %d; %s", free, x.o.MinFreeDisk, diskRemedy)
-		}
-		return appendFile(x.path(l.topic, l.number), packed, false)
+		full := plain
+		l.position, plain = next, plain[:0]
+		return x.appendFrame(x.path(l.topic, l.number), l, full)
 	}
 	var diskErr error
 	_, err := x.reader.Restore(ctx, r, func(records []changelog.Record) error {
 		for i := 0; i < len(records) && diskErr == nil; i++ {
 			r := &records[i]
-			plain, l.offset, l.at = appendRecord(plain, r, l.offset, l.at), r.Offset, r.Timestamp
-			if l.Records++; len(plain) >= window {
+			plain = l.add(plain, r)
+			if len(plain) >= window {
 				diskErr = flush(r.Offset + 1)
 			}
 		}
@@ -199,6 +194,37 @@ func (x *copier) extend(ctx context.Context, l *logCopy) error {
 		return cmp.Or(diskErr, fmt.Errorf("read %s: %w", r, errors.Unwrap(err)))
 	}
 	return flush(r.End)
+}
+
+// add appends a record to the frame that is being filled.
+func (l *logCopy) add(plain []byte, r *changelog.Record) []byte {
+	plain = appendRecord(plain, r, l.offset, l.at)
+	l.offset, l.at = r.Offset, r.Timestamp
+	l.Records++
+	return plain
+}
+
+func (l *logCopy) checksum() string { return fmt.Sprintf("%x", l.sum.Sum(nil)) }
+
+// appendFrame compresses some records of a partition, and appends them to a file.
+func (x *copier) appendFrame(path string, l *logCopy, plain []byte) error {
+	if len(plain) == 0 {
+		return nil
+	}
+	packed := x.zip.EncodeAll(plain, nil)
+	l.sum.Write(packed)
+	l.Bytes += int64(len(packed))
+	if err := x.checkRoom(int64(len(packed))); err != nil {
+		return err
+	}
+	return appendFile(path, packed, false)
+}
+
+func (x *copier) checkRoom(bytes int64) error {
+	if free, err := diskfree.Bytes(x.Dir); err == nil && free-bytes < x.o.MinFreeDisk {
+		return fmt.Errorf("the disk has only %d bytes free, and min.free.disk is %d; %s", free, x.o.MinFreeDisk, diskRemedy)
+	}
+	return nil
 }
 
 func (x *copier) advance(n int64) {

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 )
 
 // CreateOptions are the options of Create.
@@ -73,7 +74,7 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 	}
 	defer func() { release(err == nil) }()
 	for _, step := range []func(context.Context) error{x.open, x.approach, x.await, x.cut, x.saveShapes,
-		x.saveSchemas, x.seal} {
+		x.saveSchemas, x.compact, x.seal} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -159,6 +160,9 @@ func (x *copier) cut(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := x.saveJournal(ctx); err != nil {
+		return err
+	}
 	isSame := func(a, b cluster.Offset) bool { return a.Next == b.Next && a.Metadata == b.Metadata }
 	if copied > 0 || !slices.EqualFunc(seen[0], seen[1], isSame) {
 		return changed("the state")
@@ -170,6 +174,17 @@ func (x *copier) cut(ctx context.Context) (err error) {
 		return err
 	}
 	return x.checkStillStopped(ctx)
+}
+
+// saveJournal runs while no task takes a correction, so the copies have exactly those that it finds.
+func (x *copier) saveJournal(ctx context.Context) error {
+	journal, err := correction.Journal(ctx, x.c.Cluster)
+	if cluster.IsDenied(err) { // an application can run without the topic, and needs its savepoints
+		x.c.Log.Warn("the savepoint lacks the journal of corrections", "error", err)
+		return nil
+	}
+	x.setJournal(journal)
+	return err
 }
 
 // checkStillStopped finds an instance that has started during the copy. Its open transaction shows

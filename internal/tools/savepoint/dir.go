@@ -83,7 +83,8 @@ func removeFiles(dir string) error {
 			err = cmp.Or(err, os.Remove(filepath.Join(dir, e.Name())))
 		}
 	}
-	return cmp.Or(err, os.RemoveAll(filepath.Join(dir, unfinishedDir, sumFile)))
+	return cmp.Or(err, os.RemoveAll(filepath.Join(dir, unfinishedDir, sumFile)),
+		os.RemoveAll(filepath.Join(dir, unfinishedDir, scratchDir)))
 }
 
 func appendFile(path string, content []byte, sync bool) error {
@@ -112,7 +113,7 @@ func syncDir(dir string) {
 func (x *copier) seal(context.Context) error {
 	for _, l := range x.logs {
 		if l.Records > 0 {
-			l.SHA256 = fmt.Sprintf("%x", l.sum.Sum(nil))
+			l.SHA256 = l.checksum()
 			if err := appendFile(x.path(l.topic, l.number), nil, true); err != nil {
 				return err
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -53,8 +54,13 @@ type Manifest struct {
 	WasRunning  bool      `json:"was_running"`
 	AtLeastOnce bool      `json:"at_least_once"`
 	Topics      []*Topic  `json:"topics"`
+	// Journal has the corrections before the savepoint. It is nil, and not empty, if they are not
+	// known: up to 0.7.0, and without access to the control topic.
+	Journal []correction.Entry `json:"journal,omitzero"`
 
 	names map[uint32]bool // namesIn the offsets that Survey has found
+	// isJournaled has the ids of Journal.
+	isJournaled map[string]bool
 }
 
 // Role is what a topic is to the application.

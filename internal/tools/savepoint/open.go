@@ -91,6 +91,7 @@ func (m *Manifest) decode(content []byte) error {
 	if m.Format != Format || changelog.ValidName(m.Application) != nil {
 		return errors.New("it lacks the format or the application")
 	}
+	m.setJournal(m.Journal)
 	seen := make(map[string]bool)
 	for i, t := range m.Topics {
 		if t.Count() == 0 || changelog.ValidName(t.Name) != nil || seen[t.Name] {

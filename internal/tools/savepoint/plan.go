@@ -28,6 +28,8 @@ type RestoreOptions struct {
 	Renamed map[string]string
 	// Migrate may change the Fills of a plan. It must move the rows if partition counts differ.
 	Migrate func(context.Context, *Plan) error
+	// Journal keeps erased keys erased. Commands get one from replace.Prepare.
+	Journal Journal
 	// Assumed, unless it is 0, replaces the partition counts of the inputs. Execute then refuses.
 	Assumed int32
 	// IsHeir is set if the application of the savepoint will hand its outputs over.
@@ -109,7 +111,8 @@ func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOption
 		p.Deleted, p.MustStop = o.Old.Topics(), o.Old.Members()
 	}
 	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.findUnopened,
-		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.noteRepeatedFinals, p.compare, p.count} {
+		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.repeatJournal, p.noteRepeatedFinals,
+		p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
 		}

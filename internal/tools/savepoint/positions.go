@@ -138,6 +138,12 @@ func (p *Plan) isSame(topic string, saved *Topic) bool {
 		saved.ID == p.Client.Topics.HexID(topic) && !slices.Contains(p.Deleted, topic)
 }
 
+// KeepsOffsets is isSame, and also holds for a mirror that --from has declared to keep them.
+func (p *Plan) KeepsOffsets(in *Position, partition int32) bool {
+	from := p.from(in, partition)
+	return from != nil && from.IsSaved || p.isSame(in.Topic, in.Saved)
+}
+
 func (p *Plan) findOffsets(ctx context.Context) error {
 	var faults []error
 	for _, from := range p.o.From {

@@ -77,10 +77,10 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 		}
 	}()
 	steps := []func(context.Context) error{
-		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.unlock,
+		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.copyJournal, x.unlock,
 	}
 	remedy := "the restore has been run again, or `reset`"
-	if p.o.Old != nil { // a reset would clear the journal
+	if p.o.Old != nil { // checkTarget refuses a plain restore then
 		remedy = "the restore has been run again with --replace"
 	}
 	for _, step := range steps {
@@ -343,9 +343,7 @@ func (x *restore) startsDualRun() bool {
 
 // target describes the offset at which a partition goes on.
 func (x *restore) target(in *Position, partition int32) meta.Restore {
-	next, from := in.Offsets[partition], x.from(in, partition)
-	isMirror := from != nil && from.IsSaved
-	keepsOffsets, isNew := isMirror || x.isSame(in.Topic, in.Saved), in.origin(partition) != partition
+	next, keepsOffsets, isNew := in.Offsets[partition], x.KeepsOffsets(in, partition), in.origin(partition) != partition
 	// A partition that continues a single old one keeps its place, so that the records of a key stay
 	// in order.
 	goesBack := keepsOffsets && !isNew && next < in.Committed(partition).Next

@@ -46,7 +46,7 @@ func restoreCommand(e *Env) *cobra.Command {
 				bar := e.Out.Progress("restoring")
 				o.Progress, o.Assumed, o.IsHeir = bar.Set, int32(assumed), retire.isAsked
 				notes := readTablesWhole(c.Resolved(), s, rows, &o)
-				prepare := savepoint.Prepare
+				prepare := replace.Prepare
 				if replaces && assumed == 0 { // --assume-partitions does not look at the old state
 					prepare = replace.Options{Reset: e.withPatience(t, reset.Options{}), IsDryRun: !e.execute}.Prepare
 				}

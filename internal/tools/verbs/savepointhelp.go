@@ -12,8 +12,9 @@ delete.retention.ms.
 Under at-least-once, stop all instances first, and make sure that they stop cleanly. kolk cannot
 detect a crash here, and records would count twice after a restore.
 
-The files are not encrypted, and only their owner can read them. They include old values that are
-not compacted yet.
+The files are not encrypted, and only their owner can read them. They include the journal of
+corrections, and old values that are not compacted yet. Once a key has been erased, the command
+compacts its copies of the changelogs after the pause, so that they lack the erased values.
 
 The command warns if this build could not restore the savepoint, as early in a deploy that adds a
 Repartition. Create another one when all tasks have committed. It exits with 3 for a retired
@@ -64,22 +65,28 @@ Where the inputs resume:
   A failover with --from loses the records that were unread at the savepoint in a topic that the
   topology both writes and reads.
 
+Erased keys:
+  A key that was erased after the savepoint is left out. If other state may depend on that key, or
+  the inputs would bring it back, the command refuses: use a later savepoint, or "backfill --start
+  DIR". Look erased keys up afterwards, because a record that is dated after the erasure can bring
+  one back. A "state set" from after the savepoint is undone.
+
+  The restored application gets the journal of corrections. It comes from the savepoint, and from
+  the control topics of the savepoint's application and of those that have retired it. That needs
+  READ on these topics. If the cluster has no such topic, the command says up to when it knows the
+  erasures, and restores the savepoint as it is.
+
 With --replace:
   The command first deletes the application's offsets and state, and needs the ACLs of "reset" too.
   All checks come before that, but only --execute can check the CREATE ACL. While instances run, a
-  dry run prints the plan and exits with 3. In JSON, plan.must_stop lists them. After an
-  interruption, do not run "reset", which would clear the journal of corrections.
+  dry run prints the plan and exits with 3. In JSON, plan.must_stop lists them.
 
   Outputs, the offsets of SQL sinks and a pause stay. All dead letters become "before-reset", so
   "dlq replay" holds them back. Settings that you gave internal topics by hand are lost. Remove the
   entries of Config.SkipRecords that name repartition topics, and delete the state directories.
 
-  A "state set" from after the savepoint is undone. A key that was erased after it is left out. If
-  other state may depend on that key, the command refuses: use "backfill --start DIR" instead. Look
-  erased keys up afterwards, because a record that is dated after the erasure can bring one back.
-
-  If the reset needs --delete or --keep, run "reset", and then restore without --replace. That can
-  bring erased keys back. Check the restore first, with a dry run under an unused name.
+  If the reset needs --delete or --keep, run "reset", and then restore without --replace. Check the
+  restore first, with a dry run under an unused name.
 
 With --retire:
   The savepoint's application stays paused for good, even after a restart. The new one sends the

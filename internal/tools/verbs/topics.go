@@ -26,7 +26,8 @@ commands that change something, such as reset.
 
 The application also runs without access to these topics, whose names begin with its own:
 
-  control-topic           It cannot be paused then.
+  control-topic           It cannot be paused or corrected then, and a restore of its savepoints
+                          needs READ.
   json-shapes-topic       Changed JSON types, and changed serde names with a space, are not refused.
                           The topic is compacted, has one partition, and needs READ, WRITE and
                           DESCRIBE_CONFIGS.
