@@ -189,7 +189,7 @@ func (d *Driver) Replay(from *Recording) {
 				n, exists := slices.BinarySearchFunc(p.Records, offset, func(r Record, at int64) int {
 					return cmp.Compare(r.Offset, at)
 				})
-				willBeRead := d.isOutput(name) || strings.HasSuffix(name, "-repartition") && offset >= p.Committed
+				willBeRead := d.isOutput(name) || consumed.MatchString(name[len(d.App):]) && offset >= p.Committed
 				if r := p.Records[min(n, len(p.Records)-1)]; exists || !willBeRead {
 					records = append(records, &kgo.Record{Topic: name, Partition: int32(i), Key: r.Key, Value: r.Value,
 						Headers: r.Headers, Timestamp: time.UnixMilli(r.Time)})

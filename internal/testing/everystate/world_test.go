@@ -112,7 +112,7 @@ func (w *releaseWorld) keepBoot() bool {
 	w.OK(err)
 	w.OK(json.Unmarshal(w.file(dir, "STATE"), &now))
 	w.OK(s.Close(false))
-	paths, err := filepath.Glob(filepath.Join(w.stateDir, w.driver.App, "tasks/*/STATE"))
+	paths, err := filepath.Glob(filepath.Join(w.stateDir, w.driver.App, "*/*/STATE")) // of tasks and of global tables
 	w.OK(err)
 	for _, path := range paths {
 		var m mark
