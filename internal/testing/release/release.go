@@ -17,6 +17,7 @@ import (
 )
 
 // latest is the full hash of the latest release: a server gives out a commit by no other name.
+// .ci/mixed reads this line.
 const latest = "e52e1da4f36e48ff9a051fe53783bf4ea30d5857"
 
 // quickCompile turns optimisations off for the release's own packages. The others keep their flags,
