@@ -160,7 +160,7 @@ oldoffsets: ## fences a real broker until it answers with old offsets; no record
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 1h ./oldoffsets $(ARGS)
 
-upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
+upgrade: ## opens every recording of every release; then upgrades, rolling deploys and rollbacks with the latest one on a real broker
 	@.ci/tools java javac mvn
 	@go test -tags scenarios -vet=off -count 1 -timeout 1h ./internal/testing/everystate -all
 	@cd integration && go test -vet=off -count 1 -timeout 1h -parallel 3 -v ./upgrade -all

@@ -12,9 +12,9 @@
 //
 // # To add an operator
 //
-// Add an entry to the file of its kind. Its traits say what it does with keys and time; graces,
+// Add an entry to laterEntries in entry.go. Its traits say what it does with keys and time; graces,
 // input and what is due follow from them. The model often is one that is there: each, aggregate,
-// inWindows, lookUp. Until a release has the operator, its entry is in newapi.go.
+// inWindows, lookUp.
 //
 // # Where to look
 //
