@@ -1,5 +1,7 @@
-// Package changelog manages kolk's internal topics in Kafka, and applications do not import it. It
-// creates and checks the topics, and it restores stores from them.
+// Package changelog manages kolk's internal topics in Kafka. It creates and checks the topics, and
+// it restores stores from them.
+//
+// The package is not for applications, and changes without notice.
 //
 // # Changelogs
 //

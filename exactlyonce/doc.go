@@ -1,7 +1,9 @@
-// Package exactlyonce runs the commit cycle of a worker, and applications do not import it. A
-// commit sends state changes, output and input offsets to the cluster, so that readers of committed
-// records see all of them or none. The package also decides what to do about every error on the
-// way. Both guarantees, exactly-once and at-least-once, use it.
+// Package exactlyonce runs the commit cycle of a worker. A commit sends state changes, output and
+// input offsets to the cluster, so that readers of committed records see all of them or none. The
+// package also decides what to do about every error on the way. Both guarantees, exactly-once and
+// at-least-once, use it.
+//
+// The package is not for applications, and changes without notice.
 //
 // The package does not know tasks, stores or topologies. A worker passes a [Participant], which
 // hands out the changes. In return it gets a [Driver], which owns the worker's Kafka client:

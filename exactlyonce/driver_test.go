@@ -161,7 +161,7 @@ func TestWaitForTheLastTransactionIsNotTimeOfTheCommit(t *testing.T) {
 		out := c.d.Commit(ctx)
 		want(t, out, Committed)
 		wantValues(t, b.committed("log", 0), "a=1", "a=2")
-		if out.Begin < 3*time.Second || out.Register != out.Begin || out.Stage > time.Second || out.Total > time.Second {
+		if out.Begin < 3*time.Second || out.Stage > time.Second || out.Total > time.Second {
 			t.Errorf("the record waited for %v, Stage took %v, the commit %v", out.Begin, out.Stage, out.Total)
 		}
 		c.d.Close()

@@ -1,4 +1,6 @@
-// Package rebalance assigns tasks to the members of a group, and applications do not import it.
+// Package rebalance assigns tasks to the members of a group.
+//
+// The package is not for applications, and changes without notice.
 //
 // A task is a sub-topology on one partition, written 0_3 for sub-topology 0 on partition 3. It
 // reads this partition of every topic of its sub-topology. A topic with fewer partitions is missing

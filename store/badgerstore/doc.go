@@ -1,6 +1,7 @@
-// Package badgerstore is kolk's own backend on disk, which applications do not use directly. It
-// stores the rows of one task in Badger. kolk opens it for every task, and Config takes no other
-// backend.
+// Package badgerstore is kolk's own backend on disk. It stores the rows of one task in Badger. kolk
+// opens it for every task, and Config takes no other backend.
+//
+// The package is not for applications, and changes without notice.
 //
 // The changelog holds the same rows, and the changelog is authoritative. So this package never
 // guesses how to repair a damaged directory. It empties a directory that it cannot trust, and the

@@ -1,5 +1,7 @@
-// Package memstore is kolk's own backend in memory, and applications do not import it. It
-// keeps the rows of stores that are declared with store.InMemory, and those of tests.
+// Package memstore is kolk's own backend in memory. It keeps the rows of stores that are declared
+// with store.InMemory, and those of tests.
+//
+// The package is not for applications, and changes without notice.
 //
 // A checkpoint is a new root of copy-on-write trees. So the time to apply a checkpoint depends only
 // on the number of its rows. Meanwhile, reads of the previous checkpoint go on. Nothing is written
