@@ -14,7 +14,6 @@
 //	upgrade    compares existing state with the topology
 //	repair     which command can repair a store
 //	text       keys, values and rows as JSON
-//	errortypes the errors of package current, under the names that users see
 //	invariants the switch for the checks in tests
 //	local      runs all tasks in one goroutine
 //

@@ -51,13 +51,12 @@ func TestLetterOfAKeptRecordIsWhatItsSenderSent(t *testing.T) {
 	equal(t, "the record's headers", r.Headers, headers(own...))
 }
 
-// Consumers of dead letters may compare this header.
-func TestErrorsKeepTheTypeNamesThatReleasesHaveWritten(t *testing.T) {
+func TestLetterNamesTheTypeOfItsError(t *testing.T) {
 	for want, cause := range map[string]error{
-		"*engine.PanicError":  current.Try(func() { panic("bad") }),
-		"*engine.RecordError": &current.RecordError{Err: errBad},
-		"*fmt.wrapError":      fmt.Errorf("call: %w", &current.PanicError{}),
-		"state.Failed":        state.Failed{Err: errBad},
+		"*current.PanicError":  current.Try(func() { panic("bad") }),
+		"*current.RecordError": &current.RecordError{Err: errBad},
+		"*fmt.wrapError":       fmt.Errorf("call: %w", &current.PanicError{}),
+		"state.Failed":         state.Failed{Err: errBad},
 	} {
 		g := newRig(t, Config{OnProduce: dead})
 		g.Fail("produce", nil, g.take(7), cause)
