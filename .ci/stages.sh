@@ -6,7 +6,7 @@
 kolk=github.com/kolkstreams/kolk
 GOFLAGS="$(go env GOFLAGS) -gcflags=all=-dwarf=false -ldflags=-w"
 for packages in debezium examples/... integration/... internal/testing/... internal/tools/... serde/avro \
-	store/storetest topology topology/topologytest; do
+	topology topology/topologytest; do
 	GOFLAGS+=" '-gcflags=$kolk/$packages=-l -dwarf=false'"
 done
 export GOFLAGS

@@ -15,9 +15,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/collection"
 	"github.com/kolkstreams/kolk/internal/testing/statetest"
+	"github.com/kolkstreams/kolk/internal/testing/storetest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
-	"github.com/kolkstreams/kolk/store/storetest"
 )
 
 // elementWorld runs a store of elements as a task does, beside a model of type M.

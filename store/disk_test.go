@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/storetest"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/store/badgerstore"
-	"github.com/kolkstreams/kolk/store/storetest"
 )
 
 // Opening a database takes long, so there are fewer random runs than in memory.

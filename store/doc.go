@@ -82,6 +82,6 @@
 //
 // A store is on disk, in Badger, unless it is declared with InMemory. Both kinds have a changelog,
 // which cannot be turned off. Stores on disk share the budget kolk.Config.Memory. Applications
-// cannot supply another backend: the interface is internal. They need not import badgerstore,
-// memstore or storetest, which implement and test the two backends.
+// cannot supply another backend: the interface is internal. They need not import badgerstore or
+// memstore, which implement the two backends.
 package store

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/storetest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
-	"github.com/kolkstreams/kolk/store/storetest"
 )
 
 type account struct {

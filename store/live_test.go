@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/storetest"
 	"github.com/kolkstreams/kolk/store/memstore"
-	"github.com/kolkstreams/kolk/store/storetest"
 )
 
 func TestKeyValue(t *testing.T) { storetest.KeyValue(t, inMemory()) }

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/storetest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/memstore"
-	"github.com/kolkstreams/kolk/store/storetest"
 )
 
 // asked returns the answer to the parameters of a URL, as lines of JSON.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/storetest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/memstore"
-	"github.com/kolkstreams/kolk/store/storetest"
 	"github.com/kolkstreams/kolk/window"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/store/storetest"
+	"github.com/kolkstreams/kolk/internal/testing/storetest"
 )
 
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))

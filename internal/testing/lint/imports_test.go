@@ -28,7 +28,7 @@ type layer struct {
 // layers is the picture in DESIGN.md. What users declare (operator) and what runs it (instance,
 // cluster) do not know each other: they meet in engine.
 var layers = map[string]layer{
-	"testing":  {below: "tools", public: "topology/topologytest store/storetest"},
+	"testing":  {below: "tools", public: "topology/topologytest"},
 	"tools":    {below: "kolk", public: "cli cmd settings sqlsink"},
 	"kolk":     {below: "operator instance", public: "."},
 	"operator": {below: "engine", public: "topology debezium", isOffline: true},
@@ -127,10 +127,10 @@ var foreign = map[string]rule{
 	"github.com/twmb/murmur3":               {production: "internal/operator"},
 	"go.opentelemetry.io/otel":              {production: "metrics/otelproducer tracing", tests: "internal/testing/apptest internal/testing/alerting"},
 	"github.com/twmb/franz-go/plugin":       {production: "tracing"},
-	"github.com/google/go-cmp":              {production: "store/storetest", tests: "*"},
+	"github.com/google/go-cmp":              {production: "internal/testing/storetest", tests: "*"},
 	"github.com/anishathalye/porcupine":     {tests: "internal/testing/apptest"},
 	// checks whether a history of reads and writes is linearizable
-	"pgregory.net/rapid": {production: "store/storetest internal/testing/statetest internal/testing/tier", tests: "*"},
+	"pgregory.net/rapid": {production: "internal/testing/storetest internal/testing/statetest internal/testing/tier", tests: "*"},
 }
 
 // listed is what go list tells of a package.

@@ -113,7 +113,7 @@ func TestNoLongFiles(t *testing.T) {
 
 func TestLibraryCodeIsSmallAndReadable(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.test() || s.generated() || s.below("examples", "integration", "store/storetest") {
+		if s.test() || s.generated() || s.below("examples", "integration", "internal/testing/storetest") {
 			continue
 		}
 		for i, line := range s.lines {

@@ -11,7 +11,7 @@ import (
 
 func TestPropertyTestsHaveAFixedSeed(t *testing.T) {
 	drawsCases := func(imported string) bool {
-		return permits(short(imported), "pgregory.net/rapid store/storetest internal/testing/statetest")
+		return permits(short(imported), "pgregory.net/rapid internal/testing/storetest internal/testing/statetest")
 	}
 	for _, p := range list(t, ".") {
 		if slices.ContainsFunc(p.tests, drawsCases) && !slices.Contains(p.tests, module+"/internal/testing/tier") {

@@ -1,6 +1,4 @@
-// Package storetest tests kolk's own stores and backends, and applications do not import it. Its
-// functions take internal types, so the code below compiles only inside kolk. To test a topology,
-// use package topologytest.
+// Package storetest tests kolk's stores and backends.
 //
 // Backend compares a backend with a model. The model takes random checkpoints, scans, segments and
 // loads. A write can fail at every step. Afterwards the backend must have the whole checkpoint or
