@@ -86,13 +86,12 @@ type tracker struct {
 func addTracker[K comparable, V any](
 	g *groupedTable[K, V], first *storeRef, entries *state.Decl, o settings,
 ) (*typedNode[K, operator.Change[V]], *tracker) {
-	const ending = "-tracked-rows"
 	in := g.repartitioned(first.decl.Name, first.decl)
-	if entries.TTL == 0 || badName(first.decl.Name+ending) != "" { // earlier releases accept longer names
+	if entries.TTL == 0 {
 		return in, nil
 	}
 	layout := func() (string, any) { return "tracked", nil }
-	x := &tracker{declareSecond(g.at.b, first, ending, state.Decl{}, layout), entries, in.topic}
+	x := &tracker{declareSecond(g.at.b, first, "-tracked-rows", state.Decl{}, layout), entries, in.topic}
 	x.second.isAside = true
 	x.second.decl.MayLag, g.rows.tracked = true, append(g.rows.tracked, in.topic)
 	// The node takes no number, so that other nodes keep the names that earlier releases gave them.
@@ -106,9 +105,9 @@ func (x *tracker) belongsTo(main *node) {
 	}
 }
 
-// open returns nil if the task has no such store: see graph.Graph.Without.
+// open returns nil for an aggregation without a TTL.
 func (x *tracker) open(w *wiring) *operator.Tracker {
-	if x == nil || w.task.Stores().Named(x.second.decl.Name) == nil {
+	if x == nil {
 		return nil
 	}
 	return operator.NewTracker(w.task, x.second.decl.Name, x.entries, x.topic)

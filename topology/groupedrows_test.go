@@ -2,6 +2,7 @@ package topology_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -199,7 +200,22 @@ func TestCountThatHasExpiredForgetsTheRowsOfAnOpenWindow(t *testing.T) {
 	r.wantRow(seen, "counts", "a", "2")
 }
 
-// Earlier releases lack the store of tracked rows, as a count without a TTL does.
+func TestNameMustLeaveRoomForTheStoreOfTrackedRows(t *testing.T) {
+	build := func(length int) error {
+		b := topology.New()
+		groupedRows(b, store.FiniteKeys(10)).Count(strings.Repeat("n", length), store.TTL(time.Hour))
+		_, err := b.Build()
+		return err
+	}
+	if err := build(187); err != nil {
+		t.Error(err)
+	}
+	if err := build(188); err == nil || !strings.Contains(err.Error(), "-tracked-rows") {
+		t.Errorf("got %v, want a fault of the store of tracked rows", err)
+	}
+}
+
+// Stored state may lack the store of tracked rows, as a count without a TTL does.
 func TestTrackedRowsAreNotInTheFingerprint(t *testing.T) {
 	few := store.FiniteKeys(10)
 	plain, err := countRows(few, few).Build()

@@ -28,7 +28,7 @@ func (t *Topology) Fingerprint() string {
 	var lines []string
 	for _, p := range t.subTopologies {
 		for _, d := range p.stores {
-			if !d.MayLag { // it may come and go, and earlier releases lack it
+			if !d.MayLag { // it may be added to existing state
 				lines = append(lines, fmt.Sprintf("store %s %s source=%s", d.Full(), meta.StoreFormat(d), d.Source))
 			}
 		}

@@ -105,8 +105,7 @@ func New(cfg Config) (_ *Cluster, err error) {
 	return c, nil
 }
 
-// Open connects to the brokers, and finds or creates the topics of the graph. The Graph of the
-// result may lack stores: see ensureInternal.
+// Open connects to the brokers, and finds or creates the topics of the graph.
 func Open(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	c, err := New(cfg)
 	if err != nil {

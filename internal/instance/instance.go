@@ -114,7 +114,6 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if err != nil {
 		return nil, err
 	}
-	env.Graph = env.Cluster.Graph // without the stores that have no changelog
 	in.sender = in.newSender()
 	go env.Cluster.WatchBrokers(env.Context)
 	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)

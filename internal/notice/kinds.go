@@ -274,12 +274,6 @@ var (
 	// Subject: `TTL of store totals`
 	// See: rankings.md#a-grouped-table-with-a-ttl
 	RaisedTTL = define("raised-ttl", Info)
-	// An aggregation of a grouped table runs without its store of tracked rows, because the
-	// changelog cannot be created or used. The notice stays until the next start. Once the
-	// changelog exists and all instances have restarted, new aggregates are tracked.
-	// Subject: `changelog <topic>`
-	// See: rankings.md#a-grouped-table-with-a-ttl
-	UntrackedRows = defineWrong("untracked-rows", Info)
 )
 
 // Changed topologies.

@@ -80,7 +80,7 @@ type Decl struct {
 	// application for a while, the store lacks the records of that time.
 	Own bool
 	// MayLag says that the operator copes with a store that lacks records: see carried.Facts.Since.
-	// So releases without the store may run in between. The operator also runs without the store.
+	// So it may be added to state that was written without it.
 	MayLag bool
 	// Faults lists what is wrong with the declaration. Build reports it.
 	Faults []Fault

@@ -15,7 +15,6 @@ type Restore struct {
 	Sub     *graph.Sub
 	Input   *graph.Input
 	TopicID func(topic string) [16]byte
-	LeftOut []uint32 // parts that are not restored, by NameHash
 
 	Next, End int64 // the offset to commit, and the end of the partition
 	// KeepsOffsets is set if the records of the topic are at the same offsets as in the saved one.
@@ -174,5 +173,5 @@ func (c *Committed) restoredParts(to *Restore) (parts []Part) {
 			}
 		}
 	}
-	return slices.DeleteFunc(parts, func(p Part) bool { return slices.Contains(to.LeftOut, p.Name) })
+	return parts
 }

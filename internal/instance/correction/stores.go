@@ -51,7 +51,7 @@ func (x *correction) together(store string) (names []string, isProcessor bool) {
 			}
 		}
 	}
-	isLeftOut := func(name string) bool { // see graph.Graph.Without
+	isLeftOut := func(name string) bool { // an operator may have stores in other sub-topologies
 		return !slices.ContainsFunc(x.sub.Stores, func(d *state.Decl) bool { return d.Name == name })
 	}
 	return slices.DeleteFunc(names, isLeftOut), isProcessor

@@ -83,9 +83,6 @@ func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Save
 	return p, nil
 }
 
-// isOptional reports whether the restore does without a topic that it cannot get.
-func isOptional(f *savepoint.Fill) bool { return f.Decl != nil && f.Decl.MayLag && f.Records == 0 }
-
 // needs returns the ACLs without which the restore would fail after the deletion.
 func needs(p *savepoint.Plan, j *journal) (all []admin.ACL) {
 	need := func(topic, operation string) {
@@ -95,9 +92,7 @@ func needs(p *savepoint.Plan, j *journal) (all []admin.ACL) {
 		need(control.Topic(p.Application), "WRITE")
 	}
 	for _, f := range p.Fills {
-		if !isOptional(f) {
-			need(f.Topic, "DESCRIBE_CONFIGS")
-		}
+		need(f.Topic, "DESCRIBE_CONFIGS")
 		if f.Records > 0 {
 			need(f.Topic, "WRITE")
 		}
@@ -119,7 +114,7 @@ func checkCreation(ctx context.Context, p *savepoint.Plan) error {
 	var names []string
 	for _, f := range p.Fills {
 		isCreated := slices.Contains(p.Deleted, f.Topic) || c.Topics.IsMissing(f.Topic)
-		if isCreated && slices.Contains(internal, f.Topic) && !isOptional(f) {
+		if isCreated && slices.Contains(internal, f.Topic) {
 			names = append(names, f.Topic)
 		}
 	}

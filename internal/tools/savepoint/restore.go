@@ -39,8 +39,6 @@ type restore struct {
 	*Plan
 	*solo.Member
 	to *cluster.Cluster // may write
-	// leftOut has the stores that the offsets must not name, by meta.NameHash.
-	leftOut []uint32
 }
 
 // Execute restores the savepoint. Its first write is a commit that every start refuses, and its
@@ -158,9 +156,6 @@ func (x *restore) createTopics(ctx context.Context) (err error) {
 	if x.to, err = cluster.Open(ctx, config); err != nil {
 		return err
 	}
-	if err := x.leaveOutStores(); err != nil {
-		return err
-	}
 	return x.Client.Retry(ctx, "new topics", func() error { // a broker may not know them yet
 		if err := x.findRanges(ctx); err != nil {
 			return err
@@ -174,26 +169,6 @@ func (x *restore) createTopics(ctx context.Context) (err error) {
 		}
 		return nil
 	})
-}
-
-// leaveOutStores drops the stores that may lag and get no rows. If the offsets named one, instances
-// without access to its changelog could not start.
-func (x *restore) leaveOutStores() error {
-	var kept []*Fill
-	for _, f := range x.Fills {
-		mayLag := f.Decl != nil && f.Decl.MayLag
-		switch {
-		case mayLag && f.Records == 0:
-			x.leftOut = append(x.leftOut, meta.NameHash(f.Decl.Full()))
-		case mayLag && !slices.Contains(x.to.Graph.Stores(), f.Decl):
-			return fmt.Errorf("topic %s cannot be created, and the savepoint has rows for it; create it as `topics` says",
-				f.Topic)
-		default:
-			kept = append(kept, f)
-		}
-	}
-	x.Fills = kept
-	return nil
 }
 
 // fill writes all records, and checks by the ends of the topics that they have no others.
@@ -347,7 +322,7 @@ func (x *restore) target(in *Position, partition int32) meta.Restore {
 	// A partition that continues a single old one keeps its place, so that the records of a key stay
 	// in order.
 	goesBack := keepsOffsets && !isNew && next < in.Committed(partition).Next
-	return meta.Restore{App: x.Application, Sub: in.Sub, Input: in.Input, TopicID: x.to.Topics.ID, LeftOut: x.leftOut,
+	return meta.Restore{App: x.Application, Sub: in.Sub, Input: in.Input, TopicID: x.to.Topics.ID,
 		Next: next, End: x.ranges[in.Topic][partition].End, KeepsOffsets: keepsOffsets, IsNew: isNew,
 		ForgetsPlaces: in.Input.IsInternal() || goesBack || in.Partitions%max(in.Was, 1) != 0,
 		Stamp:         x.stamp, Now: time.Now().UnixMilli()}

@@ -31,9 +31,7 @@ The application also runs without access to these topics, whose names begin with
   json-shapes-topic       Changed JSON types, and changed serde names with a space, are not refused.
                           The topic is compacted, has one partition, and needs READ, WRITE and
                           DESCRIBE_CONFIGS.
-  failures-topic          Only the log names the record that has crashed an instance.
-  tracked-rows-changelog  An aggregate with a TTL may subtract rows that it never had. Once this
-                          changelog is in use, it is required.`
+  failures-topic          Only the log names the record that has crashed an instance.`
 
 func topicsCommand(e *Env) *cobra.Command {
 	var partitions uint16
