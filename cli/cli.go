@@ -30,17 +30,10 @@
 // Declare your flags with package flag, or as persistent flags of your cobra root. The commands
 // parse them before they build the topology, and one dash works as well as two.
 //
-// Avoid the names of kolk's flags. If a name clashes, the age of kolk's flag decides who gets the
-// value, so that a new release never takes a flag from you:
-//
-//   - If kolk's flag is newer than 0.5.0, only yours gets it.
-//   - If it came with 0.5.0, both get it, or the one that accepts it. If only one of the two flags
-//     takes a value, yours gets it: with your own -end DATE, `dev --end 2026-12-31` sets yours.
-//     With RunCommand or Service.Subcommand, these flags count as older.
-//   - If it is older, or belongs to backfill, kolk's gets it. Under Main and RunCommand yours does
-//     too, if all commands have that flag or if no command is given.
-//
-// If a cobra root calls SetGlobalNormalizationFunc, kolk's flags always win.
+// Avoid the names of kolk's flags, which docs/flags.md lists. If a name clashes, both flags get the
+// value, and both must accept it. If only one of the two takes a value, the commands refuse to run,
+// and name the flag. If a cobra root calls SetGlobalNormalizationFunc, only kolk's flag gets the
+// value.
 package cli
 
 import (

@@ -1,12 +1,12 @@
 package cli_test
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -70,50 +70,40 @@ func kolksValue(t *testing.T, root *cobra.Command, path, name string) func() str
 	return f.Value.String
 }
 
-func TestWhoGetsAFlagThatTheProgramHasToo(t *testing.T) {
-	const text, toggle = false, true
+// declare returns a set with a flag of the program, which takes a value or is a switch.
+func declare(name string, isSwitch bool) *flag.FlagSet {
+	own := flag.NewFlagSet("", flag.ContinueOnError)
+	if isSwitch {
+		own.Bool(name, false, "")
+	} else {
+		own.String(name, "", "")
+	}
+	return own
+}
+
+const takesValue, isSwitch = false, true
+
+func TestFlagsOfOneNameBothGetTheValue(t *testing.T) {
 	for _, c := range []struct {
-		path, name           string
-		isSwitch, hasOwnMain bool
-		line                 string
-		own, kolks           string
+		path, name       string
+		isSwitch         bool
+		line, own, kolks string
 	}{
-		// 0.5.0 has added these, and only one of the two takes a value.
-		{"dev", "end", text, false, "dev --end 2026-12-31", "2026-12-31", "false"},
-		{"dev", "end", text, false, "-end 2026-12-31 dev", "2026-12-31", "false"},
-		{"", "until-end", text, false, "-until-end friday", "friday", "false"},
-		{"run", "until-end", text, false, "run --until-end friday", "friday", "false"},
-		{"run", "until-end", text, false, "status --until-end friday", "friday", "false"},
-		{"plan", "sinks", text, false, "plan --sinks a,b", "a,b", "false"},
-		{"", "http-copy-stores", text, false, "status --http-copy-stores some", "some", ""},
-		{"state erase", "except", toggle, false, "state erase --except totals ann", "true", "[]"},
-		// They have the same form, so programs of both releases get their value.
-		{"", "until-end", toggle, false, "--until-end", "true", "true"},
-		{"dev", "end", toggle, false, "dev --end", "true", "true"},
-		{"state erase", "except", text, false, "state erase --all-stores --except totals ann", "totals", "[totals]"},
-		{"dualrun cutover", "tolerance", text, false, "dualrun cutover v2 --tolerance 5s", "5s", "1e-09"},
-		// This one is newer than 0.5.0.
-		{"run", "keep-open", toggle, false, "run --until-end --keep-open", "true", "false"},
-		{"run", "keep-open", text, true, "run --until-end --keep-open 5m", "5m", "false"},
-		{"", "keep-open", toggle, false, "-keep-open", "true", "false"},
-		// These are as old as their commands.
-		{"state scan", "limit", text, false, "state scan totals --limit 5", "", "5"},
-		{"reset", "execute", text, false, "reset --execute", "", "true"},
-		{"backfill", "start", text, false, "backfill totals --start saved", "", "saved"},
-		{"", "listen", text, false, "-listen :80", ":80", ":80"},
-		{"", "brokers", text, false, "status -brokers b:1", "b:1", "b:1"},
-		// No program with its own main is older than the flag.
-		{"dev", "end", text, true, "dev --end orders.jsonl", "", "true"},
+		{"", "until-end", isSwitch, "--until-end", "true", "true"},
+		{"run", "keep-open", isSwitch, "run --until-end --keep-open", "true", "true"},
+		{"dev", "end", isSwitch, "-end dev", "true", "true"},
+		{"state scan", "limit", takesValue, "state scan totals --limit 5", "5", "5"},
+		{"state erase", "except", takesValue, "state erase --all-stores --except totals ann", "totals", "[totals]"},
+		{"", "listen", takesValue, "-listen :80", ":80", ":80"},
+		{"", "brokers", takesValue, "status -brokers b:1", "b:1", "b:1"},
+		// These commands lack kolk's flag.
+		{"state scan", "limit", takesValue, "-limit 5", "5", "0"},
+		{"run", "until-end", isSwitch, "status --until-end", "true", "false"},
 		// kolk's -o is a shorthand.
-		{"", "o", text, false, "status -o json", "json", "table"},
+		{"", "o", takesValue, "status -o json", "json", "table"},
 	} {
 		t.Run(c.line, func(t *testing.T) {
-			e, own := cli.EnvOf(unbuilt, c.hasOwnMain), flag.NewFlagSet("", flag.ContinueOnError)
-			if c.isSwitch {
-				own.Bool(c.name, false, "")
-			} else {
-				own.String(c.name, "", "")
-			}
+			e, own := cli.EnvOf(unbuilt, false), declare(c.name, c.isSwitch)
 			root, long := e.Root("shop"), c.name
 			if c.name == "o" {
 				long = "output"
@@ -127,46 +117,44 @@ func TestWhoGetsAFlagThatTheProgramHasToo(t *testing.T) {
 	}
 }
 
-func TestTextThatOnlyKolksFlagAcceptsIsNotRefused(t *testing.T) {
-	e, own := cli.EnvOf(unbuilt, false), flag.NewFlagSet("", flag.ContinueOnError)
-	root, tolerance := e.Root("shop"), own.Duration("tolerance", time.Minute, "")
-	kolks := kolksValue(t, root, "dualrun cutover", "tolerance")
-	parseInMain(t, e, root, own, "dualrun cutover v2 --tolerance 0.01")
-	if *tolerance != time.Minute || kolks() != "0.01" {
-		t.Errorf("the program has %v, and kolk %s", *tolerance, kolks())
-	}
-}
-
-func TestOwnFlagWinsOverThatOfAFutureRelease(t *testing.T) {
-	for name, declare := range map[string]func(root, status *cobra.Command) *string{
-		"of one command":  func(_, status *cobra.Command) *string { return status.Flags().String("region", "", "") },
-		"of the root":     func(root, _ *cobra.Command) *string { return root.Flags().String("region", "", "") },
-		"of all commands": func(root, _ *cobra.Command) *string { return root.PersistentFlags().String("region", "", "") },
+func TestFlagsOfOneNameAreRefusedIfOnlyOneTakesAValue(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		isSwitch bool
+		line     string
+	}{
+		{"end", takesValue, ""},
+		{"end", takesValue, "dev --end 2026-12-31"},
+		{"end", takesValue, "dev --end=2026-12-31"},
+		{"limit", isSwitch, "status"},
 	} {
-		for _, line := range []string{"status --region eu", "-region eu", "-region=eu status"} {
-			for _, hasOwnMain := range []bool{false, true} {
-				e, own := cli.EnvOf(unbuilt, hasOwnMain), flag.NewFlagSet("", flag.ContinueOnError)
-				root, region := e.Root("shop"), own.String("region", "", "")
-				kolks := declare(root, subcommand(root, "status"))
-				parseInMain(t, e, root, own, line)
-				if *region != "eu" || *kolks != "" {
-					t.Errorf("flag %s, %s: the program has %q, and kolk %q", name, line, *region, *kolks)
-				}
-			}
+		want := "both have a flag --" + c.name + ", and only one of the two takes a value; rename"
+		var out strings.Builder
+		e := cli.EnvOf(unbuilt, false)
+		root := e.Root("shop")
+		root.SetErr(&out)
+		e.AddGoFlags(root, declare(c.name, c.isSwitch))
+		if code := e.Execute(t.Context(), root, strings.Fields(c.line)); code != verbs.Usage || !strings.Contains(out.String(), want) {
+			t.Errorf("%+v: code %d, %s", c, code, &out)
+		}
+
+		root = &cobra.Command{Use: "shop", SilenceErrors: true}
+		root.AddCommand(cli.Commands(unbuilt)...)
+		root.PersistentFlags().AddGoFlagSet(declare(c.name, c.isSwitch))
+		root.SetArgs(strings.Fields(cmp.Or(c.line, "run")))
+		if err := root.Execute(); cli.ExitCode(err) != verbs.Usage || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v, below a cobra root: %v", c, err)
 		}
 	}
 }
 
-func TestFlagOfACobraRootWinsOverALaterOne(t *testing.T) {
-	for _, c := range []struct{ path, name, line, own, kolks string }{
-		{"dev", "end", "streams dev --end 2026-12-31", "2026-12-31", "false"},
-		{"dev", "end", "streams dev -e 2026-12-31", "2026-12-31", "false"},
-		{"dev", "end", "--end 2026-12-31 streams dev", "2026-12-31", "false"},
-		{"state", "http-copy-stores", "streams state scan totals -e some", "some", ""},
-		{"state", "http-copy-stores", "streams state scan totals --http-copy-stores some", "some", ""},
-		{"dualrun compare", "store", "streams dualrun compare v2 --store totals", "totals", "[totals]"},
-		{"state scan", "limit", "streams state scan totals --limit 5", "", "5"},
-		{"status", "brokers", "streams status --brokers b:1", "", "b:1"},
+func TestFlagOfACobraRootGetsTheValueToo(t *testing.T) {
+	for _, c := range []struct{ path, name, line, kolks string }{
+		{"state scan", "limit", "streams state scan totals --limit 5", "5"},
+		{"state scan", "limit", "--limit 5 streams state scan totals", "5"},
+		{"state scan", "limit", "streams state scan totals -e 5", "0"}, // the shorthand is the program's alone
+		{"dualrun compare", "store", "streams dualrun compare v2 --store 5", "[5]"},
+		{"status", "brokers", "streams status --brokers 5", "5"},
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			root, streams := &cobra.Command{Use: "shop"}, &cobra.Command{Use: "streams"}
@@ -178,11 +166,8 @@ func TestFlagOfACobraRootWinsOverALaterOne(t *testing.T) {
 				root.SetArgs(args)
 				_ = root.Execute() // parse shows the error
 			})
-			if *own != c.own || kolks() != c.kolks {
-				t.Errorf("the program has %q and kolk %q, want %q and %q", *own, kolks(), c.own, c.kolks)
-			}
-			if isChanged := root.Flag(c.name).Changed; isChanged != (c.own != "") {
-				t.Errorf("Changed of the program's flag is %v", isChanged)
+			if *own != "5" || !root.Flag(c.name).Changed || kolks() != c.kolks {
+				t.Errorf("the program has %q and kolk %q, want 5 and %q", *own, kolks(), c.kolks)
 			}
 		})
 	}

@@ -12,8 +12,8 @@
 // These commands start three instances, in three terminals, and ask one of them:
 //
 //	go run ./shop -create 6
-//	go run ./shop -listen 127.0.0.1:8090 -state state-2
-//	go run ./shop -listen 127.0.0.1:8091 -state state-3
+//	go run ./shop -listen 127.0.0.1:8090 -state-dir state-2
+//	go run ./shop -listen 127.0.0.1:8091 -state-dir state-3
 //	curl localhost:8090/customers/anna/total
 //
 // The same server has the web page at /, all stores at /stores, the metrics at /metrics, and the

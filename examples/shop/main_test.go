@@ -66,7 +66,7 @@ func start(t *testing.T, c kolk.Config) *kolk.App {
 	}
 	root := new(cobra.Command)
 	root.AddCommand(cli.Commands(s)...)
-	root.SetArgs([]string{"run", "--create", "3", "--state", t.TempDir()})
+	root.SetArgs([]string{"run", "--create", "3", "--state-dir", t.TempDir()})
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {

@@ -48,9 +48,7 @@ type Env struct {
 
 	flags
 	logsJSON bool
-	// rootVerbs are the commands of the last Root. cobra would sort them when asked, and then suggest
-	// state for a mistyped status: TestRunCommandLeavesTheProgramsArgumentsAlone.
-	rootVerbs []*cobra.Command
+	declared kolksFlags
 
 	hasSaidRetired bool // a verb may connect more than once
 }

@@ -30,7 +30,7 @@ func TestAServiceRunsWithoutAVerbAndLogsJSON(t *testing.T) {
 		var s shoptest.Shop
 		shop := binaryOf(w, "", s.Builder)
 		shop.Config.Logger, shop.Config.StateDir = nil, ""
-		_, stop := shop.start("-application", "shop", "-create=2", "-state", w.T.TempDir(),
+		_, stop := shop.start("-application", "shop", "-create=2", "-state-dir", w.T.TempDir(),
 			"-on-decode-error", "dead-letter:dead")
 		defer stop()
 		w.Send("events", "e=no JSON")
