@@ -12,7 +12,7 @@ type Description struct {
 	Process, Host, Rack string
 	Workers             int
 	SubTopologies       []SubTopology
-	// Version is the version of the member's user data. Releases up to 96d1b14 have version 1.
+	// Version is the version of the member's user data. Releases up to 0.2.0 have version 1.
 	Version int
 	// IsLeaving means that the member drains.
 	IsLeaving bool

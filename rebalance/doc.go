@@ -93,7 +93,7 @@
 // The outer messages are those of Kafka's own assignors, so that tools can show the group: the
 // subscription is a ConsumerMemberMetadata of version 3, and the assignment is a
 // ConsumerMemberAssignment. Our part is their user data. It begins with two bytes: the version that
-// wrote it (3), and the oldest version that can read it (1). A later version that only appends
+// wrote it (4), and the oldest version that can read it (1). A later version that only appends
 // fields raises the first byte. Readers ignore fields that they do not know.
 //
 // Strings and lists begin with their length. Numbers are unsigned varints, unless a size is given:

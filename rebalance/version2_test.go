@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// 598abfd ignores what follows the fields that it knows.
-func TestVersion3OnlyAppends(t *testing.T) {
+// A member of version 2 ignores what follows the fields that it knows.
+func TestLaterVersionsOnlyAppend(t *testing.T) {
 	withMatches := sampleSync
 	withMatches.matches = map[string][]string{"a.*": {"ab"}}
 	for _, s := range []syncData{sampleSync, withMatches} {
@@ -18,13 +18,13 @@ func TestVersion3OnlyAppends(t *testing.T) {
 			t.Errorf("read %+v, %v", got, err)
 		}
 		s.version = 2
-		if want := []byte("\x03\x01" + string(s.append(nil)[2:]) + "\x02"); !bytes.Equal(is, want) {
+		if want := []byte("\x04\x01" + string(s.append(nil)[2:]) + "\x02"); !bytes.Equal(is, want) {
 			t.Errorf("\n got %q\nwant %q", is, want)
 		}
 	}
 	j := sampleJoin
 	j.version = 2
-	if is, want := sampleJoin.append(nil), append([]byte{3}, j.append(nil)[1:]...); !bytes.Equal(is, want) {
+	if is, want := sampleJoin.append(nil), append([]byte{4}, j.append(nil)[1:]...); !bytes.Equal(is, want) {
 		t.Errorf("\n got %q\nwant %q", is, want)
 	}
 }
@@ -35,8 +35,8 @@ func TestAssignmentHasTheOldestVersionOfAllMembers(t *testing.T) {
 		versions []byte // the first member leads
 		want     int
 	}{
-		{[]byte{3}, 3}, {[]byte{3, 3, 3}, 3}, {[]byte{3, 9}, 3}, {[]byte{3, 3, 2}, 2}, {[]byte{3, 1, 2}, 1},
-		{[]byte{3, unreadable}, 0}, {[]byte{2, 3}, 0}, {[]byte{1, 3}, 0},
+		{[]byte{4}, 4}, {[]byte{4, 4, 3}, 3}, {[]byte{3, 4}, 3}, {[]byte{4, 9}, 4}, {[]byte{4, 3, 2}, 2}, {[]byte{4, 1, 2}, 1},
+		{[]byte{4, unreadable}, 0}, {[]byte{2, 3}, 0}, {[]byte{1, 3}, 0},
 	} {
 		members := make(map[string]*Balancer)
 		var joined []kmsg.JoinGroupResponseMember

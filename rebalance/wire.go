@@ -13,8 +13,10 @@ import (
 // wireVersion is the version of the user data. The user data begins with two bytes: the version
 // that wrote it, and the oldest version that can read it. A later version that only appends fields
 // does not change the second byte. Readers ignore fields that they do not know.
+//
+// Version 4 has the fields of version 3. It tells its members from those of 0.4.0 to 0.7.0.
 const (
-	wireVersion  = 3
+	wireVersion  = 4
 	oldestReader = 1
 )
 

@@ -3,7 +3,6 @@ package topology
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
@@ -126,7 +125,6 @@ func checkRows[K comparable, V any](
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Err: err}
 	}
-	repairParts := partsRepairer(typed[V](t.value.s), name)
 	respells := !hasOneSpelling(serde.Name(t.key.s))
 	respelled := t.key.typ.Codec(keys)
 	return func(key, value []byte) ([]byte, []byte, error) {
@@ -135,17 +133,11 @@ func checkRows[K comparable, V any](
 			return nil, nil, fmt.Errorf("decode key: %w", err)
 		}
 		if value != nil {
-			v, err := values.Decode(value)
-			if err != nil {
+			if _, err := values.Decode(value); err != nil {
 				return nil, nil, fmt.Errorf("decode value: %w", err)
 			}
 			if strict, isRepaired := repairs.Take(value); isRepaired && strict != nil {
 				value = strict
-			} else if strict := repairParts(value); strict != nil {
-				// A validator, or the user's options, may see the repaired text differently.
-				if again, err := values.Decode(strict); err == nil && reflect.DeepEqual(v, again) {
-					value = strict
-				}
 			}
 		}
 		if respells {

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file says which live members kolk can work beside. The check is permanent, and its bound
-// rises with the releases. Other code for a live older member belongs in a compat.go of its
-// package, which names the release that ends it. Readers of stored bytes are never removed.
+// This file says which live members kolk can work beside. Only the latest release is tested there,
+// and no other code has a branch for an older instance.
 
-// OldestMember is the oldest supported version of the group's user data: that of 0.4.0.
+// OldestMember is the oldest supported version of the group's user data: that of 0.7.0. Releases
+// from 0.4.0 on have the same version, so the check lets them pass too.
 const OldestMember = 3
 
 // These are the cause and the next step in all messages about an older member.

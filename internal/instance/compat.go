@@ -2,35 +2,23 @@ package instance
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// An instance shares no group with a member that is older than cluster.OldestMember. It leaves, so
-// that the others get all tasks whichever release leads them, and joins again when that member is
-// gone. No release ends this file.
+// An instance shares no group with a member that is older than cluster.OldestMember. It ends, so
+// that the others get all tasks whichever release leads them.
 //
-// There is no check before the first join. Static members stay in the group after a stop, and their
-// successors would wait a whole session timeout for each other instead of replacing them.
-
-const (
-	groupCheckEvery  = time.Second
-	groupCheckWithin = 5 * time.Second
-)
-
-func (in *Instance) checkGroup() (cluster.GroupCheck, error) {
-	ctx, cancel := context.WithTimeout(in.env.Context, groupCheckWithin)
-	defer cancel()
-	return in.env.Cluster.CheckGroup(ctx)
-}
+// There is no check before the first join. Static members stay in the group after a stop, so even
+// a single instance would wait a whole session timeout for its predecessor instead of replacing it.
 
 // acceptAssignment reports whether the instance may run the tasks that it was just assigned. If
-// not, it has closed all tasks, and either another assignment or waitOutsideGroup follows.
+// not, it has closed all tasks, and either another assignment or the end of the instance follows.
 func (in *Instance) acceptAssignment() bool {
 	if in.assignment().MinVersion >= cluster.OldestMember {
 		return true
@@ -38,78 +26,48 @@ func (in *Instance) acceptAssignment() bool {
 	// The assignment alone proves nothing: a static member first gets that of its predecessor, and
 	// the version is also unknown if the leader cannot read some member.
 	found, err := in.checkGroup()
-	mustLeave := err != nil || found.OldMember != ""
-	if !mustLeave && !found.IsRebalancing {
+	if err == nil && found.OldMember == "" && !found.IsRebalancing {
 		return true
 	}
-	// If a rebalance hides the member, and it ends at once, this line is the only trace of the cause.
-	in.env.Log.Warn("taking no tasks, because a member may run "+cluster.OldRelease, "remedy", cluster.OldRemedy)
 	in.env.Observer.Assigned(false)
 	in.release(in.tasks.giveUp(nil), true)
-	if mustLeave {
-		in.noticeOldMember(found, err)
-		// Leaving from here would deadlock: the group's client waits for this callback when it closes.
-		select {
-		case in.mustLeave <- struct{}{}:
-		default:
-		}
+	switch {
+	case in.env.Context.Err() != nil:
+	case err != nil:
+		in.Fail(fmt.Errorf("kolk: check the releases of the other instances: %w", err))
+	case found.OldMember != "":
+		in.hasMetOldMember.Store(true)
+		in.Fail(fmt.Errorf("kolk: %s runs %w", found.OldMember, cluster.ErrOldMember))
+	default:
+		in.env.Log.Info("taking no tasks until the rebalance ends, because it hides the releases of the other members")
 	}
 	return false
 }
 
-// waitOutsideGroup leaves the group, and joins again when it has no member that is too old.
-func (in *Instance) waitOutsideGroup() {
-	env := in.env
-	in.leaveGroup()
-	in.keepReplicas(nil)
-	in.removeStaticMember()
-	select {
-	case <-in.mustLeave: // from a further assignment of the membership that has just ended
-	default:
-	}
-	for retry.Sleep(env.Context, groupCheckEvery) {
-		isGone := in.noticeOldMember(in.checkGroup())
-		if isGone {
-			in.Fail(in.joinGroup())
-			return
-		}
-	}
+// checkGroup outlasts an outage of the brokers.
+func (in *Instance) checkGroup() (found cluster.GroupCheck, err error) {
+	ctx := in.env.Context
+	err = retry.Policy{If: cluster.IsTemporary, Pause: time.Second}.Do(ctx, func() (err error) {
+		found, err = in.env.Cluster.CheckGroup(ctx)
+		return err
+	})
+	return found, err
 }
 
-// noticeOldMember sets or ends the notice, and reports whether no member is too old for certain.
-func (in *Instance) noticeOldMember(found cluster.GroupCheck, err error) (isGone bool) {
-	n := notice.Notice{Kind: notice.Group, Subject: "members of group " + in.env.Application}
-	switch {
-	case in.env.Context.Err() != nil:
-		return false
-	case err != nil:
-		n.Problem = "this instance takes no tasks until it knows the releases of the others: " + err.Error()
-		n.Remedy = "run `doctor`; kolk keeps trying"
-	case found.OldMember != "":
-		n.Problem = "this instance takes no tasks: " + found.OldMember + " runs " + cluster.OldRelease
-		n.Remedy = cluster.OldRemedy
-		in.env.Observer.Joining("another instance runs " + cluster.OldRelease) // probes show this, so no host
-	case found.IsRebalancing:
-		return false
-	}
-	in.env.Observer.Notice(n)
-	return n.Problem == ""
-}
-
-// removeStaticMember frees the tasks that the group would keep for this instance until its session
-// timeout.
-func (in *Instance) removeStaticMember() {
+// freeTasksForOldMember removes a static member that has met an old one from the group. Otherwise
+// the group would keep its tasks for it, for as long as it restarts within the session timeout.
+func (in *Instance) freeTasksForOldMember() {
 	env := in.env
-	if env.InstanceID == "" {
+	if env.InstanceID == "" || !in.hasMetOldMember.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(env.Context, groupCheckWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	left, err := env.Cluster.Admin.LeaveGroup(ctx, kadm.LeaveGroup(env.Application).InstanceIDs(env.InstanceID))
 	if err == nil {
 		err = left.Error()
 	}
-	if err != nil && env.Context.Err() == nil {
+	if err != nil {
 		env.Log.Warn("cannot leave the group; it waits for the session timeout", "error", err)
 	}
 }

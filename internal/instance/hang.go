@@ -27,15 +27,12 @@ func (in *Instance) hang() (longest time.Duration, err error) {
 	return longest, err
 }
 
-// watchWorkers gives the tasks to other instances while a function hangs, or while a member is too
-// old. One goroutine does both, so that neither joins the group while the other has left it.
+// watchWorkers gives the tasks to other instances while a function hangs.
 func (in *Instance) watchWorkers() {
 	limit := report.HangsAfter
 	for {
 		select {
 		case <-in.env.Context.Done():
-		case <-in.mustLeave:
-			in.waitOutsideGroup()
 		case <-time.After(hangLook):
 		}
 		if in.env.Context.Err() != nil {

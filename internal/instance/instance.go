@@ -82,9 +82,9 @@ type Instance struct {
 	tasks tasks
 	agent sync.WaitGroup // of env.Pauses, and of watchWriters
 
-	mustLeave chan struct{} // asks for waitOutsideGroup
-	drainTook time.Duration // of CloseTimeout
-	isFirst   bool          // the application had no offsets at the start
+	hasMetOldMember atomic.Bool   // see acceptAssignment
+	drainTook       time.Duration // of CloseTimeout
+	isFirst         bool          // the application had no offsets at the start
 }
 
 // Start connects to the brokers, and compares state and offsets with the topology. Join follows.
@@ -96,7 +96,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	} else if !isDual && graph.IsDual(cfg.Application) {
 		cfg.Graph = cfg.Declared
 	}
-	in := &Instance{cfg: cfg, fatal: make(chan error, 1), mustLeave: make(chan struct{}, 1), tasks: newTasks()}
+	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}
 	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
 	in.env = env
 	env.Context, in.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -398,6 +398,7 @@ func (in *Instance) close() {
 	if group := in.group.Load(); group != nil {
 		group.Close()
 	}
+	in.freeTasksForOldMember()
 	for _, w := range in.workers {
 		w.Cancel()
 	}

@@ -39,9 +39,8 @@ var (
 	// Subject: `start`
 	// See: requirements.md#a-single-broker
 	SlowStart = define("slow-start", Warning, "doctor")
-	// The instance waits for its group, which lacks topics, or has members of another program or of
-	// a release that is too old.
-	// Subject: `group shop`, `members of group shop`
+	// The instance waits for its group, which lacks topics, or has members of another program.
+	// Subject: `group shop`
 	Group = define("group", Warning)
 	// The brokers do not give what the task needs to open.
 	// Subject: `task 0_3`, `standby of task 0_3`

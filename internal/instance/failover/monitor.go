@@ -161,7 +161,7 @@ func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, onWindows)
 }
 
-// isDeclined reports whether the owner has no Beacon, as in older releases, or denies access to it.
+// isDeclined reports whether the owner has no Beacon, or denies access to it.
 func isDeclined(err error) bool {
 	if status, ok := errors.AsType[*serve.StatusError](err); ok {
 		return status.Status < http.StatusInternalServerError

@@ -14,7 +14,7 @@ import (
 // an instance without tasks delegates a token to the owner of the store.
 //
 // The query is an OpAwait with the token in Since. The response has an empty entry, and then the
-// marks of arrive. Release 0.4.0 ignores Since there, and responds with no entry.
+// marks of arrive.
 
 var errOtherVersion = fmt.Errorf("%w: another version of the application has the tasks", state.ErrMoved)
 

@@ -24,7 +24,7 @@ type Snapshot struct {
 	RestoreLeft    time.Duration
 	Notices        []notice.Notice // without Infos
 	// Infos are the notices of severity info. They are kept apart because alerts and Health.Degraded
-	// count Notices, and because 0.4.0 takes a kind that it does not know for a warning.
+	// count Notices.
 	Infos []notice.Notice
 	ended []noticeID // see NoticesByKind
 

@@ -3,6 +3,7 @@
 package apptest
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -14,11 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
 const (
-	oldVersion = 2 // of the user data of 0.3.0; version 3 only appends to it
+	oldVersion = 2 // of the user data of 0.3.0; later versions only append to it
 	oldSession = 45 * time.Second
 )
 
@@ -117,27 +119,21 @@ func (w *upgradeWorld) startOld(more ...kgo.Opt) *oldMember {
 	return m
 }
 
-// expectWaiting sends a second a, and checks that the instances leave all work to the old member.
-func (w *upgradeWorld) expectWaiting(old *oldMember, all ...*Instance) {
+// expectEnded sends a second a, and checks that the instances have ended with the cause and the step
+// to take, and have left all work to the old member.
+func (w *upgradeWorld) expectEnded(old *oldMember, all ...*Instance) {
 	w.T.Helper()
+	for _, r := range all {
+		err := r.Failed()
+		if !errors.Is(err, cluster.ErrOldMember) || !strings.Contains(err.Error(), `member "old"`) ||
+			!strings.Contains(err.Error(), "stop all") {
+			w.T.Errorf("beside the old member: %v", err)
+		}
+	}
 	w.Send("words", "a=1")
 	w.Wait(10 * time.Second)
 	if tasks := old.Assignment().Tasks; len(tasks) != 4 {
 		w.T.Errorf("the old member has the tasks %v, want all four", tasks)
-	}
-	_, before := old.client.GroupMetadata()
-	w.Wait(time.Minute)
-	if _, now := old.client.GroupMetadata(); now != before {
-		w.T.Errorf("the group has rebalanced %d more times", now-before)
-	}
-	for _, r := range all {
-		h := r.App.Health()
-		isIdle := !h.Ready && h.State == kolk.Joining && len(h.Tasks)+len(h.Standbys) == 0
-		saysWhy := len(h.Notices) == 1 && strings.Contains(h.Notices[0].Problem, `member "old"`) &&
-			strings.Contains(h.Notices[0].Remedy, "stop all") && strings.Contains(h.Reason, "0.3.0 or older")
-		if !isIdle || !saysWhy {
-			w.T.Errorf("beside the old member: %+v", h)
-		}
 	}
 	w.Same("beside the old member", w.Counts("totals"), map[string]int64{"a": 1})
 }
@@ -160,10 +156,9 @@ func TestInstanceLeavesAllWorkToAnOldLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inUpgradeWorld(t, func(w *upgradeWorld) {
 				old := w.startOld()
-				r := w.startNew(id)
-				w.expectWaiting(old, r)
+				w.expectEnded(old, w.startNew(id))
 				old.client.Close()
-				w.expectResumed(10*time.Second, r)
+				w.expectResumed(10*time.Second, w.startNew(id))
 			})
 		})
 	}
@@ -172,10 +167,7 @@ func TestInstanceLeavesAllWorkToAnOldLeader(t *testing.T) {
 func TestInstancesHandAllWorkToAnOldMemberThatJoinsLater(t *testing.T) {
 	inUpgradeWorld(t, func(w *upgradeWorld) {
 		a, b := w.startNew("").Ready(), w.startNew("b").Ready()
-		old := w.startOld()
-		w.expectWaiting(old, a, b)
-		old.client.Close()
-		w.expectResumed(10*time.Second, a, b)
+		w.expectEnded(w.startOld(), a, b)
 	})
 }
 
@@ -183,22 +175,14 @@ func TestInstanceCommitsBeforeItLeavesForAnOldMember(t *testing.T) {
 	inUpgradeWorld(t, func(w *upgradeWorld) {
 		c := w.Config("app")
 		c.Guarantee, c.CommitEvery = kolk.AtLeastOnce, time.Hour
-		w.Start(counting(), c).Ready()
+		r := w.Start(counting(), c).Ready()
 		w.Send("words", "a=1", "b=1", "c=1", "d=1", "e=1", "f=1", "g=1", "h=1")
 		w.Wait(time.Second)
 		w.startOld()
+		if err := r.Failed(); !errors.Is(err, cluster.ErrOldMember) {
+			w.T.Errorf("got %v, want ErrOldMember", err)
+		}
 		w.Settled("app", "words")
-	})
-}
-
-func TestInstancesResumeWhenTheSessionOfAKilledOldMemberEnds(t *testing.T) {
-	inUpgradeWorld(t, func(w *upgradeWorld) {
-		old := w.startOld()
-		before := w.startNew("")
-		w.expectWaiting(old, before)
-		old.cable.Unplug()
-		after := w.startNew("")
-		w.expectResumed(oldSession+10*time.Second, before, after)
 	})
 }
 
@@ -218,10 +202,7 @@ func TestStaticInstanceFreesTheTasksOfItsOldPredecessor(t *testing.T) {
 	inUpgradeWorld(t, func(w *upgradeWorld) {
 		oldA, oldB := w.startOld(kgo.InstanceID("a")), w.startOld(kgo.InstanceID("b"))
 		oldB.client.Close()
-		b := w.startNew("b")
-		w.expectWaiting(oldA, b)
-		oldA.client.Close()
-		w.expectResumed(oldSession+10*time.Second, b)
+		w.expectEnded(oldA, w.startNew("b"))
 	})
 }
 
@@ -237,23 +218,22 @@ func TestAssignmentOfAnOldPredecessorAloneIsNoReasonToLeave(t *testing.T) {
 	})
 }
 
-func TestInstanceThatCannotCheckTheGroupOfAnOldLeaderWaitsAndSaysSo(t *testing.T) {
+func TestInstanceOutlastsAnOutageWhileItChecksTheGroup(t *testing.T) {
 	inUpgradeWorld(t, func(w *upgradeWorld) {
 		old := w.startOld()
 		var isMended atomic.Bool
 		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			w.Fake.KeepControl()
 			resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "app", ErrorCode: kerr.UnknownServerError.Code}}
+			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "app", ErrorCode: kerr.CoordinatorLoadInProgress.Code}}
 			return resp, nil, !isMended.Load()
 		})
 		r := w.startNew("")
-		w.Wait(10 * time.Second)
-		if h := r.App.Health(); h.Ready || len(h.Tasks) > 0 || !r.pauseNotice("until it knows the releases") {
+		w.Wait(3 * time.Minute)
+		if h := r.App.Health(); h.State != kolk.Joining || len(h.Tasks) > 0 {
 			w.T.Errorf("while the group cannot be described: %+v", h)
 		}
 		isMended.Store(true)
-		w.expectWaiting(old, r)
-		w.OK(r.Stop())
+		w.expectEnded(old, r)
 	})
 }

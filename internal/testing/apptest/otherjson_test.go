@@ -3,6 +3,7 @@
 package apptest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -85,17 +86,38 @@ func TestJSONOfOthersIsPassedOnUnlessStrictSerdesRefuseIt(t *testing.T) {
 	})
 }
 
-// After a rollback, an older release decodes the rows on the disk.
 func TestGlobalTableKeepsJSONThatStrictSerdesRead(t *testing.T) {
 	t.Parallel()
 	keepsRows(t, serde.JSON[greeting](), greetings...)
+}
+
+// These rows are stored as they came, so the store's serde must be lenient too.
+func TestGlobalTableReadsJSONOfOthersWithinAValue(t *testing.T) {
+	t.Parallel()
 	const one, id = "\x01\x00\x00\x00\x01\x00\x00\x00", "\x00\x00\x00\x00\x01"
-	keepsRows(t, textIn(serde.List(serde.JSON[withText]())),
-		[3]string{"a", one + "\x0f\ufeff" + `{"Text":"x"}`, one + "\x0c" + `{"Text":"x"}`})
+	readsRow(t, serde.List(serde.JSON[withText]()), one+"\x0f\ufeff"+`{"Text":"x"}`,
+		func(row []withText) string { return row[0].Text }, "x")
 	reg, fake := registrytest.New()
 	fake.SeedSchema("in-value", 1, 1, sr.Schema{Schema: `{"required":["text"]}`, Type: sr.TypeJSON})
-	keepsRows(t, jsonschema.Validated[greeting](reg),
-		[3]string{"a", id + `{"text":"a","Count":2.0,"more":1}`, id + `{"text":"a","Count":2,"more":1}`})
+	readsRow(t, jsonschema.Validated[greeting](reg), id+`{"text":"a","Count":2.0,"more":1}`,
+		func(row greeting) string { return fmt.Sprint(row.Text, row.Count) }, "a2")
+}
+
+func readsRow[V any](t *testing.T, values serde.Serde[V], row string, show func(V) string, want string) {
+	t.Helper()
+	b := topology.New()
+	rows := b.GlobalTable("g", topology.NewTopic("in", serde.String(), values), store.FiniteKeys(9))
+	b.Stream(words).JoinGlobal(rows, func(k, _ string) (string, bool) { return k, true },
+		func(_ string, row V) string { return show(row) }).To(texts)
+	Run(t, map[string]int32{"in": 1, "words": 1, "texts": 1}, func(w *World) {
+		w.Send("in", "k="+row)
+		w.Send("words", "k=")
+		w.Start(b, w.Config("app")).Ready()
+		w.Settled("app", "words")
+		if got := w.Read("texts"); len(got) != 1 || string(got[0].Value) != want {
+			w.T.Errorf("the row %q gives %v, want %s", row, got, want)
+		}
+	})
 }
 
 func keepsRows[V any](t *testing.T, values serde.Serde[V], rows ...[3]string) {

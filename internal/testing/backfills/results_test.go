@@ -240,7 +240,7 @@ func TestRefusals(t *testing.T) {
 		c := w.config()
 		c.Guarantee = kolk.AtLeastOnce // its acknowledgements are those of 0.4.0
 		w.add(c, false)
-		w.exits(verbs.Negative, execute+"hours", "runs kolk 0.4.0 or at-least-once")
+		w.exits(verbs.Negative, execute+"hours", "would not reopen its tasks")
 	})
 	inWorld(t, "an output that is read again", func(b build) {
 		totals(b)

@@ -182,11 +182,6 @@ func TestMistakesEraseNothing(t *testing.T) {
 		w.run(2, eraseAnn+" --except huors").Says("huors")
 		w.run(2, eraseAnn+" --partition 0").Says("about one store")
 		w.run(3, eraseAnn+" --except totals,hours,active,top,best").Says("no store can")
-		w.tamper = func(body string) (string, error) { // for the error of a release without this member
-			return strings.Replace(body, `"Sweep":{}`, `"Sweep":{"Sweep":1}`, 1), nil
-		}
-		w.run(3, eraseAnn).Says("finish the upgrade")
-		w.tamper = nil
 		w.run(0, "state journal").Says("No corrections")
 	})
 }

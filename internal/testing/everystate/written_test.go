@@ -77,6 +77,12 @@ func (w *releaseWorld) writeAgain() {
 	}
 	w.Wait(6 * time.Second) // a watermark that no result waits for is asked for every 5 s
 	got := d.Record(func() { w.OK(r.Stop()) })
+	// Version 4 of the group's user data has the fields of version 3. An assignment ends with the
+	// oldest version of all members.
+	for _, version := range []*byte{&got.Subscription[0], &got.Assignment[0], &got.Assignment[len(got.Assignment)-1]} {
+		w.Same("the version of the user data", *version, byte(4))
+		*version = 3
+	}
 	if diff := cmp.Diff(w.storedInKafka(&w.recorded), w.storedInKafka(got)); diff != "" {
 		w.T.Errorf("Kafka (-release +now):\n%s", diff)
 	}

@@ -25,7 +25,7 @@ func (x *execution) checkTasks() error {
 	isRunning := make(map[string]bool)
 	for _, ack := range x.lease.Acks {
 		if !ack.Reopens {
-			return savepoint.Refuse("instance %s runs kolk 0.4.0 or at-least-once; deploy this build, exactly-once, first",
+			return savepoint.Refuse("instance %s would not reopen its tasks; deploy this build, exactly-once, first",
 				ack.Process)
 		}
 		for name := range ack.Clocks {

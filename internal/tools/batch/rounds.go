@@ -145,8 +145,8 @@ func remainsIn(acks []pause.Ack, ends pause.Offsets) (all []progress.Remains, er
 	}
 	for _, ack := range acks {
 		if ack.Remains == nil {
-			return nil, fmt.Errorf("%w: process %s runs kolk 0.4.0, which cannot advance event time; "+
-				"stop or upgrade all instances of that release", ErrRefused, ack.Process)
+			return nil, fmt.Errorf("%w: process %s does not report what its tasks have left to do; "+
+				"stop it, or upgrade kolk there", ErrRefused, ack.Process)
 		}
 		all = append(all, *ack.Remains)
 	}

@@ -20,7 +20,7 @@ func TestRoundCountsOnlyIfAllTasksHaveReported(t *testing.T) {
 		err     error
 	}{
 		"both":               {`{"Epoch":"7","Partition":1,"Next":{"in":3},"Remains":{"Newest":2}}`, 2, nil},
-		"a member of 0.4.0":  {`{"Epoch":"7","Partition":1,"Next":{"in":3}}`, 0, ErrRefused},
+		"no report":          {`{"Epoch":"7","Partition":1,"Next":{"in":3}}`, 0, ErrRefused},
 		"a former owner":     {`{"Epoch":"6","Partition":1,"Next":{"in":3}}`, 0, nil},
 		"an unmatched topic": {`{"Epoch":"7","Partition":1,"Next":{},"Remains":{"Newest":2}}`, 0, nil},
 	} {

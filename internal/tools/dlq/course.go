@@ -17,22 +17,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// noReentry says why the instances may not let a record enter at a node; empty if they do.
-func noReentry(ctx context.Context, c *admin.Client) string {
-	g, err := c.Group(ctx)
-	switch {
-	case err != nil:
-		return fmt.Sprintf("the releases of the instances are not known: %v", err)
-	case len(g.Members) == 0:
-		return "no instance runs, so its release is not known; start the application"
-	case slices.ContainsFunc(g.Members, func(m admin.Member) bool { return cluster.IsTooOld(m.Version) }):
-		return "an instance runs " + cluster.ErrOldMember.Error()
-	case slices.ContainsFunc(g.Members, func(m admin.Member) bool { return m.Version == 0 }):
-		return "an instance is joining, so its release is not known; finish the deploy"
-	}
-	return ""
-}
-
 // warnOfHeir doubts a letter of a user's topic. The heir has read the input again from its
 // savepoint on, and no role says where that was.
 func (f *forecast) warnOfHeir(r *route) {
@@ -139,9 +123,6 @@ func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph
 	r.scope = failed.Name
 	log, ok := f.changelogOf(seen)
 	why := f.movedFor(r) // its instances must not be started beside those of the new name
-	if why == "" {
-		why = f.noReentry()
-	}
 	if why == "" && (!ok || log.ID == kadm.TopicID{}) {
 		why = fmt.Sprintf("the brokers give no id for the changelog of %q", seen.Name)
 	}

@@ -39,7 +39,6 @@ type forecast struct {
 	inputTimes map[string]int64
 	// These ask the brokers when a letter first needs them.
 	changelogs func() (kadm.TopicDetails, error)
-	noReentry  func() string
 	moved      func() (string, error)
 	heir       func() (pause.Heir, error)
 }
@@ -58,7 +57,6 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	f.situation = c.Repairs
 	f.situation.IsCorrected = correction.Corrected(ctx, c.Cluster)
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
-	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
 	f.moved = sync.OnceValues(f.whyMoved)
 	f.heir = sync.OnceValues(func() (pause.Heir, error) { return pause.FindHeir(ctx, c.Cluster, 10*time.Second) })
 	offsets, err := c.Committed(ctx, false)

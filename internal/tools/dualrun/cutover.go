@@ -35,10 +35,7 @@ type Cutover struct {
 	PausedSeconds float64 `json:"paused_seconds"`
 	// Undone has the corrections of the giver's state that the heir lacks.
 	Undone []correction.Entry `json:"undone,omitempty"`
-	// Unchecked lists the stores of 0.3.0 that 0.4.0 could not compare, if that release has decided
-	// the cut-over.
-	Unchecked []string `json:"unchecked,omitempty"`
-	Notes     []string `json:"notes,omitempty"`
+	Notes  []string           `json:"notes,omitempty"`
 	// Compare chooses the stores that must be equal at the cut, and Stores has the result.
 	Compare CompareOptions `json:"-"`
 	Stores  []diff.Report  `json:"stores,omitempty"`
@@ -190,7 +187,7 @@ func (v *Version) checkRetention(ctx context.Context, committed cluster.GroupOff
 
 // Execute does the cut-over, or what is left of it.
 func (p *Cutover) Execute(ctx context.Context) (err error) {
-	defer func() { p.PausedSeconds, p.Unchecked = p.r.Paused.Seconds(), p.from.Role.Unchecked }()
+	defer func() { p.PausedSeconds = p.r.Paused.Seconds() }()
 	if p.IsDecided {
 		if err := p.to.Pauses.Prepare(ctx); err != nil {
 			return err

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // ackOf returns the acknowledgement of a task that writes "out".
@@ -145,16 +145,16 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 	}
 }
 
-func TestAcknowledgementOfAnOldReleaseIsRefused(t *testing.T) {
+func TestAcknowledgementWithoutOutputsIsRefused(t *testing.T) {
 	for text, want := range map[string]error{
 		`[{"Outputs":["out"]},{"Outputs":[]}]`:                         nil,
-		`[{"Outputs":["out"]},{"Clocks":{"s":{"Now":100,"Due":110}}}]`: cluster.ErrOldMember,
+		`[{"Outputs":["out"]},{"Clocks":{"s":{"Now":100,"Due":110}}}]`: savepoint.ErrRefused,
 	} {
 		var acks []pause.Ack
 		if err := json.Unmarshal([]byte(text), &acks); err != nil {
 			t.Fatal(err)
 		}
-		if err := checkReleases("shop", acks); !errors.Is(err, want) {
+		if err := checkAcks("shop", acks); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", text, err, want)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Instance reads state through the HTTP API of an instance, which may be of an earlier release.
+// Instance reads state through the HTTP API of an instance.
 type Instance struct {
 	*serve.Client
 	URL string
@@ -63,30 +63,27 @@ func (in Instance) Scan(ctx context.Context, store, kind string, q url.Values, v
 			q.Set(name, strconv.FormatInt(ms, 10))
 		}
 	}
-	for _, limit := range []string{"all", "10000"} { // earlier releases refuse the first
-		q.Set("limit", limit)
-		err = in.read(ctx, "/stores/"+url.PathEscape(store)+"?"+q.Encode(), visit)
-		refusal, ok := errors.AsType[*serve.StatusError](err)
-		if !ok {
-			return err
-		}
-		var l line
-		if json.Unmarshal([]byte(refusal.Text), &l) == nil && l.Error != "" {
-			refusal.Text = l.Error
-		}
-		if refusal.Reason == "absent" {
-			return nil
-		} else if refusal.Status != http.StatusBadRequest {
-			return err
-		}
-		err = fmt.Errorf("%w: %s", state.ErrQuestion, strings.TrimPrefix(refusal.Text, state.ErrQuestion.Error()+": "))
+	q.Set("limit", "all")
+	err = in.read(ctx, "/stores/"+url.PathEscape(store)+"?"+q.Encode(), visit)
+	refusal, ok := errors.AsType[*serve.StatusError](err)
+	if !ok {
+		return err
 	}
-	return err
+	var l line
+	if json.Unmarshal([]byte(refusal.Text), &l) == nil && l.Error != "" {
+		refusal.Text = l.Error
+	}
+	switch {
+	case refusal.Reason == "absent":
+		return nil
+	case refusal.Status != http.StatusBadRequest:
+		return err
+	}
+	return fmt.Errorf("%w: %s", state.ErrQuestion, strings.TrimPrefix(refusal.Text, state.ErrQuestion.Error()+": "))
 }
 
 type line struct {
 	Row
-	More  bool   `json:"more"`
 	Error string `json:"error"`
 }
 
@@ -109,8 +106,6 @@ func (in Instance) read(ctx context.Context, path string, visit func(Row, error)
 			return nil
 		case err != nil:
 			return fmt.Errorf("read the response of %s: %w", in.URL, err)
-		case l.More:
-			return fmt.Errorf("%s runs an earlier release, which returns no more entries", in.URL)
 		case l.Key == nil:
 			return fmt.Errorf("%s cannot go on: %s", in.URL, l.Error)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// checkOldMembers names the members that are older than cluster.OldestMember. No release ends it.
+// checkOldMembers names the members that are older than cluster.OldestMember.
 func (t *triage) checkOldMembers() {
 	severity := notice.Info // an application that runs only the old release is healthy
 	if slices.ContainsFunc(t.members, func(m member) bool { return m.Version >= cluster.OldestMember }) {

@@ -54,7 +54,7 @@ func (r *Reader) FromInstance(ctx context.Context, base string) (*Status, error)
 	} else if err == nil && s.ServedBy != "" {
 		return s, nil
 	}
-	report, err := fetchReport(ctx, r.HTTP, base, true)
+	report, err := fetchHealth(ctx, r.HTTP, base)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (r *Reader) ask(ctx context.Context, m *member, isRebalancing bool) instanc
 	case m.Host == "":
 		silent.Reason = "it has no URL"
 	default:
-		report, err := fetchReport(ctx, r.HTTP, m.Host, m.Version == 1)
+		report, err := fetchReport(ctx, r.HTTP, m.Host)
 		if id := report.Instance.ID; err == nil && id != "" && id != m.Process {
 			err = errors.New("another instance answers at " + m.Host)
 		}

@@ -112,9 +112,6 @@ func (m *member) instance(tasks []Task) Instance {
 	in := m.report.Instance
 	in.ID, in.URL, in.Standbys = m.id(), m.Host, max(len(m.report.Standbys), len(m.Replicas))
 	in.Name = cmp.Or(m.InstanceID, in.Name, nameOf(m.Host, m.Process), strings.TrimPrefix(m.ClientHost, "/"), m.ID)
-	if m.Version == 1 {
-		in.Version = "0.2.0 or older" // these report none
-	}
 	for _, t := range tasks {
 		if t.Instance == in.ID {
 			in.Tasks, in.Rate, in.Lag = in.Tasks+1, in.Rate+t.Rate, in.Lag+t.Lag

@@ -102,15 +102,18 @@ func restoresOf(all []kolk.RestoreProgress) (out []Restore) {
 	return out
 }
 
-// fetchReport requests the report of an instance, or else its Health. isOld saves the first
-// request.
-func fetchReport(ctx context.Context, c *serve.Client, base string, isOld bool) (r instanceReport, err error) {
-	if !isOld {
-		// Without package cli, a handler of the user may answer with anything.
-		if err = c.JSON(ctx, base, api+"instance", &r); isUnreachable(err) || err == nil && r.Instance.Detail != "" {
-			return r, err
-		}
+// fetchReport requests the report of an instance, or else its Health.
+func fetchReport(ctx context.Context, c *serve.Client, base string) (r instanceReport, err error) {
+	err = c.JSON(ctx, base, api+"instance", &r)
+	isReport := err == nil && r.Instance.Detail != "" // without package cli, a handler of the user may answer
+	if isReport || isUnreachable(err) {
+		return r, err
 	}
+	return fetchHealth(ctx, c, base)
+}
+
+// fetchHealth makes a report of the Health of an instance.
+func fetchHealth(ctx context.Context, c *serve.Client, base string) (r instanceReport, err error) {
 	var h struct {
 		kolk.Health
 		Notices, Infos []notice.Notice

@@ -32,8 +32,8 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		}
 	}
 	if !p.c.HasTopology() && len(p.AtEnd) > 0 {
-		p.Notes = append(p.Notes, "Not checked without the topology: whether --from TOPIC=latest names a table. This "+
-			"release would refuse the start, but 0.3.0 would run without the table's rows.")
+		p.Notes = append(p.Notes, "Not checked without the topology: whether --from TOPIC=latest names a table. If it "+
+			"does, the start is refused.")
 	}
 	if len(p.Groups)+len(p.Delete) == 0 {
 		return nil

@@ -119,8 +119,7 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 				return func(yield func(string) bool) { yield(v); panic("no") }
 			}).To(tallyTopic("parts"))
 		},
-		`dropped; cannot enter at "last": no instance runs, so its release is not known; start the application; ` +
-			`dropped as a duplicate by "seen"`: func(s stream) {
+		`waiting; enters at "last"`: func(s stream) {
 			s.Deduplicate("seen", time.Hour, func(k, _ string) string { return k }).
 				Filter(func(_, _ string) bool { panic("no") }, topology.Named("last"))
 		},

@@ -102,5 +102,5 @@ replayed either. But downstream of a Deduplicate, each branch has a dead letter 
 you dismiss separately. The program kolk cannot tell the branches apart, and dismisses them all.
 Give IDs, or --state to dismiss many.
 
-Some dead letters count as dropped only because no instance is running. --state dropped leaves
-those out, so that you do not lose them during an outage. To dismiss them anyway, give their IDs.`
+Some dead letters count as dropped only because the application has moved to another name, or lacks a
+changelog. --state dropped leaves those out. To dismiss them anyway, give their IDs.`

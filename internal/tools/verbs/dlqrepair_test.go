@@ -104,23 +104,6 @@ func TestDLQRepairsALetterBehindDeduplicateInItsBranchAlone(t *testing.T) {
 	})
 }
 
-func TestDLQHoldsALetterBehindDeduplicateWhileAnEarlierReleaseRuns(t *testing.T) {
-	t.Parallel()
-	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
-		var broken atomic.Value
-		broken.Store("check")
-		b := dlqBinary(w, "shop", branchedBehindDeduplicate(&broken))
-		w.Send("in", "k=bad")
-		dlqRun(w, b)
-		var version atomic.Int32
-		describeAs(w, &version)
-		b.ok("dlq", "list").says("1 dropped", "finish the deploy")
-		version.Store(2)
-		b.ok("dlq", "list").says("1 dropped", "too old for this release")
-		b.ok("dlq", "replay", "--execute").says("sent: 0.")
-	})
-}
-
 func TestDLQHoldsALetterWhoseWindowsHaveAllClosed(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"in": 1, "dead": 1}, func(w *apptest.World) {
@@ -274,7 +257,7 @@ func TestDLQCallsANodeByItsAliasAndKeepsItsNameForScripts(t *testing.T) {
 	}, func(_ *apptest.World, b binary) {
 		const name = "KSTREAM-FILTER-0000000002"
 		for _, command := range []string{"list", "replay", "dismiss"} {
-			o := b.ok("dlq", command, "--state", "dropped", "dead/0@0").says("in/0@0 filter-2 k", `cannot enter at "filter-2"`)
+			o := b.ok("dlq", command, "dead/0@0").says("in/0@0 filter-2 k", `enters at "filter-2"`)
 			if strings.Contains(o.stdout+o.stderr, name) {
 				t.Errorf("dlq %s has both names:\n%s", command, o.stdout)
 			}

@@ -3,7 +3,6 @@
 package verbs_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -231,23 +230,5 @@ func TestCutoverToAJoinThatSendsMoreUnmatchedRecords(t *testing.T) {
 		w.send(w.record("in", 100, "f", "x"))
 		w.Wait(5 * time.Second)
 		w.want(map[string]string{"b": "x", "c": "x", "d": "x", "e": "x"})
-	})
-}
-
-// The role keeps them, so that a command that ends an interrupted cut-over names them too.
-func TestCutoverNamesTheStoresThatItHasNotChecked(t *testing.T) {
-	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
-		timed := alarm{clock: processor.StreamTime}.declare
-		next := w.both(timed, timed)
-		if o := next.ok("dualrun", "cutover", "v2", "--execute"); strings.Contains(o.stdout, "not checked") {
-			w.T.Errorf("between two versions of this release:\n%s", o.stdout)
-		}
-		pauses := pausesOf(w.World, "shop")
-		role, err := pauses.Role(w.T.Context())
-		w.OK(err)
-		role.Unchecked = []string{"early"}
-		_, err = pauses.SetRole(w.T.Context(), role.Generation, role)
-		w.OK(err)
-		next.ok("dualrun", "cutover", "v2", "--execute").says("not checked: early", "--back --resend")
 	})
 }

@@ -291,13 +291,6 @@ func TestStateIsListedWithAndWithoutInstances(t *testing.T) {
 		}
 		check(tool)
 		tool.ok("state", "top").says("hot plans", " k7 ")
-		r.tamper = func(req *http.Request, serve func()) error { // an earlier release
-			req.URL.RawQuery = strings.Replace(req.URL.RawQuery, "limit=all", "limit=unknown", 1)
-			serve()
-			return nil
-		}
-		tool.ok("state", "get", "plans", "k7").says("gold")
-		tool.exits(1, "state", "scan", "plans", "-o", "csv").says("incomplete", "--changelog")
 		w.OK(in.Stop())
 		tool.exits(1, "state", "get", "plans", "k7").says("no instance")
 		check(r.binary)

@@ -323,7 +323,7 @@ func TestCorrectionsFindKeysOfAnotherPartitioner(t *testing.T) {
 		sendTo(w, 3, 0, "twice", "y")
 		r.exits(verbs.Negative, stateCommands(plan)[0][1:]...).says("nothing was written", "has changed")
 
-		// Task 0_3 has moved to release 598abfd since the plan.
+		// The owner of task 0_3 refuses the request.
 		r.tamper = func(req *http.Request, serve func()) error {
 			body, err := io.ReadAll(req.Body)
 			if bytes.Contains(body, []byte(`"Partition":3`)) && bytes.Contains(body, []byte(`"Execute":true`)) {
@@ -333,7 +333,7 @@ func TestCorrectionsFindKeysOfAnotherPartitioner(t *testing.T) {
 			serve()
 			return err
 		}
-		r.correct(verbs.Negative, "erase", "letters", "twice").says("committed only in task 0_1", "too old")
+		r.correct(verbs.Usage, "erase", "letters", "twice").says("committed only in task 0_1", "IsPartUnknown")
 		r.tamper = nil
 		if r.correct(0, "erase", "letters", "twice").says("task 0_3", "Committed"); rowsWith(w, "letters", "twice") > 0 {
 			t.Error("the key is still there")

@@ -602,7 +602,7 @@ func TestCutoverGoesNotBackToTheOffsetsOfAReset(t *testing.T) {
 	inWritersWorld(t, func(w writersWorld) {
 		w.cutOver()
 		w.OK(w.shop.Stop())
-		binaryOf(w.World, "shop", nil).ok("reset", "--from=in=latest", "--execute").says("0.3.0")
+		binaryOf(w.World, "shop", nil).ok("reset", "--from=in=latest", "--execute").says("names a table")
 		w.as("shop").exits(verbs.Negative, "dualrun", "cutover", "v2", "--back", "--resend", "--execute").says("were reset")
 	})
 }
