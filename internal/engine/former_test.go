@@ -34,7 +34,6 @@ func TestNewOwnerCommitsTheHoldOfAPartitionWithoutRecords(t *testing.T) {
 	}
 }
 
-// Without the flag, 0.4.0 would drop the limits while it does not know the releases in its group.
 func TestCommitSaysThatTheTaskHasLimits(t *testing.T) {
 	r := newRig(t, "a > hold > window")
 	r.commit()

@@ -122,9 +122,6 @@ func TestLimitsApplyAtOnceAfterAnOffsetWithoutMarks(t *testing.T) {
 	r.reopen()
 	r.take(400)
 	r.commit()
-	if !r.metaOf(0).Marks.HoldsDue {
-		t.Error("0.3.0 would take the offset after a rollback")
-	}
 	r.reopen()
 	r.take(500, 601)
 	r.expect("no record is late", "!out 301, !out 301, !out 400, !out 500")

@@ -61,7 +61,7 @@ func TestPeriodicTimersAreReportedForACutOver(t *testing.T) {
 	w.add(0, 0, "k=v@25")
 	w.run()
 	byStore, err := w.StoreClocks(nil)
-	want := clocks.StoreClock{Now: 25, Due: 30, Oldest: 30, StandIn: "rows"}
+	want := clocks.StoreClock{Now: 25, Due: 30, Oldest: 30}
 	if got := byStore["/operator"]; !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("%+v and %v, want %+v", got, err, want)
 	}

@@ -31,7 +31,6 @@ type agenda struct {
 	// wasLimited is set if a limit held a clock back at a commit that the task was restored by.
 	wasLimited bool
 	formerHold int64 // the hold that a commit of 0.3.0 has for all calls; Never after a later one
-	holdsDue   bool  // see meta.Marks
 	setsBack   bool  // a processor may have a meta.SetBackTime
 	// hasSortedRecords is set if an InOrder has received records that only a step can release.
 	hasSortedRecords bool

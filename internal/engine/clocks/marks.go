@@ -58,9 +58,6 @@ func (ag *agenda) noteDue() {
 			*c.overdue = c.due
 		}
 	}
-	isHeldBack := func(x *Item) bool { return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received() }
-	// Where 0.3.0 has no watermark, it would take such results for sent: see meta.Marks.HoldsDue.
-	ag.holdsDue = !ag.env.Plan.HadWatermark(ag.sub) && slices.ContainsFunc(ag.of(HeldResults), isHeldBack)
 }
 
 // commitTimes makes the present times those to which a rollback returns.
@@ -96,8 +93,8 @@ func (lim *limits) commitLimits() {
 // writeMarks adds the marks to the metadata of an input, unless the rest implies them.
 func (lim *limits) writeMarks(input int, m *meta.Meta, x *meta.Marks) {
 	in := lim.sub.Inputs[input]
-	x.HasCalls, x.HasTimers, x.HoldsDue = lim.calls.AreInFlight(), lim.agenda.hasTimers(nil), lim.agenda.holdsDue
-	x.HasLimits = lim.hasPlannedLimits && !lim.env.Plan.HadWatermark(lim.sub)
+	x.HasCalls, x.HasTimers = lim.calls.AreInFlight(), lim.agenda.hasTimers(nil)
+	x.HasLimits = lim.hasPlannedLimits && !lim.env.Plan.HasWatermark(lim.sub)
 	lim.agenda.writeMarkedClocks(x)
 	lim.sources.writeSourceMarks(input, x)
 	lim.lags.trimMarks(x)
@@ -171,7 +168,7 @@ func (lim *limits) readMarks(input int, m *meta.Meta) {
 		// its watermark, that time would let nudges go too far.
 		if in.HasUpstream() && !lim.isInOrder(input) {
 			g.watermarks[input].limit = m.Watermark()
-			if !lim.env.Plan.HadWatermark(lim.sub) {
+			if !lim.env.Plan.HasWatermark(lim.sub) {
 				// The same holds for an offset of 0.3.0, where that release had no watermark.
 				g.watermarks[input].limit = m.OwnWatermark()
 			}

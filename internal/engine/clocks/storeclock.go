@@ -17,14 +17,9 @@ type StoreClock struct {
 	Now, Due, Delay int64
 	HasCalls        bool `json:",omitzero"` // results of records that the task has taken are not sent yet
 
-	// 0.3.0 neither writes nor reads the rest.
-
 	// Oldest is the event time from which on results may be missing; Never if none waits.
 	Oldest int64   `json:",omitzero"`
 	Holder *Holder `json:",omitzero"`
-	// StandIn is set for a processor: a store for which 0.3.0 reports the task's time.
-	// Only the commands of 0.4.0 read it, and HasDigest.
-	StandIn string `json:",omitzero"`
 	// SendsWindows is set if each window is sent once, when it closes.
 	SendsWindows bool `json:",omitzero"`
 
@@ -33,8 +28,7 @@ type StoreClock struct {
 	// Outputs are the topics that get what it holds back: see graph.Graph.OutputsBehind.
 	Outputs []string `json:",omitzero"`
 	// Digest is the sum of the hashes of Item.Waiting.
-	Digest    uint64 `json:",string,omitzero"`
-	HasDigest bool   `json:",omitzero"` // also if nothing waits
+	Digest uint64 `json:",string,omitzero"`
 }
 
 // Holder is an operator that keeps what it has yet to send in a store, or the keyed timers there.
@@ -63,16 +57,12 @@ func (c StoreClock) Owes(other StoreClock) bool {
 // reads all timers by key and all records that wait for rows.
 func (view View) StoreClocks(compared *graph.Graph) (all map[string]StoreClock) {
 	all = make(map[string]StoreClock)
-	standIn := ""
 	for slot, d := range view.sub.Stores {
 		all[d.Name] = view.clockOfStore(slot, d.Name, compared)
-		if view.agenda.writers[slot] == nil {
-			standIn = d.Name
-		}
 	}
 	for _, x := range view.agenda.of(PeriodicTimers) { // also without a timer: it may have fired and stopped
 		all[x.Time.link.name] = StoreClock{Now: x.Time.Now(), Due: x.Due(), Oldest: cmp.Or(x.Hold(), -1),
-			StandIn: standIn, Outputs: compared.OutputsBehind(x.Node)}
+			Outputs: compared.OutputsBehind(x.Node)}
 	}
 	return all
 }
@@ -94,7 +84,7 @@ func (view View) clockOfStore(slot int, name string, compared *graph.Graph) Stor
 			isOwn = slices.Contains(view.limits.gateOf(x.Time).stores, name)
 		}
 		if isOwn && x.Waiting != nil && compared != nil {
-			c.Digest, c.HasDigest, holders = digestOf(x.Waiting), true, append(holders, x.Node)
+			c.Digest, holders = digestOf(x.Waiting), append(holders, x.Node)
 		}
 		if x.Time == nil {
 			continue

@@ -10,19 +10,16 @@ import (
 )
 
 // Marks say what a task holds, and how far the clocks are that belong to no operator. They are in
-// an extension field, which release 598abfd skips, and drops at its next commit. So they are never
+// an extension field, which release 0.3.0 skips, and drops at its next commit. So they are never
 // stale. Times are event times in ms, unless their comments say otherwise.
 type Marks struct {
 	// HasCalls is set if results of calls in the background are not sent yet.
 	HasCalls bool
 	// HasTimers is set if the task has timers of stream time.
 	HasTimers bool
-	// HasLimits is set if the task has limits where 598abfd has no watermark. Only 0.4.0 acts on it,
-	// but the flag also keeps marks from being left out, so later releases write it too.
+	// HasLimits is set if the task has limits although progress.Plan.HasWatermark is false. The flag
+	// keeps the marks from being left out.
 	HasLimits bool
-	// HoldsDue is set if such a limit holds results back that 598abfd would take for sent. The field
-	// then has an even tag, which makes that release refuse the offset.
-	HoldsDue bool
 	// LacksTimes is set if the metadata had room only for the marks that other tasks go by. Without
 	// those, a cycle of sub-topologies would wait for itself.
 	LacksTimes bool
@@ -125,7 +122,7 @@ func (m *Marks) Equal(other *Marks) bool {
 	isSameFlag := func(a, b *bool) bool { return *a == *b }
 	isSameNumber := func(a, b ownedMark) bool { return a.at == b.at }
 	differs := func(r *row) bool { return *r.markField(m) != *r.markField(other) }
-	return m.HoldsDue == other.HoldsDue && slices.EqualFunc(m.flags(), other.flags(), isSameFlag) &&
+	return slices.EqualFunc(m.flags(), other.flags(), isSameFlag) &&
 		maps.EqualFunc(m.owned, other.owned, isSameNumber) && !slices.ContainsFunc(markFields, differs)
 }
 
@@ -138,7 +135,7 @@ func (m *Marks) clone() *Marks {
 	return &c
 }
 
-// HasMarks reports whether the offset has marks. If not, 598abfd or an earlier release has
+// HasMarks reports whether the offset has marks. If not, 0.3.0 or an earlier release has
 // committed it, or the rest of the metadata implies them. m may be nil.
 func (m *Meta) HasMarks() bool { return m != nil && m.Marks != nil }
 
@@ -150,8 +147,9 @@ func (m *Meta) Marked() Marks {
 	return *m.Marks
 }
 
-// The tags of the field.
-const skippedMarks, neededMarks = 1, 2
+// The tags of the field. Releases 0.4.0 to 0.7.0 have also written formerMarksTag, with the same
+// content.
+const marksTag, formerMarksTag = 1, 2
 
 // lacksTimesFlag is the bit of LacksTimes in flags.
 const lacksTimesFlag = 1 << 3
@@ -186,7 +184,7 @@ func (m *Marks) appendNumbers(all []hashed, hasRoom bool) []hashed {
 
 // append appends the field: flags (1), and for each number the hash (4) and the difference to base.
 func (m *Marks) append(b []byte, base int64, hasRoom bool) []byte {
-	field, tag := make([]byte, 1, 128), byte(skippedMarks)
+	field := make([]byte, 1, 128)
 	for bit, is := range m.flags() {
 		if *is {
 			field[0] |= 1 << bit
@@ -198,15 +196,12 @@ func (m *Marks) append(b []byte, base int64, hasRoom bool) []byte {
 	for _, n := range m.appendNumbers(make([]hashed, 0, 16), hasRoom) {
 		field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, n.hash), n.value-base)
 	}
-	if m.HoldsDue {
-		tag = neededMarks
-	}
-	return appendField(b, tag, field)
+	return appendField(b, marksTag, field)
 }
 
-func decodeMarksField(tag byte, field []byte, base int64) (m *Marks, ok bool) {
+func decodeMarksField(field []byte, base int64) (m *Marks, ok bool) {
 	d := wire.Reader{Rest: field}
-	m = &Marks{HoldsDue: tag == neededMarks, isCopy: true}
+	m = &Marks{isCopy: true}
 	flags := d.Byte()
 	for bit, is := range m.flags() {
 		*is = flags&(1<<bit) != 0

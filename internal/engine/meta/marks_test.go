@@ -23,8 +23,8 @@ func marked(marks meta.Marks) meta.Meta {
 func TestMarksRoundTrip(t *testing.T) {
 	at := rapid.OneOf(rapid.Int64(), rapid.SampledFrom([]int64{-1, 0, math.MinInt64, math.MaxInt64}))
 	rapid.Check(t, func(t *rapid.T) {
-		is := rapid.SliceOfN(rapid.Bool(), 4, 4).Draw(t, "flags")
-		m := marked(meta.Marks{HasCalls: is[0], HasTimers: is[1], HasLimits: is[2], HoldsDue: is[3],
+		is := rapid.SliceOfN(rapid.Bool(), 3, 3).Draw(t, "flags")
+		m := marked(meta.Marks{HasCalls: is[0], HasTimers: is[1], HasLimits: is[2],
 			Nudged: meta.Some(at.Draw(t, "nudged"))})
 		for owner, at := range rapid.MapOfN(rapid.String(), at, 0, 20).Draw(t, "times") {
 			m.Marks.Set(meta.ClockTime.Of(owner), at)
@@ -37,20 +37,22 @@ func TestMarksRoundTrip(t *testing.T) {
 	})
 }
 
-// Release 598abfd skips a field with an odd tag, and refuses one with an even tag.
-func TestMarksAreNeededOnlyWhileResultsAreHeld(t *testing.T) {
-	raw := func(m meta.Meta) []byte { b, _ := base64.StdEncoding.DecodeString(m.Encode()); return b }
-	for holdsDue, want := range map[bool]string{false: "\x01\x01\x04", true: "\x02\x01\x04"} {
-		field, ok := bytes.CutPrefix(raw(marked(meta.Marks{HasLimits: true, HoldsDue: holdsDue})),
-			bytes.TrimRight(raw(someMeta), "\x00"))
-		if !ok || string(bytes.Trim(field, "\x00")) != want {
-			t.Errorf("with results held %v: the field is %q, want %q", holdsDue, field, want)
-		}
+func TestMarksOfTag2AreReadAndWrittenAgainWithTag1(t *testing.T) {
+	want := marked(meta.Marks{HasLimits: true})
+	raw, _ := base64.StdEncoding.DecodeString(want.Encode())
+	at := bytes.LastIndex(raw, []byte("\x01\x01\x04")) // tag, length and flags
+	if at < 0 {
+		t.Fatalf("no field with tag 1 in %q", raw)
+	}
+	raw[at] = 2
+	got, err := meta.DecodeMeta(base64.StdEncoding.EncodeToString(raw))
+	if err != nil || !got.Marked().HasLimits || got.Encode() != want.Encode() {
+		t.Errorf("read %+v, %v, want %+v", got.Marks, err, want.Marks)
 	}
 }
 
 func TestMarksWithoutRoomKeepWhatOtherTasksNeed(t *testing.T) {
-	for _, flags := range []meta.Marks{{}, {HasCalls: true}, {HasLimits: true, HoldsDue: true}} {
+	for _, flags := range []meta.Marks{{}, {HasCalls: true}, {HasLimits: true}} {
 		m := marked(flags)
 		m.Times.Owed = meta.Some(8)
 		for owner := range meta.MaxMeta {

@@ -179,7 +179,7 @@ func FuzzDecodeMeta(f *testing.F) {
 	f.Add("AgAAAAAAAAAA")
 	f.Add(someMeta.Encode())
 	f.Add(marked(meta.Marks{HasCalls: true, Nudged: meta.Some(-1), Watermark: meta.Some(math.MaxInt64)}).Encode())
-	f.Add(marked(meta.Marks{HasLimits: true, HoldsDue: true}).Encode())
+	f.Add(marked(meta.Marks{HasLimits: true}).Encode())
 	f.Fuzz(func(t *testing.T, text string) {
 		m, err := meta.DecodeMeta(text)
 		if err != nil || m.Foreign || len(text) > meta.MaxMeta {

@@ -33,9 +33,9 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 	for !d.IsBad && len(d.Rest) > 0 && d.Rest[0] != 0 {
 		switch tag, field := d.Byte(), d.Counted(); {
 		case d.IsBad:
-		case tag == skippedMarks || tag == neededMarks:
+		case tag == marksTag || tag == formerMarksTag:
 			var ok bool
-			m.Marks, ok = decodeMarksField(tag, field, m.PartitionTime)
+			m.Marks, ok = decodeMarksField(field, m.PartitionTime)
 			d.Require(ok)
 		case tag == cursorTag:
 			cursor, ok := order.ParseCursor(field)

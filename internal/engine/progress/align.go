@@ -24,8 +24,8 @@ type alignment struct {
 	timed map[*graph.Sub]bool
 	// span is by how many ms a source may be ahead of the slowest: the longest retention of a store,
 	// or else the longest TTL.
-	span                    int64
-	formerly, limited, wait map[int]bool // by id: HadWatermark, HasLimits and Waits
+	span                       int64
+	watermarked, limited, wait map[int]bool // by id: HasWatermark, HasLimits and Waits
 }
 
 // link is a topic that one sub-topology writes and another reads.
@@ -37,7 +37,7 @@ type link struct {
 
 func (p *Plan) align(g *graph.Graph) {
 	p.alignment = alignment{writers: map[*graph.Sub][]link{}, after: map[*graph.Sub]map[*graph.Sub]bool{},
-		timed: map[*graph.Sub]bool{}, formerly: map[int]bool{}, limited: map[int]bool{}, wait: map[int]bool{}}
+		timed: map[*graph.Sub]bool{}, watermarked: map[int]bool{}, limited: map[int]bool{}, wait: map[int]bool{}}
 	p.reaches = make(map[[2]int]bool)
 	var ttl int64
 	for _, s := range g.Subs {
@@ -60,13 +60,13 @@ func (p *Plan) align(g *graph.Graph) {
 	}
 	rereads := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
 	for _, s := range g.Subs {
-		p.formerly[s.ID] = p.findFormer(s, rereads)
+		p.watermarked[s.ID] = p.findWatermark(s, rereads)
 		p.limited[s.ID] = p.findLimits(s)
 	}
 	for _, s := range g.Subs {
 		for to := range p.after[s] {
 			// The slowest task may wait for rows, so their task must not wait for it.
-			p.wait[s.ID] = p.wait[s.ID] || p.tasks != nil && to != s && p.timed[to] && p.formerly[to.ID] && !p.isAwaited(s)
+			p.wait[s.ID] = p.wait[s.ID] || p.tasks != nil && to != s && p.timed[to] && p.watermarked[to.ID] && !p.isAwaited(s)
 		}
 	}
 }
@@ -83,14 +83,16 @@ func (p *Plan) upstream(s *graph.Sub, counts func(link) bool) []*graph.Sub {
 	}, s)
 }
 
-// HadWatermark reports whether release 598abfd holds the clocks of a sub-topology back too. If not,
-// that release would expire windows that a limit has kept open, unsent.
-func (p *Plan) HadWatermark(s *graph.Sub) bool { return p.formerly[s.ID] }
+// HasWatermark reports whether the clocks of a sub-topology follow a watermark, because here or
+// upstream, the records of several tasks meet, or a stream waits for rows, or results of windows are
+// aggregated again. Users' topics do not count in a cycle of sub-topologies. Other sub-topologies may
+// have limits for their own operators: see HasLimits.
+//
+// The rule also decides how the watermark is read from a stored offset, so it must not change.
+func (p *Plan) HasWatermark(s *graph.Sub) bool { return p.watermarked[s.ID] }
 
-// findFormer has the rule of that release: here or upstream, the records of several tasks meet, or
-// a stream waits for rows, or results of windows are aggregated again. Users' topics did not count
-// in a cycle of sub-topologies.
-func (p *Plan) findFormer(s *graph.Sub, rereads *graph.Flow) bool {
+// findWatermark is HasWatermark, before it is known.
+func (p *Plan) findWatermark(s *graph.Sub, rereads *graph.Flow) bool {
 	counts := func(l link) bool { return l.input.Repartition || !isInCycle(rereads, l.input) }
 	return slices.ContainsFunc(p.upstream(s, counts), func(x *graph.Sub) bool {
 		var from []*graph.Sub

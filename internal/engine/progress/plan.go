@@ -383,7 +383,7 @@ func (p *Plan) HasLimits(s *graph.Sub) bool { return p.limited[s.ID] }
 
 // findLimits is HasLimits, before it is known.
 func (p *Plan) findLimits(s *graph.Sub) bool {
-	return p.HadWatermark(s) || slices.ContainsFunc(s.Nodes, func(n *graph.Node) bool {
+	return p.HasWatermark(s) || slices.ContainsFunc(s.Nodes, func(n *graph.Node) bool {
 		switch {
 		case n.Holds == graph.UntilAnswer && slices.ContainsFunc(s.Nodes, p.hasClock),
 			p.flow.Input[n] != nil && !p.IsOrdered(p.flow.Input[n]), p.IsReadLater(s, n.WrittenStore):

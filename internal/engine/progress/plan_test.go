@@ -207,7 +207,7 @@ func drawGraph(t *rapid.T) string {
 	return strings.Join(texts, "; ")
 }
 
-// hadWatermark is the rule of release 598abfd, for a graph without Regroup and rows.
+// hadWatermark is the rule of release 0.3.0, for a graph without Regroup and rows.
 func hadWatermark(g *graph.Graph, s *graph.Sub, tasks int32) bool {
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
 	writers := func(s *graph.Sub) (all []*graph.Sub) {
@@ -229,12 +229,12 @@ func hadWatermark(g *graph.Graph, s *graph.Sub, tasks int32) bool {
 	return slices.ContainsFunc(graph.Walk(writers, s), func(x *graph.Sub) bool { return len(writers(x))*int(tasks) > 1 })
 }
 
-// If the plan says yes in vain, a rollback loses windows. If it says no, a rolling deploy drops records.
-func TestHadWatermarkFollowsTheRuleOfTheRelease(t *testing.T) {
+// The offsets of 0.3.0 have a watermark only where this rule holds.
+func TestHasWatermarkFollowsTheRuleOfTheRelease(t *testing.T) {
 	check := func(t interface{ Fatalf(string, ...any) }, text string, tasks int32) {
 		p := plan(text, tasks)
 		for _, s := range p.Subs {
-			if got := p.HadWatermark(s); got != hadWatermark(p.Graph, s, tasks) {
+			if got := p.HasWatermark(s); got != hadWatermark(p.Graph, s, tasks) {
 				t.Fatalf("%s, with %d tasks: sub-topology %d had a watermark: %v", text, tasks, s.ID, got)
 			}
 		}
@@ -247,7 +247,7 @@ func TestHadWatermarkFollowsTheRuleOfTheRelease(t *testing.T) {
 	p.Subs[3].Inputs[0].AwaitsRows = true
 	p.Plan = progress.New(p.Graph, func(*graph.Sub) int32 { return 1 })
 	for id, want := range []bool{false, true, true, true} {
-		if got := p.HadWatermark(p.Subs[id]); got != want {
+		if got := p.HasWatermark(p.Subs[id]); got != want {
 			t.Errorf("with a Regroup and rows: sub-topology %d had a watermark: %v", id, got)
 		}
 	}

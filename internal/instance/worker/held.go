@@ -49,7 +49,7 @@ func (t *Task) reportHeld(r *report.Task, now time.Time) {
 	t.held = make(map[*graph.Node]heldClock, len(all))
 	for _, c := range all {
 		isWatermark := len(c.Node.Parents) == 0 // of a source, which is no clock
-		if _, has := t.held[c.Node]; has || isWatermark && !t.Env().Plan.HadWatermark(t.sub) {
+		if _, has := t.held[c.Node]; has || isWatermark && !t.Env().Plan.HasWatermark(t.sub) {
 			continue
 		}
 		from := source{TopicPartition: c.By.TopicPartition, isPaused: t.Worker().isResting()}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,6 +32,9 @@ import (
 // These tests have the rare fields that no recorded application has left. The release's code has
 // encoded the same values.
 
+// noLongerWritten removes the members of an acknowledgement on which no release since 0.5.0 acts.
+var noLongerWritten = strings.NewReplacer(`,"StandIn":"t"`, "", `,"HasDigest":true`, "")
+
 // message returns a message of the first release that has it. It must equal what this build has
 // written.
 func message(t *testing.T, name, written string) string {
@@ -43,7 +47,7 @@ func message(t *testing.T, name, written string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if written != string(stored) {
+	if written != noLongerWritten.Replace(string(stored)) {
 		t.Errorf("%s: wrote %s, want %s", name, written, stored)
 	}
 	return string(stored)
@@ -60,7 +64,6 @@ func TestMarksAndRemarksOfReleases(t *testing.T) {
 		"marks-times":  {Marks: times},
 		"marks-calls":  {Marks: &meta.Marks{HasCalls: true}},
 		"marks-timers": {Marks: &meta.Marks{HasTimers: true}},
-		"marks-due":    {Marks: &meta.Marks{HasLimits: true, HoldsDue: true}},
 		"marks-cut":    {Marks: &meta.Marks{LacksTimes: true}},
 		"remarks": {Remarks: meta.Remarks{Writes: []uint32{1, 1 << 31}, Unjoined: 300,
 			Lost:   map[string]meta.Lost{"late": {Records: 200, Last: 5000}, "skipped": {Records: 1, Last: 6000}},
@@ -71,6 +74,18 @@ func TestMarksAndRemarksOfReleases(t *testing.T) {
 		if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +read):\n%s", name, err, diff)
 		}
+	}
+}
+
+func TestMarksWithTag2OfReleases(t *testing.T) {
+	stored, err := os.ReadFile("testdata/0fb7daf8/messages/marks-due")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := meta.DecodeMeta(string(stored))
+	want := meta.Meta{PartitionTime: 1000, Marks: &meta.Marks{HasLimits: true}}
+	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); err != nil || diff != "" {
+		t.Errorf("%v (-want +read):\n%s", err, diff)
 	}
 }
 
@@ -93,7 +108,7 @@ func TestControlRecordsOfReleases(t *testing.T) {
 		IsBlocked: true, Time: 3, Between: []string{"loop"}, Survey: 4, Outputs: []string{"out"},
 		Chosen: &meta.Chosen{Since: 5, Last: map[uint32]int64{6: 7}},
 		Clocks: map[string]clocks.StoreClock{"s": {Now: 8, Due: 9, Delay: 10, HasCalls: true, Oldest: 11,
-			StandIn: "t", SendsWindows: true, Outputs: []string{"out"}, Digest: 12, HasDigest: true,
+			SendsWindows: true, Outputs: []string{"out"}, Digest: 12,
 			Holder: &clocks.Holder{Now: 13, Due: 14, Waits: 15, ClosesWindows: true, CanFlush: true, HasLimit: true,
 				SideWaits: [2]int64{16, 17}, Overdue: [2]uint64{18, 19}}}}})
 	sameJSON(t, "reset", control.Reset{Time: at, AtEnd: []string{"loop"}, Heir: "b", HeirGeneration: 2,

@@ -78,8 +78,8 @@ func TestRemarksOfReleasesAreCarriedOn(t *testing.T) {
 	afterScript(t, "poison", func(w *releaseWorld) {
 		d := w.driver
 		marks := everystate.MetaOf(d.Committed()["poison.invoices"][0]).Marks
-		if marks == nil || !marks.HoldsDue {
-			w.T.Error("the marks do not say that a window is held back")
+		if marks == nil || !marks.HasLimits { // they have tag 2
+			w.T.Error("the marks do not say that the task has limits")
 		}
 		w.startIn(w.stateDir, d.App)
 		d.SendOne("invoices", "dan", "late again", -100)

@@ -4,6 +4,7 @@ package everystate_test
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json/v2"
 	"fmt"
@@ -187,7 +188,7 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	}
 	m, err := meta.DecodeMeta(stored)
 	w.OK(err)
-	if meta.WithPositions(m.Encode(), m.Positions) != stored {
+	if again := meta.WithPositions(m.Encode(), m.Positions); again != stored && !differInTagOfMarks(stored, again) {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
 	for i := range m.Positions {
@@ -204,6 +205,19 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	text, err := json.Marshal(m, json.Deterministic(true))
 	w.OK(err)
 	return string(text) + " " + m.Encode() // JSON lacks the marks of owners
+}
+
+// differInTagOfMarks reports whether two metadata are equal but for one byte, which is 2 in the
+// first and 1 in the second. This build writes marks only with tag 1.
+func differInTagOfMarks(stored, again string) bool {
+	was, _ := base64.StdEncoding.DecodeString(stored)
+	is, _ := base64.StdEncoding.DecodeString(again)
+	for i := range min(len(was), len(is)) {
+		if was[i] != is[i] {
+			return was[i] == 2 && is[i] == 1 && slices.Equal(was[i+1:], is[i+1:])
+		}
+	}
+	return false
 }
 
 // storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,
