@@ -235,7 +235,7 @@ func TestMarksOfStrictTopologiesErasuresAndBackfillsOfReleases(t *testing.T) {
 	if err != nil || !m.IsStrict {
 		t.Errorf("read %+v, %v", m, err)
 	}
-	header := current.MarkErasure(nil)[0]
+	header := new(current.Erasure).Mark(nil)[0]
 	message(t, "erasure-header", header.Key+"="+string(header.Value))
 	sameJSON(t, "request-awaits", pause.Request{Backfill: 5, AwaitsAll: true, Version: 1, ID: "id",
 		Since: time.Unix(1_700_000_000, 0).UTC()})
