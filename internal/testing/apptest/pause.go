@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -15,7 +16,7 @@ import (
 func (w *World) Pauses(app string) *pause.Client { return w.pausesThrough(new(Cable), app) }
 
 func (w *World) pausesThrough(cable *Cable, app string) *pause.Client {
-	conn, err := cluster.New(cluster.Config{Application: app, Brokers: w.Fake.ListenAddrs(),
+	conn, err := cluster.New(cluster.Config{Application: app, Graph: new(graph.Graph), Brokers: w.Fake.ListenAddrs(),
 		Kafka: []kgo.Opt{kgo.Dialer(cable.through(w.dial))}, Log: slog.New(slog.DiscardHandler)})
 	w.OK(err)
 	w.T.Cleanup(conn.Close)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 )
@@ -75,7 +76,7 @@ func (b binary) late(w *apptest.World, args ...string) (land func()) {
 
 // pausesOf returns a client that has read the control topic.
 func pausesOf(w *apptest.World, app string) *pause.Client {
-	conn, err := cluster.New(cluster.Config{Application: app, Brokers: w.Fake.ListenAddrs(),
+	conn, err := cluster.New(cluster.Config{Application: app, Graph: new(graph.Graph), Brokers: w.Fake.ListenAddrs(),
 		Kafka: []kgo.Opt{kgo.Dialer(w.Net.DialContext)}, Log: slog.New(slog.DiscardHandler)})
 	w.OK(err)
 	w.T.Cleanup(conn.Close)
