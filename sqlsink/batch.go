@@ -29,11 +29,10 @@ type batch struct {
 	done     int   // records that have not failed
 	rows     int64 // those among them that have written or deleted a row
 
-	hasCheckedKeys bool
-	hasJoined      bool         // a statement has written many rows
-	endsInDelete   bool         // the last statement is the delete of an upsert
-	declaredTypes  []string     // by column; see typeFor
-	isJSON         map[int]bool // by column; see typeFor
+	hasReadTypes  bool
+	hasMarkedKeys bool // see checkShiftedKeys
+	hasJoined     bool // a statement has written many rows
+	endsInDelete  bool // the last statement is the delete of an upsert
 }
 
 // after returns the position after the first n records.
@@ -42,7 +41,7 @@ func (b *batch) after(n int) position { return position{b.at.topicID, b.records[
 // write commits records, as a rule in one transaction.
 func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
-		b := batch{partition: p, records: records, isJSON: make(map[int]bool)}
+		b := batch{partition: p, records: records}
 		b.isBare = p.dialect() == mysql && !p.isTableChecked.Load() || p.unnoted == b.after(1)
 		err := b.inTurn(ctx, p.conflicts.areRecent(), b.run)
 		if errors.Is(err, errLockRefused) {
@@ -235,8 +234,8 @@ func (b *batch) transact(ctx context.Context) error {
 	if err := b.lock(ctx, tx, end); err != nil {
 		return err
 	}
-	if b.needsTypes() {
-		if err := b.types.read(ctx, tx, b.upsert); err != nil {
+	if b.locksTable() { // without LOCK TABLE, this is the lock
+		if err := b.readTypes(ctx, tx); err != nil {
 			return err
 		}
 	}
@@ -301,11 +300,8 @@ func (b *batch) convert(ctx context.Context, tx session, r *kgo.Record) (query s
 	}
 	defer blameRecord(&err)
 	d := b.dialect()
-	if b.upsert != nil && !b.hasCheckedKeys { // once in each transaction, since a table may be altered
-		if err := b.upsert.check(ctx, d, tx); err != nil {
-			return "", nil, err
-		}
-		b.hasCheckedKeys = true
+	if err := b.readTypes(ctx, tx); err != nil {
+		return "", nil, err
 	}
 	query, args, err = b.statement(d, r)
 	switch _, isUnready := errors.AsType[unready](err); {
@@ -316,14 +312,33 @@ func (b *batch) convert(ctx context.Context, tx session, r *kgo.Record) (query s
 			"check the topic's serde, and that its schema registry is that of the producers; the sink keeps trying"}
 	case err != nil:
 		return "", nil, badData{err}
+	case b.upsert == nil && d == postgres:
+		return query, floatsAsText(args), nil
 	case b.upsert == nil:
 		return query, args, nil
 	}
+	exact := b.upsert.boundsOf(args)
 	if err := b.fitToColumns(ctx, tx, args); err != nil {
 		return "", nil, err
 	}
+	if b.types.roundsSessions() {
+		isDue, err := b.sessions.add(args[:len(b.upsert.keys)], exact, r.Offset, query == b.upsert.deletes[d])
+		if !isDue {
+			return "", nil, err
+		}
+	}
 	b.reportMerge(r, args)
 	return query, args, nil
+}
+
+// readTypes does so once in each transaction of an upsert.
+func (b *batch) readTypes(ctx context.Context, tx session) error {
+	if b.upsert == nil || b.hasReadTypes {
+		return nil
+	}
+	err := b.types.read(ctx, b.dialect(), tx, b.upsert)
+	b.hasReadTypes = err == nil
+	return err
 }
 
 // execute writes the next record. isLast is set if a rollback may not undo that, so that the
@@ -334,9 +349,15 @@ func (b *batch) execute(ctx context.Context, tx session) (isLast bool, err error
 		return false, c.err
 	}
 	defer blameRecord(&err) // the driver calls methods of the arguments
-	result, err := tx.ExecContext(ctx, b.types.mark(c.query), c.args...)
+	var result sql.Result
+	if b.upsert != nil {
+		result, err = b.types.execute(ctx, tx, b.upsert, c)
+	} else {
+		result, err = tx.ExecContext(ctx, c.query, c.args...)
+		err = d.judge(err)
+	}
 	if err != nil {
-		return false, d.judge(err)
+		return false, err
 	}
 	b.rows++
 	b.endsInDelete = b.upsert != nil && c.query == b.upsert.deletes[d]

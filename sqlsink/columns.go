@@ -180,7 +180,7 @@ func plain(v reflect.Value) (any, error) {
 		}
 		return p.FloatString(digits), nil
 	case *[16]byte: // of serde.UUID
-		return fmt.Sprintf("%x-%x-%x-%x-%x", p[:4], p[4:6], p[6:8], p[8:10], p[10:]), nil
+		return uuidText(p), nil
 	case *jsontext.Value:
 		if len(*p) == 0 {
 			return nil, nil

@@ -7,7 +7,6 @@ import (
 	"encoding/json/jsontext"
 	"fmt"
 	"reflect"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -44,7 +43,12 @@ func orConvertible(v reflect.Value, usual any) any {
 	return usual
 }
 
-func (c convertible) fit(t columnType) (any, error) {
+func (c convertible) fit(t *columnType) (any, error) {
+	if list, isList := c.value.(reflect.Value); isList && t.isArray {
+		element := *t
+		element.isArray = false
+		return arrayText(list, &element)
+	}
 	switch value := c.value.(type) {
 	case time.Duration:
 		switch t.kind {
@@ -57,10 +61,6 @@ func (c convertible) fit(t columnType) (any, error) {
 		switch t.kind {
 		case timeColumn, dateColumn:
 			return embeddedTime(value).fit(t)
-		}
-	case reflect.Value:
-		if t.kind == arrayColumn {
-			return arrayText(value, t.element)
 		}
 	}
 	return c.usual, nil
@@ -77,11 +77,11 @@ func clockText(d time.Duration) string {
 }
 
 // arrayText returns the literal of an array of PostgreSQL.
-func arrayText(list reflect.Value, kind columnKind) (string, error) {
+func arrayText(list reflect.Value, t *columnType) (string, error) {
 	texts := make([]string, list.Len())
 	for i := range texts {
 		var err error
-		if texts[i], err = elementText(list.Index(i), kind); err != nil {
+		if texts[i], err = elementText(list.Index(i), t); err != nil {
 			return "", fmt.Errorf("element %d: %w", i, err)
 		}
 	}
@@ -90,21 +90,24 @@ func arrayText(list reflect.Value, kind columnKind) (string, error) {
 
 var escapeElement = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-// elementText converts an element like a field for a column of that kind.
-func elementText(v reflect.Value, kind columnKind) (string, error) {
-	if v.Kind() == reflect.Interface && !v.IsNil() && kind != jsonColumn { // a string would get quotes
+// elementText converts an element like a field for a column of that type.
+func elementText(v reflect.Value, t *columnType) (string, error) {
+	if v.Kind() == reflect.Interface && !v.IsNil() && t.kind != jsonColumn { // a string would get quotes
 		inner := reflect.New(v.Elem().Type()).Elem()
 		inner.Set(v.Elem())
 		v = inner
 	}
 	arg, err := column{}.argument(nil, v.Addr().Interface())
-	if c, ok := arg.(convertible); ok && kind != jsonColumn {
+	if c, ok := arg.(convertible); ok && t.kind != jsonColumn {
 		if list, isList := c.value.(reflect.Value); isList { // a further dimension
-			return arrayText(list, kind)
+			return arrayText(list, t)
 		}
 	}
-	if f, ok := arg.(fitter); ok {
-		arg, err = f.fit(columnType{kind: kind})
+	if err == nil {
+		arg, err = t.form(arg)
+	}
+	if err == nil {
+		arg, err = t.keep(arg, 0)
 	}
 	if err != nil {
 		return "", err
@@ -115,13 +118,13 @@ func elementText(v reflect.Value, kind columnKind) (string, error) {
 		return "NULL", nil
 	case []byte:
 		text = string(arg) // a Valuer may return text as bytes
-		if kind == binaryColumn {
+		if t.kind == binaryColumn {
 			text = fmt.Sprintf(`\x%x`, arg)
 		}
 	case time.Time:
 		text = arg.Format(time.RFC3339Nano)
 	case float64:
-		text = strconv.FormatFloat(arg, 'f', -1, 64)
+		text = floatText(arg)
 	default:
 		text = fmt.Sprint(arg)
 	}

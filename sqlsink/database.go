@@ -180,7 +180,7 @@ func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
 	if p.dialect() == postgres { // the context of a frozen process does not end
 		first = append(first, fmt.Sprint("SET LOCAL idle_in_transaction_session_timeout = ", p.timeout.Milliseconds()))
 	}
-	if p.needsTypes() {
+	if p.locksTable() {
 		first = append(first, p.types.lockStatement(p.upsert)...)
 	}
 	needsAll := p.conflicts.needLock() && (p.dialect() == postgres || p.dialect() == mysql)
@@ -188,7 +188,7 @@ func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
 		first = append(first,
 			"SELECT topic_partition FROM "+p.table+" "+p.whereSink()+" ORDER BY topic_partition FOR UPDATE")
 	}
-	if p.needsTypes() && !needsAll { // one round trip, which makes up for that of the types
+	if p.locksTable() && !needsAll { // one round trip, which makes up for that of the types
 		result, err := tx.ExecContext(ctx, strings.Join(append(first, p.move(p.at, to)), "; "))
 		if err != nil {
 			return p.lockFailed(err)
@@ -207,7 +207,7 @@ func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
 }
 
 func (p *partition) lockFailed(err error) error {
-	if !p.needsTypes() {
+	if !p.locksTable() {
 		return fmt.Errorf("lock the offsets in table %s: %w", p.table, err)
 	}
 	return fmt.Errorf("lock table %s and the offset in table %s: %w", p.upsert.table, p.table, p.types.lockFailed(err))

@@ -1,90 +1,167 @@
 package sqlsink
 
 import (
-	"reflect"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"strings"
 	"time"
 )
 
-// localMidnight is a time in UTC that begins a day in its own zone, while UTC still has the day
-// before. Every column gets it as any other time, but in a date column that deserves a warning.
-type localMidnight time.Time
+const (
+	day = 24 * time.Hour
+	// maxTimeScale is that of microseconds. No column of PostgreSQL or MySQL keeps more digits.
+	maxTimeScale = 6
+)
 
-func (m localMidnight) fit(columnType) (any, error) { return time.Time(m), nil }
+var (
+	errTimeOfDay = errors.New("the key has a time of day, so it could share the row of another; use a timestamp column")
+	errOtherDay  = errors.New("the time is a local midnight, which would be stored as another day; " +
+		"use a timestamp column")
+	errRepeatedHour = errors.New("the zone that loc sets in the database's address has this time of day twice, " +
+		"since its clocks are put back; use a TIMESTAMP column, or remove loc and convert the rows to UTC")
+)
+
+// localMidnight is a time that begins a day in a zone other than UTC. Only a date column needs to
+// know that.
+type localMidnight struct {
+	utc        time.Time
+	offset     time.Duration
+	isInferred bool
+}
+
+func isMidnight(at time.Time) bool {
+	hour, minute, second := at.Clock()
+	return hour == 0 && minute == 0 && second == 0 && at.Nanosecond() == 0
+}
 
 // inUTC returns the argument for a time: a time.Time or a localMidnight.
 func inUTC(at time.Time) any {
-	utc := at.UTC()
-	hour, minute, second := at.Clock()
-	isMidnight := hour == 0 && minute == 0 && second == 0 && at.Nanosecond() == 0
-	if isMidnight && at.Day() != utc.Day() {
-		return localMidnight(utc)
+	if _, seconds := at.Zone(); seconds != 0 && isMidnight(at) {
+		return localMidnight{utc: at.UTC(), offset: time.Duration(seconds) * time.Second}
 	}
-	return utc
+	return at.UTC()
 }
 
 // boundArgument returns a bound of a window. A key has no zone, so this infers a local midnight
 // from a window of whole days, give or take a change of the clocks. Midnight is from 11:00 UTC on
 // in the zones east of UTC, and before that in nearly all others.
 func boundArgument(w windowed, bound time.Time) any {
-	const day = 24 * time.Hour
 	length := w.End().Sub(w.Start())
 	days := length.Round(day)
 	isOfDays := days > 0 && (length-days).Abs() <= time.Hour
-	isEastern := bound.Hour() >= 11 && bound.Truncate(15*time.Minute).Equal(bound)
-	if isOfDays && isEastern {
-		return localMidnight(bound)
+	if !isOfDays || isMidnight(bound) {
+		return bound
 	}
-	return bound
+	offset := bound.Truncate(day).Sub(bound)
+	if offset%(15*time.Minute) != 0 { // no zone has it
+		return bound
+	}
+	if bound.Hour() >= 11 {
+		offset += day
+	}
+	return localMidnight{utc: bound, offset: offset, isInferred: true}
 }
 
-// findMidnight returns the local midnight that an argument is, or has among its elements.
-func findMidnight(arg any) (_ localMidnight, ok bool) {
-	if c, isConvertible := arg.(convertible); isConvertible {
-		list, isList := c.value.(reflect.Value)
-		for i := 0; isList && i < list.Len(); i++ {
-			element, _ := column{}.argument(nil, list.Index(i).Addr().Interface()) // fit reports the error
-			if m, ok := findMidnight(element); ok {
-				return m, true
-			}
+// timeOf returns the time in UTC that an argument is.
+func timeOf(arg any) (_ time.Time, ok bool) {
+	if m, ok := arg.(localMidnight); ok {
+		return m.utc, true
+	}
+	at, ok := arg.(time.Time)
+	return at, ok
+}
+
+// keepTime takes an argument with its time. The driver will add shift to that.
+func (t *columnType) keepTime(arg any, at time.Time, shift time.Duration) (any, error) {
+	switch {
+	case t.dialect == sqlite, t.dialect == mysql && at.IsZero(): // the driver sends that as 0000-00-00
+	case t.kind == dateColumn:
+		return t.keepDate(arg, at, shift)
+	case t.isKey && (t.kind == clockColumn || t.kind == zonedClockColumn) && at.Year() > 1970:
+		return nil, errors.New("the key has a date, so it could share the row of another; use a timestamp column")
+	case t.isKey && (t.kind == timeColumn || t.kind == clockColumn || t.kind == zonedClockColumn):
+		stored, err := t.keyTime(at)
+		if err != nil {
+			return nil, err
+		}
+		if !stored.Equal(at) {
+			arg, at = stored, stored
 		}
 	}
-	m, ok := arg.(localMidnight)
-	return m, ok
+	if t.isInstant() && !at.IsZero() { // the session is in UTC, which the driver may not be
+		return at.Format("2006-01-02 15:04:05.999999999"), nil
+	}
+	if _, ok := arg.(localMidnight); ok {
+		return at, nil
+	}
+	return arg, nil
 }
 
-// mayWarnOfDate reports whether a local midnight is worth a question for the type of column i. In
-// MariaDB, that would otherwise cost each transaction two round trips.
-func (b *batch) mayWarnOfDate(i int) bool {
-	if b.dialect() == sqlite { // its dates hold a whole time
-		return false
+// keyTime returns the time that an INSERT would store. A DELETE must name the same.
+func (t *columnType) keyTime(at time.Time) (time.Time, error) {
+	if t.dialect == mysql && t.roundsTimes {
+		at = at.Round(time.Microsecond)
 	}
-	_, holdsTimes := b.timeColumns.Load(i)
-	return !holdsTimes && !b.hasWarnedOfDate.Load()
+	at = at.Truncate(time.Microsecond) // as pgx does
+	unit := time.Duration(math.Pow10(9 - t.scale))
+	switch cut := at.Truncate(unit); {
+	case cut.Equal(at):
+		return at, nil
+	case !t.isSessionBound: // see roundedSessions
+		return at, errFractionOfSecond
+	case t.roundsTimes:
+		return at.Round(unit), nil
+	default:
+		return cut, nil
+	}
 }
 
-// checkDate warns, once for a sink, if the argument for column i becomes the day before.
-func (b *batch) checkDate(i int, t columnType, arg any) {
-	takesDates := t.kind == dateColumn || t.element == dateColumn
-	if _, isMidnight := arg.(localMidnight); isMidnight && t.kind == timeColumn && b.dialect() == mysql {
-		b.timeColumns.Store(i, true)
+var errFractionOfSecond = fmt.Errorf("the key has more digits of a second than the column, "+
+	"so it could share the row of another; give the column a precision of %d, or truncate the time in the topology",
+	maxTimeScale)
+
+// keepDate writes a midnight as its own day. Another time has the date that the driver gives it.
+func (t *columnType) keepDate(arg any, at time.Time, shift time.Duration) (any, error) {
+	m, isLocal := arg.(localMidnight)
+	sent := at.Add(shift)
+	own := at.Add(m.offset)
+	switch {
+	case isMidnight(sent) && (!isLocal || m.isInferred):
+		own = sent
+	case !isMidnight(own) && t.isKey:
+		return nil, errTimeOfDay
+	case !isMidnight(own):
+		own = sent
 	}
-	if !takesDates || b.hasWarnedOfDate.Load() {
-		return
+	// Up to 0.7.0, rows have the date that was sent. With its own day, a key would take another's row.
+	if own.Day() != sent.Day() && (t.isKey || m.isInferred) {
+		return nil, errOtherDay
 	}
-	midnight, ok := findMidnight(arg)
-	if !ok {
-		return
+	if own.Year() < 1 { // only the driver knows how to write that
+		return at, nil
 	}
-	hasWarned := b.hasWarnedOfDate.Swap(true)
-	if hasWarned { // another partition was faster
-		return
+	return own.Format(time.DateOnly), nil
+}
+
+var clockInText = regexp.MustCompile(`(\d+:\d\d:\d\d)(?:\.(\d+))?`)
+
+// checkTimeText is for a time or a duration that is sent as text.
+func (t *columnType) checkTimeText(text string) error {
+	if !t.isKey {
+		return nil
 	}
-	c := b.upsert.columns[i]
-	remedy := "to keep the local day, make the field a struct that embeds time.Time"
-	if c.bound != nil {
-		remedy = "give the column a timestamp type, and select its date in the zone of the windows"
+	clock := clockInText.FindStringSubmatch(text)
+	if clock == nil {
+		return nil
 	}
-	b.cfg.Log.Warn("a SQL sink writes a local midnight to a date column as the day before, since dates are in UTC",
-		"sink", b.name, "table", b.upsert.table, "column", c.name,
-		"written", time.Time(midnight).Format(time.DateOnly), "remedy", remedy)
+	digits := len(strings.TrimRight(clock[2], "0"))
+	switch {
+	case t.kind == dateColumn && (clock[1] != "00:00:00" || digits > 0):
+		return errTimeOfDay
+	case digits > t.scale && (t.scale < maxTimeScale || t.dialect == mysql):
+		return errFractionOfSecond
+	}
+	return nil
 }

@@ -19,8 +19,8 @@ import (
 //
 //   - PostgreSQL: the transaction has only a few records. Checking the table would cost more than
 //     it saves.
-//   - MySQL, and MariaDB without a strict sql_mode. Among many rows, they could write 0 for a NULL
-//     that they otherwise refuse.
+//   - MySQL. An old version ignores the hint for a strict mode, and among many rows it could then
+//     write 0 for a NULL that it otherwise refuses.
 //   - MariaDB, while records change no row. Only a change shows that the table has transactions.
 
 // An upsert joins consecutive records in one statement, where that leaves the table as one
@@ -68,10 +68,6 @@ func (s *singles) commit(records int, hasJoined bool) {
 // errJoined marks the failure of a statement with many rows.
 var errJoined = errors.New("write many rows at once")
 
-// strictForAllRows begins a statement of MariaDB. Once the trigger of one row has changed a table
-// without transactions, STRICT_TRANS_TABLES would let the bad values of later rows be cut to fit.
-const strictForAllRows = "SET STATEMENT sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES') FOR "
-
 // executeJoined writes the next records in one statement, unless the first must go alone.
 func (b *batch) executeJoined(ctx context.Context, tx session) (isWritten bool, err error) {
 	if !b.mayJoin() {
@@ -93,7 +89,7 @@ func (b *batch) executeJoined(ctx context.Context, tx session) (isWritten bool, 
 		}
 	}()
 	if !b.hasJoined { // once in each transaction, since a table may be altered
-		isSame, err := b.upsert.isSameJoined(ctx, d, tx)
+		isSame, err := b.isSameJoined(ctx, tx)
 		if err != nil {
 			return false, err
 		}
@@ -103,11 +99,7 @@ func (b *batch) executeJoined(ctx context.Context, tx session) (isWritten bool, 
 		}
 	}
 	rows := len(args) / len(b.upsert.columns)
-	query := b.upsert.renderInsert(d, rows)
-	if d == mysql {
-		query = strictForAllRows + query
-	}
-	if _, err := tx.ExecContext(ctx, b.types.mark(query), args...); err != nil {
+	if _, err := tx.ExecContext(ctx, b.types.insertOf(b.upsert, rows), args...); err != nil {
 		return false, err
 	}
 	b.done, b.rows = end, b.rows+int64(rows)
@@ -138,7 +130,7 @@ func (b *batch) gather(ctx context.Context, tx session) (args []any, end int, er
 	size := 0
 	for i := b.done; i < len(b.records); i++ {
 		c := b.changeAt(ctx, tx, i)
-		if c.args == nil && c.err == nil { // the marker of a Kafka transaction
+		if c.args == nil && c.err == nil { // such as the marker of a Kafka transaction
 			continue
 		}
 		if errors.Is(c.err, errTypeQuery) { // the earlier rows could be written outside the transaction
@@ -178,13 +170,11 @@ func sizeOf(args []any) (size int) {
 }
 
 // isSameJoined reports whether a statement with many rows does what one for each row would.
-func (u *upsert) isSameJoined(ctx context.Context, d dialect, tx session) (isSame bool, err error) {
-	if d == mysql {
-		// MySQL lacks strictForAllRows, and a mode that is not strict takes values which that refuses.
-		err = tx.QueryRowContext(ctx, "SELECT version() LIKE '%MariaDB%' AND @@sql_mode LIKE '%STRICT%'").Scan(&isSame)
-	} else {
-		err = tx.QueryRowContext(ctx, actsRowByRow, u.quotedTable(d)).Scan(&isSame)
+func (b *batch) isSameJoined(ctx context.Context, tx session) (isSame bool, err error) {
+	if b.dialect() == mysql {
+		return b.types.session.isMariaDB(), nil
 	}
+	err = tx.QueryRowContext(ctx, actsRowByRow, b.upsert.quotedTable(postgres)).Scan(&isSame)
 	return isSame, err
 }
 

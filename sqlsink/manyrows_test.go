@@ -20,7 +20,8 @@ func statementsOf(t *testing.T, pairs ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := batch{partition: &partition{member: &member{Sink: sink}}}
+	b := batch{partition: &partition{member: &member{Sink: sink}}, hasReadTypes: true}
+	b.types.columns = make([]columnType, 2)
 	b.knownDialect.Store(int32(postgres))
 	for _, pair := range pairs {
 		r := new(kgo.Record)

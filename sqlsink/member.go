@@ -39,15 +39,13 @@ type member struct {
 	turns    chan struct{} // has an element for each use of the database
 	alone    chan struct{} // has an element for a use that others wait for
 
-	knownDialect    atomic.Int32
-	isTableChecked  atomic.Bool               // in MySQL, the table of offsets is known to have transactions
-	unansweredAt    atomic.Pointer[time.Time] // when a question first failed while the database worked
-	conflicts       conflicts
-	owned           owned
-	budget          budget
-	hasWarnedOfDate atomic.Bool
-	timeColumns     sync.Map     // in MySQL, the indexes of columns that have taken a local midnight whole
-	total           atomic.Int32 // partitions of the topic
+	knownDialect   atomic.Int32
+	isTableChecked atomic.Bool               // in MySQL, the table of offsets is known to have transactions
+	unansweredAt   atomic.Pointer[time.Time] // when a question first failed while the database worked
+	conflicts      conflicts
+	owned          owned
+	budget         budget
+	total          atomic.Int32 // partitions of the topic
 
 	mu       sync.Mutex
 	subjects map[concern]string // of the notices

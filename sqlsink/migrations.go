@@ -3,33 +3,40 @@ package sqlsink
 import (
 	"context"
 	"crypto/sha256"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 )
 
+// A table may be altered while the sink runs. So each transaction of an upsert locks the table, and
+// asks a cheap question whose answer changes with the types. Only then does it read those again.
+//
 // A prepared statement of PostgreSQL keeps the types that its parameters had at first, also after
 // ALTER TABLE. So 19.99 would pass through an integer on its way to a column that is now numeric.
-// Drivers and poolers find a prepared statement by its text. Therefore each transaction of an
-// upsert locks the table, reads the types of its columns, and ends its statements with a hash of
-// those.
+// Drivers and poolers find a prepared statement by its text. Therefore its text ends with a hash of
+// the answer.
 //
 // The lock comes first. No migration can then commit between the question and the rows, and a text
 // is only ever prepared with the types of its hash.
 
-// tableTypes is what follows from the types of an upsert's columns in PostgreSQL.
+// tableTypes is what follows from the types of an upsert's columns.
 type tableTypes struct {
-	query         string
-	ids           string            // its last answer
-	comment       string            // has their hash
-	texts         map[string]string // the statements for one record, each with that comment
-	declared      []string          // nil until an argument needs them
-	isLockRefused bool
+	dialect  dialect
+	query    string       // the question in PostgreSQL
+	answer   string       // the last one; empty if the types must be read each time
+	columns  []columnType // as those of the upsert
+	compared []string     // the key columns whose bytes the statements compare
+	session  mysqlSession
+	isInUTC  bool // the statements set the zone of the session
+
+	insert, delete string // the statements for one record
+	isLockRefused  bool
 }
 
-// needsTypes reports whether each transaction must read the types.
-func (m *member) needsTypes() bool { return m.upsert != nil && m.dialect() == postgres }
+// locksTable reports whether a transaction begins with LOCK TABLE.
+func (m *member) locksTable() bool { return m.upsert != nil && m.dialect() == postgres }
 
 // errLockRefused says to repeat a transaction without LOCK TABLE.
 var errLockRefused = errors.New("LOCK TABLE is refused")
@@ -62,69 +69,145 @@ func (t *tableTypes) lockFailed(err error) error {
 }
 
 // read must precede the first row of each transaction.
-func (t *tableTypes) read(ctx context.Context, tx session, u *upsert) error {
-	if t.query == "" {
-		t.query = u.renderTypeIDs()
+func (t *tableTypes) read(ctx context.Context, d dialect, tx session, u *upsert) error {
+	if d == unknown {
+		return problem{errors.New("the database is not known to be PostgreSQL, MariaDB or SQLite"),
+			"use sqlsink.New with a statement of your own, in place of an upsert"}
 	}
-	var ids string
-	if err := tx.QueryRowContext(ctx, t.query).Scan(&ids); err != nil {
+	t.dialect = d
+	answer, err := t.ask(ctx, tx, u)
+	if err == nil && answer != "" && answer == t.answer {
+		return nil
+	}
+	var columns []columnType
+	if err == nil {
+		columns, err = t.describe(ctx, tx, u, answer)
+	}
+	if err != nil {
 		t.isLockRefused = false // the grants may have been missing altogether
 		return fmt.Errorf("%w of columns %q in table %s: %w", errTypeQuery, namesOf(u.columns), u.table, err)
 	}
-	if ids == t.ids {
-		return nil
+	if d == mysql {
+		if err := u.checkUniqueKeys(ctx, tx); err != nil {
+			return err
+		}
 	}
-	t.ids, t.declared = ids, nil
-	t.comment = fmt.Sprintf(" /* types %.8x */", sha256.Sum256([]byte(ids)))
-	t.texts = make(map[string]string)
-	for _, query := range []string{u.inserts[postgres], u.deletes[postgres]} {
-		t.texts[query] = query + t.comment
+	t.answer, t.columns, t.compared, t.isInUTC = answer, columns, nil, false
+	for i, name := range u.keys {
+		c := &t.columns[i]
+		c.isKey, c.isSessionBound = true, u.hasSessions && u.columns[i].bound != nil
+		if c.mergesKeys {
+			t.compared = append(t.compared, name)
+		}
 	}
+	t.render(u)
 	return nil
 }
 
-// mark returns the text to send for a statement. It is unchanged if no types have been read.
-func (t *tableTypes) mark(query string) string {
-	if text, ok := t.texts[query]; ok {
-		return text
+// ask returns a text that changes with the types.
+func (t *tableTypes) ask(ctx context.Context, tx session, u *upsert) (answer string, err error) {
+	switch t.dialect {
+	case postgres:
+		if t.query == "" {
+			t.query = u.renderTypeIDs()
+		}
+		err = tx.QueryRowContext(ctx, t.query, u.quotedTable(postgres)).Scan(&answer)
+		return answer, err
+	case mysql:
+		if err := u.lockInMySQL(ctx, tx); err != nil {
+			return "", err
+		}
 	}
-	return query + t.comment
+	return u.definition(ctx, t.dialect, tx)
 }
 
-// names returns the names of the types. They hold for as long as the ids do.
-func (t *tableTypes) names(ctx context.Context, tx session, u *upsert) ([]string, error) {
-	if t.declared != nil {
-		return t.declared, nil
+func (t *tableTypes) describe(ctx context.Context, tx session, u *upsert, answer string) ([]columnType, error) {
+	switch t.dialect {
+	case postgres:
+		return u.typesInPostgres(ctx, tx)
+	case sqlite:
+		return u.typesInSQLite(ctx, tx, answer)
 	}
-	declared, err := u.typesInPostgres(ctx, tx)
-	t.declared = declared
-	return declared, err
+	err := tx.QueryRowContext(ctx, "SELECT @@version, @@sql_mode").Scan(&t.session.version, &t.session.mode)
+	if err != nil {
+		return nil, err
+	}
+	return u.typesInMySQL(ctx, tx, answer, t.session)
 }
 
-// renderTypeIDs returns the question for the ids of the columns' types. A name would not do, since
-// a migration may replace an enum by another of the same name. It reads no catalog and no row, and
-// its result keeps its type, as that of a prepared statement must. Without OFFSET 0, the planner
-// would merge the subquery into the join, and lock all partitions.
+// useUTC is for a time in a TIMESTAMP of MySQL. Other tables keep the session's zone, which their
+// defaults and triggers may rely on.
+func (t *tableTypes) useUTC(u *upsert) {
+	if !t.isInUTC {
+		t.isInUTC = true
+		t.render(u)
+	}
+}
+
+func (t *tableTypes) render(u *upsert) {
+	t.insert, t.delete = t.insertOf(u, 1), t.mark(u.renderDelete(t.dialect, t.compared))
+}
+
+// insertOf returns the statement for a number of records.
+func (t *tableTypes) insertOf(u *upsert, records int) string {
+	return t.mark(u.renderInsert(t.dialect, records, t.compared))
+}
+
+func (t *tableTypes) mark(statement string) string {
+	switch t.dialect {
+	case postgres:
+		return fmt.Sprintf("%s /* types %.8x */", statement, sha256.Sum256([]byte(t.answer)))
+	case mysql:
+		return t.session.strictly(statement, t.isInUTC)
+	}
+	return statement
+}
+
+// execute writes the arguments of one record.
+func (t *tableTypes) execute(ctx context.Context, tx session, u *upsert, c change) (sql.Result, error) {
+	if c.query != u.deletes[t.dialect] {
+		result, err := tx.ExecContext(ctx, t.insert, c.args...)
+		if err != nil && t.compared != nil && t.dialect.isOtherKey(err) {
+			return nil, t.dialect.otherKeyError(t.compared)
+		}
+		return result, t.dialect.judge(err)
+	}
+	args := c.args
+	for _, name := range t.compared {
+		args = append(args, args[slices.Index(u.keys, name)])
+	}
+	result, err := tx.ExecContext(ctx, t.delete, args...)
+	return result, t.dialect.judge(err)
+}
+
+// roundsSessions reports whether a column keeps less of a session's bound than its milliseconds.
+func (t *tableTypes) roundsSessions() bool {
+	return t.dialect != sqlite &&
+		slices.ContainsFunc(t.columns, func(c columnType) bool { return c.isSessionBound && c.scale < 3 })
+}
+
+// renderTypeIDs returns the question for the ids of the columns' types, their precisions and their
+// collations. A name would not do, since a migration may replace an enum by another of the same
+// name. It reads no row, and its result keeps its type, as that of a prepared statement must.
+// Without OFFSET 0, the planner would merge the subquery into the join, and lock all partitions.
 func (u *upsert) renderTypeIDs() string {
 	var ids []string
 	for _, c := range u.columns {
 		ids = append(ids, "pg_typeof(t."+postgres.quote("", c.name)+")")
 	}
-	return fmt.Sprintf("SELECT ARRAY[%s]::oid[]::text FROM (SELECT) AS one "+
+	return fmt.Sprintf("SELECT ARRAY[%s]::oid[]::text || ARRAY(SELECT (atttypmod, attcollation) FROM pg_attribute "+
+		"WHERE attrelid = $1::text::regclass AND attnum > 0 ORDER BY attnum)::text FROM (SELECT) AS one "+
 		"LEFT JOIN (SELECT %s FROM %s WHERE false OFFSET 0) AS t ON true",
 		strings.Join(ids, ", "), postgres.quote(", ", namesOf(u.columns)...), u.quotedTable(postgres))
 }
 
-// lockInMySQL keeps ALTER TABLE out until the commit, and locks no row. SHOW COLUMNS does not wait
-// for a migration, so an argument could otherwise get the form of the old type. A user who may
-// write but not read goes without the lock.
+// lockInMySQL keeps ALTER TABLE out until the commit, and locks no row. SHOW does not wait for a
+// migration, so an argument could otherwise get the form of the old type. A user who may write but
+// not read goes without the lock.
 func (u *upsert) lockInMySQL(ctx context.Context, tx session) error {
 	_, err := tx.ExecContext(ctx, "SELECT 1 FROM "+u.quotedTable(mysql)+" WHERE 1 = 0 FOR UPDATE")
-	if err == nil {
-		return nil
+	if err != nil && !isDenied(err) {
+		return err
 	}
-	if number, _ := codesOf(err); slices.Contains([]string{"1044", "1142", "1143"}, number) { // access denied
-		return nil
-	}
-	return err
+	return nil
 }

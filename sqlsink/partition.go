@@ -31,6 +31,10 @@ type partition struct {
 	types       tableTypes
 	publishedAt time.Time
 
+	zone         driverZone
+	sessions     roundedSessions
+	hasRightKeys bool // see oldkeys.go
+
 	lockAskedAt  time.Time
 	lockRefusals int // in a row; see askForLock
 

@@ -64,6 +64,8 @@ func (d *printingDB) QueryContext(_ context.Context, text string, _ []driver.Nam
 		return &resultRow{"PostgreSQL"}, nil
 	case strings.HasPrefix(text, "SELECT ARRAY[pg_typeof("):
 		return &resultRow{"{25,20}"}, nil
+	case strings.HasPrefix(text, "WITH RECURSIVE steps"): // the types of the columns
+		return new(resultRow), nil
 	case strings.HasPrefix(text, "SELECT topic_id, next_offset "):
 		return new(d.offset), nil
 	}

@@ -96,10 +96,13 @@ var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
 
 // New checks the configuration, and does no I/O.
 //
-// With pgx, add default_query_exec_mode=exec to the database's URL, or restart the service after
-// you change the type of a column. By default, pgx prepares a statement once for each connection,
-// and keeps converting to the old type: 19.99 becomes 19 in a column that was an integer.
-// UpsertWith needs no such setting.
+// The sink does not know the columns of Statement, so the database converts the arguments by its own
+// rules. PostgreSQL gets a float as text, and so refuses a fraction for an integer.
+//
+// By default, pgx prepares a statement once for each connection, and keeps converting to the old
+// type of a column: a time loses its hour in a column that was a date. So restart the service after
+// you change a type, or add default_query_exec_mode=exec to the database's URL. In that mode, pass
+// text as a string, because pgx takes any []byte for a bytea.
 func New[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Config[K, V]) (*Sink, error) {
 	s := &Sink{db: db, name: c.Name, topic: t.Name(), table: c.OffsetsTable, timeout: c.Timeout}
 	s.statement = func(_ dialect, r *kgo.Record) (string, []any, error) { return c.statement(t, r) }

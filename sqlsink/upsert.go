@@ -61,12 +61,15 @@ func nameFor(table string) string {
 
 // upsert says how the records of a topic become rows of a table.
 type upsert struct {
-	table            string
-	columns          []column // the key columns come first
-	keys             []string
-	keyOfValue       string // a key column that a tombstone lacks, if there is one
-	missingBound     string // of a key that may be a session
-	isInferred       bool   // it comes from Upsert; see rowkeys.go
+	table        string
+	columns      []column // the key columns come first
+	keys         []string
+	keyOfValue   string // a key column that a tombstone lacks, if there is one
+	missingBound string // of a key that may be a session
+	isInferred   bool   // it comes from Upsert; see rowkeys.go
+	hasSessions  bool   // the keys are known to be sessions, and both bounds are key columns
+
+	// inserts and deletes tell the kinds of records apart. tableTypes has the texts to send.
 	inserts, deletes [sqlite + 1]string
 }
 
@@ -98,7 +101,7 @@ func newUpsert(key, value reflect.Type, c UpsertConfig) (*upsert, error) {
 			"export it and name it in a db tag, embed it if it is a struct, or use sqlsink.New", name)
 	}
 	for _, d := range []dialect{postgres, mysql, sqlite} {
-		u.inserts[d], u.deletes[d] = u.renderInsert(d, 1), u.renderDelete(d)
+		u.inserts[d], u.deletes[d] = u.renderInsert(d, 1, nil), u.renderDelete(d, nil)
 	}
 	return u, nil
 }

@@ -98,7 +98,7 @@ func TestUpsertRefusesWhatWouldGiveWrongRows(t *testing.T) {
 	for _, c := range [][2]string{
 		{fmt.Sprint(noDatabase), "the database is nil"},
 		{fmt.Sprint(noTable), `topic sales into table "shop.": the name "" is empty`},
-		{fmt.Sprint(new(upsert).check(t.Context(), unknown, nil)), "not known to be PostgreSQL"},
+		{fmt.Sprint(new(tableTypes).read(t.Context(), unknown, nil, nil)), "not known to be PostgreSQL"},
 		{rowOf(full, new(1), new(sale)), "no key columns"},
 		{rowOf(full, new(1), new(sale), "id", "id"), `"id" occurs twice`},
 		{rowOf(full, new(1), new(sale), "ID"), `"id" occurs twice`},

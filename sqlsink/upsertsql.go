@@ -3,7 +3,6 @@ package sqlsink
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,17 +34,22 @@ func (d dialect) placeholder(i int) string {
 	return "?"
 }
 
-// renderDelete returns the statement for a tombstone.
-func (u *upsert) renderDelete(d dialect) string {
+// renderDelete returns the statement for a tombstone. It compares the bytes of some key columns,
+// each of which takes a further argument.
+func (u *upsert) renderDelete(d dialect, compared []string) string {
 	var where []string
 	for i, name := range u.keys {
 		where = append(where, d.quote("", name)+" = "+d.placeholder(i))
 	}
+	for i, name := range compared {
+		where = append(where, d.sameBytes(d.quote("", name), d.placeholder(len(u.keys)+i)))
+	}
 	return "DELETE FROM " + u.quotedTable(d) + " WHERE " + strings.Join(where, " AND ")
 }
 
-// renderInsert returns the statement for a number of records.
-func (u *upsert) renderInsert(d dialect, records int) string {
+// renderInsert returns the statement for a number of records. It fails if a record would update a
+// row that has other bytes in one of the compared key columns.
+func (u *upsert) renderInsert(d dialect, records int, compared []string) string {
 	rows, places := make([]string, records), make([]string, len(u.columns))
 	for row := range rows {
 		for i := range places {
@@ -53,30 +57,47 @@ func (u *upsert) renderInsert(d dialect, records int) string {
 		}
 		rows[row] = strings.Join(places, ", ")
 	}
-	var set []string
-	for _, c := range u.columns[len(u.keys):] {
-		name := d.quote("", c.name)
-		if d == mysql {
-			set = append(set, name+" = VALUES("+name+")")
-		} else {
-			set = append(set, name+" = excluded."+name)
-		}
+	alias := " AS t" // for a table that is itself named "excluded"
+	if d == mysql {
+		alias = ""
 	}
-	// The alias is for a table that is itself named "excluded".
-	alias, conflict := " AS t", "ON CONFLICT ("+d.quote(", ", u.keys...)+") DO "
+	return fmt.Sprintf("INSERT INTO %s%s (%s) VALUES (%s) %s", u.quotedTable(d), alias,
+		d.quote(", ", namesOf(u.columns)...), strings.Join(rows, "), ("), u.renderConflict(d, compared))
+}
+
+// renderConflict returns what an insert does with a row that exists.
+func (u *upsert) renderConflict(d dialect, compared []string) string {
+	updated := namesOf(u.columns[len(u.keys):])
+	hasValues := updated != nil
+	if !hasValues { // INSERT IGNORE would also ignore bad data
+		updated = u.keys[:1]
+	}
+	var set []string
+	for i, name := range updated {
+		name = d.quote("", name)
+		value := "excluded." + name
+		if d == mysql && hasValues {
+			value = "VALUES(" + name + ")"
+		} else if d == mysql {
+			value = name
+		}
+		if d == mysql && i == 0 && compared != nil { // it has no WHERE
+			value = "IF(" + d.requireSameKey(compared) + ", " + value + ", NULL)"
+		}
+		set = append(set, name+" = "+value)
+	}
+	conflict, update := "ON CONFLICT ("+d.quote(", ", u.keys...)+") DO ", "UPDATE SET "+strings.Join(set, ", ")
 	switch {
 	case d == mysql:
-		if set == nil { // INSERT IGNORE would also ignore bad data
-			set = []string{d.quote(" = ", u.keys[0], u.keys[0])}
-		}
-		alias, conflict = "", "ON DUPLICATE KEY UPDATE "
-	case set == nil:
-		conflict += "NOTHING"
-	default:
-		conflict += "UPDATE SET "
+		return "ON DUPLICATE KEY UPDATE " + strings.Join(set, ", ")
+	case compared == nil && hasValues:
+		return conflict + update
+	case compared == nil:
+		return conflict + "NOTHING"
+	case hasValues:
+		return conflict + update + " WHERE " + d.requireSameKey(compared)
 	}
-	return fmt.Sprintf("INSERT INTO %s%s (%s) VALUES (%s) %s%s", u.quotedTable(d), alias,
-		d.quote(", ", namesOf(u.columns)...), strings.Join(rows, "), ("), conflict, strings.Join(set, ", "))
+	return conflict + update + " WHERE NOT " + d.requireSameKey(compared) // it only checks
 }
 
 // needs is a part of the remedy for errors of the database.
@@ -85,17 +106,10 @@ func (u *upsert) needs() string {
 		u.table, strings.Join(namesOf(u.columns), ", "), strings.Join(u.keys, ", "))
 }
 
-// check returns an error if the statements would not do what they should. MySQL's upsert names no
-// key: without the right one it adds rows, and with a second one it updates the wrong row.
-func (u *upsert) check(ctx context.Context, d dialect, tx session) error {
-	if d == unknown {
-		return problem{errors.New("the database is not known to be PostgreSQL, MariaDB or SQLite"),
-			"use sqlsink.New with a statement of your own, in place of an upsert"}
-	}
-	if d != mysql {
-		return nil
-	}
-	keys, err := uniqueKeys(ctx, tx, u.quotedTable(d))
+// checkUniqueKeys is for MySQL, whose upsert names no key. Without the right one it adds rows, and
+// with a second one it updates the wrong row.
+func (u *upsert) checkUniqueKeys(ctx context.Context, tx session) error {
+	keys, err := uniqueKeys(ctx, tx, u.quotedTable(mysql))
 	if err != nil {
 		return fmt.Errorf("list the keys of table %s: %w", u.table, err)
 	}

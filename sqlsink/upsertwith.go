@@ -74,10 +74,22 @@ type UpsertConfig struct {
 // A Protobuf wrapper such as StringValue is written as JSON even to a text column, and a Protobuf
 // enum as its number. To convert them, use New.
 //
-// A time.Time is written in UTC, and in SQLite as text such as "2026-03-01 09:00:00+00:00". So a
-// date column gets its date in UTC. East of UTC, a local midnight is then the day before, and the
-// sink logs one warning. The same holds for the bounds of daily windows. To get their local date in
-// PostgreSQL, select (window_start AT TIME ZONE 'Europe/Berlin')::date.
+// A time.Time is written in UTC, and in SQLite as text such as "2026-03-01 09:00:00+00:00". If the
+// address of MariaDB has loc, a DATETIME gets that zone, and the second pass of an hour that it
+// repeats fails. A statement that writes a time to a TIMESTAMP runs in UTC, with its defaults and
+// triggers. A date column gets a midnight as its own day, and any other time as its date in UTC.
+//
+// A record fails if a column would change its value, whatever the sql_mode: a fraction in an
+// integer, a NaN where there is none, or spaces that CHAR would drop. Outside the key, a column may
+// round a time, and a number unless it has the scale 0.
+//
+// A key must arrive whole, except that times are cut to microseconds. So a date in the key needs a
+// midnight that has the same day in UTC. A record also fails if a collation gives its key the row
+// of another key, and a tombstone leaves such a row alone. Different spellings of one UUID or of
+// one decimal number are one key.
+//
+// The bounds of window.SessionKeySerde may be rounded to whole seconds. Prefer a precision of 3: if
+// two sessions of a key then have the same bounds, the sink tells them apart only from its memory.
 //
 // A float32 keeps its decimal digits. If a struct's MarshalJSON gives a string, only a JSON column
 // gets the quotes. In MariaDB and SQLite, that includes text with a json_valid check. A struct that
@@ -100,7 +112,10 @@ func upsertSink[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Upser
 	if err != nil {
 		return nil, fmt.Errorf("sqlsink: upsert of topic %s into table %q: %w", t.Name(), c.Table, err)
 	}
-	u.missingBound = c.missingBound(reflect.TypeFor[K](), engine.TopicCodecsOf(t).Tail)
+	tail := engine.TopicCodecsOf(t).Tail
+	u.missingBound = c.missingBound(reflect.TypeFor[K](), tail)
+	u.hasSessions = tail == span.TailOf(span.SessionTail{}) && mayBeSession(reflect.TypeFor[K](), tail) &&
+		u.missingBound == ""
 	s := &Sink{db: db, name: cmp.Or(c.Name, nameFor(c.Table)), topic: t.Name(), table: c.OffsetsTable,
 		timeout: c.Timeout, upsert: u, takesTombstones: u.keyOfValue == ""}
 	s.statement = func(d dialect, r *kgo.Record) (string, []any, error) {

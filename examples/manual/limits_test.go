@@ -1,14 +1,11 @@
 package manual
 
 import (
-	"encoding/binary"
 	"errors"
 	"reflect"
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
@@ -213,20 +210,4 @@ func TestLimitBranchesShareAValue(t *testing.T) {
 	}
 	limitsExpect(t, run(false), archive, "****")
 	limitsExpect(t, run(true), archive, "12345678")
-}
-
-// The sink passes a float64 to the driver as it is. So this test needs no database: it encodes the
-// argument as pgx does. By default, pgx asks for the type of the column, and converts to that. In
-// the mode exec it sends text, which PostgreSQL refuses for an integer.
-func TestLimitPgxCutsAFraction(t *testing.T) {
-	converted, err := pgtype.NewMap().Encode(pgtype.Int4OID, pgtype.BinaryFormatCode, 19.99, nil)
-	if err != nil || binary.BigEndian.Uint32(converted) != 19 {
-		t.Errorf("by default, pgx sends %v and returns %v; want 19 and no error", converted, err)
-	}
-
-	const unknownType = 0
-	text, err := pgtype.NewMap().Encode(unknownType, pgtype.TextFormatCode, 19.99, nil)
-	if err != nil || string(text) != "19.99" {
-		t.Errorf("in the mode exec, pgx sends %q and returns %v; want 19.99 and no error", text, err)
-	}
 }

@@ -18,22 +18,21 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/sqlsink"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/kolkstreams/kolk/window"
 )
 
 // These cases have servers of their own, since those of TestSink have no connections to spare.
 func TestUpsertFollowsTheTypesOfItsColumns(t *testing.T) {
 	t.Parallel()
 	onEach(t, func(t *testing.T, s server) {
-		all := make(map[string]func(*world))
+		all := map[string]func(*world){"keys that a collation merges": upsertOfCollatedKeys}
 		if s.driver != "sqlite3" {
-			all["a local midnight"], all["a daily window"] = upsertOfLocalMidnight, upsertOfDailyWindowAsDate
+			all["after ALTER of a precision"] = upsertAfterAlterOfPrecision
 		}
 		if s.driver == "pgx" {
 			all["after ALTER"], all["during ALTER"] = upsertAfterAlter(""), upsertDuringAlter("")
 			all["after ALTER of a key"] = upsertAfterAlterOfKey
 			all["during CREATE INDEX and ALTER"] = upsertDuringIndexAndAlter
-			all["small transactions"] = smallTransactionsReadNoCatalogs
+			all["small transactions"] = smallTransactionsSendNoCostlyQueries
 		}
 		if s.driver == "mysql" {
 			all["during ALTER"] = upsertDuringAlterInMariaDB
@@ -178,6 +177,39 @@ func upsertAfterAlterOfKey(w *world) {
 	}
 }
 
+// The type stays the same, and only its precision changes.
+func upsertAfterAlterOfPrecision(w *world) {
+	w.table("prices (k varchar(20) PRIMARY KEY, value decimal(9, 0))")
+	w.send(0, "a=4", "b=19.99")
+	app := w.attach(sqlsink.UpsertWith(w.db, topology.JSONTopic[float64](w.out),
+		sqlsink.UpsertConfig{Table: "prices", Key: []string{"k"}}))
+	w.notice(app, `offset 1 cannot be written, and later ones wait: column "value"`)
+	w.selects("a 4", "SELECT * FROM prices")
+	w.exec("ALTER TABLE prices " + map[string]string{"pgx": "ALTER value TYPE", "mysql": "MODIFY value"}[w.driver] +
+		" decimal(9, 2)")
+	w.selects("a 4.00 b 19.99", "SELECT * FROM prices ORDER BY k")
+	w.recovers(app)
+}
+
+// caseless returns a type of text that ignores the case of letters. That is the default of MariaDB.
+func (w *world) caseless() string {
+	if w.driver == "pgx" {
+		w.exec("CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
+	}
+	return "varchar(100) " + map[string]string{"pgx": "COLLATE caseless", "sqlite3": "COLLATE NOCASE"}[w.driver]
+}
+
+// The twins are in one batch, and would be in one statement.
+func upsertOfCollatedKeys(w *world) {
+	w.table("totals (k " + w.caseless() + " PRIMARY KEY, value int)")
+	w.sendMany("z=0", "gone=1", "gone", "Ann=1", "Ann=2", "ann", "aB3x=250", "Ab3X=70", "aB3x", "Ab3X=80")
+	app, _ := w.startUpsert(w.db, "totals")
+	skip := w.notice(app, "offset 7 cannot be written, and later ones wait: its key would take the row of another key")
+	w.selects("z 0 Ann 2 aB3x 250", "SELECT * FROM totals ORDER BY value")
+	w.exec(skip)
+	w.selects("z 0 Ann 2 Ab3X 80", "SELECT * FROM totals ORDER BY value")
+}
+
 // The form of a duration depends on its column. In a text column, the old form would be no error.
 func upsertDuringAlterInMariaDB(w *world) {
 	w.table("waits (k varchar(20) PRIMARY KEY, value time)")
@@ -203,13 +235,13 @@ type costlyQueries struct{ atomic.Int64 }
 func (c *costlyQueries) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
 func (c *costlyQueries) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
-	if strings.Contains(q.SQL, "pg_trigger") || strings.Contains(q.SQL, "pg_typeof(coalesce") {
+	if strings.Contains(q.SQL, "pg_trigger") || strings.Contains(q.SQL, "format_type") {
 		c.Add(1)
 	}
 	return ctx
 }
 
-func smallTransactionsReadNoCatalogs(w *world) {
+func smallTransactionsSendNoCostlyQueries(w *world) {
 	w.table("waits (k text PRIMARY KEY, value interval)")
 	c, queries := must(pgx.ParseConfig(w.url)), new(costlyQueries)
 	c.Tracer = queries
@@ -221,37 +253,5 @@ func smallTransactionsReadNoCatalogs(w *world) {
 	}
 	if n := queries.Load(); n != 1 {
 		w.Errorf("10 transactions of two records have sent %d costly queries, want one for the names of the types", n)
-	}
-}
-
-func upsertOfLocalMidnight(w *world) {
-	w.table("bills (id varchar(20) PRIMARY KEY, sent timestamptz, due date)")
-	type bill struct{ Sent, Due time.Time }
-	w.attach(sqlsink.Upsert(w.db, topology.JSONTopic[bill](w.out), "bills", "id"))
-	warnings := func() int { return w.log.count("as the day before") }
-	w.sendAndAwait(`a={"Sent": "2026-03-02T00:00:00+01:00", "Due": "2026-03-01T00:00:00-05:00"}`)
-	if warnings() > 0 {
-		w.Error("there is a warning, although no date has moved")
-	}
-	const moved = `={"Sent": "2026-03-02T00:00:00+01:00", "Due": "2026-03-01T00:00:00+01:00"}`
-	w.sendAndAwait("b"+moved, "c"+moved)
-	w.sendAndAwait("d" + moved)
-	w.selects("2026-03-01 2026-02-28 2026-02-28 2026-02-28",
-		"SELECT CAST(due AS char(10)) FROM bills WHERE sent = "+w.utc("23:00:00")+" ORDER BY id")
-	if warnings() != 1 || !w.log.has("column=due") || !w.log.has("embeds time.Time") {
-		w.Errorf("there are %d warnings, want one with the column and the remedy", warnings())
-	}
-}
-
-func upsertOfDailyWindowAsDate(w *world) {
-	w.table("days (shop varchar(20), window_start date, window_end date, value int, " +
-		"PRIMARY KEY (shop, window_start, window_end))")
-	days := topology.NewTopic(w.out, window.JSONKeySerde[string](), serde.Int64())
-	start := time.Date(2026, 3, 1, 0, 0, 0, 0, time.FixedZone("Berlin", 3600))
-	w.ok(w.client.ProduceSync(w.Context(), must(days.Record(window.Of("a", start, start.AddDate(0, 0, 1)), 1))).FirstErr())
-	w.attach(sqlsink.Upsert(w.db, days, "days", "shop", "window_start", "window_end"))
-	w.selects("2026-02-28", "SELECT CAST(window_start AS char(10)) FROM days")
-	if w.log.count("as the day before") != 1 || !w.log.has("a timestamp type") {
-		w.Error("want one warning with the remedy")
 	}
 }

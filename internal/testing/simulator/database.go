@@ -36,7 +36,12 @@ const (
 	deleted   = "deleted" // is noted for deleteRow
 )
 
-var sqliteAnswers = map[string]string{"SELECT sqlite_version()": "3", "PRAGMA journal_mode": "wal"}
+var sqliteAnswers = map[string]oneRow{
+	"SELECT sqlite_version()": {"3"}, "PRAGMA journal_mode": {"wal"},
+	"SELECT coalesce(group_concat(sql), '') FROM `main`.`sqlite_master` " +
+		"WHERE type IN ('table', 'index') AND tbl_name = ? COLLATE NOCASE": {"CREATE TABLE copy (k PRIMARY KEY, value)"},
+	"SELECT `k`, `value` FROM `copy` WHERE 1 = 0": {nil, nil},
+}
 
 var (
 	selectOffset = regexp.MustCompile(`^SELECT topic_id, next_offset .* topic_partition = (\d+)$`)
@@ -144,7 +149,7 @@ func (c *connection) QueryContext(_ context.Context, text string, _ []driver.Nam
 	var found oneRow
 	err := c.use(func() error {
 		if answer, ok := sqliteAnswers[text]; ok && c.isSQLite {
-			found = oneRow{answer}
+			found = answer
 		} else if m := selectOffset.FindStringSubmatch(text); m == nil {
 			return fmt.Errorf("cannot execute %s", text)
 		} else if row := c.offsets[m[1]]; row != (offsetRow{}) {
