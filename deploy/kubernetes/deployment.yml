@@ -40,7 +40,7 @@ spec:
       containers:
         - name: shop
           image: example.com/shop:1 # built by ../Dockerfile
-          args: ["-listen=:8080", "-url=http://$(POD_IP):8080", "-state=/state", "-standbys=1"]
+          args: ["-listen=:8080", "-url=http://$(POD_IP):8080", "-state-dir=/state", "-standbys=1"]
           env:
             - name: POD_IP # kolk puts an IPv6 address into brackets if the URL has the port of -listen
               valueFrom: {fieldRef: {fieldPath: status.podIP}}

@@ -41,7 +41,7 @@ spec:
       containers:
         - name: shop
           image: example.com/shop:1 # built by ../Dockerfile
-          args: ["-listen=:8080", "-url=http://$(POD_NAME).shop:8080", "-state=/state", "-standbys=1"]
+          args: ["-listen=:8080", "-url=http://$(POD_NAME).shop:8080", "-state-dir=/state", "-standbys=1"]
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
