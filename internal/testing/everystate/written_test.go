@@ -81,7 +81,9 @@ func (w *releaseWorld) writeAgain() {
 	// Version 4 of the group's user data has the fields of version 3. An assignment ends with the
 	// oldest version of all members.
 	for _, version := range []*byte{&got.Subscription[0], &got.Assignment[0], &got.Assignment[len(got.Assignment)-1]} {
-		w.Same("the version of the user data", *version, byte(4))
+		if *version != 4 {
+			w.T.Errorf("the user data has version %d, want 4", *version)
+		}
 		*version = 3
 	}
 	if diff := cmp.Diff(w.storedInKafka(&w.recorded), w.storedInKafka(got)); diff != "" {
