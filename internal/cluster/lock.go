@@ -9,8 +9,8 @@ import (
 )
 
 // The verbs of locks. Every release prints them as the command to run again. So a restore with
-// --replace gives its own name also while it resets: a reset would clear the journal, and a plain
-// restore would bring erased keys back.
+// --replace gives its own name also while it resets: a plain restore refuses the state that is
+// left, and a reset would restore nothing.
 const (
 	ResetLock   = "reset"
 	RestoreLock = "savepoint restore"

@@ -37,7 +37,7 @@ func (g *Graph) ErasureRisksOf(from *Node) (risks ErasureRisks) {
 // ErasedOutput is a user's topic downstream of a filter or a join that an erasure passes.
 type ErasedOutput struct {
 	Topic string
-	// HasOtherKeys is set if the topic has the keys of groups, or of rows that refer to the erased one.
+	// HasOtherKeys is set if the topic has the keys of groups, or of rows that refer to the key.
 	HasOtherKeys bool
 	// IsShared is set if a sink that the erasure does not reach writes the topic too.
 	IsShared bool

@@ -176,7 +176,7 @@ func (x *copier) cut(ctx context.Context) (err error) {
 	return x.checkStillStopped(ctx)
 }
 
-// saveJournal runs while no task takes a correction, so the copies have exactly those that it finds.
+// saveJournal runs while no task takes a correction, so the copies have just those that it finds.
 func (x *copier) saveJournal(ctx context.Context) error {
 	journal, err := correction.Journal(ctx, x.c.Cluster)
 	if cluster.IsDenied(err) { // an application can run without the topic, and needs its savepoints
