@@ -8,7 +8,7 @@ import (
 )
 
 // A commit tells other tasks what this one holds, and the next owner how far its clocks are: see
-// meta.Marks. For 0.3.0 it also has the least limit as the stream time, and on each input
+// meta.Marks. Outside the marks, it also has the least limit as the stream time, and on each input
 // the oldest hold downstream of it.
 
 // sink is a sink whose topic has a watermark.
