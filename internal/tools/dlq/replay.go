@@ -18,7 +18,21 @@ const (
 
 // Replay sends the selected letters to their sources, and returns how many it has sent. Letters
 // that came after List are left for the next replay, so one that fails again makes no loop.
-func (x *Listing) Replay(ctx context.Context) (sent int, err error) { return x.settle(ctx, false) }
+func (x *Listing) Replay(ctx context.Context) (sent int, err error) {
+	c := x.scanner.c
+	var found cluster.GroupCheck
+	err = c.Retry(ctx, "group", func() (err error) {
+		found, err = c.CheckGroup(ctx)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	if found.OldMember != "" { // it would drop a letter that must enter at a node, and the letter would count as sent
+		return 0, fmt.Errorf("%s runs %w", found.OldMember, cluster.ErrOldMember)
+	}
+	return x.settle(ctx, false)
+}
 
 // Dismiss notes that the selected letters are never to be sent, and returns their number.
 func (x *Listing) Dismiss(ctx context.Context) (int, error) { return x.settle(ctx, true) }

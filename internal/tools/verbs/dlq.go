@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
@@ -213,6 +214,9 @@ func (e *Env) replayLetters(ctx context.Context, x *dlq.Listing) error {
 	return e.Apply(&p, show, func() (err error) {
 		if p.Sent, err = x.Replay(ctx); err == nil {
 			e.Out.Say("Letters sent: %d.", p.Sent)
+		}
+		if errors.Is(err, cluster.ErrOldMember) {
+			return exitError{err, Negative}
 		}
 		return err
 	})

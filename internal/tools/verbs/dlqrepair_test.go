@@ -104,6 +104,24 @@ func TestDLQRepairsALetterBehindDeduplicateInItsBranchAlone(t *testing.T) {
 	})
 }
 
+func TestDLQRefusesAReplayBesideAMemberThatIsTooOld(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		broken.Store("check")
+		b := dlqBinary(w, "shop", branchedBehindDeduplicate(&broken))
+		w.Send("in", "k=bad")
+		dlqRun(w, b)
+		var version atomic.Int32
+		version.Store(2)
+		describeAs(w, &version)
+		b.exits(verbs.Negative, "dlq", "replay", "--execute").says("0.3.0 or older", "stop all instances")
+		if n := len(w.Read("in")); n != 1 {
+			w.T.Errorf("the input has %d records after the refusal, want 1", n)
+		}
+	})
+}
+
 func TestDLQHoldsALetterWhoseWindowsHaveAllClosed(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"in": 1, "dead": 1}, func(w *apptest.World) {
