@@ -63,7 +63,7 @@ import (
 //   - Records are processed twice under at-least-once.
 //   - A pause at offsets, such as that of a cut-over, does not wait for a record that is still on
 //     its way to Kafka.
-//   - An instance is killed before Prometheus has scraped its notice.
+//   - An instance is killed before it has committed a new notice, and before the next scrape.
 func NewStrict(maxDelay time.Duration) *Builder {
 	b := New()
 	if maxDelay < 0 || maxDelay > longestDelay {

@@ -337,7 +337,7 @@ tests:
               summary: sink shared of shop waits, or its table may be wrong
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolksinknotice
 
-  - name: one sample fires at once, and for an hour
+  - name: one sample fires at once, and for five minutes
     interval: 1m
     input_series:
       - series: &order 'kolk_notices_by_kind{application="shop",instance="a",kind="order",severity="warning",wrong_results="true"}'
@@ -351,8 +351,8 @@ tests:
             exp_annotations: &annotations
               summary: "results of shop may be wrong: it has had the notice order"
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkwrongresults
-      - {alertname: KolkWrongResults, eval_time: 69m, exp_alerts: *fires}
-      - {alertname: KolkWrongResults, eval_time: 71m, exp_alerts: []}
+      - {alertname: KolkWrongResults, eval_time: 14m, exp_alerts: *fires}
+      - {alertname: KolkWrongResults, eval_time: 16m, exp_alerts: []}
 
   - name: a new instance has the notice at its first scrape, and then ends
     interval: 1m
@@ -361,7 +361,7 @@ tests:
     alert_rule_test:
       - {alertname: KolkWrongResults, eval_time: 9m, exp_alerts: []}
       - {alertname: KolkWrongResults, eval_time: 10m, exp_alerts: *fires}
-      - {alertname: KolkWrongResults, eval_time: 60m, exp_alerts: *fires}
+      - {alertname: KolkWrongResults, eval_time: 14m, exp_alerts: *fires}
 
   - name: several instances give one alert, and other kinds give none
     interval: 1m

@@ -212,8 +212,8 @@ groups:
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolknotice
 
       - alert: KolkWrongResults
-        # One sample is enough, so there is no "for". The hour outlasts a restart, which ends most notices but corrects nothing.
-        expr: max by (application, kind) (max_over_time(kolk_notices_by_kind{wrong_results="true"}[1h])) > 0
+        # One sample is enough, so there is no "for". The range bridges a restart, in which no instance has the series.
+        expr: max by (application, kind) (max_over_time(kolk_notices_by_kind{wrong_results="true"}[5m])) > 0
         labels:
           severity: warning
         annotations:

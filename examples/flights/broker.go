@@ -26,7 +26,9 @@ const segmentBytes = "1048576"
 func serveBroker(dir string, in io.Reader, out io.Writer) error {
 	signal.Ignore(os.Interrupt) // Ctrl-C is for the job, which needs its broker to end well
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DataDir(dir),
-		kfake.BrokerConfigs(map[string]string{"log.segment.bytes": segmentBytes}))
+		kfake.BrokerConfigs(map[string]string{"log.segment.bytes": segmentBytes,
+			// Unlike Kafka's, this cleaner moves the first offset of a changelog, which looks like a loss.
+			"log.cleaner.backoff.ms": "1000000000000"}))
 	if err != nil {
 		return fmt.Errorf("start a broker in %s: %w", dir, err)
 	}

@@ -52,7 +52,9 @@ func serveFake(dir string, out io.Writer) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DataDir(dir), kfake.BrokerConfigs(map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000"}))
+		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000",
+		// Unlike Kafka's, this cleaner moves the first offset of a changelog, which looks like a loss.
+		"log.cleaner.backoff.ms": "1000000000000"}))
 	if err != nil {
 		return fmt.Errorf("start a broker in %s: %w", dir, err)
 	}

@@ -85,7 +85,7 @@ func (s *story) firstStart() {
 func (s *story) addField() {
 	s.flags = []string{"--latest"}
 	s.open("sql-sink.md", "Before a deploy")
-	s.do(0, "shop plan --sinks").says(`lacks the columns \["latest"\]`, `(?i)roll.*accounts|accounts.*roll`)
+	s.do(negative, "shop plan --sinks").says(`lacks the columns \["latest"\]`, `(?i)roll.*accounts|accounts.*roll`)
 	s.sql("ALTER TABLE accounts ADD COLUMN latest TEXT")
 	s.do(0, "shop plan --sinks").lists(`lacks the columns`)
 	s.deploy("shop run")

@@ -25,15 +25,3 @@ func (c *Cluster) LostChanges(d *state.Decl, topic string, partition int32, from
 			"a restore finds older values of their keys, until the keys change again", d.Name, from),
 		Remedy: "if that matters, " + upgrade.Reset + "; " + LossRemedy})
 }
-
-// LostBeginning sets a notice for the changelog of a store whose entries do not expire, if its
-// first records are gone. Compaction does not move the beginning of a log, so somebody has deleted
-// them.
-func (c *Cluster) LostBeginning(d *state.Decl, topic string, partition int32, start int64) {
-	c.Notice(notice.Notice{Kind: notice.DataLoss, Store: d.Name,
-		Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, start),
-		Problem: fmt.Sprintf("the records before offset %d were deleted; "+
-			"store %q was restored without the entries that were not written since", start, d.Name),
-		Remedy: "if that matters, " + upgrade.Reset + "; " +
-			"do not delete records of changelogs, because they are the state"})
-}

@@ -70,8 +70,15 @@ func (t *Samples) SetRowView(n *graph.Node, view RowView) {
 	t.views[n] = view
 }
 
-// Witnesses returns the witnesses that the task has found since it was opened.
+// Witnesses returns the witnesses that the task has found since it was opened, or since Renew.
 func (t *Samples) Witnesses() []OrderWitness { return t.found }
+
+// Renew forgets the witnesses, so that their nodes are watched again. The samples begin anew,
+// because the old ones would give the same witnesses.
+func (t *Samples) Renew() {
+	t.found = nil
+	t.watchOrder()
+}
 
 // watchOrder gives each exposed node a new sample. The processors must have opened their timers.
 func (t *Samples) watchOrder() {

@@ -30,6 +30,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
+	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -143,15 +144,18 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	steps.begin(withGroup("comparing state and offsets with the topology"))
-	if err := in.checkState(env.Context); err != nil {
-		return nil, err
-	}
-	if err := env.Cluster.CompareShapes(env.Context); err != nil {
+	committed, err := in.checkState(env.Context)
+	if err != nil {
 		return nil, err
 	}
 	in.agent.Go(func() { env.Pauses.Run(env.Context) })
 	steps.begin(step{doing: "reading the control topic"})
 	if _, err := env.AwaitRole(env.Context); err != nil { // a member that opens no task would take tasks away
+		return nil, err
+	}
+	steps.begin(withGroup("looking for other writers of the outputs"))
+	err = writers.CheckNewcomer(env.Context, env.Cluster, committed, env.SharedOutputs, env.SessionTimeout)
+	if err != nil {
 		return nil, err
 	}
 	steps.begin(step{doing: "preparing the serdes"})
@@ -254,8 +258,9 @@ func (in *Instance) shareMemory() {
 }
 
 // checkState looks at all tasks before the instance joins the group. Each task is compared again
-// when it is opened, because another version of the application may have run meanwhile.
-func (in *Instance) checkState(ctx context.Context) error {
+// when it is opened, because another version of the application may have run meanwhile. It
+// returns the offsets of the group.
+func (in *Instance) checkState(ctx context.Context) (cluster.GroupOffsets, error) {
 	env := in.env
 	var found cluster.StateCheck
 	compare := func() error {
@@ -272,7 +277,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 		err = env.RecheckRefusal(ctx, worker.Owner{Name: "the group"}, err, compare)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	env.Past, in.isFirst = found.Result, found.IsFirst
 	env.LookForOldOffsets(ctx, found.Committed)
@@ -282,7 +287,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 	for _, n := range found.Notices {
 		env.Observer.Notice(n)
 	}
-	return nil
+	return found.Committed, env.Cluster.CompareShapes(ctx)
 }
 
 // bindSerdes prepares all serdes. If one fails, the instance does not join the group: a task that

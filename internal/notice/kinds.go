@@ -4,8 +4,10 @@ package notice
 // docs/notices.md. That of a group is a heading. That of a kind has the meaning, examples of
 // subjects, and perhaps the page with the details.
 //
-// A kind is made by defineWrong if any of its notices says that results are or may be wrong, lost
-// or repeated. Results that only come late do not count. After a change, run:
+// A kind is made by defineWrong if kolk has seen a result that is wrong, lost or repeated. Its
+// severity is at least Warning. It is made by defineRisk if a shape or a setting makes that
+// possible. A guess from the shape of a topology is an Info, because correct programs get it too.
+// Results that only come late do not count. After a change, run:
 //
 //	go test ./internal/testing/lint -run Notice -update
 
@@ -107,7 +109,7 @@ var (
 	// Subject: `transaction in totals/3, offset 912`, `transactions in totals/3`, `transactions of
 	// <id>`
 	// See: requirements.md#lost-transaction-markers
-	Marker = defineWrong("marker", Warning, "doctor")
+	Marker = defineRisk("marker", Warning, "doctor")
 )
 
 // Records.
@@ -115,18 +117,20 @@ var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any match.
 	// With `NewStrict`, one record that is `late`, `expired` or `ahead` is enough, unless the
 	// operator has an `OnDrop` for it. Otherwise it takes at least ten records. The notice ends
-	// when the share has fallen to 0.5 %, from two minutes to two hours after the last drop. The
-	// records are still missing from the results, and `status` shows their total for a week.
+	// five minutes after the last drop, or when the share has fallen to 0.5 %. The records are still
+	// missing from the results, and `status` shows their total for a week. A batch job does not fail
+	// for records that an `OnDrop` accepts, or that only find no match.
 	// Subject: `operator totals (main.go:31), reason late`
 	// See: errors.md#dropped-records
 	Dropped = defineWrong("dropped", Warning)
 	// The operator was idle, so kolk advanced its event time. An older record then arrived, and was
 	// dropped. Raise the grace period (allowed lateness) or `MaxIdle`. One record is enough for
-	// this notice, and many give `dropped` instead. Without `Ordered`, it can happen to rare
-	// records that are much older than the others, such as refunds among sales. Afterwards kolk
-	// keeps that distance. Subject: `late records of operator totals (main.go:31)` See:
-	// event-time.md
-	LateAfterNudge = defineWrong("late-after-nudge", Info)
+	// this notice, unless an `OnDrop` accepts it. Many give `dropped` instead. Without `Ordered`, it
+	// can happen to rare records that are much older than the others, such as refunds among sales.
+	// Afterwards kolk keeps that distance.
+	// Subject: `late records of operator totals (main.go:31)`
+	// See: event-time.md
+	LateAfterNudge = defineWrong("late-after-nudge", Warning)
 	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
 	// `DeadLetter`.
 	// Subject: `operator price (main.go:20), reason skipped`
@@ -135,29 +139,29 @@ var (
 	// A record has moved the time of a partition into the future.
 	// Subject: `event time of orders/3`
 	// See: event-time.md#timestamps-from-the-future
-	FutureTime = defineWrong("future-time", Warning)
+	FutureTime = defineRisk("future-time", Warning)
 	// The event time of an input is in January 1970, as if seconds were taken for milliseconds.
 	// Subject: `unit of event time of orders/3`
-	TimeUnit = defineWrong("time-unit", Info)
+	TimeUnit = defineRisk("time-unit", Info)
 	// Without `Ordered`, a record has got another row of a table than the one that was valid at its
 	// event time, has found an entry after its TTL, or has canceled a timer that was due. To
-	// correct earlier results, reprocess their input. The notice stays until the next start. kolk
+	// correct earlier results, reprocess their input. The notice ends about five minutes later. kolk
 	// checks only a sample of the keys. It cannot check the TTLs of collections and rankings, or
 	// operators downstream of processors, windows, `Deduplicate`, calls or joins of streams. Nor
 	// can it check the TTL of a table that such an operator looks up.
 	// Subject: `order at operator price (main.go:31)`
 	// See: event-time.md#if-you-use-new
-	Order = defineWrong("order", Info)
+	Order = defineWrong("order", Warning)
 	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names
-	// a `MaxIdle` that would have covered them, and stays until the task reopens. With `NewStrict`,
-	// only records count that can have changed a join or a session, and for a partition that is out
-	// of order the notice advises `JoinAsOf`. With `New`, it fires the alert for wrong results only
-	// from a minute of disorder on. The notice can also say that kolk has guessed the time of a
-	// tombstone, which fires no alert. An import of records that are older than those already
-	// processed gives the notice too.
+	// a `MaxIdle` that would have covered them, and ends five minutes after the last one. With
+	// `NewStrict`, only records count that can have changed a join or a session, and for a partition
+	// that is out of order the notice advises `JoinAsOf`. With `New`, less than a minute of disorder
+	// has the severity `info` and fires no alert. The same holds if kolk has only guessed the time of
+	// a tombstone. An import of records that are older than those already processed gives the notice
+	// too.
 	// Subject: `order of input orders/3`, `tombstones of input prices/3`
 	// See: alerts.md#kolkslowproducer
-	OutOfOrder = defineWrong("out-of-order", Info)
+	OutOfOrder = defineWrong("out-of-order", Warning)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track
 	// (main.go:31), task 0_3`
@@ -167,7 +171,7 @@ var (
 	// next start.
 	// Subject: `keys of store totals`
 	// See: keys.md#times-in-keys
-	KeyZone = defineWrong("key-zone", Info)
+	KeyZone = defineRisk("key-zone", Info)
 	// Records do not fit their Go type in names, encoding or precision. Or the schema of an output
 	// has an encryption rule that kolk does not apply, which has the severity `info` and fires no
 	// alert. The notice stays until the next start.
@@ -184,46 +188,46 @@ var (
 	// still count. The notice stays as long as the topology is so.
 	// Subject: `operator best (main.go:31)`
 	// See: rankings.md#rows-that-change
-	RankedUpdates = defineWrong("ranked-updates", Warning)
+	RankedUpdates = defineRisk("ranked-updates", Info)
 	// An aggregation gets each update of another aggregate, so a sum adds up the intermediate
 	// results. Every start has the notice.
 	// Subject: `updates at operator total (main.go:31)`
 	// See: windows.md#when-results-are-sent
-	AggregatedUpdates = defineWrong("aggregated-updates", Info)
+	AggregatedUpdates = defineRisk("aggregated-updates", Info)
 	// `ToTable` or a compacted output gets the `Stream` of a table, which leaves out deletes. Every
 	// start has the notice.
 	// Subject: `deletes at operator by-mail (main.go:31)`
 	// See: recipes.md#another-key-for-a-table
-	LostDeletes = defineWrong("lost-deletes", Info)
+	LostDeletes = defineRisk("lost-deletes", Info)
 	// A JSON record has Debezium's placeholder for an unchanged large column. The notice stays until
 	// the next start.
 	// Subject: `values of topic orders: placeholder`
 	// See: cdc.md#set-up-the-connector
-	Placeholder = defineWrong("placeholder", Info)
+	Placeholder = defineRisk("placeholder", Info)
 	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
 	// stays until the next start.
 	// Subject: `Init of processor track (main.go:31)`
 	// See: processors.md#life-cycle
-	UncalledMethod = defineWrong("uncalled-method", Warning)
+	UncalledMethod = defineRisk("uncalled-method", Info)
 	// The state of one key may be split over tasks: a processor with stores gets changed keys or
 	// inputs that are not co-partitioned, or `Deduplicate` gets one id with different keys.
 	// Subject: `keys of processor track (main.go:31)`, `inputs of processor track (main.go:31)`, `ids
 	// of operator seen (main.go:31)`
 	// See: processors.md#state-and-partitions
-	SplitState = defineWrong("split-state", Info)
+	SplitState = defineRisk("split-state", Info)
 	// Several tasks use the same processor, which has stores or an `Init`.
 	// Subject: `tasks of processor track (main.go:31)`
 	// See: processors.md#life-cycle
-	SharedProcessor = defineWrong("shared-processor", Info)
+	SharedProcessor = defineRisk("shared-processor", Info)
 	// A processor has written to the store of a table, which does not send such changes downstream.
 	// Subject: `writes to store users`
 	// See: processors.md#the-store-of-a-table
-	TableWrite = defineWrong("table-write", Info)
+	TableWrite = defineRisk("table-write", Info)
 	// A function has changed a shared value in place. Only `dev` and topologytest check this.
 	// Subject: `branch at operator mask (main.go:31)`, `argument of operator log (main.go:31)`,
 	// `results of operator items (main.go:31)`
 	// See: transforming.md#pointers-maps-and-slices
-	ChangedValue = defineWrong("changed-value", Info)
+	ChangedValue = defineRisk("changed-value", Info)
 )
 
 // Stores.
@@ -250,7 +254,7 @@ var (
 	// Subject: `stores that were set aside`
 	// See: recovery.md
 	SetAside = define("set-aside", Warning)
-	// The brokers have lost records or commits, or somebody has deleted records of a changelog.
+	// The brokers have lost records or commits.
 	// Subject: `input orders/3, offset 912`, `changelog <topic>/3, offset 912`, `global table rates,
 	// rates/0, offset 912`, `commit of orders/3, offset 912`
 	// See: recovery.md
@@ -258,17 +262,17 @@ var (
 	// `Config.AllowMovedOffsets` has accepted a gap in the state within the last seven days.
 	// Subject: `state from orders: <gap>`
 	// See: recovery.md
-	AcceptedGap = defineWrong("accepted-gap", Warning)
+	AcceptedGap = defineRisk("accepted-gap", Warning)
 	// A table may keep deleted rows, because its task has lagged for longer than the input keeps
 	// tombstones. The notice stays for seven days.
 	// Subject: `deletes of plans/3`
 	// See: sources.md#missed-tombstones
-	MissedDeletes = defineWrong("missed-deletes", Info)
+	MissedDeletes = defineRisk("missed-deletes", Info)
 	// Under at-least-once, a crash can leave a row of a joined or aggregated table in its former
 	// group. Every start has the notice.
 	// Subject: `groups of store totals`
 	// See: guarantees.md#at-least-once
-	StaleGroups = defineWrong("stale-groups", Info)
+	StaleGroups = defineRisk("stale-groups", Info)
 	// An aggregation of a grouped table uses the TTL of the rows, which is longer than its own.
 	// Subject: `TTL of store totals`
 	// See: rankings.md#a-grouped-table-with-a-ttl
@@ -280,16 +284,16 @@ var (
 	// A store or a repartition topic is new in a running application, so it lacks earlier records.
 	// Subject: `store totals`, `topic <name>`
 	// See: changing.md
-	NewState = defineWrong("new-state", Warning)
+	NewState = defineRisk("new-state", Warning)
 	// An aggregate was added to a table that had rows, so it lacks them. Every start has the notice,
 	// until the store is recomputed or those rows have expired.
 	// Subject: `rows of store totals`
 	// See: changing.md#aggregates-of-a-table
-	MissingRows = defineWrong("missing-rows", Info)
+	MissingRows = defineRisk("missing-rows", Info)
 	// The count of a grouped table has gone below zero. A backfill or a restart ends the notice.
 	// Subject: `counts of store totals`
 	// See: changing.md#aggregates-of-a-table
-	NegativeCount = defineWrong("negative-count", Info)
+	NegativeCount = defineWrong("negative-count", Warning)
 	// The topology no longer has a store whose changelog exists.
 	// Subject: `store totals`
 	// See: changing.md
@@ -297,7 +301,7 @@ var (
 	// Stored rows have another format or other members than this build writes.
 	// Subject: `format of store totals`, `JSON type of store totals`
 	// See: changing.md
-	ChangedFormat = defineWrong("changed-format", Warning)
+	ChangedFormat = defineRisk("changed-format", Warning)
 	// The JSON types of the stores cannot be recorded, so a changed type is not refused.
 	// Subject: `topic <name>`
 	// See: security.md
@@ -309,7 +313,7 @@ var (
 	// The topic of a global table is not compacted. `plan` and `doctor` also name internal topics
 	// that differ from what kolk would create.
 	// Subject: `global table rates`, `topic <name>`
-	TopicSettings = defineWrong("topic-settings", Warning)
+	TopicSettings = defineRisk("topic-settings", Warning)
 	// A global table has lost access to its topic. It serves the rows that it has, and catches up when
 	// it may read again.
 	// Subject: `updates of global table rates`
@@ -318,13 +322,14 @@ var (
 	// Another application may use the name of an internal topic. Only `plan` and `doctor` look for
 	// that.
 	// Subject: `topic <name>`
-	SharedName = defineWrong("shared-name", Warning)
-	// Another kolk application runs, reads one of the inputs, and writes the same output. Usually
-	// only one instance has the notice, so look for it with `status`. A new output may take ten
-	// minutes to be seen. kolk needs DESCRIBE on the other group, its inputs and its internal
-	// topics, and READ on its control topic to see that it is retired. It does not see an
-	// application that has not committed since its restore or whose offsets have expired, topics of
-	// `ToEach`, dead letter topics, or other producers. The versions of a dual run do not count.
+	SharedName = defineRisk("shared-name", Warning)
+	// Another kolk application runs, reads one of the inputs, and writes the same output. A new
+	// application refuses to start instead. Usually only one instance has the notice, so look for it
+	// with `status`. A new output may take ten minutes to be seen. kolk needs DESCRIBE on the other
+	// group, its inputs and its internal topics, and READ on its control topic to see that it is
+	// retired. It does not see an application that has not committed since its restore or whose
+	// offsets have expired, topics of `ToEach`, dead letter topics, or other producers. The versions
+	// of a dual run do not count.
 	// Subject: `second writer shop2`
 	// See: changing.md#a-second-writer
 	SecondWriter = defineWrong("second-writer", Critical)
@@ -332,7 +337,7 @@ var (
 	// an hour. At any time: such an application is paused.
 	// Subject: `former writer shop2`, `paused writer shop2`
 	// See: changing.md#a-second-writer
-	FormerWriter = defineWrong("former-writer", Warning)
+	FormerWriter = defineRisk("former-writer", Warning)
 	// Another kolk application has the same output, probably on purpose. The two share no input, or
 	// both had run before kolk first recorded their outputs.
 	// Subject: `other writer billing`, `former writer billing`
@@ -348,19 +353,19 @@ var (
 	// fires no alert. Every start has the notice.
 	// Subject: `compaction of <topic>`
 	// See: requirements.md#hosted-and-kafka-compatible-brokers
-	LostVersions = defineWrong("lost-versions", Info)
+	LostVersions = defineRisk("lost-versions", Info)
 	// An output topic has got more partitions, so a key may be in two.
 	// Subject: `output totals`
-	GrownOutput = defineWrong("grown-output", Warning)
+	GrownOutput = defineRisk("grown-output", Warning)
 	// A result was older than the retention of its topic when it was written. The notice stays until
 	// the next start.
 	// Subject: `retention of output totals`
 	// See: operations.md#old-records
-	ExpiredOutput = defineWrong("expired-output", Info)
+	ExpiredOutput = defineRisk("expired-output", Info)
 	// No topic matches a pattern, or a matching topic is not read.
 	// Subject: `pattern <name>`, `input orders-eu`
 	// See: sources.md
-	Pattern = defineWrong("pattern", Warning)
+	Pattern = defineRisk("pattern", Warning)
 )
 
 // Instances.
@@ -406,11 +411,11 @@ var (
 	// `sink <name>: transactions`, `sink <name>: journal`, `sink <name>: deletes of totals/3`,
 	// `sink <name>: tables`
 	// See: sql-sink.md#when-rows-may-be-wrong
-	SinkRows = defineWrong("sink-rows", Critical)
+	SinkRows = defineRisk("sink-rows", Critical)
 	// A SQL sink merges keys, could not take a tombstone, has found its table empty, or shares its
 	// name with another statement.
 	// Subject: `sink <name>: merged keys`, `sink <name>: tombstones`, `sink <name>: emptied`,
 	// `sink <name>: statements`
 	// See: sql-sink.md#what-to-check
-	SinkTable = defineWrong("sink-table", Info)
+	SinkTable = defineRisk("sink-table", Info)
 )

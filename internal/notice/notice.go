@@ -9,7 +9,12 @@ package notice
 import (
 	"maps"
 	"slices"
+	"time"
 )
+
+// Life is how long a notice of wrong results outlasts its last event. Prometheus must scrape it in
+// that time. The results stay wrong, but a notice that never ends would hide the next case.
+const Life = 5 * time.Minute
 
 // Notice is something that a person should look at. The subject identifies the notice: a later one
 // with the same subject replaces it, or ends it if it has no problem. Other builds read the JSON.
@@ -23,6 +28,15 @@ type Notice struct {
 	// IsSlight is set for a case of a kind for wrong results that right programs can have. Metrics
 	// leave it out, so it fires no alert. Its line in the log has the level of its kind.
 	IsSlight bool `json:",omitzero"`
+	// MayBeMeant is set for a case that deserves a look, but proves no wrong result, such as drops
+	// that the program has accepted.
+	MayBeMeant bool `json:"-"`
+}
+
+// ShowsWrongResults reports whether kolk has seen a result that is wrong, lost or repeated. Such a
+// notice fires the alert, makes status and a batch job exit with 3, and moves with its task.
+func (n Notice) ShowsWrongResults() bool {
+	return n.Kind.ShowsWrongResults() && !n.IsSlight && !n.MayBeMeant
 }
 
 // MeansWrongResults is Kind.MeansWrongResults, except for a slight case.
@@ -35,6 +49,9 @@ func (n Notice) Severity() string {
 	}
 	return n.Kind.Severity()
 }
+
+// IsOfSameKind reports whether two notices have one kind.
+func (n Notice) IsOfSameKind(other Notice) bool { return n.Kind == other.Kind }
 
 // End returns what ends the notice of a subject.
 func End(subject string) Notice { return Notice{Subject: subject} }
@@ -52,13 +69,19 @@ type Kind string
 type row struct {
 	severity string
 	command  []string
-	isWrong  bool
+	isRisk   bool // results may be wrong
+	isWrong  bool // kolk has seen that they are
 }
 
 var table = make(map[Kind]row)
 
 func define(name Kind, severity string, command ...string) Kind {
 	table[name] = row{severity: severity, command: command}
+	return name
+}
+
+func defineRisk(name Kind, severity string, command ...string) Kind {
+	table[name] = row{severity: severity, command: command, isRisk: true}
 	return name
 }
 
@@ -70,9 +93,12 @@ func defineWrong(name Kind, severity string, command ...string) Kind {
 // Kinds returns all kinds of this build, sorted.
 func Kinds() []Kind { return slices.Sorted(maps.Keys(table)) }
 
-// MeansWrongResults reports whether results are or may be wrong, lost or repeated. That does not
-// depend on the severity.
-func (k Kind) MeansWrongResults() bool { return table[k].isWrong }
+// MeansWrongResults reports whether results are or may be wrong, lost or repeated. That fires the
+// alert, whatever the severity.
+func (k Kind) MeansWrongResults() bool { return table[k].isWrong || table[k].isRisk }
+
+// ShowsWrongResults is Notice.ShowsWrongResults for the usual case of a kind.
+func (k Kind) ShowsWrongResults() bool { return table[k].isWrong }
 
 // Severity says how bad a notice is. A kind that only a later build knows is a warning.
 func (k Kind) Severity() string {

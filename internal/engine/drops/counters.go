@@ -7,6 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Config is what the counters of a task need from it.
@@ -49,8 +50,9 @@ type Counters struct {
 	budgets    map[budgetKey]*recentFailures
 	timestamps []recentTimestamps // by input
 
-	lost                   map[string]meta.Lost // as committed; it is replaced, never changed
-	unjoined, openUnjoined int64                // meta.Remarks.Unjoined as committed, and since then
+	lost                   map[string]meta.Lost  // as committed; it is replaced, never changed
+	unjoined, openUnjoined int64                 // meta.Remarks.Unjoined as committed, and since then
+	wrong                  map[notice.Kind]int64 // see NoteWrong; it is replaced, never changed
 	choices                choices
 	strays                 []*graph.Node
 
@@ -71,9 +73,13 @@ func (s *Counters) Start(m *meta.Meta) {
 	if s.lost == nil { // only the offset of one input has the totals
 		s.lost = m.Lost
 	}
+	if s.wrong == nil {
+		s.wrong = m.Wrong
+	}
 }
 
-// HasUncommitted reports whether a dead letter was sent since the last commit or rollback.
+// HasUncommitted reports whether a dead letter was sent, or NoteWrong was called, since the last
+// commit or rollback.
 func (s *Counters) HasUncommitted() bool { return s.hasUncommitted }
 
 // Committed adds the losses of the transaction to the totals.

@@ -6,14 +6,26 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // lossReasons are the reasons whose totals are committed. Duplicates, for example, are no loss.
 var lossReasons = append([]string{"no_row", "row_newer", "closed", "overflow", "skipped"}, graph.Lossy...)
 
-// Remarks returns the totals for the next commit: Lost, Unjoined and Chosen.
+// Remarks returns the totals for the next commit: Lost, Unjoined, Chosen and Wrong.
 func (s *Counters) Remarks() meta.Remarks {
-	return meta.Remarks{Lost: s.lostSoFar(), Unjoined: s.unjoined + s.openUnjoined, Chosen: s.Chosen()}
+	return meta.Remarks{Lost: s.lostSoFar(), Unjoined: s.unjoined + s.openUnjoined, Chosen: s.Chosen(), Wrong: s.wrong}
+}
+
+// Wrong returns meta.Remarks.Wrong. The caller must not change it.
+func (s *Counters) Wrong() map[notice.Kind]int64 { return s.wrong }
+
+// NoteWrong sets a time of meta.Remarks.Wrong, and asks for a commit. A rollback keeps it.
+func (s *Counters) NoteWrong(kind notice.Kind, now int64) {
+	all := make(map[notice.Kind]int64)
+	maps.Copy(all, s.wrong)
+	all[kind] = now
+	s.wrong, s.hasUncommitted = all, true
 }
 
 // lostSoFar returns the committed totals, with the losses of the open transaction.

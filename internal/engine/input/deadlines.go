@@ -22,6 +22,7 @@ const ReplayHeader = "kolk.replay"
 const leastDelay = 500
 
 // Overdue describes the records of an input that have missed a deadline since the task was opened.
+// ForgetDisorder clears all but their count.
 type Overdue struct {
 	Records  int64
 	Deadline *graph.Deadline // that the last of them has missed

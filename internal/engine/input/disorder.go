@@ -1,12 +1,17 @@
 package input
 
 import (
+	"time"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
 // The topics do not say when a record has reached them. So an Ordered task notes where it has
 // deviated from the order of the log, which a replay would keep.
+
+// NotableDisorder is far more than live producers usually differ.
+const NotableDisorder = time.Minute
 
 // takenPlaces has the places that were taken since the last Rollback.
 type takenPlaces struct {
@@ -19,6 +24,7 @@ func noPlaces() takenPlaces { return takenPlaces{latest: order.Beginning} }
 // disorder counts the records of an input that came too late. It outlives a Rollback.
 type disorder struct {
 	behind     int64 // see OutOfOrder
+	farBehind  int64 // see FarOutOfOrder
 	mostBehind int64 // see MostOutOfOrder
 	neededIdle int64 // see NeededMaxIdle
 	guessed    int64 // see MostGuessed
@@ -69,6 +75,9 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	if s.Time < taken.latest {
 		q.behind++
 		q.mostBehind = max(q.mostBehind, taken.latest-s.Time)
+		if taken.latest-s.Time >= NotableDisorder.Milliseconds() {
+			q.farBehind++
+		}
 	}
 	// Once its time has come, a replay gives a record of the future a later place.
 	isUntrusted := !q.in.Repartition && isDatedAhead
@@ -96,6 +105,15 @@ func (qs *Queues) NeededMaxIdle(input int) int64 { return qs.all[input].neededId
 // OutOfOrder returns how many records of an input an Ordered task has taken after later ones since
 // it was opened, because they had not reached Kafka then.
 func (qs *Queues) OutOfOrder(input int) int64 { return qs.all[input].behind }
+
+// FarOutOfOrder returns how many records of OutOfOrder were behind by at least NotableDisorder.
+func (qs *Queues) FarOutOfOrder(input int) int64 { return qs.all[input].farBehind }
+
+// ForgetDisorder forgets how late the records of an input were. Their counts stay.
+func (qs *Queues) ForgetDisorder(input int) {
+	q := &qs.all[input]
+	q.mostBehind, q.neededIdle, q.overdue = 0, 0, Overdue{Records: q.overdue.Records}
+}
 
 // MostOutOfOrder returns how far the records of OutOfOrder were behind at most, in milliseconds.
 func (qs *Queues) MostOutOfOrder(input int) int64 { return qs.all[input].mostBehind }

@@ -78,7 +78,7 @@ func (host) HexID(topic string) string                               { return to
 func (host) TombstoneLife(string) time.Duration                      { return math.MaxInt64 }
 func (host) Load(_ []int, _ func() float64, load func() error) error { return load() }
 func (host) Retry(f func() error) error                              { return f() }
-func (host) Lost(int, replica.Bounds, bool)                          {}
+func (host) Lost(int, replica.Bounds)                                {}
 func (host) Checkpointed(int, int64, time.Duration, error)           {}
 func (host) IsDamaged(state.Backend) bool                            { return false }
 func (host) Explain(err error) error                                 { return err }

@@ -24,6 +24,8 @@ const (
 	unreadClock
 	changelogClock
 	copiedClock
+	truncatedClock
+	startClock
 	removedClock
 	olderClock
 	inheritedClock

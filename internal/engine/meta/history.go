@@ -41,10 +41,17 @@ const (
 	GapUnread    = Gap(unreadClock)    // records are left in a former repartition topic
 	GapChangelog = Gap(changelogClock) // a store has another changelog than before
 	GapCopied    = Gap(copiedClock)    // likewise, and that has records which the task has not written
+	GapTruncated = Gap(truncatedClock) // the first records of a changelog were deleted
 )
 
 // Clock has the wall clock time at which a user last accepted such a gap.
 func (g Gap) Clock() Clock { return clockKind(g).of("") }
+
+// StartClock has the first offset of a store's changelog, if a task has begun there or accepted
+// the loss of earlier records. log is the LogHash, because a new changelog begins at 0 again.
+func StartClock(store string, log uint16) Clock {
+	return startClock.of(hashText(fmt.Sprintf("%s/%d", store, log)))
+}
 
 // RemovedClock has the wall clock time at which a task first ran without an input, by NameHash.
 func RemovedClock(input uint32) Clock { return removedClock.of(fmt.Sprintf("%08x", input)) }

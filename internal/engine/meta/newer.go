@@ -57,6 +57,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			m.Predates = true
 		case tag == strictTag:
 			m.IsStrict = true
+		case tag == wrongTag:
+			m.Wrong = decodeWrong(field)
 		case tag%2 == 0:
 			return Newer("metadata field", uint64(tag))
 		}

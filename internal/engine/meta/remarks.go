@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Remarks are what a task tells people, in the offset of one of its inputs. No result depends on
@@ -24,6 +25,9 @@ type Remarks struct {
 	Predates bool
 	// IsStrict is set by a topology of topology.NewStrict, so that plan can announce a switch.
 	IsStrict bool
+	// Wrong says when the task last had a notice that shows wrong results, by its kind. The times are
+	// of the wall clock, in ms.
+	Wrong map[notice.Kind]int64
 }
 
 // PredatesWrites reports whether the tasks behind some offsets ran before they first named their
@@ -52,7 +56,7 @@ type Lost struct {
 }
 
 // The tags of the fields.
-const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag, strictTag = 3, 5, 7, 9, 11, 17
+const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag, strictTag, wrongTag = 3, 5, 7, 9, 11, 17, 19
 
 func (r Remarks) append(b []byte) []byte {
 	var writes, lost, unjoined []byte
@@ -74,7 +78,12 @@ func (r Remarks) append(b []byte) []byte {
 	if r.IsStrict {
 		b = appendField(b, strictTag, []byte{1})
 	}
-	return b
+	var wrong []byte
+	for _, kind := range slices.Sorted(maps.Keys(r.Wrong)) {
+		wrong = append(binary.AppendUvarint(wrong, uint64(len(kind))), kind...)
+		wrong = binary.AppendVarint(wrong, r.Wrong[kind])
+	}
+	return appendField(b, wrongTag, wrong)
 }
 
 func appendField(b []byte, tag byte, field []byte) []byte {
@@ -96,6 +105,18 @@ func decodeLost(field []byte) map[string]Lost {
 	for len(d.Rest) > 0 && !d.IsBad {
 		reason := string(d.Counted())
 		all[reason] = Lost{Records: int64(d.Uvarint()), Last: d.Varint()}
+	}
+	if d.IsBad || len(all) == 0 {
+		return nil
+	}
+	return all
+}
+
+func decodeWrong(field []byte) map[notice.Kind]int64 {
+	d, all := wire.Reader{Rest: field}, make(map[notice.Kind]int64)
+	for len(d.Rest) > 0 && !d.IsBad {
+		kind := notice.Kind(d.Counted())
+		all[kind] = d.Varint()
 	}
 	if d.IsBad || len(all) == 0 {
 		return nil

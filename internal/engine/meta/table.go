@@ -42,6 +42,8 @@ var table = []spec{
 	{"/unread", carriedClock, stays, kept, home{clock: unreadClock, api: "GapUnread"}},
 	{"/changelog", carriedClock, stays, kept, home{clock: changelogClock, api: "GapChangelog"}},
 	{"/copied", carriedClock, stays, kept, home{clock: copiedClock, api: "GapCopied"}},
+	{"/truncated", carriedClock, stays, kept, home{clock: truncatedClock, api: "GapTruncated"}},
+	{"/start/<hash>", carriedClock, stays, kept, home{clock: startClock, api: "StartClock"}},
 	{"/removed/<hash>", carriedClock, stays, kept, home{clock: removedClock, api: "RemovedClock"}},
 	{"/older/<hash>", carriedClock, stays, kept, home{clock: olderClock, api: "OlderClock"}},
 	{"/inherited/<hash>", carriedClock, stays, kept, home{clock: inheritedClock, api: "InheritedClock"}},

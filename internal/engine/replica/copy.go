@@ -89,9 +89,6 @@ func (r *Replica) coverage(slot int) (has, lacks int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	if b.Start > 0 && d.Source == "" && !b.Expires { // the replay reports the loss, which a copy would hide
-		return 0, 0, fmt.Errorf("the changelog of store %q has lost its first records", d.Name)
-	}
 	s, isHeld := r.held(slot)
 	next := max(s.Next, b.Start)
 	has, lacks = next-b.Start, max(0, r.limit(slot, b.End, r.committed)-next)
@@ -99,7 +96,7 @@ func (r *Replica) coverage(slot int) (has, lacks int64, err error) {
 		return 0, 0, fmt.Errorf("it lacks the large store %q, which only an empty disk loads in bulk", d.Name)
 	}
 	if s.Next > b.End {
-		r.log.Lost(slot, b, true)
+		r.log.Lost(slot, b)
 	}
 	if why := b.Stale(r.Topic(slot), r.Partition, s.Next); isHeld && why != "" {
 		return 0, 0, &StaleError{why}

@@ -22,7 +22,7 @@ type sourceLogs struct {
 }
 
 func (l *sourceLogs) Bounds(slot int) (Bounds, error)    { return Bounds{End: l.ends[slot]}, nil }
-func (l *sourceLogs) Lost(int, Bounds, bool)             { l.isLost = true }
+func (l *sourceLogs) Lost(int, Bounds)                   { l.isLost = true }
 func (l *sourceLogs) HexID(string) string                { return "id" }
 func (l *sourceLogs) TombstoneLife(string) time.Duration { return time.Hour }
 

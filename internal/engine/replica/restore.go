@@ -25,8 +25,8 @@ type Log interface {
 	Load(slots []int, written func() float64, load func() error) error
 	// Retry calls f again while a serde gets no response from its server.
 	Retry(f func() error) error
-	// Lost is called if a changelog has lost its last records, or else its first ones.
-	Lost(slot int, b Bounds, isEnd bool)
+	// Lost is called if a changelog has lost its last records.
+	Lost(slot int, b Bounds)
 	// Checkpointed is called after each checkpoint, from any goroutine.
 	Checkpointed(rows int, bytes int64, took time.Duration, err error)
 }
@@ -62,7 +62,7 @@ func (r *Replica) plan() ([]Range, error) {
 		ranges[slot] = Range{From: -1, End: max(b.Start, r.limit(slot, b.End, r.committed)), Start: b.Start}
 		if s, ok := r.held(slot); ok {
 			if s.Next > b.End {
-				r.log.Lost(slot, b, true)
+				r.log.Lost(slot, b)
 			}
 			if why := b.Stale(r.Topic(slot), r.Partition, s.Next); why != "" {
 				return nil, &StaleError{why}
@@ -72,8 +72,6 @@ func (r *Replica) plan() ([]Range, error) {
 					"reset or the restore of a savepoint", d.Name, r.Topic(slot), r.Partition)}
 			}
 			ranges[slot].From = max(s.Next, b.Start)
-		} else if b.Start > 0 && d.Source == "" && !b.Expires {
-			r.log.Lost(slot, b, false)
 		}
 	}
 	return ranges, nil

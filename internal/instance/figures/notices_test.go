@@ -52,6 +52,14 @@ func TestEachKindIsCountedAndOnlyWrongResultsOutlastTheirEnd(t *testing.T) {
 	}
 }
 
+func TestWrongResultsThatKolkHasSeenAreAtLeastAWarning(t *testing.T) {
+	for _, kind := range notice.Kinds() {
+		if kind.ShowsWrongResults() && (kind.Severity() == notice.Info || !kind.MeansWrongResults()) {
+			t.Errorf("%s would not fire the alert, or leave the exit code of status at 0", kind)
+		}
+	}
+}
+
 func TestNoticeThatReturnsCountsOnce(t *testing.T) {
 	r, n := reporttest.New(), notice.Notice{Kind: notice.Dropped, Subject: "a", Problem: "records are late"}
 	r.Notice(n)
@@ -76,6 +84,6 @@ func TestWrongResultsOutlastTheirTask(t *testing.T) {
 		Notices:         []notice.Notice{{Kind: notice.OutOfOrder, Subject: "a", Problem: "records came late"}},
 		PartitionChecks: []keycheck.PartitionCheck{{Topic: "orders", Sampled: 10, Misplaced: 5}}})
 	r.TaskState("0_3", 0, report.TaskClosed)
-	checkKinds(t, r, "keys warning true 1", "out-of-order info true 1")
+	checkKinds(t, r, "keys warning true 1", "out-of-order warning true 1")
 	check(t, r, "kolk_notices", "0")
 }

@@ -34,6 +34,17 @@ type lossKey struct {
 	goesOn bool // the records go on without a partner, as in a left join
 }
 
+// mayBeMeant reports whether a correct program can lose many such records: it has declared that
+// with OnDrop, or they have only found no match in a join.
+func (k lossKey) mayBeMeant() bool {
+	switch processor.Reason(k.reason) {
+	case processor.NoRow, processor.RowNewer, processor.Closed:
+		return true
+	}
+	_, isDeclared := k.node.DropPolicy(k.reason)
+	return isDeclared || k.goesOn
+}
+
 // lossCount says how many records an operator has taken in, and how many of them it has lost.
 type lossCount struct {
 	taken, lost  int64
@@ -55,6 +66,7 @@ func (c lossCount) plus(o lossCount) lossCount {
 type lossWindow struct {
 	start            time.Time // of the current period
 	current, earlier lossCount
+	lastLoss         time.Time
 	hasNotice        bool
 	hasNudgeNotice   bool
 }
@@ -67,13 +79,21 @@ const (
 	lossSample    = 1000
 )
 
-// add counts records, and returns the sum of both periods.
+// add counts records, and returns the sum of both periods. That has no loss once the last one is
+// notice.Life ago: in light traffic, the periods alone would keep a notice for two hours.
 func (w *lossWindow) add(c lossCount, now time.Time) lossCount {
 	if age := now.Sub(w.start); age >= lossPeriodMax || age >= lossPeriod && w.current.taken >= lossSample {
 		w.start, w.earlier, w.current = now, w.current, lossCount{}
 	}
 	w.current = w.current.plus(c)
-	return w.earlier.plus(w.current)
+	if c.lost > 0 {
+		w.lastLoss = now
+	}
+	sum := w.earlier.plus(w.current)
+	if now.Sub(w.lastLoss) >= notice.Life {
+		return lossCount{taken: sum.taken}
+	}
+	return sum
 }
 
 // matters reports whether the share of lost records deserves a notice: more than 1 %, or more than
@@ -144,7 +164,7 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	}
 	c.taken = max(c.taken, c.lost) // a timer can fail more often than records come
 	n.Problem = fmt.Sprintf("%s of the last %d records %s", percent(c.lost, c.taken), c.taken, why.cause)
-	n.Remedy = why.remedy
+	n.Remedy, n.MayBeMeant = why.remedy, k.mayBeMeant()
 	switch {
 	case isUnexpected:
 		n.Problem, n.Remedy = describeUntimely(reason, c)
@@ -196,7 +216,7 @@ func describeUntimely(reason processor.Reason, c lossCount) (problem, remedy str
 // end, if that has changed. A nudge hits rare records, which may never be enough for lossNotice.
 func (w *lossWindow) updateNudgeNotice(k lossKey, c lossCount) []notice.Notice {
 	isDue := processor.Reason(k.reason) == processor.Late && c.followsNudge && !c.matters(k.goesOn, w.hasNotice)
-	if k.node.ExpectsNoDrops { // either lossNotice has the first record, or an OnDrop accepts it
+	if k.node.ExpectsNoDrops || k.mayBeMeant() { // lossNotice has the first record, or an OnDrop accepts it
 		isDue = false
 	}
 	if isDue == w.hasNudgeNotice {

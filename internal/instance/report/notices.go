@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -81,15 +82,43 @@ func (s *Status) keyLogs(r Task) (logs []func()) {
 // without their keys. The caller holds the lock.
 func (s *Status) keepOrderNotices(r Task) (logs []func()) {
 	for _, n := range r.Order {
+		s.orderSeen[n.Subject] = time.Now()
 		if _, had := s.notices[n.Subject]; had {
 			continue
 		}
 		s.notices[n.Subject] = n
 		logs = append(logs, func() {
-			logNotice(s.log.Info, n, "the order of arrival has changed a result; /health has the key", n.Remedy)
+			logNotice(s.log.Warn, n, "the order of arrival has changed a result; /health has the key", n.Remedy)
 		})
 	}
 	return logs
+}
+
+// endOrderNotices ends those that no task has reported for notice.Life. It logs nothing, because
+// they name keys. The caller holds the lock.
+func (s *Status) endOrderNotices() {
+	for subject, at := range s.orderSeen {
+		if time.Since(at) >= notice.Life {
+			s.ended.add(s.notices[subject])
+			delete(s.notices, subject)
+			delete(s.orderSeen, subject)
+		}
+	}
+}
+
+// wrongOf returns the notices that show wrong results of a task. The caller holds the lock.
+func (s *Status) wrongOf(r Task) (all []notice.Notice) {
+	for _, n := range s.notices {
+		if !n.ShowsWrongResults() {
+			continue
+		}
+		hasLost := func(l drops.Loss) bool { return l.Lost > 0 && l.Node.Name == n.Node }
+		isOfOperator := n.Task == "" && slices.ContainsFunc(r.Losses, hasLost)
+		if n.Task == r.ID || isOfOperator {
+			all = append(all, n)
+		}
+	}
+	return all
 }
 
 // slowNotice is how long a restore, or a partition that holds a task back, may stand still before

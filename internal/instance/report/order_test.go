@@ -20,13 +20,13 @@ func TestOrderNoticeOutlivesItsTaskAndIsLoggedOnceWithoutItsKey(t *testing.T) {
 		s.Task(report.Task{ID: task, Order: []notice.Notice{n}})
 		s.TaskState(task, 0, report.TaskClosed)
 	}
-	if got := s.Snapshot().Infos; len(got) != 1 || got[0].Task != "1_0" {
+	if got := s.Snapshot().Notices; len(got) != 1 || got[0].Task != "1_0" {
 		t.Errorf("got %+v", got)
 	}
 	if got := log.String(); strings.Count(got, "order at price") != 1 || strings.Contains(got, "ann@") {
 		t.Errorf("the log has %s", got)
 	}
-	if want := `level=INFO msg=notice kind=order subject="order at price" problem=`; !strings.Contains(log.String(), want) {
+	if want := `level=WARN msg=notice kind=order subject="order at price" problem=`; !strings.Contains(log.String(), want) {
 		t.Errorf("the log lacks %s: %s", want, &log)
 	}
 }

@@ -26,7 +26,9 @@ type Snapshot struct {
 	// Infos are the notices of severity info. They are kept apart because alerts and Health.Degraded
 	// count Notices.
 	Infos []notice.Notice
-	ended []noticeID // see NoticesByKind
+
+	ended      []noticeID      // see NoticesByKind
+	firstWrong []notice.Notice // see WrongResults
 
 	throttles throttles // of restores
 
@@ -89,6 +91,7 @@ func (s *Snapshot) CountTasks(state TaskState) (n int) {
 func (s *Status) Snapshot() Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.endOrderNotices()
 	out := s.now
 	out.Changed, out.IsReady, out.RestoreLeft = s.changed, s.isReady(), s.summary().Left
 	out.Tasks, out.Replicas = maps.Clone(out.Tasks), maps.Clone(out.Replicas)
@@ -125,6 +128,6 @@ func (s *Status) Snapshot() Snapshot {
 			out.Notices = append(out.Notices, n)
 		}
 	}
-	out.ended = s.ended.recent()
+	out.ended, out.firstWrong = s.ended.recent(), s.ended.firstWrong
 	return out
 }

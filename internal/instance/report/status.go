@@ -27,6 +27,7 @@ type Status struct {
 	globals    []*Global
 	sinks      []func() SinkState
 	notices    map[string]notice.Notice // by subject
+	orderSeen  map[string]time.Time     // by subject: when a task last reported a notice of order
 	ended      endedNotices
 	isLogged   map[string]bool // topics and subjects whose misplaced keys are in the log
 	losses     *Losses
@@ -50,6 +51,7 @@ func NewStatus(hooks Hooks, log *slog.Logger) *Status {
 
 		hooks: hooks, log: log, changed: make(chan struct{}), restored: make(chan struct{}, 1), losses: NewLosses(),
 		notices: make(map[string]notice.Notice), isLogged: make(map[string]bool), copies: make(map[string]Copy),
+		orderSeen: make(map[string]time.Time),
 		now: Snapshot{Started: time.Now(), Since: time.Now(), Tasks: make(map[string]TaskStatus),
 			Replicas: make(map[string]Replica), Workers: make(map[int]Busy), Rebalances: make(map[string]int64),
 			BusyTimes: make(map[int]time.Duration)},
@@ -114,8 +116,9 @@ func (s *Status) TaskState(id string, worker int, to TaskState) {
 	s.change(s.stateOfTasks)
 }
 
-// Task is called up to four times a second for each task that runs.
-func (s *Status) Task(r Task) {
+// Task is called up to four times a second for each task that runs. It returns the notices that
+// show wrong results of the task.
+func (s *Status) Task(r Task) (wrong []notice.Notice) {
 	s.locked(func() []func() {
 		t, isKnown := s.now.Tasks[r.ID]
 		if !isKnown { // the task has just moved away
@@ -124,8 +127,12 @@ func (s *Status) Task(r Task) {
 		logs := s.setNotices(s.losses.Add(r.ID, r.Losses), ends(t.Notices, r.Notices), r.Notices)
 		t.Task, t.HasReport = r, true
 		s.now.Tasks[r.ID] = t
-		return slices.Concat(s.keyLogs(r), s.keepOrderNotices(r), logs)
+		s.endOrderNotices()
+		logs = slices.Concat(s.keyLogs(r), s.keepOrderNotices(r), logs)
+		wrong = s.wrongOf(r)
+		return logs
 	})
+	return wrong
 }
 
 // Replica is called at least once a second for each standby and warm-up, and at last with

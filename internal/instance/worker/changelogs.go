@@ -184,12 +184,9 @@ func (c *Changelogs) Load(slots []int, written func() float64, load func() error
 func (c *Changelogs) Retry(f func() error) error { return c.Env.Retry(c.Context, c.Owner, f) }
 
 // Lost implements replica.Log.
-func (c *Changelogs) Lost(slot int, b replica.Bounds, isEnd bool) {
-	if r := c.Replica; isEnd {
-		c.Env.Cluster.LostChanges(r.Sub.Stores[slot], r.Topic(slot), r.Partition, b.End)
-	} else {
-		c.Env.Cluster.LostBeginning(r.Sub.Stores[slot], r.Topic(slot), r.Partition, b.Start)
-	}
+func (c *Changelogs) Lost(slot int, b replica.Bounds) {
+	r := c.Replica
+	c.Env.Cluster.LostChanges(r.Sub.Stores[slot], r.Topic(slot), r.Partition, b.End)
 }
 
 // Checkpointed implements replica.Log.

@@ -103,6 +103,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	if w.dropDamaged() { // user code may have recovered the panic of a store
 		return false
 	}
+	w.reportInPause()
 	if !w.hasWork() && w.driver.Err() == nil {
 		if w.failures == 0 || len(w.tasks) == 0 { // else the records of the failed commit are still to come
 			w.resetFailures()
@@ -260,13 +261,14 @@ func (w *Worker) Rollback() {
 func (w *Worker) release(ctx context.Context, tasks []*Task, commit bool) {
 	if slices.ContainsFunc(tasks, func(t *Task) bool { return slices.Contains(w.tasks, t) }) {
 		if commit && w.state == processing {
+			w.reportLast(tasks) // so that the commit tells the next owners of wrong results
 			w.commitWithin(ctx)
 		} else if w.hasWork() {
 			w.abort()
 		}
 	}
+	w.reportLast(tasks)
 	for _, t := range tasks {
-		w.reportLast(t)
 		w.detach(t)
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -20,6 +22,7 @@ var gapTexts = map[meta.Gap]struct{ name, effect string }{
 	meta.GapBehind:    {"state that was left behind", "it lacks the records that another version has read"},
 	meta.GapUnread:    {"unread records", "what was left in a former repartition topic is missing"},
 	meta.GapChangelog: {"a new changelog", "its store lacks what it had before"},
+	meta.GapTruncated: {"a truncated changelog", "a restore lacks the entries that were not written since"},
 	meta.GapCopied: {"a copied changelog", "unless it is of the same moment as the offsets, which a mirror does not " +
 		"ensure, records count twice or are missing"},
 }
@@ -75,4 +78,43 @@ func (o *opener) acceptStateGaps(now int64) error {
 		}
 	}
 	return err
+}
+
+// checkTruncations refuses changelogs that have lost their beginning. It does so even if the store
+// is on disk: a standby may have filled it from what is left.
+func (o *opener) checkTruncations(ranges []replica.Range) error {
+	o.truncations = make(map[int]retention.Truncation)
+	defer o.offsets.ForgetGroup()
+	for slot, d := range o.sub.Stores {
+		var x retention.Truncation
+		err := o.wait("offsets of the group", func() (err error) {
+			x, err = retention.FindTruncation(o.ctx, o.offsets, d, o.taskID.Partition, ranges[slot].Start)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if x.Refusal != nil && !o.env.AllowMovedOffsets {
+			return x.Refusal
+		}
+		if x.Start > 0 {
+			o.truncations[slot] = x
+		}
+	}
+	return nil
+}
+
+// acceptTruncations makes the task commit where such changelogs begin, so that later owners refuse
+// only a further loss. Call it after startInputs, and before acceptGaps.
+func (o *opener) acceptTruncations() {
+	for slot, x := range o.truncations {
+		if o.Carried().KeptTime(x.Clock) < x.Start {
+			o.Carried().SetTime(x.Clock, x.Start)
+			o.CommitFirst()
+		}
+		if x.Refusal != nil {
+			o.Accept(meta.GapTruncated.Clock(), time.Now().UnixMilli())
+			o.DoubtStore(slot)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -84,6 +85,8 @@ type opener struct {
 
 	startedOld bool // offsetsAtStart.old was set before the offsets were read
 	acceptsOld bool // see acceptOldOffsets
+
+	truncations map[int]retention.Truncation // by store
 }
 
 func (o *opener) open() error {
@@ -115,7 +118,9 @@ func (o *opener) open() error {
 	if err := o.startInputs(); err != nil {
 		return err
 	}
+	o.formerWrong = o.Drops().Wrong()
 	o.acceptOldOffsets()
+	o.acceptTruncations()
 	if err := o.acceptGaps(); err != nil {
 		return err
 	}
@@ -151,6 +156,9 @@ func (o *opener) restore() error {
 	}
 	ranges, err := o.replica.Plan()
 	if err != nil {
+		return err
+	}
+	if err := o.checkTruncations(ranges); err != nil {
 		return err
 	}
 	o.openGrowth(ranges)

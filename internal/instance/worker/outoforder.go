@@ -7,21 +7,44 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// notableDisorder is far more than live producers usually differ.
-const notableDisorder = time.Minute
+// lastEvent knows when a count has last risen.
+type lastEvent struct {
+	count int64
+	at    time.Time // zero if it has not risen since the last expiry
+}
+
+// expire takes the present count. It reports true once, notice.Life after the last rise.
+func (e *lastEvent) expire(count int64) bool {
+	if count > e.count {
+		e.count, e.at = count, time.Now()
+	}
+	if e.at.IsZero() || time.Since(e.at) < notice.Life {
+		return false
+	}
+	e.at = time.Time{}
+	return true
+}
 
 // outOfOrderNotices returns the notices for the inputs whose records came too late for Ordered.
 func (t *Task) outOfOrderNotices() (all []notice.Notice) {
 	// A program of topology.New has declared no delay, so any disorder may be right or wrong.
-	describe := t.describeDisorder
+	describe, count := t.describeDisorder, t.Inputs().FarOutOfOrder
 	if t.worker.env.Cluster.Graph.Strict != nil {
-		describe = t.describeOverdue
+		describe, count = t.describeOverdue, func(i int) int64 { return t.Inputs().Overdue(i).Records }
+	}
+	if t.lastDisorder == nil {
+		t.lastDisorder = make([]lastEvent, len(t.sub.Inputs))
 	}
 	for _, i := range t.inputs {
+		hasExpired := t.lastDisorder[i].expire(count(i))
+		if hasExpired {
+			t.Inputs().ForgetDisorder(i)
+		}
 		all = append(all, describe(i), t.describeGuess(i))
 	}
 	return slices.DeleteFunc(all, func(n notice.Notice) bool { return n.Problem == "" })
@@ -42,7 +65,7 @@ func (t *Task) describeDisorder(i int) notice.Notice {
 	n.Remedy = fmt.Sprintf("set Config.MaxIdle to at least %v, which would have covered these records", roundUp(needed))
 	behind := time.Duration(t.Inputs().MostOutOfOrder(i)) * time.Millisecond
 	switch {
-	case behind >= notableDisorder && len(t.sub.Stores) > 0:
+	case behind >= input.NotableDisorder && len(t.sub.Stores) > 0:
 		n.Problem = fmt.Sprintf("records have reached Kafka up to %v behind those already processed, "+
 			"so their results may differ from a batch", behind.Truncate(time.Second))
 		n.Remedy = "pause the application while you import old records; for a slow producer, " + n.Remedy
@@ -57,7 +80,7 @@ func (t *Task) describeDisorder(i int) notice.Notice {
 func (t *Task) describeOverdue(i int) notice.Notice {
 	n := t.inputNotice("order", i)
 	x, env := t.Inputs().Overdue(i), t.worker.env
-	if x.Records == 0 {
+	if x.Deadline == nil {
 		return n
 	}
 	operator, origins := report.OperatorName(x.Deadline.Node), strings.Join(t.sub.Inputs[i].Origins(), " or ")
@@ -105,7 +128,7 @@ func (t *Task) describeOverdue(i int) notice.Notice {
 func (t *Task) describeGuess(i int) notice.Notice {
 	n := t.inputNotice("tombstones", i)
 	early := time.Duration(t.Inputs().MostGuessed(i)) * time.Millisecond
-	if early <= notableDisorder {
+	if early <= input.NotableDisorder {
 		return n
 	}
 	n.IsSlight = true

@@ -76,6 +76,9 @@ type Task struct {
 	usage   usage
 
 	delayedSince map[delay]time.Time
+	lastDisorder []lastEvent           // by input
+	witnessedAt  time.Time             // see orderNotices
+	formerWrong  map[notice.Kind]int64 // meta.Remarks.Wrong when the task was opened
 
 	lastCommits []lastCommit // in the order of inputs
 	positions   positions
@@ -388,6 +391,7 @@ func (t *Task) report() report.Task {
 	t.reportDelayed(&r, time.Now())
 	r.Notices = append(r.Notices, t.reportTombstones()...)
 	r.Notices = append(r.Notices, t.outOfOrderNotices()...)
+	r.Notices = append(r.Notices, t.inheritedNotices()...)
 	if invariants.Enabled && !t.Clocks().Unfinished() {
 		r.Clocks, _ = t.ClockTable() // the next record finds the task failed
 	}

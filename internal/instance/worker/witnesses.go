@@ -12,8 +12,20 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/element"
 )
 
+// witnessLife is how long a task keeps its witnesses before it looks for new ones. It is shorter
+// than notice.Life, so that the notice stays while wrong results continue.
+const witnessLife = time.Minute
+
 // orderNotices returns a notice for each node whose reads the order of arrival has changed.
 func (t *Task) orderNotices() (all []notice.Notice) {
+	switch {
+	case len(t.Samples().Witnesses()) == 0:
+	case t.witnessedAt.IsZero():
+		t.witnessedAt = time.Now()
+	case time.Since(t.witnessedAt) >= witnessLife && !t.Failed():
+		t.Samples().Renew()
+		t.witnessedAt = time.Time{}
+	}
 	for _, w := range t.Samples().Witnesses() {
 		all = append(all, notice.Notice{Kind: notice.Order, Task: t.id(), Store: w.Store.Name, Node: w.Node.Name,
 			Subject: "order at " + report.OperatorName(w.Node), Problem: orderProblem(w),

@@ -310,7 +310,7 @@ func (w *Worker) add(t *Task) {
 	w.moves.dropLogs(t)
 	w.inputs.add(t)
 	w.fetcher.Add(t, t.fetchedInputs())
-	w.env.Observer.Task(t.report())
+	w.reportTask(t)
 }
 
 // remove undoes add.
@@ -344,7 +344,7 @@ func (w *Worker) report(now bool) {
 	at := time.Now()
 	for _, t := range w.tasks {
 		if now || !w.skipsReport(t, at) {
-			w.env.Observer.Task(t.report())
+			w.reportTask(t)
 			t.reportedAt = at
 		}
 	}
@@ -353,11 +353,13 @@ func (w *Worker) report(now bool) {
 	w.reports = reports{last: time.Now()}
 }
 
-// reportLast reports a task of NewStrict that is about to be handed over. Otherwise a record that
-// it has lost since its last report would never fire the alert.
-func (w *Worker) reportLast(t *Task) {
-	if w.env.Cluster.Graph.Strict != nil && slices.Contains(w.tasks, t) {
-		w.env.Observer.Task(t.report())
+// reportLast reports tasks that are about to be handed over. Otherwise a record that they have lost
+// since their last report would never fire the alert.
+func (w *Worker) reportLast(tasks []*Task) {
+	for _, t := range tasks {
+		if slices.Contains(w.tasks, t) {
+			w.reportTask(t)
+		}
 	}
 }
 

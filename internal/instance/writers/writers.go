@@ -3,7 +3,8 @@
 // Each task names its outputs in the metadata of an offset: see meta.Remarks. So nothing is
 // registered that could go stale, and an application is forgotten with its offsets. Only groups
 // that the credentials may describe are seen. A denial is no problem, because an application needs
-// no ACLs beyond its own. What is found gives notices, and never decides anything.
+// no ACLs beyond its own. What is found gives notices. Only a new application is refused: see
+// CheckNewcomer.
 package writers
 
 import (
@@ -112,6 +113,8 @@ type lookout struct {
 	found   map[string]notice.Notice // by group
 	rests   map[string]rest
 	seen    Seen // by the last look
+	// refusal is for the last second writer that cannot be a retired one.
+	refusal error
 }
 
 // rest is a time in which a group is not asked.
@@ -200,7 +203,7 @@ func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOf
 			return !isMatch && !slices.Contains(inputs, o.Topic)
 		})
 	} else if len(members) > 0 {
-		return fmt.Errorf("group %s does not tell its inputs, probably because it rebalances", group)
+		return fmt.Errorf("group %s %w", group, errRebalances)
 	}
 	topics := strings.Join(l.written(offsets), ", ")
 	if topics == "" || len(members) == 0 && !withStopped {
@@ -226,6 +229,9 @@ func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOf
 		l.found[group] = pausedWriter(group, topics)
 	default:
 		l.found[group] = secondWriter(group, topics, strings.TrimPrefix(members[0].ClientHost, "/"), isHidden)
+		if !isHidden {
+			l.refusal = newcomerRefusal(group, topics)
+		}
 	}
 	return nil
 }

@@ -44,9 +44,13 @@ type service struct {
 }
 
 func run(t *testing.T, declare func(*topology.Builder), body func(s service)) {
+	runOf(t, topology.New(), declare, body)
+}
+
+func runOf(t *testing.T, b *topology.Builder, declare func(*topology.Builder), body func(s service)) {
 	apptest.Run(t, map[string]int32{"in": 3, "prices": 3, "out": 1}, func(w *apptest.World) {
 		w.Create("rows", 1, "cleanup.policy", "compact")
-		b, s := topology.New(), service{w: w, config: w.Config("shop")}
+		s := service{w: w, config: w.Config("shop")}
 		declare(b)
 		s.config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
 		s.config.HTTP = kolk.HTTP{URL: "http://localhost:8001", Token: "secret",
@@ -99,18 +103,24 @@ func (s service) expectGauge(kind, severity string, want int) {
 	}
 }
 
+func (s service) status(code int) commandtest.Printed {
+	s.w.T.Helper()
+	e := &verbs.Env{Service: verbs.Service{Config: s.config}}
+	return commandtest.Words(s.w.T, commandtest.Run(s.w.T, e, code, "status"))
+}
+
 func (s service) noticesOf(kind string) []kolk.NoticeHealth {
 	return slices.DeleteFunc(s.Health().AllNotices, func(n kolk.NoticeHealth) bool { return n.Kind != kind })
 }
 
-func TestWrongPriceReachesTheGaugeAndHealthAndNothingElse(t *testing.T) {
+func TestWrongPriceReachesTheGaugeHealthAndStatusForSomeMinutes(t *testing.T) {
 	run(t, func(b *topology.Builder) {
 		prices := b.Table("prices", topic("prices"), store.FiniteKeys(100))
 		b.Stream(topic("in")).SelectKey(byValue).Repartition("by-product").
 			JoinTable(prices, func(_, price string) string { return price }).To(topic("out"))
 	}, func(s service) {
 		w, start := s.w, time.Now().Add(-time.Hour)
-		s.expectGauge("order", "info", 0)
+		s.expectGauge("order", "warning", 0)
 		for i, price := range []string{"old", "new"} {
 			w.SendAtOnce(&kgo.Record{Topic: "prices", Key: []byte("tea"), Value: []byte(price),
 				Timestamp: start.Add(time.Duration(i) * time.Minute)})
@@ -122,24 +132,32 @@ func TestWrongPriceReachesTheGaugeAndHealthAndNothingElse(t *testing.T) {
 			w.T.Fatalf("the order has not got the wrong price: %v", got)
 		}
 
-		s.expectGauge("order", "info", 1)
+		s.expectGauge("order", "warning", 1)
 		got := s.noticesOf("order")
-		if len(got) != 1 || !got[0].WrongResults || got[0].Severity != "info" {
+		if len(got) != 1 || !got[0].WrongResults || got[0].Severity != "warning" {
 			w.T.Fatalf("AllNotices has %+v", got)
 		}
 		commandtest.Words(w.T, fmt.Sprint(got[0])).Says("order at operator", "tea", "Ordered")
 
-		if h := s.Health(); h.Degraded() || len(h.Notices) > 0 {
+		if h := s.Health(); len(h.Notices) != 1 {
 			w.T.Errorf("Notices has %v", h.Notices)
 		}
-		commandtest.Words(w.T, s.get("/metrics")).Says(`kolk_notices{application="shop"} 0 `)
+		commandtest.Words(w.T, s.get("/metrics")).Says(`kolk_notices{application="shop"} 1 `)
 		var page struct{ Notices, Infos, AllNotices []struct{ Kind string } }
 		w.OK(json.Unmarshal([]byte(s.get("/health")), &page))
-		if text := fmt.Sprint(page); text != "{[] [{order}] [{order}]}" {
+		if text := fmt.Sprint(page); text != "{[{order}] [] [{order}]}" {
 			w.T.Errorf("Notices, Infos and AllNotices of /health are %s", text)
 		}
-		status := commandtest.Run(w.T, &verbs.Env{Service: verbs.Service{Config: s.config}}, 0, "status")
-		commandtest.Words(w.T, status).Says("order at operator")
+		s.status(verbs.Negative).Says("order at operator")
+		w.Wait(7 * time.Minute)
+		s.status(0).Lacks("order at operator")
+
+		w.SendAtOnce(&kgo.Record{Topic: "prices", Key: []byte("tea"), Value: []byte("newer")})
+		w.Wait(time.Second)
+		w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("order"), Value: []byte("tea"),
+			Timestamp: time.Now().Add(-time.Minute)})
+		w.Wait(15 * time.Second)
+		s.status(verbs.Negative).Says("order at operator")
 	})
 }
 

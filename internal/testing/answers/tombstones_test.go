@@ -40,7 +40,7 @@ func (w *world) compactAfter(d time.Duration) {
 	w.deleteAnn()
 	w.SendN(2, update)
 	w.Wait(d)
-	w.Fake.Compact()
+	w.Compact()
 }
 
 func (w *world) expectNotice(r *apptest.Instance, want bool) {
@@ -133,7 +133,7 @@ func TestRestartInAFirstLoadHasNoNotice(t *testing.T) {
 				return r
 			})
 			w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("bo"), Value: []byte("free"), Timestamp: old})
-			w.Fake.Compact()
+			w.Compact()
 			r := w.start("app")
 			w.expectNotice(r, false)
 			w.OK(r.Stop())

@@ -64,7 +64,7 @@ func TestInterruptedRestoreDoesNotMakeAStoreYoung(t *testing.T) {
 				}
 				release()
 				w.Wait(4 * time.Minute)
-				w.Fake.Compact() // the delete is 8 minutes old
+				w.Compact() // the delete is 8 minutes old
 				w.Start(job(), first).Ready()
 				w.Send("words", "k=row")
 				w.Settled("app", "words", "numbers")

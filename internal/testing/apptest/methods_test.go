@@ -70,7 +70,7 @@ func TestMethodsThatAreNeverCalledGetNotices(t *testing.T) {
 		in.Process("interface", func() anyKeyProcessor { return initOfFixedKey{} })
 		in.ProcessValues("errors", func() withoutErrors { return withoutErrors{} })
 		got := make(map[string]int64)
-		for _, n := range w.Start(b, w.Config("app")).Ready().App.Health().Notices {
+		for _, n := range w.Start(b, w.Config("app")).Ready().App.Health().AllNotices {
 			subject, _, _ := strings.Cut(n.Subject, " (")
 			got[strings.Replace(subject, "of processor ", "", 1)]++
 		}

@@ -301,9 +301,7 @@ func TestStoreOfTruncatedChangelogIsSetAside(t *testing.T) {
 	withIncident(t, counting(), func(x *incident) {
 		x.version(counting(), x.Config("app"), "c=c")
 		x.deleteRecords("app-counts-changelog")
-		if h := x.run(); !noticeSays(h, "were deleted; store") {
-			x.T.Errorf("notices %v", h.Notices)
-		}
+		x.refused("has lost its records", "restore a savepoint")
 		x.isSetAside(x.c.StateDir)
 		x.reset()
 		x.equalsBatch("aabc")

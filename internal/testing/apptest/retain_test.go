@@ -121,7 +121,7 @@ func TestChangelogKeepsWindowsOfLongAgo(t *testing.T) {
 			t.Errorf("retention.ms is %s after events of 1987", got)
 		}
 		w.Fake.ApplyRetention()
-		w.Fake.Compact()
+		w.Compact()
 		if err := r.Stop(); err != nil {
 			t.Fatal(err)
 		}

@@ -215,7 +215,7 @@ func TestOldStoreIsReadAnewFromItsSource(t *testing.T) {
 		if err := r.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		w.Fake.Compact()
+		w.Compact()
 		w.Start(answers(numbers), first).Ready()
 		if got := w.answer("k", "first"); got != "first: none" {
 			t.Errorf("back on the first disk: got %q", got)

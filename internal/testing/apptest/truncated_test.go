@@ -13,7 +13,6 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -202,34 +201,6 @@ func TestChangelogThatLostRecords(t *testing.T) {
 		w.Settled("app", "words")
 		if got := r.notices("changelog app-counts-changelog/0, offset 0"); len(got) != 1 {
 			t.Errorf("notices %q of %+v", got, r.App.Health().Notices)
-		}
-	})
-}
-
-// Somebody has deleted the first records of a changelog. A store that is restored from the rest
-// says that it lacks entries.
-func TestChangelogThatLostItsBeginning(t *testing.T) {
-	t.Parallel()
-	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
-		c := w.Config("app")
-		w.version(counting(), c, "a=", "b=")
-		var os kadm.Offsets
-		os.AddOffset("app-counts-changelog", 0, 1, -1)
-		if _, err := w.Admin.DeleteRecords(w.T.Context(), os); err != nil {
-			t.Fatal(err)
-		}
-		for _, isLost := range []bool{false, true} {
-			want := 0
-			if isLost {
-				c.StateDir, want = t.TempDir(), 1
-			}
-			r := w.Start(counting(), c).Ready()
-			if got := r.notices("changelog app-counts-changelog/0, offset 1"); len(got) != want {
-				t.Errorf("disk lost: %v, notices %q", isLost, got)
-			}
-			if err := r.Stop(); err != nil {
-				t.Fatal(err)
-			}
 		}
 	})
 }

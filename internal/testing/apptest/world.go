@@ -31,6 +31,8 @@ type World struct {
 	atOnce *kgo.Client     // see SendAtOnce
 	known  map[string]bool // topics whose partitions it has looked up
 
+	compactions compactions
+
 	// WrapConn, if it is set, wraps each connection of an instance.
 	WrapConn func(net.Conn) net.Conn
 }
@@ -49,7 +51,8 @@ func RunAt(t *testing.T, start time.Time, topics map[string]int32, body func(w *
 		w := &World{T: t, sends: make(map[string]int64), known: make(map[string]bool)}
 		// Requests that sleep in order can race with each other inside kfake.
 		opts := []kfake.Opt{kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(w.Net.Listen), kfake.SleepOutOfOrder(),
-			kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0", "message.max.bytes": "200000"})}
+			kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0", "message.max.bytes": "200000",
+				"log.cleaner.backoff.ms": "1000000000000"})} // see Compact
 		for name, n := range topics {
 			opts = append(opts, kfake.SeedTopics(n, name))
 		}

@@ -185,7 +185,7 @@ func TestRepairKeepsTheWindowsOfCompactedRows(t *testing.T) {
 			}
 			w.traffic(30)
 			w.recentBug()
-			w.Fake.Compact()
+			w.Compact()
 			if c.hasLag { // the first row of a key could have replaced a removed one, but is too young for that
 				w.configure("customers", "min.compaction.lag.ms", fmt.Sprint((69 * time.Hour).Milliseconds()))
 				w.SendAtOnce(&kgo.Record{Topic: "customers", Key: []byte("new"), Value: []byte("plan"), Timestamp: w.now})
@@ -384,7 +384,7 @@ func TestCompactionExcusesNoRecentRecordWithoutARow(t *testing.T) {
 		for i := range 6 {
 			putRow(fmt.Sprint("c", i), time.Minute)
 		}
-		w.Fake.Compact()
+		w.Compact()
 		w.configure("customers", "min.compaction.lag.ms", fmt.Sprint((71 * time.Hour).Milliseconds()))
 		putRow("new", 6*time.Hour)
 		w.sendAt("new", 300, 420, 540) // the first finds its row only because that has arrived early

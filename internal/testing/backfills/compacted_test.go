@@ -64,7 +64,7 @@ func TestPastEventsOfACompactedTableGetAWarning(t *testing.T) {
 				w.Send("levels", record)
 				w.Wait(5 * time.Second)
 			}
-			w.Fake.Compact()
+			w.Compact()
 			checkKept := w.keeps("app.finals")
 			const past = "s --send-past app.finals"
 			expect := func(line string, warns bool, part string) {
@@ -107,7 +107,7 @@ func TestTableOfTheEventsOfACompactedTableGetsAWarning(t *testing.T) {
 			w.deploy(false)
 			w.Send("levels", "a=1", "b=2", "a=4")
 			w.Wait(5 * time.Second)
-			w.Fake.Compact()
+			w.Compact()
 			code, text := w.command(w.T.Context(), execute+"last")
 			if code != 0 || strings.Contains(text, warning) != c.warns {
 				w.T.Errorf("backfill exits with %d; want 0 and a warning: %v\n%s", code, c.warns, text)

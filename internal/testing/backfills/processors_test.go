@@ -225,7 +225,7 @@ func TestCompactionUpstreamOfAProcessorIsMissingHistory(t *testing.T) {
 			w.Send("levels", record)
 		}
 		w.Wait(5 * time.Second)
-		w.Fake.Compact()
+		w.Compact()
 		w.needsTheFlag("compaction may have removed records of levels")
 	})
 }

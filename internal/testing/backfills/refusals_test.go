@@ -80,7 +80,7 @@ func TestOtherMissingHistory(t *testing.T) {
 		}
 		w.Wait(5 * time.Second)
 		w.exits(0, execute+"s", "s 0 0 0 2")
-		w.Fake.Compact()
+		w.Compact()
 		w.exits(0, execute+"groups") // a table needs only the last record of a key
 		w.needsTheFlag("compaction may have removed records of levels")
 	})

@@ -189,11 +189,8 @@ func TestCopyHidesNoLostRecords(t *testing.T) {
 		before.AddOffset("app-counts-changelog", 0, 10, -1)
 		_, err := w.Admin.DeleteRecords(w.T.Context(), before)
 		w.OK(err)
-		second := w.start()
-		w.wantReplayed(second, "has lost its first records")
-		isLoss := func(n kolk.Notice) bool { return strings.Contains(n.Problem, "before offset 10 were deleted") }
-		if all := second.App.Health().Notices; !slices.ContainsFunc(all, isLoss) {
-			w.T.Errorf("notices %+v", all)
+		if err := w.start().Failed(); !strings.Contains(err.Error(), "has lost its records before offset 10") {
+			w.T.Errorf("the instance ends with %v", err)
 		}
 	})
 }

@@ -120,8 +120,10 @@ func TestNoticesPageFitsTheKinds(t *testing.T) {
 				m[1] += " [Details](" + m[3] + ")"
 			}
 			isWrong := ""
-			if notice.Kind(args[0]).MeansWrongResults() {
-				isWrong = "yes"
+			if k := notice.Kind(args[0]); k.ShowsWrongResults() {
+				isWrong = "seen"
+			} else if k.MeansWrongResults() {
+				isWrong = "possible"
 			}
 			want += fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", args[0], args[1], isWrong, command, m[2], m[1])
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -100,9 +99,9 @@ func TestFirstRecordThatANudgeMakesLateHasANotice(t *testing.T) {
 			w.Wait(15 * second)
 			w.send(in, refund)
 			w.Wait(5 * second)
-			infos := fmt.Sprint(host.Of(r.App).Snapshot().Infos)
-			if strings.Contains(infos, "nudged past it") != want || len(r.App.Health().Notices) > 0 {
-				w.T.Errorf("closed by a %s: %s; %s", closedBy, infos, signs(r))
+			notices := r.App.Health().Notices
+			if strings.Contains(fmt.Sprint(notices), "nudged past it") != want || (len(notices) > 0) != want {
+				w.T.Errorf("closed by a %s: %s; %s", closedBy, notices, signs(r))
 			}
 		})
 	}

@@ -20,15 +20,16 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-func (w *world) orderNotices() []notice.Notice { return w.infosOf(notice.Order) }
+func (w *world) orderNotices() []notice.Notice { return w.noticesOf(notice.Order) }
 
-// infosOf reads notices from the health page, which has their kinds and nodes.
-func (w *world) infosOf(kind notice.Kind) []notice.Notice {
-	var health struct{ Infos []notice.Notice }
+// noticesOf reads notices from the health page, which has their kinds and nodes.
+func (w *world) noticesOf(kind notice.Kind) []notice.Notice {
+	var health struct{ Notices, Infos []notice.Notice }
 	page := httptest.NewRecorder()
 	apptest.Local(w.last.App.Handler()).ServeHTTP(page, httptest.NewRequest("GET", "/health", nil))
 	w.OK(json.Unmarshal(page.Body.Bytes(), &health))
-	return slices.DeleteFunc(health.Infos, func(n notice.Notice) bool { return n.Kind != kind })
+	all := slices.Concat(health.Notices, health.Infos)
+	return slices.DeleteFunc(all, func(n notice.Notice) bool { return n.Kind != kind })
 }
 
 func (w *world) expectWithoutOrderNotice(want ...string) {
@@ -216,7 +217,7 @@ func TestImportIntoARunningApplicationHasANotice(t *testing.T) {
 			w.send(in, event{ID: "old", Ref: "tea", At: now.Add(-behind)})
 			w.Wait(3 * second)
 			w.expect("tea=old at 7")
-			got := w.infosOf(notice.OutOfOrder)
+			got := w.noticesOf(notice.OutOfOrder)
 			if len(got) != 1 || !strings.Contains(got[0].Problem, want) || got[0].MeansWrongResults() != (behind > minute) {
 				w.T.Errorf("%v behind: got %v, want a notice with %q", behind, got, want)
 			}

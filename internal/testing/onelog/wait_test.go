@@ -69,7 +69,7 @@ func TestOrdersWaitForPricesThatAreASecondBehind(t *testing.T) {
 				w.sendLagged(all...)
 				w.Wait(5 * second)
 				w.expect(want...)
-				if got := w.infosOf(notice.OutOfOrder); len(got) > 0 {
+				if got := w.noticesOf(notice.OutOfOrder); len(got) > 0 {
 					w.T.Errorf("got the notices %v", got)
 				}
 			})
@@ -88,7 +88,7 @@ func TestWrongDateWaitsAgainWhenItGetsALaterPlace(t *testing.T) {
 			lagged{rows, event{ID: "tea", N: 2, At: w.at(11 * second)}, 1500 * ms})
 		w.Wait(5 * second)
 		w.expect("tea=first at 1", "tea=ahead at 2", "tea=next at 2")
-		if got := w.infosOf(notice.OutOfOrder); len(got) > 0 {
+		if got := w.noticesOf(notice.OutOfOrder); len(got) > 0 {
 			w.T.Errorf("got the notices %v", got)
 		}
 	})
@@ -379,7 +379,7 @@ func TestNoticeNamesTheMaxIdleForASlowProducer(t *testing.T) {
 				r := w.start(kolk.Config{}, ordered(c.declare))
 				w.sendLagged(all...)
 				w.Wait(3 * second)
-				got := w.infosOf(notice.OutOfOrder)
+				got := w.noticesOf(notice.OutOfOrder)
 				if len(got) != c.want || c.want > 0 && !strings.Contains(got[0].Remedy, "MaxIdle to at least 2s") {
 					w.T.Errorf("got %v, want %d notices", got, c.want)
 				}
@@ -402,7 +402,7 @@ func TestNoticeTellsOfAPaymentThatANudgeHasPassed(t *testing.T) {
 			lagged{in, event{ID: paid, Kind: "paid", At: w.at(69 * second)}, 7500 * ms})
 		w.Wait(3 * second)
 		w.expect(paid + "=unpaid")
-		if got := w.infosOf(notice.OutOfOrder); len(got) != 1 || !strings.Contains(got[0].Remedy, "at least 8s") {
+		if got := w.noticesOf(notice.OutOfOrder); len(got) != 1 || !strings.Contains(got[0].Remedy, "at least 8s") {
 			w.T.Errorf("got %v, want a notice", got)
 		}
 	})
@@ -456,7 +456,7 @@ func TestNoticeNamesNoMaxIdleForARecordOfTheFuture(t *testing.T) {
 				w.Wait(5 * second)
 				w.send(in, event{ID: "tea", Ref: "tea", At: w.at(day)})
 				w.Wait(5 * second)
-				if got := w.infosOf(notice.OutOfOrder); len(got) > 0 || len(w.lines()) != 2 {
+				if got := w.noticesOf(notice.OutOfOrder); len(got) > 0 || len(w.lines()) != 2 {
 					w.T.Errorf("got the notices %v, and the results %q", got, w.lines())
 				}
 			})

@@ -159,7 +159,7 @@ func (d *database) QueryContext(_ context.Context, query string, _ []driver.Name
 	return d, nil
 }
 
-func TestPlanWarnsOfAColumnThatASinkLacks(t *testing.T) {
+func TestPlanRefusesAColumnThatASinkLacks(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.plan(0, copying, "--sinks").saysOnce("none was checked")
 		d, calls := &database{columns: []string{"id", "N"}}, 0
@@ -172,7 +172,7 @@ func TestPlanWarnsOfAColumnThatASinkLacks(t *testing.T) {
 			sink.Attach(app)
 			return nil
 		}
-		w.plan(0, copying, "--sinks").saysOnce(`sink totals: table totals lacks the columns ["extra"]`)
+		w.plan(3, copying, "--sinks").saysOnce(`sink totals: table totals lacks the columns ["extra"]`)
 		d.columns = append(d.columns, "extra")
 		w.plan(0, copying, "--sinks").lacks("Notice")
 
@@ -183,6 +183,8 @@ func TestPlanWarnsOfAColumnThatASinkLacks(t *testing.T) {
 		w.Wait(10 * time.Second)
 		w.plan(0, copying).saysOnce("To check the tables of the SQL sinks too, add --sinks").lacks("Notice")
 		w.plan(0, copying, "-o", "json").saysOnce("their columns were not checked")
+		w.setup = nil
+		w.plan(4, copying, "--sinks").lacks("This build can start")
 		stop()
 		w.OK(<-ended)
 		if calls != 2 {
@@ -205,6 +207,6 @@ func TestPlanChecksSinksWithoutAStateDir(t *testing.T) {
 			return nil
 		}
 		w.hasNoStateDir = true
-		w.plan(0, stored, "--sinks").saysOnce(`table totals lacks the columns ["extra"]`).lacks("none was checked")
+		w.plan(3, stored, "--sinks").saysOnce(`table totals lacks the columns ["extra"]`).lacks("none was checked")
 	})
 }

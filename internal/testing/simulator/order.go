@@ -166,7 +166,7 @@ func (s *run) collectNotices(in *process) {
 		if namesMaxIdle(n) {
 			s.wasDelayNoticed.Store(true)
 		}
-		if n.Kind == notice.Order && in.application == s.application() {
+		if n.Kind == notice.Order && n.Node != "" && in.application == s.application() {
 			s.noticed.Store(n.Node, buildNotice{n, in.hooks})
 		}
 	}

@@ -103,6 +103,7 @@ type run struct {
 	retired       []string // applications that must not start again
 	drops         []catalog.Drop
 	alerts        []catalog.Alert
+	noticeKinds   sync.Map // that instances of a strict case have had, by notice.Kind
 	commands      []string
 	savepoints    []*call // that have created one
 	hinderedUntil time.Time

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
@@ -73,11 +74,20 @@ func (s *run) watchAlerts(c *kolk.Config, in *process) {
 
 // collectAlerts keeps the notices of an instance that fire the alert for wrong results.
 func (s *run) collectAlerts(in *process, app *kolk.App) {
-	if !s.Case.IsStrict() || in.isKilled.Load() || s.flawOf(in.application).Topic != "" {
+	if !s.Case.IsStrict() || in.isKilled.Load() {
 		return
 	}
 	status := host.Of(app).Snapshot()
 	for _, n := range slices.Concat(status.Notices, status.Infos) {
+		// A new owner of a task repeats a notice. The first one is judged, so it must have been there.
+		isRepeated := n.Subject == report.FormerNotice(n.Task, n.Kind, 0).Subject
+		if !isRepeated {
+			s.noticeKinds.Store(n.Kind, true)
+		}
+		_, hasOrigin := s.noticeKinds.Load(n.Kind)
+		if isRepeated && hasOrigin || s.flawOf(in.application).Topic != "" {
+			continue
+		}
 		isOfInput := n.MeansWrongResults() && !slices.Contains(noticesOfShapes, n.Kind)
 		if isOfInput && s.addAlert(catalog.Alert{Subject: n.Subject, Problem: n.Problem}) {
 			s.tell("%s alerts: %s: %s", in.name, n.Subject, n.Problem)

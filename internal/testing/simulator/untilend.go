@@ -8,11 +8,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // untilEnd is the command with which some histories end, after their verdict.
@@ -43,7 +49,7 @@ func (s *run) endInput() error {
 		s.killUntilEnd(allowFuture, r.IntN(pick(r, 10, 60)))
 	}
 	c := s.execute(s.newCall(s.application(), untilEnd, allowFuture))
-	if err := c.err(); err != nil {
+	if err := s.judgeExit(c); err != nil {
 		return s.judgeFailedEnd(err)
 	}
 	s.stop("")
@@ -59,6 +65,45 @@ func (s *run) endInput() error {
 		return fmt.Errorf("after %s: %w", untilEnd, err)
 	}
 	return nil
+}
+
+var wrongResultsLine = regexp.MustCompile(`Wrong results \((\S+)\)`)
+
+// judgeExit is call.err for a batch job. Exit code 3 is correct if the history has a cause for each
+// kind of wrong results that the job names. Its results are judged all the same.
+func (s *run) judgeExit(c *call) error {
+	err := c.err()
+	named := wrongResultsLine.FindAllStringSubmatch(c.text, -1)
+	if c.code != verbs.Negative || len(named) == 0 {
+		return err
+	}
+	for _, line := range named {
+		if !s.canGoWrong(notice.Kind(line[1])) {
+			return fmt.Errorf("%w, although nothing explains the notice %s", err, line[1])
+		}
+	}
+	s.tell("that is expected, since the input gives wrong or lost results")
+	return nil
+}
+
+// canGoWrong reports whether the history has a cause for a notice that shows wrong results.
+func (s *run) canGoWrong(kind notice.Kind) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch kind {
+	case notice.Dropped, notice.LateAfterNudge: // the models judge the drops
+		return slices.ContainsFunc(s.drops, func(d catalog.Drop) bool {
+			return slices.Contains(graph.Lossy, string(d.Reason)) || d.Reason == processor.Overflow
+		})
+	case notice.Skipped:
+		return s.has(lettersMove)
+	case notice.Order, notice.OutOfOrder, notice.Keys: // judgeNotices and the alerts judge those of instances
+		_, isOfInstance := s.noticeKinds.Load(kind)
+		return isOfInstance || !s.Case.IsStrict()
+	case notice.NegativeCount:
+		return s.Settings.AtLeastOnce
+	}
+	return false
 }
 
 // judgeFailedEnd returns the error of the command, unless the topology's shape explains it. The
@@ -87,7 +132,7 @@ func (s *run) mayKeepOpen() error {
 		s.killUntilEnd(keepOpen, r.IntN(pick(r, 10, 30)))
 	}
 	c := s.execute(s.newCall(s.application(), untilEnd, keepOpen))
-	if err := c.err(); err != nil {
+	if err := s.judgeExit(c); err != nil {
 		return err
 	}
 	return s.judgeBatch()

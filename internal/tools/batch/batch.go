@@ -28,6 +28,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // ErrRefused means that the job must not go on until the user has acted.
@@ -55,6 +56,8 @@ type Result struct {
 	// EventTime is how far event time was advanced; zero if no operator has a clock that has started.
 	// With KeepOpen it bounds only the nudges of quiet tasks. Records may have moved clocks further.
 	EventTime time.Time `json:"event_time,omitzero"`
+	// Wrong has the notices that show wrong results.
+	Wrong []notice.Notice `json:"-"`
 }
 
 // job is one call of Run.
@@ -88,9 +91,13 @@ func Run(ctx context.Context, app *kolk.App, mode Mode) (Result, error) {
 	defer j.pauses.Close()
 	defer j.release(ctx) // after the instance has stopped, or it would read past the ends
 	var r Result
+	began := time.Now()
 	err = j.prepare(ctx)
 	if err == nil {
 		r, err = j.withInstance(ctx)
+	}
+	if err == nil {
+		r.Wrong, err = j.findWrong(ctx, began)
 	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return r, fmt.Errorf("stopped before the end of the input; run the command again to continue: %w", ctx.Err())

@@ -25,7 +25,9 @@ type broker struct {
 func startBroker(partitions int32) (*broker, error) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.AllowAutoTopicCreation(),
 		kfake.DefaultNumPartitions(int(partitions)),
-		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0", "log.retention.ms": "-1"}))
+		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0", "log.retention.ms": "-1",
+			// Unlike Kafka's, this cleaner moves the first offset of a changelog, which looks like a loss.
+			"log.cleaner.backoff.ms": "1000000000000"}))
 	if err != nil {
 		return nil, fmt.Errorf("start the embedded broker: %w", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -79,6 +80,12 @@ type Plan struct {
 	faults []error // of Refusals
 }
 
+// Refuse adds a reason for which the build cannot run.
+func (p *Plan) Refuse(reason error) {
+	p.Refusals = append(p.Refusals, reason.Error())
+	p.faults = append(p.faults, reason)
+}
+
 type planner struct {
 	Plan
 	c       *admin.Client
@@ -102,7 +109,7 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	}
 	for _, s := range p.c.Resolved().Subs {
 		for _, d := range s.Stores {
-			verdict, err := p.verdict(ctx, s, d)
+			verdict, err := p.verdict(ctx, s, d, allowMoved)
 			if err != nil {
 				return nil, fmt.Errorf("store %q: %w", d.Name, err)
 			}
@@ -134,10 +141,28 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	p.warn("times of tables", nil, p.checkTableTimes(ctx))
 	p.warn("dead letter topics", nil, p.checkDeadLetters(ctx))
 	found, _, lookErr := writers.Find(ctx, p.c.Cluster, shared)
-	p.warn("other writers of the outputs", found, lookErr)
+	p.warn("other writers of the outputs", p.checkNewcomer(ctx, found, shared), lookErr)
 	found, _, lookErr = keysample.Notices(ctx, p.c.Cluster)
 	p.warn("partitions of keys", slices.DeleteFunc(found, p.isRefusedTopic), lookErr)
 	return &p.Plan, cmp.Or(err, context.Cause(ctx))
+}
+
+// checkNewcomer refuses a new application that would be a second writer. It returns the notices of
+// other writers that such a refusal does not replace.
+func (p *planner) checkNewcomer(ctx context.Context, found []notice.Notice, shared []string) []notice.Notice {
+	if !slices.ContainsFunc(found, func(n notice.Notice) bool { return n.Kind == notice.SecondWriter }) {
+		return found
+	}
+	own, err := p.c.Committed(ctx, false)
+	if err == nil {
+		err = writers.CheckNewcomer(ctx, p.c.Cluster, own, shared, 0)
+	}
+	refusal, ok := errors.AsType[*upgrade.Refusal](err)
+	if !ok {
+		return found
+	}
+	p.refuse(refusal)
+	return slices.DeleteFunc(found, func(n notice.Notice) bool { return n.Subject == refusal.Subject })
 }
 
 // isRefusedTopic reports whether a notice is about a topic that has a refusal. After a growth, its
@@ -199,6 +224,10 @@ func (p *planner) notice(n notice.Notice) {
 	}
 }
 
+func (p *planner) noteAccepted(fault error) {
+	p.notice(notice.Notice{Kind: notice.AcceptedGap, Subject: "accepted by AllowMovedOffsets", Problem: fault.Error()})
+}
+
 // refuse notes each of some joined reasons, and the stores that they name.
 func (p *planner) refuse(err error) {
 	if err == nil || slices.Contains(p.Refusals, err.Error()) {
@@ -210,8 +239,7 @@ func (p *planner) refuse(err error) {
 		}
 		return
 	}
-	p.Refusals = append(p.Refusals, err.Error())
-	p.faults = append(p.faults, err)
+	p.Refuse(err)
 	if e, ok := errors.AsType[*changelog.TopicError](err); ok {
 		p.refused = append(p.refused, e.Topic)
 	} else if e, ok := errors.AsType[*state.Unbound](err); ok {
@@ -252,7 +280,7 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 	}
 	for _, fault := range strict.Faults {
 		if !slices.Contains(p.Refusals, fault.Error()) {
-			p.notice(notice.Notice{Kind: notice.AcceptedGap, Subject: "accepted by AllowMovedOffsets", Problem: fault.Error()})
+			p.noteAccepted(fault)
 		}
 	}
 	if err := c.CompareShapes(ctx); errors.Is(err, upgrade.ErrIncompatible) {
@@ -307,7 +335,7 @@ func (p *planner) checkInputs(ctx context.Context) error {
 	return nil
 }
 
-func (p *planner) verdict(ctx context.Context, s *graph.Sub, d *state.Decl) (string, error) {
+func (p *planner) verdict(ctx context.Context, s *graph.Sub, d *state.Decl, allowMoved bool) (string, error) {
 	topic := graph.LogTopic(p.c.Application, d)
 	switch {
 	case slices.Contains(p.refused, topic):
@@ -328,6 +356,16 @@ func (p *planner) verdict(ctx context.Context, s *graph.Sub, d *state.Decl) (str
 		return part != nil && !c.Behind(part) && part.Log == p.offsets.Log(d)
 	})
 	for _, r := range ranges {
+		cut, err := retention.FindTruncation(ctx, p.offsets, d, r.Partition, r.From)
+		switch {
+		case err != nil:
+			return "", err
+		case cut.Refusal != nil && allowMoved:
+			p.noteAccepted(cut.Refusal)
+		case cut.Refusal != nil:
+			p.refuse(cut.Refusal)
+			return Refused, nil
+		}
 		if fault, err := p.sample(ctx, d, r); err != nil || fault != nil {
 			p.refuse(fault)
 			return Refused, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -57,7 +58,31 @@ func Survey(ctx context.Context, c *admin.Client) (*Manifest, error) {
 	if err := m.findTables(c.Graph, logs); err != nil {
 		return nil, err
 	}
-	return m, m.locate(ctx, c, offsets, cluster.Stable)
+	if err := m.locate(ctx, c, offsets, cluster.Stable); err != nil {
+		return nil, err
+	}
+	return m, m.checkTruncations(ctx, c)
+}
+
+// checkTruncations refuses changelogs that have lost their beginning. A restore would hide that.
+func (m *Manifest) checkTruncations(ctx context.Context, c *admin.Client) error {
+	offsets, err := c.Offsets(ctx, false)
+	if err != nil {
+		return err
+	}
+	for _, d := range c.Graph.Stores() {
+		log := m.Log(d)
+		for partition := range log.Count() {
+			cut, err := retention.FindTruncation(ctx, offsets, d, partition, log.Partitions[partition].Start)
+			if err != nil {
+				return err
+			}
+			if cut.Refusal != nil {
+				return Refuse("%w", cut.Refusal)
+			}
+		}
+	}
+	return nil
 }
 
 // checkOffsets refuses what a start would refuse. A restore would hide it.

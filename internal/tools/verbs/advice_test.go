@@ -120,8 +120,10 @@ func TestResultsOfASecondWriterAreFoundAndRepaired(t *testing.T) {
 		r := newStateRig(w, writersBuild)
 		r.run("a")
 		sendTo(w, 0, 0, "k", "v")
+		c := w.Config("shpo")
+		c.SharedOutputs = []string{"out"} // or it would not start
+		w.OK(tallyRun(w, c, tally{}.declare))
 		binaryOf(w, "shpo", writersBuild).ok("plan").says("second writer shop", "stay in the outputs", "`reconcile`")
-		w.OK(tallyRun(w, w.Config("shpo"), tally{}.declare))
 		binaryOf(w, "shpo", tally{}.declare).ok("reset", "--execute")
 		r.exits(verbs.Negative, "reconcile").says("topic out different")
 		r.correct(0, "set", "a", "k", "|")

@@ -239,7 +239,7 @@ func TestMigrateTableWhoseSourceIsItsChangelog(t *testing.T) {
 		b.restore(0, dir)
 		migrateGives(w, b, "b1") // its disk has the rows "3"
 
-		w.Fake.Compact()
+		w.Compact()
 		b.restore(verbs.Negative, dir, "--application", "copy").says("compaction has removed", "SourceIsChangelog out")
 		b = migrateBinary(w, "copy", with())
 		b.restore(0, dir)

@@ -3,6 +3,7 @@ package verbs
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -41,7 +42,7 @@ These lines can follow:
   Repairs:   how much history the inputs keep for a backfill
   Warning:   shapes and settings that can give wrong results
   Notice:    what the deploy costs, such as the records in a removed operator or a refused rollback,
-             and other findings, such as a second writer or keys in the wrong partitions
+             and other findings, such as another writer or keys in the wrong partitions
 
 Plan cannot see that a function has changed, and can miss a removed buffer that has custom serdes.
 It does not check state directories, global tables, Init of processors, the size of offset
@@ -55,10 +56,11 @@ PartitionedByKey.
 
 --sinks checks the SQL sinks, and runs neither them nor the application. For an upsert it compares
 the names of the columns, which needs SELECT on the table. For sqlsink.New it prepares the
-statements. Its findings do not change the exit code, even if Setup fails.
+statements. The build is refused if Setup or such a check fails.
 
-The exit code is 3 if the build is refused, and 4 if the recorded JSON types cannot be read.
-Warnings and notices do not change it.`
+The exit code is 3 if the build is refused. It is 4 if the recorded JSON types cannot be read, or
+if --sinks finds none in Setup although the application has some. Warnings and notices do not
+change it.`
 
 func planCommand(e *Env) *cobra.Command {
 	var sinks bool
@@ -96,7 +98,7 @@ func planCommand(e *Env) *cobra.Command {
 	return cmd
 }
 
-// checkSinks adds the warnings of the sinks that Setup attaches. It needs a flag, because Setup may
+// checkSinks adds the refusals of the sinks that Setup attaches. It needs a flag, because Setup may
 // have side effects, such as a migration of the database.
 func (e *Env) checkSinks(ctx context.Context, t *Target, p *plan.Plan) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -105,17 +107,20 @@ func (e *Env) checkSinks(ctx context.Context, t *Target, p *plan.Plan) {
 	config.StateDir = cmp.Or(config.StateDir, unusedStateDir)
 	app, err := e.instance(ctx, t.Topology, config)
 	if err != nil {
-		p.Notices = append(p.Notices, plan.Notice{Subject: "SQL sinks", Problem: "none was checked: " + err.Error()})
+		p.Refuse(fmt.Errorf("the service cannot be set up, so no SQL sink was checked: %w", err))
 		return
 	}
 	checks := host.Of(app).SinkChecks
 	if len(checks) == 0 {
 		p.Notices = append(p.Notices, plan.Notice{Subject: "SQL sinks", Problem: "none was checked",
 			Remedy: "attach them in cli.Service.Setup"})
+		if p.HasSinks {
+			p.Doubt = cmp.Or(p.Doubt, "the application has SQL sinks, and Setup attaches none")
+		}
 	}
 	for _, check := range checks {
 		if n := check(ctx); n != nil {
-			p.Notices = append(p.Notices, plan.Notice{Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy})
+			p.Refuse(fmt.Errorf("%s: %s; %s", n.Subject, n.Problem, n.Remedy))
 		}
 	}
 }

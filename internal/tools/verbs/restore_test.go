@@ -153,7 +153,7 @@ func TestSavepointHasGlobalRowsThatAreReplacedDuringTheCopy(t *testing.T) {
 		w.Wait(time.Second)
 		migrateSend(w, "table", "2", 1, graph.Partition)
 		migrateSend(w, "table", "2", 1, graph.Partition)
-		w.Fake.Compact()
+		w.Compact()
 		(<-done).says("No instance was running")
 		w.Wait(5 * time.Second) // for the last fetch
 		if rows := b.ok("savepoint", "inspect", dir, "--rows", "rows").stdout; strings.Count(rows, "\n") != migrateKeys {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -55,7 +56,8 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 					return err
 				}
 				plan := summaryOf(&savepoint.Savepoint{Manifest: *m, Dir: dir})
-				return e.Apply(&plan, func() {
+				var obstacles []string
+				err = e.Apply(&plan, func() {
 					e.Out.Say("Copy the offsets and state of %s to %q.", m.Application, dir)
 					if m.WasRunning {
 						e.Out.Say("Its instances pause while the last changes are copied.")
@@ -65,12 +67,15 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 					if err == nil {
 						plan = summaryOf(s)
 						e.saySavepoint(plan)
-						for _, why := range s.Obstacles(c.Resolved()) {
-							e.Out.Note("A restore with this build and these topics will be refused: %s.", why)
-						}
+						obstacles = s.Obstacles(c.Resolved())
 					}
 					return err
 				})
+				if err == nil && len(obstacles) > 0 {
+					return exit(Negative, "the savepoint is written, but its restore with this build and these "+
+						"topics will be refused: %s", strings.Join(obstacles, "; "))
+				}
+				return err
 			}))
 		},
 	})

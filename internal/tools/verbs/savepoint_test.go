@@ -238,7 +238,7 @@ func TestSavepointUnderLoadAndCompactionIsReprocessed(t *testing.T) {
 					return
 				case <-time.After(90 * time.Millisecond):
 					s.send(i, i+3)
-					w.Fake.Compact()
+					w.Compact()
 				}
 			}
 		})
@@ -289,7 +289,7 @@ func TestSavepointMissesNoChangeDuringTheCopy(t *testing.T) {
 				for _, records := range [][]*kgo.Record{plans, s.Plans()[1:], s.Plans()[1:]} {
 					produce(w, records)
 					w.Wait(6 * time.Second)
-					w.Fake.Compact()
+					w.Compact()
 				}
 			}))
 			if err := create(w.T.TempDir(), func() { isBusy.Store(true) }); !strings.Contains(fmt.Sprint(err), "has changed") {

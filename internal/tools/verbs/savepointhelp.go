@@ -16,9 +16,9 @@ The files are not encrypted, and only their owner can read them. They include th
 corrections, and old values that are not compacted yet. Once a key has been erased, the command
 compacts its copies of the changelogs after the pause, so that they lack the erased values.
 
-The command warns if this build could not restore the savepoint, as early in a deploy that adds a
-Repartition. Create another one when all tasks have committed. It exits with 3 for a retired
-version, unless you give --retired.
+The command exits with 3 if this build could not restore the savepoint that it has written, as early
+in a deploy that adds a Repartition. Create another one when all tasks have committed. It refuses a
+retired version, unless you give --retired.
 
 Once such a deploy has begun, create savepoints with the new build. Until all new tasks have
 committed, the old build takes the moved stores for removed ones, and leaves them out without a

@@ -103,9 +103,14 @@ func TestInputAndOutputSharedSinceBeforeTheUpgradeOnlyInform(t *testing.T) {
 		w.Wait(25 * time.Second)
 		shop.onlyInforms(app, "INFO other writer audit")
 
-		copier(w, "shpo", "in").ok("plan").says("second writer shop")
+		copier(w, "shpo", "in").exits(verbs.Negative, "plan").says("second writer shop")
 		copied := copier(w, "copy", "in")
 		copied.restore(0, shop.savepoint())
+		copied.exits(verbs.Negative, "plan").says("second writer shop")
+		shop.ok("pause", "--execute")
+		stopAudit()
+		copied.whileRunning(step)
+		shop.ok("resume", "--execute")
 		copied.whileRunning(func() {
 			step()
 			w.Wait(45 * time.Second)
@@ -121,7 +126,7 @@ func TestWritersWithTheSamePatternShareAnInput(t *testing.T) {
 		w.Send("log-1", "k=v")
 		migrateBinary(w, "shop", logs).whileRunning(func() {
 			w.Wait(2 * time.Second)
-			migrateBinary(w, "shpo", logs).ok("plan").says("second writer shop")
+			migrateBinary(w, "shpo", logs).exits(verbs.Negative, "plan").says("second writer shop")
 		})
 	})
 }

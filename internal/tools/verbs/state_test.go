@@ -239,7 +239,7 @@ func TestStateVerifyTellsFaultsFromCompaction(t *testing.T) {
 		if got := r.verify(0, "totals")[0]; got.Equal != shoptest.Customers || len(got.Notes) != 1 {
 			t.Errorf("%+v", got)
 		}
-		w.Fake.Compact()
+		w.Compact()
 		r.exits(4, "state", "verify", "totals").says("after the next checkpoint")
 
 		in = r.run("a")

@@ -164,7 +164,8 @@ func TestPlanAndHealthNameARankingOfUpdates(t *testing.T) {
 		app, stop := b.start("run")
 		defer stop()
 		w.Wait(3 * time.Second)
-		if got := app.Health().Notices; len(got) != 1 || !strings.Contains(got[0].Remedy, "topology.TableTop") {
+		if got := app.Health().AllNotices; len(got) != 1 || got[0].Severity != "info" ||
+			!strings.Contains(got[0].Remedy, "topology.TableTop") {
 			w.T.Errorf("notices: %v", got)
 		}
 	})

@@ -202,7 +202,8 @@ func TestRestoreNamesBothCausesOfATableWithoutOffsets(t *testing.T) {
 		first.Metadata = m.Encode()
 		w.OK(w.Admin.CommitAllOffsets(w.T.Context(), "old", kadm.Offsets{"in": {0: first}}))
 		dir := t.TempDir()
-		old.ok("savepoint", "create", dir, "--execute").says("will be refused", "table rows", "no offset for partition 1")
+		old.exits(verbs.Negative, "savepoint", "create", dir, "--execute").
+			says("will be refused", "table rows", "no offset for partition 1")
 		binaryOf(w, "new", declare).restore(verbs.Negative, dir).says("its task has not committed yet")
 	})
 }

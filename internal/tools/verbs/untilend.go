@@ -53,8 +53,10 @@ Exit codes of --until-end
   0  The input is processed, and attached SQL sinks have caught up. --output json prints the offsets and the
      event time that were reached. With --keep-open, that is the time of the quiet partitions.
   1  The run has failed or was interrupted. Run it again, and it resumes. After a kill, it first waits 15 s.
-  3  A window ends after the start of the run: add --keep-open or --allow-future. Or the application is paused
-     or retired, or an instance runs too old a release of kolk.`
+  3  The input is processed, but kolk has seen wrong or lost results, in this run or in the five minutes before.
+     To accept records that an operator drops, give it an OnDrop. docs/notices.md lists the other cases.
+     Or the run is refused. A window ends after its start: add --keep-open or --allow-future. Or the application
+     is paused or retired, or an instance runs too old a release of kolk.`
 
 // batchMode returns the mode that the flags of run ask for.
 func batchMode(untilEnd, allowsFuture, keepsOpen bool) (mode batch.Mode, err error) {
@@ -103,7 +105,7 @@ func (e *Env) runBatch(ctx context.Context, app *kolk.App, mode batch.Mode) erro
 	if err != nil {
 		return err
 	}
-	return e.Out.Result(r, func() {
+	err = e.Out.Result(r, func() {
 		if mode == batch.KeepOpen {
 			e.sayKeptOpen(r)
 			return
@@ -114,6 +116,13 @@ func (e *Env) runBatch(ctx context.Context, app *kolk.App, mode batch.Mode) erro
 				r.EventTime.Format(time.RFC3339Nano))
 		}
 	})
+	if err != nil || len(r.Wrong) == 0 {
+		return err
+	}
+	for _, n := range r.Wrong { // without the problem, which may show keys
+		e.Out.Note("Wrong results (%s): %s; %s", n.Kind, n.Subject, n.Remedy)
+	}
+	return exit(Negative, "results are wrong or missing; `reconcile` finds them")
 }
 
 // sayKeptOpen names no event time, because each clock has stopped at a time of its own.

@@ -109,7 +109,7 @@ func TestCompareDoubtsEventsOfInputThatWasCompacted(t *testing.T) {
 				w.Create("in", 1, "cleanup.policy", "compact")
 				w.processes(c.old, w.record("in", 0, "j", "w"), w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"),
 					w.record("in", 3, "l", "z"))
-				w.Fake.Compact()
+				w.Compact()
 				next := w.both(c.old, c.next)
 				w.Wait(time.Second)
 				if o := next.exits(c.code, judgedCompare...); c.code == verbs.CannotTell {
@@ -202,7 +202,7 @@ func TestUpdatesThatCompactionHasRemovedAreNoDifference(t *testing.T) {
 		w.Create("in", 1, "cleanup.policy", "compact")
 		w.processes(rows, w.record("in", 0, "j", "w"), w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"),
 			w.record("in", 3, "l", "z"), w.record("other", 3, "l", "z"))
-		w.Fake.Compact()
+		w.Compact()
 		next := w.both(rows, rows)
 		next.ok(judgedCompare...)
 		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=last")...).says("decides which updates")

@@ -129,12 +129,15 @@ func (o outcome) lacks(text string) {
 func TestSecondWriterIsNoticedInBothApplications(t *testing.T) {
 	inWritersWorld(t, func(w writersWorld) {
 		typo := w.as("shpo")
-		typo.provenReadOnly().ok("plan").says("second writer shop", "writes out too", "This build can start")
+		typo.provenReadOnly().exits(verbs.Negative, "plan").says("second writer shop", "writes out too")
 		typo.provenReadOnly().ok("doctor").says("writers warning application shop runs")
 		w.as("shop").ok("plan").lacks("writer")
 		w.as("shop").ok("doctor").says("writers unchecked no other group is visible")
 		other := w.Start(tally{name: "a", out: "2"}.declare(), w.Config("other")).Ready()
+		w.as("shop").ok("pause", "--execute") // or the new name would not start
 		second := w.run("shpo")
+		w.step()
+		w.as("shop").ok("resume", "--execute")
 		w.Wait(30 * time.Second)
 		w.notices(second.App, "second writer shop")
 		w.notices(w.shop.App, "second writer shpo")
@@ -214,7 +217,7 @@ func TestGroupThatMayNotBeDescribedIsNoProblem(t *testing.T) {
 
 func TestIdleTaskStopsNamingASharedOutput(t *testing.T) {
 	inWritersWorld(t, func(w writersWorld) {
-		w.as("audit").ok("plan").says("second writer shop")
+		w.as("audit").exits(verbs.Negative, "plan").says("second writer shop")
 		w.OK(w.shop.Stop())
 		_, stop := w.as("shop").start("run", "--shared-outputs=out")
 		defer stop()
@@ -241,7 +244,10 @@ func TestRestoredWriterIsNoticedSoonAfterALongLoad(t *testing.T) {
 		w.as("shop2").ok("savepoint", "restore", w.savepoint("shop"), "--execute")
 		cold := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "shop2-a-changelog", Count: -1,
 			Err: kerr.OffsetNotAvailable})
+		w.as("shop").ok("pause", "--execute") // or the new name would not start
 		r := w.Start(writersBuild(), w.Config("shop2"))
+		w.Wait(10 * time.Second)
+		w.as("shop").ok("resume", "--execute")
 		w.Wait(200 * time.Second)
 		w.notices(w.shop.App)
 		cold.Remove()
@@ -289,7 +295,7 @@ func TestRetiredVersionIsNotReadyAndNoSecondWriter(t *testing.T) {
 			says("--application "+dualrunName, "--retired")
 		shop.ok("savepoint", "create", filepath.Join(t.TempDir(), "old"), "--retired", "--execute")
 		shop.ok("state", "get", "a", "k").says("||", "was cut over")
-		w.as("shpo").ok("plan").says("second writer " + dualrunName).lacks("writer shop:")
+		w.as("shpo").exits(verbs.Negative, "plan").says("second writer " + dualrunName).lacks("writer shop:")
 		shop.ok("dualrun", "cutover", "v2", "--back", "--execute")
 		areAlone()
 		w.serves(w.shop, true)
@@ -328,7 +334,9 @@ func TestRestoreRetiresTheOldName(t *testing.T) {
 func TestRetirementWithAssumedPartitionsPausesNothing(t *testing.T) {
 	inWritersWorld(t, func(w writersWorld) {
 		dir, next := w.savepoint("shop"), w.as("shop2")
+		w.as("shop").ok("pause", "--execute") // or the new name would not start
 		w.run("shop2")
+		w.as("shop").ok("resume", "--execute")
 		next.exits(verbs.Negative, "savepoint", "restore", dir, "--retire", "--assume-partitions=1", "--execute").
 			says("only assumed")
 		next.ok("resume").says("is not paused")
