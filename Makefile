@@ -196,6 +196,7 @@ plans: ## 3,000 random histories of a group; time and size of a plan for 200 ins
 cutovers: ## pause, resume, dualrun start and cutover, killed at each of their requests and run again
 	go test -tags scenarios -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/tools/verbs -dualrun.stride 1 \
 		-dualrun.seeds 30
+	go test -tags scenarios -count=1 -timeout 60m -run CutoverSurvives ./internal/testing/rebuilds -dualrun.stride 1
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn

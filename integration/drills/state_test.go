@@ -226,12 +226,18 @@ func dualRun(d *drill) {
 	d.hours(1)
 	d.settle()
 
-	// The last total of a key would hide an update that was lost or doubled.
-	updates := make(map[string]int64)
+	// The last total of a key would hide an update that was lost or doubled. Only the cut-over and the
+	// rollback send one again, for the two customers whose totals differ.
+	updates, corrections := make(map[string]int64), map[string]int{"c1": 2, "c2": 2}
 	for _, r := range d.output {
 		if key := string(r.Key); r.Topic == d.topic("totals") {
+			if valueOf[total](d, r).Events == updates[key] && corrections[key] > 0 {
+				corrections[key]--
+				continue
+			}
 			updates[key]++
 			d.ok(unless(valueOf[total](d, r).Events == updates[key], "update %d of %s is %s", updates[key], key, r.Value))
 		}
 	}
+	d.ok(unless(corrections["c1"]+corrections["c2"] == 0, "these corrections are missing: %v", corrections))
 }

@@ -72,7 +72,7 @@ func TestSavepoints(t *testing.T) {
 	try("deleted-input", 0, func(g *growth) {
 		g.while(func() { g.ProcessSpread(0, half) })
 		g.create()
-		g.verb(0, "reset")
+		g.verb(0, "reset", "--allow-missing-history")
 		g.Recreate(8, everystate.Inputs...)
 		g.refusesHalfRestored(old)
 		g.restore()
@@ -170,7 +170,7 @@ func (g *growth) refusesHalfRestored(old string) {
 
 	// The lock of an application whose inputs feed only repartition topics.
 	g.awaitEmptyGroup()
-	g.verb(0, "reset")
+	g.verb(0, "reset", "--allow-missing-history")
 	var locks kadm.Offsets
 	var behind []uint32 // a reset lists the stores of other tasks too
 	for name := range uint32(40) {
@@ -271,7 +271,7 @@ func (g *growth) create() {
 func (g *growth) restore() {
 	g.killed(func(hasFinished bool) {
 		if g.awaitEmptyGroup(); hasFinished {
-			g.verb(0, "reset")
+			g.verb(0, "reset", "--allow-missing-history")
 		}
 	}, "savepoint", "restore", g.dir)
 }

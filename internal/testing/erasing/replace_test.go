@@ -114,7 +114,8 @@ func TestOnlyReplaceFinishesAnInterruptedReplace(t *testing.T) {
 				"savepoint restore --execute " + dir} {
 				w.run(3, command).Says(unfinished).Lacks("`reset`")
 			}
-			w.run(0, "reset").Says(unfinished)
+			w.run(3, "reset").Says("savepoint restore --replace", "--allow-erased-history")
+			w.run(0, "reset --allow-erased-history").Says(unfinished)
 		}
 		w.run(0, replace, dir)
 		w.start()

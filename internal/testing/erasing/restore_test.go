@@ -65,8 +65,8 @@ func TestErasedKeyStaysErasedThroughARestoreAndABackfill(t *testing.T) {
 			w.run(0, "backfill totals hours --allow-missing-history --no-save --execute").Says("stays erased")
 			w.expectOnlyBo("2")
 			w.stop()
-			w.run(0, "reset --execute")
-			w.run(0, "state journal").Says("No corrections")
+			w.run(0, "reset --allow-erased-history --execute")
+			w.run(0, "state journal").Says("erase totals")
 		})
 	}
 }

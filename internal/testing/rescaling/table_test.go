@@ -96,7 +96,7 @@ func TestJoinResumesUnderItsName(t *testing.T) {
 			w.ends(r, "run `plan`")
 			w.saysOnce(w.command(verbs.Negative, before, "plan"), "has grown", "on the Topic of rows and in")
 			dir := w.save(before)
-			w.command(0, before, "reset --execute")
+			w.command(0, before, "reset --allow-missing-history --execute")
 			w.command(0, after, "savepoint restore --execute", dir)
 			w.start("app", after).Ready()
 			w.rounds(1)

@@ -48,7 +48,7 @@
 //	order.go, timetable.go   moves and notices of Ordered; by when results must come
 //	arrivals.go              histories with real producers
 //	strict.go                histories of NewStrict, and their alerts
-//	versions.go              what can be judged after a cut-over
+//	versions.go, tables.go   what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed
 //	frames.go, prefix.go     the wire; how histories share a real broker
 //	run.go                   bursts and moves in their order; the wait for the verdict

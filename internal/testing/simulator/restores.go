@@ -62,7 +62,8 @@ func (s *run) resetForRestore(r *rand.Rand, application string) error {
 	if len(flags) > 0 && r.IntN(3) > 0 {
 		flags = nil
 	}
-	return s.insist(r, application, "reset", flags...)
+	// The savepoint has the state, and the restore must keep erased keys out by itself.
+	return s.insist(r, application, "reset", append(flags, allowMissing, "--allow-erased-history")...)
 }
 
 // hasCommitted reports whether the application has an offset.

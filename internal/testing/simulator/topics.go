@@ -180,7 +180,8 @@ func (s *run) read(o *reader) (hasNew bool, err error) {
 			err = fetches.Err()
 			for r := range fetches.RecordsAll() {
 				o.next[partition{topic: r.Topic, number: r.Partition}] = r.Offset + 1
-				if !r.Attrs.IsControl() && r.Offset >= o.from[r.Topic][r.Partition].Offset {
+				isHidden := r.Attrs.IsControl() || o == s.outputs && s.versions.isCorrection(r)
+				if !isHidden && r.Offset >= o.from[r.Topic][r.Partition].Offset {
 					o.records = append(o.records, r)
 				}
 			}

@@ -106,6 +106,9 @@ func (s *run) execute(c *call) *call {
 	if c.verb == "savepoint catch-up" || c.verb == untilEnd { // it runs an instance
 		s.observe(&config, &c.process)
 	}
+	if c.verb == "dualrun cutover" {
+		config.Kafka = append(config.Kafka, kgo.WithHooks(corrector{&s.versions}))
+	}
 	if config.Kafka = append(config.Kafka, kgo.Dialer(c.dial)); s.IsVirtual {
 		config.Kafka = append(config.Kafka, kgo.WithHooks(&earlyID{isKilled: &c.isKilled, isOfVerb: true}))
 	}

@@ -28,11 +28,13 @@ import (
 // stays as it is, and is judged. Only the nodes behind it are not.
 
 // versions is what is known of the applications that have written the outputs. Only commands
-// change the fields after the first, and they have ended before the first verdict.
+// change the fields after the first two, and they have ended before the first verdict.
 type versions struct {
-	writers sync.Map            // the application, by producer id
-	next    map[partition]int64 // of trial topics: where the last cut-over has left them
-	excused []string            // output topics
+	writers     sync.Map            // the application, by producer id
+	corrections sync.Map            // the signatures of what cut-overs have sent
+	checked     map[partition]int64 // of the outputs: how far checkTables has read
+	next        map[partition]int64 // of trial topics: where the last cut-over has left them
+	excused     []string            // output topics
 }
 
 // handover is what the cut-overs of one dual run have shown.
@@ -40,11 +42,12 @@ type handover struct {
 	trial string              // the new version
 	since map[partition]int64 // the ends of the outputs at its savepoint; nil if it has none
 
-	former    []*kgo.Record  // the results of the old version at the first cut-over
-	own       []*kgo.Record  // those of the heir at the last one
-	seen      int            // how many records of the outputs were read by then
-	sides     map[string]int // by topic: the most versions with a result or an order of their own
-	onWayBack []string       // the topics that differed while the new version was live
+	given     map[tableKey][]byte // the rows that the old version has left at the first cut-over
+	former    []*kgo.Record       // the results of the old version at the first cut-over
+	own       []*kgo.Record       // those of the heir at the last one
+	seen      int                 // how many records of the outputs were read by then
+	sides     map[string]int      // by topic: the most versions with a result or an order of their own
+	onWayBack []string            // the topics that differed while the new version was live
 }
 
 // writer notes the producer ids of an application.
@@ -92,6 +95,9 @@ func (s *run) compareVersions(h *handover, heir string) error {
 	tried, err := s.readTrial(heir)
 	if _, readErr := s.read(s.outputs); err != nil || readErr != nil {
 		return errors.Join(err, readErr)
+	}
+	if err := s.checkTables(h, heir, tried); err != nil {
+		return err
 	}
 	byTrial := func(r *kgo.Record) bool { return s.versions.writerOf(r) == h.trial }
 	given, _ := split(s.outputs.records, byTrial)

@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/amend"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -61,11 +62,11 @@ func (p *Plan) Execute(ctx context.Context) error {
 		defer os.Remove(p.o.Save) // if it has stayed empty
 	}
 	// This aborts the transaction of a killed command, and finds a missing ACL early.
-	txn, err := openTransaction(ctx, p.c, p.o)
+	txn, err := p.openTransaction(ctx)
 	if err != nil {
 		return err
 	}
-	txn.close(ctx)
+	txn.Close(ctx)
 	err = cmp.Or(x.pauses.Prepare(ctx), x.ledger.readStart(ctx))
 	if err != nil {
 		return err
@@ -294,19 +295,29 @@ func (x *execution) replace(ctx context.Context) error {
 	return nil
 }
 
+// idSuffix has the form of a process and a worker, so instances take an open transaction for that
+// of a dead member.
+const idSuffix = "-0000000000000000-0"
+
+// openTransaction fences all earlier backfills of the application.
+func (p *Plan) openTransaction(ctx context.Context) (*amend.Transaction, error) {
+	return amend.Open(ctx, p.c, amend.Options{ID: p.c.Application + idSuffix, Client: "backfill",
+		Timeout: p.o.transactionTimeout(), Memory: p.o.Memory})
+}
+
 // commit runs the transaction. The package comment explains the order.
 func (x *execution) commit(ctx context.Context, at recompute.Position, offsets []cluster.Offset, h horizons) error {
-	txn, err := openTransaction(ctx, x.c, x.o)
+	txn, err := x.openTransaction(ctx)
 	if err != nil {
 		return err
 	}
-	defer txn.close(ctx)
+	defer txn.Close(ctx)
 	for _, step := range []func(context.Context) error{
-		func(ctx context.Context) error { return txn.begin(ctx, offsets) },
+		func(ctx context.Context) error { return txn.AddOffsets(ctx, offsets) },
 		x.lease.Reconfirm,
 		func(context.Context) error { return x.checkTasks() },
 		func(ctx context.Context) error { return x.writeDifferences(ctx, txn, h) },
-		txn.flush,
+		txn.Flush,
 		// Nothing deletes a note, so an attempt that fails earlier must not leave one.
 		func(ctx context.Context) error { return x.writeNote(ctx, at) },
 		x.lease.Check,
@@ -315,7 +326,7 @@ func (x *execution) commit(ctx context.Context, at recompute.Position, offsets [
 			return fmt.Errorf("no store was replaced: %w", err)
 		}
 	}
-	err = txn.end(ctx, true)
+	err = txn.Commit(ctx)
 	if err != nil {
 		return fmt.Errorf("the commit was not confirmed, so all stores are replaced or none is; "+
 			"run the command again: %w", err)

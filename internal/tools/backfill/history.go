@@ -3,26 +3,26 @@ package backfill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/tools/grown"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // checkHistory judges what shows before any record is processed, and names what may show later.
 func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err error) {
+	var inputs [][]changelog.Range
 	for _, n := range p.scope.upstream {
 		if in := p.scope.Input[n]; in != nil && !in.IsInternal() {
-			if err := p.checkInput(ctx, in, at); err != nil {
+			ranges, err := p.rangesOf(in, at)
+			if err != nil {
 				return err
 			}
+			inputs = append(inputs, ranges)
 		}
 	}
 	if err := p.checkStart(); err != nil {
@@ -40,7 +40,9 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 		}
 	}
 	p.noteCompactedInputs()
-	return p.judgeHistory(at)
+	rebuild := rebuildWith(p.keepWindows(at))
+	rebuild.Inputs = inputs
+	return rebuild.Check(ctx, p.c, p.o.Consent)
 }
 
 func appendNew(all []string, s string) []string {
@@ -50,9 +52,17 @@ func appendNew(all []string, s string) []string {
 	return append(all, s)
 }
 
-// judgeHistory decides what each store and output keeps, by the causes found so far. It refuses if
-// keeping windows is not enough, unless the flag accepts that.
+// judgeHistory refuses for the causes found so far, unless keeping windows or the flag covers them.
 func (p *Plan) judgeHistory(at recompute.Position) error {
+	if refused := p.keepWindows(at); len(refused) > 0 {
+		return rebuildWith(refused).RefuseLacks("")
+	}
+	return nil
+}
+
+// keepWindows decides what each store and output keeps, by the causes found so far. It returns those
+// for which keeping windows is not enough, unless the flag accepts them.
+func (p *Plan) keepWindows(at recompute.Position) []*recompute.Cause {
 	newest := int64(-1)
 	for _, c := range at {
 		newest = max(newest, c.Meta.PartitionTime)
@@ -78,10 +88,7 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 		judge(&out.Keeping, out.sinks, p.scope.windowsBefore(out.sinks))
 		out.GetsCutWindows = out.GetsCutWindows && !out.HasEvents
 	}
-	if len(refused) == 0 {
-		return nil
-	}
-	return refuseHistory(refused, "")
+	return refused
 }
 
 // checkKept refuses if a named store keeps all its windows. judgeHistory has only times, and cannot
@@ -121,47 +128,34 @@ func (x *execution) checkKept() error {
 		for _, l := range x.reach.Of(s.nodes...) {
 			causes = append(causes, l.Cause)
 		}
-		return refuseHistory(causes, ", so all windows of "+s.Name+" would be kept")
+		return rebuildWith(causes).RefuseLacks(", so all windows of " + s.Name + " would be kept")
 	}
 	return nil
 }
 
-// refuseHistory names the causes and the remedies. effect, unless it is empty, follows the causes.
-func refuseHistory(causes []*recompute.Cause, effect string) error {
-	var whys []string
+// rebuildWith returns the evidence of some causes. It has no erasures, since a backfill repeats them.
+func rebuildWith(causes []*recompute.Cause) recompute.Rebuild {
 	which := "that covers this"
-	for _, c := range causes {
-		whys = appendNew(whys, describe(c))
-		if c.Kind == recompute.Restore {
-			which = "from after the restore or the start of the dual run"
-		}
+	if slices.ContainsFunc(causes, func(c *recompute.Cause) bool { return c.Kind == recompute.Restore }) {
+		which = "from after the restore or the start of the dual run"
 	}
-	return savepoint.Refuse("%s%s; right values could be replaced with wrong ones, so give --start a savepoint %s, "+
-		"or accept it with --allow-missing-history", strings.Join(whys, "; "), effect, which)
+	return recompute.Rebuild{Lacks: causes, IsInPlace: true, Instead: "give --start a savepoint " + which}
 }
 
-func describe(c *recompute.Cause) string {
-	if c.Kind == recompute.Failure {
-		return fmt.Sprintf("%s, in operator %q", c.Why, c.Node.Label())
-	}
-	return c.Why
-}
-
-func (p *Plan) checkInput(ctx context.Context, in *graph.Input, at recompute.Position) error {
+// rangesOf returns what the recomputation reads of an input.
+func (p *Plan) rangesOf(in *graph.Input, at recompute.Position) ([]changelog.Range, error) {
 	var ranges []changelog.Range
 	for n := range p.c.Topics.Count(in.Name) {
 		partition := local.Partition{Topic: in.Name, Number: n}
 		if p.job.StartOf(partition) > max(at[partition].Next, 0) {
-			return savepoint.Refuse("the start is ahead of the application in %s; give --start an earlier savepoint", partition)
+			return nil, savepoint.Refuse("the start is ahead of the application in %s; give --start an earlier savepoint",
+				partition)
 		}
 		read := p.span.Ranges[partition]
 		ranges = append(ranges,
 			changelog.Range{Topic: in.Name, Partition: n, ID: p.c.Topics.ID(in.Name), From: read.From, End: read.End})
 	}
-	if notes := grown.Note(ctx, p.c, ranges); len(notes) > 0 {
-		return savepoint.Refuse("%s Give --start a savepoint from after the last rescaling", notes[0])
-	}
-	return nil
+	return ranges, nil
 }
 
 // checkStart refuses a savepoint whose rows this build cannot read.

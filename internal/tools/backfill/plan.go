@@ -28,10 +28,9 @@ type Options struct {
 	// SendPast names the outputs that get the events and final results of the past.
 	SendPast      []string
 	SharedOutputs []string
-	// AllowsMissingHistory accepts what Plan.MissingHistory and Plan.MayBeMissing list.
-	AllowsMissingHistory bool
-	// AllowsErasedHistory lets erased records count again where the rows of their key cannot be kept.
-	AllowsErasedHistory bool
+	// Consent accepts what Plan.MissingHistory and Plan.MayBeMissing list, and lets erased records
+	// count again where the rows of their key cannot be kept.
+	recompute.Consent
 	// Save is the directory for a savepoint of the old state. If it is empty, none is written.
 	Save        string
 	MinFreeDisk int64

@@ -7,6 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/stores"
+	"github.com/kolkstreams/kolk/internal/tools/amend"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
@@ -48,7 +49,7 @@ func (x *execution) findHorizons(ctx context.Context) (horizons, error) {
 }
 
 // writeDifferences sends what turns the application's rows and results into the recomputed ones.
-func (x *execution) writeDifferences(ctx context.Context, txn *transaction, h horizons) error {
+func (x *execution) writeDifferences(ctx context.Context, txn *amend.Transaction, h horizons) error {
 	x.o.Note("Writing the differences.")
 	filters, err := x.erasedFilters()
 	if err != nil {
@@ -57,7 +58,7 @@ func (x *execution) writeDifferences(ctx context.Context, txn *transaction, h ho
 	l := x.ledger
 	var writers []func(want, got []row) error
 	for i, topic := range l.topics {
-		send := func(r row) error { return txn.send(ctx, topic, r) }
+		send := func(r row) error { return txn.Send(ctx, topic, r.partition, r.Record) }
 		if stores := x.scope.stores; i < len(stores) {
 			writers = append(writers, x.storeWriter(stores[i], h, send))
 		} else {

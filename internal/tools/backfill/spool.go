@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state/extsort"
+	"github.com/kolkstreams/kolk/internal/tools/amend"
 )
 
 // kind says which records of a topic belong together, and which replace each other.
@@ -27,10 +28,9 @@ type row struct {
 	engine.Record
 }
 
-// spool sorts rows on disk, by their groups. Its keys and values are:
+// spool sorts rows on disk, by their groups. Its values are those of amend.AppendRow, and its keys:
 //
 //	topic (2) | order (8) | length (2) | key | place in the group (8)
-//	partition (4) | time (8) | 0 for a null key (1) | value | headers
 type spool struct {
 	sorter     *extsort.Sorter
 	key, value []byte
@@ -65,43 +65,15 @@ func (s *spool) add(topic int, k kind, r row) error {
 	key = append(be.AppendUint16(key, uint16(len(r.Key))), r.Key...)
 	s.key = be.AppendUint64(key, place)
 
-	value := be.AppendUint64(be.AppendUint32(s.value[:0], uint32(r.partition)), uint64(r.Time))
-	value = appendBytes(appendBytes(value, r.Key[:0]), r.Value)
-	for _, h := range r.Headers {
-		value = appendBytes(appendBytes(value, []byte(h.Key)), h.Value)
-	}
-	s.value = value
+	r.Key = r.Key[:0] // the value only tells whether it is null
+	s.value = amend.AppendRow(s.value[:0], r.partition, r.Record)
 	return s.sorter.Add(nil, s.key, s.value)
 }
 
-// appendBytes keeps nil and empty apart.
-func appendBytes(dst, b []byte) []byte {
-	if b == nil {
-		return append(dst, 0)
-	}
-	return append(binary.AppendUvarint(dst, uint64(len(b))+1), b...)
-}
-
-func cutBytes(from []byte) (b, rest []byte) {
-	n, size := binary.Uvarint(from)
-	if n == 0 {
-		return nil, from[size:]
-	}
-	return from[size:][:n-1], from[size:][n-1:]
-}
-
 func decode(key, value []byte) (r row) {
-	r.partition, r.Time = int32(be.Uint32(value)), int64(be.Uint64(value[4:]))
-	r.Key, value = cutBytes(value[12:])
+	r.partition, r.Record = amend.DecodeRow(value)
 	if r.Key != nil {
 		r.Key = key[headSize : len(key)-placeSize]
-	}
-	r.Value, value = cutBytes(value)
-	for len(value) > 0 {
-		var name, content []byte
-		name, value = cutBytes(value)
-		content, value = cutBytes(value)
-		r.Headers = append(r.Headers, engine.Header{Key: string(name), Value: content})
 	}
 	return r
 }

@@ -307,29 +307,41 @@ func (x *output) log(side int) *diff.Log { return []*diff.Log{&x.logs.Want, &x.l
 // readersAtOnce is how many partitions are read at a time, since the application may be waiting.
 const readersAtOnce = 8
 
+// readNew visits the records of some ranges from the offsets in next on, and advances these. visit
+// is called concurrently for several partitions.
+func readNew(ctx context.Context, c *cluster.Cluster, ranges []changelog.Range, next pause.Offsets,
+	visit func(changelog.Range, changelog.Record) error) error {
+	var readers sync.WaitGroup
+	errs, turns := make([]error, len(ranges)), make(chan struct{}, readersAtOnce)
+	for i, r := range ranges {
+		r.From = max(r.From, next[r.Topic][r.Partition])
+		if r.From >= r.End {
+			continue
+		}
+		next.Raise(r.Topic, r.Partition, r.End)
+		turns <- struct{}{}
+		readers.Go(func() {
+			errs[i] = c.Read(ctx, r, func(k changelog.Record) error { return visit(r, k) })
+			<-turns
+		})
+	}
+	readers.Wait()
+	return cmp.Or(errs...)
+}
+
 func (x *output) read(ctx context.Context, c *admin.Client, end cluster.Bound) error {
 	ranges, err := c.Ranges(ctx, end, x.names[:]...)
 	if err != nil {
 		return err
 	}
-	var readers sync.WaitGroup
-	errs, turns := make([]error, len(ranges)), make(chan struct{}, readersAtOnce)
-	for i, r := range ranges {
-		side, next := slices.Index(x.names[:], r.Topic), x.next[r.Topic][r.Partition]
-		if next < r.From && (side == 1 || x.hasStart) {
+	for _, r := range ranges {
+		if x.next[r.Topic][r.Partition] < r.From && (r.Topic == x.names[1] || x.hasStart) {
 			x.lost = fmt.Sprintf("retention has deleted records of %s since the start", r.Topic)
 		}
-		if r.From = max(r.From, next); r.From < r.End {
-			x.next.Raise(r.Topic, r.Partition, r.End)
-			turns <- struct{}{}
-			readers.Go(func() {
-				errs[i] = c.Read(ctx, r, func(k changelog.Record) error { return x.put(side, k) })
-				<-turns
-			})
-		}
 	}
-	readers.Wait()
-	return cmp.Or(errs...)
+	return readNew(ctx, c.Cluster, ranges, x.next, func(r changelog.Range, k changelog.Record) error {
+		return x.put(slices.Index(x.names[:], r.Topic), k)
+	})
 }
 
 // put adds a row whose value is the event time (8), and the JSON of key and value with a zero byte

@@ -21,9 +21,10 @@ import (
 // Cutover moves the real outputs from one version to the other:
 //
 //  1. Both roles get a new generation, which fences earlier attempts. Their pauses end.
-//  2. At a cut, both versions acknowledge a pause without a lease.
+//  2. At a cut, both versions acknowledge a pause without a lease. The heir must have no erased key
+//     (erased.go). A transaction gets the rows in which the table outputs differ (tables.go).
 //  3. The giver gives up the outputs, and names its heir. This one record decides.
-//  4. The heir becomes live, and its pause ends. The giver stays paused.
+//  4. The transaction commits. The heir becomes live, and its pause ends. The giver stays paused.
 //
 // An attempt after an interruption begins with step 4 if it finds the record of step 3.
 type Cutover struct {
@@ -33,7 +34,10 @@ type Cutover struct {
 	// Resends says that the old version goes on where it stopped, without a cut.
 	Resends       bool    `json:"resends"`
 	PausedSeconds float64 `json:"paused_seconds"`
-	// Undone has the corrections of the giver's state that the heir lacks.
+	// Tables are the outputs that are corrected, and Corrected has the result.
+	Tables    []string     `json:"tables,omitempty"`
+	Corrected []*Corrected `json:"corrected,omitempty"`
+	// Undone has the corrections by `state set` that the heir lacks.
 	Undone []correction.Entry `json:"undone,omitempty"`
 	Notes  []string           `json:"notes,omitempty"`
 	// Compare chooses the stores that must be equal at the cut, and Stores has the result.
@@ -45,8 +49,10 @@ type Cutover struct {
 	r        *Run
 	from, to *Version
 	stores   *storeSet
-	verb     string   // that completes it after an interruption
-	between  []string // for Role.Between, if no instance of the giver tells
+	tables   *tableSet
+	erased   *erasedKeys // nil in a Handover
+	verb     string      // that completes it after an interruption
+	between  []string    // for Role.Between, if no instance of the giver tells
 	// atRest, unless it is nil, may refuse a handover without a cut once the giver has stopped.
 	atRest func(context.Context) error
 }
@@ -62,7 +68,10 @@ func (r *Run) PlanCutover(ctx context.Context, back, resend bool) (*Cutover, err
 	if resend {
 		p.atRest = p.keepHeirStill
 	}
-	if err := r.checkStarted(); err != nil || p.IsDecided {
+	if err := r.checkStarted(); err != nil {
+		return nil, err
+	}
+	if err := p.findTables(ctx); err != nil || p.IsDecided {
 		return p, err
 	}
 	if to.handsTo(from) {
@@ -81,30 +90,38 @@ func (r *Run) PlanCutover(ctx context.Context, back, resend bool) (*Cutover, err
 }
 
 func (p *Cutover) check(ctx context.Context) error {
-	if err := errors.Join(p.r.checkOrigin(ctx), p.checkHeir(ctx)); err != nil || p.Resends {
+	if err := errors.Join(p.r.checkOrigin(ctx), p.checkHeir(ctx)); err != nil {
 		return err
+	}
+	p.erased = &erasedKeys{r: p.r, from: p.from, to: p.to}
+	if p.Resends {
+		return p.erased.checkRetired(ctx)
 	}
 	err := errors.Join(p.from.checkRuns(ctx), p.to.checkRuns(ctx))
 	if err != nil && p.to == p.r.Old {
 		err = fmt.Errorf("%w; if %s cannot run, --resend goes back without it, and repeats results", err, p.From)
 	}
-	return err
+	// A retired version must first catch up, and can erase a key only once its pause has ended.
+	if err != nil || p.to.Role.Heir != "" {
+		return err
+	}
+	return p.erased.check(ctx, cluster.Stable)
 }
 
 // findUndone goes by the numbers of corrections in each store, because journals do not tell keys.
 func (p *Cutover) findUndone(ctx context.Context) error {
 	given, err := correction.Journal(ctx, p.from.Cluster)
 	taken, takenErr := correction.Journal(ctx, p.to.Cluster)
-	isShared := func(e correction.Entry) bool { return e.Time.Before(p.r.New.Role.Copied) }
-	given = slices.DeleteFunc(given, isShared)
-	lacks := make(map[[2]string]int)
+	isSettled := func(e correction.Entry) bool { return e.Op == correction.Erase || !p.r.isAfterCopy(e) }
+	given = slices.DeleteFunc(given, isSettled)
+	lacks := make(map[string]int)
 	for _, e := range given {
-		lacks[[2]string{e.Op, e.Store}]++
+		lacks[e.Store]++
 	}
-	for _, e := range slices.DeleteFunc(taken, isShared) {
-		lacks[[2]string{e.Op, e.Store}]--
+	for _, e := range slices.DeleteFunc(taken, isSettled) {
+		lacks[e.Store]--
 	}
-	p.Undone = slices.DeleteFunc(given, func(e correction.Entry) bool { return lacks[[2]string{e.Op, e.Store}] <= 0 })
+	p.Undone = slices.DeleteFunc(given, func(e correction.Entry) bool { return lacks[e.Store] <= 0 })
 	return cmp.Or(err, takenErr)
 }
 
@@ -188,11 +205,10 @@ func (v *Version) checkRetention(ctx context.Context, committed cluster.GroupOff
 // Execute does the cut-over, or what is left of it.
 func (p *Cutover) Execute(ctx context.Context) (err error) {
 	defer func() { p.PausedSeconds = p.r.Paused.Seconds() }()
+	p.tables = &tableSet{r: p.r, life: ctx, to: p.to, options: p.Compare, keepsNewKeys: p.Resends}
+	defer p.tables.close()
 	if p.IsDecided {
-		if err := p.to.Pauses.Prepare(ctx); err != nil {
-			return err
-		}
-		return p.finish(ctx)
+		return p.resume(ctx)
 	}
 	if p.to == p.r.New { // a schema that a real subject refuses would stop the heir
 		for _, bind := range p.to.Graph.Bind {
@@ -207,6 +223,7 @@ func (p *Cutover) Execute(ctx context.Context) (err error) {
 	if err = p.attempt(ctx); err == nil {
 		return nil
 	}
+	p.tables.close() // consumers would wait for its transaction
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pause.LeaseTime)
 	defer cancel()
 	if p.from.Role.IsLive && p.undo(ctx) == nil { // fails if step 3 was written after all
@@ -215,13 +232,34 @@ func (p *Cutover) Execute(ctx context.Context) (err error) {
 	return fmt.Errorf("%w; both versions may stay paused until this command is run again", err)
 }
 
+// resume does what an interrupted attempt has left of step 4.
+func (p *Cutover) resume(ctx context.Context) error {
+	if err := p.to.Pauses.Prepare(ctx); err != nil {
+		return err
+	}
+	err := p.openTables(ctx)
+	if err == nil {
+		err = p.finish(ctx)
+	}
+	if err != nil && !p.to.Role.IsLive {
+		return fmt.Errorf("%w; both versions may stay paused until this command is run again", err)
+	}
+	return err
+}
+
 func (p *Cutover) attempt(ctx context.Context) error {
 	if p.Resends {
+		if err := p.openTables(ctx); err != nil {
+			return err
+		}
 		ctx, cancel := context.WithTimeout(ctx, p.r.Wait)
 		defer cancel()
 		// Unfenced, the pause could replace that in which another command has retired the giver.
 		renew := func(_ int, v *Version) error { return v.setRole(ctx, v.Role) }
 		if err := (pair{p.from, p.to}).each(renew); err != nil {
+			return err
+		}
+		if err := p.tables.readAhead(ctx); err != nil {
 			return err
 		}
 		return p.hand(ctx, nil)
@@ -239,7 +277,10 @@ func (p *Cutover) attempt(ctx context.Context) error {
 		both := pair{p.from, p.to}
 		err := p.r.catchUp(ctx, both)
 		if err == nil {
-			err = stores.readAhead(ctx)
+			err = errors.Join(p.erased.check(ctx, cluster.Stable), p.openTables(ctx))
+		}
+		if err == nil {
+			err = errors.Join(p.tables.readAhead(ctx), stores.readAhead(ctx))
 		}
 		if err == nil {
 			err = p.r.atCut(ctx, both, p.hand)
@@ -301,6 +342,10 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	if err == nil {
 		err = p.passChosen(ctx, held.Offsets)
 	}
+	var starts pause.Offsets
+	if err == nil && p.erased != nil {
+		starts, err = p.prepareOutputs(ctx, held.Acks)
+	}
 	if err == nil && c != nil {
 		err = c.check(ctx)
 	} else if err == nil && p.atRest != nil {
@@ -310,7 +355,7 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 		return err
 	}
 	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
-		Pause: stopped.ID, Copied: p.from.Role.Copied, AlwaysCut: p.from.Role.AlwaysCut && c != nil}
+		Pause: stopped.ID, Starts: starts, Copied: p.from.Role.Copied, AlwaysCut: p.from.Role.AlwaysCut && c != nil}
 	if !graph.IsDual(p.From) {
 		role.Between = p.between
 		for _, ack := range held.Acks {
@@ -321,6 +366,31 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 		return err
 	}
 	return p.finish(context.WithoutCancel(ctx))
+}
+
+// prepareOutputs does the part of step 2 for which both versions must have stopped. It returns the
+// giver's Role.Starts.
+func (p *Cutover) prepareOutputs(ctx context.Context, acks []pause.Ack) (pause.Offsets, error) {
+	var err error
+	if p.Resends {
+		err = p.erased.checkRetired(ctx)
+	} else {
+		err = p.erased.check(ctx, cluster.Written)
+	}
+	if err == nil {
+		err = p.erased.pass(ctx)
+	}
+	if err == nil {
+		err = p.openTables(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	starts, err := p.r.endsOfOutputs(ctx, p.from, acks)
+	if err != nil {
+		return nil, err
+	}
+	return starts, p.tables.stage(ctx)
 }
 
 // passChosen tells `reconcile` of the heir which topics the giver has written with ToEach.
@@ -348,7 +418,11 @@ func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.
 }
 
 // finish is step 4. If the heir is live already, it takes back an interrupted cut-over from there.
-func (p *Cutover) finish(ctx context.Context) error {
+func (p *Cutover) finish(ctx context.Context) (err error) {
+	p.Corrected, err = p.tables.commit(ctx)
+	if err != nil {
+		return fmt.Errorf("correct the table outputs: %w", err)
+	}
 	live := pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of, Copied: p.to.Role.Copied,
 		AlwaysCut: p.to.Role.AlwaysCut && p.from.Role.AlwaysCut}
 	if left, err := p.to.pause(ctx, holder); err != nil {

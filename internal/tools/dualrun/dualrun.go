@@ -145,14 +145,19 @@ func (r *Run) checkOrigin(ctx context.Context) error {
 	return err
 }
 
-// outputs returns the real topics that the new version is known to write. Those of ToEach are known
-// by their copies.
-func (r *Run) outputs(ctx context.Context) ([]string, error) {
+// outputs returns the real topics that the new version is known to write.
+func (r *Run) outputs(ctx context.Context) ([]string, error) { return r.outputsOf(ctx, r.New) }
+
+// outputsOf returns the outputs of this build, and the real topics of a version's copies. Those of
+// ToEach are known only by their copies.
+func (r *Run) outputsOf(ctx context.Context, v *Version) ([]string, error) {
 	_, all := r.config.Graph.UserTopics()
-	all = append(all, r.New.DeadLetters...)
-	found, err := r.New.Find(ctx, nil)
+	all = append(all, v.DeadLetters...)
+	found, err := v.Find(ctx, nil)
 	for _, f := range found {
-		if name := graph.RealTopic(r.New.Application, f.Name); name != f.Name {
+		name := graph.RealTopic(v.Application, f.Name)
+		// The copies of shop-dualrun-v2 look like copies of shop too.
+		if name != f.Name && graph.IsDual(v.Application) == graph.IsDual(f.Name) {
 			all = append(all, name)
 		}
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
-	"github.com/kolkstreams/kolk/internal/tools/grown"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/replace"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -27,6 +28,10 @@ type Start struct {
 	Notes       []string          `json:"notes,omitempty"`
 
 	r *Run
+	// isWhole is set if the dual run begins without state, and gets all records that the inputs had.
+	isWhole bool
+	// settled has the erasures whose records such a dual run does not read.
+	settled []correction.Entry
 }
 
 // PlanStart checks what it can without the state.
@@ -76,11 +81,15 @@ func (p *Start) findState(ctx context.Context) error {
 	return err
 }
 
-// Check refuses a start that the retention of the inputs does not cover. Without a savepoint, s is
-// empty, and the inputs that from does not name begin at their first record.
-func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepoint.From) error {
+// Check refuses a start whose state would lack records, or have erased ones. Without a savepoint, s
+// is empty, and the inputs that from does not name begin at their first record.
+func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepoint.From,
+	consent recompute.Consent) error {
 	c := p.r.New
-	if s.ID != "" && (s.Application != p.r.Old.Application || s.Cluster != c.ID) {
+	if s.ID == "" {
+		return p.checkHistory(ctx, from, consent)
+	}
+	if s.Application != p.r.Old.Application || s.Cluster != c.ID {
 		return refuse("the savepoint is of %s in cluster %s; give one of %s in this cluster", s.Application, s.Cluster,
 			p.r.Old.Application)
 	}
@@ -88,36 +97,63 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 	if err != nil {
 		return err
 	}
-	var unread []changelog.Range
-	for i, r := range ranges {
-		var next int64
-		if t := s.Topic(r.Topic); s.ID != "" {
-			if next = t.Committed(r.Partition).Next; next < 0 {
-				continue // the restore says where it begins, and refuses if retention has passed that
-			}
+	for _, r := range ranges {
+		// Without an offset, the restore says where the input begins, and checks that.
+		if next := s.Topic(r.Topic).Committed(r.Partition).Next; next >= 0 && next < r.From {
+			return refuse("retention does not cover the start: the records of %s/%d before offset %d are deleted; "+
+				"without --savepoint, the dual run starts from the present state", r.Topic, r.Partition, r.From)
 		}
+	}
+	return p.checkDrained(ctx, s)
+}
+
+// checkHistory is Check for a start without state.
+func (p *Start) checkHistory(ctx context.Context, from []savepoint.From, consent recompute.Consent) error {
+	c := p.r.New
+	erasures, err := p.r.Old.erasures(ctx)
+	if err != nil {
+		return err
+	}
+	survey := recompute.NewSurvey(c.Client, erasures)
+	for _, topic := range c.inputs(c.Graph.IsSource) {
+		partitions, err := c.rereads(ctx, topic, from)
+		if err == nil {
+			err = survey.Add(ctx, partitions, false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	rebuild := survey.Rebuild("leave out --from, to start from the present state")
+	p.isWhole = survey.IsWhole() && !slices.ContainsFunc(from, func(f savepoint.From) bool { return f.Topic != "" })
+	p.settled = slices.DeleteFunc(erasures, func(e correction.Entry) bool { return hasEntry(rebuild.Revived, e) })
+	return rebuild.Check(ctx, c.Client, consent)
+}
+
+// rereads returns what a version without state reads of an input.
+func (v *Version) rereads(ctx context.Context, topic string, from []savepoint.From) (all []recompute.Reread, _ error) {
+	ranges, err := v.Ranges(ctx, cluster.Written, topic)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range ranges {
+		var next int64
 		for _, f := range from {
-			if f.Topic == r.Topic && f.IsOffset && f.Partition == r.Partition {
+			if f.Topic == topic && f.IsOffset && f.Partition == r.Partition {
 				next = f.Offset
-			} else if f.Topic == r.Topic && !f.IsOffset {
-				if next, err = c.Beginning(ctx, r.Topic, r.Partition, f.Start); err != nil {
-					return err
+			} else if f.Topic == topic && !f.IsOffset {
+				next, err = v.Beginning(ctx, topic, r.Partition, f.Start)
+				if err != nil {
+					return nil, err
 				}
 				if next <= r.From && !f.Start.Latest {
 					next = 0 // deleted records may be of this time too
 				}
 			}
 		}
-		if next < r.From {
-			return refuse("retention does not cover the start: the records of %s/%d before offset %d are deleted; "+
-				"without --from and --savepoint, the dual run starts from the present state", r.Topic, r.Partition, r.From)
-		}
-		r.From = next
-		if unread = append(unread, r); s.ID == "" && (i+1 == len(ranges) || ranges[i+1].Topic != r.Topic) {
-			p.Notes, unread = append(p.Notes, grown.Note(ctx, c.Client, unread)...), nil
-		}
+		all = append(all, recompute.Reread{Range: r, Start: next, Needed: next})
 	}
-	return p.checkDrained(ctx, s)
+	return all, nil
 }
 
 // checkDrained refuses unread records between sub-topologies, because the copies begin empty.
@@ -190,7 +226,6 @@ func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 func (p *Start) restore(ctx context.Context, s *savepoint.Savepoint, o savepoint.RestoreOptions) error {
 	r := p.r
 	ctx = usertopic.Trial(ctx, p.Application)
-	isWhole := s.ID == "" && !slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic != "" })
 	role := pause.Role{Of: r.Old.Application, Starts: make(pause.Offsets), Copied: s.Created, AlwaysCut: true}
 	for name, own := range p.Outputs {
 		var ranges []changelog.Range
@@ -207,7 +242,7 @@ func (p *Start) restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 			role.Starts.Raise(own, x.Partition, x.End)
 			if t := s.Topic(name); x.Partition < t.Count() {
 				role.Starts.Raise(name, x.Partition, t.Partitions[x.Partition].End)
-			} else if isWhole {
+			} else if p.isWhole {
 				role.Starts.Raise(name, x.Partition, 0)
 			}
 		}
@@ -232,7 +267,10 @@ func (p *Start) restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 		if r.New.Role.IsLive || r.New.Role.Heir != "" {
 			return refuse("%s has been cut over; choose another label", p.Application)
 		}
-		return r.New.setRole(ctx, role)
+		if err := r.New.setRole(ctx, role); err != nil {
+			return err
+		}
+		return correction.Append(ctx, r.New.Cluster, p.settled)
 	}
 	prepare := replace.Prepare
 	if s.ID == "" { // it rebuilds its state from the inputs, which has checks of its own

@@ -1,7 +1,6 @@
 package dualrun
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -174,22 +173,9 @@ func (x *storePair) read(ctx context.Context, c *cluster.Cluster, side int, end 
 	if err != nil {
 		return err
 	}
-	var readers sync.WaitGroup
-	errs, turns := make([]error, len(ranges)), make(chan struct{}, readersAtOnce)
-	for i, r := range ranges {
-		r.From = max(r.From, x.next[r.Topic][r.Partition])
-		if r.From >= r.End {
-			continue
-		}
-		x.next.Raise(r.Topic, r.Partition, r.End)
-		turns <- struct{}{}
-		readers.Go(func() {
-			errs[i] = c.Read(ctx, r, func(k changelog.Record) error { return x.put(side, r.Partition, k) })
-			<-turns
-		})
-	}
-	readers.Wait()
-	return cmp.Or(errs...)
+	return readNew(ctx, c, ranges, x.next, func(r changelog.Range, k changelog.Record) error {
+		return x.put(side, r.Partition, k)
+	})
 }
 
 // put adds a changelog record. Keys are decoded, because the versions may have other schema ids.

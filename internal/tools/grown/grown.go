@@ -1,4 +1,4 @@
-// Package grown warns a verb that is about to have an input read from before it got more
+// Package grown tells a verb that it is about to have an input read from before it got more
 // partitions. Kafka does not record that, so a sample of keys must tell, and the result is a guess.
 package grown
 

@@ -6,17 +6,25 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
-// findCorrections prepares a tombstone for each entry of the journal. The new state will not have
-// the corrections, so they must no longer excuse differences.
-func (p *Plan) findCorrections(ctx context.Context) error {
-	entries, err := control.Read(ctx, p.c.Cluster, correction.JournalPrefix)
-	p.Corrections, p.tombstones = len(entries), make(map[string][]byte)
-	for key := range entries {
-		p.tombstones[key] = nil
+// readJournal prepares tombstones for the entries that the reset undoes, so that they no longer
+// excuse differences. Erasures stay: later restores and backfills must still repeat them. Only a
+// shadow forgets them, or its next dual run would seem to have them.
+func (p *Plan) readJournal(ctx context.Context, role pause.Role) ([]correction.Entry, error) {
+	journal, err := correction.Journal(ctx, p.c.Cluster)
+	isShadow := !role.IsLive && role.Heir == ""
+	p.tombstones = make(map[string][]byte)
+	for _, e := range journal {
+		if e.Op != correction.Erase {
+			p.Corrections++
+		}
+		if e.Op != correction.Erase || isShadow {
+			p.tombstones[correction.JournalPrefix+e.ID] = nil
+		}
 	}
-	return err
+	return journal, err
 }
 
 func (p *Plan) clearJournal(ctx context.Context) error {

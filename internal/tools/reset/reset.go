@@ -32,8 +32,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
-	"github.com/kolkstreams/kolk/internal/tools/grown"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
@@ -43,6 +45,7 @@ var ErrRefused = errors.New("reset refused")
 
 // Options are the decisions of the operator.
 type Options struct {
+	recompute.Consent
 	Delete, Keep []string // topics whose owner the offsets do not tell
 	// IsAtEnd says, by input, whether it goes on at its end, and is not read again.
 	IsAtEnd map[string]bool
@@ -74,9 +77,7 @@ type Plan struct {
 	Groups []string      `json:"groups"`
 	Delete []admin.Topic `json:"delete"`
 	Keep   []admin.Topic `json:"keep"`
-	// Truncated are the inputs that have lost their first records, which the new state will lack.
-	Truncated []string `json:"truncated"`
-	// Corrections is the number of those in the journal. The reset undoes them.
+	// Corrections counts those by `state set`, which the reset undoes.
 	Corrections int `json:"corrections"`
 	// AtEnd are the inputs that go on at their ends.
 	AtEnd []string `json:"at_end"`
@@ -107,11 +108,16 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 		return nil, err
 	}
 	if slices.ContainsFunc(p.offsets, func(x cluster.Offset) bool { return x.Meta.Lock() == cluster.ReplaceLock }) {
-		p.Notes = append(p.Notes, "`"+cluster.ReplaceLock+"` has not finished. Run that again instead, to keep the "+
-			"journal of corrections, so that erased keys stay erased.")
+		p.Notes = append(p.Notes, "`"+cluster.ReplaceLock+"` has not finished. Run that again instead, to get the "+
+			"savepoint's state.")
 	}
+	role, journal := pause.Role{IsLive: !graph.IsDual(c.Application)}, []correction.Entry(nil)
 	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Control }) {
-		if err := p.findCorrections(ctx); err != nil {
+		role, err = pause.RoleIn(ctx, c.Cluster)
+		if err == nil {
+			journal, err = p.readJournal(ctx, role)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -124,16 +130,11 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if p.leavesOffsets() && len(p.gone) > 0 {
 		p.Notes = append(p.Notes, "The offsets of these deleted topics stay: "+strings.Join(p.gone, ", ")+".")
 	}
-	for _, topic := range p.inputs {
-		ranges, _ := c.Ranges(ctx, cluster.Stable, topic) // a warning must not stand in the way
-		if !o.IsAtEnd[topic] && !p.IsEmpty() {
-			p.Notes = append(p.Notes, grown.Note(ctx, c, ranges)...)
-		}
-		for _, r := range ranges {
-			if r.From > 0 && !o.IsAtEnd[topic] && !slices.Contains(p.Truncated, topic) {
-				p.Truncated = append(p.Truncated, topic)
-			}
-		}
+	if !role.IsLive { // no real output depends on a shadow, or on a retired version
+		return p, nil
+	}
+	if err := p.checkHistory(ctx, journal); err != nil {
+		return nil, err
 	}
 	return p, nil
 }
@@ -149,7 +150,7 @@ func survey(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{c: c, o: o, offsets: offsets, Groups: []string{}, Delete: []admin.Topic{}, Keep: []admin.Topic{},
-		Truncated: []string{}, AtEnd: []string{}, Undecided: []string{}, Notes: []string{}}
+		AtEnd: []string{}, Undecided: []string{}, Notes: []string{}}
 	p.isBlind = !c.HasTopology() || len(c.Graph.Anchors()) > 0 || slices.ContainsFunc(c.Graph.Inputs(),
 		func(in *graph.Input) bool { return !in.IsInternal() && c.Topics.IsMissing(in.Name) })
 	if p.gone, err = c.GoneTopics(ctx, offsets); err != nil {
@@ -260,7 +261,7 @@ func (p *Plan) leavesOffsets() bool { return len(p.AtEnd)+len(p.Undecided) > 0 }
 // Execute resets the application.
 func (p *Plan) Execute(ctx context.Context) error {
 	c := p.c
-	if p.IsEmpty() && len(c.DeadLetters)+p.Corrections == 0 {
+	if p.IsEmpty() && len(c.DeadLetters)+len(p.tombstones) == 0 {
 		return nil
 	}
 	if !p.IsEmpty() {

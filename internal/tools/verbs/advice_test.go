@@ -107,7 +107,7 @@ func TestPlanOfACutoverSaysThatItDoesNotCompare(t *testing.T) {
 		shop := w.as("shop")
 		shop.ok("dualrun", "start", "v2", "--execute")
 		w.run(dualrunName)
-		shop.ok("dualrun", "cutover", "v2").says("does not compare", "`dualrun compare`")
+		shop.ok("dualrun", "cutover", "v2").says("not sent again, even if they differ", "`dualrun compare`")
 		shop.ok("dualrun", "cutover", "v2", "--execute")
 		shop.ok("dualrun", "cutover", "v2", "--back").lacks("dualrun compare") // which is refused by then
 	})

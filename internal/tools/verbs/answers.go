@@ -27,6 +27,7 @@ func planStores(t *Target, r *dualrun.Run, p *dualrun.Cutover, o dualrun.Compare
 	if err != nil {
 		return err
 	}
+	p.Compare = o
 	if p.IsDecided {
 		if o.HasStores() {
 			p.Notes = []string{"The stores are not compared, because the cut-over is already decided."}
@@ -41,9 +42,7 @@ func planStores(t *Target, r *dualrun.Run, p *dualrun.Cutover, o dualrun.Compare
 		return nil
 	}
 	p.Notes = append(p.Notes, fmt.Sprintf("The cut-over is refused unless the stores %q are equal in the pause.", names))
-	o.Memory = t.Fit.Command()
-	p.Compare = o
-	return r.New.LimitFetches(o.Memory)
+	return nil
 }
 
 // cleanupCommand returns the command that deletes the internal topics of a retired version.

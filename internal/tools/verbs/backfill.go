@@ -46,16 +46,21 @@ func backfillCommand(e *Env) *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.StringVar(&v.start, "start", "", "recompute from the savepoint in this `directory`, and not from the first records")
-	f.BoolVar(&v.o.AllowsMissingHistory, "allow-missing-history", false,
-		"accept short totals, and windows whose history may be missing")
-	f.BoolVar(&v.o.AllowsErasedHistory, "allow-erased-history", false,
-		"let the erased records of a key count again where its newer rows cannot be kept")
+	consentFlags(cmd, &v.o.Consent)
 	f.StringSliceVar(&v.o.SendPast, "send-past", nil,
 		"send this `topic` the past events and final results that it lacks, or has with another value")
 	f.StringVar(&v.o.Save, "save", "", "write a savepoint of the old state below this `directory` (default .)")
 	f.BoolVar(&v.noSave, "no-save", false, "write no savepoint of the old state")
 	f.DurationVar(&v.o.MaxPause, "max-pause", 2*time.Minute, "give up, and resume, if the pause takes longer")
 	return cmd
+}
+
+// consentFlags adds the flags of the commands that rebuild state from the inputs.
+func consentFlags(cmd *cobra.Command, c *recompute.Consent) {
+	cmd.Flags().BoolVar(&c.AllowsMissingHistory, "allow-missing-history", false,
+		"accept short totals, and windows whose history may be missing")
+	cmd.Flags().BoolVar(&c.AllowsErasedHistory, "allow-erased-history", false,
+		"let the records of erased keys count again where that cannot be prevented")
 }
 
 func (v *backfillVerb) backfill(ctx context.Context) error {

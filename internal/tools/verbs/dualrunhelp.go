@@ -10,8 +10,8 @@ ones. These commands need the write ACLs of both versions. During a rollback, th
 creates and writes shop-TOPIC-trial-topic.
 
 All other commands act on one version:
-  - Run "state set" and "state erase" for both. The dry run of a cut-over lists the corrections that
-    the other version may lack.
+  - Run "state set" and "state erase" for both. A cut-over refuses while the version that takes
+    over has an erased key, and lists the other corrections that it may lack.
   - Replay dead letters before the start. Afterwards they count as risky, because the other version
     also reads a record that is replayed to an input, but not one for a repartition topic.
   - After a "reset" of the new version, run "dualrun start" before it runs again.
@@ -24,8 +24,9 @@ in TMPDIR, which --wait and --max-pause limit as in "savepoint create". Under at
 the old version for it.
 
 With --from, the new version begins without state, and reads the inputs that you do not name in
-full. A table that is loaded first then begins with today's rows. The command refuses if retention
-has deleted records that the new version needs.
+full. A table that is loaded first then begins with today's rows. The command refuses what "reset"
+refuses, with the same flags to accept it: state that would lack records, and erased keys that could
+come back. A savepoint is refused if retention has deleted input since.
 
 Until the cut-over, outputs, topics of ToEach and dead letters go to
 shop-dualrun-v2-TOPIC-trial-topic, with the partitions and retention of the real topic. With
@@ -62,15 +63,31 @@ With --stores or --store:
   processor's store with another number of partitions, and for a ranking whose slots differ.`
 
 const aboutCutover = `Pauses both versions at the same offsets, lets them drain their repartition topics and close the
-same windows, and gives the real outputs to the new version. It does not compare the output topics,
-so run "dualrun compare" first. With --stores, it compares the stores during the pause, so large
-ones need a higher --max-pause. A refusal exits with 3, and the live version resumes.
+same windows, corrects the table outputs, and gives the real outputs to the new version. Events and
+final results are not sent again, so run "dualrun compare" first. The tables are read in full before
+the pause, sorted in TMPDIR, and compared during it, as are the stores with --stores. So large ones
+need a higher --max-pause. A refusal exits with 3, and the live version resumes.
 
 If you kill the command, both versions may stay paused until you run it again. They never both write
 the real outputs. If two cut-overs run at once, the earlier one fails. If both fail, run one again.
 
 The pause does not wait for records that are still on their way to Kafka, so those can come out of
 order afterwards. Cut over when your producers keep up.
+
+Table outputs:
+  An output that has all updates of one table gets the new version's row of each key that differs,
+  and a tombstone for each key that it lacks. Under exactly-once, that is one transaction, with the
+  id shop-dualrun-v2-cutover. These rows stay as they are, and the command counts them:
+  - Windows, if the dual run began with --from and may lack some of their input, or if a restore has
+    set the old version's state.
+  - Keys for which the new version has sent nothing, if the topic is in SharedOutputs or is one of
+    ToEach, or if retention or compaction may have removed the row that it has.
+  - Deleted keys that were erased, or may have been.
+
+Erased keys:
+  After a "state erase" in the old version, the command searches the new version's changelogs for
+  the key, and refuses until you have erased it there too. It then copies the erasures to the new
+  version's journal.
 
 Results that are held back:
   The command refuses while one version holds back a result that the other may have sent:
@@ -97,5 +114,7 @@ Afterwards:
 With --back:
   Start the old build first. It catches up as a shadow, so its functions are called for those
   records too. Once its offsets have expired or retention has deleted its input, start it as a dual
-  run of the new version instead. --resend is refused once it has begun to catch up, and if both
-  versions write a topic that it reads.`
+  run of the new version instead. The tables get the old version's rows again, and erased keys are
+  checked in the same way. --resend deletes no key that only the new version has sent. It is refused
+  once the old version has begun to catch up, after an erasure since the cut-over, and if both
+  versions write a topic that the old one reads.`

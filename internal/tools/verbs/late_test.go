@@ -338,7 +338,7 @@ func TestResendLosesNothingIfAnEarlierCommandResumesTheHeir(t *testing.T) {
 				"dualrun", "cutover", "v2", "--back", "--resend", "--execute")
 			w.step()
 			if role, err = earlier.Role(ctx); role.IsLive {
-				w.sent(1, 2, 3, 4, 3, 4, 5)
+				w.sent(1, 2, 3, 4, 2, 3, 4, 5) // the table first gets the old version's row again
 			} else {
 				w.sent(1, 2, 3, 4, 5)
 			}

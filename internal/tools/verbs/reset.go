@@ -13,14 +13,25 @@ import (
 )
 
 const aboutReset = `Reset deletes the application's state and offsets, so that its next start processes the inputs
-from the beginning. This cannot be undone, and the new state has only what the inputs retain.
-Results are sent again, and a response that a caller has already received can change.
+from the beginning. This cannot be undone. Results are sent again, and a response that a caller has
+already received can change.
 
 It deletes the group's offsets, the recorded JSON types, and the changelogs, repartition topics and
-anchors, including those of former builds. It undoes state set and state erase, and keeps existing
-dead letters from being replayed. It leaves your own topics, even one that serves as a changelog,
-and it leaves a pause. It records the end offsets of the outputs in <application>-control-topic,
+anchors, including those of former builds. It undoes state set, and keeps existing dead letters from
+being replayed. It leaves your own topics, even one that serves as a changelog, a pause, and the
+erasures in the journal. It records the end offsets of the outputs in <application>-control-topic,
 for reconcile and dualrun compare, and only warns if it may not.
+
+It refuses to delete state that the inputs do not give again:
+  - A total, a table or a processor's store depends on records that retention or compaction has
+    removed, or that a start position would skip. Or its input has got more partitions, which a
+    sample of keys shows, except with PartitionedBy. --allow-missing-history accepts that. Windows,
+    and tables of last values with a TTL, need no flag. The state may have more than the inputs ever
+    had, after a restore or if an input was deleted. That is not checked.
+  - The inputs still have records from before a state erase. With --allow-erased-history, erase
+    those keys again once the application has caught up.
+A shadow or a retired version of a dual run is never refused for this. The program kolk has no
+topology, so it goes by the changelogs' settings, and does not check for compaction.
 
 Afterwards, delete the state directories, and the registry's subjects of the changelogs. Remove
 the entries of SkipRecords that name repartition topics, because their offsets are used again.
@@ -36,9 +47,6 @@ reset has left it undecided, and if you give it latest for a table, the next sta
 A name does not prove who owns a topic: shop-eu-totals-changelog may belong to shop or to shop-eu.
 So reset deletes only the topics that the topology declares or the group's offsets list. If two
 applications claim a declared topic, or the offsets no longer tell, it asks for --delete or --keep.
-
-Reset samples the first keys of each input, and warns if the input has got more partitions since,
-which would split the state of a key. It cannot check a topic with PartitionedBy.
 
 The exit code is 3 if the reset is refused, for example while the group has members. A killed
 instance stays a member for its session timeout. So does a stopped one with an InstanceID, and
@@ -87,7 +95,7 @@ func resetCommand(e *Env) *cobra.Command {
 			if errors.Is(err, reset.ErrRefused) {
 				return exitError{err, Negative}
 			}
-			return err
+			return savepointExit(err)
 		},
 	}
 	cmd.Flags().StringSliceVar(&o.Delete, "delete", nil, "delete this `topic`, whose owner the offsets do not tell")
@@ -95,6 +103,7 @@ func resetCommand(e *Env) *cobra.Command {
 	cmd.Flags().StringSliceVar(&from, "from", nil,
 		"`where` a topic that the application writes and reads resumes: TOPIC=earliest or TOPIC=latest")
 	cmd.Flags().StringSliceVar(&letters, "dead-letters", nil, "a dead letter `topic` that the settings do not name")
+	consentFlags(cmd, &o.Consent)
 	return e.writes(cmd)
 }
 
@@ -141,11 +150,8 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 		e.Out.Say("After this reset, no instance starts until `savepoint restore`, or a reset with --from for %s. "+
 			"Run one of them within the brokers' offsets.retention.minutes.", strings.Join(p.Undecided, ", "))
 	}
-	if len(p.Truncated) > 0 {
-		e.Out.Say("The new state will lack what these inputs no longer retain: %s.", strings.Join(p.Truncated, ", "))
-	}
 	if p.Corrections > 0 {
-		e.Out.Say("Corrections that are undone: %d. Erased keys come back if the inputs have them.", p.Corrections)
+		e.Out.Say("Corrections by `state set` that are undone: %d.", p.Corrections)
 	}
 	if len(c.DeadLetters) == 0 {
 		e.Out.Say("If there are dead letters, give --dead-letters TOPIC, so that they cannot be replayed afterwards.")

@@ -218,8 +218,8 @@ func TestResetClearsTheJournalAndKeepsPauses(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "shop-failures-topic": 1}, func(w *apptest.World) {
 		w.OK(tallyRun(w, w.Config("shop"), tally{name: "a"}.declare))
 		w.Create("shop-control-topic", 1, "cleanup.policy", "compact")
-		w.Send("shop-control-topic", "journal/1={}", "pause/operator={}")
-		binaryOf(w, "shop", nil).ok("reset", "--execute").says("Corrections that are undone: 1")
+		w.Send("shop-control-topic", `journal/1={"id":"1","op":"set"}`, "pause/operator={}")
+		binaryOf(w, "shop", nil).ok("reset", "--execute").says("that are undone: 1")
 		resetLeaves(w, "shop-failures-topic")
 		if all := w.Read("shop-control-topic"); len(all) != 5 || string(all[3].Key) != "journal/1" || all[3].Value != nil {
 			w.T.Errorf("the control topic: %v", all)

@@ -303,9 +303,9 @@ func TestResetThatWasCutOffSparesWhatCameAfterIt(t *testing.T) {
 				c, err := w.Net.DialContext(ctx, network, addr)
 				return cutAt{c, isCut}, err
 			})}
-			go func() { ended <- slow.call(w.T.Context(), "reset", "--execute") }()
+			go func() { ended <- slow.call(w.T.Context(), "reset", "--allow-missing-history", "--execute") }()
 			w.Wait(time.Second)
-			b.ok("reset", "--execute")
+			b.ok("reset", "--allow-missing-history", "--execute")
 			b.restore(0, dir)
 			isBack.Store(true)
 			if o := <-ended; o.code == 0 {
@@ -332,10 +332,10 @@ func TestVerbsThatReadAGrownInputAgainSaySo(t *testing.T) {
 		saysNothing(old.ok("reset"))
 		dir := old.savepoint()
 		savepointGrow(w, 4, "in")
-		old.ok("reset").says(grown)
-		binaryOf(w, "old", nil).ok("reset").says(grown)
+		old.exits(3, "reset").says(grown)
+		binaryOf(w, "old", nil).exits(3, "reset").says(grown)
 		saysNothing(b.restore(0, dir))
-		b.ok("dualrun", "start", "v2", "--from=earliest").says(grown)
+		b.exits(3, "dualrun", "start", "v2", "--from=earliest").says(grown)
 		saysNothing(b.ok("dualrun", "start", "v2"))
 
 		app, stop := migrateBinary(w, "again", concatOfInput).start("run")

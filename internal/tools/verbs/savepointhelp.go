@@ -86,7 +86,7 @@ With --replace:
   entries of Config.SkipRecords that name repartition topics, and delete the state directories.
 
   If the reset needs --delete or --keep, run "reset", and then restore without --replace. Check the
-  restore first, with a dry run under an unused name.
+  restore first, with a dry run under an unused name. It is then safe to accept the reset's losses.
 
 With --retire:
   The savepoint's application stays paused for good, even after a restart. The new one sends the

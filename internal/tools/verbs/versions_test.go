@@ -161,8 +161,8 @@ func TestInterruptedCutoverIsTakenBackWithoutTheNewVersion(t *testing.T) {
 
 func TestCutoverNamesTheCorrectionsThatItUndoes(t *testing.T) {
 	versionWorld(t, func(w *apptest.World, b binary) {
-		erase := func(app, store string, ago time.Duration) {
-			w.Send(app+"-control-topic", fmt.Sprintf(`journal/%s={"op":"erase","store":%[1]q,"time":%q}`, store,
+		set := func(app, store string, ago time.Duration) {
+			w.Send(app+"-control-topic", fmt.Sprintf(`journal/%s={"op":"set","store":%[1]q,"time":%q}`, store,
 				time.Now().Add(-ago).Format(time.RFC3339Nano)))
 		}
 		undoes := func(want string, args ...string) {
@@ -176,13 +176,13 @@ func TestCutoverNamesTheCorrectionsThatItUndoes(t *testing.T) {
 		}
 		versionsRun(w, b)
 		w.Wait(time.Second)
-		erase("shop", "before", time.Hour)
-		erase("shop", "both", 0)
-		erase(dualrunName, "both", 0)
-		erase("shop", "old", 0)
+		set("shop", "before", time.Hour)
+		set("shop", "both", 0)
+		set(dualrunName, "both", 0)
+		set("shop", "old", 0)
 		undoes("[{old}]")
-		b.ok("dualrun", "cutover", "v2", "--execute").says(`erase in store "old"`)
-		erase(dualrunName, "before", 0)
+		b.ok("dualrun", "cutover", "v2", "--execute").says(`set in store "old"`)
+		set(dualrunName, "before", 0)
 		undoes("[{before}]", "--back")
 	})
 }

@@ -1,4 +1,5 @@
-package backfill
+// Package amend lets a command write records to the topics of a paused application.
+package amend
 
 import (
 	"bytes"
@@ -17,16 +18,13 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/engine"
 )
-
-// idSuffix has the form of a process and a worker, so instances take an open transaction for that
-// of a dead member.
-const idSuffix = "-0000000000000000-0"
 
 const abortWithin = 5 * time.Second
 
-// transaction is a producer for one transaction.
-type transaction struct {
+// Transaction is a producer for one transaction.
+type Transaction struct {
 	c        *admin.Client
 	client   *kgo.Client
 	batches  *cluster.Batches
@@ -38,61 +36,87 @@ type transaction struct {
 	unwatch  func() bool
 }
 
-// openTransaction fences all earlier backfills of the application.
-func openTransaction(ctx context.Context, c *admin.Client, o Options) (_ *transaction, err error) {
-	t := &transaction{c: c, id: c.Application + idSuffix, batches: c.Batches()}
+// Options configure a Transaction.
+type Options struct {
+	// ID is the transactional id. Without one, records are visible as soon as they are sent.
+	ID      string
+	Client  string // for cluster.Cluster.Options
+	Timeout time.Duration
+	Memory  int64
+}
+
+// Open fences all earlier transactions with the id. The producer works until ctx ends.
+func Open(ctx context.Context, c *admin.Client, o Options) (_ *Transaction, err error) {
+	t := &Transaction{c: c, id: o.ID, batches: c.Batches()}
 	if t.batches.HasRequestLimit() {
 		t.batches.AdmitAll()
 	}
 	// With these versions, the client and the requests below speak transaction.version 1, which all
 	// brokers accept.
-	t.client, err = kgo.NewClient(append(t.batches.Options(c.Options("backfill")), kgo.MaxVersions(kversion.V3_7_0()),
-		kgo.TransactionalID(t.id), kgo.TransactionTimeout(o.transactionTimeout()),
+	opts := append(t.batches.Options(c.Options(o.Client)), kgo.MaxVersions(kversion.V3_7_0()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.MaxBufferedRecords(50_000), kgo.MaxBufferedBytes(int(max(o.Memory/16, 16<<20))))...)
+		kgo.MaxBufferedRecords(50_000), kgo.MaxBufferedBytes(int(max(o.Memory/16, 16<<20))))
+	if t.id != "" {
+		opts = append(opts, kgo.TransactionalID(t.id), kgo.TransactionTimeout(o.Timeout))
+	}
+	t.client, err = kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
 	}
 	t.unwatch = context.AfterFunc(ctx, t.client.Close) // records that were sent once ignore their context
+	if t.id == "" {
+		return t, nil
+	}
 	err = t.request(ctx, "get a producer id", func() (err error) {
 		t.producer, t.epoch, err = t.client.ProducerID(ctx)
 		return err
 	})
 	if err != nil {
-		t.close(ctx)
+		t.Close(ctx)
 		return nil, err
 	}
 	return t, nil
 }
 
-func (t *transaction) request(ctx context.Context, what string, send func() error) error {
+func (t *Transaction) request(ctx context.Context, what string, send func() error) error {
 	mayPass := func(err error) bool { return cluster.IsTemporary(err) || errors.Is(err, kerr.ConcurrentTransactions) }
 	err := retry.Policy{If: mayPass, Pause: 20 * time.Millisecond, Within: time.Minute}.Do(ctx, send)
 	return t.explain(what, err)
 }
 
-func (t *transaction) explain(what string, err error) error {
+func (t *Transaction) explain(what string, err error) error {
 	var hint string
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch):
-		hint = "; a task that opened, or another backfill, has aborted it"
+		hint = "; a task that opened, or another command, has aborted it"
 	case errors.Is(err, kerr.InvalidTransactionTimeout):
 		hint = "; give a shorter --max-pause"
 	case cluster.IsDenied(err):
 		hint = "; grant the ACLs of commands that write, which `topics` lists"
 	}
+	if t.id == "" {
+		return fmt.Errorf("%s: %w%s", what, err, hint)
+	}
 	return fmt.Errorf("transaction %s: %s: %w%s", t.id, what, err, hint)
 }
 
-// begin puts offsets into the transaction. Their tasks then cannot open until it has ended.
-func (t *transaction) begin(ctx context.Context, offsets []cluster.Offset) error {
-	err := t.client.BeginTransaction()
-	if err != nil {
-		return t.explain("begin", err)
+func (t *Transaction) begin() error {
+	if t.isOpen || t.id == "" {
+		return nil
 	}
-	t.isOpen = true
+	err := t.client.BeginTransaction()
+	t.isOpen = err == nil
+	return t.explain("begin", err)
+}
+
+// AddOffsets puts offsets into the transaction. Their tasks then cannot open until it has ended.
+func (t *Transaction) AddOffsets(ctx context.Context, offsets []cluster.Offset) error {
+	err := t.begin()
+	if err != nil {
+		return err
+	}
 	add := kmsg.NewPtrAddOffsetsToTxnRequest()
 	add.TransactionalID, add.Group, add.ProducerID, add.ProducerEpoch = t.id, t.c.Application, t.producer, t.epoch
 	err = t.request(ctx, "add the group", func() error {
@@ -112,7 +136,7 @@ func (t *transaction) begin(ctx context.Context, offsets []cluster.Offset) error
 // offsetsAtOnce keeps a request below the brokers' limit for a batch.
 const offsetsAtOnce = 64
 
-func (t *transaction) addOffsets(ctx context.Context, offsets []cluster.Offset) error {
+func (t *Transaction) addOffsets(ctx context.Context, offsets []cluster.Offset) error {
 	req := kmsg.NewPtrTxnOffsetCommitRequest() // without a member, and with the generation -1
 	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.id, t.c.Application, t.producer, t.epoch
 	byTopic := make(map[string][]kmsg.TxnOffsetCommitRequestTopicPartition)
@@ -135,9 +159,12 @@ func (t *transaction) addOffsets(ctx context.Context, offsets []cluster.Offset) 
 	return err
 }
 
-// send copies a record. Its error may be that of an earlier one.
-func (t *transaction) send(ctx context.Context, topic string, r row) error {
-	out := &kgo.Record{Topic: topic, Partition: r.partition, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
+// Send copies a record. Its error may be that of an earlier one.
+func (t *Transaction) Send(ctx context.Context, topic string, partition int32, r engine.Record) error {
+	if err := t.begin(); err != nil {
+		return err
+	}
+	out := &kgo.Record{Topic: topic, Partition: partition, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
 	if r.Time >= 0 {
 		out.Timestamp = time.UnixMilli(r.Time)
 	}
@@ -151,23 +178,32 @@ func (t *transaction) send(ctx context.Context, topic string, r row) error {
 	return t.err()
 }
 
-func (t *transaction) acknowledged(r *kgo.Record, err error) {
+func (t *Transaction) acknowledged(r *kgo.Record, err error) {
 	if err != nil {
 		t.failed.CompareAndSwap(nil, new(t.explain(fmt.Sprintf("write to %s/%d", r.Topic, r.Partition), err)))
 	}
 }
 
-func (t *transaction) err() error {
+func (t *Transaction) err() error {
 	if err := t.failed.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-func (t *transaction) flush(ctx context.Context) error { return cmp.Or(t.client.Flush(ctx), t.err()) }
+// Flush waits until the brokers have all records.
+func (t *Transaction) Flush(ctx context.Context) error { return cmp.Or(t.client.Flush(ctx), t.err()) }
+
+// Commit makes what was flushed visible.
+func (t *Transaction) Commit(ctx context.Context) error {
+	if !t.isOpen {
+		return nil
+	}
+	return t.end(ctx, true)
+}
 
 // end sends the request itself, since the client skips it for a transaction without records.
-func (t *transaction) end(ctx context.Context, commits bool) error {
+func (t *Transaction) end(ctx context.Context, commits bool) error {
 	t.isOpen = false
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.id, t.producer, t.epoch, commits
@@ -180,8 +216,8 @@ func (t *transaction) end(ctx context.Context, commits bool) error {
 	})
 }
 
-// close aborts an open transaction. If that fails, the next task that opens does it.
-func (t *transaction) close(ctx context.Context) {
+// Close aborts an open transaction. If that fails, the next Open does it, or the timeout.
+func (t *Transaction) Close(ctx context.Context) {
 	if !t.unwatch() {
 		return
 	}
