@@ -116,6 +116,10 @@ func (s mysqlSession) strictly(statement string, isInUTC bool) string {
 }
 
 func (u *upsert) typesInSQLite(ctx context.Context, tx session, definition string) ([]columnType, error) {
+	collated, err := u.collatedInSQLite(ctx, tx, definition)
+	if err != nil {
+		return nil, err
+	}
 	rows, err := tx.QueryContext(ctx,
 		"SELECT "+sqlite.quote(", ", namesOf(u.columns)...)+" FROM "+u.quotedTable(sqlite)+" WHERE 1 = 0")
 	if err != nil {
@@ -123,16 +127,41 @@ func (u *upsert) typesInSQLite(ctx context.Context, tx session, definition strin
 	}
 	defer rows.Close()
 	columns, err := rows.ColumnTypes()
-	mayCollate := definition == "" || strings.Contains(strings.ToLower(definition), "collate")
 	types := make([]columnType, len(u.columns))
 	for i, c := range columns {
 		types[i] = parseSQLiteType(c.DatabaseTypeName())
-		types[i].mergesKeys = mayCollate
+		types[i].mergesKeys = slices.ContainsFunc(collated, func(name string) bool {
+			return strings.EqualFold(name, u.columns[i].name)
+		})
 		if checksJSON(definition, u.columns[i].name) {
 			types[i].kind = jsonColumn
 		}
 	}
 	return types, err
+}
+
+// collatedInSQLite returns the columns that may find different keys equal. SQLite tells only the
+// collations of indexes. If one says BINARY, it may hide that of its column, which a DELETE uses.
+func (u *upsert) collatedInSQLite(ctx context.Context, tx session, definition string) (names []string, err error) {
+	switch text := strings.ToLower(definition); {
+	case text == "", strings.Contains(text, "collate") && strings.Contains(text, "binary"):
+		return u.keys, nil
+	case !strings.Contains(text, "collate"):
+		return nil, nil
+	}
+	const query = `SELECT c.name FROM pragma_index_list(?, ?) AS i, pragma_index_xinfo(i.name, ?) AS c
+		WHERE i."unique" AND c.name NOT NULL AND c.coll <> 'BINARY'`
+	schema, table := u.nameInSQLite()
+	var name string
+	err = eachRow(ctx, tx, query, []any{table, schema, schema}, []any{&name}, func() { names = append(names, name) })
+	return names, err
+}
+
+func (u *upsert) nameInSQLite() (schema, table string) {
+	if schema, table, hasSchema := strings.Cut(u.table, "."); hasSchema {
+		return schema, table
+	}
+	return "main", u.table
 }
 
 var nextAutoIncrement = regexp.MustCompile(` AUTO_INCREMENT=\d+`)
@@ -148,10 +177,7 @@ func (u *upsert) definition(ctx context.Context, d dialect, tx session) (text st
 		}
 		return nextAutoIncrement.ReplaceAllString(text, ""), err
 	}
-	schema, table, hasSchema := strings.Cut(u.table, ".")
-	if !hasSchema {
-		schema, table = "main", u.table
-	}
+	schema, table := u.nameInSQLite()
 	err = tx.QueryRowContext(ctx, "SELECT coalesce(group_concat(sql), '') FROM "+d.quote(".", schema, "sqlite_master")+
 		" WHERE type IN ('table', 'index') AND tbl_name = ? COLLATE NOCASE", table).Scan(&text)
 	return text, err

@@ -251,6 +251,20 @@ func trialsOfMariaDB() map[string]func(*world) {
 	}
 }
 
+func trialsOfSQLite() map[string]func(*world) {
+	index := func(collation string) []string {
+		return []string{"CREATE UNIQUE INDEX i ON t (k COLLATE " + collation + ")"}
+	}
+	return map[string]func(*world){
+		"the collation of an index": upserts[string, int](trial{columns: "K text, value int", before: index("NOCASE"),
+			want: "a=1", waits: twin}, `"a"=1`, `"A"=2`),
+		"an exact index of a caseless column": upserts[string, int](trial{columns: "k CASELESS, value int",
+			before: index("BINARY"), want: "a=1"}, `"a"=1`, `"A"=2`, `"A"`),
+		"a collation outside the key": upserts[string, string](trial{columns: "k text PRIMARY KEY, value CASELESS",
+			want: "A=y a=X"}, `"a"="x"`, `"A"="y"`, `"a"="X"`),
+	}
+}
+
 func TestSinkStoresWhatItWasGivenOrWaits(t *testing.T) {
 	t.Parallel()
 	onEach(t, func(t *testing.T, s server) {
@@ -260,6 +274,8 @@ func TestSinkStoresWhatItWasGivenOrWaits(t *testing.T) {
 			groups = append(groups, trialsOfServers("timestamp(0)"), trialsOfPostgres())
 		case "mysql":
 			groups = append(groups, trialsOfServers("datetime"), trialsOfMariaDB())
+		case "sqlite3":
+			groups = append(groups, trialsOfSQLite())
 		}
 		var cases sync.WaitGroup
 		turns := make(chan struct{}, 8) // PostgreSQL has 100 connections
