@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -163,6 +164,10 @@ func (e *ensurer) round(ctx context.Context) (topics Topics, waiting string, err
 	// The client may return metadata from its cache, which may be seconds old. A request for
 	// authorized operations bypasses the cache.
 	meta, err := e.adm.Metadata(kadm.WithAuthorizedOps(ctx), e.names...)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) { // the client does not say for which topic
+		return nil, "", fmt.Errorf("listing internal topics: %w; allow this client DESCRIBE, READ and WRITE on each of %s",
+			err, strings.Join(e.names, ", "))
+	}
 	if err != nil {
 		return nil, "", fmt.Errorf("listing internal topics: %w", err)
 	}
