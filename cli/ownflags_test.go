@@ -91,7 +91,6 @@ func TestFlagsOfOneNameBothGetTheValue(t *testing.T) {
 	}{
 		{"", "until-end", isSwitch, "--until-end", "true", "true"},
 		{"run", "keep-open", isSwitch, "run --until-end --keep-open", "true", "true"},
-		{"dev", "end", isSwitch, "-end dev", "true", "true"},
 		{"state scan", "limit", takesValue, "state scan totals --limit 5", "5", "5"},
 		{"state erase", "except", takesValue, "state erase --all-stores --except totals ann", "totals", "[totals]"},
 		{"", "listen", takesValue, "-listen :80", ":80", ":80"},
@@ -126,6 +125,7 @@ func TestFlagsOfOneNameAreRefusedIfOnlyOneTakesAValue(t *testing.T) {
 		{"end", takesValue, ""},
 		{"end", takesValue, "dev --end 2026-12-31"},
 		{"end", takesValue, "dev --end=2026-12-31"},
+		{"end", isSwitch, "dev --end"}, // that of reconcile takes a value
 		{"limit", isSwitch, "status"},
 	} {
 		want := "both have a flag --" + c.name + ", and only one of the two takes a value; rename"

@@ -7,7 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -32,8 +32,8 @@ import (
 // These tests have the rare fields that no recorded application has left. The release's code has
 // encoded the same values.
 
-// noLongerWritten removes the members of an acknowledgement on which no release since 0.5.0 acts.
-var noLongerWritten = strings.NewReplacer(`,"StandIn":"t"`, "", `,"HasDigest":true`, "")
+// noLongerWritten matches the members of an acknowledgement on which no release since 0.5.0 acts.
+var noLongerWritten = regexp.MustCompile(`,"StandIn":"[^"]*"|,"HasDigest":true`)
 
 // message returns a message of the first release that has it. It must equal what this build has
 // written.
@@ -47,7 +47,7 @@ func message(t *testing.T, name, written string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if written != noLongerWritten.Replace(string(stored)) {
+	if written != noLongerWritten.ReplaceAllString(string(stored), "") {
 		t.Errorf("%s: wrote %s, want %s", name, written, stored)
 	}
 	return string(stored)

@@ -180,7 +180,11 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 			t.Parallel()
 			runRelease(t, everystate.Latest, name, func(w *releaseWorld) {
 				script(w.driver, inProcess{w}, w.due())
-				if diff := cmp.Diff(w.storedByScript(&w.recorded), w.storedByScript(w.driver.Stored())); diff != "" {
+				want := w.storedByScript(&w.recorded)
+				for key, value := range want {
+					want[key] = noLongerWritten.ReplaceAllString(value, "")
+				}
+				if diff := cmp.Diff(want, w.storedByScript(w.driver.Stored())); diff != "" {
 					w.T.Errorf("Kafka (-release +now):\n%s", diff)
 				}
 			})

@@ -78,9 +78,7 @@ func TestDLQRepairsALetterBehindDeduplicateInItsBranchAlone(t *testing.T) {
 		}
 		w.Send("in", "k=bad")
 		b.whileRunning(func() { sent("once bad", "raw bad", "table bad") })
-		b.ok("dlq", "replay", "--execute").says("sent: 0.", "2 dropped")
-		b.ok("dlq", "replay", "--execute", "--state", "dropped").says("sent: 0.", "2 risky")
-		b.ok("dlq", "list").says("start the application")
+		dlqHas(b, `waiting; enters at "check"`, `waiting; enters at "eta"`) // also while no instance runs
 
 		b.whileRunning(func() {
 			dlqHas(b, `waiting; enters at "check"`, `waiting; enters at "eta"`)
@@ -316,14 +314,16 @@ func TestDLQHoldsWhatAMovedApplicationCannotTake(t *testing.T) {
 		const cause = "the inputs have more partitions than the state of shop"
 		b.ok("dlq", "list").says("2 dropped", `cannot enter at "check": `+cause, "no instance would read it: "+cause)
 		b.ok("dlq", "replay", "--execute").says("sent: 0.")
+		b.ok("dlq", "dismiss", "--state", "dropped", "--execute").says("dismissed: 0.", "2 are left out")
+		b.ok("dlq", "dismiss", "dead/0@0", "--execute").says("dismissed: 1.")
 	})
 }
 
-func TestDLQDismissesAHeldLetterOnlyByItsID(t *testing.T) {
+func TestDLQReplaysAtANodeWhileNoInstanceRuns(t *testing.T) {
 	t.Parallel()
-	withLetter(t, "bad", checkedBehindDeduplicate, func(_ *apptest.World, b binary) {
-		b.ok("dlq", "dismiss", "--state", "dropped", "--execute").says("dismissed: 0.", "1 are left out")
-		b.ok("dlq", "dismiss", "dead/0@0", "--execute").says("dismissed: 1.")
+	withLetter(t, "bad", checkedBehindDeduplicate, func(w *apptest.World, b binary) {
+		b.ok("dlq", "replay", "--execute").says("sent: 1.")
+		b.whileRunning(func() { outHas(w, "bad") })
 	})
 }
 
