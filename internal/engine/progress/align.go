@@ -84,9 +84,9 @@ func (p *Plan) upstream(s *graph.Sub, counts func(link) bool) []*graph.Sub {
 }
 
 // HasWatermark reports whether the clocks of a sub-topology follow a watermark, because here or
-// upstream, the records of several tasks meet, or a stream waits for rows, or results of windows are
-// aggregated again. Users' topics do not count in a cycle of sub-topologies. Other sub-topologies may
-// have limits for their own operators: see HasLimits.
+// upstream, the records of several tasks meet, or a stream waits for rows, or results of windows
+// are aggregated again. Users' topics do not count in a cycle of sub-topologies. Other
+// sub-topologies may have limits for their own operators: see HasLimits.
 //
 // The rule also decides how the watermark is read from a stored offset, so it must not change.
 func (p *Plan) HasWatermark(s *graph.Sub) bool { return p.watermarked[s.ID] }
