@@ -67,7 +67,7 @@ func TestRowLeavesTheGroupThatADeadTaskSentItTo(t *testing.T) {
 	}
 }
 
-func TestReplayThatMakesACountNegativeFiresNoAlert(t *testing.T) {
+func TestReplayThatMakesACountNegativeGivesAWarning(t *testing.T) {
 	count := func(b *topology.Builder) table {
 		b.Table("tickets", in, many).GroupBy(swapped).Count("by-status", many)
 		return nil
@@ -83,8 +83,8 @@ func TestReplayThatMakesACountNegativeFiresNoAlert(t *testing.T) {
 		r.Stop()
 		r = w.start("app")
 		w.Wait(5 * time.Second)
-		if h := r.App.Health(); h.Degraded() || !hasInfo(r, "counts of store by-status") {
-			t.Errorf("want only an info; the warnings are %v", h.Notices)
+		if got := r.App.Health().Notices; len(got) != 1 || got[0].Subject != "counts of store by-status" {
+			t.Errorf("want a warning for the count, got %v", got)
 		}
 		if hasInfo(r, "groups of store by-status") {
 			t.Error("the groups of a plain table are said to depend on timing")
