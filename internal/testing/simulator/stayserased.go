@@ -58,7 +58,7 @@ func (s *run) eraseAndRebuild(r *rand.Rand, g *graph.Graph) {
 		x.checkSaved(x.save())
 	}
 	for range 2 {
-		if s.ctx.Err() == nil {
+		if s.ctx.Err() == nil && len(x.clean) > 0 {
 			pick(r, x.restoreElsewhere, x.restoreElsewhere, x.replace, x.resetAndRestore, x.backfill)()
 		}
 	}
@@ -227,14 +227,18 @@ func (x *erasure) replace() {
 	x.checkGone("savepoint restore --replace")
 }
 
-// resetAndRestore also lets the application start from nothing after the reset.
+// resetAndRestore expects the reset to be refused while the inputs have the key. It then insists,
+// since a restore after a reset must know the erasure too.
 func (x *erasure) resetAndRestore() {
 	name := x.shutDown()
-	dir, command := x.anySavepoint(), "reset"
-	isReset := x.try(name, "reset", x.fromBetween(name, "latest")...)
-	if isReset && dir != "" && x.r.IntN(2) == 0 {
+	dir, command, from := x.anySavepoint(), "reset", x.fromBetween(name, "latest")
+	isReset := x.try(name, "reset", from...)
+	if !isReset && dir != "" && x.r.IntN(2) == 0 &&
+		x.try(name, "reset", append(from, "--allow-erased-history --allow-missing-history")...) {
 		command = "reset and savepoint restore"
-		x.try(name, "savepoint restore", dir)
+		if !x.try(name, "savepoint restore", dir) {
+			x.clean = nil // the inputs bring the key back, as the flag has accepted
+		}
 	}
 	x.startUp(x.r, name)
 	x.checkGone(command)
