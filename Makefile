@@ -80,7 +80,7 @@ clean: ## remove what builds and tests left here and in Go's test cache; jars st
 
 ##@ The campaign, and other long checks
 
-campaign: ## the long checks with new seeds, for hours; resumes (ONLY=simulate,chaos selects; KEEP=1: passes of earlier commits count; NEW=1: start over)
+campaign: ## the long checks with new seeds, for hours; resumes (ONLY=soak,chaos selects; KEEP=1: passes of earlier commits count; NEW=1: start over)
 	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium)
 	@cd integration && go build -o ../bin/campaign ./cmd/campaign
 	@[ ! -t 0 ] || export NO_SUDO=1; bin/campaign -only '$(ONLY)' $(if $(KEEP),-keep) $(if $(NEW),-new)
@@ -111,14 +111,14 @@ measuring: ## the tests of the measuring and judging tools, and of the test serv
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
 	@cd integration && go run ./cmd/parity
 
-simulate: ## random applications and faults in virtual time: HISTORIES=5000 with new seeds, or from SEED=n; HISTORY=name runs one; KAFKA_HISTORIES=50 on a real broker (ARGS: see CONTRIBUTING.md)
+simulate: ## random applications and faults in virtual time: HISTORIES=5000 of each KIND (faults, commands, repeats), with new seeds or from SEED=n; HISTORY=name runs one; KAFKA_HISTORIES=50 on a real broker (ARGS: see CONTRIBUTING.md)
 ifdef KAFKA_HISTORIES
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags scenarios,simulator -vet=off -count 1 -timeout 0 -v ./simulator $(WHICH) -histories $(KAFKA_HISTORIES) $(ARGS)
 else
 	@cd internal/testing/simulator && go test -tags scenarios -vet=off -count 1 -timeout 0 -run TestSimulation $(WHICH) -histories $(HISTORIES) $(ARGS)
 endif
-simulate: WHICH = $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(HISTORY),-history '$(HISTORY)')
+simulate: WHICH = $(if $(KIND),-kind $(KIND)) $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(HISTORY),-history '$(HISTORY)')
 
 starts: ## each pair of changes of small topologies, with every subset of the tasks committing first
 	@go test -tags scenarios -vet=off -count 1 -timeout 30m ./internal/testing/starts -changes 2

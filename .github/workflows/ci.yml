@@ -57,7 +57,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - checks: properties,slowrace,simulate-fixed,simulate,simulate-kafka,fuzz,cutovers,plans,starts,damage
+          - checks: properties,slowrace,simulate-commands,simulate-kafka,fuzz,cutovers,plans,starts,damage
+          - checks: simulate-fixed,simulate-faults,simulate-repeats
           - checks: chaos,chaos-3,chaos-link,backlog,smoke,soak,bank
           - checks: upgrade,behaviour,mixed,brokers,oldoffsets
           - checks: installs,tutorial,examples,page,measuring,drills,savepoints,reconcile,cdc,sink

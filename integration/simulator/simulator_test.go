@@ -16,6 +16,7 @@ import (
 
 var (
 	histories = flag.Int("histories", 50, "how many histories to run")
+	kind      = flag.String("kind", string(simulator.Commands), "the simulation: faults, commands or repeats")
 	firstSeed = flag.Uint64("seed", 0, "the first seed; 0 means a new one")
 	only      = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
 	atOnce    = flag.Int("together", 10, "how many histories run at a time; they mostly wait")
@@ -24,7 +25,7 @@ var (
 func TestMain(m *testing.M) { kafka.Main(m) }
 
 func TestSimulation(t *testing.T) {
-	c, names := kafka.Shared(t), simulator.Seeds(*firstSeed, *histories)
+	c, names := kafka.Shared(t), simulator.Simulation(*kind).Names(simulator.Seeds(*firstSeed, *histories))
 	if *only != "" {
 		names = strings.Split(*only, ",")
 	}

@@ -132,7 +132,7 @@ func aggregate(f fold) func(*batch) {
 // checkSteps demands what holds in every order for counts and totals: each update adds one record
 // of its group that no other has added, and has the latest time so far.
 func (b *batch) checkSteps(f fold, groups [][]rec) {
-	if b.AtLeastOnce || b.isHot {
+	if b.isHot {
 		return
 	}
 	b.check = func(seen []rec) error {
@@ -175,17 +175,14 @@ func (b *batch) lastLife(f fold, sorted []rec) want {
 			break
 		}
 	}
-	if b.AtLeastOnce {
-		w.options, w.most = w.options[:1], new(f.of(sorted))
-	}
 	return w
 }
 
 // expiring notes when the delete of a row must have come: an eighth of the TTL may pass before it.
 func (b *batch) expiring(w want, written int64) want {
 	if b.ttl > 0 {
-		getsCopiesLate := b.AtLeastOnce && b.isRemote && !b.hasWriters // its clock does not wait for a replay
-		if w.gone = written + b.ttl + b.ttl/8 + 1; !b.hasOwnTime() || getsCopiesLate {
+		w.gone = written + b.ttl + b.ttl/8 + 1
+		if !b.hasOwnTime() {
 			w.gone = never // it may have come after the time has moved for the last time
 		}
 	}
@@ -195,7 +192,7 @@ func (b *batch) expiring(w want, written int64) want {
 // checkExpiry finds rows that have expired while a record before the end of their TTL was yet to
 // come. The deletes in input are no expiry. If sums only grow, one that falls has expired too.
 func (b *batch) checkExpiry(seen, input []rec, onlyGrows bool) error {
-	if !b.hasOwnTime() || b.AtLeastOnce {
+	if !b.hasOwnTime() {
 		return nil
 	}
 	for _, updates := range byName(seen) {

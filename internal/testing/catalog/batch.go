@@ -36,8 +36,7 @@ type expected struct {
 	rows   []want // of a table, in the end; it has no others
 	// The model does not list the updates, or the rows.
 	anyEvents, anyRows bool
-	// isBlind says that the input is not known. If records may have been processed twice, that is so
-	// behind a result that depends on order: the topics need not show each attempt.
+	// isBlind says that the model knows nothing, because a drop may have left a row in its group.
 	isBlind bool
 	// usesOrder says that the model, or a store of the node, goes by the order in which records came.
 	usesOrder bool
@@ -57,22 +56,16 @@ func (b *batch) row(w want) {
 func (b *batch) parent(i int) *facts { return &b.facts[b.parents[i].index] }
 
 // records returns the records of a parent, or its updates without the deletes.
-func (b *batch) records(i int) []rec {
-	b.isBlind = b.isBlind || b.parent(i).areEventsUnknown
-	return b.parent(i).events[b.pass]
-}
+func (b *batch) records(i int) []rec { return b.parent(i).events[b.pass] }
 
 // arrived returns the records that have come, and whether those of each key came in this order.
 func (b *batch) arrived() (records []rec, isOrdered bool) {
-	b.isBlind, b.usesOrder = b.isBlind || b.parent(0).areEventsUnknown, true
-	return b.parent(0).events[sent], b.isOrdered && !b.AtLeastOnce
+	b.usesOrder = true
+	return b.parent(0).events[sent], b.isOrdered
 }
 
 // rowsOf returns the last rows of a parent.
-func (b *batch) rowsOf(i int) []rec {
-	b.anyRows = b.anyRows || b.pass == whole && b.parent(i).areRowsUnknown
-	return b.parent(i).rows[b.pass]
-}
+func (b *batch) rowsOf(i int) []rec { return b.parent(i).rows[b.pass] }
 
 func (b *batch) isExcepted() bool { return b.excepts(b.node) }
 

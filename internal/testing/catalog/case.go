@@ -118,12 +118,6 @@ type Observed struct {
 	// Outputs are the committed records of all output topics, each partition in its order.
 	Outputs []Record
 	Drops   []Drop
-	// AtLeastOnce says that records may have been processed twice. Check is stricter without it.
-	AtLeastOnce bool
-	// ResumedAtLeastOnce says that tasks have started again under at-least-once, after a clean stop.
-	ResumedAtLeastOnce bool
-	// LacksTransactions says that the guarantee is at-least-once, even if no record was repeated.
-	LacksTransactions bool
 	// EndedAt is the event time to which the end of the input has advanced, in ms; else 0.
 	EndedAt int64
 	// WasCutOver says that a cut-over has made throttled rows leave before their time.

@@ -90,13 +90,12 @@ func (j *judge) excepts(n *node) bool {
 
 // facts are the results of a node, for the models behind it.
 type facts struct {
-	seen                             []rec // its topic
-	expected                         [2]expected
-	events, rows                     [2][]rec // by pass
-	areEventsUnknown, areRowsUnknown bool
+	seen         []rec // its topic
+	expected     [2]expected
+	events, rows [2][]rec // by pass
 }
 
-// judgeLosses finds drops that no exception explains. The second copy of a record may be late.
+// judgeLosses finds drops that no exception explains.
 func (j *judge) judgeLosses() error {
 	for _, d := range j.Drops {
 		id, why := idIn(d.Node), ""
@@ -104,7 +103,7 @@ func (j *judge) judgeLosses() error {
 		switch d.Reason {
 		case processor.Late, processor.Expired, processor.Closed:
 			extraMayDrop := func(x Extra) bool { return j.dropsOld(x, d) || j.dropsOvertaken(x, d) }
-			if !j.AtLeastOnce && !slices.ContainsFunc(j.Extras, extraMayDrop) && !slices.ContainsFunc(j.nodes, mayDrop) {
+			if !slices.ContainsFunc(j.Extras, extraMayDrop) && !slices.ContainsFunc(j.nodes, mayDrop) {
 				why = "it was within the grace"
 			}
 		case processor.Ahead:
@@ -125,12 +124,12 @@ func (j *judge) judgeNode(n *node) error {
 	f := &j.facts[n.index]
 	for p := range f.expected {
 		b := &batch{node: n, judge: j, pass: pass(p)}
-		if b.isExcepted() && !j.AtLeastOnce {
+		if b.isExcepted() {
 			b.pass = sent // the node need not wait for the rest
 		}
 		n.model(b)
 		f.expected[p] = b.expected
-		if b.isBlind || slices.ContainsFunc(n.parents, j.hasNegativeCount) {
+		if b.isBlind {
 			f.expected[p] = expected{anyEvents: true, anyRows: true, isBlind: true}
 		}
 	}
@@ -164,13 +163,6 @@ func (j *judge) judgeNode(n *node) error {
 	return missing
 }
 
-// hasNegativeCount reports whether a crash has taken a count below zero, as at-least-once allows.
-// The models expect only that sums grow by repeats, and so cannot follow it.
-func (j *judge) hasNegativeCount(n *node) bool {
-	isNegative := func(r rec) bool { return r.value < 0 }
-	return j.AtLeastOnce && n.name == "GroupedTable.Count" && slices.ContainsFunc(j.facts[n.index].seen, isNegative)
-}
-
 func (n *node) decode(r Record) (rec, error) {
 	x, tail := decode(r), 0
 	if n.out == aWindowStream || n.out == aWindowTable {
@@ -198,7 +190,6 @@ func (j *judge) passOn(n *node, f *facts) {
 			f.events[p] = j.facts[n.parents[0].index].events[p]
 		}
 	}
-	f.areEventsUnknown = f.expected[whole].isBlind
 }
 
 func firstOptions(wants []want) (records []rec) {
@@ -228,9 +219,7 @@ func (j *judge) dueTest(n *node) func(key string, t int64) bool {
 	for i, p := range holder.leaders() {
 		isKeyed = isKeyed && (!p.isRekeyed || holder.crosses(i))
 		for _, r := range j.facts[p.index].events[sent] {
-			if !j.facts[p.index].areEventsUnknown {
-				observed[partition[r.key]] = max(observed[partition[r.key]], r.time)
-			}
+			observed[partition[r.key]] = max(observed[partition[r.key]], r.time)
 		}
 	}
 	inAll := j.orderedClock(holder)
@@ -255,43 +244,26 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 	f.events = [2][]rec{results, results}
 	all, due := f.expected[whole], f.expected[sent]
 	if all.anyEvents {
-		f.areEventsUnknown = j.AtLeastOnce
 		return nil
 	}
-	m, extra := match(all.events, results, j.AtLeastOnce, func(want) bool { return true })
-	// Under an exception, one attempt may close a window before a record, and the next one after it.
-	// So may an attempt that has not seen the new partitions of an input: its commit is refused, but
-	// its output stays. The right result must still follow.
-	mayDiffer := j.AtLeastOnce && n.has(holds) && (j.excepts(n) || n.follows((*node).grows))
-	if extra >= 0 && !mayDiffer {
+	m, extra := match(all.events, results, func(want) bool { return true })
+	if extra >= 0 {
 		return wrongResult(results[extra], all.events)
 	}
-	// If results may repeat, one fits all equal wants, also a copy that an operator on another path
-	// still holds. So no more of those have come than there are results.
-	var came []rec
-	equals := map[rec]int{}
 	for i, w := range all.events {
 		if at := m.resultOf[i]; at >= 0 {
 			results[at].origin = w.origin()
-			if r := w.options[0].withoutOrigin(); j.AtLeastOnce && equals[r] < m.fits[i] {
-				came, equals[r] = append(came, w.options[0]), equals[r]+1
-			}
-			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.AtLeastOnce && !j.mayFlush(n) {
+			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.mayFlush(n) {
 				return fmt.Errorf("it has sent %v before any source has reached %s", results[at], clockText(w.due))
 			}
 		}
 	}
-	if areCertain(all.events) && !slices.ContainsFunc(all.events, isTimeless) && !mayDiffer {
+	if areCertain(all.events) && !slices.ContainsFunc(all.events, isTimeless) {
 		f.events[whole] = firstOptions(all.events)
-	} else {
-		f.areEventsUnknown = j.AtLeastOnce
-	}
-	if j.AtLeastOnce {
-		f.events[sent] = came
 	}
 	mustCome := func(w want) bool { return !w.isOptional && isDue(w.options[0].key, w.due) }
-	m, _ = match(due.events, results, j.AtLeastOnce, mustCome)
-	hasOrder := n.has(keepsOrder) && !n.parents[0].isRekeyed && !j.AtLeastOnce && !n.mayBeReordered()
+	m, _ = match(due.events, results, mustCome)
+	hasOrder := n.has(keepsOrder) && !n.parents[0].isRekeyed && !n.mayBeReordered()
 	resultOf, last := m.resultOf, map[name]int{}
 	for i, w := range due.events {
 		name := w.options[0].name
@@ -311,7 +283,7 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 func wrongResult(r rec, wants []want) error {
 	var near []want
 	for _, w := range wants {
-		if w.fits(r, false) {
+		if w.fits(r) {
 			return fmt.Errorf("it has sent %v too often", r)
 		}
 		if o := w.options[0]; o.name == r.name && (o.time == r.time || o.end != 0) && len(near) < 3 {
@@ -342,7 +314,7 @@ func (j *judge) judgeRows(n *node, f *facts, isDue func(string, int64) bool) err
 			return fmt.Errorf("%w: there is no row, want %v", ErrMissing, w)
 		case len(got) > 0 && isGone:
 			return fmt.Errorf("%w: the row %v has expired, but was not deleted", ErrMissing, got[0])
-		case len(got) > 0 && !w.fits(got[0], j.AtLeastOnce):
+		case len(got) > 0 && !w.fits(got[0]):
 			return fmt.Errorf("%w: the row is %v, want %v", ErrMissing, got[0], w)
 		}
 	}
@@ -356,16 +328,9 @@ func (j *judge) judgeRows(n *node, f *facts, isDue func(string, int64) bool) err
 
 // noteRows keeps the rows of a table for the models behind it.
 func (j *judge) noteRows(n *node, f *facts, seen []rec) {
-	if seen = slices.Clone(seen); j.AtLeastOnce {
-		for i, r := range seen {
-			seen[i].value = valueOf(marksOf(r.value), 0) // the sums of attempts differ
-		}
-	}
 	f.rows = [2][]rec{seen, seen}
 	all := f.expected[whole]
-	if n.out != aWindowTable || all.anyRows || !areCertain(all.rows) ||
-		j.AtLeastOnce && slices.ContainsFunc(all.rows, isTimeless) {
-		f.areRowsUnknown = j.AtLeastOnce && n.out == aWindowTable
+	if n.out != aWindowTable || all.anyRows || !areCertain(all.rows) {
 		return
 	}
 	f.rows[whole] = firstOptions(all.rows)

@@ -283,10 +283,8 @@ func TestOperatorsAgreeWithTheirModels(t *testing.T) {
 	for i, e := range entries {
 		for _, c := range samples(&entries[i], allGoOn) {
 			o := observe(c, drive(t, c))
-			for _, o.AtLeastOnce = range []bool{false, true} {
-				if err := c.Check(o); err != nil {
-					t.Errorf("%s: %v\n%v", e.name, err, c)
-				}
+			if err := c.Check(o); err != nil {
+				t.Errorf("%s: %v\n%v", e.name, err, c)
 			}
 		}
 	}

@@ -10,6 +10,9 @@
 // of the merged log, with one partition. Only the nodes that plan names, and those downstream, are
 // excused. The models judge the reference too, and there they know the order of all records.
 //
+// Check allows for what commands and deploys have done. Two shorter oracles do without that:
+// CheckExact compares every node with the reference, and CheckRepeated judges at-least-once.
+//
 // # To add an operator
 //
 // Add an entry to laterEntries in entry.go. Its traits say what it does with keys and time; graces,
@@ -37,5 +40,7 @@
 //	aging.go             cases for repairs; what results are made of; where retention may cut
 //	services.go          cases for repairs with a processor, a quiet table and a long MaxIdle
 //	check.go             the verdict
+//	faults.go            cases in which every node is compared, and their verdict
+//	repeats.go           the verdict under at-least-once
 //	shrink.go, story.go  for the report of a failure
 package catalog

@@ -87,6 +87,7 @@ type drawing struct {
 	choices    []choice
 	like       *choice       // new windows are like its windows
 	maxDelay   time.Duration // see Case
+	isExact    bool          // see DrawExact
 }
 
 // steered returns a topology with the pair of a seed, unless Build refuses that pair.
@@ -125,7 +126,8 @@ func (d *drawing) try(change func()) bool {
 	c := &Case{partitions: d.partitions, MaxDelay: d.maxDelay, IsOrdered: d.maxDelay > 0}
 	if d.isSmall() {
 		c.link(d.choices)
-		if _, err := c.Build(Hooks{}); err == nil {
+		top, err := c.Build(Hooks{})
+		if err == nil && (!d.isExact || c.hasExactShape(top)) {
 			return true
 		}
 	}

@@ -59,7 +59,7 @@ func (c *Case) Flaws(outputs []Record) (all []Flaw) {
 // given other results or other state. It goes by the models alone.
 func (c *Case) DependsOnOrder(o Observed) bool {
 	j := c.newJudge(o)
-	return o.AtLeastOnce || c.Grows() || slices.ContainsFunc(c.nodes, j.dependsOnOrder)
+	return c.Grows() || slices.ContainsFunc(c.nodes, j.dependsOnOrder)
 }
 
 // dependsOnOrder judges one node. Those upstream must have been judged.

@@ -34,15 +34,29 @@ func (c *Case) subOf(source *node) *subTopology {
 	return nil
 }
 
-// exceptedOutputs returns the topics downstream of the nodes that plan names. Plan cannot know
-// whether any processor starts a periodic timer, but the case does.
-func (c *Case) exceptedOutputs(top *topology.Topology) map[string]bool {
+// exceptedOutputs returns the topics downstream of the nodes of some exceptions. The graph cannot
+// know whether any processor starts a periodic timer, but the case does.
+func (c *Case) exceptedOutputs(top *topology.Topology, exceptions []graph.OrderException) map[string]bool {
 	isPeriodic := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("Every") })
 	named := map[*graph.Node]bool{}
-	for _, x := range graph.GraphOf(top).OrderExceptions() {
+	for _, x := range exceptions {
 		named[x.Node] = x.Why != graph.PeriodicTimers || isPeriodic
 	}
 	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
+}
+
+// exceptionsOf returns a reference without results, with the exceptions that follow from a topology.
+func (c *Case) exceptionsOf(top *topology.Topology) *reference {
+	excepted := c.exceptedOutputs(top, graph.GraphOf(top).OrderExceptions())
+	return &reference{results: map[string][]result{}, excepted: excepted, unsorted: unsortedOutputs(top)}
+}
+
+// harmfulExceptionsOf is exceptionsOf without the nodes that plan calls right although their records
+// were held back: a JoinAsOf whose table has a long history, and an operator right after InOrder.
+func (c *Case) harmfulExceptionsOf(top *topology.Topology) *reference {
+	isCovered := !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("short history") })
+	exceptions := graph.GraphOf(top).HarmfulExceptions(func(*graph.Node) bool { return isCovered })
+	return &reference{excepted: c.exceptedOutputs(top, exceptions), unsorted: unsortedOutputs(top)}
 }
 
 // unsortedOutputs returns the topics downstream of the repartition topics that close cycles.

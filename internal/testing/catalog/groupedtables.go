@@ -44,7 +44,6 @@ func subtract(sum, v int64) int64 { return valueOf(0, sumOf(sum)-sumOf(v)) }
 func itself(v int64) int64        { return v }
 
 func groupRows(b *batch) {
-	b.isBlind = b.AtLeastOnce // a row may be added or taken out twice
 	for _, r := range b.parent(0).rows[sent] {
 		key, value := b.regroup(r.key, r.value)
 		b.row(exactly(rec{name: name{key: key}, value: value, time: r.time}))
@@ -64,7 +63,7 @@ func (n *node) entryTTL() int64 {
 // what it has had.
 func aggregateRows(f fold) func(*batch) {
 	return func(b *batch) {
-		b.anyEvents, b.isBlind = true, b.parent(0).areEventsUnknown
+		b.anyEvents = true
 		ttl, groups := b.entryTTL(), indexByName(b.rowsOf(0))
 		for _, key := range keys {
 			rows := byTime(groups[name{key: key}])

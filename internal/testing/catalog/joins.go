@@ -164,7 +164,7 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 	return func(b *batch) {
 		updates, table := indexByName(b.versions()), b.parents[1]
 		// Such a table may have had rows that its topic does not show.
-		isVague := table.isVolatile || table.isReadEarly() || b.AtLeastOnce && b.parent(1).areEventsUnknown
+		isVague := table.isVolatile || table.isReadEarly()
 		records, find := b.records(0), find
 		if strings.HasSuffix(b.name, "JoinTable") && b.knowsOrder() {
 			records, updates, find = b.parent(0).events[sent], indexByName(b.withSteps(table)), rowInLog
@@ -174,14 +174,12 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 			rows := where(f.rows, isUpdate)
 			mayMiss := f.mayMiss || len(rows) < len(f.rows) || isVague && !table.onlyGrows()
 			w := want{due: f.due, isOptional: mayMiss && kind == inner, isEarlyToo: !b.has(sorts)}
-			isRange := b.AtLeastOnce || isVague || len(rows) > 100 // more options would take minutes to match
+			isRange := isVague || len(rows) > 100 // more options would take minutes to match
 			switch {
 			case len(rows) == 0 && !isVague:
 			case isRange:
 				w.options = []rec{r.with(combine(r.value, 1))}
-				if !b.AtLeastOnce {
-					w.most = new(r.with(combine(r.value, mostWeight)))
-				}
+				w.most = new(r.with(combine(r.value, mostWeight)))
 			default:
 				for _, row := range rows {
 					w.options = append(w.options, r.with(enrich(r.value, &row.value)))
@@ -206,7 +204,7 @@ func (b *batch) versions() []rec {
 		return b.written(table)
 	}
 	all, updates := slices.Clone(b.parent(1).seen), b.parent(1).events[sent]
-	for i := 0; i < len(all) && !b.AtLeastOnce; i++ {
+	for i := range all {
 		if isUpdate(all[i]) {
 			all[i], updates = updates[0], updates[1:]
 		}
@@ -251,11 +249,9 @@ func anyVersion(b *batch, r rec, updates map[name][]rec) found {
 	if b.root != table.root && !b.isExposed {
 		last := b.lastBefore(table.root, r)
 		from := len(where(f.rows, func(row rec) bool { return row.origin <= last }))
-		if f.mayMiss = from == 0; !b.AtLeastOnce {
-			f.rows = f.rows[max(from-1, 0):]
-		}
+		f.rows, f.mayMiss = f.rows[max(from-1, 0):], from == 0
 	}
-	if b.root != table.root || b.AtLeastOnce || r.origin == 0 {
+	if b.root != table.root || r.origin == 0 {
 		return f
 	}
 	from := len(where(f.rows, func(row rec) bool { return row.origin < r.origin }))

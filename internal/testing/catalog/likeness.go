@@ -34,9 +34,7 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 // likenessInOrder is the likeness of a node whose records have all reached Kafka in time.
 func (j *judge) likenessInOrder(n *node, ref *reference) likeness {
 	isDecided := n.isDecided(ref)
-	// The reference has transactions, and so sends a second delete of a row.
-	skipsDeletes := func(m *node) bool { return j.LacksTransactions && m.name == "Table.SkipUnchanged" }
-	hasOtherUpdates := n.follows((*node).sendsAtCommits) || n.follows(j.mayRepeatRows) || n.follows(skipsDeletes)
+	hasOtherUpdates := n.follows((*node).sendsAtCommits) || n.follows((*node).mayRepeatRows)
 	switch {
 	case !n.isTapped:
 		return unlike

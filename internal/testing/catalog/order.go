@@ -79,7 +79,7 @@ func inOrder(b *batch) {
 	}
 	b.check = func(seen []rec) error {
 		for _, group := range byName(seen) {
-			for i := 1; i < len(group) && !b.isExcepted() && !b.AtLeastOnce; i++ {
+			for i := 1; i < len(group) && !b.isExcepted(); i++ {
 				if group[i].time < group[i-1].time {
 					return fmt.Errorf("it has sent %v before %v", group[i-1], group[i])
 				}
@@ -114,7 +114,7 @@ func deduplicate(b *batch) {
 	}
 	b.check = func(seen []rec) error {
 		for _, r := range seen {
-			if twins(r, seen) > 1 && !b.AtLeastOnce {
+			if twins(r, seen) > 1 {
 				return fmt.Errorf("it has sent %v and a duplicate of it", r)
 			}
 		}

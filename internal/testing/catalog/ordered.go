@@ -31,7 +31,7 @@ func (j *judge) promisesOneLog() bool {
 	if j.IsStrict() { // likeness knows what a slow producer may change
 		return !j.WasUnsteady
 	}
-	return j.IsOrdered && !j.WasUnordered && !j.AtLeastOnce && !j.mayHaveClosed && j.arrivesInOrder(j.Backlog)
+	return j.IsOrdered && !j.WasUnordered && !j.mayHaveClosed && j.arrivesInOrder(j.Backlog)
 }
 
 // judgeOrder compares all nodes with the reference, as far as their likeness goes.

@@ -67,7 +67,6 @@ func listOf(records []rec) int64 {
 func rank(better func(a, b rec) int) func(*batch) {
 	return func(b *batch) {
 		records := b.records(0)
-		b.isBlind = b.isBlind || b.AtLeastOnce // the second copy of a record takes a slot
 		groups := byName(records)
 		if b.out == aWindowRanking {
 			groups = b.windows.assign(records)

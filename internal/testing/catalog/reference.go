@@ -4,6 +4,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/serde"
@@ -37,13 +38,31 @@ func (c *Case) referenceFor(backlog int) *reference {
 	return c.references[backlog]
 }
 
+// referenceWithoutEnd returns the reference of an application whose input does not end.
+func (c *Case) referenceWithoutEnd(backlog int) (*reference, error) {
+	whole := c.referenceFor(backlog)
+	if whole.err != nil {
+		return nil, fmt.Errorf("%v (in the reference)", whole.err) // waiting does not mend it, so it is no ErrMissing
+	}
+	top, err := c.Build(Hooks{})
+	if err != nil {
+		return nil, err
+	}
+	ref := c.harmfulExceptionsOf(top)
+	ref.results = map[string][]result{}
+	for topic, results := range whole.results {
+		ref.results[topic] = slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.burst < 0 })
+	}
+	return ref, nil
+}
+
 // exceptions returns a reference without results, which is enough for likeness. It runs nothing.
 func (c *Case) exceptions(backlog int) (*reference, error) {
 	top, err := c.Build(Hooks{})
 	if err != nil {
 		return nil, err
 	}
-	ref := &reference{excepted: c.exceptedOutputs(top), unsorted: unsortedOutputs(top)}
+	ref := c.exceptionsOf(top)
 	c.exceptBeyondHistory(c.asOneLog(backlog), ref)
 	return ref, nil
 }
@@ -106,7 +125,7 @@ func (c *Case) runReference() *reference {
 	if err != nil {
 		return &reference{err: err}
 	}
-	ref := &reference{results: map[string][]result{}, excepted: c.exceptedOutputs(top), unsorted: unsortedOutputs(top)}
+	ref := c.exceptionsOf(top)
 	var failure firstFailure
 	defer failure.close()
 	d := c.newDriver(&failure, top)

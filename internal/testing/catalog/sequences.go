@@ -63,7 +63,7 @@ func sequence(b *batch) {
 			}
 		}
 	}
-	if !b.uses("Overlap") && !b.uses("ThenNot") && !b.AtLeastOnce {
+	if !b.uses("Overlap") && !b.uses("ThenNot") {
 		b.check = func(seen []rec) error { return checkAnswers(seen, records) }
 	}
 }

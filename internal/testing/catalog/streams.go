@@ -139,17 +139,12 @@ func (n *node) spread(v int64) []int64 {
 func each(f func(n *node, r rec) (rec, bool)) func(*batch) {
 	return func(b *batch) {
 		for i, p := range b.parents {
-			isTable := b.out.isTable() && p.out.isTable()
-			if isTable && b.parent(i).areEventsUnknown {
-				b.anyEvents = true
-			} else {
-				for _, r := range b.records(i) {
-					if r, ok := f(b.node, r); ok {
-						b.send(r)
-					}
+			for _, r := range b.records(i) {
+				if r, ok := f(b.node, r); ok {
+					b.send(r)
 				}
 			}
-			if isTable {
+			if b.out.isTable() && p.out.isTable() {
 				b.eachRow(f)
 			}
 		}
@@ -189,7 +184,7 @@ func flatMap(b *batch) {
 func toEach(b *batch) {
 	mapValues(b)
 	b.check = func(seen []rec) error {
-		if n := len(b.topics[b.via()]); n != len(seen) && (!b.AtLeastOnce || n == 0) {
+		if n := len(b.topics[b.via()]); n != len(seen) {
 			return fmt.Errorf("%w: %s has %d of %d records", ErrMissing, b.via(), n, len(seen))
 		}
 		return nil

@@ -40,6 +40,13 @@ func DrawStrict(seed uint64) *Case {
 	for !d.try(func() {}) { // Build refuses some shapes only with TimedBy
 		d = strictDrawing(r, r.Uint64(), delay, bad)
 	}
+	return d.strictCase(false)
+}
+
+// strictCase gives the topology its options and its input. If resumes is set, the producers send
+// again after all grace periods are over; else chance decides that.
+func (d *drawing) strictCase(resumes bool) *Case {
+	r, delay := d.Rand, d.maxDelay
 	d.tryEach(func(c *choice) { c.isVaried = true })
 	hasDefaultGrace := r.IntN(3) == 0
 	if hasDefaultGrace {
@@ -57,7 +64,7 @@ func DrawStrict(seed uint64) *Case {
 	}
 	w := arrivalWriter{writer: writer{Case: c, Rand: r}, Hazards: Hazards{Delays: true}, bursts: map[int64]*Burst{}}
 	w.longest = delay.Milliseconds() - arrivalMargin
-	w.writeStrict(hasDefaultGrace || r.IntN(4) == 0)
+	w.writeStrict(resumes || hasDefaultGrace || r.IntN(4) == 0)
 	c.derive()
 	return c
 }
@@ -88,8 +95,14 @@ func strictDrawing(r *rand.Rand, seed uint64, delay time.Duration, bad BadInput)
 	if r.IntN(3) == 0 {
 		d.extend(d.addAny)
 	}
+	d.makeStrict(bad)
+	return d
+}
+
+// makeStrict gives the nodes the variant of a strict case, and one source the bad input.
+func (d *drawing) makeStrict(bad BadInput) {
 	// Without TimedBy, the Kafka timestamp is as wrong as the date.
-	v := variant{isTimed: r.IntN(3) > 0 || bad == WrongClock, isArriving: true, isStrict: true}
+	v := variant{isTimed: d.IntN(3) > 0 || bad == WrongClock, isArriving: true, isStrict: true}
 	var sources []int
 	for i, c := range d.choices {
 		d.choices[i].variant = v
@@ -97,8 +110,7 @@ func strictDrawing(r *rand.Rand, seed uint64, delay time.Duration, bad BadInput)
 			sources = append(sources, i)
 		}
 	}
-	d.choices[oneOf(r, sources...)].badInput = bad
-	return d
+	d.choices[oneOf(d.Rand, sources...)].badInput = bad
 }
 
 func (d *drawing) addLookUpAsOf() {

@@ -48,7 +48,6 @@ func (n *node) regrouped(r rec) rec {
 }
 
 func regroupRows(b *batch) {
-	b.isBlind = b.AtLeastOnce // the sums of attempts differ, and with them the values
 	for _, r := range b.records(0) {
 		b.send(b.regrouped(r))
 	}
@@ -62,7 +61,7 @@ func regroupRows(b *batch) {
 func foldNamedRows(f fold) func(*batch) {
 	return func(b *batch) {
 		b.anyEvents = true
-		b.isBlind = b.parent(0).areEventsUnknown || b.ttl == 0 && b.has(hasClock) && b.mayBeDropped(always, never)
+		b.isBlind = b.ttl == 0 && b.has(hasClock) && b.mayBeDropped(always, never)
 		ttl := b.entryTTL()
 		for _, rows := range byName(b.rowsOf(0)) {
 			w := exactly(f.of(rows))

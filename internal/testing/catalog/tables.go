@@ -75,7 +75,6 @@ func changed[K any](_ K, c topology.Change[int64]) int64 { return pair(c.Old, c.
 // changes pairs each update with the one before. A row may have expired in between. The delete of
 // a row that is not there need not be sent.
 func changes(b *batch) {
-	b.isBlind = b.AtLeastOnce
 	table := b.parents[0]
 	for _, updates := range byName(b.parent(0).seen) {
 		var old *int64
@@ -100,7 +99,7 @@ func changes(b *batch) {
 func onlyChanges(b *batch) {
 	project := func(r rec) rec { return r.with(coarse(r.value)) }
 	b.eachRow(func(_ *node, r rec) (rec, bool) { return project(r), true })
-	if b.mayRepeatRows(b.node) {
+	if b.mayRepeatRows() {
 		b.anyEvents = true
 		return
 	}
@@ -120,14 +119,12 @@ func onlyChanges(b *batch) {
 func fewerUpdates(b *batch) {
 	parent := b.parent(0)
 	first := indexByName(byTime(parent.seen))
-	if b.anyEvents = parent.areEventsUnknown; !b.anyEvents {
-		for _, r := range parent.events[sent] {
-			w := exactly(r.withoutOrigin()).optionalIf(true)
-			if b.has(holds) && !b.uses("MaxRecords") {
-				w.due = first[r.name][0].time + b.span
-			}
-			b.expect(w)
+	for _, r := range parent.events[sent] {
+		w := exactly(r.withoutOrigin()).optionalIf(true)
+		if b.has(holds) && !b.uses("MaxRecords") {
+			w.due = first[r.name][0].time + b.span
 		}
+		b.expect(w)
 	}
 	rows := indexByName(parent.rows[sent])
 	for _, updates := range byName(parent.seen) {
@@ -140,7 +137,7 @@ func fewerUpdates(b *batch) {
 		}
 		b.row(w.optionalIf(b.pass == whole)) // which rows it will have sent is not certain
 	}
-	if b.has(holds) && !b.uses("MaxRecords") && !b.isExcepted() && !b.AtLeastOnce && !b.WasCutOver {
+	if b.has(holds) && !b.uses("MaxRecords") && !b.isExcepted() && !b.WasCutOver {
 		b.check = b.checkWaits
 	}
 }
@@ -244,8 +241,7 @@ func joinTables(kind joinKind) func(*batch) {
 
 // mayRepeatRows reports whether n is a SkipUnchanged that sends the first update of each row after
 // its task has started.
-func (j *judge) mayRepeatRows(n *node) bool {
+func (n *node) mayRepeatRows() bool {
 	isUnsure := func(m *node) bool { return m.uses("SourceIsChangelog") || m.out == aTable && m.has(delays|holds) }
-	mayHaveLostRows := j.AtLeastOnce || j.ResumedAtLeastOnce // a task cannot tell a clean stop
-	return n.name == "Table.SkipUnchanged" && (mayHaveLostRows || n.follows(isUnsure))
+	return n.name == "Table.SkipUnchanged" && n.follows(isUnsure)
 }

@@ -47,7 +47,6 @@ func (p *timeOuts) Process(ctx *processor.FixedKeyContext[string, int64], r keye
 // expectTimeOuts is the model of timeOuts. In any order, nothing ends the timer of the last record.
 func (b *batch) expectTimeOuts() {
 	records, isOrdered := b.arrived()
-	b.isBlind = b.isBlind || b.AtLeastOnce // the two stores may differ
 	knowsOrder := b.knowsOrder()
 	for _, group := range byName(records) {
 		for i, r := range group {

@@ -39,8 +39,8 @@ func (w want) origin() int {
 
 func (w want) isCertain() bool { return len(w.options) == 1 && w.most == nil && !w.isOptional }
 
-// fits compares a result with the options. If records may have counted twice, sums may be larger.
-func (w want) fits(r rec, mayRepeat bool) bool {
+// fits compares a result with the options.
+func (w want) fits(r rec) bool {
 	options := w.options
 	if w.isSorted && !w.isTimeless && w.most == nil { // there can be thousands
 		from := func(t int64) int { return sort.Search(len(options), func(i int) bool { return options[i].time >= t }) }
@@ -54,7 +54,7 @@ func (w want) fits(r rec, mayRepeat bool) bool {
 		marks, sum := marksOf(r.value), sumOf(r.value)
 		if r.name == least.name && !least.isDelete && (w.isTimeless || least.time <= r.time && r.time <= most.time) &&
 			marksOf(least.value)&^marks == 0 && marks&^marksOf(most.value) == 0 &&
-			sumOf(least.value) <= sum && (mayRepeat || sum <= sumOf(most.value)) {
+			sumOf(least.value) <= sum && sum <= sumOf(most.value) {
 			return true
 		}
 	}
@@ -87,19 +87,18 @@ func (w want) String() string {
 type matching struct {
 	fitting  [][]int // the wants of each result
 	resultOf []int   // by want; -1 if it has none
-	fits     []int   // by want: how many results fit it
 	visited  []int
 }
 
 // match returns the result of each want, and the first result that has no want, or -1. Only the
-// wants for which counts is true take part. If results may repeat, they share their wants.
-func match(wants []want, results []rec, mayRepeat bool, counts func(want) bool) (m matching, extra int) {
+// wants for which counts is true take part.
+func match(wants []want, results []rec, counts func(want) bool) (m matching, extra int) {
 	type place struct {
 		name
 		time int64
 	}
 	index := map[place][]int{}
-	m = matching{make([][]int, len(results)), make([]int, len(wants)), make([]int, len(wants)), make([]int, len(wants))}
+	m = matching{make([][]int, len(results)), make([]int, len(wants)), make([]int, len(wants))}
 	for i, w := range wants {
 		m.resultOf[i] = -1
 		p := place{w.options[0].name, w.options[0].time}
@@ -120,18 +119,14 @@ func match(wants []want, results []rec, mayRepeat bool, counts func(want) bool) 
 		key := look{place{r.name, r.time}, r.value}
 		if known[key] == nil {
 			for _, j := range slices.Concat(index[key.place], index[place{r.name, always}]) {
-				if wants[j].fits(r, mayRepeat) {
+				if wants[j].fits(r) {
 					known[key] = append(known[key], j)
 				}
 			}
 		}
 		m.fitting[i] = known[key]
-		for _, j := range m.fitting[i] {
-			if m.fits[j]++; mayRepeat {
-				m.resultOf[j] = i
-			}
-		}
-		if (len(m.fitting[i]) == 0 || !mayRepeat && !m.place(i, i+1)) && extra < 0 {
+		isPlaced := m.place(i, i+1)
+		if !isPlaced && extra < 0 {
 			extra = i
 		}
 	}

@@ -289,7 +289,7 @@ func (b *batch) checkDistinctTimes(seen []rec) error {
 	inWindow := indexByName(slices.Concat(b.windows.assign(b.records(0))...))
 	for _, row := range where(seen, isUpdate) {
 		before := where(inWindow[row.name], func(r rec) bool { return r.time <= row.time })
-		if !b.AtLeastOnce && (latest(before) != row.time || distinct(before) < row.value) {
+		if latest(before) != row.time || distinct(before) < row.value {
 			return fmt.Errorf("it has sent %v, whose time no order of its records gives", row)
 		}
 	}
@@ -307,7 +307,7 @@ func checkSessions(sessions, records []rec) error {
 
 // checkCuts demands what holds in every order for sessions with a MaxLength. They are no longer,
 // and each is the session of the records between its bounds. Two that are at most a gap apart are
-// too long together. A second attempt may cut elsewhere, so then each record only needs a session.
+// too long together.
 func (b *batch) checkCuts(f fold, sessions, records []rec) error {
 	for i, s := range sessions {
 		within := b.windows.assign(where(records, func(r rec) bool {
@@ -316,7 +316,6 @@ func (b *batch) checkCuts(f fold, sessions, records []rec) error {
 		switch before := sessions[max(i-1, 0)]; {
 		case s.end-s.start > b.windows.longest:
 			return fmt.Errorf("the session %v is longer than MaxLength", s)
-		case b.AtLeastOnce:
 		case len(within) != 1 || f.of(within[0]) != s:
 			return fmt.Errorf("%w: the session %v is not that of %v", ErrMissing, s, within)
 		case i > 0 && before.key == s.key && (s.start <= before.end ||
@@ -330,8 +329,9 @@ func (b *batch) checkCuts(f fold, sessions, records []rec) error {
 // final sends each row once.
 func final(b *batch) {
 	rows := b.parent(0).expected[b.pass].rows
-	if b.isBlind = b.parent(0).expected[b.pass].isBlind; b.parents[0].isTapped {
-		rows, b.isBlind = nil, b.parent(0).areRowsUnknown
+	b.isBlind = b.parent(0).expected[b.pass].isBlind
+	if b.parents[0].isTapped {
+		rows, b.isBlind = nil, false
 		for _, r := range b.rowsOf(0) {
 			rows = append(rows, exactly(r))
 		}

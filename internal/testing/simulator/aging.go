@@ -37,7 +37,7 @@ func drawAged(seed uint64) *History {
 // drawAgedAround is drawAround for a history that ages. It leaves some kinds of moves out.
 func drawAgedAround(c *catalog.Case, seed uint64, barred []string) *History {
 	h := drawAround(c, seed, "savepoint")
-	h.Ages, h.Settings.AtLeastOnce, h.Settings.Callers = true, false, false
+	h.Ages, h.Settings.Callers = true, false
 	others := 0
 	h.Moves = slices.DeleteFunc(h.Moves, func(m Move) bool {
 		if m.Kind == "savepoint" {
@@ -53,7 +53,7 @@ func drawAgedAround(c *catalog.Case, seed uint64, barred []string) *History {
 // depend on it. With CloseIdle, results would come without a command.
 func (h *History) drawAging() {
 	hasOtherEnd := h.endsInput() || h.Settings.Callers
-	isBarred := h.Settings.AtLeastOnce || h.Case.CloseIdle > 0 || slices.ContainsFunc(barAging, h.has)
+	isBarred := h.Case.CloseIdle > 0 || slices.ContainsFunc(barAging, h.has)
 	h.Ages = !hasOtherEnd && !isBarred && rand.New(rand.NewPCG(h.Seed, 1<<35+81)).IntN(4) == 0
 }
 

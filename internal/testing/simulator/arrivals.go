@@ -34,7 +34,7 @@ func (h *History) fitToArrivals(forced string) {
 	if s.Backlog > len(h.Case.Bursts)/2 && h.Seed%8 > 0 { // else little of the input would be live
 		s.Backlog /= 3
 	}
-	s.StartsUnordered, s.AtLeastOnce = false, s.AtLeastOnce && h.Seed%3 == 0
+	s.StartsUnordered, h.isLean = false, h.isLean && h.Seed%3 == 0
 	if forced != switchMove {
 		h.leaveOut(switchMove)
 	}

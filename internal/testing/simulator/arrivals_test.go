@@ -14,7 +14,7 @@ import (
 func comparesLiveLookUp(h *History) bool {
 	s := run{History: h, Cluster: Cluster{IsVirtual: true}}
 	s.growth.Growth = h.Case.Growth()
-	o := catalog.Observed{AtLeastOnce: h.Settings.AtLeastOnce && len(h.Moves) > 0, Backlog: s.backlog()}
+	o := catalog.Observed{Backlog: s.backlog()}
 	mayStopAtEnds := slices.ContainsFunc([]string{"dual run", "restore"}, h.has)
 	return h.Case.HasArrivals() && o.Backlog <= len(h.Case.Bursts)/2 && !mayStopAtEnds && h.Case.ComparesLookUp(o)
 }

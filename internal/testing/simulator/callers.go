@@ -73,9 +73,7 @@ func (s *run) call(r *rand.Rand) {
 		backlog := s.pileUp(backlogs, from)
 		for range 1 + r.IntN(2) {
 			kind := pick(r, "kill", "drain", "join", "abort", "abort", "lost response", "cut", "pause", "slow partition")
-			if !s.Settings.AtLeastOnce { // else records may count again after the read
-				s.begin(Move{Kind: kind, After: upTo(r, 5*ms, 200*ms) - ms, Seed: r.Uint64()})
-			}
+			s.begin(Move{Kind: kind, After: upTo(r, 5*ms, 200*ms) - ms, Seed: r.Uint64()})
 		}
 		all := s.send(r, first).And(s.send(r, catalog.Record{Topic: callsTopic, Key: first.Key, Value: make([]byte, 8)}))
 		for range r.IntN(6) {

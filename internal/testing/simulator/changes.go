@@ -33,16 +33,16 @@ func (h *History) drawChanges(forced string) {
 	if deploysByChance || forced == deployMove {
 		h.drawDeploys(deploys)
 	}
-	backfillsByChance := backfills.IntN(8) == 0 && !isOther && !h.Settings.AtLeastOnce
-	if forced == backfillMove && backfills.IntN(8) > 0 { // at-least-once is refused
-		h.Settings.AtLeastOnce = false
+	backfillsByChance := backfills.IntN(8) == 0 && !isOther && !h.isLean
+	if forced == backfillMove && backfills.IntN(8) > 0 {
+		h.isLean = false
 	}
 	if backfillsByChance || forced == backfillMove {
 		h.drawBackfill(backfills)
 	}
 	h.drawRemovals(forced)
 	h.drawOldOffsets(forced)
-	if h.Settings.AtLeastOnce && !h.canReadAgain() { // such a dual run cannot start from a savepoint
+	if h.isLean && !h.canReadAgain() {
 		h.leaveOut("dual run")
 	}
 	slices.SortStableFunc(h.Moves, func(a, b Move) int { return a.Burst - b.Burst })
@@ -62,6 +62,9 @@ func (h *History) canReadAgain() bool { return !h.Case.Grows() && !h.addsAggrega
 // isConsistent reports whether the moves of a shrunk history still fit its case.
 func (h *History) isConsistent() bool {
 	isLost := func(x catalog.Extra) bool { return x.Kind != catalog.Operator && !h.Case.Admits(x) }
+	if h.Simulation == Faults {
+		return h.Case.IsExact()
+	}
 	return h.has(growMove) == h.Case.Grows() && !slices.ContainsFunc(h.extras(), isLost)
 }
 

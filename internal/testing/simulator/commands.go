@@ -63,8 +63,7 @@ func (s *run) savepoint(r *rand.Rand) {
 func (s *run) dualRun(r *rand.Rand) {
 	old, label := s.application(), fmt.Sprint("v", r.Uint32())
 	trial := graph.DualName(old, label)
-	isFromEarliest := r.IntN(3) == 0 || s.Settings.AtLeastOnce
-	isFromEarliest = isFromEarliest && s.canReadAgain()
+	isFromEarliest := r.IntN(3) == 0 && s.canReadAgain()
 	change := s.changeOf(old)
 	if change == 0 && r.IntN(2) == 0 && !s.Case.Grows() { // the change puts state on an input
 		if change = catalog.CountsNone; isFromEarliest {

@@ -235,7 +235,7 @@ func (s *run) feedExtra(x catalog.Extra, batch int) {
 // its input, or all events since a time. The zero time demands the whole history.
 func (s *run) judgeExtra(e Edit, since time.Time) error {
 	x := e.Extra
-	mayRepeat := s.Settings.AtLeastOnce || s.wasReset.Load()
+	mayRepeat := s.wasReset.Load()
 	lacksRows := false
 	if x.Kind == catalog.CountRows && !since.IsZero() { // it has all rows, or says that it does not
 		lacksRows = e.Removes || s.reportsMissingRows(x)

@@ -7,6 +7,9 @@
 // instance ends with an error. It also fails if a command has not done what it claims.
 // TestSimulation runs many, and shrinks those that fail.
 //
+// Each history belongs to a Simulation. Faults and Repeats have only faults, and short oracles.
+// Commands has all moves, and an oracle that allows for what they have done.
+//
 // A seed does not fix the order of goroutines. So a failure that needs a race may not repeat.
 //
 // # Invariants
@@ -24,6 +27,7 @@
 //
 // # Where to look
 //
+//	simulations.go           what Faults and Repeats draw; the oracle of each simulation
 //	history.go               what a seed draws, and what can be left out of it
 //	moves.go                 the table of moves, and the faults
 //	verbs.go, stalls.go      how a verb runs: twice, killed or cut off; how long it may pause tasks

@@ -43,8 +43,8 @@ type process struct {
 // mostInstances limits the instances of an application that run at a time.
 const mostInstances = 4
 
-// closeTimeout is the default of Config.CloseTimeout.
-const closeTimeout = 30 * time.Second
+// The defaults of Config.CloseTimeout and Config.SessionTimeout.
+const closeTimeout, defaultSession = 30 * time.Second, 15 * time.Second
 
 // config returns the settings of an instance, or of a command.
 func (s *run) config(application, name string) kolk.Config {
@@ -57,7 +57,7 @@ func (s *run) config(application, name string) kolk.Config {
 	if s.Case.IsStrict() { // these must follow from the argument of NewStrict
 		c.MaxIdle, c.MaxAhead = 0, 0
 	}
-	if set.AtLeastOnce {
+	if s.Simulation == Repeats {
 		c.Guarantee = kolk.AtLeastOnce
 	}
 	if set.FetchBytes > 0 {
@@ -164,7 +164,7 @@ func (s *run) start(application, dir string) {
 	}
 	in.dir = c.StateDir
 	s.observe(&c, in)
-	if s.IsVirtual && s.Settings.AtLeastOnce {
+	if s.IsVirtual && s.Simulation == Repeats {
 		c.Kafka = append(c.Kafka, kgo.WithHooks(&earlyID{isKilled: &in.isKilled}))
 	}
 	var db *sql.DB

@@ -17,21 +17,23 @@ import (
 
 // History is a case of the catalogue, the application that runs it, and what happens meanwhile.
 type History struct {
-	// Name is the seed, and maybe a plus sign and a move that is forced into the history. For each
-	// step that has shrunk it, a dot and an index into smaller follow.
-	Name     string
-	Seed     uint64
-	Case     *catalog.Case
-	Settings Settings
-	Moves    []Move
-	Ages     bool // after the verdict, its inputs age, and commands run on them
+	// Name is the seed, and maybe a plus sign and its simulation or a move that is forced into it. For
+	// each step that has shrunk it, a dot and an index into smaller follow.
+	Name       string
+	Simulation Simulation
+	Seed       uint64
+	Case       *catalog.Case
+	Settings   Settings
+	Moves      []Move
+	Ages       bool // after the verdict, its inputs age, and commands run on them
+
+	isLean bool // it gets no backfill, false removal or old offsets by chance, and no long intervals
 }
 
 // Settings are what the case leaves open. Each zero value is the plainest, or the default of kolk.
 type Settings struct {
 	MoreInstances, MoreWorkers, MoreBrokers int // than one
 	Standbys                                int
-	AtLeastOnce                             bool
 	OnDisk                                  bool // the stores that the case has on disk stay there
 
 	CommitEvery, CheckpointEvery, SessionTimeout time.Duration
@@ -68,10 +70,16 @@ const ms = time.Millisecond
 // pick returns one of the values. A value that is given twice is twice as likely.
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
-// Draw returns the history of a seed.
+// Draw returns the history of a seed in the simulation Commands.
 func Draw(seed uint64) *History { return drawWith(seed, "") }
 
 func drawWith(seed uint64, forced string) *History {
+	if forced == string(Faults) {
+		return drawFaults(seed)
+	}
+	if forced == string(Repeats) {
+		return drawRepeats(seed)
+	}
 	if isService(seed, forced) {
 		return drawService(seed)
 	}
@@ -91,10 +99,10 @@ func drawWith(seed uint64, forced string) *History {
 // drawAround draws the settings and the moves for a case.
 func drawAround(c *catalog.Case, seed uint64, forced string) *History {
 	r := rand.New(rand.NewPCG(seed, 2))
-	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: c}
+	h := &History{Name: fmt.Sprint(seed), Simulation: Commands, Seed: seed, Case: c}
 	s := &h.Settings
 	s.MoreInstances, s.MoreWorkers, s.MoreBrokers = pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 2)
-	s.Standbys, s.AtLeastOnce, s.OnDisk = pick(r, 0, 0, 1), r.IntN(4) == 0, r.IntN(5) < 2
+	s.Standbys, h.isLean, s.OnDisk = pick(r, 0, 0, 1), r.IntN(4) == 0, r.IntN(5) < 2
 	if r.IntN(2) == 0 {
 		s.CommitEvery = pick(r, 0, 10*ms, 300*ms, 2*time.Second)
 		s.CheckpointEvery = pick(r, 0, time.Second)
@@ -130,7 +138,7 @@ func drawAround(c *catalog.Case, seed uint64, forced string) *History {
 	h.drawWorkerMoves(forced)
 	h.drawChanges(forced)
 	h.fitToArrivals(forced)
-	s.LongIntervals = s.CommitEvery == 0 && !s.AtLeastOnce && seed%4 == 0
+	s.LongIntervals = s.CommitEvery == 0 && !h.isLean && seed%4 == 0
 	return h
 }
 
@@ -168,7 +176,8 @@ func Named(name string) (*History, error) {
 		return nil, fmt.Errorf("history %q does not begin with a seed: %w", name, err)
 	}
 	isMove := slices.ContainsFunc(kinds, func(k kind) bool { return k.name == forced })
-	if isForced && !isMove && forced != Aged && forced != Strict {
+	isKind := slices.Contains([]string{Aged, Strict, string(Faults), string(Repeats)}, forced)
+	if isForced && !isMove && !isKind {
 		return nil, fmt.Errorf("there is no move %q; moves.go lists them", forced)
 	}
 	h := drawWith(seed, forced)

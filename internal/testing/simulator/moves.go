@@ -22,6 +22,7 @@ var kinds = []kind{
 	{"join", 3, (*run).join},
 	{"drain", 3, (*run).drain},
 	{"kill", 4, (*run).kill},
+	{lostOutputMove, 0, (*run).loseOutput}, // see faultWeights
 	{lostWritesMove, 0, (*run).loseWrites},
 	{workersMove, 0, (*run).moveTasks},
 	{"cut", 2, (*run).cut},
@@ -86,6 +87,26 @@ func (s *run) replace(r *rand.Rand, isKilled bool) {
 	case next == 1 || len(s.running(in.application)) == 0:
 		s.sleep(upTo(r, 100*ms, 5*time.Second))
 		s.start(in.application, "")
+	}
+}
+
+const lostOutputMove = "lost output"
+
+// loseOutput lets no record of an instance reach the brokers for a while, and then kills it. Its
+// other requests pass, so it can commit offsets if it does not wait for its output.
+func (s *run) loseOutput(r *rand.Rand) {
+	in := s.anyInstance(r)
+	if in == nil {
+		return
+	}
+	d := upTo(r, 3*time.Second, 8*time.Second, 40*time.Second)
+	s.tell("the records of %s reach no broker for %v", in.name, d)
+	s.net.add(d+ms, fault{name: lostOutputMove, host: in.name, keys: []kmsg.Key{kmsg.Produce}, dropsRequests: true})
+	s.hinder(d)
+	s.sleep(d)
+	if s.end(in, true) {
+		<-in.Ended()
+		s.start(in.application, pick(r, in.dir, ""))
 	}
 }
 

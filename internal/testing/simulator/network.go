@@ -47,11 +47,12 @@ type fault struct {
 	times        int // how many responses it hits; 0 means all
 	spares       int // how many responses pass before that
 
-	isDown  bool   // connections break, and are refused
-	isLost  bool   // the broker does what was asked, and then the connection breaks
-	then    func() // is called after a response was lost
-	delay   time.Duration
-	rewrite func(kmsg.Response) (isChanged bool)
+	isDown        bool   // connections break, and are refused
+	dropsRequests bool   // they never reach the broker
+	isLost        bool   // the broker does what was asked, and then the connection breaks
+	then          func() // is called after a response was lost
+	delay         time.Duration
+	rewrite       func(kmsg.Response) (isChanged bool)
 }
 
 // errorTakes is the delay of a rewritten response. A client that asks again at once would stop
@@ -160,6 +161,9 @@ func (c *conn) Read(b []byte) (int, error) {
 // Write gets one whole request.
 func (c *conn) Write(b []byte) (int, error) {
 	q := request{header: headerOf(b)}
+	if c.drops(q.key) {
+		return len(b), nil
+	}
 	if q.key == kmsg.JoinGroup {
 		c.awaitAnswer(b)
 	}
@@ -178,6 +182,31 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Write(b)
 	return n, asNetwork(err)
+}
+
+// isJoining reports whether a host waits for the response to a JoinGroup.
+func (n *network) isJoining(host string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if c.host == host && slices.ContainsFunc(c.asked, func(q request) bool { return q.key == kmsg.JoinGroup }) {
+			return true
+		}
+	}
+	return false
+}
+
+// drops reports whether a request is lost on its way to the broker.
+func (c *conn) drops(key kmsg.Key) bool {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	for _, f := range c.net.faults {
+		if f.dropsRequests && !c.isClosed && f.reaches(c) && slices.Contains(f.keys, key) {
+			c.net.hits[f.name] = true
+			return true
+		}
+	}
+	return false
 }
 
 // attend keeps the member alive that has sent a request, until the request is answered. kfake never

@@ -28,9 +28,9 @@ const (
 func (h *History) drawOldOffsets(forced string) {
 	r := rand.New(rand.NewPCG(h.Seed, 1<<35+13))
 	if forced == oldOffsetsMove {
-		h.Settings.AtLeastOnce = false
+		h.isLean = false
 	}
-	isCovered := !h.Settings.AtLeastOnce && !h.has(deployMove) && !h.has(growMove)
+	isCovered := !h.isLean && !h.has(deployMove) && !h.has(growMove)
 	if forced == "" && isCovered && r.IntN(8) == 0 {
 		h.Moves = append(h.Moves, h.drawMove(r, oldOffsetsMove))
 	}

@@ -44,7 +44,7 @@ func (h *History) drawOrder(r *rand.Rand) {
 		add(downtimeMove)
 	}
 	if h.Case.IsOrdered {
-		s.AtLeastOnce = s.AtLeastOnce && r.IntN(2) == 0 // second copies rule the comparison out
+		h.isLean = h.isLean && r.IntN(2) == 0
 		s.QueueMemory = pick(r, 0, 0, 1, 1<<10)
 	}
 	if h.Case.IsOrdered && r.IntN(10) == 0 {

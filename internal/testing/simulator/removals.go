@@ -14,14 +14,14 @@ import (
 
 const removalMove = "false removal"
 
-// drawRemovals adds false removals. Under at-least-once, nobody removes another's member.
+// drawRemovals adds false removals.
 func (h *History) drawRemovals(forced string) {
 	r := rand.New(rand.NewPCG(h.Seed, 1<<35+65))
-	isByChance := r.IntN(8) == 0 && forced == "" && !h.Settings.AtLeastOnce
+	isByChance := r.IntN(8) == 0 && forced == "" && !h.isLean
 	if !isByChance && forced != removalMove {
 		return
 	}
-	h.Settings.AtLeastOnce = false
+	h.isLean = false
 	for range 1 + r.IntN(4) {
 		h.Moves = append(h.Moves, h.drawMove(r, removalMove))
 	}

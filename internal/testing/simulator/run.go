@@ -46,6 +46,7 @@ type Result struct {
 	Commands []string        // how each has ended
 	Hits     map[string]bool // by the name of a fault of the network: whether it has changed anything
 	Took     time.Duration   // on the history's clock
+	IsVoid   bool            // the simulator's producer has missed its moment, so the results were not judged
 	// With Ordered: the nodes with state, and those of them that were compared with the reference.
 	Stateful, Compared int
 	Strict             catalog.StrictOutcome // empty unless the history is strict
@@ -69,7 +70,6 @@ type run struct {
 	isUnjudged   bool  // see versions
 	endedAt      int64 // see catalog.Observed
 	hasEndFailed bool  // as catalog.Case.ExpectsAtEnd allows
-	hasKeptOpen  bool  // a run with --keep-open has started the tasks again
 	wasCutOver   atomic.Bool
 	wasReset     atomic.Bool
 	hasBug       atomic.Bool   // see poison
@@ -120,7 +120,13 @@ func Run(h *History, c Cluster, dir string) Result {
 	}
 	s := &run{History: h, Cluster: c, dir: dir, began: time.Now(), live: c.Prefix + "app", net: newNetwork(c.Dial),
 		costs: rand.New(rand.NewPCG(h.Seed, 4)), starting: make(chan struct{}, 1), commanding: make(chan struct{}, 1)}
-	s.net.latency, s.net.keepAlive, s.isFed = h.Settings.Latency, c.keepAlive, make(chan struct{})
+	s.net.latency, s.isFed = h.Settings.Latency, make(chan struct{})
+	if c.keepAlive != nil {
+		s.net.keepAlive = func(group, member string) {
+			c.keepAlive(group, member)
+			s.noteStalledGroup(group)
+		}
+	}
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.isUnordered.Store(h.Settings.StartsUnordered)
 	s.release.Store(h.firstRelease())
@@ -132,7 +138,7 @@ func Run(h *History, c Cluster, dir string) Result {
 	s.check(s.run())
 	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
 	r.Compared, r.Stateful = s.compared, s.stateful
-	r.Strict = s.strictOutcome
+	r.Strict, r.IsVoid = s.strictOutcome, s.isVoid()
 	if s.isUnjudged {
 		r.Commands = append(r.Commands, "dualrun cutover of versions that differ, so later nodes are not judged")
 	}
@@ -166,6 +172,8 @@ func (s *run) run() (err error) {
 	s.moving.Wait()
 	if s.ctx.Err() == nil {
 		s.check(s.settle())
+	}
+	if s.ctx.Err() == nil && s.Simulation == Commands {
 		s.check(s.judgeNotices())
 		s.check(s.judgeSilence())
 		s.compared, s.stateful = s.Case.Strictness(s.observed())
@@ -367,30 +375,16 @@ func (s *run) observed() catalog.Observed {
 	s.mu.Lock()
 	drops, alerts := slices.Clone(s.drops), slices.Clone(s.alerts)
 	s.mu.Unlock()
-	// Without a move, no record is processed twice.
-	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce && len(s.Moves) > 0, Took: s.took,
+	o := catalog.Observed{Drops: drops, Took: s.took,
 		WasCutOver: s.wasCutOver.Load(), Backlog: s.backlog(), WasUnsteady: s.wasUnsteady,
 		WasPausedAtEnd: s.wasPausedAtEnd.Load(), HaveInputsChanged: slices.ContainsFunc(s.extras(), catalog.Extra.HasInput),
 		WasUnordered: s.Settings.StartsUnordered || s.has(switchMove), Timing: s.timing(), Extras: s.extras(),
-		Drains:             s.drains.all(),
-		ResumedAtLeastOnce: s.Settings.AtLeastOnce && s.hasKeptOpen, LacksTransactions: s.Settings.AtLeastOnce,
-		Alerts: alerts}
+		Drains: s.drains.all(), Alerts: alerts, EndedAt: s.endedAt}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})
 	}
-	if s.endedAt > 0 { // a killed run may have repeated results
-		o.EndedAt, o.AtLeastOnce = s.endedAt, s.Settings.AtLeastOnce
-	}
 	return o
-}
-
-func (s *run) judge() error {
-	err := s.Case.Check(s.observed())
-	if s.isUnjudged = err != nil && s.versions.explains(err); s.isUnjudged {
-		return nil
-	}
-	return err
 }
 
 // dropped notes a drop. An instance that was killed is dead, whatever its goroutines still do.

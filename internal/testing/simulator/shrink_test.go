@@ -11,7 +11,7 @@ import (
 )
 
 func needsKill(h *simulator.History) bool {
-	return h.Settings.AtLeastOnce && slices.ContainsFunc(h.Moves, func(m simulator.Move) bool { return m.Kind == "kill" })
+	return h.Settings.OnDisk && slices.ContainsFunc(h.Moves, func(m simulator.Move) bool { return m.Kind == "kill" })
 }
 
 func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
@@ -30,7 +30,7 @@ func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
 				}
 				return r
 			})
-		if len(small.Moves) != 1 || small.Settings != (simulator.Settings{AtLeastOnce: true}) ||
+		if len(small.Moves) != 1 || small.Settings != (simulator.Settings{OnDisk: true}) ||
 			r.Failure != "n1 "+small.Name {
 			t.Errorf("if one of %d runs fails, %s remains with failure %q:\n%v", every, small.Name, r.Failure, small)
 		}

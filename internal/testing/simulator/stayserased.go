@@ -199,7 +199,7 @@ func (x *erasure) cutOver() {
 	x.checkGone("dualrun cutover")
 }
 
-// anySavepoint creates one if there is none, as under at-least-once. The instances must be stopped.
+// anySavepoint creates one if there is none. The instances must be stopped.
 func (x *erasure) anySavepoint() string {
 	if len(x.saved) == 0 {
 		return x.save()

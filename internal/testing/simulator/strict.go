@@ -41,14 +41,13 @@ var notStrict = []string{
 var noticesOfShapes = []notice.Kind{notice.RankedUpdates, notice.AggregatedUpdates, notice.LostDeletes,
 	notice.SplitState, notice.SharedProcessor, notice.Keys}
 
-// drawStrict returns a history of catalog.DrawStrict. It is exactly-once, because records that are
-// processed twice change results.
+// drawStrict returns a history of catalog.DrawStrict.
 func drawStrict(seed uint64) *History {
 	h := drawAround(catalog.DrawStrict(seed), seed, "")
 	h.Moves = slices.DeleteFunc(h.Moves, func(m Move) bool {
 		return slices.Contains(notStrict, m.Kind) || m.Edit.Adds // a new store rightly alerts until it is backfilled
 	})
-	h.Settings.AtLeastOnce, h.Settings.Callers = false, false
+	h.Settings.Callers = false
 	if rand.New(rand.NewPCG(seed, 1<<35+94)).IntN(6) == 0 {
 		h.Settings.Backlog, h.Settings.StartsAfter = len(h.Case.Bursts), untilDatesPass
 	}

@@ -131,6 +131,17 @@ func (t *timetable) afterIdle(from time.Time, wait time.Duration) time.Time {
 	return end
 }
 
+// noteStalledGroup counts it as a fault if all instances have asked to join, and the broker still
+// lets them wait. kfake can miscount its members, and then responds only a minute after the last
+// JoinGroup. A member that it had counted, and that has died meanwhile, costs a session more.
+func (s *run) noteStalledGroup(group string) {
+	all := s.running(group)
+	isAwaited := func(in *process) bool { return !s.net.isJoining(in.name) }
+	if len(all) > 0 && !slices.ContainsFunc(all, isAwaited) {
+		s.times.disturb(time.Now(), afterStart+cmp.Or(s.Settings.SessionTimeout, defaultSession))
+	}
+}
+
 // timing returns nil unless the times of results tell of the application. On a real broker they
 // depend on the load of the machine, and after a reset all results come again.
 func (s *run) timing() *catalog.Timing {

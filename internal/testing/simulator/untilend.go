@@ -30,7 +30,8 @@ const allowFuture, keepOpen = "--allow-future", "--keep-open"
 // endsInput reports whether the history ends so. CloseIdle would leave nothing to send.
 // Corrections, callers and repairs change the results.
 func (h *History) endsInput() bool {
-	return h.Seed%3 == 0 && h.Case.CloseIdle == 0 && !h.has(correctionMove) && !h.Settings.Callers && !h.Ages
+	isChosen := h.Simulation == Commands && h.Seed%3 == 0
+	return isChosen && h.Case.CloseIdle == 0 && !h.has(correctionMove) && !h.Settings.Callers && !h.Ages
 }
 
 var eventTimeLine = regexp.MustCompile(`Event time is at (\S+Z)`)
@@ -100,8 +101,6 @@ func (s *run) canGoWrong(kind notice.Kind) bool {
 	case notice.Order, notice.OutOfOrder, notice.Keys: // judgeNotices and the alerts judge those of instances
 		_, isOfInstance := s.noticeKinds.Load(kind)
 		return isOfInstance || !s.Case.IsStrict()
-	case notice.NegativeCount:
-		return s.Settings.AtLeastOnce
 	}
 	return false
 }
@@ -125,10 +124,7 @@ func (s *run) mayKeepOpen() error {
 	if r.IntN(2) == 0 {
 		return nil
 	}
-	s.hasKeptOpen = true
-	// At least once, a killed run may repeat results, which the verdict excuses only after a move.
-	mayBeKilled := !s.Settings.AtLeastOnce || len(s.Moves) > 0
-	if r.IntN(2) == 0 && mayBeKilled {
+	if r.IntN(2) == 0 {
 		s.killUntilEnd(keepOpen, r.IntN(pick(r, 10, 30)))
 	}
 	c := s.execute(s.newCall(s.application(), untilEnd, keepOpen))

@@ -1,0 +1,69 @@
+//go:build scenarios
+
+package catalog
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// summed has two results of each of its last two nodes.
+const summed, addends = "Builder.Stream Stream.GroupByKey Grouped.Reduce", "0/a@1 0/a@2"
+
+func TestCheckExactAcceptsOnlyTheResultsOfTheReference(t *testing.T) {
+	c, o := orderedExample(t, summed, addends)
+	c.MaxDelay = time.Second
+	if err := c.CheckExact(o.Outputs, nil, 0, nil); err != nil {
+		t.Fatal(err)
+	}
+	last := len(o.Outputs) - 1
+	for name, outputs := range map[string][]Record{
+		"lost":     o.Outputs[:last],
+		"repeated": append(slices.Clone(o.Outputs), o.Outputs[last]),
+		"swapped":  append(slices.Clone(o.Outputs[:last-1]), o.Outputs[last], o.Outputs[last-1]),
+	} {
+		if c.CheckExact(outputs, nil, 0, nil) == nil {
+			t.Errorf("a %s result passes", name)
+		}
+	}
+	if c.CheckExact(o.Outputs, []Alert{{"operator n02", "it has dropped a late record"}}, 0, nil) == nil {
+		t.Error("a false alert passes")
+	}
+}
+
+func TestCheckExactFindsAResultThatIsNotDue(t *testing.T) {
+	c, o := orderedExample(t, "Builder.Stream Stream.ProcessValues/timers", "0/a@1")
+	atEnd := c.referenceFor(0).results["out-n01"][0].Record
+	if err := c.CheckExact(o.Outputs, nil, 0, nil); err != nil {
+		t.Fatal(err)
+	}
+	if c.CheckExact(append(o.Outputs, atEnd), nil, 0, nil) == nil {
+		t.Error("a timer may fire before its time")
+	}
+}
+
+func TestCheckRepeatedAcceptsRepeatsAndFindsLosses(t *testing.T) {
+	c, o := orderedExample(t, summed, addends)
+	last := o.Outputs[len(o.Outputs)-1]
+	withSum := func(by int64) []Record {
+		r := last
+		r.Value = bytesOf(decode(last).value + by)
+		return append(slices.Clone(o.Outputs), r)
+	}
+	for name, x := range map[string]struct {
+		outputs []Record
+		passes  bool
+	}{
+		"once":          {o.Outputs, true},
+		"twice":         {slices.Concat(o.Outputs, o.Outputs), true},
+		"a larger sum":  {withSum(1), true},
+		"a smaller sum": {withSum(-1), false},
+		"other marks":   {withSum(1 << 60), false},
+		"a lost record": {o.Outputs[1:], false},
+	} {
+		if err := c.CheckRepeated(Observed{Outputs: x.outputs}); (err == nil) != x.passes {
+			t.Errorf("%s: the verdict is %v", name, err)
+		}
+	}
+}
