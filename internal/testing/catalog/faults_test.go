@@ -67,3 +67,14 @@ func TestCheckRepeatedAcceptsRepeatsAndFindsLosses(t *testing.T) {
 		}
 	}
 }
+
+func TestUnmatchedRecordsOfASlowProducerMayComeInAnotherOrder(t *testing.T) {
+	for lag, want := range map[int64]likeness{0: sameSequence, 3000: sameResults} {
+		c := example("Builder.Stream Builder.Stream Stream.LeftJoin", "0/a@1 1/a@1")
+		c.IsOrdered, c.isLive, c.Bursts = true, true, append([]Burst{{}}, c.Bursts...)
+		c.Bursts[1].Records[0].Time, c.Bursts[1].Records[1].Time = liveEpoch-lag, liveEpoch
+		if got := c.newJudge(Observed{}).likeness(c.nodes[2], &reference{}); got != want {
+			t.Errorf("with a lag of %d ms the likeness is %d, want %d", lag, got, want)
+		}
+	}
+}

@@ -53,7 +53,7 @@ func (j *judge) likenessInOrder(n *node, ref *reference) likeness {
 	// If keys have changed, several tasks write each, so their topic has no order.
 	case n.isRekeyed, n.uses("wall timers"), n.follows((*node).mixesDelays), n.follows((*node).mergesGrown):
 		return sameResults
-	case n.follows(ref.mixesUnsorted):
+	case n.follows(ref.mixesUnsorted), n.follows(j.joinsSlowStream):
 		return sameResults
 	// A key that a growth has moved has two writers, until a repartition topic sorts its records.
 	case n.mayBeReordered() && !n.out.isTable() && !n.isRemote:
@@ -68,6 +68,21 @@ func (j *judge) awaitsNoSlowStream(n *node) bool {
 	hasSteadyDelays := j.isLive && !j.hasArrivals && j.Backlog < len(j.Bursts)-1
 	isMixedLookUp := n.has(looksUp) && len(n.parents) > 1 && !n.parents[0].isRemote && n.parents[1].isRemote
 	return hasSteadyDelays && j.MaxIdle == 0 && isMixedLookUp
+}
+
+// joinsSlowStream reports whether a left or outer join of streams has a live input that lags by more
+// than MaxIdle. It sends a pair as soon as both records have come, but an unmatched record only
+// when the slow input's watermark has passed it. So pairs can overtake unmatched records.
+func (j *judge) joinsSlowStream(n *node) (does bool) {
+	if !j.isLive || !n.makesPairs() || !n.has(holds) {
+		return false
+	}
+	moments, upstream := j.moments(), n.upstream()
+	j.eachRecord(func(source *node, burst int, r Record) {
+		isSlow := burst > j.Backlog && ms(moments[burst]-r.Time) > j.MaxIdle
+		does = does || isSlow && slices.Contains(upstream, source)
+	})
+	return does
 }
 
 // follows reports whether something is true of the node, or of one upstream.
