@@ -55,7 +55,8 @@ func drawFaults(seed uint64) *History {
 
 func drawRepeats(seed uint64) *History {
 	h, r := drawWithoutCommands(Repeats, catalog.DrawRepeated(seed), seed)
-	// These need transactions: nobody removes another's member, or can tell that an offset is old.
+	// These need transactions. Without them nobody removes another's member, or notices an old offset.
+	h.leaveOut("abort")
 	h.leaveOut(removalMove)
 	h.leaveOut(oldOffsetsMove)
 	// The default interval is longer than most histories have input.
