@@ -100,7 +100,7 @@ func (m *member) read(ctx context.Context, index int32) (row, error) {
 	switch {
 	case hasFailed && m.db.PingContext(ctx) != nil:
 		m.unansweredAt.Store(nil) // an outage is no refusal
-	case unanswered != nil && m.waitsForAnswer():
+	case unanswered != nil:
 		err = fmt.Errorf("ask for the kind of database: %w", unanswered)
 	case hasFailed: // another writer may be first to create it, so the next read decides
 		_, refusal := m.db.ExecContext(ctx, "CREATE TABLE "+m.table+" "+columns+options)

@@ -27,9 +27,9 @@ const (
 
 func (m *member) dialect() dialect { return dialect(m.knownDialect.Load()) }
 
-// findDialect asks until it gets an answer. It returns an error if the database may yet be MySQL,
-// where a rollback cannot be taken for granted. Only a connection that outlives the question shows
-// that it was refused, and not lost.
+// findDialect asks until it gets an answer. After an error the sink must not write, however long
+// that lasts: the database may yet be MySQL, where a rollback may leave the offset past unwritten
+// records. Only a connection that outlives the question shows that it was refused, and not lost.
 func (m *member) findDialect(ctx context.Context) error {
 	if m.dialect() != unknown {
 		return nil
@@ -53,15 +53,24 @@ func (m *member) findDialect(ctx context.Context) error {
 		m.knownDialect.Store(int32(mysql))
 	case answers("sqlite_version()"):
 		m.knownDialect.Store(int32(sqlite))
-	case conn.PingContext(ctx) != nil:
+	case slices.ContainsFunc(failures, isInterruption), conn.PingContext(ctx) != nil:
 		return cmp.Or(failures...)
 	}
-	m.unansweredAt.Store(nil)
 	return nil
 }
 
-// waitsForAnswer reports whether the sink should ask again before it writes. Some servers work, but
-// never answer a question, so the wait ends after Config.Timeout.
+// isInterruption reports whether a server has given up a statement that it may take next time. The
+// classes of SQLSTATE are for a lack of resources, and for a cancellation.
+func isInterruption(err error) bool {
+	if err == nil {
+		return false
+	}
+	_, state := codesOf(err)
+	return strings.HasPrefix(state, "53") || strings.HasPrefix(state, "57")
+}
+
+// waitsForAnswer reports whether the sink should ask for the engine again before it writes. Some
+// servers work, but never tell it, so the wait ends after Config.Timeout.
 func (m *member) waitsForAnswer() bool {
 	now := time.Now()
 	m.unansweredAt.CompareAndSwap(nil, &now)

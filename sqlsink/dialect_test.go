@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,28 +29,43 @@ func memberOf(t *testing.T, answer func(query string) error) *member {
 	return &member{Sink: &Sink{db: db, timeout: time.Minute}}
 }
 
-func TestLostQuestionForTheVersionIsNoRefusal(t *testing.T) {
-	m := memberOf(t, func(query string) error {
-		if query == "SELECT version()" {
-			return driver.ErrBadConn
-		}
-		return errors.New("no such statement")
-	})
-	if m.findDialect(t.Context()) == nil {
-		t.Error("the database counts as one that has refused all questions")
-	}
-}
+// stateError is an error of pgx.
+type stateError string
 
-func TestEachQuestionHasItsOwnWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := memberOf(t, func(string) error { return errors.New("Error 1064 (42000): no such statement") })
-		m.waitsForAnswer()
-		<-time.After(2 * m.timeout)
-		if err := m.findDialect(t.Context()); err != nil || m.dialect() != mysql {
-			t.Fatalf("the dialect is %d, and the error %v", m.dialect(), err)
-		}
-		if !m.waitsForAnswer() {
-			t.Error("the question for the engine is given up at its first failure")
-		}
-	})
+func (e stateError) Error() string    { return "SQLSTATE " + string(e) }
+func (e stateError) SQLState() string { return string(e) }
+
+func TestOffsetIsNotReadWhileTheKindOfDatabaseIsOpen(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		answer error // to the question for the version
+		waits  bool
+	}{
+		{"lost", driver.ErrBadConn, true},
+		{"canceled", stateError("57014"), true},
+		{"out of memory", stateError("53200"), true},
+		{"refused", stateError("42883"), false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := memberOf(t, func(query string) error {
+				switch {
+				case query == "SELECT version()":
+					return c.answer
+				case strings.HasPrefix(query, "SELECT topic_id"):
+					return sql.ErrNoRows
+				}
+				return errors.New("no such statement")
+			})
+			want := sql.ErrNoRows // at which a new partition begins
+			if c.waits {
+				want = c.answer
+			}
+			for attempt := range 3 {
+				if _, err := m.read(t.Context(), 0); !errors.Is(err, want) {
+					t.Errorf("%s, attempt %d: got %v, want %v", c.name, attempt, err, want)
+				}
+				<-time.After(2 * m.timeout)
+			}
+		})
+	}
 }

@@ -41,7 +41,7 @@ type member struct {
 
 	knownDialect   atomic.Int32
 	isTableChecked atomic.Bool               // in MySQL, the table of offsets is known to have transactions
-	unansweredAt   atomic.Pointer[time.Time] // when a question first failed while the database worked
+	unansweredAt   atomic.Pointer[time.Time] // when checkEngine first failed while the database worked
 	conflicts      conflicts
 	owned          owned
 	budget         budget
