@@ -71,6 +71,9 @@ func TestColumnGetsOnlyWhatItKeeps(t *testing.T) {
 		{postgres, "numeric KEY", 19.99, "float64 19.99"},
 		{postgres, "real", 1e300, "refused: the number is out of range"},
 		{postgres, "real", 1.0 / 3, "float64 0.333"},
+		{postgres, "real KEY", 1e-50, rounded},
+		{postgres, "real", 1e-50, "float64 0"}, // as of a score that decays
+		{mysql, "float", 1e-50, "float64 0"},
 		{postgres, "real", 1<<24 + 1, rounded},
 		{postgres, "real", 1 << 30, "int64 1073741824"},
 		{postgres, "double precision", math.NaN(), "float64 NaN"},

@@ -58,8 +58,10 @@ func floatText(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 func (t *columnType) keepReal(arg any, f float64) (any, error) {
 	narrow := float32(f)
 	switch {
-	case math.IsInf(float64(narrow), 0), narrow == 0 && f != 0:
+	case math.IsInf(float64(narrow), 0):
 		return nil, errors.New("the number is out of range; use DOUBLE PRECISION")
+	case !t.isKey && narrow == 0: // PostgreSQL would refuse to round a tiny number to 0
+		return float64(narrow), nil
 	case !t.isKey:
 		return arg, nil
 	case float64(narrow) != f && widen(narrow) != f:
