@@ -45,14 +45,14 @@ func (c *Case) exceptedOutputs(top *topology.Topology, exceptions []graph.OrderE
 	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
 }
 
-// exceptionsOf returns a reference without results, with the exceptions that follow from a topology.
+// exceptionsOf returns a reference without results, with the exceptions of a topology.
 func (c *Case) exceptionsOf(top *topology.Topology) *reference {
 	excepted := c.exceptedOutputs(top, graph.GraphOf(top).OrderExceptions())
 	return &reference{results: map[string][]result{}, excepted: excepted, unsorted: unsortedOutputs(top)}
 }
 
-// harmfulExceptionsOf is exceptionsOf without the nodes that plan calls right although their records
-// were held back: a JoinAsOf whose table has a long history, and an operator right after InOrder.
+// harmfulExceptionsOf is exceptionsOf without the nodes that plan calls right although their
+// records were held back: a JoinAsOf with a long history, and an operator right after InOrder.
 func (c *Case) harmfulExceptionsOf(top *topology.Topology) *reference {
 	isCovered := !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("short history") })
 	exceptions := graph.GraphOf(top).HarmfulExceptions(func(*graph.Node) bool { return isCovered })

@@ -70,9 +70,9 @@ func (j *judge) awaitsNoSlowStream(n *node) bool {
 	return hasSteadyDelays && j.MaxIdle == 0 && isMixedLookUp
 }
 
-// joinsSlowStream reports whether a left or outer join of streams has a live input that lags by more
-// than MaxIdle. It sends a pair as soon as both records have come, but an unmatched record only
-// when the slow input's watermark has passed it. So pairs can overtake unmatched records.
+// joinsSlowStream reports whether a left or outer join of streams has a live input that lags by
+// more than MaxIdle. It sends a pair as soon as both records have come, but an unmatched record
+// only when the slow input's watermark has passed it. So pairs can overtake unmatched records.
 func (j *judge) joinsSlowStream(n *node) (does bool) {
 	if !j.isLive || !n.makesPairs() || !n.has(holds) {
 		return false

@@ -115,8 +115,8 @@ func (s *run) judge() error {
 // declares. Its results then count neither way.
 func (s *run) isVoid() bool { return s.Simulation == Faults && s.wasUnsteady }
 
-// KeptOut names the operators that have not occurred in the histories of Faults, each with the lines
-// of plan that keep it out. Those without such a line are unexplained.
+// KeptOut names the operators that have not occurred in the histories of Faults, each with the
+// lines of plan that keep it out. Those without such a line are unexplained.
 func (c *Coverage) KeptOut() (report string, unexplained []string) {
 	var b strings.Builder
 	for _, name := range catalog.ReleasedOperators() {
