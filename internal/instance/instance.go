@@ -122,7 +122,8 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return step{doing: doing, cluster: env.Cluster, needs: cluster.OfGroups, key: cfg.Application}
 	}
 	steps.begin(withGroup("looking for the topics of patterns"))
-	match := func() error { return env.Patterns.Start(env.Context) }
+	var keys usertopic.KeyChanges // Graph.Bind lacks the topics that patterns match
+	match := func() error { return env.Patterns.Start(keys.Collect(env.Context)) }
 	if err := env.Retry(env.Context, worker.Owner{Name: "patterns"}, match); err != nil {
 		return nil, err
 	}
@@ -159,7 +160,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	steps.begin(step{doing: "preparing the serdes"})
-	if err := in.bindSerdes(); err != nil {
+	if err := in.bindSerdes(&keys); err != nil {
 		return nil, err
 	}
 	steps.begin(withGroup("waiting for the group to assign tasks"))
@@ -295,10 +296,9 @@ func (in *Instance) checkState(ctx context.Context) (cluster.GroupOffsets, error
 //
 // Serdes that are ready are not asked again. Otherwise a registry that limits the requests of a
 // client would never answer for all serdes of a large topology.
-func (in *Instance) bindSerdes() error {
+func (in *Instance) bindSerdes(keys *usertopic.KeyChanges) error {
 	env := in.env
 	waiting := slices.Clone(env.Graph.Bind)
-	var keys usertopic.KeyChanges
 	ctx := keys.Collect(env.ForSerdes(env.Context))
 	err := env.Retry(env.Context, worker.Owner{Name: "the topology"}, func() error {
 		var errs []error
@@ -312,7 +312,7 @@ func (in *Instance) bindSerdes() error {
 	if err != nil {
 		return err
 	}
-	env.ConfluentKeys = meta.Number{Value: 1, IsSet: len(keys.All()) > 0}
+	env.ConfluentKeys = meta.Number{Value: 1, IsSet: keys.AreConfluent()}
 	return env.Cluster.CheckKeyChanges(env.Context, keys.All())
 }
 

@@ -69,6 +69,9 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 		return nil, errNoRegistry
 	}
 	usertopic.NoteSchemas(ctx, at.Topic, c)
+	if _, hasTwo := u.format.(adaptingFormat[T]); hasTwo && at.Key {
+		usertopic.NoteEncoding(ctx, u.set.encoding)
+	}
 	c.mu.Lock()
 	c.clock++
 	called := c.clock

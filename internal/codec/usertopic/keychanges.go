@@ -19,8 +19,9 @@ type KeyChange struct {
 // KeyChanges collects those of all serdes that are bound with a context. The zero value is empty.
 // Many goroutines may use it.
 type KeyChanges struct {
-	mu  sync.Mutex
-	all []KeyChange
+	mu        sync.Mutex
+	all       []KeyChange
+	encodings []Encoding // of the serdes of keys
 }
 
 type keyChangesKey struct{}
@@ -35,6 +36,23 @@ func (k *KeyChanges) All() []KeyChange {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.all)
+}
+
+// NoteEncoding is called for each serde of keys that has two encodings, whatever its schema.
+func NoteEncoding(ctx context.Context, e Encoding) {
+	if k, ok := ctx.Value(keyChangesKey{}).(*KeyChanges); ok {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.encodings = append(k.encodings, e)
+	}
+}
+
+// AreConfluent reports whether a later start must not take the stored keys for legacy ones. That
+// does not depend on changes alone, because producers may register their schema after this start.
+func (k *KeyChanges) AreConfluent() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(k.all) > 0 || len(k.encodings) > 0 && !slices.Contains(k.encodings, Legacy)
 }
 
 // Report passes the changes on to the KeyChanges of a context, if it has any.

@@ -25,8 +25,8 @@ type Source struct {
 	// Began is the offset at which the application began to read the partition, if its input had a
 	// start position then. Recomputations begin there too.
 	Began Number
-	// ConfluentKeys is 1 if the application has keys that differ between the two encodings of a schema
-	// registry, and has stored them in Confluent's. Up to 0.7.0, the default was the legacy one.
+	// ConfluentKeys is 1 if the application has keys of a schema registry, and stores them in
+	// Confluent's encoding unless it chooses the legacy one. Up to 0.7.0, that was the default.
 	ConfluentKeys Number
 }
 

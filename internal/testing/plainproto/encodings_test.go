@@ -27,7 +27,8 @@ import (
 // With LegacyEncoding, an application stores what release 0.7.0 did by default.
 type prices struct {
 	*apptest.World
-	reg *registry.Registry
+	reg            *registry.Registry
+	registerSchema func()
 }
 
 type price struct {
@@ -35,11 +36,19 @@ type price struct {
 }
 
 func withPrices(t *testing.T, body func(prices)) {
+	beforeFirstPrice(t, func(p prices) {
+		p.registerSchema()
+		body(p)
+	})
+}
+
+func beforeFirstPrice(t *testing.T, body func(prices)) {
 	apptest.Run(t, map[string]int32{"prices": 1, "names": 1, "out": 1}, func(w *apptest.World) {
 		reg, fake := registrytest.New()
-		fake.SeedSchema("prices-key", 1, 1, sr.Schema{Schema: `{"type":"record","name":"price","fields":[` +
-			`{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":10,"scale":2}}]}`})
-		body(prices{w, reg})
+		body(prices{w, reg, func() {
+			fake.SeedSchema("prices-key", 1, 1, sr.Schema{Schema: `{"type":"record","name":"price","fields":[` +
+				`{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":10,"scale":2}}]}`})
+		}})
 	})
 }
 
@@ -59,16 +68,29 @@ func (p prices) counting(opts ...registry.Option) *topology.Builder {
 	return b
 }
 
+func (p prices) countingMatches(opts ...registry.Option) *topology.Builder {
+	b := topology.New()
+	like := topology.NewTopic("all-prices", avro.For[price](p.reg, opts...), serde.String())
+	countKeys(b.StreamMatching(like, "pri.*", 1).SelectKey(func(key price, _ string) string { return key.Amount }))
+	return b
+}
+
 // runOnce runs an application until it has processed one more record.
 func (p prices) runOnce(b *topology.Builder) {
 	p.T.Helper()
-	before := len(p.Read("out"))
 	app := p.Start(b, p.Config("app")).Ready()
+	p.sendPrice()
+	p.OK(app.Stop())
+}
+
+// sendPrice returns when the record has its result.
+func (p prices) sendPrice() {
+	p.T.Helper()
+	before := len(p.Read("out"))
 	p.SendAtOnce(&kgo.Record{Topic: "prices", Key: []byte("\x00\x00\x00\x00\x01\x0409"), Value: []byte("x")})
 	if !p.Until(time.Minute, func() bool { return len(p.Read("out")) > before }) {
 		p.T.Fatal("no result has come")
 	}
-	p.OK(app.Stop())
 }
 
 func TestNewApplicationReadsKeysRightAndStartsAgain(t *testing.T) {
@@ -79,22 +101,47 @@ func TestNewApplicationReadsKeysRightAndStartsAgain(t *testing.T) {
 	})
 }
 
-func TestStartThatWouldMoveStoredKeysIsRefused(t *testing.T) {
+func TestApplicationThatIsOlderThanTheSchemaOfItsKeysStartsAgain(t *testing.T) {
+	beforeFirstPrice(t, func(p prices) {
+		app := p.Start(p.counting(), p.Config("app")).Ready()
+		p.registerSchema()
+		p.sendPrice()
+		p.OK(app.Stop())
+
+		p.runOnce(p.counting())
+		p.Same("counts", p.Counts("out"), map[string]int64{"123.45": 2})
+	})
+}
+
+func TestDefaultEncodingNeedNotBeChosen(t *testing.T) {
 	withPrices(t, func(p prices) {
-		p.runOnce(p.counting(registry.LegacyEncoding()))
+		p.runOnce(p.counting(registry.ConfluentEncoding()))
+		p.runOnce(p.counting())
+		p.Same("counts", p.Counts("out"), map[string]int64{"123.45": 2})
+	})
+}
+
+func TestStartThatWouldMoveStoredKeysIsRefused(t *testing.T) {
+	t.Run("topic", func(t *testing.T) { checkRefusal(t, prices.counting) })
+	t.Run("pattern", func(t *testing.T) { checkRefusal(t, prices.countingMatches) })
+}
+
+func checkRefusal(t *testing.T, counting func(prices, ...registry.Option) *topology.Builder) {
+	withPrices(t, func(p prices) {
+		p.runOnce(counting(p, registry.LegacyEncoding()))
 
 		const step = "give their serde registry.LegacyEncoding"
-		err := p.Start(p.counting(), p.Config("app")).Failed()
+		err := p.Start(counting(p), p.Config("app")).Failed()
 		if !errors.Is(err, kolk.ErrIncompatible) || strings.Count(err.Error(), step) != 1 {
 			p.T.Errorf("the start has ended with %v", err)
 		}
 		config := p.Config("app")
 		config.Kafka = []kgo.Opt{kgo.Dialer(p.Net.DialContext)}
 		e := &verbs.Env{Service: verbs.Service{Config: config,
-			Topology: func(*registry.Registry) (*topology.Topology, error) { return p.counting().Build() }}}
+			Topology: func(*registry.Registry) (*topology.Topology, error) { return counting(p).Build() }}}
 		commandtest.Words(p.T, commandtest.Run(p.T, e, 3, "plan")).Says("keys of topic prices", step)
 
-		p.runOnce(p.counting(registry.LegacyEncoding()))
+		p.runOnce(counting(p, registry.LegacyEncoding()))
 		p.Same("counts", p.Counts("out"), map[string]int64{"09": 2})
 	})
 }

@@ -303,6 +303,15 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 		}
 		p.refuse(err)
 	}
+	for _, in := range c.Resolved().Inputs() {
+		if !in.IsMatch() {
+			continue
+		}
+		// A start passes over a match that its serdes refuse.
+		if err := in.Match.Anchor.Pattern.Bind(binding, in.Name); current.IsOutage(err) {
+			return err
+		}
+	}
 	if err := c.CheckKeyChanges(ctx, keys.All()); errors.Is(err, upgrade.ErrIncompatible) {
 		p.refuse(err)
 	} else if err != nil {
