@@ -41,7 +41,8 @@ func (p *partition) checkEmptied(ctx context.Context, cl *kgo.Client) {
 	}
 	p.warn(c, notice.SinkTable, fmt.Sprintf("table %s was found empty after the sink had written records of topic %s; "+
 		"if it was truncated or created again, it lacks their rows", p.upsert.table, p.topic),
-		"to write all that the topic still has again, run: DELETE FROM "+p.table+" "+p.whereSink())
+		"to write all that the topic still has again, run: DELETE FROM "+p.table+" "+p.whereSink()+
+			" AND topic_partition >= 0") // without the row of utcKeysPartition, right keys would count as shifted
 }
 
 // isTableEmpty is false after an error: the sink must also work without the grant to read.
