@@ -44,9 +44,8 @@ func (c *Cluster) CheckKeyChanges(ctx context.Context, changes []usertopic.KeyCh
 func movedKeys(change usertopic.KeyChange) error {
 	r := &upgrade.Refusal{Err: upgrade.ErrIncompatible, Subject: "keys of topic " + change.Topic,
 		Cause: "the application may have stored them in the legacy encoding, and Confluent's would move them",
-		Step: "give their serde registry.LegacyEncoding if it has run with that, or with no option up to kolk 0.7.0, " +
-			"else registry.ConfluentEncoding",
-		Page: "docs/formats.md#two-encodings"}
+		Step:  "give their serde registry.LegacyEncoding, unless it has always had registry.ConfluentEncoding",
+		Page:  "docs/formats.md#two-encodings"}
 	if change.MayBeUnchanged {
 		r.Cause = "the application has read them in both encodings, and one of them would move stored keys"
 		r.Step = "give their serde registry.LegacyEncoding if kolk writes the topic, else registry.ConfluentEncoding"

@@ -312,7 +312,10 @@ func (in *Instance) bindSerdes(keys *usertopic.KeyChanges) error {
 	if err != nil {
 		return err
 	}
-	env.ConfluentKeys = meta.Number{Value: 1, IsSet: keys.AreConfluent()}
+	env.ConfluentKeys = meta.Number{Value: meta.KeysAsBefore, IsSet: keys.AreConfluent()}
+	if len(keys.All()) > 0 {
+		env.ConfluentKeys.Value = meta.KeysChanged
+	}
 	return env.Cluster.CheckKeyChanges(env.Context, keys.All())
 }
 

@@ -142,6 +142,9 @@ func (m *Meta) encodeUnpadded(without int) []byte {
 		field := m.Cursor.Append(nil)
 		b = append(binary.AppendUvarint(append(b, cursorTag), uint64(len(field))), field...)
 	}
+	if m.Source.ConfluentKeys.Value == KeysChanged {
+		b = appendField(b, changedKeysTag, []byte{1})
+	}
 	return m.Remarks.append(b)
 }
 

@@ -26,6 +26,9 @@ const lastMetaVersion = 0x7f
 // cursorTag is the tag of Meta.Cursor.
 const cursorTag = 12
 
+// changedKeysTag is the tag of a field that only makes 0.7.0 refuse the offset: see KeysChanged.
+const changedKeysTag = 20
+
 // decodeExtensions reads the fields that are appended to offset metadata, up to the padding. Each
 // has a tag (1 byte, not 0), a length (uvarint) and its bytes. A reader may skip a field with an
 // odd tag, and must know one with an even tag.
@@ -59,7 +62,7 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			m.IsStrict = true
 		case tag == wrongTag:
 			m.Wrong = decodeWrong(field)
-		case tag%2 == 0:
+		case tag%2 == 0 && tag != changedKeysTag:
 			return Newer("metadata field", uint64(tag))
 		}
 	}

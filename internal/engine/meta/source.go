@@ -25,10 +25,18 @@ type Source struct {
 	// Began is the offset at which the application began to read the partition, if its input had a
 	// start position then. Recomputations begin there too.
 	Began Number
-	// ConfluentKeys is 1 if the application has keys of a schema registry, and stores them in
+	// ConfluentKeys is set if the application has keys of a schema registry, and stores them in
 	// Confluent's encoding unless it chooses the legacy one. Up to 0.7.0, that was the default.
 	ConfluentKeys Number
 }
+
+// These are the values of Source.ConfluentKeys.
+const (
+	KeysAsBefore = 1
+	// KeysChanged says that 0.7.0 would give the same program other keys. The offset then has a field
+	// that this release refuses, or a rollback would move the keys without an error.
+	KeysChanged = 2
+)
 
 // ShortID returns the part of a topic id that Source.TopicID has.
 func ShortID(id [16]byte) int64 { return int64(binary.BigEndian.Uint64(id[8:]) >> 1) }

@@ -3,6 +3,8 @@
 package plainproto
 
 import (
+	"bytes"
+	"encoding/base64"
 	"errors"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -118,6 +121,24 @@ func TestDefaultEncodingNeedNotBeChosen(t *testing.T) {
 		p.runOnce(p.counting(registry.ConfluentEncoding()))
 		p.runOnce(p.counting())
 		p.Same("counts", p.Counts("out"), map[string]int64{"123.45": 2})
+	})
+}
+
+// Release 0.7.0 refuses a field with an even tag that it does not know.
+func TestRollbackIsRefusedUntilTheEncodingIsChosen(t *testing.T) {
+	withPrices(t, func(p prices) {
+		hasField := func() bool {
+			offsets, err := p.Admin.FetchOffsets(p.T.Context(), "app")
+			p.OK(err)
+			o, _ := offsets.Lookup("prices", 0)
+			raw, err := base64.StdEncoding.DecodeString(exactlyonce.SplitMetadata(o.Metadata))
+			p.OK(err)
+			return bytes.Contains(raw, []byte{20, 1, 1})
+		}
+		p.runOnce(p.counting())
+		p.Same("refused by default", hasField(), true)
+		p.runOnce(p.counting(registry.ConfluentEncoding()))
+		p.Same("refused with the option", hasField(), false)
 	})
 }
 
