@@ -184,7 +184,14 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 				for key, value := range want {
 					want[key] = noLongerWritten.ReplaceAllString(value, "")
 				}
-				if diff := cmp.Diff(want, w.storedByScript(w.driver.Stored())); diff != "" {
+				got := w.storedByScript(w.driver.Stored())
+				if name == "cutover" { // the retired version notes where its table output has ended
+					const role, starts = `cutover-control-topic "role/2/"`, `,"Starts":{"cutover.out":{"0":0}}`
+					before, after, hasStarts := strings.Cut(got[role], starts)
+					w.Same("the role has starts", hasStarts, true)
+					got[role] = before + after
+				}
+				if diff := cmp.Diff(want, got); diff != "" {
 					w.T.Errorf("Kafka (-release +now):\n%s", diff)
 				}
 			})
