@@ -27,9 +27,9 @@ func eachRow(ctx context.Context, tx session, query string, args, cells []any, u
 	return rows.Err()
 }
 
-// typesOfPostgres follows each column through domains and arrays to the type of its values. A driver
-// would know neither the array of an enum, nor a precision. The categories are A for arrays, E for
-// enums and S for strings. to_jsonb is for servers before 12, which lack collisdeterministic.
+// typesOfPostgres follows each column through domains and arrays to the type of its values. A
+// driver would know neither the array of an enum, nor a precision. The categories are A for arrays,
+// E for enums and S for strings. to_jsonb is for servers before 12, which lack collisdeterministic.
 const typesOfPostgres = `WITH RECURSIVE steps (name, depth, id, modifier, is_array, collations) AS (
 	SELECT attname::text, 0, atttypid, atttypmod, false, attcollation || ARRAY(
 			SELECT c FROM pg_index, unnest(indkey::int2[], indcollation::oid[]) AS part (n, c)
@@ -64,7 +64,8 @@ func (u *upsert) typesInPostgres(ctx context.Context, tx session) ([]columnType,
 var exactCollation = regexp.MustCompile(`^binary$|_(nopad|0900)_bin$`)
 
 // typesInMySQL leaves the type of a missing column empty. The statement will name that column.
-func (u *upsert) typesInMySQL(ctx context.Context, tx session, definition string, s mysqlSession) ([]columnType, error) {
+func (u *upsert) typesInMySQL(ctx context.Context, tx session, definition string,
+	s mysqlSession) ([]columnType, error) {
 	types, other := make([]columnType, len(u.columns)), new(any)
 	var name, declared string
 	var collation sql.NullString

@@ -31,7 +31,7 @@ type tableTypes struct {
 	session  mysqlSession
 	isInUTC  bool // the statements set the zone of the session
 
-	insert, delete string // the statements for one record
+	insert, remove string // the statements for one record
 	isLockRefused  bool
 }
 
@@ -145,7 +145,7 @@ func (t *tableTypes) useUTC(u *upsert) {
 }
 
 func (t *tableTypes) render(u *upsert) {
-	t.insert, t.delete = t.insertOf(u, 1), t.mark(u.renderDelete(t.dialect, t.compared))
+	t.insert, t.remove = t.insertOf(u, 1), t.mark(u.renderDelete(t.dialect, t.compared))
 }
 
 // insertOf returns the statement for a number of records.
@@ -176,7 +176,7 @@ func (t *tableTypes) execute(ctx context.Context, tx session, u *upsert, c chang
 	for _, name := range t.compared {
 		args = append(args, args[slices.Index(u.keys, name)])
 	}
-	result, err := tx.ExecContext(ctx, t.delete, args...)
+	result, err := tx.ExecContext(ctx, t.remove, args...)
 	return result, t.dialect.judge(err)
 }
 

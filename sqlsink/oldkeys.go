@@ -36,8 +36,8 @@ func (b *batch) checkHexKeys(ctx context.Context, tx session, i int, key []byte)
 // TIMESTAMP column are the right instants. It is needed only where checkShiftedKeys has a doubt.
 const utcKeysPartition = -1
 
-// checkShiftedKeys is for a key in a TIMESTAMP column of MySQL. If the session has another zone than
-// the driver, it was stored too early or too late by their difference.
+// checkShiftedKeys is for a key in a TIMESTAMP column of MySQL. If the session has another zone
+// than the driver, it was stored too early or too late by their difference.
 func (b *batch) checkShiftedKeys(ctx context.Context, tx session, i int) error {
 	if b.hasRightKeys || b.hasMarkedKeys {
 		return nil

@@ -96,8 +96,8 @@ var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
 
 // New checks the configuration, and does no I/O.
 //
-// The sink does not know the columns of Statement, so the database converts the arguments by its own
-// rules. PostgreSQL gets a float as text, and so refuses a fraction for an integer.
+// The sink does not know the columns of Statement, so the database converts the arguments by its
+// own rules. PostgreSQL gets a float as text, and so refuses a fraction for an integer.
 //
 // By default, pgx prepares a statement once for each connection, and keeps converting to the old
 // type of a column: a time loses its hour in a column that was a date. So restart the service after

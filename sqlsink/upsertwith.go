@@ -80,8 +80,8 @@ type UpsertConfig struct {
 // triggers. A date column gets a midnight as its own day, and any other time as its date in UTC.
 //
 // A record fails if a column would change its value, whatever the sql_mode: a fraction in an
-// integer, an integer that a float cannot hold, a NaN where there is none, or spaces that CHAR would
-// drop. Outside the key, a column may round a time, and a fraction unless it has the scale 0.
+// integer, an integer that a float cannot hold, a NaN where there is none, or spaces that CHAR
+// would drop. Outside the key, a column may round a time, and a fraction unless it has the scale 0.
 //
 // A key must arrive whole, except that times are cut to microseconds. So a date in the key needs a
 // midnight that has the same day in UTC. A record also fails if a collation gives its key the row

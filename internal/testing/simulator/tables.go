@@ -49,7 +49,8 @@ func lastValues(rows map[tableKey][]byte, records []*kgo.Record) map[tableKey][]
 	return all
 }
 
-// checkTables compares the real outputs with the heir's rows. tried has what it has sent as a shadow.
+// checkTables compares the real outputs with the heir's rows. tried has what it has sent as a
+// shadow.
 func (s *run) checkTables(h *handover, heir string, tried []*kgo.Record) error {
 	top, err := s.build(heir)
 	if err != nil {

@@ -60,8 +60,8 @@ func (p *Plan) judgeHistory(at recompute.Position) error {
 	return nil
 }
 
-// keepWindows decides what each store and output keeps, by the causes found so far. It returns those
-// for which keeping windows is not enough, unless the flag accepts them.
+// keepWindows decides what each store and output keeps, by the causes found so far. It returns
+// those for which keeping windows is not enough, unless the flag accepts them.
 func (p *Plan) keepWindows(at recompute.Position) []*recompute.Cause {
 	newest := int64(-1)
 	for _, c := range at {
@@ -133,7 +133,8 @@ func (x *execution) checkKept() error {
 	return nil
 }
 
-// rebuildWith returns the evidence of some causes. It has no erasures, since a backfill repeats them.
+// rebuildWith returns the evidence of some causes. It has no erasures, since a backfill repeats
+// them.
 func rebuildWith(causes []*recompute.Cause) recompute.Rebuild {
 	which := "that covers this"
 	if slices.ContainsFunc(causes, func(c *recompute.Cause) bool { return c.Kind == recompute.Restore }) {

@@ -20,8 +20,8 @@ import (
 
 // erasedKeys finds the keys that were erased from the giver, and that the heir still has.
 //
-// A journal has only salted hashes, so two journals cannot be compared. The keys are searched in the
-// heir's changelogs instead. Without a new erasure, no changelog is read.
+// A journal has only salted hashes, so two journals cannot be compared. The keys are searched in
+// the heir's changelogs instead. Without a new erasure, no changelog is read.
 type erasedKeys struct {
 	r        *Run
 	from, to *Version
@@ -97,9 +97,9 @@ func (x *erasedKeys) checkRetired(ctx context.Context) error {
 	if retired != nil && last.Time.Before(retired.Since) {
 		return x.check(ctx, cluster.Written)
 	}
-	return refuse("a key was erased from store %q of %s at %s, and %s would bring it back; leave out --resend, or if %[2]s "+
-		"cannot run, restore a savepoint of it with `savepoint restore --retire`", last.Store, x.from.Application,
-		last.Time.UTC().Format(time.RFC3339), x.to.Application)
+	return refuse("a key was erased from store %q of %s at %s, and %s would bring it back; leave out --resend, "+
+		"or if %[2]s cannot run, restore a savepoint of it with `savepoint restore --retire`", last.Store,
+		x.from.Application, last.Time.UTC().Format(time.RFC3339), x.to.Application)
 }
 
 // check reads on in the changelogs, and refuses if the heir has an erased key.

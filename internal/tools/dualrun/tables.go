@@ -30,14 +30,15 @@ type Corrected struct {
 
 // tableSet gives the real table outputs the rows of the heir.
 //
-// The heir's rows are those of the real topic up to its Role.Starts, and then those of its own copy.
-// For example, both versions begin with ann=100. The old one sends ann=130 and bo=5, and the new one
-// only cy=7. So the cut-over sends ann=100, cy=7, and a tombstone for bo.
+// The heir's rows are those of the real topic up to its Role.Starts, and then those of its own
+// copy. For example, both versions begin with ann=100. The old one sends ann=130 and bo=5, and the
+// new one only cy=7. So the cut-over sends ann=100, cy=7, and a tombstone for bo.
 //
-// The records are sent before the cut-over is decided, so that a failure lets the giver resume. They
-// are committed after it. Only differences are sent, so another attempt sends what is still missing.
-// All attempts have one transactional id, so a slow one cannot overwrite later results of the heir.
-// Under at-least-once there is no transaction, and the records are sent after the decision.
+// The records are sent before the cut-over is decided, so that a failure lets the giver resume.
+// They are committed after it. Only differences are sent, so another attempt sends what is still
+// missing. All attempts have one transactional id, so a slow one cannot overwrite later results of
+// the heir. Under at-least-once there is no transaction, and the records are sent after the
+// decision.
 type tableSet struct {
 	r       *Run
 	life    context.Context // of the command, which outlasts that of a pause
