@@ -188,7 +188,9 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 				if name == "cutover" { // the retired version notes where its table output has ended
 					const role, starts = `cutover-control-topic "role/2/"`, `,"Starts":{"cutover.out":{"0":0}}`
 					before, after, hasStarts := strings.Cut(got[role], starts)
-					w.Same("the role has starts", hasStarts, true)
+					if !hasStarts {
+						w.T.Errorf("the role lacks %s: %s", starts, got[role])
+					}
 					got[role] = before + after
 				}
 				if diff := cmp.Diff(want, got); diff != "" {

@@ -136,9 +136,13 @@ func TestRollbackIsRefusedUntilTheEncodingIsChosen(t *testing.T) {
 			return bytes.Contains(raw, []byte{20, 1, 1})
 		}
 		p.runOnce(p.counting())
-		p.Same("refused by default", hasField(), true)
+		if !hasField() {
+			p.T.Error("0.7.0 would open the offset, and move the keys")
+		}
 		p.runOnce(p.counting(registry.ConfluentEncoding()))
-		p.Same("refused with the option", hasField(), false)
+		if hasField() {
+			p.T.Error("0.7.0 would refuse the offset, although it has the same keys")
+		}
 	})
 }
 
