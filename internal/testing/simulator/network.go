@@ -147,6 +147,7 @@ type conn struct {
 
 type request struct {
 	header
+	sentAt time.Time
 	// answered is nil unless the request waits for the other members of a group.
 	answered chan struct{}
 	// abandoned is nil if answered is. It is closed once no answer will come: see endWait.
@@ -174,6 +175,7 @@ func (c *conn) Write(b []byte) (int, error) {
 			q.answered, q.abandoned = make(chan struct{}), make(chan struct{})
 			go c.net.attend(q, slices.Clone(b))
 		}
+		q.sentAt = time.Now()
 		c.asked = append(c.asked, q)
 	}
 	c.net.mu.Unlock()
@@ -184,16 +186,18 @@ func (c *conn) Write(b []byte) (int, error) {
 	return n, asNetwork(err)
 }
 
-// isJoining reports whether a host waits for the response to a JoinGroup.
-func (n *network) isJoining(host string) bool {
+// joiningFor returns how long a host has waited for the response to a JoinGroup, or 0.
+func (n *network) joiningFor(host string) (longest time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
-		if c.host == host && slices.ContainsFunc(c.asked, func(q request) bool { return q.key == kmsg.JoinGroup }) {
-			return true
+		for _, q := range c.asked {
+			if c.host == host && q.key == kmsg.JoinGroup {
+				longest = max(longest, time.Since(q.sentAt))
+			}
 		}
 	}
-	return false
+	return longest
 }
 
 // drops reports whether a request is lost on its way to the broker.

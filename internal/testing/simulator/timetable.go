@@ -131,14 +131,25 @@ func (t *timetable) afterIdle(from time.Time, wait time.Duration) time.Time {
 	return end
 }
 
-// noteStalledGroup counts it as a fault if all instances have asked to join, and the broker still
-// lets them wait. kfake can miscount its members, and then responds only a minute after the last
-// JoinGroup. A member that it had counted, and that has died meanwhile, costs a session more.
+// noteStalledGroup counts it as a fault if the broker lets all instances wait for JoinGroup for
+// longer than a session. kfake can miscount its members, and then responds only a minute after the
+// last JoinGroup. A member that it had counted, and that has died meanwhile, costs a session more.
 func (s *run) noteStalledGroup(group string) {
-	all := s.running(group)
-	isAwaited := func(in *process) bool { return !s.net.isJoining(in.name) }
-	if len(all) > 0 && !slices.ContainsFunc(all, isAwaited) {
-		s.times.disturb(time.Now(), afterStart+cmp.Or(s.Settings.SessionTimeout, defaultSession))
+	var waits []time.Duration
+	for _, in := range s.running(group) {
+		waits = append(waits, s.net.joiningFor(in.name))
+	}
+	s.times.noteJoins(waits, cmp.Or(s.Settings.SessionTimeout, defaultSession))
+}
+
+// noteJoins takes how long each instance has waited for JoinGroup. Up to a session is no fault of
+// the broker. To count that would excuse an application that causes needless rebalances.
+func (t *timetable) noteJoins(waits []time.Duration, session time.Duration) {
+	if len(waits) == 0 {
+		return
+	}
+	if stall := slices.Min(waits); stall > session {
+		t.disturb(time.Now().Add(-stall), stall+session+afterStart)
 	}
 }
 
