@@ -88,7 +88,14 @@ func (j *judge) endsWithSameRows(n *node, ref *reference) bool {
 	switch {
 	case n.isSource(), n.isDecided(ref) && !n.isOnlyFinal():
 		return true
-	case n.follows(holdsRows), n.uses("does not commute"):
+	case holdsRows(n), n.uses("does not commute"):
+		return false
+	// Windows wait for held results, so plan does not name them. See TestWindowsAfterHeldUpdatesAreExact.
+	case n.out == aWindowTable && !n.in[0].isTable():
+		return j.ignoresOrder(n, ref)
+	case n.out == aWindowTable && len(n.parents) == 1:
+		return j.endsWithSameRows(n.parents[0], ref)
+	case n.follows(holdsRows):
 		return false
 	case n.in[0].isTable(), n.in[0] == aGroupedTable:
 		return !slices.ContainsFunc(n.parents, func(p *node) bool { return !j.endsWithSameRows(p, ref) })

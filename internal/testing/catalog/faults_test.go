@@ -43,6 +43,26 @@ func TestCheckExactFindsAResultThatIsNotDue(t *testing.T) {
 	}
 }
 
+func TestWindowsAfterHeldUpdatesAreExact(t *testing.T) {
+	const throttled = "Builder.Table Table.Throttle Table.Stream "
+	for rest, want := range map[string]bool{
+		"Stream.GroupByKey Grouped.Windowed Windowed.Count":                    true,
+		"Stream.GroupByKey Grouped.Windowed Windowed.Count WindowTable.Filter": true,
+		"Stream.GroupByKey Grouped.Windowed Windowed.Count WindowTable.Stream": false,
+		"Stream.Sequence": false,
+	} {
+		c := example(throttled+rest, "0/a@1")
+		c.IsOrdered = true
+		top, err := c.Build(Hooks{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.hasExactShape(top); got != want {
+			t.Errorf("%s: exact is %v, want %v", rest, got, want)
+		}
+	}
+}
+
 func TestCheckRepeatedAcceptsRepeatsAndFindsLosses(t *testing.T) {
 	c, o := orderedExample(t, summed, addends)
 	last := o.Outputs[len(o.Outputs)-1]
