@@ -392,7 +392,7 @@ tests:
               summary: "results of bank may be wrong: it has had the notice second-writer"
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkwrongresults
 
-  - name: one slow record fires at once, and for an hour; partitions give one alert
+  - name: one slow record fires at once, and for 15 minutes; partitions give one alert
     interval: 1m
     input_series:
       - series: &prices 'kolk_input_overdue_records_total{application="shop",instance="a",topic="prices",partition="0"}'
@@ -410,8 +410,8 @@ tests:
             exp_annotations:
               summary: "records of prices reached Kafka too late or out of order, so joins or sessions of shop may be wrong"
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkslowproducer
-      - {alertname: KolkSlowProducer, eval_time: 128m, exp_alerts: *slow}
-      - {alertname: KolkSlowProducer, eval_time: 131m, exp_alerts: []}
+      - {alertname: KolkSlowProducer, eval_time: 83m, exp_alerts: *slow}
+      - {alertname: KolkSlowProducer, eval_time: 86m, exp_alerts: []}
 
   - name: the counter is above 0 at its first scrape
     interval: 1m
@@ -420,20 +420,21 @@ tests:
     alert_rule_test:
       - {alertname: KolkSlowProducer, eval_time: 9m, exp_alerts: []}
       - {alertname: KolkSlowProducer, eval_time: 10m, exp_alerts: *slow}
-      - {alertname: KolkSlowProducer, eval_time: 71m, exp_alerts: []}
+      - {alertname: KolkSlowProducer, eval_time: 26m, exp_alerts: []}
 
   - name: the task moves away after one scrape
     interval: 1m
     input_series:
       - {series: *prices, values: _x10 3 stale}
     alert_rule_test:
-      - {alertname: KolkSlowProducer, eval_time: 60m, exp_alerts: *slow}
+      - {alertname: KolkSlowProducer, eval_time: 24m, exp_alerts: *slow}
 
   - name: a task that reopens fires only if it counts again, and missed scrapes do not fire
     interval: 1m
     input_series:
       - {series: *prices, values: 5x69 stale _x6 5x62 0x9 2x5}
     alert_rule_test:
+      - {alertname: KolkSlowProducer, eval_time: 88m, exp_alerts: []}
       - {alertname: KolkSlowProducer, eval_time: 135m, exp_alerts: []}
       - {alertname: KolkSlowProducer, eval_time: 145m, exp_alerts: []}
       - {alertname: KolkSlowProducer, eval_time: 152m, exp_alerts: *slow}

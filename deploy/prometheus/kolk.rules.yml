@@ -225,10 +225,10 @@ groups:
         # so the second part takes the series that are new.
         expr: >-
           max by (application, topic) (
-            increase(kolk_input_overdue_records_total[1h]) > 0
+            increase(kolk_input_overdue_records_total[15m]) > 0
             or (
-              max_over_time(kolk_input_overdue_records_total[1h]) > 0
-              unless last_over_time(kolk_input_overdue_records_total[10m] offset 1h)
+              max_over_time(kolk_input_overdue_records_total[15m]) > 0
+              unless last_over_time(kolk_input_overdue_records_total[1h] offset 15m)
             )
           )
         labels:

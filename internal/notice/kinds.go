@@ -174,7 +174,7 @@ var (
 	KeyZone = defineRisk("key-zone", Info)
 	// Records do not fit their Go type in names, encoding or precision. Or the schema of an output
 	// has an encryption rule that kolk does not apply, which has the severity `info` and fires no
-	// alert. The notice stays until the next start.
+	// alert. The notice stays until the next start. `letter case` and `precision` fail no batch job.
 	// Subject: `values of topic orders: names`, `values of topic cards: encryption in subject
 	// cards-value`
 	// See: formats.md
@@ -254,7 +254,7 @@ var (
 	// Subject: `stores that were set aside`
 	// See: recovery.md
 	SetAside = define("set-aside", Warning)
-	// The brokers have lost records or commits.
+	// The brokers have lost records or commits. The notice ends after five minutes.
 	// Subject: `input orders/3, offset 912`, `changelog <topic>/3, offset 912`, `global table rates,
 	// rates/0, offset 912`, `commit of orders/3, offset 912`
 	// See: recovery.md
@@ -290,7 +290,7 @@ var (
 	// Subject: `rows of store totals`
 	// See: changing.md#aggregates-of-a-table
 	MissingRows = defineRisk("missing-rows", Info)
-	// The count of a grouped table has gone below zero. A backfill or a restart ends the notice.
+	// The count of a grouped table has gone below zero in the last five minutes.
 	// Subject: `counts of store totals`
 	// See: changing.md#aggregates-of-a-table
 	NegativeCount = defineWrong("negative-count", Warning)

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/codec/jsonplan"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
@@ -16,16 +16,22 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// negativeCountNotice returns the function that reports a count of rows below zero, once.
+// negativeCountNotice returns the function that reports a count of rows below zero. It does so at
+// most once a minute, which keeps the notice while such counts continue.
 func negativeCountNotice(t *engine.Context, n *graph.Node) func() {
-	return sync.OnceFunc(func() {
+	var last time.Time
+	return func() {
+		if time.Since(last) < time.Minute {
+			return
+		}
+		last = time.Now()
 		env := t.Env()
 		remedy := repair.For(env.Plan.Graph(), repair.Situation{IsAtLeastOnce: env.KeepsAborted}, n.WrittenStore)
 		usertopic.Notice(env.Context, notice.Notice{Kind: notice.NegativeCount, Store: n.WrittenStore,
 			Subject: "counts of store " + n.WrittenStore, Remedy: remedy,
 			Problem: "a count is below zero: it has subtracted rows that it never added, " +
 				"as after a deploy that changes a function upstream, or a crash under at-least-once"})
-	})
+	}
 }
 
 // deleteIfOnlyRow deletes an aggregate that equals that of one row alone, and reports whether it

@@ -162,7 +162,7 @@ func (v *view) time(p place) (both node, ok bool) {
 	case v.at.Key: // different keys would become one in a store
 		return v.refuse(wrong)
 	default:
-		v.at.Topic.Notice("precision", p.errorf("it is read exactly from %s, but stores and repartition topics "+
+		v.at.Topic.Doubt("precision", p.errorf("it is read exactly from %s, but stores and repartition topics "+
 			"cut it to %s", name, o.LogicalType).Error(), remedy+"; a store with the old unit needs a new store.Version")
 	}
 	switch c := (timeCodec{theirs, r.Type}); {

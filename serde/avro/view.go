@@ -66,7 +66,7 @@ func viewOf(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, 
 		// A field in another letter case may be unrelated. Older releases read such a schema.
 		exact := newView(usertopic.Binding{Key: at.Key, Owned: at.Owned}, t, own, registered, false, false)
 		if err := v.unreadable(); err != nil && exact.unreadable() == nil {
-			at.Topic.Notice("letter case", fmt.Sprintf("only fields with exact names are read, "+
+			at.Topic.Doubt("letter case", fmt.Sprintf("only fields with exact names are read, "+
 				"because one in another letter case does not fit: %.300v", err), "change the field so that it fits")
 			v = newView(at, t, own, registered, false, false)
 		}

@@ -181,7 +181,7 @@ func (r *Reader) decodeRepaired(src []byte, out unsafe.Pointer) error {
 	}
 	// The member in another case may be unrelated to its field. Older releases read such a record.
 	if (p.hasExact || !p.hasSuited) && !p.isUnwrapped && decode(src) == nil {
-		r.topic.Notice("letter case", fmt.Sprintf("only the members with exact names were read from a record: %.500v", err),
+		r.topic.Doubt("letter case", fmt.Sprintf("only the members with exact names were read from a record: %.500v", err),
 			"change the field so that it fits, or give its json tag the option case:strict")
 		return nil
 	}

@@ -79,6 +79,11 @@ func (t *Topic) SlightNotice(about, problem, remedy string) {
 	t.set(notice.Notice{Kind: notice.Serde, IsSlight: true}, about, problem, remedy)
 }
 
+// Doubt is Notice for a case that a correct program can have: see notice.Notice.MayBeMeant.
+func (t *Topic) Doubt(about, problem, remedy string) {
+	t.set(notice.Notice{Kind: notice.Serde, MayBeMeant: true}, about, problem, remedy)
+}
+
 // set gives n its texts, and sends it.
 func (t *Topic) set(n notice.Notice, about, problem, remedy string) {
 	if t == nil {

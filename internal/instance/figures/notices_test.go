@@ -60,6 +60,20 @@ func TestWrongResultsThatKolkHasSeenAreAtLeastAWarning(t *testing.T) {
 	}
 }
 
+func TestNoticeOfALossEndsFiveMinutesAfterItsLastReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, n := reporttest.New(), notice.Notice{Kind: notice.DataLoss, Subject: "a", Problem: "records are gone"}
+		for range 2 {
+			r.Notice(n)
+			<-time.After(4 * time.Minute)
+			check(t, r, "kolk_notices", "1")
+		}
+		<-time.After(time.Minute)
+		check(t, r, "kolk_notices", "0")
+		checkKinds(t, r, "data-loss warning true 1")
+	})
+}
+
 func TestNoticeThatReturnsCountsOnce(t *testing.T) {
 	r, n := reporttest.New(), notice.Notice{Kind: notice.Dropped, Subject: "a", Problem: "records are late"}
 	r.Notice(n)

@@ -23,6 +23,10 @@ func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
 		if s.notices[n.Subject] = n; n.Problem == "" {
 			delete(s.notices, n.Subject)
 		}
+		delete(s.lastEvents, n.Subject)
+		if n.Problem != "" && (n.Kind == notice.DataLoss || n.Kind == notice.NegativeCount) {
+			s.lastEvents[n.Subject] = time.Now() // their senders report each event, but no end
+		}
 		isOver := n.Problem == "" || n.Kind != old.Kind
 		if had && isOver {
 			s.ended.add(old)
@@ -82,7 +86,7 @@ func (s *Status) keyLogs(r Task) (logs []func()) {
 // without their keys. The caller holds the lock.
 func (s *Status) keepOrderNotices(r Task) (logs []func()) {
 	for _, n := range r.Order {
-		s.orderSeen[n.Subject] = time.Now()
+		s.lastEvents[n.Subject] = time.Now()
 		if _, had := s.notices[n.Subject]; had {
 			continue
 		}
@@ -94,14 +98,14 @@ func (s *Status) keepOrderNotices(r Task) (logs []func()) {
 	return logs
 }
 
-// endOrderNotices ends those that no task has reported for notice.Life. It logs nothing, because
-// they name keys. The caller holds the lock.
-func (s *Status) endOrderNotices() {
-	for subject, at := range s.orderSeen {
+// endEventNotices ends the notices of events that nobody has reported for notice.Life. It logs
+// nothing, because those of order name keys. The caller holds the lock.
+func (s *Status) endEventNotices() {
+	for subject, at := range s.lastEvents {
 		if time.Since(at) >= notice.Life {
 			s.ended.add(s.notices[subject])
 			delete(s.notices, subject)
-			delete(s.orderSeen, subject)
+			delete(s.lastEvents, subject)
 		}
 	}
 }
@@ -114,7 +118,9 @@ func (s *Status) wrongOf(r Task) (all []notice.Notice) {
 		}
 		hasLost := func(l drops.Loss) bool { return l.Lost > 0 && l.Node.Name == n.Node }
 		isOfOperator := n.Task == "" && slices.ContainsFunc(r.Losses, hasLost)
-		if n.Task == r.ID || isOfOperator {
+		hasName := func(st Store) bool { return st.Name == n.Store }
+		isOfStore := n.Task == "" && n.Node == "" && slices.ContainsFunc(r.Stores, hasName)
+		if n.Task == r.ID || isOfOperator || isOfStore {
 			all = append(all, n)
 		}
 	}

@@ -91,7 +91,7 @@ func (s *Snapshot) CountTasks(state TaskState) (n int) {
 func (s *Status) Snapshot() Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.endOrderNotices()
+	s.endEventNotices()
 	out := s.now
 	out.Changed, out.IsReady, out.RestoreLeft = s.changed, s.isReady(), s.summary().Left
 	out.Tasks, out.Replicas = maps.Clone(out.Tasks), maps.Clone(out.Replicas)

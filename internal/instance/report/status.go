@@ -27,7 +27,7 @@ type Status struct {
 	globals    []*Global
 	sinks      []func() SinkState
 	notices    map[string]notice.Notice // by subject
-	orderSeen  map[string]time.Time     // by subject: when a task last reported a notice of order
+	lastEvents map[string]time.Time     // by subject: see endEventNotices
 	ended      endedNotices
 	isLogged   map[string]bool // topics and subjects whose misplaced keys are in the log
 	losses     *Losses
@@ -51,7 +51,7 @@ func NewStatus(hooks Hooks, log *slog.Logger) *Status {
 
 		hooks: hooks, log: log, changed: make(chan struct{}), restored: make(chan struct{}, 1), losses: NewLosses(),
 		notices: make(map[string]notice.Notice), isLogged: make(map[string]bool), copies: make(map[string]Copy),
-		orderSeen: make(map[string]time.Time),
+		lastEvents: make(map[string]time.Time),
 		now: Snapshot{Started: time.Now(), Since: time.Now(), Tasks: make(map[string]TaskStatus),
 			Replicas: make(map[string]Replica), Workers: make(map[int]Busy), Rebalances: make(map[string]int64),
 			BusyTimes: make(map[int]time.Duration)},
@@ -127,7 +127,7 @@ func (s *Status) Task(r Task) (wrong []notice.Notice) {
 		logs := s.setNotices(s.losses.Add(r.ID, r.Losses), ends(t.Notices, r.Notices), r.Notices)
 		t.Task, t.HasReport = r, true
 		s.now.Tasks[r.ID] = t
-		s.endOrderNotices()
+		s.endEventNotices()
 		logs = slices.Concat(s.keyLogs(r), s.keepOrderNotices(r), logs)
 		wrong = s.wrongOf(r)
 		return logs

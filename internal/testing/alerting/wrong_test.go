@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -154,6 +155,57 @@ func TestWrongResultsOutlastDeploysAndStillEnd(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNoticeOfANegativeCountEndsAndOutlastsADeploy(t *testing.T) {
+	prefix := "old "
+	byStatus := func(b *topology.Builder) {
+		b.Table("tickets", topic("in"), store.FiniteKeys(100)).
+			GroupBy(func(id, status string) (string, string) { return prefix + status, id }).
+			Count("by-status", store.FiniteKeys(100))
+	}
+	inShop(t, byStatus, func(s *shop) {
+		s.process(s.Config("shop"), "a=open", "b=open", "c=open")
+		prefix = "new " // so the next build subtracts rows from a group that never had them
+		r := s.start()
+		s.feed("d=open", "a=closed", "b=closed")
+		s.Wait(4 * time.Minute)
+		s.expectWrong(r, "negative-count")
+		s.Wait(2 * time.Minute)
+		s.expectWrong(r, "")
+
+		s.Wait(10 * time.Minute)
+		s.feed("c=closed")
+		s.expectWrong(r, "negative-count")
+		s.OK(r.Stop())
+		r = s.start()
+		s.Wait(2 * time.Minute)
+		s.expectWrong(r, "negative-count")
+		s.Wait(4 * time.Minute)
+		s.expectWrong(r, "")
+	})
+}
+
+func TestBatchJobFailsForAnUnreadFieldButNotForAnUnrelatedOne(t *testing.T) {
+	type order struct {
+		UserID int `json:"userId"`
+	}
+	users := func(b *topology.Builder) {
+		b.Stream(topology.NewTopic("in", serde.String(), serde.JSON[order]())).
+			MapValues(func(o order) string { return fmt.Sprint(o.UserID) }).To(topic("out"))
+	}
+	inShop(t, users, func(s *shop) {
+		const unrelated = `{"USERID": "text"}`
+		r := s.start()
+		s.feed("ann=" + unrelated)
+		commandtest.Words(s.T, fmt.Sprint(r.App.Health().Notices)).Says("letter case")
+		s.OK(r.Stop())
+		s.put("in", "ann", unrelated, 0)
+		s.exits(0, "run --until-end").Lacks("Wrong results")
+		s.expectOutput("ann=0 ann=0")
+		s.put("in", "bo", `{"user_id": 8}`, 0)
+		s.exits(verbs.Negative, "run --until-end").Says("Wrong results (serde)", "names")
+	})
 }
 
 func TestBatchJobFailsIfItLosesRecords(t *testing.T) {
