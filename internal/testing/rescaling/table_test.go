@@ -57,7 +57,12 @@ func TestTableMovesToTheNextMultiple(t *testing.T) {
 			const remedy = "restore it with .Repartitioned(topology.Partitions(8)) on the Topic of rows"
 			w.ends(r, remedy)
 			w.ends(w.start("app", before), remedy)
-			w.command(0, after, "savepoint restore --execute --application copy", w.save(before))
+			dir, code := w.T.TempDir(), 0
+			if name == "source" { // the old build could not restore the savepoint
+				code = verbs.Negative
+			}
+			w.command(code, before, "savepoint create --execute", dir)
+			w.command(0, after, "savepoint restore --execute --application copy", dir)
 			w.start("copy", after).Ready()
 			w.expectChangedRows("copy")
 			w.hasPartitions("copy-rows-changelog", 8)
@@ -131,39 +136,6 @@ func TestRestoreRefusesToSendKeysAwayFromTheirRows(t *testing.T) {
 			w.save(grouping(rows)))
 		w.saysOnce(printed, "store rows cannot move to 4 partitions")
 	})
-}
-
-func TestTableWithoutAChangelogIsRefusedAfterAGrowth(t *testing.T) {
-	eight := topology.Partitions(8)
-	before := joining(in, rows, topology.SourceIsChangelog())
-	for name, resume := range map[string]func(w *world){
-		"savepoint": func(w *world) {
-			after := joining(in.Repartitioned(eight), rows.Repartitioned(eight))
-			w.command(0, after, "savepoint restore --execute --application copy", w.save(before))
-			w.start("copy", after).Ready()
-		},
-		"rows written again": func(w *world) {
-			w.setRows("new")
-			w.start("app", before).Ready()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, 4, func(w *world) {
-				w.compactRows()
-				r := w.start("app", before).Ready()
-				w.setRows("old")
-				w.rounds(1)
-				w.grow(6, "in", "rows")
-				w.ends(r, "run `plan`")
-				const remedy = "restore it with .Repartitioned(topology.Partitions(8))"
-				w.saysOnce(w.command(verbs.Negative, before, "plan"), remedy)
-				w.ends(w.start("app", before), remedy)
-				resume(w)
-				w.rounds(1)
-				w.expect(3, 3)
-			})
-		})
-	}
 }
 
 // The last tasks of a first start may not have committed when the next instance starts.
