@@ -29,8 +29,9 @@ func (c *Client) AwaitTasks(ctx context.Context, holder string, waits func(why s
 	p, err := l.set(ctx, r)
 	for told, tick := "", time.After(time.Second); err == nil; {
 		entries, changed := c.log.Entries()
-		// Tasks on their way to the offsets of another pause acknowledge nothing.
-		isOnItsWay := func(x Pause) bool { return x.Holder != holder && x.Stage == Approaching }
+		// Tasks on their way to the offsets of another pause acknowledge nothing. Another wait for the
+		// tasks has no offsets, and must not end this one (TestTwoWaitsForTasksBothOutlastARestore).
+		isOnItsWay := func(x Pause) bool { return x.Stage == Approaching && !x.StopsNone }
 		if p, err = c.latest(p); err != nil || p.Stage > Approaching || slices.ContainsFunc(parse(entries), isOnItsWay) {
 			return err
 		}

@@ -72,6 +72,37 @@ func TestWaitForTasksStopsNoNewMatchOfAPattern(t *testing.T) {
 	})
 }
 
+func TestTwoWaitsForTasksBothOutlastARestore(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
+		first := w.Start(counting(), w.Config("app")).Ready()
+		w.Send("words", "a=1")
+		w.Settled("app", "words")
+		w.OK(first.Stop())
+		cold := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "app-counts-changelog", Count: -1,
+			Err: kerr.OffsetNotAvailable})
+		config := w.Config("app")
+		config.StateDir = w.T.TempDir()
+		w.Start(counting(), config)
+		w.Wait(5 * time.Second)
+		ended := make(chan error, 2)
+		for _, holder := range []string{"backfill", "savepoint"} {
+			c := w.pauseClient(new(Cable))
+			w.OK(c.Prepare(w.T.Context()))
+			go func() { ended <- c.AwaitTasks(w.T.Context(), holder, func(string) {}) }()
+			w.Wait(5 * time.Second)
+		}
+		if len(ended) > 0 {
+			t.Errorf("%d of the waits have ended while the task restores", len(ended))
+		}
+		cold.Remove()
+		if !w.Until(time.Minute, func() bool { return len(ended) == 2 }) {
+			t.Fatal("a wait goes on although the task runs")
+		}
+		w.OK(errors.Join(<-ended, <-ended))
+	})
+}
+
 func TestNothingIsAwaitedBesideAMemberThatIsTooOld(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
