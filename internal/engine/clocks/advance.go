@@ -119,8 +119,10 @@ func (ag *agenda) stepOf(x *Item, next int64) (due, reach int64) {
 		// A timer that replaces itself is always due, and would run for ever at one time
 		// (TestTimerThatReplacesItselfWaitsForItsClock).
 		due = max(x.nextStep, reach)
-	case x.kind == Expiry && o.link.plan.KeepsOrder && o.nudged <= o.Now():
-		return Never, reach // see expireBefore
+	case x.kind == Expiry && o.link.plan.KeepsOrder && o.nudged <= o.Now() && !ag.keepsTimes(x):
+		// See expireBefore. With Ordered, it would give deletes the time of a record whose place has
+		// not led the clock there (TestDeleteOfAnExpiredRowHasTheSameTimeBeforeATombstone).
+		return Never, reach
 	case o.Now() < 0: // the clock has no time yet, and the steps would begin in 1970
 		due = max(due, reach)
 	case ag.isOrdered,

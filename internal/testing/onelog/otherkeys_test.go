@@ -57,6 +57,30 @@ func TestDeleteOfAnExpiredRowHasTheSameTimeAfterAnyGap(t *testing.T) {
 	}
 }
 
+// The place of a tombstone under TimedBy is no watermark, but its timestamp moves the task's time.
+func TestDeleteOfAnExpiredRowHasTheSameTimeBeforeATombstone(t *testing.T) {
+	timed := loneRows.TimedBy(func(_, row string) time.Time {
+		at, _ := time.Parse(time.RFC3339, row)
+		return at
+	})
+	top := loneTopology(t, func(b *topology.Builder) {
+		b.Stream(loneEvents).JoinTable(b.Table("rows", timed, store.FiniteKeys(9)), loneRow).
+			ToTable("latest", store.TTL(8*time.Second)).To(loneResults)
+	})
+	for _, hasOtherKey := range []bool{false, true} {
+		d := topologytest.New(t, top)
+		d.Input(loneRows).SendAt(d.At(0), "ann", d.At(0).Format(time.RFC3339))
+		d.Input(loneEvents).SendAt(d.At(time.Second), "ann", "order")
+		if hasOtherKey {
+			d.Input(loneEvents).SendAt(d.At(11*time.Second), "bob", "order")
+		}
+		d.Input(loneRows).SendNullAt(d.At(12*time.Second), "cy")
+		if got := d.Output(loneResults).Take(); len(got) != 2 || !got[1].Time.Equal(d.At(10*time.Second)) {
+			t.Errorf("with another key %t: got %v, want a delete after 10 s", hasOtherKey, got)
+		}
+	}
+}
+
 func TestRowAfterTheWaitIsNotJoinedInAQuietPartition(t *testing.T) {
 	d := topologytest.New(t, loneTopology(t, func(b *topology.Builder) {
 		joined := b.Stream(loneEvents).
