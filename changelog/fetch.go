@@ -68,10 +68,14 @@ func (r *Reader) fetch(s *source, offset int64, size int32) fetched {
 		nothing.err, nothing.final = err, final(err)
 		return nothing
 	}
+	level := kgo.ReadCommitted()
+	if s.logRange.IsRaw {
+		level = kgo.ReadUncommitted()
+	}
 	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		KeepControlRecords: true,
 		Offset:             offset,
-		IsolationLevel:     kgo.ReadCommitted(),
+		IsolationLevel:     level,
 		Topic:              s.logRange.Topic,
 		Partition:          s.logRange.Partition,
 	}, answer, unpack, nil)

@@ -64,6 +64,8 @@ type Range struct {
 	// End, and later ones, are not restored. If a source topic is also the changelog of its table,
 	// End is the committed input offset.
 	End int64
+	// IsRaw adds transaction markers and aborted records, so that only compaction leaves gaps.
+	IsRaw bool
 }
 
 // String returns the topic and the partition, for messages.

@@ -169,7 +169,7 @@ func (s *restore) take(got fetched, apply func([]Record) error) error {
 		if rec.Offset >= s.logRange.End {
 			break
 		}
-		if rec.Attrs.IsControl() {
+		if rec.Attrs.IsControl() && !s.logRange.IsRaw {
 			continue
 		}
 		bytes += int64(len(rec.Key) + len(rec.Value))

@@ -76,6 +76,24 @@ func (c *Cluster) Read(ctx context.Context, r changelog.Range, visit func(change
 	return fmt.Errorf("read %s from offset %d to %d: %w", r, r.From, r.End, withGrant(errors.Unwrap(err)))
 }
 
+// HasGap reports whether compaction has removed a record of a range. It reads up to the first record
+// with a timestamp after sparedFrom, which is too young for compaction.
+func (c *Cluster) HasGap(ctx context.Context, r changelog.Range, sparedFrom int64) (bool, error) {
+	r.IsRaw = true // else each transaction would leave a gap
+	next, isSpared := r.From, false
+	err := c.Read(ctx, r, func(x changelog.Record) error {
+		if x.Offset > next {
+			return ErrStop
+		}
+		next, isSpared = x.Offset+1, x.Timestamp > sparedFrom
+		if isSpared {
+			return ErrStop
+		}
+		return nil
+	})
+	return next < r.End && !isSpared, err
+}
+
 // scan calls visit for the committed records of a range, and returns the next offset.
 func (c *Cluster) scan(ctx context.Context, r changelog.Range, visit func(changelog.Record) error) (int64, error) {
 	return c.Changelogs.Restore(ctx, r, func(records []changelog.Record) error {

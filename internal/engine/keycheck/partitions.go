@@ -113,7 +113,13 @@ func (p *PartitionCheck) Remedy() string {
 // HasGrown reports whether fewer partitions explain all keys in a wrong one, and no other hash
 // does. It is a guess.
 func (p *PartitionCheck) HasGrown() bool {
-	return p.Misplaced >= sampleSure && !p.HasPartitioner && p.fewer == p.Misplaced && max(p.crc32, p.fnv) < p.Misplaced
+	return p.Misplaced >= sampleSure && p.FitsFewer() && max(p.crc32, p.fnv) < p.Misplaced
+}
+
+// FitsFewer reports whether keys are in a wrong partition, and fewer partitions explain them all. For
+// a few keys, that may be chance.
+func (p *PartitionCheck) FitsFewer() bool {
+	return p.Misplaced > 0 && !p.HasPartitioner && p.fewer == p.Misplaced
 }
 
 func (p *PartitionCheck) producerRemedy() string {

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
@@ -64,6 +66,26 @@ func TestCutoverFromASavepointKeepsTheRowsOfBothVersions(t *testing.T) {
 			w.expect(want)
 		})
 	}
+}
+
+func TestCutoverSendsNoRowWhoseTombstoneWasCompactedAway(t *testing.T) {
+	const copyOfOut = shadow + "-out-trial-topic"
+	inWorld(t, func(b *topology.Builder) { b.Table("rows", in, many).To(out) }, func(w *world) {
+		w.send("ann=1 bo=1")
+		w.run(0, "dualrun start v2 --execute")
+		w.start(shadow)
+		w.send("f=3 g=3 h=3 i=3") // so that the copy keeps its first offset
+		w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("ann")})
+		w.send("bo=2 cy=2 di=2 ed=2")
+		// The small copy is compacted long before the real topic.
+		short := []kadm.AlterConfig{{Name: "delete.retention.ms", Value: new("1")}}
+		_, err := w.Admin.AlterTopicConfigs(w.T.Context(), short, copyOfOut)
+		w.OK(err)
+		w.compacts(copyOfOut)
+		w.Fake.Compact()
+		w.run(0, cutover)
+		w.expect("bo=2 cy=2 di=2 ed=2 f=3 g=3 h=3 i=3")
+	})
 }
 
 func TestCutoverKeepsWhatTheNewVersionCannotKnow(t *testing.T) {
@@ -253,5 +275,20 @@ func TestRollbackRevivesNoErasedKey(t *testing.T) {
 		w.run(0, eraseAnn)
 		w.run(0, cutover, "--back")
 		w.expect("bo=7")
+	})
+}
+
+func TestErasureBeforeTheDualRunExcusesNoLaterOne(t *testing.T) {
+	inWorld(t, totals, func(w *world) {
+		w.send("ann=5")
+		w.run(0, eraseAnn)
+		w.send("ann=3")
+		w.run(0, "dualrun start v2 --execute")
+		w.start(shadow)
+		w.run(0, cutover)
+		w.run(0, eraseAnn, "--application", shadow)
+		w.send("ann=1")
+		w.run(verbs.Negative, cutover, "--back").Says(`key "ann" was erased`)
+		w.expect("ann=1")
 	})
 }

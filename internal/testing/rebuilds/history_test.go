@@ -4,6 +4,7 @@ package rebuilds
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -84,6 +85,50 @@ func TestOnlyStateThatNeedsTheHistoryIsRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTransactionsAreNotTakenForCompaction(t *testing.T) {
+	inWorld(t, totals, func(w *world) {
+		w.compacts("in")
+		ctx := w.T.Context()
+		producer, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+			kgo.TransactionalID("producer"))
+		w.OK(err)
+		defer producer.Close()
+		for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit, kgo.TryCommit} {
+			w.OK(producer.BeginTransaction())
+			w.OK(producer.ProduceSync(ctx, &kgo.Record{Topic: "in", Key: []byte("ann"), Value: []byte("5")}).FirstErr())
+			w.OK(producer.EndTransaction(ctx, end))
+		}
+		w.expect("ann=15")
+		w.stop("app")
+		w.run(0, "dualrun start v2 --from earliest")
+		w.run(0, "reset")
+		w.Fake.Compact()
+		w.run(verbs.Negative, "reset").Says("compaction may have removed")
+	})
+}
+
+func TestBackfillFindsTheGrowthOfAnInputWithFewKeys(t *testing.T) {
+	inWorld(t, totals, func(w *world) {
+		const backfill, want = "backfill totals --no-save --execute", "a=2 b=2 c=2 d=2 e=2 f=2 g=2"
+		w.send("a=1 b=1 c=1 d=1 e=1 f=1 g=1")
+		dir := filepath.Join(w.T.TempDir(), "savepoint")
+		w.run(0, "savepoint create --execute", dir)
+		w.stop("app")
+		_, err := w.Admin.UpdatePartitions(w.T.Context(), 4, "in")
+		w.OK(err)
+		w.Wait(10 * time.Minute) // for the producer's metadata
+		w.run(0, "savepoint restore --replace --execute", dir)
+		w.start("app")
+		later := filepath.Join(w.T.TempDir(), "later")
+		w.run(0, "savepoint create --execute", later)
+		w.send("a=1 b=1 c=1 d=1 e=1 f=1 g=1")
+		w.expect(want)
+		w.run(verbs.Negative, backfill, allowMissing).Says("in has probably got more partitions")
+		w.run(0, backfill, "--start", later)
+		w.expect(want)
+	})
 }
 
 func TestGrownInputIsNotReadAgain(t *testing.T) {

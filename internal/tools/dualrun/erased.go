@@ -222,7 +222,8 @@ func (x *erasedKeys) judge(ctx context.Context, l *searchedLog) error {
 		isRepeated := slices.ContainsFunc(x.taken, func(e correction.Entry) bool {
 			// A shadow has copies of the giver's earlier erasures, and a retired version has given its own.
 			isOwn := !hasEntry(x.given, e) || x.to.Role.Heir != ""
-			return isOwn && l.concerns(e) && erase.IsOf(e, []byte(owner))
+			// One from before the copy is in both states, and repeats no later one.
+			return isOwn && x.r.isAfterCopy(e) && l.concerns(e) && erase.IsOf(e, []byte(owner))
 		})
 		// An heir that was behind has read older records after its erasure. Windows do not show that,
 		// because expired ones stay in a changelog.

@@ -54,17 +54,47 @@ func (s *tableSet) newTable(ctx context.Context, catalog *text.Catalog, name str
 	hasWindows := func(n *graph.Node) bool { return n.Sends == graph.Updates && flow.StoreOf(n).Layout.Form.Tail() > 0 }
 	dropsDeletes := slices.ContainsFunc(upstream, func(n *graph.Node) bool { return n.DropsDeletes })
 	hasStart := role.Starts[name] != nil
-	hasPast := false
-	for _, at := range role.Starts[name] {
-		hasPast = hasPast || at > 0
-	}
 	x.inherits = hasStart && !slices.Contains(s.options.SharedOutputs, name)
 	// Compaction removes the row of the start once the giver has replaced it.
-	x.knowsAllKeys = x.inherits && !dropsDeletes && !(hasPast && s.r.compaction(ctx, name) != "")
+	x.knowsAllKeys = x.inherits && !dropsDeletes && !(x.hasPast() && s.r.compaction(ctx, name) != "")
 	// The operator has accepted short totals, but nobody was asked about partial windows.
 	lacksInput := !hasStart && role.Copied.IsZero() && role.Heir == ""
 	x.isPartial = (lacksInput || s.lacksWindows) && slices.ContainsFunc(upstream, hasWindows)
 	return x
+}
+
+// findLostDeletes distrusts the rows of the start once the heir's copy has been compacted. That
+// removes tombstones too, so the cut-over would send a row that the heir has deleted.
+func (s *tableSet) findLostDeletes(ctx context.Context, x *table) error {
+	if !x.inherits || !x.hasPast() || s.r.compaction(ctx, x.own) == "" {
+		return nil
+	}
+	ranges, err := s.to.existingRanges(ctx, cluster.Stable, x.own)
+	if err != nil {
+		return err
+	}
+	for _, r := range ranges {
+		r.From = max(r.From, x.starts[x.own][r.Partition])
+		if r.From >= r.End {
+			continue
+		}
+		hasGap, err := s.to.HasGap(ctx, r, engine.Never)
+		if err != nil || hasGap {
+			x.inherits = false
+			return err
+		}
+	}
+	return nil
+}
+
+// hasPast reports whether the real topic had records at the start.
+func (x *table) hasPast() bool {
+	for _, at := range x.starts[x.Name] {
+		if at > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // read continues to read the partitions of one of the two topics.

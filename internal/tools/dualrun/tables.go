@@ -129,6 +129,9 @@ func (s *tableSet) add(ctx context.Context, names []string) (err error) {
 			continue
 		}
 		x := s.newTable(ctx, catalog, name)
+		if err := s.findLostDeletes(ctx, x); err != nil {
+			return err
+		}
 		x.logs, err = diff.New("", s.options.Memory/2/int64(len(names)))
 		if err != nil {
 			return err

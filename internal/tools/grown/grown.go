@@ -40,6 +40,7 @@ func Note(ctx context.Context, c *admin.Client, ranges []changelog.Range) []stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
+	others := []graph.KeyHash{graph.Librdkafka, graph.Sarama} // those that explain the place of each key
 	for _, r := range ranges[:min(n, mostPartitions)] {
 		if r.From >= r.End {
 			continue
@@ -48,6 +49,8 @@ func Note(ctx context.Context, c *admin.Client, ranges []changelog.Range) []stri
 		err := c.Read(ctx, r, func(x changelog.Record) error {
 			if key := x.Key[:max(0, len(x.Key)-tail)]; x.Key != nil {
 				check.Count(key, n, r.Partition, check.Hash.Partition(key, n), x.Offset, func() string { return "" })
+				isElsewhere := func(h graph.KeyHash) bool { return h.Partition(key, n) != r.Partition }
+				others = slices.DeleteFunc(others, isElsewhere)
 			}
 			if left--; left == 0 {
 				return cluster.ErrStop
@@ -55,13 +58,26 @@ func Note(ctx context.Context, c *admin.Client, ranges []changelog.Range) []stri
 			return nil
 		})
 		if err != nil {
-			return []string{fmt.Sprintf("Not checked: whether %s has grown: %v.", check.Topic, err)}
+			return notChecked(check.Topic, err)
 		}
 	}
-	if !check.HasGrown() {
+	hasGrown := check.HasGrown()
+	if !hasGrown && check.FitsFewer() && len(others) == 0 {
+		// State follows a growth only by a restore. After one, a single key is evidence enough.
+		offsets, err := c.Committed(ctx, false)
+		if err != nil {
+			return notChecked(check.Topic, err)
+		}
+		hasGrown = slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return o.Meta.RestoredAt() > 0 })
+	}
+	if !hasGrown {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s has probably got more partitions: %d of %d sampled keys lie where fewer would put "+
 		"them. If it is read from there, the old and the new records of a key go to different tasks, and results are "+
 		"wrong. A savepoint moves the state instead (docs/savepoints.md).", check.Topic, check.Misplaced, check.Sampled)}
+}
+
+func notChecked(topic string, err error) []string {
+	return []string{fmt.Sprintf("Not checked: whether %s has grown: %v.", topic, err)}
 }

@@ -153,20 +153,16 @@ func (s *Survey) findLack(ctx context.Context, partitions []Reread, needsEach bo
 	return nil, nil
 }
 
-// hasGap reports whether an offset has no record, up to the first record that is too young for
-// compaction. Transaction markers look the same.
-func (s *Survey) hasGap(ctx context.Context, p Reread, sparedFrom int64) (hasGap bool, err error) {
-	next := p.Needed
-	if p.read().From >= p.End {
-		return next < p.End, nil
+// hasGap reports whether compaction has removed a needed record.
+func (s *Survey) hasGap(ctx context.Context, p Reread, sparedFrom int64) (bool, error) {
+	needed := p.Range
+	needed.From = p.Needed
+	if needed.From >= needed.End {
+		return false, nil
+	} else if needed.From < p.From {
+		return true, nil
 	}
-	err = s.c.Read(ctx, p.read(), func(r changelog.Record) error {
-		hasGap, next = r.Offset > next, r.Offset+1
-		if hasGap || r.Timestamp > sparedFrom {
-			return cluster.ErrStop
-		}
-		return nil
-	})
+	hasGap, err := s.c.HasGap(ctx, needed, sparedFrom)
 	return hasGap, UnlessDeleted(err)
 }
 
