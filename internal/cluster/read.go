@@ -76,8 +76,8 @@ func (c *Cluster) Read(ctx context.Context, r changelog.Range, visit func(change
 	return fmt.Errorf("read %s from offset %d to %d: %w", r, r.From, r.End, withGrant(errors.Unwrap(err)))
 }
 
-// HasGap reports whether compaction has removed a record of a range. It reads up to the first record
-// with a timestamp after sparedFrom, which is too young for compaction.
+// HasGap reports whether compaction has removed a record of a range. It reads up to the first
+// record with a timestamp after sparedFrom, which is too young for compaction.
 func (c *Cluster) HasGap(ctx context.Context, r changelog.Range, sparedFrom int64) (bool, error) {
 	r.IsRaw = true // else each transaction would leave a gap
 	next, isSpared := r.From, false

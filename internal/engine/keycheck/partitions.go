@@ -116,8 +116,8 @@ func (p *PartitionCheck) HasGrown() bool {
 	return p.Misplaced >= sampleSure && p.FitsFewer() && max(p.crc32, p.fnv) < p.Misplaced
 }
 
-// FitsFewer reports whether keys are in a wrong partition, and fewer partitions explain them all. For
-// a few keys, that may be chance.
+// FitsFewer reports whether keys are in a wrong partition, and fewer partitions explain them all.
+// For a few keys, that may be chance.
 func (p *PartitionCheck) FitsFewer() bool {
 	return p.Misplaced > 0 && !p.HasPartitioner && p.fewer == p.Misplaced
 }

@@ -90,7 +90,8 @@ func (j *judge) endsWithSameRows(n *node, ref *reference) bool {
 		return true
 	case holdsRows(n), n.uses("does not commute"):
 		return false
-	// Windows wait for held results, so plan does not name them. See TestWindowsAfterHeldUpdatesAreExact.
+	// Windows wait for held results, so plan does not name them. See
+	// TestWindowsAfterHeldUpdatesAreExact.
 	case n.out == aWindowTable && !n.in[0].isTable():
 		return j.ignoresOrder(n, ref)
 	case n.out == aWindowTable && len(n.parents) == 1:
