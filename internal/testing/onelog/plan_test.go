@@ -16,10 +16,14 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func TestPlanSaysWhereOrderEnds(t *testing.T) {
 	fold := func(s stream) { s.GroupByKey().Reduce("folded", few, mix) }
+	hotCounts := func(b *topology.Builder) topology.WindowTable[string, int64] {
+		return b.Stream(in).GroupBy(byID, topology.HotKeys()).Windowed(window.Tumbling(minute).Grace(minute)).Count("n")
+	}
 	for name, c := range map[string]struct {
 		declare job
 		want    []string // a part of each line
@@ -48,6 +52,27 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 			same := func(r processor.Record[string, event]) processor.Record[string, event] { return r }
 			endCounts(b.Stream(in).MapRecord(same), hour)
 		}), []string{"gives records earlier times"}},
+		"MapRecord before a TTL": {ordered(func(b *topology.Builder) {
+			same := func(r processor.Record[string, event]) processor.Record[string, event] { return r }
+			b.Stream(in).MapRecord(same).GroupByKey().Count("n", store.TTL(hour))
+		}), []string{"when timers fire and entries expire; prefer TimedBy."}},
+		"updates with HotKeys": {ordered(func(b *topology.Builder) { hotCounts(b).Stream() }),
+			[]string{"cover n: commits decide what HotKeys combines"}},
+		"final results with HotKeys": {ordered(func(b *topology.Builder) { finals(hotCounts(b)) }), nil},
+		"MaxLength": {ordered(func(b *topology.Builder) {
+			unpaidByTimer(rekeyed(b), minute, processor.StreamTime).GroupByKey().
+				Sessions(window.Sessions(minute).Grace(minute).MaxLength(hour)).Count("visits")
+		}), []string{"where MaxLength cuts a session"}},
+		"long history": {ordered(func(b *topology.Builder) {
+			numbers(b.Stream(in).InOrder("sorted", minute).JoinAsOf(history(b), rowOf))
+		}), nil},
+		"short history": {ordered(func(b *topology.Builder) {
+			numbers(b.Stream(in).InOrder("sorted", hour).JoinAsOf(history(b), rowOf))
+		}), []string{"give the VersionedTable a longer one."}},
+		"SkipUnchanged": {ordered(func(b *topology.Builder) { table(b).SkipUnchanged().Stream() }), nil},
+		"SkipUnchanged after Throttle": {ordered(func(b *topology.Builder) {
+			table(b).Throttle("slow", second).SkipUnchanged().Stream()
+		}), []string{"accept a repeated row."}},
 		"cycle": {ordered(func(b *topology.Builder) {
 			t := table(b)
 			numbers(b.Stream(in).LeftJoinTable(t, withRow).SelectKey(byRef).Repartition("back").

@@ -246,7 +246,7 @@ func TestPlanPrintsTheValuesAndNoAdviceForACorrectService(t *testing.T) {
 		w.plan(ordered(fleet)).Lacks("Settings:").Lacks("Order:")
 		w.plan(ordered(func(b *topology.Builder) { // nothing tells that a processor has no punctuator
 			b.Stream(in).ProcessValues("pass", func() relay { return relay{} }).Stream.GroupByKey().Count("n", few)
-		})).Lacks("Order:")
+		})).Says("Order: Ordered does not cover n: if pass (", "sends from a punctuator")
 		w.plan(strict(func(b *topology.Builder) {
 			b.Stream(in).InOrder("sorted", minute).GroupByKey().Count("failures", store.TTL(hour))
 		})).Says("Order: Ordered does not cover failures")

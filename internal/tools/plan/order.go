@@ -15,25 +15,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/places"
 )
 
-// disorders says why Ordered does not cover a node, and what helps. Each takes the causes.
-var disorders = [...]string{
-	graph.InCycle: "a cycle of sub-topologies, closed by %s, is read as records arrive; " +
-		"use functions that give the same result in any order",
-	graph.HeldResults: "timing decides when the held results of %s meet other state; " +
-		"in a join, JoinAsOf finds the row of a result's time",
-	graph.GlobalRows: "a global table gives %s its rows of the moment; use a Table for those of a record's time",
-	graph.Calls:      "the calls of %s get the answers of the moment; use a Table for those of a record's time",
-	graph.UsersTopic: "records lose their order in %s, which the topology writes and reads; use Repartition",
-}
-
-// These take the place of disorders for a join with a table, which no choice of functions helps.
-const (
-	joinAfterInOrder = "%s holds records back, so they may find rows that are newer than they are; " +
-		"join before InOrder, or use JoinAsOf"
-	joinWithForeign = "a cycle of sub-topologies, closed by %s, is read as records arrive, so records may find old " +
-		"rows; in place of a join with the result of JoinForeign, join the stream with one table after the other"
-)
-
 // loads says what a table loads first, and why.
 var loads = [...]string{
 	graph.LoadsSnapshot: "The snapshot at the beginning of %s is loaded first, because its times are those of the copy.",
@@ -45,7 +26,9 @@ var loads = [...]string{
 // DescribeOrder returns Plan.Order.
 func DescribeOrder(g *graph.Graph) (lines []string) {
 	if g.IsOrdered {
-		lines = append(describeExceptions(g), describeLimits(g)...)
+		for _, limit := range OrderLimits(g) {
+			lines = append(lines, limit.Text)
+		}
 	} else if nodes := g.OrderDependent(); len(nodes) > 0 {
 		lines = append(lines, fmt.Sprintf("Records can reach %s out of order, through a repartition topic. "+
 			"If that matters, as for joins, TTLs and timers, add b.Ordered().", namesOf(g, nodes)))
@@ -57,63 +40,6 @@ func DescribeOrder(g *graph.Graph) (lines []string) {
 			lines = append(lines, fmt.Sprintf(loads[in.Load], in.Name))
 		}
 	}
-	return lines
-}
-
-func describeExceptions(g *graph.Graph) (lines []string) {
-	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
-	nodes, causes := make(map[string][]*graph.Node), make(map[string][]*graph.Node)
-	for _, x := range g.AdvisedExceptions() {
-		format := adviceFor(f, x)
-		nodes[format], causes[format] = append(nodes[format], x.Node), append(causes[format], x.Cause)
-	}
-	for _, format := range append([]string{joinAfterInOrder, joinWithForeign}, disorders[:]...) {
-		if len(nodes[format]) > 0 {
-			lines = append(lines, fmt.Sprintf("Ordered does not cover %s: "+format+".",
-				namesOf(g, nodes[format]), namesAndPlacesOf(g, causes[format])))
-		}
-	}
-	return lines
-}
-
-// adviceFor returns the text for an exception, which takes its causes.
-func adviceFor(f *graph.Flow, x graph.OrderException) string {
-	var writers []*graph.Node
-	for _, store := range x.Node.Lookups {
-		writers = append(writers, f.Writers[store]...)
-	}
-	joinsTable := x.Node.LooksUpRows && len(writers) > 0
-	isForeign := func(n *graph.Node) bool { return n.Foreign != nil }
-	switch {
-	case joinsTable && x.Why == graph.HeldResults && x.Cause.Sorts():
-		return joinAfterInOrder
-	case joinsTable && x.Why == graph.InCycle && slices.ContainsFunc(f.Upstream(nil, writers...), isForeign):
-		return joinWithForeign
-	}
-	return disorders[x.Why]
-}
-
-// describeLimits names the nodes that get their records in order, and still leave something to
-// timing.
-func describeLimits(g *graph.Graph) (lines []string) {
-	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
-	hasWindows := func(n *graph.Node) bool { return f.StoreOf(n).HasRetention() }
-	var merging, retiming []*graph.Node
-	for _, n := range f.Nodes {
-		switch {
-		case n.Sends == graph.Updates && n.Holds == graph.UntilCommit:
-			merging = append(merging, n)
-		case n.SetsTime && slices.ContainsFunc(f.Downstream(nil, n), hasWindows):
-			retiming = append(retiming, n)
-		}
-	}
-	add := func(nodes []*graph.Node, format string) {
-		if len(nodes) > 0 {
-			lines = append(lines, fmt.Sprintf(format, namesAndPlacesOf(g, nodes)))
-		}
-	}
-	add(merging, "Commits decide which updates %s leaves out; the last row is the same.")
-	add(retiming, "If %s gives records earlier times, timing decides which are late beyond the grace; prefer TimedBy.")
 	return lines
 }
 
