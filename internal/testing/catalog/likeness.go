@@ -148,10 +148,10 @@ func (j *judge) ignoresOrder(n *node, ref *reference) bool {
 // resultsOf returns the reference's results of a node, with the bursts that make them due in any
 // partition.
 //
-// A window is due once a partition that feeds it has passed its time. But entries expire by all
-// records of their task, such as the rows of a joined table. The update that an expiry sends can so
-// be ahead of the window's sources. In the reference it closes the windows of all keys, and in an
-// application at most those of its own task. The others wait for the sources. See
+// A window is due once a partition that feeds it has passed its time. But entries expire, and
+// timers fire, by all records of their task, such as the rows of a joined table. What they send can
+// so be ahead of the window's sources. In the reference it closes the windows of all keys, and in
+// an application at most those of its own task. The others wait for the sources. See
 // TestExpiryAheadOfAStreamMakesNoWindowOfAnotherTaskDue.
 func (j *judge) resultsOf(n *node, ref *reference) []result {
 	results := slices.Clone(ref.results[n.output()])
@@ -162,7 +162,7 @@ func (j *judge) resultsOf(n *node, ref *reference) []result {
 		if !holder.has(holds) {
 			continue
 		}
-		updates, reached := ref.expiringBefore(holder), j.newestByBurst(holder)
+		updates, reached := ref.clockedBefore(holder), j.newestByBurst(holder)
 		for i, r := range results {
 			if r.burst < 0 {
 				continue
@@ -182,13 +182,13 @@ func (j *judge) resultsOf(n *node, ref *reference) []result {
 	return results
 }
 
-// expiringBefore returns the results of the nodes with a TTL whose records reach a node.
-func (ref *reference) expiringBefore(n *node) (all []result) {
+// clockedBefore returns the results of the nodes with a TTL or timers whose records reach a node.
+func (ref *reference) clockedBefore(n *node) (all []result) {
 	for _, p := range n.leaders() {
-		if p.holder().ttl > 0 {
+		if p.holder().ttl > 0 || p.hasTimers() {
 			all = append(all, ref.results[p.output()]...)
 		}
-		all = append(all, ref.expiringBefore(p)...)
+		all = append(all, ref.clockedBefore(p)...)
 	}
 	return all
 }
