@@ -19,6 +19,11 @@ func TestUnreadableStoreIsSetAsideIfItIsTheLastCopy(t *testing.T) {
 		x.reset()
 		x.version(x.b, x.Config("app"), "c=c", "d=d")
 	}
+	truncated := func(x *incident, _ string) {
+		x.deleteRecords("app-counts-changelog")
+		x.refused("has lost its records before offset 3")
+		x.c.AllowMovedOffsets = true
+	}
 	noLabel := func(x *incident, dir string) { x.OK(os.Remove(filepath.Join(dir, "LABEL"))) }
 	for name, c := range map[string]struct {
 		file, content string
@@ -28,7 +33,7 @@ func TestUnreadableStoreIsSetAsideIfItIsTheLastCopy(t *testing.T) {
 		"crash, intact changelog":    {"STATE", crashed, intact, false},
 		"crash, new changelog":       {"STATE", crashed, refilled, true},
 		"damage, new changelog":      {"rows/MANIFEST", "x", refilled, true},
-		"damage, lost records":       {"STATE", "x", func(x *incident, _ string) { x.deleteRecords("app-counts-changelog") }, true},
+		"damage, lost records":       {"STATE", "x", truncated, true},
 		"no label, intact changelog": {"STATE", crashed, noLabel, false},
 		"no label, new changelog":    {"STATE", crashed, func(x *incident, dir string) { noLabel(x, dir); x.reset() }, true},
 		"unused, new changelog": {"STATE", crashed, func(x *incident, dir string) {
