@@ -420,10 +420,8 @@ func TestWrongCleanupPolicyIsSetAsPrinted(t *testing.T) {
 				x.c.StateDir = x.T.TempDir()
 				printed := command.FindStringSubmatch(x.refused("cleanup.policy is "+c.policy, "--add-config").Error())
 				if set(printed[1], printed[2], printed[3]); c.hasLostRows {
-					x.equalsBatch("")
+					x.refused("has lost its records before offset 3")
 					x.reset()
-					x.equalsBatch("aababcd")
-					return
 				}
 				x.equalsBatch("aab")
 			})

@@ -101,11 +101,11 @@ func TestUnfinishedDeployIsRefused(t *testing.T) {
 	inWorld(t, "one member would not reopen", groups, func(w *world) {
 		w.history()
 		c := w.config()
-		c.Guarantee = kolk.AtLeastOnce // its acknowledgements are those of 0.4.0
+		c.Guarantee = kolk.AtLeastOnce
 		w.add(c, false)
 		w.Wait(time.Minute)
 		untouched := w.keeps("app-s-changelog")
-		w.exits(verbs.Negative, execute+"s", "runs kolk 0.4.0")
+		w.exits(verbs.Negative, execute+"s", "would not reopen its tasks")
 		untouched()
 		w.resumes()
 	})

@@ -189,7 +189,10 @@ func TestCopyHidesNoLostRecords(t *testing.T) {
 		before.AddOffset("app-counts-changelog", 0, 10, -1)
 		_, err := w.Admin.DeleteRecords(w.T.Context(), before)
 		w.OK(err)
-		if err := w.start().Failed(); !strings.Contains(err.Error(), "has lost its records before offset 10") {
+		second := w.start().Ready() // with a standby, which it must not promote
+		w.OK(w.first.Stop())
+		err = second.Failed()
+		if !strings.Contains(err.Error(), "has lost its records before offset 10") {
 			w.T.Errorf("the instance ends with %v", err)
 		}
 	})
