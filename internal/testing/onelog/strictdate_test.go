@@ -53,7 +53,7 @@ func TestWrongDateIsDroppedInEveryKindOfRun(t *testing.T) {
 		},
 		"nightly job": func(w *world) []string {
 			want := w.salesWithAWrongDate(0)
-			w.verb(0, byMinute, nightly)
+			w.verb(3, byMinute, nightly) // it has dropped a record
 			w.start(kolk.Config{}, byMinute)
 			return want
 		},
