@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -31,8 +32,12 @@ func (m *migration) router(in *savepoint.Position, key any, topic string) *route
 		key = r.Own
 	}
 	r.to = text.NewCodec(m.ctx, r.Key, r.At)
+	at := m.targetOf(topic)
+	if at.Topic == r.At.Topic {
+		at.JoinedWith = r.At.JoinedWith
+	}
 	for {
-		r.from = text.NewCodec(m.ctx, key, serde.Target{Topic: topic, Key: true, Use: serde.Reads})
+		r.from = text.NewCodec(text.ReadOnly(m.ctx), key, at)
 		if r.from.Type() == r.to.Type() || span.TailOf(key) == 0 {
 			break
 		}
@@ -42,6 +47,19 @@ func (m *migration) router(in *savepoint.Position, key any, topic string) *route
 	r.isSame = serde.Same(key, r.Key) && r.ByKey == nil && !reflect.ValueOf(key).MethodByName("Bind").IsValid() &&
 		!(in.Input.Repartition && hasSpellings) // Repartitioned keeps the spelling of the producer
 	return r
+}
+
+// targetOf returns the target with which a serde decodes the keys of a topic. kolk's own topics
+// have another encoding for some schemas of a registry, unless they keep the bytes of a producer.
+func (m *migration) targetOf(topic string) serde.Target {
+	at := serde.Target{Topic: topic, Key: true, Use: serde.Owns}
+	hasProducersBytes := slices.ContainsFunc(m.Client.Graph.Outputs(), func(out *graph.Output) bool {
+		return out.Full(m.Application) == topic && out.Node.Serdes != nil && out.Node.Serdes.Origin != ""
+	})
+	if hasProducersBytes || m.Client.Graph.Takes(m.Application, topic) {
+		at.Use = serde.Reads
+	}
+	return at
 }
 
 // route returns the new partition of a key that was in partition old. old is -1 for a new row.
