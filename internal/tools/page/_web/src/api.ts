@@ -41,7 +41,6 @@ export interface DeadLetters {
   topics: Array<string>;
   command: string;
   letters: Array<Letter>;
-  /** Why all keys and values are null. */
   hidden?: string;
 }
 
