@@ -60,7 +60,7 @@ jobs:
           - checks: properties,slowrace,simulate-commands,simulate-kafka,fuzz,cutovers,plans,starts,damage
           - checks: simulate-fixed,simulate-faults,simulate-repeats
           - checks: chaos,chaos-3,chaos-link,backlog,smoke,soak,bank
-          - checks: upgrade,behaviour,mixed,brokers,oldoffsets
+          - checks: upgrade,oldexamples,mixed,brokers,oldoffsets
           - checks: installs,tutorial,examples,page,measuring,drills,savepoints,reconcile,cdc,sink
     steps:
       - uses: actions/checkout@v4
