@@ -107,6 +107,7 @@ func newWorld(t *testing.T, s server, partitions int32) *world {
 		client: c.Client(t), config: kolk.Config{Application: name, Brokers: c.Seeds()}}
 	w.config.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &w.log),
 		&slog.HandlerOptions{Level: slog.LevelWarn}))
+	w.config.SharedOutputs = []string{name + ".other"} // or a test could not start a second application
 	w.admin = kadm.NewClient(w.client)
 	w.ok(c.CreateTopics(t.Context(), partitions, name+".in", w.out, name+".other"))
 	w.useSchema("a")
