@@ -40,6 +40,7 @@ type growth struct {
 	admin       *kadm.Client
 	random      *rand.Rand
 	kills       int
+	refusal     string // what a verb must fail with; empty if it must succeed
 }
 
 func TestSavepoints(t *testing.T) {
@@ -54,7 +55,7 @@ func TestSavepoints(t *testing.T) {
 			c := kafka.Shared(t)
 			r := &run{Driver: everystate.NewDriver(ctx, t, c.Name(t), kgo.SeedBrokers(c.Seeds()...)), t: t,
 				ctx: ctx, fail: fail, args: []string{"-brokers", strings.Join(c.Seeds(), ",")}}
-			g := &growth{r, binary, t.TempDir(), kadm.NewClient(c.Client(t)), rand.New(rand.NewPCG(*seed, 0)), kills}
+			g := &growth{r, binary, t.TempDir(), kadm.NewClient(c.Client(t)), rand.New(rand.NewPCG(*seed, 0)), kills, ""}
 			g.useRegistry()
 			g.Recreate(4, append(everystate.Inputs, "out")...)
 			g.Produce(g.Spread(-1))
@@ -85,7 +86,9 @@ func TestSavepoints(t *testing.T) {
 		g.Grow(8, everystate.Inputs...)
 		g.Produce(step[len(step)/2:])
 		g.killed(func(bool) { g.awaitEmptyGroup() }, "savepoint", "catch-up")
+		g.refusal = "the savepoint is written, but its restore with this build and these topics will be refused"
 		g.create()
+		g.refusal = ""
 		g.Recreate(8, "shops") // it is the changelog of its table
 		g.Group += "-grown"
 		g.restore()
@@ -236,7 +239,7 @@ func (g *growth) verb(limit time.Duration, args ...string) (hasFinished bool) {
 		must(g.t, p.Kill())
 		return false
 	}
-	if p.Err() != nil {
+	if (p.Err() != nil) != (g.refusal != "") || !strings.Contains(out.String(), g.refusal) {
 		g.t.Fatalf("%q: %s", args, out)
 	}
 	return true
