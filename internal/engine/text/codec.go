@@ -80,6 +80,9 @@ func (c *Codec) readLeniently() {
 // Name returns the name of the serde.
 func (c *Codec) Name() string { return serde.Name(c.serde) }
 
+// Use returns the use of the topic for which the codec binds its serde.
+func (c *Codec) Use() serde.Use { return c.at.Use }
+
 // Type returns the Go type of the serde's values.
 func (c *Codec) Type() reflect.Type { return c.goType }
 

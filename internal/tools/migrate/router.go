@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -53,11 +52,8 @@ func (m *migration) router(in *savepoint.Position, key any, topic string) *route
 // have another encoding for some schemas of a registry, unless they keep the bytes of a producer.
 func (m *migration) targetOf(topic string) serde.Target {
 	at := serde.Target{Topic: topic, Key: true, Use: serde.Owns}
-	hasProducersBytes := slices.ContainsFunc(m.Client.Graph.Outputs(), func(out *graph.Output) bool {
-		return out.Full(m.Application) == topic && out.Node.Serdes != nil && out.Node.Serdes.Origin != ""
-	})
-	if hasProducersBytes || m.Client.Graph.Takes(m.Application, topic) {
-		at.Use = serde.Reads
+	if t, ok := m.catalog.Topic(topic); ok { // the catalog has no changelogs
+		at.Use = t.Key.Use()
 	}
 	return at
 }
