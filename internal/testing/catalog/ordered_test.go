@@ -227,12 +227,20 @@ func TestAddedFinalWindowsMayTakeTheEndPastAnExpiry(t *testing.T) {
 }
 
 func TestExpiryAheadOfAStreamMakesNoWindowOfAnotherTaskDue(t *testing.T) {
-	const (
-		operators = "Builder.Stream Builder.Table Stream.LeftJoinTable Stream.GroupByKey Grouped.CountDistinct/TTL " +
-			"Table.Stream Stream.Repartition Stream.GroupByKey Grouped.Windowed Windowed.Reduce WindowTable.Final"
-		events = "0/a@1 0/d@2 0/a@5 "
-		finals = "out-n10"
-	)
+	checkOnlyEventsMakeWindowsDue(t, "Stream.GroupByKey Grouped.CountDistinct/TTL Table.Stream", "0/a@1 0/d@2 0/a@5 ",
+		"out-n10")
+}
+
+func TestTimerAheadOfAStreamMakesNoWindowOfAnotherTaskDue(t *testing.T) {
+	checkOnlyEventsMakeWindowsDue(t, "Stream.Process/timers", "0/a@1 0/d@2 0/a@15 ", "out-n08")
+}
+
+// checkOnlyEventsMakeWindowsDue puts some operators between a join and final windows. It removes
+// the windows of key d from the outputs. The oracle must miss them after an event, and not after a
+// row.
+func checkOnlyEventsMakeWindowsDue(t *testing.T, between, events, finals string) {
+	operators := "Builder.Stream Builder.Table Stream.LeftJoinTable " + between +
+		" Stream.Repartition Stream.GroupByKey Grouped.Windowed Windowed.Reduce WindowTable.Final"
 	for _, row := range []struct {
 		name, last string
 		isDue      bool
