@@ -150,7 +150,7 @@ func parseSQLiteType(declared string) columnType {
 		t.kind = doubleColumn
 	default:
 		t.kind = decimalColumn
-		if t.scale <= 0 { // it keeps fractions all the same
+		if t.scale <= 0 { // SQLite keeps fractions even if the type declares no scale
 			t.scale = unlimited
 		}
 	}

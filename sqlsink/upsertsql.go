@@ -34,8 +34,8 @@ func (d dialect) placeholder(i int) string {
 	return "?"
 }
 
-// renderDelete returns the statement for a tombstone. It compares the bytes of some key columns,
-// each of which takes a further argument.
+// renderDelete returns the statement for a tombstone. The statement also compares the bytes of the
+// key columns in compared. Each of these columns takes one more argument.
 func (u *upsert) renderDelete(d dialect, compared []string) string {
 	var where []string
 	for i, name := range u.keys {

@@ -209,8 +209,8 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	return string(text) + " " + m.Encode() // JSON lacks the marks of owners
 }
 
-// differInTagOfMarks reports whether two metadata are equal but for one byte, which is 2 in the
-// first and 1 in the second. This build writes marks only with tag 1.
+// differInTagOfMarks reports whether two metadata differ in exactly one byte. That byte must be 2
+// in stored and 1 in again, because this build writes marks only with tag 1.
 func differInTagOfMarks(stored, again string) bool {
 	was, _ := base64.StdEncoding.DecodeString(stored)
 	is, _ := base64.StdEncoding.DecodeString(again)

@@ -71,7 +71,7 @@ func (s *run) endInput() error {
 var wrongResultsLine = regexp.MustCompile(`Wrong results \((\S+)\)`)
 
 // judgeExit is call.err for a batch job. Exit code 3 is correct if the history has a cause for each
-// kind of wrong results that the job names. Its results are judged all the same.
+// kind of wrong results that the job names. The oracle still checks the job's results.
 func (s *run) judgeExit(c *call) error {
 	err := c.err()
 	named := wrongResultsLine.FindAllStringSubmatch(c.text, -1)

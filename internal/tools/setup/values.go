@@ -82,7 +82,7 @@ func (v value) parse(into any) error {
 		}
 		*p = topology.DeadLetter(topic)
 	default:
-		if v.name == "replication.factor" && v.text == "-1" { // the broker's default
+		if v.name == "replication.factor" && v.text == "-1" { // in Kafka Streams, this leaves the choice open too
 			v.text = "0"
 		}
 		f := reflect.ValueOf(into).Elem()
