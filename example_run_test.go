@@ -21,7 +21,7 @@ func Example() {
 	defer kafka.Close()
 
 	words := topology.NewTopic("words", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000), store.InMemory()).Store()
 	top, err := b.Build()
 	if err != nil {

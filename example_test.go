@@ -15,7 +15,7 @@ import (
 
 // A reader finds a key in whatever instance has it.
 func ExampleApp_Store() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	words := b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 		GroupByKey().
 		Count("words", store.FiniteKeys(1_000_000))

@@ -22,7 +22,7 @@ var (
 
 // counting counts the records of each key.
 func counting(opts ...topology.StateOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000), opts...).To(totals)
 	return b
 }

@@ -18,7 +18,7 @@ import (
 // server runs.
 func serving(t *testing.T) (*App, <-chan struct{}) {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(10), store.InMemory())
 	top, err := b.Build()
 	if err != nil {

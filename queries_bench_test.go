@@ -44,7 +44,7 @@ func BenchmarkBesideQueries(b *testing.B) {
 	for _, rate := range []int{0, 10_000} {
 		b.Run(fmt.Sprintf("rate=%d", rate), func(b *testing.B) {
 			for range b.N {
-				top := topology.New()
+				top := topology.NewUnordered()
 				table := top.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(keys))
 				table.To(totals)
 				built, err := top.Build()

@@ -37,7 +37,7 @@ var topics = map[string]int32{"in": 1, "out": 1}
 
 // sorting has a store with the name of the topic that its task without stores reads.
 func sorting() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("in", serde.String(), serde.String())).
 		TryMapValues(func(v string) (string, error) {
 			if v == "poison" {

@@ -16,7 +16,7 @@ import (
 )
 
 func mirror() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("in", serde.String(), serde.String())).
 		To(topology.NewTopic("out", serde.String(), serde.String()))
 	return b.Build()

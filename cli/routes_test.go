@@ -208,7 +208,7 @@ type site struct {
 }
 
 func checkingCards() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("in", serde.String(), serde.String())).
 		TryMapValues(func(v string) (string, error) {
 			if v == card {

@@ -43,7 +43,7 @@ func TestTableAndChangesFollowTheDatabase(t *testing.T) {
 	eachConnector(t, func(c *connector) {
 		lines, records := topicOf[lineKey, line](c.format+"_"+c.mode, "lines")
 		lines = lines.TimedBy(func(_ lineKey, c debezium.Change[line]) time.Time { return c.Time })
-		b, dead := topology.New(), topology.OnError(topology.DeadLetter("dead"))
+		b, dead := topology.NewUnordered(), topology.OnError(topology.DeadLetter("dead"))
 		var changes []string
 		debezium.Changes(b, lines, dead, topology.Named("in")).Peek(func(k lineKey, c debezium.Change[line]) {
 			changes = append(changes, fmt.Sprintf("%s %v %v %v", c.Op, k, c.Before, c.After))
@@ -95,7 +95,7 @@ func TestTableAndChangesFollowTheDatabase(t *testing.T) {
 }
 
 func TestTablesWithOtherKeyBytesAreJoined(t *testing.T) {
-	b, names := topology.New(), []string{"avro_adaptive", "avro_isostring", "schemas_connect", "plain_structured"}
+	b, names := topology.NewUnordered(), []string{"avro_adaptive", "avro_isostring", "schemas_connect", "plain_structured"}
 	var joined topology.Table[lineKey, *line]
 	for i, name := range names {
 		lines, _ := topicOf[lineKey, line](name, "lines")
@@ -119,7 +119,7 @@ func TestTablesWithOtherKeyBytesAreJoined(t *testing.T) {
 }
 
 func TestBuildNamesTheCallersLine(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	debezium.Rows(b, debezium.JSON[lineKey, line]("no spaces")).To(out)
 	_, err := b.Build()
 	wantError(t, err, "debezium_test.go:")
@@ -138,7 +138,7 @@ func TestAnotherFormatIsNamed(t *testing.T) {
 }
 
 func TestTopicIsNoSink(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	debezium.Changes(b, debezium.JSON[lineKey, line]("a")).To(debezium.JSON[lineKey, line]("b"))
 	defer func() { wantError(t, fmt.Errorf("%v", recover()), "cannot be written") }()
 	topologytest.Must(b.Build())

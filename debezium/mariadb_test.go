@@ -84,7 +84,7 @@ func TestRowsFollowMariaDB(t *testing.T) {
 	copies := topology.NewTopic("out", serde.JSON[itemKey](), serde.JSON[*item]())
 	eachOf(t, func(t *testing.T, connector string) {
 		items, records := mariaTopic[itemKey, item](connector, "items")
-		b := topology.New()
+		b := topology.NewUnordered()
 		debezium.Rows(b, items).ToTable("items", store.FiniteKeys(10)).To(copies)
 		d := topologytest.New(t, must(b.Build()), topologytest.Partitions(3))
 		for _, r := range records {
@@ -110,7 +110,7 @@ func (f *failure) Fatalf(format string, args ...any) { f.text += fmt.Sprintf(for
 func TestChangesNeedFlatRowsThatSayWhatHappened(t *testing.T) {
 	eachOf(t, func(t *testing.T, connector string) {
 		items, records := mariaTopic[itemKey, item](connector, "items")
-		b := topology.New()
+		b := topology.NewUnordered()
 		var changes []string
 		debezium.Changes(b, items).Peek(func(_ itemKey, c debezium.Change[item]) {
 			changes = append(changes, fmt.Sprint(c.Op, c.Before, c.After, c.Time.Year() > 2024))
@@ -133,7 +133,7 @@ func TestChangesNeedFlatRowsThatSayWhatHappened(t *testing.T) {
 
 func TestTheSourcesPolicyTakesFlatRowsThatChangesRefuses(t *testing.T) {
 	items, records := mariaTopic[itemKey, item]("plain_flat", "items")
-	b, dead := topology.New(), topology.OnError(topology.DeadLetter("dead"))
+	b, dead := topology.NewUnordered(), topology.OnError(topology.DeadLetter("dead"))
 	changes, rows := 0, 0
 	debezium.Changes(b, items, dead).Peek(func(itemKey, debezium.Change[item]) { changes++ })
 	debezium.Rows(b, items, dead).Peek(func(itemKey, *item) { rows++ })

@@ -65,7 +65,7 @@ type contextKey struct{}
 
 func open(t *testing.T, p script) (*stage, error) {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	x := b.Stream(in).Process("script", func() script { return p })
 	x.To(out)
 	x.Output(side).MapValues(func(n int64) string { return fmt.Sprint(n) }).To(topology.NewTopic("side", serde.String(), serde.String()))

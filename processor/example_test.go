@@ -43,7 +43,7 @@ func (s *silence) Process(_ *processor.Context[string, string], r processor.Reco
 
 // A processor has stores and timers. This one reports what does not come.
 func Example() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(heartbeats).Process("silence", func() *silence { return new(silence) }, lastBeat).To(silent)
 
 	d := topologytest.Must(b.Build())
@@ -76,7 +76,7 @@ func ExampleNewOutput() {
 	settings := topology.NewTopic("settings", serde.String(), serde.String())
 	bad := topology.NewTopic("bad-lines", serde.String(), serde.String())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	parsed := b.Stream(lines).Process("parse", func() parse { return parse{} })
 	parsed.To(settings)
 	parsed.Output(malformed).To(bad)

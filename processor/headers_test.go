@@ -55,7 +55,7 @@ func TestApicuriosIDsStayWithTheirTypeAndFormat(t *testing.T) {
 			s.MapRecordValues(addOwn).WithValue(text).Repartition("r").MapValues(strings.ToUpper).To(plain)
 		}, own},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		c.write(b.Stream(in))
 		built, err := b.Build()
 		if err != nil {
@@ -77,7 +77,7 @@ func TestApicuriosIDsStayWithTheirTypeAndFormat(t *testing.T) {
 func TestApicuriosIDsOfAnotherSourceDoNotGoOn(t *testing.T) {
 	text := serde.String()
 	old, in := topology.NewTopic("old", text, serde.JSON[string]()), topology.NewTopic("in", text, text)
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(old).Merge(b.Stream(in)).MapValues(strings.ToUpper).To(topology.NewTopic("out", text, text))
 	built, err := b.Build()
 	if err != nil {

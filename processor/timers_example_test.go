@@ -56,7 +56,7 @@ func (p *reminder) Process(_ *processor.Context[string, string], r processor.Rec
 
 // A processor with a map, a list and a timer for each key.
 func Example_timersByKey() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(picks).Process("remind", func() *reminder { return new(reminder) }, carts, lastPicks, deadlines).To(reminders)
 
 	d := topologytest.Must(b.Build())

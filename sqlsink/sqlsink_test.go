@@ -29,7 +29,7 @@ func TestSecondSinkOfANameAndTopicGetsANotice(t *testing.T) {
 	topic := func(name string) topology.Topic[string, string] {
 		return topology.NewTopic(name, serde.String(), serde.String())
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topic("in")).To(topic("out"))
 	top, err := b.Build()
 	if err != nil {

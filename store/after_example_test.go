@@ -14,7 +14,7 @@ import (
 
 func ExampleAfter() {
 	visits := topology.NewTopic("visits", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(visits).GroupByKey().Count("counts", store.FiniteKeys(100)).Store()
 	app, ctx := topologytest.Must(b.Build()), context.Background() // or a kolk.App
 
@@ -26,7 +26,7 @@ func ExampleAfter() {
 
 func ExampleWatch() {
 	visits := topology.NewTopic("visits", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(visits).GroupByKey().Count("counts", store.FiniteKeys(100)).Store()
 	d := topologytest.Must(b.Build())
 
@@ -43,7 +43,7 @@ func ExampleWatch() {
 
 func ExampleFetchRange() {
 	visits := topology.NewTopic("visits", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	hourly := b.Stream(visits).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("hourly").Store()
 	d := topologytest.Must(b.Build())
 	for _, user := range []string{"anna", "bert", "bert", "carl"} {
@@ -58,7 +58,7 @@ func ExampleFetchRange() {
 
 func ExampleVersions() {
 	plans := topology.NewTopic("plans", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	history := b.VersionedTable("history", plans, store.FiniteKeys(100), 24*time.Hour).Store()
 	d := topologytest.Must(b.Build())
 	for hour, plan := range []string{"free", "basic", "gold"} {

@@ -32,7 +32,7 @@ func (newDevice) Process(ctx *processor.Context[string, string], r processor.Rec
 }
 
 func ExampleNewMap() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(logins).Process("new-device", func() newDevice { return newDevice{} }, devices).To(alerts)
 
 	d := topologytest.Must(b.Build())
@@ -65,7 +65,7 @@ func (burst) Process(ctx *processor.Context[string, string], r processor.Record[
 }
 
 func ExampleNewList() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(logins).Process("burst", func() burst { return burst{} }, attempts).To(alerts)
 
 	d := topologytest.Must(b.Build())
@@ -93,7 +93,7 @@ func (p *timeout) Process(_ *processor.Context[string, string], r processor.Reco
 }
 
 func ExampleNewTimers() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(logins).Process("timeout", func() *timeout { return new(timeout) }, timeouts).To(alerts)
 
 	d := topologytest.Must(b.Build())

@@ -39,7 +39,7 @@ func (j *jumps) Process(ctx *processor.Context[string, int64], r processor.Recor
 
 // Compare each temperature with the one before.
 func ExampleNewKeyValue() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(degrees).Process("jumps", func() *jumps { return new(jumps) }, lastDegrees).To(alarms)
 
 	d := topologytest.Must(b.Build())
@@ -73,7 +73,7 @@ func (e *excess) Process(ctx *processor.Context[string, int64], r processor.Reco
 // Compare the power that is used in each hour with the day before.
 func ExampleNewWindow() {
 	power := topology.NewTopic("power", serde.String(), serde.Int64()) // watt hours, by meter
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(power).Process("excess", func() *excess { return new(excess) }, perHour).To(alarms)
 
 	d := topologytest.Must(b.Build())
@@ -113,7 +113,7 @@ func (c *conflicts) Process(ctx *processor.Context[string, string], r processor.
 func ExampleNewSession() {
 	bookings := topology.NewTopic("bookings", serde.String(), serde.JSON[booking]())
 	rejected := topology.NewTopic("rejected", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(bookings).Process("conflicts", func() *conflicts { return new(conflicts) }, booked).To(rejected)
 
 	d := topologytest.Must(b.Build())
@@ -149,7 +149,7 @@ func (t *trend) Process(ctx *processor.Context[string, int64], r processor.Recor
 func ExampleNewVersioned() {
 	shares := topology.NewTopic("shares", serde.String(), serde.Int64())
 	trends := topology.NewTopic("trends", serde.String(), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(shares).Process("trend", func() *trend { return new(trend) }, prices).To(trends)
 
 	d := topologytest.Must(b.Build())
@@ -163,7 +163,7 @@ func ExampleNewVersioned() {
 // Delete the row of a sensor that has sent nothing for an hour.
 func ExampleTTL() {
 	present := topology.NewTopic("present-degrees", serde.String(), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("degrees", degrees, store.TTL(time.Hour)).To(present)
 
 	d := topologytest.Must(b.Build())
@@ -180,7 +180,7 @@ var sums = topology.NewTopic("sums", serde.String(), serde.Int64())
 
 // adding adds up the numbers of each key, in a store with the given name.
 func adding(name string, opts ...topology.StateOption) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(degrees).
 		GroupByKey().
 		Reduce(name, store.FiniteKeys(100), func(sum, n int64) int64 { return sum + n }, opts...).

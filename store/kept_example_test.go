@@ -17,7 +17,7 @@ func ExampleKeepDecoded() {
 	views := topology.NewTopic("views", serde.String(), serde.JSON[view]())
 	sites := topology.NewTopic("sites", serde.String(), serde.JSON[paths]())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(views).GroupByKey().
 		AggregateFrom("paths", serde.JSON[paths](), store.FiniteKeys(100), func() paths { return paths{} },
 			func(_ string, v view, p paths) paths {

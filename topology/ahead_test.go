@@ -86,7 +86,7 @@ func TestExpiredValueOfATopGivesWay(t *testing.T) {
 			{fast, 1, 7000}, {fast, 2, 7700}}, "[2 1]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			aheadLists(b.Stream(rankIn).SelectKey(func(string, int64) string { return "lot" }), c.n)
 			aheadRuns(t, b, c.history, func(d *topologytest.Driver) string {
 				return aheadDiff(d.Output(rankTopic("out")).Map()["lot"], c.want)
@@ -99,7 +99,7 @@ func TestExpiredValueOfATopGivesWay(t *testing.T) {
 func TestTopWithATTLEqualsALoop(t *testing.T) {
 	for seed, n := range []int{1, 3, 16, 17, 40, 260} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			lists := topology.Top(b.Stream(rankIn).GroupByKey(), "top", store.TTL(time.Second), n, rankSame).Lists()
 			rankWatch(lists, "lists")
 			r, seen := newRankRun(t, rand.New(rand.NewPCG(uint64(seed), 8)), b), map[string]*rankSeen{}
@@ -126,7 +126,7 @@ func TestTopWithATTLEqualsALoop(t *testing.T) {
 func aheadIs(want int64) func(int64) bool { return func(v int64) bool { return v == want } }
 
 func aheadSequence(p topology.Pattern[int64], key func(string, int64) string) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(rankIn).SelectKey(key).Sequence("pairs", p.Within(30*time.Second),
 		func(_ string, m topology.Match[int64]) string {
 			first, last := m.Times()
@@ -203,7 +203,7 @@ func TestRecordDoesNotFindARowThatHasExpiredAtItsTime(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			all := b.Stream(rankIn).SelectKey(func(string, int64) string { return "k" }).Repartition("all")
 			rows := all.FilterValues(func(v int64) bool { return v < 0 }).ToTable("rows", store.TTL(time.Hour))
 			join(all.FilterValues(func(v int64) bool { return v >= 0 }), rows).
@@ -230,7 +230,7 @@ func (aheadLen) Process(ctx *processor.Context[string, string], r processor.Reco
 }
 
 func TestFirstRecordAfterAPauseDoesNotCountWhatHasExpired(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	in := b.Stream(rankIn)
 	in.Process("len", func() aheadLen { return aheadLen{} }, aheadSeen).To(rankTopic("out"))
 	in.GroupByKey().CountDistinct("members", store.TTL(time.Hour), rankSame).Stream().
@@ -254,7 +254,7 @@ const aheadHold = 9
 // aheadHeld runs what declare adds to the records of rankIn.
 func aheadHeld(t *testing.T, declare func(topology.Stream[string, int64])) *topologytest.Driver {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	in, none := b.Stream(rankIn), b.Table("none", rankTopic("none"), store.FiniteKeys(1))
 	declare(in.FilterValues(func(v int64) bool { return v != aheadHold }).Merge(in.FilterValues(aheadIs(aheadHold)).
 		LeftJoinTableWithin("held", none, time.Hour, func(v int64, _ *string) int64 { return v }).

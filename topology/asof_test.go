@@ -293,7 +293,7 @@ func TestAsOfFaults(t *testing.T) {
 			b.Stream(rides).MapValues(func(string) struct{ X chan int } { return struct{ X chan int }{} }).JoinAsOf(charge(b, time.Minute), func(struct{ X chan int }, string) string { return "" }, second)
 		},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b)
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > 0 {
 			t.Errorf("want only %q, got %v", want, err)

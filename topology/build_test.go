@@ -15,7 +15,7 @@ import (
 // An application may run a topology while the program calls Build again. So a second Build must not
 // write to the result of the first one.
 func TestSecondBuildReturnsTheSameTopology(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	s := b.Stream(words)
 	s.GroupByKey().Count("counts", few)
 	first, err := b.Build()
@@ -35,7 +35,7 @@ func TestSecondBuildReturnsTheSameTopology(t *testing.T) {
 func TestSerdesOfAGroupedTableAreBoundBeforeTheStart(t *testing.T) {
 	var binds []serde.Target
 	orders := topology.NewTopic[string, string]("orders", serde.String(), marked{binds: &binds})
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("rows", orders, few).GroupBy(func(_, v string) (string, string) { return v, v }).Count("by-value", few)
 	top, err := b.Build()
 	if err != nil {
@@ -54,7 +54,7 @@ func TestSerdesOfAGroupedTableAreBoundBeforeTheStart(t *testing.T) {
 // At-least-once, the changes of a store are written after those of the stores downstream: else a
 // crash in between could lose what one operator has sent to another.
 func TestStoresAreWrittenAfterThoseDownstream(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	pairs := b.Stream(words).OuterJoin("join", b.Stream(more), window.Within(time.Second),
 		func(_, _ *string) string { return "" })
 	pairs.GroupByKey().Count("counts", few)

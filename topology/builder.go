@@ -3,6 +3,7 @@ package topology
 import (
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -42,9 +43,16 @@ type registered struct {
 	place string
 }
 
-// New returns an empty Builder with the defaults of Kafka Streams: records are processed as they
-// arrive, and windows have no grace period. Prefer NewStrict, unless you want that behaviour.
-func New() *Builder {
+// New returns an empty Builder for events that reach Kafka within two seconds. It is
+// NewStrict(2 * time.Second), whose comment says what that promises and costs.
+func New() *Builder { return NewStrict(defaultDelay) }
+
+const defaultDelay = 2 * time.Second
+
+// NewUnordered returns an empty Builder with the behaviour of Kafka Streams: records are processed
+// as they arrive, and windows have no grace period. Nothing waits for order, so results can differ
+// between live traffic and a replay, and no alert tells of it.
+func NewUnordered() *Builder {
 	return &Builder{
 		names: make(map[string]*node), numbered: make(map[string]bool), defaults: make(map[reflect.Type]registered),
 		topics: make(map[string]*topicUse), sources: make(map[string]*topicSource), checked: make(map[*state.Decl]bool),

@@ -338,7 +338,7 @@ func TestDeduplicateStreamTime(t *testing.T) {
 
 func TestDeduplicateFaults(t *testing.T) {
 	declare := func(horizon time.Duration) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Deduplicate("seen", horizon, byValue)
 		return b
 	}
@@ -350,22 +350,22 @@ func TestDeduplicateFaults(t *testing.T) {
 	if _, err := declare(century).Build(); err != nil {
 		t.Error(err)
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Deduplicate[string]("seen", time.Second, nil)
 	faultOf(t, b, "the function is nil")
-	b = topology.New()
+	b = topology.NewUnordered()
 	b.Stream(words).Deduplicate("bad name", time.Second, byValue)
 	faultOf(t, b, "illegal character")
-	b = topology.New()
+	b = topology.NewUnordered()
 	b.Stream(words).Deduplicate("seen", time.Second, func(string, string) float64 { return 0 })
 	faultOf(t, b, "NaN")
-	b = topology.New()
+	b = topology.NewUnordered()
 	b.Stream(words).Deduplicate("seen", time.Second, func(_, v string) *string { return &v })
 	faultOf(t, b, "pointers")
-	b = topology.New()
+	b = topology.NewUnordered()
 	b.Stream(words).Deduplicate("seen", time.Second, func(_, v string) shop { return shop{v} })
 	faultOf(t, b, "no serde is known for its ids, of type topology_test.shop")
-	b = topology.New()
+	b = topology.NewUnordered()
 	b.Stream(words).Deduplicate("seen", time.Second, byValue)
 	b.Stream(words).GroupByKey().Count("seen", few)
 	faultOf(t, b, "two stores have this name")
@@ -382,7 +382,7 @@ func (loud) String() string { return "loud" }
 // Ids use the serde of the keys or values if they have the same type, otherwise that of the
 // Builder.
 func TestDeduplicateSerdes(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[shop]())
 	in := b.Stream(words).MapValues(toShop)
 	in.Deduplicate("default", time.Second, func(_ string, s shop) shop { return s })

@@ -11,7 +11,7 @@ import (
 
 func ExampleGlobalTable_OnChange() {
 	flags := topology.JSONTopic[string]("flags")
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.GlobalTable("flags", flags, store.FiniteKeys(100)).OnChange(func(name string, value *string) {
 		if value == nil {
 			fmt.Println(name, "is deleted")
@@ -30,7 +30,7 @@ func ExampleGlobalTable_OnChange() {
 
 func ExamplePolicy_AtMost() {
 	in, out := topology.JSONTopic[string]("in"), topology.JSONTopic[string]("out")
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(in, topology.OnError(topology.DeadLetter("bad").AtMost(1, time.Minute))).To(out)
 
 	d := topologytest.Must(b.Build())

@@ -39,7 +39,7 @@ var (
 // Write an address label for each purchase. Purchases are keyed by their number. So they first go
 // to the partition of their customer.
 func ExampleStream_JoinTable() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	addresses := b.Table("customers", customers, store.FiniteKeys(100_000))
 	b.Stream(purchases).
 		SelectKey(func(_ string, p purchase) string { return p.Customer }).
@@ -56,7 +56,7 @@ func ExampleStream_JoinTable() {
 
 // Keep purchases whose customer is not known. JoinTable would drop and count them.
 func ExampleStream_LeftJoinTable() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	addresses := b.Table("customers", customers, store.FiniteKeys(100_000))
 	b.Stream(purchases).
 		SelectKey(func(_ string, p purchase) string { return p.Customer }).
@@ -78,7 +78,7 @@ func ExampleStream_LeftJoinTable() {
 // Add the tax of the country to each purchase. Every instance has the small table of taxes, so
 // purchases stay in their partitions.
 func ExampleStream_JoinGlobal() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	percent := b.GlobalTable("taxes", taxes, store.FiniteKeys(250))
 	b.Stream(purchases).
 		JoinGlobal(percent,
@@ -95,7 +95,7 @@ func ExampleStream_JoinGlobal() {
 
 // Value each trade at the price of its time, although a newer price is already known.
 func ExampleStream_JoinAsOf() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	history := b.VersionedTable("share-prices", prices, store.FiniteKeys(5000), 24*time.Hour)
 	b.Stream(trades).
 		JoinAsOf(history, func(shares, cents int64) int64 { return shares * cents }).
@@ -111,7 +111,7 @@ func ExampleStream_JoinAsOf() {
 
 // Compute what is left to pay. A payment belongs to a purchase if it comes within an hour.
 func ExampleStream_Join() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(purchases).
 		Join("paid", b.Stream(payments), window.Following(time.Hour),
 			func(p purchase, paid int64) int64 { return p.Cents - paid }).
@@ -129,7 +129,7 @@ func ExampleStream_Join() {
 // are over.
 func ExampleStream_LeftJoin() {
 	minute := window.Following(time.Minute).Grace(5 * time.Second)
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(searches).
 		LeftJoin("clicked", b.Stream(clicks), minute, func(text string, click *string) string {
 			if click == nil {
@@ -151,7 +151,7 @@ func ExampleStream_LeftJoin() {
 // Compare the bookings of a shop with the statement of its bank, and report what only one of them
 // has.
 func ExampleStream_OuterJoin() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(bookings).
 		OuterJoin("compared", b.Stream(statement), window.Within(24*time.Hour), func(booked, received *int64) string {
 			switch {
@@ -176,7 +176,7 @@ func ExampleStream_OuterJoin() {
 
 // Keep an address label for each purchase. When the customer moves, the label changes.
 func ExampleTable_JoinForeign() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	addresses := b.Table("customers", customers, store.FiniteKeys(100_000))
 	b.Table("purchases", purchases, store.FiniteKeys(1_000_000)).
 		JoinForeign("purchase-customer", addresses,

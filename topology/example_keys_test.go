@@ -15,7 +15,7 @@ func ExampleTopic_Repartitioned() {
 	visits := topology.NewTopic("visits", serde.String(), serde.String())
 	seen := topology.NewTopic("seen", serde.String(), serde.String())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	known := b.Table("names", names, store.FiniteKeys(1000))
 	b.Stream(visits).JoinTable(known, func(page, name string) string { return name + " at " + page }).To(seen)
 
@@ -32,7 +32,7 @@ func ExampleTopic_PartitionedAs() {
 	drivers := topology.NewTopic("drivers", serde.String(), serde.String())
 	cars := topology.NewTopic("cars", serde.String(), serde.String())
 
-	b, keys := topology.New(), store.FiniteKeys(1000)
+	b, keys := topology.NewUnordered(), store.FiniteKeys(1000)
 	b.Table("drivers", drivers, keys).JoinForeign("named", b.Table("names", names, keys),
 		func(_, user string) (string, bool) { return user, true },
 		func(_, name string) string { return name },
@@ -49,14 +49,14 @@ func ExampleStream_RepartitionAs() {
 	orders := topology.NewTopic("orders", serde.String(), serde.String()).PartitionedAs(topology.Librdkafka)
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 
-	b, keys := topology.New(), store.FiniteKeys(1000)
+	b, keys := topology.NewUnordered(), store.FiniteKeys(1000)
 	b.Stream(orders).GroupByKey().Count("counts", keys).To(counts)
 	before, err := b.Build()
 	d := topologytest.Must(before, err, topologytest.Partitions(4))
 	d.Input(orders).Send("ann", "tea")
 
 	// The next build sends each key to the partition that has its count.
-	b = topology.New()
+	b = topology.NewUnordered()
 	b.Stream(orders).RepartitionAs("orders", topology.Librdkafka, topology.Partitions(4)).
 		GroupByKey().Count("counts", keys).To(counts)
 	after, _ := b.Build()

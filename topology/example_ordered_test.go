@@ -16,7 +16,7 @@ func ExampleBuilder_Ordered() {
 	orders := topology.NewTopic("orders", serde.String(), serde.String())
 	bills := topology.NewTopic("bills", serde.String(), serde.String())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Ordered()
 	b.Stream(orders).SelectKey(func(_, product string) string { return product }).Repartition("by-product").
 		JoinTable(b.Table("prices", prices, store.FiniteKeys(1000)), func(_, price string) string { return price }).
@@ -38,7 +38,7 @@ func ExampleTopic_LoadFirst() {
 	visits := topology.NewTopic("visits", serde.String(), serde.String())
 	seen := topology.NewTopic("seen", serde.String(), serde.String())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	known := b.Table("names", names, store.FiniteKeys(1000))
 	b.Stream(visits).JoinTable(known, func(page, name string) string { return name + " at " + page }).To(seen)
 

@@ -26,7 +26,7 @@ func (announcer) Process(ctx *processor.Context[string, string], r processor.Rec
 // The store only saves traffic. It does no harm if several tasks announce the same shop.
 func ExamplePerTask() {
 	sales, shops := topology.JSONTopic[string]("sales"), topology.JSONTopic[string]("shops")
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(sales).Map(func(_, shop string) (string, string) { return shop, "open" }).
 		Process("announce", func() announcer { return announcer{} }, announced, topology.PerTask()).To(shops)
 

@@ -41,7 +41,7 @@ func (w *watch) Process(ctx *processor.Context[string, string], r processor.Reco
 
 // Write an operator of your own, with a store and two outputs.
 func ExampleStream_Process() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	watched := b.Stream(heartbeats).Process("watch", func() *watch { return new(watch) }, lastSeen)
 	watched.To(pauses)
 	watched.Output(newcomer).To(firstSeen)
@@ -79,7 +79,7 @@ func (c *changes) Process(
 // repartition topic.
 func ExampleStream_ProcessValues() {
 	switches := topology.NewTopic("switches", serde.String(), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(heartbeats).
 		ProcessValues("changes", func() *changes { return new(changes) }, lastValue).
 		GroupByKey().

@@ -23,7 +23,7 @@ var lotBids = topology.NewTopic("bids", serde.String(), serde.JSON[lotBid]()) //
 // Count the bidders of each lot in the last day.
 func ExampleGrouped_CountDistinct() {
 	bidders := topology.NewTopic("bidders", serde.String(), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(lotBids).GroupByKey().
 		CountDistinct("bidders", store.TTL(24*time.Hour), func(b lotBid) string { return b.Bidder }).To(bidders)
 
@@ -47,7 +47,7 @@ func ExampleWindowed_AggregateDistinct() {
 	type day struct{ Bids, Bidders, HighBidders int64 }
 	days := window.Daily(time.UTC)
 	results := topology.NewTopic("days", window.KeySerde(serde.String(), days), serde.JSON[day]())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(lotBids).GroupBy(func(string, lotBid) string { return "all" }).Windowed(days).
 		AggregateDistinct("days", serde.JSON[day](), func(_ string, b lotBid, d day, seen topology.Sets[string]) day {
 			d.Bids++
@@ -72,7 +72,7 @@ func ExampleWindowed_AggregateDistinct() {
 // Keep the two highest bids of each lot, as updates of slots and as a sorted list for queries.
 func ExampleTop() {
 	slots := topology.NewTopic("top-bids", serde.JSON[topology.Slot[string]](), serde.JSON[lotBid]())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[[]lotBid]())
 	top := topology.Top(b.Stream(lotBids).GroupByKey(), "top-bids", store.FiniteKeys(1000), 2,
 		func(b lotBid) int64 { return b.Cents })
@@ -101,7 +101,7 @@ func ExampleTop() {
 func ExampleWindowLast() {
 	hours := window.Tumbling(time.Hour).Grace(time.Minute)
 	results := topology.NewTopic("last-bids", window.KeySerde(serde.String(), hours), serde.JSON[[]lotBid]())
-	b := topology.New()
+	b := topology.NewUnordered()
 	topology.WindowLast(b.Stream(lotBids).GroupByKey().Windowed(hours), "last-bids", 2).Final().To(results)
 
 	d := topologytest.Must(b.Build())
@@ -118,7 +118,7 @@ func ExampleWindowLast() {
 // Keep each bidder's lowest bid among the lots where the bidder leads.
 func ExampleGroupedTable_Min() {
 	lowest := topology.NewTopic("lowest", serde.String(), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("leading", lotBids, store.FiniteKeys(1000)).
 		GroupBy(func(_ string, b lotBid) (string, int64) { return b.Bidder, b.Cents }).
 		Min("lowest", store.FiniteKeys(1000), func(cents int64) int64 { return cents }).To(lowest)

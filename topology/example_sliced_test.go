@@ -18,7 +18,7 @@ func ExampleGrouped_Sliced() {
 	views := topology.NewTopic("views", serde.String(), serde.String()) // visitors, by page
 	counts := topology.NewTopic("counts", window.KeySerde(serde.String(), lastHour), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(views).GroupByKey().Sliced(lastHour).Count("views").Final().To(counts)
 
 	d := topologytest.Must(b.Build())
@@ -40,7 +40,7 @@ func ExampleGrouped_AggregateWithMerge() {
 	responses := topology.NewTopic("responses", serde.String(), serde.String()) // bodies, by URL
 	traffic := topology.NewTopic("traffic", serde.String(), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(responses).
 		GroupBy(func(url, _ string) string { return url[:len("/shop")] }, topology.HotKeys()).
 		AggregateWithMerge("traffic", serde.Int64(), store.FiniteKeys(1000),
@@ -68,7 +68,7 @@ func ExampleGrouped_WithoutValues() {
 	responses := topology.NewTopic("responses", serde.String(), serde.String()) // bodies, by URL
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(responses).
 		GroupBy(func(url, _ string) string { return url[:len("/shop")] }).
 		WithoutValues().
@@ -89,7 +89,7 @@ func ExampleWindowed_AggregateWithMerge() {
 	responses := topology.NewTopic("responses", serde.String(), serde.String()) // bodies, by URL
 	traffic := topology.NewTopic("traffic", window.KeySerde(serde.String(), hours), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(responses).
 		GroupBy(func(url, _ string) string { return url[:len("/shop")] }, topology.HotKeys()).
 		Windowed(hours).
@@ -113,7 +113,7 @@ func ExampleWindowed_AggregateWithMerge() {
 func ExampleSliced_Aggregate() {
 	responses := topology.NewTopic("responses", serde.String(), serde.String()) // bodies, by page
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	traffic := b.Stream(responses).GroupByKey().Sliced(window.Hopping(time.Hour, time.Minute)).
 		Aggregate("traffic", serde.Int64(),
 			func(_, body string, sum int64) int64 { return sum + int64(len(body)) },

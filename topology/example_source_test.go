@@ -16,7 +16,7 @@ func ExampleBuilder_StreamMatching() {
 	perUser := topology.NewTopic("login-counts", serde.String(), serde.Int64())
 	newYear := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.StreamMatching(logins, `logins-.*`, 6, topology.From(topology.At(newYear))).
 		GroupByKey().Count("per-user", store.FiniteKeys(100_000)).To(perUser)
 

@@ -42,7 +42,7 @@ var (
 
 // Find the orders that somebody must approve.
 func ExampleStream_Filter() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).Filter(func(_ string, o order) bool { return o.Cents >= 100_000 }).To(accepted)
 
 	d := topologytest.Must(b.Build())
@@ -54,7 +54,7 @@ func ExampleStream_Filter() {
 
 // Leave out the orders of automatic tests, which have a header.
 func ExampleStream_FilterRecord() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).FilterRecord(func(r processor.Record[string, order]) bool {
 		_, isTest := r.Headers.Get("test")
 		return !isTest
@@ -70,7 +70,7 @@ func ExampleStream_FilterRecord() {
 
 // Make an amount of each order, with the customer as the new key.
 func ExampleStream_Map() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).Map(func(_ string, o order) (string, int64) { return o.Customer, o.Cents }).To(cents)
 
 	d := topologytest.Must(b.Build())
@@ -82,7 +82,7 @@ func ExampleStream_Map() {
 // Add a tax of 20 percent to each order. The key stays, so later operators need no repartition
 // topic.
 func ExampleStream_MapValues() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).MapValues(func(o order) int64 { return o.Cents * 120 / 100 }).To(cents)
 
 	d := topologytest.Must(b.Build())
@@ -93,7 +93,7 @@ func ExampleStream_MapValues() {
 
 // Note the day of each order. Only the record has the time.
 func ExampleStream_MapRecordValues() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).
 		MapRecordValues(func(r processor.FixedKeyRecord[string, order]) processor.FixedKeyRecord[string, string] {
 			return r.WithValue(r.Time.Format(time.DateOnly))
@@ -108,7 +108,7 @@ func ExampleStream_MapRecordValues() {
 
 // Read amounts that people have typed. A text that is no number goes to a dead letter topic.
 func ExampleStream_TryMapValues() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(notes).
 		TryMapValues(func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) },
 			topology.OnError(topology.DeadLetter("bad-notes"))).
@@ -128,7 +128,7 @@ func ExampleStream_TryMapValues() {
 
 // A transfer changes two accounts. Keep the balance of every account.
 func ExampleStream_FlatMap() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(transfers).
 		FlatMap(func(_ string, t transfer) iter.Seq2[string, int64] {
 			return func(yield func(string, int64) bool) {
@@ -150,7 +150,7 @@ func ExampleStream_FlatMap() {
 
 // Count how often each product was sold. A basket has several products.
 func ExampleStream_FlatMapValues() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(baskets).
 		FlatMapValues(slices.Values).
 		GroupBy(func(_, product string) string { return product }).
@@ -166,7 +166,7 @@ func ExampleStream_FlatMapValues() {
 
 // Key the orders by customer. So all orders of a customer are in one partition, in their order.
 func ExampleStream_SelectKey() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).SelectKey(func(_ string, o order) string { return o.Customer }).To(accepted)
 
 	d := topologytest.Must(b.Build())
@@ -177,7 +177,7 @@ func ExampleStream_SelectKey() {
 
 // Log the orders on their way.
 func ExampleStream_Peek() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).Peek(func(id string, o order) { fmt.Println(id, "of", o.Customer) }).To(accepted)
 
 	d := topologytest.Must(b.Build())
@@ -187,7 +187,7 @@ func ExampleStream_Peek() {
 
 // Treat orders from the web and from the telephone alike.
 func ExampleStream_Merge() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).Merge(b.Stream(phoneOrders)).To(accepted)
 
 	d := topologytest.Must(b.Build())
@@ -200,7 +200,7 @@ func ExampleStream_Merge() {
 // Send each order to the warehouse that serves its country. Without Rest, records that no branch
 // takes are dropped and counted.
 func ExampleStream_Split() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	split := b.Stream(orders).Split()
 	split.Branch("austria", func(_ string, o order) bool { return o.Country == "AT" }).To(accepted)
 	split.Rest().To(foreignOrders)
@@ -214,7 +214,7 @@ func ExampleStream_Split() {
 
 // Send the orders of each country to a topic of its own.
 func ExampleStream_ToEach() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).ToEach(accepted, func(_ string, o order) string { return "orders-" + o.Country })
 
 	d := topologytest.Must(b.Build())
@@ -228,7 +228,7 @@ func ExampleStream_ToEach() {
 
 // A bank repeats its message about a payment until somebody answers. Count each payment once.
 func ExampleStream_Deduplicate() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(transfers).
 		Deduplicate("seen-transfers", 24*time.Hour, func(id string, _ transfer) string { return id }).
 		MapValues(func(t transfer) int64 { return t.Cents }).
@@ -249,7 +249,7 @@ func ExampleStream_Deduplicate() {
 
 // Two events of an order arrive in the wrong order. The table must end with the later event.
 func ExampleStream_InOrder() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(events).
 		InOrder("events-in-order", time.Minute).
 		ToTable("order-states", store.TTL(30*24*time.Hour)).
@@ -270,7 +270,7 @@ func ExampleStream_Sequence() {
 	is := func(event string) func(string) bool { return func(v string) bool { return v == event } }
 	forgotten := topology.First("paid", is("paid")).ThenNot("sent", is("sent")).Within(48 * time.Hour)
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(events).
 		Sequence("forgotten", forgotten, func(string, topology.Match[string]) string { return "where is it?" }).
 		To(notes)
@@ -291,7 +291,7 @@ func ExamplePattern() {
 		Then("purchase", func(cents int64) bool { return cents > 50_000 }).
 		Within(10 * time.Minute)
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(cardPayments).
 		Sequence("thefts", theft, func(_ string, m topology.Match[int64]) int64 { return m.At("purchase") }).
 		To(cents)

@@ -41,7 +41,7 @@ var (
 
 // Count the sales of each shop.
 func ExampleGrouped_Count() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(salesMade).
 		GroupBy(func(_ string, s sale) string { return s.Shop }).
 		Count("sales-per-shop", store.FiniteKeys(500)).
@@ -60,7 +60,7 @@ func ExampleGrouped_Count() {
 
 // Keep the highest score of each player.
 func ExampleGrouped_Reduce() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(scores).
 		GroupByKey().
 		Reduce("best", store.TTL(365*24*time.Hour), func(best, score int64) int64 { return max(best, score) }).
@@ -76,7 +76,7 @@ func ExampleGrouped_Reduce() {
 
 // Keep the number of sales and the revenue of each shop.
 func ExampleGrouped_Aggregate() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(salesMade).
 		GroupBy(func(_ string, s sale) string { return s.Shop }).
 		Aggregate("revenues", serde.JSON[revenue](), store.FiniteKeys(500),
@@ -97,7 +97,7 @@ func ExampleGrouped_Cogroup() {
 	add := func(_ string, s sale, cents int64) int64 { return cents + s.Cents }
 	subtract := func(_ string, s sale, cents int64) int64 { return cents - s.Cents }
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(salesMade).GroupBy(shop, topology.Shared("sales")).Cogroup(add).
 		And(b.Stream(returns).GroupBy(shop, topology.Shared("returns")), subtract).
 		Aggregate("revenues", serde.Int64(), store.FiniteKeys(500)).
@@ -112,7 +112,7 @@ func ExampleGrouped_Cogroup() {
 
 // A row that no longer fits is deleted from the result.
 func ExampleTable_Filter() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("members", members, store.FiniteKeys(10_000)).
 		Filter(func(_ string, m member) bool { return m.City == "Vienna" }).
 		To(viennese)
@@ -130,7 +130,7 @@ func ExampleTable_Filter() {
 
 // Tell who has moved. Only Changes has the old value of a row.
 func ExampleTable_Changes() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("members", members, store.FiniteKeys(10_000)).
 		Changes(func(_ string, c topology.Change[member]) string {
 			switch {
@@ -158,7 +158,7 @@ func ExampleTable_Changes() {
 
 // A popular player gets thousands of points a second. Send his sum once for each commit.
 func ExampleTable_OnCommit() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(scores).
 		GroupByKey().
 		Reduce("points", store.FiniteKeys(1000), func(sum, points int64) int64 { return sum + points }).
@@ -177,7 +177,7 @@ func ExampleTable_OnCommit() {
 
 // Send a member's city only when it changes.
 func ExampleTable_SkipUnchanged() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("members", members, store.FiniteKeys(1000)).
 		MapValues(func(m member) string { return m.City }).
 		SkipUnchanged().
@@ -197,7 +197,7 @@ func ExampleTable_SkipUnchanged() {
 
 // Update a scoreboard at most once a minute for each player.
 func ExampleTable_Throttle() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("scores", scores, store.FiniteKeys(1000)).
 		Throttle("slow-scores", time.Minute).
 		To(scoreboard)
@@ -212,7 +212,7 @@ func ExampleTable_Throttle() {
 
 // Keep computed rows in a store, and read them. In a test the driver opens the store.
 func ExampleTable_Stored() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	hello := b.Table("members", members, store.FiniteKeys(10_000)).
 		MapValues(func(m member) string { return "Hello " + m.Name }).
 		Stored("greetings")
@@ -226,7 +226,7 @@ func ExampleTable_Stored() {
 
 // Greet each member with the present score. The greeting changes with both tables.
 func ExampleTable_Join() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	best := b.Table("scores", scores, store.FiniteKeys(10_000))
 	b.Table("members", members, store.FiniteKeys(10_000)).
 		Join(best, func(m member, score int64) string { return fmt.Sprintf("%s has %d points", m.Name, score) }).
@@ -246,7 +246,7 @@ func ExampleTable_Join() {
 
 // Count the members of each city. When a member moves, both cities change.
 func ExampleTable_GroupBy() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("members", members, store.FiniteKeys(10_000)).
 		GroupBy(func(_ string, m member) (string, string) { return m.City, m.Name }).
 		Count("members-per-city", store.FiniteKeys(1000)).
@@ -263,7 +263,7 @@ func ExampleTable_GroupBy() {
 // Add up the stock of all warehouses in a city. A warehouse reports its present stock, so the old
 // number must be taken away.
 func ExampleGroupedTable_Reduce() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("warehouses", warehouses, store.FiniteKeys(100)).
 		GroupBy(func(_ string, s stock) (string, int64) { return s.City, s.Pieces }).
 		Reduce("pieces-per-city", store.FiniteKeys(50),

@@ -23,7 +23,7 @@ var soldProducts = topology.NewTopic("sales", serde.String(), serde.String()) //
 // Keep the three best sellers.
 func ExampleTableTop() {
 	best := topology.NewTopic("best-sellers", serde.String(), serde.JSON[[]seller]())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[seller]())
 	products := store.FiniteKeys(100_000)
 	sellers := b.Stream(soldProducts).GroupByKey().Count("sold", products).
@@ -43,7 +43,7 @@ func ExampleTableTop() {
 func ExampleWindowTableTop() {
 	hours := window.Tumbling(time.Hour).Grace(time.Minute)
 	best := topology.NewTopic("best-sellers", window.KeySerde(serde.String(), hours), serde.JSON[[]seller]())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[seller]())
 	sellers := b.Stream(soldProducts).GroupByKey().Windowed(hours).Count("sold").
 		Regroup(func(k window.Key[string], n int64) (string, seller) { return "all", seller{k.Key, n} })
@@ -62,7 +62,7 @@ func ExampleWindowTableTop() {
 // Count the bidders who lead for some lot.
 func ExampleGroupedTable_CountDistinct() {
 	leaders := topology.NewTopic("leaders", serde.String(), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Table("leading", lotBids, store.FiniteKeys(1000)).
 		GroupBy(func(_ string, b lotBid) (string, string) { return "all", b.Bidder }).
 		CountDistinct("leaders", store.FiniteKeys(1000), func(bidder string) string { return bidder }).To(leaders)
@@ -85,7 +85,7 @@ func ExampleGroupedTable_CountDistinct() {
 func ExampleWindowTable_Regroup() {
 	hours := window.Tumbling(time.Hour)
 	results := topology.NewTopic("popular", window.KeySerde(serde.String(), hours), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(soldProducts).GroupByKey().Windowed(hours).Count("sold").
 		Filter(func(_ window.Key[string], n int64) bool { return n > 1 }).
 		Regroup(func(k window.Key[string], _ int64) (string, string) { return "all", k.Key }).

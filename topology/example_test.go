@@ -17,7 +17,7 @@ func Example() {
 	lines := topology.NewTopic("lines", serde.String(), serde.String())
 	counts := topology.NewTopic("word-counts", serde.String(), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(lines).
 		FlatMapValues(strings.FieldsSeq).
 		GroupBy(func(_, word string) string { return word }).
@@ -37,7 +37,7 @@ func ExampleBuilder_Build() {
 	clicks := topology.NewTopic("clicks", serde.String(), serde.String())
 	users := topology.NewTopic("users", serde.String(), serde.String())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	rows := b.Table("user-rows", users, store.FiniteKeys(10_000))
 	b.Stream(clicks).
 		SelectKey(func(_, page string) string { return page }).
@@ -63,7 +63,7 @@ func ExampleBuilder_Default() {
 	lines := topology.NewTopic("lines", serde.String(), serde.String())
 	rooms := topology.NewTopic("rooms", serde.String(), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[measurement]())
 	b.Stream(lines).
 		TryMapValues(func(line string) (m measurement, err error) {
@@ -91,7 +91,7 @@ func ExampleTopic_TimedBy() {
 		TimedBy(func(_ string, m measurement) time.Time { return m.At })
 	degrees := topology.NewTopic("degrees", serde.String(), serde.Float64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(measurements).MapValues(func(m measurement) float64 { return m.Degrees }).To(degrees)
 
 	d := topologytest.Must(b.Build())
@@ -107,7 +107,7 @@ func ExampleTopic_PartitionedByKey() {
 	accounts := topology.NewTopic("accounts", serde.String(), serde.Int64())
 	byBranch := topology.NewTopic("accounts-by-branch", serde.String(), serde.Int64()).PartitionedByKey(branch)
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(accounts).To(byBranch)
 
 	top, err := b.Build()
@@ -149,7 +149,7 @@ func ExampleTopology_Mermaid() {
 	orders := topology.NewTopic("orders", serde.String(), serde.String())
 	totals := topology.NewTopic("totals", serde.String(), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).GroupByKey().Count("order-counts", store.FiniteKeys(1000)).To(totals)
 	top, err := b.Build()
 	if err != nil {
@@ -181,7 +181,7 @@ func ExampleOnDrop() {
 	bookings := topology.NewTopic("bookings", serde.String(), serde.String())
 	booked := topology.NewTopic("booked", serde.String(), serde.String())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(bookings).
 		Deduplicate("seen-bookings", time.Hour, func(id, _ string) string { return id },
 			topology.OnDrop(topology.DeadLetter("late-bookings"), processor.Late)).
@@ -208,7 +208,7 @@ func ExampleBuilder_DefaultJSON() {
 	degrees := topology.JSONTopic[float64]("degrees")
 	warmest := topology.JSONTopic[measurement]("warmest")
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	b.Stream(degrees).
 		Map(func(room string, d float64) (string, measurement) { return "house", measurement{room, d} }).

@@ -17,7 +17,7 @@ func ExampleStream_JoinTableWithin() {
 	auctions := topology.NewTopic("auctions", serde.String(), serde.String())
 	bids := topology.NewTopic("bids", serde.String(), serde.String()) // by auction
 	offers := topology.NewTopic("offers", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	items := b.Table("auctions", auctions, store.FiniteKeys(100_000))
 	b.Stream(bids).
 		JoinTableWithin("early-bids", items, time.Minute, func(bid, item string) string { return bid + " for " + item }).
@@ -37,7 +37,7 @@ func ExampleStream_LeftJoinTableWithin() {
 	names := topology.NewTopic("names", serde.String(), serde.String())   // by visitor
 	visits := topology.NewTopic("visits", serde.String(), serde.String()) // by visitor
 	named := topology.NewTopic("named-visits", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	known := b.Table("names", names, store.FiniteKeys(100_000))
 	b.Stream(visits).
 		LeftJoinTableWithin("early-visits", known, time.Minute, func(page string, name *string) string {
@@ -66,7 +66,7 @@ func ExampleStream_LookUpAsync() {
 		}
 		return "", errors.New("unknown postcode")
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(logins).
 		LookUpAsync("city", topology.Calls{AtOnce: 64, Timeout: 2 * time.Second, Retries: 3}, cityOf,
 			topology.OnError(topology.DeadLetter("unplaced-logins"))).

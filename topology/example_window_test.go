@@ -36,7 +36,7 @@ var (
 // Count the people at each gate and minute, with one result each. A later record closes the minute,
 // so the last minute stays open. Records for a closed minute are late.
 func ExampleWindowTable_Final() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(scans).GroupByKey().Windowed(minutely).Count("scans").Final().To(loads)
 
 	d := topologytest.Must(b.Build())
@@ -59,7 +59,7 @@ func ExampleWindowTable_Final() {
 
 // Send every update of the same counts, for a dashboard.
 func ExampleWindowTable_To() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(scans).GroupByKey().Windowed(minutely).Count("scans").To(loads)
 
 	d := topologytest.Must(b.Build())
@@ -77,7 +77,7 @@ func ExampleWindowTable_To() {
 
 // Warn once when a badge is refused three times in a minute.
 func ExampleWindowTable_Filter() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(failures).
 		GroupByKey().
 		Windowed(minutely).
@@ -100,7 +100,7 @@ func ExampleWindowTable_Filter() {
 // Compute the share of requests that fail, by server and minute. The two counts close their windows
 // at different moments, so Suppress waits for both.
 func ExampleWindowTable_Join() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	failed := b.Stream(failures).GroupByKey().Windowed(minutely).Count("failures")
 	b.Stream(webRequests).GroupByKey().Windowed(minutely).Count("requests").
 		Join(failed, func(requests, failures int64) string { return fmt.Sprint(100*failures/requests, "% fail") }).
@@ -122,7 +122,7 @@ func ExampleWindowTable_Join() {
 
 // Count how many visitors are active in each minute.
 func ExampleWindowTable_GroupBy() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(pageViews).
 		GroupByKey().
 		Windowed(minutely).
@@ -141,7 +141,7 @@ func ExampleWindowTable_GroupBy() {
 
 // Read the counts of a gate. In a test the driver opens the store.
 func ExampleWindowTable_Store() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(scans).GroupByKey().Windowed(minutely.Retain(time.Hour)).Count("scans")
 
 	d := topologytest.Must(b.Build())
@@ -159,7 +159,7 @@ func ExampleWindowTable_Store() {
 
 // Compute the average temperature of each minute.
 func ExampleWindowed_Aggregate() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(degrees).
 		GroupByKey().
 		Windowed(minutely).
@@ -181,7 +181,7 @@ func ExampleWindowed_Aggregate() {
 // Group the scans of a gate into sessions that end after a pause of more than a minute. A late scan
 // may merge two sessions. Both are then deleted, under their old starts and ends.
 func ExampleGrouped_Sessions() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(scans).GroupByKey().Sessions(window.Sessions(time.Minute).Grace(time.Minute)).Count("rushes").To(rushes)
 
 	d := topologytest.Must(b.Build())
@@ -202,7 +202,7 @@ func ExampleGrouped_Sessions() {
 // Find out how much a visitor sees and buys before a pause of half an hour. A late record can merge
 // two visits, so a function adds two visits.
 func ExampleSessions_Aggregate() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(pageViews).
 		GroupByKey().
 		Sessions(window.Sessions(30*time.Minute)).
@@ -223,7 +223,7 @@ func ExampleSessions_Aggregate() {
 
 // Use the methods of Stream on results of windows: here, a topic for each gate.
 func ExampleWindowKeyed() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(scans).GroupByKey().Windowed(minutely).Count("scans")
 	topology.WindowKeyed(counts.Final()).
 		ToEach(loads, func(k window.Key[string], _ int64) string { return "loads-" + k.Key })

@@ -12,7 +12,7 @@ import (
 
 func ExampleWindowRanking_Lists() {
 	bids := topology.JSONTopic[int64]("bids")
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	hourly := b.Stream(bids).GroupByKey().Windowed(window.Tumbling(time.Hour))
 	best := topology.WindowTop(hourly, "best", 2, func(cents int64) int64 { return cents }).Lists().Store()
@@ -28,7 +28,7 @@ func ExampleWindowRanking_Lists() {
 // Filters, maps, Merge and Peek work as those of a Stream, with the window in the key.
 func ExampleWindowStream_FilterValues() {
 	logins := topology.JSONTopic[string]("logins")
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(logins).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("attempts").Final().
 		FilterValues(func(n int64) bool { return n > 1 }).
 		Peek(func(k window.Key[string], n int64) { fmt.Println(k.Key, n, "until", k.End().Format("15:04")) })

@@ -118,7 +118,7 @@ var mistakes = []struct {
 		b.Stream(words).Merge(b.Stream(topology.NewTopic("other", serde.String(), other))).Repartition("merged")
 	}},
 	{"a stream of another builder", func(b *topology.Builder) {
-		o := topology.New()
+		o := topology.NewUnordered()
 		b.Stream(words).Merge(o.Stream(more), topology.Stream[string, string]{})
 		b.Stream(words).JoinTable(topology.Table[string, string]{}, concat)
 	}},
@@ -211,7 +211,7 @@ var sourcePath = regexp.MustCompile(`[^ \n]*/(\w+\.go):\d+`)
 func TestFaults(t *testing.T) {
 	var out strings.Builder
 	for _, m := range mistakes {
-		b := topology.New()
+		b := topology.NewUnordered()
 		m.declare(b)
 		_, err := b.Build()
 		faults, ok := errors.AsType[topology.Faults](err)
@@ -231,7 +231,7 @@ func TestFaults(t *testing.T) {
 
 // The faults have the lines of the calls, in the order of declaration.
 func TestFaultsInOrder(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	s := b.Stream(words)
 	s.MapValues(toShop).Repartition("late") // found only by Build
 	s.Filter(nil)                           // found immediately

@@ -363,7 +363,7 @@ var joinMistakes = []struct {
 	{"tables of another builder, and of none", func(b *topology.Builder) {
 		l := b.Table("l", words, few)
 		l.OuterJoin(textTable{}, shown)
-		l.LeftJoin(topology.New().Table("r", more, few), shownLeft)
+		l.LeftJoin(topology.NewUnordered().Table("r", more, few), shownLeft)
 		l.JoinForeign("a", textTable{}, named, shownBoth)
 	}},
 	{"no serde", func(b *topology.Builder) {
@@ -397,7 +397,7 @@ var joinMistakes = []struct {
 func TestJoinFaults(t *testing.T) {
 	var out strings.Builder
 	for _, m := range joinMistakes {
-		b := topology.New()
+		b := topology.NewUnordered()
 		m.declare(b)
 		_, err := b.Build()
 		faults, ok := errors.AsType[topology.Faults](err)

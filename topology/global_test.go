@@ -168,7 +168,7 @@ func TestGlobalFaults(t *testing.T) {
 			b.Stream(routes).JoinGlobal(topology.GlobalTable[string, string]{}, func(k, _ string) (string, bool) { return k, true }, func(a, b string) string { return a })
 		},
 		"it was given a global table of another": func(b *topology.Builder) {
-			b.Stream(routes).JoinGlobal(topology.New().GlobalTable("x", places, few), func(k, _ string) (string, bool) { return k, true }, func(a, b string) string { return a })
+			b.Stream(routes).JoinGlobal(topology.NewUnordered().GlobalTable("x", places, few), func(k, _ string) (string, bool) { return k, true }, func(a, b string) string { return a })
 		},
 		"the function is nil": func(b *topology.Builder) {
 			b.Stream(routes).JoinGlobal[string, string, string](b.GlobalTable("places", places, few), nil, func(a, b string) string { return a })
@@ -178,7 +178,7 @@ func TestGlobalFaults(t *testing.T) {
 			b.GlobalTable("places", places, few)
 		},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b)
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > 0 {
 			t.Errorf("want only %q, got %v", want, err)

@@ -16,7 +16,7 @@ const anHour = int64(time.Hour / time.Millisecond)
 
 // countRows counts the rows of each group.
 func countRows(rows, counts store.Bound) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	rankWatch(groupedRows(b, rows).Count("n", counts), "counts")
 	return b
 }
@@ -44,7 +44,7 @@ func TestCountIgnoresTheDeletesOfRowsThatItHasForgotten(t *testing.T) {
 // The table deletes the first row only after the second one has come.
 func TestMinKeepsALivingRowWhenAnExpiredOneLeaves(t *testing.T) {
 	for _, second := range []int64{8*anHour + 60_000, 100 * anHour} {
-		b, ttl := topology.New(), store.TTL(8*time.Hour)
+		b, ttl := topology.NewUnordered(), store.TTL(8*time.Hour)
 		groups := b.Table("offers", rankIn, ttl).GroupBy(func(_ string, cents int64) (string, int64) { return "tea", cents })
 		rankWatch(groups.Min("lowest", ttl, rankSame), "lowest")
 		rankWatch(groups.Count("n", ttl), "counts")
@@ -58,7 +58,7 @@ func TestMinKeepsALivingRowWhenAnExpiredOneLeaves(t *testing.T) {
 }
 
 func TestAggregatesLiveAsLongAsTheirRows(t *testing.T) {
-	b, short := topology.New(), store.TTL(time.Hour)
+	b, short := topology.NewUnordered(), store.TTL(time.Hour)
 	groups := b.Table("rows", rankIn, store.TTL(8*time.Hour)).MapValues(rankSame).
 		GroupBy(func(_ string, v int64) (string, int64) { return rowGroup(v), v })
 	rankWatch(groups.Count("n", short), "counts")
@@ -122,7 +122,7 @@ func TestAggregatesGoOnAfterAVersionThatDoesNotTrackRows(t *testing.T) {
 }
 
 func TestOnlyTheTopicOfAnAggregateWithATTLNamesRows(t *testing.T) {
-	b, few := topology.New(), store.FiniteKeys(10)
+	b, few := topology.NewUnordered(), store.FiniteKeys(10)
 	own := groupedRows(b, few)
 	shared := own.Count("plain", few).
 		GroupBy(func(k string, n int64) (string, int64) { return k, n }, topology.Shared("both"))
@@ -150,7 +150,7 @@ func TestOnlyTheTopicOfAnAggregateWithATTLNamesRows(t *testing.T) {
 func TestDistinctCountIsRightAfterATTLIsAdded(t *testing.T) {
 	few := store.FiniteKeys(10)
 	with := func(bound store.Bound) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		rankWatch(groupedRows(b, few).CountDistinct("n", bound, rankSame), "counts")
 		return b
 	}
@@ -165,7 +165,7 @@ func TestDistinctCountIsRightAfterATTLIsAdded(t *testing.T) {
 }
 
 func TestMarksOfClosedWindowsAreDeleted(t *testing.T) {
-	b, day := topology.New(), store.TTL(24*time.Hour)
+	b, day := topology.NewUnordered(), store.TTL(24*time.Hour)
 	groups := b.Stream(rankIn).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(time.Minute)).Count("minutes").
 		GroupBy(func(_ window.Key[string], n int64) (string, int64) { return "north", n })
 	rankWatch(groups.Count("n", day), "counts")
@@ -189,7 +189,7 @@ func TestMarksOfClosedWindowsAreDeleted(t *testing.T) {
 }
 
 func TestCountThatHasExpiredForgetsTheRowsOfAnOpenWindow(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	rankWatch(b.Stream(rankIn).GroupByKey().Windowed(window.Tumbling(24*time.Hour).Grace(24*time.Hour)).Count("days").
 		GroupBy(func(k window.Key[string], n int64) (string, int64) { return k.Key[:1], n }).
 		Count("n", store.TTL(time.Hour)), "counts")
@@ -202,7 +202,7 @@ func TestCountThatHasExpiredForgetsTheRowsOfAnOpenWindow(t *testing.T) {
 
 func TestNameMustLeaveRoomForTheStoreOfTrackedRows(t *testing.T) {
 	build := func(length int) error {
-		b := topology.New()
+		b := topology.NewUnordered()
 		groupedRows(b, store.FiniteKeys(10)).Count(strings.Repeat("n", length), store.TTL(time.Hour))
 		_, err := b.Build()
 		return err

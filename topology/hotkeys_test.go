@@ -101,7 +101,7 @@ func TestHotKeysChangeNoResult(t *testing.T) {
 	for _, what := range hotAggregates {
 		t.Run(what, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				b := topology.New()
+				b := topology.NewUnordered()
 				plain, hot := hotAggregate(b, what, "plain"), hotAggregate(b, what, "hot", topology.HotKeys())
 				top, err := b.Build()
 				if err != nil {
@@ -155,7 +155,7 @@ func TestHotKeysSendRecordsBeforeALaterNull(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			topic := topology.NewTopic("views", serde.String(), serde.Optional(serde.String()))
 			sameKey := func(k string, _ *string) string { return k }
-			b := topology.New()
+			b := topology.NewUnordered()
 			plain := declare(b.Stream(topic).GroupBy(sameKey), "plain")
 			hot := declare(b.Stream(topic).GroupBy(sameKey, topology.HotKeys()), "hot")
 			top, err := b.Build()
@@ -179,7 +179,7 @@ func TestHotKeysSendRecordsBeforeALaterNull(t *testing.T) {
 // The inputs are read at different speeds, with aborts and crashes.
 func TestHotKeysGiveTheSameHistory(t *testing.T) {
 	run := func(seed uint64, opts ...topology.GroupOption) (out []string) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		spec := window.Tumbling(time.Second).Grace(100 * time.Millisecond)
 		to := topology.NewTopic("out", window.KeySerde(serde.String(), spec), serde.Int64())
 		b.Stream(hits).GroupBy(pageOf, opts...).Windowed(spec).Count("views").Final().To(to)
@@ -217,7 +217,7 @@ func TestHotKeysGiveTheSameHistory(t *testing.T) {
 
 // Between two commits, the task behind the topic gets two records of each key.
 func TestHotKeysSendTwoRecordsPerKeyAndCommit(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 	b.Stream(hits).GroupBy(pageOf, topology.HotKeys()).Count("views", store.FiniteKeys(10)).To(counts)
 	top, err := b.Build()
@@ -247,7 +247,7 @@ func TestCombinedRecordsAreReadWithoutHotKeys(t *testing.T) {
 		d.Input(topology.NewTopic("app-out-repartition", serde.String(), serde.String())).SendRecord(r)
 	}
 	for _, what := range []string{"count", "tumbling windows"} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		read := hotAggregate(b, what, "out")
 		top, err := b.Build()
 		if err != nil {
@@ -262,7 +262,7 @@ func TestCombinedRecordsAreReadWithoutHotKeys(t *testing.T) {
 	}
 
 	// For other hotAggregates they would be one record, so the task fails.
-	b := topology.New()
+	b := topology.NewUnordered()
 	add := func(_, _ string, n int64) int64 { return n + 1 }
 	b.Stream(hits).GroupBy(pageOf).Aggregate("out", serde.Int64(), store.FiniteKeys(10), add)
 	top, err := b.Build()
@@ -279,7 +279,7 @@ func TestCombinedRecordsAreReadWithoutHotKeys(t *testing.T) {
 
 // Hooks of the Kafka client add headers to the records that are sent. Tracing does so.
 func TestCombinedRecordWithAnotherHeaderCountsAllItsRecords(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	read := hotAggregate(b, "count", "out", topology.HotKeys())
 	top, err := b.Build()
 	if err != nil {
@@ -306,20 +306,20 @@ func TestHotKeysAreRefusedWhereTheyChangeResults(t *testing.T) {
 			g.Cogroup(add).Aggregate("out", serde.Int64(), store.FiniteKeys(10))
 		},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b.Stream(hits).GroupBy(pageOf, topology.HotKeys()))
 		_, err := b.Build()
 		if faults, ok := errors.AsType[topology.Faults](err); !ok || len(faults) != 1 ||
 			!strings.Contains(faults[0].Problem, "HotKeys") {
 			t.Errorf("%s: %v", what, err)
 		}
-		b = topology.New() // without a repartition topic the option has no effect
+		b = topology.NewUnordered() // without a repartition topic the option has no effect
 		declare(b.Stream(hits).GroupByKey(topology.HotKeys()))
 		if _, err := b.Build(); err != nil {
 			t.Errorf("%s without a new key: %v", what, err)
 		}
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(hits).GroupBy(pageOf, topology.HotKeys(), topology.Shared("pages")).Count("out", store.FiniteKeys(10))
 	b.Table("rows", hits, store.FiniteKeys(10)).
 		GroupBy(func(_, v string) (string, string) { return v, v }, topology.HotKeys()).

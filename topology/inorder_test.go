@@ -25,7 +25,7 @@ func TestInOrderSendsByEventTime(t *testing.T) {
 // before the repartition topic are read.
 func TestTableOfARepartitionedStreamHasTheLatestRows(t *testing.T) {
 	out := topology.NewTopic("out", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).SelectKey(func(_, v string) string { return v[:1] }).InOrder("ordered", 0).ToTable("last", few).To(out)
 	top, err := b.Build()
 	if err != nil {

@@ -32,7 +32,7 @@ func TestKeysOfARepartitionTopicMeetThoseOfAnotherTopic(t *testing.T) {
 	topic := func(name string) topology.Topic[string, string] {
 		return topology.NewTopic(name, notes, serde.String())
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	customers, regions := b.Table("customers", topic("customers"), few), b.Table("regions", topic("regions"), few)
 	byValue := b.Stream(topic("orders")).SelectKey(func(_, v string) string { return v }).WithKey(notes)
 

@@ -59,7 +59,7 @@ func TestDefaultJSONLeavesBuiltInSerdes(t *testing.T) {
 
 func TestDefaultJSONRefusesIDsThatWouldBecomeEqual(t *testing.T) {
 	type id struct{ Shop, number string }
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	b.Stream(jsonIn).Deduplicate("seen", time.Hour, func(k, v string) id { return id{k, v} })
 	if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), "field number of topology_test.id is not exported") {
@@ -91,7 +91,7 @@ func TestJSONKeysOfPythonAreJoined(t *testing.T) {
 		hours.JoinTable(b.Table("rows", jsonWindows.Repartitioned(), store.FiniteKeys(100)), both).To(out)
 		b.Stream(jsonWindows.Repartitioned()).To(out)
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b, false)
 	if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), "in other partitions than those of in,") {
 		t.Errorf("Build: %v", err)

@@ -16,7 +16,7 @@ func TestSpellingsOfAJSONWindowMeet(t *testing.T) {
 	hour := func(key string) window.Key[string] { return window.Of(key, time.Unix(0, 0), time.Unix(3600, 0)) }
 	in := topology.NewTopic("in", window.JSONKeySerde[string](), serde.String())
 	out := topology.NewTopic("out", window.JSONKeySerde[string](), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(in).Repartition("again").GroupByKey().Count("counts", store.FiniteKeys(100)).To(out)
 	top, err := b.Build()
 	if err != nil {

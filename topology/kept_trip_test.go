@@ -34,7 +34,7 @@ func TestDefaultsInAnAggregateAreNotShared(t *testing.T) {
 	type cards map[string]map[string]int // limits by card
 	defaults := map[string]int{"daily": 100}
 	limits := topology.NewTopic("limits", serde.String(), serde.JSON[cards]())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(commandsIn).GroupByKey().Aggregate("cards", serde.JSON[cards](), store.FiniteKeys(10),
 		func(_, command string, c cards) cards {
 			switch command {
@@ -69,7 +69,7 @@ func TestAFieldThatTheSerdeLeavesOutIsReset(t *testing.T) {
 		Alert bool   `avro:"-"`
 	}
 	alerts := topology.NewTopic("alerts", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(commandsIn).GroupByKey().Aggregate("accounts", avro.SingleObject[account](), store.FiniteKeys(10),
 		func(owner, _ string, a account) account {
 			if a.Owner, a.Count = owner, a.Count+1; a.Count == 1100 {

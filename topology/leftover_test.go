@@ -35,7 +35,7 @@ func leftoverBuild(t *testing.T, b *topology.Builder) *topology.Topology {
 
 // If the advance does not divide the size, some records have one window and others two.
 func TestRecordThatFailsInItsSecondWindowLeavesNothingToTheNext(t *testing.T) {
-	w, b := window.Hopping(15*time.Second, 10*time.Second).Grace(time.Minute), topology.New()
+	w, b := window.Hopping(15*time.Second, 10*time.Second).Grace(time.Minute), topology.NewUnordered()
 	out := topology.NewTopic("sums", window.KeySerde(serde.String(), w), serde.Int64())
 	b.Stream(leftoverNumbers).GroupByKey().Windowed(w).Reduce("sums", func(sum, v int64) int64 {
 		if sum+v > 100 {
@@ -57,7 +57,7 @@ func TestListsHaveTheSlotsBehindThoseThatAFormerTTLHasFreed(t *testing.T) {
 	out := topology.NewTopic("lists", serde.String(), serde.JSON[[]int64]())
 	for _, n := range []int{3, 40, 300} {
 		build := func(bound store.Bound) *topology.Topology {
-			b := topology.New()
+			b := topology.NewUnordered()
 			topology.Last(b.Stream(leftoverNumbers).GroupByKey(), "last", bound, n).Lists().To(out)
 			return leftoverBuild(t, b)
 		}
@@ -82,7 +82,7 @@ func TestListsHaveTheSlotsBehindThoseThatAFormerTTLHasFreed(t *testing.T) {
 
 // After a failed add, the partial is made again of its values. Their memory was used again since.
 func TestPartialThatIsMadeAgainHasItsValuesAsTheyWere(t *testing.T) {
-	b, out := topology.New(), topology.NewTopic("all", serde.String(), serde.JSON[[]int64]())
+	b, out := topology.NewUnordered(), topology.NewTopic("all", serde.String(), serde.JSON[[]int64]())
 	reused := make([]int64, 1)
 	join := func(_ string, earlier, later []int64) []int64 { return append(earlier, later...) }
 	b.Stream(leftoverNumbers).MapValues(func(v int64) []int64 { reused[0] = v; return reused }).

@@ -27,7 +27,7 @@ func TestMistakesInSourcesAreFaults(t *testing.T) {
 		"of the same name":  func(b *topology.Builder) { b.StreamMatching(in, `a`, 1).Merge(b.StreamMatching(in, `b`, 1)) },
 		"the zero time":     func(b *topology.Builder) { b.Stream(in, topology.From(topology.At(time.Time{}))) },
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b)
 		if _, err := b.Build(); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -37,7 +37,7 @@ func TestMistakesInSourcesAreFaults(t *testing.T) {
 
 func TestMatchesAreJoinedWithATable(t *testing.T) {
 	names, out := textTopic("in-names"), textTopic("in-out")
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.StreamMatching(textTopic("in"), `in-.*`, 3).
 		JoinTable(b.Table("names", names, store.FiniteKeys(10)), func(v, name string) string { return v + name }).To(out)
 	top, err := b.Build()
@@ -76,7 +76,7 @@ func TestMatchesAreJoinedWithATable(t *testing.T) {
 }
 
 func TestRepartitionedMatchesMayHaveFewerPartitions(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.StreamMatching(textTopic("in").Repartitioned(), `in-.*`, 3).GroupByKey().
 		Count("counts", store.FiniteKeys(10)).Store()
 	top, err := b.Build()

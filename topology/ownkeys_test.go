@@ -40,7 +40,7 @@ func TestAProcessorOwnsTheKeysThatItGets(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			declare(b.Stream(words).Repartition("again"))
 			top, err := b.Build()
 			if err != nil {
@@ -69,7 +69,7 @@ func (forger) Process(
 
 func TestAKeyOfAnotherTaskIsRefusedUnderAnotherSerde(t *testing.T) {
 	for _, repartitions := range []bool{false, true} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s := b.Stream(words)
 		if repartitions {
 			s = s.Repartition("again")

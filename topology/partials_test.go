@@ -321,7 +321,7 @@ func TestPartialsCanBeSwitchedOnAndOff(t *testing.T) {
 }
 
 func TestHotKeysWithMergeAreRefusedInSlidingWindows(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(viewsOfPages).GroupBy(firstLetter, topology.HotKeys()).Windowed(window.Sliding(time.Minute)).
 		AggregateWithMerge("lists", viewLists, addView, mergeViews)
 	if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), "not in sliding windows") {

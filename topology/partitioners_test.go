@@ -46,7 +46,7 @@ func TestBuildAdvisesToRepartitionTheStreamOfAJoin(t *testing.T) {
 		}, "cities"},
 	} {
 		build := func() error {
-			b := topology.New()
+			b := topology.NewUnordered()
 			c.declare(b, c.orders, c.cities)
 			_, err := b.Build()
 			return err
@@ -85,7 +85,7 @@ func TestBuildAdvisesToNameThePartitionerOfARepartition(t *testing.T) {
 			func(s stream) stream { return s.RepartitionBy("by-shop", func(_, _ string, _ int) int { return 0 }) }},
 	} {
 		build := func(repartition func(stream) stream) error {
-			b := topology.New()
+			b := topology.NewUnordered()
 			byShop := repartition(b.Stream(named("orders")).SelectKey(func(_, shop string) string { return shop }))
 			byShop.JoinTable(b.Table("shops", c.shops, few), first).GroupByKey().Count("counts", few)
 			_, err := b.Build()

@@ -181,7 +181,7 @@ func TestRankingsByKeyEqualALoop(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			n, isLast := []int{1, 3, 16, 17, 260}[seed%5], seed/5%2 == 1
 			bound, ttl := rankBound(seed >= 10)
-			b := topology.New()
+			b := topology.NewUnordered()
 			in := b.Stream(rankIn).Filter(func(_ string, v int64) bool { return v >= 0 }).GroupByKey()
 			var top topology.Ranking[string, int64]
 			order := rankByScore
@@ -279,7 +279,7 @@ func TestDistinctCountsByKeyEqualALoop(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bound, ttl := rankBound(seed%2 == 1)
-			b := topology.New()
+			b := topology.NewUnordered()
 			in := b.Stream(rankIn).Filter(func(_ string, v int64) bool { return v >= 0 }).GroupByKey()
 			rankWatch(in.CountDistinct("count", bound, rankScore), "counts")
 			rankWatch(in.AggregateDistinct("tally", serde.JSON[rankTally](), bound, rankAdd), "tallies")
@@ -332,7 +332,7 @@ func TestRankingsAndDistinctCountsInWindowsEqualALoop(t *testing.T) {
 	for seed := range uint64(18) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			n, size, grace := []int{1, 4, 20}[seed%3], 20*int64(1+seed/3%3), 20*int64(seed/9)
-			b := topology.New()
+			b := topology.NewUnordered()
 			in := b.Stream(rankIn).GroupByKey().Windowed(
 				window.Hopping(time.Duration(size)*time.Millisecond,
 					20*time.Millisecond).Grace(time.Duration(grace) * time.Millisecond))
@@ -390,7 +390,7 @@ func rankCompare[T any](r *rankRun, name string, model map[string]T, result func
 func TestMinimumAndMaximumEqualALoop(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			groups := b.Table("rows", rankIn, store.FiniteKeys(20)).
 				GroupBy(func(_ string, v int64) (string, int64) { return fmt.Sprint("g", v%3), v }, topology.Shared("groups"))
 			rankWatch(groups.Min("min", store.FiniteKeys(100), rankScore), "min")

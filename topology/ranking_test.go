@@ -20,7 +20,7 @@ func rankSame(v int64) int64 { return v }
 
 // An expired row is deleted up to an eighth of the TTL later. Its member may come again before.
 func TestMemberThatComesAgainJustAfterItsTTLCountsOnce(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	ttl := store.TTL(8 * time.Second)
 	rankWatch(b.Stream(rankIn).GroupByKey().CountDistinct("count", ttl, rankSame), "counts")
 	r, seen := newRankRun(t, nil, b), map[string]*rankSeen{}
@@ -44,7 +44,7 @@ func TestMemberThatComesAgainJustAfterItsTTLCountsOnce(t *testing.T) {
 }
 
 func TestScoreLeavesAMaximumAfterItsTTL(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	groups := b.Table("rows", rankIn, store.FiniteKeys(20)).GroupBy(func(k string, v int64) (string, int64) { return k[:1], v })
 	rankWatch(groups.Max("max", store.TTL(8*time.Second), rankSame), "max")
 	r, seen := newRankRun(t, nil, b), map[string]*rankSeen{}
@@ -72,7 +72,7 @@ func TestScoreLeavesAMaximumAfterItsTTL(t *testing.T) {
 func TestRankingsDoNotDependOnTheSpeedsOfPartitions(t *testing.T) {
 	var first string
 	for seed := range uint64(12) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		in := b.Stream(rankIn).GroupBy(func(_ string, v int64) string { return fmt.Sprint("g", v%2) }, topology.Shared("groups")).
 			Windowed(window.Hopping(40*time.Millisecond, 20*time.Millisecond))
 		rankFinal(topology.WindowTop(in, "top", 3, rankScore).Final(), "top")
@@ -107,7 +107,7 @@ func TestHotKeysLeaveRankingsAsTheyAreWithFewerRecords(t *testing.T) {
 		var lists [2]map[string]string
 		var sent [2]int
 		for i, opts := range [][]topology.GroupOption{nil, {topology.HotKeys()}} {
-			b := topology.New()
+			b := topology.NewUnordered()
 			in := b.Stream(rankIn).GroupBy(func(k string, _ int64) string { return k }, opts...)
 			rankWatch(topology.Top(in, "top", store.FiniteKeys(3), 1+int(seed), rankScore).Lists(), "lists")
 			r := newRankRun(t, rand.New(rand.NewPCG(seed, 8)), b)
@@ -142,7 +142,7 @@ func (s rankPicky) Encode(dst []byte, v int64) ([]byte, error) {
 }
 
 func TestRecordsThatCannotBeStoredChangeNoRankingAndNoCount(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	in, keys := b.Stream(rankIn).WithValue(rankPicky{serde.Int64()}).GroupByKey(), store.FiniteKeys(10)
 	rankWatch(topology.Top(in, "top", keys, 5, rankSame).Lists(), "top")
 	rankWatch(in.CountDistinct("count", keys, rankSame), "count")
@@ -187,7 +187,7 @@ func TestBuildRejectsImpossibleRankingsAndDistinctCounts(t *testing.T) {
 			topology.Last(g, "x", keys, 1)
 		},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b.Stream(rankIn).GroupByKey())
 		if _, err := b.Build(); err == nil || strings.Count(err.Error(), want) != 1 {
 			t.Errorf("Build returned %v, want %q once", err, want)
@@ -197,7 +197,7 @@ func TestBuildRejectsImpossibleRankingsAndDistinctCounts(t *testing.T) {
 
 func TestRenamedRankingKeepsAllItsStores(t *testing.T) {
 	declare := func(name string, opts ...topology.StateOption) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		in := b.Stream(rankIn).GroupByKey()
 		rankWatch(topology.Top(in, name, store.FiniteKeys(1), 2, rankSame, opts...).Lists(), "lists")
 		return b

@@ -13,7 +13,7 @@ import (
 // The result is later than all records that any task has read.
 func TestRegroupedWindowClosesAfterCloseIdleHasClosedTheLastOne(t *testing.T) {
 	for partitions := 1; partitions <= 2; partitions++ {
-		w, b := window.Tumbling(time.Minute), topology.New()
+		w, b := window.Tumbling(time.Minute), topology.NewUnordered()
 		in := topology.NewTopic("in", serde.String(), serde.Int64())
 		out := topology.NewTopic("out", window.KeySerde(serde.String(), w), serde.Int64())
 		b.Stream(in).GroupByKey().Windowed(w).Count("counts").Final().

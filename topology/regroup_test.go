@@ -20,7 +20,7 @@ func ExampleWindowStream_Regroup() {
 	views := topology.NewTopic("views", serde.String(), serde.String()) // visitors, by page
 	peaks := topology.NewTopic("peaks", window.KeySerde(serde.String(), recent), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(views).GroupByKey().Windowed(recent).Count("views").Final().
 		Regroup(func(_ window.Key[string], n int64) (string, int64) { return "site", n }).
 		Reduce("peaks", func(most, n int64) int64 { return max(most, n) }).Final().To(peaks)
@@ -46,7 +46,7 @@ var regroupIn = topology.NewTopic("in", serde.String(), serde.String())
 func regroupedSums(w window.Spec, rekey, twice bool, opts ...topology.GroupOption) (
 	*topology.Builder, topology.Topic[window.Key[string], int64],
 ) {
-	b, out := topology.New(), topology.NewTopic("out", window.KeySerde(serde.String(), w), serde.Int64())
+	b, out := topology.NewUnordered(), topology.NewTopic("out", window.KeySerde(serde.String(), w), serde.Int64())
 	sum := func(a, b int64) int64 { return a + b }
 	grouped := b.Stream(regroupIn).GroupByKey()
 	if rekey {
@@ -161,7 +161,7 @@ func TestRegroupNeedsFinalResultsOfSharedWindows(t *testing.T) {
 			return g.Windowed(window.Sliding(time.Minute)).Count("n").Final()
 		},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		results(b.Stream(regroupIn).GroupByKey()).Regroup(same).Count("again")
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Build returned %v, want %q", err, want)

@@ -14,7 +14,7 @@ func TestShorterGraceSendsTheWindowsThatItCloses(t *testing.T) {
 	spec, in := window.Tumbling(time.Minute), topology.NewTopic("in", serde.String(), serde.String())
 	results := topology.NewTopic("out", window.KeySerde(serde.String(), spec), serde.Int64())
 	version := func(grace time.Duration) *topology.Topology {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(in).GroupByKey().Windowed(spec.Grace(grace)).Count("views").Final().To(results)
 		top, err := b.Build()
 		if err != nil {

@@ -344,7 +344,7 @@ func TestSlicesFollowAnotherGrace(t *testing.T) {
 
 func TestSlicedNeedsHoppingWindows(t *testing.T) {
 	for _, w := range []window.Spec{window.Sliding(time.Minute), window.Daily(time.UTC), hops(10, 0, 0), {}} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		slicedSums(w, nil)(b)
 		if _, err := b.Build(); err == nil {
 			t.Errorf("%v was accepted", w)

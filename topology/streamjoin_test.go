@@ -292,7 +292,7 @@ func TestStreamJoinFaults(t *testing.T) {
 			b.Stream(words).Join("j", topology.Stream[string, string]{}, window.Within(time.Second), concat)
 		}, "zero stream"},
 		"another builder": {func(b *topology.Builder) {
-			b.Stream(words).Join("j", topology.New().Stream(more), window.Within(time.Second), concat)
+			b.Stream(words).Join("j", topology.NewUnordered().Stream(more), window.Within(time.Second), concat)
 		}, "another Builder"},
 		"no serde": {func(b *topology.Builder) {
 			b.Stream(words).MapValues(toShop).Join("j", b.Stream(more), window.Within(time.Second), func(shop, string) string { return "" })
@@ -306,7 +306,7 @@ func TestStreamJoinFaults(t *testing.T) {
 			inner("j", window.Within(time.Second))(b)
 		}, "two stores have this name"},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		c.declare(b)
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: the error is %v, want one with %q", name, err, c.want)

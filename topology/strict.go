@@ -65,7 +65,7 @@ import (
 //     its way to Kafka.
 //   - An instance is killed before it has committed a new notice, and before the next scrape.
 func NewStrict(maxDelay time.Duration) *Builder {
-	b := New()
+	b := NewUnordered()
 	if maxDelay < 0 || maxDelay > longestDelay {
 		b.faults.add(0, "NewStrict", fmt.Sprintf("the delay is %v", maxDelay),
 			"give the longest time from an event until its record is in Kafka, from zero to a year", caller())

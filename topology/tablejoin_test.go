@@ -183,7 +183,7 @@ func TestJoinWithItself(t *testing.T) {
 	w.send("words", "k=a@1", "k=b@2")
 	w.wants("joined", "all=aA@1 all=aA-aA+aA@1 all=aA-aA+aA-aA+bB@2 all=aA-aA+aA-aA+bB-bB+bB@2")
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b, false)
 	if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), "call Stored with a name on the join") {
 		t.Errorf("got %v", err)

@@ -50,7 +50,7 @@ func TestRankingsAndDistinctCountsOfATableEqualALoop(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			n, keys, expires := []int{1, 3, 20}[seed%3], []int{6, 120}[seed/3%2], seed >= 12
 			bound, ttl := rankBound(expires)
-			b, partitions := topology.New(), 1+int(seed/6%2)*2
+			b, partitions := topology.NewUnordered(), 1+int(seed/6%2)*2
 			if expires {
 				partitions = 1 // each task has its own time
 			}
@@ -96,7 +96,7 @@ func TestRankingsAndDistinctCountsOfATableEqualALoop(t *testing.T) {
 func TestRankingsAndDistinctCountsOfWindowedRowsEqualALoop(t *testing.T) {
 	for seed := range uint64(18) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			n, size, b := []int{1, 4, 20}[seed%3], 20*int64(1+seed/3%3), topology.New()
+			n, size, b := []int{1, 4, 20}[seed%3], 20*int64(1+seed/3%3), topology.NewUnordered()
 			sums := b.Stream(rankIn).GroupByKey().
 				Windowed(window.Hopping(time.Duration(size)*time.Millisecond, 20*time.Millisecond).Grace(60*time.Millisecond)).
 				Reduce("sums", func(sum, v int64) int64 { return (sum + v) % 100 }).
@@ -163,7 +163,7 @@ func TestAggregatesWithATTLHaveOnlyRowsThatTheyWereGiven(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bound, ttl := rankBound(true)
-			b, group := topology.New(), func(v int64) string { return fmt.Sprint("g", v%5) }
+			b, group := topology.NewUnordered(), func(v int64) string { return fmt.Sprint("g", v%5) }
 			var opts []topology.GroupOption
 			if seed%2 == 1 {
 				opts = append(opts, topology.Shared("groups"))

@@ -31,7 +31,7 @@ func (r *rankRun) deleteRow(key string, at int64) {
 }
 
 func TestUpdateOfARankedRowWritesLittleHoweverManyRowsThereAre(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	many := store.FiniteKeys(5000)
 	rankWatch(topology.TableTop(groupedRows(b, many), "top", many, 3, rankSame).Slots(), "slots")
 	r, seen := newRankRun(t, nil, b), map[string]*rankSeen{}
@@ -65,7 +65,7 @@ func TestUpdateOfARankedRowWritesLittleHoweverManyRowsThereAre(t *testing.T) {
 }
 
 func TestRankedRowsMayHaveEmptyAndLongKeys(t *testing.T) {
-	in, b := rankTopic("in"), topology.New()
+	in, b := rankTopic("in"), topology.NewUnordered()
 	b.Default(serde.JSON[[]string]())
 	groups := b.Table("rows", in, store.FiniteKeys(10)).GroupBy(func(_, v string) (string, string) { return "", v })
 	length := func(v string) int { return len(v) / 2 }
@@ -83,7 +83,7 @@ func TestRankedRowsMayHaveEmptyAndLongKeys(t *testing.T) {
 }
 
 func TestRegroupedResultsCanBeRankedAsATable(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	groups := b.Stream(rankIn).GroupByKey().Windowed(window.Tumbling(time.Second)).Count("counts").Final().
 		Regroup(func(k window.Key[string], n int64) (string, int64) { return k.Key[:1], n }).
 		Reduce("sums", func(sum, n int64) int64 { return sum + n }).
@@ -117,7 +117,7 @@ func TestBuildRejectsImpossibleRankingsOfTables(t *testing.T) {
 				"x", 1, rankSame).Final()
 		},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b)
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -153,7 +153,7 @@ func TestRankingOfTheUpdatesOfATableGetsANotice(t *testing.T) {
 		{func(s stream) { top(all(counts(s).Changes(func(string, topology.Change[int64]) int64 { return 1 }))) }, ""},
 		{func(s stream) { topology.Last(counts(s).Stream().GroupByKey(), "x", few, 3) }, ""}, // the latest updates
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		c.declare(b.Stream(rankIn))
 		built, err := b.Build()
 		if err != nil {

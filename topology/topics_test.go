@@ -12,7 +12,7 @@ import (
 
 // List the topics of an application, for example to grant permissions.
 func ExampleTopology_Topics() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	users := b.Table("users", topology.NewTopic("users", serde.String(), serde.String()), store.TTL(24*time.Hour),
 		topology.OnError(topology.DeadLetter("bad-users")))
 	b.Stream(topology.NewTopic("clicks", serde.String(), serde.String())).
@@ -45,7 +45,7 @@ func ExampleHotKeys() {
 	visits := topology.NewTopic("visits", serde.String(), serde.String()) // user, page
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(visits).
 		GroupBy(func(_, page string) string { return page }, topology.HotKeys()).
 		Count("pages", store.FiniteKeys(1000)).

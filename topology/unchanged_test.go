@@ -391,7 +391,7 @@ func TestBuildRefusesWhatNeedsSkippedUpdates(t *testing.T) {
 			l.Join(initials(l.OnCommit()), concat)
 		},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b)
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -129,7 +129,7 @@ func drawOperator(rt *rapid.T, name string, operators []string, v view) view {
 
 // drawTopology builds a topology that sends the rows of a join, and may count them.
 func drawTopology(rt *rapid.T, kind string, operators []string) (*topology.Topology, view) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	v := drawJoin(rt, kind, "j",
 		view{table: b.Table("l", words, few), operators: operators, rows: func(l, _ textRows) textRows { return l }},
 		view{table: b.Table("r", more, few), rows: func(_, r textRows) textRows { return r }})

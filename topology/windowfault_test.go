@@ -122,7 +122,7 @@ func TestWindowFaults(t *testing.T) {
 			c.Sessions(window.Sessions(time.Minute)).Aggregate("c", serde.Int64(), nil)
 		}},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		m.declare(b, b.Stream(words).GroupByKey())
 		_, err := b.Build()
 		if err == nil {

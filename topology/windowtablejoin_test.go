@@ -184,7 +184,7 @@ func TestWindowTableJoinsForget(t *testing.T) {
 			j.GroupBy(func(_ window.Key[string], v string) (string, string) { return v, v }).Count("n", few).MapValues(func(n int64) string { return fmt.Sprint(n) }).To(tally)
 		}
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(false)(b)
 	if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), "call Stored with a name on the join") {
 		t.Errorf("got %v", err)

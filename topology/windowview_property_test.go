@@ -124,7 +124,7 @@ func (w windowViews) view(name string, v windowView) windowView {
 // their rows. It does not matter how long updates are held back on the way.
 func TestViewsOfWindowsAreNaive(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		w := windowViews{rt: rt, kind: rapid.SampledFrom([]string{"tumbling", "hopping", "sliding", "sessions"}).Draw(rt, "windows"), b: b}
 		v := w.aggregate("windows", words)
 		w.first = v

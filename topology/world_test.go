@@ -66,7 +66,7 @@ func text(b []byte) string {
 // build returns a topology without mistakes.
 func build(t *testing.T, declare func(b *topology.Builder)) *topology.Topology {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	top, err := b.Build()
 	if err != nil {

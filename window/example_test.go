@@ -26,7 +26,7 @@ func label(k window.Key[string], n int64) string {
 // count lets a car pass at each of the minutes after noon, and prints the final count of each
 // window.
 func count(w window.Spec, minutes ...int) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(cars).GroupByKey().Windowed(w).Count("cars").Final().ByKey(label).To(counts)
 
 	d := topologytest.Must(b.Build())
@@ -93,7 +93,7 @@ func ExampleSpec_Grace() {
 
 // Cars belong together until none has come for more than ten minutes.
 func ExampleSessions() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(cars).GroupByKey().Sessions(window.Sessions(10 * time.Minute)).Count("cars").Final().ByKey(label).To(counts)
 
 	d := topologytest.Must(b.Build())
@@ -112,7 +112,7 @@ func ExampleSessions() {
 // meet joins a call at noon with nurses who come some minutes earlier or later. It prints the
 // minutes of those who meet the call.
 func meet(w window.JoinSpec, minutes ...int64) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(calls).Join("answered", b.Stream(nurses), w, func(_ string, minute int64) int64 { return minute }).To(met)
 
 	d := topologytest.Must(b.Build())
@@ -167,7 +167,7 @@ func ExampleKeySerde() {
 func ExampleJSONKeySerde() {
 	perHour := topology.NewTopic("cars-per-hour", window.JSONKeySerde[string](), serde.JSON[int64]())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(cars).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("counts").To(perHour)
 
 	d := topologytest.Must(b.Build())

@@ -42,7 +42,7 @@ func TestOrderAheadOfClock(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic(in, serde.String(), serde.JSON[order]()).TimedBy(func(_ string, o order) time.Time {
 		return o.At
 	})).

@@ -27,7 +27,7 @@ func TestDeletedTopic(t *testing.T) {
 			topic := map[string]string{"input": in, "output": out, "repartition": app + "-counts-repartition", "changelog": app +
 				"-counts-changelog", "named by records": copies}[which]
 			words := topology.NewTopic(in, serde.String(), serde.String())
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(1000)).
 				To(topology.NewTopic(out, serde.String(), serde.Int64()))
 			b.Stream(words).ToEach(topology.NewTopic("copies", serde.String(), serde.String()), func(_, _ string) string {

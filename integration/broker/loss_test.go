@@ -33,7 +33,7 @@ func TestUncleanElection(t *testing.T) {
 	leader, follower := c.Nodes()[0], c.Nodes()[1]
 	create(ctx, t, cl, in, leader.ID, follower.ID)
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic(in, serde.String(), serde.String())).GroupByKey().Count("counts", store.FiniteKeys(10)).
 		To(topology.NewTopic(out, serde.String(), serde.Int64()))
 	running, stop := context.WithCancel(ctx)

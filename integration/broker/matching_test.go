@@ -19,7 +19,7 @@ func TestMatchesComeAndGoUnderThreeInstances(t *testing.T) {
 	c := kafka.Shared(t)
 	app := c.Name(t)
 	first, second, out := c.Topic(t, app+"-a", 3), c.Topic(t, app+"-b", 3), c.Topic(t, app+"-out", 1)
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.StreamMatching(topology.NewTopic("in", serde.String(), serde.String()), app+"-.*", 3).
 		GroupByKey().Count("counts", store.FiniteKeys(100)).To(topology.NewTopic(out, serde.String(), serde.Int64()))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

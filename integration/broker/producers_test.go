@@ -93,7 +93,7 @@ func TestTopicsOfOtherProducersAreJoinedAndQueried(t *testing.T) {
 			return strings.Contains(remedies, "add .Repartitioned() to the Topic of "+prefix+name+";")
 		}
 		join := func() (*topology.Builder, []accountRows) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			table := func(name string) topology.Table[account, string] {
 				if isNamed(name) {
 					return b.Table(name, topic(name).Repartitioned(), bound)
@@ -116,7 +116,7 @@ func TestTopicsOfOtherProducersAreJoinedAndQueried(t *testing.T) {
 	})
 	t.Run("partitioners", func(t *testing.T) {
 		t.Parallel()
-		b := topology.New()
+		b := topology.NewUnordered()
 		global := b.GlobalTable("python", topic("python"), bound)
 		joined := b.Table("left", topic("python"), bound).
 			JoinForeign("k", b.Table("kcat", topic("kcat").PartitionedAs(topology.Librdkafka), bound), same, both).

@@ -26,7 +26,7 @@ func TestTwoHundredWindowedStoresOnOneStream(t *testing.T) {
 	cl := c.Client(t, kgo.ConsumeTopics(out), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	dir := t.TempDir()
 	run := func(day, want int) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		g := b.Stream(topology.NewTopic(in, serde.String(), serde.String())).GroupByKey()
 		results := topology.NewTopic(out, serde.String(), serde.Int64())
 		for i := range stores {

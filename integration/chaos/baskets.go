@@ -122,7 +122,7 @@ func (j *baskets) Topology(m Meter) (*topology.Topology, error) {
 		s.Map(func(key string, n int64) (string, int64) { return kind + " " + key, n }).To(totals)
 	}
 	price, add := func(n int64) int64 { return n }, func(_ string, a, b int64) int64 { return a + b }
-	b := topology.New()
+	b := topology.NewUnordered()
 	picks := b.Stream(topology.NewTopic(j.topic("picks"), text, number))
 
 	left := picks.Process("baskets", func() *basket { return new(basket) }, basketArticles, basketPicks, basketTimers)

@@ -56,7 +56,7 @@ func (c *count) Internal() []string { return []string{c.app + "-by-word-repartit
 func (c *count) Tasks(partitions int32) int { return 2 * int(partitions) }
 
 func (c *count) Topology(m Meter) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic(c.in(), serde.String(), serde.String())).
 		SelectKey(func(_, word string) string { return word }).
 		Repartition("by-word").

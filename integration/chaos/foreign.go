@@ -112,7 +112,7 @@ func (f *foreign) Tasks(partitions int32) int { return 3 * int(partitions) }
 
 func (f *foreign) Topology(m Meter) (*topology.Topology, error) {
 	text, rows, totals := serde.String(), serde.JSON[placed](), serde.JSON[total]()
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(rows)
 	customers := b.Table("customers", topology.NewTopic(f.topic("customers"), text, serde.JSON[customer]()),
 		store.FiniteKeys(foreignCustomers))

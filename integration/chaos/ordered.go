@@ -139,7 +139,7 @@ func withPrice(value []byte, price *int64) []byte {
 func (j *ordered) Topology(m Meter) (*topology.Topology, error) {
 	text, number := serde.String(), serde.Int64()
 	out := func(name string) topology.Topic[string, int64] { return output(j.topic(name), text, number, m, 0) }
-	b := topology.New()
+	b := topology.NewUnordered()
 	if j.isOrdered {
 		b.Ordered()
 	}

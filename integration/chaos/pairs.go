@@ -72,7 +72,7 @@ func (p *pairs) Tasks(partitions int32) int { return int(partitions) }
 
 func (p *pairs) Topology(m Meter) (*topology.Topology, error) {
 	text := serde.String()
-	b := topology.New()
+	b := topology.NewUnordered()
 	right := b.Stream(topology.NewTopic(p.topic("right"), text, text))
 	b.Stream(topology.NewTopic(p.topic("left"), text, text)).
 		OuterJoin("pairs", right, pairsWithin, func(l, r *string) string { return pair(orNone(l), orNone(r)) }).

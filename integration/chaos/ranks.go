@@ -50,7 +50,7 @@ func scoreOf(number string) int64 {
 }
 
 func (j *ranks) Topology(m Meter) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	numbers := b.Stream(topology.NewTopic(j.in(), serde.String(), serde.String())).
 		Map(func(number, word string) (string, string) { return word, number }).
 		Repartition("by-word").

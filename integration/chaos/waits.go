@@ -28,7 +28,7 @@ func (w *waits) rows() string { return w.app + "-rows" }
 func (w *waits) Inputs() []string { return []string{w.in(), w.rows()} }
 
 func (w *waits) Topology(m Meter) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	rows := b.Table("rows", topology.NewTopic(w.rows(), serde.String(), serde.String()), store.FiniteKeys(countKeys))
 	b.Stream(topology.NewTopic(w.in(), serde.String(), serde.String())).
 		SelectKey(func(_, word string) string { return word }).

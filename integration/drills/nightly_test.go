@@ -42,7 +42,7 @@ func salesTopic(name string) topology.Topic[string, sale] {
 
 // salesTopology has a time-out, and after repartition topics windows and sessions.
 func salesTopology(in, out string, isOrdered bool) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	if isOrdered {
 		b.Ordered()

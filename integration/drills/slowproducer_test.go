@@ -49,7 +49,7 @@ func tradesTopic(name string) topology.Topic[string, trade] {
 
 // tradesTopology sends "bill <order>" with the price of its time, and "unpaid <order>".
 func tradesTopology(app string) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	b.Ordered()
 	out, orders := topology.NewTopic(app+"-out", serde.String(), serde.String()), b.Stream(tradesTopic(app+"-orders"))

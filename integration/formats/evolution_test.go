@@ -66,7 +66,7 @@ func version[In, State, Out any](t *testing.T, s shop, an In, add func(string, I
 	t.Helper()
 	orders := topology.NewTopic(s.name+"-orders", serde.String(), avro.For[In](s.registry))
 	totals := topology.NewTopic(s.name+"-totals", serde.String(), avro.For[Out](s.registry, kolkregistry.AutoRegister()))
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(orders).GroupByKey().Aggregate("sums", avro.For[State](s.registry), store.FiniteKeys(10), add).Stream().
 		MapValues(write).To(totals)
 	top, err := b.Build()

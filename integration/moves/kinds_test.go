@@ -143,7 +143,7 @@ var inputs = []struct {
 
 // build declares all kinds in one topology.
 func build(application string) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.String())
 	b.Default(serde.Int64())
 	g := graph{application: application}

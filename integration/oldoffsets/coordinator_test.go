@@ -79,7 +79,7 @@ func (b *bed) awaitOffset() (at int64) {
 
 // pay runs the application for one record, and checks the next sum that it sends.
 func (b *bed) pay(amount, want string, meanwhile func(*kolk.App)) {
-	builder := topology.New()
+	builder := topology.NewUnordered()
 	builder.Stream(topology.NewTopic("in", serde.String(), serde.String())).GroupByKey().
 		Reduce("sums", store.FiniteKeys(1), func(sum, next string) string {
 			x, _ := strconv.Atoi(sum)

@@ -68,7 +68,7 @@ type graph struct {
 
 // build builds the topology of a case.
 func build(c *Case) (*graph, *topology.Topology, error) {
-	g := &graph{b: topology.New(), versioned: make(map[string]versioned), histories: make(map[string]int64),
+	g := &graph{b: topology.NewUnordered(), versioned: make(map[string]versioned), histories: make(map[string]int64),
 		asOf: make(map[string]bool), buffers: make(map[string]bool),
 		globals: make(map[string]topology.GlobalTable[string, *string]), streams: make(map[string]stream),
 		counts: make(map[string]counts),

@@ -71,7 +71,7 @@ func runPrimitives(vectors fs.FS) (total int, failures []Failure, err error) {
 // partitions are where a sink writes records with the given keys, in a topic of n partitions.
 func partitions(n, keys int, key func(int) []byte) (out []int32, err error) {
 	in, to := topology.NewTopic("in", serde.String(), serde.None()), topology.NewTopic("out", serde.String(), serde.None())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(in).To(to)
 	top, err := b.Build()
 	if err != nil {

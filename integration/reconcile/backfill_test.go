@@ -25,7 +25,7 @@ var backfillKeys = flag.Int("backfill-keys", 200, "the number of keys of TestBac
 var prices = map[string]int64{"wrong price": 2, "right price": 3}
 
 func billing(prefix string, price int64) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	charge := func(_, _ string, sum int64) int64 { return sum + price }
 	b.Stream(topology.NewTopic(prefix+"events", serde.String(), serde.String())).GroupByKey().
 		Aggregate("totals", serde.Int64(), store.FiniteKeys(100_000_000), charge).

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 	s := cli.Service{NoSideEffects: true, Topology: shoptest.Shop{Prefix: prefix, Cap: priceCap}.Topology}
 	if kind == "count" {
 		s.Topology = func() (*topology.Topology, error) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(topology.NewTopic(prefix+"events", serde.String(), serde.String())).GroupByKey().
 				Count("totals", store.FiniteKeys(100_000_000)).To(topology.NewTopic(prefix+"totals", serde.String(), serde.Int64()))
 			return b.Build()

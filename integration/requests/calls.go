@@ -24,7 +24,7 @@ type Call func(ctx context.Context, key string) error
 // Counts builds a topology that counts each key, and again behind each of hops repartition topics.
 // The function returns the Call of an application that runs it.
 func Counts(topic string, hops int) (*topology.Topology, func(*kolk.App) Call, error) {
-	t, many := topology.New(), store.FiniteKeys(1e6)
+	t, many := topology.NewUnordered(), store.FiniteKeys(1e6)
 	in := topology.NewTopic(topic, serde.String(), serde.Int64())
 	counts := t.Stream(in).GroupByKey().Count("counts", many)
 	for i := range hops {

@@ -87,7 +87,7 @@ func (r row) String() string {
 // job counts by hour, behind a repartition topic, and by session. Two more topics ask for the rows
 // of its stores.
 func job(app string) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	events := b.Stream(topology.NewTopic(app+"-in", serde.String(), serde.Int64()))
 	hours := events.GroupBy(func(_ string, v int64) string { return group(v) }).Windowed(hourly).Count("hours")
 	hours.To(topology.NewTopic(app+"-out", window.KeySerde(serde.String(), hourly), serde.Int64()))

@@ -52,7 +52,7 @@ const (
 //
 // The judge counts on one window a key for each of min, max, sum and cnt.
 func numbers() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	source := b.Stream(ints("data"))
 	source.Filter(notFlush).To(ints("echo"))
 	data := source.FilterValues(func(v int32) bool { return v != math.MaxInt32 }).GroupByKey()
@@ -122,7 +122,7 @@ func inText(s topology.WindowStream[string, int32]) topology.Stream[string, int3
 //	article: key (4) | time (8) | length (4) | text
 //	comment: key (4) | time (8) | length (4) | text | article's key (4)
 func articles() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	topic := func(name string) topology.Topic[int32, []byte] {
 		return topology.NewTopic(name, serde.Int32(), serde.Bytes())
 	}

@@ -32,7 +32,7 @@ var (
 
 // build declares a store of each kind. Keys are users, values are ids.
 func build() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	in := b.Stream(events)
 	in.Deduplicate("seen", horizon, func(_, id string) string { return id }).To(results)
 	byUser := in.GroupByKey()

@@ -420,7 +420,7 @@ func compaction(w *world) {
 }
 
 func figures(w *world) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topic(w.name + ".in")).To(topic(w.out))
 	top := must(b.Build())
 	config := w.config

@@ -56,7 +56,7 @@ func inserts() sqlsink.Config[string, string] {
 
 // copier returns an App that copies one topic to another.
 func copier(c kolk.Config, from, to string) *kolk.App {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topic(from)).To(topic(to))
 	c.Workers, c.SessionTimeout = 1, 6*time.Second
 	return must(kolk.New(must(b.Build()), c))

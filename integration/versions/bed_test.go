@@ -115,7 +115,7 @@ func (b *bed) Write(line []byte) (int, error) {
 
 // start runs the application. stop returns the error of Run.
 func (b *bed) start(c kolk.Config, declare func(*topology.Builder)) (app *kolk.App, stop func() error) {
-	builder := topology.New()
+	builder := topology.NewUnordered()
 	declare(builder)
 	top, err := builder.Build()
 	b.ok(err)

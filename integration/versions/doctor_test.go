@@ -26,7 +26,7 @@ func TestDoctorRepairsLostMarkers(t *testing.T) {
 			t.Helper()
 			e := &verbs.Env{Service: verbs.Service{Config: kolk.Config{Application: b.name, Brokers: c.Seeds()[:2]},
 				Topology: func(*registry.Registry) (*topology.Topology, error) {
-					x := topology.New()
+					x := topology.NewUnordered()
 					x.Stream(texts(in)).To(texts(out))
 					return x.Build()
 				}}}

@@ -28,7 +28,7 @@ import (
 // counting counts words by value, behind a repartition topic.
 func counting(t *testing.T) *graph.Graph {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 		GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(10)).
 		To(topology.NewTopic("totals", serde.String(), serde.Int64()))
@@ -211,7 +211,7 @@ func TestTopicsThatAreReadDoNotGrow(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer fake.Close()
-	b := topology.New()
+	b := topology.NewUnordered()
 	between := topology.NewTopic("between", serde.String(), serde.String())
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).To(between)
 	b.Stream(between).GroupByKey().Count("counts", store.FiniteKeys(10)).

@@ -68,7 +68,7 @@ func TestInstanceRunsTheTasksThatItIsAssigned(t *testing.T) {
 			}
 		}
 		send("names", "Anna")
-		b := topology.New()
+		b := topology.NewUnordered()
 		names := b.GlobalTable("names", topology.NewTopic("names", serde.String(), serde.String()), store.FiniteKeys(10))
 		b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 			JoinGlobal(names, func(k, _ string) (string, bool) {

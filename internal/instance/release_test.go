@@ -41,7 +41,7 @@ func TestStateCountsAfterAnInterruptedOpening(t *testing.T) {
 		}
 		dir := t.TempDir()
 		run := func() *Instance {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(topology.NewTopic("words", serde.String(), serde.String())).GroupByKey().
 				Count("counts", store.FiniteKeys(10))
 			in := start(t, b, reporttest.New(), dir, &vn, fake.ListenAddrs())

@@ -27,7 +27,7 @@ func TestStandbyCountsForMemtablesAndKeepsItsDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer fake.Close()
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(texts).GroupByKey().Count("counts", store.FiniteKeys(10))
 		in := start(t, b, reporttest.New(), t.TempDir(), &vn, fake.ListenAddrs())
 		defer in.Stop(true)

@@ -51,7 +51,7 @@ func TestStopClosesATaskWhoseReleaseHasTimedOut(t *testing.T) {
 		defer fake.Close()
 		var open atomic.Int32
 		mayClose := make(chan struct{})
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 			Process("slow", func() slowCloser { return slowCloser{&open, mayClose} }).To(texts)
 		in := start(t, b, reporttest.New(), t.TempDir(), &vn, fake.ListenAddrs())

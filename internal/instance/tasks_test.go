@@ -19,7 +19,7 @@ var texts = topology.NewTopic("texts", serde.String(), serde.String())
 // order in the source code does not matter.
 func TestBuildsShareTasksWithEqualStores(t *testing.T) {
 	sub := func(add func(topology.Stream[string, string])) uint64 {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s := b.Stream(topology.NewTopic("words", serde.String(), serde.String()))
 		add(s)
 		s.To(texts)

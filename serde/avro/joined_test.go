@@ -27,7 +27,7 @@ func TestRepartitionedKeysMeetTheirTable(t *testing.T) {
 	names := topology.NewTopic("names", ids, serde.String())
 	sums := topology.NewTopic("sums", ids, avro.For[bill](reg))
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(ids)
 	table := b.Table("customers", customers, few)
 	byCustomer := b.Stream(purchases).SelectKey(func(_ string, p purchase) customerID { return customerID{p.Customer} })

@@ -57,7 +57,7 @@ func TestTablesOfAvro(t *testing.T) {
 	hours := window.Tumbling(time.Hour)
 	hourly := topology.NewTopic("hourly", window.KeySerde(ids, hours), avro.For[bill](reg))
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(avro.For[bill](reg))
 	buyer := func(_ customerID, p purchase) (customerID, bool) { return customerID{p.Customer}, true }
 	buyers := b.Table("customers", customers, few, topology.SourceIsChangelog())

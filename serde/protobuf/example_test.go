@@ -33,7 +33,7 @@ func Example() {
 
 func ExampleKey() {
 	orders := topology.NewTopic("orders", protobuf.KeySerde[*Customer](), protobuf.Plain[*Order]())
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(orders).GroupByKey().Count("counts", store.FiniteKeys(1000)).Store()
 
 	d := topologytest.Must(b.Build())

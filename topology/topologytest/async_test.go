@@ -162,7 +162,7 @@ func runAsking(
 	t *testing.T, seed uint64, shape func(*topology.Builder, func(string, asking) asking) asking,
 	ask func(string, asking) asking,
 ) (map[string][]string, *topologytest.Driver) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	shape(b, ask).To(replies)
 	b.Stream(facts)
 	top, err := b.Build()
@@ -205,7 +205,7 @@ func runAsking(
 func TestLookUpAsyncBlocksInTestsAndKeepsTheRecord(t *testing.T) {
 	t.Parallel()
 	attempts := make(map[string]int)
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(questions).LookUpAsync("a", topology.Calls{AtOnce: 9, Timeout: time.Minute, Retries: 2},
 		func(_ context.Context, _, v string) (string, error) {
 			if attempts[v]++; v == "panics" {
@@ -242,7 +242,7 @@ func TestLookUpAsyncBlocksInTestsAndKeepsTheRecord(t *testing.T) {
 
 func TestWaitingOperatorsNeedTheirBounds(t *testing.T) {
 	t.Parallel()
-	b := topology.New()
+	b := topology.NewUnordered()
 	var none func(context.Context, string, string) (string, error)
 	b.Stream(questions).LookUpAsync("a b", topology.Calls{Retries: -1}, none).
 		SelectKey(lastDigit).

@@ -146,7 +146,7 @@ var callOperators = []struct {
 // callTopology draws a topology with at least one look-up. Each stream goes into a store of its
 // own, whose updates are written to a topic with its number.
 func callTopology(t *testing.T, seed uint64) (top *topology.Topology, streams int, story string) {
-	r, b := rand.New(rand.NewPCG(seed, 1)), topology.New()
+	r, b := rand.New(rand.NewPCG(seed, 1)), topology.NewUnordered()
 	b.Default(serde.String())
 	all := []callStream{b.Stream(callTopic("a")), b.Stream(callTopic("b"))}
 	size, isHeld := 2+r.IntN(4), []bool{false, false}
@@ -244,7 +244,7 @@ func TestCallBlocksOnlyIfOneInputReachesStateBothWays(t *testing.T) {
 		"split of several":    {func(in, _, _ callStream) { reduce(callAskSome("some", callTwice(in))) }, true},
 		"own repartition":     {func(in, asked, _ callStream) { reduce(asked.Repartition("r").Merge(in)) }, false},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Default(serde.String())
 		in := b.Stream(callTopic("a"))
 		c.declare(in, callAsk("ask", in), b.Stream(callTopic("b")))
@@ -263,7 +263,7 @@ func TestCallBlocksOnlyIfOneInputReachesStateBothWays(t *testing.T) {
 func ExampleDelayCalls() {
 	claims := topology.NewTopic("claims", serde.String(), serde.String())
 	scored := topology.NewTopic("scored", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(claims).LookUpAsync("score", topology.Calls{AtOnce: 10, Timeout: time.Second},
 		func(_ context.Context, _, claim string) (string, error) { return claim, nil }).To(scored)
 	top, err := b.Build()

@@ -9,7 +9,7 @@ import (
 )
 
 func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("in", serde.String(), serde.String())).
 		To(topology.NewTopic("out", serde.String(), serde.String()))
 	o := Must(b.Build()).opts

@@ -28,7 +28,7 @@ var (
 
 func build(t testing.TB, declare func(b *topology.Builder)) *topology.Topology {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	top, err := b.Build()
 	if err != nil {
@@ -387,7 +387,7 @@ func TestMustPanicsIfSomethingFails(t *testing.T) {
 		f()
 		return ""
 	}
-	empty := func() { topologytest.Must(topology.New().Build()) }
+	empty := func() { topologytest.Must(topology.NewUnordered().Build()) }
 	if got := panics(empty); !strings.Contains(got, "nothing was declared") {
 		t.Errorf("a topology with a fault: %s", got)
 	}

@@ -11,7 +11,7 @@ import (
 
 // hourlyTakings sends the sum of each shop's tickets when an hour is over.
 func hourlyTakings() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(tickets).
 		GroupByKey().
 		Windowed(window.Tumbling(time.Hour)).

@@ -19,7 +19,7 @@ var (
 
 // addUp adds up the tickets of each shop.
 func addUp(opts ...topology.StateOption) (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(tickets).
 		GroupByKey().
 		Reduce("takings", store.FiniteKeys(100), func(sum, cents int64) int64 { return sum + cents }, opts...).
@@ -52,7 +52,7 @@ func ExampleDriver_Upgrade() {
 	d := topologytest.Must(addUp())
 	d.Input(tickets).Send("bonn", 100)
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(tickets).GroupByKey().
 		Reduce("revenue", store.FiniteKeys(100), func(a, b int64) int64 { return a + b }).
 		To(takings)
@@ -67,7 +67,7 @@ func ExampleDriver_Upgrade() {
 
 // Let the wall clock close a window, as an application with kolk.Config.CloseIdle does.
 func ExampleDriver_Advance() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(tickets).
 		GroupByKey().
 		Windowed(window.Tumbling(time.Hour)).
@@ -89,7 +89,7 @@ func ExampleDriver_Advance() {
 
 // Send a record that cannot be decoded, and look why it was dropped.
 func ExampleDriver_Drops() {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(tickets, topology.OnError(topology.Skip)).To(takings)
 
 	d := topologytest.Must(b.Build())

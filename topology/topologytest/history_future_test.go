@@ -22,7 +22,7 @@ func TestWindowsIgnoreFilteredFutureRecords(t *testing.T) {
 	through := topology.NewTopic("through", serde.String(), serde.String())
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 	for seed := range uint64(40) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s := b.Stream(views).Filter(func(_, page string) bool { return page != "wrong" }).
 			SelectKey(func(_, page string) string { return page })
 		if seed&1 != 0 {
@@ -82,7 +82,7 @@ func TestWhichOwnTopicsHaveAWatermark(t *testing.T) {
 		"other event times": {timed, windows, false},
 		"a loop":            {through, func(s stream) { windows(s); s.To(views) }, false},
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(views).To(c.topic)
 		c.then(b.Stream(c.topic))
 		top, err := b.Build()

@@ -20,7 +20,7 @@ func stateOf(t *testing.T, seed int, lag time.Duration, waits bool) float64 {
 	const partitions, day = 4, 24 * time.Hour
 	var d *topologytest.Driver
 	entries, records := 0.0, 0.0
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(sales).Peek(func(_, _ string) { entries, records = entries+float64(d.Entries()), records+1 }).
 		GroupBy(region).Windowed(window.Tumbling(20 * time.Minute)).Count("w").Final().
 		ByKey(func(window.Key[string], int64) string { return "" }).To(results)

@@ -23,7 +23,7 @@ var (
 
 func topologyOf(t *testing.T, declare func(*topology.Builder)) *topology.Topology {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	top, err := b.Build()
 	if err != nil {

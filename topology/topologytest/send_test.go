@@ -18,7 +18,7 @@ func TestReadWithATokenCommits(t *testing.T) {
 	in := topology.NewTopic("in", serde.String(), serde.String())
 	loop := topology.NewTopic("loop", serde.String(), serde.String())
 	for _, option := range []topologytest.Option{topologytest.ManualCommit(), topologytest.RandomSpeeds(1)} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		counts := b.Stream(in).GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(9)).Store()
 		looping := b.Stream(loop)
 		looping.FilterValues(func(string) bool { return false }).To(loop)
@@ -49,7 +49,7 @@ func TestReadWithATokenGivesNoOldValue(t *testing.T) {
 	quiet := topology.NewTopic("quiet", serde.String(), serde.String())
 	totals := topology.NewTopic("totals", serde.String(), serde.Int64())
 	for i, option := range []topologytest.Option{topologytest.MaxIdle(time.Second), topologytest.Partitions(2), topologytest.RandomSpeeds(1)} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(in).Merge(b.Stream(quiet)).GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(9)).To(totals)
 		copied := b.GlobalTable("copied", totals, store.FiniteKeys(9)).Store()
 		top, err := b.Build()
@@ -79,7 +79,7 @@ func TestReadWithATokenGivesNoOldValue(t *testing.T) {
 
 func ExampleDriver_Send() {
 	in := topology.NewTopic("in", serde.String(), serde.String())
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(in).GroupByKey().Count("counts", store.FiniteKeys(9)).Store()
 	d, ctx := topologytest.Must(b.Build()), context.Background()
 

@@ -20,7 +20,7 @@ func ExampleRandomSpeeds() {
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 	last := topology.NewTopic("last", serde.String(), serde.String())
 
-	b := topology.New()
+	b := topology.NewUnordered()
 	halls := b.Stream(reports).GroupBy(func(_, report string) string { return strings.Fields(report)[0] })
 	halls.Windowed(window.Tumbling(5 * time.Minute)).Count("counts").Final().ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(counts)
 	halls.Reduce("last", store.FiniteKeys(10), func(_, report string) string { return report }).To(last)

@@ -174,7 +174,7 @@ func sorted(s []string) []string { s = slices.Clone(s); slices.Sort(s); return s
 // check reads histories at random speeds. verify returns what is wrong with the results.
 func (p past) check(t *testing.T, declare func(*topology.Builder), verify func(h []event, got []string) string) {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	top, err := b.Build()
 	if err != nil {
@@ -270,7 +270,7 @@ func (p past) run(t *testing.T, top *topology.Topology, seed int, verify func(h 
 func TestTaskWithRecordsToReadIsNotIdle(t *testing.T) {
 	perMinute := window.Tumbling(time.Minute).Grace(time.Minute)
 	counts := topology.NewTopic("counts", window.KeySerde(serde.String(), perMinute), serde.Int64())
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(sales).InOrder("waiting", 20*time.Second).GroupBy(region).Windowed(perMinute).Count("counts").Final().To(counts)
 	top, err := b.Build()
 	if err != nil {

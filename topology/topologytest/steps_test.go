@@ -96,7 +96,7 @@ func TestStepsChangeNoResult(t *testing.T) {
 
 func runSteps(t *testing.T, seed int, yield func(int, bool) bool) (got []string) {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
-	b := topology.New()
+	b := topology.NewUnordered()
 	source, other := b.Stream(sales), b.Stream(visits)
 	add := func(kind int, name string, s textStream) textStream {
 		return withDue(kind, name, s, other).WithValue(serde.String())

@@ -81,7 +81,7 @@ func withAlarm(s topology.Stream[string, string], name string, clock processor.C
 
 func alarmDriver(t topologytest.TB, declare func(topology.Stream[string, string]) topology.Stream[string, string],
 	opts ...topologytest.Option) *topologytest.Driver {
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b.Stream(alarmOrders)).To(alarmsRung)
 	top, err := b.Build()
 	if err != nil {
@@ -262,7 +262,7 @@ func TestTimersOfTheWallClockInSteps(t *testing.T) {
 
 // At-least-once, a crash between two rounds of a commit must not lose what a timer has written.
 func TestTimersAreWrittenAfterTheOtherStores(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	withAlarm(b.Stream(alarmOrders), "alarm", processor.StreamTime).To(alarmsRung)
 	top, err := b.Build()
 	if err != nil {

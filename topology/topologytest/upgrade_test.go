@@ -69,7 +69,7 @@ func slotTopic(slot int) topology.Topic[string, string] {
 
 // declare builds a topology of counters, in their order.
 func declare(t *rapid.T, counters []counter) *topology.Topology {
-	b := topology.New()
+	b := topology.NewUnordered()
 	in := b.Stream(counted)
 	in.FilterValues(func(string) bool { return false }).To(slotTopic(9)) // every version reads the input
 	text := func(_ string, n int64) string { return fmt.Sprint(n) }
@@ -297,7 +297,7 @@ func (u *upgrades) send(key, value string) {
 func TestStoreBehindATopicOfItsNameIsNotRenamedInSilence(t *testing.T) {
 	totals := topology.NewTopic("totals", serde.String(), serde.Int64())
 	counting := func(name string, opts ...topology.StateOption) *topology.Topology {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(counted).GroupBy(func(_, v string) string { return v }).Count(name, store.FiniteKeys(100), opts...).To(totals)
 		top, err := b.Build()
 		if err != nil {
@@ -331,7 +331,7 @@ func TestStoreBehindATopicOfItsNameIsNotRenamedInSilence(t *testing.T) {
 func TestWaysOutOfARefusedRollback(t *testing.T) {
 	totals := topology.NewTopic("totals", serde.String(), serde.Int64())
 	counting := func(name string, opts ...topology.StateOption) *topology.Topology {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(counted).GroupByKey().Count(name, store.FiniteKeys(100), opts...).To(totals)
 		top, err := b.Build()
 		if err != nil {
@@ -381,7 +381,7 @@ func TestWaysOutOfARefusedRollback(t *testing.T) {
 func TestErrorNamesAVersionOfTheStoreThatWasNotUsed(t *testing.T) {
 	out, values := slotTopic(0), serde.String()
 	texts := func(opts ...topology.StateOption) *topology.Topology {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(counted).GroupByKey().Aggregate("words", values, store.FiniteKeys(100),
 			func(_, v, sum string) string { return sum + v }, opts...).To(out)
 		top, err := b.Build()
@@ -413,7 +413,7 @@ func TestStoreThatIsLostIsNotTakenForAnother(t *testing.T) {
 	other := topology.NewTopic("other", serde.String(), serde.String())
 	byValue := func(_, v string) string { return v }
 	version := func(declare func(b *topology.Builder, in topology.Stream[string, string])) *topology.Topology {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b, b.Stream(counted))
 		top, err := b.Build()
 		if err != nil {

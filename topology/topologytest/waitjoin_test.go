@@ -148,7 +148,7 @@ func checkWaitingJoin(t *testing.T, seed uint64, d *topologytest.Driver, events 
 func TestWaitingJoinFollowsItsModelThroughFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
-		b, r := topology.New(), rand.New(rand.NewPCG(seed, 0))
+		b, r := topology.NewUnordered(), rand.New(rand.NewPCG(seed, 0))
 		waitingJoin(b.Stream(questions), b.Table("facts", facts, store.FiniteKeys(100)), seed%2 == 0).To(replies)
 		d, events := driverOf(t, b, topologytest.ManualCommit()), rowEvents(r, 25)
 		for _, e := range events {
@@ -165,7 +165,7 @@ func TestWaitingJoinFollowsItsModelThroughFaults(t *testing.T) {
 func TestWaitingJoinFollowsItsModelInSteps(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
-		b, r, steps := topology.New(), rand.New(rand.NewPCG(seed, 0)), 0
+		b, r, steps := topology.NewUnordered(), rand.New(rand.NewPCG(seed, 0)), 0
 		table := b.Table("facts", facts, store.FiniteKeys(100)) // is read first at equal times
 		waitingJoin(b.Stream(questions), table, seed%2 == 0).To(replies)
 		d := driverOf(t, b, topologytest.RandomSpeeds(seed),
@@ -192,7 +192,7 @@ func TestWaitingJoinGoesByWatermarks(t *testing.T) {
 	t.Parallel()
 	const n = 200
 	for seed := range uint64(10) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		byValue := b.Stream(questions).SelectKey(func(_, v string) string { return v }).Repartition("by-value")
 		joined := waitingJoin(byValue, b.Table("facts", facts, store.FiniteKeys(n)), true)
 		joined.To(replies)
@@ -224,7 +224,7 @@ func TestWaitingJoinGoesByWatermarks(t *testing.T) {
 
 func TestWaitingJoinEndsWithCloseIdle(t *testing.T) {
 	t.Parallel()
-	b := topology.New()
+	b := topology.NewUnordered()
 	waitingJoin(b.Stream(questions), b.Table("facts", facts, store.FiniteKeys(1)), true).To(replies)
 	d := driverOf(t, b, topologytest.CloseIdle(time.Second))
 	out := d.Output(replies)
@@ -242,7 +242,7 @@ func TestWaitingJoinEndsWithCloseIdle(t *testing.T) {
 
 func TestRecordThatWaitsWithinOneTransactionIsNotStored(t *testing.T) {
 	t.Parallel()
-	b := topology.New()
+	b := topology.NewUnordered()
 	late := b.Table("questions", questions, store.FiniteKeys(2)).OnCommit().Stream()
 	waitingJoin(b.Stream(replies).Merge(late), b.Table("facts", facts, store.FiniteKeys(2)), false).
 		To(topology.NewTopic("joined", serde.String(), serde.String()))
@@ -264,7 +264,7 @@ func TestRecordThatWaitsWithinOneTransactionIsNotStored(t *testing.T) {
 // A record finds a row whose update the table still holds back.
 func TestWaitingJoinKeepsTheOrderWithADelayedTable(t *testing.T) {
 	t.Parallel()
-	b := topology.New()
+	b := topology.NewUnordered()
 	waitingJoin(b.Stream(questions), b.Table("facts", facts, store.FiniteKeys(1)).OnCommit(), false).To(replies)
 	d := driverOf(t, b, topologytest.ManualCommit())
 	for _, e := range []rowEvent{{value: "1"}, {value: "row", isRow: true}, {value: "2"}} {
@@ -279,7 +279,7 @@ func TestWaitingJoinKeepsTheOrderWithADelayedTable(t *testing.T) {
 // One input record is first a row, and then a record that finds it. The join learns of the row last.
 func TestWaitingJoinKeepsTheOrderWithinOneSource(t *testing.T) {
 	t.Parallel()
-	b := topology.New()
+	b := topology.NewUnordered()
 	table := b.Table("facts", facts, store.FiniteKeys(1))
 	waitingJoin(b.Stream(questions).Merge(table.Stream()), table, false).To(replies)
 	d := driverOf(t, b)

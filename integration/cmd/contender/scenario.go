@@ -38,7 +38,7 @@ func builderFor(scenario string) (*topology.Builder, string) {
 	if name, ok := strings.CutSuffix(scenario, "-strict"); ok && newStrict != nil {
 		return newStrict(2 * time.Second), name
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	if name, ok := strings.CutSuffix(scenario, "-ordered"); ok && setOrdered != nil {
 		setOrdered(b)
 		return b, name

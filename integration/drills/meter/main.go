@@ -88,7 +88,7 @@ func byHour[K comparable, V any](name string) topology.Topic[window.Key[K], V] {
 }
 
 func meter() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Ordered()
 	b.DefaultJSON()
 	usage := b.Stream(readings("usage"))

@@ -85,7 +85,7 @@ func byHour[V any](name string) topology.Topic[window.Key[string], V] {
 }
 
 func shop() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[sale]())
 	b.Default(serde.JSON[spender]())
 	plans := b.Table("plans", topic[plan]("plans").Repartitioned(), customers)

@@ -31,7 +31,7 @@ func build(query string, j nexmark.Job) (*topology.Topology, error) {
 	if queries[query] == nil {
 		return nil, fmt.Errorf("this program has no query %q", query)
 	}
-	j.Builder = topology.New()
+	j.Builder = topology.NewUnordered()
 	queries[query](j)
 	return j.Build()
 }

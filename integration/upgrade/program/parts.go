@@ -44,7 +44,7 @@ func build(b *topology.Builder, app string) (*topology.Topology, error) {
 	case *isStrict:
 		b = topology.NewStrict(everystate.TradesIdle)
 	case *withoutBase:
-		b = topology.New()
+		b = topology.NewUnordered()
 	}
 	if *isOrdered {
 		b.Ordered()

@@ -7,7 +7,7 @@ import (
 
 // Strict is what topology.NewStrict has declared. No result depends on it directly: kolk.New turns
 // it into settings, and Build into fields of nodes and inputs. Its methods accept nil, which stands
-// for topology.New.
+// for topology.NewUnordered.
 type Strict struct {
 	// MaxDelay is the longest time from an event until its record is in Kafka, in whole ms.
 	MaxDelay time.Duration

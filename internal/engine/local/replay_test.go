@@ -28,7 +28,7 @@ const keys, memory = 20_000, 1 << 20
 
 // config has two partitions with each key once. The job joins the numbers of a key's partitions.
 func config(t *testing.T) (local.Config, local.Goal) {
-	b, text := topology.New(), serde.String()
+	b, text := topology.NewUnordered(), serde.String()
 	b.Stream(topology.NewTopic("in", text, text)).Repartition("moved").GroupByKey().
 		Reduce("joined", store.FiniteKeys(keys), func(a, b string) string { return a + b }).
 		To(topology.NewTopic("out", text, text))
@@ -116,7 +116,7 @@ func (a *alarm) Process(ctx *processor.Context[string, string], r processor.Reco
 // The timer of 500 lies before the record of 1000, which is decoded early. That is no reason to
 // take the record of 300 before another task has taken that of 200.
 func TestTimerBeforeARecordDoesNotMoveItsTaskAhead(t *testing.T) {
-	b, text := topology.New(), serde.String()
+	b, text := topology.NewUnordered(), serde.String()
 	b.Stream(topology.NewTopic("a", text, text)).Merge(b.Stream(topology.NewTopic("b", text, text))).
 		Process("alarm", func() *alarm { return new(alarm) }, alarms).To(topology.NewTopic("out", text, text))
 	top, err := b.Build()
@@ -149,7 +149,7 @@ func TestTimerBeforeARecordDoesNotMoveItsTaskAhead(t *testing.T) {
 
 // All rows have one key, so each commit between them shows as a record of the changelog.
 func TestNewerRowsCauseNoCommitsInAnEagerOrder(t *testing.T) {
-	b, text := topology.New(), serde.String()
+	b, text := topology.NewUnordered(), serde.String()
 	b.Stream(topology.NewTopic("rows", text, text)).GroupByKey().
 		Reduce("rows", store.FiniteKeys(1), func(a, b string) string { return a + b })
 	in := topology.NewTopic("in", text, text).TimedBy(func(_, _ string) time.Time { return time.UnixMilli(1) })
@@ -188,7 +188,7 @@ func TestNewerRowsCauseNoCommitsInAnEagerOrder(t *testing.T) {
 
 // Each task holds an early record, and one watermark makes both due.
 func TestRankOrdersWhatAWatermarkMakesDue(t *testing.T) {
-	b, text := topology.New(), serde.String()
+	b, text := topology.NewUnordered(), serde.String()
 	b.Stream(topology.NewTopic("in", text, text)).Repartition("moved").InOrder("order", time.Second).
 		To(topology.NewTopic("out", text, text))
 	top, err := b.Build()
@@ -222,7 +222,7 @@ func TestRankOrdersWhatAWatermarkMakesDue(t *testing.T) {
 
 // InOrder delays the records, so the clock of the windows goes by surveys, and may lag.
 func TestClocksFollowRecordsInFlightNoFurtherThanTheApplication(t *testing.T) {
-	b, text := topology.New(), serde.String()
+	b, text := topology.NewUnordered(), serde.String()
 	b.Ordered()
 	b.Stream(topology.NewTopic("in", text, text)).InOrder("sorted", 0).Repartition("moved").GroupByKey().
 		Windowed(window.Tumbling(time.Second)).Count("counts").Final().

@@ -18,7 +18,7 @@ import (
 // The row goes first, and wakes the task of the stream. That task takes its earliest record, which
 // is the stream's last one.
 func TestRowsMayUseUpTheStreamWhoseTurnItIs(t *testing.T) {
-	b, text := topology.New(), serde.String()
+	b, text := topology.NewUnordered(), serde.String()
 	rows := b.Stream(topology.NewTopic("rows", text, text)).Repartition("moved")
 	in := topology.NewTopic("in", text, text).TimedBy(func(_, _ string) time.Time { return time.UnixMilli(1) })
 	b.Stream(in).Merge(rows).To(topology.NewTopic("out", text, text))

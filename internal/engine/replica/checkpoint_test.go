@@ -43,7 +43,7 @@ func (quiet) Checkpointed(int, int64, time.Duration, error) {}
 // A checkpoint cannot clear the rows of a store that is gone. The rows that it has frozen must not
 // be missing from the next checkpoint, which goes further.
 func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 		GroupByKey().Count("counts", store.FiniteKeys(10))
 	disk := &unreadable{Store: memstore.New()}

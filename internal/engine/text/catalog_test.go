@@ -67,7 +67,7 @@ func TestEveryTopicAndStoreOfARelease(t *testing.T) {
 
 func TestDebeziumTopicWithAPartitioner(t *testing.T) {
 	type order struct{ ID, Price int64 }
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(debezium.JSON[int64, order]("orders").PartitionedByKey(func(id int64, _ int) int { return int(id) }))
 	top, err := b.Build()
 	if err != nil {

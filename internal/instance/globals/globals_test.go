@@ -46,7 +46,7 @@ func TestTableFollowsItsTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer fake.Close()
-		b := topology.New()
+		b := topology.NewUnordered()
 		text := func(topic string) topology.Topic[string, string] {
 			return topology.NewTopic(topic, serde.String(), serde.String())
 		}

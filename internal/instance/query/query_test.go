@@ -32,7 +32,7 @@ const partitions = 2
 // counting has the store of a count by word.
 func counting(t *testing.T) (*graph.Graph, store.KeyValueHandle[string, int64]) {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	words := topology.NewTopic("words", serde.String(), serde.String())
 	counts := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(10))
 	counts.To(topology.NewTopic("totals", serde.String(), serde.Int64()))
@@ -219,7 +219,7 @@ func TestDeadMachineIsUnreachable(t *testing.T) {
 // During a deploy, an instance may have the partition, and not know the store yet.
 func TestInstanceWithoutTheStoreIsAskedAgainLater(t *testing.T) {
 	w := newBed(t)
-	b := topology.New()
+	b := topology.NewUnordered()
 	words := topology.NewTopic("words", serde.String(), serde.String())
 	b.Stream(words).To(topology.NewTopic("copies", serde.String(), serde.String()))
 	top, err := b.Build()

@@ -20,7 +20,7 @@ import (
 // counted returns a worker without a client, and its task, which counts words and may be asked.
 func counted(t *testing.T) (*Worker, *Task) {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(10), store.InMemory())
 	w := clocked(t, b, engine.Env{Memory: memstore.New()})
 	task0 := w.tasks[0]

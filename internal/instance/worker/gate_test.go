@@ -78,7 +78,7 @@ func TestLookEndsWithItsContext(t *testing.T) {
 // New partitions of an output make the worker roll back outside of a commit. Then it goes on with
 // its stores at once, so nobody may look into them.
 func TestRollbackLeavesTheGateAsItWas(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).To(words)
 	w := clocked(t, b, engine.Env{})
 	for _, isOpen := range []bool{false, true} {

@@ -32,7 +32,7 @@ func (e *lastEvent) expire(count int64) bool {
 
 // outOfOrderNotices returns the notices for the inputs whose records came too late for Ordered.
 func (t *Task) outOfOrderNotices() (all []notice.Notice) {
-	// A program of topology.New has declared no delay, so any disorder may be right or wrong.
+	// A program of topology.NewUnordered has declared no delay, so any disorder may be right or wrong.
 	describe, count := t.describeDisorder, t.Inputs().FarOutOfOrder
 	if t.worker.env.Cluster.Graph.Strict != nil {
 		describe, count = t.describeOverdue, func(i int) int64 { return t.Inputs().Overdue(i).Records }

@@ -22,7 +22,7 @@ import (
 
 // Health counts records. The steps of a task's clocks are no records.
 func TestClockStepsAreNotCountedAsRecords(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Process("tick", func() ticker { return ticker{new(int)} }).To(words)
 	w := clocked(t, b, engine.Env{})
 	task0 := w.tasks[0]
@@ -68,7 +68,7 @@ func TestPollWaitsUntilALaneMayAsk(t *testing.T) {
 }
 
 func TestSurveyThatLacksAnEndDoesNotSettleAPause(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Process("tick", func() ticker { return ticker{new(int)} }).To(words)
 	w := clocked(t, b, engine.Env{})
 	task0 := w.tasks[0]
@@ -85,7 +85,7 @@ func TestSurveyThatLacksAnEndDoesNotSettleAPause(t *testing.T) {
 }
 
 func TestPauseReportsTheWaitOfEachSideOfAJoin(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	right := b.Stream(topology.NewTopic("right", serde.String(), serde.String()))
 	within := window.Within(10 * time.Millisecond).After(3 * time.Millisecond).Grace(time.Millisecond)
 	b.Stream(words).LeftJoin("j", right, within, func(l string, _ *string) string { return l }).To(words)

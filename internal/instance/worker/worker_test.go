@@ -59,7 +59,7 @@ func clocked(t *testing.T, b *topology.Builder, env engine.Env) *Worker {
 // Timers of wall time go on after the machine's clock was put back.
 func TestTimersAfterClockWasPutBack(t *testing.T) {
 	ticks := 0
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Process("tick", func() ticker { return ticker{&ticks} }).To(words)
 	w := clocked(t, b, engine.Env{})
 	for _, back := range []time.Duration{0, time.Hour} {
@@ -78,7 +78,7 @@ func TestTimersAfterClockWasPutBack(t *testing.T) {
 // A task that waits for an empty input waits as long when the machine's clock is set meanwhile.
 func TestWaitWhileClockIsSet(t *testing.T) {
 	taken := 0
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Merge(b.Stream(topology.NewTopic("others", serde.String(), serde.String()))).
 		Peek(func(string, string) { taken++ }).To(words)
 	w := clocked(t, b, engine.Env{MaxIdle: time.Hour.Milliseconds()})

@@ -32,7 +32,7 @@ type pipe struct {
 }
 
 func newPipe(tb testing.TB, policy graph.Policy, declare func(b *topology.Builder)) *pipe {
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	top, err := b.Build()
 	if err != nil {

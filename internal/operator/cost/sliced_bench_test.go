@@ -41,7 +41,7 @@ type chain struct {
 }
 
 func newChain(b *testing.B, declare func(*topology.Builder)) *chain {
-	builder := topology.New()
+	builder := topology.NewUnordered()
 	declare(builder)
 	top, err := builder.Build()
 	if err != nil {

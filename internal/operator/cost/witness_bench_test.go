@@ -43,7 +43,7 @@ var repartitionedJobs = []struct {
 
 // bothTasks returns a function that takes a batch through the tasks on both sides of the topic.
 func bothTasks(tb testing.TB, job int, watchesOrder bool) (run func()) {
-	b, c := topology.New(), repartitionedJobs[job]
+	b, c := topology.NewUnordered(), repartitionedJobs[job]
 	c.declare(b, b.Stream(numbers).Repartition("again"))
 	top, err := b.Build()
 	if err != nil {

@@ -44,7 +44,7 @@ type service struct {
 }
 
 func run(t *testing.T, declare func(*topology.Builder), body func(s service)) {
-	runOf(t, topology.New(), declare, body)
+	runOf(t, topology.NewUnordered(), declare, body)
 }
 
 func runOf(t *testing.T, b *topology.Builder, declare func(*topology.Builder), body func(s service)) {

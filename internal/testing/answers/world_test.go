@@ -46,7 +46,7 @@ func inWorld(t *testing.T, topics map[string]int32, declare func(*topology.Build
 }
 
 func (w *world) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	w.answers = w.declare(b)
 	return b

@@ -15,7 +15,7 @@ import (
 func TestDeadInstanceBlocksNoReader(t *testing.T) {
 	t.Parallel()
 	copying := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).To(texts)
 		return b
 	}

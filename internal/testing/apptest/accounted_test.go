@@ -103,7 +103,7 @@ func TestEveryRecordIsAccountedFor(t *testing.T) {
 
 func accountFor(w *World, seed uint64) {
 	const records = 240
-	l := &ledger{random: rand.New(rand.NewPCG(seed, 0)), b: topology.New()}
+	l := &ledger{random: rand.New(rand.NewPCG(seed, 0)), b: topology.NewUnordered()}
 	var order []string // in which the sources have taken the records
 	s := l.b.Stream(words).Peek(func(_, v string) {
 		order = append(order, v)

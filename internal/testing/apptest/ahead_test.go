@@ -26,7 +26,7 @@ func TestRecordAheadOfOutput(t *testing.T) {
 			Run(t, map[string]int32{"words": 1}, func(w *World) {
 				w.Create("totals", 1, "message.timestamp.after.max.ms", late)
 				w.Create("dead", 1, "message.timestamp.after.max.ms", late)
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(10)).To(totals, topology.OnError(policy))
 				now := time.Now()
 				w.produce("words", []byte("a"), []byte("v"), now.UnixMilli())

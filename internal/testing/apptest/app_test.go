@@ -87,7 +87,7 @@ func TestFromLatest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 				job := func() *topology.Builder {
-					b := topology.New()
+					b := topology.NewUnordered()
 					b.Stream(words, topology.From(topology.Latest)).GroupByKey().Count("counts", few).To(totals)
 					return b
 				}

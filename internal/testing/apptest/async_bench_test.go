@@ -55,7 +55,7 @@ func lookUpsPerSecond(b *testing.B, n int, declare func(topology.Stream[string, 
 	}
 	ok(client.ProduceSync(b.Context(), records...).FirstErr())
 
-	builder, began := topology.New(), sync.OnceValue(time.Now)
+	builder, began := topology.NewUnordered(), sync.OnceValue(time.Now)
 	declare(builder.Stream(words), answerAfter(func(string) time.Duration { began(); return 10 * time.Millisecond }))
 	top, err := builder.Build()
 	ok(err)

@@ -27,7 +27,7 @@ import (
 type lookUp = func(ctx context.Context, key, value string) (string, error)
 
 func lookingUp(calls topology.Calls, f lookUp) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).LookUpAsync("ask", calls, f).To(texts)
 	return b
 }
@@ -192,7 +192,7 @@ func TestHangingLookUpHoldsUpNeitherOtherKeysNorAStop(t *testing.T) {
 func TestWindowsWaitForLookUps(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).
 			LookUpAsync("ask", topology.Calls{AtOnce: 50, Timeout: time.Hour}, answerAfter(func(v string) time.Duration {
 				return map[bool]time.Duration{true: time.Minute}[v == "10"]
@@ -240,7 +240,7 @@ func TestWaitingRecordsMoveToAStandby(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "rows": 2, "texts": 2}, func(w *World) {
 		start := func() *Instance {
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			rows := b.Table("rows", topology.NewTopic("rows", serde.String(), serde.String()), store.FiniteKeys(10))
 			b.Stream(words).JoinTableWithin("early", rows, time.Hour, func(v, _ string) string { return v }).To(texts)
 			c.Standbys = 1

@@ -31,7 +31,7 @@ func countingPairs() *topology.Builder {
 		}
 		return *v
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	pairs := b.Stream(text("left")).OuterJoin("both", b.Stream(text("right")), window.Within(10*time.Second),
 		func(l, r *string) string { return show(l) + "+" + show(r) })
 	pairs.To(text("pairs"))
@@ -129,7 +129,7 @@ func TestStartAfterCrashInFirstCommit(t *testing.T) {
 		c := w.Config("app")
 		c.Guarantee, c.CommitEvery = kolk.AtLeastOnce, time.Second
 		seeding := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).Process("seed", func() seeder { return seeder{} }, seeds)
 			return b
 		}
@@ -158,7 +158,7 @@ func TestNothingIsLostAfterUnansweredCommit(t *testing.T) {
 		const n = 10
 		var seen atomic.Int64
 		job := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).Filter(func(_, _ string) bool {
 				if seen.Add(1) > 1+n { // a record is processed again, and only few fit into a commit
 					<-time.After(400 * time.Millisecond)
@@ -197,7 +197,7 @@ func TestWindowIsOpenAgainAfterCrash(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		counting := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).Merge(b.Stream(texts)).GroupByKey().Windowed(window.Tumbling(10 * time.Second)).Count("counts")
 			return b
 		}

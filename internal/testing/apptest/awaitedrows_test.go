@@ -34,7 +34,7 @@ func TestStreamFindsTheRowsThatWereWrittenBeforeIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, map[string]int32{"rows-a": 1, "rows-b": 3, "words-a": 2, "texts": 1}, func(w *World) {
-				b, sent := topology.New(), 0
+				b, sent := topology.NewUnordered(), 0
 				table := x.rows(b).ToTable("names", store.FiniteKeys(100))
 				b.StreamMatching(words, `words-.*`, 2).JoinTable(table, func(_, name string) string { return name }).To(texts)
 				send := func() {

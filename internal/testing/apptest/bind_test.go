@@ -72,7 +72,7 @@ func TestBoundSerdes(t *testing.T) {
 		s := registered{schemaServer: reg}
 		in, side, out := topology.NewTopic[string, string]("words", s, s), topology.NewTopic[string, string]("colors", s, s),
 			topology.NewTopic[string, string]("painted", s, s)
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Default[string](s)
 		palette := b.GlobalTable("palette", side, few)
 		b.Stream(in).GroupBy(func(_, v string) string { return v }).

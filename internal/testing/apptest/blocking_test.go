@@ -27,7 +27,7 @@ var (
 // scoredPayments sends each answer with the number of earlier payments. They are counted after the
 // call, in another branch. Without isJoined that number is left out, and the calls need not block.
 func scoredPayments(isJoined bool, f func(v string) (string, error)) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	payments := b.Stream(blockingIn)
 	scored := payments.LookUpAsync("score", topology.Calls{AtOnce: 8, Timeout: time.Minute, Retries: 2},
 		func(_ context.Context, _, v string) (string, error) { return f(v) }, topology.OnError(topology.Skip))
@@ -126,7 +126,7 @@ func TestBranchesOfASplitKeepTheirOrderWithoutBlocking(t *testing.T) {
 	t.Parallel()
 	Run(t, blockingTopics, func(w *World) {
 		w.Send("payments", "ada=a", "ada=b", "ada=c")
-		b := topology.New()
+		b := topology.NewUnordered()
 		split := b.Stream(blockingIn).Split()
 		split.Branch("unknown", func(_, v string) bool { return v == "b" }).
 			LookUpAsync("score", topology.Calls{AtOnce: 8, Timeout: time.Minute},

@@ -31,7 +31,7 @@ func TestRepartitionTopicsKeepEventTimes(t *testing.T) {
 			[]kadm.AlterConfig{{Name: "log.message.timestamp.type", Value: &log}}); err != nil {
 			t.Fatal(err)
 		}
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupBy(func(_, v string) string { return v }).Windowed(ten).Count("windows").
 			To(topology.NewTopic("totals", window.KeySerde(serde.String(), ten), serde.Int64()))
 		w.Create("stamped", 1)
@@ -70,7 +70,7 @@ func TestAddedOperatorsDoNotRenameState(t *testing.T) {
 		if err := r.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Filter(func(_, v string) bool { return v != "" }).MapValues(strings.ToLower).
 			GroupBy(func(_, v string) string { return v }).Count("counts", few).To(totals)
 		w.Start(b, c).Ready()
@@ -94,7 +94,7 @@ func TestAddedOperatorsDoNotRenameState(t *testing.T) {
 func TestInternalTopicsHaveThePartitionsOfTheirWriters(t *testing.T) {
 	t.Parallel()
 	chain := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.Table("users", usersTopic, few)
 		b.Stream(words).SelectKey(func(_, v string) string { return v }).Repartition("first").
 			SelectKey(func(_, v string) string { return v + v }).Repartition("second").
@@ -181,7 +181,7 @@ func TestMissesOfJoins(t *testing.T) {
 	t.Parallel()
 	named := topology.Named
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		users := b.Table("users", usersTopic, few, named("users-table"))
 		palette := b.GlobalTable("palette", colors, few, named("palette-table"))
 		in := b.Stream(words)
@@ -251,7 +251,7 @@ func TestMissesOfJoins(t *testing.T) {
 func TestForeignKeyPanics(t *testing.T) {
 	t.Parallel()
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Table("orders", words, few).JoinForeign("fk", b.Table("users", usersTopic, few), func(_, v string) (string, bool) {
 			if v == "bad" {
 				panic("no key in it")

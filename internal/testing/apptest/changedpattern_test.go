@@ -25,7 +25,7 @@ func findingSteps(steps string, within time.Duration) *topology.Builder {
 			p = p.Times(2)
 		}
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).WithValue(leadByte{"a b;c", '1'}).
 		Sequence("steps", p.Within(within), func(string, topology.Match[string]) string { return steps }).To(texts)
 	return b

@@ -38,7 +38,7 @@ func (v variant) id() string { return fmt.Sprint(v.name, "-", v.version) }
 
 // random declares the stores in their order.
 func randomJob(variants []variant) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	in := b.Stream(words)
 	in.FilterValues(func(string) bool { return false }).To(texts) // the input is read by each version
 	for _, v := range variants {

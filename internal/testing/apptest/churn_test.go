@@ -38,7 +38,7 @@ func (w *World) churnStandbys(seed int) {
 	var onDisk, inMemory store.KeyValueHandle[string, int64]
 	var latest store.KeyValueHandle[string, string]
 	start := func(dir string) *Instance {
-		b := topology.New()
+		b := topology.NewUnordered()
 		byKey := b.Stream(words).GroupByKey()
 		onDisk = byKey.Count("disk", store.FiniteKeys(100)).Store()
 		inMemory = byKey.Count("memory", store.FiniteKeys(100), store.InMemory()).Store()

@@ -38,7 +38,7 @@ func TestSmallContainerLimitsBuffersAndHasANotice(t *testing.T) {
 			fetch.Store(r.(*kmsg.FetchRequest).MaxBytes)
 			return nil, nil, false
 		})
-		b, c, unsent := topology.New(), w.Config("app"), new(unsentBytes)
+		b, c, unsent := topology.NewUnordered(), w.Config("app"), new(unsentBytes)
 		b.Stream(words).MapValues(func(v string) string { return strings.Repeat(v, 100_000) }).To(texts)
 		c.Kafka = []kgo.Opt{kgo.WithHooks(unsent)}
 		r := w.Start(b, c).Ready()

@@ -18,7 +18,7 @@ func TestCreateTopicsMakesThoseThatAreMissing(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 6}, func(w *World) {
 		build := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			users := b.Table("users", topology.NewTopic("users", serde.String(), serde.String()), store.FiniteKeys(10),
 				topology.SourceIsChangelog())
 			b.Stream(words).JoinTable(users, func(word, user string) string { return word + user }).To(texts)
@@ -50,7 +50,7 @@ func TestCreateTopicsMakesThoseThatAreMissing(t *testing.T) {
 		w.Start(build(), w.Config("app")).Ready()
 
 		w.Create("odd", 5)
-		b := topology.New()
+		b := topology.NewUnordered()
 		odd := b.Table("rows", topology.NewTopic("odd", serde.String(), serde.String()), store.FiniteKeys(10))
 		b.Stream(words).JoinTable(odd, func(word, user string) string { return word + user }).To(texts)
 		if top, err = b.Build(); err != nil {

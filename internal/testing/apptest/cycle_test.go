@@ -167,7 +167,7 @@ func TestGoesOnAfterLostAnswer(t *testing.T) {
 func TestUnencodableState(t *testing.T) {
 	t.Parallel()
 	sums := func(value serde.Serde[float64]) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Aggregate("sums", value, store.FiniteKeys(10), func(_, v string, sum float64) float64 {
 			if v == "divided" {
 				return math.Inf(1)
@@ -246,7 +246,7 @@ func TestSlowBroker(t *testing.T) {
 				w.Create("copies", 1, "max.message.bytes", "200000")
 				c := w.Config("app")
 				c.Guarantee, c.CommitEvery = g, 100*time.Millisecond
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).To(topology.NewTopic("copies", serde.String(), serde.String()))
 				const n = 200
 				for i := range n {

@@ -73,7 +73,7 @@ func (r *Instance) reportsDamage() bool {
 
 func (w *World) startBalances(c kolk.Config, memory int64) (*Instance, store.KeyValueHandle[string, string]) {
 	c.Memory, c.OnProcessError = memory, topology.Skip
-	b := topology.New()
+	b := topology.NewUnordered()
 	table := b.Stream(words).GroupByKey().Reduce("notes", store.FiniteKeys(1000), func(all, v string) string { return all + v })
 	table.To(texts)
 	return w.Start(b, c).Ready(), table.Store()
@@ -144,7 +144,7 @@ func TestDamagedGlobalTableIsCopiedAgain(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "accounts": 1, "texts": 1}, func(w *World) {
 		w.Send("accounts", "alice=balance=1000")
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		c.OnProcessError = topology.Skip
 		accounts := b.GlobalTable("accounts", topology.NewTopic("accounts", serde.String(), serde.String()), store.FiniteKeys(10))
 		b.Stream(words).JoinGlobal(accounts, func(k, _ string) (string, bool) { return k, true },
@@ -190,7 +190,7 @@ func TestDamageInInitOrUnderARecoverLosesNoRecord(t *testing.T) {
 		Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 			c, inits := w.Config("app"), 0
 			for _, pair := range []string{"alice=balance=1000", "alice=;"} {
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).Process("teller", func() teller {
 					return teller{func() bool {
 						if inits++; inits == 2 {

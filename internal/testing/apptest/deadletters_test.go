@@ -117,7 +117,7 @@ func TestRecordsThatWaitedBecomeDeadLetters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "others": 1, "texts": 1, "dead": 1}, func(w *World) {
-				b := topology.New()
+				b := topology.NewUnordered()
 				c.hold(b, b.Stream(words)).MapValues(panicAtBad).To(texts)
 				w.Send("words", "a=bad", "b=x", "c=x", "d=x", "e=x")
 				config := w.Config("app")
@@ -154,7 +154,7 @@ func (cannotEncode) Encode([]byte, string) ([]byte, error) { panic("cannot encod
 func TestFailedTimerCountsAsDroppedAndNotAsDeadLetter(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1, "dead": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Process("p", func() *sendsInTimer { return &sendsInTimer{err: errors.New("no")} }).To(texts)
 		var letters, drops atomic.Int64
 		c := w.Config("app")
@@ -169,7 +169,7 @@ func TestFailedTimerCountsAsDroppedAndNotAsDeadLetter(t *testing.T) {
 
 // countingChecked counts distinct keys by value. check runs downstream of the repartition topic.
 func countingChecked(check func(string) string) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Deduplicate("seen", time.Hour, func(k, _ string) string { return k }).
 		SelectKey(keepLater).Repartition("by-value").MapValues(check).
 		GroupByKey().Count("counts", store.FiniteKeys(10)).To(totals)
@@ -243,7 +243,7 @@ func TestDeadLettersOfHotKeysKeepTheirNumber(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1, "dead": 1}, func(w *World) {
 		const repartition = "app-counts-repartition"
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupBy(keepLater, topology.HotKeys()).Windowed(window.Tumbling(time.Hour)).
 			Count("counts", topology.OnDrop(topology.DeadLetter("dead"))).Stream().
 			ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
@@ -268,7 +268,7 @@ func TestDeadLettersOfHotKeysKeepTheirNumber(t *testing.T) {
 func TestRecordThatHotKeysCannotCombineBecomesADeadLetter(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1, "dead": 1}, func(w *World) {
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Stream(words).GroupBy(func(_, _ string) string { return "all" }, topology.HotKeys()).
 			Reduce("sums", store.FiniteKeys(10), func(sum, v string) string { return sum + panicAtBad(v) }).To(texts)
 		c.OnProcessError = topology.DeadLetter("dead")
@@ -292,7 +292,7 @@ func TestRecordThatHotKeysCannotCombineBecomesADeadLetter(t *testing.T) {
 func TestResultThatNoTopicTakesCountsAsDropped(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "dead": 1, "texts": 1}, func(w *World) {
-		b, c, part := topology.New(), w.Config("app"), strings.Repeat("x", 150_000)
+		b, c, part := topology.NewUnordered(), w.Config("app"), strings.Repeat("x", 150_000)
 		hourlyFinals("sums", b.Stream(words)).To(texts)
 		c.OnProduceError, c.InternalTopics.Config["max.message.bytes"] = topology.DeadLetter("dead"), "1000000"
 		c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
@@ -312,7 +312,7 @@ func TestInputRecordWhoseLetterIsTooLargeIsNamed(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		w.Create("dead", 1, "max.message.bytes", "25000")
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Stream(words).MapValues(panicAtBad).To(texts)
 		c.OnProcessError = topology.DeadLetter("dead")
 		c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}

@@ -18,7 +18,7 @@ import (
 func TestStoreOverTwiceItsBoundDegradesHealth(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(2))
 		r := w.Start(b, w.Config("app")).Ready()
 		for keys := 1; keys <= 5; keys++ {
@@ -36,7 +36,7 @@ func TestStoreOverTwiceItsBoundDegradesHealth(t *testing.T) {
 func TestShortTTLShowsAsExpiredEntriesAndMisses(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "users": 1, "painted": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		users := b.Table("users", usersTopic, store.TTL(3*time.Second))
 		b.Stream(words).JoinTable(users, func(v, u string) string { return v + u }).To(painted)
 		r := w.Start(b, w.Config("app")).Ready()
@@ -54,7 +54,7 @@ func TestShortTTLShowsAsExpiredEntriesAndMisses(t *testing.T) {
 func TestAnotherWindowIsRefusedUntilAVersionStartsEmpty(t *testing.T) {
 	t.Parallel()
 	job := func(size time.Duration, opts ...topology.StateOption) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Windowed(window.Tumbling(size).Grace(time.Hour)).Count("windows", opts...).
 			Stream().ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
 		return b
@@ -76,7 +76,7 @@ func TestAnotherWindowIsRefusedUntilAVersionStartsEmpty(t *testing.T) {
 func TestProgramWithoutVerbsMayBeNamedLikeADualRun(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(2)).To(totals)
 		w.Start(b, w.Config("app-dualrun-b")).Ready()
 		w.Send("words", "a=x")

@@ -33,7 +33,7 @@ func (call serviceCaller) Process(ctx *processor.Context[string, string], r proc
 }
 
 func countingAfter(call serviceCaller) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	in := b.Stream(words)
 	in.Process("call", func() serviceCaller { return call }).To(texts)
 	in.GroupByKey().Count("counts", store.FiniteKeys(1000)).To(totals)

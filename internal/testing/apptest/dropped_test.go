@@ -87,7 +87,7 @@ func TestHealthHasANoticeWhileRecordsAreLost(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 2, "users": 2, "painted": 1, "totals": 2}, func(w *World) {
 				c.send(w)
-				b := topology.New()
+				b := topology.NewUnordered()
 				c.declare(b)
 				conf := w.Config("app")
 				var log logtest.Buffer
@@ -122,7 +122,7 @@ func TestHealthHasANoticeWhileRecordsAreLost(t *testing.T) {
 func TestLossNoticeGoesWhenTheLossHasEnded(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "painted": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).TryMapValues(func(v string) (string, error) {
 			if v == "bad" {
 				return "", errors.New("unreadable")

@@ -18,14 +18,14 @@ func TestEmptyStaysEmpty(t *testing.T) {
 			return &kgo.Record{Topic: "words", Key: []byte{}, Value: []byte{},
 				Headers: []kgo.RecordHeader{{Key: "h", Value: []byte{}}}}
 		})
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).To(texts)
 		w.version(b, w.Config("copy"))
 		if r := w.Read("texts")[0]; r.Key == nil || r.Value == nil || r.Headers[0].Value == nil {
 			t.Errorf("key %#v, value %#v, headers %#v", r.Key, r.Value, r.Headers)
 		}
 
-		b = topology.New()
+		b = topology.NewUnordered()
 		b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
 		w.version(b, w.Config("log"))
 		if w.Read("log-counts-changelog")[0].Key == nil {

@@ -84,7 +84,7 @@ func (k keyWriter) topic(name string, reg *registry.Registry) keyedTopic {
 
 // joinByKey returns a join that writes "texts", and the store of its right table.
 func joinByKey(kind string, left, right keyedTopic) (b *topology.Builder, rows store.KeyValueHandle[string, string]) {
-	b = topology.New()
+	b = topology.NewUnordered()
 	both, value := func(l, r string) string { return l + r }, func(_, v string) string { return v }
 	foreign := func(_, v string) (string, bool) { return v, true }
 	table := func(t keyedTopic) topology.Table[string, string] {
@@ -292,7 +292,7 @@ func TestPartitionedAsKeepsStateAndPartitionsSinks(t *testing.T) {
 	t.Parallel()
 	Run(t, keyTopics, func(w *World) {
 		kcatKeys.send(w, "right", keyCount, keyAsValue)
-		right, b := kcatKeys.topic("right", nil), topology.New()
+		right, b := kcatKeys.topic("right", nil), topology.NewUnordered()
 		table := b.Table("right", right, keyBound)
 		table.To(plainKeys.topic("left", nil).PartitionedAs(topology.Sarama))
 		table.Store()
@@ -304,7 +304,7 @@ func TestPartitionedAsKeepsStateAndPartitionsSinks(t *testing.T) {
 			slices.ContainsFunc(sent, func(r *kgo.Record) bool { return r.Partition != graph.Sarama.Partition(r.Key, 3) }) {
 			t.Errorf("the sink has written %d records, or not where sarama would", len(sent))
 		}
-		b = topology.New()
+		b = topology.NewUnordered()
 		rows := b.Table("right", right.PartitionedAs(topology.Librdkafka), keyBound).Store()
 		if got := w.Start(b, w.Config("app")).Ready().getKeys(rows); !maps.Equal(got, keysFrom(firstKey, 1)) {
 			t.Errorf("queries find %v", got)
@@ -319,7 +319,7 @@ func TestBuildNamesMistakesWithPartitioners(t *testing.T) {
 	mended, _ := joinByKey("tables", left, right.Repartitioned())
 	twice, _ := joinByKey("lookup", left, left.Repartitioned())
 	noSerde, _ := joinByKey("foreign", left, keyedTopic{}.Repartitioned())
-	restored := topology.New()
+	restored := topology.NewUnordered()
 	restored.Table("left", left.Repartitioned(), keyBound, topology.SourceIsChangelog())
 	for b, want := range map[*topology.Builder]string{differing: "add .Repartitioned() to the Topic of right", mended: "<nil>",
 		twice: "another Repartitioned", restored: "leave SourceIsChangelog out", noSerde: "name the topic"} {
@@ -364,7 +364,7 @@ func TestQueriesFindKeysOfAnySpelling(t *testing.T) {
 	t.Parallel()
 	Run(t, keyTopics, func(w *World) {
 		spacedKeys.send(w, "right", keyCount, keyAsValue)
-		b := topology.New()
+		b := topology.NewUnordered()
 		rows := b.Table("right", jsonKeys.topic("right", nil), keyBound, store.InMemory()).Store()
 		r, _, notices := w.runJoin("app", b)
 		if got := r.getKeys(rows); !maps.Equal(got, keysFrom(firstKey, 1)) || len(notices) > 0 {

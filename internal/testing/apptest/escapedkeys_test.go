@@ -28,7 +28,7 @@ func TestGlobalTableHasTheLatestRecordWhateverItsKeyEscapes(t *testing.T) {
 			records[i].Topic, records[i].Timestamp = "cities", time.Now().Add(time.Duration(i)*time.Millisecond)
 			return records[i]
 		})
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).To(texts)
 		rows := b.GlobalTable("cities", topology.NewTopic("cities", serde.JSON[string](), serde.String()), store.FiniteKeys(9)).Store()
 		r := w.Start(b, w.Config("app")).Ready()

@@ -80,7 +80,7 @@ func (r *Instance) wantNoNoticeOf(prefix string) {
 func TestMaxIdleWaitsForProducersInTurns(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
-		b, c, began := topology.New(), w.Config("app"), time.Now()
+		b, c, began := topology.NewUnordered(), w.Config("app"), time.Now()
 		c.MaxIdle = 15 * time.Second
 		countViews(b.Stream(words).GroupBy(pageOf), began, time.Second)
 		w.Start(b, c).Ready()
@@ -100,7 +100,7 @@ func TestMaxIdleWaitsForProducersInTurns(t *testing.T) {
 
 // sortingViews counts views by minute, slowly. Those of the page "wrong" go to texts instead.
 func sortingViews(from time.Time) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	views := b.Stream(words).Peek(func(_, _ string) { <-time.After(100 * time.Microsecond) })
 	views.Filter(func(_, page string) bool { return page == "wrong" }).To(texts)
 	countViews(views.Filter(func(_, page string) bool { return page != "wrong" }).GroupBy(pageOf), from, time.Minute)
@@ -167,7 +167,7 @@ func TestMaxAheadBringsTheWatermarkBack(t *testing.T) {
 func TestHistoryThroughOwnTopic(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "texts": 2, "totals": 1}, func(w *World) {
-		b, began := topology.New(), time.Now().Add(-3*time.Hour)
+		b, began := topology.NewUnordered(), time.Now().Add(-3*time.Hour)
 		w.sendViews(began)
 		b.Stream(words).SelectKey(pageOf).To(texts)
 		countViews(b.Stream(texts).GroupByKey(), began, time.Minute)
@@ -200,7 +200,7 @@ func TestSourceWaitsForAnotherOnlyIfEventTimeMatters(t *testing.T) {
 		Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 			var read atomic.Int64
 			start := func(id string) *Instance {
-				b, c := topology.New(), w.Config("app")
+				b, c := topology.NewUnordered(), w.Config("app")
 				c.InstanceID, c.SessionTimeout = id, 3*time.Minute
 				if hasWindows {
 					countViews(sampledViews(b, &read), time.Now(), time.Second)
@@ -235,7 +235,7 @@ func TestSourcesGoOnWithoutALeader(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 		var read atomic.Int64
-		b, began := topology.New(), time.Now().Add(-time.Hour)
+		b, began := topology.NewUnordered(), time.Now().Add(-time.Hour)
 		countViews(sampledViews(b, &read), began, time.Second)
 		r := w.Start(b, w.Config("app")).Ready()
 		var isBack atomic.Bool

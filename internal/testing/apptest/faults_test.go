@@ -54,7 +54,7 @@ func eight(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 func TestUndecodable(t *testing.T) {
 	t.Parallel()
 	sum := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(numbers).GroupByKey().Reduce("sums", store.FiniteKeys(10), func(a, b int64) int64 { return a + b }).
 			To(totals)
 		return b
@@ -132,7 +132,7 @@ func TestOnlyBadRecords(t *testing.T) {
 		for i := range 10 {
 			w.produce("numbers", []byte("k"), []byte("bad"), int64(1000+i))
 		}
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(numbers, topology.OnError(topology.Skip)).To(totals)
 		var drops atomic.Int64
 		c := w.Config("app")
@@ -181,7 +181,7 @@ func TestTooLargeForTheChangelog(t *testing.T) {
 	t.Parallel()
 	texts := topology.NewTopic("texts", serde.String(), serde.String())
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Reduce("joined", store.FiniteKeys(10), func(a, b string) string { return a + b }).
 			MapValues(func(string) string { return "grew" }).To(texts)
 		c := w.Config("app")
@@ -212,7 +212,7 @@ func TestTooLargeForASink(t *testing.T) {
 	t.Parallel()
 	texts := topology.NewTopic("texts", serde.String(), serde.String())
 	pass := func(opts ...topology.SinkOption) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).FlatMapValues(func(v string) iter.Seq[string] {
 			return func(yield func(string) bool) {
 				if v == "large" {
@@ -375,7 +375,7 @@ func TestIncompatibleTopology(t *testing.T) {
 			if lost {
 				c.StateDir = t.TempDir()
 			}
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).GroupByKey().Aggregate("counts", serde.String(), store.FiniteKeys(10),
 				func(_, v, sum string) string { return sum + v })
 			err := w.Start(b, c).Failed()
@@ -399,7 +399,7 @@ func TestIncompatibleTopology(t *testing.T) {
 func TestSlowUserCode(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Peek(func(k, _ string) {
 			if k == "slow" {
 				<-time.After(30 * time.Second)
@@ -424,7 +424,7 @@ func TestFailingFunctions(t *testing.T) {
 	t.Parallel()
 	lists := serde.JSON[[]string]()
 	failing := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Aggregate("lists", lists, store.FiniteKeys(10), func(_, v string, l []string) []string {
 			if len(l) > 0 {
 				l[0] = "overwritten " + v
@@ -470,7 +470,7 @@ func TestHangingUserCode(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
 		release := make(chan struct{})
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Peek(func(string, string) { <-release })
 		c := w.Config("app")
 		c.CloseTimeout = 5 * time.Second
@@ -555,7 +555,7 @@ func TestAddedPartitions(t *testing.T) {
 func TestJoinOfUnlikeTopics(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "names": 3, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		names := b.Table("names", topology.NewTopic("names", serde.String(), serde.String()), store.FiniteKeys(10))
 		b.Stream(words).JoinTable(names, func(a, b string) string { return a + b }).
 			To(topology.NewTopic("texts", serde.String(), serde.String()))
@@ -577,7 +577,7 @@ func TestNegativeTimes(t *testing.T) {
 			n, _ := strconv.ParseInt(v, 10, 64)
 			return time.UnixMilli(n)
 		})
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(timed).GroupByKey().Count("counts", store.FiniteKeys(10)).To(totals)
 		w.Send("words", "a=-1", "a=5000", "a=-9223372036854775808")
 		var drops atomic.Int64
@@ -608,7 +608,7 @@ func TestStackOfPanic(t *testing.T) {
 				var log logtest.Buffer
 				c := w.Config("app")
 				c.OnProcessError, c.Logger = policy, slog.New(slog.NewTextHandler(&log, nil))
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).Peek(blowUp).To(words)
 				r := w.Start(b, c).Ready()
 				w.Send("words", "a=", "b=", "c=")

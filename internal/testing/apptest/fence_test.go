@@ -19,7 +19,7 @@ func TestNewOwnerDoesNotFenceAMember(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "texts": 1}, func(w *World) {
 		start := func() {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).To(texts)
 			w.Start(b, w.Config("app")).Ready()
 			w.Wait(20 * time.Second)

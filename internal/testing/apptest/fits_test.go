@@ -18,14 +18,14 @@ import (
 
 // shouting has no state.
 func shouting() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).MapValues(strings.ToUpper).To(texts)
 	return b
 }
 
 // countingAs counts the records of each key in a store of a name.
 func countingAs(name string, opts ...topology.StateOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Count(name, store.FiniteKeys(1000), opts...).To(totals)
 	return b
 }
@@ -137,7 +137,7 @@ func TestStoreOfAnotherFormatIsRefused(t *testing.T) {
 		c := w.Config("app")
 		w.version(counting(), c, "a=x")
 		c.StateDir = t.TempDir()
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Reduce("counts", store.FiniteKeys(10), func(a, b string) string { return a + b }).
 			To(texts)
 		err := w.Start(b, c).Failed()
@@ -240,7 +240,7 @@ func TestFinalResultsSurviveAnotherGrace(t *testing.T) {
 			t.Run(fmt.Sprint(change, " disk lost ", lost), func(t *testing.T) {
 				Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 					job := func(grace time.Duration) *topology.Builder {
-						b := topology.New()
+						b := topology.NewUnordered()
 						b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(grace)).Count("windows").Final().
 							ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
 						return b
@@ -287,7 +287,7 @@ func TestTableThatIsStoredLaterSaysSinceWhen(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1, "totals": 1, "numbers": 1}, func(w *World) {
 		job := func(joined bool) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			rows := b.Table("rows", numbers, store.FiniteKeys(100))
 			rows.Stream().To(totals)
 			s := b.Stream(words)

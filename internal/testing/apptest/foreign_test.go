@@ -17,7 +17,7 @@ import (
 func TestForeignJoin(t *testing.T) {
 	t.Parallel()
 	build := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		customers := b.Table("customers", topology.NewTopic("customers", serde.String(), serde.String()), few)
 		b.Table("orders", words, few).JoinForeign("fk", customers, func(_, v string) (string, bool) { return v, v != "" },
 			func(_, country string) string { return country }).

@@ -43,7 +43,7 @@ func (s leadByte) Decode(src []byte) (string, error) {
 }
 
 func appendingBy(key serde.Serde[string], opts ...topology.StateOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).WithKey(key).GroupByKey().Reduce("all", store.FiniteKeys(100), concatTexts, opts...).To(texts)
 	return b
 }
@@ -55,7 +55,7 @@ func TestFormatIsComparedBeyondItsFirstWord(t *testing.T) {
 	schema := textIn(jsonschema.For[withText](reg))
 	converted := textIn(serde.Converted(jsonschema.For[withBody](reg), serde.JSON[withText](), textToBody))
 	windows := func(key serde.Serde[string], size time.Duration) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).WithKey(key).GroupByKey().Windowed(window.Tumbling(size).Grace(0)).Reduce("hours", concatTexts).
 			Stream().ByKey(func(_ window.Key[string], v string) string { return v }).To(texts)
 		return b

@@ -21,7 +21,7 @@ import (
 
 // mapped counts by key behind a repartition topic.
 func mapped() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Map(func(k, v string) (string, string) { return k, v }).GroupByKey().
 		Count("counts", store.FiniteKeys(1000)).To(totals)
 	return b
@@ -33,7 +33,7 @@ func TestStoreBehindOnOneOfItsInputsIsRefused(t *testing.T) {
 	t.Parallel()
 	lines := topology.NewTopic("lines", serde.String(), serde.String())
 	job := func(fromWords, fromLines bool) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s, l := b.Stream(words), b.Stream(lines)
 		s.Merge(l).To(texts)
 		switch {
@@ -73,7 +73,7 @@ func TestFinalResultsComeOnceDespiteAGap(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprint("disk lost ", lost), func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "totals": 1, "texts": 1}, func(w *World) {
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(0)).Count("windows").Final().
 					ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
 				c := w.Config("app")
@@ -184,7 +184,7 @@ func testWindowsStayClosed(t *testing.T, repartitioned bool, grace time.Duration
 	Run(t, map[string]int32{"words": 1, "texts": 1, "totals": 1}, func(w *World) {
 		byNewTopic := repartitioned
 		job := func(repartitioned bool) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			s := b.Stream(words)
 			if repartitioned {
 				s = s.Repartition("again")

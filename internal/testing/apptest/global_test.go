@@ -32,7 +32,7 @@ var (
 
 // painting looks up the values of words.
 func painting(opts ...topology.TableOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	table := b.GlobalTable("palette", colors, store.FiniteKeys(100), opts...)
 	b.Stream(words).LeftJoinGlobal(table, func(_, v string) (string, bool) {
 		return v, v != ""
@@ -199,7 +199,7 @@ func TestGlobalTableFaults(t *testing.T) {
 	})
 	numbers := topology.NewTopic("colors", serde.String(), serde.Int64())
 	build := func(opts ...topology.TableOption) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.GlobalTable("palette", numbers, store.FiniteKeys(100), opts...)
 		b.Stream(words).JoinGlobal(table, func(_, v string) (string, bool) {
 			return v, true

@@ -73,7 +73,7 @@ func TestDeletedTopicOfRecords(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "one": 1, "two": 1}, func(w *World) {
 				c := w.Config("app")
 				c.OnProduceError = policy
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).ToEach(words, func(_, v string) string { return v })
 				r := w.Start(b, c).Ready()
 				w.Send("words", "a=one", "a=two")

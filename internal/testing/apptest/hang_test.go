@@ -40,7 +40,7 @@ func (p calling) Process(ctx *callContext, r processor.Record[string, string]) (
 }
 
 func (p calling) build(opts ...topology.ProcessOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).Process("p", func() calling { return p }, opts...).To(texts)
 	return b
 }

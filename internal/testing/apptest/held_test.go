@@ -90,7 +90,7 @@ func TestFormerOwnerSurvivesTheDeathOfTheNextOne(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "texts": 1}, func(w *World) {
 		copying := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).To(texts) // there is no changelog that would name the owner
 			return b
 		}

@@ -131,7 +131,7 @@ func (h *readings) disturb(slot int, random *rand.Rand) {
 	r := h.slots[slot]
 	h.mu.Unlock()
 	if r == nil {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
 		table.To(totals)
 		c := h.w.Config("app")

@@ -33,7 +33,7 @@ func TestHotKeyAndItsTaskAreNamed(t *testing.T) {
 		var log logtest.Buffer
 		c := w.Config("app")
 		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(100_000))
 		r := w.Start(b, c).Ready()
 		w.Settled("app", "words")
@@ -78,7 +78,7 @@ func TestEntryThatNearsTheLimitOfItsChangelogIsNamed(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		w.Create("app-all-changelog", 1, "cleanup.policy", "compact", "max.message.bytes", "100000")
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Reduce("all", store.FiniteKeys(10), func(sum, v string) string { return sum + v })
 		r := w.Start(b, w.Config("app")).Ready()
 		for i := range 6 {

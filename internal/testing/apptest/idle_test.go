@@ -50,7 +50,7 @@ var tenSeconds = window.Tumbling(10 * time.Second)
 
 // closing sends the counts of windows of ten seconds.
 func closing(group func(topology.Stream[string, string]) topology.Grouped[string, string]) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	group(b.Stream(words)).Windowed(tenSeconds).Count("windows").Final().
 		To(topology.NewTopic("totals", window.KeySerde(serde.String(), tenSeconds), serde.Int64()))
 	return b
@@ -266,7 +266,7 @@ func TestCloseIdleBehindRepartition(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		both := topology.New()
+		both := topology.NewUnordered()
 		merged := both.Stream(words).Merge(both.Stream(topology.NewTopic("more", serde.String(), serde.String())))
 		merged.GroupBy(func(_, v string) string { return "all" }).Windowed(tenSeconds).Count("windows").Final().
 			To(topology.NewTopic("totals", window.KeySerde(serde.String(), tenSeconds), serde.Int64()))
@@ -298,7 +298,7 @@ func TestCloseIdleFromLatest(t *testing.T) {
 				}
 				c := w.Config("app")
 				c.CloseIdle = 5 * time.Second
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words, topology.From(from)).GroupBy(func(_, v string) string { return v }).Windowed(tenSeconds).
 					Count("windows").Final().
 					To(topology.NewTopic("totals", window.KeySerde(serde.String(), tenSeconds), serde.Int64()))

@@ -54,7 +54,7 @@ func (w *World) hold(topic string, partition int32) (release func()) {
 
 // countingTwice has two stores in one task.
 func countingTwice() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	s := b.Stream(words)
 	s.GroupByKey().Count("first", store.FiniteKeys(1000)).To(totals)
 	s.GroupByKey().Count("second", store.FiniteKeys(1000))
@@ -66,7 +66,7 @@ func countingTwice() *topology.Builder {
 func TestInterruptedBulkLoad(t *testing.T) {
 	t.Parallel()
 	counting := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s := b.Stream(words)
 		s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("hours")
 		s.GroupByKey().Count("first", store.FiniteKeys(1000)).To(totals)
@@ -156,7 +156,7 @@ func TestRebalanceDoesNotWaitForUserCode(t *testing.T) {
 		t.Run(fmt.Sprint("begins ", begins), func(t *testing.T) {
 			Run(t, map[string]int32{"words": 2, "texts": 1}, func(w *World) {
 				run := func(h hanging) *Instance {
-					b := topology.New()
+					b := topology.NewUnordered()
 					b.Stream(words).Process("hanging", func() hanging { return h }).To(texts)
 					return w.Start(b, w.Config("app"))
 				}
@@ -196,7 +196,7 @@ func TestStopCommitsAlthoughATaskHangs(t *testing.T) {
 		until := make(chan struct{})
 		end := sync.OnceFunc(func() { close(until) })
 		defer end()
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Process("hanging", func() hanging { return hanging{begins: until, task: "0_1"} }).To(texts)
 		c := w.Config("app")
 		c.Guarantee, c.CloseTimeout = kolk.AtLeastOnce, 10*time.Second // the next commit is after 30 s
@@ -225,7 +225,7 @@ func TestContextOfProcessors(t *testing.T) {
 	t.Parallel()
 	texts := topology.NewTopic("texts", serde.String(), serde.String())
 	b := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Process("slow", func() slow { return slow{300 * time.Millisecond} }).To(texts)
 		return b
 	}
@@ -273,7 +273,7 @@ func TestStopWhileOthersJoin(t *testing.T) {
 	t.Parallel()
 	for _, g := range []kolk.Guarantee{kolk.ExactlyOnce, kolk.AtLeastOnce} {
 		b := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).Process("slow", func() slow { return slow{8 * time.Second} }).GroupByKey().
 				Count("counts", store.FiniteKeys(10)).To(totals)
 			return b
@@ -402,7 +402,7 @@ func TestRequestedCommit(t *testing.T) {
 	texts := topology.NewTopic("texts", serde.String(), serde.String())
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		w.Send("words", "a=", "a=commit", "a=", "a=", "a=")
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Process("slow", func() slow { return slow{time.Second} }).
 			Process("asks", func() asks { return asks{} }).To(texts)
 		c := w.Config("app")

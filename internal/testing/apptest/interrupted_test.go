@@ -22,7 +22,7 @@ func TestInterruptedRestoreDoesNotMakeAStoreYoung(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "numbers": 1, "texts": 1}, func(w *World) {
 				now := func() int64 { return time.Now().UnixMilli() }
 				job := func() *topology.Builder {
-					b := topology.New()
+					b := topology.NewUnordered()
 					rows := b.Table("rows", numbers, store.FiniteKeys(100))
 					b.Stream(words).LeftJoinTable(rows, func(v string, n *int64) string { return fmt.Sprint(v, ": ", n != nil) }).
 						To(texts)

@@ -64,7 +64,7 @@ func TestQueryDuringWhichTheAppStopsSaysSo(t *testing.T) {
 				w.OK(r.Stop())
 			}
 		}}
-		b := topology.New()
+		b := topology.NewUnordered()
 		counts := b.Stream(words).WithKey(key).Repartition("r").GroupByKey().Count("n", store.FiniteKeys(10))
 		r := w.Start(b, w.Config("app")).Ready()
 		_, _, err := r.App.Store(counts.Store()).Get(context.WithValue(w.T.Context(), stops{}, r), "k")

@@ -121,7 +121,7 @@ func TestFewerWorkersEndTransactionsOfTheOthers(t *testing.T) {
 		c := w.Config("app")
 		c.TransactionTimeout = 10 * time.Minute
 		start := func(workers int, commit time.Duration) *Instance {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).To(texts)
 			c.Workers, c.CommitEvery = workers, commit
 			return w.Start(b, c).Ready()

@@ -31,7 +31,7 @@ func TestRemedyForAnEntryThatIsTooLarge(t *testing.T) {
 		c.Logger = slog.New(slog.NewTextHandler(file, nil))
 		var all store.KeyValueHandle[string, string]
 		start := func() *Instance {
-			b := topology.New()
+			b := topology.NewUnordered()
 			all = b.Stream(topology.NewTopic("parts", serde.String(), serde.String())).GroupByKey().
 				Reduce("all", store.FiniteKeys(10), func(sum, v string) string { return sum + v }).Store()
 			return w.Start(b, c)

@@ -65,7 +65,7 @@ func TestClocksAreRebuiltStoreByStore(t *testing.T) {
 				Run(t, map[string]int32{"words": 1, "table": 1, "texts": 1}, func(w *World) {
 					config, start := w.Config("app"), time.Now().Add(-time.Hour).Truncate(time.Minute)
 					run := func(keys []string, values string, seconds ...int64) {
-						b := topology.New()
+						b := topology.NewUnordered()
 						table := b.Table("rows", topology.NewTopic("table", serde.String(), serde.String()), store.FiniteKeys(9))
 						c.add(b.Stream(words).LeftJoinTable(table, func(v string, _ *string) string { return v })).To(texts)
 						r := w.Start(b, config).Ready()

@@ -106,7 +106,7 @@ func (closesInASecond) Close() error {
 func TestSlowStopIsNoMissingCommit(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 15, "texts": 1}, func(w *World) {
-		b, c, log := topology.New(), w.Config("app"), new(strings.Builder)
+		b, c, log := topology.NewUnordered(), w.Config("app"), new(strings.Builder)
 		b.Stream(words).Process("slow", func() closesInASecond { return closesInASecond{} }).To(texts)
 		c.Workers, c.CloseTimeout, c.Logger = 1, time.Minute, slog.New(slog.NewTextHandler(log, nil))
 		app := w.Start(b, c).Ready()

@@ -33,7 +33,7 @@ const takenUp = 15 * time.Second
 // countingMatches counts by key. If repartition is not 0, it does so behind a topic with so many
 // partitions.
 func countingMatches(partitions, repartition int) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	s := b.StreamMatching(words, `words-.*`, partitions)
 	if repartition > 0 {
 		s = s.Repartition("all", topology.Partitions(repartition))
@@ -43,7 +43,7 @@ func countingMatches(partitions, repartition int) *topology.Builder {
 }
 
 func copyingMatches(expr string, partitions int, opts ...topology.SourceOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.StreamMatching(words, expr, partitions, opts...).To(texts)
 	return b
 }
@@ -121,7 +121,7 @@ func TestNewMatchesCostTasksAndStandbysNoRestore(t *testing.T) {
 	Run(t, map[string]int32{"words-a": 1, "totals": 1}, func(w *World) {
 		var restores atomic.Int64
 		start := func() *Instance {
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			b.StreamMatching(words, `words-.*`, 1).GroupByKey().Count("counts", store.FiniteKeys(9), store.InMemory()).To(totals)
 			c.Standbys, c.Hooks = 1, &kolk.Hooks{OnRestore: func(p kolk.RestoreProgress) { restores.Add(p.Records) }}
 			return w.Start(b, c).Ready()
@@ -215,7 +215,7 @@ func TestOwnTopicsNeverMatch(t *testing.T) {
 	t.Parallel()
 	topics := map[string]int32{"app-in": 1, "texts": 1, "totals": 1, "dead": 1, "app-old-changelog": 1, "__other": 1}
 	Run(t, topics, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s := b.StreamMatching(words, `.*`, 1)
 		s.Repartition("all").GroupByKey().Count("counts", store.FiniteKeys(10)).To(totals)
 		s.ToEach(words, func(string, string) string { return "app-in" })
@@ -239,7 +239,7 @@ func TestOwnTopicsNeverMatch(t *testing.T) {
 
 // hoursOfMatches sends a record with the key "<hour>:<count>" for each window that closes.
 func hoursOfMatches(partitions int, repartition bool) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	s := b.StreamMatching(words, `words-.*`, partitions)
 	if repartition {
 		s = s.Repartition("all", topology.Partitions(1))
@@ -331,7 +331,7 @@ func TestPatternTakesOverFromANamedTopic(t *testing.T) {
 		w.Send("words", "a=")
 		w.Send("words-b", "a=")
 		w.Settled("app", "words")
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.StreamMatching(words, `words.*`, 1).GroupByKey().Count("counts", store.FiniteKeys(1000)).To(totals)
 		c.Workers = 2 // so it runs under a leader without the pattern
 		r := w.Start(b, c).Ready()
@@ -398,7 +398,7 @@ func TestEachMatchHasItsOwnSchema(t *testing.T) {
 			w.OK(w.Client.ProduceSync(w.T.Context(), r).FirstErr())
 		}
 		good, bad := avro.For[string](reg, registry.AutoRegister()), avro.For[int64](reg, registry.AutoRegister())
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.StreamMatching(topology.NewTopic("words", serde.String(), avro.For[string](reg)), `words-.*`, 1).To(texts)
 		r := w.Start(b, w.Config("app")).Ready()
 		w.Create("words-b", 1)

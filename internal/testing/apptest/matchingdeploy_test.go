@@ -18,7 +18,7 @@ func TestMatchesAreCountedOnceThroughAFailoverAndADeploy(t *testing.T) {
 	Run(t, map[string]int32{"words-a": 2, "more-a": 2, "totals": 1}, func(w *World) {
 		handles, want := make(map[*Instance]store.KeyValueHandle[string, int64]), make(map[string]int64)
 		start := func(expr string) *Instance {
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			table := b.StreamMatching(words, expr, 2, topology.From(topology.Latest)).GroupByKey().Count("counts", store.FiniteKeys(9))
 			table.To(totals)
 			c.Standbys, c.SessionTimeout, c.CloseTimeout = 1, 15*time.Second, 3*time.Second
@@ -84,7 +84,7 @@ func TestMatchesThatSpellKeysDifferentlyAreReported(t *testing.T) {
 			w.Send("words-c", fmt.Sprintf(` "%d"=`, i))
 		}
 		notices := func(app string, in topology.Topic[string, string]) string {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.StreamMatching(in, `words-.*`, 2).GroupByKey().Count("counts", store.FiniteKeys(99)).To(totals)
 			c := w.Config(app)
 			c.SharedOutputs = []string{"totals"}

@@ -51,7 +51,7 @@ func history(keys, n int, pad string) (users, events []timed, want []string) {
 
 // meeting joins words with the first part of a user.
 func meeting() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	table := b.Table("users", usersTopic, few)
 	b.Stream(words).LeftJoinTable(table, func(v string, user *string) string {
 		if user == nil {

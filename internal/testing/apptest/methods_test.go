@@ -42,7 +42,7 @@ func (withoutErrors) Close()                               {}
 func (otherTypes) Init(*processor.Context[int, int]) error { return nil }
 
 func methodsInput() (*topology.Builder, methodsStream) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	return b, b.Stream(topology.NewTopic("in", serde.String(), serde.String()))
 }
 

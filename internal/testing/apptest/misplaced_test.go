@@ -61,7 +61,7 @@ var usersTopic = topology.NewTopic("users", serde.String(), serde.String())
 
 // greet joins words with users.
 func greet(repartition bool, in topology.Topic[string, string]) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	table := b.Table("users", usersTopic, few)
 	s := b.Stream(in)
 	if repartition {
@@ -164,7 +164,7 @@ func TestTopicWithItsOwnPartitionerIsChecked(t *testing.T) {
 	t.Parallel()
 	own := topology.NewTopic("users", serde.String(), serde.String()).PartitionedByKey(byCRC)
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Table("orders", words, few).JoinForeign("fk", b.Table("users", own, few), func(_, v string) (string, bool) {
 			return v, true
 		}, func(v, user string) string { return v + " " + user }).

@@ -42,7 +42,7 @@ func TestRecordsOfANewerKolkAreNotSkipped(t *testing.T) {
 	t.Parallel()
 	for _, topic := range []string{"registration", "response"} {
 		Run(t, map[string]int32{"words": 1, "table": 1, "texts": 1}, func(w *World) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			right := b.Table("right", topology.NewTopic("table", serde.String(), serde.String()), store.FiniteKeys(9))
 			b.Table("left", words, store.FiniteKeys(9)).JoinForeign("fk", right,
 				func(_, v string) (string, bool) { return v, true }, func(l, r string) string { return l + r }).To(texts)

@@ -23,7 +23,7 @@ func TestStateBeforeTheOtherInputIsRead(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "others": 2, "totals": 1}, func(w *World) {
 		both := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			others := b.Stream(topology.NewTopic("others", serde.String(), serde.String())).
 				SelectKey(func(_, v string) string { return v }).Repartition("by-value")
 			b.Stream(words).Merge(others).GroupByKey().Count("counts", store.FiniteKeys(100)).To(totals)

@@ -48,7 +48,7 @@ func (w *World) hasValues(topic string, want ...string) {
 func TestJSONOfOthersIsPassedOnUnlessStrictSerdesRefuseIt(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"in": 1, "copy": 1, "moved": 1, "words": 1, "texts": 1, "lists": 1}, func(w *World) {
-		b, values := topology.New(), serde.JSON[greeting]()
+		b, values := topology.NewUnordered(), serde.JSON[greeting]()
 		in := b.Stream(topology.NewTopic("in", serde.String(), values))
 		in.To(topology.NewTopic("copy", serde.String(), values))
 		moved := in.Repartition("re")
@@ -105,7 +105,7 @@ func TestGlobalTableReadsJSONOfOthersWithinAValue(t *testing.T) {
 
 func readsRow[V any](t *testing.T, values serde.Serde[V], row string, show func(V) string, want string) {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	rows := b.GlobalTable("g", topology.NewTopic("in", serde.String(), values), store.FiniteKeys(9))
 	b.Stream(words).JoinGlobal(rows, func(k, _ string) (string, bool) { return k, true },
 		func(_ string, row V) string { return show(row) }).To(texts)
@@ -122,7 +122,7 @@ func readsRow[V any](t *testing.T, values serde.Serde[V], row string, show func(
 
 func keepsRows[V any](t *testing.T, values serde.Serde[V], rows ...[3]string) {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.GlobalTable("g", topology.NewTopic("in", serde.String(), values), store.FiniteKeys(9))
 	b.Stream(words).To(texts)
 	top, err := b.Build()
@@ -158,7 +158,7 @@ func TestTablesReadJSONOfOthers(t *testing.T) {
 			}
 		}
 		for range 2 { // the second instance restores from the topics
-			b := topology.New()
+			b := topology.NewUnordered()
 			rows, global := b.Table("r", topic("rows"), store.FiniteKeys(9)), b.GlobalTable("g", topic("global"), store.FiniteKeys(9))
 			add := func(s string, g greeting) string { return s + g.Text }
 			b.Stream(words).JoinTable(rows, add).JoinGlobal(global, func(k, _ string) (string, bool) { return k, true }, add).To(texts)

@@ -128,7 +128,7 @@ func TestRecordWaitsUntilItsTopicIsLookedUp(t *testing.T) {
 	for name, policy := range map[string]topology.Policy{"stop": topology.Stop, "skip": topology.Skip} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).ToEach(words, func(_, v string) string { return v }, topology.OnError(policy))
 				r := w.Start(b, w.Config("app")).Ready()
 				away := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "texts", Err: kerr.LeaderNotAvailable,

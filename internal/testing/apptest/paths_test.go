@@ -24,7 +24,7 @@ func detour(s pathStream, name string) pathStream {
 
 // meeting counts by minute what an operator makes of two paths.
 func (paths twoPaths) meeting(operator string, from time.Time) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	left, right := paths(b, b.Stream(words))
 	switch add := func(_, v, all string) string { return all + v }; operator {
 	case "merge":

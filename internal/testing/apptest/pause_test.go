@@ -325,7 +325,7 @@ func TestTimersAndInitWriteNothingInAPauseAndQueriesGoOn(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		start := func() *Instance {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).Process("ticks", func() pauseTicker { return pauseTicker{} }, pauseStarts).To(texts)
 			return w.Start(b, w.Config("app")).Ready()
 		}
@@ -409,7 +409,7 @@ func TestPauseHoldsThoughAnOutageOrALoopNeverDrains(t *testing.T) {
 		},
 	} {
 		Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			declare(b)
 			isOut.Store(true)
 			w.Send("words", "a=1")
@@ -426,7 +426,7 @@ func TestPauseHoldsThoughAnOutageOrALoopNeverDrains(t *testing.T) {
 func TestPauseOfPatternsAndAwaitedRows(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words-a": 1, "rows": 1, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		text := serde.String()
 		rows := b.Table("rows", topology.NewTopic("rows", text, text).Repartitioned(), store.FiniteKeys(9))
 		b.StreamMatching(words, "words-.*", 1).JoinTable(rows, func(v, row string) string { return v + row }).To(texts)

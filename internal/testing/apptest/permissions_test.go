@@ -49,7 +49,7 @@ func runWith(t *testing.T, permissions []kfake.ACL) (problem error) {
 	// The test writes the words with the same user as the application.
 	permissions = append(allow(kmsg.ACLResourceTypeTopic, "words", kmsg.ACLOperationWrite), permissions...)
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupBy(func(_, v string) string { return v }).Windowed(hourly).Count("hours").
 			To(topology.NewTopic("totals", window.KeySerde(serde.String(), hourly), serde.Int64()))
 		c := w.Config("app")

@@ -36,7 +36,7 @@ func (r *Instance) probes(when string, live, ready, started int) {
 func TestProbesQuoteNoRecord(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Peek(func(_, v string) { panic("bad card " + v) }).To(texts)
 		w.Send("words", "k=4111")
 		r := w.Start(b, w.Config("app"))
@@ -55,7 +55,7 @@ func TestOnlyAHangingWorkerIsNotAlive(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		hang := make(chan struct{})
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Peek(func(_, v string) {
 			if v == "hang" {
 				<-hang

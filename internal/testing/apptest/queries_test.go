@@ -41,7 +41,7 @@ func TestInstancesAnswerForEachOther(t *testing.T) {
 	Run(t, map[string]int32{"words": 4, "totals": 1}, func(w *World) {
 		var counts store.KeyValueHandle[string, int64]
 		build := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			table := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
 			table.To(totals)
 			counts = table.Store()
@@ -104,7 +104,7 @@ var values = topology.NewTopic("values", serde.String(), serde.String())
 
 // everyKind has a store of every kind that can be read.
 func everyKind() (*topology.Builder, kinds) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	byWord := b.Stream(words).GroupByKey()
 	counts := byWord.Count("counts", store.FiniteKeys(1000))
 	counts.To(totals)
@@ -279,7 +279,7 @@ func (p *pairs) Process(_ *processor.Context[string, string], r processor.Record
 func TestRangeShowsOneCommit(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "values": 1, "totals": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Process("pairs", func() *pairs { return new(pairs) }, pairRows).To(totalsAsText)
 		rows := b.Table("rows", values, store.FiniteKeys(100_000)).Store()
 		c := w.Config("app")
@@ -370,7 +370,7 @@ func TestStalledReaderIsCutOff(t *testing.T) {
 	Run(t, map[string]int32{"values": 1, "totals": 1}, func(w *World) {
 		var rows store.KeyValueHandle[string, string]
 		build := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			table := b.Table("rows", values, store.FiniteKeys(100_000))
 			table.Stream().To(totalsAsText)
 			rows = table.Store()
@@ -410,7 +410,7 @@ func TestStalledReaderIsCutOff(t *testing.T) {
 func TestHealthNamesInstancesWithoutAddress(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 4, "totals": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
 		table.To(totals)
 		first := w.Start(b, w.Config("app")).Ready()

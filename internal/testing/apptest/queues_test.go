@@ -22,7 +22,7 @@ func TestManyTasksFetchLessAtATime(t *testing.T) {
 	fetched := func(partitions int32, options ...kgo.Opt) (all, each int32) {
 		Run(t, map[string]int32{"words": partitions, "others": partitions}, func(w *World) {
 			others := topology.NewTopic("others", serde.String(), serde.String())
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).Join("pairs", b.Stream(others), window.Within(time.Hour),
 				func(a, b string) string { return a + b })
 			var last atomic.Pointer[kmsg.FetchRequest]

@@ -27,7 +27,7 @@ func TestTooLargeForAChosenTopic(t *testing.T) {
 				w.produce("words", []byte("k"), []byte("small"), 1000)
 				w.produce("words", []byte("k"), noise(150_000), 1001)
 				w.produce("words", []byte("k"), []byte("after"), 1002)
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).ToEach(words, func(string, string) string { return "texts" }, topology.Named("each"),
 					topology.OnError(policy))
 				r := w.Start(b, w.Config("app"))
@@ -56,7 +56,7 @@ func TestTooLargeForAChosenTopic(t *testing.T) {
 func TestLowerLimitOfBatches(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).To(texts, topology.OnError(topology.Skip))
 		r := w.Start(b, w.Config("app")).Ready()
 		limit := "5000"
@@ -95,7 +95,7 @@ func TestCompactedTopicTakesNoRecordWithoutKey(t *testing.T) {
 				w.produce("words", []byte("k"), []byte("first"), 1000)
 				w.produce("words", nil, []byte("second"), 1001)
 				w.produce("words", []byte("k"), []byte("third"), 1002)
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).To(texts, topology.OnError(policy))
 				c := w.Config("app")
 				var skipped atomic.Int64

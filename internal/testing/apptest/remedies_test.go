@@ -265,7 +265,7 @@ func TestAcceptedUnreadRecordsStayVisible(t *testing.T) {
 	t.Parallel()
 	withIncident(t, countingValues(), func(x *incident) {
 		x.Send("app-counts-repartition", "c=c")
-		x.b = topology.New()
+		x.b = topology.NewUnordered()
 		x.b.Stream(words).GroupBy(keepLater, topology.Shared("other")).Count("counts", store.FiniteKeys(1000)).To(totals)
 		x.refused("unprocessed records", "drain")
 		x.accept("unread records")
@@ -310,7 +310,7 @@ func TestStoreOfTruncatedChangelogIsSetAside(t *testing.T) {
 
 func TestStateOfGrownInputIsKept(t *testing.T) {
 	t.Parallel()
-	byKey, byValue, one := topology.New(), topology.New(), topology.Partitions(1)
+	byKey, byValue, one := topology.NewUnordered(), topology.NewUnordered(), topology.Partitions(1)
 	byKey.Stream(words).Repartition("as-before", one).GroupByKey().Count("counts", store.FiniteKeys(1000)).To(totals)
 	byValue.Stream(words).GroupBy(keepLater, one).Count("counts", store.FiniteKeys(1000)).To(totals)
 	for before, after := range map[*topology.Builder]*topology.Builder{counting(): byKey, countingValues(): byValue} {

@@ -195,7 +195,7 @@ func runOwner(t *testing.T, build func() *topology.Builder, edit func(*kolk.Conf
 func countingOnDisk() *topology.Builder { return counting() }
 
 func finalMinutes() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(0)).
 		Reduce("counts", func(a, b string) string { return a + b }).Final().
 		ByKey(func(_ window.Key[string], v string) string { return v }).To(texts)
@@ -251,7 +251,7 @@ func TestStandbyPastTheLastStableOffsetHasLostNothing(t *testing.T) {
 func TestStandbyKeepsASourceTableWhoseLastCommitIsNotVisibleYet(t *testing.T) {
 	t.Parallel()
 	table := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		rows := b.Table("table", words, store.FiniteKeys(10), topology.SourceIsChangelog())
 		rows.Store()
 		rows.Stream().To(texts)
@@ -318,7 +318,7 @@ func TestStoreInMemoryIsPromotedAndLeavesNoReach(t *testing.T) {
 func TestStandbyReadsASourceTopicAsItWasProcessed(t *testing.T) {
 	t.Parallel()
 	table := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.Table("table", words, store.FiniteKeys(10), topology.SourceIsChangelog())
 		b.Stream(texts).JoinTable(table, func(_, _ string) int64 { return 0 }).To(totals)
 		return b
@@ -490,7 +490,7 @@ func TestStandbyThatDoesNotCatchUpHasFailed(t *testing.T) {
 func TestWarmUpOfAnotherBuild(t *testing.T) {
 	t.Parallel()
 	runOwner(t, countingOnDisk, nil, func(w *World, _ *Instance, _ *follower) {
-		added := topology.New()
+		added := topology.NewUnordered()
 		byKey := added.Stream(words).GroupByKey()
 		byKey.Count("counts", store.TTL(24*time.Hour)).To(totals)
 		byKey.Count("more", store.FiniteKeys(10))
@@ -500,7 +500,7 @@ func TestWarmUpOfAnotherBuild(t *testing.T) {
 
 		w.follower(counting(store.Version(2)), w.Config("app")).follow().warm().isPromotedWith(0)
 
-		misfit := topology.New()
+		misfit := topology.NewUnordered()
 		misfit.Stream(words).GroupByKey().Reduce("counts", store.FiniteKeys(10), func(a, _ string) string { return a })
 		f = w.follower(misfit, w.Config("app")).follow().becomes(rebalance.Failed, 5*time.Second)
 		if reach := f.replicas[firstTask].Reach(); reach != 0 {

@@ -30,7 +30,7 @@ import (
 
 // threeHops counts the values of words, once for each key, behind three repartition topics.
 func threeHops() (*topology.Builder, store.KeyValueHandle[string, int64]) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	return b, b.Stream(words).Deduplicate("seen", time.Hour, func(k, _ string) string { return k }).
 		SelectKey(func(k, _ string) string { return k + "1" }).Repartition("one").
 		SelectKey(func(k, _ string) string { return k + "2" }).Repartition("two").
@@ -132,7 +132,7 @@ func TestBadTokensAreRefusedAtOnce(t *testing.T) {
 func TestTokensFollowCallsAndOwnTopicsButNotEventTime(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 2}, func(w *World) {
-		b, few := topology.New(), store.FiniteKeys(10)
+		b, few := topology.NewUnordered(), store.FiniteKeys(10)
 		in, answers := b.Stream(words), make(chan string, 1)
 		in.LookUpAsync("slow", topology.Calls{AtOnce: 2, Timeout: time.Hour},
 			func(ctx context.Context, _, _ string) (string, error) {
@@ -319,7 +319,7 @@ func TestWatchersAndWaitersHaveLimits(t *testing.T) {
 func TestTokensGoRoundAForeignKeyJoin(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 3}, func(w *World) {
-		b, few := topology.New(), store.FiniteKeys(10)
+		b, few := topology.NewUnordered(), store.FiniteKeys(10)
 		joined := b.Table("left", words, few).JoinForeign("fk", b.Table("right", totals, few),
 			func(_, v string) (string, bool) { return v, true }, func(_ string, n int64) int64 { return n }).
 			Stored("joined").Store()
@@ -361,7 +361,7 @@ func TestNobodySeesAnAbortedWrite(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 		var attempts atomic.Int64
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		table := b.Stream(words).MapValues(func(string) int64 { return attempts.Add(1) }).ToTable("t", store.FiniteKeys(9))
 		table.To(totals)
 		handle := table.Store()
@@ -412,7 +412,7 @@ func TestSendAtTheFirstStartFromLatest(t *testing.T) {
 	t.Parallel()
 	for _, isPattern := range []bool{false, true} {
 		Run(t, map[string]int32{"words": 2}, func(w *World) {
-			b, s := topology.New(), topology.Stream[string, string]{}
+			b, s := topology.NewUnordered(), topology.Stream[string, string]{}
 			if from := topology.From(topology.Latest); isPattern {
 				s = b.StreamMatching(words, "words", 2, from)
 			} else {
@@ -434,7 +434,7 @@ func TestSendAtTheFirstStartFromLatest(t *testing.T) {
 func TestTokensOfMatchesThatComeAndGo(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		counts := b.StreamMatching(words, "words.*", 1).GroupByKey().Count("counts", store.FiniteKeys(9)).Store()
 		a := w.Start(b, w.Config("app")).Ready()
 		first := a.sent("k", "v")
@@ -461,7 +461,7 @@ func TestTokensOfMatchesThatComeAndGo(t *testing.T) {
 func TestOldTokenDoesNotWaitForLaterRecords(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
-		b, release := topology.New(), make(chan struct{})
+		b, release := topology.NewUnordered(), make(chan struct{})
 		defer close(release)
 		counts := b.Stream(words).Repartition("one").FilterValues(func(v string) bool {
 			if v == "slow" {
@@ -484,7 +484,7 @@ func TestOldTokenDoesNotWaitForLaterRecords(t *testing.T) {
 func TestCommitLatencyCountsFromTheTimeOfTheRecord(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		counts := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(9)).Store()
 		a := w.Start(b, w.Config("app")).Ready().App
 		token, err := a.SendRecords(w.T.Context(), words, processor.Record[string, string]{Key: "k", Time: time.Now().Add(-7 * time.Second)})
@@ -518,7 +518,7 @@ func TestWatchFindsANewKeyInAnyPartition(t *testing.T) {
 		h := store.NewKeyValue("last", serde.String(), serde.String(), store.FiniteKeys(99))
 		var a *Instance
 		for port := range 2 {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).Process("p", func() lastWords { return lastWords{h} }, h)
 			a = w.Reached(b, w.Config("app"), 8001+port).Ready()
 		}

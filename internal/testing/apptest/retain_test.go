@@ -30,14 +30,14 @@ var longAgo = time.Date(1987, 10, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 var hourly = window.Tumbling(time.Hour).Grace(time.Hour)
 
 func countingHours() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Windowed(hourly).Count("hours").
 		To(topology.NewTopic("totals", window.KeySerde(serde.String(), hourly), serde.Int64()))
 	return b
 }
 
 func keepingPrices() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.VersionedTable("prices", words, store.FiniteKeys(10), time.Hour).Stream().
 		MapValues(func(string) int64 { return 1 }).To(totals)
 	return b
@@ -343,7 +343,7 @@ func TestLiveRecordsNeedNoOtherLimit(t *testing.T) {
 			}
 			return out
 		}
-		b := topology.New()
+		b := topology.NewUnordered()
 		live, pairs := b.Stream(words), topology.NewTopic("pairs", serde.String(), serde.String())
 		live.GroupByKey().Windowed(window.Tumbling(24 * time.Hour)).Count("days")
 		live.GroupBy(func(_, v string) string { return v }).Windowed(hourly).Count("values")
@@ -376,7 +376,7 @@ func TestQuietTableWithoutPermission(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1, "pairs": 1}, func(w *World) {
 		w.denyAlterConfigs()
-		b := topology.New()
+		b := topology.NewUnordered()
 		prices := b.VersionedTable("prices", texts, store.FiniteKeys(10), time.Hour)
 		b.Stream(words).JoinAsOf(prices, func(ride, price string) string { return ride + price }).
 			To(topology.NewTopic("pairs", serde.String(), serde.String()))
@@ -409,7 +409,7 @@ func TestExpiredChangelogOverRestarts(t *testing.T) {
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
 		c := w.Config("app")
 		for range 10 {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Hour).Retain(24 * time.Hour)).Count("hours")
 			r := w.Start(b, c).Ready()
 			for range 2 {

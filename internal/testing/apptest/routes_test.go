@@ -22,7 +22,7 @@ func TestTokenWaitsForTheAnswerThatReplacesAStaleOne(t *testing.T) {
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 		var length, until atomic.Int64
 		next := func() string { return strings.Repeat("x", int(length.Add(1))) }
-		b, few := topology.New(), store.FiniteKeys(10)
+		b, few := topology.NewUnordered(), store.FiniteKeys(10)
 		right := b.Table("right", totals, few).MapValues(func(n int64) int64 {
 			if length.Load() < until.Load() {
 				w.Send("words", "k="+next())
@@ -61,7 +61,7 @@ func TestTokensFollowTopicsThatRecordsChoose(t *testing.T) {
 		topic := func(name string) topology.Topic[string, string] {
 			return topology.NewTopic(name, serde.String(), serde.String())
 		}
-		b, chosen, byValue := topology.New(), topic("chosen"), func(_, v string) string { return v }
+		b, chosen, byValue := topology.NewUnordered(), topic("chosen"), func(_, v string) string { return v }
 		counts := b.Stream(topic("last")).GroupByKey().Count("counts", store.FiniteKeys(9)).Store()
 		b.Stream(values).ToEach(chosen, byValue)
 		b.Stream(words).ToEach(chosen, func(_, _ string) string { return "values" })
@@ -79,7 +79,7 @@ func TestTokensFollowTopicsThatRecordsChoose(t *testing.T) {
 func TestOtherWritersOfAChosenTopicCommitForACaller(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "values": 1}, func(w *World) {
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Stream(words).ToEach(topology.NewTopic("chosen", serde.String(), serde.String()), func(_, _ string) string { return "values" })
 		all := b.GlobalTable("all", values, store.FiniteKeys(99)).Store()
 		c.Workers, c.CommitEvery = 2, 3*time.Second
@@ -127,7 +127,7 @@ func TestRangeWaitsForTheSerdeOfItsKeys(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 		var failures atomic.Int64
-		b := topology.New()
+		b := topology.NewUnordered()
 		keys := store.NewKeyValue[string]("keys", unsteadyKeys{serde.String(), &failures}, serde.String(), store.FiniteKeys(9))
 		b.Stream(words).Process("count", func() keyCounter { return keyCounter{keys} }, keys).To(totals)
 		w.Start(b, w.Config("app")).Ready()

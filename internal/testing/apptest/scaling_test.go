@@ -104,7 +104,7 @@ func runRollout(t *testing.T, standbys int, body func(r *rollout)) {
 }
 
 func (r *rollout) build(hasSecondStore bool) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	grouped := b.Stream(words).Filter(func(key, _ string) bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -89,7 +89,7 @@ var (
 // hourlySums adds up sales by shop and hour, and names the city of each.
 func hourlySums[S, A any](reg *registry.Registry, shopOf func(S) string, centsOf func(S) int64,
 	add func(string, S, A) A) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	shops := b.Table("shops", topology.NewTopic("shops", serde.String(), avro.For[shop](reg)), few)
 	byShop := b.Stream(topology.NewTopic("sales", serde.String(), avro.For[S](reg))).
 		Map(func(_ string, s S) (string, S) { return shopOf(s), s }).Repartition("by-shop")
@@ -191,7 +191,7 @@ func TestSchemasEvolveWhileTheApplicationRuns(t *testing.T) {
 }
 
 func keepSums[A any](reg *registry.Registry, opts ...topology.StateOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("sales", serde.String(), avro.For[sale1](reg))).GroupByKey().
 		Aggregate("sums", avro.For[A](reg), few, func(_ string, _ sale1, a A) A { return a }, opts...).
 		To(topology.NewTopic("sums", serde.String(), avro.For[A](reg, registry.AutoRegister())))
@@ -251,7 +251,7 @@ func TestRecordsWaitForTheRegistry(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"sales": 2, "cities": 1, "dead": 1}, func(w *World) {
 		reg, fake := registrytest.New()
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic("sales", serde.String(), avro.For[soldBefore](reg)),
 			topology.OnError(topology.DeadLetter("dead"))).
 			MapValues(func(s soldBefore) string { return fmt.Sprint(s.Shop, s.Cents) }).To(cities)
@@ -309,7 +309,7 @@ func TestRegistryThatLimitsRequests(t *testing.T) {
 	}
 	Run(t, topics, func(w *World) {
 		reg, fake := registrytest.New()
-		b := topology.New()
+		b := topology.NewUnordered()
 		for i := range 12 {
 			b.Stream(topology.NewTopic(fmt.Sprint("sales", i), serde.String(), avro.For[sale1](reg))).
 				MapValues(func(s sale1) string { return s.Shop }).To(cities)
@@ -356,7 +356,7 @@ func TestKeysOfTwoSchemas(t *testing.T) {
 		fake.SeedSchema("sales-key", 1, 1, sr.Schema{Schema: fmt.Sprintf(schema, "")})
 		fake.SeedSchema("sales-key", 2, 2, sr.Schema{Schema: fmt.Sprintf(schema, `,"default":"x"`)})
 		key := avro.For[id](reg)
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic("sales", key, serde.String())).Repartition("by-id").GroupByKey().Count("counts", few).
 			Stream().Map(func(k id, n int64) (string, int64) { return k.ID, n }).To(totals)
 		for _, k := range []string{"a", "b", "c"} {

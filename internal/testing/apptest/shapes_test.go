@@ -89,7 +89,7 @@ func concatTexts(a, b string) string { return a + b }
 
 // appending appends the values of each key, in a store with the given serde.
 func appending(value serde.Serde[string], opts ...topology.StateOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).WithValue(value).GroupByKey().Reduce("all", store.FiniteKeys(100), concatTexts, opts...).To(texts)
 	return b
 }
@@ -132,7 +132,7 @@ func (r *Instance) wantTypeNotice(part string) {
 
 // everyJSONStore has each kind of store. It reads the topics "left" and "right".
 func everyJSONStore(key, value serde.Serde[string]) *topology.Builder {
-	b, keys := topology.New(), store.FiniteKeys(100)
+	b, keys := topology.NewUnordered(), store.FiniteKeys(100)
 	b.Default(key)
 	rightTopic := topology.NewTopic("right", key, value)
 	left := b.Stream(topology.NewTopic("left", key, value))
@@ -267,7 +267,7 @@ func TestConversionMustTellItsTypesApart(t *testing.T) {
 func TestBufferWithAnotherJSONTypeStartsEmptyUnderAnotherName(t *testing.T) {
 	t.Parallel()
 	ordered := func(name string, value serde.Serde[string]) *topology.Topology {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).WithValue(value).InOrder(name, time.Minute).To(texts)
 		return jsonBuild(t, b)
 	}
@@ -346,7 +346,7 @@ func TestTableReadsItsSourceAgainWithAnotherJSONType(t *testing.T) {
 	t.Parallel()
 	const row = `{"Text":"-text","Body":"-body"}`
 	joining := func(value serde.Serde[string]) *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		rows := b.Table("rows", topology.NewTopic("rows", serde.String(), value), store.FiniteKeys(10), topology.SourceIsChangelog())
 		b.Stream(words).JoinTable(rows, concatTexts).To(texts)
 		return b

@@ -55,7 +55,7 @@ func TestRecordThatFitsOnlyCompressedIsPassedOn(t *testing.T) {
 				w.Create("texts", 1, "max.message.bytes", "100000")
 				part := slices.Collect(slices.Chunk(noise(240_000), 60_000)) // two are too much for a batch
 				w.sendValues(part[0], text, part[1], part[2], noise(150_000), text, part[3])
-				b, c := topology.New(), w.Config("app")
+				b, c := topology.NewUnordered(), w.Config("app")
 				b.Stream(words).To(texts, topology.OnError(topology.Skip))
 				c.Kafka = opts
 				w.Start(b, c)
@@ -72,7 +72,7 @@ func TestOutageBetweenLargeRecordsDropsNone(t *testing.T) {
 		Run(t, map[string]int32{"words": 1}, func(w *World) {
 			w.Create("texts", 1, "max.message.bytes", "100000")
 			text := bytes.Repeat([]byte("abc "), 100_000)
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			b.Stream(words).To(texts, topology.OnError(topology.Skip))
 			c.Guarantee = g
 			r := w.Start(b, c)
@@ -108,7 +108,7 @@ func TestWorkerThatLosesItsTaskBetweenFullBatchesWritesNoStaleState(t *testing.T
 	Run(t, nil, func(w *World) {
 		w.Create("words", 1, "max.message.bytes", "2000000") // so the changelog takes a full batch
 		start := func(hook onRecord) *Instance {
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			b.Stream(words).GroupByKey().Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v })
 			c.Guarantee, c.Kafka = kolk.AtLeastOnce, []kgo.Opt{cluster.MaxRequestSize(300_000), kgo.WithHooks(hook)}
 			return w.Start(b, c)
@@ -170,7 +170,7 @@ func TestRecordAboveTheLimitIsNotSentToAServiceThatClosesTheConnection(t *testin
 				w.Create("texts", 1, "max.message.bytes", test.limit)
 				w.sendValues([]byte("small"), append(noise(400_000), make([]byte, 200_000)...), []byte("after"))
 				w.cutRequestsAbove(301_000)
-				b, c := topology.New(), w.Config("app")
+				b, c := topology.NewUnordered(), w.Config("app")
 				b.Stream(words).To(texts, topology.OnError(topology.Skip))
 				c.Kafka = []kgo.Opt{test.option}
 				w.Start(b, c)
@@ -227,7 +227,7 @@ func TestPolicyAppliesToARecordThatIsTooLargeForARepartitionTopic(t *testing.T) 
 		t.Run(name, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "texts": 1, "dead": 1}, func(w *World) {
 				w.sendValues([]byte("small"), large, []byte("after"))
-				b, c := topology.New(), w.Config("app")
+				b, c := topology.NewUnordered(), w.Config("app")
 				b.Stream(words).Repartition("moved").To(texts)
 				c.InternalTopics.Config["max.message.bytes"], c.OnProduceError = "100000", topology.Skip
 				if letters != nil {
@@ -248,7 +248,7 @@ func TestNoPolicyDropsTheChangeOfATable(t *testing.T) {
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
 		w.sendValues(noise(150_000))
 		w.Create("app-counts-repartition", 1, "max.message.bytes", "100000")
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Table("rows", words, store.FiniteKeys(10)).GroupBy(func(k, v string) (string, string) { return k, v }).
 			Count("counts", store.FiniteKeys(10))
 		c.OnProduceError = topology.Skip
@@ -266,7 +266,7 @@ func TestInternalTopicsTakeWhatTheTopicsOfAPatternTake(t *testing.T) {
 		w.Create("other-denied", 1)
 		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeConfigs}, Resource: "other-denied",
 			Err: kerr.TopicAuthorizationFailed, Count: -1})
-		b := topology.New()
+		b := topology.NewUnordered()
 		moved := b.StreamMatching(topology.NewTopic("all", serde.String(), serde.String()), "other-.*|words", 1).Repartition("moved")
 		moved.To(texts)
 		moved.GroupByKey().Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v })
@@ -292,7 +292,7 @@ func TestRecordIsNotDroppedForTheSizeOfAnother(t *testing.T) {
 			w.Create("texts", 1, "max.message.bytes", "100000")
 			text := bytes.Repeat([]byte("a"), size)
 			w.sendValues(text, noise(size), text)
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).To(texts, topology.OnError(topology.Skip))
 			w.Start(b, w.Config("app"))
 			w.Settled("app", "words")
@@ -306,7 +306,7 @@ func TestPolicyAppliesToARecordThatAHookMakesTooLarge(t *testing.T) {
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
 		w.Create("texts", 1, "max.message.bytes", "100000")
 		w.sendValues(noise(99_900), []byte("after"))
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Stream(words).To(texts, topology.OnError(topology.Skip))
 		c.Kafka = []kgo.Opt{kgo.WithHooks(onRecord(func(r *kgo.Record) {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace", Value: noise(65)})
@@ -344,7 +344,7 @@ func TestInternalTopicsTakeWhatTheInputsTake(t *testing.T) {
 		w.Create("words", 1, "max.message.bytes", "3000000")
 		w.Create("texts", 1, "max.message.bytes", "3000000")
 		w.sendValues(large)
-		b := topology.New()
+		b := topology.NewUnordered()
 		moved := b.Stream(words).Repartition("moved")
 		moved.To(texts)
 		moved.GroupByKey().Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v })
@@ -363,7 +363,7 @@ func TestErrorOfALargeRecordNamesItsInputAndTheSetting(t *testing.T) {
 		Run(t, map[string]int32{"words": 1}, func(w *World) {
 			w.Create("texts", 1, "max.message.bytes", "100000")
 			w.sendValues([]byte("small"), noise(150_000))
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			c.InternalTopics.Config["max.message.bytes"] = "100000"
 			if s := b.Stream(words); to == "texts" {
 				s.To(texts)
@@ -426,7 +426,7 @@ func TestPatternIsReadAlthoughNoLimitCanBeRaised(t *testing.T) {
 	Run(t, nil, func(w *World) {
 		w.Create("texts", 1)
 		w.Create("other-1", 1)
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.StreamMatching(topology.NewTopic("all", serde.String(), serde.String()), "other-.*|words", 1).
 			Repartition("moved").To(texts)
 		r := w.Start(b, w.Config("app")).Ready()
@@ -453,7 +453,7 @@ func TestNoPolicyDropsAPartialAggregate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1}, func(w *World) {
 				w.sendValues(slices.Collect(slices.Chunk(noise(20_000), 4000))...)
-				b, c := topology.New(), w.Config("app")
+				b, c := topology.NewUnordered(), w.Config("app")
 				aggregate(b.Stream(words).GroupBy(func(string, string) string { return "all" }, topology.HotKeys()))
 				c.OnProduceError, c.InternalTopics.Config = topology.Skip, map[string]string{"max.message.bytes": "10000"}
 				if err := w.Start(b, c).Failed(); !strings.Contains(err.Error(), "a partial aggregate") {
@@ -489,7 +489,7 @@ func TestMaxRequestSizeHoldsForChangelogsWhereCommitsMayBeLarger(t *testing.T) {
 			w.SendAtOnce(&kgo.Record{Topic: "words", Key: fmt.Append(nil, i), Value: value})
 		}
 		w.cutRequestsAbove(301_000)
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.StreamMatching(topology.NewTopic("all", serde.String(), serde.String()), "words", 16).
 			GroupByKey().Reduce("last", store.FiniteKeys(100), func(_, v string) string { return v })
 		c.Kafka = []kgo.Opt{cluster.MaxRequestSize(300_000), kgo.ProducerBatchCompression(kgo.NoCompression())}
@@ -507,7 +507,7 @@ func TestRecordIsNotDroppedForTheHeadersOfItsBatch(t *testing.T) {
 		w.Create("texts", 1, "max.message.bytes", "100000")
 		fitting := append([][]byte{noise(60_000)}, slices.Repeat([][]byte{[]byte("small")}, 300)...)
 		w.sendValues(append([][]byte{noise(200_000)}, fitting...)...)
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Stream(words).To(texts, topology.OnError(topology.Skip))
 		c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.WithHooks(onRecord(func(r *kgo.Record) {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace", Value: make([]byte, 150)})

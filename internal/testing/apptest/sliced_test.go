@@ -16,7 +16,7 @@ import (
 
 // slicedCounts counts the records of each value in the last five seconds, every second.
 func slicedCounts(opts ...topology.GroupOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 		GroupBy(func(_, v string) string { return v }, opts...).
 		Sliced(window.Hopping(5*time.Second, time.Second)).

@@ -21,7 +21,7 @@ import (
 
 // answers joins each word with the row of its key.
 func answers[V any](rows topology.Topic[string, V], opts ...topology.TableOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	t := b.Table("rows", rows, store.FiniteKeys(100), append(opts, topology.SourceIsChangelog())...)
 	b.Stream(words).LeftJoinTable(t, func(v string, row *V) string {
 		if row == nil {
@@ -84,7 +84,7 @@ func TestExtractedTimesAfterRestore(t *testing.T) {
 	Run(t, map[string]int32{"others": 1, "totals": 1}, func(w *World) {
 		w.Create("numbers", 1, "cleanup.policy", "compact")
 		job := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			l := b.Table("rows", timed, store.FiniteKeys(100), topology.SourceIsChangelog())
 			r := b.Table("others", others, store.FiniteKeys(100))
 			l.Join(r, func(a, b int64) int64 { return a + b }).Stream().To(totals)
@@ -146,7 +146,7 @@ func TestOtherEncodingsAfterRestore(t *testing.T) {
 	Run(t, map[string]int32{"asks": 1, "texts": 1}, func(w *World) {
 		w.Create("rows", 1, "cleanup.policy", "compact")
 		job := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			t := b.Table("kept", rows, store.FiniteKeys(100), topology.SourceIsChangelog())
 			b.Stream(asks).LeftJoinTable(t, func(v string, row **int) string {
 				if row == nil {
@@ -230,7 +230,7 @@ func TestTableWithoutSourceAsChangelogAgainIsRefused(t *testing.T) {
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		w.Create("numbers", 1, "cleanup.policy", "compact")
 		own := func(opts ...topology.TableOption) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			rows := b.Table("rows", numbers, store.FiniteKeys(100), opts...)
 			b.Stream(words).JoinTable(rows, func(v string, n int64) string { return fmt.Sprint(v, n) }).To(texts)
 			return b

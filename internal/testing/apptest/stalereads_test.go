@@ -57,7 +57,7 @@ func TestEveryKindOfStoreIsReadThroughoutAFailover(t *testing.T) {
 func TestInstanceWithoutBrokersKeepsTheBound(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
 		table.To(totals)
 		cut, other := w.reachedWithStandby(b, 8001), w.reachedWithStandby(counting(), 8002)
@@ -86,7 +86,7 @@ func TestInstanceWithoutBrokersKeepsTheBound(t *testing.T) {
 func TestOwnerThatMayBeEvictedRefusesReadsWithABound(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		table := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
 		table.To(totals)
 		c.SessionTimeout = 6 * time.Second
@@ -128,7 +128,7 @@ func TestStandbyAgesBehindAnOpenTransaction(t *testing.T) {
 func TestStandbyOfASourceTopicAgesOnlyWhileItsOffsetIsUnstable(t *testing.T) {
 	t.Parallel()
 	table := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.Table("table", words, store.FiniteKeys(10), topology.SourceIsChangelog())
 		b.Stream(texts).JoinTable(table, func(_, _ string) int64 { return 0 }).To(totals)
 		return b

@@ -14,7 +14,7 @@ import (
 )
 
 func copyingFrom(o topology.Offset) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words, topology.From(o)).To(texts)
 	return b
 }

@@ -41,7 +41,7 @@ func TestSteadyTrafficStaysWithinMemory(t *testing.T) {
 		}
 		Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 			var taken atomic.Int64
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			keep(b, b.Stream(words).MapValues(func(v string) string {
 				taken.Add(1)
 				return strings.Repeat(v, 8000)

@@ -18,7 +18,7 @@ func TestStepsOfManyStoresFitIntoTheMetadata(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		var others atomic.Int64
-		b := topology.New()
+		b := topology.NewUnordered()
 		in := b.Stream(words)
 		slowResults(hourlyFinals("slow", in)).To(texts)
 		for i := range 69 {
@@ -45,7 +45,7 @@ func TestStepsOfManyStoresFitIntoTheMetadata(t *testing.T) {
 func TestWatermarkWaitsForStepsThatBeginInACommit(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "texts": 1}, func(w *World) {
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		rows := b.Stream(words).ToTable("rows", store.FiniteKeys(1000)).OnCommit().Stream()
 		all := slowResults(hourlyFinals("first", rows)).SelectKey(func(_, _ string) string { return "all" })
 		hourlyFinals("second", all).To(texts)

@@ -56,7 +56,7 @@ func TestDueWorkSpansTransactions(t *testing.T) {
 	} {
 		Run(t, map[string]int32{"words": 2, "texts": 1}, func(w *World) {
 			start := func() *Instance {
-				b := topology.New()
+				b := topology.NewUnordered()
 				slowResults(due("due", b.Stream(words))).To(texts)
 				c := w.Config("app")
 				if name == "idle" {
@@ -92,7 +92,7 @@ func TestDueWorkSpansTransactions(t *testing.T) {
 func TestStepsShrinkAfterATimeout(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		last := hourlyFinals("due", b.Stream(words)).GroupByKey().
 			Reduce("last", store.FiniteKeys(1000), func(_, v string) string { return v })
 		slowResults(last.OnCommit().Stream()).To(texts)
@@ -108,7 +108,7 @@ func TestStepsShrinkAfterATimeout(t *testing.T) {
 func TestWatermarkWaitsForSteps(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		all := slowResults(hourlyFinals("first", b.Stream(words))).SelectKey(func(_, _ string) string { return "all" })
 		hourlyFinals("second", all).To(texts)
 		c := w.Config("app")
@@ -133,7 +133,7 @@ func TestWatermarkWaitsForSteps(t *testing.T) {
 func TestStopFinishesSteps(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		slowResults(hourlyFinals("due", b.Stream(words))).To(texts)
 		c := w.Config("app")
 		c.CloseTimeout = time.Minute
@@ -212,7 +212,7 @@ func TestDueWorkStaysWithinMemory(t *testing.T) {
 		}
 		Run(t, map[string]int32{"words": 1}, func(w *World) {
 			var results, peak atomic.Int64
-			b := topology.New()
+			b := topology.NewUnordered()
 			large := b.Stream(words).MapValues(func(v string) string { return strings.Repeat(v, 8000) })
 			due("due", large.WithValue(serde.String())).Peek(func(_, _ string) {
 				if results.Add(1)%2000 == 0 {

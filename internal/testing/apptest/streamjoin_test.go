@@ -26,7 +26,7 @@ func TestOuterJoinOverRestarts(t *testing.T) {
 		return topology.NewTopic(name, serde.String(), serde.String())
 	}
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(text("left")).OuterJoin("both", b.Stream(text("right")), window.Within(10*time.Second).Grace(5*time.Second),
 			func(l, r *string) string {
 				show := func(v *string) string {
@@ -122,7 +122,7 @@ func TestOuterJoinOverRestarts(t *testing.T) {
 func TestRestoredEntries(t *testing.T) {
 	t.Parallel()
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s := b.Stream(words)
 		s.Join("both", b.Stream(usersTopic), window.Within(10*time.Second), func(l, r string) string { return l + r }).
 			To(painted)

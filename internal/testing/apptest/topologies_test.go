@@ -32,14 +32,14 @@ var (
 
 // counting counts the records of each key.
 func counting(opts ...topology.StateOption) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000), opts...).To(totals)
 	return b
 }
 
 // countingValues counts by value, through a repartition topic.
 func countingValues() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(1000)).To(totals)
 	return b
 }

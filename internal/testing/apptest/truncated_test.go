@@ -245,7 +245,7 @@ func loseCommits(t *testing.T, guarantee kolk.Guarantee, subject string) {
 func TestTokenOnALostOffsetWaitsForTheNewRecord(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		counts := b.Stream(words).Repartition("one").GroupByKey().Count("counts", few).Store()
 		c.CommitEvery, c.Workers = 3*time.Second, 2
 		r := w.Start(b, c).Ready()

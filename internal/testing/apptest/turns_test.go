@@ -19,7 +19,7 @@ func TestTasksTakeTurns(t *testing.T) {
 	Run(t, map[string]int32{"words": 4}, func(w *World) {
 		const slow, fast = 10 * time.Millisecond, 20 * time.Microsecond
 		var spent [4]atomic.Int64
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Peek(func(k, _ string) {
 			d := []time.Duration{slow, slow, slow, fast}[k[0]]
 			<-time.After(d)

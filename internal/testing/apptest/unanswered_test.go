@@ -24,7 +24,7 @@ func TestUnansweredCommitInHandOverLosesNothing(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 		var calls atomic.Int32
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Peek(func(_, _ string) {
 			if calls.Add(1) > 200 { // a second pass is slower, so a commit comes in the middle
 				<-time.After(time.Second)

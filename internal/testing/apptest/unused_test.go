@@ -72,7 +72,7 @@ func TestRowsOfAStoreThatIsGoneAreDeleted(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 		two := func(both bool) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			s := b.Stream(words).GroupByKey()
 			// Deletes stay on the changelog for ten days, so that rows of two days ago can be
 			// brought up to date.

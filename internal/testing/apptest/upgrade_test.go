@@ -30,7 +30,7 @@ func TestReorderedStoresKeepTheirRows(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "totals": 1, "lengths": 1}, func(w *World) {
 				lengths := topology.NewTopic("lengths", serde.String(), serde.Int64())
 				job := func(swapped bool) *topology.Builder {
-					b := topology.New()
+					b := topology.NewUnordered()
 					s := b.Stream(words)
 					parts := []func(){
 						func() { s.GroupByKey().Count("counts", store.FiniteKeys(1000)).To(totals) },
@@ -63,7 +63,7 @@ func TestReorderedStoresKeepTheirRows(t *testing.T) {
 
 // perMinute counts by key and minute. Its results have the key alone, so that the last one tells.
 func perMinute(grace time.Duration) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(grace)).Count("windows").
 		Stream().ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
 	return b
@@ -97,7 +97,7 @@ func TestEntriesExpireByAnotherTTL(t *testing.T) {
 		t.Run(fmt.Sprint(ttl), func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 				b := func(ttl time.Duration) *topology.Builder {
-					b := topology.New()
+					b := topology.NewUnordered()
 					b.Stream(words).GroupByKey().Count("counts", store.TTL(ttl)).To(totals)
 					return b
 				}
@@ -129,27 +129,27 @@ func TestSpansChangeWithoutLoss(t *testing.T) {
 	type job func(d time.Duration) *topology.Builder
 	for name, job := range map[string]job{
 		"session grace": func(d time.Duration) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).GroupByKey().Sessions(window.Sessions(time.Minute).Grace(d)).Count("sessions").
 				Stream().ByKey(func(_ window.Key[string], n int64) string { return fmt.Sprint(n) }).To(texts)
 			b.Stream(others).FilterValues(func(string) bool { return false }).To(texts)
 			return b
 		},
 		"join grace": func(d time.Duration) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(others).Join("pairs", b.Stream(words), window.Within(time.Hour).Grace(d), func(l, r string) string {
 				return l + r
 			}).To(texts)
 			return b
 		},
 		"join within": func(d time.Duration) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(others).Join("pairs", b.Stream(words), window.Within(d), func(l, r string) string { return l + r }).
 				To(texts)
 			return b
 		},
 		"left join grace": func(d time.Duration) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(others).LeftJoin("pairs", b.Stream(words), window.Within(time.Hour).Grace(d),
 				func(l string, r *string) string {
 					if r == nil {
@@ -160,7 +160,7 @@ func TestSpansChangeWithoutLoss(t *testing.T) {
 			return b
 		},
 		"versioned": func(d time.Duration) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			t := b.VersionedTable("rows", words, store.FiniteKeys(10), d)
 			b.Stream(others).JoinAsOf(t, func(l, r string) string { return l + r }).To(texts)
 			return b
@@ -223,7 +223,7 @@ func TestEntriesExpireByAFirstTTL(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
 		b := func(bound store.Bound) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).GroupByKey().Count("counts", bound).To(totals)
 			return b
 		}
@@ -251,7 +251,7 @@ func TestDeduplicateKnowsIdsWithAnotherHorizon(t *testing.T) {
 			t.Run(fmt.Sprint(change, " disk lost ", lost), func(t *testing.T) {
 				Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 					job := func(horizon time.Duration) *topology.Builder {
-						b := topology.New()
+						b := topology.NewUnordered()
 						b.Stream(words).Deduplicate("ids", horizon, func(k, _ string) string { return k }).To(texts)
 						return b
 					}
@@ -299,7 +299,7 @@ func TestRollbackAfterRowsWereDeleted(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1, "lengths": 1}, func(w *World) {
 		job := func(counts bool) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			s := b.Stream(words)
 			if counts {
 				s.GroupByKey().Count("counts", store.FiniteKeys(1000)).To(totals)
@@ -330,7 +330,7 @@ func TestRecordsLeftInARepartitionTopicAreCounted(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 		job := func(topic string) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(words).GroupBy(func(_, v string) string { return v }, topology.Shared(topic)).
 				Count("counts", store.FiniteKeys(1000)).To(totals)
 			return b

@@ -16,7 +16,7 @@ import (
 func TestVersionedTable(t *testing.T) {
 	t.Parallel()
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		fares := b.VersionedTable("fares", usersTopic, few, 10*time.Minute)
 		b.Stream(words).JoinAsOf(fares, func(ride, fare string) string { return ride + " " + fare },
 			topology.Named("charge")).To(painted)

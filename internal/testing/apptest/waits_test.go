@@ -83,7 +83,7 @@ func TestHealthSaysThatNoBrokerAnswers(t *testing.T) {
 func TestHealthNamesTheInputThatATaskWaitsFor(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		b, c, until := topology.New(), w.Config("app"), time.Now().Add(22*time.Second)
+		b, c, until := topology.NewUnordered(), w.Config("app"), time.Now().Add(22*time.Second)
 		b.Stream(words).Merge(b.Stream(texts)).Peek(func(_, _ string) {})
 		c.MaxIdle = 30 * time.Second
 		w.Send("words", "a=")
@@ -111,7 +111,7 @@ func TestFunctionWaitsForItsService(t *testing.T) {
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		var isBack atomic.Bool
 		var calls atomic.Int64
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).TryMapValues(func(v string) (string, error) {
 			if v == "dear" && !isBack.Load() {
 				calls.Add(1)

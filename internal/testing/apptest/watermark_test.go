@@ -99,7 +99,7 @@ func TestSourcesAreReadWithoutPauses(t *testing.T) {
 				}
 				var mu sync.Mutex
 				var first, last time.Time
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(words).Peek(func(_, _ string) {
 					mu.Lock()
 					defer mu.Unlock()

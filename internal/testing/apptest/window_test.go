@@ -23,7 +23,7 @@ func TestFinalWindows(t *testing.T) {
 	ten := window.Tumbling(10 * time.Second)
 	results := topology.NewTopic("totals", window.KeySerde(serde.String(), ten), serde.Int64())
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupByKey().Windowed(ten).Count("windows").Final().To(results)
 		return b
 	}
@@ -95,7 +95,7 @@ func TestStreamTimesOfWindowsMoveWithTheTask(t *testing.T) {
 	const begin = 1_700_000_000_000
 	strict, patient := window.Tumbling(10*time.Second), window.Tumbling(10*time.Second).Grace(20*time.Second)
 	job := func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s := b.Stream(words)
 		s.GroupByKey().Windowed(strict).Count("strict", topology.Named("strict")).Final().
 			To(topology.NewTopic("finals", window.KeySerde(serde.String(), strict), serde.Int64()))

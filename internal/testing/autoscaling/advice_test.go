@@ -37,7 +37,7 @@ func TestStatusBlamesTheTaskThatOthersWaitFor(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	apptest.Run(t, topics, func(w *apptest.World) {
 		w.Slow(kmsg.EndTxn, 80*time.Millisecond)
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Ordered()
 		b.Stream(in).Peek(workOnHotKey).GroupBy(func(_, v string) string { return v }).
 			Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v }, store.InMemory())
@@ -54,7 +54,7 @@ func TestStatusBlamesTheTaskThatOthersWaitFor(t *testing.T) {
 func TestStatusDoesNotBlameATaskForTheCommitsOfALiveOne(t *testing.T) {
 	apptest.Run(t, topics, func(w *apptest.World) {
 		w.Slow(kmsg.EndTxn, 80*time.Millisecond)
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(in).Peek(workOnHotKey).To(out)
 		status, stop := serve(w, b, w.Config("app"))
 		defer stop()

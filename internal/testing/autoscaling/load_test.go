@@ -32,7 +32,7 @@ var (
 )
 
 func working() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(in).Peek(func(_, _ string) { <-time.After(cost) }).To(out)
 	return b
 }
@@ -42,7 +42,7 @@ func calling() *topology.Builder {
 		<-time.After(4 * cost)
 		return value, nil
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(in).LookUpAsync("call", topology.Calls{AtOnce: 1, Timeout: time.Second}, call).To(out)
 	return b
 }

@@ -61,7 +61,7 @@ func inWorld(t *testing.T, name string, j job, body func(w *world)) {
 }
 
 func (w *world) builder(app string, isOld bool) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	if w.isOrdered {
 		b.Ordered()

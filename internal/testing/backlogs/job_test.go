@@ -53,7 +53,7 @@ func run(t *testing.T, link apptest.Link, partitions int32, cost time.Duration, 
 	topics := map[string]int32{"in": partitions, "live": 1, "out": 1}
 	apptest.Run(t, topics, func(w *apptest.World) {
 		w.WrapConn = link.Wrap
-		j := &job{World: w, b: topology.New(), config: w.Config("app"), partitions: int(partitions), cost: cost}
+		j := &job{World: w, b: topology.NewUnordered(), config: w.Config("app"), partitions: int(partitions), cost: cost}
 		j.config.Memory, j.config.Kafka = 256<<20, []kgo.Opt{kgo.WithHooks(j)}
 		j.config.Hooks = &kolk.Hooks{OnCommit: func(int, time.Duration, error) {
 			j.mu.Lock()

@@ -205,7 +205,7 @@ func (*slowStarter) Init(ctx *processor.Context[string, string]) error {
 
 func TestNoMoveDuringARestore(t *testing.T) {
 	run(t, 2, func(w *world) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(jobs).Process("slow", func() *slowStarter { return new(slowStarter) })
 		in := &instance{Instance: w.Start(b, w.config(2)), w: w}
 		w.Wait(3 * time.Second)

@@ -67,7 +67,7 @@ type stream = topology.Stream[string, string]
 
 // start runs an instance that counts jobs, after they have passed some operators.
 func (w *world) start(c kolk.Config, operators ...func(stream) stream) *instance {
-	b := topology.New()
+	b := topology.NewUnordered()
 	s := b.Stream(jobs).Peek(func(_, takes string) {
 		w.processed.Add(1)
 		d, _ := time.ParseDuration(takes)

@@ -50,7 +50,7 @@ func inWorld(t *testing.T, all topics, declare func(*topology.Builder) table, bo
 }
 
 func (w *world) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	w.rows = w.declare(b)
 	return b
 }

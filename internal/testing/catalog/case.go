@@ -21,8 +21,8 @@ type Case struct {
 	MaxIdle, CloseIdle time.Duration
 	MaxAhead           time.Duration
 	IsOrdered          bool // the topology has Builder.Ordered
-	// MaxDelay is the argument of topology.NewStrict, or 0 with topology.New. MaxIdle is then what
-	// must follow from it: leave it out of the settings.
+	// MaxDelay is the argument of topology.NewStrict, or 0 with topology.NewUnordered. MaxIdle is then
+	// what must follow from it: leave it out of the settings.
 	MaxDelay time.Duration
 	// Patience is how long results may take after the last burst, without faults and costs.
 	Patience time.Duration

@@ -177,7 +177,7 @@ func TestStoresOfAnOperatorBelongTogether(t *testing.T) {
 		_, g := build(t, c)
 		checkTogether(t, g, strings.ReplaceAll(want, "x-", c.nodes[i].id+"-"), c.nodes[i].id)
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[[]int64]())
 	in, rows := b.Stream(topic("in")), b.Table("rows", topic("rows"), few)
 	topology.Last(in.GroupByKey(), "last", few, 3).Lists().Store()
@@ -300,7 +300,7 @@ func TestRowsOfALookUpAsyncCannotBeLoaded(t *testing.T) {
 }
 
 func TestBuildRefusesAStoreWithoutALayout(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	h := store.NewKeyValue("table", str, number, few)
 	state.Of(h).Layout = state.Layout{}
 	b.Stream(topic("in")).ProcessValues("p", site{}.relay, h)

@@ -191,7 +191,7 @@ func (s site) windowVia() topology.Topic[inWindow, int64] {
 
 // Build declares the topology.
 func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
-	s := site{b: topology.New(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
+	s := site{b: topology.NewUnordered(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
 	s.timeOf = c.timeOf
 	if c.IsStrict() {
 		s.b = topology.NewStrict(c.MaxDelay)

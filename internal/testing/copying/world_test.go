@@ -90,7 +90,7 @@ func (w *world) config() kolk.Config {
 }
 
 func (w *world) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	w.declare(b)
 	return b
 }

@@ -18,7 +18,7 @@ import (
 func TestRebalanceIsLoggedOnlyIfTheTasksHaveChanged(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 		start := func(log *logtest.Buffer) *apptest.Instance {
-			b, text, c := topology.New(), serde.String(), w.Config("app")
+			b, text, c := topology.NewUnordered(), serde.String(), w.Config("app")
 			b.Stream(topology.NewTopic("in", text, text)).To(topology.NewTopic("out", text, text))
 			c.Logger = slog.New(slog.NewTextHandler(log, nil))
 			in := w.Start(b, c).Ready()

@@ -29,7 +29,7 @@ type server struct {
 
 // serve starts an instance on a port of the virtual network. wrap may be nil.
 func (w *world) serve(v version, port, workers int, wrap func(http.Handler) http.Handler) server {
-	b, inputs := topology.New(), strings.Fields(v.inputs)
+	b, inputs := topology.NewUnordered(), strings.Fields(v.inputs)
 	s := b.Stream(topic(inputs[0]))
 	for _, name := range inputs[1:] {
 		s = s.Merge(b.Stream(topic(name)))

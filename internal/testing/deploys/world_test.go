@@ -36,7 +36,7 @@ func topic(name string) topology.Topic[string, string] {
 func byValue(_, v string) string { return v }
 
 func builder(declare job) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	declare(b)
 	return b

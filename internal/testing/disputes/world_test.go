@@ -35,7 +35,7 @@ var (
 func add(a, b int64) int64 { return a + b }
 
 func (w *world) builder(declare job) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	if w.maxDelay > 0 {
 		b = topology.NewStrict(w.maxDelay)
 	}

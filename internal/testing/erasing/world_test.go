@@ -53,7 +53,7 @@ func inWorld(t *testing.T, partitions int32, declare func(*topology.Builder), bo
 }
 
 func (w *world) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	w.declare(b)
 	return b

@@ -298,7 +298,7 @@ func drawTable(b *topology.Builder, random *rand.Rand, all []drawnTable) (drawnT
 func TestRandomJoinsWithCogroupsEndWithTheRightRows(t *testing.T) {
 	accepted := 0
 	for seed := range uint64(*joinSeeds) {
-		b, random := topology.New(), rand.New(rand.NewPCG(seed, 0))
+		b, random := topology.NewUnordered(), rand.New(rand.NewPCG(seed, 0))
 		b.Default(serde.String())
 		var first rowTable
 		if b.Stream(other).To(topic("events")); seed%2 == 0 {

@@ -79,7 +79,7 @@ func record(topic, key, value string, at time.Time) *kgo.Record {
 }
 
 func builder(declare func(*topology.Builder)) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	return b
 }

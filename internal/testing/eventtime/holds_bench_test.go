@@ -34,7 +34,7 @@ func BenchmarkWindowBehindAHold(b *testing.B) {
 			const records = 500_000
 			var took time.Duration
 			for b.Loop() {
-				top := topology.New()
+				top := topology.NewUnordered()
 				show(before(top).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(10 * time.Second)).Count("n").Final())
 				took += cpuOfBacklog(b, top, records)
 			}

@@ -49,7 +49,7 @@ func (w *releaseWorld) resumeFormats(hasDisk bool) {
 			w.T.Fatalf("the schema %d of %s has got the id %d: %v", s.ID, s.Subject, id, err)
 		}
 	}
-	b, names := topology.New(), formats.Names
+	b, names := topology.NewUnordered(), formats.Names
 	formats.Add(b, d.App, reg)
 	if !everystate.IsBefore(w.release, "a8863585") { // the first with OneOf
 		formats.AddOneOf(b, d.App, reg)

@@ -27,7 +27,7 @@ type program struct {
 
 // Topology declares the application. It calls peek for each event.
 func Topology(app string, peek func(key, value string)) *topology.Builder {
-	p := &program{Builder: topology.New(), app: app}
+	p := &program{Builder: topology.NewUnordered(), app: app}
 	p.events = p.Stream(p.topic("events")).Peek(peek)
 	p.aggregates()
 	p.windows()

@@ -130,7 +130,7 @@ func (w *releaseWorld) keepBoot() bool {
 
 // topology declares what was recorded.
 func (w *releaseWorld) topology() *topology.Builder {
-	app, b := w.driver.App, topology.New()
+	app, b := w.driver.App, topology.NewUnordered()
 	switch {
 	case app == everystate.Strict:
 		b = topology.NewStrict(everystate.TradesIdle)

@@ -51,7 +51,7 @@ func (w *releaseWorld) writeAgain() {
 	var isStalled atomic.Bool
 	if d.App == "calls" {
 		declare = func() *topology.Builder {
-			return everystate.Extend(topology.New(), d.App, func(ctx context.Context, at string) {
+			return everystate.Extend(topology.NewUnordered(), d.App, func(ctx context.Context, at string) {
 				if at == "calls" && isStalled.Load() {
 					<-ctx.Done()
 				}

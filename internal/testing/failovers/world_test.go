@@ -117,7 +117,7 @@ func (w *world) config() kolk.Config {
 }
 
 func counting() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).GroupByKey().
 		Count("counts", store.FiniteKeys(100), store.InMemory()).
 		To(topology.NewTopic("totals", serde.String(), serde.Int64()))

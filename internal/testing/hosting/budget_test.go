@@ -46,7 +46,7 @@ func TestBudgetCountsEachRecentFailureOnce(t *testing.T) {
 			if isDrop {
 				option, key, value = topology.OnDrop(policy), nil, []byte("good")
 			}
-			b, f := topology.New(), &failure{T: t}
+			b, f := topology.NewUnordered(), &failure{T: t}
 			b.Table("rows", in, few, option)
 			d := topologytest.New(f, build(t, b), topologytest.Partitions(1), topologytest.ManualCommit())
 			do := map[rune]func(){'c': d.Commit, 'a': d.Abort,
@@ -64,7 +64,7 @@ func TestBudgetCountsEachRecentFailureOnce(t *testing.T) {
 
 func TestUsedUpBudgetEndsRunAndKeepsTheRecord(t *testing.T) {
 	apptest.Run(t, topics, func(w *apptest.World) {
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Table("rows", in, few, store.InMemory())
 		c.OnDecodeError = topology.DeadLetter("dead").AtMost(2, time.Hour)
 		r := w.Start(b, c).Ready()
@@ -89,11 +89,11 @@ func TestWrongBudgetIsRefused(t *testing.T) {
 		"is 0 within 1s":             topology.Skip.AtMost(0, time.Second),
 		"is 1 within 60ns":           topology.Skip.AtMost(1, 60),
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.GlobalTable("flags", flags, few, topology.OnError(p))
 		_, err := b.Build()
 		commandtest.Words(t, fmt.Sprint(err)).Says(want, "a global table has no failure budget")
-		b = topology.New()
+		b = topology.NewUnordered()
 		b.Table("rows", in, few)
 		_, err = kolk.New(build(t, b), kolk.Config{OnProduceError: p})
 		commandtest.Words(t, fmt.Sprint(err)).Says(want, "OnProduceError")
@@ -101,7 +101,7 @@ func TestWrongBudgetIsRefused(t *testing.T) {
 }
 
 func TestBudgetCountsALateRecordOnceForAllItsWindows(t *testing.T) {
-	b, f := topology.New(), &failure{T: t}
+	b, f := topology.NewUnordered(), &failure{T: t}
 	b.Stream(in).GroupByKey().Windowed(window.Hopping(time.Hour, time.Minute)).
 		Count("counts", topology.OnDrop(topology.Skip.AtMost(2, time.Minute)))
 	input := topologytest.New(f, build(t, b), topologytest.Partitions(1)).Input(in)
@@ -118,7 +118,7 @@ func TestBudgetCountsALateRecordOnceForAllItsWindows(t *testing.T) {
 
 func TestRecomputationIgnoresTheBudget(t *testing.T) {
 	apptest.Run(t, topics, func(w *apptest.World) {
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Stream(in, topology.OnError(topology.Skip.AtMost(1, time.Second))).
 			GroupByKey().Count("counts", few, store.InMemory())
 		r := w.Start(b, c).Ready()

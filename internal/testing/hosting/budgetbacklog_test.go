@@ -92,7 +92,7 @@ func TestBudgetJudgesABacklogByItsTimestamps(t *testing.T) {
 					}
 				},
 			} {
-				b, onError := topology.New(), topology.OnError(threeAMinute)
+				b, onError := topology.NewUnordered(), topology.OnError(threeAMinute)
 				b.Stream(topic, onError).TryMapValues(check, onError).To(flags)
 				if got := c.stop(t, b, end); got != c.stopsAt {
 					t.Errorf("%s, in %s, with %s: stopped at %d, want %d", name, stage, ending, got, c.stopsAt)
@@ -107,7 +107,7 @@ func TestJoinThatAlwaysFailsStopsInASparseBacklog(t *testing.T) {
 	for _, partner := range []string{"stream", "table"} {
 		t.Run(partner, func(t *testing.T) {
 			apptest.Run(t, map[string]int32{"in": 1, "partners": 1, "flags": 1}, func(w *apptest.World) {
-				b, config := topology.New(), w.Config("app")
+				b, config := topology.NewUnordered(), w.Config("app")
 				partners := topology.NewTopic("partners", serde.String(), serde.String())
 				join := func(v, _ string) string { return mustBeGood(v) }
 				if partner == "stream" {
@@ -152,7 +152,7 @@ func TestBudgetJudgesCallsByTheirOwnRecords(t *testing.T) {
 					}
 					return v, nil
 				}
-				b, now := topology.New(), time.Now()
+				b, now := topology.NewUnordered(), time.Now()
 				b.Stream(plain).LookUpAsync("calls", topology.Calls{AtOnce: 32, Timeout: time.Minute}, call,
 					topology.OnError(threeAMinute)).To(flags)
 				r := w.Start(b, w.Config("app")).Ready()
@@ -183,7 +183,7 @@ func TestServiceStartsAfterADowntimeWithBadRecords(t *testing.T) {
 			at, value := c.record(time.Now(), i)
 			return &kgo.Record{Topic: "in", Key: []byte("k"), Value: []byte(value), Timestamp: at}
 		})
-		b, config := topology.New(), w.Config("app")
+		b, config := topology.NewUnordered(), w.Config("app")
 		b.Stream(in).To(flags)
 		config.OnDecodeError = topology.DeadLetter("dead").AtMost(10, time.Minute)
 		r := w.Start(b, config)

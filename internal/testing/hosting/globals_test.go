@@ -35,7 +35,7 @@ type view struct {
 }
 
 func newView(options ...topology.TableOption) *view {
-	v := &view{Builder: topology.New()}
+	v := &view{Builder: topology.NewUnordered()}
 	v.table = v.GlobalTable("flags", flags, few, options...).OnChange(func(key string, row *string) {
 		if row == nil {
 			row = new("deleted")

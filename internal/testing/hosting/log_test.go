@@ -20,7 +20,7 @@ import (
 func TestStartLogsAFewLinesForManyTasks(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 8}, func(w *apptest.World) {
 		var log logtest.Buffer
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		b.Table("rows", in, few, store.InMemory()).Store()
 		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		w.Start(b, c).Ready()
@@ -34,7 +34,7 @@ func TestStartLogsAFewLinesForManyTasks(t *testing.T) {
 func TestHistoryLogsOneLineForAllWindowStores(t *testing.T) {
 	apptest.Run(t, topics, func(w *apptest.World) {
 		var log logtest.Buffer
-		b, c := topology.New(), w.Config("app")
+		b, c := topology.NewUnordered(), w.Config("app")
 		byKey := b.Stream(in).GroupByKey()
 		byKey.Windowed(window.Tumbling(time.Minute)).Count("minutes", store.InMemory())
 		byKey.Windowed(window.Tumbling(time.Hour)).Count("hours", store.InMemory())

@@ -61,7 +61,7 @@ func TestPanicOfAHookEndsOnlyRun(t *testing.T) {
 		apptest.Run(t, topics, func(w *apptest.World) {
 			w.T.Log(name)
 			w.Send("flags", "k=bad")
-			b, c := topology.New(), w.Config("app")
+			b, c := topology.NewUnordered(), w.Config("app")
 			b.Table("rows", in, few).Store()
 			b.GlobalTable("flags", flags, few, store.InMemory(), topology.OnError(topology.Skip))
 			c.Hooks = hooks
@@ -79,7 +79,7 @@ func TestPanicOfAGlobalSerdeFollowsThePolicy(t *testing.T) {
 	apptest.Run(t, topics, func(w *apptest.World) {
 		var rows store.KeyValueHandle[string, string]
 		start := func(p topology.Policy) *apptest.Instance {
-			b := topology.New()
+			b := topology.NewUnordered()
 			rows = b.GlobalTable("flags", flags, few, store.InMemory(), topology.OnError(p)).Store()
 			return w.Start(b, w.Config("app"))
 		}
@@ -116,7 +116,7 @@ func TestPanicOfAnyBindEndsOnlyRun(t *testing.T) {
 		apptest.Run(t, topics, func(w *apptest.World) {
 			left.Store(call)
 			var values serde.Serde[string] = binder{serde.String(), left}
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Table("rows", topology.NewTopic("in", serde.String(), values), few, store.InMemory()).Store()
 			b.GlobalTable("flags", topology.NewTopic("flags", serde.String(), values), few, store.InMemory())
 			err := w.Start(b, w.Config("app")).Started()

@@ -52,7 +52,7 @@ func countInto(name string, events topology.Stream[string, string]) {
 }
 
 func (w *rented) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	w.declare(b)
 	return b
 }

@@ -35,7 +35,7 @@ type job struct {
 }
 
 func (j job) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	if j.isOrdered {
 		b.Ordered()
 	}

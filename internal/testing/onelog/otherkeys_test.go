@@ -26,7 +26,7 @@ func loneRow(_, row string) string { return row }
 
 func loneTopology(t *testing.T, declare func(*topology.Builder)) *topology.Topology {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Ordered()
 	declare(b)
 	top, err := b.Build()
@@ -148,7 +148,7 @@ func TestTombstoneThatWaitsInATopicStopsNoClock(t *testing.T) {
 }
 
 func TestStreamThatIsAheadStillAsksForItsRows(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	rows := b.Table("rows", loneRows.Repartitioned(topology.Partitions(1)), store.FiniteKeys(9))
 	joined := b.Stream(loneEvents).JoinTable(rows, loneRow)
 	joined.To(loneResults)

@@ -78,7 +78,7 @@ func keyIn(prefix string, p, n int) string {
 }
 
 func builder(declare job) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	declare(b)
 	return b

@@ -66,13 +66,13 @@ func countKeys(s topology.Stream[string, string]) {
 }
 
 func (p prices) counting(opts ...registry.Option) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	countKeys(p.amounts(b, opts...))
 	return b
 }
 
 func (p prices) countingMatches(opts ...registry.Option) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	like := topology.NewTopic("all-prices", avro.For[price](p.reg, opts...), serde.String())
 	countKeys(b.StreamMatching(like, "pri.*", 1).SelectKey(func(key price, _ string) string { return key.Amount }))
 	return b
@@ -175,7 +175,7 @@ func TestApplicationThatHasStoredNoSuchKeyStarts(t *testing.T) {
 	t.Run("without stores", func(t *testing.T) {
 		withPrices(t, func(p prices) {
 			for _, opts := range [][]registry.Option{{registry.LegacyEncoding()}, nil} {
-				b := topology.New()
+				b := topology.NewUnordered()
 				p.amounts(b, opts...).To(topology.NewTopic("out", serde.String(), serde.String()))
 				p.runOnce(b)
 			}
@@ -191,7 +191,7 @@ func TestApplicationThatHasStoredNoSuchKeyStarts(t *testing.T) {
 					Count("names", store.FiniteKeys(10))
 				return b
 			}
-			app := p.Start(countNames(topology.New()), p.Config("app")).Ready()
+			app := p.Start(countNames(topology.NewUnordered()), p.Config("app")).Ready()
 			p.Send("names", "a=x")
 			p.Settled("app", "names")
 			p.OK(app.Stop())

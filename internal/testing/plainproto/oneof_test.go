@@ -61,7 +61,7 @@ func severalTypes[E any](t *testing.T, oneOf func(*registry.Registry, ...registr
 	in, out := topology.NewTopic("in", serde.String(), values), topology.NewTopic("out", serde.String(), values)
 	sent := map[string]E{"a": a, "b": b}
 
-	build := topology.New()
+	build := topology.NewUnordered()
 	table := build.Table("last", in, few, topology.SourceIsChangelog())
 	table.Stream().To(out)
 	last := table.Store()
@@ -87,7 +87,7 @@ func severalTypes[E any](t *testing.T, oneOf func(*registry.Registry, ...registr
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
 		values := oneOf(reg, registry.ByTopicAndRecord(), registry.AutoRegister())
 		in, out := topology.NewTopic("in", serde.String(), values), topology.NewTopic("out", serde.String(), values)
-		build := topology.New()
+		build := topology.NewUnordered()
 		table := build.Table("last", in.Repartitioned(), few)
 		table.Store()
 		table.Stream().To(out)

@@ -115,7 +115,7 @@ func TestOperatorsMatchTheKeysOfPython(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := topology.New()
+			b := topology.NewUnordered()
 			c.declare(b).To(out)
 			top, err := b.Build()
 			if err != nil {
@@ -156,7 +156,7 @@ func TestKeysEqualThoseOfPython(t *testing.T) {
 
 func TestANewKeyNeedsNoSerde(t *testing.T) {
 	names := topology.NewTopic("names", serde.String(), values)
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(names).SelectKey(func(string, labels) key { return bo }).Repartition("by-key").
 		JoinTable(b.Table("t", rows, few), merge).To(out)
 	top, err := b.Build()
@@ -167,7 +167,7 @@ func TestANewKeyNeedsNoSerde(t *testing.T) {
 }
 
 func TestBuildNamesTheKeyTypeForAMessage(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("in", values, values))
 	_, err := b.Build()
 	commandtest.Words(t, fmt.Sprint(err)).Says("protobuf.KeyOf")
@@ -191,7 +191,7 @@ func (d *direct) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestQueriesAndCommandsFindTheKeysOfPython(t *testing.T) {
 	apptest.Run(t, map[string]int32{"rows": 3, "events": 3, "out": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		table := b.Table("cities", rows.Repartitioned(), few)
 		cities := table.Store()
 		b.Stream(events.Repartitioned()).JoinTable(table, merge).To(out)

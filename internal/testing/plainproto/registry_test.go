@@ -35,7 +35,7 @@ type (
 
 // writing declares a topology that turns each text of the topic "in" into a value of "out".
 func writing[V any](values serde.Serde[V], of func(string) V) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("in", serde.String(), serde.String())).MapValues(of).
 		To(topology.NewTopic("out", serde.String(), values))
 	return b

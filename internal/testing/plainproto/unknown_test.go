@@ -30,7 +30,7 @@ func TestUnknownTypesAndFieldsSurviveQueriesAndExports(t *testing.T) {
 	sent := map[string]string{"known": known, "field": known + "\x78\x07", "edited": known + "\x78\x07",
 		"type": "\x0a\x06x/Paid\x12\x02\x08\x07"}
 	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Table("last", topology.NewTopic("in", serde.String(), protobuf.Plain[*anypb.Any]()), few).Store()
 		config, peer := w.Config("app"), new(direct)
 		config.HTTP = kolk.HTTP{URL: "http://app", Token: "read", Transport: peer}

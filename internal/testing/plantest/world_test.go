@@ -34,7 +34,7 @@ func topic(name string) topology.Topic[string, string] {
 }
 
 func (j job) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	j(b, b.Stream(topic("in"))).To(topic("out"))
 	return b

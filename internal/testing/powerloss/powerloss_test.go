@@ -42,7 +42,7 @@ type instance struct {
 }
 
 func counting() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("in", serde.String(), serde.String())).GroupByKey().
 		Count("counts", store.FiniteKeys(100_000)).To(topology.NewTopic("out", serde.String(), serde.Int64()))
 	return b

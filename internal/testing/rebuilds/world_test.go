@@ -88,7 +88,7 @@ func inWorld(t *testing.T, declare func(*topology.Builder), body func(*world)) {
 }
 
 func (w *world) builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	w.declare(b)
 	return b
 }

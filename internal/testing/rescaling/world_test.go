@@ -57,7 +57,7 @@ func ordered(declare job) job {
 }
 
 func builder(declare job) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.DefaultJSON()
 	declare(b)
 	return b

@@ -24,7 +24,7 @@ type largeRecords struct {
 func (l largeRecords) delays(t *testing.T) (all []time.Duration) {
 	apptest.Run(t, map[string]int32{"events": l.partitions, "totals": 1}, func(w *apptest.World) {
 		w.WrapConn = apptest.Link{RoundTrip: l.roundTrip, Write: 2 * ms}.Wrap
-		b, config := topology.New(), w.Config("app")
+		b, config := topology.NewUnordered(), w.Config("app")
 		b.Stream(events).MapValues(func(string) int64 { return 1 }).To(totals)
 		config.Memory = l.memory
 		w.Start(b, config).Ready()

@@ -39,7 +39,7 @@ type callee struct {
 
 // newCallee returns once all clients are connected and know their topics.
 func newCallee(w *apptest.World, config kolk.Config, hops int, more ...func(*topology.Builder)) *callee {
-	b, many := topology.New(), store.FiniteKeys(1000)
+	b, many := topology.NewUnordered(), store.FiniteKeys(1000)
 	counts := b.Stream(callInput).GroupByKey().Count("counts", many)
 	for i := range hops {
 		rekeyed := counts.Stream().GroupBy(func(k string, _ int64) string { return k + "+" })

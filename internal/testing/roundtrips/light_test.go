@@ -179,7 +179,7 @@ func TestLightTrafficNeedsFewRequests(t *testing.T) {
 		"wide, ordered, 1 worker": {service{100, 1, true, countInOrder}, 220, 395 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := want.measure(t, topology.New())
+			got := want.measure(t, topology.NewUnordered())
 			if got.allRequests() > want.requests || got.median() > want.formerDelay*115/100 {
 				t.Errorf("want at most %d requests, and 1.15 times %v", want.requests, want.formerDelay)
 			}
@@ -269,7 +269,7 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 				t.Errorf("a record has waited for %v, and records should gather %s", longest, c.gathers)
 			}
 		}
-		t.Run(name, func(t *testing.T) { check(t, topology.New(), c.gathers == always) })
+		t.Run(name, func(t *testing.T) { check(t, topology.NewUnordered(), c.gathers == always) })
 		if name == "two inputs" { // NewStrict waits for the quiet one, which is another delay
 			continue
 		}
@@ -281,7 +281,7 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 func TestWindowsOfManyTasksCloseInLightTraffic(t *testing.T) {
 	apptest.Run(t, map[string]int32{"events": 40, "totals": 1}, func(w *apptest.World) {
 		w.WrapConn = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms}.Wrap
-		b, config := topology.New(), w.Config("app")
+		b, config := topology.NewUnordered(), w.Config("app")
 		b.Stream(events).Repartition("hop").GroupByKey().Windowed(window.Tumbling(time.Second).Grace(0)).
 			Count("counts", store.InMemory()).Final().ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
 		config.Memory = 512 << 20

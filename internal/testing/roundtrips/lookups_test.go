@@ -36,7 +36,7 @@ func dialOver(w *apptest.World, link apptest.Link) kgo.Opt {
 // lookUpOver runs body with the connection of a topology that has a repartition topic.
 func lookUpOver(t *testing.T, link apptest.Link, body func(*apptest.World, *cluster.Cluster)) {
 	apptest.Run(t, map[string]int32{"words": 2}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 			GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(1))
 		top, err := b.Build()

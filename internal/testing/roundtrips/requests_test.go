@@ -21,7 +21,7 @@ type lookUps struct{ offsets, bounds int64 } // OffsetFetch and ListOffsets
 
 // countLookUps starts a count that has a start position, and stops it as soon as it is ready.
 func countLookUps(w *apptest.World) lookUps {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String()), topology.From(topology.Latest)).
 		GroupByKey().Count("counts", store.FiniteKeys(256), store.InMemory()).
 		To(topology.NewTopic("totals", serde.String(), serde.Int64()))

@@ -96,7 +96,7 @@ func withSenders(t *testing.T, link apptest.Link, body func(*senders)) {
 			}
 		}
 		w.WrapConn = link.Wrap
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(numbered).GroupByKey().Count("counts", store.FiniteKeys(4))
 		s.instance = w.Start(b, w.Config("app")).Ready()
 		for partition := range 4 {

@@ -62,7 +62,7 @@ func TestFirstCallerWakesASleepingWorker(t *testing.T) {
 	for _, intoSleep := range []time.Duration{40 * ms, 60 * ms, 80 * ms} {
 		apptest.Run(t, callTopics, func(w *apptest.World) {
 			w.WrapConn = apptest.Link{RoundTrip: 2 * ms, Write: 10 * ms}.Wrap
-			b, config := topology.New(), w.Config("app")
+			b, config := topology.NewUnordered(), w.Config("app")
 			config.Workers = 1
 			counts := b.Stream(callInput).GroupByKey().Count("counts", store.FiniteKeys(1000), store.InMemory())
 			c := &callee{World: w, counts: counts.Store()}

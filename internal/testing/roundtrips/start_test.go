@@ -55,7 +55,7 @@ func startOnce(w *apptest.World, c kolk.Config) startCost {
 	for key := range 256 {
 		w.Send("words", fmt.Sprint(key, "=x"))
 	}
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
 		GroupByKey().Count("counts", store.FiniteKeys(256)).
 		To(topology.NewTopic("totals", serde.String(), serde.Int64()))

@@ -116,7 +116,7 @@ func TestDelaysInSteadyTraffic(t *testing.T) {
 				var delays []time.Duration
 				apptest.Run(t, map[string]int32{"events": 1, "rows": 1, "totals": 1}, func(w *apptest.World) {
 					w.WrapConn = apptest.Link{RoundTrip: ms}.Wrap
-					b, config := topology.New(), w.Config("app")
+					b, config := topology.NewUnordered(), w.Config("app")
 					if mode.isOrdered {
 						b.Ordered()
 					}

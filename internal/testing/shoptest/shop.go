@@ -61,7 +61,7 @@ func add(_ string, cents int64, t Total) Total { return Total{t.Events + 1, t.Ce
 
 // Builder declares the topology.
 func (s Shop) Builder() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	text, customers := serde.String(), store.FiniteKeys(100_000)
 	plans := b.Table("plans", topology.NewTopic(s.Prefix+"plans", text, text), customers)
 	prices := b.Stream(topology.NewTopic(s.Prefix+"events", text, serde.JSON[Event]())).

@@ -30,7 +30,7 @@ type shape struct {
 
 func (s *shape) graph(t *testing.T, v build) *graph.Graph {
 	if s.graphs[v] == nil {
-		b := topology.New()
+		b := topology.NewUnordered()
 		s.declare(b, v)
 		top, err := b.Build()
 		if err != nil {

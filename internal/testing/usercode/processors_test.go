@@ -162,7 +162,7 @@ func TestWriteToWindowsSessionsOrVersionsOfATableIsReported(t *testing.T) {
 }
 
 func mistakes() builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	r, s := b.Table("r", right, few), b.Stream(left)
 	r.To(out)
 	h := r.Store()

@@ -51,7 +51,7 @@ func (d *driver) Logf(format string, args ...any) {
 // dot, it commits.
 func drive(t *testing.T, input string, declare func(builder), opts ...topologytest.Option) *driver {
 	t.Helper()
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	top, err := b.Build()
 	if err != nil {

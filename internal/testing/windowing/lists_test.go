@@ -43,7 +43,7 @@ func topOfRows(b *topology.Builder) ranking {
 // Several windows open and expire between two commits, as in a backlog.
 func TestListsOfWindowsEqualASort(t *testing.T) {
 	for seed := range uint64(8) {
-		b, ranksRows, isStored := topology.New(), seed%2 == 1, seed%4 >= 2
+		b, ranksRows, isStored := topology.NewUnordered(), seed%2 == 1, seed%4 >= 2
 		b.DefaultJSON()
 		top := []func(*topology.Builder) ranking{topOfRecords, topOfRows}[seed%2](b)
 		top.Lists().To(out)

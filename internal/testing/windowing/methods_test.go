@@ -75,7 +75,7 @@ func TestBuildNamesMistakes(t *testing.T) {
 		},
 		"call Final on the ranking": func(b *topology.Builder) { topOfRecords(b).Lists().Final() },
 	} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b)
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -32,7 +32,7 @@ func (h handled) RoundTrip(r *http.Request) (*http.Response, error) {
 // another program makes it of /health, and once as the instance makes it with package cli.
 func inOutage(t *testing.T, cause string, check func(*overview.Status, overview.Attention)) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic("in", serde.String(), serde.String())).
 			LookUpAsync("score", topology.Calls{AtOnce: 1, Timeout: time.Second},
 				func(context.Context, string, string) (string, error) {

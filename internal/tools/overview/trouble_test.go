@@ -62,7 +62,7 @@ func (s served) get(path string, into any) {
 }
 
 func TestNumberedNodesHaveAliasesThatDiffer(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	plans := b.Table("plans", texts("plans"), store.FiniteKeys(10))
 	b.Stream(texts("in")).SelectKey(left).Repartition("r").JoinTable(plans, left).JoinTable(plans, left).
 		MapValues(strings.ToUpper).MapValues(strings.ToUpper, topology.Named("select-key-3")).
@@ -87,7 +87,7 @@ func TestNumberedNodesHaveAliasesThatDiffer(t *testing.T) {
 func TestTextsHaveTheAliasOfANodeAndFieldsItsName(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "plans": 1, "out": 1}, func(w *apptest.World) {
 		const name = "KSTREAM-JOIN-0000000003"
-		b := topology.New()
+		b := topology.NewUnordered()
 		plans := b.Table("plans", texts("plans"), store.FiniteKeys(10))
 		b.Stream(texts("in")).JoinTable(plans, func(_, _ string) string { panic("no price") }).To(texts("out"))
 		app := start(w, b)
@@ -117,7 +117,7 @@ func (unanswered) Decode([]byte) (string, error) {
 
 func TestOutageOfASerdeNamesItsNode(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic[string, string]("in", serde.String(), unanswered{serde.String()})).To(texts("out"))
 		app := start(w, b)
 		w.Send("in", "a=1")
@@ -131,7 +131,7 @@ func TestOutageOfASerdeNamesItsNode(t *testing.T) {
 
 func TestWatermarkIsThatOfTheSlowestTaskAndDuplicatesAreNoLoss(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 3, "out": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(texts("in")).Deduplicate("seen", time.Hour, left).To(texts("out"))
 		app, now := start(w, b), time.Now().Truncate(time.Second)
 		w.SendN(3, func(i int) *kgo.Record { // partition 0 stays empty
@@ -150,7 +150,7 @@ func TestWatermarkIsThatOfTheSlowestTaskAndDuplicatesAreNoLoss(t *testing.T) {
 
 func TestLatestRecordsAreDecodedForThoseWhoMayQuery(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "other": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic("in", serde.String(), serde.JSON[int64]())).
 			To(topology.NewTopic("out", serde.String(), serde.Int64()))
 		app := start(w, b)
@@ -183,7 +183,7 @@ func TestLatestRecordsAreDecodedForThoseWhoMayQuery(t *testing.T) {
 
 func TestRequestsForRecordsEndInTimeAlsoIfTheyQueue(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(texts("in")).To(texts("out"))
 		app := start(w, b)
 		began := time.Now()
@@ -205,7 +205,7 @@ func TestRequestsForRecordsEndInTimeAlsoIfTheyQueue(t *testing.T) {
 
 func TestStatusIsAnsweredIfTheInstanceStopsDuringTheRequest(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(texts("in")).To(texts("out"))
 		app := start(w, b)
 		app.get("instance", new(any)) // so that it knows its group

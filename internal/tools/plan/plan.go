@@ -60,7 +60,8 @@ type Plan struct {
 	Stores   []Store  `json:"stores"`
 	Refusals []string `json:"refusals"`
 	Notices  []Notice `json:"notices"`
-	// Settings has the values that follow from topology.NewStrict. It is empty with topology.New.
+	// Settings has the values that follow from topology.NewStrict. It is empty with
+	// topology.NewUnordered.
 	Settings string `json:"settings,omitempty"`
 	// Warnings are about shapes and settings that can give wrong results. No instance has them.
 	Warnings []Notice `json:"warnings,omitempty"`

@@ -14,7 +14,7 @@ import (
 // A nudge may release a row earlier than the next record of the table would.
 func TestJoinWithAThrottledTableIsDoubted(t *testing.T) {
 	for _, isThrottled := range []bool{false, true} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		rows := b.Table("rows", topology.NewTopic("rows", serde.String(), serde.String()), few)
 		if isThrottled {
 			rows = rows.Throttle("slow", time.Second)

@@ -50,7 +50,7 @@ func (w *witness) excuses(store, key string) bool {
 }
 
 func TestDoubtAboutAKeyConcernsItsSlots(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(serde.JSON[[]string]())
 	topology.Last(b.Stream(words).GroupByKey(), "last", few, 3).Lists().Store()
 	w := witnessOf(t, b)
@@ -64,7 +64,7 @@ func TestDoubtAboutAKeyConcernsItsSlots(t *testing.T) {
 
 // Such a join stays in one sub-topology.
 func TestDoubtAboutARowConcernsThoseThatReferToItInTheSameTable(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	staff := b.Table("staff", words, few)
 	staff.JoinForeign("bosses", staff, func(_, boss string) (string, bool) { return boss, true },
 		func(_, boss string) string { return boss }).Stored("joined")
@@ -75,7 +75,7 @@ func TestDoubtAboutARowConcernsThoseThatReferToItInTheSameTable(t *testing.T) {
 
 // The join brings both aggregations into one sub-topology.
 func TestDoubtAboutAKeyConcernsAllThatIsRegrouped(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	counts := b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("counts")
 	totals := counts.Final().Regroup(func(_ window.Key[string], n int64) (string, int64) {
 		return "all",
@@ -89,7 +89,7 @@ func TestDoubtAboutAKeyConcernsAllThatIsRegrouped(t *testing.T) {
 
 // The duplicates of a record may have other keys.
 func TestDoubtAboutAKeyPassesARepartitionTopicAndNoDeduplication(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	again := b.Stream(words).Repartition("again")
 	again.GroupByKey().Count("all", few)
 	again.Deduplicate("seen", time.Hour, func(_, id string) string { return id }).GroupByKey().Count("firsts", few)
@@ -109,7 +109,7 @@ func (idle) Process(*processor.FixedKeyContext[string, string], processor.FixedK
 }
 
 func TestNamedOutputsOfAProcessorHaveOtherKeys(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	p := b.Stream(words).ProcessValues("p", func() idle { return idle{} })
 	p.Output(processor.NewOutput[string, string]("side"))
 	if w := witnessOf(t, b); hasOwnKeys(w.named("p-side")) {
@@ -119,7 +119,7 @@ func TestNamedOutputsOfAProcessorHaveOtherKeys(t *testing.T) {
 
 // A processor may use the row of any key, for results and rows of any key.
 func TestCorrectionOfAProcessorsStoreConcernsAllKeys(t *testing.T) {
-	b, rates := topology.New(), store.NewKeyValue("rates", serde.String(), serde.String(), few)
+	b, rates := topology.NewUnordered(), store.NewKeyValue("rates", serde.String(), serde.String(), few)
 	in := b.Stream(words)
 	in.ProcessValues("p", func() idle { return idle{} }, rates).GroupByKey().Count("priced", few)
 	in.GroupByKey().Count("counts", few)
@@ -140,7 +140,7 @@ func TestCorrectionOfAProcessorsStoreConcernsAllKeys(t *testing.T) {
 func TestFailureAtACombiningSinkIsDoubtedIfEitherPolicyStops(t *testing.T) {
 	skip := graph.Policy{Kind: graph.Skip}
 	for _, kinds := range [][2]graph.Policy{{{}, skip}, {skip, {}}, {skip, skip}} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).GroupBy(func(_, v string) string { return v }, topology.HotKeys()).
 			Reduce("sums", few, func(sum, v string) string { return sum + v })
 		w := witnessOf(t, b)
@@ -154,7 +154,7 @@ func TestFailureAtACombiningSinkIsDoubtedIfEitherPolicyStops(t *testing.T) {
 
 func TestFailureAtARepartitionTopicGoesByThePolicyForProducing(t *testing.T) {
 	for _, skipsProduce := range []bool{true, false} {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(words).Repartition("again").GroupByKey().Count("counts", few)
 		w := witnessOf(t, b)
 		if w.Env.OnProcess.Kind = graph.Skip; skipsProduce {
@@ -176,7 +176,7 @@ func (ticking) Init(ctx *processor.FixedKeyContext[string, string]) error {
 }
 
 func TestWallTimerConcernsAllWhoShareItsStoreAndNoOthers(t *testing.T) {
-	b, shared := topology.New(), store.NewKeyValue("shared", serde.String(), serde.String(), few)
+	b, shared := topology.NewUnordered(), store.NewKeyValue("shared", serde.String(), serde.String(), few)
 	in := b.Stream(words)
 	in.ProcessValues("ticking", func() ticking { return ticking{} }, shared)
 	in.ProcessValues("sharing", func() idle { return idle{} }, shared)
@@ -202,7 +202,7 @@ func TestWallTimerConcernsAllWhoShareItsStoreAndNoOthers(t *testing.T) {
 }
 
 func TestVersionsMayHaveSeenOtherRowsOfACompactedTable(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	rows := b.Table("rows", topology.NewTopic("rows", serde.String(), serde.String()), few)
 	b.Stream(words).JoinTable(rows, func(_, row string) string { return row }).GroupByKey().Count("counts", few)
 	w, p := witnessOf(t, b), local.Partition{Topic: "rows"}
@@ -219,7 +219,7 @@ func TestVersionsMayHaveSeenOtherRowsOfACompactedTable(t *testing.T) {
 
 // A hold elsewhere keeps the time of the task behind the clock by which the store forgets.
 func TestWindowsExpireByTheClockOfTheirStore(t *testing.T) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Second)).Count("counts").
 		Filter(func(window.Key[string], int64) bool { return true }).Stored("kept")
 	w := witnessOf(t, b)

@@ -47,7 +47,7 @@ func extra(g *group)   { g.cells[want], g.places[want] = nil, 0 }
 func agreed(g *group)  { g.cells[got] = slices.Clone(g.cells[want]) }
 
 func newScene(t *testing.T, m mode, declare func(*topology.Builder)) *scene {
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b)
 	b.Stream(topic("others")).GroupByKey().Count("apart", few)
 	s := &scene{witness: witnessOf(t, b), t: t, onTally: func(*tally) {}}

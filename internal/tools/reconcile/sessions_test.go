@@ -16,7 +16,7 @@ func TestOnlySessionsShareTheirStarts(t *testing.T) {
 	to := func(name string, key serde.Serde[window.Key[string]]) topology.Topic[window.Key[string], int64] {
 		return topology.NewTopic(name, key, serde.Int64())
 	}
-	b, hour := topology.New(), window.Tumbling(time.Hour)
+	b, hour := topology.NewUnordered(), window.Tumbling(time.Hour)
 	groups := b.Stream(words).GroupByKey()
 	hours, visits := groups.Windowed(hour).Count("h"), groups.Sessions(window.Sessions(time.Minute)).Count("v")
 	hours.To(to("hours", window.KeySerde(serde.String(), hour)))

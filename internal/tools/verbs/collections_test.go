@@ -55,7 +55,7 @@ func (c *collector) Process(ctx *processor.Context[string, string], r processor.
 }
 
 func collecting() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(migrateTopic("in")).Process("collect", func() *collector { return new(collector) }, collectedMap,
 		collectedList, collectedTimers).To(migrateTopic("out"))
 	return b

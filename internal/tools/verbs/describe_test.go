@@ -14,7 +14,7 @@ import (
 func TestDescribeKeepsAPatternText(t *testing.T) {
 	t.Parallel()
 	b := offlineBinary(t, func() *topology.Builder {
-		b, text := topology.New(), serde.String()
+		b, text := topology.NewUnordered(), serde.String()
 		b.StreamMatching(topology.NewTopic("in", text, text), "`\"<b>#1;\n%%\x1b", 1).To(topology.NewTopic("out", text, text))
 		return b
 	})

@@ -108,7 +108,7 @@ func TestDevNamesTheLineOfAFailedRecord(t *testing.T) {
 
 func devCopy(t *testing.T, value serde.Serde[string]) binary {
 	return offlineBinary(t, func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(topology.NewTopic("in", serde.String(), value)).To(topology.NewTopic("out", serde.String(), value))
 		return b
 	})
@@ -131,7 +131,7 @@ func TestDevNamesBadLines(t *testing.T) {
 
 func TestDevHasPatternsGlobalTablesAndChosenTopics(t *testing.T) {
 	b := offlineBinary(t, func() *topology.Builder {
-		b, text := topology.New(), serde.JSON[string]()
+		b, text := topology.NewUnordered(), serde.JSON[string]()
 		rooms := b.GlobalTable("rooms", topology.NewTopic("rooms", text, text), store.FiniteKeys(9), store.InMemory())
 		b.StreamMatching(topology.NewTopic("calls", text, text), `calls-.*`, 2).
 			JoinGlobal(rooms, func(k, _ string) (string, bool) { return k, true }, func(_, room string) string { return room }).
@@ -217,7 +217,7 @@ func TestDevServesAfterTheInput(t *testing.T) {
 
 func TestDevCallsNodesByTheirAliases(t *testing.T) {
 	b := offlineBinary(t, func() *topology.Builder {
-		b, text := topology.New(), serde.String()
+		b, text := topology.NewUnordered(), serde.String()
 		b.Stream(topology.NewTopic("in", text, text)).MapValues(func(string) string { panic("no price") }).
 			To(topology.NewTopic("out", text, text))
 		return b
@@ -233,7 +233,7 @@ func TestDevPrintsWhatIsCommittedWhenItIsStopped(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	b := offlineBinary(t, func() *topology.Builder {
-		b, text := topology.New(), serde.String()
+		b, text := topology.NewUnordered(), serde.String()
 		b.Stream(topology.NewTopic("in", text, text)).Peek(func(_, _ string) { stop() }).
 			To(topology.NewTopic("out", text, avro.For[string](nil))) // decoding needs the registry
 		return b
@@ -247,7 +247,7 @@ func TestDevPrintsWhatIsCommittedWhenItIsStopped(t *testing.T) {
 
 func TestDevPrintsJSONWindowKeysAsTheTopicHasThem(t *testing.T) {
 	b := offlineBinary(t, func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Stream(migrateTopic("in")).GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("hours", migrateJoin).
 			Final().To(topology.NewTopic("out", window.JSONKeySerde[string](), serde.String()))
 		return b

@@ -129,7 +129,7 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 	} {
 		apptest.Run(t, map[string]int32{"in": 1, "out": 1, "parts": 1, "dead": 1}, func(w *apptest.World) {
 			b := dlqBinary(w, "shop", func() *topology.Builder {
-				b := topology.New()
+				b := topology.NewUnordered()
 				declare(b.Stream(tallyTopic("in")))
 				return b
 			})
@@ -157,7 +157,7 @@ func TestDLQNamesExactlyTheLettersThatWindowsWillDrop(t *testing.T) {
 		}
 		last := func(_, v string) string { return v }
 		b := dlqBinary(w, "shop", func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			s := b.Stream(tallyTopic("in")).Filter(passes)
 			s.Deduplicate("seen", 7*ms, func(k, _ string) string { return k })
 			s.GroupByKey().Windowed(window.Hopping(10*ms, 5*ms).Grace(2*ms)).Reduce("hopping", last)

@@ -260,7 +260,7 @@ func TestDualRunRedirectsEveryKindOfOutput(t *testing.T) {
 	}
 	version := func(change func(string) string) func() *topology.Builder {
 		return func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(topic("in")).TryMapValues(func(v string) (string, error) {
 				if v == "!" {
 					return "", errors.New("bad")
@@ -382,7 +382,7 @@ func TestDualRunAddsNoSchemaToARealSubject(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
 		reg, fake := registrytest.New()
 		version := func(values serde.Serde[string]) *topology.Builder {
-			b, text := topology.New(), serde.String()
+			b, text := topology.NewUnordered(), serde.String()
 			b.Stream(topology.NewTopic("in", text, text)).To(topology.NewTopic("out", text, values))
 			return b
 		}
@@ -407,7 +407,7 @@ func TestDualRunAddsNoSchemaToARealSubject(t *testing.T) {
 func TestCutoverWaitsUntilBothVersionsHaveClosedAWindow(t *testing.T) {
 	t.Parallel()
 	version := func(grace time.Duration) *topology.Builder {
-		b, text, windows := topology.New(), serde.String(), window.Tumbling(10*time.Second).Grace(grace)
+		b, text, windows := topology.NewUnordered(), serde.String(), window.Tumbling(10*time.Second).Grace(grace)
 		b.Stream(topology.NewTopic("in", text, text)).GroupByKey().Windowed(windows).Count("counts").Final().
 			To(topology.NewTopic("out", window.KeySerde(text, windows), serde.Int64()))
 		return b

@@ -38,7 +38,7 @@ func (w heldShop) run(app string, declare func(*topology.Builder) migrateStream)
 }
 
 func (w heldShop) runWith(c kolk.Config, declare func(*topology.Builder) migrateStream) *apptest.Instance {
-	b := topology.New()
+	b := topology.NewUnordered()
 	declare(b).To(migrateTopic("out"))
 	defer w.Wait(time.Second)
 	return w.Start(b, c).Ready()

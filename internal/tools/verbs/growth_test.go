@@ -38,7 +38,7 @@ func hoard() *topology.Builder {
 	topic := func(name string) topology.Topic[int64, string] {
 		return topology.NewTopic(name, serde.Int64(), serde.String())
 	}
-	b, many := topology.New(), store.FiniteKeys(100)
+	b, many := topology.NewUnordered(), store.FiniteKeys(100)
 	in := b.Stream(topic("in"))
 	in.Process("hoard", func() *hoarder { return new(hoarder) }, hoardMap, hoardList)
 	in.LeftJoin("j", b.Stream(topic("other")), window.Within(time.Hour), func(string, *string) string { return "" }).

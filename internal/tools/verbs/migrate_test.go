@@ -56,7 +56,7 @@ func (x migrateIndex) Process(ctx *processor.Context[string, string], r processo
 
 func migrateBinary(w *apptest.World, app string, declare func(*topology.Builder) migrateStream) binary {
 	return binaryOf(w, app, func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		declare(b).To(migrateTopic("out"))
 		return b
 	})

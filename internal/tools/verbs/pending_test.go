@@ -139,7 +139,7 @@ var pendingStart = time.Date(2023, 11, 1, 10, 0, 0, 0, time.UTC)
 
 func (k pendingWork) builder(slow time.Duration) func() *topology.Builder {
 	return func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		k.declare(b.Stream(migrateTopic("in")), slow).Filter(func(key, _ string) bool { return key != "later" }).
 			To(topology.NewTopic("out", serde.String(), serde.String()))
 		return b

@@ -39,7 +39,7 @@ func tallyTopic(name string) topology.Topic[string, string] {
 }
 
 func (x tally) declare() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	s := b.Stream(tallyTopic("in"))
 	if x.repartitions {
 		s = s.Repartition("moved")

@@ -30,7 +30,7 @@ type rankedStores struct {
 // rankedTopology has each operator with a second store. It sends one result for a day: the numbers
 // of keys with each last two values, and the sum of their distinct counts.
 func rankedTopology() (*topology.Builder, rankedStores) {
-	b, same, many := topology.New(), func(v string) string { return v }, store.FiniteKeys(1000)
+	b, same, many := topology.NewUnordered(), func(v string) string { return v }, store.FiniteKeys(1000)
 	in := b.Stream(migrateTopic("in"))
 	days := in.GroupByKey().Windowed(window.Tumbling(24 * time.Hour))
 	topology.WindowLast(days, "last", 2).Final().

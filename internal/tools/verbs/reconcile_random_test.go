@@ -162,7 +162,7 @@ func (l *lottery) aggregate(s lotteryStream) topology.Table[string, string] {
 }
 
 func drawTopology(seed uint64) *lottery {
-	l := &lottery{Rand: rand.New(rand.NewPCG(seed, 1)), Builder: topology.New(), isRacy: seed%2 == 1}
+	l := &lottery{Rand: rand.New(rand.NewPCG(seed, 1)), Builder: topology.NewUnordered(), isRacy: seed%2 == 1}
 	l.topics, l.partitions = make(map[string]int32), 1+int32((seed+1)%3)
 	s := l.stream()
 	for range 1 + l.IntN(3) {

@@ -180,7 +180,7 @@ func TestReconcileLeavesOutGroupsThatLastForOneCommit(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
 		app := binaryOf(w, "app", func() *topology.Builder {
-			b, keys := topology.New(), store.FiniteKeys(1000)
+			b, keys := topology.NewUnordered(), store.FiniteKeys(1000)
 			b.Table("rows", topology.NewTopic("in", serde.String(), serde.String()), keys).OnCommit().
 				GroupBy(func(_, v string) (string, string) { return v, v }).
 				CountDistinct("groups", keys, func(v string) string { return v })
@@ -201,7 +201,7 @@ func TestReconcileLeavesOutGroupsOfAJoinThatLastForOneCommit(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"left": 1, "right": 1}, func(w *apptest.World) {
 		app := binaryOf(w, "app", func() *topology.Builder {
-			b, keys := topology.New(), store.FiniteKeys(1000)
+			b, keys := topology.NewUnordered(), store.FiniteKeys(1000)
 			left := b.Table("left", topology.NewTopic("left", serde.String(), serde.String()), keys).OnCommit()
 			right := b.Table("right", topology.NewTopic("right", serde.String(), serde.String()), keys).OnCommit()
 			left.Join(right, func(l, r string) string { return l + "+" + r }).Stored("joined").

@@ -36,7 +36,7 @@ func TestPlanAndDoctorSampleTheKeysOfInputs(t *testing.T) {
 		placeKeys(w, "grown", 2, graph.Partition)
 		reading := func(in topology.Topic[string, string], use func(*topology.Builder, topology.Stream[string, string])) binary {
 			return binaryOf(w, "shop", func() *topology.Builder {
-				b := topology.New()
+				b := topology.NewUnordered()
 				use(b, b.Stream(in))
 				return b
 			}).provenReadOnly()
@@ -110,7 +110,7 @@ func TestTimerOnAKeyOfAnotherPartitionerDoesNotStopTheApplication(t *testing.T) 
 	} {
 		apptest.Run(t, map[string]int32{"in": 4, "out": 1}, func(w *apptest.World) {
 			start := func() *apptest.Instance {
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(tallyTopic("in")).ProcessValues("track", func() *overdue { return &overdue{suffix: c.suffix} },
 					overdueTimers).To(tallyTopic("out"))
 				return w.Start(b, w.Config("shop")).Ready()

@@ -30,7 +30,7 @@ import (
 
 // scoredTopology has operators with a second store. The score of a value is its first letter.
 func scoredTopology() *topology.Builder {
-	b, first := topology.New(), func(v string) string { return v[:1] }
+	b, first := topology.NewUnordered(), func(v string) string { return v[:1] }
 	in := b.Stream(migrateTopic("in"))
 	topology.Top(in.GroupByKey(), "top", migrateBound, 2, first).Lists().
 		MapValues(func(l []string) string { return strings.Join(l, " ") }).To(migrateTopic("out"))

@@ -95,7 +95,7 @@ func TestFromLeavesAStreamThatBecomesATable(t *testing.T) {
 	apptest.Run(t, map[string]int32{"rows": 1, "copy": 1}, func(w *apptest.World) {
 		w.Send("rows", "1=a")
 		_, stop := binaryOf(w, "shop", func() *topology.Builder {
-			b, text := topology.New(), serde.String()
+			b, text := topology.NewUnordered(), serde.String()
 			b.Stream(topology.NewTopic("rows", text, text)).SelectKey(func(_, v string) string { return v }).
 				ToTable("rows", store.FiniteKeys(9)).To(topology.NewTopic("copy", text, text))
 			return b

@@ -17,7 +17,7 @@ func TestSessionsAreExplainedAndComparedWithAFile(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
 		b := binaryOf(w, "shop", func() *topology.Builder {
-			b, text := topology.New(), serde.String()
+			b, text := topology.NewUnordered(), serde.String()
 			b.Stream(topology.NewTopic("in", text, text)).GroupByKey().Sessions(window.Sessions(2*time.Second)).
 				Reduce("visits", func(sum, v string) string { return sum + v }).Final().
 				To(topology.NewTopic("out", window.SessionKeySerde(text), text))

@@ -177,7 +177,7 @@ func TestStateOfEveryKindIsCorrected(t *testing.T) {
 
 // stateLetters appends the values of each key, and fails downstream for the value "bad".
 func stateLetters() *topology.Builder {
-	b, text := topology.New(), serde.String()
+	b, text := topology.NewUnordered(), serde.String()
 	b.Stream(topology.NewTopic("in", text, text)).GroupByKey().
 		Reduce("letters", store.FiniteKeys(10), func(a, b string) string { return a + b }).OnCommit().
 		Filter(func(_, v string) bool {

@@ -55,7 +55,7 @@ func rowsWith(w *apptest.World, store, text string) int {
 
 func ofStream(declare func(*topology.Builder, textStream)) func() *topology.Builder {
 	return func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.Default(serde.JSON[[]string]())
 		declare(b, b.Stream(tallyTopic("in")))
 		return b

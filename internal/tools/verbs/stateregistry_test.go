@@ -30,7 +30,7 @@ func TestStateWithRegistrySerdesIsCorrected(t *testing.T) {
 			s := format(reg, registry.AutoRegister())
 			in := topology.NewTopic("in", s, s)
 			r := newStateRig(w, func() *topology.Builder {
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Stream(in).GroupByKey().Reduce("letters", store.FiniteKeys(10), func(a, b string) string { return a + b }).
 					To(tallyTopic("out"))
 				return b

@@ -31,7 +31,7 @@ type rankedRows struct {
 // rankedRowsTopology groups the rows by their keys' last digits. A row's value is its latest value
 // and its key, so the groups have rows from several partitions.
 func rankedRowsTopology() (*topology.Builder, rankedRows) {
-	b, same, many := topology.New(), func(v string) string { return v }, store.FiniteKeys(1000)
+	b, same, many := topology.NewUnordered(), func(v string) string { return v }, store.FiniteKeys(1000)
 	in, group := b.Stream(migrateTopic("in")), func(k, v string) (string, string) { return k[len(k)-1:], v + k }
 	days := in.GroupByKey().Windowed(window.Tumbling(24*time.Hour)).Reduce("days", func(_, v string) string { return v }).
 		Regroup(func(k window.Key[string], v string) (string, string) { return group(k.Key, v) })
@@ -155,7 +155,7 @@ func TestPlanAndHealthNameARankingOfUpdates(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
 		b := binaryOf(w, "shop", func() *topology.Builder {
-			b, many := topology.New(), store.FiniteKeys(10)
+			b, many := topology.NewUnordered(), store.FiniteKeys(10)
 			counts := b.Stream(migrateTopic("in")).GroupByKey().Count("sold", many).Stream()
 			topology.Top(counts.GroupByKey(), "best", many, 3, func(n int64) int64 { return n })
 			return b
@@ -179,7 +179,7 @@ func TestSavepointConvertsRankedRowsAndNeedsNoTrackedRows(t *testing.T) {
 		many := store.FiniteKeys(1000)
 		as := func(app string, s serde.Serde[string], counts store.Bound) binary {
 			return binaryOf(w, app, func() *topology.Builder {
-				b := topology.New()
+				b := topology.NewUnordered()
 				rows := b.Table("rows", migrateTopic("in"), many).WithValue(s).
 					GroupBy(func(k, v string) (string, string) { return k[len(k)-1:], v + k })
 				stores = rankedRows{topology.TableTop(rows, "top", many, 2, strings.ToLower).Slots().Store(),
@@ -213,7 +213,7 @@ func TestReconcileDoesNotDoubtACountForItsNewTrackedRows(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
 		with := func(counts store.Bound, isWrong bool) binary {
 			return binaryOf(w, "shop", func() *topology.Builder {
-				b := topology.New()
+				b := topology.NewUnordered()
 				b.Table("rows", migrateTopic("in"), store.FiniteKeys(100)).
 					Filter(func(k, _ string) bool { return !isWrong || k != "0-1" }).
 					GroupBy(func(k, v string) (string, string) { return k[len(k)-1:], v }).Count("all", counts)

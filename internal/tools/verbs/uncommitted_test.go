@@ -40,7 +40,7 @@ func TestRestoreGivesATaskWithoutACommitNoClocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 				declare := func() *topology.Builder {
-					b := topology.New()
+					b := topology.NewUnordered()
 					group(b.Stream(plainTopic("in"))).Windowed(window.Tumbling(10 * time.Second)).Count("n").Stream().
 						ByKey(func(window.Key[string], int64) string { return "counted" }).To(plainTopic("out"))
 					return b
@@ -70,7 +70,7 @@ func TestRestoreGivesATaskWithoutACommitNoClocks(t *testing.T) {
 func TestRestoreKeepsTheStartOfATaskWithoutACommit(t *testing.T) {
 	savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 		declare := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(plainTopic("in"), topology.From(topology.Latest)).To(plainTopic("out"))
 			return b
 		}
@@ -91,7 +91,7 @@ func TestRestoreKeepsTheStartOfATaskWithoutACommit(t *testing.T) {
 func TestDualRunRefusesUnreadRecordsOfATaskWithoutACommit(t *testing.T) {
 	savepointWorld(t, map[string]int32{"in": 2, "between": 2, "out": 1}, func(w *apptest.World) {
 		old := binaryOf(w, "old", func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(plainTopic("in")).To(plainTopic("between"))
 			b.Stream(plainTopic("between")).To(plainTopic("out"))
 			return b
@@ -106,7 +106,7 @@ func TestDualRunRefusesUnreadRecordsOfATaskWithoutACommit(t *testing.T) {
 func TestDualRunAcceptsRecordsBeforeTheStartOfATaskWithoutACommit(t *testing.T) {
 	savepointWorld(t, map[string]int32{"in": 2, "between": 2, "out": 1}, func(w *apptest.World) {
 		old := binaryOf(w, "old", func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(plainTopic("in")).To(plainTopic("between"))
 			b.Stream(plainTopic("between"), topology.From(topology.Latest)).To(plainTopic("out"))
 			return b
@@ -121,7 +121,7 @@ func TestDualRunAcceptsRecordsBeforeTheStartOfATaskWithoutACommit(t *testing.T) 
 func TestDualRunNamesRecordsOfATopicWithoutAnyOffset(t *testing.T) {
 	savepointWorld(t, map[string]int32{"in": 1, "between": 1, "out": 1}, func(w *apptest.World) {
 		old := binaryOf(w, "old", func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(plainTopic("in")).To(plainTopic("between"))
 			b.Stream(plainTopic("between")).To(plainTopic("out"))
 			return b
@@ -136,7 +136,7 @@ func TestDualRunNamesRecordsOfATopicWithoutAnyOffset(t *testing.T) {
 
 func matching(opts ...topology.SourceOption) func() *topology.Builder {
 	return func() *topology.Builder {
-		b := topology.New()
+		b := topology.NewUnordered()
 		b.StreamMatching(plainTopic("all"), `in-.*`, 2, opts...).GroupByKey().Windowed(window.Tumbling(10 * time.Second)).
 			Count("n").Stream().ByKey(func(window.Key[string], int64) string { return "counted" }).To(plainTopic("out"))
 		return b
@@ -181,7 +181,7 @@ func TestRestoreNamesBothCausesOfATableWithoutOffsets(t *testing.T) {
 		_, err := w.Admin.AlterTopicConfigs(w.T.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &compact}}, "in")
 		w.OK(err)
 		declare := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Table("rows", plainTopic("in"), store.FiniteKeys(10), topology.SourceIsChangelog()).Store()
 			return b
 		}
@@ -212,12 +212,12 @@ func TestRestoreKeepsTheStartOfATopicThatAPatternTakesOver(t *testing.T) {
 	savepointWorld(t, map[string]int32{"in-a": 2, "out": 1}, func(w *apptest.World) {
 		latest := topology.From(topology.Latest)
 		old := binaryOf(w, "old", func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(plainTopic("in-a"), latest).To(plainTopic("out"))
 			return b
 		})
 		restored := binaryOf(w, "new", func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.StreamMatching(plainTopic("all"), `in-.*`, 2, latest).To(plainTopic("out"))
 			return b
 		})
@@ -235,7 +235,7 @@ func TestRestoreKeepsTheStartOfATopicThatAPatternTakesOver(t *testing.T) {
 func TestRestoreKeepsTheStartOfANewPattern(t *testing.T) {
 	savepointWorld(t, map[string]int32{"first": 1, "in-a": 2, "out": 1}, func(w *apptest.World) {
 		first := func() *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(plainTopic("first")).To(plainTopic("out"))
 			return b
 		}

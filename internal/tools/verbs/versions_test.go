@@ -38,7 +38,7 @@ func versionTopic(name string) topology.Topic[string, string] {
 
 // versionOf copies each topic to the next one.
 func versionOf(topics ...string) *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	for i, to := range topics[1:] {
 		b.Stream(versionTopic(topics[i])).To(versionTopic(to))
 	}
@@ -193,7 +193,7 @@ func TestNextBuildAfterACutoverUsesOnlyTheRealSubject(t *testing.T) {
 		b.ok("dualrun", "cutover", "v2", "--execute")
 		w.OK(live.Stop())
 		reg, fake := registrytest.New()
-		next := topology.New()
+		next := topology.NewUnordered()
 		next.Stream(versionTopic("in")).
 			To(topology.NewTopic("out", serde.String(), jsonschema.For[string](reg, registry.AutoRegister())))
 		w.Start(next, w.Config(dualrunName)).Ready()
@@ -287,7 +287,7 @@ func TestSinkOfTheLiveVersionWritesEachRowOnce(t *testing.T) {
 func TestDeadLettersOfADualRunAreNotReplayedUnasked(t *testing.T) {
 	versionWorld(t, func(w *apptest.World, _ binary) {
 		version := func(err error) *topology.Builder {
-			b := topology.New()
+			b := topology.NewUnordered()
 			b.Stream(versionTopic("in")).TryMapValues(func(v string) (string, error) { return v, err },
 				topology.OnError(topology.DeadLetter("mid"))).To(versionTopic("out"))
 			return b

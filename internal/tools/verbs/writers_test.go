@@ -443,7 +443,7 @@ func TestResumeRefusesAVersionWhoseInputIsDeleted(t *testing.T) {
 }
 
 func copiesInTwoSteps() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(tallyTopic("in")).To(tallyTopic("mid"))
 	b.Stream(tallyTopic("mid")).To(tallyTopic("out"))
 	return b
@@ -503,7 +503,7 @@ func TestRetirementFindsResultsFromAfterThePlanOfTheRestore(t *testing.T) {
 }
 
 func copiesDirectly() *topology.Builder {
-	b := topology.New()
+	b := topology.NewUnordered()
 	in := b.Stream(tallyTopic("in"))
 	in.To(tallyTopic("mid"))
 	in.To(tallyTopic("out"))

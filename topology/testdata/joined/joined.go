@@ -11,7 +11,7 @@ import (
 
 // Build declares it.
 func Build() (*topology.Topology, error) {
-	b, hours := topology.New(), window.Tumbling(time.Hour)
+	b, hours := topology.NewUnordered(), window.Tumbling(time.Hour)
 	add := func(x, y int64) int64 { return x + y }
 	b.Stream(topology.NewTopic("orders", serde.String(), serde.Int64())).
 		Join("charged", b.Stream(topology.NewTopic("fees", serde.String(), serde.Int64())), window.Within(time.Minute), add).

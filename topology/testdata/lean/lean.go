@@ -11,7 +11,7 @@ type order struct{ Cents int64 }
 
 // Build declares it.
 func Build() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Stream(topology.NewTopic("orders", serde.String(), serde.JSON[order]())).
 		Filter(func(_ string, o order) bool { return o.Cents > 0 }).
 		GroupByKey().

@@ -35,7 +35,7 @@ var (
 )
 
 func mall() (*topology.Topology, error) {
-	b := topology.New()
+	b := topology.NewUnordered()
 	b.Default(events)
 	seen := b.Stream(topology.NewTopic("events", text, events)).
 		Deduplicate("seen", time.Hour, func(_ string, e event) string { return e.ID })
