@@ -134,8 +134,9 @@ func (j *judge) judgeExactly(n *node, ref *reference) error {
 			return err
 		}
 	}
-	if got, want := len(j.topics[n.via()]), len(ref.results[n.via()]); got != want {
-		return fmt.Errorf("%w: %s has %d records, and one log gives %d", ErrMissing, n.via(), got, want)
+	due, early := ref.dueAndEarly(n.via())
+	if got := len(j.topics[n.via()]); got < len(due) || got > len(due)+len(early) {
+		return fmt.Errorf("%w: %s has %d records, and one log gives %d", ErrMissing, n.via(), got, len(due))
 	}
 	switch like := j.exactLikeness(n, ref); like {
 	case unlike:

@@ -43,6 +43,30 @@ func TestCheckExactFindsAResultThatIsNotDue(t *testing.T) {
 	}
 }
 
+// The unmatched record of c keeps the window of b open in one log, but not in a task without c.
+// The input has not passed the window of d, so no task may close that.
+func TestWindowBehindTheHoldOfAnotherTaskMayClose(t *testing.T) {
+	const joined = "Builder.Stream Builder.Stream Stream.OuterJoin Stream.GroupByKey Grouped.Windowed " +
+		"Windowed.Count WindowTable.Final"
+	one := example(joined, "0/b@5.5 1/b@5.8 0/c@6.1 0/d@9.2 1/d@9.5", func(c []choice) { c[4].span = 1000 })
+	for c, want := range map[*Case]string{one: "", inTwoPartitions(one): "bc"} {
+		c.IsOrdered = true
+		ref, err := c.referenceWithoutEnd(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		due, early := ref.dueAndEarly("out-n06")
+		keys := ""
+		for _, r := range early {
+			keys += c.nodes[6].decoded(r).key
+		}
+		if len(due) > 0 || keys != want {
+			t.Errorf("%d partitions: %d results are due, and those of %q may come; want 0 and %q",
+				c.partitions, len(due), keys, want)
+		}
+	}
+}
+
 func TestWindowsAfterHeldUpdatesAreExact(t *testing.T) {
 	const throttled = "Builder.Table Table.Throttle Table.Stream "
 	for rest, want := range map[string]bool{

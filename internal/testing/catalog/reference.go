@@ -50,10 +50,43 @@ func (c *Case) referenceWithoutEnd(backlog int) (*reference, error) {
 	}
 	ref := c.harmfulExceptionsOf(top)
 	ref.results = map[string][]result{}
-	for topic, results := range whole.results {
-		ref.results[topic] = slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.burst < 0 })
+	for _, n := range c.nodes {
+		mayBeEarly := c.earlyResultsOf(n)
+		for _, topic := range []string{n.output(), n.via()} {
+			ref.results[topic] = slices.DeleteFunc(slices.Clone(whole.results[topic]),
+				func(r result) bool { return r.burst < 0 && !mayBeEarly(n.decoded(r.Record)) })
+		}
 	}
 	return ref, nil
+}
+
+// earlyResultsOf returns a test for results that the input has made due, but that the reference
+// sends only at its end. There, a record that an operator holds keeps back the clocks of all keys
+// downstream. In a task that has no such record they go on, so it may send these results.
+func (c *Case) earlyResultsOf(n *node) func(rec) bool {
+	isHeldBack := func(m *node) bool { return m.has(holds) && m.isBehind }
+	if c.partitions == 1 || !n.follows(isHeldBack) {
+		return func(rec) bool { return false }
+	}
+	newest := slices.Max(c.newestByBurst(n))
+	return func(r rec) bool {
+		if n.has(closes) {
+			return r.end+n.windows.grace <= newest
+		}
+		return r.time <= newest
+	}
+}
+
+// dueAndEarly divides the results of a topic into those that must come and those that may.
+func (ref *reference) dueAndEarly(topic string) (due, early []Record) {
+	for _, r := range ref.results[topic] {
+		if r.burst >= 0 {
+			due = append(due, r.Record)
+		} else {
+			early = append(early, r.Record)
+		}
+	}
+	return due, early
 }
 
 // exceptions returns a reference without results, which is enough for likeness. It runs nothing.

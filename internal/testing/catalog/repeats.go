@@ -4,6 +4,7 @@ package catalog
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -35,11 +36,17 @@ func (c *Case) CheckRepeated(o Observed) error {
 		if !n.isTapped || n.follows(j.mayChangeByRepeats) {
 			continue
 		}
-		var wanted []Record
-		for _, r := range ref.results[n.output()] {
-			wanted = append(wanted, r.Record)
+		due, early := ref.dueAndEarly(n.output())
+		got, want := n.lastValues(j.topics[n.output()]), n.lastValues(due)
+		// An early result may be missing. In a table, it may also have replaced the row that is due.
+		for _, r := range early {
+			x := n.decoded(r)
+			isOptional := func(marks, _ rec) bool {
+				return marks == n.unchangedByRepeats(x) || n.out.isTable() && marks.name == x.name
+			}
+			maps.DeleteFunc(got, isOptional)
+			maps.DeleteFunc(want, isOptional)
 		}
-		got, want := n.lastValues(j.topics[n.output()]), n.lastValues(wanted)
 		for marks, w := range want {
 			if g, ok := got[marks]; !ok || sumOf(g.value) < sumOf(w.value) {
 				return fmt.Errorf("%v: %w: one log gives %v, and it has sent nothing with those marks and that sum or more",
@@ -67,15 +74,21 @@ func (n *node) lastValues(outputs []Record) map[rec]rec {
 	}
 	largest := map[rec]rec{}
 	for _, r := range records {
-		marks := r.with(valueOf(marksOf(r.value), 0))
-		if n.out.isTable() {
-			marks.time = 0
-		}
+		marks := n.unchangedByRepeats(r)
 		if sumOf(r.value) >= sumOf(largest[marks].value) {
 			largest[marks] = r
 		}
 	}
 	return largest
+}
+
+// unchangedByRepeats returns a result without its sum, and a row also without its time.
+func (n *node) unchangedByRepeats(r rec) rec {
+	marks := r.with(valueOf(marksOf(r.value), 0))
+	if n.out.isTable() {
+		marks.time = 0
+	}
+	return marks
 }
 
 // mayChangeByRepeats reports whether second copies of records can give a node other marks, or a
