@@ -32,7 +32,7 @@ func buildMain(t *testing.T) string {
 // buildRelease builds the program with the latest release.
 func buildRelease(t *testing.T) string {
 	const state = "internal/testing/everystate"
-	files := make(map[string]string)
+	files := map[string]string{state + "/builders.go": "testdata/builders.go"}
 	for dir, pattern := range map[string]string{
 		"program":          "program/*.go",
 		state:              root + "/" + state + "/topology*.go",

@@ -24,12 +24,12 @@ import (
 var (
 	withoutBase   = flag.Bool("without-base", false, "run only the parts that other flags add")
 	isStrict      = flag.Bool("strict", false, "with -without-base, begin with NewStrict")
-	isOrdered     = flag.Bool("ordered", false, "make the topology Ordered")
+	isOrdered     = flag.Bool("ordered", false, "with -without-base, take records in order")
 	extended      = flag.Bool("extended", false, "add the extension")
 	stallAt       = flag.String("stall", "", "never finish the work of the moment with this name")
 	withTables    = flag.Bool("tables", false, "add the part with grouped tables")
 	withPayments  = flag.Bool("payments", false, "add the part on which scripts run commands")
-	withTrades    = flag.Bool("trades", false, "add the part with Ordered")
+	withTrades    = flag.Bool("trades", false, "with -without-base, add the part that takes records in order")
 	tradesVersion = flag.String("trades-version", "", "an earlier version of that part")
 	registryURL   = flag.String("registry", "", "add state in the formats of the schema registry at this URL")
 	withSales     = flag.Bool("sales", false, "add a join and a count behind a repartition topic")
@@ -43,11 +43,10 @@ func build(b *topology.Builder, app string) (*topology.Topology, error) {
 	switch {
 	case *isStrict:
 		b = topology.NewStrict(everystate.TradesIdle)
+	case *isOrdered || *withTrades:
+		b = everystate.Ordered(0)
 	case *withoutBase:
-		b = topology.NewUnordered()
-	}
-	if *isOrdered {
-		b.Ordered()
+		b = everystate.Unordered()
 	}
 	if *registryURL != "" {
 		reg, err := registry.New(*registryURL)

@@ -2,7 +2,7 @@
 // each release stored for it. Tests across releases use it: see internal/stored-formats.md.
 package everystate
 
-// The files topology*.go are also compiled against the latest release, without the others.
+// The files topology*.go are also compiled against the latest release, without the others: see builders.go.
 
 import (
 	"fmt"
@@ -27,7 +27,7 @@ type program struct {
 
 // Topology declares the application. It calls peek for each event.
 func Topology(app string, peek func(key, value string)) *topology.Builder {
-	p := &program{Builder: topology.NewUnordered(), app: app}
+	p := &program{Builder: Unordered(), app: app}
 	p.events = p.Stream(p.topic("events")).Peek(peek)
 	p.aggregates()
 	p.windows()

@@ -100,10 +100,9 @@ const (
 // tick is the value of a record that only advances its partition.
 const tick = "tick"
 
-// AddTrades makes a topology Ordered, and adds state that shows any record that is lost, repeated
-// or out of order. The value of a trade is a share, a space and a bid.
+// AddTrades adds state that shows any record that is lost, repeated or out of order. b must take
+// records in order. The value of a trade is a share, a space and a bid.
 func AddTrades(b *topology.Builder, app, version string) *topology.Builder {
-	b.Ordered()
 	p := &program{Builder: b, app: app}
 	trades := p.Stream(p.topic("trades")).FilterValues(func(v string) bool { return v != tick })
 	byShare := func(prefix string) stream {

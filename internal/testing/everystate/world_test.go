@@ -134,8 +134,8 @@ func (w *releaseWorld) topology() *topology.Builder {
 	switch {
 	case app == everystate.Strict:
 		b = topology.NewStrict(everystate.TradesIdle)
-	case app == peeked:
-		b.Ordered()
+	case app == peeked || w.driver.Scope == everystate.TradesOnly:
+		b = everystate.Ordered(0)
 	case w.driver.Scope.HasBase():
 		b = everystate.Topology(app, func(_, _ string) {})
 	}

@@ -38,7 +38,7 @@ func init() { invariants.Enabled = false }
 // fails, see internal/stored-formats.md.
 func TestStateIsWrittenAsByTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range tier.Pick([]string{"app", "tables", "sorted"}, []string{"app", "tables", "sorted", "stopped", "calls"}) {
+	for _, name := range tier.Pick([]string{"app", "tables", "strict"}, []string{"app", "tables", "strict", "stopped", "calls"}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runRelease(t, everystate.Latest, name, (*releaseWorld).writeAgain)
