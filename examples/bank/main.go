@@ -69,7 +69,7 @@ func (b *booking) Process(ctx *processor.Context[string, receipt], r processor.R
 }
 
 func bank() (*topology.Topology, store.KeyValueHandle[string, receipt], error) {
-	b := topology.New()
+	b := topology.NewStrict(0) // the bank writes all its inputs itself, so nothing needs to wait
 	b.Default(serde.JSON[receipt]())
 	receipts := b.Stream(transfers).
 		Deduplicate("seen", retryWithin, func(id string, _ transfer) string { return id }).

@@ -78,12 +78,3 @@ var _ = func() any {
 	cities := topology.JSONTopic[string]("cities").LoadFirst()
 	return cities
 }
-
-var _ = func(config *kolk.Config) any {
-	b := topology.New()
-	b.Ordered()
-	config.MaxIdle = 2 * time.Second
-	config.MaxAhead = time.Minute
-	hours := window.Tumbling(time.Hour).Grace(time.Minute) // each window needs its own Grace
-	return hours
-}

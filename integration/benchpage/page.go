@@ -48,7 +48,7 @@ var templates = template.Must(template.New("page").Funcs(template.FuncMap{
 	},
 }).Parse(pageText))
 
-// orderedQueries names the Nexmark queries that use Ordered, as in "q4, q6 and q9".
+// orderedQueries names the Nexmark queries that run in order, as in "q4, q6 and q9".
 func orderedQueries() string {
 	var names []string
 	for _, q := range nexmark.Queries {

@@ -12,7 +12,7 @@ type Query struct {
 	Name    string
 	Differs string // how the work of kolk and Flink differs, if it does
 
-	IsOrdered bool // kolk's query calls Builder.Ordered
+	IsOrdered bool // kolk runs the query in event-time order
 
 	pkg     string // in examples/nexmark
 	updates bool   // kolk's result is the last value of each key, and not all records

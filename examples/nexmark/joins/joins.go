@@ -93,7 +93,6 @@ func q4(j nexmark.Job) {
 		Category int64 `json:"category"`
 		Average  int64 `json:"average"`
 	}
-	j.Ordered() // fewer bids wait for their auctions in a store
 	sales(j).
 		GroupByKey().
 		Reduce("winners", all, func(a, b sale) sale {
@@ -123,7 +122,6 @@ func q9(j nexmark.Job) {
 		BidTime  int64  `json:"bid_time"`
 		BidExtra string `json:"bid_extra"`
 	}
-	j.Ordered() // otherwise most bids of a backlog overtake their auctions, and wait in a store
 	events := j.Read[event]()
 	bids := nexmark.Only(events, func(e event) *nexmark.Entry { return e.Bid })
 	auctions := nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction })
@@ -160,7 +158,6 @@ func q20(j nexmark.Job) {
 		Category     int64  `json:"category"`
 		AuctionExtra string `json:"auction_extra"`
 	}
-	j.Ordered() // fewer bids wait for their auctions in a store
 	events := j.Read[event]()
 	bids := nexmark.Only(events, func(e event) *nexmark.Bid { return e.Bid })
 	auctions := nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction }).

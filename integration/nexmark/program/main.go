@@ -14,6 +14,7 @@ import (
 	"maps"
 	"os"
 	"runtime/pprof"
+	"slices"
 	"strings"
 
 	"github.com/kolkstreams/kolk"
@@ -25,6 +26,10 @@ var queries = map[string]func(nexmark.Job){}
 
 var workers = 2
 
+// No result depends on event-time order. But without it, most bids of a backlog overtake their
+// auctions in these queries, and wait in a store.
+var orderedQueries = []string{"q4", "q9", "q20"}
+
 func register(more map[string]func(nexmark.Job)) { maps.Copy(queries, more) }
 
 func build(query string, j nexmark.Job) (*topology.Topology, error) {
@@ -32,6 +37,9 @@ func build(query string, j nexmark.Job) (*topology.Topology, error) {
 		return nil, fmt.Errorf("this program has no query %q", query)
 	}
 	j.Builder = topology.NewUnordered()
+	if slices.Contains(orderedQueries, query) {
+		j.Builder = topology.NewStrict(0)
+	}
 	queries[query](j)
 	return j.Build()
 }

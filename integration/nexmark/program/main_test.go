@@ -40,7 +40,7 @@ func TestQueriesEqualSQL(t *testing.T) {
 	}
 }
 
-// The benchmark page names the queries that use Ordered.
+// The benchmark page names the queries that run in event-time order.
 func TestListSaysWhichQueriesAreOrdered(t *testing.T) {
 	for _, q := range nexmark.Queries {
 		top, err := build(q.Name, model.Job{Events: "events", Side: "side", Results: "results"})
@@ -48,7 +48,7 @@ func TestListSaysWhichQueriesAreOrdered(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := graph.GraphOf(top).IsOrdered; got != q.IsOrdered {
-			t.Errorf("%s: Ordered is %v in examples/nexmark, and %v in nexmark.Queries", q.Name, got, q.IsOrdered)
+			t.Errorf("%s: IsOrdered is %v in the program, and %v in nexmark.Queries", q.Name, got, q.IsOrdered)
 		}
 	}
 }
