@@ -258,7 +258,7 @@ type Notice struct{ Subject, Problem, Remedy string }
 
 // NoticeHealth is a notice with its kind. docs/notices.md lists the kinds.
 type NoticeHealth struct {
-	Kind                     string // such as "order"; later releases may add kinds
+	Kind                     string // such as "keys"; later releases may add kinds
 	Severity                 string // "critical", "warning" or "info"
 	Subject, Problem, Remedy string // as in Notice
 	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.

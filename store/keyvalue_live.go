@@ -36,7 +36,6 @@ func openKeyValue[K comparable, V any](d *state.Decl, env state.Env, key, value 
 // Get returns the value and whether there is one.
 func (s *keyValue[K, V]) Get(key K) (V, bool) {
 	name := s.keys.encode(key)
-	s.rows.Announce(name, true)
 	value, cell, at, ok := s.rows.Last(name)
 	ok = ok && !s.rows.Gone(at)
 	return s.values.get(name, value, cell, ok), ok
@@ -62,32 +61,23 @@ func (s *keyValue[K, V]) PutAt(key K, value V, at time.Time) { s.put(key, value,
 func (s *keyValue[K, V]) put(key K, value V, at int64) {
 	var e rows.Entry
 	name := s.keys.encode(key)
-	isWatched := s.rows.Announce(name, false)
 	b := s.values.prepare(name, value)
 	s.rows.NoteWrite()
 	s.rows.Blind(&e, name)
 	s.values.put(&e, value, b, at)
-	if isWatched {
-		s.rows.Watcher.Wrote(name)
-	}
 }
 
 // Delete removes the entry.
 func (s *keyValue[K, V]) Delete(key K) {
 	name := s.keys.encode(key)
-	isWatched := s.rows.Announce(name, false)
 	s.rows.NoteWrite()
 	s.rows.Set(name, nil, s.rows.Env().Now())
-	if isWatched {
-		s.rows.Watcher.Wrote(name)
-	}
 }
 
 // Update replaces the value by the result of f, which may use the store.
 func (s *keyValue[K, V]) Update(key K, f func(old V, ok bool) (V, bool)) {
 	var e rows.Entry
 	name := s.keys.encode(key)
-	isWatched := s.rows.Announce(name, true)
 	value, cell, at, ok := s.rows.Open(&e, name)
 	ok = ok && !s.rows.Gone(at)
 	if v, keep := f(s.values.get(e.Name(), value, cell, ok), ok); keep {
@@ -97,16 +87,12 @@ func (s *keyValue[K, V]) Update(key K, f func(old V, ok bool) (V, bool)) {
 		s.rows.NoteWrite()
 		s.rows.Write(&e, nil, s.rows.Env().Now())
 	}
-	if isWatched {
-		s.rows.Watcher.Wrote(e.Name())
-	}
 }
 
 // Lookup returns the value and its time. It also returns the expired entry for which Env.Deleted is
 // being called.
 func (s *keyValue[K, V]) Lookup(key K) (v V, at int64, ok bool) {
 	name := s.keys.encode(key)
-	s.rows.Announce(name, true)
 	value, cell, at, ok := s.rows.Last(name)
 	if !ok || s.rows.Gone(at) && !s.rows.IsShown(name) {
 		return v, 0, false
@@ -117,7 +103,6 @@ func (s *keyValue[K, V]) Lookup(key K) (v V, at int64, ok bool) {
 // Last returns the value and its time, even if the entry has expired.
 func (s *keyValue[K, V]) Last(key K) (V, int64, bool) {
 	name := s.keys.encode(key)
-	s.rows.Announce(name, true)
 	value, cell, at, ok := s.rows.Last(name)
 	return s.values.get(name, value, cell, ok), at, ok
 }
@@ -132,12 +117,8 @@ func (s *keyValue[K, V]) Encoded(key K) (value []byte, ok bool) {
 func (s *keyValue[K, V]) Modify(key K, f func(old V, at int64, ok bool) (V, int64, bool)) {
 	var e rows.Entry
 	name := s.keys.encode(key)
-	isWatched := s.rows.Announce(name, true)
 	value, cell, at, ok := s.rows.Renew(&e, name)
 	s.values.modify(&e, value, cell, at, ok, f)
-	if isWatched {
-		s.rows.Watcher.Wrote(e.Name())
-	}
 }
 
 // DecodeKey decodes a key.

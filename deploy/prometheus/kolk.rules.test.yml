@@ -340,16 +340,16 @@ tests:
   - name: one sample fires at once, and for five minutes
     interval: 1m
     input_series:
-      - series: &order 'kolk_notices_by_kind{application="shop",instance="a",kind="order",severity="warning",wrong_results="true"}'
+      - series: &order 'kolk_notices_by_kind{application="shop",instance="a",kind="out-of-order",severity="warning",wrong_results="true"}'
         values: 0x9 1 0x80
     alert_rule_test:
       - {alertname: KolkWrongResults, eval_time: 9m, exp_alerts: []}
       - alertname: KolkWrongResults
         eval_time: 10m
         exp_alerts: &fires
-          - exp_labels: {application: shop, kind: order, severity: warning}
+          - exp_labels: {application: shop, kind: out-of-order, severity: warning}
             exp_annotations: &annotations
-              summary: "results of shop may be wrong: it has had the notice order"
+              summary: "results of shop may be wrong: it has had the notice out-of-order"
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkwrongresults
       - {alertname: KolkWrongResults, eval_time: 14m, exp_alerts: *fires}
       - {alertname: KolkWrongResults, eval_time: 16m, exp_alerts: []}
@@ -367,7 +367,7 @@ tests:
     interval: 1m
     input_series:
       - {series: *order, values: 1x20}
-      - series: 'kolk_notices_by_kind{application="shop",instance="b",kind="order",severity="warning",wrong_results="true"}'
+      - series: 'kolk_notices_by_kind{application="shop",instance="b",kind="out-of-order",severity="warning",wrong_results="true"}'
         values: 2x20
       - series: 'kolk_notices_by_kind{application="shop",instance="a",kind="keys",severity="warning",wrong_results="true"}'
         values: 0x20
@@ -386,58 +386,11 @@ tests:
       - alertname: KolkWrongResults
         eval_time: 5m
         exp_alerts:
-          - {exp_labels: {application: shop, kind: order, severity: warning}, exp_annotations: *annotations}
+          - {exp_labels: {application: shop, kind: out-of-order, severity: warning}, exp_annotations: *annotations}
           - exp_labels: {application: bank, kind: second-writer, severity: warning}
             exp_annotations:
               summary: "results of bank may be wrong: it has had the notice second-writer"
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkwrongresults
-
-  - name: one slow record fires at once, and for 15 minutes; partitions give one alert
-    interval: 1m
-    input_series:
-      - series: &prices 'kolk_input_overdue_records_total{application="shop",instance="a",topic="prices",partition="0"}'
-        values: 0x69 1x80
-      - series: 'kolk_input_overdue_records_total{application="shop",instance="b",topic="prices",partition="1"}'
-        values: 0x69 4x80
-      - series: 'kolk_input_overdue_records_total{application="shop",instance="a",topic="orders",partition="0"}'
-        values: 0x150
-    alert_rule_test:
-      - {alertname: KolkSlowProducer, eval_time: 69m, exp_alerts: []}
-      - alertname: KolkSlowProducer
-        eval_time: 70m
-        exp_alerts: &slow
-          - exp_labels: {application: shop, topic: prices, severity: warning}
-            exp_annotations:
-              summary: "records of prices reached Kafka too late or out of order, so joins or sessions of shop may be wrong"
-              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkslowproducer
-      - {alertname: KolkSlowProducer, eval_time: 83m, exp_alerts: *slow}
-      - {alertname: KolkSlowProducer, eval_time: 86m, exp_alerts: []}
-
-  - name: the counter is above 0 at its first scrape
-    interval: 1m
-    input_series:
-      - {series: *prices, values: _x10 3x80}
-    alert_rule_test:
-      - {alertname: KolkSlowProducer, eval_time: 9m, exp_alerts: []}
-      - {alertname: KolkSlowProducer, eval_time: 10m, exp_alerts: *slow}
-      - {alertname: KolkSlowProducer, eval_time: 26m, exp_alerts: []}
-
-  - name: the task moves away after one scrape
-    interval: 1m
-    input_series:
-      - {series: *prices, values: _x10 3 stale}
-    alert_rule_test:
-      - {alertname: KolkSlowProducer, eval_time: 24m, exp_alerts: *slow}
-
-  - name: a task that reopens fires only if it counts again, and missed scrapes do not fire
-    interval: 1m
-    input_series:
-      - {series: *prices, values: 5x69 stale _x6 5x62 0x9 2x5}
-    alert_rule_test:
-      - {alertname: KolkSlowProducer, eval_time: 88m, exp_alerts: []}
-      - {alertname: KolkSlowProducer, eval_time: 135m, exp_alerts: []}
-      - {alertname: KolkSlowProducer, eval_time: 145m, exp_alerts: []}
-      - {alertname: KolkSlowProducer, eval_time: 152m, exp_alerts: *slow}
 
   - name: the lag of a global table grows, stays, and ends
     interval: 1m
@@ -469,7 +422,7 @@ tests:
     input_series:
       - series: 'kolk_notices_by_kind{application="shop",instance="a",kind="denied-topic",severity="info",wrong_results="false"}'
         values: 0x4 1x15 0x5
-      - series: 'kolk_notices_by_kind{application="shop",instance="b",kind="order",severity="warning",wrong_results="true"}'
+      - series: 'kolk_notices_by_kind{application="shop",instance="b",kind="out-of-order",severity="warning",wrong_results="true"}'
         values: 1x25
     alert_rule_test:
       - {alertname: KolkGlobalTableStuck, eval_time: 14m, exp_alerts: []}

@@ -220,23 +220,6 @@ groups:
           summary: "results of {{ $labels.application }} may be wrong: it has had the notice {{ $labels.kind }}"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkwrongresults
 
-      - alert: KolkSlowProducer
-        # One record is enough, so there is no "for". increase() misses what a task has counted before its first scrape,
-        # so the second part takes the series that are new.
-        expr: >-
-          max by (application, topic) (
-            increase(kolk_input_overdue_records_total[15m]) > 0
-            or (
-              max_over_time(kolk_input_overdue_records_total[15m]) > 0
-              unless last_over_time(kolk_input_overdue_records_total[1h] offset 15m)
-            )
-          )
-        labels:
-          severity: warning
-        annotations:
-          summary: "records of {{ $labels.topic }} reached Kafka too late or out of order, so joins or sessions of {{ $labels.application }} may be wrong"
-          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkslowproducer
-
       - alert: KolkGlobalTableStuck
         # resets() counts how often the lag has fallen. It does so in a table that is loading, or that keeps up with a busy topic.
         expr: >-

@@ -24,7 +24,6 @@ type parts struct {
 	calls   inflight.Calls
 	clocks  clocks.Clocks
 	readers readers.Set
-	samples Samples
 }
 
 // Current returns the record that is being processed, and the node that has it.
@@ -53,6 +52,3 @@ func (t *Task) Clocks() *clocks.Clocks { return &t.clocks }
 
 // Readers returns what decodes the records of the inputs.
 func (p *parts) Readers() *readers.Set { return &p.readers }
-
-// Samples returns what looks for reads that order has changed.
-func (p *parts) Samples() *Samples { return &p.samples }

@@ -80,7 +80,6 @@ func (t *Task) Committed() (err error) {
 	t.stores.Committed()
 	t.calls.Committed()
 	t.drops.Committed()
-	t.samples.reviewSamples()
 	t.queues.Committed()
 	t.clocks.Committed()
 	t.carried.Committed()

@@ -8,7 +8,6 @@
 //	graph      the built topology, and what its operators declare
 //	meta       what a task stores beside rows: the metadata of offsets and checkpoints
 //	keycheck   samples of keys, for notices
-//	witness    proof that order has changed a read, for a notice
 //	replica    the local stores of a task, and their restore
 //	progress   watermarks, surveys and barriers
 //	upgrade    compares existing state with the topology

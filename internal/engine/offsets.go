@@ -58,7 +58,6 @@ func (t *Task) meta(input int) meta.Meta {
 	t.carried.Save(input, t.queues.Next(input), &m)
 	m.Source.ConfluentKeys = t.env.ConfluentKeys
 	marks := new(meta.Marks)
-	t.samples.lags[input].shareLag(marks)
 	t.clocks.Save(input, &m, marks)
 	return m
 }

@@ -50,7 +50,5 @@ func (t *Task) openParts() error {
 		Current: &t.current, Carried: &t.carried, Drops: &t.drops, Clocks: &t.clocks, App: e.App, Log: e.Log,
 		Plan: e.Plan, SkipRecords: e.SkipRecords, MaxIdle: e.MaxIdle, MaxAhead: e.MaxAhead, Leeway: e.Leeway,
 		Wall: e.Wall, Partitions: e.Partitions, CheckGrowth: e.CheckGrowth})
-	t.samples = Samples{env: e, sub: t.Sub, queues: t.queues, current: &t.current, stores: &t.stores, clocks: &t.clocks,
-		lags: make([]sourceLag, len(t.Sub.Inputs))}
 	return nil
 }

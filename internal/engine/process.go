@@ -102,7 +102,6 @@ func (t *Task) processRecord(now int64) (did bool) {
 func (t *Task) take(i int) {
 	t.clocks.Take(i)
 	t.readers.Take(i)
-	t.samples.noteRecord(i)
 	if t.env.Trace != nil {
 		t.traced = t.env.Trace(t.current.Rec())
 	}

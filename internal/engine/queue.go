@@ -20,7 +20,6 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	t.queues.Start(input, next, end, &m, trusted)
 	t.carried.Start(input, next, &m)
 	t.drops.Start(&m)
-	t.samples.start(input, &m)
 	t.clocks.Start(input, &m, t.hasBegun)
 }
 

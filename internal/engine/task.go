@@ -53,8 +53,6 @@ type Env struct {
 	KeepsAborted bool
 	// Plan says which clocks have limits. If it is nil, the sub-topology counts as the whole graph.
 	Plan *progress.Plan
-	// WatchesOrder is set if the task looks for reads that order has changed: see witnesses.go.
-	WatchesOrder bool
 	// HasOldEnds is set if the ends that come with fetches may be out of date: see input/ends.go.
 	// That is so with brokers, where the wall clock is real too. So it also turns on the delays of
 	// producers, the distrust of future times, and the wait of wall timers: see mostAtEnd, distrusts
@@ -247,7 +245,6 @@ func (t *Task) Begin() (err error) {
 		}
 	}
 	t.clocks.Begin()
-	t.samples.watchOrder()
 	if dirty, _, _ := t.stores.UnwrittenBytes(); dirty > 0 {
 		t.hasUncommitted = true
 	}

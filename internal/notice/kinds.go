@@ -143,15 +143,6 @@ var (
 	// The event time of an input is in January 1970, as if seconds were taken for milliseconds.
 	// Subject: `unit of event time of orders/3`
 	TimeUnit = defineRisk("time-unit", Info)
-	// Without `Ordered`, a record has got another row of a table than the one that was valid at its
-	// event time, has found an entry after its TTL, or has canceled a timer that was due. To
-	// correct earlier results, reprocess their input. The notice ends about five minutes later. kolk
-	// checks only a sample of the keys. It cannot check the TTLs of collections and rankings, or
-	// operators downstream of processors, windows, `Deduplicate`, calls or joins of streams. Nor
-	// can it check the TTL of a table that such an operator looks up.
-	// Subject: `order at operator price (main.go:31)`
-	// See: event-time.md#if-you-use-new
-	Order = defineWrong("order", Warning)
 	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names
 	// a `MaxIdle` that would have covered them, and ends five minutes after the last one. With
 	// `NewStrict`, only records count that can have changed a join or a session, and for a partition
@@ -160,7 +151,7 @@ var (
 	// a tombstone. An import of records that are older than those already processed gives the notice
 	// too.
 	// Subject: `order of input orders/3`, `tombstones of input prices/3`
-	// See: alerts.md#kolkslowproducer
+	// See: alerts.md#kolkwrongresults
 	OutOfOrder = defineWrong("out-of-order", Warning)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
 	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track

@@ -15,12 +15,8 @@ import (
 // and the row counts as deleted.
 type Lookup[K comparable, V any] func(r *engine.Rec, k K) (v V, at int64, ok, done bool)
 
-// Viewed makes a lookup the engine.RowView of a join, and returns the lookup for its records.
+// Viewed returns the lookup for the records of a join.
 func Viewed[K comparable, V any](t *engine.Context, join *graph.Node, lookup Lookup[K, V]) Lookup[K, V] {
-	t.Samples().SetRowView(join, func(key any) (row any, ok bool) {
-		row, _, ok, _ = lookup(nil, key.(K))
-		return row, ok
-	})
 	if !join.CountsNewerRows {
 		return lookup
 	}

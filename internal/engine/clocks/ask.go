@@ -3,9 +3,8 @@ package clocks
 import "github.com/kolkstreams/kolk/internal/engine/progress"
 
 // Needs returns when the clocks and the queues want a survey. Call it often: it also notes since
-// when clocks and inputs stall. wantsSurveys says that something else in the task needs one
-// now and then.
-func (cs *Clocks) Needs(now int64, wantsSurveys bool) Needs {
+// when clocks and inputs stall.
+func (cs *Clocks) Needs(now int64) Needs {
 	n := NoNeeds()
 	cs.agenda.endEmptyHolds()
 	cs.limits.noteMoves(now)
@@ -20,9 +19,6 @@ func (cs *Clocks) Needs(now int64, wantsSurveys bool) Needs {
 	n.Survey.IsUrgent = n.Survey.IsUrgent || cs.goals.ending.round != nil
 	if cs.isOrdered {
 		cs.limits.needsOfOrder(now, &n)
-	}
-	if wantsSurveys {
-		n.Survey.At = min(n.Survey.At, cs.limits.surveys.asked[0]+surveyAtRest)
 	}
 	for _, g := range cs.limits.active {
 		cs.limits.needsOfLimit(g, &n)

@@ -141,7 +141,7 @@ func (s *simulation) finish() {
 		s.fetch()
 		s.run(simMostSteps)
 		s.commit()
-		n := s.clocks.Needs(s.now, false)
+		n := s.clocks.Needs(s.now)
 		if n.Survey.IsUrgent || n.Ends.IsUrgent || min(n.Survey.At, n.Ends.At) <= s.now {
 			s.ask()
 			s.answer()

@@ -219,7 +219,7 @@ func (s *simulation) ask() {
 		return
 	}
 	s.note("ask", s.now)
-	s.clocks.Needs(s.now, false)
+	s.clocks.Needs(s.now)
 	s.asked = &simSurvey{question: s.clocks.Question(s.now), upstream: s.upstream}
 	var all []progress.Partition
 	for _, in := range s.graph.Inputs() {

@@ -38,16 +38,8 @@ func (view View) FurthestGoal() int64 { return view.goals.ending.furthestGoal() 
 // NextStepToGoal returns the event time to which Clocks.StepToGoal would advance, or Never.
 func (view View) NextStepToGoal() int64 { return view.goals.nextStop() }
 
-// IsFuture reports whether an event time is later than the wall clock can explain.
-func (view View) IsFuture(at int64) bool { return view.sources.isFuture(at) }
-
 // Timer returns the kind of the timer whose function runs, or 0.
 func (view View) Timer() Kind { return view.agenda.inTimer }
-
-// HasKeyedTimers reports whether a store has keyed timers of stream time.
-func (view View) HasKeyedTimers(store string) bool {
-	return slices.ContainsFunc(view.agenda.of(KeyedTimers), func(x *Item) bool { return x.store == store })
-}
 
 // HasClocks reports whether the task has any clock.
 func (view View) HasClocks() bool {

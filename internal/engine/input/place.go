@@ -212,11 +212,6 @@ func (qs *Queues) EndLoad(input int, offset int64) {
 	source.LoadEnd = min(source.LoadEnd, offset)
 }
 
-// HasLoaded reports whether all records that an input loads first are done.
-func (qs *Queues) HasLoaded(input int) bool {
-	return qs.all[input].next >= qs.all[input].source.LoadEnd
-}
-
 // isLoading reports whether the head of the queue is loaded first.
 func (q *queue) isLoading() bool {
 	return q.next < q.source.LoadEnd && q.len() > 0 && q.recs[q.head].Offset < q.source.LoadEnd

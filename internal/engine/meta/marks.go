@@ -29,9 +29,9 @@ type Marks struct {
 	Nudged    Number // the latest time to which a clock has moved without a record
 	Advanced  Number // the wall clock when the input last had a record that was not old
 	Trusted   Number // the trusted time of the input, if a tombstone has set the partition time
-	Lag       Number // how far the records of a source were behind its partition's time, at most
-	LagFrom   Number // the partition's time from which on Lag holds
 	LoadEnd   Number // the first offset of a table that is not loaded first
+	// Lag and LagFrom are not used. Releases up to 0.7.0 have written them.
+	Lag, LagFrom Number
 	// Overtaken is only read. Up to 0.7.0 it said that the task had taken records which are later than
 	// this time, while an operator's pause at offsets left earlier ones unread: see InOrderUntil.
 	Overtaken Number

@@ -31,7 +31,6 @@ type Plan struct {
 	isStrict  bool
 	// timerReach is graph.Graph.ReachOfTimers. It is set only in one log.
 	timerReach map[*graph.Node][]*graph.Node
-	exposures  func() []*Exposure
 }
 
 // order describes the records on an edge. Calls change nothing here: their results keep their
@@ -95,7 +94,6 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 	p.findMeetings()
 	p.align(g)
 	p.depths = sync.OnceValue(p.findDepths)
-	p.exposures = sync.OnceValue(p.findExposures)
 	return p
 }
 

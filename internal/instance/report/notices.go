@@ -82,24 +82,8 @@ func (s *Status) keyLogs(r Task) (logs []func()) {
 	return logs
 }
 
-// keepOrderNotices keeps the first notice of each node, and returns the log lines of new ones,
-// without their keys. The caller holds the lock.
-func (s *Status) keepOrderNotices(r Task) (logs []func()) {
-	for _, n := range r.Order {
-		s.lastEvents[n.Subject] = time.Now()
-		if _, had := s.notices[n.Subject]; had {
-			continue
-		}
-		s.notices[n.Subject] = n
-		logs = append(logs, func() {
-			logNotice(s.log.Warn, n, "the order of arrival has changed a result; /health has the key", n.Remedy)
-		})
-	}
-	return logs
-}
-
-// endEventNotices ends the notices of events that nobody has reported for notice.Life. It logs
-// nothing, because those of order name keys. The caller holds the lock.
+// endEventNotices ends the notices of events that nobody has reported for notice.Life. The
+// caller holds the lock.
 func (s *Status) endEventNotices() {
 	for subject, at := range s.lastEvents {
 		if time.Since(at) >= notice.Life {

@@ -62,8 +62,6 @@ type Task struct {
 	WaitsFor engine.Reason // at this moment; Waiting has only waits that last
 	Awaited  string        // the partition whose task it waits for at this moment, as in "orders/3"
 
-	Order []notice.Notice // they name keys too, and stay when the task leaves
-
 	Pending []clocks.Pending  // what waits for event time; empty while the task has lag
 	Clocks  clocks.ClockTable // only if invariants.Enabled is set
 

@@ -128,7 +128,7 @@ func (s *Status) Task(r Task) (wrong []notice.Notice) {
 		t.Task, t.HasReport = r, true
 		s.now.Tasks[r.ID] = t
 		s.endEventNotices()
-		logs = slices.Concat(s.keyLogs(r), s.keepOrderNotices(r), logs)
+		logs = slices.Concat(s.keyLogs(r), logs)
 		wrong = s.wrongOf(r)
 		return logs
 	})

@@ -105,6 +105,6 @@
 //	growninput.go, tombstones.go         inputs that grow; deletes that compaction has removed
 //	finished.go, ending.go               how far records are finished; the end of the input
 //	delayed.go, oldtimes.go              notices of results that are delayed, or too old
-//	outoforder.go, witnesses.go          notices about the order of records
+//	outoforder.go                        notices about the order of records
 //	trace.go                             tracing of records
 package worker

@@ -77,7 +77,6 @@ type Task struct {
 
 	delayedSince map[delay]time.Time
 	lastDisorder []lastEvent           // by input
-	witnessedAt  time.Time             // see orderNotices
 	formerWrong  map[notice.Kind]int64 // meta.Remarks.Wrong when the task was opened
 
 	lastCommits []lastCommit // in the order of inputs
@@ -383,7 +382,6 @@ func (t *Task) report() report.Task {
 	}
 	t.expired = r.Expired
 	r.Busy = t.Busy()
-	r.Order = t.orderNotices()
 	t.reportKeys(&r, time.Now())
 	t.reportGrowth(&r, time.Now())
 	t.reportWaits(&r, time.Now())
@@ -468,7 +466,6 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		IgnoresDelays: env.IgnoresDelays,
 		ConfluentKeys: env.ConfluentKeys,
 		Advise:        env.Advise,
-		WatchesOrder:  !env.Cluster.Graph.IsOrdered,
 		AheadRecords:  env.Surveyor.aheadOf(sub, env.CommitEvery),
 		Dropped:       env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
 	}

@@ -126,7 +126,6 @@ func (t *Timers) Put(name []byte, at int64) {
 		t.OnPut(at)
 	}
 	was, indexed, ok := t.When(name)
-	isWatched := t.Announce(name, at != was)
 	if ok && at < indexed {
 		t.setIndex(name, indexed, false)
 		ok = false
@@ -141,22 +140,15 @@ func (t *Timers) Put(name []byte, at int64) {
 	if !ok || at != was {
 		t.write(name, at, indexed)
 	}
-	if isWatched {
-		t.Watcher.Wrote(name)
-	}
 }
 
 // Delete cancels a timer, and reports whether there was one.
 func (t *Timers) Delete(name []byte) bool {
 	_, indexed, ok := t.When(name)
-	isWatched := t.Announce(name, true)
 	if ok {
 		t.Set(name, nil, t.Env().Now())
 		t.setIndex(name, indexed, false)
 		t.refresh()
-	}
-	if isWatched {
-		t.Watcher.Wrote(name)
 	}
 	return ok
 }

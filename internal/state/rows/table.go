@@ -2,7 +2,6 @@ package rows
 
 import (
 	"bytes"
-	"math"
 
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -11,9 +10,7 @@ import (
 type Table struct {
 	Memory
 	Types
-	Watcher  Watcher // may be nil
-	all      *part
-	supposed *[]byte // see Suppose
+	all *part
 }
 
 // NewTable opens the rows of env.Slot. With a TTL, their index is in the next slot.
@@ -38,9 +35,6 @@ func (t *Table) Last(name []byte) (value []byte, cell int32, at int64, ok bool) 
 	t.Check()
 	if t.env.Global != nil {
 		return t.lastOfGlobal(name)
-	}
-	if t.supposed != nil {
-		return *t.supposed, NoCell, math.MaxInt64, *t.supposed != nil
 	}
 	return t.read(t.look(t.all, name))
 }

@@ -114,13 +114,13 @@ func (s service) noticesOf(kind string) []kolk.NoticeHealth {
 }
 
 func TestWrongPriceReachesTheGaugeHealthAndStatusForSomeMinutes(t *testing.T) {
-	run(t, func(b *topology.Builder) {
+	runOf(t, topology.NewStrict(0), func(b *topology.Builder) {
 		prices := b.Table("prices", topic("prices"), store.FiniteKeys(100))
 		b.Stream(topic("in")).SelectKey(byValue).Repartition("by-product").
 			JoinTable(prices, func(_, price string) string { return price }).To(topic("out"))
 	}, func(s service) {
 		w, start := s.w, time.Now().Add(-time.Hour)
-		s.expectGauge("order", "warning", 0)
+		s.expectGauge("out-of-order", "warning", 0)
 		for i, price := range []string{"old", "new"} {
 			w.SendAtOnce(&kgo.Record{Topic: "prices", Key: []byte("tea"), Value: []byte(price),
 				Timestamp: start.Add(time.Duration(i) * time.Minute)})
@@ -132,12 +132,12 @@ func TestWrongPriceReachesTheGaugeHealthAndStatusForSomeMinutes(t *testing.T) {
 			w.T.Fatalf("the order has not got the wrong price: %v", got)
 		}
 
-		s.expectGauge("order", "warning", 1)
-		got := s.noticesOf("order")
+		s.expectGauge("out-of-order", "warning", 1)
+		got := s.noticesOf("out-of-order")
 		if len(got) != 1 || !got[0].WrongResults || got[0].Severity != "warning" {
 			w.T.Fatalf("AllNotices has %+v", got)
 		}
-		commandtest.Words(w.T, fmt.Sprint(got[0])).Says("order at operator", "tea", "Ordered")
+		commandtest.Words(w.T, fmt.Sprint(got[0])).Says("order of input", "NewStrict")
 
 		if h := s.Health(); len(h.Notices) != 1 {
 			w.T.Errorf("Notices has %v", h.Notices)
@@ -145,19 +145,19 @@ func TestWrongPriceReachesTheGaugeHealthAndStatusForSomeMinutes(t *testing.T) {
 		commandtest.Words(w.T, s.get("/metrics")).Says(`kolk_notices{application="shop"} 1 `)
 		var page struct{ Notices, Infos, AllNotices []struct{ Kind string } }
 		w.OK(json.Unmarshal([]byte(s.get("/health")), &page))
-		if text := fmt.Sprint(page); text != "{[{order}] [] [{order}]}" {
+		if text := fmt.Sprint(page); text != "{[{out-of-order}] [] [{out-of-order}]}" {
 			w.T.Errorf("Notices, Infos and AllNotices of /health are %s", text)
 		}
-		s.status(verbs.Negative).Says("order at operator")
+		s.status(verbs.Negative).Says("order of input")
 		w.Wait(7 * time.Minute)
-		s.status(0).Lacks("order at operator")
+		s.status(0).Lacks("order of input")
 
 		w.SendAtOnce(&kgo.Record{Topic: "prices", Key: []byte("tea"), Value: []byte("newer")})
 		w.Wait(time.Second)
 		w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("order"), Value: []byte("tea"),
 			Timestamp: time.Now().Add(-time.Minute)})
 		w.Wait(15 * time.Second)
-		s.status(verbs.Negative).Says("order at operator")
+		s.status(verbs.Negative).Says("order of input")
 	})
 }
 

@@ -20,59 +20,56 @@ type race struct {
 	partitions int32
 	declare    job
 	play       racePlay
-	problem    string // part of the notice without Ordered; empty if the operator has none
 }
 
 // racePlay sends the input and starts the job. It returns the results of one ordered log.
 type racePlay func(w *world, declare job) (want []string)
 
-const tooNew, tooOld = "only after its change", "without its change"
-
 var races = []race{
-	{"downtime", 3, pricing(repartitionedByRef), pricesOfADowntime, `key "tea" ` + tooNew},
-	{"downtime and InOrder", 3, pricing(sortedByRef), pricesOfADowntime, tooNew},
+	{"downtime", 3, pricing(repartitionedByRef), pricesOfADowntime},
+	{"downtime and InOrder", 3, pricing(sortedByRef), pricesOfADowntime},
 	{"downtime and a waiting join", 3, func(b *topology.Builder) {
 		repartitionedByRef(b.Stream(in)).JoinTableWithin("waiting", b.Table("rows", rows, few), minute, pricedAt).To(out)
-	}, pricesOfADowntime, tooNew},
+	}, pricesOfADowntime},
 	{"downtime and a Repartitioned table", 3, func(b *topology.Builder) {
 		repartitionedByRef(b.Stream(in)).JoinTable(b.Table("rows", rows.Repartitioned(), few), pricedAt).To(out)
-	}, pricesOfADowntime, tooNew},
-	{"live checkouts", 1, pricing(repartitionedByRef), liveCheckouts, tooNew},
-	{"later rows", 4, pricing(repartitionedByRef), roundsOfRows(200, 1), tooNew},
-	{"many rounds", 4, pricing(repartitionedByRef), roundsOfRows(40, 30), tooNew},
-	{"later rows and InOrder", 2, pricing(sortedByRef), roundsOfRows(100, 1), tooNew},
+	}, pricesOfADowntime},
+	{"live checkouts", 1, pricing(repartitionedByRef), liveCheckouts},
+	{"later rows", 4, pricing(repartitionedByRef), roundsOfRows(200, 1)},
+	{"many rounds", 4, pricing(repartitionedByRef), roundsOfRows(40, 30)},
+	{"later rows and InOrder", 2, pricing(sortedByRef), roundsOfRows(100, 1)},
 	{"table with new keys", 4, func(b *topology.Builder) {
 		b.Stream(in).LeftJoinTable(b.Stream(rows).SelectKey(byRef).ToTable("rows", few),
 			func(_ event, row *event) string { return fmt.Sprint(row != nil) }).To(out)
-	}, earlierRows("row"), tooOld},
+	}, earlierRows("row")},
 	{"grouped count", 4, func(b *topology.Builder) {
 		counts := b.Stream(rows).GroupBy(byRef).Count("counts", few).MapValues(func(n int64) event { return event{N: n} })
 		b.Stream(in).JoinTable(counts, pricedAt).To(out)
-	}, countsOfADowntime, tooOld},
+	}, countsOfADowntime},
 	{"processor and table", 4, func(b *topology.Builder) {
 		table := b.Table("rows", rows.Repartitioned(), few).Store()
 		kinds(b.Stream(in).Process("look", func() rowFinder { return rowFinder{table} }, table).Stream)
-	}, earlierRows("k"), tooOld},
-	{"TTL", 3, failedLogins, rareLogins, `key "ann", whose TTL was over`},
+	}, earlierRows("k")},
+	{"TTL", 3, failedLogins, rareLogins},
 	{"TTL of a joined table", 3, func(b *topology.Builder) {
 		counts := b.Stream(in).GroupBy(byRef).Count("failed-logins", store.TTL(10*second))
 		repartitionedByRef(b.Stream(other)).JoinTable(counts, func(e event, _ int64) event { return e })
 		counts.MapValues(text).To(out)
-	}, rareLogins, `key "ann", whose TTL was over`},
+	}, rareLogins},
 	{"timer", 3, timingOut, func(w *world, declare job) []string {
 		w.start(kolk.Config{}, declare)
 		return w.payHalfTooLate("o")
-	}, `a timer of key "o`},
+	}},
 	{"Sequence", 3, func(b *topology.Builder) {
 		kinds(unpaidBySequence(b.Stream(in).SelectKey(byRef), 10*second))
 	}, func(w *world, declare job) []string {
 		late := w.payHalfTooLate("p")
 		w.start(kolk.Config{CloseIdle: 10 * second}, declare)
 		return late
-	}, ""},
+	}},
 	{"sessions", 3, func(b *topology.Builder) {
 		finals(b.Stream(in).GroupBy(byRef).Sessions(window.Sessions(8 * second).MaxLength(29 * second)).Count("visits"))
-	}, backlogOfClicks, ""},
+	}, backlogOfClicks},
 }
 
 func repartitionedByRef(s stream) stream { return s.SelectKey(byRef).Repartition("by-ref") }

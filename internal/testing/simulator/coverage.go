@@ -114,7 +114,7 @@ func (s *run) reached(check string) { s.note(check + " exits with 0") }
 func (c *Coverage) Unused() []string {
 	all := append(writingVerbs(), erasedRows, erasedBeside, inRestore, converted, loaded, readWrites, watchedChange,
 		oldOffsetsNotice, readInBacklog,
-		orderNotice, resumedUnchanged, resumedRepartitioned, filledNew, filledRight, "dualrun cutover"+changedBuild)
+		resumedUnchanged, resumedRepartitioned, filledNew, filledRight, "dualrun cutover"+changedBuild)
 	all = append(all, removalMove, afterErasure+"savepoint restore")
 	return slices.DeleteFunc(all, func(verb string) bool { return c.worked[verb] > 0 })
 }

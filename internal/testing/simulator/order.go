@@ -6,19 +6,16 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/instance/host"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
 
 const (
 	downtimeMove = "downtime"
 	switchMove   = "switch order"
-	orderNotice  = "a notice of order"
 )
 
 // ordering is what a run keeps for the guarantee of Builder.Ordered.
@@ -28,7 +25,6 @@ type ordering struct {
 	wasPausedAtEnd     atomic.Bool // likewise
 	drains             drains      // likewise
 	wasDelayNoticed    atomic.Bool // see namesMaxIdle
-	noticed            sync.Map    // the notices of order, by node
 	stateful, compared int         // see Result
 	strictOutcome      catalog.StrictOutcome
 }
@@ -152,12 +148,6 @@ func (s *run) awaitLoad() error {
 	return nil
 }
 
-// buildNotice is a notice with the build that has given it. A deploy can renumber the nodes.
-type buildNotice struct {
-	notice.Notice
-	hooks catalog.Hooks
-}
-
 // collectNotices keeps the notices of order that an instance has.
 func (s *run) collectNotices(in *process) {
 	s.collectAlerts(in, in.App)
@@ -166,26 +156,15 @@ func (s *run) collectNotices(in *process) {
 		if namesMaxIdle(n) {
 			s.wasDelayNoticed.Store(true)
 		}
-		if n.Kind == notice.Order && n.Node != "" && in.application == s.application() {
-			s.noticed.Store(n.Node, buildNotice{n, in.hooks})
-		}
 	}
 }
 
-// judgeNotices finds a notice of order for a node whose results are those of one log.
-func (s *run) judgeNotices() error {
+// collectLastNotices keeps the notices of the instances that still run.
+func (s *run) collectLastNotices() {
 	if s.ctx.Err() != nil || s.wasReset.Load() || s.wasCutOver.Load() { // the outputs may be another run's
-		return nil
+		return
 	}
 	for _, in := range s.running(s.application()) {
 		s.collectNotices(in)
 	}
-	for _, stored := range s.noticed.Range {
-		n := stored.(buildNotice)
-		if err := s.Case.CheckNotice(s.observed(), n.hooks, n.Node); err != nil {
-			return fmt.Errorf("%w: %s", err, n.Problem)
-		}
-		s.reached(orderNotice)
-	}
-	return nil
 }

@@ -174,7 +174,7 @@ func (s *run) run() (err error) {
 		s.check(s.settle())
 	}
 	if s.ctx.Err() == nil && s.Simulation == Commands {
-		s.check(s.judgeNotices())
+		s.collectLastNotices()
 		s.check(s.judgeSilence())
 		s.compared, s.stateful = s.Case.Strictness(s.observed())
 		s.strictOutcome = s.Case.StrictOutcome(s.observed())

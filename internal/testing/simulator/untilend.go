@@ -98,7 +98,7 @@ func (s *run) canGoWrong(kind notice.Kind) bool {
 		})
 	case notice.Skipped:
 		return s.has(lettersMove)
-	case notice.Order, notice.OutOfOrder, notice.Keys: // judgeNotices and the alerts judge those of instances
+	case notice.OutOfOrder, notice.Keys: // the alerts judge those of instances
 		_, isOfInstance := s.noticeKinds.Load(kind)
 		return isOfInstance || !s.Case.IsStrict()
 	}
