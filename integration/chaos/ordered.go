@@ -141,7 +141,7 @@ func (j *ordered) Topology(m Meter) (*topology.Topology, error) {
 	out := func(name string) topology.Topic[string, int64] { return output(j.topic(name), text, number, m, 0) }
 	b := topology.NewUnordered()
 	if j.isOrdered {
-		b.Ordered()
+		b = topology.NewStrict(0)
 	}
 	prices := b.Table("prices", topology.NewTopic(j.topic("prices"), text, number), store.TTL(24*time.Hour))
 	sales := b.Stream(topology.NewTopic(j.topic("sales"), text, serde.Bytes())).

@@ -14,6 +14,7 @@ func DrawRepairable(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 5))
 	d := &drawing{Rand: r, partitions: 1 + r.IntN(usualPartitions)}
 	hasJoin := r.IntN(5) < 2
+	d.isStrict = hasJoin || r.IntN(2) == 0
 	d.extend(func() { d.addAggregate(hasJoin) })
 	if r.IntN(4) == 0 { // its windows depend on state upstream
 		d.extend(func() { d.addWindow(d.lastStream()) })
@@ -22,7 +23,7 @@ func DrawRepairable(seed uint64) *Case {
 		d.extend(d.addAny)
 	}
 	d.vary(false)
-	c := &Case{IsOrdered: hasJoin || r.IntN(2) == 0, partitions: d.partitions}
+	c := &Case{IsStrict: d.isStrict, partitions: d.partitions}
 	c.link(d.choices)
 	w := writer{Case: c, Rand: r}
 	w.write(oneOf(r, oneGoesOn, allGoOn, allGoOn, nothing))

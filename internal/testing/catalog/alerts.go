@@ -112,9 +112,9 @@ func (j *judge) meetsSlightDisorder(n *node) bool {
 // StrictOutcome has what is true of a strict history that has passed, for the counts of a campaign.
 type StrictOutcome []string
 
-// StrictOutcome returns nil unless the case is strict.
+// StrictOutcome returns nil unless the case is watched.
 func (c *Case) StrictOutcome(o Observed) StrictOutcome {
-	if !c.IsStrict() {
+	if !c.IsWatched() {
 		return nil
 	}
 	j, kind := c.newJudge(o), "no bad input"

@@ -27,7 +27,7 @@ func TestWrongResultOfAStrictCaseNeedsAnAlertThatNamesTheSlowInput(t *testing.T)
 		"another alert":          {bad: SlowProducer, alerts: []Alert{ofKeys}, differs: true},
 	} {
 		c := example(priced, prices, func(choices []choice) { choices[2].badInput = x.bad })
-		c.IsOrdered, c.MaxDelay = true, time.Second
+		c.IsStrict, c.isWatched, c.MaxDelay = true, true, time.Second
 		o, err := atRandomSpeeds(c, 0, Hooks{})
 		if err != nil {
 			t.Fatal(err)

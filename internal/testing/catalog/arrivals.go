@@ -3,7 +3,6 @@
 package catalog
 
 import (
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -11,7 +10,7 @@ import (
 )
 
 // This file draws live cases whose records each have a moment of arrival. A burst is what reaches
-// Kafka at one moment. All these cases have Ordered, and a look-up.
+// Kafka at one moment. All these cases have NewStrict, and a look-up.
 
 // Hazards are what real producers do to their records. Leaving one out changes no other draw.
 type Hazards struct {
@@ -30,33 +29,27 @@ const (
 )
 
 // Arrives reports whether the simulator runs DrawArriving for a seed, and not Draw.
-func Arrives(seed uint64) bool { return isOrderedSeed(seed) && hash("arrives", seed)%5 < 2 }
+func Arrives(seed uint64) bool { return isStrictSeed(seed) && hash("arrives", seed)%5 < 2 }
 
 // HasArrivals reports whether the case is one of DrawArriving.
 func (c *Case) HasArrivals() bool { return c.hasArrivals }
 
-// DrawArriving returns a case with the pair of neighbours that Draw has for the seed. In most,
-// MaxIdle covers all delays.
+// DrawArriving returns a case with the pair of neighbours that Draw has for the seed. MaxIdle
+// covers all delays.
 func DrawArriving(seed uint64, hazards Hazards) *Case {
 	d := steered(rand.New(rand.NewPCG(seed, 1)), seed)
 	d.Rand = rand.New(rand.NewPCG(seed, 1<<36))
+	d.becomeStrict()
 	d.extend(d.addLiveLookUp)
 	if d.IntN(3) == 0 {
 		d.extend(d.addMergedReader)
 	}
-	v := variant{isTimed: d.IntN(3) > 0, isArriving: true, hasWrongDates: hazards.WrongDates}
-	for i := range d.choices {
-		d.choices[i].variant = v
-	}
-	d.tryEach(func(c *choice) { c.isVaried = true })
+	d.give(variant{isTimed: d.IntN(3) > 0, isArriving: true, hasWrongDates: hazards.WrongDates})
 
-	c := &Case{IsOrdered: true, isLive: true, hasArrivals: true, partitions: d.partitions}
+	c := &Case{IsStrict: true, isLive: true, hasArrivals: true, partitions: d.partitions}
 	c.MaxIdle = oneOf(d.Rand, time.Second, 2*time.Second, 2*time.Second, 3*time.Second)
 	w := arrivalWriter{writer: writer{Case: c, Rand: d.Rand}, Hazards: hazards, bursts: map[int64]*Burst{}}
 	w.longest = c.MaxIdle.Milliseconds() - arrivalMargin
-	if d.IntN(12) == 0 {
-		c.MaxIdle = 0
-	}
 	c.link(d.choices)
 	w.writeAll()
 	c.derive()
@@ -137,7 +130,7 @@ func (w *arrivalWriter) burstAt(moment int64) *Burst {
 
 func (w *arrivalWriter) drawProducer(n *node) producer {
 	delay := grid * (1 + w.Int64N(w.longest/grid))
-	isCommon := w.MaxIdle == 0 || w.IntN(2) == 0 // rows come from a connector, and events at once
+	isCommon := w.IntN(2) == 0 // rows come from a connector, and events at once
 	switch {
 	case isCommon && n.out == aStream:
 		return producer{}
@@ -151,7 +144,7 @@ func (w *arrivalWriter) drawProducer(n *node) producer {
 // writePartition draws the records of a partition. density is the part of the steps that have one.
 func (w *arrivalWriter) writePartition(n *node, p int, by producer, density float64) {
 	mayDelete := n.uses("TimedBy") && n.isOnlyLookedUp()
-	times, arrival, hotKey := w.drawTimes(n, density), int64(liveEpoch), n.hotKey(p)
+	times, arrival, hotKey := w.drawTimes(density), int64(liveEpoch), n.hotKey(p)
 	// Nothing tells the task that writes a Repartitioned table whether such a row is of an import.
 	isBackdated := mayDelete && !n.has(viaTopic) && w.IntN(2) == 0
 	if isBackdated { // events find the row for a while, and then comes its delete
@@ -183,12 +176,9 @@ func (n *node) hotKey(p int) string {
 }
 
 // drawTimes returns rising event times.
-func (w *arrivalWriter) drawTimes(n *node, density float64) (all []int64) {
+func (w *arrivalWriter) drawTimes(density float64) (all []int64) {
 	for step := range int64(arrivalSteps) {
 		early := oneOf[int64](w.Rand, 0, 0, 1, 200, 400)
-		if w.MaxIdle == 0 { // a record that loses only a tie is behind by no time that a notice could name
-			early = int64(n.index)
-		}
 		if w.Float64() < density {
 			all = append(all, liveEpoch+step*grid-early)
 		}
@@ -266,9 +256,9 @@ func (c *Case) moments() (all []int64) {
 	return all
 }
 
-// OutrunsMaxIdle reports whether a record that comes after the first start takes longer than
+// outrunsMaxIdle reports whether a record that comes after the first start takes longer than
 // MaxIdle to reach Kafka. Otherwise the results of a case with arrivals are those of one log.
-func (c *Case) OutrunsMaxIdle(backlog int) (does bool) {
+func (c *Case) outrunsMaxIdle(backlog int) (does bool) {
 	if !c.hasArrivals {
 		return false
 	}
@@ -281,25 +271,8 @@ func (c *Case) OutrunsMaxIdle(backlog int) (does bool) {
 
 // isUnawaited reports whether a producer may have been slower than the application has waited for.
 func (c *Case) isUnawaited(o Observed) bool {
-	hasOvertaken := c.IsStrict() && len(c.lagsInPartitions()) > 0 // which shows in a backlog too
-	return c.OutrunsMaxIdle(o.Backlog) || c.hasArrivals && o.WasUnordered || hasOvertaken
-}
-
-// CheckSilence returns an error if a slow producer has changed the result of a look-up. Call it if
-// no notice has named a MaxIdle, and no record was processed twice.
-func (c *Case) CheckSilence(o Observed) error {
-	o.Timing = nil
-	j, ref := c.newJudge(o), c.referenceFor(o.Backlog)
-	for _, n := range c.nodes {
-		isPlain := n.has(looksUp) && !n.follows(func(m *node) bool { return m.has(hasClock) })
-		if !isPlain || j.likeness(n, ref) == unlike {
-			continue
-		}
-		if err := j.compare(n, ref, sameResults); err != nil {
-			return fmt.Errorf("%v: %w, and no notice names the MaxIdle that its producers need", n, err)
-		}
-	}
-	return nil
+	hasOvertaken := c.IsWatched() && len(c.lagsInPartitions()) > 0 // which shows in a backlog too
+	return c.outrunsMaxIdle(o.Backlog) || c.hasArrivals && o.WasUnordered || hasOvertaken
 }
 
 // ComparesLookUp reports whether Check compares a look-up with the reference. It runs nothing.

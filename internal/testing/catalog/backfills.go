@@ -93,7 +93,7 @@ func (j *judge) mayDiffer() func(*node) bool {
 	return func(n *node) bool { return n.follows(func(m *node) bool { return depends[m] }) }
 }
 
-// decidedInService returns a function that reports whether Ordered decides the results of a node,
+// decidedInService returns a function that reports whether NewStrict decides the results of a node,
 // so that a recomputation must repeat them. It is false outside the cases of DrawService: their
 // stores are chosen before the run, and other histories have moves that end the guarantee.
 func (j *judge) decidedInService() func(*node) bool {
@@ -218,10 +218,10 @@ func (c *Case) CheckBackfilled(x Extra, results []Record, o Observed) error {
 // clockOfExtra returns a time that the windows of an extra must reach in all partitions.
 func (j *judge) clockOfExtra(x Extra) int64 {
 	n, observed := *j.nodeBefore(x), slices.Repeat([]int64{always}, j.partitions)
-	// Without Ordered or a topic upstream, windows wait for their own next record. The clocks of the
+	// With NewUnordered or a topic upstream, windows wait for their own next record. The clocks of the
 	// node's children may go on, but say nothing about them. See
 	// TestFinalsOfAnExtraWaitForTheRecordsOfTheirOwnTask.
-	isOrdered := j.IsOrdered && !j.WasUnordered
+	isOrdered := j.IsStrict && !j.WasUnordered
 	if x.Kind == FinalCounts && !n.isRemote && !isOrdered {
 		n.isBehind = n.isBehind || n.has(holds)
 		for p := range j.partitions {

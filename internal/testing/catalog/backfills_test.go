@@ -84,10 +84,10 @@ func TestFinalsOfAnExtraWaitForTheRecordsOfTheirOwnTask(t *testing.T) {
 	}{
 		{"no later record", []int64{early}, false, false},
 		{"a later record", []int64{early, late}, false, true},
-		{"Ordered", []int64{early}, true, true},
+		{"NewStrict", []int64{early}, true, true},
 	} {
 		c := example("Builder.Stream Stream.Filter Builder.Stream Stream.LeftJoin", "0/a@1 0/a@60 0/a@1000 2/a@1000")
-		c.IsOrdered = row.isOrdered
+		c.IsStrict = row.isOrdered
 		x := Extra{Kind: FinalCounts, Name: "extra0", At: "n01"}
 		var o Observed
 		for _, at := range row.passed {

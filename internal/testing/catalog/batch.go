@@ -93,7 +93,7 @@ func (b *batch) mayDrop(d Drop) bool {
 		return false
 	}
 	isWindows := b.has(hasClock) && len(b.parents) == 1 && b.parents[0].has(makesWindow)
-	if !b.isExcepted() || !isWindows || b.root == nil || b.feedsClock() || b.CloseIdle > 0 || b.IsOrdered {
+	if !b.isExcepted() || !isWindows || b.root == nil || b.feedsClock() || b.CloseIdle > 0 || b.IsStrict {
 		return b.isExcepted()
 	}
 	events := b.parent(0).events[sent]

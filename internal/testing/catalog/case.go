@@ -20,10 +20,8 @@ type Case struct {
 	Bursts             []Burst // the first is a backlog: write it before the application starts
 	MaxIdle, CloseIdle time.Duration
 	MaxAhead           time.Duration
-	IsOrdered          bool // the topology has Builder.Ordered
-	// MaxDelay is the argument of topology.NewStrict, or 0 with topology.NewUnordered. MaxIdle is then
-	// what must follow from it: leave it out of the settings.
-	MaxDelay time.Duration
+	IsStrict           bool // the topology has NewStrict(MaxDelay), or else NewUnordered
+	MaxDelay           time.Duration
 	// Patience is how long results may take after the last burst, without faults and costs.
 	Patience time.Duration
 
@@ -32,8 +30,9 @@ type Case struct {
 	end         int64 // the time of the records that make all others due
 	closesAll   bool  // CloseIdle is longer than the input takes
 	isLive      bool
-	hasArrivals bool     // see DrawArriving
-	isService   bool     // see DrawService
+	hasArrivals bool // see DrawArriving
+	isService   bool // see DrawService
+	isWatched   bool
 	log         []logged // only in the case of a reference
 
 	// derive computes these.
@@ -83,7 +82,7 @@ type Hooks struct {
 	Flaw Flaw
 	// Change, unless it is 0, makes the build another one with the same outputs.
 	Change Change
-	// WithoutOrder leaves Builder.Ordered out.
+	// WithoutOrder builds a strict case with NewUnordered.
 	WithoutOrder bool
 	// Extras are declared beside the nodes of the case.
 	Extras []Extra
@@ -140,7 +139,7 @@ type Observed struct {
 	HaveInputsChanged bool
 	// Extras are those that any build has had.
 	Extras []Extra
-	// Alerts are the notices of wrong results that instances of a strict case have had.
+	// Alerts are the notices of wrong results that instances of a watched case have had.
 	Alerts []Alert
 	// Timing is nil if results may take any time.
 	Timing *Timing

@@ -12,7 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 )
 
-// Check returns nil if the results keep the guarantee of event time, and that of Ordered. If some
+// Check returns nil if the results keep the guarantee of event time, and that of NewStrict. If some
 // are only missing, the error is ErrMissing. The outputs of a running application may show a result
 // without its cause, so only an error that stays is a fault.
 func (c *Case) Check(o Observed) error {

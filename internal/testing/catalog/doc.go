@@ -6,7 +6,7 @@
 // lists what its operator may send, what it must send, and when that is due. Results that do not
 // depend on order go on to the next model as the batch has them, and others as they were sent.
 //
-// With Builder.Ordered, each key's results must also equal the reference: what topologytest makes
+// With NewStrict, each key's results must also equal the reference: what topologytest makes
 // of the merged log, with one partition. Only the nodes that plan names, and those downstream, are
 // excused. The models judge the reference too, and there they know the order of all records.
 //
@@ -33,7 +33,7 @@
 //	arrivals.go          producers that linger, retry and lag; what MaxIdle must cover
 //	strict.go, alerts.go cases of NewStrict with one bad input; when their alert must fire
 //	log.go, reference.go the merged log, and its results
-//	ordered.go, exact.go the guarantee of Ordered; the models that know the order
+//	ordered.go, exact.go the guarantee of NewStrict; the models that know the order
 //	likeness.go          what that comparison excuses
 //	extras.go, growth.go what a deploy adds or removes; inputs that get more partitions
 //	backfills.go         extras that get their history; what a recomputation must repeat

@@ -12,14 +12,16 @@ import (
 const mostNodes = 24
 
 // Draw returns the case of a seed. The seed also names a pair of neighbours that the topology has,
-// so any len(candidates()) seeds in a row have all pairs.
-// One seed of nine also gets an operator that is newer than 0.5.0.
+// unless NewStrict refuses it. One seed of nine also gets an operator that is newer than 0.5.0.
 func Draw(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 1))
 	d := steered(r, seed)
-	c, w := &Case{IsOrdered: isOrderedSeed(seed)}, writer{Rand: r}
+	if isStrictSeed(seed) {
+		d.becomeStrict()
+	}
+	c, w := &Case{IsStrict: d.isStrict}, writer{Rand: r}
 	more := r.IntN(6)
-	if c.IsOrdered { // most of a long chain is downstream of held results, and so is not compared
+	if c.IsStrict { // most of a long chain is downstream of held results, and so is not compared
 		more /= 2
 	}
 	for range more {
@@ -45,7 +47,7 @@ func Draw(seed uint64) *Case {
 	case 6, 7:
 		c.MaxIdle = oneOf(r, 300*time.Millisecond, 2*time.Second)
 	}
-	if r.IntN(4) > 0 && (!c.IsOrdered || r.IntN(2) == 0) {
+	if r.IntN(4) > 0 && (!c.IsStrict || r.IntN(2) == 0) {
 		d.extend(func() { d.addWindow(d.lastStream()) })
 	}
 	if r.IntN(10) == 0 {
@@ -54,7 +56,7 @@ func Draw(seed uint64) *Case {
 	if r.IntN(2) == 0 && len(d.choices) <= mostNodes/2 {
 		d.extend(d.addReader)
 	}
-	hasLoad := c.IsOrdered && hash("load", seed)%12 == 0 // by chance alone, one of a hundred has one
+	hasLoad := c.IsStrict && hash("load", seed)%12 == 0 // by chance alone, one of a hundred has one
 	if hasLoad {
 		d.extend(d.addPlainLookUp)
 	}
@@ -78,7 +80,16 @@ func Draw(seed uint64) *Case {
 	return c
 }
 
-func isOrderedSeed(seed uint64) bool { return hash("Ordered", seed)%2 == 0 }
+func isStrictSeed(seed uint64) bool { return hash("Ordered", seed)%2 == 0 }
+
+// becomeStrict begins again if only NewUnordered accepts the topology.
+func (d *drawing) becomeStrict() {
+	d.isStrict = true
+	if !d.try(func() {}) {
+		d.choices = nil
+		d.extend(func() { d.grow(aStream, 3) })
+	}
+}
 
 // drawing is a topology that grows.
 type drawing struct {
@@ -86,7 +97,8 @@ type drawing struct {
 	partitions int
 	choices    []choice
 	like       *choice       // new windows are like its windows
-	maxDelay   time.Duration // see Case
+	isStrict   bool          // see Case
+	maxDelay   time.Duration // likewise
 	isExact    bool          // see DrawExact
 }
 
@@ -123,7 +135,7 @@ func (d *drawing) extend(change func()) {
 func (d *drawing) try(change func()) bool {
 	before := len(d.choices)
 	change()
-	c := &Case{partitions: d.partitions, MaxDelay: d.maxDelay, IsOrdered: d.maxDelay > 0}
+	c := &Case{partitions: d.partitions, MaxDelay: d.maxDelay, IsStrict: d.isStrict}
 	if d.isSmall() {
 		c.link(d.choices)
 		top, err := c.Build(Hooks{})

@@ -46,7 +46,7 @@ func TestEndMayFailOnlyBehindAClockThatWaitsForALaterTopic(t *testing.T) {
 
 func TestReferenceWhoseEndFailsStillDemandsItsEarlierResults(t *testing.T) {
 	c := example("Builder.Stream Stream.InOrder "+ownRows, "0/a@0 2/a@0 0/b@100 2/b@100", joinOf(4, 2))
-	c.IsOrdered = true
+	c.IsStrict = true
 	o, err := atRandomSpeeds(c, 0, Hooks{})
 	if err != nil {
 		t.Fatal(err)

@@ -193,13 +193,10 @@ func (s site) windowVia() topology.Topic[inWindow, int64] {
 func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	s := site{b: topology.NewUnordered(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
 	s.timeOf = c.timeOf
-	if c.IsStrict() {
+	if c.IsStrict && !hooks.WithoutOrder {
 		s.b = topology.NewStrict(c.MaxDelay)
 	}
 	s.b.DefaultJSON()
-	if c.IsOrdered && !c.IsStrict() && !hooks.WithoutOrder {
-		s.b.Ordered()
-	}
 	for i, n := range c.nodes {
 		s.node = n
 		s.made[i] = s.declareNode()

@@ -93,11 +93,11 @@ func (c *Case) admits(n *node, kind ExtraKind) bool {
 }
 
 // comparesFilteredDeletes reports whether a filter of a table shares a source with a node, under
-// Ordered. An aggregate makes the tables upstream send old values. The filter then leaves out
+// NewStrict. An aggregate makes the tables upstream send old values. The filter then leaves out
 // deletes of absent rows, which the reference has.
 func (c *Case) comparesFilteredDeletes(n *node) bool {
 	isShared := func(m *node) bool { return m.out.isTable() && slices.Contains(n.upstream(), m) }
-	return c.IsOrdered && slices.ContainsFunc(c.nodes, func(m *node) bool {
+	return c.IsStrict && slices.ContainsFunc(c.nodes, func(m *node) bool {
 		return strings.HasPrefix(m.name, "Table.Filter") && m.follows(isShared)
 	})
 }

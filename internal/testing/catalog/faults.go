@@ -17,7 +17,7 @@ import (
 
 // DrawExact returns a case of NewStrict whose producers keep to the delay, and whose nodes can all
 // be compared with the reference. The seed names an operator, which the topology has unless a limit
-// of Ordered keeps it out.
+// of NewStrict keeps it out.
 func DrawExact(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 1<<38))
 	delay := oneOf(r, time.Second, 2*time.Second, 3*time.Second)
@@ -36,7 +36,7 @@ func DrawExact(seed uint64) *Case {
 }
 
 func exactDrawing(r *rand.Rand, seed uint64, delay time.Duration) *drawing {
-	d := &drawing{Rand: r, partitions: 1 + r.IntN(usualPartitions), maxDelay: delay, isExact: true}
+	d := &drawing{Rand: r, partitions: 1 + r.IntN(usualPartitions), isStrict: true, maxDelay: delay, isExact: true}
 	named := &entries[seed%uint64(len(entries))]
 	for i := 0; i < 30 && len(d.choices) == 0; i++ {
 		d.try(func() { d.finish(d.add(named, -1, i%3)) })
@@ -62,7 +62,7 @@ func (d *drawing) addAggregateOfStream() { d.addAggregate(false) }
 // IsExact reports whether CheckExact can judge the case.
 func (c *Case) IsExact() bool {
 	top, err := c.Build(Hooks{})
-	return err == nil && c.IsStrict() && !c.isUnawaited(Observed{}) && c.hasExactShape(top)
+	return err == nil && c.IsWatched() && !c.isUnawaited(Observed{}) && c.hasExactShape(top)
 }
 
 // hasExactShape is the part of IsExact that needs no input.
@@ -151,13 +151,13 @@ func (j *judge) judgeExactly(n *node, ref *reference) error {
 // WithOperator returns a small topology of NewStrict with an operator. It shows what plan says of
 // an operator that DrawExact leaves out.
 func WithOperator(name string) (*topology.Topology, error) {
-	d := &drawing{Rand: rand.New(rand.NewPCG(hash(name), 0)), partitions: 1, maxDelay: time.Second}
+	d := &drawing{Rand: rand.New(rand.NewPCG(hash(name), 0)), partitions: 1, isStrict: true, maxDelay: time.Second}
 	e := entryNamed(name)
 	if e.out == aGlobal { // it has no results, so only its joins are under a limit
 		e = entryNamed("Stream.JoinGlobal")
 	}
 	d.extend(func() { d.finish(d.add(e, -1, d.IntN(2))) })
-	c := &Case{partitions: 1, MaxDelay: d.maxDelay, IsOrdered: true}
+	c := &Case{partitions: 1, MaxDelay: d.maxDelay, IsStrict: true}
 	c.link(d.choices)
 	return c.Build(Hooks{})
 }

@@ -13,7 +13,7 @@ const summed, addends = "Builder.Stream Stream.GroupByKey Grouped.Reduce", "0/a@
 
 func TestCheckExactAcceptsOnlyTheResultsOfTheReference(t *testing.T) {
 	c, o := orderedExample(t, summed, addends)
-	c.MaxDelay = time.Second
+	c.isWatched, c.MaxDelay = true, time.Second
 	if err := c.CheckExact(o.Outputs, nil, 0, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestWindowBehindTheHoldOfAnotherTaskMayClose(t *testing.T) {
 		"Windowed.Count WindowTable.Final"
 	one := example(joined, "0/b@5.5 1/b@5.8 0/c@6.1 0/d@9.2 1/d@9.5", func(c []choice) { c[4].span = 1000 })
 	for c, want := range map[*Case]string{one: "", inTwoPartitions(one): "bc"} {
-		c.IsOrdered = true
+		c.IsStrict = true
 		ref, err := c.referenceWithoutEnd(0)
 		if err != nil {
 			t.Fatal(err)
@@ -76,7 +76,7 @@ func TestWindowsAfterHeldUpdatesAreExact(t *testing.T) {
 		"Stream.Sequence": false,
 	} {
 		c := example(throttled+rest, "0/a@1")
-		c.IsOrdered = true
+		c.IsStrict = true
 		top, err := c.Build(Hooks{})
 		if err != nil {
 			t.Fatal(err)
@@ -115,7 +115,7 @@ func TestCheckRepeatedAcceptsRepeatsAndFindsLosses(t *testing.T) {
 func TestUnmatchedRecordsOfASlowProducerMayComeInAnotherOrder(t *testing.T) {
 	for lag, want := range map[int64]likeness{0: sameSequence, 3000: sameResults} {
 		c := example("Builder.Stream Builder.Stream Stream.LeftJoin", "0/a@1 1/a@1")
-		c.IsOrdered, c.isLive, c.Bursts = true, true, append([]Burst{{}}, c.Bursts...)
+		c.IsStrict, c.isLive, c.Bursts = true, true, append([]Burst{{}}, c.Bursts...)
 		c.Bursts[1].Records[0].Time, c.Bursts[1].Records[1].Time = liveEpoch-lag, liveEpoch
 		if got := c.newJudge(Observed{}).likeness(c.nodes[2], &reference{}); got != want {
 			t.Errorf("with a lag of %d ms the likeness is %d, want %d", lag, got, want)

@@ -81,11 +81,6 @@ func outputsBehind(top *topology.Topology, isNamed func(*graph.Node) bool) map[s
 	return topics
 }
 
-// outputsBehindName returns the topics that the results of a node reach.
-func outputsBehindName(top *topology.Topology, name string) map[string]bool {
-	return outputsBehind(top, func(n *graph.Node) bool { return n.Name == name || n.Alias == name })
-}
-
 // waitsForLaterTopic reports whether an operator is behind the clock of a TTL or of timers, whose
 // task gets records from a topic that ends only after that operator. The topology writes such a
 // topic itself, and reads it without a watermark.

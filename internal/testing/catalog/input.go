@@ -57,12 +57,12 @@ func (w *writer) write(e ending) {
 	} else if w.nodes[0].isWide && len(w.nodes) <= mostNodes/3 {
 		most, sizes = 4*mostRecords, append(sizes, 100)
 	}
-	// With Ordered, a record that begins a burst with an old time is outside the guarantee. One that
+	// With NewStrict, a record that begins a burst with an old time is outside the guarantee. One that
 	// follows a new time is only late.
-	w.lagsFar = w.sendOld && w.IsOrdered && w.IntN(3) > 0
+	w.lagsFar = w.sendOld && w.IsStrict && w.IntN(3) > 0
 	for i := 0; i < bursts && len(w.written) < most; i++ {
 		b, before := Burst{Pause: ms(oneOf(w.Rand, pauses...))}, w.newest
-		if w.IsOrdered {
+		if w.IsStrict {
 			w.floor = newestOf(^sources(0), &before)
 		}
 		w.eachPartition(func(n *node, p int) {

@@ -17,7 +17,7 @@ const (
 	sameSequence                 // for each key
 )
 
-// likeness has all that the oracle excuses with Ordered.
+// likeness has all that the oracle excuses with NewStrict.
 func (j *judge) likeness(n *node, ref *reference) likeness {
 	like := j.likenessInOrder(n, ref)
 	switch {

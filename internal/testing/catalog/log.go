@@ -23,10 +23,10 @@ func (c *Case) merged(backlog int) (log []logged) {
 		at := &newest[n.first+int(r.Partition)]
 		*at = max(*at, r.Time)
 		x := logged{r, n, *at, burst}
-		if c.IsStrict() { // it promises the results of a batch that is sorted by event time
+		if c.IsWatched() { // it promises the results of a batch that is sorted by event time
 			x.place = r.Time
 		}
-		if burst <= backlog && (n.loadsFirst() || n.out == aGlobal) {
+		if burst <= backlog && (n.uses("LoadFirst") || n.out == aGlobal) {
 			x.place = always
 		}
 		log = append(log, x)
@@ -88,7 +88,7 @@ func (c *Case) arrivesInOrder(backlog int) bool {
 func (c *Case) asOneLog(backlog int) *Case {
 	d := c.draft()
 	one := &d.Case
-	one.partitions, one.MaxIdle, one.IsOrdered, one.log = 1, 0, true, c.merged(backlog)
+	one.partitions, one.MaxIdle, one.IsStrict, one.log = 1, 0, true, c.merged(backlog)
 	one.hasArrivals = false
 	one.link(d.choices)
 	for i := range one.Bursts {
@@ -101,7 +101,7 @@ func (c *Case) asOneLog(backlog int) *Case {
 		one.Bursts[burst].Records = append(one.Bursts[burst].Records, x.Record)
 	}
 	one.derive()
-	if c.IsStrict() { // its log is sorted, so no record is old
+	if c.IsWatched() { // its log is sorted, so no record is old
 		return one
 	}
 	one.old = c.old // rows that are read first make no record old
@@ -118,13 +118,11 @@ func (n *node) isOnlyLookedUp() bool {
 	return n.name == "Builder.Table" && !n.expires && len(n.children) > 0 && !slices.ContainsFunc(n.children, isOther)
 }
 
-func (n *node) loadsFirst() bool { return n.uses("LoadFirst") || n.uses("without TimedBy") }
-
-// LoadedTopics returns the topics of the tables that are read first with Ordered, and that get
+// LoadedTopics returns the topics of the tables that are read first with NewStrict, and that get
 // rows after the first burst. Results depend on where these end at the first start.
 func (c *Case) LoadedTopics() (topics []string) {
 	c.eachRecord(func(n *node, burst int, r Record) {
-		if c.IsOrdered && n.loadsFirst() && burst > 0 && !slices.Contains(topics, r.Topic) {
+		if c.IsStrict && n.uses("LoadFirst") && burst > 0 && !slices.Contains(topics, r.Topic) {
 			topics = append(topics, r.Topic)
 		}
 	})

@@ -116,7 +116,7 @@ func (c *Case) link(choices []choice) {
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
-		n.chooseOptions(c.IsOrdered)
+		n.chooseOptions(c.IsStrict)
 		c.followKeys(n)
 		n.followLag()
 	}
@@ -139,7 +139,7 @@ func (n *node) isOnlyFinal() bool {
 		n.name != "Windowed.CountDistinct"
 }
 
-func (n *node) chooseOptions(isOrdered bool) {
+func (n *node) chooseOptions(isStrict bool) {
 	offer := func(option string, isTaken bool, t traits) {
 		if isTaken {
 			n.options, n.is = append(n.options, option), n.is|t
@@ -175,7 +175,7 @@ func (n *node) chooseOptions(isOrdered bool) {
 		offer("timers", n.pick("timers", 0, 1, 1, 2) == 1, holds|byTask)
 		offer("Every", n.pick("timers", 0, 1, 1, 2) == 2, holds|byTask)
 	case "Table.Throttle", "WindowTable.Throttle":
-		offer("MaxRecords", !isOrdered && n.chance("MaxRecords", 5), 0)
+		offer("MaxRecords", !isStrict && n.chance("MaxRecords", 5), 0)
 	case "Stream.ProcessValues":
 		offer("timers", !n.chance("timers", 3) && !n.parents[0].isRekeyed, holds|byTask)
 	case "Stream.LeftJoinGlobal":
@@ -347,7 +347,7 @@ func (c *Case) derive() {
 		}
 		if n.isSource() {
 			// Any other topic of a global table fires the alert.
-			isCompact := n.uses("SourceIsChangelog") || n.out == aGlobal && c.IsStrict()
+			isCompact := n.uses("SourceIsChangelog") || n.out == aGlobal && c.IsWatched()
 			c.Topics = append(c.Topics, Topic{Name: n.input(), Partitions: int32(n.width), IsInput: true,
 				IsStream: n.out == aStream && !n.has(viaTopic), IsCompact: isCompact})
 		}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// This file states the guarantee of Builder.Ordered: each key has the results of the reference,
+// This file states the guarantee of NewStrict: each key has the results of the reference,
 // and they come in time.
 
 // dueWithin is how long a result that is due may take for each operator that holds it.
@@ -28,10 +28,10 @@ func (j *judge) promisesOneLog() bool {
 	if j.WasPausedAtEnd && j.IsLive() {
 		return false
 	}
-	if j.IsStrict() { // likeness knows what a slow producer may change
+	if j.IsWatched() { // likeness knows what a slow producer may change
 		return !j.WasUnsteady
 	}
-	return j.IsOrdered && !j.WasUnordered && !j.mayHaveClosed && j.arrivesInOrder(j.Backlog)
+	return j.IsStrict && !j.WasUnordered && !j.mayHaveClosed && j.arrivesInOrder(j.Backlog)
 }
 
 // judgeOrder compares all nodes with the reference, as far as their likeness goes.
@@ -195,11 +195,11 @@ func holders(nodes []*node) (count int) {
 	return count
 }
 
-// orderedClock returns a time that the clock of a node must reach with Ordered, in all partitions:
-// the newest of its sources, less what operators upstream may hold.
+// orderedClock returns a time that the clock of a node must reach with NewStrict, in all
+// partitions: the newest of its sources, less what operators upstream may hold.
 func (j *judge) orderedClock(n *node) int64 {
 	isCut := n.follows(func(m *node) bool { return m.has(cuts | shifts) })
-	if !j.IsOrdered || j.WasUnordered || isCut {
+	if !j.IsStrict || j.WasUnordered || isCut {
 		return always
 	}
 	newest := slices.Max(j.newestByBurst(n))
@@ -213,13 +213,13 @@ func (j *judge) orderedClock(n *node) int64 {
 	return newest
 }
 
-// Strictness counts the nodes with state of a case with Ordered, and those of them that Check
+// Strictness counts the nodes with state of a case with NewStrict, and those of them that Check
 // compares with the reference.
 func (c *Case) Strictness(o Observed) (compared, all int) {
 	j := c.newJudge(o)
 	isPromised := j.promisesOneLog()
 	for _, n := range c.nodes {
-		if !c.IsOrdered || !n.isTapped || !n.has(hasClock|bounded|looksUp) && len(n.parents) < 2 {
+		if !c.IsStrict || !n.isTapped || !n.has(hasClock|bounded|looksUp) && len(n.parents) < 2 {
 			continue
 		}
 		all++
@@ -228,23 +228,4 @@ func (c *Case) Strictness(o Observed) (compared, all int) {
 		}
 	}
 	return compared, all
-}
-
-// CheckNotice returns an error if the notice "order" has named a node of the topology although
-// order has changed none of its results. The hooks are those of the build that has the notice.
-func (c *Case) CheckNotice(o Observed, hooks Hooks, named string) error {
-	top, err := c.Build(hooks)
-	if err != nil {
-		return err
-	}
-	outputs := outputsBehindName(top, named)
-	i := slices.IndexFunc(c.nodes, func(n *node) bool { return outputs[n.output()] })
-	if i < 0 {
-		return fmt.Errorf("the notice of order names %q, which is no node with results", named)
-	}
-	o.Timing = nil
-	if c.newJudge(o).compare(c.nodes[i], c.referenceFor(o.Backlog), sameSequence) == nil {
-		return fmt.Errorf("%v: it has a notice of order, but its results are those of one log", c.nodes[i])
-	}
-	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -88,14 +87,14 @@ func TestDrawnCasesAtRandomSpeeds(t *testing.T) {
 		some, all := c.Strictness(o)
 		compared, stateful = compared+some, stateful+all
 	}
-	t.Logf("with Ordered, %d of %d nodes with state were compared with the reference", compared, stateful)
+	t.Logf("with NewStrict, %d of %d nodes with state were compared with the reference", compared, stateful)
 }
 
-// orderedExample is example with Ordered, and what topologytest makes of it.
+// orderedExample is example with NewStrict, and what topologytest makes of it.
 func orderedExample(t *testing.T, operators, records string) (*Case, Observed) {
 	t.Helper()
 	c := example(operators, records)
-	c.IsOrdered = true
+	c.IsStrict = true
 	o, err := atRandomSpeeds(c, 0, Hooks{})
 	if err != nil {
 		t.Fatal(err)
@@ -115,11 +114,11 @@ func withLastPrice(o Observed) Observed {
 	return o
 }
 
-func TestLaterRowIsWrongOnlyWithOrdered(t *testing.T) {
+func TestLaterRowIsWrongOnlyWithNewStrict(t *testing.T) {
 	c, o := orderedExample(t, priced, prices)
 	o = withLastPrice(o)
 	if err := c.Check(o); err == nil || !strings.Contains(err.Error(), "where one log gives") {
-		t.Errorf("with Ordered: %v", err)
+		t.Errorf("with NewStrict: %v", err)
 	}
 	o.WasUnordered = true
 	if err := c.Check(o); err != nil {
@@ -133,19 +132,6 @@ func TestModelsRejectAReferenceWithALaterRow(t *testing.T) {
 	ref.results["out-n03"][0].Value = bytesOf(innerEnrich(1, 4))
 	if c.asOneLog(0).judgeReference(ref, nil) == nil {
 		t.Error("they accept it")
-	}
-}
-
-func TestNoticeNeedsAResultThatOrderHasChanged(t *testing.T) {
-	c, o := orderedExample(t, priced, prices)
-	_, g := build(t, c)
-	nodes := graph.NewFlow(graph.Parents, g.Subs...).Nodes
-	join := nodes[slices.IndexFunc(nodes, func(n *graph.Node) bool { return n.LooksUpRows })].Name
-	if err := c.CheckNotice(withLastPrice(o), Hooks{}, join); err != nil {
-		t.Errorf("for the later row: %v", err)
-	}
-	if c.CheckNotice(o, Hooks{}, join) == nil {
-		t.Error("the right row may have a notice")
 	}
 }
 
@@ -252,7 +238,7 @@ func checkOnlyEventsMakeWindowsDue(t *testing.T, between, events, finals string)
 		for i := range c.Bursts[0].Records { // with distinct members, the first expiry is an update
 			c.Bursts[0].Records[i].Value = bytesOf(valueOf(1<<i, 1))
 		}
-		c.IsOrdered = true
+		c.IsStrict = true
 		o, err := atRandomSpeeds(c, 0, Hooks{})
 		if err != nil {
 			t.Fatalf("%s: %v", row.name, err)

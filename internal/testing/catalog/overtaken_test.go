@@ -13,7 +13,7 @@ func TestDrainExcusesOnlyTheRecordsThatWereOnTheirWay(t *testing.T) {
 	const counted = "Builder.Stream Stream.GroupByKey Grouped.Windowed Windowed.Count "
 	c := example(counted+counted, "0/a@0 4/a@0 0/a@1 0/a@2 4/a@3 0/a@4 0/a@6 4/a@6")
 	records, last := c.Bursts[0].Records, int64(0)
-	c.Bursts, c.IsOrdered, c.isLive, c.hasArrivals, c.MaxIdle = nil, true, true, true, time.Second
+	c.Bursts, c.IsStrict, c.isLive, c.hasArrivals, c.MaxIdle = nil, true, true, true, time.Second
 	for _, r := range records { // each reaches Kafka at its time
 		at := r.Time - epoch
 		r.Time = liveEpoch + at

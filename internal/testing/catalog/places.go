@@ -114,7 +114,7 @@ func (c *Case) findPeers() {
 		for p := 0; n.isSource() && n.has(viaTopic) && p < mostPartitions; p++ {
 			n.meet[p] |= union(n.meet)
 		}
-		for p := 0; c.IsOrdered && p < mostPartitions; p++ {
+		for p := 0; c.IsStrict && p < mostPartitions; p++ {
 			n.meet[p] = ^sources(0)
 		}
 	}

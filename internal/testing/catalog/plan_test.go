@@ -22,7 +22,7 @@ func TestPlanNamesWhatFaultsCannotCompare(t *testing.T) {
 	}
 	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
 		d := drawingWithRareShapes(seed)
-		c := &Case{partitions: d.partitions, MaxDelay: d.maxDelay, IsOrdered: true}
+		c := &Case{partitions: d.partitions, MaxDelay: d.maxDelay, IsStrict: true}
 		c.link(d.choices)
 		top, err := c.Build(Hooks{})
 		if err != nil { // Build refuses some shapes only with TimedBy
@@ -71,7 +71,7 @@ var rareShapes = []string{
 // drawingWithRareShapes draws like DrawStrict, or one of rareShapes for two seeds in three.
 func drawingWithRareShapes(seed uint64) *drawing {
 	r := rand.New(rand.NewPCG(seed, 0))
-	d := &drawing{Rand: r, partitions: 1, maxDelay: time.Second}
+	d := &drawing{Rand: r, partitions: 1, isStrict: true, maxDelay: time.Second}
 	if seed%3 > 0 {
 		names := strings.Fields(oneOf(r, rareShapes...))
 		d.try(func() { d.chain(-1, names...) })

@@ -12,12 +12,12 @@ import (
 // This file has the cases and the oracle of the simulation "repeats", under at-least-once. A record
 // that counts twice changes no marks, and lowers no sum: see value.go.
 
-// DrawRepeated returns a case with Ordered, since the oracle needs a reference.
+// DrawRepeated returns a case of NewStrict, since the oracle needs a reference.
 func DrawRepeated(seed uint64) *Case {
 	if seed%3 == 0 {
 		return DrawExact(seed / 3)
 	}
-	for !isOrderedSeed(seed) {
+	for !isStrictSeed(seed) {
 		seed += 1 << 44
 	}
 	return Draw(seed)
@@ -104,7 +104,7 @@ func (j *judge) mayChangeByRepeats(n *node) bool {
 	// The processors with timers count equal records in a second store, which a crash can leave ahead.
 	followsTimers := slices.ContainsFunc(n.parents, func(p *node) bool { return p.uses("timers") })
 	mayBeLate := j.excepts(n) || !j.arrivesInOrder(j.Backlog) || n.goesByItsTask()
-	// Without Ordered, other results are due than in the reference.
+	// With NewUnordered, other results are due than in the reference.
 	hasOtherClock := j.WasUnordered && n.has(holds)
 	return isListed || goesByOrder || showsUpdates || followsTimers || n.has(hasClock) && mayBeLate || hasOtherClock
 }

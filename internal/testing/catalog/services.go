@@ -16,8 +16,7 @@ import (
 const (
 	// serviceSteps is how often the producers of a live service send.
 	serviceSteps = 36
-	// shortWait is the longest MaxIdle of all other cases. Without NewStrict, a pause may end a
-	// longer wait, so no producer of a service is slower than that.
+	// shortWait is the longest MaxIdle of all other cases.
 	shortWait = 3 * time.Second
 	// trafficKey begins the keys of Traffic.
 	trafficKey = "traffic"
@@ -26,7 +25,7 @@ const (
 )
 
 // DrawService returns a case whose last aggregate mostly has a processor upstream. Two of three
-// are live, with Ordered or NewStrict, and a MaxIdle of 5 to 30 s.
+// are live, with NewStrict and a MaxIdle of 5 to 30 s.
 func DrawService(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 1<<38))
 	d := &drawing{Rand: r, partitions: 1 + r.IntN(usualPartitions)}
@@ -39,9 +38,10 @@ func DrawService(seed uint64) *Case {
 // pastService has the input of DrawRepairable, whose times are long past.
 func (d *drawing) pastService() *Case {
 	hasTable := d.IntN(3) == 0
+	d.isStrict = hasTable || d.IntN(2) == 0
 	d.extend(func() { d.addService(true, hasTable, oneOf(d.Rand, "Stream.GroupBy", "Stream.GroupByKey")) })
 	d.vary(false)
-	c := &Case{IsOrdered: hasTable || d.IntN(2) == 0, isService: true, partitions: d.partitions}
+	c := &Case{IsStrict: d.isStrict, isService: true, partitions: d.partitions}
 	c.link(d.choices)
 	w := writer{Case: c, Rand: d.Rand}
 	w.write(oneOf(d.Rand, oneGoesOn, allGoOn, allGoOn, nothing))
@@ -51,15 +51,15 @@ func (d *drawing) pastService() *Case {
 
 // liveService changes no key, so Traffic reaches no row of the case.
 func (d *drawing) liveService() *Case {
-	c := &Case{IsOrdered: true, isLive: true, hasArrivals: true, isService: true, partitions: d.partitions}
+	c := &Case{IsStrict: true, isLive: true, hasArrivals: true, isService: true, partitions: d.partitions}
 	c.MaxIdle = oneOf(d.Rand, 5*time.Second, 10*time.Second, 30*time.Second)
-	slowest := shortWait
-	if d.IntN(3) == 0 {
-		c.MaxDelay, d.maxDelay, slowest = c.MaxIdle, c.MaxIdle, c.MaxIdle
+	d.isStrict, c.isWatched = true, d.IntN(3) == 0
+	if c.isWatched {
+		c.MaxDelay, d.maxDelay = c.MaxIdle, c.MaxIdle
 	}
 	hasProcessor := d.IntN(3) > 0
 	hasTable := !hasProcessor || d.IntN(4) > 0
-	v := variant{isTimed: d.IntN(2) == 0, isArriving: true, isStrict: c.IsStrict()}
+	v := variant{isTimed: d.IntN(2) == 0, isArriving: true, isWatched: c.IsWatched()}
 	d.extend(func() {
 		d.addService(hasProcessor, hasTable, "Stream.GroupByKey")
 		for i := range d.choices {
@@ -69,7 +69,7 @@ func (d *drawing) liveService() *Case {
 	d.tryEach(func(c *choice) { c.isVaried = true })
 	c.link(d.choices)
 	w := arrivalWriter{writer: writer{Case: c, Rand: d.Rand}, Hazards: Hazards{Delays: true}, bursts: map[int64]*Burst{}}
-	w.longest = slowest.Milliseconds() - arrivalMargin
+	w.longest = c.MaxIdle.Milliseconds() - arrivalMargin
 	w.writeService()
 	c.derive()
 	return c

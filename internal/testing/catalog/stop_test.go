@@ -43,7 +43,7 @@ func TestFormerPauseAtOffsetsMakesNoRecordLate(t *testing.T) {
 
 func (s stoppedState) expectNoLoss(t *testing.T) {
 	c := example(s.Operators, stoppedRecords)
-	c.IsOrdered = s.IsOrdered
+	c.IsStrict = s.IsOrdered
 	_, g := build(t, c)
 	want, got := newStopWorld(t, c, g), newStopWorld(t, c, g)
 	maps.Copy(got.logs, s.Logs)

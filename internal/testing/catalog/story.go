@@ -12,11 +12,11 @@ import (
 func (c *Case) String() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%d partitions, MaxIdle %v, CloseIdle %v", c.partitions, c.MaxIdle, c.CloseIdle)
-	if c.IsOrdered {
-		s.WriteString(", Ordered")
+	if c.IsStrict {
+		fmt.Fprintf(&s, ", NewStrict(%v)", c.MaxDelay)
 	}
-	if c.IsStrict() {
-		fmt.Fprintf(&s, " by NewStrict(%v)", c.MaxDelay)
+	if c.isWatched {
+		s.WriteString(", alerts are judged")
 	}
 	if c.isLive {
 		s.WriteString(", near the wall clock")
@@ -39,7 +39,7 @@ func (c *Case) String() string {
 			fmt.Fprintf(&s, " %v", decode(r))
 		}
 		for _, r := range c.OnWire(i) {
-			if c.IsStrict() && hasWrongDate(r) {
+			if c.IsWatched() && hasWrongDate(r) {
 				date := c.timeOf("", decode(r).value).UnixMilli()
 				fmt.Fprintf(&s, "\n  %s/%d: timestamp %s, wrong date %s", r.Topic, r.Partition, clockText(r.Time),
 					clockText(date))

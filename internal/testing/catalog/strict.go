@@ -28,8 +28,9 @@ const (
 	resumesAfter = 85_000
 )
 
-// IsStrict reports whether the case is one of DrawStrict.
-func (c *Case) IsStrict() bool { return c.MaxDelay > 0 }
+// IsWatched reports whether the alerts of the case are judged. MaxIdle and MaxAhead must then
+// follow from NewStrict: leave them out of the settings.
+func (c *Case) IsWatched() bool { return c.isWatched }
 
 // DrawStrict returns a case whose topology is built with NewStrict.
 func DrawStrict(seed uint64) *Case {
@@ -53,7 +54,7 @@ func (d *drawing) strictCase(resumes bool) *Case {
 		d.tryEach(func(c *choice) { c.defaultGrace = delay.Milliseconds() + strictMaxAhead })
 	}
 
-	c := &Case{MaxDelay: delay, MaxIdle: delay, IsOrdered: true, isLive: true, hasArrivals: true}
+	c := &Case{MaxDelay: delay, MaxIdle: delay, IsStrict: true, isWatched: true, isLive: true, hasArrivals: true}
 	c.partitions = d.partitions
 	c.link(d.choices)
 	if slices.ContainsFunc(c.nodes, (*node).missesSlowRecords) {
@@ -83,7 +84,7 @@ func (n *node) isSlow() bool { return n.badInput == SlowProducer }
 // that is beside the pair of neighbours that Draw has for the seed.
 func strictDrawing(r *rand.Rand, seed uint64, delay time.Duration, bad BadInput) *drawing {
 	d := steered(r, seed)
-	d.maxDelay = delay
+	d.isStrict, d.maxDelay = true, delay
 	if r.IntN(2) == 0 || !d.try(func() {}) {
 		d.choices = nil
 	}
@@ -102,7 +103,7 @@ func strictDrawing(r *rand.Rand, seed uint64, delay time.Duration, bad BadInput)
 // makeStrict gives the nodes the variant of a strict case, and one source the bad input.
 func (d *drawing) makeStrict(bad BadInput) {
 	// Without TimedBy, the Kafka timestamp is as wrong as the date.
-	v := variant{isTimed: d.IntN(3) > 0 || bad == WrongClock, isArriving: true, isStrict: true}
+	v := variant{isTimed: d.IntN(3) > 0 || bad == WrongClock, isArriving: true, isWatched: true}
 	var sources []int
 	for i, c := range d.choices {
 		d.choices[i].variant = v
@@ -134,7 +135,7 @@ func (w *arrivalWriter) writeStrict(resumes bool) {
 			density = min(density, 0.25)
 		}
 		for p := range n.width {
-			times := w.drawTimes(n, density)
+			times := w.drawTimes(density)
 			if resumes && w.IntN(3) > 0 {
 				times = append(times, liveEpoch+resumesAfter+w.Int64N(4)*grid)
 			}

@@ -8,7 +8,7 @@ import (
 )
 
 // A deploy that adds or removes an input shifts the ranks of all sources, and records in flight
-// keep theirs. So records of the same place may swap at a repartition topic: see Builder.Ordered.
+// keep theirs. So records of the same place may swap at a repartition topic: see NewStrict.
 
 // errTie marks a difference from the reference that such a swap explains.
 var errTie = errors.New("it is a tie at a repartition topic")

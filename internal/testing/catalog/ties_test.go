@@ -35,7 +35,7 @@ func TestSessionWithOtherBoundsIsExcusedOnlyForATie(t *testing.T) {
 		"Grouped.Sessions Sessions.Count"
 	for records, isExcused := range map[string]bool{"0/a@2 1/a@2": true, "0/a@2 1/a@3": false} {
 		c := example(sessions, records, func(choices []choice) { choices[5].shape = session })
-		c.IsOrdered = true
+		c.IsStrict = true
 		o, err := atRandomSpeeds(c, 0, Hooks{})
 		if err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ type variant struct {
 	isArriving    bool // it is of DrawArriving, so no table is read first
 	hasWrongDates bool
 
-	isStrict     bool     // it is of DrawStrict
+	isWatched    bool     // see Case.IsWatched
 	defaultGrace int64    // that of NewStrict, if the node may leave its grace period out; else 0
 	badInput     BadInput // of a source
 }
@@ -35,10 +35,7 @@ func (d *drawing) vary(isTimed bool) {
 	if v.isWide && len(d.choices) <= mostNodes/2 {
 		d.partitions = oneOf(d.Rand, mostPartitions-1, mostPartitions)
 	}
-	for i := range d.choices {
-		d.choices[i].variant = v
-	}
-	d.tryEach(func(c *choice) { c.isVaried = true })
+	d.give(v)
 	if d.IntN(6) > 0 {
 		return
 	}
@@ -50,6 +47,20 @@ func (d *drawing) vary(isTimed bool) {
 			}
 		})
 	}
+}
+
+// give gives the nodes a variant, and the options of chooseVariant.
+func (d *drawing) give(v variant) {
+	set := func() {
+		for i := range d.choices {
+			d.choices[i].variant = v
+		}
+	}
+	if !d.try(set) { // NewStrict refuses some shapes only with TimedBy
+		v.isTimed = false
+		set()
+	}
+	d.tryEach(func(c *choice) { c.isVaried = true })
 }
 
 // tryEach changes all choices for which Build accepts that.
@@ -108,9 +119,9 @@ func (d *drawing) addPlainLookUp() {
 func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) {
 	mayLoadFirst := n.isOnlyLookedUp() && !n.isArriving
 	if n.isSource() && n.out != aGlobal {
-		// A table whose stream has TimedBy is read first with Ordered, unless it has TimedBy too.
-		offer("without TimedBy", n.isTimed && mayLoadFirst && !n.chance("TimedBy", 4), 0)
-		offer("TimedBy", n.isTimed && !n.uses("without TimedBy"), 0)
+		// A table whose stream has TimedBy needs one of these.
+		offer("LoadFirst", n.isTimed && mayLoadFirst && !n.chance("TimedBy", 4), 0)
+		offer("TimedBy", n.isTimed && !n.uses("LoadFirst"), 0)
 	}
 	offer(string(n.badInput), n.badInput != "", 0)
 	offer("default grace", n.defaultGrace > 0 && (n.has(makesWindow) || n.makesPairs()), 0)
@@ -120,9 +131,9 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 	offer(inPlace, inPlaceEntries[n.name] != nil && n.chance(inPlace, 2), 0)
 	switch n.name {
 	case "Builder.Stream":
-		offer("nulls", n.chance("nulls", 3) && !n.isStrict, 0)
+		offer("nulls", n.chance("nulls", 3) && !n.isWatched, 0)
 		offer("From", n.chance("From", 5), 0)
-		if n.isStrict { // all that is dropped would be a second kind of bad input
+		if n.isWatched { // all that is dropped would be a second kind of bad input
 			return
 		}
 		offer("MaxAhead", n.isTimed && n.chance("future", 3), 0)

@@ -87,6 +87,8 @@ func (c *Case) timestampOf(n *node, r Record, arrival int64) int64 {
 	switch {
 	case !n.uses("TimedBy") || r.Value == nil:
 		return r.Time
+	case !c.hasArrivals && c.isLive && c.IsStrict: // its times would be far ahead of importedAt
+		return arrival
 	case !c.hasArrivals:
 		return importedAt
 	case r.Time == backdatedTo:
@@ -102,7 +104,7 @@ func (c *Case) timestampOf(n *node, r Record, arrival int64) int64 {
 func (c *Case) hasFutureAt(timestamp int64) (has bool) {
 	c.eachOnWire(func(_ int, forms []Record) {
 		for _, r := range forms {
-			isAhead := decode(r).value == futureValue || c.IsStrict() && hasWrongDate(r)
+			isAhead := decode(r).value == futureValue || c.IsStrict && hasWrongDate(r)
 			has = has || isAhead && r.Time == timestamp
 		}
 	})

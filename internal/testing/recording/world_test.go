@@ -109,10 +109,8 @@ func (w *world) countPartitions() {
 func (w *world) partitions(topic string) int32 { return max(w.counts[topic], 1) }
 
 func (w *world) maxAhead() int64 {
-	if w.c.IsStrict() {
-		return time.Minute.Milliseconds()
-	}
-	return w.c.MaxAhead.Milliseconds()
+	_, ahead := w.graph.Strict.Resolve(0, w.c.MaxAhead)
+	return ahead.Milliseconds()
 }
 
 func (w *world) sendDropsToDeadLetters() {

@@ -5,18 +5,14 @@ package simulator
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
 
 // hazards are those of the histories whose records have moments of arrival.
 var hazards = catalog.Hazards{Delays: true, WrongDates: true, TimedDeletes: true}
-
-const delayNotice = "a notice that names a MaxIdle"
 
 func drawCase(seed uint64) *catalog.Case {
 	if catalog.Arrives(seed) {
@@ -37,9 +33,6 @@ func (h *History) fitToArrivals(forced string) {
 	s.StartsUnordered, h.isLean = false, h.isLean && h.Seed%3 == 0
 	if forced != switchMove {
 		h.leaveOut(switchMove)
-	}
-	if h.Case.MaxIdle == 0 && forced == "" { // see judgeSilence
-		h.Moves, s.MoreInstances = nil, 0
 	}
 }
 
@@ -88,21 +81,4 @@ func (d *drains) all() []catalog.Drain {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Collect(maps.Values(d.byCall))
-}
-
-func namesMaxIdle(n notice.Notice) bool {
-	return n.Kind == notice.OutOfOrder && strings.Contains(n.Problem+n.Remedy, "MaxIdle")
-}
-
-// judgeSilence finds a look-up that a producer beyond MaxIdle has made wrong without a notice. It
-// judges only histories in which tasks stay in one instance: a notice ends when its task moves.
-func (s *run) judgeSilence() error {
-	if s.ctx.Err() != nil || len(s.Moves) > 0 || s.Settings.MoreInstances > 0 || !s.Case.OutrunsMaxIdle(s.backlog()) {
-		return nil
-	}
-	if s.wasDelayNoticed.Load() {
-		s.reached(delayNotice)
-		return nil
-	}
-	return s.Case.CheckSilence(s.observed())
 }

@@ -142,7 +142,7 @@ func (c *campaign) coverCommands(t *testing.T, names []string) {
 	fmt.Print(c.coverage.Refusals(), c.coverage.AgedCommands(), c.coverage.Shapes(), c.coverage.Steps(),
 		c.coverage.StrictOutcomes())
 	compared, stateful := c.coverage.Compared, c.coverage.Stateful
-	fmt.Printf("with Ordered, %d of %d nodes with state were compared with the reference\n", compared, stateful)
+	fmt.Printf("with NewStrict, %d of %d nodes with state were compared with the reference\n", compared, stateful)
 	if n >= fixedSet && *withMove+*withEntry == "" && compared < stateful*2/5 {
 		t.Error("too few nodes were compared: look for an exception that covers too much")
 	}

@@ -25,7 +25,7 @@ func (h *History) drawChanges(forced string) {
 	}
 	h.drawCopies(forced)
 	growsByChance := growth.IntN(12) == 0 && !isOther // growth rules some moves out
-	mayGrow := !h.Case.IsStrict()                     // a growth replaces the input
+	mayGrow := !h.Case.IsWatched()                    // a growth replaces the input
 	if growsByChance && mayGrow || forced == growMove {
 		h.drawGrowth(growth)
 	}

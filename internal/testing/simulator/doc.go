@@ -49,7 +49,7 @@
 //	callers.go, watchers.go  Send, reads with tokens and Watch, after the verdict
 //	untilend.go              run --until-end, after the verdict
 //	judgements.go, doubts.go what reconcile and dualrun compare may say; planted flaws
-//	order.go, timetable.go   moves and notices of Ordered; by when results must come
+//	order.go, timetable.go   moves and notices of NewStrict; by when results must come
 //	arrivals.go              histories with real producers
 //	strict.go                histories of NewStrict, and their alerts
 //	versions.go, tables.go   what can be judged after a cut-over

@@ -54,7 +54,7 @@ func (s *run) config(application, name string) kolk.Config {
 		MaxIdle: s.Case.MaxIdle, CloseIdle: s.Case.CloseIdle, MaxAhead: s.Case.MaxAhead, Memory: 8 << 20, MinFreeDisk: 1,
 		StateDir: filepath.Join(s.dir, name), Logger: slog.New(slog.DiscardHandler),
 		Kafka: []kgo.Opt{kgo.DisableClientMetrics()}}
-	if s.Case.IsStrict() { // these must follow from the argument of NewStrict
+	if s.Case.IsWatched() { // these must follow from the argument of NewStrict
 		c.MaxIdle, c.MaxAhead = 0, 0
 	}
 	if s.Simulation == Repeats {
@@ -236,7 +236,7 @@ func (s *run) end(in *process, isKilled bool) bool {
 	if in.isEnding.Swap(true) {
 		return false
 	}
-	s.collectNotices(in)
+	s.collectAlerts(in, in.App)
 	if in.isKilled.Store(isKilled); isKilled {
 		s.tell("%s is killed", in.name)
 		in.Cable.Unplug()

@@ -50,8 +50,8 @@ type Settings struct {
 
 	LongIntervals bool // the default interval grows as in a backlog, which few cases are large enough for
 
-	StartsUnordered bool // until a move switches Ordered on
-	QueueMemory     int  // so little that the queues of Ordered go to files
+	StartsUnordered bool // until a move switches to NewStrict
+	QueueMemory     int  // so little that the sorted queues go to files
 
 	StartsAfter time.Duration // the last burst, if all bursts are a backlog
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
 
@@ -18,13 +17,12 @@ const (
 	switchMove   = "switch order"
 )
 
-// ordering is what a run keeps for the guarantee of Builder.Ordered.
+// ordering is what a run keeps for the guarantee of NewStrict.
 type ordering struct {
-	isUnordered        atomic.Bool // new builds leave Ordered out
+	isUnordered        atomic.Bool // new builds have NewUnordered
 	wasUnsteady        bool        // see catalog.Observed
 	wasPausedAtEnd     atomic.Bool // likewise
 	drains             drains      // likewise
-	wasDelayNoticed    atomic.Bool // see namesMaxIdle
 	stateful, compared int         // see Result
 	strictOutcome      catalog.StrictOutcome
 }
@@ -39,11 +37,11 @@ func (h *History) drawOrder(r *rand.Rand) {
 	if s.Backlog == 0 && r.IntN(3) == 0 {
 		add(downtimeMove)
 	}
-	if h.Case.IsOrdered {
+	if h.Case.IsStrict {
 		h.isLean = h.isLean && r.IntN(2) == 0
 		s.QueueMemory = pick(r, 0, 0, 1, 1<<10)
 	}
-	if h.Case.IsOrdered && r.IntN(10) == 0 {
+	if h.Case.IsStrict && r.IntN(10) == 0 {
 		s.StartsUnordered = r.IntN(2) == 0
 		for range pick(r, 1, 1, 2) {
 			add(switchMove)
@@ -66,18 +64,18 @@ func (s *run) downtime(r *rand.Rand) {
 	until := s.times.bursts() + 1 + r.IntN(len(s.Case.Bursts))
 	for s.times.bursts() < until && !s.growth.holdsProducer() && sleep(s.isFed, time.Second) {
 	}
-	if s.Case.IsStrict() && r.IntN(2) == 0 {
+	if s.Case.IsWatched() && r.IntN(2) == 0 {
 		s.sleep(untilDatesPass)
 	}
 	s.startUp(r, name)
 }
 
-// switchOrder deploys the build with Ordered in place of that without, or the other way round: all
-// instances at once, or one by one.
+// switchOrder deploys the build of NewStrict in place of that of NewUnordered, or the other way
+// round: all instances at once, or one by one.
 func (s *run) switchOrder(r *rand.Rand) {
 	hadOrder := !s.isUnordered.Load()
 	s.isUnordered.Store(hadOrder)
-	s.tell("new builds have Ordered: %v", !hadOrder)
+	s.tell("new builds have NewStrict: %v", !hadOrder)
 	if r.IntN(2) == 0 {
 		s.startUp(r, s.shutDown())
 		return
@@ -146,25 +144,4 @@ func (s *run) awaitLoad() error {
 		}
 	}
 	return nil
-}
-
-// collectNotices keeps the notices of order that an instance has.
-func (s *run) collectNotices(in *process) {
-	s.collectAlerts(in, in.App)
-	status := host.Of(in.App).Snapshot()
-	for _, n := range slices.Concat(status.Notices, status.Infos) {
-		if namesMaxIdle(n) {
-			s.wasDelayNoticed.Store(true)
-		}
-	}
-}
-
-// collectLastNotices keeps the notices of the instances that still run.
-func (s *run) collectLastNotices() {
-	if s.ctx.Err() != nil || s.wasReset.Load() || s.wasCutOver.Load() { // the outputs may be another run's
-		return
-	}
-	for _, in := range s.running(s.application()) {
-		s.collectNotices(in)
-	}
 }

@@ -91,11 +91,11 @@ func (a *aging) pickLineage() catalog.Lineage {
 	return a.stores[slices.Index(names, a.pickStore(a.r, names))]
 }
 
-// findStores asks reconcile too, since the models do not know the order that Ordered gives.
+// findStores asks reconcile too, since the models do not know the order that NewStrict gives.
 func (a *aging) findStores() {
 	names := a.repeatableStores()
-	// Without Ordered, reconcile may find the application's order, which a backfill does not repeat.
-	wasOrdered := a.Case.IsOrdered && !a.observed().WasUnordered
+	// With NewUnordered, reconcile may find the application's order, which a backfill does not repeat.
+	wasOrdered := a.Case.IsStrict && !a.observed().WasUnordered
 	if wasOrdered && a.judgeWith(catalog.Flaw{}, a.application(), "reconcile").code == 0 {
 		names = a.History.stores()
 	}

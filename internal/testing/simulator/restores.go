@@ -28,7 +28,7 @@ func (s *run) restore(r *rand.Rand) {
 	}
 	name, dir := s.shutDown(), filepath.Join(s.dir, fmt.Sprint("savepoint", r.Uint32()))
 	defer func() { s.startUp(r, name) }()
-	if r.IntN(3) == 0 && !s.Case.IsStrict() { // see notStrict
+	if r.IntN(3) == 0 && !s.Case.IsWatched() { // see notStrict
 		<-s.risk(r, name, "savepoint catch-up").ended
 	}
 	if s.insist(r, name, "savepoint create", dir) != nil {
@@ -42,7 +42,7 @@ func (s *run) restore(r *rand.Rand) {
 		}
 		change := s.changeOf(name)
 		name, retire = fmt.Sprint(s.Prefix, "app", r.Uint32()), pick(r, "", "--retire")
-		if s.Case.IsStrict() { // else a later reset rightly alerts that the old name has written the outputs
+		if s.Case.IsWatched() { // else a later reset rightly alerts that the old name has written the outputs
 			retire = "--retire"
 		}
 		s.changes.Store(name, change)

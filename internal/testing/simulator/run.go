@@ -47,7 +47,7 @@ type Result struct {
 	Hits     map[string]bool // by the name of a fault of the network: whether it has changed anything
 	Took     time.Duration   // on the history's clock
 	IsVoid   bool            // the simulator's producer has missed its moment, so the results were not judged
-	// With Ordered: the nodes with state, and those of them that were compared with the reference.
+	// With NewStrict: the nodes with state, and those of them that were compared with the reference.
 	Stateful, Compared int
 	Strict             catalog.StrictOutcome // empty unless the history is strict
 }
@@ -174,8 +174,9 @@ func (s *run) run() (err error) {
 		s.check(s.settle())
 	}
 	if s.ctx.Err() == nil && s.Simulation == Commands {
-		s.collectLastNotices()
-		s.check(s.judgeSilence())
+		for _, in := range s.running(s.application()) {
+			s.collectAlerts(in, in.App)
+		}
 		s.compared, s.stateful = s.Case.Strictness(s.observed())
 		s.strictOutcome = s.Case.StrictOutcome(s.observed())
 		s.judgeAtRest()

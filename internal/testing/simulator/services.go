@@ -20,7 +20,7 @@ import (
 // them is given to a service.
 const FixedSet = 300
 
-// barService are the moves after which Ordered does not promise the results of one log, so that a
+// barService are the moves after which NewStrict does not promise the results of one log, so that a
 // backfill could rightly change them.
 var barService = slices.Concat(barAging, notStrict, []string{"pause", "restore"})
 
@@ -51,7 +51,7 @@ func drawService(seed uint64) *History {
 	if h.Case.WaitsLong() {
 		m.Burst = early + m.Burst/4
 	}
-	if h.Case.IsStrict() { // a new store rightly alerts until it is backfilled
+	if h.Case.IsWatched() { // a new store rightly alerts until it is backfilled
 		m.Edit = Edit{}
 	}
 	slices.SortStableFunc(h.Moves, func(a, b Move) int { return a.Burst - b.Burst })
@@ -129,7 +129,7 @@ func (s *run) noteShapes(event, store string, hasTraffic bool) {
 		}
 	}
 	isLong := s.Case.WaitsLong()
-	for i, has := range []bool{true, processor, timers, isLong, isLong && table, isLong && hasTraffic, s.Case.IsStrict()} {
+	for i, has := range []bool{true, processor, timers, isLong, isLong && table, isLong && hasTraffic, s.Case.IsWatched()} {
 		if has {
 			s.note(shapeNote + event + "\t" + shapes[i])
 		}

@@ -62,7 +62,7 @@ func drawRepeats(seed uint64) *History {
 	// The default interval is longer than most histories have input.
 	h.Settings.CommitEvery = pick(r, 0, 100*ms, 300*ms, 2000*ms)
 	h.Settings.LongIntervals = false
-	h.Settings.StartsUnordered = !h.Case.IsStrict() && r.IntN(3) == 0
+	h.Settings.StartsUnordered = !h.Case.IsWatched() && r.IntN(3) == 0
 	return h
 }
 

@@ -32,7 +32,7 @@ var notStrict = []string{
 	"dual run",
 	deployMove,     // ties may swap, and a new store rightly alerts that it starts empty
 	lettersMove,    // its failures rightly fire the alert
-	switchMove,     // NewStrict is always Ordered
+	switchMove,     // NewUnordered keeps no promise
 	correctionMove, // it comes after the verdict, and changes results
 }
 
@@ -57,7 +57,7 @@ func drawStrict(seed uint64) *History {
 // watchAlerts collects the alerts of an instance whenever it logs a notice, which may end soon. The
 // log line does not say whether the notice fires the alert.
 func (s *run) watchAlerts(c *kolk.Config, in *process) {
-	if !s.Case.IsStrict() {
+	if !s.Case.IsWatched() {
 		return
 	}
 	watch := func(_ []string, a slog.Attr) slog.Attr {
@@ -73,7 +73,7 @@ func (s *run) watchAlerts(c *kolk.Config, in *process) {
 
 // collectAlerts keeps the notices of an instance that fire the alert for wrong results.
 func (s *run) collectAlerts(in *process, app *kolk.App) {
-	if !s.Case.IsStrict() || in.isKilled.Load() {
+	if !s.Case.IsWatched() || in.isKilled.Load() {
 		return
 	}
 	status := host.Of(app).Snapshot()

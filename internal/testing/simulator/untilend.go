@@ -100,7 +100,7 @@ func (s *run) canGoWrong(kind notice.Kind) bool {
 		return s.has(lettersMove)
 	case notice.OutOfOrder, notice.Keys: // the alerts judge those of instances
 		_, isOfInstance := s.noticeKinds.Load(kind)
-		return isOfInstance || !s.Case.IsStrict()
+		return isOfInstance || !s.Case.IsWatched()
 	}
 	return false
 }
