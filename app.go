@@ -76,7 +76,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		hooks: hooks, status: report.NewStatus(hooks.forStatus(), c.Logger)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
-		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
+		Log: c.Logger, LogKeys: c.HTTP.LogKeys, MaxIdle: c.MaxIdle,
 	})
 	current := func() *instance.Instance { return instanceOf(a) }
 	if c.HTTP.WriteToken != "" {
@@ -343,7 +343,7 @@ func (a *App) Handle(pattern string, h http.Handler) {
 //   - 413: the query is too large.
 //   - 502: the key's owner does not respond.
 //   - 503: the task is restoring or moving, or too many queries are in flight.
-//   - 504: the query has taken 30 seconds.
+//   - 504: the query has taken 30 seconds, or with a token as long as store.After allows.
 //   - 508: the request was forwarded twice.
 func (a *App) Handler() http.Handler {
 	routes := a.stateRoutes()

@@ -32,9 +32,9 @@ func (t Token) And(other Token) Token {
 // still counts.
 //
 // A read waits for that, also while tasks move, and makes the tasks on the way commit early. It
-// fails with context.DeadlineExceeded after 30 seconds, unless ctx ends before. The records may
-// still take effect then. An instance lets 4,096 reads wait, and refuses more with ErrBusy.
-// Standbys do not serve reads with a token.
+// fails with context.DeadlineExceeded after 30 seconds plus the builder's delay for each
+// sub-topology, unless ctx ends before. The records may still take effect then. An instance lets
+// 4,096 reads wait, and refuses more with ErrBusy. Standbys do not serve reads with a token.
 //
 // A store refuses tokens if it is downstream of an operator that waits for event time, such as
 // Final or InOrder, or of a loop through a topic. A ToEach that may write one of your inputs counts

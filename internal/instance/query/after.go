@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -22,8 +23,15 @@ import (
 
 const (
 	tokenParameter = "after_token"
-	longestWait    = 30 * time.Second
+	commitsWithin  = 30 * time.Second
 )
+
+// longestWait returns for how long a query with a token waits. Its records may wait for MaxIdle in
+// each sub-topology, such as after a topic that the application writes and reads.
+func (s *Service) longestWait() time.Duration {
+	subs := time.Duration(max(len(s.cfg.Graph.Subs), 1))
+	return commitsWithin + subs*min(max(s.cfg.MaxIdle, 0), math.MaxInt64/2/subs)
+}
 
 // follower is a query with a token.
 type follower struct {
@@ -49,7 +57,7 @@ func (v view) askAfter(ctx context.Context, in Instance, w *token.Wait, partitio
 	defer end()
 	v.s.Callers.Begin()
 	defer v.s.Callers.End()
-	waiting, cancel := context.WithTimeout(ctx, longestWait)
+	waiting, cancel := context.WithTimeout(ctx, v.s.longestWait())
 	defer cancel()
 	f := &follower{view: v, in: in}
 	q.After, err = f.wait(waiting, w, partition)

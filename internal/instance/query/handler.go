@@ -285,8 +285,12 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 	}
 	limit, isAll := usualEntries, q.Get("limit") == "all"
 	if !isAll { // else each partition has its time limit
+		within := textWithin
+		if q.Has(tokenParameter) {
+			within = s.longestWait()
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, textWithin)
+		ctx, cancel = context.WithTimeout(ctx, within)
 		defer cancel()
 	}
 	if q.Has("limit") && !isAll {

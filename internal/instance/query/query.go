@@ -65,6 +65,7 @@ type Instance interface {
 type Config struct {
 	Application string
 	Graph       *graph.Graph
+	MaxIdle     time.Duration // see kolk.Config
 	// Instance returns the running instance, or the reason why there is none.
 	Instance  func() (Instance, error)
 	Transport http.RoundTripper // for requests to other instances
