@@ -38,6 +38,8 @@ type Wait struct {
 	// Until is when Process can go on without an event such as a fetch, on the clock of Process: 0 if
 	// it can now, and Never if it needs an event. After MaxIdle, a survey may have to follow.
 	Until int64
+	// IsProlonged is that of input.Wait.
+	IsProlonged bool
 }
 
 // Wait returns why Process would take no record at the time now. It runs no user code. It asks what
@@ -76,7 +78,7 @@ func (t *Task) waitForRecord(now int64) Wait {
 	i, w := t.queues.Wait(now)
 	switch {
 	case w.Reason != input.NoReason:
-		return Wait{Reason: reasons[w.Reason], Input: w.Input, Until: w.Until}
+		return Wait{Reason: reasons[w.Reason], Input: w.Input, Until: w.Until, IsProlonged: w.IsProlonged}
 	case i < 0 || !t.queues.IsDecoded(i): // Process decodes a record first
 		return Wait{}
 	}

@@ -59,7 +59,7 @@ func (qs *Queues) firstUnconfirmed(input int, began, now int64) int {
 			continue
 		}
 		coversHead := other.confirms != nil && q.recs[q.head].Offset < other.confirms[input]
-		if !coversHead || other.confirmedAt < qs.idleUntil(other, began, now) {
+		if !coversHead || other.confirmedAt < qs.idleUntil(other, began) {
 			return i
 		}
 	}
@@ -76,10 +76,10 @@ func (qs *Queues) isAheadOf(q, other *queue) bool {
 
 // idleUntil returns when a head has waited MaxIdle for an empty input; noWait if it does not wait
 // so. Only a request from then on shows that no record has come meanwhile.
-func (qs *Queues) idleUntil(empty *queue, began, now int64) int64 {
+func (qs *Queues) idleUntil(empty *queue, began int64) int64 {
 	switch {
 	case qs.waits.areUsed:
-		return qs.endOfWait(max(began, qs.lastSlowArrival(empty, now)))
+		return qs.endOfWait(max(began, qs.slowAdvance(empty)))
 	case empty.idleSince >= 0 && qs.config.MaxIdle > 0:
 		return span.Add(empty.idleSince, qs.config.MaxIdle)
 	}
@@ -94,7 +94,7 @@ func (qs *Queues) NeedsEnds(now int64) bool {
 		}
 		began := qs.waitBegan(&qs.all[i], now)
 		k := qs.unconfirmed(i, began, now)
-		if k >= 0 && !qs.all[k].hasUnfetched() && now >= qs.idleUntil(&qs.all[k], began, now) {
+		if k >= 0 && !qs.all[k].hasUnfetched() && now >= qs.idleUntil(&qs.all[k], began) {
 			return true
 		}
 	}

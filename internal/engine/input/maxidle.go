@@ -136,19 +136,24 @@ func (qs *Queues) KnownFor(input int) int64 {
 	return now - qs.all[input].arrivals.of(qs.Head(input).Offset, now)
 }
 
-// lastSlowArrival returns when the last record of an empty input came, if that took longer than
-// MaxIdle; else noWait. Such an input is behind, not idle, so waits for it begin anew. Otherwise
-// records would miss the rows of a producer that is slow but never pauses for MaxIdle.
-func (qs *Queues) lastSlowArrival(empty *queue, now int64) int64 {
-	if qs.expectsNoMore || empty.taken() == 0 {
+// slowAdvance returns when the record came that has last moved the time of an empty input, if that
+// took longer than MaxIdle; else noWait. Such an input is behind, not idle, so waits for it begin
+// anew. Otherwise records would miss the rows of a producer that is slow but never pauses for
+// MaxIdle. Records that leave its time where it is, such as rows that are sent again, bring the end
+// of no wait nearer, and so prolong none.
+func (qs *Queues) slowAdvance(empty *queue) int64 {
+	wasSlow := empty.source.Time < empty.advancedAt+qs.waits.toWall-qs.config.MaxIdle
+	if qs.expectsNoMore || !wasSlow {
 		return noWait
 	}
-	arrived := empty.arrivals.of(max(empty.position, empty.end)-1, now)
-	wasSlow := empty.source.Time < arrived+qs.waits.toWall-qs.config.MaxIdle
-	if !wasSlow {
-		return noWait
+	return empty.advancedAt
+}
+
+// noteArrivalOfAdvance is called when the head of a source is taken, before takePlace.
+func (qs *Queues) noteArrivalOfAdvance(q *queue) {
+	if s := q.headStamp(); qs.waits.areUsed && !q.in.IsSorted && s.IsWatermark() && s.Time > q.source.Time {
+		q.advancedAt = q.arrivals.of(q.recs[q.head].Offset, qs.waits.now)
 	}
-	return arrived
 }
 
 // endOfWait returns the end of a wait for the task's own sources.

@@ -40,6 +40,7 @@ type Queues struct {
 
 	expectsNoMore bool // see ExpectNoMore
 	meeting       int  // how many inputs have meets
+	outages       int  // see Outages
 	halt          halt
 	waits         recordWaits
 	frontiers     frontiers
@@ -75,6 +76,8 @@ type queue struct {
 	// is -1, also while records wait for others that are not fetched yet.
 	idleSince int64
 	arrivals  arrivals
+	// advancedAt is the arrival of the last record that has moved source.Time, or noWait.
+	advancedAt int64
 
 	sorting
 	placing
@@ -90,7 +93,8 @@ func New(c Config) *Queues {
 	for _, in := range c.Sub.Inputs {
 		qs.all = append(qs.all, queue{
 			in: in, partition: progress.TopicPartition{Topic: in.Full(c.App), Partition: c.Partition},
-			progressed: progressed{partitionTime: -1}, idleSince: -1, placing: newPlacing(&c, in), quiet: newQuiet(),
+			progressed: progressed{partitionTime: -1}, idleSince: -1, advancedAt: noWait,
+			placing: newPlacing(&c, in), quiet: newQuiet(),
 		})
 	}
 	if qs.isOneLog {
@@ -201,6 +205,7 @@ func (qs *Queues) Take(input int, reached int64) (isOutOfOrder bool) {
 	}
 	if qs.isOneLog {
 		isOutOfOrder = qs.noteDisorder(q, reached)
+		qs.noteArrivalOfAdvance(q)
 		qs.takePlace(q)
 		qs.waits.noteTaken()
 	} else if q.hasTurns {

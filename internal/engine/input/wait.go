@@ -22,6 +22,8 @@ type Wait struct {
 	// Until is when the wait ends without an event such as a fetch: 0 if there is no wait, and the
 	// largest time if it needs an event. With MaxIdle, a survey may have to follow.
 	Until int64
+	// IsProlonged is set with MaxIdle if the record would have gone, but Input is catching up.
+	IsProlonged bool
 }
 
 // Wait is Choose for a caller that decodes nothing, and wants to know the reason. Without a reason,
@@ -69,6 +71,8 @@ func (qs *Queues) waitOf(input int, now int64) (w Wait) {
 		return Wait{Reason: Paused, Until: never}
 	case w.Reason == MaxIdle && qs.all[w.Input].hasUnfetched():
 		w.Reason = Unfetched
+	case w.Reason == MaxIdle:
+		w.IsProlonged = qs.waits.areUsed && now >= qs.endOfWait(began)
 	case w.Reason == NoReason && qs.HasMeetings():
 		if i := qs.unconfirmed(input, began, now); i >= 0 {
 			w = Wait{Reason: Unconfirmed, Input: i, Until: never}
@@ -102,7 +106,7 @@ func (qs *Queues) waitsUntil(head *queue, empty int, began, now int64) int64 {
 	case !qs.isOneLog && q.idleSince < 0:
 		q.idleSince = now
 	}
-	return qs.idleUntil(q, began, now)
+	return qs.idleUntil(q, began)
 }
 
 // hasUnfetched reports whether the broker has records that are not in the queue.

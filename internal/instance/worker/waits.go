@@ -46,6 +46,9 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 				Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
 		}
 	}
+	if wait.IsProlonged { // the slow records are processed meanwhile
+		r.Waiting = reason
+	}
 	t.Calls().Troubles(func(n *graph.Node, problem, remedy string) {
 		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Calls, Task: t.id(), Node: n.Name,
 			Subject: fmt.Sprintf("calls of %s, task %s", n.Label(), t.id()), Problem: problem, Remedy: remedy})
@@ -130,7 +133,7 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 		}
 		return "the task waits for earlier records of " + slowest + ", because the topology is Ordered",
 			"check whether its task runs, is restoring or has much lag; if it keeps up, " +
-				"the clock of another producer is probably ahead, which Config.MaxAhead limits"
+				"its producer is behind, or the clock of another one is ahead, which Config.MaxAhead limits"
 	case engine.Unfetched:
 		return "the task waits for records of " + t.partitionName(w.Input) + " that the broker has not delivered",
 			"check whether the leader of the partition answers, and whether a quota slows the application down"
@@ -139,6 +142,10 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 			"check whether the partition has a leader, and whether this broker answers; " +
 				"with a Config.MaxIdle of -1 the task would go on, and could lose results"
 	case engine.MaxIdle:
+		if w.IsProlonged {
+			return "the task waits longer than the delay for " + t.partitionName(w.Input) +
+				", whose producer is behind and still sending", ""
+		}
 		return "the task waits for a record of " + t.partitionName(w.Input) + ", for Config.MaxIdle at most", ""
 	}
 	return "", ""
