@@ -48,6 +48,7 @@ type delayer struct {
 	number           *int64 // number of the last record that was held back
 	oldest           int64  // no waiting record is older; 0 after the start, when it is unknown
 	before           int64  // no record that waited at the start is later; 0 while it is unknown
+	newest           int64  // of the records that were held back since the start; -1 if there is none
 	keyBuf, valueBuf []byte
 }
 
@@ -63,14 +64,18 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 	// Names of stores have no slash, so these names cannot collide with that of another store.
 	w := &delayer{
 		DelayOptions: d, task: t, node: n, rows: rows, in: newPort(), out: newPort(), time: t.Clocks().Time(d.Store, "/time"),
-		number: t.Carried().OperatorClock(d.Store + "/number"),
+		number: t.Carried().OperatorClock(d.Store + "/number"), newest: -1,
 	}
 	w.isNull, w.pass, w.send = isNil(w.in.Value), w.in.To(next), w.out.To(next)
-	w.work = t.Clocks().AddItem(clocks.Item{
+	item := clocks.Item{
 		Node: n, Time: w.time, Hold: w.first, Due: func() int64 { return span.Add(w.first(), w.Wait) },
 		Run:  func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 		Last: w.lastDue,
-	})
+	}
+	if n.Sorts() {
+		item.Newest = func() int64 { return max(w.newestAtStart(), w.newest) }
+	}
+	w.work = t.Clocks().AddItem(item)
 	t.Stores().Edits().OnErased(func() { w.oldest = 0 })
 	return w.in.Receive(w.receive), nil
 }
@@ -85,6 +90,18 @@ func (w *delayer) first() int64 {
 		}
 	}
 	return w.oldest
+}
+
+// newestAtStart returns the time of the newest record that waited at the start, or -1.
+func (w *delayer) newestAtStart() int64 {
+	if w.before == 0 {
+		w.before = -1
+		for key, value := range w.rows.RangeBackward("\x00", "\x01") {
+			w.before = w.mustParse(key, value).Time
+			break
+		}
+	}
+	return w.before
 }
 
 func (w *delayer) mustParse(key string, value []byte) buffer.Value {
@@ -112,20 +129,13 @@ func (w *delayer) receive(r *engine.Rec) {
 		return
 	}
 	w.task.Current().SetNode(w.node)
-	if w.before == 0 {
-		w.before = -1
-		for key, value := range w.rows.RangeBackward("\x00", "\x01") {
-			w.before = w.mustParse(key, value).Time
-			break
-		}
-	}
 	key, value, err := w.encode(r, null)
 	if err != nil {
 		w.task.Drops().Fail("process", w.node, r, err)
 		return
 	}
 	w.rows.PutAt(string(key), value, time.UnixMilli(r.Time))
-	w.oldest = min(w.oldest, r.Time)
+	w.oldest, w.newest = min(w.oldest, r.Time), max(w.newest, r.Time)
 	w.release(r, dueUpTo)
 }
 
@@ -135,7 +145,7 @@ func (w *delayer) encode(r *engine.Rec, null bool) (key, value []byte, err error
 	if key, err = w.Key.Encode(key, w.in.Key); err != nil {
 		return nil, nil, fmt.Errorf("encode the key for store %q: %w", w.Store, err)
 	}
-	if r.Time <= w.before {
+	if r.Time <= w.newestAtStart() {
 		number = max(number, w.lastNumber(string(key))+1)
 	}
 	key = binary.BigEndian.AppendUint32(key, uint32(number)&math.MaxInt32)

@@ -29,6 +29,9 @@ func (cs *Clocks) Needs(now int64) Needs {
 		}
 	}
 	cs.limits.needsOfBacklog(&n)
+	for x := range cs.agenda.sorters {
+		cs.limits.needsOfRelease(x, now, &n)
+	}
 	return n
 }
 
@@ -45,7 +48,7 @@ func (cs *Clocks) Question(now int64) *Question { return cs.limits.question(now)
 func (cs *Clocks) Answer(q *Question, s *progress.Survey) bool {
 	hasPermits := cs.queues.Answer(q.queues, s)
 	hasEndedHold := cs.limits.noteSurvey(q, s)
-	cs.agenda.passBacklog(q.backlog, s)
+	cs.agenda.backlog.pass(cs.limits.host, q.backlog, s)
 
 	next := make([]pendingWatermarks, len(cs.sub.Inputs))
 	for _, g := range cs.limits.gates {
@@ -57,6 +60,11 @@ func (cs *Clocks) Answer(q *Question, s *progress.Survey) bool {
 	hasWatermarks := cs.limits.addWatermarks(next, q, s)
 	cs.limits.takeSurveys()
 	canStepToGoal := cs.goals.deriveRoundWatermarks(s)
+	canRelease := false
+	for x := range cs.agenda.sorters {
+		hasWaited := cs.limits.passRelease(x, q.releases[x], s)
+		canRelease = canRelease || hasWaited
+	}
 
 	// A task with work ahead looks for a nudge when that is done. One at rest must look now, or it
 	// would not be called again.
@@ -67,5 +75,5 @@ func (cs *Clocks) Answer(q *Question, s *progress.Survey) bool {
 		cs.limits.setStale(canNudge)
 	}
 	cs.goals.lookForNudge(cs.limits.areStale() || cs.agenda.steps.isUnfinished)
-	return hasPermits || hasEndedHold || hasWatermarks || canStepToGoal || canNudge
+	return hasPermits || hasEndedHold || hasWatermarks || canStepToGoal || canRelease || canNudge
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Each operator keeps its own clock, as in Kafka Streams: the largest event time that has reached
@@ -26,8 +27,10 @@ type Clock struct {
 	// later.
 	doneUpTo int64
 	nudged   int64 // the clock goes at least this far
-	link     link
-	ofTask   bool // it goes by all records of the task
+	// The records up to waitedUpTo may leave an InOrder, which holds them for wait: see release.go.
+	waitedUpTo, wait int64
+	link             link
+	ofTask           bool // it goes by all records of the task
 }
 
 // link is what a clock knows of its gate. The limits own the values that it points to.
@@ -42,7 +45,7 @@ type link struct {
 // newClock returns the clock of the operator that writes a store.
 func (ag *agenda) newClock(store, suffix string) *Clock {
 	name := store + suffix
-	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), nudged: -1}
+	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), nudged: -1, waitedUpTo: -1}
 	o.received, o.doneUpTo = o.now, *o.now
 	if ag.hasPlannedLimits {
 		o.received = ag.carried.OperatorClock(store + meta.ReceivedSuffix)
@@ -57,6 +60,9 @@ func (ag *agenda) newClock(store, suffix string) *Clock {
 
 // allow lets the clock go at least to a time, although no record has come. The next step moves it.
 func (o *Clock) allow(at int64) { o.nudged = max(o.nudged, at) }
+
+// noteWaited lets the clock go as far as the records up to a time need. The next step moves it.
+func (o *Clock) noteWaited(upTo, wait int64) { o.waitedUpTo, o.wait = upTo, wait }
 
 // nudgeStop returns how far a nudged clock may go for now. The nudge itself may have begun calls.
 func (o *Clock) nudgeStop() int64 { return inflight.LeastSince(*o.link.awaited) }
@@ -99,8 +105,12 @@ func (o *Clock) reach(next int64) int64 {
 	if o.ofTask {
 		at = max(at, next)
 	}
-	if o.limit != nil {
-		at = min(at, *o.limit)
+	waited := o.waitedUpTo
+	if o.limit != nil { // an operator upstream may hold records that are earlier than those that have waited
+		at, waited = min(at, *o.limit), min(waited, *o.limit)
+	}
+	if waited >= 0 {
+		at = max(at, span.Add(waited, o.wait))
 	}
 	if o.nudged > *o.now {
 		// A nudged timer may have begun a call. Without the stop, the clock would pass its result
@@ -151,7 +161,7 @@ func (ag *agenda) addTaskClock(to link, limit *int64) *taskClock {
 	overdue := ag.carried.Mark(meta.DueTime.Of(to.name))
 	now := ag.carried.MarkLike(meta.ClockTime.Of(to.name), &ag.streamTime)
 	c := &taskClock{due: Never, overdue: overdue, Clock: Clock{
-		now: now, received: &ag.newest, limit: limit, nudged: -1, link: to, ofTask: true}}
+		now: now, received: &ag.newest, limit: limit, nudged: -1, waitedUpTo: -1, link: to, ofTask: true}}
 	ag.taskClocks = append(ag.taskClocks, c)
 	return c
 }

@@ -145,6 +145,9 @@
 // whose hold keeps another clock back, and one whose next records wait in an InOrder. nudge.go has
 // the rules, and nudging.go the ceiling.
 //
+// In one log, the clock of an InOrder also goes on once its records have waited by the wall clock.
+// That moves no other clock: see release.go.
+//
 // # What is due at the same time
 //
 // Keyed timers and expiry that a record makes due come before the record. An operator sends its due
@@ -196,7 +199,7 @@
 //   - No clock goes back, except in a rollback. It then has the time that a new owner would read
 //     from the last commit.
 //   - A record moves no clock past its limit. Only a nudge or a goal can, to a watermark that
-//     counts idle time or the goal.
+//     counts idle time or the goal. A release takes an InOrder past it by its wait.
 //   - All that a task must do without a further record is an item, and all that an operator has yet
 //     to send is in its hold.
 //   - Limits move only between records. Within one, they would miss the record's other branches.

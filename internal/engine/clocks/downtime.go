@@ -116,22 +116,22 @@ func (ag *agenda) isAwaitingBacklog() bool {
 	return mustRepeat
 }
 
-// passBacklog takes a survey that was asked for during the wait with a barrier.
-func (ag *agenda) passBacklog(asked *progress.Barrier, s *progress.Survey) {
+// pass takes a survey that was asked for during the wait with a barrier.
+func (b *backlog) pass(h *host, asked *progress.Barrier, s *progress.Survey) {
 	// A survey from before this wait may lack records of the backlog.
-	if asked == nil || asked != ag.backlog.barrier || !asked.Pass(s) {
+	if asked == nil || asked != b.barrier || !asked.Pass(s) {
 		return
 	}
-	ends := make([]int64, len(ag.sub.Inputs))
-	for i := range ag.sub.Inputs {
-		if !ag.queues.IsStarted(i) { // such as the anchor of a pattern, which has no records to wait for
+	ends := make([]int64, len(h.sub.Inputs))
+	for i := range h.sub.Inputs {
+		if !h.queues.IsStarted(i) { // such as the anchor of a pattern, which has no records to wait for
 			continue
 		}
-		end, ok := s.End(ag.partitionOf(i))
+		end, ok := s.End(h.partitionOf(i))
 		if !ok {
 			return
 		}
 		ends[i] = end
 	}
-	ag.backlog.noteEnds(ends)
+	b.noteEnds(ends)
 }

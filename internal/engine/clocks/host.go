@@ -33,6 +33,7 @@ type Config struct {
 	MaxIdle, MaxAhead, CloseIdle, Leeway    int64
 	AheadRecords                            int64
 	KeepsAborted, HasOldEnds, IgnoresDelays bool
+	IsReplay                                bool
 	Wall                                    func() int64
 	Yield                                   func(items int, isResumed bool) bool
 	Retimed                                 func(*graph.Node)

@@ -55,6 +55,9 @@ type Item struct {
 	Run func(r *current.Rec)
 	// Hold is as for Operators.Hold. If the node has final results, it concerns only those.
 	Hold func() int64
+	// Newest returns the time of the newest record that the operator has held since it was built, or
+	// -1. Only an InOrder sets it: see release.go.
+	Newest func() int64
 	// ClosesWindows is set if the item sends the windows of an aggregation upstream, once.
 	ClosesWindows bool
 	// CanFlush is set if the item holds updates of a table, which may leave early: see IsFlushed.
@@ -73,6 +76,7 @@ type Item struct {
 	store string       // that has the timers or the entries
 	fire  func() error // calls and removes the first keyed timer
 	stepping
+	release            release
 	upstream           []*Item     // the operators upstream
 	holder             *graph.Node // whose output Hold concerns
 	hasClockDownstream bool

@@ -29,7 +29,7 @@ type Needs struct {
 	Survey, Ends Need
 	StopsRecords bool // a record waits for Ends
 	IsPrompt     bool // a record waits for Survey, and probably only for the next commits
-	// IdleAt is when CloseIdle may next move a clock if no record comes; Never if it cannot.
+	// IdleAt is when the wall clock may next move a clock if no record comes, or Never.
 	IdleAt int64
 }
 
@@ -69,6 +69,7 @@ type Question struct {
 	sent      map[*graph.Node]int64
 	returns   []*progress.Barrier
 	backlog   *progress.Barrier
+	releases  map[*Item]*progress.Barrier
 }
 
 // mayAsk reports whether the clocks or the queues can have any use for a survey.
@@ -84,12 +85,17 @@ func (lim *limits) needsOfBacklog(n *Needs) {
 	if !isWaiting {
 		return
 	}
-	need, asked := &n.Ends, lim.surveys.asked[1]
-	if slices.ContainsFunc(lim.sub.Inputs, (*graph.Input).HasUpstream) {
-		need, asked = &n.Survey, lim.surveys.asked[0]
-	}
+	need, asked := lim.needOfInputs(n)
 	need.IsUrgent = need.IsUrgent || lim.agenda.backlog.ends == nil
 	need.At = min(need.At, asked+surveyAtRest)
+}
+
+// needOfInputs returns the need that concerns a backlog, and when that was last met.
+func (lim *limits) needOfInputs(n *Needs) (need *Need, asked int64) {
+	if slices.ContainsFunc(lim.sub.Inputs, (*graph.Input).HasUpstream) {
+		return &n.Survey, lim.surveys.asked[0]
+	}
+	return &n.Ends, lim.surveys.asked[1]
 }
 
 // needOf returns the need that concerns a gate, and when that was last met.
@@ -161,7 +167,10 @@ func (lim *limits) question(now int64) *Question {
 	for i := range lim.sub.Inputs {
 		q.mostAtEnd = append(q.mostAtEnd, lim.sources.mostAtEnd(i))
 	}
-	q.backlog = lim.agenda.backlog.barrier
+	q.backlog, q.releases = lim.agenda.backlog.barrier, make(map[*Item]*progress.Barrier)
+	for x := range lim.agenda.sorters {
+		q.releases[x] = x.release.backlog.barrier
+	}
 	q.times = make(map[*gate][]int64)
 	for _, g := range lim.gates {
 		for i := range lim.sub.Inputs {

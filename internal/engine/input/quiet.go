@@ -112,7 +112,11 @@ func (qs *Queues) NoteOutage() {
 	for i := range qs.all {
 		qs.all[i].hasNoLeader = true
 	}
+	qs.outages++
 }
+
+// Outages returns how often NoteOutage was called.
+func (qs *Queues) Outages() int { return qs.outages }
 
 // noteLeader notes whether a survey has the end of a source.
 func (q *queue) noteLeader(hasAnswered bool) {

@@ -90,6 +90,16 @@ type surveyed struct {
 	hasTimers        bool
 }
 
+// Any reports whether a condition holds for a partition of the survey.
+func (s *Survey) Any(holds func(*Partition) bool) bool {
+	for _, p := range s.partitions {
+		if holds(p) {
+			return true
+		}
+	}
+	return false
+}
+
 // EndsOnly returns a survey without committed offsets.
 func EndsOnly(ends map[TopicPartition]int64) *Survey {
 	s := &Survey{partitions: make(map[TopicPartition]*Partition, len(ends))}
