@@ -147,7 +147,7 @@ func TestOnlyRecordsThatMaxIdleHoldsAreNoBacklog(t *testing.T) {
 			}
 			qs.SetTime(1, EventTime{At: 9})
 		}
-		qs.SetTime(0, EventTime{At: 1})
+		qs.SetTime(0, EventTime{At: 10})
 		qs.Choose(0)
 		return qs
 	}
@@ -156,7 +156,7 @@ func TestOnlyRecordsThatMaxIdleHoldsAreNoBacklog(t *testing.T) {
 		if err := qs.Pop(0); err != nil {
 			t.Fatal(err)
 		}
-		qs.SetTime(0, EventTime{At: 1})
+		qs.SetTime(0, EventTime{At: 10})
 	}
 	expect := func(qs *Queues, now int64, want bool) {
 		t.Helper()
@@ -181,7 +181,7 @@ func TestOnlyRecordsThatMaxIdleHoldsAreNoBacklog(t *testing.T) {
 		if err := slow.Add(1, []Record{{Offset: i}}, i+1, i+1); err != nil {
 			t.Fatal(err)
 		}
-		slow.SetTime(1, EventTime{At: 0})
+		slow.SetTime(1, EventTime{At: i + 1})
 		slow.Take(slow.Choose(now), -1)
 		if err := slow.Pop(1); err != nil {
 			t.Fatal(err)
