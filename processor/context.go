@@ -183,7 +183,8 @@ func (c *base) Metadata() (Metadata, bool) {
 	if r.Input < 0 {
 		return Metadata{}, false
 	}
-	return Metadata{Topic: t.Sub.Inputs[r.Input].Full(t.Env().App), Partition: t.Partition, Offset: r.Offset}, true
+	topic, offset := t.Current().Source(r)
+	return Metadata{Topic: topic, Partition: t.Partition, Offset: offset}, true
 }
 
 // StreamTime returns the largest event time that the task has received, or the zero time before the

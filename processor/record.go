@@ -132,7 +132,7 @@ const (
 )
 
 // Metadata says where the current record was read. Downstream of a repartition topic, this is the
-// repartition topic.
+// repartition topic. An input that Build sorts still has your topic and its offsets.
 type Metadata struct {
 	Topic     string // the full name on the broker
 	Partition int32

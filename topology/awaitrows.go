@@ -22,10 +22,7 @@ func (n *node) awaitedOrigins() []*node {
 
 // awaitRows makes the streams of joins wait for the rows of Repartitioned and Debezium tables.
 func (b *Builder) awaitRows(g *graph.Graph) {
-	inputs := make(map[*graph.Node]*graph.Input)
-	for _, in := range g.Inputs() {
-		inputs[in.Node] = in
-	}
+	inputs := inputsByNode(g)
 	for _, n := range b.nodes {
 		if n.joinedTable == nil {
 			continue

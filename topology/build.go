@@ -39,6 +39,12 @@ func (b *Builder) Build() (*Topology, error) {
 	if len(b.faults) > 0 {
 		return nil, b.faults.sorted()
 	}
+	defer func(declared int) {
+		if b.built == nil {
+			b.removeSortingTopics(declared)
+		}
+	}(len(b.nodes))
+	b.planSorting()
 	t := &Topology{subTopologies: b.subTopologies(), version: b.version}
 	g := &graph.Graph{IsOrdered: b.isOrdered}
 	for i, p := range t.subTopologies {
@@ -53,6 +59,7 @@ func (b *Builder) Build() (*Topology, error) {
 		g.DeadLetters = deadLetters(g.DeadLetters, n.run)
 	}
 	b.groupStores()
+	b.markSorting(g)
 	g.LinkTopics()
 	g.ListDownstream()
 	b.awaitRows(g)
@@ -272,7 +279,7 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 		case source:
 			input[n] = len(s.Inputs)
 			s.Inputs = append(s.Inputs,
-				&graph.Input{Topic: *n.topic, Node: n.run, Partitions: int32(n.partitions), Start: n.start})
+				&graph.Input{Topic: *n.readTopic(), Node: n.run, Partitions: int32(n.partitions), Start: n.start})
 		case sinkNode:
 			s.Outputs = append(s.Outputs, &graph.Output{Topic: *n.topic, Node: n.run, Dynamic: n.dynamic,
 				IfCompacted: n.lostDeletesIfCompacted()})
@@ -385,7 +392,7 @@ func folderName(p subTopology) string {
 	if len(names) == 0 {
 		for _, n := range p.nodes {
 			if n.kind == source {
-				names = append(names, n.topic.Full(""))
+				names = append(names, n.readTopic().Full(""))
 			}
 		}
 	}

@@ -138,6 +138,10 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 			b.faults.add(at, t.name, "the topic is read with and without LoadFirst, here and at "+src.run.Place,
 				"declare the Topic once, in a variable, and use it in both places", o.place)
 		}
+		if src.topic.isInLogOrder != t.isInLogOrder {
+			b.faults.add(at, t.name, "the topic is read with and without InLogOrder, here and at "+src.run.Place,
+				"declare the Topic once, in a variable, and use it in both places", o.place)
+		}
 		return src
 	}
 	src := b.newSource(t, o).repartition()
@@ -148,12 +152,12 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
 	n := b.addOutlet(t.types, b.number(opSource, o), o).node
 	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &graph.Topic{Name: t.name}, t.partition != nil
-	n.hasOwnTime, n.fillsTime, n.format, n.load = t.timed != nil, o.fillTime, &t.serdes, t.load
+	n.hasOwnTime, n.fillsTime, n.format, n.load = t.timed != nil || t.isTimedByTimestamp, o.fillTime, &t.serdes, t.load
 	_, n.isCaptured = t.value.s.(captured)
 	n.byKey, n.placeKey, n.hash, n.run.Serdes = t.byKey, t.placeKey, t.hash, t.forTools()
 	n.setKeys(t.key)
 	src := &topicSource{node: n, topic: t, opts: o}
-	n.reader, n.binds = src.wire, t.binds(serde.Reads)
+	n.source, n.reader, n.binds = src, src.wire, t.binds(serde.Reads)
 	return src
 }
 
@@ -166,8 +170,11 @@ func (s *topicSource) wire(w *wiring) {
 		return
 	}
 	full := in.Name
-	if s.origin != nil {
+	switch {
+	case s.origin != nil:
 		full = s.origin.topic.Name
+	case s.copier != nil:
+		full = s.topic.name
 	}
 	key, value := s.topic.bind(w, full, serde.Reads)
 	if value.Serde == nil {
@@ -177,10 +184,22 @@ func (s *topicSource) wire(w *wiring) {
 	for i, take := range s.receivers {
 		receivers[i] = take(w, port, value)
 	}
-	if s.opts.check != nil {
-		operator.Checked(w.task, s.run, port, s.opts.check.CheckValue, receivers)
+	if s.copier != nil { // that has checked each record, and made its event time the timestamp
+		w.read(operator.NewSource(w.task, s.run, port, key, value, nil, receivers...))
+		return
 	}
-	reader := operator.NewSource(w.task, s.run, port, key, value, s.topic.timeOf(), receivers...)
+	w.read(s.newReader(w, port, key, value, receivers))
+}
+
+// newReader returns the reader of the present input, with all that is declared for the topic.
+func (s *topicSource) newReader(
+	w *wiring, port *operator.Port, key, value operator.Codec, receivers []operator.Receiver,
+) *operator.Source {
+	in := w.task.Sub.Inputs[w.input]
+	if s.opts.check != nil {
+		operator.Checked(w.task, in.Node, port, s.opts.check.CheckValue, receivers)
+	}
+	reader := operator.NewSource(w.task, in.Node, port, key, value, s.topic.timeOf(), receivers...)
 	if len(s.tables) > 0 {
 		reader.WriteRows(s.topic.bind(w, graph.Changelog(w.task.Env().App, s.tables[0]), serde.Owns))
 	}
@@ -190,7 +209,7 @@ func (s *topicSource) wire(w *wiring) {
 	if in.Load == graph.LoadsSnapshot {
 		reader.LoadWhile(s.topic.value.s.(captured).IsSnapshot)
 	}
-	w.read(checkKeys(w, s.node, reader, s.topic.partitionOf()))
+	return checkKeys(w, s.node, reader, s.topic.partitionOf())
 }
 
 // Stream reads a topic as a stream of records. Records with a null value are dropped and counted as
@@ -234,6 +253,9 @@ func (s *topicSource) stream(check valueCheck) *flow {
 // Records with a null key are dropped and counted. The same topic can also be read as a stream; see
 // Stream.
 //
+// The latest value is the last one in the topic, as after compaction. If Build sorts the topic, the
+// table skips a row when it has already taken one that stands behind it in the partition.
+//
 // The rows are stored, under name, only if something needs them: a join, a grouping, Changes,
 // Store, or a TTL.
 func (b *Builder) Table[K comparable, V any](
@@ -259,7 +281,7 @@ func (b *Builder) Table[K comparable, V any](
 	}
 	tab := sourceTable(out, key, value, rows)
 	src.addReceiver(func(w *wiring) operator.SourceReceive[K, V] {
-		return tab.take(w)
+		return operator.SkipOldRows(w.task.Sub.Inputs[w.input], tab.take(w))
 	})
 	tab.fromKey, tab.fromValue = &key, &value
 	return Table[K, V]{tab}

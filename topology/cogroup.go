@@ -32,7 +32,8 @@ type cogrouped[K comparable, A any] struct {
 
 // feed is one stream of a cogroup, without the type of its values.
 type feed[K comparable, A any] struct {
-	given bool
+	given    bool
+	grouping settings
 	// join returns the stream, partitioned by its key. If it needs a repartition topic, the topic
 	// belongs to the store rows.
 	join func(name string, rows *state.Decl) joined[K, A]
@@ -65,7 +66,9 @@ func (c Cogrouped[K, A]) And[V any](g Grouped[K, V], add func(K, V, A) A) Cogrou
 		out.b = g.g.s.at.b
 	}
 	fold := operator.Fold[K, V, A]{Add: add}
-	out.feeds = append(out.feeds, feed[K, A]{given: add != nil, join: func(name string, rows *state.Decl) joined[K, A] {
+	out.feeds = append(out.feeds, feed[K, A]{given: add != nil, grouping: g.g.o, join: func(
+		name string, rows *state.Decl,
+	) joined[K, A] {
 		s := g.g.at(name, rows, nil)
 		return joined[K, A]{at: s.at.node, key: s.key,
 			attach: func(n *typedNode[K, operator.Change[A]], t *table[K, A], first bool) {
@@ -104,6 +107,7 @@ func cogroup[K comparable, A any, K2 comparable](
 		s := f.join(name, rows)
 		n := add[K2, operator.Change[A]](c.b, nodeName, each, s.at)
 		n.node.needs(f.given && given)
+		n.node.aggregates(f.grouping)
 		feeders, streams = append(feeders, n), append(streams, s)
 		parents, at = append(parents, n.node), append(at, s.at)
 	}

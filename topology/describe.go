@@ -23,8 +23,8 @@ func (t *Topology) Describe() string {
 		for _, n := range p.nodes {
 			switch n.kind {
 			case source:
-				topics := topicName(n.topic)
-				if n.topic.Pattern == nil {
+				topics := topicName(n.readTopic())
+				if n.readTopic().Pattern == nil {
 					topics = "[" + topics + "]"
 				}
 				fmt.Fprintf(&b, "    Source: %s (topics: %s)\n", n.run.Name, topics)

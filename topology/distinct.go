@@ -116,7 +116,7 @@ func (g Grouped[K, V]) AggregateDistinct[M comparable, A any](
 	x := addMembers[K, M](g.g, rows.storeRef, limits, o)
 	x.second.isAside = true
 	t := tableBehind(x.second, opDistinct, x.key, codec[A]{s: state}, rows, add != nil)
-	t.at.forRows = distinctRows
+	t.at.forRows, t.at.folds = distinctRows, true
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d, table, next := x.open(w), t.open(w), t.at.receive(w)
 		if w.err != nil {
@@ -143,7 +143,7 @@ func (w Windowed[K, V]) AggregateDistinct[M comparable, A any](
 	x := addMembers[K, M](w.g, rows.storeRef, state.Decl{}, o)
 	x.second.isAside = true
 	t := windowsBehind(x.second, opDistinct, x.key, codec[A]{s: aggregates}, rows, add != nil)
-	t.at.forRows = distinctWindowRows
+	t.at.forRows, t.at.folds = distinctWindowRows, true
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d := x.open(w)
 		windows := runningWindows(t, w)
@@ -173,7 +173,9 @@ func addMembers[K, M comparable, V any](
 	s, b := g.at(first.decl.Name, first.decl, nil), g.s.at.b
 	member := idCodec[K, V, M](s)
 	x := declareSecond(b, first, "-members", limits, membersLayout("members", member, first))
-	return members[K, M, V]{x, addSecond(s.at, s.key, x, o), s.key, func(w *wiring) *operator.Distinct[K, M] {
+	at := addSecond(s.at, s.key, x, o)
+	at.node.aggregates(g.o)
+	return members[K, M, V]{x, at, s.key, func(w *wiring) *operator.Distinct[K, M] {
 		ms, _ := member.find(b)
 		return &operator.Distinct[K, M]{Store: x.decl.Name, Key: keysOf(w, s.key, x), Members: operator.Members[M]{
 			Sets: rank.Sets{Rows: x.rows(w), Expires: x.decl.TTL > 0}, Member: bind(w, ms, x.storeRef, false),

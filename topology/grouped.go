@@ -112,6 +112,7 @@ func aggregate[K comparable, V, A any](g *grouped[K, V], what *op, name string, 
 	s := combined(g, name, rows.decl, m, func() operator.Life { return operator.Life{TTL: rows.decl.TTL} })
 	out := add[K, operator.Change[A]](b, nodeName, o, s.at.node)
 	out.node.needs(given)
+	out.node.aggregates(g.o)
 	if value.from == nil {
 		value.from = out.node
 	}
@@ -132,7 +133,7 @@ func aggregate[K comparable, V, A any](g *grouped[K, V], what *op, name string, 
 
 // Count counts the records of each key.
 func (g Grouped[K, V]) Count[B bounds](name string, bound B, opts ...StateOption) Table[K, int64] {
-	return aggregate(g.g, opAggregate, name, codec[int64]{s: serde.Int64()}, store.Bound(bound), opts,
+	return aggregate(g.g, opCount, name, codec[int64]{s: serde.Int64()}, store.Bound(bound), opts,
 		true, &merging[V]{},
 		func(w *wiring, from *node, n *graph.Node, rows state.Table[K, int64], _ bool,
 			next engine.Receive[K, operator.Change[int64]]) engine.Receive[K, V] {

@@ -22,7 +22,9 @@ func checkKeys(w *wiring, n *node, reader *operator.Source, partition func(k, v 
 	for _, peer := range n.peers {
 		if peer.topic.Pattern != nil { // its first match stands for all
 			inputs := w.task.Sub.Inputs
-			first := slices.IndexFunc(inputs, func(in *graph.Input) bool { return in.IsMatch() && in.Node == peer.run })
+			first := slices.IndexFunc(inputs, func(in *graph.Input) bool {
+				return in.IsMatch() && in.Match.Anchor.Topic == *peer.topic
+			})
 			if first >= 0 && first != w.input {
 				p.With = append(p.With, inputs[first].Name)
 			}

@@ -108,7 +108,7 @@ func tableBehind[K comparable, A any](
 	b := x.node.b
 	out := add[K, operator.Change[A]](b, b.number(what, rows.o), rows.o, x.node)
 	out.node.needs(given)
-	out.main = x.node
+	out.main, out.run.Commutes = x.node, x.node.run.Commutes
 	if value.from == nil {
 		value.from = out.node
 	}
@@ -123,7 +123,7 @@ func windowsBehind[K comparable, A any](
 	b := x.node.b
 	out := add[window.Key[K], operator.Change[A]](b, b.number(what, rows.o), rows.o, x.node)
 	out.node.needs(given)
-	out.main = x.node
+	out.main, out.run.Commutes = x.node, x.node.run.Commutes
 	if rows.spans.check(out.node); rows.spans.w.Kind() == span.Sliding {
 		out.node.fault("each new sliding window would need a copy of the members of another one", "use window.Hopping")
 	}

@@ -35,6 +35,7 @@ type node struct {
 	lookups []*state.Decl // the stores that the node only reads
 	topicNode
 	sourceKeys
+	ordering
 	joinedTable   *node             // the table of a join with a stream, or nil
 	lookupTables  []*tableInfo      // tables whose rows the node reads
 	copartitioned [][]*node         // groups whose topics must be co-partitioned
@@ -63,7 +64,7 @@ type topicNode struct {
 	reader         func(*wiring)                                 // adds the operator of a source
 	binds          func(ctx context.Context, topic string) error // binds the serdes
 	hasPartitioner bool                                          // partitioned by a function of the user
-	hasOwnTime     bool                                          // a function of the user gives the event times
+	hasOwnTime     bool                                          // see graph.Input
 	fillsTime      bool                                          // see FillTime
 	isCaptured     bool                                          // see captured
 	placeKey       func(k any, n int) int                        // byKey for a pointer to the key
@@ -226,7 +227,7 @@ func (b *Builder) addOutlet(t types, l label, o settings, parents ...*node) *out
 	name := l.name
 	n := &node{b: b, id: len(b.nodes), parents: parents,
 		run: &graph.Node{Name: name, Traits: l.op.traits, Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
-	n.run.Operator = l.op.kind()
+	n.op, n.run.Operator = l.op, l.op.kind()
 	n.run.OnlyMaps = n.run.OnlyMaps && t.value.Elem().Kind() != reflect.Pointer // nil is null
 	n.onlyReads = slices.Contains(valueReaders, l.op)
 	if b.built != nil {

@@ -32,8 +32,9 @@ var (
 	stateEvents = traits{Sends: graph.Events, Order: graph.RecordOrder}
 	stateRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder}
 	groupRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder, KeepsEmptyGroups: true}
-	countRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder, KeepsEmptyGroups: true, EmptiesToZero: true}
-	lookUps     = traits{Sends: graph.Events, Order: graph.RecordOrder, LooksUpRows: true}
+	countRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder, KeepsEmptyGroups: true, EmptiesToZero: true,
+		Commutes: true}
+	lookUps = traits{Sends: graph.Events, Order: graph.RecordOrder, LooksUpRows: true}
 )
 
 // Topics, and streams without state.
@@ -85,6 +86,7 @@ var (
 // Aggregations.
 var (
 	opAggregate    = &op{"KSTREAM-AGGREGATE-", stateRows}
+	opCount        = &op{opAggregate.prefix, traits{Sends: graph.Updates, Order: graph.RecordOrder, Commutes: true}}
 	opReduce       = &op{"KSTREAM-REDUCE-", stateRows}
 	opCogroup      = &op{"COGROUPKSTREAM-AGGREGATE-", stateRows}
 	opCogroupMerge = &op{"COGROUPKSTREAM-MERGE-", traits{Sends: graph.Updates, OnlyForwards: true}}

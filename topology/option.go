@@ -337,7 +337,24 @@ func (hotOption) use_Partitions_Shared_or_HotKeys_here() {}
 // repartition topic must be read to its end first. HotKeys has no effect if no repartition topic is
 // needed. Then the records of a key already come in one partition of your topic: the producers must
 // give them different keys, before GroupBy can bring them together.
+//
+// HotKeys implies AnyOrder.
 func HotKeys() GroupOption { return hotOption{} }
+
+type anyOrderOption struct{}
+
+func (anyOrderOption) use_Partitions_Shared_or_HotKeys_here() {}
+
+// AnyOrder says that the aggregations of a grouping end with the same values in any order of their
+// records, as sums do. Like Count, they then do not wait for order, unless they have a TTL or their
+// records also reach an operator that needs it.
+//
+//	orders.GroupBy(byCustomer, topology.AnyOrder()).Reduce("spent", store.FiniteKeys(100_000), add)
+//
+// The updates on the way to the last value can differ between live traffic and a replay. kolk
+// cannot check that the function commutes. Before a deploy adds AnyOrder, stop the producers and let
+// the application process all its input.
+func AnyOrder() GroupOption { return anyOrderOption{} }
 
 // settings are the combined options of one operator.
 type settings struct {
@@ -354,6 +371,7 @@ type settings struct {
 	hash            graph.KeyHash // of RepartitionAs
 	shared          string
 	hotKeys         bool
+	anyOrder        bool
 	ending          string // of the name of a repartition topic that does not have the values
 	sourceChangelog bool
 	maxRecords      int64 // 0 means no limit
@@ -418,7 +436,9 @@ func (b *Builder) gather(options any) settings {
 		case perTaskOption:
 			s.isPerTask = true
 		case hotOption:
-			s.hotKeys = true
+			s.hotKeys, s.anyOrder = true, true
+		case anyOrderOption:
+			s.anyOrder = true
 		case lateOption:
 			s.unmatchedLate = true
 		case bufferOption:

@@ -208,6 +208,7 @@ func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V]
 		first.decl.Expected = min(first.decl.Expected, math.MaxInt64/rank.MaxSlots/2) * int64(r.n)
 		return fmt.Sprintf("top(%d,%s)", r.n, r.by), nil
 	})
+	x.at.node.aggregates(g.o)
 	x.second.ranksBy(rank.SlotScores, func(value any) []byte {
 		v, _ := value.(V)
 		return rank.WithoutTime(r.order()(nil, v, 0))

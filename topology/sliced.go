@@ -45,7 +45,7 @@ func (g Grouped[K, V]) Sliced[S windows](w S) Sliced[K, V] {
 
 // Count counts the records of each key and window.
 func (s Sliced[K, V]) Count(name string, opts ...StateOption) SlicedTable[K, int64] {
-	return aggregateSlices(s.g, s.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true,
+	return aggregateSlices(s.g, s.spans, opCount, name, codec[int64]{s: serde.Int64()}, opts, true,
 		counting[K, V], func(_ K, earlier, later int64) int64 { return operator.Increase(earlier, later) }, &merging[V]{})
 }
 

@@ -32,6 +32,8 @@ type topicSpec struct {
 	// repartitioned has the options of Repartitioned; nil without it.
 	repartitioned []GroupOption
 	load          graph.Load
+	// isTimedByTimestamp is set only while timed is nil.
+	isTimedByTimestamp, isInLogOrder bool
 }
 
 // specOf returns a copy of a Topic's spec.
@@ -84,6 +86,9 @@ func (t *topicSpec) describe(name string, key, value any) bool {
 // "no_time", unless FillTime is set. For a table, return the time at which the row changed, and
 // never a date in the future.
 //
+// If an operator depends on the order of the topic, Build sorts its records by this time: see
+// NewStrict and InLogOrder.
+//
 // If the value is null and the serde is not serde.Optional, f is not called and the record keeps
 // its timestamp. To place such a tombstone among the records of a stream, kolk assumes that it took
 // as long to reach Kafka as the row before it. If that delay varies, or rows are backdated, a join
@@ -94,9 +99,35 @@ func (t *topicSpec) describe(name string, key, value any) bool {
 //go:noinline
 func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {
 	t.spec = specOf[K, V](t.spec)
-	if t.spec.timed = new(func(k, v any) time.Time); f != nil {
+	t.spec.timed, t.spec.isTimedByTimestamp = new(func(k, v any) time.Time), false
+	if f != nil {
 		*t.spec.timed = func(k, v any) time.Time { return f(*k.(*K), *v.(*V)) }
 	}
+	return t
+}
+
+// TimedByTimestamp declares that producers put the event time into the Kafka timestamp. kolk then
+// sorts the topic as it does with TimedBy, which this replaces. Without either, the timestamp is
+// still a record's time, but each partition is taken in Kafka's order.
+//
+//go:noinline
+func (t Topic[K, V]) TimedByTimestamp() Topic[K, V] {
+	t.spec = specOf[K, V](t.spec)
+	t.spec.timed, t.spec.isTimedByTimestamp = nil, true
+	return t
+}
+
+// InLogOrder declares that each partition of the topic is written in the order of event time, as by
+// a single producer. Build then does not sort it, which saves a topic and the wait for the delay.
+// Disorder that changes a result fires the alert for wrong results. Debezium topics, and tables with
+// SourceIsChangelog, are always taken in log order.
+//
+// Before a deploy adds InLogOrder, stop the producers and let the application process all its input.
+//
+//go:noinline
+func (t Topic[K, V]) InLogOrder() Topic[K, V] {
+	t.spec = specOf[K, V](t.spec)
+	t.spec.isInLogOrder = true
 	return t
 }
 
@@ -190,7 +221,7 @@ type topicUse struct {
 // useTopic reports a fault if a topic is described differently than at its first use.
 func (b *Builder) useTopic(t *topicSpec, place string) {
 	at, name, key, value := len(b.nodes), t.name, t.key.s, t.value.s
-	timed, partition := t.timed, [2]any{t.partition, t.hash}
+	timed, partition := [2]any{t.timed, t.isTimedByTimestamp}, [2]any{t.partition, t.hash}
 	if problem := badTopic(name); problem != "" {
 		b.faults.add(at, name, problem, "name the topic as it is named on the broker", place)
 		return

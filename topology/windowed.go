@@ -34,7 +34,7 @@ func (g Grouped[K, V]) Windowed[S windows](w S) Windowed[K, V] {
 
 // Count counts the records of each key and window.
 func (w Windowed[K, V]) Count(name string, opts ...StateOption) WindowTable[K, int64] {
-	return aggregateWindows(w.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true, w.g,
+	return aggregateWindows(w.spans, opCount, name, codec[int64]{s: serde.Int64()}, opts, true, w.g,
 		counting[K, V], feedWindows, &merging[V]{})
 }
 
@@ -106,7 +106,7 @@ func (g Grouped[K, V]) Sessions[S sessions](w S) Sessions[K, V] {
 
 // Count counts the records of each session.
 func (s Sessions[K, V]) Count(name string, opts ...StateOption) WindowTable[K, int64] {
-	return aggregateWindows(s.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true, s.g,
+	return aggregateWindows(s.spans, opCount, name, codec[int64]{s: serde.Int64()}, opts, true, s.g,
 		counting[K, V], feedSessions[V](func(_ K, earlier, later int64) int64 { return earlier + later }), nil)
 }
 
@@ -166,6 +166,7 @@ func addWindowTable[K comparable, V, A any](
 	s := combined(g, name, rows.decl, m, func() operator.Life { return operator.Life{Windows: x.w} })
 	out := add[window.Key[K], operator.Change[A]](b, nodeName, o, s.at.node)
 	out.node.needs(given)
+	out.node.aggregates(g.o)
 	x.check(out.node)
 	if value.from == nil {
 		value.from = out.node

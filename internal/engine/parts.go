@@ -18,7 +18,7 @@ func (t *Task) openParts() error {
 		MaxAhead: e.MaxAhead, CloseIdle: e.CloseIdle, AheadRecords: e.AheadRecords, HasOldEnds: e.HasOldEnds,
 		KeepsAborted: e.KeepsAborted, IsReplay: e.IsReplay, ScratchDir: e.ScratchDir})
 	t.current = current.New(current.Config{Task: t.ID, Partition: t.Partition, Topics: t.inputs, TopicID: e.TopicID,
-		Drain: current.DrainOf(e.Context)})
+		Drain: current.DrainOf(e.Context), Inputs: t.Sub.Inputs, Origin: t.queues.HeadOrigin})
 	t.carried = carried.New(carried.Config{App: e.App, Sub: t.Sub, TopicID: e.TopicID, Committed: e.Committed,
 		Former: e.Former})
 	t.drops = drops.New(drops.Config{App: e.App, Sub: t.Sub, Partition: t.Partition, Current: &t.current, Queues: t.queues,

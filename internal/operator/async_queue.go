@@ -280,16 +280,17 @@ func (q *callQueue) load(r *engine.Rec) {
 	*r = engine.Rec{Input: -1}
 	q.task.Current().SetNode(q.node)
 	for name, value := range q.rows.Range(string(callPrefix(q.loaded)), "\x01") {
-		c, isSkipped := q.parse(name, value), false
+		c := q.parse(name, value)
 		q.loaded, c.hold, c.input = c.number+1, q.backlogHold, -1
 		q.backlogSince, c.arrival = c.row.Since, c.row.Time
 		if c.row.Partition == q.task.Partition { // else a savepoint has moved the row
-			c.input, isSkipped = q.task.Readers().Origin(c.row.Topic, c.row.Offset)
+			c.input = q.task.Readers().InputOf(c.row.Topic)
 		}
 		if c.input < 0 {
 			c.origins = q.backlogOrigins()
 		}
-		if *r = c.rec(); isSkipped && !r.Kept {
+		*r = c.rec()
+		if !r.Kept && q.task.Readers().IsSkipped(r) {
 			q.task.Clocks().BeginResult(c.row.Since, c.arrival)
 			q.rows.Delete(name)
 			q.skipped.Drop(r)

@@ -52,6 +52,10 @@ const (
 
 	// longestSource keeps a large record from being in its row twice, which brokers could refuse.
 	longestSource = 64 << 10
+
+	// originHeader is the last header of a row whose record came through a sorting topic. It has the
+	// offset and the name of the user's topic.
+	originHeader = "kolk.origin"
 )
 
 // CallsLayout returns the layout of the store of a LookUpAsync, for the serdes of its records.
@@ -67,6 +71,10 @@ func CallsLayout(key, value any) state.Layout {
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input, arrival: t.Drops().ArrivalTime()}
 	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.Clocks().CallTime()
+	if r.Origin.Topic != "" {
+		origin := append(binary.BigEndian.AppendUint64(nil, uint64(r.Origin.Offset)), r.Origin.Topic...)
+		c.row.Headers = append(c.row.Headers, engine.Header{Key: originHeader, Value: origin})
+	}
 	if r.NullKey {
 		c.flags |= hasNullKey
 	} else if key == nil {
@@ -129,6 +137,11 @@ func (c *pendingCall) size() int {
 func (c *pendingCall) rec() engine.Rec {
 	r := engine.Rec{Time: c.row.Time, NullKey: c.flags&hasNullKey != 0, Headers: c.row.Headers, Input: c.input,
 		Offset: c.row.Offset, Kept: c.flags&hasSource == 0 || c.input < 0, IsRestored: c.isRestored}
+	if last := len(r.Headers) - 1; last >= 0 && r.Headers[last].Key == originHeader && len(r.Headers[last].Value) > 8 {
+		origin := r.Headers[last].Value
+		r.Origin.Offset, r.Origin.Topic = int64(binary.BigEndian.Uint64(origin)), string(origin[8:])
+		r.Headers = r.Headers[:last:last]
+	}
 	if c.row.Topic == "" { // a timer
 		r.Input, r.Offset = -1, 0
 	}

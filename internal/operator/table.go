@@ -104,6 +104,19 @@ func Table[K comparable, V any](
 	}
 }
 
+// SkipOldRows returns take for a table that reads an input. If sorting may put a row behind a later
+// one of its key, that row is left out.
+func SkipOldRows[K comparable, V any](in *graph.Input, take SourceReceive[K, V]) SourceReceive[K, V] {
+	if !in.SkipsOldRows {
+		return take
+	}
+	return func(r *engine.Rec, k K, v V, null bool) {
+		if !r.IsOldRow {
+			take(r, k, v, null)
+		}
+	}
+}
+
 // rowUpdater returns a function that stores or deletes a row, and returns the row's old value. done
 // is false if the row's window has expired; then nothing is stored.
 //

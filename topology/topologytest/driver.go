@@ -91,6 +91,11 @@ func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 		return d
 	}
 	d.graph = graph.GraphOf(top)
+	for _, in := range d.graph.Inputs() {
+		if !d.opts.random { // without the wait, each record would go before the next is sent
+			d.opts.maxIdle = max(d.opts.maxIdle, in.Disorder)
+		}
+	}
 	d.advised = make(map[string]bool)
 	for _, n := range d.graph.Notices {
 		d.advise(n)

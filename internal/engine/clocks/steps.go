@@ -7,6 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/carried"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
@@ -75,6 +76,7 @@ type stepMark struct {
 	fired        int64 // periodic timers up to this number have fired at the present time of their clocks
 	input        int   // of the record that has made the work due; -1 if there is none
 	offset       int64
+	origin       input.Origin // of that record; it is not committed
 }
 
 // writeSteps adds to the metadata of an input that the task is between two steps, if it is.
@@ -125,7 +127,8 @@ func (ag *agenda) yieldAll() {
 	for _, w := range ag.of(HeldResults) {
 		if ag.steps.isUnfinished && w.Run != nil && w.Time.Now() >= 0 {
 			w.hasYielded = true
-			w.rec = current.Rec{Time: w.Time.Now(), Input: ag.steps.input, Offset: ag.steps.offset, Kept: true}
+			w.rec = current.Rec{Time: w.Time.Now(), Input: ag.steps.input, Offset: ag.steps.offset,
+				Origin: ag.steps.origin, Kept: true}
 		}
 	}
 }
@@ -256,7 +259,7 @@ func (w *Item) Yield() bool {
 		w.hasYielded, w.rec = true, *ag.current.Rec()
 		w.rec.Headers = slices.Clone(ag.current.Rec().Headers)
 		if ag.current.Rec().Input >= 0 {
-			s.input, s.offset = ag.current.Rec().Input, ag.current.Rec().Offset
+			s.input, s.offset, s.origin = w.rec.Input, w.rec.Offset, w.rec.Origin
 		}
 	}
 	return true

@@ -15,6 +15,8 @@ type Rec struct {
 	// Input is the index of the sub-topology's input that the record came from; -1 in a timer.
 	Input  int
 	Offset int64 // of the input record
+	// Origin is what users know the input record by, if it is of a sorting topic: see Record.Source.
+	Origin input.Origin
 	// RawKey and RawValue are the bytes of the input record. Sinks use them if the key or the value
 	// is unchanged. Both are nil in a timer.
 	RawKey, RawValue []byte
@@ -27,6 +29,8 @@ type Rec struct {
 	// IsRestored is set if an operator has read the input record from its store. Other records that
 	// follow from this input record may have gone ahead before a restart.
 	IsRestored bool
+	// IsOldRow is set if tables skip the input record: see input.Queues.IsOldRow.
+	IsOldRow bool
 	// Erasure is nil unless the update follows from an erasure.
 	Erasure *Erasure
 	// Sender has the dead letter of a kept record, or of one that a timer sends; may be nil.
@@ -54,7 +58,8 @@ func (r *Rec) Strict() (key, value []byte, hasKey, hasValue bool) {
 // which the caller must put back afterwards.
 func (r *Rec) Keep(at int64, headers []input.Header) (previous Rec) {
 	previous = *r
-	*r = Rec{Time: at, Headers: headers, Input: previous.Input, Offset: previous.Offset, Kept: true}
+	*r = Rec{Time: at, Headers: headers, Input: previous.Input, Offset: previous.Offset, Origin: previous.Origin,
+		Kept: true}
 	return previous
 }
 

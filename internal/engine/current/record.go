@@ -14,6 +14,9 @@ type Config struct {
 	Topics    []string                    // the full names of the inputs
 	TopicID   func(topic string) [16]byte // nil if ids are not known
 	Drain     EndDrain
+	// Inputs and Origin are needed only if an input is a sorting topic.
+	Inputs []*graph.Input
+	Origin func(input int) input.Origin // of the input's head
 }
 
 // Record is the record that a task works on, and the node that has it. It must not be copied.
@@ -76,6 +79,17 @@ func (c *Record) Take(from int, r *input.Record, at int64) {
 func (c *Record) set(from int, r *input.Record, at int64) {
 	c.rec = Rec{Time: at, NullKey: r.Key == nil, Headers: r.Headers, Input: from, Offset: r.Offset, RawKey: r.Key,
 		RawValue: r.Value}
+	if c.sorts(from) != nil {
+		c.rec.Origin = c.config.Origin(from)
+	}
+}
+
+// sorts returns the user's input if an input is its sorting topic, or nil.
+func (c *Record) sorts(input int) *graph.Input {
+	if input >= len(c.config.Inputs) {
+		return nil
+	}
+	return c.config.Inputs[input].Sorts
 }
 
 // Finish is called when the operators have had a record, and what it made due is done.
@@ -143,12 +157,21 @@ func (c *Record) Topic(r *Rec) string {
 	return c.config.Topics[r.Input]
 }
 
-// Last returns the topic and the offset of the record. In a timer, they are empty and -1.
+// Source returns the topic and the offset by which users know a record. For one of a sorting topic,
+// they are those of the user's topic. In a timer, the topic is empty.
+func (c *Record) Source(r *Rec) (topic string, offset int64) {
+	if r.Input >= 0 && r.Origin.Topic != "" {
+		return r.Origin.Topic, r.Origin.Offset
+	}
+	return c.Topic(r), r.Offset
+}
+
+// Last returns the Source of the record. In a timer, that is empty and -1.
 func (c *Record) Last() (topic string, offset int64) {
 	if c.rec.Input < 0 {
 		return "", -1
 	}
-	return c.Topic(&c.rec), c.rec.Offset
+	return c.Source(&c.rec)
 }
 
 // TopicID returns the id of a topic. It is zero if that is not known.
@@ -162,10 +185,17 @@ func (c *Record) TopicID(topic string) (id [16]byte) {
 // inputBits is enough for any task, because the metadata of an offset has no room for more inputs.
 const inputBits = 12
 
+// byOrigin is set in a published offset if that is of the user's topic, and not of its sorting topic.
+const byOrigin = 1 << 62
+
 func (c *Record) publish() {
 	n := int64(0)
 	if c.rec.Input >= 0 {
 		n = c.rec.Offset<<inputBits | int64(c.rec.Input+1)
+		// The number has no room for the name of a pattern's match.
+		if c.rec.Origin.Topic != "" && c.sorts(c.rec.Input).Pattern == nil {
+			n = byOrigin | c.rec.Origin.Offset<<inputBits | int64(c.rec.Input+1)
+		}
 	}
 	// A record is published when it is decoded and again when it is taken, and a load is cheaper.
 	if c.published.Load() != n {
@@ -179,6 +209,10 @@ func (c *Record) Doing() string {
 	if n == 0 {
 		return "in a timer"
 	}
-	from, offset := n&(1<<inputBits-1)-1, n>>inputBits
-	return "record " + RecordName(c.config.Topics[from], c.config.Partition, offset)
+	from, offset := n&(1<<inputBits-1)-1, n&^byOrigin>>inputBits
+	topic := c.config.Topics[from]
+	if n&byOrigin != 0 {
+		topic = c.sorts(int(from)).Name
+	}
+	return "record " + RecordName(topic, c.config.Partition, offset)
 }

@@ -78,9 +78,10 @@ func (s *Counters) letter(node, reason string, cause error, r *current.Rec) (cur
 		add("__streams.errors.message", cause.Error())
 	}
 	if r.IsInput() {
-		add("__streams.errors.topic", s.config.Current.Topic(r))
+		topic, offset := s.config.Current.Source(r)
+		add("__streams.errors.topic", topic)
 		add("__streams.errors.partition", strconv.Itoa(int(s.config.Partition)))
-		add("__streams.errors.offset", strconv.FormatInt(r.Offset, 10))
+		add("__streams.errors.offset", strconv.FormatInt(offset, 10))
 	} else {
 		add("kolk.sender", r.Sender.Node.Name)
 		add("kolk.key.format", l.KeyFormat)

@@ -158,8 +158,9 @@ func (c *Counter) noteEvidence(r *current.Rec) {
 
 // describe returns a record as the hooks see it.
 func (s *Counters) describe(n *graph.Node, reason string, r *current.Rec) Drop {
-	d := Drop{Task: s.task, Reason: reason, Time: r.Time, Partition: s.config.Partition, Offset: r.Offset,
-		Key: r.RawKey, Value: r.RawValue, Headers: r.Headers, Topic: s.config.Current.Topic(r)}
+	d := Drop{Task: s.task, Reason: reason, Time: r.Time, Partition: s.config.Partition,
+		Key: r.RawKey, Value: r.RawValue, Headers: r.Headers}
+	d.Topic, d.Offset = s.config.Current.Source(r)
 	if n != nil {
 		d.Node = n.Name
 	}

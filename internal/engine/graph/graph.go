@@ -124,7 +124,8 @@ type Input struct {
 	ChecksPartitions bool
 	// HasPartitioner is set if the topic has a partitioner of its own.
 	HasPartitioner bool
-	// HasOwnTime is set if a function of the user gives the records their event times.
+	// HasOwnTime is set if the user has said when the events happened: by a function, or by the
+	// Kafka timestamp.
 	HasOwnTime bool
 	// FillsTime is set if a record without an event time gets that of its partition.
 	FillsTime bool
@@ -186,6 +187,9 @@ type Node struct {
 	ExpectsNoDrops bool
 	// CountsNewerRows is set for a JoinTable of such a topology: see drops.Node.NewerRows.
 	CountsNewerRows bool
+	// NeedsOrder is set if the node is in Sorting.NeededBy of an input. MayCommute is set if
+	// topology.AnyOrder would end that.
+	NeedsOrder, MayCommute bool
 	// Stores are the names of the stores that a user's processor may open.
 	Stores []string
 	// Globals are the names of the global tables that the node reads.

@@ -19,13 +19,14 @@ type InputOrder struct {
 	// AwaitsLoad is set if AwaitsRows is for rows that are loaded first, and AwaitsOnlyLoad too if the
 	// stream waits for no later ones.
 	AwaitsLoad, AwaitsOnlyLoad bool
-	// IsSorted is set for a repartition topic of an Ordered graph, unless it closes a cycle of
-	// sub-topologies. There each record would wait for a round trip of the one before it.
+	// IsSorted is set for a repartition topic of an ordered graph, unless it takes any order, or closes
+	// a cycle of sub-topologies. There each record would wait for a round trip of the one before it.
 	IsSorted bool
 	// UpstreamRanks spans the ranks of the sources that feed a sorted input.
 	UpstreamRanks Ranks
 	// Delay is the worst that can keep records behind their places. It is set only with Ordered.
 	Delay Delay
+	Sorting
 }
 
 // Load says which records of a table come before all others.
@@ -92,8 +93,8 @@ func (f *Flow) inputsAmong(nodes []*Node) (all []*Input) {
 	return all
 }
 
-// PlanOrder sets the InputOrder of all inputs. Call it once, after LinkTopics, and after LoadsAll
-// and AwaitsRows are set.
+// PlanOrder sets the InputOrder of all inputs. Call it once, after LinkTopics, and after LoadsAll,
+// AwaitsRows and Sorting are set.
 func (g *Graph) PlanOrder() {
 	f := NewFlow(Parents|Repartitions, g.Subs...)
 	lookUps := f.lookUps()
@@ -109,6 +110,7 @@ func (g *Graph) PlanOrder() {
 	if g.IsOrdered {
 		g.findSorted()
 		f.findUpstreamRanks()
+		f.findWriterDisorder()
 		f.findDelays()
 		for _, x := range lookUps {
 			f.findLoads(x)
@@ -139,7 +141,9 @@ func (g *Graph) rankSources() {
 
 func (g *Graph) findSorted() {
 	readers := func(from *Sub) []*Sub {
-		isFed := func(in *Input) bool { return in.Repartition && len(outputsTo(in, []*Sub{from})) > 0 }
+		isFed := func(in *Input) bool {
+			return in.Repartition && !in.TakesAnyOrder && len(outputsTo(in, []*Sub{from})) > 0
+		}
 		return slices.DeleteFunc(slices.Clone(g.Subs), func(to *Sub) bool { return !slices.ContainsFunc(to.Inputs, isFed) })
 	}
 	for _, s := range g.Subs {

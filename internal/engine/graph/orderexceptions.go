@@ -141,7 +141,7 @@ func (f *Flow) expiringFor(readers []*Node) (writers []*Node) {
 // disorderOf returns why order ends at a node, and the nodes that this reaches.
 func (f *Flow) disorderOf(n *Node) (Disorder, []*Node) {
 	switch in := f.Input[n]; {
-	case in != nil && in.Repartition && !in.IsSorted:
+	case in != nil && in.ClosesCycle():
 		return InCycle, f.Downstream(nil, n)
 	case in != nil && !in.Repartition && len(f.Before[n]) > 0:
 		return UsersTopic, f.Downstream(nil, n)

@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,7 +23,7 @@ type PartitionFault struct{ Topic, Problem, Remedy string }
 //
 // If these inputs are repartition topics, too, their counts are found first.
 //
-// An internal topic that Follows another input gets the count of this input. If a node needs the
+// An internal topic that Follows or Sorts another input gets the count of this input. If a node needs the
 // internal topic to have as many partitions as a third topic, the followed input is checked
 // instead.
 //
@@ -58,7 +59,7 @@ func partitionCounts(g *Graph, app string, count, kept map[string]int32) (map[st
 			continue
 		}
 		delete(l.n, in.Full(app)) // the topology decides, not an existing topic
-		if in.Follows != nil {
+		if in.Follows != nil || in.Sorts != nil {
 			followers = append(followers, in)
 			continue
 		}
@@ -96,12 +97,12 @@ type partitionCounter struct {
 }
 
 // root returns the name of the topic that decides about an input's count: its own, or that of the
-// input which it follows.
+// input which it follows or sorts.
 func (l *partitionCounter) root(in *Input) string {
 	for in.Follows != nil {
 		in = in.Follows
 	}
-	return in.Full(l.app)
+	return cmp.Or(in.Sorts, in).Full(l.app)
 }
 
 func (l *partitionCounter) fault(topic, problem, remedy string) {

@@ -100,5 +100,13 @@ func (g *Graph) Resolve(matches []Match) *Graph {
 // Declared returns the sub-topology as it was before Resolve.
 func (s *Sub) Declared() *Sub { return cmp.Or(s.declared, s) }
 
+// StandsFor reports whether a declared input has the name of a user's topic, or a pattern for it.
+func (in *Input) StandsFor(topic string) bool {
+	if in.Pattern != nil {
+		return in.Pattern.Regexp.MatchString(topic)
+	}
+	return in.Name == topic
+}
+
 // IsMatch reports whether Resolve has added the input.
 func (in *Input) IsMatch() bool { return in.Match.Anchor != nil }

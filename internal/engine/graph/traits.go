@@ -45,6 +45,8 @@ type Traits struct {
 	// KeepsEmptyGroups is set if an aggregate stays when the last row has left its group.
 	// EmptiesToZero is set too if it is then the number 0.
 	KeepsEmptyGroups, EmptiesToZero bool
+	// Commutes is set for an aggregation whose last values are the same in any order of its records.
+	Commutes bool
 	// IsProcessor is set if the user's code may keep state, set timers, and send what it likes.
 	IsProcessor bool
 	// Regroups is set if the node sends final results to be aggregated in the same windows again.

@@ -127,11 +127,16 @@ func (q *queue) turnTime() int64 {
 }
 
 // HeadPlace returns the place of an input's next record. Unless the input is sorted, that must be
-// decoded. Without Ordered, places only compare as Choose does.
+// decoded. Without Ordered, places only compare as Choose does. For a source that Build sorts, it
+// is the least place that this or a later record can have.
 func (qs *Queues) HeadPlace(input int) order.Place {
 	q := &qs.all[input]
 	if qs.isOneLog {
-		return q.turn()
+		p := q.turn()
+		if q.in.Disorder > 0 {
+			p.Time = q.headTurn.Time - q.in.Disorder
+		}
+		return p
 	}
 	unread := order.Source{Time: order.Beginning, LoadEnd: q.source.LoadEnd}
 	p := order.Place{Time: unread.TimeOf(q.recs[q.head].Offset, q.goesAt)}

@@ -114,7 +114,7 @@ func (qs *Queues) Rollback() {
 		q.progressed, q.position = q.committed.progressed, q.committed.next
 		q.idleSince = -1
 		if q.sorted != nil {
-			q.sorted.Reset(q.committed.cursor)
+			q.resetSorted(q.committed.cursor)
 		}
 	}
 	qs.ahead.rollback()
@@ -129,7 +129,7 @@ func (qs *Queues) Close() {
 		if q := &qs.all[i]; q.sorted != nil {
 			q.free()
 			q.source = q.committed.source
-			q.sorted.Reset(q.committed.cursor)
+			q.resetSorted(q.committed.cursor)
 		}
 	}
 }

@@ -62,10 +62,14 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 	// that writer.
 	wasPassedUpstream := s.Flags&order.Inexact != 0 && !q.in.IsHeldUpstream()
 	wasPassed := isOvertaken || place < passed || wasPassedUpstream
-	isUnsorted := place-at > qs.config.MaxIdle && !wasPassedUpstream
+	lag := place - at
+	if s.Flags&order.Straggler != 0 && lag > 0 { // its place is a delay before that of its partition
+		lag += qs.config.MaxIdle
+	}
+	isUnsorted := lag > qs.config.MaxIdle && !wasPassedUpstream
 	l = lateness{at: at, reached: max(passed, place), isWithinDelay: !wasPassed && !isUnsorted}
 	if isUnsorted || l.isWithinDelay {
-		l.lag = place - at
+		l.lag = lag
 	}
 	provenDelay := l.reached - at
 	if wasPassed {

@@ -37,6 +37,14 @@ type disorder struct {
 func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	taken, s := &qs.taken, q.headStamp()
 	qs.late.missed = qs.late.missed[:0]
+	if q.time.HasOtherClock && q.in.HasRows && !q.in.Repartition && s.Time >= 0 {
+		q.guessed = max(q.guessed, q.time.At-s.Time)
+	}
+	// The task that sorts such a source judges its order. But only this one can tell that a record of
+	// the future has got an early place.
+	if q.in.Disorder > 0 {
+		return !q.time.HasOtherClock && q.time.At > s.Time && s.Time >= 0
+	}
 	if taken.latest == order.Beginning { // a new owner goes on from the places of the last one
 		for i := range qs.all {
 			if qs.all[i].partitionTime >= 0 {
@@ -65,9 +73,6 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	}
 	if mayBeSlow && len(q.in.Deadlines) > 0 {
 		qs.checkDeadlines(q, passed, isOvertaken)
-	}
-	if q.time.HasOtherClock && q.in.HasRows && s.Time >= 0 {
-		q.guessed = max(q.guessed, q.time.At-s.Time)
 	}
 	if q.in.Delay != graph.NoDelay || s.Time < 0 {
 		return false

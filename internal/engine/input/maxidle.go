@@ -208,6 +208,9 @@ func (qs *Queues) IsPacedByMaxIdle(now int64) bool {
 func (qs *Queues) ChosenStamp(input int) order.Stamp {
 	s := *qs.all[input].headStamp()
 	s.Waited = int32(qs.waits.waited)
+	if qs.all[input].in.Disorder == 0 { // it is sorted now, so its results keep their order
+		s.Flags &^= order.Unsorted
+	}
 	return s
 }
 

@@ -106,7 +106,16 @@ func (qs *Queues) unfetched(p *order.Permit) int {
 // At-least-once, second copies do, and clocks must wait for them.
 func (qs *Queues) knowsHead(input int) bool {
 	q := &qs.all[input]
-	return q.len() > 0 && !qs.config.KeepsAborted && q.sorted.HasAll(qs.frontiers.writers[input])
+	switch writers := qs.frontiers.writers[input]; {
+	case q.len() == 0 || qs.config.KeepsAborted:
+		return false
+	case q.in.Sorts != nil: // only the task of the same number writes the partition
+		return q.sorted.IsPassedByAll(1, q.in.WriterDisorder)
+	case q.in.HasUnsorted:
+		return q.sorted.IsPassedByAll(writers, q.in.WriterDisorder)
+	default:
+		return q.sorted.HasAll(writers)
+	}
 }
 
 // MustFetch reports whether an input must be fetched however long its queue is: its earliest record

@@ -6,7 +6,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
-// This file gives records their times and places: rules 1 and 6 of package order.
+// This file gives records their times and places: rules 1, 6 and 7 of package order.
 
 // EventTime is what decoding has found out about the time of a record.
 type EventTime struct {
@@ -81,6 +81,9 @@ func (q *queue) placeHead() {
 	q.headTurn = q.turnOf(r, q.time)
 	q.stamp = order.Stamp{Flags: q.headTurn.Flags, Place: order.Place{Time: q.headTurn.Time, Source: q.rank,
 		Partition: q.partition.Partition, Offset: r.Offset}}
+	if q.in.Disorder > 0 {
+		q.stamp.Time, q.stamp.Flags = q.source.Loosen(q.time.Of(r), q.headTurn, q.in.Disorder)
+	}
 	q.isInDoubt = q.weighsTombstones && q.headTurn.IsInDoubt()
 	if q.isInDoubt {
 		q.goAt(r.Time)
@@ -115,11 +118,11 @@ func (q *queue) headStamp() *order.Stamp {
 	return &q.stamp
 }
 
-// nextPlace returns a time that the next place of an input has at least.
+// nextPlace returns a time that the next place of an input has at least, but for its Disorder.
 func (q *queue) nextPlace() int64 {
 	if q.known && !q.in.Repartition && !q.lacksBehind() {
 		if s := q.headStamp(); s.IsWatermark() {
-			return s.Time
+			return max(s.Time, q.source.Time)
 		}
 	}
 	return q.source.Time

@@ -11,6 +11,8 @@ type sorting struct {
 	// stampedEnd is the end of a formerly sorted input at Start.
 	stampedEnd int64
 	payload    []byte
+	origin     Origin     // of the head
+	overtakers overtakers // if the input SkipsOldRows
 }
 
 // IsSorted reports whether the head of an input is decoded only in its turn. If it were dropped
@@ -30,9 +32,15 @@ func (q *queue) startSorted(committed *order.Cursor, scratchDir string) {
 	if q.sorted == nil {
 		q.sorted = order.NewQueue(scratchDir)
 	}
-	q.sorted.Reset(cursor)
+	q.resetSorted(cursor)
 	q.end = max(q.end, cursor.Seen)
 	q.stampedEnd = q.end
+}
+
+// resetSorted empties the order.Queue.
+func (q *queue) resetSorted(committed order.Cursor) {
+	q.sorted.Reset(committed)
+	q.overtakers.forget()
 }
 
 // addSorted is Add for an input with an order.Queue.
@@ -46,7 +54,11 @@ func (qs *Queues) addSorted(q *queue, recs []Record) error {
 			s = nil
 		}
 		q.payload = r.appendPayload(q.payload[:0])
+		waiting := q.sorted.Len()
 		qs.failed = q.sorted.Push(r.Offset, s, q.payload)
+		if isDone := qs.failed == nil && q.sorted.Len() == waiting; isDone && q.in.SkipsOldRows {
+			q.overtakers.noteDone(q.sorted, &stamp, &r)
+		}
 	}
 	qs.showHead(q)
 	return qs.failed
@@ -54,6 +66,10 @@ func (qs *Queues) addSorted(q *queue, recs []Record) error {
 
 // popSorted is Pop for an input with an order.Queue.
 func (qs *Queues) popSorted(q *queue) error {
+	if q.in.SkipsOldRows {
+		e, _ := q.sorted.Head()
+		q.overtakers.noteDone(q.sorted, &e.Stamp, &q.recs[q.head])
+	}
 	if err := q.sorted.Pop(); err != nil {
 		qs.failed = err
 		return err
@@ -84,6 +100,8 @@ func (qs *Queues) showHead(q *queue) {
 	next := q.position
 	if q.sorted.Len() > 0 {
 		next = q.sorted.First()
+	} else {
+		q.overtakers.forget()
 	}
 	if next != q.next {
 		q.next, qs.hasUncommitted = next, true
@@ -96,6 +114,9 @@ func (qs *Queues) showHead(q *queue) {
 	if e, payload := q.sorted.Head(); q.len() == 0 || q.recs[0].Offset != e.At {
 		q.recs, q.known = append(q.recs[:0], recordOf(e.At, payload)), false
 		q.idleSince, q.quietSince = -1, -1
+		if q.in.Sorts != nil {
+			q.origin = q.takeOrigin(&q.recs[0], &e.Stamp)
+		}
 	}
 }
 

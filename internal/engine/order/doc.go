@@ -17,6 +17,9 @@
 //  5. A commit stores the first offset that is not done, and a [Cursor] for the records after it
 //     that are.
 //  6. What a table has at the first start can be loaded first: see [Source].
+//  7. A record of a sorted source has its own time as its place, unless it is further behind its
+//     partition than the delay: see [Source.Loosen]. It may overtake earlier records in the first
+//     repartition topic, so frontiers stay that far behind such a source.
 //
 // # An example
 //

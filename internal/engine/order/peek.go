@@ -6,7 +6,7 @@ import "container/heap"
 // ahead. It does not look into files, and may miss records that were pushed since its last call.
 func (q *Queue) Peek(n int) (payload []byte, ok bool) {
 	if n >= len(q.peeked) && n < q.count {
-		q.peek(2*n + 64)
+		q.peek(2*n + 64 + 4*len(q.heads)) // it copies each run
 	}
 	if n >= len(q.peeked) {
 		return nil, false

@@ -94,6 +94,12 @@ const (
 	// OtherClock is set if the time is only estimated: see tombstone.go. The places of the records
 	// before it are still watermarks.
 	OtherClock
+	// Unsorted is set if the record may go before earlier ones of its writer, whose source is sorted.
+	// Only the first repartition topic has it.
+	Unsorted
+	// Straggler is set if the record was further behind its partition than the delay, so its place is
+	// later than its time. No earlier place is in flight, so it is still a watermark.
+	Straggler
 )
 
 // IsWatermark reports whether clocks may go to the time of a place with these flags.

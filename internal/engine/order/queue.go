@@ -6,20 +6,27 @@ import (
 )
 
 // Queue sorts the fetched records of one partition of a repartition topic. The records of each
-// writer are in order already, so it only merges their runs. Beyond its memory it uses scratch
-// files: the earliest record may be the last of a long backlog.
+// writer are in order already, or fall into a few runs that are, so it only merges runs. Beyond its
+// memory it uses scratch files: the earliest record may be the last of a long backlog.
 //
 // After an error, only Reset may be called.
 type Queue struct {
 	cursor  Cursor
-	section int64  // of the last record that was pushed
-	writers []*run // by number; nil before the first record
+	section int64     // of the last record that was pushed
+	writers []*writer // by number; nil before the first record
+	// newest is the least of writer.newest, among so many writers. It is found anew after a push.
+	newest struct {
+		time    int64
+		writers int
+		isKnown bool
+	}
 	// stampless has the records without a stamp, and behind those that the cursor had passed when they
 	// came. These go first, by offset, which keeps the cursor exact.
 	stampless, behind run
 	heads             byHead // the runs with records, except behind
 	first             int64  // the least offset of all records
 	count, inexact    int
+	hasUnsorted       bool // since the queue was last empty
 	blocks            blocks
 	peeked            [][]byte // see Peek
 }
@@ -53,10 +60,42 @@ func (q *Queue) First() int64 { return q.first }
 // IsExact reports whether no record is Inexact.
 func (q *Queue) IsExact() bool { return q.inexact == 0 }
 
+// AppendFirsts appends the least offset of the Unsorted records of each writer, or math.MaxInt64.
+func (q *Queue) AppendFirsts(firsts []int64) []int64 {
+	for _, w := range q.writers {
+		first := int64(math.MaxInt64)
+		if q.behind.count > 0 { // it has records of any writer
+			first = q.behind.head.At
+		}
+		for i := 0; w != nil && i < w.used; i++ {
+			if r := w.unsorted[i]; r.count > 0 {
+				first = min(first, r.head.At)
+			}
+		}
+		firsts = append(firsts, first)
+	}
+	return firsts
+}
+
 // HasAll reports whether there is a record of each of the writers 0 to n-1. No record that is yet
-// to be pushed then comes before the head.
+// to be pushed then comes before the head, unless it is Unsorted.
 func (q *Queue) HasAll(n int) bool {
-	return len(q.writers) == n && len(q.heads) == n && q.stampless.count == 0
+	return len(q.writers) == n && len(q.heads) == n && q.stampless.count == 0 && !q.hasUnsorted
+}
+
+// IsPassedByAll is HasAll for n writers whose places go back by up to disorder ms: each has written a
+// record that is further ahead of the head than that. There must be a head.
+func (q *Queue) IsPassedByAll(n int, disorder int64) bool {
+	x := &q.newest
+	if !x.isKnown {
+		x.time, x.writers, x.isKnown = math.MaxInt64, 0, true
+		for _, w := range q.writers {
+			if w != nil && w.hasUnsorted {
+				x.time, x.writers = min(x.time, w.newest), x.writers+1
+			}
+		}
+	}
+	return n > 0 && x.writers == n && q.stampless.count == 0 && q.headRun().head.Time < x.time-disorder
 }
 
 // Push adds the next record of the partition, unless an earlier owner has done it. s is nil if it
@@ -66,11 +105,15 @@ func (q *Queue) Push(offset int64, s *Stamp, payload []byte) error {
 		q.section++
 		return q.add(&q.stampless, &Entry{Stamp: Unordered(), At: offset, section: q.section}, payload)
 	}
-	e, r := Entry{Stamp: *s, At: offset, section: q.section}, q.runOf(s.Writer)
-	last, hasCursor := &q.cursor.Last, q.cursor.Seen > 0
-	if r.count > 0 {
+	e, w := Entry{Stamp: *s, At: offset, section: q.section}, q.writerOf(s.Writer)
+	r, last, hasCursor := &w.inOrder, &q.cursor.Last, q.cursor.Seen > 0
+	switch {
+	case s.Flags&Unsorted != 0:
+		r = w.runFor(&e)
+		q.hasUnsorted, q.newest.isKnown = true, false
+	case r.count > 0:
 		e.follow(&r.last)
-	} else if hasCursor && last.Writer == e.Writer && last.At < offset {
+	case hasCursor && last.Writer == e.Writer && last.At < offset && last.Flags&Unsorted == 0:
 		e.follow(last) // else a new owner would take a raised record for done
 	}
 	if hasCursor && e.compare(last) <= 0 {
@@ -83,18 +126,18 @@ func (q *Queue) Push(offset int64, s *Stamp, payload []byte) error {
 	return q.add(r, &e, payload)
 }
 
-func (q *Queue) runOf(writer int32) *run {
-	for int(writer) >= len(q.writers) {
+func (q *Queue) writerOf(number int32) *writer {
+	for int(number) >= len(q.writers) {
 		q.writers = append(q.writers, nil)
 	}
-	if q.writers[writer] == nil {
-		q.writers[writer] = new(run)
+	if q.writers[number] == nil {
+		q.writers[number] = new(writer)
 	}
-	return q.writers[writer]
+	return q.writers[number]
 }
 
 func (q *Queue) add(r *run, e *Entry, payload []byte) error {
-	if err := r.push(&q.blocks, e, payload, len(q.writers)); err != nil {
+	if err := r.push(&q.blocks, e, payload, max(len(q.writers), len(q.heads))); err != nil {
 		return err
 	}
 	if r.count == 1 && r != &q.behind {
@@ -158,7 +201,7 @@ func (q *Queue) Pop() error {
 	}
 	if q.count == 0 {
 		// The offset says it all now. An old cursor would keep an import of history from being sorted.
-		q.cursor = Cursor{}
+		q.cursor, q.hasUnsorted = Cursor{}, false
 	} else if offset == q.first {
 		q.findFirst()
 	}
@@ -180,6 +223,12 @@ func (q *Queue) Truncate(from int64) error {
 	runs := append(q.heads, &q.behind)
 	q.heads, q.count, q.inexact = nil, 0, 0
 	q.cursor.Seen = min(q.cursor.Seen, from)
+	q.newest.isKnown = false
+	for _, w := range q.writers {
+		if w != nil {
+			w.hasUnsorted = false // its newest record may be lost
+		}
+	}
 	for _, r := range runs {
 		old := *r
 		*r = run{}

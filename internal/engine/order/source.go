@@ -74,6 +74,19 @@ func (s *Source) Next(r Times, behind Behind, rules Rules) Turn {
 	return Turn{Time: s.Time, skew: s.Skew}
 }
 
+// Loosen returns the time and the flags of a record's place if its source is sorted. That is its own
+// time, but no more than disorder ms before its turn.
+func (s *Source) Loosen(r Times, t Turn, disorder int64) (at int64, f Flags) {
+	isLoaded := r.Offset < s.LoadEnd // the log has their order
+	switch least := t.Time - disorder; {
+	case r.HasOtherClock || isLoaded || r.At >= t.Time:
+		return t.Time, t.Flags | Unsorted
+	case r.At < least:
+		return least, t.Flags | Unsorted | Straggler
+	}
+	return r.At, t.Flags | Unsorted
+}
+
 // hasFastClock reports whether the last record of a partition is dated ahead of the wall clock,
 // unlike the records before it. All that come until its time would wait behind it, also those of
 // other callers.

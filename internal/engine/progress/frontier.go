@@ -168,7 +168,7 @@ func (p *Partition) committedPlaces() (last, next int64) {
 	if !ok { // its task has not committed with Ordered yet
 		return logorder.Beginning, logorder.Beginning
 	}
-	return last, marks.NextPlace.Or(last)
+	return last, max(marks.NextPlace.Or(last)-p.Input.Disorder, logorder.Beginning)
 }
 
 func (s *Survey) findPlaces() {

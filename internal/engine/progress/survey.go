@@ -152,6 +152,9 @@ func sumUp(partitions []*Partition) *surveyed {
 	x := &surveyed{unread: none, unpaused: none, former: none, read: Never, most: Never, newest: -1, idle: math.MaxInt64}
 	for _, p := range partitions {
 		at, by := p.time, Cause{TopicPartition: p.TopicPartition}
+		if p.Input.Disorder > 0 { // records that far behind are yet to be sorted
+			at = max(at-p.Input.Disorder, -1)
+		}
 		if p.Input.HasUpstream() && p.Meta != nil {
 			at = p.Meta.Watermark()
 		}

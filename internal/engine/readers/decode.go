@@ -104,6 +104,9 @@ func (t *Set) beginDecoding(i int, r *input.Record) {
 // may peek at the records behind.
 func (t *Set) eventTime(i int, at int64) input.EventTime {
 	e := input.EventTime{At: at, HasOtherClock: t.hasOtherClock}
+	if t.env.Sub.Inputs[i].Sorts != nil {
+		e.HasOtherClock = t.env.Queues.HeadStamp(i).Flags&order.OtherClock != 0
+	}
 	if !t.env.Queues.HasTurns(i) {
 		return e
 	}

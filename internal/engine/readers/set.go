@@ -141,15 +141,8 @@ func (t *Set) PartitionChecks() (out []keycheck.PartitionCheck) {
 	return out
 }
 
-// Origin returns the input with this topic, or -1. isSkipped is set if Config.SkipRecords names the
-// record.
-func (t *Set) Origin(topic string, offset int64) (input int, isSkipped bool) {
-	if input = slices.Index(t.env.Topics, topic); input < 0 {
-		return -1, false
-	}
-	s, ok := t.sources[input].reader.(*skipper)
-	return input, ok && slices.Contains(s.offsets, offset)
-}
+// InputOf returns the input with this topic, or -1.
+func (t *Set) InputOf(topic string) int { return slices.Index(t.env.Topics, topic) }
 
 // Strays returns the nodes of drops.Counters.Stray, unless the samples of the inputs explain their
 // keys.

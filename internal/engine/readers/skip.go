@@ -13,15 +13,36 @@ func (t *Set) skipping(input int, r Reader) Reader {
 	if len(t.env.SkipRecords) == 0 {
 		return r
 	}
-	topic := t.env.Topics[input]
-	offsets, stale := current.Skipped(t.env.SkipRecords, topic, t.env.Partition, t.env.Current.TopicID(topic))
-	for _, name := range stale {
-		t.env.Log.Warn("a skip is for a former topic of this name; remove it", "Config.SkipRecords", name)
+	in, topics := t.env.Sub.Inputs[input], []string{t.env.Topics[input]}
+	// A record that has failed behind a sorting topic is named by its origin, and is copied already.
+	for _, name := range t.env.SkipRecords {
+		if topic, _, _, _ := current.ParseRecordName(name); in.Sorts != nil && in.Sorts.StandsFor(topic) {
+			topics = append(topics, topic)
+		}
 	}
-	if offsets == nil {
+	skipped := make(map[string][]int64)
+	for _, topic := range slices.Compact(topics) {
+		offsets, stale := current.Skipped(t.env.SkipRecords, topic, t.env.Partition, t.env.Current.TopicID(topic))
+		for _, name := range stale {
+			t.env.Log.Warn("a skip is for a former topic of this name; remove it", "Config.SkipRecords", name)
+		}
+		if offsets != nil {
+			skipped[topic] = offsets
+		}
+	}
+	if len(skipped) == 0 {
 		return r
 	}
-	return &skipper{r, t, t.env.Drops.Of(t.env.Sub.Inputs[input].Node, "skipped"), offsets}
+	return &skipper{r, t, t.env.Drops.Of(in.Node, "skipped"), skipped}
+}
+
+// IsSkipped reports whether Config.SkipRecords names a record.
+func (t *Set) IsSkipped(r *current.Rec) bool {
+	if r.Input < 0 {
+		return false
+	}
+	s, ok := t.sources[r.Input].reader.(*skipper)
+	return ok && s.names(r)
 }
 
 // skipper drops records before any user code sees them: a serde may hang or crash too.
@@ -29,25 +50,31 @@ type skipper struct {
 	Reader
 	set     *Set
 	skipped *drops.Counter
-	offsets []int64
+	offsets map[string][]int64 // by topic
+}
+
+func (s *skipper) names(r *current.Rec) bool {
+	return slices.Contains(s.offsets[s.set.env.Topics[r.Input]], r.Offset) ||
+		slices.Contains(s.offsets[r.Origin.Topic], r.Origin.Offset)
 }
 
 func (s *skipper) Peek(r *input.Record) (at int64, err error) {
-	if slices.Contains(s.offsets, r.Offset) {
+	if s.names(s.set.env.Current.Rec()) {
 		return -1, nil
 	}
 	return s.Reader.Peek(r)
 }
 
 func (s *skipper) Decode(r *input.Record) (at int64, ok bool) {
-	if !slices.Contains(s.offsets, r.Offset) {
+	t, rec := s.set, s.set.env.Current.Rec()
+	if !s.names(rec) {
 		return s.Reader.Decode(r)
 	}
-	t := s.set
 	if !t.env.Current.IsRestoring() {
+		topic, offset := t.env.Current.Source(rec)
 		t.env.Log.Warn("records skipped", "task", t.env.Sub.TaskID(t.env.Partition), "records", 1,
-			"Config.SkipRecords", current.RecordName(t.env.Current.Topic(t.env.Current.Rec()), t.env.Partition, r.Offset))
+			"Config.SkipRecords", current.RecordName(topic, t.env.Partition, offset))
 	}
-	s.skipped.Drop(t.env.Current.Rec())
+	s.skipped.Drop(rec)
 	return 0, false
 }

@@ -32,7 +32,10 @@ func (t *Set) Process(i int) {
 	}
 	headers, rec := t.env.Queues.Head(i).Headers, t.env.Current.Rec()
 	isReplayed := len(headers) > 0 && headers[len(headers)-1].Key == current.ReentryHeader
-	if !isReplayed || t.reenter(t.env.Sub.Inputs[i].Node) {
+	in := t.env.Sub.Inputs[i]
+	rec.IsOldRow = in.SkipsOldRows && t.env.Queues.IsOldRow(i)
+	// The reader of a sorting topic has the nodes that a replay is meant for.
+	if !isReplayed || in.SortedBy != nil || t.reenter(in.Node) {
 		t.sources[i].reader.Process(rec)
 	}
 	rec.Erasure = nil // what is due now does not follow from it

@@ -22,8 +22,9 @@ func (t *Task) trace() func(*engine.Rec) func(error) {
 	}
 	named := group.With(context.Background(), t.worker.env.Application)
 	return func(r *engine.Rec) func(error) {
+		topic, offset := t.Current().Source(r)
 		in := &kgo.Record{
-			Topic: t.topic(r.Input), Partition: t.taskID.Partition, Offset: r.Offset,
+			Topic: topic, Partition: t.taskID.Partition, Offset: offset,
 			Key: r.RawKey, Value: r.RawValue, Timestamp: time.UnixMilli(r.Time), Context: named,
 		}
 		for _, h := range r.Headers {

@@ -1,0 +1,82 @@
+package sorting
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+)
+
+type amount struct {
+	N  int
+	At time.Time
+}
+
+func timed(name string) topology.Topic[string, amount] {
+	return topology.JSONTopic[amount](name).TimedBy(func(_ string, a amount) time.Time { return a.At })
+}
+
+var few = store.FiniteKeys(100)
+
+// Two shops write rates, and both keep to the delay. Unsorted, the quick shop's row would take the
+// partition past the payment, which would then miss the slow shop's row.
+func TestJoinFindsTheRowOfASlowerProducer(t *testing.T) {
+	rates, payments := timed("rates"), timed("payments")
+	fees := topology.JSONTopic[int]("fees")
+	b := topology.NewStrict(5 * time.Second)
+	history := b.VersionedTable("rates", rates, few, time.Hour)
+	b.Stream(payments).JoinAsOf(history, func(cents, percent amount) int { return cents.N * percent.N / 100 }).To(fees)
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.MaxIdle(5*time.Second))
+
+	d.Input(rates).Send("slow", amount{2, d.At(0)})
+	d.Advance(10 * time.Second)
+	d.Input(payments).Send("slow", amount{1000, d.At(10 * time.Second)})
+	d.Advance(time.Second)
+	d.Input(rates).Send("quick", amount{1, d.At(11 * time.Second)})
+	d.Advance(time.Second)
+	d.Input(rates).Send("slow", amount{3, d.At(9 * time.Second)}) // has taken three seconds
+	d.Advance(time.Minute)
+
+	if got := d.Output(fees).Map()["slow"]; got != 30 {
+		t.Errorf("the fee is %d, want 30", got)
+	}
+}
+
+var orderEvents = topology.JSONTopic[string]("events").TimedByTimestamp()
+
+// A restaurant accepts after 300 ms, and its service publishes sooner than checkout does.
+func sendSwapped(d *topologytest.Driver) {
+	d.Input(orderEvents).SendAt(d.At(300*time.Millisecond), "o1", "accepted")
+	d.Input(orderEvents).SendAt(d.At(0), "o1", "placed")
+	d.End()
+}
+
+func TestAcceptedOrderRaisesNoAlert(t *testing.T) {
+	is := func(what string) func(string) bool { return func(e string) bool { return e == what } }
+	alerts := topology.JSONTopic[string]("alerts")
+	b := topology.NewStrict(5 * time.Second)
+	b.DefaultJSON()
+	ignored := topology.First("placed", is("placed")).ThenNot("accepted", is("accepted")).Within(2 * time.Minute)
+	b.Stream(orderEvents).
+		Sequence("late", ignored, func(string, topology.Match[string]) string { return "not accepted" }).To(alerts)
+	d := topologytest.Must(b.Build())
+	d.Input(orderEvents).SendAt(d.At(0), "ignored", "placed")
+	sendSwapped(d)
+	if got := d.Output(alerts).Map(); len(got) != 1 || got["ignored"] == "" {
+		t.Errorf("the alerts are %v, want one for the ignored order", got)
+	}
+}
+
+func TestStatusIsTheEventThatOccurredLast(t *testing.T) {
+	b := topology.NewStrict(5 * time.Second)
+	b.DefaultJSON()
+	status := b.Stream(orderEvents).ToTable("status", few).Store()
+	d := topologytest.Must(b.Build())
+	sendSwapped(d)
+	if got, _, _ := d.Store(status).Get(t.Context(), "o1"); got != "accepted" {
+		t.Errorf("the status is %q, want accepted", got)
+	}
+}

@@ -1,0 +1,222 @@
+package topology
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// This file alone decides which inputs are sorted: see graph.Sorting.
+
+// ordering is the part of a node for that.
+type ordering struct {
+	op *op
+	// folds is set if the node aggregates with a function of the user, which may depend on order.
+	folds   bool
+	source  *topicSource // of a user's topic
+	sorting graph.Sorting
+	// sortedBy is the sorting topic that a source reads in place of its own, and copier the source
+	// that fills it. Keys stay in their partitions, so all else that the node says of them holds.
+	sortedBy *graph.Topic
+	copier   *node
+}
+
+// aggregates declares that n aggregates the records of a grouping with some options.
+func (n *node) aggregates(grouping settings) {
+	n.run.Commutes = n.run.Commutes || grouping.anyOrder
+	n.folds = n.op == opAggregate || n.op == opReduce || n.op == opCogroup
+}
+
+// planSorting sorts the users' topics whose order matters, and no repartition topic whose order
+// does not.
+func (b *Builder) planSorting() {
+	if b.strict == nil {
+		return
+	}
+	x, subs := newOrderNeeds(b), b.subTopologies()
+	for _, p := range subs {
+		for _, n := range p.nodes {
+			n.run.MayCommute = n.folds && !n.expires()
+			if n.kind == source {
+				n.sorting = x.sortingOf(n)
+			}
+		}
+	}
+	for _, p := range subs {
+		for _, n := range p.nodes {
+			if n.sorting.Disorder > 0 && !p.onlyPassesOn() {
+				n.source.addSortingTopic()
+			}
+		}
+	}
+}
+
+// onlyPassesOn reports whether the repartition topics that a sub-topology writes can sort its
+// inputs. It must keep nothing. Nor may it read a repartition topic, or it could be part of a
+// cycle, where nothing is sorted.
+func (p *subTopology) onlyPassesOn() bool {
+	return !slices.ContainsFunc(p.nodes, func(n *node) bool {
+		keepsRecords := n.run.Order != graph.AnyOrder && !n.joinsGlobal() || n.run.Holds != graph.HoldsNothing
+		return keepsRecords || n.kind == source && n.topic.Repartition
+	})
+}
+
+func (n *node) joinsGlobal() bool { return n.run.LooksUpRows && n.joinedTable == nil }
+
+// expires reports whether n keeps aggregates or rows with a TTL. A record that comes out of turn
+// finds them gone, or still there.
+func (n *node) expires() bool {
+	return slices.ContainsFunc(n.stores, func(d *state.Decl) bool { return d.TTL > 0 && n.changes(d) })
+}
+
+// orderNeeds finds the operators that depend on the order of a source.
+type orderNeeds struct {
+	delay int64 // ms
+	// next has the nodes that get the results of a node, or that use a store which it writes.
+	next map[*node][]*node
+}
+
+func newOrderNeeds(b *Builder) *orderNeeds {
+	x := &orderNeeds{delay: b.strict.MaxDelay.Milliseconds(), next: make(map[*node][]*node)}
+	for _, n := range b.nodes {
+		for _, m := range b.nodes {
+			sharesStore := m != n && slices.ContainsFunc(m.stores, n.changes)
+			if m.from == n || slices.Contains(m.parents, n) || sharesStore {
+				x.next[n] = append(x.next[n], m)
+			}
+		}
+	}
+	return x
+}
+
+// sortingOf decides about a source.
+func (x *orderNeeds) sortingOf(src *node) (s graph.Sorting) {
+	for _, n := range x.dependents(src, x.makesOwnOrder) {
+		s.NeededBy = append(s.NeededBy, n.run)
+	}
+	s.SkipsOldRows = src.topic.Repartition && x.feedsTable(src)
+	switch {
+	case src.topic.Repartition:
+		s.TakesAnyOrder = x.takesAnyOrder(src)
+	case src.source == nil: // of a global table
+	default:
+		s.LogOrder = x.logOrderOf(src.source)
+		if s.LogOrder == 0 && len(s.NeededBy) > 0 {
+			s.Disorder, s.SkipsOldRows = x.delay, x.feedsTable(src)
+		}
+	}
+	return s
+}
+
+func (x *orderNeeds) logOrderOf(s *topicSource) graph.LogOrder {
+	switch {
+	case s.isCaptured:
+		return graph.Captured
+	case slices.ContainsFunc(s.b.stores, func(ref *storeRef) bool { return ref.source == s.node }):
+		return graph.Restored
+	case s.topic.isInLogOrder:
+		return graph.DeclaredInLogOrder
+	case !s.hasOwnTime:
+		return graph.Untimed
+	case x.delay == 0:
+		return graph.NoDelayDeclared
+	}
+	return 0
+}
+
+// feedsTable reports whether a table without history reads the topic of a source.
+func (x *orderNeeds) feedsTable(src *node) bool {
+	return slices.ContainsFunc(x.next[src], func(n *node) bool { return n.op == opTableSource && !n.keepsHistory() })
+}
+
+func (n *node) keepsHistory() bool {
+	return slices.ContainsFunc(n.stores, func(d *state.Decl) bool { return d.Layout.Form == state.ByVersion && n.changes(d) })
+}
+
+// reach returns the nodes that the records of a source affect, up to and with those for which stops
+// returns true.
+func (x *orderNeeds) reach(src *node, stops func(*node) bool) []*node {
+	return graph.Walk(func(n *node) []*node {
+		if stops(n) {
+			return nil
+		}
+		// A join that waits out the delay finds the rows of a history in any order.
+		return slices.DeleteFunc(slices.Clone(x.next[n]), func(m *node) bool {
+			return m.run.JoinsAsOf && m.run.Waits >= x.delay && !slices.Contains(m.parents, n)
+		})
+	}, src)
+}
+
+func nowhere(*node) bool { return false }
+
+// dependents returns the nodes within the reach of a source whose results depend on its order.
+func (x *orderNeeds) dependents(src *node, stops func(*node) bool) []*node {
+	reached := x.reach(src, stops)
+	return slices.DeleteFunc(slices.Clone(reached), func(n *node) bool { return !n.dependsOnOrder(reached) })
+}
+
+// dependsOnOrder reports whether the results of n depend on the order in which some nodes work.
+func (n *node) dependsOnOrder(reached []*node) bool {
+	switch {
+	case n.run.JoinsAsOf: // its own records find the rows of their time in any order
+		return slices.ContainsFunc(reached, func(m *node) bool { return slices.ContainsFunc(n.lookups, m.changes) })
+	case n.run.LooksUpRows:
+		return !n.joinsGlobal()
+	case n.run.IsProcessor, n.op == opSequence, n.op == opDeduplicate, n.op == opToTable:
+		return true
+	case n.op == opTableSource: // the log decides its rows
+		return false
+	}
+	return n.folds && !n.run.Commutes || n.expires()
+}
+
+// makesOwnOrder reports whether the results of n come in the same order, whatever that of its
+// records.
+func (x *orderNeeds) makesOwnOrder(n *node) bool {
+	// The clock of a TTL does not wait for InOrder.
+	sortsAll := n.op == opInOrder && n.run.Waits >= x.delay && !slices.ContainsFunc(x.reach(n, nowhere), (*node).expires)
+	return sortsAll || n.op == opFinal
+}
+
+// takesAnyOrder reports whether the records of a repartition topic end in aggregations that commute,
+// and nothing goes by the updates on the way to their last values.
+func (x *orderNeeds) takesAnyOrder(src *node) bool {
+	commutes := func(n *node) bool { return n.run.Commutes }
+	showsOrder := func(n *node) bool {
+		isOutput := n.kind == sinkNode && !n.topic.Repartition
+		return isOutput || !commutes(n) && n.run.Order != graph.AnyOrder && !n.joinsGlobal()
+	}
+	keepsEvents := func(n *node) bool {
+		return n.run.Sends == graph.Events && n.run.Order != graph.AnyOrder && !commutes(n) && !n.joinsGlobal()
+	}
+	before := x.reach(src, commutes)
+	return slices.ContainsFunc(before, commutes) && !slices.ContainsFunc(before, showsOrder) &&
+		len(x.dependents(src, nowhere)) == 0 && !slices.ContainsFunc(x.reach(src, nowhere), keepsEvents)
+}
+
+// markSorting tells the graph what planSorting has decided.
+func (b *Builder) markSorting(g *graph.Graph) {
+	inputs := inputsByNode(g)
+	for _, n := range b.nodes {
+		if in := inputs[n.run]; in != nil {
+			in.Sorting = n.sorting
+			for _, m := range in.NeededBy {
+				m.NeedsOrder = true
+			}
+		}
+	}
+	for _, n := range b.nodes {
+		if n.copier != nil {
+			linkSortingTopic(inputs[n.copier.run], inputs[n.run])
+		}
+	}
+}
+
+func inputsByNode(g *graph.Graph) map[*graph.Node]*graph.Input {
+	inputs := make(map[*graph.Node]*graph.Input)
+	for _, in := range g.Inputs() {
+		inputs[in.Node] = in
+	}
+	return inputs
+}
