@@ -27,21 +27,25 @@ var (
 	near    = window.Within(10 * time.Second).Grace(30 * time.Second)
 )
 
-// setOrdered is nil if package scale builds this file with a commit of kolk that has no Ordered.
-var setOrdered func(*topology.Builder)
-
-// newStrict is nil if this file is built with a commit of kolk that has no strict.go.
-var newStrict func(maxDelay time.Duration) *topology.Builder
+// Package scale also builds this file with older commits of kolk, whose own files set these.
+var (
+	newUnordered = topology.New
+	newStrict    func(maxDelay time.Duration) *topology.Builder // since 0.7.0
+	setOrdered   func(*topology.Builder)                        // from 0.5.0 to 0.7.0
+)
 
 // builderFor returns the builder that the suffix of a scenario asks for, and the name without it.
 func builderFor(scenario string) (*topology.Builder, string) {
 	if name, ok := strings.CutSuffix(scenario, "-strict"); ok && newStrict != nil {
 		return newStrict(2 * time.Second), name
 	}
-	b := topology.NewUnordered()
-	if name, ok := strings.CutSuffix(scenario, "-ordered"); ok && setOrdered != nil {
+	b := newUnordered()
+	switch name, ok := strings.CutSuffix(scenario, "-ordered"); {
+	case ok && setOrdered != nil:
 		setOrdered(b)
 		return b, name
+	case ok && newStrict != nil:
+		return newStrict(0), name
 	}
 	return b, scenario
 }

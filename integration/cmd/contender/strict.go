@@ -2,4 +2,4 @@ package main
 
 import "github.com/kolkstreams/kolk/topology"
 
-func init() { newStrict = topology.NewStrict }
+func init() { newStrict, newUnordered = topology.NewStrict, topology.NewUnordered }
