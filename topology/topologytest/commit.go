@@ -26,7 +26,7 @@ func (d *Driver) settle() {
 func (d *Driver) Commit() {
 	d.t.Helper()
 	defer d.change()()
-	d.commit(true)
+	d.deferred.inTurn(func() { d.commit(true) })
 }
 
 // commit commits the open transaction. If acknowledged is false, the tasks do not learn of the
@@ -121,9 +121,13 @@ func (d *Driver) checkpoint(t *task) {
 func (d *Driver) Abort() {
 	d.t.Helper()
 	defer d.change()()
-	if !d.requireManualCommit("Abort") {
-		return
+	if d.requireManualCommit("Abort") {
+		d.deferred.inTurn(d.abortAll)
 	}
+}
+
+func (d *Driver) abortAll() {
+	d.t.Helper()
 	if d.aborts++; d.aborts%2 == 0 && !d.stage() {
 		return
 	}
@@ -174,9 +178,13 @@ func (d *Driver) stage() bool {
 func (d *Driver) Crash() {
 	d.t.Helper()
 	defer d.change()()
-	if !d.requireManualCommit("Crash") {
-		return
+	if d.requireManualCommit("Crash") {
+		d.deferred.inTurn(d.crash)
 	}
+}
+
+func (d *Driver) crash() {
+	d.t.Helper()
 	d.commit(false)
 	if !d.failed && d.openAll(false) {
 		d.runInOrder()
@@ -204,6 +212,11 @@ func (d *Driver) requireManualCommit(what string) bool {
 func (d *Driver) Restart() {
 	d.t.Helper()
 	defer d.change()()
+	d.deferred.inTurn(d.restart)
+}
+
+func (d *Driver) restart() {
+	d.t.Helper()
 	d.commit(true)
 	if d.failed {
 		return
@@ -225,6 +238,7 @@ func (d *Driver) shut(t *task) {
 // close closes the tasks at the end of the test.
 func (d *Driver) close() {
 	defer d.change()()
+	d.release() // a failure of these records must not go unseen
 	if d.isClosed = true; d.failed {
 		return // the tasks may be in any state
 	}

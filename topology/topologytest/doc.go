@@ -23,6 +23,17 @@
 // the topology both writes and reads. With [ManualCommit] the test decides when to commit, and can
 // lose what is not committed.
 //
+// If the topology sorts an input, records with an event time of their own wait until the test reads
+// an output or a store. So records that you send out of order give the results of time order:
+//
+//	in.Send("parcel", Scan{Status: "delivered", At: d.At(time.Second)})
+//	in.Send("parcel", Scan{Status: "loaded", At: d.At(0)})
+//	out.Next("parcel", "loaded")
+//	out.Next("parcel", "delivered")
+//
+// To make a record late, read before you send it. Call [Driver.CatchUp] before you look at a side
+// effect. Nothing waits like this while a loop over store.Watch runs.
+//
 // The driver logs likely mistakes, which `go test -v` shows: for example, a change of a value that
 // another branch sees, or a processor whose state is split over tasks. They fail no test, some only
 // show with several partitions, and [Must] logs nothing. To notice unintended changes of a
@@ -45,9 +56,9 @@
 // advances to its watermark, as in an application. The wall clock closes no window past the last
 // record, unless the driver has [CloseIdle].
 //
-// The driver does not read a kolk.Config. A topology of topology.NewStrict is Ordered and has its
-// grace period here too. But records wait for an empty partition only with the option [MaxIdle],
-// and are dropped as ahead only with [MaxAhead].
+// The driver does not read a kolk.Config. The builder's order and grace period apply here too. But
+// records wait for the wall clock only with the option [MaxIdle], and are dropped as ahead only with
+// [MaxAhead].
 //
 // # Differences from an application
 //

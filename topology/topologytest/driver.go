@@ -41,16 +41,17 @@ type Driver struct {
 	topics
 	transaction
 	turns
-	fresh   bool // there are new records for a task
-	tasks   []*task
-	globals []*globalTable
-	running *task
-	speeds  *speeds  // nil without RandomSpeeds
-	delayed []func() // end the calls that are under way: see DelayCalls
-	ending  ending
-	advised map[string]bool // the subjects of the notices that were logged
-	closing bool
-	failed  bool
+	deferred deferred
+	fresh    bool // there are new records for a task
+	tasks    []*task
+	globals  []*globalTable
+	running  *task
+	speeds   *speeds  // nil without RandomSpeeds
+	delayed  []func() // end the calls that are under way: see DelayCalls
+	ending   ending
+	advised  map[string]bool // the subjects of the notices that were logged
+	closing  bool
+	failed   bool
 }
 
 // topics has the topics of a test, by full name.
@@ -91,11 +92,6 @@ func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 		return d
 	}
 	d.graph = graph.GraphOf(top)
-	for _, in := range d.graph.Inputs() {
-		if !d.opts.random { // without the wait, each record would go before the next is sent
-			d.opts.maxIdle = max(d.opts.maxIdle, in.Disorder)
-		}
-	}
 	d.advised = make(map[string]bool)
 	for _, n := range d.graph.Notices {
 		d.advise(n)
@@ -276,15 +272,26 @@ func (d *Driver) At(after time.Duration) time.Time { return d.start.Add(after) }
 // because of MaxIdle may go on. An operator that has stood still for 10 seconds catches up with its
 // watermark, as in an application. Beyond that, stream time moves only if the driver has CloseIdle.
 // Then everything that waits for stream time happens in the right order.
+//
+// Records that wait to be sorted go on if by is at least the builder's delay. Those in an InOrder go
+// once they have been held for its wait.
 func (d *Driver) Advance(by time.Duration) {
 	d.t.Helper()
 	defer d.change()()
 	if d.failed {
 		return
 	}
+	if by.Milliseconds() >= d.disorder() {
+		d.release()
+	}
+	d.deferred.inTurn(func() { d.advance(by) })
+}
+
+func (d *Driver) advance(by time.Duration) {
+	d.t.Helper()
 	until := d.wall + by.Milliseconds()
 	if d.opts.closeIdle > 0 {
-		d.CatchUp() // a task that still has something to read is not idle
+		d.catchUp(d.anySpeed) // a task that still has something to read is not idle
 	}
 	d.idle(until)
 	if d.failed {
@@ -309,7 +316,7 @@ func (d *Driver) idle(until int64) {
 		isNew, next := d.surveyAll()
 		if isNew && (!isFirst || d.speeds == nil) {
 			d.settle()
-			d.CatchUp()
+			d.catchUp(d.anySpeed)
 			_, next = d.surveyAll()
 		}
 		if d.wall >= until {

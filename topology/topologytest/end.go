@@ -37,6 +37,7 @@ type endedAt struct {
 func (d *Driver) End() {
 	d.t.Helper()
 	defer d.change()()
+	d.release()
 	if now := (endedAt{d.sends, d.wall}); now != d.ending.last {
 		d.ending.last = now
 		d.ending.input++
@@ -59,6 +60,7 @@ func (d *Driver) End() {
 func (d *Driver) AdvanceEventTime(to time.Time) {
 	d.t.Helper()
 	defer d.change()()
+	d.release()
 	if d.failed {
 		return
 	}

@@ -120,8 +120,8 @@ func (in *Input[K, V]) SendBytes(key, value []byte) {
 	in.d.send(in.topic, partition, key, value, in.d.next, nil)
 }
 
-// send writes a record to a topic and runs the tasks. If partition is negative, it is chosen by
-// key.
+// send writes a record to a topic and runs the tasks, now or in release. If partition is negative,
+// it is chosen by key.
 func (d *Driver) send(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) {
 	d.t.Helper()
 	defer d.change()()
@@ -129,10 +129,22 @@ func (d *Driver) send(topic string, partition int32, key, value []byte, at int64
 	if partition < 0 && key != nil {
 		partition = graph.Partition(key, int32(len(l.parts)))
 	}
-	l.append(partition, key, value, at, headers, d.sends).sent = true
+	e := newEntry(partition, key, value, at, headers, -1)
+	d.next = at + 1
+	if eventTime, isDeferred := d.timeToSortBy(topic, e); isDeferred {
+		d.deferred.deferSend(topic, e, eventTime)
+		return
+	}
+	d.release()
+	d.write(topic, e)
+	d.settle()
+}
+
+// write adds a record of the test to its topic.
+func (d *Driver) write(topic string, e *entry) {
+	e.input, e.sent = d.sends, true
+	d.log(topic).add(e)
 	d.sends++
 	d.shown = d.sends
-	d.next = at + 1
 	d.fresh = true
-	d.settle()
 }

@@ -63,8 +63,8 @@ func StartAt(t time.Time) Option { return option(func(o *options) { o.start = t 
 func ManualCommit() Option { return option(func(o *options) { o.manual = true }) }
 
 // MaxIdle sets how long a task waits for an input without records, as kolk.Config.MaxIdle does.
-// Driver.Advance lets the time pass. By default tasks do not wait, because every record can be read
-// as soon as it is sent. With Ordered, each record waits as it does in an application.
+// Driver.Advance lets the time pass. Each record then waits as it does in an application, and
+// reading an output or a store does not end that wait.
 func MaxIdle(d time.Duration) Option {
 	return option(func(o *options) { o.maxIdle = d.Milliseconds() })
 }

@@ -95,6 +95,7 @@ func (out *Output[K, V]) None() {
 
 func (out *Output[K, V]) next() (g Got[K, V], ok bool) {
 	out.d.t.Helper()
+	out.d.beforeRead()
 	l := out.d.logs[out.topic]
 	for l != nil && !out.d.failed && out.at < len(l.all) {
 		e := l.all[out.at]

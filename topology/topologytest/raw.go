@@ -55,6 +55,7 @@ func (l *log) written() (out []Raw) {
 // are before compaction.
 func (d *Driver) Changelog(storeName string) []Raw {
 	d.t.Helper()
+	d.beforeRead()
 	if d.failed {
 		return nil
 	}
@@ -76,6 +77,8 @@ func (d *Driver) Changelog(storeName string) []Raw {
 // Records returns the records that the topology has written to a topic. topic is the full name of
 // one of your topics, or of an internal one such as `app-words-repartition`.
 func (d *Driver) Records(topic string) []Raw {
+	d.t.Helper()
+	d.beforeRead()
 	if l := d.logs[topic]; l != nil {
 		return l.written()
 	}
@@ -88,6 +91,8 @@ func (d *Driver) DeadLetters(topic string) []Raw { return d.Records(topic) }
 // Drops returns the records that were dropped for the given reasons, in order. Without reasons it
 // returns all dropped records. Drops of aborted transactions are not included.
 func (d *Driver) Drops(reasons ...processor.Reason) (out []Dropped) {
+	d.t.Helper()
+	d.beforeRead()
 	for _, x := range d.drops {
 		if len(reasons) == 0 || slices.Contains(reasons, x.Reason) {
 			out = append(out, x)

@@ -56,7 +56,8 @@ func (d *Driver) SendRecords[K comparable, V any](
 		if !records[i].Time.IsZero() {
 			at = records[i].Time.UnixMilli()
 		}
-		marks = append(marks, state.Mark{Topic: name, Partition: p, Next: d.log(name).end(p) + 1})
+		next := d.log(name).end(p) + d.deferred.count(name, p) + 1
+		marks = append(marks, state.Mark{Topic: name, Partition: p, Next: next})
 		d.send(name, p, e.Key, e.Value, at, engine.HeadersOf(&records[i].Headers))
 	}
 	return store.Token(token.Format(marks)), nil

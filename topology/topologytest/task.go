@@ -137,18 +137,27 @@ func (d *Driver) feed(t *task) {
 	}
 }
 
+// feedAll feeds the global tables and all tasks, and reports whether the driver may go on.
+func (d *Driver) feedAll() bool {
+	if !d.fresh {
+		return true
+	}
+	d.fresh = false
+	if !d.feedGlobals() {
+		return false
+	}
+	for _, t := range d.tasks {
+		d.feed(t)
+	}
+	return true
+}
+
 // run lets the tasks run in turns until none has anything to do. It reports whether anything was
 // done.
 func (d *Driver) run() (didWork bool) {
 	for n := 0; ; {
-		if d.fresh {
-			d.fresh = false
-			if !d.feedGlobals() {
-				return false
-			}
-			for _, t := range d.tasks {
-				d.feed(t)
-			}
+		if !d.feedAll() {
+			return false
 		}
 		progress := false
 		for _, t := range d.tasks {

@@ -32,6 +32,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	if top == nil || graph.GraphOf(top) == nil {
 		d.fail("topologytest: there is no topology: give Upgrade what Builder.Build returned, after looking at its error")
 	}
+	d.release()
 	d.commit(true)
 	if d.failed {
 		return nil

@@ -77,6 +77,7 @@ func (v view) Ask(ctx context.Context, partition int32, q *state.Question, visit
 
 func (v view) begin(ctx context.Context, partition int32, q *state.Question) (a state.Answer, err error) {
 	defer v.enter()()
+	v.d.release()
 	if err = v.ended(); err == nil && token.Of(ctx) != nil && !q.HasWaited {
 		err = v.d.await(token.Of(ctx), v.decl.Name)
 	}

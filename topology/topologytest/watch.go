@@ -46,7 +46,8 @@ func (v view) enter() (leave func()) {
 // BeginWatch implements state.Watchable.
 func (v view) BeginWatch() (state.View, func(), error) {
 	v.isWatch = true
-	return v, func() {}, nil
+	v.d.deferred.watchers.Add(1)
+	return v, func() { v.d.deferred.watchers.Add(-1) }, nil
 }
 
 func (v view) awaitChange(ctx context.Context, partition int32, q *state.Question) error {
