@@ -181,6 +181,9 @@ func (ag *agenda) moveClocks(at, next int64) (done work) {
 		if at == Never || x.Run == nil {
 			continue
 		}
+		if x.movesInSteps() {
+			ag.moveTTLClocks(at)
+		}
 		ag.current.BeginTimer(o.Now())
 		x.run()
 		if ag.steps.isUnfinished {
