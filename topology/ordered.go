@@ -53,12 +53,12 @@ func (t Topic[K, V]) LoadFirst() Topic[K, V] {
 	return t
 }
 
-// checkBufferLimit refuses a buffer that sends rows early in an Ordered topology.
+// checkBufferLimit refuses a buffer that sends rows early, except with NewUnordered.
 func (n *node) checkBufferLimit(name string, u until, o settings) {
 	hasLimit := o.maxRecords > 0 || o.maxBytes > 0
 	if n.b.isOrdered && hasLimit && !o.stopFull && !u.closes {
 		n.b.faults.add(n.id, name,
-			"a full buffer sends rows early, so results would depend on the partitions despite Ordered",
+			"a full buffer sends rows early, so results would depend on the other keys of its partition",
 			"leave MaxRecords and MaxBytes out, or use Suppress with StopWhenFull", o.place)
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Mistake is a shape that is known to give wrong results. Build refuses it in a topology of
-// NewStrict, and plan warns of it in any other. Shapes that are only doubtful are OrderExceptions.
+// Mistake is a shape that is known to give wrong results. Build refuses it, except in a
+// topology of NewUnordered, where plan warns of it. Shapes that are only doubtful are among the
+// other OrderExceptions.
 type Mistake struct {
 	Node            *Node
 	Problem, Remedy string
@@ -18,45 +19,16 @@ type Mistake struct {
 // Mistakes returns those of the graph.
 func (g *Graph) Mistakes() (all []Mistake) {
 	f := NewFlow(Parents|Repartitions, g.Subs...)
+	all = g.lostOrders()
 	for _, x := range f.lookUps() {
-		all = slices.Concat(all, f.delayedLookUp(x), f.untimedTables(x))
+		all = append(all, f.untimedTables(x)...)
 	}
 	for _, n := range f.Nodes {
-		switch {
-		case f.aggregatesWithTTL(n):
-			all = append(all, f.delayedExpiry(n)...)
-		case n.ComparesRows:
+		if n.ComparesRows {
 			all = slices.Concat(all, recomputedOldValue(n), f.skippedRenewals(n))
 		}
 	}
 	return all
-}
-
-// delayer names the first of some nodes that always sends results later than their event time. It
-// is empty if there is none.
-func delayer(nodes []*Node) string {
-	for _, n := range nodes {
-		switch at := path.Base(n.Place); {
-		case n.Sorts():
-			return "the InOrder at " + at
-		case n.Sends == Finals:
-			return "the Final at " + at
-		case n.TimesOutAfter > 0:
-			return "the timeout of the Sequence at " + at
-		}
-	}
-	return ""
-}
-
-// delayedLookUp finds a join whose table moves on while the records wait upstream.
-func (f *Flow) delayedLookUp(x lookUp) []Mistake {
-	cause := delayer(Walk(f.senders, f.senders(x.node)...))
-	if cause == "" || !x.node.LooksUpRows || x.readsHistory() {
-		return nil
-	}
-	return []Mistake{{x.node,
-		fmt.Sprintf("its records wait for %s, so they would find rows of %s that are newer than they are", cause, x.store),
-		"join before that operator, or " + x.adviseAsOf()}}
 }
 
 // adviseAsOf says how to write a join so that it finds the row of a record's time.
@@ -65,8 +37,9 @@ func (x *lookUp) adviseAsOf() string {
 	if x.writers[0].NeedsWholeTopic {
 		return "write " + table + ", and join with JoinAsOf(table, f) or LeftJoinAsOf(table, f)"
 	}
-	// An aggregate or the rows of Debezium have no topic that a VersionedTable could read. Ordered
-	// does not cover the user's topic, so without the wait a backlog would overtake the rows.
+	// An aggregate or the rows of Debezium have no topic that a VersionedTable could read. A topic
+	// that the topology writes is not read in order, so without the wait a backlog would overtake
+	// the rows.
 	return "send the rows to a topic of your own with To, write " + table + ", and join with " +
 		`JoinAsOf(table, f, topology.WaitFor("waiting", d)), where d is longer than the rows take to reach that topic`
 }
@@ -102,26 +75,6 @@ func (f *Flow) aggregatesWithTTL(n *Node) bool {
 	isAggregate := n.Sends == Updates && n.Order == RecordOrder && !n.ReplacesRows && len(n.Lookups) == 0
 	hasTTL := func(d *state.Decl) bool { return d.TTL > 0 && slices.Contains(n.Together, d.Name) }
 	return isAggregate && slices.ContainsFunc(f.Sub[n].Stores, hasTTL)
-}
-
-// delayedExpiry finds an aggregate that gets held records through a repartition topic. In a backlog
-// its clock stays behind them, so nothing expires.
-func (f *Flow) delayedExpiry(n *Node) []Mistake {
-	var topics []*Node
-	for _, in := range f.inputsAmong(Walk(f.senders, n)) {
-		if in.Repartition {
-			topics = append(topics, in.Node)
-		}
-	}
-	cause := delayer(Walk(f.senders, topics...))
-	if cause == "" {
-		return nil
-	}
-	return []Mistake{{n,
-		fmt.Sprintf("its records wait for %s and then pass a repartition topic, so in a backlog its TTL would not end, "+
-			"and an aggregate would continue where it should restart", cause),
-		"aggregate before that operator, or write Sessions(window.Sessions(ttl)) before the aggregation, " +
-			"in place of the TTL"}}
 }
 
 // recomputedOldValue finds a SkipUnchanged that compares with a value which it may never have sent.
