@@ -27,7 +27,7 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 			return out, err
 		}
 	}
-	offsets, err := c.inputOffsets(all)
+	offsets, err := c.inputOffsets(ctx, all)
 	if err != nil {
 		return out, err
 	}

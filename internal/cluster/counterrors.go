@@ -16,9 +16,9 @@ import (
 // grownInput is a topic of the user that has more partitions than the state of its sub-topology.
 type grownInput struct {
 	sub      *graph.Sub
-	in       *graph.Input
-	was, now int32 // now is 0 if it is not known
-	isNew    bool  // the cause is a deploy, which has connected it to the state
+	in       *graph.Input // of sub: the topic, or its sorting topic
+	was, now int32        // now is 0 if it is not known
+	isNew    bool         // the cause is a deploy, which has connected it to the state
 
 	isUndeclared bool          // a sample shows another partitioner than Java's
 	sampledHash  graph.KeyHash // that partitioner, if it is the default of a client; else Java
@@ -47,7 +47,7 @@ func (c *Cluster) GrowthError(ctx context.Context, topic string, now int32) *cha
 	for _, s := range c.Graph.Subs {
 		for _, in := range s.Inputs {
 			needsMoreTasks := max(now, g.was+1) > c.Topics.Tasks(s)
-			if !in.IsInternal() && in.Name == topic && s.Stateful() && needsMoreTasks {
+			if source := cmp.Or(in.Sorts, in); !source.IsInternal() && source.Name == topic && s.Stateful() && needsMoreTasks {
 				g.sub, g.in = s, in
 				remedy := "run `plan`, which checks all inputs and prints the next step (docs/rescaling.md)"
 				if now > 0 && len(g.topics()) == 1 { // else the remedy depends on counts that are not known here
@@ -66,7 +66,7 @@ func (c *Cluster) growthErrors(ctx context.Context, grown []grownInput) error {
 	first := make(map[string]*changelog.TopicError)
 	for _, g := range grown {
 		hasTable := slices.ContainsFunc(grown, func(x grownInput) bool { return x.sub == g.sub && x.isTable() })
-		e := &changelog.TopicError{Topic: g.in.Name, Problem: g.problem(), Remedy: c.remedyFor(ctx, g, hasTable)}
+		e := &changelog.TopicError{Topic: g.source().Name, Problem: g.problem(), Remedy: c.remedyFor(ctx, g, hasTable)}
 		if same := first[e.Problem+e.Remedy]; same != nil {
 			joint := ", and the same holds for "
 			if strings.Contains(same.Problem, joint) {
@@ -80,6 +80,9 @@ func (c *Cluster) growthErrors(ctx context.Context, grown []grownInput) error {
 	}
 	return errors.Join(all...)
 }
+
+// source returns the user's topic.
+func (g grownInput) source() *graph.Input { return cmp.Or(g.in.Sorts, g.in) }
 
 func (g grownInput) change() string {
 	switch {
@@ -103,14 +106,14 @@ func (g grownInput) isTable() bool {
 
 // isForeign reports whether the producers are known to use another partitioner than Java's.
 func (g grownInput) isForeign(app string) bool {
-	return g.isUndeclared || g.in.HasPartitioner || g.in.Node.Placing(app).Hash != graph.Java
+	return g.isUndeclared || g.source().HasPartitioner || g.source().Node.Placing(app).Hash != graph.Java
 }
 
 // topics returns all topics of the user that the sub-topology reads.
 func (g grownInput) topics() (names []string) {
 	for _, in := range g.sub.Inputs {
-		if !in.IsInternal() {
-			names = append(names, in.Name)
+		if source := cmp.Or(in.Sorts, in); !source.IsInternal() {
+			names = append(names, source.Name)
 		}
 	}
 	return names
@@ -120,7 +123,7 @@ func (g grownInput) topics() (names []string) {
 // sub-topology is among the inputs that do not fit.
 func (g grownInput) remedy(app string, hasTable bool) string {
 	const forStream, forTable = " (docs/rescaling.md#a-stream)", " (docs/rescaling.md#a-table)"
-	placing := g.in.Node.Placing(app)
+	placing := g.source().Node.Placing(app)
 	isForeign := g.isForeign(app)
 	// In a repartition topic such keys get another schema id, and so another partition.
 	hasSchema := slices.Contains([]string{"avro", "protobuf", "json schema"}, serde.Name(placing.Key))
@@ -129,6 +132,8 @@ func (g grownInput) remedy(app string, hasTable bool) string {
 	multiple := (g.now + g.was - 1) / g.was * g.was
 	hash := cmp.Or(placing.Hash, g.sampledHash)
 	switch {
+	case isPlainStream && g.in.Sorts != nil && !g.isNew:
+		return g.takeOverSortingTopic(hash, isForeign) + forStream
 	case isPlainStream && !isForeign:
 		return fmt.Sprintf("add Repartition with topology.Partitions(%d) after the source, and deploy", g.was) + forStream
 	case onlyLooksUp || g.isNew && !isPlainStream:
@@ -146,6 +151,19 @@ func (g grownInput) remedy(app string, hasTable bool) string {
 	}
 	return fmt.Sprintf("create a savepoint, and restore it with .Repartitioned(topology.Partitions(%d)) on the Topic "+
 		"of %s", multiple, strings.Join(g.topics(), " and ")) + forTable
+}
+
+// takeOverSortingTopic returns the remedy for a stream with a sorting topic. A repartition topic of
+// another name would leave the records unread that wait there, and the former build cannot start.
+func (g grownInput) takeOverSortingTopic(hash graph.KeyHash, isForeign bool) string {
+	call := fmt.Sprintf("Repartition(%q", g.in.Name)
+	switch {
+	case hash != graph.Java:
+		call = fmt.Sprintf("RepartitionAs(%q, %s", g.in.Name, hash.Code())
+	case isForeign:
+		call = fmt.Sprintf("RepartitionBy(%q, theProducersPartitioner", g.in.Name)
+	}
+	return fmt.Sprintf("add %s, topology.Partitions(%d)) with this name after the source, and deploy", call, g.was)
 }
 
 // repartitionError refuses a deploy that gives a repartition topic another count than its state.

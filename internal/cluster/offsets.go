@@ -32,13 +32,13 @@ func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.newOffsets(got)
+		return c.newOffsets(ctx, got)
 	}
 	got, err := c.groupOffsets(ctx, false)
 	if err != nil {
 		return nil, err
 	}
-	return c.inputOffsets(got)
+	return c.inputOffsets(ctx, got)
 }
 
 func (c *Cluster) inputPartitions() []exactlyonce.TopicPartition {
@@ -56,7 +56,7 @@ func (c *Cluster) inputPartitions() []exactlyonce.TopicPartition {
 }
 
 // inputOffsets selects the offsets of the inputs from those of the group.
-func (c *Cluster) inputOffsets(got GroupOffsets) (*Offsets, error) {
+func (c *Cluster) inputOffsets(ctx context.Context, got GroupOffsets) (*Offsets, error) {
 	parts := c.inputPartitions()
 	found := make(map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset, len(parts))
 	for _, tp := range parts {
@@ -66,11 +66,13 @@ func (c *Cluster) inputOffsets(got GroupOffsets) (*Offsets, error) {
 		}
 		found[tp] = exactlyonce.CommittedOffset{Offset: o.Next, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
 	}
-	return c.newOffsets(found)
+	return c.newOffsets(ctx, found)
 }
 
 // newOffsets decodes committed offsets. It fails if only a later release can read one of them.
-func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset) (*Offsets, error) {
+func (c *Cluster) newOffsets(
+	ctx context.Context, offsets map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset,
+) (*Offsets, error) {
 	o := &Offsets{c: c, by: make(map[exactlyonce.TopicPartition]meta.Committed, len(offsets))}
 	for tp, c := range offsets {
 		if o.by[tp] = committedOf(c); o.by[tp].Known {
@@ -87,6 +89,10 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 			return nil, fmt.Errorf("%w: the committed offset of %s/%d was %w", upgrade.ErrIncompatible, tp.Topic,
 				tp.Partition, err)
 		}
+	}
+	err := c.Retry(ctx, "former sorting topics", func() error { return o.dropDrainedTopics(ctx) })
+	if err != nil {
+		return nil, err
 	}
 	return o, nil
 }

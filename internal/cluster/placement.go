@@ -30,7 +30,7 @@ type placement struct {
 func (c *Cluster) withPlacement(ctx context.Context, g grownInput,
 	ask func(*placement, context.Context) (bool, error),
 ) (bool, error) {
-	ranges, err := c.Ranges(ctx, Stable, g.in.Name)
+	ranges, err := c.Ranges(ctx, Stable, g.source().Name)
 	if err != nil {
 		return false, err
 	}

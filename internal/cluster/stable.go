@@ -62,7 +62,7 @@ func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 	if err != nil {
 		return nil, err
 	}
-	return c.newOffsets(got)
+	return c.newOffsets(ctx, got)
 }
 
 // fenceLast ends the transactions of the producers that committed the offsets last. A task without

@@ -160,6 +160,10 @@ func fingerprint(s *graph.Sub) uint64 {
 		if in.Pattern != nil {
 			all = append(all, in.Full("")+" matches "+in.Pattern.Expr)
 		}
+		// A reader must wait as long as its writers' records may go back, and as their build commits places.
+		if in.Disorder > 0 || in.TakesAnyOrder {
+			all = append(all, fmt.Sprint(in.Full(""), " sorts by ", in.Disorder))
+		}
 		for _, slot := range in.Stores {
 			if d := s.Stores[slot]; !d.MayLag {
 				all = append(all, in.Full("")+" > "+d.Full())

@@ -27,6 +27,8 @@ type Facts struct {
 	inputs []inputParts
 	hashes []uint32 // meta.NameHash of each input topic, without those that a pattern has matched
 
+	sorting sortingTopic
+
 	clocks  map[meta.Clock]*number
 	marks   map[meta.Mark]*number
 	fields  []markedField
@@ -49,7 +51,7 @@ type part struct {
 // New returns the facts of a task before its first Start.
 func New(c Config) Facts {
 	f := Facts{sub: c.Sub, past: Past{sub: c.Sub, committed: c.Committed, former: c.Former},
-		clocks: make(map[meta.Clock]*number), marks: make(map[meta.Mark]*number)}
+		sorting: sortingTopicOf(c.Sub), clocks: make(map[meta.Clock]*number), marks: make(map[meta.Mark]*number)}
 	for slot, d := range c.Sub.Stores {
 		p := part{store: d.Name, listed: meta.Part{Name: nameOf(d), Format: meta.FormatHash(meta.StoreFormat(d))}}
 		if c.TopicID != nil {
@@ -89,6 +91,7 @@ func (f *Facts) Past() *Past { return &f.past }
 func (f *Facts) Start(input int, next int64, m *meta.Meta) {
 	in := &f.inputs[input]
 	in.formerParts, in.from, in.hasNewRecords, in.source, in.forgot = nil, next, false, m.Source, m.Forgot
+	f.sorting.start(m.Sorting)
 	committed := meta.Committed{Next: next, Meta: *m}
 	for k, i := range in.parts {
 		p := &f.parts[i]
@@ -137,6 +140,7 @@ func (f *Facts) raiseClocksOf(p *part, previous *meta.Part) {
 func (f *Facts) Save(input int, next int64, m *meta.Meta) {
 	in := &f.inputs[input]
 	m.Inputs, m.Forgot, m.Source = f.hashes, in.forgot, in.source
+	m.Sorting = f.sorting.saved(f.hasNewRecords())
 	m.Parts = make([]meta.Part, 0, len(in.parts)+len(in.formerParts))
 	for k, i := range in.parts {
 		p := &f.parts[i]
@@ -182,13 +186,14 @@ func (p *part) saved(since int64) meta.Part {
 	return out
 }
 
-// HasUncommitted reports whether KeepTime was called since the last commit or rollback. Other
+// HasUncommitted reports whether KeepTime or NoteDrained has left something to commit. Other
 // numbers need no commit of their own: their users know when a change matters.
-func (f *Facts) HasUncommitted() bool { return f.hasUncommitted }
+func (f *Facts) HasUncommitted() bool { return f.hasUncommitted || f.sorting.isUnsaved }
 
 // Committed is called after each commit, except one that only lists the parts before the first
 // record: see engine.Task.CommitFirst. The numbers need CommitNumbers.
 func (f *Facts) Committed() {
+	f.sorting.committed(f.hasNewRecords())
 	for i := range f.inputs {
 		in := &f.inputs[i]
 		in.formerParts, in.hasNewRecords = in.listFormerParts(), false

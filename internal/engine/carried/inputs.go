@@ -76,7 +76,7 @@ func (f *Facts) IsListed(input int, m *meta.Meta) bool {
 			return false
 		}
 	}
-	return !m.Foreign && !m.V1
+	return !m.Foreign && !m.V1 && m.Sorting.Topic == f.sorting.name
 }
 
 // PartOf returns what the metadata of an offset lists for a store, or nil.

@@ -2,7 +2,7 @@ package graph
 
 import "slices"
 
-// ListDownstream sets Output.Fills and Output.Clocks.
+// ListDownstream sets Output.Fills, Output.Clocks and Output.IsSorting.
 func (g *Graph) ListDownstream() {
 	fills, clocks := make(map[string][]string), make(map[string][]string)
 	for _, s := range g.Subs {
@@ -19,6 +19,7 @@ func (g *Graph) ListDownstream() {
 				continue
 			}
 			o.Fills = fills[o.Full("")]
+			o.IsSorting = s.Inputs[0].SortedBy != nil // its sub-topology has no other input or output
 			if !slices.ContainsFunc(o.Node.Upstream(), changesKeys) {
 				o.Clocks = clocks[o.Full("")]
 			}

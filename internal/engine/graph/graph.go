@@ -156,6 +156,8 @@ type Output struct {
 	// Fills is set for a repartition topic. It has the stores and repartition topics that the topic's
 	// reader writes with its records, by the names under which committed offsets list them.
 	Fills []string
+	// IsSorting is set for a sorting topic: see Sorting.Sorts.
+	IsSorting bool
 	// Clocks names the clocks of the processors ("/name") and of the stores with a TTL ("name") that a
 	// repartition topic feeds in its reader. It is empty if the writer may change keys: its time then
 	// says nothing about the reader's records.

@@ -35,6 +35,7 @@ func (qs *Queues) Start(input int, next, end int64, m *meta.Meta, trusted int64)
 	q.startPlaces(m, trusted)
 	q.noteRestore(m)
 	q.startSorted(m.Cursor, qs.config.ScratchDir)
+	q.hadUnsorted = m.Sorting.Waits
 	qs.markCommitted()
 }
 
@@ -63,6 +64,7 @@ func (qs *Queues) Save(input int, m *meta.Meta) {
 	// The field makes 0.4.0 refuse the offset. It would repeat records, and pass the headers on.
 	if q.sorted != nil && (q.in.IsSorted || q.next < q.stampedEnd) {
 		m.Cursor = new(q.sorted.Cursor())
+		m.Sorting.Waits = q.mayHaveUnsorted()
 	}
 }
 

@@ -10,9 +10,11 @@ type sorting struct {
 	sorted *order.Queue // nil unless the input is sorted, or has been
 	// stampedEnd is the end of a formerly sorted input at Start.
 	stampedEnd int64
-	payload    []byte
-	origin     Origin     // of the head
-	overtakers overtakers // if the input SkipsOldRows
+	// hadUnsorted is set if records of a build that sorts their source may wait before stampedEnd.
+	hadUnsorted bool
+	payload     []byte
+	origin      Origin     // of the head
+	overtakers  overtakers // if the input SkipsOldRows
 }
 
 // IsSorted reports whether the head of an input is decoded only in its turn. If it were dropped
@@ -35,6 +37,12 @@ func (q *queue) startSorted(committed *order.Cursor, scratchDir string) {
 	q.resetSorted(cursor)
 	q.end = max(q.end, cursor.Seen)
 	q.stampedEnd = q.end
+}
+
+// mayHaveUnsorted returns the meta.Sorting.Waits of a sorted input.
+func (q *queue) mayHaveUnsorted() bool {
+	isWaiting := q.sorted.Len() > 0 || q.sorted.Cursor().Seen > 0
+	return isWaiting && (q.in.HasUnsorted || q.hadUnsorted && q.next < q.stampedEnd)
 }
 
 // resetSorted empties the order.Queue.

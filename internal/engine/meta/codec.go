@@ -145,7 +145,7 @@ func (m *Meta) encodeUnpadded(without int) []byte {
 	if m.Source.ConfluentKeys.Value == KeysChanged {
 		b = appendField(b, changedKeysTag, []byte{1})
 	}
-	return m.Remarks.append(b)
+	return m.Remarks.append(m.Sorting.append(b))
 }
 
 // pad appends zeros until base64 needs no padding of its own.

@@ -44,7 +44,8 @@ type Meta struct {
 	// Marks is nil if there are none, as in the offsets of 598abfd and before. Read them with Marked.
 	Marks *Marks
 	// Cursor is set for a sorted input. It is never left out, and 0.4.0 refuses it.
-	Cursor *order.Cursor
+	Cursor  *order.Cursor
+	Sorting Sorting
 	// Positions are those of the task's changelogs, after an exactly-once commit. Encode leaves them
 	// out, since they no longer hold when a command rewrites state and offsets: see WithPositions.
 	Positions []Position

@@ -44,6 +44,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			cursor, ok := order.ParseCursor(field)
 			m.Cursor = &cursor
 			d.Require(ok)
+		case tag == drainedTag || tag == waitingTag:
+			m.Sorting = Sorting{Topic: string(field), Waits: tag == waitingTag}
 		case tag == positionsTag:
 			m.Positions = decodePositions(field)
 		case tag == openWindowsTag:

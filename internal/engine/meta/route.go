@@ -67,7 +67,11 @@ func (r Route) IsNewTo(offsets ...Committed) bool {
 // directly so far. The topic then lacks no more records than they do.
 func (c *Committed) InsertedSince(t *graph.Output) (since int64, isInserted bool) {
 	route := RouteOver(t.Topic)
-	if len(t.Fills) == 0 || !route.IsNewTo(*c) {
+	isNew := len(t.Fills) > 0 && route.IsNewTo(*c)
+	if t.IsSorting { // it may feed only operators without state, and may come back after a rollback
+		isNew = !route.IsWritten(c)
+	}
+	if !isNew {
 		return 0, false
 	}
 	since = -1

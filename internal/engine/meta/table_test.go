@@ -63,7 +63,7 @@ func TestEachFieldHasOneRow(t *testing.T) {
 
 // A field of another type than Number would pass the test above, and never be stored.
 func TestOnlyNumbersAreAddedWithoutALayout(t *testing.T) {
-	const laidOut = " PartitionTime Finals Unknown Foreign V1 TransactionalID Inputs Parts Forgot Clocks Cursor " +
+	const laidOut = " PartitionTime Finals Unknown Foreign V1 TransactionalID Inputs Parts Forgot Clocks Cursor Sorting " +
 		"Positions Remarks HasCalls HasTimers HasLimits LacksTimes owned isCopy keepsLoad "
 	var check func(of reflect.Type)
 	check = func(of reflect.Type) {

@@ -234,6 +234,18 @@ func (s *Survey) End(at TopicPartition) (end int64, ok bool) {
 	return -1, false
 }
 
+// CommittedEnd returns the committed offset of a partition if it is at the end, and else nil. s may
+// be nil.
+func (s *Survey) CommittedEnd(at TopicPartition) *meta.Committed {
+	if s == nil {
+		return nil
+	}
+	if p := s.partitions[at]; p != nil && p.Meta != nil && p.End >= 0 && p.Next >= p.End {
+		return &meta.Committed{Next: p.Next, Known: true, Meta: *p.Meta}
+	}
+	return nil
+}
+
 // LacksEnds reports whether the leader of some partition has not answered.
 func (s *Survey) LacksEnds() bool {
 	for _, p := range s.partitions {

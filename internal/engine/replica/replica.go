@@ -162,8 +162,12 @@ func (r *Replica) Formats() map[string]string { return r.found.StoreFormats }
 func (r *Replica) Backend() state.Backend { return r.disk }
 
 // Start opens an engine task on the backends. The replica releases it, but does not close it.
+// Unless env has committed offsets, the task gets those of Open.
 func (r *Replica) Start(env engine.Env) (*engine.Task, error) {
-	env.Disk, env.Memory, env.Locations, env.Committed = r.disk, r.memory, r.locations, r.committed
+	env.Disk, env.Memory, env.Locations = r.disk, r.memory, r.locations
+	if env.Committed == nil {
+		env.Committed = r.committed
+	}
 	err := r.log.Retry(func() (err error) {
 		r.task, err = engine.Open(r.Resolved, r.Partition, env)
 		return err

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -39,7 +40,7 @@ type Partitions struct {
 // Change is an input that has another partition count than the state of its sub-topology.
 type Change struct {
 	Sub      *graph.Sub
-	Input    *graph.Input
+	Input    *graph.Input // the sorting topic of the input, if it has one
 	Was, Now int32
 	IsNew    bool // the cause is a deploy, which has connected the input to the state
 }
@@ -124,7 +125,7 @@ func (p countCheck) kept(ctx context.Context, fresh map[string]int32, topics Top
 			// explain, somebody has added them.
 			isPartlyRead := read < has && has <= fresh[topic]
 			switch {
-			case !in.Repartition:
+			case !in.Repartition || in.Sorts != nil:
 			case read > 0 && (read == has || isPartlyRead):
 				kept[topic] = has
 			case read == 0 && has > 0 && has < fresh[topic] && p.fitsChangelogs(s, has):
@@ -173,7 +174,8 @@ func (p countCheck) changes(counts map[string]int32, hasKept bool) (grown, chang
 	for _, s := range p.graph.Subs {
 		ofState := p.changelogCount(s)
 		for _, in := range s.Inputs {
-			topic := in.Full(p.app)
+			source := cmp.Or(in.Sorts, in)
+			topic := source.Full(p.app)
 			c, read := Change{Sub: s, Input: in, Was: ofState, Now: counts[topic]}, readCount(p.offsets, topic)
 			// Such a table has no changelog that tells. Its rows would count twice downstream.
 			if c.Was == 0 && hasKept && s.IsChangelog(in) {
@@ -184,10 +186,10 @@ func (p countCheck) changes(counts map[string]int32, hasKept bool) (grown, chang
 			isIntact := p.internal[topic].Partitions == 0 || read == c.Was
 			switch {
 			case !hasOtherTasks:
-			case !in.IsInternal() && c.Now > c.Was:
+			case !source.IsInternal() && c.Now > c.Was:
 				c.IsNew = read == 0 || read > c.Was
 				grown = append(grown, c)
-			case in.Repartition && in.Follows == nil && isIntact:
+			case source.Repartition && in.Follows == nil && isIntact:
 				changed = append(changed, c)
 			}
 		}

@@ -40,6 +40,7 @@
 //	moved.go      refuses offsets that were lost or moved; newinputs.go has the exceptions
 //	inserted.go   the states between the commits of an inserted Repartition
 //	handover.go   what a savepoint of such a state hands to a restore
+//	sorting.go    how sorting topics come and go
 //	starts.go     the first offset of a partition, and the facts that its task commits
 //	former.go     the clocks of stores that other inputs have fed
 //	guesses.go    what stands in for a fact that an offset lacks

@@ -75,7 +75,7 @@ func (r *comparison) insertions(counts map[string]int32) (all []*insertion) {
 	for _, s := range r.graph.Subs {
 		for _, in := range s.Inputs {
 			partitions := counts[in.Full(r.app)]
-			if !in.Repartition || in.HasPartitioner || in.Follows != nil || partitions < 2 {
+			if !in.Repartition || in.HasPartitioner || in.Follows != nil || in.Sorts != nil || partitions < 2 {
 				continue
 			}
 			for slot, d := range s.Stores {
@@ -115,7 +115,10 @@ func (r *comparison) formerPlacings(topic *graph.Input, d *state.Decl, counts ma
 		}
 		// The same deploy may add other stores downstream of the topic.
 		toStore := &graph.Output{Topic: topic.Topic, Fills: []string{d.Full()}}
-		if !isNewToWriter(toStore, offsets) || slices.ContainsFunc(upstream, changesKeys) {
+		wasSorting := slices.ContainsFunc(offsets, func(c meta.Committed) bool { // it has kept the partitions
+			return c.Meta.Sorting.Topic == topic.Full("")
+		})
+		if !isNewToWriter(toStore, offsets) && !wasSorting || slices.ContainsFunc(upstream, changesKeys) {
 			continue
 		}
 		for _, in := range s.Inputs {

@@ -23,6 +23,7 @@ const (
 	isUnread                   // the topology no longer reads it, although it has new records
 	windowsChanged             // it has open windows with other bounds
 	isSeparated                // a new repartition topic would send keys away from its rows
+	isUndrained                // it is a sorting topic that the topology no longer has, and records wait in it
 )
 
 // finding is a store or a repartition topic of a task that does not match the task's committed
@@ -32,7 +33,7 @@ type finding struct {
 	app    string
 	store  *state.Decl   // nil for a repartition topic
 	output *graph.Output // the repartition topic
-	unread string        // full name of the topic if kind is isUnread
+	unread string        // full name of the topic if kind is isUnread or isUndrained
 	was    *meta.Part    // its entry in an offset's metadata; nil if no offset lists it
 	input  string        // the input that committed the offset, as topic/partition
 	next   int64         // the committed offset of the input; -1 if the input is a new repartition topic
@@ -51,6 +52,9 @@ func (r *comparison) compareTask(
 	ctx context.Context, s *graph.Sub, partition int32, formats map[string]string,
 ) (out []*finding, err error) {
 	previous := r.past.Task(s, partition)
+	if undrained := r.findUndrained(s, previous); len(undrained) > 0 {
+		return undrained, nil
+	}
 	for slot, d := range s.Stores {
 		f, listed := r.findPart(s, partition, previous, meta.NameHash(d.Full()), d.Own,
 			func(in *graph.Input) []int { return in.Stores }, slot)
@@ -116,9 +120,15 @@ func (r *comparison) compareTask(
 			}
 		}
 		f.output = o
-		if f.was == nil && !f.forgot {
+		switch {
+		case f.was == nil && !f.forgot:
 			f.kind = isNew // other partitions of the input may already have written to the topic
-		} else if f.kind, err = newOrBehind(r.past.Used(ctx, o)); err != nil {
+		case o.IsSorting:
+			err = r.compareReturning(ctx, f, previous, partition)
+		default:
+			f.kind, err = newOrBehind(r.past.Used(ctx, o))
+		}
+		if err != nil {
 			return nil, err
 		}
 		out = append(out, f)

@@ -113,7 +113,7 @@ func CompareState(
 	if err != nil {
 		return nil, err
 	}
-	found = append(found, separated...)
+	found = onlyUndrained(append(found, separated...))
 	lost, err := r.lost(ctx)
 	if err != nil {
 		return nil, err

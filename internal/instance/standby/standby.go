@@ -126,9 +126,13 @@ func (b *standby) follow(ctx context.Context) error {
 		if err == nil && b.task == nil {
 			err = p.Settled(b.lease.Sub, b.id.Partition)
 		}
+		var committed []meta.Committed
+		if err == nil {
+			committed, err = offsets.Starts().OfStores(ctx, b.lease.Sub, b.id.Partition)
+		}
 		hasState := false
 		if err == nil {
-			hasState, err = b.lease.CanFollow(offsets.Task(b.lease.Sub, b.id.Partition), ends)
+			hasState, err = b.lease.CanFollow(committed, ends)
 		}
 		if err != nil { // the stores are not at fault, and stay open
 			b.update(func() { b.trouble = err })
@@ -137,7 +141,8 @@ func (b *standby) follow(ctx context.Context) error {
 		}
 		if hasState {
 			err := b.gate.write(func() (*engine.Task, time.Time, error) {
-				err := b.round(logs, offsets, ends, &age, mark{p.began, p.Marks(b.lease.Sub, b.id.Partition)})
+				latest := mark{p.began, p.Marks(b.lease.Sub, b.id.Partition)}
+				err := b.round(logs, offsets, committed, ends, &age, latest)
 				return b.task, age.completeAt, err
 			})
 			if errors.Is(err, errReopen) {
@@ -153,9 +158,9 @@ func (b *standby) follow(ctx context.Context) error {
 }
 
 // round reads the changelogs up to their last stable offsets.
-func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends []int64, age *ages,
-	latest mark) (err error) {
-	r, committed := b.lease, offsets.Task(b.lease.Sub, b.id.Partition)
+func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, committed []meta.Committed, ends []int64,
+	age *ages, latest mark) (err error) {
+	r := b.lease
 	var ranges []replica.Range
 	if b.task == nil {
 		ranges, err = b.open(logs, offsets, committed)

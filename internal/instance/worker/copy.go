@@ -18,5 +18,5 @@ func (o *opener) copyFromPeer() error {
 	if err := o.readOffsets(); err != nil {
 		return err
 	}
-	return o.replica.OpenFor(o.sub, o.logs, o.committed)
+	return o.replica.OpenFor(o.sub, o.logs, o.ofStores)
 }

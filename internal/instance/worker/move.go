@@ -62,7 +62,8 @@ func (w *Worker) canGive(t *Task) bool {
 		return false
 	}
 	isChecked := func(x *tombstoneWatch) bool { return x != nil && x.isBusy }
-	awaitsResponse := t.isOutOfRange || slices.ContainsFunc(t.tombstones, isChecked) // it goes to this worker
+	// The response goes to this worker.
+	awaitsResponse := t.isOutOfRange || t.drainWatch.isBusy || slices.ContainsFunc(t.tombstones, isChecked)
 	mustReopen := t.isDamaged() || t.isOutdated()
 	return !awaitsResponse && !mustReopen && !t.Clocks().Unfinished() && t.retryAt.IsZero()
 }

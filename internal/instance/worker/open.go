@@ -81,6 +81,7 @@ type opener struct {
 	env       *Env
 	offsets   *cluster.Offsets
 	committed []meta.Committed // by input
+	ofStores  []meta.Committed // likewise: see upgrade.Starts.OfStores
 	logs      *Changelogs
 
 	startedOld bool // offsetsAtStart.old was set before the offsets were read
@@ -140,7 +141,7 @@ func (o *opener) open() error {
 // restore opens the stores, and brings them up to the ends of their changelogs.
 func (o *opener) restore() error {
 	defer func() { o.disk = o.replica.Backend() }()
-	if err := o.replica.OpenFor(o.sub, o.logs, o.committed); err != nil {
+	if err := o.replica.OpenFor(o.sub, o.logs, o.ofStores); err != nil {
 		return err
 	}
 	if err := o.copyFromPeer(); err != nil {
@@ -162,7 +163,9 @@ func (o *opener) restore() error {
 		return err
 	}
 	o.openGrowth(ranges)
-	if o.Task.Task, err = o.replica.Start(o.engineEnv(former)); err != nil {
+	env := o.engineEnv(former)
+	env.Committed = o.committed
+	if o.Task.Task, err = o.replica.Start(env); err != nil {
 		return err
 	}
 	if all := o.logs.Track(ranges); len(all) > 0 {
@@ -186,7 +189,10 @@ func (o *opener) readOffsets() (err error) {
 	}
 	o.committed = o.offsets.Task(o.sub, o.taskID.Partition)
 	o.recallCommits()
-	return nil
+	return o.wait("offsets of sorted inputs", func() (err error) {
+		o.ofStores, err = o.offsets.Starts().OfStores(o.ctx, o.sub, o.taskID.Partition)
+		return err
+	})
 }
 
 func (o *opener) stableOffsets() (*cluster.Offsets, error) {
@@ -211,7 +217,7 @@ func (o *opener) openShapes() error {
 // record and the stream time, if there is one.
 func (o *opener) protectRestore() {
 	at := int64(-1)
-	for _, c := range o.committed {
+	for _, c := range o.ofStores {
 		own := c.Meta.PartitionTime
 		if stream := c.Meta.StreamTime(); stream >= 0 {
 			own = min(own, stream)

@@ -83,6 +83,7 @@ type Task struct {
 	positions   positions
 
 	tombstones []*tombstoneWatch // by input; nil for one that fills no table
+	drainWatch drainWatch
 
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
 	retryAt    time.Time
@@ -387,6 +388,7 @@ func (t *Task) report() report.Task {
 	t.reportWaits(&r, time.Now())
 	t.reportHeld(&r, time.Now())
 	t.reportDelayed(&r, time.Now())
+	t.checkDrained()
 	r.Notices = append(r.Notices, t.reportTombstones()...)
 	r.Notices = append(r.Notices, t.outOfOrderNotices()...)
 	r.Notices = append(r.Notices, t.inheritedNotices()...)
