@@ -22,7 +22,7 @@
 // # Which packages a service needs
 //
 //   - [github.com/kolkstreams/kolk/topology] declares topics, streams, tables and their operators.
-//     Begin with topology.NewStrict, which has safe defaults.
+//     Begin with topology.New.
 //   - [github.com/kolkstreams/kolk/serde] encodes keys and values.
 //   - [github.com/kolkstreams/kolk/store] bounds and reads state.
 //   - [github.com/kolkstreams/kolk/window] defines windows, if you use any.

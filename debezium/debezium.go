@@ -8,8 +8,8 @@
 //	changes := debezium.Changes(b, orders)
 //
 // If a stream looks up the table, give the topic the time of each change in the database. Without
-// it, a row would count from when the connector sent it, so topology.NewStrict refuses the join.
-// The argument of NewStrict must cover the connector's delay.
+// it, a row would count from when the connector sent it, so Build refuses the join. The argument of
+// topology.NewStrict must cover the connector's delay.
 //
 //	timed := orders.TimedBy(func(_ int64, c debezium.Change[Order]) time.Time { return c.Time })
 //

@@ -101,7 +101,7 @@ func (values[Row]) IsNull(c Change[Row]) bool { return c.Op == "" }
 // CapturesRows makes a stream that is joined with the rows wait until they are repartitioned.
 func (values[Row]) CapturesRows() {}
 
-// IsSnapshot takes a *Change. An Ordered topology loads such rows first.
+// IsSnapshot takes a *Change. An ordered topology loads such rows first.
 func (values[Row]) IsSnapshot(change any) bool { return change.(*Change[Row]).Op == Snapshot }
 
 // Bind implements serde.Binder.

@@ -157,9 +157,9 @@ func (c *base) failTypes(name string) {
 // While no records arrive, it waits until kolk advances the stream time of the idle task, as it
 // does with kolk.Config.CloseIdle.
 //
-// With topology.NewStrict or topology.Builder.Ordered, f is called at each multiple, before the
-// record that passes it. Multiples may be skipped only after 32 calls without a record of the task.
-// Otherwise f is called only once if stream time jumps over several multiples.
+// f is called at each multiple, before the record that passes it. Multiples may be skipped only
+// after 32 calls without a record of the task. With topology.NewUnordered, f is called only once if
+// stream time jumps over several multiples.
 func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *Timer {
 	t := engine.TaskOf(&c.contextNode)
 	clock := clocks.PeriodicTimers

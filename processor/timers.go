@@ -27,8 +27,8 @@ import (
 //
 //   - A later record can come first, and move or cancel a timer that was due. That happens
 //     downstream of an operator other than InOrder that holds records back, and downstream of a
-//     repartition topic without topology.NewStrict or topology.Builder.Ordered. There, call Get to
-//     find an overdue timer before you replace it.
+//     repartition topic with topology.NewUnordered. There, call Get to find an overdue timer before
+//     you replace it.
 //   - f sees the entries that had not expired at the timer's time. But kolk.Config.CloseIdle can
 //     move time further, so give a TTL some margin.
 //   - A timer that sets itself again fires once for each period of a gap in the input.

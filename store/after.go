@@ -52,7 +52,7 @@ func (t Token) And(other Token) Token {
 //     delays every caller.
 //   - It waits for up to kolk.Config.MaxIdle while a partition that its record is merged or joined
 //     with is empty.
-//   - With topology.NewStrict or Ordered, it waits for all earlier records downstream of a
+//   - Except with topology.NewUnordered, it waits for all earlier records downstream of a
 //     repartition topic. The token of a joined table's row also waits until a busy stream has
 //     reached the row's time, so keep the clocks of their producers close.
 //   - Downstream of JoinForeign, it waits while any row's foreign key changes faster than the join

@@ -21,9 +21,9 @@ type TimersHandle[K comparable] struct{ base }
 // A timer takes two rows of the store, and postponing it writes one. Only the timers that are due
 // next need memory.
 //
-// Downstream of a repartition topic, use topology.NewStrict or Builder.Ordered. Otherwise a record
-// of a backlog can cancel a timer that was due before it. Timers of the wall clock depend on the
-// moment of processing, so they give other results when you reprocess the input.
+// With topology.NewUnordered, a record of a backlog downstream of a repartition topic can cancel a
+// timer that was due before it. Timers of the wall clock depend on the moment of processing, so
+// they give other results when you reprocess the input.
 func NewTimers[K comparable](name string, key serde.Serde[K], opts ...Option) TimersHandle[K] {
 	d, names := &state.Decl{Name: name, Kind: collection.TimersKind}, codecOf(serde.String())
 	declare(d, codecOf(key), codecOf[time.Time](dueSerde{}), &Bound{finite: true, keys: 1}, opts, openTimers[K],

@@ -52,9 +52,9 @@ type Calls struct {
 // after the lookup.
 //
 // If one input record can reach the same state both through the lookup and around it, each call
-// blocks its worker. Describe and the command plan say so. An output topic counts as state with
-// NewStrict or Builder.Ordered, or if it has the rows of a table. In other output topics, only the
-// input records of each key keep their order.
+// blocks its worker. Describe and the command plan say so. An output topic counts as state unless
+// the builder is NewUnordered and the topic has no rows of a table. In other output topics, only
+// the input records of each key keep their order.
 //
 // A blocking call that reports an outage, or takes about half of kolk.Config.TransactionTimeout,
 // aborts the transaction. The task waits for the call, and then processes its records again with

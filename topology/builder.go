@@ -13,8 +13,9 @@ import (
 	"github.com/kolkstreams/kolk/store"
 )
 
-// Builder collects the declarations of a topology. Make one with NewStrict or New. Its methods do
-// not panic or return errors: Build reports all mistakes. A Builder is not safe for concurrent use.
+// Builder collects the declarations of a topology. Make one with New, NewStrict or NewUnordered.
+// Its methods do not panic or return errors: Build reports all mistakes. A Builder is not safe for
+// concurrent use.
 type Builder struct {
 	nodes    []*node
 	names    map[string]*node
@@ -35,7 +36,7 @@ type Builder struct {
 
 	defaultsToJSON bool
 	isOrdered      bool
-	strict         *graph.Strict // nil with New
+	strict         *graph.Strict // nil with NewUnordered
 }
 
 type registered struct {

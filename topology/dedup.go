@@ -32,8 +32,8 @@ const maxHorizon = 100 * 365 * 24 * time.Hour
 // the id is not the key, call SelectKey with the id first. A stream whose keys were changed goes
 // through a repartition topic named after the store. Records with a null key are dropped and
 // counted as "null_key". A sampled duplicate with another key gives the notice split-state.
-// Downstream of a repartition topic and without Builder.Ordered, which of two duplicates is kept
-// depends on which partition was read first.
+// With NewUnordered and downstream of a repartition topic, which of two duplicates is kept depends
+// on which partition was read first.
 //
 // The store is called name. It has one small entry for each id that was kept in the last two to
 // three horizons. Older entries are deleted together, on disk and in the changelog. A new horizon

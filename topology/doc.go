@@ -15,8 +15,9 @@
 // and tables. Build checks the whole and returns a Topology. A kolk.App runs the Topology, and a
 // topologytest.Driver tests it without a broker. Most methods have an example that runs.
 //
-// [NewStrict] gives safe defaults, and its comment says what they promise and cost. [New] has the
-// defaults of Kafka Streams, with which a backlog can give other results than live traffic.
+// [New] is [NewStrict] with two seconds, whose comment says what it promises and costs.
+// [NewUnordered] has the defaults of Kafka Streams, with which a backlog can give other results
+// than live traffic.
 //
 // Three rules cover most of the package:
 //
@@ -101,10 +102,10 @@
 // has TimedBy or closes a loop. The old records of such a topic can be as far out of order as the
 // tasks that wrote them were apart. To read them, choose a grace period that covers that distance.
 //
-// Joins with tables, TTLs and timers also depend on the order of records. With NewStrict or
-// Builder.Ordered, they get the records of all partitions in event-time order. That does not sort a
-// partition, and one that many devices or producers share is out of order. Then join with
-// Stream.JoinAsOf, and put Stream.InOrder before a processor or a pattern.
+// Joins with tables, TTLs and timers also depend on the order of records. They get the records of
+// all partitions in event-time order, if each reaches Kafka within the delay: see NewStrict. For
+// records that take longer, join with Stream.JoinAsOf, and put Stream.InOrder before a processor or
+// a pattern.
 //
 // Stream time is committed with the offsets. A restart or a move to another instance does not
 // change it. So the same records in the same order give the same results, if none is behind
@@ -113,10 +114,10 @@
 // While an operator gets no records, its stream time stands still. The last windows stay open, and
 // unmatched records and partial matches wait. After 10 seconds, or MaxIdle if that is longer, kolk
 // advances the stream time of an idle operator as far as the records of other partitions and paths
-// allow. With NewStrict or Ordered, it does so for every operator. Otherwise it does so only
-// downstream of a repartition topic or InOrder, or if another operator waits for this one. If the
-// whole input is idle, call the driver's End in a test, and set kolk.Config.CloseIdle in an
-// application. If CloseIdle is shorter than the wait above, it replaces that wait.
+// allow. With NewUnordered, it does so only downstream of a repartition topic or InOrder, or if
+// another operator waits for this one. If the whole input is idle, call the driver's End in a test,
+// and set kolk.Config.CloseIdle in an application. If CloseIdle is shorter than the wait above, it
+// replaces that wait.
 //
 // # Windows
 //

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// InOrder sorts the records of a stream by event time. Use it if records are out of order within
-// their input partition, before operators that depend on order: ToTable, Sequence, Deduplicate,
-// keyed timers, and some functions of Reduce and Aggregate. For the order among partitions, and for
-// joins with tables, use Builder.Ordered, which needs no store.
+// InOrder sorts the records of a stream by event time. Build sorts the records that reach Kafka
+// within the delay by itself. Use InOrder for those that can take longer, such as the uploads of a
+// device that was offline, before operators that depend on order: ToTable, Sequence, Deduplicate,
+// keyed timers, and some functions of Reduce and Aggregate.
 //
 // Each record waits until stream time is wait past its event time. Set wait to the time by which
 // records may be out of order within their own partition, or to zero. A record that is later than

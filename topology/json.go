@@ -24,7 +24,7 @@ func JSONTopic[V any](name string) Topic[string, V] {
 
 // DefaultJSON makes JSON the serde of every type that has no other: none from its topic, WithKey,
 // WithValue or Default, and no built-in one. So string, int64 and float64 keep their built-in
-// serdes, while int has none and becomes JSON. Call it right after NewStrict or New. It stores what
+// serdes, while int has none and becomes JSON. Call it before any declaration. It stores what
 // Default(serde.JSON[T]()) stores, so an application can change between the two and keep its state.
 //
 // It leaves out types that would not survive a round trip, such as those with an unexported field,

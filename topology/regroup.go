@@ -16,11 +16,10 @@ import (
 // millisecond of their window.
 //
 // A window of the new aggregation closes as soon as all tasks before the topic have sent their
-// results for it. So it has no grace period of its own. A quiet partition whose task has the window
-// open holds the window back for all keys, with a notice, unless you use NewStrict, Builder.Ordered
-// or kolk.Config.CloseIdle. Without Ordered, a task that has no open window is not waited for. If
-// it then gets a record that trails the other partitions by more than the grace period, its result
-// can be late.
+// results for it. So it has no grace period of its own. With NewUnordered, a quiet partition whose
+// task has the window open holds the window back for all keys, with a notice, unless you set
+// kolk.Config.CloseIdle. And a task that has no open window is not waited for. If it then gets a
+// record that trails the other partitions by more than the grace period, its result can be late.
 //
 // Build rejects Merge and MapRecordValues between Final and Regroup. It also rejects sliding
 // windows and sessions, because each key has other ones.

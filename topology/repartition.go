@@ -38,8 +38,8 @@ import (
 //
 // If a deploy adds Repartition upstream of existing state, the stores keep their rows, and closed
 // windows stay closed. Add no store in the same deploy, or the command plan reports the old stores
-// as incomplete. With New, also call Builder.Ordered, because a repartition topic can change the
-// order of records, and with it the results of joins with tables, TTLs and timers.
+// as incomplete. With NewUnordered, a repartition topic can change the order of records, and with
+// it the results of joins with tables, TTLs and timers.
 func (s Stream[K, V]) Repartition(name string, opts ...GroupOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).repartitionBy(name, nil, true, opts))
 }

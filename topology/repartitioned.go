@@ -56,10 +56,10 @@ func (t Topic[K, V]) PartitionedAs(p Partitioner) Topic[K, V] {
 // queries the partitions in turn, and Owner fails if there are several, unless the topic has
 // PartitionedByKey.
 //
-// # Without Ordered
+// # With NewUnordered
 //
-// If the topic has one key in two partitions, either record may win in a Table. With
-// Builder.Ordered or a VersionedTable, the later one wins.
+// If the topic has one key in two partitions, either record may win in a Table. In a
+// VersionedTable, the later one wins.
 //
 // A stream that is joined with such a table waits for the rows that were in the table's topic when
 // its record was read, so old records in a backlog find today's rows. That costs two broker

@@ -27,9 +27,9 @@ import (
 // and the partial matches stay as they were. If f fails for a match that ended without a record, by
 // time, only its result is left out.
 //
-// Downstream of a repartition topic and without Builder.Ordered, matches and timeouts can be false
-// or missing in a backlog. A pattern has one outcome: to get both the paid and the unpaid orders,
-// call Sequence twice with different names, once with Then and once with ThenNot. A timeout is sent
+// With NewUnordered and downstream of a repartition topic, matches and timeouts can be false or
+// missing in a backlog. A pattern has one outcome: to get both the paid and the unpaid orders, call
+// Sequence twice with different names, once with Then and once with ThenNot. A timeout is sent
 // later than its event time, so join it with a table by JoinAsOf.
 func (s Stream[K, V]) Sequence[R any](
 	name string, p Pattern[V], f func(K, Match[V]) R, opts ...StateOption,
@@ -153,7 +153,7 @@ func (s Stream[K, V]) Sequence[R any](
 // than d away from it, and waits for stream time. It ends sooner only if its key has MaxPartial of
 // them, and such a record begins another. If the pattern ends with ThenNot, the oldest is then
 // given up and counted as processor.Overflow, because a slower partition may yet forbid its match.
-// Builder.Ordered prevents this for repartition topics.
+// A repartition topic has this effect only with NewUnordered.
 //
 // # After a match
 //

@@ -19,7 +19,7 @@ import (
 // key are spread over the partitions, but fail if the topic is compacted.
 //
 // The topic is not sorted by event time. If you have changed the key, and the records of each new
-// key must be in order, put Repartition before To, and use NewStrict or Builder.Ordered.
+// key must be in order, put Repartition before To. That does not help with NewUnordered.
 //
 // Headers are written too, except those that name a schema which no longer applies. Confluent's
 // __value_schema_id is removed if the value is encoded again. Apicurio's headers, such as

@@ -173,7 +173,7 @@ func (s Stream[K, V]) FlatMapValues[V2 any](f func(V) iter.Seq[V2], opts ...Node
 // Deduplicate, InOrder and Sequence then add a repartition topic by themselves, and a join with a
 // global table needs none. Call Repartition yourself before a join with a table, and before a
 // processor with a store. Before To, you need it only if the records of each new key must be
-// written in order, which also takes NewStrict or Builder.Ordered.
+// written in order, which NewUnordered does not promise.
 func (s Stream[K, V]) SelectKey[K2 comparable](key func(K, V) K2, opts ...NodeOption) Stream[K2, V] {
 	if s.s == nil {
 		return Stream[K2, V]{}
@@ -196,8 +196,8 @@ func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {
 }
 
 // Merge combines streams of the same types into one. The records of one partition keep their order.
-// With Builder.Ordered, the streams are merged by event time. Without it, do not rely on the order
-// of records of different streams.
+// The streams are merged by event time. With NewUnordered, do not rely on the order of records of
+// different streams.
 //
 // The streams must have equal serdes; see NewTopic. A stream without a serde takes that of the
 // others. If the serdes differ, Build reports an error where one is needed. WithKey or WithValue
@@ -207,7 +207,7 @@ func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {
 // Repartition after Merge.
 //
 // In a backlog, the state downstream can grow for a while: if one stream is sparse, until its next
-// record is processed; and without Ordered, if only one stream passes a repartition topic, until
+// record is processed; and with NewUnordered, if only one stream passes a repartition topic, until
 // that stream has caught up.
 func (s Stream[K, V]) Merge(others ...Stream[K, V]) Stream[K, V] {
 	flows := make([]*flow, len(others))

@@ -32,7 +32,7 @@ import (
 // as "null_key" and "null_value".
 //
 // Both streams must be co-partitioned. A stream whose keys were changed goes through a repartition
-// topic, `<name>-left` or `<name>-right`. If only one does, and the topology is not Ordered, the
+// topic, `<name>-left` or `<name>-right`. If only one does, and the builder is NewUnordered, the
 // records of the other stay in the store until the first has caught up with a backlog. A stream may
 // be joined with itself. Then every record is also its own match, if the window includes a
 // difference of 0.

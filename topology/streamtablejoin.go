@@ -8,13 +8,13 @@ import (
 // JoinTable joins each record with the row that its key has in the table at this moment. A record
 // that finds no row is dropped and counted as "no_row". Records with a null key or value are
 // dropped and counted as "null_key" and "null_value". Updates of the table send nothing. A stream
-// whose keys were changed must go through Repartition first. With New, then call Builder.Ordered,
-// or the records of a backlog may find later rows than those of their time.
+// whose keys were changed must go through Repartition first. With NewUnordered, the records of a
+// backlog may then find later rows than those of their time.
 //
 // If the row may come after the record, use JoinTableWithin, or Topic.LoadFirst.
 //
 // A record that has waited in InOrder, Final or a timeout can find a later row than the one that
-// was valid at its event time, so NewStrict refuses such a join. Join before that operator, or use
+// was valid at its event time, so Build refuses such a join. Join before that operator, or use
 // JoinAsOf.
 //
 // A row is processed before a record with the same event time. A record that is out of order within

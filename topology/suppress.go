@@ -13,7 +13,7 @@ import (
 
 // MaxRecords lets at most n rows wait in a Throttle or Suppress. When the buffer is full, the
 // oldest row is sent early. With StopWhenFull or UntilWindowCloses the application stops instead.
-// Builder.Ordered allows only those two, since a buffer is shared by the keys of a partition.
+// Only NewUnordered allows to send rows early, since a buffer is shared by the keys of a partition.
 func MaxRecords(n int64) interface {
 	BufferOption
 	SuppressOption

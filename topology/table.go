@@ -122,9 +122,9 @@ func (t *table[K, V]) side() side[K, V] {
 // A stream that reads a topic drops its tombstones, so the table keeps the rows that they delete.
 // For a topic of rows, use Builder.Table, or make its value serde a serde.Optional.
 //
-// The record that arrives last wins, even if its event time is older. If a partition can be out of
-// order, call InOrder first. Downstream of a repartition topic and without Builder.Ordered, the
-// winner depends on which partition was read first.
+// The record that is processed last wins. That is the latest event, unless one takes longer than
+// the delay: see InOrder. With NewUnordered it is the last in its partition, and downstream of a
+// repartition topic the winner depends on which partition was read first.
 func (s Stream[K, V]) ToTable[B bounds](name string, bound B, opts ...StateOption) Table[K, V] {
 	if s.s == nil {
 		return Table[K, V]{}

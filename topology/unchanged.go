@@ -45,8 +45,8 @@ import (
 // update send it, call Stored before SkipUnchanged from the start, or deploy without SkipUnchanged.
 //
 // Build rejects SkipUnchanged on a VersionedTable, and JoinTableWithin or Stored on its result.
-// With NewStrict, it also rejects it after a function that is not Stored, and before a GroupBy
-// whose aggregate has a TTL.
+// Except with NewUnordered, it also rejects it after a function that is not Stored, and before a
+// GroupBy whose aggregate has a TTL.
 func (t Table[K, V]) SkipUnchanged(opts ...NodeOption) Table[K, V] {
 	if t.t == nil {
 		return t

@@ -23,17 +23,17 @@ import (
 // from the present stream time if that is later. Then it is dropped and counted as "no_row". Stream
 // time is the largest event time of the records and rows that have reached the join; deletes do not
 // count. If the stream lags behind the table, newer rows can therefore end a wait too early. That
-// does not happen with NewStrict or Builder.Ordered, downstream of a repartition topic, or upstream
-// of an operator that uses event time. While nothing comes, records keep waiting: see "Time" in the
+// happens only with NewUnordered, and not downstream of a repartition topic, or upstream of an
+// operator that uses event time. While nothing comes, records keep waiting: see "Time" in the
 // package comment.
 //
 // Records of other keys overtake a record that waits; add InOrder after the join if that matters.
 // Windows downstream wait for it, so their final results come that much later, for all keys.
 //
 // If a Filter on the table keeps rows out, their records wait the whole time, so filter after the
-// join instead. With Builder.Ordered, a row whose time is after the end of the wait is not joined,
-// unless the table is loaded first. After a downtime of a few seconds, an input that meets a
-// repartition topic can deliver such a row too early, so leave 10 seconds of room in wait if its
+// join instead. Except with NewUnordered, a row whose time is after the end of the wait is not
+// joined, unless the table is loaded first. After a downtime of a few seconds, an input that meets
+// a repartition topic can deliver such a row too early, so leave 10 seconds of room in wait if its
 // exact end matters.
 func (s Stream[K, V]) JoinTableWithin[V2, R any](
 	name string, t Table[K, V2], wait time.Duration, f func(V, V2) R, opts ...LookupOption,
@@ -47,8 +47,9 @@ func (s Stream[K, V]) JoinTableWithin[V2, R any](
 // Records with a null key are kept too, and do not wait. f may keep the pointer: it points to a
 // copy.
 //
-// With Builder.Ordered, rows always move stream time, unless the table is loaded first. Downstream
-// of a repartition topic, records whose time is over leave in the order of their event times.
+// Except with NewUnordered, rows always move stream time, unless the table is loaded first.
+// Downstream of a repartition topic, records whose time is over leave in the order of their event
+// times.
 func (s Stream[K, V]) LeftJoinTableWithin[V2, R any](
 	name string, t Table[K, V2], wait time.Duration, f func(V, *V2) R, opts ...LookupOption,
 ) Stream[K, R] {

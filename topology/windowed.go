@@ -85,8 +85,8 @@ func reducing[K comparable, V any](f func(sum, v V) V) folds[K, V, V] {
 // the session that contains its event time. Otherwise it joins the earliest session that does not
 // become too long. If there is none, it starts a new session.
 //
-// Downstream of a repartition topic and without Builder.Ordered, the order in which partitions are
-// read decides where MaxLength cuts a session.
+// With NewUnordered and downstream of a repartition topic, the order in which partitions are read
+// decides where MaxLength cuts a session.
 //
 // If sessions send their updates downstream, final results there can wait for one gap longer.
 // Sessions that are read only with Final or UntilWindowCloses add no such wait.

@@ -33,9 +33,9 @@
 //	sessions                      close when stream time passes end + gap + grace
 //
 // A record can be late for one window and in time for another. A late record is dropped and counted
-// as "late"; topology.OnDrop can send it to a topic. Unless you set a grace period, it is the
-// argument of topology.NewStrict plus a minute. With topology.NewUnordered it is zero, so a record
-// that is one millisecond too late is dropped.
+// as "late"; topology.OnDrop can send it to a topic. Unless you set a grace period, it is the delay
+// of the topology plus a minute. With topology.NewUnordered it is zero, so a record that is one
+// millisecond too late is dropped.
 //
 // A closed window does not change any more. It can be read until stream time is past its start by
 // the retention; for a session, past its end. Stream time is committed with the offsets. So a

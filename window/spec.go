@@ -78,8 +78,8 @@ func Yearly(loc *time.Location) Spec { return spec(span.NewDated(span.Year, loc,
 func (s Spec) Offset(d time.Duration) Spec { return spec(span.Of(s).WithOffset(d)) }
 
 // Grace sets how long a window stays open for late records: it closes when stream time passes its
-// end by d. The default is that of topology.NewStrict, or else zero. Records for a closed window
-// are dropped and counted as "late".
+// end by d. The package comment has the default. Records for a closed window are dropped and
+// counted as "late".
 //
 // If a deploy shortens the grace period, the windows that are then overdue send their final results
 // at the first commit. If it lengthens it, open windows wait for the new grace period, and closed
@@ -110,7 +110,7 @@ type SessionSpec struct{ sessions }
 func Sessions(gap time.Duration) SessionSpec { return SessionSpec{span.NewSessions(gap).Hook()} }
 
 // Grace sets how long a session stays open for late records: it closes when stream time passes its
-// end by more than the gap plus d. The default is that of topology.NewStrict, or else zero.
+// end by more than the gap plus d. The package comment has the default.
 func (s SessionSpec) Grace(d time.Duration) SessionSpec {
 	return SessionSpec{span.OfSessions(s).WithGrace(d).Hook()}
 }
@@ -119,8 +119,8 @@ func (s SessionSpec) Grace(d time.Duration) SessionSpec {
 // a new one. Without MaxLength the session of a busy key may never end. Each such cut is counted as
 // "cut"; see kolk.Misses.
 //
-// Where a session is cut depends on the order of its records. So downstream of a repartition topic,
-// use topology.NewStrict or Builder.Ordered.
+// Where a session is cut depends on the order of its records. So with topology.NewUnordered, it can
+// differ downstream of a repartition topic.
 func (s SessionSpec) MaxLength(d time.Duration) SessionSpec {
 	return SessionSpec{span.OfSessions(s).WithLimit(d).Hook()}
 }
@@ -159,7 +159,7 @@ func (j JoinSpec) After(d time.Duration) JoinSpec {
 }
 
 // Grace sets how much longer a left or outer join waits for a late match before it sends a record
-// as unmatched. The default is that of topology.NewStrict, or else zero.
+// as unmatched. The package comment has the default.
 func (j JoinSpec) Grace(d time.Duration) JoinSpec {
 	return JoinSpec{span.OfJoin(j).WithGrace(d).Hook()}
 }

@@ -85,10 +85,10 @@ var (
 	// See: troubleshooting.md#final-results-come-late
 	SlowPartition = define("slow-partition", Warning)
 	// For a minute, the partition of an operator has been past a result that is due, but no later
-	// record has reached the operator. `Config.CloseIdle` or `Ordered` would send the result.
-	// Or the result waits because the operator's newest record is much older than its input.
-	// Subject: `results of operator paid (main.go:31), task 0_3`
-	// See: event-time.md#when-no-records-come
+	// record has reached the operator. `Config.CloseIdle` or `New` in place of `NewUnordered` would
+	// send the result. Or the result waits because the operator's newest record is much older than
+	// its input. Subject: `results of operator paid (main.go:31), task 0_3` See:
+	// event-time.md#when-no-records-come
 	Overdue = define("overdue", Info)
 	// For a minute, a record that waits in another operator has kept results back by five windows or
 	// TTLs, or by five minutes where there are none.

@@ -96,12 +96,12 @@ var table = []metric{
 			v.eachInput(func(in report.Input, p string) { v.set(in.Age(v.now).Seconds(), in.Topic, p) })
 		}, "topic", "partition"),
 	counter("kolk_input_out_of_order_records_total",
-		"Records that an Ordered topology has taken after later ones, because they reached Kafka too late.",
+		"Records that were processed after later ones, because they reached Kafka too late.",
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.OutOfOrder), in.Topic, p) })
 		}, "topic", "partition"),
 	counter("kolk_input_overdue_records_total",
-		"Records that met a join or a session out of order, mostly by taking longer than MaxIdle. Needs Ordered.",
+		"Records that met a join or a session out of order, mostly by taking longer than MaxIdle. Not with NewUnordered.",
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) {
 				if in.Overdue >= 0 {

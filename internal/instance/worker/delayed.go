@@ -57,7 +57,7 @@ func (t *Task) delayNotice(d clocks.Delayed) notice.Notice {
 	}
 	if d.By.Holder == nil {
 		n.Problem += "; the operator sends it only when a later record reaches the operator itself"
-		n.Remedy = "set Config.CloseIdle, or call Ordered on the builder; with either, time also advances " +
+		n.Remedy = "set Config.CloseIdle, or replace NewUnordered by New; with either, time also advances " +
 			"for an operator that gets no records, so give it a grace if its records are behind the others"
 		return n
 	}

@@ -131,7 +131,7 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 		if by := t.Inputs().Slowest(); by.Topic != "" {
 			slowest = fmt.Sprintf("%s/%d", by.Topic, by.Partition)
 		}
-		return "the task waits for earlier records of " + slowest + ", because the topology is Ordered",
+		return "the task waits for earlier records of " + slowest + ", to keep event-time order",
 			"check whether its task runs, is restoring or has much lag; if it keeps up, " +
 				"its producer is behind, or the clock of another one is ahead, which Config.MaxAhead limits"
 	case engine.Unfetched:

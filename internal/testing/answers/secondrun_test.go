@@ -111,9 +111,9 @@ func TestCutoverKeepsAnswersOrIsRefused(t *testing.T) {
 		declare func(*topology.Builder) table
 		advice  string // empty if the answers stay
 	}{
-		"cycle":         {bank, "b.Ordered() does not prevent"},
-		"ordered cycle": {ordered(bank), "b.Ordered() does not prevent"},
-		"hops":          {wallet, "b.Ordered() keeps the order"},
+		"cycle":         {bank, "No constructor prevents"},
+		"ordered cycle": {ordered(bank), "No constructor prevents"},
+		"hops":          {wallet, "topology.New keeps the order"},
 		"ordered hops":  {ordered(wallet), ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -12,7 +12,7 @@ func wholeFlow(g *graph.Graph) *graph.Flow {
 }
 
 // AnswerWarnings names the queryable stores in which a second run over the same input can leave
-// other rows, and says whether Ordered helps. It leaves out the stores in compared.
+// other rows, and says whether topology.New helps. It leaves out the stores in compared.
 func AnswerWarnings(g *graph.Graph, compared ...string) []string {
 	var unordered, lasting []*graph.Node
 	for _, x := range g.OrderExceptions() {
@@ -29,7 +29,7 @@ func AnswerWarnings(g *graph.Graph, compared ...string) []string {
 	lasting = flow.Downstream(nil, lasting...)
 	inCycles := flow.Downstream(nil, cycleSources(g)...)
 	var stores []string
-	advice := "b.Ordered() keeps the order across repartition topics."
+	advice := "topology.New keeps the order across repartition topics, and NewUnordered does not."
 	for _, d := range g.Stores() {
 		isIn := func(nodes []*graph.Node) bool {
 			return slices.ContainsFunc(flow.Writers[d.Name], func(n *graph.Node) bool { return slices.Contains(nodes, n) })
@@ -40,7 +40,7 @@ func AnswerWarnings(g *graph.Graph, compared ...string) []string {
 		}
 		stores = append(stores, d.Name)
 		if isIn(lasting) || isIn(inCycles) {
-			advice = "b.Ordered() does not prevent that in this topology."
+			advice = "No constructor prevents that in this topology."
 		}
 	}
 	if len(stores) == 0 {

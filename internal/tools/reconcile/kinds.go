@@ -6,7 +6,7 @@ package reconcile
 
 const (
 	useSavepoint = "give --start a later savepoint"
-	useOrdered   = "`b.Ordered()`"
+	useOrdered   = "`New` in place of `NewUnordered`"
 	useBatch     = "a batch job"
 	useStart     = "`--start` with a later savepoint"
 )
@@ -20,7 +20,7 @@ var (
 	compactedInput = define(kind{name: "compacted_input", in: withLog,
 		text:   "compaction may have removed records of <topic>",
 		remedy: useSavepoint,
-		help:   "with `Ordered`, the printed `--since`"})
+		help:   "except with `NewUnordered`, the printed `--since`"})
 	laterStart = define(kind{name: "later_start", in: withLog,
 		text:   "the application may not have begun at the first record of <topic>",
 		remedy: useSavepoint})
@@ -134,7 +134,7 @@ var (
 	timerRace = define(kind{name: "timer_race", in: allKeys | withVersion,
 		text:   "records of some keys came after the time of a timer, and the log does not say whether that had fired",
 		remedy: "put InOrder before the processor",
-		help:   "or add `b.Ordered()`"})
+		help:   "or use " + useOrdered})
 	tooManyKeys = define(kind{name: "too_many_keys", in: allKeys | withVersion,
 		text:   "too many keys depend on the order in which partitions are read to keep them apart",
 		remedy: "raise --memory"})

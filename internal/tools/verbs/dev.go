@@ -43,8 +43,8 @@ long file or a backlog, the results of earlier lines can be missing too, because
 
 The order of lines
 
-Lines are processed in the order of the file, whatever their times. But with --end and a topology of NewStrict or
-Ordered, dev writes all lines first and reads them as a backlog, as run --until-end would. Event time then decides
+Lines are processed in the order of the file, whatever their times. But with --end, unless the builder is
+NewUnordered, dev writes all lines first and reads them as a backlog, as run --until-end would. Event time then decides
 the order across topics, so give each line a time: if times are equal, all rows come before the events. dev reads
 no backlog from a terminal, or if a source has a From that could skip lines.
 
@@ -183,7 +183,7 @@ func (d *devRun) olderLine(number int) {
 		remedy = "Sort the lines by time."
 	}
 	d.e.Out.Note("Line %d is older than an earlier line of another topic. Lines are processed as they come, "+
-		"so the results may differ from those of Ordered on a backlog. %s", number, remedy)
+		"so the results may differ from those of a backlog. %s", number, remedy)
 }
 
 func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {

@@ -44,9 +44,8 @@ periodic timers of the wall clock are postponed by the length of the pause. Keye
 times, and fire after the backlog. Global tables, standbys, rebalances and checkpoints continue,
 and a SQL sink writes the rest of its topic.
 
-With NewStrict or Ordered, all inputs first continue to a common event time, so a pause changes no
-result. There is one exception with New and a MaxIdle above 3 s: the pause ends the wait for inputs
-upstream of a repartition topic after 3 s, so a slower record comes out of order.
+All inputs first continue to a common event time, so a pause changes no result. With NewUnordered
+they do not, and the pause ends the wait for inputs upstream of a repartition topic after 3 s.
 
 Permissions:
 

@@ -57,7 +57,7 @@ Where the inputs resume:
   Global tables and tables with SourceIsChangelog have their rows in your topics. A restore fills
   such a topic if it is new and empty. Otherwise a global table has today's rows. Records that wait
   in the repartition topics of an ordered topology keep their order, and are sorted in TMPDIR. The
-  build that restores may add or remove Ordered.
+  build that restores may have another constructor.
 
   Do not replay dead letters from after the savepoint, because their records are read again. Under a
   new name, "dlq replay" holds them back only after --retire, or a reset that knew their topic.
@@ -139,7 +139,7 @@ guide is docs/rescaling.md.
 It needs the application's settings, and disk space for all tasks. If it exits with 3 because
 records are left, run it again. After a kill, first wait for the session timeout.
 
-With NewStrict or Ordered, it advances all connected inputs to one event time, so it may process
+Except with NewUnordered, it advances all connected inputs to one event time, so it may process
 newer records too. It does not wait for records that are still on their way to Kafka, so those can
 come out of order afterwards. Run it when your producers keep up.
 

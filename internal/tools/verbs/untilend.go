@@ -43,7 +43,7 @@ Windows, sessions and timeouts that later records may change stay open, and a la
 records advance event time, and CloseIdle does not count the time between runs.
 
 Quiet partitions follow the newest record of the topics that the topology connects them with, but only up to
-MaxIdle (at least 10 seconds) before the start of the run. With NewStrict or Ordered, the records of the last
+MaxIdle (at least 10 seconds) before the start of the run. Except with NewUnordered, the records of the last
 MaxIdle stay for the next run, because earlier ones may still be on their way. So MaxIdle, which is the argument
 of NewStrict, must cover your slowest producer. Otherwise that producer's records can be out of order or late in
 the next run, a join can miss its rows, and timeouts can fire falsely.
