@@ -11,13 +11,12 @@ import (
 )
 
 // However fast the tasks read a backlog, each order gets the price of its time.
-func ExampleBuilder_Ordered() {
+func ExampleNewStrict_backlog() {
 	prices := topology.NewTopic("prices", serde.String(), serde.String())
 	orders := topology.NewTopic("orders", serde.String(), serde.String())
 	bills := topology.NewTopic("bills", serde.String(), serde.String())
 
-	b := topology.NewUnordered()
-	b.Ordered()
+	b := topology.NewStrict(0)
 	b.Stream(orders).SelectKey(func(_, product string) string { return product }).Repartition("by-product").
 		JoinTable(b.Table("prices", prices, store.FiniteKeys(1000)), func(_, price string) string { return price }).
 		To(bills)

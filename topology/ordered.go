@@ -42,9 +42,9 @@ func (b *Builder) Ordered() { b.isOrdered = true }
 // LoadFirst to take effect. Partitions that you add later are read in event-time order. Sinks and
 // global tables ignore LoadFirst.
 //
-// If only the stream has TimedBy, NewStrict refuses the join unless you write LoadFirst. With New,
-// Builder.Ordered loads such a table first by itself. Ordered also loads the snapshot with which a
-// Debezium topic begins. It does neither for a versioned table.
+// If only the stream has TimedBy, Build refuses the join unless you write LoadFirst. The snapshot
+// with which a Debezium topic begins is loaded first without it, unless the table is versioned.
+// NewUnordered does neither.
 //
 //go:noinline
 func (t Topic[K, V]) LoadFirst() Topic[K, V] {

@@ -43,10 +43,10 @@ func salesTopic(name string) topology.Topic[string, sale] {
 // salesTopology has a time-out, and after repartition topics windows and sessions.
 func salesTopology(in, out string, isOrdered bool) (*topology.Topology, error) {
 	b := topology.NewUnordered()
-	b.DefaultJSON()
 	if isOrdered {
-		b.Ordered()
+		b = topology.NewStrict(0)
 	}
+	b.DefaultJSON()
 	sales := b.Stream(salesTopic(in))
 	unpaid := topology.First("order", func(s sale) bool { return !s.IsPaid }).
 		ThenNot("paid", func(s sale) bool { return s.IsPaid }).Within(time.Hour)

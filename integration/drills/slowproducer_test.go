@@ -49,9 +49,8 @@ func tradesTopic(name string) topology.Topic[string, trade] {
 
 // tradesTopology sends "bill <order>" with the price of its time, and "unpaid <order>".
 func tradesTopology(app string) (*topology.Topology, error) {
-	b := topology.NewUnordered()
+	b := topology.NewStrict(0)
 	b.DefaultJSON()
-	b.Ordered()
 	out, orders := topology.NewTopic(app+"-out", serde.String(), serde.String()), b.Stream(tradesTopic(app+"-orders"))
 	prices := b.Table("prices", tradesTopic(app+"-prices"), store.FiniteKeys(100))
 	orders.Map(func(id string, o trade) (string, trade) { return o.Article, trade{Kind: "bill " + id} }).

@@ -88,8 +88,7 @@ func byHour[K comparable, V any](name string) topology.Topic[window.Key[K], V] {
 }
 
 func meter() (*topology.Topology, error) {
-	b := topology.NewUnordered()
-	b.Ordered()
+	b := topology.NewStrict(0)
 	b.DefaultJSON()
 	usage := b.Stream(readings("usage"))
 	if *hasRepartition {

@@ -36,8 +36,7 @@ type Load uint8
 const (
 	LoadsNothing  Load = iota
 	LoadsSnapshot      // the rows of a database's snapshot with which the topic begins
-	LoadsUntimed       // all at the first start, since only the stream has TimedBy
-	LoadsAll           // the same, by topology.Topic.LoadFirst
+	LoadsAll           // all at the first start, by topology.Topic.LoadFirst
 )
 
 // Delay says why results may be sent after those of later records.
@@ -221,12 +220,8 @@ func (f *Flow) findLoads(x lookUp) {
 	if x.isVersioned { // it finds rows by their times in any order
 		return
 	}
-	isTimed := f.hasTimedStream(x)
 	for _, in := range f.tableSources(x) {
-		switch {
-		case isTimed && !in.HasOwnTime:
-			in.Load = max(in.Load, LoadsUntimed)
-		case in.IsCaptured:
+		if in.IsCaptured {
 			in.Load = max(in.Load, LoadsSnapshot)
 		}
 	}

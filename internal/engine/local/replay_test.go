@@ -222,8 +222,7 @@ func TestRankOrdersWhatAWatermarkMakesDue(t *testing.T) {
 
 // InOrder delays the records, so the clock of the windows goes by surveys, and may lag.
 func TestClocksFollowRecordsInFlightNoFurtherThanTheApplication(t *testing.T) {
-	b, text := topology.NewUnordered(), serde.String()
-	b.Ordered()
+	b, text := topology.NewStrict(0), serde.String()
 	b.Stream(topology.NewTopic("in", text, text)).InOrder("sorted", 0).Repartition("moved").GroupByKey().
 		Windowed(window.Tumbling(time.Second)).Count("counts").Final().
 		ByKey(func(window.Key[string], int64) string { return "" }).To(topology.NewTopic("out", text, text))

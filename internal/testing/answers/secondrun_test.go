@@ -87,7 +87,7 @@ func wallet(b *topology.Builder) table {
 
 func ordered(declare func(*topology.Builder) table) func(*topology.Builder) table {
 	return func(b *topology.Builder) table {
-		b.Ordered()
+		apptest.Strict(b)
 		return declare(b)
 	}
 }

@@ -106,3 +106,10 @@ func (r *Instance) Ready() *Instance {
 	r.w.OK(r.Started())
 	return r
 }
+
+// Strict turns an empty Builder into one of NewStrict(0) with DefaultJSON. It is for the cases of a
+// test whose other cases use NewUnordered.
+func Strict(b *topology.Builder) {
+	*b = *topology.NewStrict(0)
+	b.DefaultJSON()
+}

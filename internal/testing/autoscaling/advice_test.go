@@ -37,8 +37,7 @@ func TestStatusBlamesTheTaskThatOthersWaitFor(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	apptest.Run(t, topics, func(w *apptest.World) {
 		w.Slow(kmsg.EndTxn, 80*time.Millisecond)
-		b := topology.NewUnordered()
-		b.Ordered()
+		b := topology.NewStrict(0)
 		b.Stream(in).Peek(workOnHotKey).GroupBy(func(_, v string) string { return v }).
 			Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v }, store.InMemory())
 		config := w.Config("app")

@@ -62,10 +62,10 @@ func inWorld(t *testing.T, name string, j job, body func(w *world)) {
 
 func (w *world) builder(app string, isOld bool) *topology.Builder {
 	b := topology.NewUnordered()
-	b.DefaultJSON()
 	if w.isOrdered {
-		b.Ordered()
+		b = topology.NewStrict(0)
 	}
+	b.DefaultJSON()
 	w.job(build{b, app, isOld})
 	return b
 }

@@ -66,7 +66,7 @@ func TestAlignmentSetsNoCeiling(t *testing.T) {
 		run(t, replicated, 2, time.Microsecond, func(j *job) {
 			const n = 600_000
 			if isOrdered {
-				j.b.Ordered()
+				j.b = topology.NewStrict(0)
 			}
 			j.fill(n, 1)
 			j.windows()
@@ -96,7 +96,7 @@ func TestWindowsOnHistoryHardlyWait(t *testing.T) {
 		run(t, replicated, 4, 20*time.Microsecond, func(j *job) {
 			j.config.Workers = 2
 			if isOrdered {
-				j.b.Ordered()
+				j.b = topology.NewStrict(0)
 			}
 			j.fill(600_000, 1)
 			j.windows()

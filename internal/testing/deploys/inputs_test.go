@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -23,7 +24,7 @@ func inEachShape(t *testing.T, body func(*world, counting)) {
 		count := func(inputs ...string) job {
 			return func(b *topology.Builder) {
 				if shape == "Ordered" {
-					b.Ordered()
+					apptest.Strict(b)
 				}
 				s := b.Stream(topic(inputs[0]))
 				for _, name := range inputs[1:] {

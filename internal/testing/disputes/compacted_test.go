@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -22,7 +23,7 @@ func (w *world) compactFirst() {
 
 func priced(combine func(a, b int64) int64) job {
 	return func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		b.Stream(usage).JoinTable(b.Table("prices", prices, few), func(n, price int64) int64 { return n * price }).
 			GroupByKey().Reduce("totals", few, combine)
 	}
@@ -61,7 +62,7 @@ func TestExplainListsRealDropsAfterCompaction(t *testing.T) {
 
 func billingInOrder(factor int64) job {
 	return func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		billing(prices, factor, sendWindows)(b)
 	}
 }

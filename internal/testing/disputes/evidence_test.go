@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -73,7 +74,7 @@ func TestCloseIdleExcusesTheValueOfAWindowOnlyAfterADrop(t *testing.T) {
 func TestLateRecordsAreNoExcuseWithOrdered(t *testing.T) {
 	withGrace := func(grace time.Duration) job {
 		return func(b *topology.Builder) {
-			b.Ordered()
+			apptest.Strict(b)
 			sendFinals(b.Stream(usage).Repartition("again").GroupByKey().Windowed(hour.Grace(grace)).Reduce("hours", add))
 		}
 	}
@@ -91,7 +92,7 @@ func TestLateRecordsAreNoExcuseWithOrdered(t *testing.T) {
 func TestOrderedRecomputationLeavesNothingInFlight(t *testing.T) {
 	wide := topology.NewTopic("wide", serde.String(), serde.Int64())
 	declare := func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		in := b.Stream(wide)
 		moved := in.SelectKey(func(string, int64) string { return "a" }).Repartition("moved")
 		in.Merge(moved).To(invoices)

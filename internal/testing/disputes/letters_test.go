@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -15,7 +16,7 @@ import (
 // before or after a repartition topic. The factor 1 is right.
 func byCustomer(poison, factor int64, failsInside bool) job {
 	return func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		in := b.Stream(usage).Deduplicate("seen", time.Hour, func(_ string, n int64) string { return fmt.Sprint(n) })
 		if failsInside {
 			in = in.SelectKey(func(string, int64) string { return "tea" }).Repartition("by-product")
@@ -57,7 +58,7 @@ func TestDeadLetterExcusesOnlyTheKeysThatItReaches(t *testing.T) {
 func TestReplayOfARecordThatStillIsDroppedExcusesAllKeys(t *testing.T) {
 	declare := func(poison int64) job {
 		return func(b *topology.Builder) {
-			b.Ordered()
+			apptest.Strict(b)
 			b.Stream(usage).Repartition("again").Filter(func(_ string, n int64) bool {
 				if n == poison {
 					panic("poison")
@@ -81,7 +82,7 @@ func TestReplayOfARecordThatStillIsDroppedExcusesAllKeys(t *testing.T) {
 func TestReplayExcusesAllKeysThatATotalChooses(t *testing.T) {
 	declare := func(poison int64) job {
 		return func(b *topology.Builder) {
-			b.Ordered()
+			apptest.Strict(b)
 			b.Stream(usage).Filter(func(_ string, n int64) bool {
 				if n == poison {
 					panic("poison")

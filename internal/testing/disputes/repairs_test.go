@@ -13,6 +13,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -33,7 +34,7 @@ func sendWindows(t hours) {
 
 func invoicing(add func(a, b int64) int64, send func(hours)) job {
 	return func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		send(b.Stream(usage).GroupByKey().Windowed(hour).Reduce("hours", add))
 	}
 }

@@ -64,7 +64,7 @@ func sorting(factor int64) job {
 func ordered(declare build) build {
 	return func(factor int64) job {
 		return func(b *topology.Builder) {
-			b.Ordered()
+			apptest.Strict(b)
 			declare(factor)(b)
 		}
 	}

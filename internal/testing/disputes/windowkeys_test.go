@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -41,7 +42,7 @@ func TestPeriodSelectsUpdatesOfWindowsInJSONKeys(t *testing.T) {
 func TestCorrectionWithAnotherTimeReplacesTheResultOfItsWindow(t *testing.T) {
 	losing := func(lost int64) job {
 		return func(b *topology.Builder) {
-			b.Ordered()
+			apptest.Strict(b)
 			sendJSON(b.Stream(usage).Filter(func(_ string, n int64) bool { return n != lost }).
 				GroupByKey().Windowed(hour).Reduce("hours", add))
 		}

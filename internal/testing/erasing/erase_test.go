@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -74,7 +75,7 @@ func TestOneCommandErasesEverywhere(t *testing.T) {
 	for _, isOrdered := range []bool{false, true} {
 		inWorld(t, 2, func(b *topology.Builder) {
 			if isOrdered {
-				b.Ordered()
+				apptest.Strict(b)
 			}
 			billing(b)
 		}, func(w *world) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -45,7 +46,7 @@ func narrowed(t *testing.T, isOrdered bool, declare func(plans, orders table, fi
 	isNarrow := false
 	inWorld(t, 2, func(b *topology.Builder) {
 		if isOrdered {
-			b.Ordered()
+			apptest.Strict(b)
 		}
 		plans, orders, passesAll := b.Table("plans", in, many), b.Table("orders", other, many), !isNarrow
 		plans.Store()

@@ -37,7 +37,7 @@ type job struct {
 func (j job) builder() *topology.Builder {
 	b := topology.NewUnordered()
 	if j.isOrdered {
-		b.Ordered()
+		b = topology.NewStrict(0)
 	}
 	s := b.Stream(topology.NewTopic(cmp.Or(j.input, "in"), serde.String(), serde.String()))
 	out := topology.NewTopic("out", serde.String(), serde.String())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -68,7 +69,7 @@ func TestCatchUpReadsATableWhoseTasksHaveNeverCommitted(t *testing.T) {
 		opensIn := func(d time.Duration) job {
 			return func(b *topology.Builder) {
 				if c.isOrdered {
-					b.Ordered()
+					apptest.Strict(b)
 				}
 				priced := rekeyed(b).JoinTable(b.Table("rows", c.prices, few), rowOf)
 				priced.Process("slow", func() slowInit { return slowInit{d} })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -32,16 +33,16 @@ func TestTableOfTodayIsLoadedFirst(t *testing.T) {
 		shops                topic
 		isOrdered, isRekeyed bool
 	}{
-		"by itself":                {untimed, true, true},
-		"by itself, Repartitioned": {untimed.Repartitioned(), true, true},
-		"LoadFirst, Ordered":       {rows.LoadFirst(), true, true},
-		"LoadFirst":                {rows.LoadFirst(), false, false},
+		"untimed":                {untimed.LoadFirst(), true, true},
+		"untimed, Repartitioned": {untimed.LoadFirst().Repartitioned(), true, true},
+		"timed":                  {rows.LoadFirst(), true, true},
+		"unordered":              {rows.LoadFirst(), false, false},
 	} {
 		declare := func(b *topology.Builder) {
-			orders := b.Stream(in)
 			if c.isOrdered {
-				b.Ordered()
+				apptest.Strict(b)
 			}
+			orders := b.Stream(in)
 			if c.isRekeyed {
 				orders = orders.SelectKey(byRef).Repartition("by-shop")
 			}

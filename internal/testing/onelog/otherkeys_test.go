@@ -26,8 +26,7 @@ func loneRow(_, row string) string { return row }
 
 func loneTopology(t *testing.T, declare func(*topology.Builder)) *topology.Topology {
 	t.Helper()
-	b := topology.NewUnordered()
-	b.Ordered()
+	b := topology.NewStrict(0)
 	declare(b)
 	top, err := b.Build()
 	if err != nil {

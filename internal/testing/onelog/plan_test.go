@@ -118,12 +118,12 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 
 func TestPlanOrderDescribesEachInput(t *testing.T) {
 	declare := func(b *topology.Builder) {
-		joined := rekeyed(b).JoinTable(b.Table("t", topology.JSONTopic[event]("rows"), few), mix)
+		joined := rekeyed(b).JoinTable(b.Table("t", rows, few), mix)
 		unpaidByTimer(joined, minute, processor.StreamTime).Repartition("due").GroupByKey().Count("n", store.TTL(day))
 	}
 	for i, want := range []map[string]graph.InputOrder{
 		{"rows": {HasRows: true, Rank: 1}, "in": {Rank: 2}},
-		{"rows": {HasRows: true, Rank: 1, Load: graph.LoadsUntimed}, "in": {Rank: 2},
+		{"rows": {HasRows: true, Rank: 1}, "in": {Rank: 2},
 			"by-ref": {IsSorted: true, UpstreamRanks: graph.Ranks{First: 2, Last: 2}},
 			"due":    {IsSorted: true, UpstreamRanks: graph.Ranks{First: 2, Last: 2}, Delay: graph.ByTimers}},
 	} {

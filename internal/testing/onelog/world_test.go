@@ -95,7 +95,7 @@ func build(t testing.TB, declare job) *topology.Topology {
 
 func ordered(declare job) job {
 	return func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		declare(b)
 	}
 }

@@ -51,7 +51,7 @@ func countWindows(s stream) {
 
 func ordered(declare job) job {
 	return func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		declare(b)
 	}
 }

@@ -43,7 +43,7 @@ func countEvents(b *topology.Builder)   { countInto(b.Stream(events)) }
 func countAfterHop(b *topology.Builder) { countInto(b.Stream(events).Repartition("hop")) }
 
 func countInOrder(b *topology.Builder) {
-	b.Ordered()
+	apptest.Strict(b)
 	countAfterHop(b)
 }
 

@@ -118,7 +118,7 @@ func TestDelaysInSteadyTraffic(t *testing.T) {
 					w.WrapConn = apptest.Link{RoundTrip: ms}.Wrap
 					b, config := topology.NewUnordered(), w.Config("app")
 					if mode.isOrdered {
-						b.Ordered()
+						b = topology.NewStrict(0)
 					}
 					config.Guarantee, config.MaxIdle = mode.guarantee, c.maxIdle
 					measure := c.declare(b)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -54,7 +55,7 @@ func forShapes(t *testing.T, test func(*world)) {
 			s.Repartition("later").GroupByKey().Reduce("all", few, last)
 		}},
 		{name: "loaded table", declare: func(b *topology.Builder, v build) {
-			b.Ordered()
+			apptest.Strict(b)
 			rows := b.Table("rows", topic("rows").LoadFirst().Repartitioned(), few)
 			v.insert(v.merge(b, source(b, "in"))).Repartition("later").JoinTable(rows, last).To(topic("out"))
 		}},

@@ -18,9 +18,7 @@ import (
 // loads says what a table loads first, and why.
 var loads = [...]string{
 	graph.LoadsSnapshot: "The snapshot at the beginning of %s is loaded first, because its times are those of the copy.",
-	graph.LoadsUntimed: "What %s has at the first start is loaded first, because " +
-		"the table has no TimedBy and the joined stream has one.",
-	graph.LoadsAll: "What %s has at the first start is loaded first, because of LoadFirst.",
+	graph.LoadsAll:      "What %s has at the first start is loaded first, because of LoadFirst.",
 }
 
 // DescribeOrder returns Plan.Order.

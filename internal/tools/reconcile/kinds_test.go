@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -422,7 +423,7 @@ func groupedRows(b *topology.Builder) {
 
 func ordered(declare func(*topology.Builder)) func(*topology.Builder) {
 	return func(b *topology.Builder) {
-		b.Ordered()
+		apptest.Strict(b)
 		declare(b)
 	}
 }

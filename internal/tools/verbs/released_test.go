@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
 )
 
 // releasedTogether delays each record by five seconds, and then sends all records to one task.
 func releasedTogether(b *topology.Builder, before declaration) migrateStream {
-	b.Ordered()
+	apptest.Strict(b)
 	return before(b).InOrder("held", 5*time.Second).SelectKey(func(_, _ string) string { return "all" }).
 		Repartition("together")
 }
@@ -102,7 +103,7 @@ func TestReleasedRecordsDoNotExcuseWrongWindows(t *testing.T) {
 			heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
 				times := func(factor int64) declaration {
 					return func(b *topology.Builder) migrateStream {
-						b.Ordered()
+						apptest.Strict(b)
 						return w.heldMinutes(before(b).InOrder("held", 5*time.Second), factor)
 					}
 				}
