@@ -46,7 +46,7 @@ func (b *Builder) Build() (*Topology, error) {
 	}(len(b.nodes))
 	b.planSorting()
 	t := &Topology{subTopologies: b.subTopologies(), version: b.version}
-	g := &graph.Graph{IsOrdered: b.isOrdered}
+	g := &graph.Graph{IsOrdered: b.strict != nil}
 	for i, p := range t.subTopologies {
 		if x := b.globalOf(p); x != nil {
 			t.subTopologies[i].global = true

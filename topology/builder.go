@@ -35,7 +35,6 @@ type Builder struct {
 	built    *Topology // set by the first Build without faults
 
 	defaultsToJSON bool
-	isOrdered      bool
 	strict         *graph.Strict // nil with NewUnordered
 }
 

@@ -12,7 +12,7 @@ func TestDefaultsOfTheLatestReleaseHold(t *testing.T) {
 	list.Add("Pattern.MaxPartial", defaultMaxPartial)
 	for name, b := range map[string]*Builder{"New": New(), "NewStrict(2s)": NewStrict(2 * time.Second)} {
 		maxIdle, maxAhead := b.strict.Resolve(0, 0)
-		list.Add("with "+name+", Ordered", b.isOrdered)
+		list.Add("with "+name+", Ordered", b.strict != nil)
 		list.Add("with "+name+", MaxIdle", maxIdle)
 		list.Add("with "+name+", MaxAhead", maxAhead)
 		list.Add("with "+name+", Grace", b.strict.Grace())

@@ -14,29 +14,48 @@ import (
 //
 //	b := topology.NewStrict(2 * time.Second)
 //
-// If your producers keep to that delay, you get the same results live, after an outage and when
-// you reprocess the input. A slower producer that can change a result fires the alert for wrong
-// results, and so does the first record that is dropped as late, expired or ahead. If the operator
-// has an OnDrop for that reason, the alert fires only when it drops more than 1 % of its records.
-// Build refuses shapes that are known to give wrong results, and says what to write instead.
+// If you say when your events happened, with Topic.TimedBy, and they reach Kafka within that delay,
+// you get the results of those events in time order: live, after an outage and when you reprocess
+// the input. Without an event time of its own, a partition is taken in Kafka's order.
 //
-// The cost is latency. A join with a quiet table waits for maxDelay, and so does a read with a
-// token. Final results and the unmatched records of left joins wait a minute more. Zero suits a
-// service that writes all its inputs itself, with Send. But if reprocessing must give the same
-// results, let maxDelay cover the time that Send takes.
+// A slower record that has changed a result fires the alert for wrong results, and so does the
+// first record that is dropped as late, expired or ahead. If the operator has an OnDrop for that
+// reason, the alert fires only when it drops more than 1 % of its records. Build refuses shapes that
+// are known to give wrong results, and says what to write instead.
+//
+// # Cost
+//
+// Build sorts each timed input whose order matters, if need be through the topic
+// `<topic>-sorted-repartition`. Its records wait for maxDelay, and so do a join with a quiet table
+// and a read with a token. The command plan names each wait. Counts do not wait, and AnyOrder and
+// Topic.InLogOrder opt out. Final results and the unmatched records of left joins wait a minute
+// more. Zero sorts no input, and suits a service that writes all its inputs itself, with Send. But
+// if reprocessing must give the same results, let maxDelay cover the time that Send takes.
+//
+// At a sorted topic, a record also waits until no earlier one is in flight: for about one commit
+// interval, or for as long as a task upstream is down. Waiting records that do not fit into memory
+// go to scratch files, which du does not show. After a long restore, those can be as large as the
+// lag of the instance's repartition partitions.
+//
+// A window or timeout is due once any partition that feeds its operator has passed that time, so a
+// record that is further behind than the grace period is always late. A table that is only looked
+// up on the way does not count. If all tasks run and keep up, a result that is due comes within
+// 15 seconds for each operator that holds it. maxDelay and a longer commit interval add to that.
+//
+// Among records of the same millisecond, rows of tables come first, and then topic name and
+// partition decide. Do not depend on that, because a deploy that adds or removes an input can
+// change it.
 //
 // # Defaults
 //
 // Explicit settings win, including Grace(0). The command plan prints the values.
 //
-//   - The topology is Ordered, and kolk.Config.MaxIdle is maxDelay.
+//   - kolk.Config.MaxIdle is maxDelay.
 //   - kolk.Config.MaxAhead is a minute. A record that is dated further ahead of its Kafka timestamp
 //     is dropped in a backlog too, if the records around it have plausible times.
 //   - Windows, sessions and joins of streams have a grace period of maxDelay plus a minute.
 //
-// Package topologytest takes the order and the grace period, but MaxIdle and MaxAhead only from its
-// options. An application can switch between New and NewStrict by a rolling deploy, and keeps its
-// state.
+// Package topologytest takes the order and the grace period, but MaxAhead only from its options.
 //
 // # Limits
 //
@@ -72,7 +91,7 @@ func NewStrict(maxDelay time.Duration) *Builder {
 		maxDelay = 0 // else each window would report its grace period too
 	}
 	roundedUp := (maxDelay + time.Millisecond - 1).Truncate(time.Millisecond)
-	b.isOrdered, b.strict = true, &graph.Strict{MaxDelay: roundedUp}
+	b.strict = &graph.Strict{MaxDelay: roundedUp}
 	return b
 }
 

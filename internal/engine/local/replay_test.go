@@ -224,7 +224,7 @@ func TestRankOrdersWhatAWatermarkMakesDue(t *testing.T) {
 func TestClocksFollowRecordsInFlightNoFurtherThanTheApplication(t *testing.T) {
 	b, text := topology.NewStrict(0), serde.String()
 	b.Stream(topology.NewTopic("in", text, text)).InOrder("sorted", 0).Repartition("moved").GroupByKey().
-		Windowed(window.Tumbling(time.Second)).Count("counts").Final().
+		Windowed(window.Tumbling(time.Second).Grace(0)).Count("counts").Final().
 		ByKey(func(window.Key[string], int64) string { return "" }).To(topology.NewTopic("out", text, text))
 	top, err := b.Build()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/topology"
 )
 
 func (j *job) discard() { j.source().Filter(func(_, _ string) bool { return false }).To(live) }

@@ -35,7 +35,7 @@ func sendWindows(t hours) {
 func invoicing(add func(a, b int64) int64, send func(hours)) job {
 	return func(b *topology.Builder) {
 		apptest.Strict(b)
-		send(b.Stream(usage).GroupByKey().Windowed(hour).Reduce("hours", add))
+		send(b.Stream(usage).GroupByKey().Windowed(hour.Grace(0)).Reduce("hours", add))
 	}
 }
 

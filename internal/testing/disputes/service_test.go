@@ -84,7 +84,7 @@ func TestQuietPartitionExcusesOnlyItsOwnKeys(t *testing.T) {
 	summing := func(factor int64) job {
 		return func(b *topology.Builder) {
 			sendFinals(b.Stream(usage).MapValues(times(factor)).GroupByKey().
-				Windowed(window.Tumbling(10*time.Second)).Reduce("sums", add))
+				Windowed(window.Tumbling(10*time.Second).Grace(0)).Reduce("sums", add))
 		}
 	}
 	inTwoPartitions(t, func(w *world) {

@@ -44,7 +44,7 @@ func TestCorrectionWithAnotherTimeReplacesTheResultOfItsWindow(t *testing.T) {
 		return func(b *topology.Builder) {
 			apptest.Strict(b)
 			sendJSON(b.Stream(usage).Filter(func(_ string, n int64) bool { return n != lost }).
-				GroupByKey().Windowed(hour).Reduce("hours", add))
+				GroupByKey().Windowed(hour.Grace(0)).Reduce("hours", add))
 		}
 	}
 	inWorld(t, func(w *world) {

@@ -47,7 +47,7 @@ func TestTimeOutBehindAFilterIsOverdueWhileItsPartitionIsBusy(t *testing.T) {
 		views(36)
 		w.expectDelayNotice()
 		views(4)
-		w.expectDelayNotice("overdue", "CloseIdle", "Ordered")
+		w.expectDelayNotice("overdue", "CloseIdle", "NewUnordered")
 		w.expect()
 
 		w.OK(w.last.Stop())

@@ -205,20 +205,6 @@ func TestCatchUpLeavesALiveDeleteBehindRecordsInFlight(t *testing.T) {
 	})
 }
 
-// No topic shows the order of the import, because InOrder still holds it.
-func TestNightlyRunTakesADeleteOfAnImportBeforeHeldRecords(t *testing.T) {
-	declare := ordered(func(b *topology.Builder) {
-		priceOrNone(b.Stream(in).InOrder("sorted", 30*second).SelectKey(byRef).Repartition("by-ref"), table(b))
-	})
-	inWorld(t, 1, func(w *world) {
-		want := w.playSteps("tea=1@-900 ?none@-890 start stop", declare)
-		w.Wait(5 * minute)
-		w.playSteps("?none@-2 -tea", declare) // this order releases the first one, and is held itself
-		w.verb(0, declare, nightly+" --max-idle 1m")
-		w.expect(want...)
-	})
-}
-
 // A slow table is in the past of the tombstone, but the orders have left that behind.
 func TestCatchUpPlacesADeleteByTheNewestInput(t *testing.T) {
 	declare := ordered(func(b *topology.Builder) {

@@ -201,7 +201,7 @@ func TestKeepOpenLoadsTheNewestRowsFirst(t *testing.T) {
 // The last record closes a window that ends within the 10 s by which quiet tasks stay behind.
 func TestKeepOpenSaysHowFarItHasCome(t *testing.T) {
 	declare := ordered(func(b *topology.Builder) {
-		finals(b.Stream(in).GroupByKey().Windowed(window.Daily(time.UTC)).Count("days"))
+		finals(b.Stream(in).GroupByKey().Windowed(window.Daily(time.UTC).Grace(0)).Count("days"))
 	})
 	inWorld(t, 1, func(w *world) {
 		w.until(5 * second)

@@ -3,11 +3,9 @@
 package onelog
 
 import (
-	"slices"
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -102,17 +100,6 @@ func TestWaitingRecordIsJoinedBeforeALaterRowEndsTheHistory(t *testing.T) {
 	d.Input(loneRows).SendAt(d.At(50*time.Second), "ann", "second")
 	d.End()
 	d.Output(loneResults).Next("ann", "first")
-}
-
-func TestTableWhoseExpiryWaitsForHeldResultsIsAnException(t *testing.T) {
-	top := loneTopology(t, func(b *topology.Builder) {
-		rows := b.Table("rows", loneRows, store.TTL(time.Minute))
-		b.Stream(loneEvents).InOrder("sorted", time.Second).JoinTable(rows, loneRow).To(loneResults)
-	})
-	isTable := func(x graph.OrderException) bool { return x.Node.WrittenStore == "rows" && x.Why == graph.HeldResults }
-	if !slices.ContainsFunc(graph.GraphOf(top).OrderExceptions(), isTable) {
-		t.Error("the table is not named")
-	}
 }
 
 func TestCatchUpReadsGlobalTablesFirst(t *testing.T) {

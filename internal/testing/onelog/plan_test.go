@@ -102,8 +102,8 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 			numbers(b.Stream(in).LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: second}, ask))
 		}), []string{"cover ask: the calls of ask"}},
 		"untimed table": {ordered(func(b *topology.Builder) {
-			numbers(rekeyed(b).JoinTable(b.Table("t", topology.JSONTopic[event]("rows"), few), mix))
-		}), []string{"rows has at the first start is loaded first, because the table has no TimedBy"}},
+			numbers(rekeyed(b).JoinTable(b.Table("t", topology.JSONTopic[event]("rows").LoadFirst(), few), mix))
+		}), []string{"rows has at the first start is loaded first, because of LoadFirst"}},
 	} {
 		inWorld(t, 1, func(w *world) {
 			lines := slices.DeleteFunc(strings.Split(w.verb(0, c.declare, "plan"), "\n"), func(line string) bool {
@@ -153,7 +153,6 @@ func TestPlanNamesLoadFirstIfATableIsNewerThanItsStream(t *testing.T) {
 		check("with a row of today", joining(untimed), true)
 		check("with TimedBy", joining(rows), false)
 		check("with LoadFirst", joining(untimed.LoadFirst()), false)
-		check("with Ordered", ordered(joining(untimed)), false)
 		r := w.start(kolk.Config{}, joining(untimed))
 		w.Wait(5 * second)
 		if got := fmt.Sprint(r.App.Health().Notices); !strings.Contains(got, "LoadFirst") || !strings.Contains(got, "TimedBy") {
@@ -186,9 +185,6 @@ func TestSnapshotIsLoadedFirstAndLaterChangesTakeTheirPlaces(t *testing.T) {
 		}
 		w.send(in, event{ID: "a", Ref: "tea", At: w.at(-day)}, event{ID: "b", Ref: "tea", At: w.at(-3 * hour)},
 			event{ID: "c", Ref: "tea", At: w.at(-hour)})
-		if got := w.verb(0, declare, "plan"); !strings.Contains(got, "The snapshot at the beginning of rows") {
-			w.T.Error(got)
-		}
 		w.start(kolk.Config{}, declare)
 		w.Wait(2 * second)
 		w.expect("tea=a at 1", "tea=b at 1", "tea=c at 2")

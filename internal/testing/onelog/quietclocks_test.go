@@ -40,7 +40,7 @@ func TestSlowProducerIsAwaitedFromTheStart(t *testing.T) {
 			if round == 0 {
 				w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
 					readings := b.Stream(in.Repartitioned(topology.Partitions(1)))
-					finals(readings.GroupBy(byRef).Windowed(window.Tumbling(second)).Count("counts"))
+					finals(readings.GroupBy(byRef).Windowed(window.Tumbling(second).Grace(0)).Count("counts"))
 				}))
 			}
 			w.Wait(1500 * ms)
@@ -94,7 +94,7 @@ func TestOpenSessionDelaysNoWindowThatTheLogHasClosed(t *testing.T) {
 		w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
 			visits := b.Stream(in).GroupBy(byRef).Sessions(window.Sessions(4 * second).Grace(4 * second)).Count("visits")
 			lengths := visits.Final().ByKey(func(_ window.Key[string], n int64) int64 { return n })
-			finals(lengths.GroupByKey().Windowed(window.Tumbling(10 * second)).Count("n"))
+			finals(lengths.GroupByKey().Windowed(window.Tumbling(10 * second).Grace(0)).Count("n"))
 		}))
 		w.Wait(30 * second)
 		w.expect(batchFinals([]event{first}, 10*second)...)

@@ -57,7 +57,7 @@ func TestStrictValuesYieldToExplicitOnes(t *testing.T) {
 		{strict(directlyPriced), -1, 0, -1, minute},
 		{strictWithin(0, directlyPriced), 0, 0, 0, minute},
 		{strictWithin(1500*time.Microsecond, directlyPriced), 0, 0, 2 * ms, minute},
-		{ordered(directlyPriced), 0, 0, 0, 0},
+		{directlyPriced, 0, 0, 0, 0},
 	} {
 		app, err := kolk.New(build(t, c.declare),
 			kolk.Config{Application: "app", Brokers: []string{"b:1"}, StateDir: "d", MaxIdle: c.idle, MaxAhead: c.ahead})
@@ -243,7 +243,6 @@ func TestPlanPrintsTheValuesAndNoAdviceForACorrectService(t *testing.T) {
 			Says("With NewStrict(2s), the topology is Ordered, MaxIdle is 2s, and MaxAhead is 2m0s.",
 				"a grace period of 1m2s").
 			Lacks("Order:").Lacks("Warning:").Lacks("Notice:")
-		w.plan(ordered(fleet)).Lacks("Settings:").Lacks("Order:")
 		w.plan(ordered(func(b *topology.Builder) { // nothing tells that a processor has no punctuator
 			b.Stream(in).ProcessValues("pass", func() relay { return relay{} }).Stream.GroupByKey().Count("n", few)
 		})).Says("Order: Ordered does not cover n: if pass (", "sends from a punctuator")
@@ -257,7 +256,6 @@ func TestPlanWarnsOfUnsafeSettings(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		const waits, ahead, grace = "without both Ordered and MaxIdle", "without MaxAhead", "shorter than MaxAhead (1m0s)"
 		w.plan(directlyPriced, "--max-idle", "2s").Says(waits, "topology.NewStrict")
-		w.plan(ordered(mergedTimeOuts)).Says(waits)
 		w.plan(ordered(directlyPriced), "--max-idle", "2s").Lacks("Warning:")
 		w.plan(strictWithin(0, directlyPriced)).Lacks("Warning:")
 		w.plan(countsIn(window.Tumbling(hour).Grace(hour))).Says(ahead, "topology.NewStrict").Lacks(waits)
@@ -285,7 +283,7 @@ func TestJoinedTableThatLosesItsHistoryIsNamed(t *testing.T) {
 		}
 		w.plan(strict(declare)).Says("compaction of rows", "--entity-name rows --add-config min.compaction.lag.ms=86400000").
 			Lacks("compaction of other")
-		w.plan(ordered(declare)).Lacks("compaction of")
+		w.plan(declare).Lacks("compaction of")
 		w.start(kolk.Config{}, strict(declare))
 		w.expectInfo("compaction of rows")
 	})

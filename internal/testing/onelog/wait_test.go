@@ -452,7 +452,7 @@ func TestNoticeNamesNoMaxIdleForARecordOfTheFuture(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
 				w.send(in, event{ID: "tea", Ref: "tea", At: w.at(-hour)})
 				w.send(rows, event{ID: "tea", At: w.at(-2 * hour)}, event{ID: "tea", N: 1})
-				w.start(kolk.Config{MaxIdle: usualIdle}, ordered(declare))
+				w.start(kolk.Config{MaxIdle: usualIdle, MaxAhead: 2 * day}, ordered(declare))
 				w.Wait(5 * second)
 				w.send(in, event{ID: "tea", Ref: "tea", At: w.at(day)})
 				w.Wait(5 * second)

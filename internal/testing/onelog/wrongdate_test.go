@@ -172,7 +172,7 @@ func TestRowThatIsAnnouncedEarlyWaitsThoughAnotherRowFollows(t *testing.T) {
 			written(rows, event{ID: "jam", At: at(18*hour + 5*minute)}, at(18*hour+5*minute)),
 			written(in, event{ID: "evening", Ref: "tea", At: at(20 * hour)}, at(20*hour)),
 			written(in, event{ID: "morning", Ref: "tea", At: at(32 * hour)}, at(32*hour)))
-		w.start(kolk.Config{}, ordered(pricedOrders))
+		w.start(kolk.Config{MaxAhead: day}, ordered(pricedOrders))
 		w.Wait(2 * second)
 		w.expect("tea=evening at 1", "tea=morning at 2")
 	})
@@ -201,9 +201,9 @@ func TestCommandsFindThePlacesOfTasks(t *testing.T) {
 			written(in, event{At: at(0)}, at(0)),
 			written(in, event{At: at(30 * minute)}, at(second)), // goes with the next one
 			written(in, event{At: at(2 * second)}, at(2*second)),
-			written(in, event{}, at(3*second)),                      // is filled
-			written(in, event{At: w.at(30 * second)}, at(4*second)), // is dropped
-			written(in, event{At: at(20 * minute)}, at(5*second)))   // holds none back
+			written(in, event{}, at(3*second)),                    // is filled
+			written(in, event{At: w.at(2 * hour)}, at(4*second)),  // is dropped
+			written(in, event{At: at(20 * minute)}, at(5*second))) // holds none back
 		declare := ordered(func(b *topology.Builder) { numbers(b.Stream(in, topology.FillTime())) })
 		g := graph.GraphOf(build(w.T, declare))
 		target, err := w.env(declare).Target()
@@ -211,7 +211,7 @@ func TestCommandsFindThePlacesOfTasks(t *testing.T) {
 		c, err := admin.Open(w.T.Context(), target.Admin())
 		w.OK(err)
 		defer c.Close()
-		reader := places.Reader{Cluster: c.Cluster, Catalog: codecs.New(w.T.Context(), g, "app"), MaxAhead: 1000}
+		reader := places.Reader{Cluster: c.Cluster, Catalog: codecs.New(w.T.Context(), g, "app"), MaxAhead: hour.Milliseconds()}
 		var got []int64
 		unread := places.Unread{Range: changelog.Range{Topic: "in", End: 6}, Input: g.Inputs()[0]}
 		w.OK(reader.Scan(w.T.Context(), unread, func(_, place int64) bool {

@@ -73,29 +73,6 @@ func TestReleasedRecordsDoNotExcuseAWrongSum(t *testing.T) {
 	}
 }
 
-func TestReleasedRecordsDoNotExcuseAWrongJoin(t *testing.T) {
-	for where, rows := range map[string]topology.Topic[string, string]{
-		"as it is": migrateTopic("table"), "repartitioned": migrateTopic("table").Repartitioned(),
-	} {
-		t.Run(where, func(t *testing.T) {
-			heldWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w heldShop) {
-				adding := func(more int) declaration {
-					add := func(x, y string) string { return fmt.Sprint(judgedScore(x) + judgedScore(y)) }
-					join := func(x, y string) string { return fmt.Sprint(judgedScore(x)*judgedScore(y) + more) }
-					return func(b *topology.Builder) migrateStream {
-						return releasedTogether(b, judgedIn).JoinTable(b.Table("rows", rows, migrateBound), join).
-							GroupByKey().Reduce("sums", migrateBound, add).Stream()
-					}
-				}
-				w.send(w.record("table", 0, "all", "10"))
-				w.releaseByNudge(adding(0)).ok("reconcile", "--store=sums").says("store sums equal 1")
-				migrateBinary(w.World, "shop", adding(1)).
-					exits(verbs.Negative, "reconcile", "--store=sums", "-o", "json").finds("store sums all different")
-			})
-		})
-	}
-}
-
 // If the task that goes first closed windows, the records of the other would be late in one order.
 func TestReleasedRecordsDoNotExcuseWrongWindows(t *testing.T) {
 	for where, before := range releasingTasks {
@@ -110,8 +87,8 @@ func TestReleasedRecordsDoNotExcuseWrongWindows(t *testing.T) {
 				a, b := judgedApart()
 				w.processes(times(1), w.record("in", 1, a, "x"), w.record("in", 2, b, "x"), w.record("in", 3, b, "x"),
 					w.record("in", 61, a, "x"), w.record("in", 62, a, "x"), w.record("in", 63, b, "x"),
-					w.record("in", 200, a, "x"), w.record("in", 201, b, "x"), w.record("in", 300, a, "x"),
-					w.record("in", 301, b, "x")).ok("reconcile")
+					w.record("in", 200, a, "x"), w.record("in", 201, b, "x"), w.record("in", 360, a, "x"),
+					w.record("in", 361, b, "x")).ok("reconcile")
 				migrateBinary(w.World, "shop", times(2)).exits(verbs.Negative, "reconcile", "-o", "json").
 					finds("topic out 0 different", "topic out 1 different", "topic out 3 different")
 			})
