@@ -5,6 +5,7 @@ package onelog
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -128,8 +129,10 @@ func TestPlanOrderDescribesEachInput(t *testing.T) {
 			"due":    {IsSorted: true, UpstreamRanks: graph.Ranks{First: 2, Last: 2}, Delay: graph.ByTimers}},
 	} {
 		for _, in := range graph.GraphOf(build(t, []job{declare, ordered(declare)}[i])).Inputs() {
-			if in.InputOrder != want[in.Name] {
-				t.Errorf("%s has %+v, want %+v", in.Name, in.InputOrder, want[in.Name])
+			got := in.InputOrder
+			got.Sorting = graph.Sorting{} // package topology tests that
+			if !reflect.DeepEqual(got, want[in.Name]) {
+				t.Errorf("%s has %+v, want %+v", in.Name, got, want[in.Name])
 			}
 		}
 	}
