@@ -16,6 +16,9 @@ type Stop struct {
 	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
 	// next one, so the order is the same as without a pause. It may be nil.
 	Stopped []bool
+	// Until, unless it is nil, is the time of the last place that is taken of the topics that sort a
+	// source. Offsets then need only leave no record up to this time unread.
+	Until *int64
 	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of
 	// them has taken. The sorted topics can then drain without passing the frontier.
 	Levels bool
@@ -47,8 +50,8 @@ const NoLimit = input.NoLimit
 // lies before records that are done. After an error, the task must be rolled back or closed.
 func (t *Task) StopAt(s Stop) (mustFetch bool, err error) {
 	rests, isFrozen := s.Stage >= Resting, s.Stage == Frozen
-	mustFetch, err = t.queues.SetHalt(input.Halt{Limits: s.Offsets, Stopped: s.Stopped, Levels: s.Levels,
-		KeepsWaits: s.KeepsWaits, AwaitsAll: s.AwaitsAll, Rests: rests, IsFrozen: isFrozen})
+	mustFetch, err = t.queues.SetHalt(input.Halt{Limits: s.Offsets, Stopped: s.Stopped, Until: s.Until,
+		Levels: s.Levels, KeepsWaits: s.KeepsWaits, AwaitsAll: s.AwaitsAll, Rests: rests, IsFrozen: isFrozen})
 	t.failOn(err)
 	t.isFrozen = isFrozen
 	t.clocks.StopAt(clocks.Stop{Rests: rests, Flushes: s.Flushes, Goal: s.Clocks})

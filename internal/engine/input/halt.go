@@ -10,11 +10,16 @@ import (
 
 // A pause without offsets never passes the frontier, or a savepoint would change results. So that
 // the topics still drain, its sources first go on to the latest place that any of them has taken.
+//
+// A source that Build sorts has no such offset, because each of its records may precede the one
+// before. So the topic that sorts it stops at that place, and keeps the later records. The source
+// goes on until it can have no earlier one.
 
 // Halt is what a pause asks of the inputs: see engine.Stop. The zero Halt asks nothing.
 type Halt struct {
 	Limits     []int64 // engine.Stop.Offsets
 	Stopped    []bool
+	Until      *int64
 	Levels     bool
 	KeepsWaits bool
 	AwaitsAll  bool
@@ -56,7 +61,7 @@ func (qs *Queues) SetHalt(h Halt) (mustFetch bool, err error) {
 		q.end = end
 	}
 	qs.halt.Halt, qs.halt.isStrict = h, slices.Contains(h.Stopped, true)
-	qs.hasUncommitted = qs.hasUncommitted || qs.Levels() // see placeHead
+	qs.hasUncommitted = qs.hasUncommitted || qs.Levels() || h.Until != nil && !h.IsFrozen // see savePlaces
 	return mustFetch, err
 }
 
@@ -73,10 +78,21 @@ func (qs *Queues) IsDrained(input int) bool { return qs.AtLimit(input) && qs.all
 
 // IsStopped reports whether the records in the queue of an input wait for the end of a pause.
 func (qs *Queues) IsStopped(input int) bool {
-	if qs.halt.IsFrozen || !qs.halt.isStrict {
-		return qs.halt.IsFrozen
+	if qs.halt.IsFrozen || qs.halt.Until != nil && qs.KeepsWaiting(input) {
+		return true
 	}
-	return qs.halt.Stopped[input] && !(qs.Levels() && qs.isBeforeCommonPlace(input))
+	return qs.halt.isStrict && qs.halt.Stopped[input] && !(qs.Levels() && qs.isBeforeCommonPlace(input))
+}
+
+// KeepsWaiting reports whether a topic that sorts a source has records, and all of them are later
+// than the place at which the Halt stops it.
+func (qs *Queues) KeepsWaiting(input int) bool {
+	q, h := &qs.all[input], &qs.halt
+	if !q.in.HasUnsorted || !qs.IsSorted(input) || q.len() == 0 {
+		return false
+	}
+	at := q.headStamp().Time
+	return h.Until != nil && at > *h.Until || h.isStrict && h.Stopped[input] && at > h.commonPlace
 }
 
 // IsHalted reports whether an input is stopped, and no other has a record. Nothing may be decoded
@@ -122,8 +138,11 @@ func (qs *Queues) noteCommonPlace(s *progress.Survey) (isLater bool) {
 // isBeforeCommonPlace reports whether a stopped source may have a record that it must still take.
 func (qs *Queues) isBeforeCommonPlace(input int) bool {
 	q := &qs.all[input]
-	if !q.known {
+	if !qs.hasHead(input) {
 		return !q.isAtEnd()
+	}
+	if q.in.Disorder > 0 { // that is the frontier which it commits
+		return q.nextPlace()-q.in.Disorder <= qs.halt.commonPlace
 	}
 	return q.headStamp().Time <= qs.halt.commonPlace
 }

@@ -131,6 +131,9 @@ func (qs *Queues) MustFetch(input int, now int64) bool {
 	if q.len() == 0 {
 		return true
 	}
+	if qs.KeepsWaiting(input) { // an unfetched record may be before the end of the pause
+		return qs.halt.Until != nil || qs.Levels()
+	}
 	_, w := qs.Wait(now)
 	if w.Reason == Frontier {
 		_, inFiles := q.sorted.Bytes()

@@ -118,6 +118,9 @@ func (q *queue) headStamp() *order.Stamp {
 	return &q.stamp
 }
 
+// Place returns the time of the last place that was taken of an input.
+func (qs *Queues) Place(input int) int64 { return qs.all[input].source.Time }
+
 // nextPlace returns a time that the next place of an input has at least, but for its Disorder.
 func (q *queue) nextPlace() int64 {
 	if q.known && !q.in.Repartition && !q.lacksBehind() {
@@ -186,9 +189,15 @@ func (qs *Queues) savePlaces(q *queue, m *meta.Meta) {
 	if next := q.nextPlace(); next > q.source.Time {
 		x.NextPlace = meta.Some(next)
 	}
-	if qs.waits.areReported {
+	if qs.reportsLeast() {
 		q.saveLeast(x)
 	}
+}
+
+// reportsLeast reports whether tasks downstream must learn which records wait here, to go on with
+// earlier ones.
+func (qs *Queues) reportsLeast() bool {
+	return qs.waits.areReported || qs.Levels() || qs.halt.Until != nil
 }
 
 // saveLeast adds the place of a sorted input's head. That is no next place: an earlier record may

@@ -122,7 +122,7 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 	for len(recs) > 0 && recs[0].Offset < q.position {
 		recs = recs[1:]
 	}
-	if q.in.IsSorted && qs.waits.areReported && position > q.position {
+	if q.in.IsSorted && qs.reportsLeast() && position > q.position {
 		qs.hasUncommitted = true // see saveLeast
 	}
 	q.position, q.end = max(q.position, position), max(q.end, end)

@@ -197,12 +197,12 @@ func (s *Survey) Hold(in *graph.Input) int64 {
 }
 
 // LatestPlace returns the time of the latest place that was taken of the sources whose records meet
-// those of a sub-topology in sorted topics.
+// those of a sub-topology in sorted topics: see graph.Input.LeadsPause.
 func (s *Survey) LatestPlace(sub *graph.Sub) int64 {
 	latest := int64(logorder.Beginning)
 	for _, other := range s.plan.sortedWith(sub) {
 		for _, in := range other.Inputs {
-			if x := s.places[in.Node]; x != nil && !in.Repartition {
+			if x := s.places[in.Node]; x != nil && in.LeadsPause() {
 				latest = max(latest, x.latest)
 			}
 		}

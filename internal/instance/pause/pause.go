@@ -61,6 +61,8 @@ type Request struct {
 	// the order by event time is kept. Otherwise the sources that it lacks stop at Others, or at once.
 	At     Offsets `json:",omitzero"`
 	Others Offsets `json:",omitzero"`
+	// Until is engine.Stop.Until, for a request with offsets.
+	Until *int64 `json:",omitzero"`
 	// Clocks has, by store, times to which tasks are nudged once they are at the offsets: see
 	// clocks.Goal.AtLeast.
 	Clocks  Offsets `json:",omitzero"`
@@ -242,6 +244,16 @@ func (o *Order) Limit(topic string, partition int32, isSource bool) int64 {
 	return limit
 }
 
+// Until returns the earliest Request.Until, or nil.
+func (o *Order) Until() (until *int64) {
+	for _, p := range o.Pauses {
+		if p.Until != nil && (until == nil || *p.Until < *until) {
+			until = p.Until
+		}
+	}
+	return until
+}
+
 // Goals returns what the pauses ask of the tasks of a partition that rest at their offsets.
 func (o *Order) Goals(partition int32) (clocks map[string]int64, flushes bool) {
 	clocks = make(map[string]int64)
@@ -265,7 +277,7 @@ type Ack struct {
 	Epoch     uint64 `json:",string"`
 	Process   string
 	Partition int32
-	Next      map[string]int64             // by input
+	Next      map[string]int64             // by input; past the records that the pause keeps waiting
 	IsBlocked bool                         `json:",omitzero"` // it has records that it cannot take
 	Time      int64                        // stream time
 	Clocks    map[string]clocks.StoreClock `json:",omitzero"`
@@ -275,6 +287,8 @@ type Ack struct {
 	Survey uint64 `json:",string,omitzero"`
 	// Outputs are the users' topics behind a task that has stopped.
 	Outputs []string `json:",omitzero"`
+	// Sorting is set if such a task is of graph.Graph.CutByTime.
+	Sorting *Sorting `json:",omitzero"`
 	// Chosen is set if such a task has a sink whose records choose their topics.
 	Chosen *meta.Chosen `json:",omitzero"`
 	// Remains is set if such a task has stopped for a request with End. 0.4.0 never sets it.
@@ -282,6 +296,13 @@ type Ack struct {
 	// Reopens is set if such a task has stopped for a backfill, and runs exactly-once. 0.4.0 never
 	// sets it.
 	Reopens bool `json:",omitzero"`
+}
+
+// Sorting has what a command needs to find a Request.Until for two versions.
+type Sorting struct {
+	Place   int64    // the latest that the task has taken: see graph.Input.LeadsPause
+	Sources []string `json:",omitzero"` // those of its inputs that Build sorts
+	Outputs []string `json:",omitzero"` // see graph.Graph.OutputsBeforeSorting
 }
 
 func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {

@@ -116,10 +116,11 @@ func (t *Task) orderedStop() engine.Stop {
 	if p.stage == pause.None {
 		return s
 	}
+	s.Until = p.order.Until()
 	for i, in := range t.sub.Inputs {
 		isSource := w.env.Graph.IsSource(in)
 		s.Offsets = append(s.Offsets, p.order.Limit(t.topic(i), t.taskID.Partition, isSource))
-		s.Stopped = append(s.Stopped, p.order.IsNow && isSource || p.stopsLoops && !in.IsInternal())
+		s.Stopped = append(s.Stopped, p.order.IsNow && (isSource || in.HasUnsorted) || p.stopsLoops && !in.IsInternal())
 	}
 	return s
 }
@@ -234,8 +235,17 @@ func (t *Task) acknowledge() (err error) {
 		if isResting || w.isFrozen() || a.limits[i] != engine.NoLimit || w.pausing.stopsLoops {
 			ack.Next[t.topic(i)] = t.Inputs().Next(i) // the others change all the time
 		}
-		if w.isResting() && t.Inputs().Buffered(i) > 0 && !w.env.Graph.IsSource(t.sub.Inputs[i]) {
+		if !w.isResting() || w.env.Graph.IsSource(t.sub.Inputs[i]) {
+			continue
+		}
+		switch {
+		case t.Inputs().KeepsWaiting(i):
+			ack.Next[t.topic(i)] = t.Inputs().Position(i)
+			ack.IsBlocked = ack.IsBlocked || w.pausing.stopsLoops && !t.Inputs().Levels() // it is no longer fetched
+		case t.Inputs().Buffered(i) > 0:
 			ack.IsBlocked = true
+		case t.sub.Inputs[i].HasUnsorted: // it is stopped, and yet the pause waits for its end
+			ack.Next[t.topic(i)] = t.Inputs().Next(i)
 		}
 	}
 	if w.isResting() {
@@ -257,7 +267,7 @@ func (t *Task) acknowledge() (err error) {
 			compared = w.env.Graph
 		}
 		ack.Between, ack.Outputs = w.env.Graph.Between(), w.env.Graph.OutputsBehind(t.sub.Nodes...)
-		ack.Chosen = t.Drops().Chosen()
+		ack.Chosen, ack.Sorting = t.Drops().Chosen(), t.sorting()
 		ack.Reopens = w.pausing.order.HasBackfill() && !t.Env().KeepsAborted
 		if ack.Clocks, err = t.StoreClocks(compared); err != nil {
 			return err
@@ -272,6 +282,24 @@ func (t *Task) acknowledge() (err error) {
 	}
 	w.env.Pauses.Acknowledge(t.id(), ack)
 	return nil
+}
+
+// sorting returns pause.Ack.Sorting.
+func (t *Task) sorting() *pause.Sorting {
+	g := t.Worker().env.Graph
+	if !slices.ContainsFunc(g.CutByTime(), func(s *graph.Sub) bool { return s.ID == t.sub.ID }) {
+		return nil
+	}
+	s := &pause.Sorting{Place: -1}
+	for _, i := range t.inputs {
+		switch in := t.sub.Inputs[i]; {
+		case in.LeadsPause():
+			s.Place = max(s.Place, t.Inputs().Place(i))
+		case in.Disorder > 0:
+			s.Sources, s.Outputs = append(s.Sources, t.topic(i)), append(s.Outputs, g.OutputsBeforeSorting(in)...)
+		}
+	}
+	return s
 }
 
 // lagInPause returns the lag of an input, which a pause may keep from being fetched.
