@@ -209,7 +209,7 @@ func (qs *Queues) ChosenStamp(input int) order.Stamp {
 	s := *qs.all[input].headStamp()
 	s.Waited = int32(qs.waits.waited)
 	if qs.all[input].in.Disorder == 0 { // it is sorted now, so its results keep their order
-		s.Flags &^= order.Unsorted
+		s.Flags &^= order.Unsorted | order.OldRow
 	}
 	return s
 }

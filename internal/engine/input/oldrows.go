@@ -83,10 +83,10 @@ func (x *overtakers) forget() {
 // input's head.
 func (qs *Queues) IsOldRow(input int) bool {
 	q := &qs.all[input]
-	if len(q.overtakers.offsets) == 0 {
-		return false
-	}
-	r := &q.recs[q.head]
 	e, _ := q.sorted.Head()
-	return r.Key != nil && r.Offset < q.overtakers.offsets[rowOf(r.Key, e.Writer)]
+	return q.overtakers.hasPassed(&e.Stamp, &q.recs[q.head])
+}
+
+func (x *overtakers) hasPassed(s *order.Stamp, r *Record) bool {
+	return s.Flags&order.OldRow != 0 || len(x.offsets) > 0 && r.Key != nil && r.Offset < x.offsets[rowOf(r.Key, s.Writer)]
 }

@@ -12,7 +12,7 @@ const unreadMemory = 16 << 20
 // partition from its committed offset on, and cursors are by partition.
 func SortUnread(cursors []order.Cursor, read func(partition int32, add func(*Record) error) error,
 	visit func(partition int32, r *Record) error) error {
-	queues := make([]*order.Queue, len(cursors))
+	queues, done := make([]*order.Queue, len(cursors)), make([]overtakers, len(cursors))
 	for p, cursor := range cursors {
 		q := order.NewQueue("")
 		defer q.Reset(order.Cursor{})
@@ -25,7 +25,12 @@ func SortUnread(cursors []order.Cursor, read func(partition int32, add func(*Rec
 			if !hasStamp {
 				return q.Push(r.Offset, nil, payload)
 			}
-			return q.Push(r.Offset, &stamp, payload)
+			waiting := q.Len()
+			err := q.Push(r.Offset, &stamp, payload)
+			if err == nil && q.Len() == waiting {
+				done[p].noteDone(q, &stamp, r)
+			}
+			return err
 		})
 		if err != nil {
 			return err
@@ -36,7 +41,12 @@ func SortUnread(cursors []order.Cursor, read func(partition int32, add func(*Rec
 		r := recordOf(e.At, payload)
 		_, hasStamp := takeStamp(&r)
 		if hasStamp { // a record that is done may have raised its place
-			r.Headers = append(r.Headers, Header{order.Header, e.Stamp.Append(nil)})
+			stamp := e.Stamp
+			if done[p].hasPassed(&stamp, &r) {
+				stamp.Flags |= order.OldRow
+			}
+			done[p].noteDone(queues[p], &stamp, &r)
+			r.Headers = append(r.Headers, Header{order.Header, stamp.Append(nil)})
 		}
 		if err := visit(int32(p), &r); err != nil {
 			return err
