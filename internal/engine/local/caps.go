@@ -18,7 +18,11 @@ func (t *running) setCaps(goal clocks.Goal) error {
 	for _, at := range goal.AtMost {
 		t.caps.latest = max(t.caps.latest, at)
 	}
-	_, err := t.StopAt(engine.Stop{Clocks: goal})
+	stop := engine.Stop{Clocks: goal}
+	if until, ok := t.replay.Until[t.ID]; ok {
+		stop.Until = &until
+	}
+	_, err := t.StopAt(stop)
 	return err
 }
 
@@ -72,7 +76,7 @@ func (t *running) raiseCaps() error {
 		return nil
 	}
 	q, place, err := t.nextInternal()
-	isNext := q != nil && place.Compare(&r.reached) <= 0
+	isNext := t.mayTake(q) && place.Compare(&r.reached) <= 0
 	if !isNext || place.Time < t.caps.latest {
 		return err
 	}

@@ -40,6 +40,9 @@ type Config struct {
 	Saved   func(Partition, func(*engine.Record) error) error
 	Unread  func(*graph.Input, func(partition int32, r *engine.Record) error) error
 	Order   Order
+	// Until has, by task, the engine.Stop.Until that keeps the same records waiting as in the
+	// application. It may be changed before each Advance.
+	Until map[string]int64
 	// Overlaps lets look-ups make as many calls at once as in an application. Without it, each call
 	// ends before the next record is taken.
 	Overlaps bool

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -75,7 +76,29 @@ func (t *running) nextInLog() (*queue, error) {
 	if q != nil && (first == nil || place.Compare(&t.place) < 0) {
 		first, t.place = q, place
 	}
+	if !t.mayTake(first) {
+		return nil, err
+	}
 	return first, err
+}
+
+// mayTake reports whether there is an input, and Config.Until does not keep its records waiting.
+func (t *running) mayTake(q *queue) bool { return q != nil && !t.Inputs().KeepsWaiting(q.input) }
+
+// checkWaiting returns an error if Config.Until has also held back records that the goal includes.
+func (r *Replay) checkWaiting() error {
+	for _, t := range r.tasks {
+		if _, ok := r.Until[t.ID]; !ok {
+			continue
+		}
+		for _, q := range slices.Concat(t.sources, t.internal) {
+			if t.mayTake(q) && t.Inputs().Buffered(q.input) > 0 {
+				return fmt.Errorf("task %s has taken records of %s before earlier ones that still wait; "+
+					"run the command again", t.ID, q.Topic)
+			}
+		}
+	}
+	return nil
 }
 
 // nextInternal returns the repartition topic with the task's earliest record, or nil.
@@ -143,9 +166,9 @@ func (r *Replay) earliestReady() (best *running, _ error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case q != nil && place.Compare(&least) <= 0:
+		case t.mayTake(q) && place.Compare(&least) <= 0:
 			best, least = t, place
-		case q != nil && place.Compare(&r.reached) <= 0:
+		case t.mayTake(q) && place.Compare(&r.reached) <= 0:
 		case t.Wait(t.Env().Wall()).Reason != engine.DueFirst:
 			t.isReady = false
 		case best == nil:

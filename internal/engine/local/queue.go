@@ -147,6 +147,8 @@ func (r *Replay) deliver(s *sent) {
 	s.Offset = t.Inputs().Position(q.input)
 	if t.Inputs().Buffered(q.input) == 0 {
 		q.origins, q.first = q.origins[:0], s.Offset
+	} else if done := t.Inputs().Next(q.input) - q.first; done > 0 { // a topic that sorts is never empty
+		q.origins, q.first = q.origins[done:], q.first+done
 	}
 	q.origins = append(q.origins, s.from)
 	t.Add(q.input, []engine.Record{s.Record}, s.Offset+1, -1)

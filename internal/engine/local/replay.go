@@ -87,7 +87,10 @@ func (r *Replay) Advance(to Goal) error {
 	if err := r.pursue(true); err != nil {
 		return err
 	}
-	return r.settle()
+	if err := r.settle(); err != nil {
+		return err
+	}
+	return r.checkWaiting()
 }
 
 // pursue gives the tasks the clocks of the goal: only as bounds, or at the end also to be reached.

@@ -29,7 +29,8 @@
 //     of two commands, one is fenced or fails step 5.
 //   - Changelogs only get ordinary records. Standbys, old disks and older releases need no rule.
 //   - Nothing is in flight to a replaced store, and the tables upstream have the recomputed rows.
-//     Otherwise a record would count twice, or a row be subtracted that was never added.
+//     Otherwise a record would count twice, or a row be subtracted that was never added. Only the
+//     records of a source that wait to be sorted stay, and wait in the recomputation too.
 //   - A processor upstream keeps its state, which must be the recomputed one (processors.go).
 //   - No clock goes back, so the application sends no final result again. No window that it has
 //     open is closed without its result (settled.go).

@@ -251,7 +251,11 @@ func (x *execution) replace(ctx context.Context) error {
 		return err
 	}
 	_, err = x.liveRole(ctx)
-	if err := cmp.Or(err, x.checkTasks(), x.checkDeployed(at), x.checkDrained(ctx, at)); err != nil {
+	if err := cmp.Or(err, x.checkTasks(), x.checkDeployed(at)); err != nil {
+		return err
+	}
+	waiting, err := x.checkDrained(ctx, at)
+	if err != nil {
 		return err
 	}
 	span, err := x.job.Span(at, true)
@@ -259,6 +263,7 @@ func (x *execution) replace(ctx context.Context) error {
 		return err
 	}
 	x.run.Extend(span.Ends) // see catchUp
+	x.run.Until = waiting.Until
 	goal := x.job.Goal(at)
 	err = together(func() error { return x.run.Advance(goal) },
 		func() error { return x.ledger.follow(ctx, cluster.Written) })

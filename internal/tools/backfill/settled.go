@@ -57,8 +57,13 @@ func (x *execution) rangesUpstream(ctx context.Context) ([]changelog.Range, erro
 	return x.c.Ranges(ctx, cluster.Written, topics...)
 }
 
-// checkDrained refuses records in flight, which the recomputation has counted already.
-func (x *execution) checkDrained(ctx context.Context, at recompute.Position) error {
+// checkDrained refuses records in flight, which the recomputation would count. It returns those
+// that may keep waiting to be sorted, because no replaced store has sent them.
+func (x *execution) checkDrained(ctx context.Context, at recompute.Position) (recompute.Waiting, error) {
+	waiting, err := x.job.FindWaiting(at, nil)
+	if err != nil {
+		return waiting, err
+	}
 	ranges, err := x.rangesUpstream(ctx)
 	for i := 0; i < len(ranges) && err == nil; i++ {
 		r := ranges[i]
@@ -71,11 +76,12 @@ func (x *execution) checkDrained(ctx context.Context, at recompute.Position) err
 			err = savepoint.Refuse("topic %s has grown or was created again meanwhile; run the command again", r.Topic)
 		case c.Meta.IsUnfinished():
 			err = inFlight
+		case slices.Contains(waiting.Topics, r.Topic) && !slices.Contains(x.scope.downstream, x.job.Inputs[r.Topic].Node):
 		case x.job.Inputs[r.Topic].Repartition && r.From < r.End:
 			err = x.c.Read(ctx, r, func(changelog.Record) error { return inFlight })
 		}
 	}
-	return err
+	return waiting, err
 }
 
 // storedClocks are those of a store's operator, as in meta.Part.

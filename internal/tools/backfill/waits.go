@@ -15,6 +15,9 @@ import (
 // Under Ordered, a plain pause leaves the records that wait for a quiet input in their repartition
 // topic. If one of them is on its way to a replaced store, the pause goes on until all waits are
 // over. A backfill that has no such record does not wait for the others.
+//
+// The records after the common place of the pause stay in the topics that sort sources, and the
+// recomputation leaves them out too.
 
 const (
 	// leastPause is the time that a pause needs beside the waits, if the stores are small.
@@ -37,7 +40,9 @@ func (o Options) transactionTimeout() time.Duration {
 	return min(o.MaxPause, max(o.MaxPause-o.longestWait(), longestTransaction))
 }
 
-func (x *execution) recordsWait() bool { return x.job.Graph.IsOrdered && x.o.MaxIdle > 0 }
+func (x *execution) recordsWait() bool {
+	return x.job.Graph.IsOrdered && x.o.MaxIdle > 0 || len(x.job.Graph.CutByTime()) > 0
+}
 
 // firstWaitingPlace returns the time of the earliest place that waits in a repartition topic, or
 // engine.Never. The recomputation must stop before it: the offsets of its source are committed, but
@@ -71,7 +76,8 @@ func (x *execution) mayHaveWaitingRecords(ctx context.Context, at recompute.Posi
 	if !x.recordsWait() {
 		return false
 	}
-	_, isInFlight := errors.AsType[passing](x.checkDrained(ctx, at))
+	_, err := x.checkDrained(ctx, at)
+	_, isInFlight := errors.AsType[passing](err)
 	return isInFlight
 }
 

@@ -1,6 +1,7 @@
 package places
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
@@ -22,7 +24,9 @@ func FirstInFlight(ctx context.Context, c *cluster.Cluster, r changelog.Range, a
 		return first, nil
 	}
 	err := c.Read(ctx, r, func(record changelog.Record) error {
-		first = min(first, stampedPlace(record))
+		if at := PlaceOf(recordOf(record)); at > order.Beginning {
+			first = min(first, at)
+		}
 		return nil
 	})
 	if errors.Is(err, changelog.ErrTruncated) { // the application has gone on, and has purged them
@@ -31,8 +35,27 @@ func FirstInFlight(ctx context.Context, c *cluster.Cluster, r changelog.Range, a
 	return first, err
 }
 
-// stampedPlace returns the time in the stamp of a record, or engine.Never if it has no place.
-func stampedPlace(r changelog.Record) int64 {
+// FirstWaiting is FirstInFlight for a task at rest. It leaves out the records that are done, and
+// gives order.Beginning for one without a place.
+func FirstWaiting(ctx context.Context, c *cluster.Cluster, r changelog.Range, at meta.Committed) (int64, error) {
+	first := int64(engine.Never)
+	r.From = max(r.From, at.Next)
+	if r.From >= r.End {
+		return first, nil
+	}
+	read := func(_ int32, add func(*engine.Record) error) error {
+		return c.Read(ctx, r, func(record changelog.Record) error { return add(recordOf(record)) })
+	}
+	cursor := cmp.Or(at.Meta.Cursor, new(order.Cursor))
+	err := input.SortUnread([]order.Cursor{*cursor}, read, func(_ int32, record *engine.Record) error {
+		first = min(first, PlaceOf(record))
+		return nil
+	})
+	return first, err
+}
+
+// PlaceOf returns the time in the stamp of a record, or order.Beginning if it has no place.
+func PlaceOf(r *engine.Record) int64 {
 	for _, h := range slices.Backward(r.Headers) {
 		if h.Key != order.Header {
 			continue
@@ -41,5 +64,13 @@ func stampedPlace(r changelog.Record) int64 {
 			return s.Time
 		}
 	}
-	return engine.Never
+	return order.Beginning
+}
+
+func recordOf(x changelog.Record) *engine.Record {
+	r := &engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp, Offset: x.Offset}
+	for _, h := range x.Headers {
+		r.Headers = append(r.Headers, engine.Header(h))
+	}
+	return r
 }

@@ -38,7 +38,8 @@ type Reader struct {
 
 // Scan visits the records with the times that a task would give their places, until visit returns
 // false. It leaves out those that have no event time. Without WithOtherInputs, a tombstone gets the
-// earliest place that it can have.
+// earliest place that it can have. If Build sorts the source, a place is that of the partition, and
+// the record may go earlier by graph.InputOrder.Disorder.
 func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int64) bool) error {
 	if u.From >= u.End {
 		return nil
@@ -130,12 +131,8 @@ func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.R
 	if !in.HasOwnTime {
 		return times, nil
 	}
-	rec := engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp}
-	for _, h := range x.Headers {
-		rec.Headers = append(rec.Headers, engine.Header(h))
-	}
 	t, _ := catalog.Topic(topic)
-	at, err := t.EventTime(&rec)
+	at, err := t.EventTime(recordOf(x))
 	if current.IsOutage(err) {
 		return times, err
 	}
@@ -151,12 +148,12 @@ func (u Unread) source() order.Source {
 	return order.Source{Time: o.Place.Or(order.Beginning), Skew: o.Skew.Or(0), LoadEnd: u.Marks.LoadEnd.Or(-1)}
 }
 
-// First returns the time of the earliest place in some ranges, or engine.Never.
+// First returns the time of the earliest place that some ranges can have, or engine.Never.
 func (r Reader) First(ctx context.Context, all []Unread) (int64, error) {
 	first := int64(engine.Never)
 	for _, u := range all {
 		err := r.Scan(ctx, u, func(_, place int64) bool {
-			first = min(first, place)
+			first = min(first, place-u.Input.Disorder)
 			return false
 		})
 		if err != nil {

@@ -85,7 +85,9 @@ func (j *Job) Goal(at Position) local.Goal {
 type Span struct {
 	Ranges map[local.Partition]local.Range // what is read; all of a global table
 	Ends   map[local.Partition]int64       // of the partitions
-	at     Position
+	// Waiting says which records of the ranges stay unprocessed. The caller may set it.
+	Waiting Waiting
+	at      Position
 }
 
 // Span returns the retained input from the start up to a position. With isToEnd, it also has the

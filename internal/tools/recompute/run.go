@@ -39,7 +39,8 @@ type Run struct {
 func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 	r := &Run{job: j}
 	c := local.Config{Graph: j.Graph, Env: j.env(), Memory: j.Memory, Ranges: maps.Clone(pass.Span.Ranges),
-		Order: pass.Order, Hooks: pass.Hooks, Overlaps: true, Loads: make(map[local.Partition]int64)}
+		Order: pass.Order, Until: pass.Span.Waiting.Until, Hooks: pass.Hooks, Overlaps: true,
+		Loads: make(map[local.Partition]int64)}
 	c.Disk = func() (state.Backend, error) { return scratch.New(j.Dir, j.Memory/8) }
 	c.Env.SkipRecords = append(c.Env.SkipRecords, pass.Skips...)
 	var recs []engine.Record
@@ -109,9 +110,11 @@ func (r *Run) approach(at, passed Position, before int64, catalog *text.Catalog)
 }
 
 // Extend lengthens the run's span to later offsets, so that it can advance to them. It reports
-// whether any is later. Global tables keep the rows with which the run was opened.
+// whether any is later, or records were kept waiting. Global tables keep the rows with which the
+// run was opened.
 func (r *Run) Extend(ends map[local.Partition]int64) (isLonger bool) {
 	r.job.readClock()
+	isLonger, r.Until = len(r.Until) > 0, nil
 	for p, x := range r.Ranges {
 		if r.job.Inputs[p.Topic] != nil && ends[p] > x.End {
 			r.Ranges[p] = local.Range{From: x.From, End: ends[p]}

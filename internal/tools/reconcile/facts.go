@@ -63,6 +63,7 @@ type view struct {
 	isRunning     bool
 	unreadInputs  nodes              // under at-least-once, those of a stopped application
 	backlogs      []string           // repartition topics that the application has not read to the end
+	waiting       recompute.Waiting  // it accounts for other backlogs
 	incomplete    map[*target]string // why rows may be absent from its log
 	overtaken     []*target          // stores whose expired windows were deleted during the read
 	journal       []correction.Entry // of `state set` and `state erase`

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -79,8 +80,25 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 	if v.after, err = j.position(true); err != nil {
 		return nil, err
 	}
+	if err := j.findWaiting(v); err != nil {
+		return nil, err
+	}
 	v.doubtInFlight()
 	return v, nil
+}
+
+// findWaiting accounts for the backlogs of the topics that sort sources, if the application is at
+// rest. Under traffic, each pause and each savepoint has some.
+func (j *job) findWaiting(v *view) (err error) {
+	isSame := func(a, b meta.Committed) bool {
+		return a.Next == b.Next && reflect.DeepEqual(a.Meta.Cursor, b.Meta.Cursor)
+	}
+	if len(v.backlogs) == 0 || v.isAhead() || !maps.EqualFunc(v.before, v.after, isSame) {
+		return nil
+	}
+	v.waiting, err = j.source.FindWaiting(v.after, j.End)
+	v.backlogs = slices.DeleteFunc(v.backlogs, func(topic string) bool { return slices.Contains(v.waiting.Topics, topic) })
+	return err
 }
 
 // patience is how long offsets of a repartition topic may stand still. At-least-once commits are

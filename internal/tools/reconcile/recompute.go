@@ -203,6 +203,7 @@ func (j *job) compare(o local.Order) (_ *comparison, err error) {
 		if err := j.finish(w, r); err != nil || !j.hasPeriod() || j.End != nil && j.Until.IsZero() {
 			return err
 		}
+		w.hasUnread = len(v.waiting.Until) > 0
 		return j.readOn(v, r)
 	}); err != nil {
 		return nil, err

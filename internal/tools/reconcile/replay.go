@@ -27,6 +27,7 @@ func (j *job) findRanges(v *view) (err error) {
 		}
 	}
 	v.Span, err = j.source.Span(v.after, v.isAhead())
+	v.Span.Waiting = v.waiting
 	return err
 }
 
