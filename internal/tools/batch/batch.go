@@ -74,6 +74,7 @@ type job struct {
 	ends    pause.Offsets
 	endedAt time.Time    // ends includes all records that were written before, unless it is cut
 	cutAt   time.Time    // see Result
+	until   *int64       // see pause.Request
 	lease   *pause.Lease // nil while another process leads
 }
 
@@ -182,7 +183,8 @@ func (j *job) finish(ctx context.Context) (Result, error) {
 }
 
 func (j *job) request(end *pause.End) pause.Request {
-	return pause.Request{Holder: pause.UntilEnd, Reason: j.reason(), At: pause.Offsets{}, Others: j.ends, End: end}
+	return pause.Request{Holder: pause.UntilEnd, Reason: j.reason(), At: pause.Offsets{}, Others: j.ends,
+		Until: j.until, End: end}
 }
 
 // reason is that of the job's pause. Processes compare it, so no release may change it.

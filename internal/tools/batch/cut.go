@@ -21,7 +21,9 @@ func (j *job) awaitsProducers() bool {
 	return j.mode == KeepOpen && j.graph.IsOrdered && j.maxIdle > 0
 }
 
-// cutEnds lowers each end to the first record whose place is later than MaxIdle before endedAt.
+// cutEnds lowers each end to the first record whose place is later than MaxIdle before endedAt. A
+// source that Build sorts may have earlier records behind that one. It is read to its end, and the
+// later records wait in the topic that sorts it.
 func (j *job) cutEnds(ctx context.Context) error {
 	committed, err := j.pauses.Committed(ctx, false)
 	if err != nil {
@@ -50,14 +52,17 @@ func (j *job) cutEnds(ctx context.Context) error {
 		return err
 	}
 	arrived := j.endedAt.Add(-j.maxIdle).UnixMilli()
+	j.until = &arrived
 	for _, u := range unread {
 		cut, err := reader.FirstAfter(ctx, u, arrived)
 		if err != nil {
 			return err
 		}
 		if cut < u.End {
-			j.ends[u.Topic][u.Partition] = cut
 			j.cutAt = time.UnixMilli(arrived).UTC()
+		}
+		if u.Input.Disorder == 0 {
+			j.ends[u.Topic][u.Partition] = cut
 		}
 	}
 	return nil

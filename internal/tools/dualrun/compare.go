@@ -92,7 +92,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	var open gaps
 	var acks []pause.Ack
 	at := reconcile.Cut{Rival: r.Old.Application}
-	if err := r.atCut(ctx, both, func(ctx context.Context, c *cut) (err error) {
+	if err := r.atCut(ctx, both, false, func(ctx context.Context, c *cut) (err error) {
 		open, acks = c.gaps, c.leases[0].Acks
 		if at.Own, err = r.New.Offsets(ctx, false); err == nil {
 			at.Theirs, err = r.Old.Offsets(ctx, false)

@@ -283,7 +283,7 @@ func (p *Cutover) attempt(ctx context.Context) error {
 			err = errors.Join(p.tables.readAhead(ctx), stores.readAhead(ctx))
 		}
 		if err == nil {
-			err = p.r.atCut(ctx, both, p.hand)
+			err = p.r.atCut(ctx, both, true, p.hand)
 		}
 		if !errors.Is(err, errApart) {
 			return err

@@ -42,7 +42,7 @@ func (b Backlog) String() string {
 // needsPlace reports whether the records of an input must be in the partitions of their keys.
 func needsPlace(in *savepoint.Position) bool {
 	index := slices.Index(in.Sub.Inputs, cmp.Or(in.Input.Match.Anchor, in.Input))
-	return len(in.Input.Stores) > 0 ||
+	return len(in.Input.Stores) > 0 || in.Input.SortedBy != nil ||
 		slices.ContainsFunc(in.Sub.Copartitioned, func(c graph.Copartition) bool { return slices.Contains(c.Inputs, index) })
 }
 
@@ -97,7 +97,8 @@ func (m *migration) checkInputs() error {
 		if !hasChanged(in) {
 			continue
 		}
-		if len(in.Input.Stores) > 0 && in.Partitions%in.Was != 0 {
+		if reader := cmp.Or(in.Input.SortedBy, in.Input); in.Input.Sorts == nil && len(reader.Stores) > 0 &&
+			in.Partitions%in.Was != 0 {
 			faults = append(faults, savepoint.Refuse("%s had %d partitions and has %d; its state needs a multiple, "+
 				"such as %d (docs/rescaling.md#a-table)", in.Topic, in.Was, in.Partitions,
 				(in.Partitions/in.Was+1)*in.Was))
@@ -159,6 +160,7 @@ type CatchUp struct {
 	Backlog []Backlog                  `json:"backlog"`
 	Counts  map[string]int32           `json:"counts"` // of the inputs that have grown
 	Until   map[string]map[int32]int64 `json:"until"`  // the first offsets that stay unread
+	Place   *int64                     `json:"-"`      // for pause.Request.Until
 }
 
 // PlanCatchUp finds the backlog of a stopped application. All inputs go on to the time of its last
@@ -210,7 +212,7 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 		limits[b.Partition], newest = max(limits[b.Partition], b.Last+1), newest.latest(b.newest)
 	}
 	reader := places.Reader{Cluster: c.Cluster, Catalog: catalog}
-	levelled, err := out.level(ctx, reader, starts, inputsOf(c.Graph, m))
+	levelled, err := out.level(ctx, reader, starts, m)
 	if err != nil {
 		return nil, err
 	}

@@ -218,14 +218,23 @@ func (m *migration) inputRouter(in *savepoint.Position) *router {
 	return m.router(in, key, in.Topic)
 }
 
+// drain returns the steps to a savepoint in which a repartition topic has no unread records.
+func drain(in *graph.Input) string {
+	if in.HasUnsorted { // under traffic, some always wait
+		return "stop the producers of the inputs, let the application of the savepoint process all records, and create " +
+			"a new savepoint"
+	}
+	return catchUp
+}
+
 // moveUnread moves the unread records of a repartition topic.
 func (m *migration) moveUnread(f *savepoint.Fill) error {
 	if f.Saved.Records() == 0 {
 		return nil
 	}
-	if len(m.Convert) > 0 {
+	if len(m.Convert) > 0 && f.Input.Input.Sorts == nil { // else they are as their producers wrote them
 		return savepoint.Refuse("%s has %d unread records, which may have the old type; %s", f.Saved.Name,
-			f.Saved.Records(), catchUp)
+			f.Saved.Records(), drain(f.Input.Input))
 	}
 	if m.redirect(f, []*savepoint.Position{f.Input}); !hasChanged(f.Input) {
 		return nil
@@ -238,7 +247,8 @@ func (m *migration) moveUnread(f *savepoint.Fill) error {
 			p, err = router.route(r.Key, old)
 		}
 		if err != nil {
-			return savepoint.Refuse("the unread record %s/%d@%d cannot move: %w; %s", f.Saved.Name, old, r.Offset, err, catchUp)
+			return savepoint.Refuse("the unread record %s/%d@%d cannot move: %w; %s", f.Saved.Name, old, r.Offset, err,
+				drain(f.Input.Input))
 		}
 		return emit(p, r)
 	})

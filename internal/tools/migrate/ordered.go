@@ -14,14 +14,24 @@ import (
 // level lets the sources of an Ordered topology go on to the latest place before any of their
 // limits. A pause at offsets passes the frontier, so other limits would change results. It returns
 // the topics whose limits it has set.
-func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.Starts, inputs []*savepoint.Position) (
+func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.Starts, m *savepoint.Manifest) (
 	map[string]bool, error) {
 	g, levelled := r.Cluster.Graph, make(map[string]bool)
+	inputs := inputsOf(g, m)
 	if !g.IsOrdered {
 		return levelled, nil
 	}
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
+	var sorting []*graph.Node // a pause has only one place for all of them
+	for _, in := range g.Inputs() {
+		if in.HasUnsorted {
+			sorting = append(sorting, in.Node)
+		}
+	}
 	neighbours := func(n *graph.Node) []*graph.Node {
+		if slices.Contains(sorting, n) {
+			return slices.Concat(flow.Before[n], flow.Sub[n].Nodes, sorting)
+		}
 		return slices.Concat(flow.Before[n], flow.After[n], flow.Sub[n].Nodes)
 	}
 	for _, first := range inputs {
@@ -39,20 +49,48 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.St
 			}
 			group = append(group, unread...)
 		}
-		if err := x.levelGroup(ctx, r, group); err != nil {
+		sorts := len(group) > 0 && len(sorting) > 0 && slices.Contains(connected, sorting[0])
+		latest := int64(order.Beginning)
+		if sorts {
+			latest = latestSorted(g, m)
+		}
+		latest, err := x.levelGroup(ctx, r, group, latest)
+		if err != nil {
 			return nil, err
+		}
+		if sorts {
+			x.Place = &latest
 		}
 	}
 	return levelled, nil
 }
 
-func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread) error {
+// latestSorted returns the latest place that was taken of the topics that sort sources.
+func latestSorted(g *graph.Graph, m *savepoint.Manifest) int64 {
+	latest := int64(order.Beginning)
+	for _, sub := range g.Subs {
+		for _, in := range sub.Inputs {
+			t, _ := m.Source(sub, in)
+			for p := int32(0); in.HasUnsorted && p < t.Count(); p++ {
+				latest = max(latest, new(t.Committed(p).Meta).Marked().Order.Place.Or(order.Beginning))
+			}
+		}
+	}
+	return latest
+}
+
+// levelGroup takes the sources to a common place, which is no earlier than latest, and returns it.
+func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread, latest int64) (int64, error) {
 	group, err := r.WithOtherInputs(ctx, group)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	latest := int64(order.Beginning)
 	for _, u := range group {
+		// The new partitions of a sorted source may have earlier records than its backlog. So that waits
+		// in the topic that sorts it, and the restore moves it.
+		if u.Input.Disorder > 0 && len(x.Counts) > 0 {
+			continue
+		}
 		if taken, ok := u.Marks.Order.Place.Get(); ok {
 			latest = max(latest, taken)
 		}
@@ -62,20 +100,20 @@ func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []place
 			return true
 		})
 		if err != nil {
-			return err
+			return 0, err
 		}
 	}
 	for _, u := range group {
-		limits := x.Until[u.Topic]
+		limits, last := x.Until[u.Topic], latest+u.Input.Disorder
 		err := r.Scan(ctx, u, func(offset, place int64) bool {
-			if place <= latest {
+			if place <= last {
 				limits[u.Partition] = max(limits[u.Partition], offset+1)
 			}
-			return place <= latest
+			return place <= last
 		})
 		if err != nil {
-			return err
+			return 0, err
 		}
 	}
-	return nil
+	return latest, nil
 }

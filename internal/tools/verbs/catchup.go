@@ -77,7 +77,7 @@ func (e *Env) catchUp(ctx context.Context, t *Target, c *admin.Client, plan *mig
 		ended <- err
 	}()
 	for round := 0; plan != nil && err == nil && round < catchUpRounds; round++ {
-		request.At = plan.Until
+		request.At, request.Until = plan.Until, plan.Place
 		if err = lease.Move(running, request); err == nil {
 			plan, err = migrate.NextCatchUp(ctx, c)
 		}
