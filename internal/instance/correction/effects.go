@@ -47,7 +47,7 @@ func (x *correction) describe() {
 	if x.Op == Set {
 		p.Value, _ = x.main.Value.JSON(x.value)
 	} else {
-		p.Remains, p.Lookups = x.remains(), x.lookups
+		p.Remains, p.Lookups, p.Awaits = x.remains(), x.lookups, x.awaited()
 	}
 	warn := func(applies bool, text string) {
 		if applies {
@@ -78,6 +78,24 @@ func (x *correction) describe() {
 	warn(slices.ContainsFunc(x.sub.Nodes, func(n *graph.Node) bool { return slices.Contains(n.Lookups, d.Name) }),
 		"if a stream is joined with this table, its earlier records are not joined again")
 	warn(x.IsAtLeastOnce && len(p.Downstream) > 0, "at-least-once, a failed commit can send the update twice")
+}
+
+// awaited returns Plan.Awaits.
+func (x *correction) awaited() (topics []string) {
+	c := x.in.Cluster()
+	flow, sorts := graph.NewFlow(graph.Parents|graph.Repartitions, c.Resolved().Subs...), false
+	upstream := flow.Upstream(nil, flow.Writers[x.main.Decl.Name]...)
+	for _, sub := range c.Resolved().UpstreamFirst() {
+		for _, in := range sub.Inputs {
+			if in.Repartition && slices.Contains(upstream, in.Node) {
+				topics, sorts = append(topics, in.Full(c.Application)), sorts || in.HasUnsorted
+			}
+		}
+	}
+	if !sorts {
+		return nil
+	}
+	return topics
 }
 
 // downstream returns the stores and the user's topics that updates reach, and those of the stores

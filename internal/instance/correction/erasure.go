@@ -40,6 +40,7 @@ func (e *Erasure) request(partition int32) Request {
 
 // Plan looks at all partitions, and changes nothing.
 func (e *Erasure) Plan() (Plan, error) {
+	e.partitions, e.plans = nil, nil
 	first, end := int32(0), int32(1)
 	if p := e.Request.Partition; p != nil {
 		first, end = *p, *p+1

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -70,11 +71,25 @@ func (p *pass) awaitUpstream(ctx context.Context, s *Store) error {
 	}
 	depth := func(in *graph.Input) int { return len(p.flow.Upstream(nil, in.Node)) }
 	slices.SortStableFunc(inputs, func(a, b *graph.Input) int { return depth(a) - depth(b) })
+	return await(ctx, p.Cluster, inputs, p.Wait)
+}
+
+// Await returns when the records are processed that the topics of correction.Plan.Awaits have now.
+func Await(ctx context.Context, c *cluster.Cluster, topics []string, wait time.Duration) error {
+	var inputs []*graph.Input
+	for _, topic := range topics {
+		inputs = append(inputs, &graph.Input{Topic: graph.Topic{Name: topic}, Node: new(graph.Node), Linked: true})
+	}
+	return await(ctx, c, inputs, wait)
+}
+
+// await waits for one input after the other.
+func await(ctx context.Context, c *cluster.Cluster, inputs []*graph.Input, wait time.Duration) error {
 	barrier := progress.NewBarrier(slices.Collect(slices.Chunk(inputs, 1))...)
-	ctx, cancel := context.WithTimeout(ctx, p.Wait)
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
-		survey, err := p.survey(ctx, inputs)
+		survey, err := survey(ctx, c, inputs)
 		if err == nil && barrier.Pass(survey) {
 			return nil
 		}
@@ -89,15 +104,15 @@ func (p *pass) awaitUpstream(ctx context.Context, s *Store) error {
 }
 
 // survey reads the offsets before the ends, which then include all that the offsets have caused.
-func (p *pass) survey(ctx context.Context, inputs []*graph.Input) (*progress.Survey, error) {
-	committed, err := p.Cluster.Committed(ctx, false)
+func survey(ctx context.Context, c *cluster.Cluster, inputs []*graph.Input) (*progress.Survey, error) {
+	committed, err := c.Committed(ctx, false)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := p.Cluster.Ends(ctx, inputs)
+	ends, err := c.Ends(ctx, inputs)
 	var all []progress.Partition
 	for _, in := range inputs {
-		topic := in.Full(p.Cluster.Application)
+		topic := in.Full(c.Application)
 		for partition, end := range ends[topic] {
 			o := committed.At(topic, partition)
 			all = append(all, progress.Partition{Input: in, Next: o.Next, End: end, Meta: &o.Meta, Limit: engine.NoLimit,
