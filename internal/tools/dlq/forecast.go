@@ -47,8 +47,12 @@ type forecast struct {
 type input struct {
 	partitions int32
 	isInternal bool
+	// If Build sorts the topic through one of its own, sub and node read that. copier has the nodes
+	// that fill it.
 	sub        *graph.Sub
 	node       *graph.Node
+	copier     []*graph.Node
+	hasOwnTime bool
 }
 
 func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*forecast, error) {
@@ -83,9 +87,16 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	f.backfills = findBackfills(ctx, c, f.far, offsets)
 	for _, s := range subs {
 		for _, in := range s.Inputs {
-			if topic := in.Full(c.Application); !c.Topics.IsMissing(topic) {
-				f.inputs[topic] = input{c.Topics.Count(topic), in.IsInternal(), s, in.Node}
+			topic := in.Full(c.Application)
+			if c.Topics.IsMissing(topic) {
+				continue
 			}
+			x := input{partitions: c.Topics.Count(topic), isInternal: in.IsInternal(), sub: s, node: in.Node,
+				hasOwnTime: in.HasOwnTime}
+			if in.SortedBy != nil {
+				x.sub, x.node, x.copier = f.near.Sub[in.SortedBy.Node], in.SortedBy.Node, s.Nodes
+			}
+			f.inputs[topic] = x
 		}
 	}
 	return f, err
@@ -143,7 +154,7 @@ func (f *forecast) warn(l *Letter, r *route) (isDropped bool) {
 func (f *forecast) loses(n *graph.Node, l *Letter) bool {
 	d, in := f.far.StoreOf(n), f.inputs[l.topic]
 	// The letter of a record that was not decoded has the time of the broker.
-	if d.IsLost == nil || l.Node == in.node.Name && f.far.Input[in.node].HasOwnTime {
+	if d.IsLost == nil || in.nodeNamed(l.Node) == in.node && in.hasOwnTime {
 		return false
 	}
 	times, tasks := f.times[meta.NameHash(d.Full())], f.c.Topics.Tasks(f.far.Sub[n])
@@ -226,8 +237,12 @@ func (f *forecast) newRoute(in input, key routeKey) *route {
 }
 
 func (in input) nodeNamed(name string) *graph.Node {
-	if i := slices.IndexFunc(in.sub.Nodes, func(n *graph.Node) bool { return n.Name == name }); i >= 0 {
+	isNamed := func(n *graph.Node) bool { return n.Name == name }
+	if i := slices.IndexFunc(in.sub.Nodes, isNamed); i >= 0 {
 		return in.sub.Nodes[i]
+	}
+	if slices.ContainsFunc(in.copier, isNamed) {
+		return in.node
 	}
 	return nil
 }
