@@ -41,7 +41,11 @@ func (t *Task) reportKeys(r *report.Task, now time.Time) {
 	isInternal := make(map[string]bool)
 	for i := range t.keys.inputs {
 		topic := t.topic(i)
-		isInternal[topic] = t.sub.Inputs[i].Repartition
+		in := t.sub.Inputs[i]
+		if in.Sorts != nil { // it has the keys that the producers chose
+			topic = in.Sorts.Name
+		}
+		isInternal[topic] = in.Repartition && in.Sorts == nil
 		for _, k := range t.keys.inputs[i].Top(keysShown, t.inputKey(i)) {
 			if share := float64(k.Records) / float64(r.Records); share >= leastShown {
 				r.HotKeys = append(r.HotKeys, report.HotKey{Topic: topic, Key: k.Key, Share: share})
