@@ -1,0 +1,217 @@
+//go:build scenarios
+
+package sortedcommands
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+)
+
+const shadow = "app-dualrun-v2"
+
+func TestPauseKeepsRecordsWaiting(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		for range 2 {
+			w.run(0, "pause --execute").Lacks("stay unread")
+			w.Wait(3 * time.Second)
+			w.run(0, "resume --execute")
+			w.Wait(time.Second)
+		}
+		w.equalsBatch()
+	})
+}
+
+func TestRestoreKeepsRecordsWaiting(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.run(0, "pause --execute")
+		dir := w.save()
+		w.stop("app")
+		w.run(0, "savepoint restore --application heir --execute", dir)
+		w.start("heir")
+		w.equalsBatch()
+	})
+}
+
+func TestRestoreMovesWaitingRecordsToMorePartitions(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.stop("app")
+		w.Wait(time.Second)
+		grown, err := w.Admin.UpdatePartitions(w.T.Context(), 4, "orders", "prices")
+		w.OK(errors.Join(err, grown.Error()))
+		w.Client.ForceMetadataRefresh()
+		w.Wait(2 * time.Second)
+		w.run(0, "savepoint catch-up --execute")
+		w.run(0, "savepoint restore --replace --by-key silences --execute", w.save())
+		w.start("app")
+		w.equalsBatch()
+	}, ownTopic, onTheWay)
+}
+
+// The later row of the log is the earlier one in time. At the savepoint, only that one is done.
+func TestRestoreKeepsTheLastRowOfTheLog(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		now := time.Now().UnixMilli()
+		w.send(prices, "z", event{1, now})
+		w.send(prices, "z", event{2, now - 1800})
+		w.Wait(900 * time.Millisecond)
+		w.stop("app")
+		w.run(0, "savepoint restore --replace --execute", w.save())
+		w.start("app")
+		if got := w.table("rates")["z"]; got != 2 {
+			w.T.Errorf("the price is %d, want 2", got)
+		}
+	})
+}
+
+func TestBackfillUnderTraffic(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		dir := w.save()
+		for _, start := range []string{"", "--start " + dir} {
+			w.stop("app")
+			w.hasBug = true
+			w.start("app")
+			w.stop("app")
+			w.hasBug = false
+			w.start("app")
+			w.run(0, "backfill chains --execute --no-save "+start).Lacks("has failed")
+			w.run(0, "reconcile --end", w.save())
+		}
+		w.equalsBatch()
+	})
+}
+
+func TestReconcileUnderTraffic(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		start := w.save()
+		for range 3 {
+			w.run(verbs.CannotTell, "reconcile").Says("changed them meanwhile").Lacks("different")
+			w.Wait(700 * time.Millisecond)
+		}
+		end := w.save()
+		w.run(0, "reconcile --start", start, "--end", end).Lacks("changed")
+		w.hasBug = true
+		w.run(verbs.Negative, "reconcile --store chains --end", end)
+		w.hasBug = false
+		w.equalsBatch()
+		w.run(0, "reconcile")
+		w.run(0, "explain chains a").Says("orders/").Lacks("repartition")
+	})
+}
+
+func TestDualRunUnderTraffic(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.run(0, "dualrun start v2 --execute")
+		w.start(shadow)
+		w.run(0, "dualrun compare v2 --execute")
+		w.run(0, "dualrun cutover v2 --execute")
+		w.Wait(2 * time.Second)
+		w.run(0, "dualrun cutover v2 --execute --back")
+		w.equalsBatch()
+	})
+}
+
+func TestCutIsRefusedIfItWouldDrainTheLiveVersion(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.way = logRows
+		w.run(0, "dualrun start v2 --from earliest --execute")
+		w.start(shadow)
+		w.run(verbs.Negative, "dualrun compare v2 --execute").Says("do not sort their inputs alike")
+		w.equalsBatch()
+	}, ownTopic)
+}
+
+func TestDeadLetterIsReplayedOnce(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.stopProducers()
+		w.Wait(3 * time.Second)
+		bad, partition := event{7, time.Now().UnixMilli()}, graph.Partition([]byte("a"), 2)
+		w.failsAt.Store(bad.At)
+		w.send(orders, "a", bad)
+		w.Wait(3 * time.Second)
+		w.failsAt.Store(0)
+		listed := w.run(0, "dlq list").Lacks("this build has no node")
+		if w.way != onTheWay {
+			ends, err := w.Admin.ListEndOffsets(w.T.Context(), "orders")
+			w.OK(err)
+			listed.Says(fmt.Sprintf("orders/%d@%d", partition, ends["orders"][partition].Offset-1))
+		}
+		w.run(0, "dlq replay --execute --state waiting,risky")
+		w.Wait(3 * time.Second)
+		w.run(0, "dlq replay --execute --state waiting,risky")
+		w.Wait(3 * time.Second)
+		_, tables := w.batch(0)
+		if got, want := w.table("chains")["a"], tables["chains"]["a"]; got != want {
+			w.T.Errorf("the chain is %d, want %d", got, want)
+		}
+	})
+}
+
+func TestWaitingRecordsBringNoErasedKeyBack(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		for _, line := range []string{"state erase last z --execute", "state erase --all-stores z --execute"} {
+			w.send(orders, "z", event{1, time.Now().UnixMilli()})
+			w.Wait(300 * time.Millisecond)
+			w.run(0, line)
+			w.Wait(3 * time.Second)
+			if n, ok := w.table("last")["z"]; ok {
+				w.T.Errorf("%s has left the row %d", line, n)
+			}
+		}
+	})
+}
+
+func TestResetDropsWaitingRecords(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.stop("app")
+		w.run(0, "reset --execute")
+		w.start("app")
+		end := w.end()
+		w.Wait(5 * time.Second)
+		_, tables := w.batch(end)
+		if got := w.table("total")["all"]; got != tables["total"]["all"] {
+			w.T.Errorf("the total is %d, want %d", got, tables["total"]["all"])
+		}
+	})
+}
+
+func TestBatchRunsKeepRecordsWaiting(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		for range 3 {
+			w.Wait(4 * time.Second)
+			w.run(0, "run", "--until-end", "--keep-open")
+		}
+		if len(w.Read("bills")) == 0 {
+			w.T.Error("the runs have sent no bill")
+		}
+		end := w.end()
+		w.Wait(2 * time.Second)
+		w.run(0, "run", "--until-end")
+		w.compare(end)
+	})
+}
+
+func TestReportsFindNoFault(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.run(0, "doctor").Says("sampled keys lies in a wrong partition")
+		w.run(0, "status").Says("Nothing needs attention")
+		w.equalsBatch()
+		w.run(0, "status").Says("lag 0")
+	}, ownTopic)
+}
