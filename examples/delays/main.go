@@ -5,7 +5,7 @@
 //
 // Final sends one result for each airport and hour. It waits until event time has passed the end of
 // the hour by the grace, which is the time that flights may arrive late. Here it is ten minutes,
-// in place of the minute or so of NewStrict. Flights that arrive even later are dropped.
+// in place of the default of about a minute. Flights that arrive even later are dropped.
 //
 // Days are more difficult than hours. The day of an airport begins at local midnight, and has 23
 // hours when the clocks go forward. window.Daily knows the time zone. Here every flight updates the

@@ -14,7 +14,7 @@ import (
 func Example_cdc() {
 	type customer struct{ Country string }
 	customers := debezium.JSON[int64, customer]("shop.public.customers")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	table := debezium.Rows(b, customers).ToTable("customers", store.FiniteKeys(1000)).Store()
 
 	d := topologytest.Must(b.Build())

@@ -3,7 +3,6 @@ package manual
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/serde"
@@ -15,7 +14,7 @@ import (
 func Example_changingUpgrade() {
 	orders := topology.JSONTopic[string]("orders")
 	version := func(name string, opts ...topology.StateOption) *topology.Topology {
-		b := topology.NewStrict(2 * time.Second)
+		b := topology.New()
 		b.Stream(orders).GroupByKey().Count(name, store.FiniteKeys(1000), opts...)
 		top, _ := b.Build()
 		return top

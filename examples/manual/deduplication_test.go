@@ -10,7 +10,7 @@ import (
 
 func Example_deduplication() {
 	payments, unique := topology.JSONTopic[int64]("payments"), topology.JSONTopic[int64]("unique")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(payments).
 		Deduplicate("seen", time.Hour, func(id string, _ int64) string { return id }).
 		To(unique)
@@ -32,7 +32,7 @@ func Example_deduplication() {
 
 func Example_deduplicationInOrder() {
 	events, sorted := topology.JSONTopic[string]("events"), topology.JSONTopic[string]("sorted")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	b.Stream(events).InOrder("sorted", time.Minute).To(sorted)
 
@@ -51,7 +51,7 @@ func Example_deduplicationInOrder() {
 
 func Example_deduplicationPattern() {
 	logins, alerts := topology.JSONTopic[string]("logins"), topology.JSONTopic[string]("alerts")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	guessed := topology.First("failures", func(result string) bool { return result == "failed" }).Times(3).
 		Then("success", func(result string) bool { return result == "ok" }).
@@ -75,22 +75,27 @@ func Example_deduplicationPattern() {
 }
 
 func Example_deduplicationTimeout() {
-	events, reminders := topology.JSONTopic[string]("events"), topology.JSONTopic[string]("reminders")
-	b := topology.NewStrict(2 * time.Second)
+	reminders := topology.JSONTopic[string]("reminders")
+	b := topology.New()
 
-	unpaid := topology.First("order", func(event string) bool { return event == "ordered" }).
-		ThenNot("payment", func(event string) bool { return event == "paid" }).
+	type event struct {
+		Kind string
+		At   time.Time
+	}
+	events := topology.JSONTopic[event]("events").TimedBy(func(_ string, e event) time.Time { return e.At })
+	unpaid := topology.First("order", func(e event) bool { return e.Kind == "ordered" }).
+		ThenNot("payment", func(e event) bool { return e.Kind == "paid" }).
 		Within(time.Hour)
 	b.Stream(events).
-		Sequence("unpaid", unpaid, func(string, topology.Match[string]) string { return "unpaid" }).
+		Sequence("unpaid", unpaid, func(string, topology.Match[event]) string { return "unpaid" }).
 		To(reminders)
 
 	d := topologytest.Must(b.Build())
 	in := d.Input(events)
-	in.SendAt(d.At(0), "o1", "ordered")
-	in.SendAt(d.At(10*time.Minute), "o2", "ordered")
-	in.SendAt(d.At(40*time.Minute), "o2", "paid")
-	in.SendAt(d.At(90*time.Minute), "o3", "ordered") // event time passes the deadline of o1
+	in.Send("o1", event{"ordered", d.At(0)})
+	in.Send("o2", event{"paid", d.At(10 * time.Second)}) // has overtaken its order
+	in.Send("o2", event{"ordered", d.At(9 * time.Second)})
+	in.Send("o3", event{"ordered", d.At(90 * time.Minute)}) // event time passes the deadline of o1
 	for _, r := range d.Output(reminders).Take() {
 		fmt.Println(r)
 	}

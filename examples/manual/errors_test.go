@@ -15,7 +15,7 @@ import (
 func Example_errors() {
 	typed, amounts := topology.JSONTopic[string]("typed"), topology.JSONTopic[int64]("amounts")
 	parse := func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) }
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(typed).TryMapValues(parse, topology.OnError(topology.DeadLetter("bad"))).To(amounts)
 
 	d := topologytest.Must(b.Build())
@@ -35,7 +35,7 @@ var _ = func(c *kolk.Config) {
 
 func Example_errorsOnDrop() {
 	clicks := topology.JSONTopic[string]("clicks")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	b.Stream(clicks).GroupByKey().
 		Windowed(window.Tumbling(time.Hour).Grace(5*time.Minute)).

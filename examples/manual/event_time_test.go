@@ -12,22 +12,37 @@ import (
 )
 
 var _ = func() *topology.Builder {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.NewStrict(5 * time.Second) // the longest time from an event until it is in Kafka
 	return b
 }
 
-var _ = func() any {
-	type order struct {
-		Cents int       `json:"cents"`
-		At    time.Time `json:"at"`
+func Example_eventTimeOrder() {
+	statuses := topology.JSONTopic[string]("statuses")
+	type event struct {
+		Status string `json:"status"`
+		At     int64  `json:"at"` // milliseconds since 1970; for text in RFC 3339, use a time.Time
 	}
-	orders := topology.JSONTopic[order]("orders").TimedBy(func(_ string, o order) time.Time { return o.At })
-	return orders
+	events := topology.JSONTopic[event]("events").
+		TimedBy(func(_ string, e event) time.Time { return time.UnixMilli(e.At) })
+
+	b := topology.New()
+	b.DefaultJSON()
+	b.Stream(events).
+		MapValues(func(e event) string { return e.Status }).
+		ToTable("statuses", store.TTL(24*time.Hour)).
+		To(statuses)
+
+	d := topologytest.Must(b.Build())
+	d.Input(events).Send("o1", event{"accepted", d.At(time.Second).UnixMilli()})
+	d.Input(events).Send("o1", event{"placed", d.At(0).UnixMilli()}) // a second earlier
+	fmt.Println(d.Output(statuses).Map())
+	// Output:
+	// map[o1:accepted]
 }
 
 func Example_eventTimeLate() {
 	sales, totals := topology.JSONTopic[int]("sales"), topology.JSONTopic[int]("totals")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(sales).GroupByKey().
 		Windowed(window.Tumbling(5*time.Minute)).
 		Reduce("sums", func(sum, cents int) int { return sum + cents }).
@@ -52,7 +67,7 @@ func Example_eventTimeLate() {
 func Example_eventTimeBacklog() {
 	prices, orders := topology.JSONTopic[int]("prices"), topology.JSONTopic[string]("orders")
 	bills := topology.JSONTopic[int]("bills")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(orders).
 		SelectKey(func(_, product string) string { return product }).
 		Repartition("by-product").

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
@@ -19,7 +18,7 @@ func Example_formatsJSON() {
 	}
 	type charge struct{ Cents int64 }
 	orders := topology.JSONTopic[order]("orders")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.DefaultJSON()
 	b.Stream(orders).
 		Map(func(_ string, o order) (string, charge) { return o.CustomerID, charge{o.Cents} }).

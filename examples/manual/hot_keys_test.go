@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -12,7 +11,7 @@ import (
 
 func Example_hotKeys() {
 	visits, counts := topology.JSONTopic[string]("visits"), topology.JSONTopic[int64]("counts")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(visits).
 		GroupBy(func(_, page string) string { return page }, topology.HotKeys()).
 		Count("views", store.FiniteKeys(100_000)).
@@ -34,7 +33,7 @@ func Example_hotKeys() {
 
 func Example_hotKeysMerge() {
 	visits, totals := topology.JSONTopic[string]("visits"), topology.JSONTopic[int64]("totals")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(visits).
 		GroupBy(func(_, _ string) string { return "site" }, topology.HotKeys()).
 		AggregateWithMerge("bytes", serde.Int64(), store.FiniteKeys(1),

@@ -17,7 +17,7 @@ func Example_joins() {
 	orders := topology.JSONTopic[string]("orders") // product -> customer
 	bills := topology.JSONTopic[string]("bills")
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	table := b.Table("prices", prices, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTable(table, bill).To(bills)
 
@@ -63,7 +63,7 @@ func joinsPrint(d *topologytest.Driver) {
 
 func Example_joinsWithin() {
 	prices, orders, bills := joinsTopics()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
 	table := b.Table("prices", prices, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTableWithin("early-orders", table, 15*time.Minute, bill).To(bills)
@@ -77,7 +77,7 @@ func Example_joinsWithin() {
 
 func Example_joinsAsOf() {
 	prices, orders, bills := joinsTopics()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
 	history := b.VersionedTable("prices", prices, store.FiniteKeys(1000), 24*time.Hour)
 	b.Stream(orders).JoinAsOf(history, bill).To(bills)
@@ -90,7 +90,7 @@ func Example_joinsAsOf() {
 
 func Example_joinsOnDrop() {
 	prices, orders, bills := joinsTopics()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	bill := func(customer string, cents int) string { return fmt.Sprint(customer, " pays ", cents) }
 	table := b.Table("prices", prices, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTable(table, bill, topology.OnDrop(topology.DeadLetter("unpriced"), processor.NoRow)).To(bills)
@@ -104,7 +104,7 @@ func Example_joinsOnDrop() {
 
 func Example_joinsGlobal() {
 	prices, _, bills := joinsTopics()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	baskets := topology.JSONTopic[string]("baskets") // customer -> product
 	all := b.GlobalTable("prices", prices, store.FiniteKeys(1000))
 	b.Stream(baskets).JoinGlobal(all,
@@ -123,7 +123,7 @@ func Example_joinsGlobal() {
 func Example_joinsStreams() {
 	orders, payments := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("payments")
 	statuses := topology.JSONTopic[string]("statuses")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	halfAnHour := window.Following(30 * time.Minute)
 	b.Stream(orders).LeftJoin("paid", b.Stream(payments), halfAnHour, func(item string, method *string) string {
 		if method == nil {
@@ -147,7 +147,7 @@ func Example_joinsStreams() {
 
 func Example_joinsForeign() {
 	labels := topology.JSONTopic[string]("labels")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	orders := topology.JSONTopic[string]("orders") // order -> customer
 	cities := topology.JSONTopic[string]("cities") // customer -> city
 	b.Table("orders", orders, store.FiniteKeys(100_000)).
@@ -175,7 +175,7 @@ func Example_joinsCoPartitioning() {
 	parcels := topology.JSONTopic[string]("parcels")
 	cities := topology.JSONTopic[string]("cities").PartitionedAs(topology.Librdkafka) // written by Python
 	orders := topology.JSONTopic[string]("orders").Repartitioned()                    // written by Java
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	table := b.Table("cities", cities, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTable(table, func(item, city string) string { return item + " to " + city }).To(parcels)
 
@@ -204,7 +204,7 @@ func TestOnlyAStreamWithoutStateCanBeRepartitionedLater(t *testing.T) {
 			byPython := cities.PartitionedAs(topology.Librdkafka)
 			orders, parcels := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("parcels")
 			build := func() *topology.Topology {
-				b := topology.NewStrict(2 * time.Second)
+				b := topology.New()
 				table, stream := b.Table("cities", cities, store.FiniteKeys(1000)), b.Stream(orders)
 				stream.JoinTable(table, func(_, city string) string { return city }).To(parcels)
 				if c.counted {

@@ -3,7 +3,6 @@ package manual
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -14,7 +13,7 @@ import (
 func Example_kafkaStreams() {
 	lines := topology.NewTopic("lines", serde.String(), serde.String())
 	counts := topology.NewTopic("word-counts", serde.String(), serde.Int64())
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(lines).
 		FlatMapValues(strings.FieldsSeq).
 		GroupBy(func(_, word string) string { return word }).

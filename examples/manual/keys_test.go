@@ -14,7 +14,7 @@ import (
 
 func Example_keys() {
 	users := topology.JSONTopic[string]("users")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	all := b.Stream(users)
 	all.To(topology.JSONTopic[string]("java"))
 	all.To(topology.JSONTopic[string]("python").PartitionedAs(topology.Librdkafka))
@@ -31,7 +31,7 @@ func Example_keysRepartitioned() {
 	orders := topology.JSONTopic[string]("orders").Repartitioned()                    // written by Java
 	cities := topology.JSONTopic[string]("cities").PartitionedAs(topology.Librdkafka) // written by Python
 	parcels := topology.JSONTopic[string]("parcels")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	table := b.Table("cities", cities, store.FiniteKeys(1000))
 	b.Stream(orders).JoinTable(table, func(item, city string) string { return item + " to " + city }).To(parcels)
 
@@ -49,7 +49,7 @@ func TestKeysOfLibrdkafkaKeepTheirStateWithRepartitionAs(t *testing.T) {
 	orders := topology.JSONTopic[string]("orders").PartitionedAs(topology.Librdkafka)
 	counts := topology.NewTopic("counts", serde.String(), serde.Int64())
 	build := func(repartitions bool) *topology.Topology {
-		b := topology.NewStrict(2 * time.Second)
+		b := topology.New()
 		stream := b.Stream(orders)
 		if repartitions {
 			stream = stream.RepartitionAs("orders", topology.Librdkafka, topology.Partitions(4))
@@ -82,7 +82,7 @@ func TestKeysOfLibrdkafkaKeepTheirStateWithRepartitionAs(t *testing.T) {
 
 func Example_keysNullAndEmpty() {
 	views, counts := topology.JSONTopic[string]("views"), topology.JSONTopic[int64]("counts")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(views).GroupByKey().Count("counts", store.FiniteKeys(1000)).To(counts)
 
 	d := topologytest.Must(b.Build())

@@ -11,54 +11,61 @@ import (
 
 // These tests show the entries under "Event time" in docs/limits.md.
 
-func TestLimitOlderRecordWinsWithinAPartition(t *testing.T) {
-	scans, statuses := topology.JSONTopic[string]("scans"), topology.JSONTopic[string]("statuses")
-	run := func(sorts bool) *topologytest.Driver {
-		d := limitsDriver(t, func(b *topology.Builder) {
-			stream := b.Stream(scans)
-			if sorts {
-				stream = stream.InOrder("sorted", 10*time.Minute)
-			}
-			stream.ToTable("statuses", limitsKeys).To(statuses)
-		})
-		d.Input(scans).SendAt(d.At(5*time.Minute), "p1", "delivered")
-		d.Input(scans).SendAt(d.At(0), "p1", "loaded")
-		d.End()
-		return d
+// limitsStatus returns the last status of a parcel whose scans are written in the given order.
+func limitsStatus(t *testing.T, table func(*topology.Builder) topology.Table[string, string], scans ...limitsScan) string {
+	statuses := topology.JSONTopic[string]("statuses")
+	d := limitsDriver(t, func(b *topology.Builder) { table(b).To(statuses) })
+	for _, s := range scans {
+		d.Input(limitsScans).SendAt(d.At(s.at), "p1", s.status)
 	}
-	limitsExpect(t, run(false), statuses, "delivered", "loaded")
-	limitsExpect(t, run(true), statuses, "loaded", "delivered")
+	d.End()
+	return d.Output(statuses).Map()["p1"]
 }
 
-func TestLimitSlowRecordMissesATimeout(t *testing.T) {
-	orders, payments := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("payments")
-	reminders := topology.JSONTopic[string]("reminders")
-	unpaid := topology.First("order", func(event string) bool { return event == "ordered" }).
-		ThenNot("payment", func(event string) bool { return event == "paid" }).
-		Within(time.Hour)
-	run := func(sorts bool) *topologytest.Driver {
-		d := limitsDriver(t, func(b *topology.Builder) {
-			events := b.Stream(orders).Merge(b.Stream(payments))
-			if sorts {
-				events = events.InOrder("sorted", 10*time.Minute)
-			}
-			events.Sequence("unpaid", unpaid, func(id string, _ topology.Match[string]) string { return id }).To(reminders)
-		}, topologytest.MaxIdle(limitsDelay))
-		d.Input(orders).SendAt(d.At(0), "o1", "ordered")
-		d.Advance(61 * time.Minute)
-		d.Input(orders).SendAt(d.At(61*time.Minute), "o2", "ordered")
-		d.Advance(3 * time.Minute)
-		d.Input(payments).SendAt(d.At(59*time.Minute), "o1", "paid") // five minutes after the event
-		d.Input(payments).SendAt(d.At(64*time.Minute), "o2", "paid")
-		d.Advance(time.Minute)
-		d.End()
-		if drops := d.Drops(); len(drops) > 0 {
-			t.Errorf("a drop tells of the slow record: %v", drops)
-		}
-		return d
+type limitsScan struct {
+	status string
+	at     time.Duration
+}
+
+var limitsScans = topology.JSONTopic[string]("scans")
+
+func limitsToTable(scans topology.Topic[string, string]) func(*topology.Builder) topology.Table[string, string] {
+	return func(b *topology.Builder) topology.Table[string, string] {
+		return b.Stream(scans).ToTable("statuses", limitsKeys)
 	}
-	limitsExpect(t, run(false), reminders, "o1")
-	limitsExpect(t, run(true), reminders)
+}
+
+func TestLimitOlderRowWinsInATable(t *testing.T) {
+	timed, scans := limitsScans.TimedByTimestamp(), []limitsScan{{"delivered", time.Second}, {"loaded", 0}}
+	table := func(b *topology.Builder) topology.Table[string, string] {
+		return b.Table("statuses", timed, limitsKeys)
+	}
+	if got := limitsStatus(t, table, scans...); got != "loaded" {
+		t.Errorf("Table has %q, want loaded", got)
+	}
+	if got := limitsStatus(t, limitsToTable(timed), scans...); got != "delivered" {
+		t.Errorf("ToTable has %q, want delivered", got)
+	}
+}
+
+func TestLimitSlightDisorderInLogOrder(t *testing.T) {
+	scans := []limitsScan{{"delivered", 300 * time.Millisecond}, {"loaded", 0}}
+	if got := limitsStatus(t, limitsToTable(limitsScans), scans...); got != "loaded" {
+		t.Errorf("in log order the status is %q, want loaded", got)
+	}
+	if got := limitsStatus(t, limitsToTable(limitsScans.TimedByTimestamp()), scans...); got != "delivered" {
+		t.Errorf("with an event time the status is %q, want delivered", got)
+	}
+}
+
+// The parcel is loaded at second 0, and delivered at second 1.
+func TestLimitFastClockReversesTwoScans(t *testing.T) {
+	for ahead, want := range map[time.Duration]string{2 * time.Second: "loaded", 0: "delivered"} {
+		scans := []limitsScan{{"loaded", ahead}, {"delivered", time.Second}}
+		if got := limitsStatus(t, limitsToTable(limitsScans.TimedByTimestamp()), scans...); got != want {
+			t.Errorf("with a clock that is %v ahead the status is %q, want %q", ahead, got, want)
+		}
+	}
 }
 
 // limitsPriceRises sends an order between two changes of its price, and reads them as a backlog.

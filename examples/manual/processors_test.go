@@ -27,7 +27,7 @@ func (meterUsage) Process(ctx *processor.Context[string, int64], r processor.Rec
 
 func Example_processorsStore() {
 	meters, usage := topology.JSONTopic[int64]("meters"), topology.JSONTopic[int64]("usage")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(meters).Process("usage", func() meterUsage { return meterUsage{} }, lastReadings).To(usage)
 
 	d := topologytest.Must(b.Build())
@@ -62,12 +62,9 @@ func (w *watch) Process(ctx *processor.Context[string, string], r processor.Reco
 }
 
 func Example_processors() {
-	beats, alarms := topology.JSONTopic[string]("beats"), topology.JSONTopic[string]("alarms")
-	b := topology.NewStrict(2 * time.Second)
-	b.Stream(beats).
-		InOrder("sorted", 90*time.Second). // how late a machine may upload
-		Process("watch", func() *watch { return new(watch) }, deadlines).
-		To(alarms)
+	beats, alarms := topology.JSONTopic[string]("beats").TimedByTimestamp(), topology.JSONTopic[string]("alarms")
+	b := topology.NewStrict(90 * time.Second) // how late a machine may upload
+	b.Stream(beats).Process("watch", func() *watch { return new(watch) }, deadlines).To(alarms)
 
 	d := topologytest.Must(b.Build())
 	d.Input(beats).SendAt(d.At(0), "pump", "ok")
@@ -92,16 +89,15 @@ func TestWatchReportsNoMachineThatUploadsLate(t *testing.T) {
 		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			beats, alarms := topology.JSONTopic[string]("beats"), topology.JSONTopic[string]("alarms")
-			b := topology.NewStrict(2 * time.Second)
-			b.Stream(beats).
-				InOrder("sorted", 90*time.Second).
-				Process("watch", func() *watch { return new(watch) }, deadlines).
-				To(alarms)
+			beats, alarms := topology.JSONTopic[string]("beats").TimedByTimestamp(), topology.JSONTopic[string]("alarms")
+			b := topology.NewStrict(90 * time.Second)
+			b.Stream(beats).Process("watch", func() *watch { return new(watch) }, deadlines).To(alarms)
 			d := topologytest.Must(b.Build())
-			for now, fan := 0, 0; now < 600; now += 20 {
-				d.Input(beats).SendAt(d.At(time.Duration(now)*time.Second), "pump", "ok")
-				for ; c.arrival(fan) <= now; fan += 20 {
+			for now, fan := 0, 0; fan < 600; now += 20 {
+				if now < 600 {
+					d.Input(beats).SendAt(d.At(time.Duration(now)*time.Second), "pump", "ok")
+				}
+				for ; fan < 600 && c.arrival(fan) <= now; fan += 20 {
 					d.Input(beats).SendAt(d.At(time.Duration(fan)*time.Second), "fan", "ok")
 				}
 			}

@@ -15,7 +15,7 @@ import (
 
 func Example_queries() {
 	views := topology.JSONTopic[string]("views")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	counts := b.Stream(views).GroupByKey().Count("counts", store.FiniteKeys(1000)).Store()
 
 	d := topologytest.Must(b.Build())
@@ -45,7 +45,7 @@ var _ = func(app *kolk.App, counts store.KeyValueHandle[string, int64]) {
 
 func Example_queriesWindows() {
 	views, ctx := topology.JSONTopic[string]("views"), context.Background()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	hours := window.Tumbling(time.Hour).Retain(24 * time.Hour)
 	hourly := b.Stream(views).GroupByKey().Windowed(hours).Count("hourly").Store()
 
@@ -63,7 +63,7 @@ func Example_queriesWindows() {
 
 func Example_queriesPrefix() {
 	ctx := context.Background()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	key := func(shop string, number int) string { return fmt.Sprintf("%s/%08d", shop, number) }
 	topic := topology.JSONTopic[string]("orders")
 	orders := b.Table("orders", topic, store.FiniteKeys(100_000)).Store()
@@ -86,7 +86,7 @@ func Example_queriesPrefix() {
 
 func Example_queriesIndex() {
 	ctx := context.Background()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	cities := topology.JSONTopic[string]("cities") // customer -> city
 	customers := store.FiniteKeys(100_000)
 	byCity := b.Table("cities", cities, customers).

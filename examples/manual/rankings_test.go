@@ -20,7 +20,7 @@ func Example_rankings() {
 	sales := topology.JSONTopic[string]("sales")
 	best := topology.JSONTopic[[]seller]("best")
 	products := store.FiniteKeys(1000)
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.DefaultJSON()
 	sellers := b.Stream(sales).GroupByKey().Count("sold", products).
 		GroupBy(func(product string, n int64) (string, seller) { return "all", seller{product, n} })
@@ -36,7 +36,7 @@ func Example_rankings() {
 }
 
 func Example_rankingsTop() {
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.DefaultJSON()
 	bids, highest := topology.JSONTopic[int]("bids"), topology.JSONTopic[[]int]("highest") // by lot
 	topology.Top(b.Stream(bids).GroupByKey(), "highest", store.FiniteKeys(1000), 2, func(cents int) int { return cents }).
@@ -56,7 +56,7 @@ func Example_rankingsTop() {
 }
 
 func Example_rankingsDistinct() {
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	views, visitors := topology.JSONTopic[string]("views"), topology.JSONTopic[int64]("visitors") // by page
 	b.Stream(views).GroupByKey().
 		CountDistinct("visitors", store.TTL(24*time.Hour), func(user string) string { return user }).
@@ -77,7 +77,7 @@ func Example_rankingsDistinct() {
 func Example_rankingsRegroup() {
 	views := topology.JSONTopic[string]("views")
 	peaks := topology.NewTopic("peaks", window.JSONKeySerde[string](), serde.JSON[int64]())
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(views).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("views").Final().
 		Regroup(func(_ window.Key[string], n int64) (string, int64) { return "site", n }).
 		Reduce("peaks", func(most, n int64) int64 { return max(most, n) }).Final().To(peaks)

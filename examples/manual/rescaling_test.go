@@ -3,7 +3,6 @@ package manual
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -22,7 +21,7 @@ var _ = func(b *topology.Builder, plans topology.Topic[string, string]) {
 
 func TestRescalingSampleKeepsTheStateOfLibrdkafkaKeys(t *testing.T) {
 	orders := topology.JSONTopic[string]("orders").PartitionedAs(topology.Librdkafka)
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(orders).GroupByKey().Count("counts", store.FiniteKeys(100_000))
 	before, err := b.Build()
 	d := topologytest.Must(before, err, topologytest.Partitions(4))
@@ -33,7 +32,7 @@ func TestRescalingSampleKeepsTheStateOfLibrdkafkaKeys(t *testing.T) {
 	}
 	send()
 
-	b = topology.NewStrict(2 * time.Second)
+	b = topology.New()
 	counts := b.Stream(orders).
 		RepartitionAs("orders", topology.Librdkafka, topology.Partitions(4)).
 		GroupByKey().Count("counts", store.FiniteKeys(100_000))

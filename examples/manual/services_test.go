@@ -17,7 +17,7 @@ func Example_services() {
 		return "Oslo", nil // call your service here
 	}
 	calls := topology.Calls{AtOnce: 100, Timeout: 5 * time.Second, Retries: 2}
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(logins).LookUpAsync("locate", calls, locate).To(cities)
 
 	d := topologytest.Must(b.Build())
@@ -29,7 +29,7 @@ func Example_services() {
 
 func Example_servicesFailures() {
 	logins, cities := topology.JSONTopic[string]("logins"), topology.JSONTopic[string]("cities")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	status := map[string][]int{"0150": {503, 200}, "9999": {404, 404}} // what the service responds
 	locate := func(_ context.Context, _, postcode string) (string, error) {

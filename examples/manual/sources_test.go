@@ -13,7 +13,7 @@ import (
 
 func Example_sources() {
 	plans := topology.NewTopic("plans", serde.String(), serde.String())
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	latest := b.Table("plans", plans, store.FiniteKeys(1000)).Store()
 	changes := b.Stream(plans).GroupByKey().Count("changes", store.FiniteKeys(1000)).Store()
 
@@ -34,7 +34,7 @@ var _ = func(b *topology.Builder, clicks topology.Topic[string, string]) {
 func Example_sourcesPattern() {
 	logins := topology.JSONTopic[string]("logins") // gives the serdes; this topic need not exist
 	all := topology.JSONTopic[string]("all-logins")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.StreamMatching(logins, `logins-.*`, 6).To(all)
 
 	d := topologytest.Must(b.Build())

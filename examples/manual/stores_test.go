@@ -14,7 +14,7 @@ import (
 
 func Example_storesCount() {
 	views, totals := topology.JSONTopic[string]("views"), topology.JSONTopic[int64]("totals")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(views).
 		GroupBy(func(_, page string) string { return page }).
 		Count("views-per-page", store.FiniteKeys(10_000)).
@@ -35,7 +35,7 @@ func Example_storesCount() {
 
 func Example_storesTable() {
 	prices := topology.JSONTopic[int64]("prices")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	rows := b.Table("prices", prices, store.FiniteKeys(10_000)).Store()
 
@@ -56,7 +56,7 @@ func Example_storesTable() {
 func Example_storesAggregate() {
 	payments, largest := topology.JSONTopic[int64]("payments"), topology.JSONTopic[int64]("largest")
 	averages := topology.JSONTopic[int64]("averages")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	type total struct{ Count, Cents int64 }
 	byUser, users := b.Stream(payments).GroupByKey(), store.FiniteKeys(10_000)
@@ -80,7 +80,7 @@ func Example_storesAggregate() {
 
 func Example_storesGroupedTable() {
 	stock, perCity := topology.JSONTopic[int64]("stock"), topology.JSONTopic[int64]("per-city")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	b.Table("stock", stock, store.FiniteKeys(100)).
 		GroupBy(func(warehouse string, pieces int64) (string, int64) {
@@ -109,7 +109,7 @@ func Example_storesGroupedTable() {
 
 func Example_storesTTL() {
 	clicks, counts := topology.JSONTopic[string]("clicks"), topology.JSONTopic[int64]("counts")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	b.Stream(clicks).GroupByKey().Count("clicks", store.TTL(time.Hour)).To(counts)
 

@@ -19,7 +19,7 @@ var (
 )
 
 func buildTakings() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	sums := b.Stream(receipts).GroupByKey().
 		Reduce("sums", store.FiniteKeys(100), func(sum, cents int) int { return sum + cents })
 	sums.To(takings)
@@ -86,7 +86,7 @@ func TestBacklogGivesTheSameTakings(t *testing.T) {
 }
 
 func Example_testingTime() {
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(receipts).GroupByKey().
 		Windowed(window.Tumbling(time.Hour)).
 		Reduce("hours", func(sum, cents int) int { return sum + cents }).

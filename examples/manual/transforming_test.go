@@ -14,7 +14,7 @@ import (
 
 func Example_transformingFilter() {
 	comments, accepted := topology.JSONTopic[string]("comments"), topology.JSONTopic[string]("accepted")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(comments).
 		Filter(func(user, _ string) bool { return user != "spambot" }).
 		MapValues(strings.ToLower).
@@ -31,7 +31,7 @@ func Example_transformingFilter() {
 func Example_transformingSelectKey() {
 	orders, customers := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("customers")
 	labels := topology.JSONTopic[string]("labels")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	cities := b.Table("cities", customers, store.FiniteKeys(1000))
 	b.Stream(orders).
@@ -51,7 +51,7 @@ func Example_transformingSelectKey() {
 func Example_transformingSplit() {
 	payments, review := topology.JSONTopic[int64]("payments"), topology.JSONTopic[int64]("review")
 	refunds, approved := topology.JSONTopic[int64]("refunds"), topology.JSONTopic[int64]("approved")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	split := b.Stream(payments).Split()
 	split.Branch("large", func(_ string, cents int64) bool { return cents >= 100_000 }).To(review)
@@ -73,7 +73,7 @@ func Example_transformingSplit() {
 
 func Example_transformingHeaders() {
 	events, stamped := topology.JSONTopic[string]("events"), topology.JSONTopic[string]("stamped")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	type record = processor.FixedKeyRecord[string, string]
 	b.Stream(events).
@@ -101,7 +101,7 @@ func Example_transformingHeaders() {
 
 func Example_transformingTableFilter() {
 	plans, paying := topology.JSONTopic[string]("plans"), topology.JSONTopic[string]("paying")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	b.Table("plans", plans, store.FiniteKeys(1000)).
 		Filter(func(_, plan string) bool { return plan != "free" }).
@@ -122,7 +122,7 @@ func Example_transformingTableFilter() {
 func Example_transformingSharedValue() {
 	cards := topology.JSONTopic[[]string]("cards")
 	masked, archive := topology.JSONTopic[[]string]("masked"), topology.JSONTopic[string]("archive")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	stream := b.Stream(cards)
 	stream.MapValues(func(numbers []string) []string {
@@ -147,7 +147,7 @@ func Example_transformingSkipUnchanged() {
 		Logins int
 	}
 	customers, cities := topology.JSONTopic[customer]("customers"), topology.JSONTopic[string]("cities")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 
 	b.Table("customers", customers, store.FiniteKeys(1000)).
 		MapValues(func(c customer) string { return c.City }).

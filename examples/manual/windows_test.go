@@ -14,7 +14,7 @@ import (
 func Example_windows() {
 	views := topology.JSONTopic[string]("views")
 	counts := topology.NewTopic("counts", window.JSONKeySerde[string](), serde.JSON[int64]())
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(views).GroupByKey().Windowed(window.Tumbling(10 * time.Minute)).Count("views").Final().To(counts)
 
 	d := topologytest.Must(b.Build())
@@ -51,7 +51,7 @@ func windowsRun(b *topology.Builder) {
 
 func Example_windowsSessions() {
 	views, counts := windowsTopics()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(views).GroupByKey().Sessions(window.Sessions(5 * time.Minute)).Count("views").Final().To(counts)
 	windowsRun(b)
 	// Output:
@@ -61,7 +61,7 @@ func Example_windowsSessions() {
 
 func Example_windowsGrace() {
 	views, counts := windowsTopics()
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	tens := window.Tumbling(10 * time.Minute).Grace(3 * time.Minute)
 	b.Stream(views).GroupByKey().Windowed(tens).
 		Count("views", topology.OnDrop(topology.DeadLetter("late-views"), processor.Late)).
@@ -83,7 +83,7 @@ func Example_windowsGrace() {
 func Example_windowsAggregate() {
 	type mean struct{ Sum, Count int }
 	degrees, means := topology.JSONTopic[int]("degrees"), topology.JSONTopic[string]("means")
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.Stream(degrees).GroupByKey().Windowed(window.Tumbling(time.Hour)).
 		Aggregate("means", serde.JSON[mean](), func(_ string, v int, m mean) mean { return mean{m.Sum + v, m.Count + 1} }).
 		Final().

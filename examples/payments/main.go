@@ -6,7 +6,7 @@
 // again and again.
 //
 // LeftJoin keeps each order until its payment comes. It waits for half an hour of event time, and
-// for the grace period of NewStrict, which is about a minute. Then it sends the order once, as
+// for the default grace period, which is about a minute. Then it sends the order once, as
 // unpaid. A restart changes nothing, and old records give the same results.
 //
 // Event time moves with records. So an unpaid order is sent when a later record, of any order in

@@ -62,7 +62,6 @@ func Example_overAggregation() {
 	const reach = 30 * time.Minute
 	rates := topology.JSONTopic[string]("rates")
 	b.Stream(scans).
-		InOrder("sorted", 5*time.Minute).
 		MapValues(func(s scan) []scan { return []scan{s} }).
 		GroupByKey().
 		Reduce("recent", store.TTL(2*reach), func(recent, next []scan) []scan {

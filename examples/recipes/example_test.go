@@ -24,7 +24,7 @@ type scan struct {
 var scans = topology.JSONTopic[scan]("scans").TimedBy(func(_ string, s scan) time.Time { return s.At })
 
 func builder() *topology.Builder {
-	b := topology.NewStrict(2 * time.Second)
+	b := topology.New()
 	b.DefaultJSON()
 	return b
 }
@@ -37,7 +37,7 @@ func run(d *topologytest.Driver) *topologytest.Driver {
 	in.Send("p1", scan{"north", "received", at(9, 0)})
 	in.Send("p2", scan{"north", "received", at(9, 5)})
 	in.Send("p2", scan{"south", "loaded", at(9, 30)})
-	in.Send("p2", scan{"north", "sorted", at(9, 28)}) // out of order
+	in.Send("p2", scan{"north", "sorted", at(9, 30).Add(-time.Second)}) // out of order
 	in.Send("p1", scan{"south", "loaded", at(9, 40)})
 	in.Send("p1", scan{"west", "delivered", at(9, 55)})
 	d.End() // closes the last windows and timeouts
@@ -57,7 +57,6 @@ func Example_timeOut() {
 		ThenNot("next", func(scan) bool { return true }).
 		Within(2 * time.Hour)
 	b.Stream(scans).
-		InOrder("sorted", 5*time.Minute).
 		Sequence("silent", silence, func(_ string, m topology.Match[scan]) string {
 			return "last seen in " + m.At("last").Depot
 		}).
@@ -101,16 +100,19 @@ func Example_topOfAWindow() {
 
 func Example_lastState() {
 	b, ctx := builder(), context.Background()
-	latest := b.Stream(scans).GroupByKey().
-		Reduce("latest", store.TTL(30*24*time.Hour), func(last, s scan) scan {
+	latest := b.Stream(scans).
+		GroupBy(func(_ string, s scan) string { return s.Depot }, topology.AnyOrder()).
+		Reduce("latest", store.FiniteKeys(1000), func(last, s scan) scan {
 			if s.At.Before(last.At) {
 				return last
 			}
 			return s
 		}).
 		Store()
-	d := run(topologytest.Must(b.Build()))
-	s, found, err := d.Store(latest).Get(ctx, "p2") // in a service: app.Store(latest)
+	d := topologytest.Must(b.Build())
+	d.Input(scans).Send("p1", scan{"north", "loaded", at(9, 30)})
+	d.Input(scans).Send("p2", scan{"north", "sorted", at(9, 28)})
+	s, found, err := d.Store(latest).Get(ctx, "north") // in a service: app.Store(latest)
 	fmt.Println(s.Status, found, err)
 	// Output: loaded true <nil>
 }
@@ -154,7 +156,7 @@ func Example_countWindows() {
 		To(pairs)
 	show(b, pairs)
 	// Output:
-	// p2 [received loaded]
+	// p2 [received sorted]
 	// p1 [received loaded]
 }
 

@@ -3,7 +3,6 @@ package main
 
 import (
 	"strings"
-	"time"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/cli"
@@ -18,7 +17,7 @@ var (
 )
 
 func wordCount() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	b.Stream(lines).
 		FlatMapValues(strings.FieldsSeq).
 		GroupBy(func(_, word string) string { return word }).

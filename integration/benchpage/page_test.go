@@ -212,7 +212,7 @@ func TestPageShowsNewStrictAndRecovery(t *testing.T) {
 	o := measured(t, whole(t))
 	ok(t, Render(o))
 	has(t, read(t, o.Root, pageFile),
-		"`NewStrict` | 9 | 0 | 0 |\n| kolk with `New` | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
+		"`NewStrict` | 9 | 0 | 0 |\n| kolk with `NewUnordered` | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
 		"|\n| join, live: median delay, ms | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
 		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "at a time | 21 |",
 		"| restore from the changelog, s | 2 | 4 |", "| count, backlog: peak MiB | 30 | 2 |")

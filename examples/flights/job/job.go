@@ -103,7 +103,8 @@ func Topology(t Topics) (*topology.Topology, error) {
 			return Arrival{State: a.State, Day: f.Day(), Delay: f.Delay}
 		})
 
-	arrivals.GroupByKey().
+	// A sum is the same in any order.
+	arrivals.GroupByKey(topology.AnyOrder()).
 		Aggregate(AirportStore, delayJSON, store.FiniteKeys(1000), add[string]).
 		To(t.AirportDelays)
 
