@@ -346,8 +346,9 @@ type anyOrderOption struct{}
 func (anyOrderOption) use_Partitions_Shared_or_HotKeys_here() {}
 
 // AnyOrder says that the aggregations of a grouping end with the same values in any order of their
-// records, as sums do. Like Count, they then do not wait for order, unless they have a TTL or their
-// records also reach an operator that needs it.
+// records, as sums do. Like Count, they then do not wait for order, unless their records also reach
+// an operator that needs it. So does an aggregation with a TTL, with MaxLength, or with a grace
+// period that is shorter than the delay.
 //
 //	orders.GroupBy(byCustomer, topology.AnyOrder()).Reduce("spent", store.FiniteKeys(100_000), add)
 //

@@ -95,9 +95,9 @@ func (s Stream[K, V]) Sequence[R any](
 //
 // # Order
 //
-// Records are taken in the order in which they arrive in the input partition, not in the order of
-// their event times. Event time matters only for Within. If the stream merges several topics, or
-// its topics are read with MaxIdle, it is the order in which the task takes the records.
+// The records of a topic with TimedBy come in the order of their event times, if they reach Kafka
+// within the delay. Otherwise, and with NewUnordered, the records of a partition come in Kafka's
+// order, and event time matters only for Within.
 //
 // # Partial matches
 //

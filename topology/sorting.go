@@ -13,9 +13,11 @@ import (
 type ordering struct {
 	op *op
 	// folds is set if the node aggregates with a function of the user, which may depend on order.
-	folds   bool
-	source  *topicSource // of a user's topic
-	sorting graph.Sorting
+	folds bool
+	// cutsSessions is set for sessions with MaxLength, where order decides which records are together.
+	cutsSessions bool
+	source       *topicSource // of a user's topic
+	sorting      graph.Sorting
 	// sortedBy is the sorting topic that a source reads in place of its own, and copier the source
 	// that fills it. Keys stay in their partitions, so all else that the node says of them holds.
 	sortedBy *graph.Topic
@@ -37,7 +39,7 @@ func (b *Builder) planSorting() {
 	x, subs := newOrderNeeds(b), b.subTopologies()
 	for _, p := range subs {
 		for _, n := range p.nodes {
-			n.run.MayCommute = n.folds && !n.expires()
+			n.run.MayCommute = n.folds && !x.goesByClock(n)
 			if n.kind == source {
 				n.sorting = x.sortingOf(n)
 			}
@@ -57,10 +59,11 @@ func (b *Builder) planSorting() {
 // cycle, where nothing is sorted.
 func (p *subTopology) onlyPassesOn() bool {
 	return !slices.ContainsFunc(p.nodes, func(n *node) bool {
-		keepsRecords := n.run.Order != graph.AnyOrder && !n.joinsGlobal() || n.run.Holds != graph.HoldsNothing
-		return keepsRecords || n.kind == source && n.topic.Repartition
+		return n.keepsState() || n.run.Holds != graph.HoldsNothing || n.kind == source && n.topic.Repartition
 	})
 }
+
+func (n *node) keepsState() bool { return n.run.Order != graph.AnyOrder && !n.joinsGlobal() }
 
 func (n *node) joinsGlobal() bool { return n.run.LooksUpRows && n.joinedTable == nil }
 
@@ -134,9 +137,9 @@ func (n *node) keepsHistory() bool {
 	return slices.ContainsFunc(n.stores, func(d *state.Decl) bool { return d.Layout.Form == state.ByVersion && n.changes(d) })
 }
 
-// reach returns the nodes that the records of a source affect, up to and with those for which stops
+// reach returns some nodes and all that their records affect, up to and with those for which stops
 // returns true.
-func (x *orderNeeds) reach(src *node, stops func(*node) bool) []*node {
+func (x *orderNeeds) reach(stops func(*node) bool, from ...*node) []*node {
 	return graph.Walk(func(n *node) []*node {
 		if stops(n) {
 			return nil
@@ -145,19 +148,36 @@ func (x *orderNeeds) reach(src *node, stops func(*node) bool) []*node {
 		return slices.DeleteFunc(slices.Clone(x.next[n]), func(m *node) bool {
 			return m.run.JoinsAsOf && m.run.Waits >= x.delay && !slices.Contains(m.parents, n)
 		})
-	}, src)
+	}, from...)
 }
 
 func nowhere(*node) bool { return false }
 
 // dependents returns the nodes within the reach of a source whose results depend on its order.
 func (x *orderNeeds) dependents(src *node, stops func(*node) bool) []*node {
-	reached := x.reach(src, stops)
-	return slices.DeleteFunc(slices.Clone(reached), func(n *node) bool { return !n.dependsOnOrder(reached) })
+	reached := x.reach(stops, src)
+	// Only the last value of an aggregation is the same in any order. State that gets each of its
+	// updates as an event sees more: the first visit of a user may fall into another hour.
+	aggregations := those(reached, (*node).isAggregation)
+	streams := those(x.reach(stops, aggregations...), func(n *node) bool {
+		return n.run.Sends == graph.EachUpdate && !n.run.GroupsRows
+	})
+	behindUpdates := x.reach(stops, streams...)
+	return those(reached, func(n *node) bool {
+		return x.dependsOnOrder(n, reached) || n.keepsState() && slices.Contains(behindUpdates, n)
+	})
+}
+
+func those(all []*node, is func(*node) bool) []*node {
+	return slices.DeleteFunc(slices.Clone(all), func(n *node) bool { return !is(n) })
+}
+
+func (n *node) isAggregation() bool {
+	return n.folds || n.run.Commutes || n.op == opDistinct || n.op == opTop
 }
 
 // dependsOnOrder reports whether the results of n depend on the order in which some nodes work.
-func (n *node) dependsOnOrder(reached []*node) bool {
+func (x *orderNeeds) dependsOnOrder(n *node, reached []*node) bool {
 	switch {
 	case n.run.JoinsAsOf: // its own records find the rows of their time in any order
 		return slices.ContainsFunc(reached, func(m *node) bool { return slices.ContainsFunc(n.lookups, m.changes) })
@@ -165,17 +185,21 @@ func (n *node) dependsOnOrder(reached []*node) bool {
 		return !n.joinsGlobal()
 	case n.run.IsProcessor, n.op == opSequence, n.op == opDeduplicate, n.op == opToTable:
 		return true
-	case n.op == opTableSource: // the log decides its rows
-		return false
 	}
-	return n.folds && !n.run.Commutes || n.expires()
+	return n.folds && !n.run.Commutes || x.goesByClock(n)
+}
+
+// goesByClock reports whether the state of n depends on order through time, whatever its function.
+func (x *orderNeeds) goesByClock(n *node) bool {
+	dropsDisorder := n.run.Windows != nil && n.run.Windows.Grace < x.delay // as late
+	return dropsDisorder || n.cutsSessions || n.expires()
 }
 
 // makesOwnOrder reports whether the results of n come in the same order, whatever that of its
 // records.
 func (x *orderNeeds) makesOwnOrder(n *node) bool {
 	// The clock of a TTL does not wait for InOrder.
-	sortsAll := n.op == opInOrder && n.run.Waits >= x.delay && !slices.ContainsFunc(x.reach(n, nowhere), (*node).expires)
+	sortsAll := n.op == opInOrder && n.run.Waits >= x.delay && !slices.ContainsFunc(x.reach(nowhere, n), (*node).expires)
 	return sortsAll || n.op == opFinal
 }
 
@@ -185,14 +209,11 @@ func (x *orderNeeds) takesAnyOrder(src *node) bool {
 	commutes := func(n *node) bool { return n.run.Commutes }
 	showsOrder := func(n *node) bool {
 		isOutput := n.kind == sinkNode && !n.topic.Repartition
-		return isOutput || !commutes(n) && n.run.Order != graph.AnyOrder && !n.joinsGlobal()
+		return isOutput || n.keepsState() && !commutes(n)
 	}
-	keepsEvents := func(n *node) bool {
-		return n.run.Sends == graph.Events && n.run.Order != graph.AnyOrder && !commutes(n) && !n.joinsGlobal()
-	}
-	before := x.reach(src, commutes)
+	before := x.reach(commutes, src)
 	return slices.ContainsFunc(before, commutes) && !slices.ContainsFunc(before, showsOrder) &&
-		len(x.dependents(src, nowhere)) == 0 && !slices.ContainsFunc(x.reach(src, nowhere), keepsEvents)
+		len(x.dependents(src, nowhere)) == 0
 }
 
 // markSorting tells the graph what planSorting has decided.

@@ -17,9 +17,9 @@ import (
 // was valid at its event time, so Build refuses such a join. Join before that operator, or use
 // JoinAsOf.
 //
-// A row is processed before a record with the same event time. A record that is out of order within
-// its partition finds the row as of the newer records before it: use JoinAsOf for those. The
-// table's rows do not advance the event time of the stream, so a row of today does not make old
+// A row is processed before a record with the same event time. A record that is slower than the
+// delay, or out of order in a topic that is not sorted, can find a newer row: use JoinAsOf for those.
+// The table's rows do not advance the event time of the stream, so a row of today does not make old
 // records late downstream.
 //
 // The function of this and any other join may change its arguments and return them, because a

@@ -60,6 +60,7 @@ func windowTableOf[K comparable, V any](
 	t := newWindowTable(at, key, value, rows.spans, tableInfo{rows: rows.storeRef, isAlwaysStored: true})
 	t.kept.rows = rows
 	rows.spans.describe(at.run)
+	_, at.cutsSessions = rows.spans.s.Limit()
 	t.info.lag.deletes = rows.spans.s.Gap()
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {

@@ -25,7 +25,8 @@ type Record struct {
 	rec    Rec
 	node   *graph.Node
 	// published has the input and the offset of rec for other goroutines. They share one number, so
-	// that a record costs one atomic write. 0 means no record.
+	// that a record costs one atomic write. 0 means no record. A negative one has the offset of
+	// Rec.Origin.
 	published atomic.Int64
 	lastInput int // of the last record that was taken; -1 before the first
 
@@ -185,16 +186,13 @@ func (c *Record) TopicID(topic string) (id [16]byte) {
 // inputBits is enough for any task, because the metadata of an offset has no room for more inputs.
 const inputBits = 12
 
-// byOrigin is set in a published offset if that is of the user's topic, and not of its sorting topic.
-const byOrigin = 1 << 62
-
 func (c *Record) publish() {
 	n := int64(0)
 	if c.rec.Input >= 0 {
 		n = c.rec.Offset<<inputBits | int64(c.rec.Input+1)
 		// The number has no room for the name of a pattern's match.
 		if c.rec.Origin.Topic != "" && c.sorts(c.rec.Input).Pattern == nil {
-			n = byOrigin | c.rec.Origin.Offset<<inputBits | int64(c.rec.Input+1)
+			n = -(c.rec.Origin.Offset<<inputBits | int64(c.rec.Input+1))
 		}
 	}
 	// A record is published when it is decoded and again when it is taken, and a load is cheaper.
@@ -209,9 +207,11 @@ func (c *Record) Doing() string {
 	if n == 0 {
 		return "in a timer"
 	}
-	from, offset := n&(1<<inputBits-1)-1, n&^byOrigin>>inputBits
+	isOrigin := n < 0
+	n = max(n, -n)
+	from, offset := n&(1<<inputBits-1)-1, n>>inputBits
 	topic := c.config.Topics[from]
-	if n&byOrigin != 0 {
+	if isOrigin {
 		topic = c.sorts(int(from)).Name
 	}
 	return "record " + RecordName(topic, c.config.Partition, offset)

@@ -4,21 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
-
-type amount struct {
-	N  int
-	At time.Time
-}
-
-func timed(name string) topology.Topic[string, amount] {
-	return topology.JSONTopic[amount](name).TimedBy(func(_ string, a amount) time.Time { return a.At })
-}
-
-var few = store.FiniteKeys(100)
 
 // Two shops write rates, and both keep to the delay. Unsorted, the quick shop's row would take the
 // partition past the payment, which would then miss the slow shop's row.
@@ -31,13 +19,13 @@ func TestJoinFindsTheRowOfASlowerProducer(t *testing.T) {
 	top, err := b.Build()
 	d := topologytest.Must(top, err, topologytest.MaxIdle(5*time.Second))
 
-	d.Input(rates).Send("slow", amount{2, d.At(0)})
+	d.Input(rates).Send("slow", amount{N: 2, At: d.At(0)})
 	d.Advance(10 * time.Second)
-	d.Input(payments).Send("slow", amount{1000, d.At(10 * time.Second)})
+	d.Input(payments).Send("slow", amount{N: 1000, At: d.At(10 * time.Second)})
 	d.Advance(time.Second)
-	d.Input(rates).Send("quick", amount{1, d.At(11 * time.Second)})
+	d.Input(rates).Send("quick", amount{N: 1, At: d.At(11 * time.Second)})
 	d.Advance(time.Second)
-	d.Input(rates).Send("slow", amount{3, d.At(9 * time.Second)}) // has taken three seconds
+	d.Input(rates).Send("slow", amount{N: 3, At: d.At(9 * time.Second)}) // has taken three seconds
 	d.Advance(time.Minute)
 
 	if got := d.Output(fees).Map()["slow"]; got != 30 {
@@ -78,5 +66,22 @@ func TestStatusIsTheEventThatOccurredLast(t *testing.T) {
 	sendSwapped(d)
 	if got, _, _ := d.Store(status).Get(t.Context(), "o1"); got != "accepted" {
 		t.Errorf("the status is %q, want accepted", got)
+	}
+}
+
+// Two meters send every 10 s. One uploads 40 s late, within the declared minute. Only a third falls silent.
+func TestLateDeviceFiresNoFalseTimer(t *testing.T) {
+	b := topology.NewStrict(time.Minute)
+	send(silences(b.Stream(in), 30*time.Second))
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.MaxIdle(time.Minute))
+	d.Input(in).Send("broken", amount{At: d.At(0)})
+	for now := time.Duration(0); now < 5*time.Minute; now += 10 * time.Second {
+		d.Input(in).Send("prompt", amount{At: d.At(now)})
+		d.Input(in).Send("late", amount{At: d.At(now - 40*time.Second)})
+		d.Advance(10 * time.Second)
+	}
+	if got := d.Output(out).Map(); len(got) != 1 || got["broken"] == "" {
+		t.Errorf("the alarms are %v, want one for the broken meter", got)
 	}
 }
