@@ -2,6 +2,7 @@ package topologytest
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -31,6 +32,24 @@ type sentRecord struct {
 	topic string
 	entry *entry
 }
+
+// setbacks counts the failures in a row that have taken a task back to the same offsets. It must
+// fetch the records that wait there anew each time, and a slow task would never get to their end.
+type setbacks struct {
+	offsets []int64
+	count   int
+}
+
+const mostSetbacks = 20
+
+func (s *setbacks) note(offsets []int64) {
+	if !slices.Equal(offsets, s.offsets) {
+		*s = setbacks{offsets: offsets}
+	}
+	s.count++
+}
+
+func (s *setbacks) areTooMany() bool { return s.count > mostSetbacks }
 
 func newSpeeds(d *Driver) *speeds {
 	s := &speeds{Rand: rand.New(rand.NewPCG(d.opts.seed, 0)), speed: make(map[*graph.Sub][]int)}
@@ -93,6 +112,9 @@ func (d *Driver) turn(i int) (did bool) {
 		l, pos := d.log(t.Sub.Inputs[in].Full(Application)), t.Inputs().Position(in)
 		if end := l.end(t.Partition); pos < end {
 			to := min(end, pos+1+int64(r.IntN(speed)))
+			if t.setbacks.areTooMany() {
+				to = end
+			}
 			t.Add(in, l.from(t.Partition, pos, to), to, end)
 			did = did || d.graph.IsOrdered // a task may have to fetch much before it can take a record
 		}
@@ -137,18 +159,20 @@ func (d *Driver) abort(t *task) {
 	d.t.Helper()
 	t.sent = nil
 	d.check(t.Rollback())
+	t.setbacks.note(t.Inputs().CommittedOffsets())
 }
 
 // reopen opens a task again. With wipe its disk is empty.
 func (d *Driver) reopen(i int, wipe bool) {
 	d.t.Helper()
 	previous := d.tasks[i]
-	t := &task{disk: previous.disk, commits: previous.commits}
+	t := &task{disk: previous.disk, commits: previous.commits, setbacks: previous.setbacks}
 	if wipe {
 		t.disk = memstore.NewDisk()
 	}
 	if !d.check(d.open(t, previous.Sub, previous.Partition)) {
 		return
 	}
+	t.setbacks.note(t.Inputs().CommittedOffsets())
 	d.tasks[i] = t
 }

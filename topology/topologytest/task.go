@@ -13,9 +13,10 @@ import (
 // task is a task of the engine, with its disk and other things that survive a restart.
 type task struct {
 	local.Task
-	disk    *memstore.Disk
-	commits int
-	sent    []sentRecord // records of the open transaction, with RandomSpeeds
+	disk     *memstore.Disk
+	commits  int
+	sent     []sentRecord // records of the open transaction, with RandomSpeeds
+	setbacks setbacks
 }
 
 // checkpointEvery says how many commits there are per checkpoint. So a crash finds some commits in
