@@ -40,7 +40,7 @@ type Config struct {
 	Notice  func(notice.Notice) // about a likely mistake in the topology
 	Ended   func(Summary)       // all input is processed
 
-	// With Ordered, OlderLine gets the first line processed after a newer one of another topic.
+	// OlderLine gets the first line that is processed after one that a backlog would have after it.
 	OlderLine func(number int)
 }
 
@@ -62,11 +62,12 @@ type session struct {
 	summary  Summary
 	advice   advice
 
-	batch    []*kgo.Record // not sent yet; all of one topic, except in a backlog
-	lastTime time.Time     // of the last line that had one
-	read     map[partition]int64
-	backlog  *backlog    // nil if lines are processed as they come
-	newest   newestLines // nil if OlderLine is not to be called
+	batch      []*kgo.Record // not sent yet; all of one topic, except in a backlog
+	lastTime   time.Time     // of the last line that had one
+	read       map[partition]int64
+	lines      source
+	hasBacklog bool
+	newest     newestLines // nil if OlderLine is not to be called
 }
 
 // showEvery is how long a line or a result waits for others.
@@ -110,11 +111,11 @@ func (s *session) run(outer context.Context) error {
 	}
 	ignoreDelays(host.Of(app))
 	s.advice.watch(host.Of(app), s.graph)
-	if s.readsBacklog() {
-		err = s.writeBacklog(ctx)
-	} else if s.graph.IsOrdered {
+	s.lines.rest = readLines(ctx, s.Input)
+	if s.graph.IsOrdered {
 		s.newest = make(newestLines)
 	}
+	err = s.writeBacklog(ctx)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}
@@ -150,13 +151,13 @@ func (s *session) feed(ctx context.Context, app *kolk.App) error {
 	err := s.await(ctx, func() bool {
 		s.instance = host.Of(app).Instance()
 		// Waiting for a backlog would show its results before the address of the page.
-		return s.instance != nil && (s.backlog != nil || s.hasCaughtUp(ctx))
+		return s.instance != nil && (s.hasBacklog || s.hasCaughtUp(ctx))
 	})
 	if err != nil {
 		return err
 	}
 	s.Started(s.App.Brokers[0], app.Health().URL, s.inputs())
-	lines, tick := s.remainingLines(ctx), time.NewTicker(showEvery)
+	lines, tick := s.lines.all(ctx), time.NewTicker(showEvery)
 	defer tick.Stop()
 	for err == nil {
 		select {

@@ -184,7 +184,7 @@ func (s *session) topic(ctx context.Context, name string) (*text.Topic, error) {
 	if err := s.broker.CreateTopic(name, n, nil); err != nil {
 		return nil, fmt.Errorf("create topic %s: %w", name, err)
 	}
-	if s.backlog != nil { // the application finds it at its start
+	if s.instance == nil { // the application finds it at its start
 		return t, nil
 	}
 	return t, s.await(ctx, func() bool { return s.instance.HasMatched(name) && s.hasCaughtUp(ctx) })

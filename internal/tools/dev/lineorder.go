@@ -14,37 +14,48 @@ import (
 // newestLines has the latest event time of each topic, in ms.
 type newestLines map[string]int64
 
-// add reports whether an earlier line of another topic is newer.
-func (n newestLines) add(topic string, at int64) (isOlder bool) {
+// add reports whether an earlier line of another topic is newer. With isSorted, its own counts too.
+func (n newestLines) add(topic string, at int64, isSorted bool) (isOlder bool) {
 	n[topic] = max(n[topic], at)
 	for other, newest := range n {
-		if other != topic && newest > at {
+		if (other != topic || isSorted) && newest > at {
 			return true
 		}
 	}
 	return false
 }
 
-// checkOrder calls OlderLine for the first line that Ordered may take before an earlier one.
+// checkOrder calls OlderLine for the first line that a backlog may have before an earlier one.
 func (s *session) checkOrder(r *kgo.Record) {
-	// The timestamp of a tombstone may be of another clock than the times of TimedBy.
-	if s.newest == nil || r.Value == nil || s.isLoadedFirst(r.Topic) {
+	if s.newest == nil {
 		return
 	}
 	rec := engine.Record{Key: r.Key, Value: r.Value, Time: cmp.Or(r.Timestamp, time.Now()).UnixMilli()}
 	for _, h := range r.Headers {
 		rec.Headers = append(rec.Headers, engine.Header(h))
 	}
-	t, _ := s.catalog.Topic(r.Topic)
-	at, err := t.EventTime(&rec)
-	if err != nil || at < 0 { // the application reports it
-		return
-	}
-	isOlder := s.newest.add(r.Topic, at)
-	if isOlder {
+	if s.isOlder(s.newest, r.Topic, &rec) {
 		s.newest = nil
 		s.OlderLine(causeOf(r).line)
 	}
+}
+
+// isOlder adds a record to the newest lines, and reports whether it should go before one of them.
+func (s *session) isOlder(newest newestLines, topic string, r *engine.Record) bool {
+	// The timestamp of a tombstone may be of another clock than the times of TimedBy.
+	if r.Value == nil || s.isLoadedFirst(topic) {
+		return false
+	}
+	t, _ := s.catalog.Topic(topic)
+	at, err := t.EventTime(r)
+	if err != nil || at < 0 { // the application reports it
+		return false
+	}
+	anchors := s.graph.Matching(s.App.Application, topic)
+	isSorted := slices.ContainsFunc(s.graph.Inputs(), func(in *graph.Input) bool {
+		return in.Disorder > 0 && (in.Name == topic || slices.Contains(anchors, in))
+	})
+	return newest.add(topic, at, isSorted)
 }
 
 // isLoadedFirst reports whether the rows of a topic may come first, whatever their times.

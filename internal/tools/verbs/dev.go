@@ -43,10 +43,11 @@ long file or a backlog, the results of earlier lines can be missing too, because
 
 The order of lines
 
-Lines are processed in the order of the file, whatever their times. But with --end, unless the builder is
-NewUnordered, dev writes all lines first and reads them as a backlog, as run --until-end would. Event time then decides
-the order across topics, so give each line a time: if times are equal, all rows come before the events. dev reads
-no backlog from a terminal, or if a source has a From that could skip lines.
+Lines are processed in the order of the file. But dev writes all lines first and reads them as a backlog, as
+run --until-end would, if the topology sorts an input and a line is older than an earlier one. With --end it always
+does, unless the topology is of NewUnordered. Event time then decides the order, so give each line a time: if times
+are equal, all rows come before the events. Without --end, the backlog of a pipe has the lines of its first two
+seconds. dev reads no backlog from a terminal, or if a source has a From that could skip lines.
 
 Keys and values as JSON
 
@@ -182,7 +183,7 @@ func (d *devRun) olderLine(number int) {
 	if d.End {
 		remedy = "Sort the lines by time."
 	}
-	d.e.Out.Note("Line %d is older than an earlier line of another topic. Lines are processed as they come, "+
+	d.e.Out.Note("Line %d is older than an earlier line. Lines are processed as they come, "+
 		"so the results may differ from those of a backlog. %s", number, remedy)
 }
 
