@@ -9,15 +9,24 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/topology"
 )
+
+func pricedInLogOrder(b *topology.Builder) {
+	b.Stream(in.InLogOrder()).JoinTable(b.Table("rows", rows.InLogOrder(), few), func(o, p event) string {
+		return fmt.Sprint(o.Kind, " at ", p.N)
+	}).To(out)
+}
 
 func TestRowsThatAreSentAgainHoldNoStreamBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		declare job
 		ages    int // how many dates the rows have
 	}{
-		"many dates":           {strict(directlyPriced), 20},
-		"one date":             {strict(directlyPriced), 1},
+		"many dates":           {strict(pricedInLogOrder), 20},
+		"one date":             {strict(pricedInLogOrder), 1},
+		"sorted":               {strict(directlyPriced), 20},
+		"sorted, one date":     {strict(directlyPriced), 1},
 		"repartitioned orders": {strict(pricedOrders), 20},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +59,7 @@ func TestStatusNamesTheProducerThatProlongsAWait(t *testing.T) {
 		for at := second; at < 15*second; at += 500 * ms {
 			all = append(all, w.price(at-minute, minute))
 		}
-		w.start(kolk.Config{}, strict(directlyPriced))
+		w.start(kolk.Config{}, strict(pricedInLogOrder))
 		go w.sendLagged(all...)
 		for _, at := range []time.Duration{10 * second, 12 * second, 14 * second} {
 			w.until(at)
