@@ -27,6 +27,7 @@
 // The job "ordered" has a join with changing prices and timers that records cancel, each behind a
 // repartition topic. Its results must be those of one log. Under at-least-once, it must only lose
 // no record. "unordered" is the same job with NewUnordered, and shows that the check can fail.
+// In "disorder", sales overtake each other within their partitions, so kolk must sort them.
 //
 // After the faults, two more checks look at the stores. First, the processes that have survived
 // update every row once more. Then they are stopped, and a new process restores all state and

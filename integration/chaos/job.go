@@ -99,8 +99,9 @@ var Jobs = map[string]func(application string, seed uint64) (Job, error){
 	"waits":   newWaits,
 	"wide":    newWide, // count, with a million rows
 
-	"ordered":   newOrdered(true),
-	"unordered": newOrdered(false), // must differ from the batch
+	"ordered":   newOrdered(isInOrder),
+	"disorder":  newOrdered(hasDisorder),
+	"unordered": newOrdered(isUnordered), // must differ from the batch
 }
 
 // NewJob returns a new job.

@@ -22,15 +22,26 @@ import (
 //
 // The input comes in bursts. The records of a burst share topic, key and event time, and each burst
 // is later than the one before. So event times and offsets give the order of the log.
+// With hasDisorder, some bursts of sales are written after later ones.
 type ordered struct {
-	app       string
-	isOrdered bool
-	random    *rand.Rand
-	now       time.Time
-	sent      int64
-	burst     []*kgo.Record // what Next has yet to return
-	log       []logEntry    // the batch
+	app    string
+	mode   orderMode
+	held   []*kgo.Record // a burst that others overtake
+	random *rand.Rand
+	now    time.Time
+	sent   int64
+	burst  []*kgo.Record // what Next has yet to return
+	log    []logEntry    // the batch
 }
+
+// orderMode says how the job is built and fed.
+type orderMode int
+
+const (
+	isUnordered orderMode = iota // NewUnordered
+	isInOrder                    // NewStrict(0)
+	hasDisorder                  // NewStrict(orderedDelay), which sorts both inputs
+)
 
 // sale is the value of a record of the topic "sales". Its key is a till.
 type sale struct {
@@ -54,11 +65,15 @@ const (
 	orderedStep      = 10 * time.Millisecond
 	orderedTimeout   = 40 * orderedStep // so some sales come exactly when their timer is due
 	orderedWeight    = 4                // each burst takes a request, so the job gets this part of the rate
+	// orderedDelay is far longer than a burst is held. It must also outlast each fault that stops the
+	// feeder while the instances go on.
+	orderedDelay = 20 * time.Second
+	orderedHold  = 2 * orderedTimeout // the longest, in event time
 )
 
-func newOrdered(isOrdered bool) func(string, uint64) (Job, error) {
+func newOrdered(mode orderMode) func(string, uint64) (Job, error) {
 	return func(application string, seed uint64) (Job, error) {
-		return &ordered{app: application, isOrdered: isOrdered, random: rand.New(rand.NewPCG(seed, 7)),
+		return &ordered{app: application, mode: mode, random: rand.New(rand.NewPCG(seed, 7)),
 			now: time.Now().Add(-24 * time.Hour).Truncate(time.Second)}, nil
 	}
 }
@@ -86,10 +101,14 @@ func (j *ordered) Outputs() map[string]Output {
 }
 
 func (j *ordered) Internal() []string {
-	return []string{j.topic("by-article-repartition"), j.topic("by-customer-repartition")}
+	all := []string{j.topic("by-article-repartition"), j.topic("by-customer-repartition")}
+	if j.mode == hasDisorder { // the first of those sorts the sales
+		all = append(all, j.topic(j.topic("prices")+"-sorted-repartition"))
+	}
+	return all
 }
 
-func (j *ordered) Tasks(partitions int32) int { return 3 * int(partitions) }
+func (j *ordered) Tasks(partitions int32) int { return (1 + len(j.Internal())) * int(partitions) }
 
 var (
 	openBills  = store.NewKeyValue("bills", serde.String(), serde.Int64(), store.TTL(24*time.Hour))
@@ -140,11 +159,17 @@ func (j *ordered) Topology(m Meter) (*topology.Topology, error) {
 	text, number := serde.String(), serde.Int64()
 	out := func(name string) topology.Topic[string, int64] { return output(j.topic(name), text, number, m, 0) }
 	b := topology.NewUnordered()
-	if j.isOrdered {
+	pricesTopic := topology.NewTopic(j.topic("prices"), text, number)
+	salesTopic := topology.NewTopic(j.topic("sales"), text, serde.Bytes())
+	switch j.mode {
+	case isInOrder:
 		b = topology.NewStrict(0)
+	case hasDisorder:
+		b = topology.NewStrict(orderedDelay)
+		pricesTopic, salesTopic = pricesTopic.TimedByTimestamp(), salesTopic.TimedByTimestamp()
 	}
-	prices := b.Table("prices", topology.NewTopic(j.topic("prices"), text, number), store.TTL(24*time.Hour))
-	sales := b.Stream(topology.NewTopic(j.topic("sales"), text, serde.Bytes())).
+	prices := b.Table("prices", pricesTopic, store.TTL(24*time.Hour))
+	sales := b.Stream(salesTopic).
 		SelectKey(func(_ string, v []byte) string { return named("article", saleOf(v).Article) }).
 		Repartition("by-article").LeftJoinTable(prices, withPrice).
 		SelectKey(func(_ string, v []byte) string { return named("customer", saleOf(v).Customer) }).
@@ -163,12 +188,28 @@ func (j *ordered) First() []*kgo.Record { return nil }
 
 func (j *ordered) Next() *kgo.Record {
 	if len(j.burst) == 0 {
-		j.burst = j.nextBurst()
+		j.burst = j.nextToWrite()
 	}
 	r := j.burst[0]
 	j.burst = j.burst[1:]
 	j.sent++
 	return r
+}
+
+// nextToWrite holds one burst of sales at a time back, if the input has disorder. The prices stay in
+// order, since the last one in the log must be the newest.
+func (j *ordered) nextToWrite() []*kgo.Record {
+	if j.held != nil && (j.random.IntN(30) == 0 || j.now.Sub(j.held[0].Timestamp) >= orderedHold) {
+		burst := j.held
+		j.held = nil
+		return burst
+	}
+	burst := j.nextBurst()
+	if j.mode == hasDisorder && j.held == nil && burst[0].Topic == j.topic("sales") {
+		j.held = burst
+		return j.nextBurst()
+	}
+	return burst
 }
 
 func (j *ordered) nextBurst() []*kgo.Record {

@@ -7,7 +7,12 @@ import (
 
 // Without faults the job must equal its batch.
 func TestOrderedJob(t *testing.T) {
-	b := newBench(t, "ordered")
+	for _, job := range []string{"ordered", "disorder"} {
+		t.Run(job, func(t *testing.T) { compareOrdered(t, newBench(t, job)) })
+	}
+}
+
+func compareOrdered(t *testing.T, b *bench) {
 	for range 3000 {
 		b.send(b.job.Next())
 	}

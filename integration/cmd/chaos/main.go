@@ -51,7 +51,7 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&o.Standbys, "standbys", 1, "of each task")
 	flags.IntVar(&o.Rate, "rate", 2000, "records a second")
 	flags.Float64Var(&o.Overlap, "overlap", 0.33, "share of the faults that do not wait until the group is at rest")
-	jobs := flags.String("job", "count,flights,foreign,pairs,waits,ranks,baskets,ordered", "jobs to run")
+	jobs := flags.String("job", "count,flights,foreign,pairs,waits,ranks,baskets,ordered,disorder", "jobs to run")
 	guarantees := flags.String("guarantee", chaos.ExactlyOnce+","+chaos.AtLeastOnce, "guarantees to run them under")
 	nodes := flags.Int("nodes", 1, "brokers, 1 or 3")
 	link := flags.String("link", "", "delays between instances and brokers, such as 2+10: see package proxy")
