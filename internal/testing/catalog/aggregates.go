@@ -60,6 +60,9 @@ func (s site) grouping() (options []topology.GroupOption) {
 	if s.uses("HotKeys") {
 		options = append(options, topology.HotKeys())
 	}
+	if s.uses(anyOrder) {
+		options = append(options, topology.AnyOrder())
+	}
 	if s.uses("Shared") {
 		options = append(options, topology.Shared(s.id))
 	}

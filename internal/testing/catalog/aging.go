@@ -23,7 +23,8 @@ func DrawRepairable(seed uint64) *Case {
 		d.extend(d.addAny)
 	}
 	d.vary(false)
-	c := &Case{IsStrict: d.isStrict, partitions: d.partitions}
+	d.sortPast()
+	c := &Case{IsStrict: d.isStrict, MaxDelay: d.maxDelay, partitions: d.partitions}
 	c.link(d.choices)
 	w := writer{Case: c, Rand: r}
 	w.write(oneOf(r, oneGoesOn, allGoOn, allGoOn, nothing))

@@ -39,15 +39,22 @@ func (c *Case) HasArrivals() bool { return c.hasArrivals }
 func DrawArriving(seed uint64, hazards Hazards) *Case {
 	d := steered(rand.New(rand.NewPCG(seed, 1)), seed)
 	d.Rand = rand.New(rand.NewPCG(seed, 1<<36))
+	maxIdle := oneOf(d.Rand, time.Second, 2*time.Second, 2*time.Second, 3*time.Second)
+	if d.IntN(4) > 0 {
+		d.maxDelay = maxIdle
+	}
 	d.becomeStrict()
 	d.extend(d.addLiveLookUp)
 	if d.IntN(3) == 0 {
 		d.extend(d.addMergedReader)
 	}
-	d.give(variant{isTimed: d.IntN(3) > 0, isArriving: true, hasWrongDates: hazards.WrongDates})
+	// A date that is ahead by less than MaxAhead would use up the delay of a sorted input.
+	hasWrongDates := hazards.WrongDates && d.maxDelay == 0
+	d.give(variant{isTimed: d.IntN(5) > 0, isArriving: true, hasWrongDates: hasWrongDates})
+	d.addDisorder()
 
 	c := &Case{IsStrict: true, isLive: true, hasArrivals: true, partitions: d.partitions}
-	c.MaxIdle = oneOf(d.Rand, time.Second, 2*time.Second, 2*time.Second, 3*time.Second)
+	c.MaxIdle, c.MaxDelay = maxIdle, d.maxDelay
 	w := arrivalWriter{writer: writer{Case: c, Rand: d.Rand}, Hazards: hazards, bursts: map[int64]*Burst{}}
 	w.longest = c.MaxIdle.Milliseconds() - arrivalMargin
 	c.link(d.choices)
@@ -143,6 +150,10 @@ func (w *arrivalWriter) drawProducer(n *node) producer {
 
 // writePartition draws the records of a partition. density is the part of the steps that have one.
 func (w *arrivalWriter) writePartition(n *node, p int, by producer, density float64) {
+	if n.hasDisorder() {
+		w.writeDisorder(n, p, w.drawTimes(density))
+		return
+	}
 	mayDelete := n.uses("TimedBy") && n.isOnlyLookedUp()
 	times, arrival, hotKey := w.drawTimes(density), int64(liveEpoch), n.hotKey(p)
 	// Nothing tells the task that writes a Repartitioned table whether such a row is of an import.
@@ -164,7 +175,7 @@ func (w *arrivalWriter) writePartition(n *node, p int, by producer, density floa
 		switch {
 		case dice < 2 && mayDelete && i < len(times)-1 && w.TimedDeletes: // see endsWithTimedDelete
 			b.Records[len(b.Records)-1].Value = nil
-		case dice == 2: // it is out of order in its partition, and still within MaxIdle of its time
+		case dice == 2 && w.MaxDelay == 0: // it stays out of order, and is within MaxIdle of its time
 			w.put(b, n, p, w.keyIn(n, p), max(at-n.lagIn, arrival-w.longest))
 		}
 	}

@@ -148,6 +148,9 @@ type Observed struct {
 // ErrMissing says that nothing is wrong, except that results which are due have not come.
 var ErrMissing = errors.New("results are missing")
 
+// LongestWait returns how long a record may wait for others in each task on its way.
+func (c *Case) LongestWait() time.Duration { return max(c.MaxIdle, c.MaxDelay) }
+
 // Oldest returns a time that no input record is older than, in Unix milliseconds.
 func (c *Case) Oldest() int64 {
 	oldest := c.newest

@@ -263,7 +263,8 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 	}
 	mustCome := func(w want) bool { return !w.isOptional && isDue(w.options[0].key, w.due) }
 	m, _ = match(due.events, results, mustCome)
-	hasOrder := n.has(keepsOrder) && !n.parents[0].isRekeyed && !n.mayBeReordered()
+	hasOrder := n.has(keepsOrder) && !n.parents[0].isRekeyed && !n.mayBeReordered() &&
+		(j.log != nil || !n.follows((*node).hasDisorder))
 	resultOf, last := m.resultOf, map[name]int{}
 	for i, w := range due.events {
 		name := w.options[0].name

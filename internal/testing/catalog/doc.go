@@ -32,6 +32,7 @@
 //	wire.go, live.go     records that must change nothing; producers near the wall clock
 //	arrivals.go          producers that linger, retry and lag; what MaxIdle must cover
 //	strict.go, alerts.go cases of NewStrict with one bad input; when their alert must fire
+//	disorder.go          several producers for a partition; where their order may show
 //	log.go, reference.go the merged log, and its results
 //	ordered.go, exact.go the guarantee of NewStrict; the models that know the order
 //	likeness.go          what that comparison excuses

@@ -63,9 +63,14 @@ func Draw(seed uint64) *Case {
 	if seed%9 == 3 {
 		d.extend(func() { d.addOneOf(laterEntries) })
 	}
-	d.vary(hasLoad)
+	maySort := c.IsStrict && hash("sorts", seed)%2 == 0 && !w.sendOld && c.MaxIdle == 0 && c.CloseIdle == 0
+	d.vary(hasLoad || maySort)
 	c.partitions = d.partitions
 	c.isLive = r.IntN(8) == 0 && e != closeIdle
+	if maySort && !c.isLive {
+		d.sortPast()
+		c.MaxDelay = d.maxDelay
+	}
 	if c.link(d.choices); e == closeIdle && c.slack > day { // no history waits for days of the wall clock
 		c.CloseIdle, e = 0, oneGoesOn
 	}

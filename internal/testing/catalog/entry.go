@@ -139,6 +139,7 @@ type site struct {
 	*node
 	b          *topology.Builder
 	partitions int
+	isSorted   bool // its input is, so that the reference does not depend on how kolk sorts
 	hooks      Hooks
 	timeOf     func(string, int64) time.Time
 	made       []any // by node
@@ -192,7 +193,7 @@ func (s site) windowVia() topology.Topic[inWindow, int64] {
 // Build declares the topology.
 func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	s := site{b: topology.NewUnordered(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
-	s.timeOf = c.timeOf
+	s.timeOf, s.isSorted = c.timeOf, c.log != nil
 	if c.IsStrict && !hooks.WithoutOrder {
 		s.b = topology.NewStrict(c.MaxDelay)
 	}

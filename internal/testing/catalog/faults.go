@@ -76,9 +76,9 @@ func (c *Case) exactLikeness(n *node, ref *reference) likeness {
 	j := &judge{Case: c}
 	like := j.likenessInOrder(n, ref)
 	if like == unlike && n.out.isTable() && j.endsWithSameRows(n, ref) {
-		return sameRows
+		like = sameRows
 	}
-	return like
+	return min(like, n.likenessInAnyOrder())
 }
 
 // endsWithSameRows reports whether the order of a node's records changes only its updates, and not

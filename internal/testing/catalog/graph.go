@@ -3,6 +3,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -10,14 +11,17 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// subOf returns the sub-topology that reads the topic of a source by its name, or nil.
+// subOf returns the sub-topology that reads the topic of a source by its name, or its sorting
+// topic. It returns nil if there is none.
 func (c *Case) subOf(source *node) *subTopology {
 	top, err := c.Build(Hooks{})
 	if err != nil {
 		return nil
 	}
+	usersName := func(in *graph.Input) string { return cmp.Or(in.Sorts, in).Name }
+	reads := func(in *graph.Input) bool { return in.SortedBy == nil && usersName(in) == source.input() }
 	for _, sub := range graph.GraphOf(top).Subs {
-		if !slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool { return in.Name == source.input() }) {
+		if !slices.ContainsFunc(sub.Inputs, reads) {
 			continue
 		}
 		found := &subTopology{needsCounts: sub.Stateful() || len(sub.Copartitioned) > 0}
@@ -25,8 +29,8 @@ func (c *Case) subOf(source *node) *subTopology {
 			found.hasChangelog = found.hasChangelog || d.Source == ""
 		}
 		for _, in := range sub.Inputs {
-			if !in.Repartition || in.Partitions != 0 {
-				found.fixedInputs = append(found.fixedInputs, in.Name)
+			if !in.Repartition || in.Partitions != 0 || in.Sorts != nil {
+				found.fixedInputs = append(found.fixedInputs, usersName(in))
 			}
 		}
 		return found
@@ -63,7 +67,7 @@ func (c *Case) harmfulExceptionsOf(top *topology.Topology) *reference {
 func unsortedOutputs(top *topology.Topology) map[string]bool {
 	closesCycle := map[*graph.Node]bool{}
 	for _, in := range graph.GraphOf(top).Inputs() {
-		closesCycle[in.Node] = in.Repartition && !in.IsSorted
+		closesCycle[in.Node] = in.ClosesCycle()
 	}
 	return outputsBehind(top, func(n *graph.Node) bool { return closesCycle[n] })
 }

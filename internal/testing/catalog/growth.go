@@ -72,8 +72,9 @@ type subTopology struct {
 // Growing returns a case with the operators of c and new input, during which a topic grows. It has
 // no MaxIdle or CloseIdle, because the growth may delay a burst.
 func (c *Case) Growing(r *rand.Rand) *Case {
-	d := &drawing{Rand: r, partitions: oneOf(r, 2, 2, 2, 3, 4), choices: c.draft().choices, isStrict: c.IsStrict}
-	g := &Case{IsStrict: c.IsStrict, partitions: d.partitions, isLive: c.isLive}
+	d := &drawing{Rand: r, partitions: oneOf(r, 2, 2, 2, 3, 4), choices: c.draft().choices}
+	d.isStrict, d.maxDelay = c.IsStrict, c.MaxDelay
+	g := &Case{IsStrict: c.IsStrict, MaxDelay: c.MaxDelay, partitions: d.partitions, isLive: c.isLive}
 	for i := range d.choices {
 		d.choices[i].isWide = true // so that each partition has keys, whatever the count
 	}

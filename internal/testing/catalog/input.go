@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math/bits"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -92,6 +93,9 @@ func (w *writer) goOn(e ending) {
 		chosen = oneOf(w.Rand, w.nodes...)
 	}
 	partition := w.IntN(chosen.width)
+	if w.MaxDelay > 0 {
+		w.floor = w.end
+	}
 	w.eachPartition(func(n *node, p int) {
 		if e == allGoOn || n == chosen && p == partition {
 			w.append(&b, n, p, w.end+n.lagIn+grid, 1+w.IntN(3))
@@ -134,8 +138,19 @@ func (w *writer) append(b *Burst, n *node, p int, at int64, count int) {
 			x := oneOf(w.Rand, near...)
 			key, at, t = string(x.Key), x.Time, x.Time
 		}
+		if w.MaxDelay > 0 {
+			t = w.pastDisorder(n, p, t)
+		}
+		if w.releasesInPauses() {
+			t = max(t, w.floor+1)
+		}
 		w.put(b, n, p, key, t)
 	}
+}
+
+// releasesInPauses reports whether an InOrder may have sent all that it held before the next burst.
+func (w *writer) releasesInPauses() bool {
+	return w.IsStrict && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.name == "Stream.InOrder" })
 }
 
 func (w *writer) keyIn(n *node, p int) string {

@@ -19,7 +19,7 @@ const (
 
 // likeness has all that the oracle excuses with NewStrict.
 func (j *judge) likeness(n *node, ref *reference) likeness {
-	like := j.likenessInOrder(n, ref)
+	like := min(j.likenessInOrder(n, ref), n.likenessInAnyOrder())
 	switch {
 	case like == unlike || !j.getsSlowRecords(n):
 		return like

@@ -12,8 +12,9 @@ import (
 type logged struct {
 	Record
 	source *node
-	place  int64 // the largest time of its partition so far; always if it is read before all others
+	place  int64 // its time, or the largest of its partition so far; always if it is read first
 	burst  int
+	index  int // in the order of writing
 }
 
 // merged returns the log of an application that has found the bursts up to backlog at its start.
@@ -22,8 +23,8 @@ func (c *Case) merged(backlog int) (log []logged) {
 	c.eachRecord(func(n *node, burst int, r Record) {
 		at := &newest[n.first+int(r.Partition)]
 		*at = max(*at, r.Time)
-		x := logged{r, n, *at, burst}
-		if c.IsWatched() { // it promises the results of a batch that is sorted by event time
+		x := logged{r, n, *at, burst, len(log)}
+		if c.MaxDelay > 0 { // it promises the results of a batch that is sorted by event time
 			x.place = r.Time
 		}
 		if burst <= backlog && (n.uses("LoadFirst") || n.out == aGlobal) {
@@ -36,7 +37,7 @@ func (c *Case) merged(backlog int) (log []logged) {
 		return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(ranks[a.source], ranks[b.source]),
 			cmp.Compare(a.Partition, b.Partition))
 	})
-	return log
+	return withoutOvertakenRows(log)
 }
 
 // ranks orders the sources for records of the same place: those of rows that a join looks up come
@@ -101,7 +102,7 @@ func (c *Case) asOneLog(backlog int) *Case {
 		one.Bursts[burst].Records = append(one.Bursts[burst].Records, x.Record)
 	}
 	one.derive()
-	if c.IsWatched() { // its log is sorted, so no record is old
+	if c.MaxDelay > 0 { // its log is sorted, so no record is old
 		return one
 	}
 	one.old = c.old // rows that are read first make no record old

@@ -227,7 +227,8 @@ func (c *Case) followKeys(n *node) {
 		n.keepsTimes = n.keepsTimes && p.keepsTimes && !p.has(hasClock|bounded|shifts) && !p.isHot && !p.out.isTable()
 		n.isRekeyed = n.isRekeyed || p.isRekeyed && !crosses
 		n.isHot = n.isHot || p.isHot && !p.out.isWritable()
-		n.isOrdered = n.isOrdered && (!crosses || c.partitions == 1) && (p.out.isWritable() || p.isOrdered)
+		keepsOrder := !crosses || c.partitions == 1 && (c.log != nil || !n.follows((*node).hasDisorder))
+		n.isOrdered = n.isOrdered && keepsOrder && (p.out.isWritable() || p.isOrdered)
 		if len(n.leaders()) == 1 && !crosses && !p.has(holds) && (!p.has(delays) || p.name == "Stream.LookUpAsync") {
 			n.root = p.root
 		}
@@ -246,6 +247,10 @@ func (n *node) followLag() {
 	}
 	if n.isSource() && (n.out != aVersioned || !slices.ContainsFunc(n.children, readsPlainly)) {
 		n.lagIn = n.span
+	}
+	// In the other half the disorder may exceed the graces, and still no record must be late.
+	if n.hasDisorder() && n.chance("covered", 2) {
+		n.lagIn = max(n.lagIn, n.disorder)
 	}
 	n.lag, n.grace = n.lagIn, n.lagIn+n.spare
 	switch {
@@ -362,7 +367,7 @@ func (c *Case) derive() {
 	c.surveyInput()
 	c.findMoved()
 	c.deriveTimes()
-	c.Patience = time.Duration(2+holders(c.nodes)) * (10*time.Second + max(c.MaxIdle, 0))
+	c.Patience = time.Duration(2+holders(c.nodes)) * (10*time.Second + c.LongestWait())
 	if c.closesAll {
 		c.CloseIdle = time.Minute
 		for _, b := range c.Bursts {

@@ -75,7 +75,9 @@ func (b *batch) keepLast(records []rec, isOrdered bool) {
 
 func inOrder(b *batch) {
 	for _, r := range b.records(0) {
-		b.expect(exactly(r).at(r.time + b.grace))
+		w := exactly(r).at(r.time + b.grace)
+		w.isEarlyToo = b.IsStrict // it then waits no longer by the wall clock
+		b.expect(w)
 	}
 	b.check = func(seen []rec) error {
 		for _, group := range byName(seen) {

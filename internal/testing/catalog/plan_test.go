@@ -36,6 +36,10 @@ func TestPlanNamesWhatFaultsCannotCompare(t *testing.T) {
 			if !n.isTapped || c.exactLikeness(n, ref) != unlike {
 				continue
 			}
+			// Of a count, or with AnyOrder, only the last values are promised.
+			if n.follows((*node).showsAnyUpdates) {
+				continue
+			}
 			keptOut++
 			// The graph leads a Final or a join past an OnCommit, so this goes by the program too.
 			if !n.follows(func(m *node) bool { return named[m.output()] }) {

@@ -34,8 +34,28 @@ func (c *Case) referenceFor(backlog int) *reference {
 		one := c.asOneLog(backlog)
 		c.references[backlog] = one.runReference()
 		c.exceptBeyondHistory(one, c.references[backlog])
+		c.exceptLastReleases(len(one.log), c.references[backlog])
 	}
 	return c.references[backlog]
+}
+
+// exceptLastReleases leaves to the end of the input what an InOrder has released after the last of
+// so many records, if an operator upstream holds results. It waits for that operator's watermark,
+// which the records of all keys move in the reference, and those of one task in an application.
+func (c *Case) exceptLastReleases(records int, ref *reference) {
+	waitsForHolder := func(m *node) bool { return m.name == "Stream.InOrder" && m.isBehind }
+	for _, n := range c.nodes {
+		if c.partitions == 1 || c.CloseIdle > 0 || !n.follows(waitsForHolder) {
+			continue
+		}
+		for _, results := range [][]result{ref.results[n.output()], ref.results[n.via()]} {
+			for i := range results {
+				if results[i].step > records {
+					results[i].burst = -1
+				}
+			}
+		}
+	}
 }
 
 // referenceWithoutEnd returns the reference of an application whose input does not end.

@@ -41,7 +41,8 @@ func (d *drawing) pastService() *Case {
 	d.isStrict = hasTable || d.IntN(2) == 0
 	d.extend(func() { d.addService(true, hasTable, oneOf(d.Rand, "Stream.GroupBy", "Stream.GroupByKey")) })
 	d.vary(false)
-	c := &Case{IsStrict: d.isStrict, isService: true, partitions: d.partitions}
+	d.sortPast()
+	c := &Case{IsStrict: d.isStrict, MaxDelay: d.maxDelay, isService: true, partitions: d.partitions}
 	c.link(d.choices)
 	w := writer{Case: c, Rand: d.Rand}
 	w.write(oneOf(d.Rand, oneGoesOn, allGoOn, allGoOn, nothing))
@@ -67,6 +68,7 @@ func (d *drawing) liveService() *Case {
 		}
 	})
 	d.tryEach(func(c *choice) { c.isVaried = true })
+	d.addDisorder()
 	c.link(d.choices)
 	w := arrivalWriter{writer: writer{Case: c, Rand: d.Rand}, Hazards: Hazards{Delays: true}, bursts: map[int64]*Burst{}}
 	w.longest = c.MaxIdle.Milliseconds() - arrivalMargin
@@ -127,7 +129,7 @@ func (w *arrivalWriter) writeService() {
 					times = append(times, liveEpoch+i*step+oneOf[int64](w.Rand, 0, 0, 1, grid))
 				}
 			}
-			w.writeInOrder(n, p, times, by, slowness{})
+			w.writeTimes(n, p, times, by, slowness{})
 		}
 	}
 	w.finish()

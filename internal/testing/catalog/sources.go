@@ -63,6 +63,12 @@ func (s site) source() topology.Topic[string, int64] {
 	if s.uses("TimedBy") {
 		t = t.TimedBy(s.timeOf)
 	}
+	if s.uses(timedByTimestamp) {
+		t = t.TimedByTimestamp()
+	}
+	if s.uses(inLogOrder) || s.isSorted {
+		t = t.InLogOrder()
+	}
 	if s.uses("LoadFirst") {
 		t = t.LoadFirst()
 	}
@@ -109,4 +115,7 @@ func read(b *batch) {
 		b.anyRows = true // it also sends the updates that only change its history
 	}
 	b.keepLast(records, true)
+	if b.out == aTable && b.hasDisorder() && b.log == nil {
+		b.anyEvents = true // it may skip a row that a later offset has overtaken
+	}
 }

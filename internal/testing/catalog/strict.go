@@ -9,8 +9,8 @@ import (
 )
 
 // This file draws cases of topology.NewStrict. Their records have moments of arrival, as in
-// arrivals.go. All producers keep to the declared delay and write each partition in order, except
-// for at most one bad input. alerts.go has the verdict.
+// arrivals.go. All producers keep to the declared delay, except for at most one bad input.
+// alerts.go has the verdict.
 
 // BadInput is a way in which the producer of a topic breaks what NewStrict assumes.
 type BadInput string
@@ -53,6 +53,7 @@ func (d *drawing) strictCase(resumes bool) *Case {
 	if hasDefaultGrace {
 		d.tryEach(func(c *choice) { c.defaultGrace = delay.Milliseconds() + strictMaxAhead })
 	}
+	d.addDisorder()
 
 	c := &Case{MaxDelay: delay, MaxIdle: delay, IsStrict: true, isWatched: true, isLive: true, hasArrivals: true}
 	c.partitions = d.partitions
@@ -103,7 +104,7 @@ func strictDrawing(r *rand.Rand, seed uint64, delay time.Duration, bad BadInput)
 // makeStrict gives the nodes the variant of a strict case, and one source the bad input.
 func (d *drawing) makeStrict(bad BadInput) {
 	// Without TimedBy, the Kafka timestamp is as wrong as the date.
-	v := variant{isTimed: d.IntN(3) > 0 || bad == WrongClock, isArriving: true, isWatched: true}
+	v := variant{isTimed: d.IntN(5) > 0 || bad == WrongClock, isArriving: true, isWatched: true}
 	var sources []int
 	for i, c := range d.choices {
 		d.choices[i].variant = v
@@ -139,7 +140,7 @@ func (w *arrivalWriter) writeStrict(resumes bool) {
 			if resumes && w.IntN(3) > 0 {
 				times = append(times, liveEpoch+resumesAfter+w.Int64N(4)*grid)
 			}
-			w.writeInOrder(n, p, times, by, slow)
+			w.writeTimes(n, p, times, by, slow)
 		}
 	}
 	w.finish()
@@ -170,8 +171,12 @@ func (w *arrivalWriter) drawSlowness(n *node) slowness {
 	return oneOf(w.Rand, all...)
 }
 
-// writeInOrder draws the records of a partition. Only slow ones are overtaken by others.
-func (w *arrivalWriter) writeInOrder(n *node, p int, times []int64, by producer, slow slowness) {
+// writeTimes draws the records of a partition. Without disorder, only slow ones are overtaken.
+func (w *arrivalWriter) writeTimes(n *node, p int, times []int64, by producer, slow slowness) {
+	if n.hasDisorder() {
+		w.writeDisorder(n, p, times)
+		return
+	}
 	arrival := int64(liveEpoch)
 	for _, at := range times {
 		key := oneOf(w.Rand, n.hotKey(p), w.keyIn(n, p))
@@ -189,12 +194,12 @@ func (w *arrivalWriter) writeInOrder(n *node, p int, times []int64, by producer,
 }
 
 // lagsInPartitions returns, for each record that follows a later one in its partition, how far it
-// is behind.
+// is behind. It leaves out the disorder that the delay covers.
 func (c *Case) lagsInPartitions() (lags []time.Duration) {
 	var newest [64]int64
 	c.eachRecord(func(n *node, _ int, r Record) {
 		at := &newest[n.first+int(r.Partition)]
-		if r.Time < *at {
+		if r.Time < *at && !n.hasDisorder() {
 			lags = append(lags, ms(*at-r.Time))
 		}
 		*at = max(*at, r.Time)

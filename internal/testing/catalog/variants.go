@@ -20,6 +20,7 @@ type variant struct {
 	isWatched    bool     // see Case.IsWatched
 	defaultGrace int64    // that of NewStrict, if the node may leave its grace period out; else 0
 	badInput     BadInput // of a source
+	disorder     int64    // the delay of NewStrict, if the node may have the options of disorder.go; else 0
 }
 
 func (v variant) keys() []string {
@@ -121,7 +122,9 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 	if n.isSource() && n.out != aGlobal {
 		// A table whose stream has TimedBy needs one of these.
 		offer("LoadFirst", n.isTimed && mayLoadFirst && !n.chance("TimedBy", 4), 0)
-		offer("TimedBy", n.isTimed && !n.uses("LoadFirst"), 0)
+		if n.isTimed && !n.uses("LoadFirst") {
+			n.chooseTiming(offer)
+		}
 	}
 	offer(string(n.badInput), n.badInput != "", 0)
 	offer("default grace", n.defaultGrace > 0 && (n.has(makesWindow) || n.makesPairs()), 0)
@@ -136,8 +139,9 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 		if n.isWatched { // all that is dropped would be a second kind of bad input
 			return
 		}
-		offer("MaxAhead", n.isTimed && n.chance("future", 3), 0)
-		offer("filtered future", n.isTimed && !n.uses("MaxAhead") && !n.has(viaTopic) && n.onlyFeedsTopics(), 0)
+		offer("MaxAhead", n.uses("TimedBy") && n.chance("future", 3), 0)
+		mayFilter := n.uses("TimedBy") && !n.uses("MaxAhead") && !n.has(viaTopic)
+		offer("filtered future", mayFilter && n.onlyFeedsTopics(), 0)
 		mayBeWrong := n.isTimed && n.hasWrongDates && !n.meetsClock() && !n.feedsJoinedTable()
 		offer("wrong dates", mayBeWrong && !n.chance("right dates", 3), 0)
 	case "Builder.Table":
@@ -146,8 +150,10 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 		offer("short history", n.chance("history", 2), 0)
 	case "Stream.SelectKey":
 		offer("through structs", n.chance("structs", 4), viaTopic)
+	case "Stream.GroupBy", "Stream.GroupByKey":
+		offer(anyOrder, n.disorder > 0 && n.feedsOnlyFunctions() && n.chance(anyOrder, 3), 0)
 	case "Grouped.Aggregate":
-		offer("does not commute", !n.expires, 0)
+		offer("does not commute", !n.expires && !n.parents[0].uses(anyOrder), 0)
 	case "Stream.Sequence":
 		offer("three steps", n.uses("Overlap") && !n.uses("ThenNot"), 0)
 	case "Stream.ProcessValues":

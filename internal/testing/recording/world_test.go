@@ -78,7 +78,8 @@ func newWorld(t *testing.T, c *catalog.Case, seed uint64, p *tape) *world {
 	w.group = local.Group{App: app, Graph: w.graph, Count: w.partitions, Offsets: make(map[local.Partition]local.Offset),
 		End: func(p local.Partition) int64 { return int64(len(w.logs[p])) }}
 	tasks := func(s *graph.Sub) int32 { return s.Tasks(app, w.counts) }
-	w.group.Surveyor = progress.Surveyor{Plan: progress.New(w.graph, tasks), MaxAhead: w.maxAhead()}
+	_, maxAhead := w.graph.Strict.Resolve(0, c.MaxAhead)
+	w.group.Surveyor = progress.Surveyor{Plan: progress.New(w.graph, tasks), MaxAhead: maxAhead.Milliseconds()}
 	for _, table := range w.graph.Globals {
 		w.globals[table.Store.Name], err = global.Open(context.Background(), table, state.Env{Backend: memstore.New()})
 		check(t, err)
@@ -107,11 +108,6 @@ func (w *world) countPartitions() {
 }
 
 func (w *world) partitions(topic string) int32 { return max(w.counts[topic], 1) }
-
-func (w *world) maxAhead() int64 {
-	_, ahead := w.graph.Strict.Resolve(0, w.c.MaxAhead)
-	return ahead.Milliseconds()
-}
 
 func (w *world) sendDropsToDeadLetters() {
 	rule := graph.DropRule{Policy: w.policy, Reasons: append([]string{"no_row", "closed"}, graph.Lossy...)}
@@ -148,9 +144,10 @@ func (w *world) refuses(topic string, value []byte) bool {
 }
 
 func (w *world) env(t *task) engine.Env {
+	maxIdle, maxAhead := w.graph.Strict.Resolve(w.c.MaxIdle, w.c.MaxAhead)
 	return engine.Env{App: app, Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: t,
 		Partitions: w.partitions, Wall: func() int64 { return w.wall }, TransactionalID: app, Globals: w.globals,
-		MaxIdle: w.c.MaxIdle.Milliseconds(), MaxAhead: w.maxAhead(), CloseIdle: w.c.CloseIdle.Milliseconds(),
+		MaxIdle: maxIdle.Milliseconds(), MaxAhead: maxAhead.Milliseconds(), CloseIdle: w.c.CloseIdle.Milliseconds(),
 		OnDecode: w.policy, OnProcess: w.policy, OnProduce: w.policy,
 		Yield:        func(items int, _ bool) bool { return items >= 3 }, // so commits fall between steps
 		Delay:        func(end func()) { w.calls = append(w.calls, end) },

@@ -159,7 +159,7 @@ func (s *run) timing() *catalog.Timing {
 	if !s.IsVirtual || s.wasReset.Load() || s.times.bursts() < len(s.Case.Bursts) {
 		return nil
 	}
-	perStage := cmp.Or(s.Settings.CommitEvery, 100*ms) + max(s.Case.MaxIdle, 0)
+	perStage := cmp.Or(s.Settings.CommitEvery, 100*ms) + s.Case.LongestWait()
 	if s.Settings.LongIntervals {
 		perStage += 900 * ms
 	}
