@@ -37,6 +37,7 @@ func openKeyValue[K comparable, V any](d *state.Decl, env state.Env, key, value 
 func (s *keyValue[K, V]) Get(key K) (V, bool) {
 	name := s.keys.encode(key)
 	value, cell, at, ok := s.rows.Last(name)
+	s.rows.Note(name, at, ok, state.Reads)
 	ok = ok && !s.rows.Gone(at)
 	return s.values.get(name, value, cell, ok), ok
 }
@@ -63,6 +64,7 @@ func (s *keyValue[K, V]) put(key K, value V, at int64) {
 	name := s.keys.encode(key)
 	b := s.values.prepare(name, value)
 	s.rows.NoteWrite()
+	s.rows.NoteBlind(name)
 	s.rows.Blind(&e, name)
 	s.values.put(&e, value, b, at)
 }
@@ -71,6 +73,7 @@ func (s *keyValue[K, V]) put(key K, value V, at int64) {
 func (s *keyValue[K, V]) Delete(key K) {
 	name := s.keys.encode(key)
 	s.rows.NoteWrite()
+	s.rows.NoteBlind(name)
 	s.rows.Set(name, nil, s.rows.Env().Now())
 }
 
@@ -79,12 +82,15 @@ func (s *keyValue[K, V]) Update(key K, f func(old V, ok bool) (V, bool)) {
 	var e rows.Entry
 	name := s.keys.encode(key)
 	value, cell, at, ok := s.rows.Open(&e, name)
+	s.rows.Note(name, at, ok, state.Reads)
 	ok = ok && !s.rows.Gone(at)
 	if v, keep := f(s.values.get(e.Name(), value, cell, ok), ok); keep {
 		s.rows.NoteWrite()
+		s.rows.NoteBlind(e.Name())
 		s.values.put(&e, v, s.values.prepare(e.Name(), v), s.rows.Env().Now())
 	} else if _, _, _, has := s.rows.Read(&e); has {
 		s.rows.NoteWrite()
+		s.rows.NoteBlind(e.Name())
 		s.rows.Write(&e, nil, s.rows.Env().Now())
 	}
 }
@@ -94,6 +100,7 @@ func (s *keyValue[K, V]) Update(key K, f func(old V, ok bool) (V, bool)) {
 func (s *keyValue[K, V]) Lookup(key K) (v V, at int64, ok bool) {
 	name := s.keys.encode(key)
 	value, cell, at, ok := s.rows.Last(name)
+	s.rows.Note(name, at, ok, state.Reads)
 	if !ok || s.rows.Gone(at) && !s.rows.IsShown(name) {
 		return v, 0, false
 	}
@@ -104,6 +111,7 @@ func (s *keyValue[K, V]) Lookup(key K) (v V, at int64, ok bool) {
 func (s *keyValue[K, V]) Last(key K) (V, int64, bool) {
 	name := s.keys.encode(key)
 	value, cell, at, ok := s.rows.Last(name)
+	s.rows.Note(name, at, ok, state.Reads)
 	return s.values.get(name, value, cell, ok), at, ok
 }
 
@@ -118,6 +126,7 @@ func (s *keyValue[K, V]) Modify(key K, f func(old V, at int64, ok bool) (V, int6
 	var e rows.Entry
 	name := s.keys.encode(key)
 	value, cell, at, ok := s.rows.Renew(&e, name)
+	s.rows.Note(e.Name(), at, ok, state.Reads|state.Writes)
 	s.values.modify(&e, value, cell, at, ok, f)
 }
 

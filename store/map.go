@@ -56,7 +56,8 @@ func openMap[K, E comparable, V any](d *state.Decl, env state.Env, key, value *c
 // Get returns the value of an element, and whether there is one.
 func (m *Map[K, E, V]) Get(key K, element E) (value V, ok bool) {
 	name := m.names.of(key, m.elements.encode(element))
-	b, _, ok := m.rows.Get(name)
+	b, at, ok := m.rows.Get(name)
+	m.rows.Note(name, at, ok, state.Reads)
 	if ok {
 		value = m.values.decode(name, b)
 	}

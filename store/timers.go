@@ -66,7 +66,9 @@ func (t *Timers[K]) Set(key K, name string, at time.Time) {
 // Get returns when a timer is due, and whether there is one. A timer is gone when its function is
 // called.
 func (t *Timers[K]) Get(key K, name string) (time.Time, bool) {
-	at, _, ok := t.rows.When(t.names.of(key, []byte(name)))
+	row := t.names.of(key, []byte(name))
+	t.rows.NoteTimer(row, state.Reads)
+	at, _, ok := t.rows.When(row)
 	if !ok {
 		return time.Time{}, false
 	}

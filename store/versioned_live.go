@@ -70,6 +70,7 @@ func (s *versioned[K, V]) Delete(key K, at time.Time) {
 func (s *versioned[K, V]) Latest(key K) (V, int64, bool) {
 	name := s.keys.encode(key)
 	value, from, ok := s.rows.Latest(name)
+	s.rows.Memory().Note(name, from, ok, state.Reads)
 	return s.values.get(name, value, rows.NoCell, ok), from, ok
 }
 
@@ -77,6 +78,7 @@ func (s *versioned[K, V]) Latest(key K) (V, int64, bool) {
 func (s *versioned[K, V]) At(key K, at int64) (v V, from int64, ok bool) {
 	name := s.keys.encode(key)
 	value, from, _, ok := s.rows.At(name, at)
+	s.rows.Memory().Note(name, state.Unwritten, false, state.Reads) // later versions do not matter
 	if !ok {
 		return v, 0, false
 	}
@@ -95,5 +97,6 @@ func (s *versioned[K, V]) Write(key K, value V, has bool, at int64) (old V, had 
 	}
 	was, _, _, had := s.rows.At(name, at)
 	old = s.values.get(name, was, rows.NoCell, had)
+	s.rows.Memory().Note(name, state.Unwritten, false, state.Writes)
 	return old, had, s.rows.Write(name, b, at)
 }

@@ -40,6 +40,7 @@ func (b *Builder) planSorting() {
 	for _, p := range subs {
 		for _, n := range p.nodes {
 			n.run.MayCommute = n.folds && !x.goesByClock(n)
+			n.run.Minds = n.minds()
 			if n.kind == source {
 				n.sorting = x.sortingOf(n)
 			}
@@ -183,10 +184,19 @@ func (x *orderNeeds) dependsOnOrder(n *node, reached []*node) bool {
 		return slices.ContainsFunc(reached, func(m *node) bool { return slices.ContainsFunc(n.lookups, m.changes) })
 	case n.run.LooksUpRows:
 		return !n.joinsGlobal()
-	case n.run.IsProcessor, n.op == opSequence, n.op == opDeduplicate, n.op == opToTable:
-		return true
 	}
-	return n.folds && !n.run.Commutes || x.goesByClock(n)
+	return n.minds() == graph.MindsTurn || x.goesByClock(n)
+}
+
+// minds returns what a late record can miss in the state of n.
+func (n *node) minds() graph.Minding {
+	switch {
+	case n.run.IsProcessor, n.op == opSequence, n.op == opDeduplicate, n.op == opToTable, n.folds && !n.run.Commutes:
+		return graph.MindsTurn
+	case n.expires() && n.op != opTableSource: // the log decides the rows of a Table
+		return graph.MindsExpiry
+	}
+	return 0
 }
 
 // goesByClock reports whether the state of n depends on order through time, whatever its function.

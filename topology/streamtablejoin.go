@@ -34,7 +34,7 @@ func (s Stream[K, V]) JoinTable[V2, R any](t Table[K, V2], f func(V, V2) R, opts
 		return Stream[K, R]{}
 	}
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		lookup := operator.Viewed(w.task, out.run, t.t.lookup(w))
+		lookup := t.t.lookup(w)
 		return operator.JoinTable(w.task, out.run, lookup, nil, f, out.receive(w))
 	})
 	return Stream[K, R]{withNewValues(s.s, out)}
@@ -52,7 +52,7 @@ func (s Stream[K, V]) LeftJoinTable[V2, R any](t Table[K, V2], f func(V, *V2) R,
 	}
 	out.nullKeys = true
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		lookup := operator.Viewed(w.task, out.run, t.t.lookup(w))
+		lookup := t.t.lookup(w)
 		return operator.LeftJoinTable(w.task, out.run, lookup, nil, f, out.receive(w))
 	})
 	return Stream[K, R]{withNewValues(s.s, out)}

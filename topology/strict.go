@@ -62,16 +62,19 @@ import (
 // In these cases event time can make a result wrong without the alert. docs/limits.md has examples
 // of the likely ones.
 //
-//   - A partition is out of order, and an operator depends on its order. Windows allow for that.
-//     Put InOrder before a processor, a pattern or ToTable, and join tables with JoinAsOf.
-//     JoinTable fires the alert only for a record that finds a newer row from another input.
+//   - A record exceeds maxDelay by less than half a second, or is less than that out of order in a
+//     topic that is not sorted.
+//   - A record is further out of order, but kolk has forgotten what it missed: a delete, an expiry, a
+//     timer, or a record that left no state. A task remembers those for about 2,000 recent keys of
+//     each store, and not over a restart.
+//   - Such a record matters only to a periodic timer, to a processor's ranges, fields or stores of
+//     windows, to MaxLength, to the time of a distinct count, or to intermediate updates. Or it reaches
+//     its operator by way of an asynchronous call, or through a repartition topic behind an operator
+//     that holds records back. Or it reaches a session or a join of streams that has an OnDrop for
+//     late or expired records.
+//   - AnyOrder or HotKeys is declared for a function that depends on order.
+//   - The last row of a key in the log of a Table wins, even if it is older than the one before.
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.
-//   - A record is slower than maxDelay, and only timers, TTLs, patterns, Deduplicate, ToTable,
-//     MaxLength, the time of a distinct count, intermediate updates or functions of yours depend on
-//     its order. kolk does not remember that a timer has fired or that an entry has expired.
-//   - A record exceeds maxDelay by less than half a second, or a row exceeds it by less than the
-//     wait of JoinTableWithin. Or a slow record reaches a session or a join of streams that has an
-//     OnDrop for late or expired records.
 //   - A producer's clock is ahead by less than MaxAhead.
 //   - A wrong date has already passed when its record is read, and kolk cannot recognize it: the
 //     Kafka timestamp is just as wrong, or none of the next hundred records has a plausible time.

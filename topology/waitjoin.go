@@ -93,7 +93,7 @@ func joinWithin[K comparable, V, V2, R any](
 	build := func(w *wiring) sides {
 		x, ok := w.built[rows].(sides)
 		if !ok {
-			in, lookup, next := bindWaiting[K, V](w, rows), operator.Viewed(w.task, out.run, t.t.lookup(w)), out.receive(w)
+			in, lookup, next := bindWaiting[K, V](w, rows), t.t.lookup(w), out.receive(w)
 			var err error
 			x.records, x.updates, err = operator.JoinWithin(w.task, out.run, in, options(w), lookup, forTask(), next)
 			w.fail(err)

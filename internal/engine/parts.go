@@ -47,8 +47,8 @@ func (t *Task) openParts() error {
 		RoomForBookmarks: func(input int) int { return t.meta(input).RoomForBookmarks() },
 		Yield:            func(items int, isResumed bool) bool { return e.Yield != nil && e.Yield(items, isResumed) }})
 	t.readers.Open(readers.Config{Sub: t.Sub, Partition: t.Partition, Topics: t.inputs, Queues: t.queues,
-		Current: &t.current, Carried: &t.carried, Drops: &t.drops, Clocks: &t.clocks, App: e.App, Log: e.Log,
-		Plan: e.Plan, SkipRecords: e.SkipRecords, MaxIdle: e.MaxIdle, MaxAhead: e.MaxAhead, Leeway: e.Leeway,
+		Current: &t.current, Carried: &t.carried, Drops: &t.drops, Stores: &t.stores, Clocks: &t.clocks, App: e.App,
+		Log: e.Log, Plan: e.Plan, SkipRecords: e.SkipRecords, MaxIdle: e.MaxIdle, MaxAhead: e.MaxAhead, Leeway: e.Leeway,
 		Wall: e.Wall, Partitions: e.Partitions, CheckGrowth: e.CheckGrowth})
 	return nil
 }

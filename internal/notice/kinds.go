@@ -143,13 +143,11 @@ var (
 	// The event time of an input is in January 1970, as if seconds were taken for milliseconds.
 	// Subject: `unit of event time of orders/3`
 	TimeUnit = defineRisk("time-unit", Info)
-	// With `Ordered`, records have reached Kafka after later ones were processed. The notice names
-	// a `MaxIdle` that would have covered them, and ends five minutes after the last one. With
-	// `NewStrict`, only records count that can have changed a join or a session, and for a partition
-	// that is out of order the notice advises `JoinAsOf`. With `New`, less than a minute of disorder
-	// has the severity `info` and fires no alert. The same holds if kolk has only guessed the time of
-	// a tombstone. An import of records that are older than those already processed gives the notice
-	// too.
+	// A record has come out of order, and has met what a later event had done: the state, a timer or
+	// the TTL of its key, or a join. Either it was slower than the delay, or its topic is taken in
+	// Kafka's order. An import of old records gives the notice too. It names the setting that would
+	// have sorted the records, and ends five minutes after the last one. If kolk has only guessed the
+	// time of a tombstone, it has the severity `info` and fires no alert.
 	// Subject: `order of input orders/3`, `tombstones of input prices/3`
 	// See: alerts.md#kolkwrongresults
 	OutOfOrder = defineWrong("out-of-order", Warning)

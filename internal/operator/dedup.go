@@ -35,7 +35,8 @@ func Deduplicate[K comparable, V any, ID comparable](
 	}
 	// Ids from before floor are forgotten, even if a longer horizon would include them.
 	floor := t.Carried().OperatorClock(name + ":floor")
-	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Clocks().Time(name, timeSuffix), input: -1}
+	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Clocks().Time(name, timeSuffix), input: -1,
+		overtaken: t.Drops().Node(n).Overtaken()}
 	t.Clocks().AddItem(clocks.Item{Node: n, Time: d.clock})
 	noKeys, late, duplicates := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Late)),
 		t.Drops().Of(n, string(processor.Duplicate))
@@ -75,11 +76,12 @@ func Deduplicate[K comparable, V any, ID comparable](
 
 // dedup is the state of Deduplicate in one task.
 type dedup[ID comparable] struct {
-	rows    *ids[ID]
-	horizon int64
-	width   int64 // length of a cell
-	clock   *clocks.Clock
-	value   []byte // buffer
+	rows      *ids[ID]
+	horizon   int64
+	width     int64 // length of a cell
+	clock     *clocks.Clock
+	value     []byte // buffer
+	overtaken *int64 // counts the records that are dropped for a later one
 
 	// input and offset name the input record being processed. count is the number of records that
 	// have come here because of it.
@@ -105,7 +107,10 @@ func (d *dedup[ID]) markOf(r *engine.Rec) mark {
 func (d *dedup[ID]) isDuplicate(id ID, at int64, m mark) bool {
 	cell := at - at%d.width
 	d.rows.seek(id)
-	if _, value, ok := d.rows.set.Find(cell); ok {
+	if first, value, ok := d.rows.set.Find(cell); ok {
+		if first > at {
+			*d.overtaken++
+		}
 		// Without transactions, the entry can survive a crash in which the record's output is lost.
 		// So the record that the entry names passes again.
 		return m == mark{} || d.rows.mark(value) != m
@@ -117,6 +122,7 @@ func (d *dedup[ID]) isDuplicate(id ID, at int64, m mark) bool {
 	}
 	if later := span.Add(cell, d.width); later <= d.clock.Received() {
 		if first, _, ok := d.rows.set.Find(later); ok && first <= span.Add(at, d.horizon) {
+			*d.overtaken++
 			return true
 		}
 	}

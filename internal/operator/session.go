@@ -91,7 +91,7 @@ func AggregateSessions[K comparable, V, A any](
 			admitted = s.Rows.Put(m.key, m.start, m.end, m.sum)
 		}
 	})
-	recordsIn := t.Drops().Node(n).OwnRecordsIn()
+	recordsIn, overtaken := t.Drops().Node(n).OwnRecordsIn(), t.Drops().Node(n).Overtaken()
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++
 		if r.NullKey {
@@ -113,6 +113,9 @@ func AggregateSessions[K comparable, V, A any](
 		}
 		if near > 0 && len(m.found) == 0 {
 			cut.Miss(r)
+		}
+		if m.end > at {
+			*overtaken++
 		}
 		same := Change[A]{} // the old value of the session with the same start and end, if there is one
 		for i := range m.found {

@@ -15,21 +15,6 @@ import (
 // and the row counts as deleted.
 type Lookup[K comparable, V any] func(r *engine.Rec, k K) (v V, at int64, ok, done bool)
 
-// Viewed returns the lookup for the records of a join.
-func Viewed[K comparable, V any](t *engine.Context, join *graph.Node, lookup Lookup[K, V]) Lookup[K, V] {
-	if !join.CountsNewerRows {
-		return lookup
-	}
-	newer := t.Drops().Node(join).NewerRows()
-	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
-		v, at, ok, done := lookup(r, k)
-		if ok && at > r.Time {
-			*newer++
-		}
-		return v, at, ok, done
-	}
-}
-
 // Stored returns the Lookup of a stored table. ttl is that of its rows in ms, or 0. A record may be
 // ahead of stream time, and does not find a row that has expired at its own time.
 //
@@ -89,6 +74,10 @@ func Table[K comparable, V any](
 ) SourceReceive[K, V] {
 	isNull, noKeys := IsNull[V](), t.Drops().Of(n, string(processor.NullKey))
 	update, recordsIn := rowUpdater(rows), t.Drops().Node(n).OwnRecordsIn()
+	var noteKey func(hash uint64)
+	if rows == nil && IsExact[K]() { // the hash of other keys would cost an allocation
+		noteKey = t.Readers().WatchKeys(n)
+	}
 	return func(r *engine.Rec, k K, v V, null bool) {
 		*recordsIn++
 		if r.NullKey {
@@ -99,6 +88,8 @@ func Table[K comparable, V any](
 		if rows != nil {
 			t.Current().SetNode(n)
 			c.Old, c.HasOld, _ = update(k, c.New, c.HasNew, r.Time)
+		} else if noteKey != nil {
+			noteKey(hashOfKey(k, true))
 		}
 		next(r, k, c)
 	}

@@ -98,6 +98,7 @@ type windowStep[K comparable, V, A any] struct {
 
 	watch       *ValueWatch // all windows of a record share its value; may be nil
 	fingerprint uint64
+	overtaken   *int64 // see drops.Node.Overtaken
 
 	key   K
 	value V
@@ -112,9 +113,9 @@ type windowStep[K comparable, V, A any] struct {
 	seedStart int64
 }
 
-func newWindowStep[K comparable, V, A any](fold Fold[K, V, A], old bool) *windowStep[K, V, A] {
+func newWindowStep[K comparable, V, A any](fold Fold[K, V, A], old bool, overtaken *int64) *windowStep[K, V, A] {
 	return &windowStep[K, V, A]{fold: fold, old: old, isMutable: !deep.IsShareable(reflect.TypeFor[A]()),
-		isNull: IsNull[A]()}
+		isNull: IsNull[A](), overtaken: overtaken}
 }
 
 // start returns the initial aggregate.
@@ -139,7 +140,10 @@ func (s *windowStep[K, V, A]) update(previous A, previousAt int64, ok bool) (A, 
 	s.at = s.time
 	switch {
 	case ok:
-		s.at = max(s.time, previousAt)
+		if previousAt > s.time {
+			s.at = previousAt
+			*s.overtaken++
+		}
 		if s.old && !s.isMutable {
 			s.c.Old, s.c.HasOld = previous, true
 		}
@@ -260,8 +264,8 @@ func newWindowUpdate[K comparable, V, A any](
 	t := w.task
 	kept := keep(t, n, w.Rows, w.Spec.Kind() == span.Sliding)
 	u := &windowUpdate[K, V, A]{
-		windowStep: newWindowStep(fold, w.Old), w: w, node: n, late: t.Drops().Of(n, string(processor.Late)),
-		expired: t.Drops().Of(n, string(processor.Expired)), kept: kept,
+		windowStep: newWindowStep(fold, w.Old, t.Drops().Node(n).Overtaken()), w: w, node: n,
+		late: t.Drops().Of(n, string(processor.Late)), expired: t.Drops().Of(n, string(processor.Expired)), kept: kept,
 	}
 	w.folding = &u.windowStart
 	modify := u.windowStep.update

@@ -83,8 +83,8 @@ func TestAnOperatorIsCountedOnce(t *testing.T) {
 	n := g.Node(g.operator)
 	g.Of(g.operator, "late")
 	equal(t, "at first", n.Stats(), Stats{})
-	*n.OwnRecordsIn(), *n.Successes(), *n.NewerRows() = 3, 2, 1
+	*n.OwnRecordsIn(), *n.Successes(), *n.Overtaken() = 3, 2, 1
 	equal(t, "the count of its caller", n.RecordsIn(), nil)
-	equal(t, "counts", []int64{n.Taken(), *n.Successes(), *n.NewerRows()}, []int64{3, 2, 1})
+	equal(t, "counts", []int64{n.Taken(), *n.Successes(), *n.Overtaken()}, []int64{3, 2, 1})
 	equal(t, "stats", n.Stats(), Stats{IsCounted: true})
 }

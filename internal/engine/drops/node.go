@@ -14,7 +14,7 @@ type Node struct {
 	countsItself bool // the operator does
 	successes    int64
 	hasSuccesses bool
-	newerRows    int64
+	overtaken    int64
 	deadLetters  int64
 }
 
@@ -52,9 +52,9 @@ func (n *Node) Successes() *int64 {
 	return &n.successes
 }
 
-// NewerRows returns the count of a join's records that have found a row which is newer than they
-// are.
-func (n *Node) NewerRows() *int64 { return &n.newerRows }
+// Overtaken returns the count that rises when a record meets, at the node, what a later event of its
+// key has done there. Only the rise during a record that is out of order means anything.
+func (n *Node) Overtaken() *int64 { return &n.overtaken }
 
 // Taken returns how many records the node has taken in. A node that nothing counts has taken in
 // what its parents have. For a source, the queues of its inputs know the number.

@@ -3,12 +3,13 @@ package graph
 import (
 	"maps"
 	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Deadline is a node whose results can change, without any drop, if a record of an input comes
-// late. Sums have none, because order does not matter to them. Fixed windows have none, because
-// they drop what is too late. Timers and TTLs have none, because nothing remembers that a timer has
-// fired or that an entry has expired.
+// late. Counts without a TTL have none, because order does not matter to them. Nor does the end of a
+// fixed window make one, because what is too late for it is dropped.
 type Deadline struct {
 	Node *Node
 	Kind DeadlineKind
@@ -20,6 +21,11 @@ type Deadline struct {
 	// IsImmediate is set if a record that does not reach Node while it is being processed never will,
 	// because an operator such as Filter or Deduplicate has removed it.
 	IsImmediate bool
+	// NeedsProof is set if a record misses the deadline only if Node says so: see drops.Node.Overtaken.
+	// Otherwise that is presumed of a record which is slower than the delay, whatever its key.
+	NeedsProof bool
+	// Sorter is an InOrder that the records pass on their way to Node, or nil.
+	Sorter *Node
 	// AsOf says how to write a RecordAtJoin with JoinAsOf.
 	AsOf string
 }
@@ -35,6 +41,18 @@ const (
 	RowAtJoin
 	// AfterGrace is for a record whose match or session may be gone: see Windows.MissesSilently.
 	AfterGrace
+	// InTurn is for a record at a node that minds the order of each key's records: see Minding.
+	InTurn
+)
+
+// Minding says what changes the results of a node with state, apart from joins, if a record is late.
+type Minding uint8
+
+const (
+	// MindsExpiry is for a node whose entries have a TTL, and that otherwise takes any order.
+	MindsExpiry Minding = iota + 1
+	// MindsTurn is for a node that minds any later record, timer or expiry of the same key.
+	MindsTurn
 )
 
 // Windows describes the windows of an aggregation, or of one side of a join of streams.
@@ -114,7 +132,39 @@ func (f *Flow) findJoinDeadlines(x lookUp) {
 	for in := range local(f.allowances(holdsRows, f.senders(x.node)...)) {
 		if others := sourcesBeside(in, tables); len(others) > 0 {
 			in.Deadlines = append(in.Deadlines, Deadline{Node: x.node, Kind: RecordAtJoin, Others: others,
-				IsImmediate: f.reachesAtOnce(in, x.node), AsOf: x.adviseAsOf()})
+				IsImmediate: f.reachesAtOnce(in, x.node), NeedsProof: f.seesNewerRows(in, x), AsOf: x.adviseAsOf()})
+		}
+	}
+}
+
+// seesNewerRows reports whether the store of a join shows, while a record of an input is being
+// processed, that its row has changed since the record's time.
+func (f *Flow) seesNewerRows(in *Input, x lookUp) bool {
+	n := x.node
+	holds := func(m *Node) bool { return m.Holds != HoldsNothing }
+	hasPlainRows := len(n.Lookups) == 1 && f.StoreOf(x.writers[0]).Layout.Form == state.ByKey
+	return n.LooksUpRows && hasPlainRows && len(n.Buffers) == 0 && f.reachesAtOnce(in, n) &&
+		!slices.ContainsFunc(x.table, holds)
+}
+
+// findTurnDeadlines gives the inputs of a task the deadlines of its nodes that mind their order.
+func (f *Flow) findTurnDeadlines() {
+	for _, n := range f.Nodes {
+		if n.Minds == 0 {
+			continue
+		}
+		upstream := n.Upstream()
+		for _, in := range f.inputsAmong(upstream) {
+			// The records of such a topic come out of turn although every producer is punctual.
+			if in.IsHeldUpstream() || in.ClosesCycle() {
+				continue
+			}
+			d := Deadline{Node: n, Kind: InTurn, NeedsProof: true}
+			isOnTheWay := func(m *Node) bool { return m.Sorts() && slices.Contains(m.Upstream(), in.Node) }
+			if i := slices.IndexFunc(upstream, isOnTheWay); i >= 0 {
+				d.Sorter = upstream[i]
+			}
+			in.Deadlines = append(in.Deadlines, d)
 		}
 	}
 }

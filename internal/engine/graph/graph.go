@@ -187,11 +187,11 @@ type Node struct {
 	OnDrop []DropRule
 	// ExpectsNoDrops is set in a topology of NewStrict: see IsUnexpected.
 	ExpectsNoDrops bool
-	// CountsNewerRows is set for a JoinTable of such a topology: see drops.Node.NewerRows.
-	CountsNewerRows bool
 	// NeedsOrder is set if the node is in Sorting.NeededBy of an input. MayCommute is set if
 	// topology.AnyOrder would end that.
 	NeedsOrder, MayCommute bool
+	// Minds is set also behind an InOrder, which a record may be too late for.
+	Minds Minding
 	// Stores are the names of the stores that a user's processor may open.
 	Stores []string
 	// Globals are the names of the global tables that the node reads.

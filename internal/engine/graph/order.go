@@ -116,6 +116,7 @@ func (g *Graph) PlanOrder() {
 			f.findJoinDeadlines(x)
 		}
 		f.findGraceDeadlines()
+		f.findTurnDeadlines()
 		g.dropRereadDeadlines(f)
 	}
 	f.findOrigins()

@@ -40,8 +40,6 @@ func (g *Graph) MakeStrict(s *Strict) {
 	for _, sub := range g.Subs {
 		for _, n := range sub.Nodes {
 			n.ExpectsNoDrops = true
-			// JoinTableWithin is meant to find rows that come after their records.
-			n.CountsNewerRows = n.LooksUpRows && !n.JoinsAsOf && !n.GetsUpdates
 		}
 	}
 	for _, in := range g.Inputs() {

@@ -8,11 +8,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
-// A record that takes longer than MaxIdle to reach Kafka shows in one of two ways. Either the task
-// has passed its place, or it is further behind its own partition than MaxIdle. This file finds out
-// whether such a record can have changed a result: see graph.Deadline. It knows no keys, so a row
-// of any key counts. A record that is less far behind its partition can find a newer row too, but
-// that counts only if the join confirms it.
+// A record is out of order if the task has passed its place, or if it is behind its own partition
+// and was not sorted. This file finds the deadlines that such a record may miss: see graph.Deadline.
+// It knows no keys, so package readers asks the operators whether the record has missed them.
 
 // ReplayHeader has the ID of the letter in a replayed record.
 const ReplayHeader = "kolk.replay"
@@ -29,7 +27,7 @@ type Overdue struct {
 	// NeededIdle is a MaxIdle that would have covered them all, in ms; 0 if all have kept to it.
 	NeededIdle int64
 	// Lag is by how many ms they were out of order within their own partition, if that was the cause.
-	// No wait of the task would have sorted those.
+	// It is 0 for a topic that Build sorts.
 	Lag int64
 }
 
@@ -42,7 +40,14 @@ type lateness struct {
 	reached       int64 // by the task, or by its own partition
 	lag           int64 // see Overdue
 	isWithinDelay bool  // it is only out of order in its partition, by no more than MaxIdle
-	missed        []*graph.Deadline
+	misses        []Miss
+}
+
+// Miss is a deadline that a record may miss.
+type Miss struct {
+	*graph.Deadline
+	// IsPresumed is set if the record needs only to reach the node: see graph.Deadline.NeedsProof.
+	IsPresumed bool
 }
 
 // latenessOf reports whether a head comes after a later record. passed is the time that the task
@@ -63,12 +68,13 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 	wasPassedUpstream := s.Flags&order.Inexact != 0 && !q.in.IsHeldUpstream()
 	wasPassed := isOvertaken || place < passed || wasPassedUpstream
 	lag := place - at
-	if s.Flags&order.Straggler != 0 && lag > 0 { // its place is a delay before that of its partition
+	isStraggler := s.Flags&order.Straggler != 0
+	if isStraggler && lag > 0 { // its place is a delay before that of its partition
 		lag += qs.config.MaxIdle
 	}
 	isUnsorted := lag > qs.config.MaxIdle && !wasPassedUpstream
 	l = lateness{at: at, reached: max(passed, place), isWithinDelay: !wasPassed && !isUnsorted}
-	if isUnsorted || l.isWithinDelay {
+	if (isUnsorted || l.isWithinDelay) && !isStraggler {
 		l.lag = lag
 	}
 	provenDelay := l.reached - at
@@ -87,29 +93,23 @@ func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
 	if !isLate || isReplayed(&q.recs[q.head]) { // dlq replay has its own warning
 		return
 	}
-	l.missed = qs.late.missed
+	l.misses = qs.late.misses
 	for i := range q.in.Deadlines {
 		d := &q.in.Deadlines[i]
-		canBeConfirmed := d.Kind == graph.RecordAtJoin && d.Node.CountsNewerRows
-		if l.isWithinDelay && !canBeConfirmed {
-			continue
-		}
-		if qs.misses(d, l.at, l.reached-l.at) {
-			l.missed = append(l.missed, d)
+		isTooLate := qs.isTooLate(d, l.at, l.reached-l.at)
+		isPresumed := isTooLate && !d.NeedsProof && !l.isWithinDelay
+		// A join that has a row does not wait for another, so a row can miss it within its allowance.
+		if isPresumed || isTooLate && d.Kind != graph.AfterGrace || d.Kind == graph.RowAtJoin {
+			l.misses = append(l.misses, Miss{d, isPresumed})
 		}
 	}
 	qs.late = l
 }
 
-// Missed returns the deadlines that the record of the last Take misses, if it reaches their nodes.
-// Nearly always, there is none.
-func (qs *Queues) Missed() []*graph.Deadline { return qs.late.missed }
+// Misses returns those of the record of the last Take. Nearly always, there is none.
+func (qs *Queues) Misses() []Miss { return qs.late.misses }
 
-// KeptToDelay reports whether that record is only out of order in its partition, by no more than
-// MaxIdle.
-func (qs *Queues) KeptToDelay() bool { return qs.late.isWithinDelay }
-
-// CountOverdue says that the record has missed a deadline from Missed. Call it before Pop.
+// CountOverdue says that the record has missed a deadline from Misses. Call it before Pop.
 func (qs *Queues) CountOverdue(input int, d *graph.Deadline) {
 	x, l := &qs.all[input].overdue, &qs.late
 	x.Records++
@@ -119,8 +119,8 @@ func (qs *Queues) CountOverdue(input int, d *graph.Deadline) {
 	}
 }
 
-// misses reports whether a record of some time, which is so many ms behind, has missed a deadline.
-func (qs *Queues) misses(d *graph.Deadline, at, behind int64) bool {
+// isTooLate reports whether a record of some time, which is so many ms behind, is past a deadline.
+func (qs *Queues) isTooLate(d *graph.Deadline, at, behind int64) bool {
 	switch d.Kind {
 	case graph.RecordAtJoin:
 		return qs.newestOf(d.Others) > at

@@ -1,17 +1,12 @@
 package input
 
 import (
-	"time"
-
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
 // The topics do not say when a record has reached them. So an Ordered task notes where it has
 // deviated from the order of the log, which a replay would keep.
-
-// NotableDisorder is far more than live producers usually differ.
-const NotableDisorder = time.Minute
 
 // takenPlaces has the places that were taken since the last Rollback.
 type takenPlaces struct {
@@ -24,9 +19,6 @@ func noPlaces() takenPlaces { return takenPlaces{latest: order.Beginning} }
 // disorder counts the records of an input that came too late. It outlives a Rollback.
 type disorder struct {
 	behind     int64 // see OutOfOrder
-	farBehind  int64 // see FarOutOfOrder
-	mostBehind int64 // see MostOutOfOrder
-	neededIdle int64 // see NeededMaxIdle
 	guessed    int64 // see MostGuessed
 	overdue    Overdue
 	restoredTo int64 // see noteRestore; else 0
@@ -36,7 +28,7 @@ type disorder struct {
 // and the result of Take.
 func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	taken, s := &qs.taken, q.headStamp()
-	qs.late.missed = qs.late.missed[:0]
+	qs.late.misses = qs.late.misses[:0]
 	if q.time.HasOtherClock && q.in.HasRows && !q.in.Repartition && s.Time >= 0 {
 		q.guessed = max(q.guessed, q.time.At-s.Time)
 	}
@@ -66,11 +58,6 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	// A record dated ahead takes the last, maybe old, place of its partition. It is not slow.
 	isDatedAhead := !q.time.HasOtherClock && q.time.At > s.Time && (!q.in.Repartition || q.time.At >= passed)
 	mayBeSlow := !mayBeOfClock && !isDatedAhead && s.Time >= 0
-	// The topology writes such a topic itself, so no MaxIdle would make its records come in time.
-	isReread := !q.in.Repartition && q.in.Delay != graph.NoDelay
-	if mayBeSlow && !isReread && s.Time < passed {
-		q.neededIdle = max(q.neededIdle, qs.idleToCover(s.Time, passed, qs.waits.waited))
-	}
 	if mayBeSlow && len(q.in.Deadlines) > 0 {
 		qs.checkDeadlines(q, passed, isOvertaken)
 	}
@@ -79,10 +66,6 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	}
 	if s.Time < taken.latest {
 		q.behind++
-		q.mostBehind = max(q.mostBehind, taken.latest-s.Time)
-		if taken.latest-s.Time >= NotableDisorder.Milliseconds() {
-			q.farBehind++
-		}
 	}
 	// Once its time has come, a replay gives a record of the future a later place.
 	isUntrusted := !q.in.Repartition && isDatedAhead
@@ -103,25 +86,15 @@ func (qs *Queues) idleToCover(late, passed, waited int64) int64 {
 	return max(needed, wall-late-waited)
 }
 
-// NeededMaxIdle returns a MaxIdle, in ms, that would have covered all records of an input which a
-// later record or a nudge has passed; 0 if there was none.
-func (qs *Queues) NeededMaxIdle(input int) int64 { return qs.all[input].neededIdle }
-
 // OutOfOrder returns how many records of an input an Ordered task has taken after later ones since
 // it was opened, because they had not reached Kafka then.
 func (qs *Queues) OutOfOrder(input int) int64 { return qs.all[input].behind }
 
-// FarOutOfOrder returns how many records of OutOfOrder were behind by at least NotableDisorder.
-func (qs *Queues) FarOutOfOrder(input int) int64 { return qs.all[input].farBehind }
-
 // ForgetDisorder forgets how late the records of an input were. Their counts stay.
 func (qs *Queues) ForgetDisorder(input int) {
 	q := &qs.all[input]
-	q.mostBehind, q.neededIdle, q.overdue = 0, 0, Overdue{Records: q.overdue.Records}
+	q.overdue = Overdue{Records: q.overdue.Records}
 }
-
-// MostOutOfOrder returns how far the records of OutOfOrder were behind at most, in milliseconds.
-func (qs *Queues) MostOutOfOrder(input int) int64 { return qs.all[input].mostBehind }
 
 // MostGuessed returns by how many ms a tombstone of a joined table has gone before its Kafka
 // timestamp, at most: see tombstone.go of package order.

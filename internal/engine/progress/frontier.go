@@ -237,13 +237,6 @@ func (p *Plan) SortedTopics(s *graph.Sub, app string) (names []string) {
 	return names
 }
 
-// FeedsOrder reports whether the records of an input reach an operator that depends on their order.
-func (p *Plan) FeedsOrder(in *graph.Input) bool {
-	return slices.ContainsFunc(p.flow.Downstream(nil, in.Node), func(n *graph.Node) bool {
-		return n.Order != graph.AnyOrder
-	})
-}
-
 // Writers returns the number of tasks that write a topic; 0 if that is not known.
 func (p *Plan) Writers(in *graph.Input) int {
 	if !p.Races() {

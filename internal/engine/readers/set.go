@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/engine/stores"
 )
 
 // Reader is the typed side of an input. It decodes records and passes them to the operators.
@@ -43,6 +44,7 @@ type Config struct {
 	Current *current.Record
 	Carried *carried.Facts
 	Drops   *drops.Counters
+	Stores  *stores.Set
 	Clocks  *clocks.Clocks
 
 	// The rest are the fields of engine.Config.
@@ -61,6 +63,8 @@ type Set struct {
 	env             Config
 	sources         []source
 	partitionChecks []*keycheck.PartitionCheck
+	watches         map[string]*storeWatch // by store
+	suspicions      []suspicion
 
 	isDecoding    bool // a reader is decoding a record; the record has changed nothing yet
 	hasOtherClock bool // see NoteOtherClock
@@ -83,12 +87,16 @@ func (t *Set) Open(c Config) {
 		}
 		t.partitionChecks = append(t.partitionChecks, check)
 	}
+	t.watchStores()
 }
 
 // ForgetOperators is called before the operators are built.
 func (t *Set) ForgetOperators() {
 	for i := range t.sources {
 		t.sources[i].reader = nil
+	}
+	for _, w := range t.watches {
+		w.forget()
 	}
 }
 

@@ -26,9 +26,9 @@ func (t *Set) Take(i int) {
 
 // Process passes the current record to the operators, and removes it from the queue of its input.
 func (t *Set) Process(i int) {
-	var suspicions []suspicion
-	if len(t.env.Queues.Missed()) > 0 {
-		suspicions = t.suspicions()
+	isSuspicious := len(t.env.Queues.Misses()) > 0
+	if isSuspicious {
+		t.suspect()
 	}
 	headers, rec := t.env.Queues.Head(i).Headers, t.env.Current.Rec()
 	isReplayed := len(headers) > 0 && headers[len(headers)-1].Key == current.ReentryHeader
@@ -39,8 +39,8 @@ func (t *Set) Process(i int) {
 		t.sources[i].reader.Process(rec)
 	}
 	rec.Erasure = nil // what is due now does not follow from it
-	if len(suspicions) > 0 {
-		t.countOverdue(i, suspicions)
+	if isSuspicious {
+		t.countOverdue(i)
 	}
 	t.popHead(i)
 }

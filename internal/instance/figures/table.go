@@ -101,7 +101,7 @@ var table = []metric{
 			v.eachInput(func(in report.Input, p string) { v.set(float64(in.OutOfOrder), in.Topic, p) })
 		}, "topic", "partition"),
 	counter("kolk_input_overdue_records_total",
-		"Records that met a join or a session out of order, mostly by taking longer than MaxIdle. Not with NewUnordered.",
+		"Records whose disorder may have changed a result. They give the notice out-of-order.",
 		func(v *view) {
 			v.eachInput(func(in report.Input, p string) {
 				if in.Overdue >= 0 {

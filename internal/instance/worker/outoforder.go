@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -30,22 +29,17 @@ func (e *lastEvent) expire(count int64) bool {
 	return true
 }
 
-// outOfOrderNotices returns the notices for the inputs whose records came too late for Ordered.
+// outOfOrderNotices returns the notices for the inputs whose order has changed results.
 func (t *Task) outOfOrderNotices() (all []notice.Notice) {
-	// A program of topology.NewUnordered has declared no delay, so any disorder may be right or wrong.
-	describe, count := t.describeDisorder, t.Inputs().FarOutOfOrder
-	if t.worker.env.Cluster.Graph.Strict != nil {
-		describe, count = t.describeOverdue, func(i int) int64 { return t.Inputs().Overdue(i).Records }
-	}
 	if t.lastDisorder == nil {
 		t.lastDisorder = make([]lastEvent, len(t.sub.Inputs))
 	}
 	for _, i := range t.inputs {
-		hasExpired := t.lastDisorder[i].expire(count(i))
+		hasExpired := t.lastDisorder[i].expire(t.Inputs().Overdue(i).Records)
 		if hasExpired {
 			t.Inputs().ForgetDisorder(i)
 		}
-		all = append(all, describe(i), t.describeGuess(i))
+		all = append(all, t.describeOverdue(i), t.describeGuess(i))
 	}
 	return slices.DeleteFunc(all, func(n notice.Notice) bool { return n.Problem == "" })
 }
@@ -55,72 +49,93 @@ func (t *Task) inputNotice(aspect string, i int) notice.Notice {
 	return notice.Notice{Kind: notice.OutOfOrder, Task: t.id(), Subject: aspect + " of input " + t.partitionName(i)}
 }
 
-// describeDisorder has a problem if the task has passed a record of an input that state depends on.
-func (t *Task) describeDisorder(i int) notice.Notice {
-	n := t.inputNotice("order", i)
-	needed := t.Inputs().NeededMaxIdle(i)
-	if needed == 0 {
+// describeOverdue has a problem if a record of an input has missed a deadline.
+func (t *Task) describeOverdue(i int) notice.Notice {
+	n, x, env := t.inputNotice("order", i), t.Inputs().Overdue(i), t.worker.env
+	if x.Deadline == nil {
 		return n
 	}
-	n.Remedy = fmt.Sprintf("set Config.MaxIdle to at least %v, which would have covered these records", roundUp(needed))
-	behind := time.Duration(t.Inputs().MostOutOfOrder(i)) * time.Millisecond
-	switch {
-	case behind >= input.NotableDisorder && len(t.sub.Stores) > 0:
-		n.Problem = fmt.Sprintf("records have reached Kafka up to %v behind those already processed, "+
-			"so their results may differ from a batch", behind.Truncate(time.Second))
-		n.Remedy = "pause the application while you import old records; for a slow producer, " + n.Remedy
-	case t.Env().Plan.FeedsOrder(t.sub.Inputs[i]):
-		n.Problem = "records have reached Kafka after their turn, so their results may differ from a batch"
-		n.IsSlight = true
+	d, origins := x.Deadline, t.sub.Inputs[i].Origins()
+	unsorted := inLogOrder(env.Cluster.Graph, origins)
+	isOfPartition := x.Lag > 0 && unsorted != nil
+	cause := fmt.Sprintf("have taken up to %v to reach Kafka, and not the declared %v", roundUp(x.NeededIdle),
+		max(env.MaxIdle, 0))
+	if isOfPartition {
+		cause = fmt.Sprintf("are out of order within their partition by up to %v", roundUp(x.Lag))
+	}
+	n.Node = d.Node.Name
+	n.Problem = fmt.Sprintf("records of %s %s, so %s", strings.Join(origins, " or "), cause, effectOf(d))
+	switch needed := roundUp(max(x.NeededIdle, x.Lag)); {
+	case d.Kind == graph.AfterGrace:
+		n.Remedy = fmt.Sprintf("give the operator a Grace of at least %v; an OnDrop for late records ends this check", needed)
+	case d.Sorter != nil:
+		n.Remedy = fmt.Sprintf("raise the wait of %s to at least %v", report.OperatorName(d.Sorter), needed)
+	case isOfPartition:
+		n.Remedy = howToSort(unsorted, d, roundUp(x.Lag), env.Cluster.Graph.Strict.MaxDelay)
+	default:
+		setting := "the argument of NewStrict"
+		if env.MaxIdle != env.Cluster.Graph.Strict.MaxDelay {
+			setting = "Config.MaxIdle and " + setting
+		}
+		n.Remedy = fmt.Sprintf("raise %s to at least %v, which would have been enough; if no producer is that slow, "+
+			"look for one whose clock is ahead, or for old records that were imported or sent again", setting, needed)
+	}
+	if d.Kind == graph.InTurn && d.Node.MayCommute {
+		n.Remedy = "if its function gives the same result in any order, as a sum does, give the grouping the option " +
+			"topology.AnyOrder(); otherwise " + n.Remedy
 	}
 	return n
 }
 
-// describeOverdue has a problem if a record of an input has missed a deadline.
-func (t *Task) describeOverdue(i int) notice.Notice {
-	n := t.inputNotice("order", i)
-	x, env := t.Inputs().Overdue(i), t.worker.env
-	if x.Deadline == nil {
-		return n
+// inLogOrder returns the first of some users' topics that is taken in Kafka's order, or nil.
+func inLogOrder(g *graph.Graph, names []string) *graph.Input {
+	for _, in := range g.Inputs() {
+		if in.LogOrder != 0 && slices.Contains(names, in.Origins()[0]) {
+			return in
+		}
 	}
-	operator, origins := report.OperatorName(x.Deadline.Node), strings.Join(t.sub.Inputs[i].Origins(), " or ")
-	var effect, toSort string
-	switch lag := roundUp(x.Lag); x.Deadline.Kind {
-	case graph.RecordAtJoin:
-		effect = "so they may have found newer rows at " + operator
-		toSort = fmt.Sprintf("use JoinAsOf, with a history of at least %v: %s", lag, x.Deadline.AsOf)
-	case graph.RowAtJoin:
-		effect = "so " + operator + " may have joined later records without them"
-		toSort = fmt.Sprintf("use JoinAsOf with a WaitFor of at least %v", lag)
-	case graph.AfterGrace:
-		effect = "so they may have missed their match or session at " + operator
-	}
-	n.Node = x.Deadline.Node.Name
-	n.Problem = fmt.Sprintf("records of %s have taken up to %v to reach Kafka, and not the declared %v, %s",
-		origins, roundUp(x.NeededIdle), max(env.MaxIdle, 0), effect)
+	return nil
+}
+
+// effectOf says what becomes of records that miss a deadline.
+func effectOf(d *graph.Deadline) string {
+	operator := report.OperatorName(d.Node)
 	switch {
-	case x.NeededIdle == 0:
-		n.Problem = fmt.Sprintf("records of %s are out of order within their partition by up to %v, and %d of them "+
-			"have found a newer row at %s", origins, roundUp(x.Lag), x.Records, operator)
-		n.Remedy = toSort
-		return n
-	case x.Deadline.Kind == graph.AfterGrace:
-		n.Remedy = fmt.Sprintf("give the operator a Grace of at least %v; an OnDrop for late records ends this check",
-			roundUp(x.NeededIdle))
-		return n
-	case x.Lag > max(env.MaxIdle.Milliseconds(), 0): // a longer delay would end the notice, and leave the results wrong
-		n.Remedy = "they are out of order within their partition, so a longer delay would not help; unless a " +
-			"producer has only sent old records again, " + toSort
-		return n
+	case d.Kind == graph.RecordAtJoin:
+		return "they may have found newer rows at " + operator
+	case d.Kind == graph.RowAtJoin:
+		return operator + " may have joined later records without them"
+	case d.Kind == graph.AfterGrace:
+		return "they may have missed their match or session at " + operator
+	case d.Node.Minds == graph.MindsExpiry:
+		return "the TTL of their key at " + operator + " has ended before they came"
 	}
-	setting := "the argument of NewStrict"
-	if env.MaxIdle != env.Cluster.Graph.Strict.MaxDelay {
-		setting = "Config.MaxIdle"
+	return operator + " has got them after later records or timers of their key"
+}
+
+// howToSort returns the remedy for a topic in log order whose records lag, and so miss a deadline.
+func howToSort(in *graph.Input, d *graph.Deadline, lag, delay time.Duration) string {
+	step, longerDelay := "", fmt.Sprintf("raise the argument of NewStrict to at least %v", lag)
+	switch {
+	case in.LogOrder == graph.NoDelayDeclared:
+		return longerDelay
+	case in.LogOrder == graph.DeclaredInLogOrder:
+		step = "remove InLogOrder from " + in.Origins()[0]
+	case in.LogOrder == graph.Untimed:
+		step = "give " + in.Origins()[0] + " TimedBy, or TimedByTimestamp if its Kafka timestamps are the event times"
+	// Build never sorts the other topics.
+	case d.Kind == graph.RecordAtJoin:
+		return fmt.Sprintf("use JoinAsOf, with a history of at least %v: %s", lag, d.AsOf)
+	case d.Kind == graph.RowAtJoin:
+		return fmt.Sprintf("use JoinAsOf with a WaitFor of at least %v", lag)
+	default:
+		return fmt.Sprintf("put InOrder before the operator, with a wait of at least %v", lag)
 	}
-	n.Remedy = fmt.Sprintf("raise %s to at least %v, which would have been enough; if no producer is that slow, "+
-		"look for one whose clock is ahead, or for old records that were imported or sent again",
-		setting, roundUp(x.NeededIdle))
-	return n
+	step += ", so that kolk sorts it"
+	if lag > delay {
+		step += ", and " + longerDelay
+	}
+	return step
 }
 
 // describeGuess has a problem if a tombstone has gone long before its Kafka timestamp. That is
@@ -128,7 +143,7 @@ func (t *Task) describeOverdue(i int) notice.Notice {
 func (t *Task) describeGuess(i int) notice.Notice {
 	n := t.inputNotice("tombstones", i)
 	early := time.Duration(t.Inputs().MostGuessed(i)) * time.Millisecond
-	if early <= input.NotableDisorder {
+	if early <= time.Minute {
 		return n
 	}
 	n.IsSlight = true

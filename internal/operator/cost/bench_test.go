@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -38,8 +39,12 @@ func newPipe(tb testing.TB, policy graph.Policy, declare func(b *topology.Builde
 	if err != nil {
 		tb.Fatal(err)
 	}
-	task, err := engine.Open(graph.GraphOf(top).Subs[0], 0,
-		engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: discard{},
+	return openPipe(tb, policy, graph.GraphOf(top).Subs[0], nil)
+}
+
+func openPipe(tb testing.TB, policy graph.Policy, sub *graph.Sub, plan *progress.Plan) *pipe {
+	task, err := engine.Open(sub, 0,
+		engine.Env{App: "app", Plan: plan, Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: discard{},
 			Partitions: func(string) int32 { return 8 }, Disk: memstore.New(), Memory: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: policy, OnProduce: policy})
 	if err != nil {
 		tb.Fatal(err)

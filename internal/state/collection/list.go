@@ -113,6 +113,7 @@ func (l *List) Append(prefix, value []byte) {
 	} else {
 		s = l.stored(prefix)
 	}
+	l.Note(prefix, s.at, s.first < s.end, state.Writes)
 	s.at, s.end = max(s.at, l.Env().Now()), s.end+1
 	l.store(s)
 	l.Set(l.nameOf(prefix, s.end-1), value, s.at)

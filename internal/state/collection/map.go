@@ -75,6 +75,7 @@ func (m *Map) Put(name, value []byte) (isNew bool) {
 	}
 	var e rows.Entry
 	_, _, at, ok := m.Open(&e, name)
+	m.Note(name, at, ok, state.Writes)
 	if !ok {
 		m.add(name, 1)
 	}
@@ -85,6 +86,7 @@ func (m *Map) Put(name, value []byte) (isNew bool) {
 // Delete deletes an element, and reports whether there was one that had not expired.
 func (m *Map) Delete(name []byte) bool {
 	_, _, at, ok := m.Last(name)
+	m.Note(name, at, ok, state.Writes)
 	if ok {
 		m.add(name, -1)
 		m.Set(name, nil, m.Env().Now())

@@ -75,6 +75,10 @@ func (t *Timers) When(name []byte) (at, indexed int64, ok bool) {
 	return at, indexed, true
 }
 
+// NoteTimer is Note for a timer. The time of its row is left out, because Fire also writes the rows
+// of timers that were postponed.
+func (t *Timers) NoteTimer(name []byte, how state.Access) { t.Note(name, state.Unwritten, false, how) }
+
 func (t *Timers) parse(name, value []byte) (at, indexed int64) {
 	if len(value) != 16 {
 		t.Fail("the timer %x has a value of %d bytes", name, len(value))
@@ -138,6 +142,7 @@ func (t *Timers) Put(name []byte, at int64) {
 		t.refresh()
 	}
 	if !ok || at != was {
+		t.NoteTimer(name, state.Writes)
 		t.write(name, at, indexed)
 	}
 }
@@ -145,7 +150,9 @@ func (t *Timers) Put(name []byte, at int64) {
 // Delete cancels a timer, and reports whether there was one.
 func (t *Timers) Delete(name []byte) bool {
 	_, indexed, ok := t.When(name)
+	t.NoteTimer(name, state.Reads)
 	if ok {
+		t.NoteTimer(name, state.Writes)
 		t.Set(name, nil, t.Env().Now())
 		t.setIndex(name, indexed, false)
 		t.refresh()
@@ -163,6 +170,7 @@ func (t *Timers) Fire(f func(key, name []byte, at int64) error) error {
 	at, _, ok := t.When(t.firing)
 	isDue := ok && at == t.firingAt
 	if t.setIndex(t.firing, t.firingAt, false); isDue {
+		t.NoteTimer(t.firing, state.Writes)
 		t.Set(t.firing, nil, t.Env().Now())
 	} else if ok {
 		t.setIndex(t.firing, at, true)

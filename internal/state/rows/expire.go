@@ -152,6 +152,9 @@ func (m *Memory) expel(name []byte) {
 	}
 	p := m.parts[0]
 	ref := m.find(p, name, false)
+	if at, ok := m.timeNow(p.Row(ref)); ok && m.watcher != nil {
+		m.watcher.Expire(name, m.ages.expiry(at))
+	}
 	m.open.bytes += int64(len(p.Row(ref).Value())) // the delete keeps the old value in memory
 	m.delete(p, ref, m.env.Now())
 	m.open.expired++

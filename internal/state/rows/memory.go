@@ -38,7 +38,8 @@ type Memory struct {
 	encodes bool
 	peeked  state.Snapshot // replaces the backend in a range that runs beside others
 	broken  *state.Broken
-	kb, vb  []byte // scratch space for a key and a value
+	watcher state.Watcher // may be nil
+	kb, vb  []byte        // scratch space for a key and a value
 }
 
 // sizes has what Stats returns, and what keeps memory within the budget.

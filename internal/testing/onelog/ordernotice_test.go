@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -38,19 +37,14 @@ func TestRacesAreRightWithOrdered(t *testing.T) {
 }
 
 func TestImportIntoARunningApplicationHasANotice(t *testing.T) {
-	for behind, want := range map[time.Duration]string{10 * second: "after their turn", time.Hour: "up to 1h0m0s behind"} {
-		inWorld(t, 1, func(w *world) {
-			w.start(kolk.Config{}, ordered(pricedOrders))
-			now := time.Now()
-			w.send(rows, event{ID: "tea", N: 7, At: now})
-			w.Wait(3 * second)
-			w.send(in, event{ID: "old", Ref: "tea", At: now.Add(-behind)})
-			w.Wait(3 * second)
-			w.expect("tea=old at 7")
-			got := w.noticesOf(notice.OutOfOrder)
-			if len(got) != 1 || !strings.Contains(got[0].Problem, want) || got[0].MeansWrongResults() != (behind > minute) {
-				w.T.Errorf("%v behind: got %v, want a notice with %q", behind, got, want)
-			}
-		})
-	}
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{}, strict(pricedOrders))
+		now := time.Now()
+		w.send(rows, event{ID: "tea", N: 7, At: now})
+		w.Wait(3 * second)
+		w.send(in, event{ID: "old", Ref: "tea", At: now.Add(-hour)})
+		w.Wait(3 * second)
+		w.expect("tea=old at 7")
+		w.expectAlert("records of in have taken up to 1h", "old records that were imported")
+	})
 }

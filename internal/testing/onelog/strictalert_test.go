@@ -107,7 +107,7 @@ func TestSlowRowFiresTheAlertUnlessTheJoinWaitsForIt(t *testing.T) {
 		"stalled":            {directlyPriced, 39500 * ms, "raise the argument of NewStrict to at least 40s"},
 		"after a topic":      {pricedOrders, 40 * second, "records of rows have"},
 		"through a topic":    {repartitionedRows, 40 * second, "records of rows have"},
-		"passed upstream":    {mergedRows, 4 * second, "records of other or rows have"},
+		"passed upstream":    {mergedRows, 8 * second, "records of other or rows have"},
 		"as of":              {pricedAsOf(), 40 * second, "may have joined later records without them"},
 		"after a Final":      {finalsAsOf, 40 * second, "records of rows have"},
 		"within its grace":   {finalsAsOf, 8 * second, ""},
@@ -148,13 +148,12 @@ func TestSlowRowIsReportedAfterARestart(t *testing.T) {
 	})
 }
 
-// A program of New gets the metric for the rule in deploy, and no alert that it did not get before.
-func TestSlowRowIsOnlyCountedWithoutStrict(t *testing.T) {
+func TestSlowRowIsCounted(t *testing.T) {
 	for want, declare := range []job{countsIn(window.Tumbling(hour)), directlyPriced} {
 		inWorld(t, 1, func(w *world) {
-			w.start(kolk.Config{MaxIdle: usualIdle}, ordered(declare))
+			w.start(kolk.Config{}, strict(declare))
 			w.sendLagged(append(w.teaOrders(10*second, 70*second, 0), w.price(second, 0), w.price(20*second, 40*second))...)
-			if w.expectInfo(); w.overdue() != int64(want) {
+			if w.Wait(5 * second); w.overdue() != int64(want) {
 				w.T.Errorf("%d records are overdue, want %d", w.overdue(), want)
 			}
 		})
@@ -185,7 +184,7 @@ func TestSlowRecordFiresTheAlertOnlyWhereItCanChangeAResult(t *testing.T) {
 		says             string
 	}{
 		"join":                 {directlyPriced, false, false, "raise the argument of NewStrict to at least 2m1s"},
-		"join, busy partition": {directlyPriced, true, false, "a longer delay would not help"},
+		"join, busy partition": {directlyPriced, true, false, "raise the argument of NewStrict to at least 2m"},
 		"join after a topic":   {pricedOrders, true, false, "records of in have taken"},
 		"static table":         {pricedOrders, true, true, ""},
 		"as of":                {pricedAsOf(), false, false, ""},
@@ -383,23 +382,7 @@ func (w *world) jitteryTrade(product string) (want []string) {
 	return want
 }
 
-func TestDisorderWithinTheDelayFiresTheAlertOnlyForANewerRowOfItsKey(t *testing.T) {
-	for _, product := range []string{"tea", "jam"} {
-		inWorld(t, 1, func(w *world) {
-			w.start(kolk.Config{}, strict(func(b *topology.Builder) {
-				numbers(b.Stream(in).Repartition("again").JoinTable(b.Stream(rows).ToTable("prices", few), rowOf))
-			}))
-			if w.jitteryTrade(product); product == "jam" {
-				w.expectNoNotice()
-				return
-			}
-			w.expectAlert("records of in are out of order within their partition by up to 1s, and 4 of them",
-				"send the rows to a topic of your own with To", `topology.WaitFor("waiting", d)`)
-		})
-	}
-}
-
-// pricedByOwnTopic is what that notice advises, and what package debezium describes.
+// pricedByOwnTopic is what package debezium describes.
 func pricedByOwnTopic(b *topology.Builder) {
 	versions := topology.JSONTopic[event]("versions")
 	b.Stream(rows).Repartition("rows").To(versions)

@@ -365,38 +365,10 @@ func TestDriverGoesOnWhenAWaitEnds(t *testing.T) {
 	}
 }
 
-func TestNoticeNamesTheMaxIdleForASlowProducer(t *testing.T) {
-	for name, c := range map[string]struct {
-		declare job
-		want    int
-	}{
-		"join":      {pricedOrders, 1},
-		"stateless": {func(b *topology.Builder) { kinds(rekeyed(b).Merge(b.Stream(rows))) }, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, 1, func(w *world) {
-				all, _ := w.slowPrices(7*second, 16*second)
-				r := w.start(kolk.Config{}, ordered(c.declare))
-				w.sendLagged(all...)
-				w.Wait(3 * second)
-				got := w.noticesOf(notice.OutOfOrder)
-				if len(got) != c.want || c.want > 0 && !strings.Contains(got[0].Remedy, "MaxIdle to at least 2s") {
-					w.T.Errorf("got %v, want %d notices", got, c.want)
-				}
-				// A right program can get it, so it must not fire the alert for wrong results.
-				status := host.Of(r.App).Snapshot()
-				if counts := status.NoticesByKind(); len(counts) > 0 || len(r.App.Health().Notices) > 0 {
-					w.T.Errorf("the metrics count %v", counts)
-				}
-			})
-		})
-	}
-}
-
 func TestNoticeTellsOfAPaymentThatANudgeHasPassed(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		paid := keyIn("paid", 0, 2)
-		w.start(kolk.Config{}, ordered(func(b *topology.Builder) { kinds(unpaidBySequence(b.Stream(in), minute)) }))
+		w.start(kolk.Config{}, strictWithin(0, func(b *topology.Builder) { kinds(unpaidBySequence(b.Stream(in), minute)) }))
 		w.sendLagged(lagged{in, event{ID: paid, Kind: "order", At: w.at(10 * second)}, 0},
 			lagged{in, event{ID: keyIn("click", 1, 2), At: w.at(71 * second)}, 0},
 			lagged{in, event{ID: paid, Kind: "paid", At: w.at(69 * second)}, 7500 * ms})
