@@ -105,13 +105,10 @@ func (o *Clock) reach(next int64) int64 {
 	if o.ofTask {
 		at = max(at, next)
 	}
-	waited := o.waitedUpTo
-	if o.limit != nil { // an operator upstream may hold records that are earlier than those that have waited
-		at, waited = min(at, *o.limit), min(waited, *o.limit)
+	if o.limit != nil {
+		at = min(at, *o.limit)
 	}
-	if waited >= 0 {
-		at = max(at, span.Add(waited, o.wait))
-	}
+	at = max(at, o.released())
 	if o.nudged > *o.now {
 		// A nudged timer may have begun a call. Without the stop, the clock would pass its result
 		// (TestStoreWithALimitWaitsForACallThatTheNudgeBegins).
@@ -119,6 +116,21 @@ func (o *Clock) reach(next int64) int64 {
 	}
 	return max(at, *o.now)
 }
+
+// released returns how far the clock may go for the records that have waited, or -1.
+func (o *Clock) released() int64 {
+	waited := o.waitedUpTo
+	if o.limit != nil { // an operator upstream may hold records that are earlier than those that have waited
+		waited = min(waited, *o.limit)
+	}
+	if waited < 0 {
+		return -1
+	}
+	return span.Add(waited, o.wait)
+}
+
+// withoutRecords returns how far the clock will go although no record has come that far.
+func (o *Clock) withoutRecords() int64 { return max(o.nudged, o.released()) }
 
 // moveTo moves the clock without a record, and reports whether that was forward.
 func (o *Clock) moveTo(at int64) bool {

@@ -278,9 +278,9 @@ func (lim *limits) computeLimits() {
 	}
 }
 
-// passNudgesOn lets the limit of timers or a TTL follow the nudges of each InOrder upstream. The
-// records that such a nudge releases are past the watermark, and would overtake the timers. See
-// TestTimerFiresBetweenTheRecordsThatInOrderReleases.
+// passNudgesOn lets the limit of timers or a TTL follow each InOrder upstream that goes on by a
+// nudge or by the wall clock. The records that it then releases are past the watermark, and would
+// overtake the timers. See TestTimerFiresBetweenTheRecordsThatInOrderReleases.
 func (lim *limits) passNudgesOn(g *gate) {
 	if g.time == nil || !g.time.ofTask {
 		return
@@ -288,7 +288,7 @@ func (lim *limits) passNudgesOn(g *gate) {
 	for _, x := range lim.agenda.of(HeldResults) {
 		for k, term := range g.formula.Terms {
 			if term.Node == x.Node && x.Node.Sorts() {
-				g.formula.Terms[k].Floor = &x.Time.nudged
+				g.formula.Terms[k].Floor = x.Time.withoutRecords
 			}
 		}
 	}

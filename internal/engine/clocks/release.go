@@ -18,8 +18,8 @@ import (
 // sorting. Nothing is stored, so a new owner and a rollback begin the waits anew. A replay gets the
 // released records from its goal, because the operator's clock has moved past them.
 //
-// This is no nudge. The clocks downstream get only the records, so no window closes and no timer
-// fires that is later than those.
+// This is no nudge. The clocks downstream go only as far as the records, so no window closes and no
+// timer fires that is later than those.
 
 // release is the state of that wait for one operator.
 type release struct {

@@ -22,8 +22,8 @@ type Formula struct {
 // Term is the watermark of the output of a node.
 type Term struct {
 	Node *graph.Node
-	// Floor, unless it is nil, is a time that the input of the node counts as having reached.
-	Floor    *int64
+	// Floor, unless it is nil, returns a time that the input of the node counts as having reached.
+	Floor    func() int64
 	from     []int
 	earliest func(at int64) int64
 }
@@ -72,7 +72,7 @@ func (f *Formula) Least(values []Value) Value {
 		x := &f.Terms[k]
 		v := least(values, x.from)
 		if x.Floor != nil {
-			v.At = max(v.At, *x.Floor)
+			v.At = max(v.At, x.Floor())
 		}
 		if x.earliest != nil && v.At != Never {
 			v.At = x.earliest(v.At)
