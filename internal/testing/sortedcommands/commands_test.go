@@ -72,6 +72,47 @@ func TestRestoreKeepsTheLastRowOfTheLog(t *testing.T) {
 	})
 }
 
+func TestRestoreOfASavepointFromBeforeTheSorting(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.stop("app")
+		dir := w.save()
+		w.way = ownTopic
+		w.areQuick.Store(false)
+		w.run(0, "savepoint restore --replace --execute", dir)
+		w.start("app")
+		w.equalsBatch()
+	}, unsorted)
+}
+
+func TestRecomputationStartsFromBeforeTheSorting(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		dir := w.save()
+		w.stop("app")
+		w.way = ownTopic
+		w.areQuick.Store(false)
+		w.start("app")
+		w.run(0, "reconcile --start", dir, "--end", w.save())
+		w.run(0, "backfill chains --execute --no-save --start", dir).Lacks("has failed")
+		w.equalsBatch()
+	}, unsorted)
+}
+
+func TestDualRunBringsTheSortingAndTakesItBack(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.way = ownTopic
+		w.run(0, "dualrun start v2 --execute")
+		w.start(shadow)
+		w.run(0, "dualrun compare v2 --execute")
+		w.run(0, "dualrun cutover v2 --execute")
+		w.Wait(3 * time.Second)
+		w.run(0, "dualrun cutover v2 --execute --back")
+		w.equalsBatch()
+	}, unsorted)
+}
+
 func TestBackfillUnderTraffic(t *testing.T) {
 	inWorlds(t, func(w *world) {
 		w.start("app")

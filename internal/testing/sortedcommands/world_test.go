@@ -74,6 +74,7 @@ const (
 	ownTopic = "through a topic of their own"
 	onTheWay = "on the way"
 	logRows  = "beside prices in log order"
+	unsorted = "not at all"
 )
 
 // build is a version of the service.
@@ -87,7 +88,11 @@ type build struct {
 func (v build) declare() *topology.Builder {
 	b := topology.New()
 	b.DefaultJSON()
-	all, rows := b.Stream(orders), prices
+	source, rows := orders, prices
+	if v.way == unsorted {
+		source, rows = source.InLogOrder(), rows.InLogOrder()
+	}
+	all := b.Stream(source)
 	switch v.way {
 	case onTheWay:
 		all, rows = all.Repartition("moved"), rows.Repartitioned()
@@ -135,6 +140,7 @@ type world struct {
 
 	mu        sync.Mutex
 	log       []sent
+	areQuick  atomic.Bool // all producers take 20 ms
 	stops     atomic.Bool
 	producers sync.WaitGroup
 }
@@ -152,6 +158,7 @@ func inWorlds(t *testing.T, body func(*world), ways ...string) {
 		t.Run(way, func(t *testing.T) {
 			apptest.Run(t, topics, func(base *apptest.World) {
 				w := &world{World: base, build: build{way: way, failsAt: new(atomic.Int64)}}
+				w.areQuick.Store(way == unsorted)
 				defer w.stopProducers()
 				for _, key := range keys {
 					w.send(prices, key, event{1, time.Now().UnixMilli()})
@@ -175,7 +182,7 @@ func (w *world) produce() {
 			topic, isSlow = prices, k%2 == 0 && w.way != logRows
 		}
 		takes, e := 20*time.Millisecond, event{1 + random.IntN(99), time.Now().UnixMilli()}
-		if isSlow {
+		if isSlow && !w.areQuick.Load() {
 			takes = 1500 * time.Millisecond
 		}
 		w.producers.Go(func() {

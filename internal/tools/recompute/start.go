@@ -41,7 +41,7 @@ func (j *Job) CheckSavepoint(s *savepoint.Savepoint) error {
 	for _, topic := range slices.Sorted(maps.Keys(j.Inputs)) {
 		in := j.Inputs[topic]
 		switch t, n := j.Saved(s, topic), j.c.Topics.Count(topic); {
-		case t == nil && (in.IsMatch() || j.feedsOnlyNewStores(s, in)):
+		case t == nil && (in.IsMatch() || in.Sorts != nil || j.feedsOnlyNewStores(s, in)):
 		case t.Count() != n:
 			return CannotTell("%s has %d partitions, and %d in the savepoint %s; use a later one", topic, n, t.Count(), s.Dir)
 		case !in.IsInternal() && t.ID != j.c.Topics.HexID(topic):

@@ -24,7 +24,8 @@ func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
 				}
 			}
 		}
-		if m.isRerouted(g, sub, func(topic string) int32 { return m.Topic(topic).Count() }) {
+		isNewlySorted := slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool { return m.isNewlySorted(g, sub, in) })
+		if isNewlySorted || m.isRerouted(g, sub, func(topic string) int32 { return m.Topic(topic).Count() }) {
 			continue // the offsets of the former input stand in
 		}
 		for slot, d := range sub.Stores {

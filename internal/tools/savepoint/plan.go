@@ -153,19 +153,19 @@ func (p *Plan) findTopics(context.Context) error {
 			x := &Position{Topic: in.Full(app), Partitions: counts[in.Full(app)], Sub: sub, Input: in,
 				lacksRows: !slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return s.Log(d) != nil })}
 			x.Saved, x.Was = p.source(sub, in)
-			x.IsRerouted = in.Repartition && p.isRerouted(sub)
+			x.IsRerouted, x.inherits = in.Repartition && p.isRerouted(sub), p.inherits(sub, in)
 			for old, now := range p.o.Renamed {
 				if now == x.Topic {
 					x.Saved, x.Was = s.Source(sub, &graph.Input{Topic: graph.Topic{Name: old}})
 				}
 			}
-			if !x.IsRerouted {
+			if !x.inherits {
 				saved.continues(in, x.Saved)
 			}
 			p.Positions = append(p.Positions, x)
 			if in.IsInternal() {
 				unread := x.Saved
-				if x.IsRerouted { // the records of a former input stay there
+				if x.inherits { // the records of a former input stay there
 					unread, _ = s.Source(sub, in)
 				}
 				p.Fills = append(p.Fills, &Fill{Topic: x.Topic, Was: x.Was, Partitions: x.Partitions, Saved: unread, Sub: sub,

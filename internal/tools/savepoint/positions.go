@@ -71,6 +71,7 @@ type Position struct {
 	// IsRerouted is set if keys may get other partitions than before. Migrate must check each row.
 	IsRerouted bool `json:"-"`
 
+	inherits  bool // see Plan.inherits
 	lacksRows bool // of its sub-topology; so a saved partition without an offset needs no clocks
 	// unopened has upgrade.Handover.At for the saved partitions without an offset.
 	unopened map[int32]meta.Committed
@@ -105,7 +106,7 @@ func (p *Plan) findUnopened(ctx context.Context) error {
 	for _, x := range p.Positions {
 		x.unopened = make(map[int32]meta.Committed)
 		for partition := range x.Was {
-			if x.IsRerouted || x.Saved.Committed(partition).Next >= 0 {
+			if x.inherits || x.Saved.Committed(partition).Next >= 0 {
 				continue
 			}
 			x.unopened[partition], err = handover.At(ctx, x.Sub, x.Input, partition, x.Saved.Records() == 0)

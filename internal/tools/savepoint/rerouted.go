@@ -11,6 +11,8 @@ import (
 // multiple. Only a repartition topic takes them to their state. A start must refuse a new
 // Topic.Repartitioned, which may send keys away from their rows. A restore reads every row, so it
 // can prove that this does not happen.
+//
+// A sorting topic that the savepoint lacks also stands for its former input, but moves no key.
 
 // formerInput returns the saved topic that a sub-topology has read directly, and now reads through
 // in, with the partition count of its state. It returns nil for all other inputs.
@@ -18,6 +20,9 @@ func (m *Manifest) formerInput(g *graph.Graph, sub *graph.Sub, in *graph.Input) 
 	own, _ := m.Source(sub, in)
 	if own.HasOffsets() || !in.Repartition {
 		return nil, 0
+	}
+	if in.Sorts != nil && own == nil {
+		return m.Source(sub, in.Sorts)
 	}
 	for _, out := range g.Outputs() {
 		if serdes := out.Node.Serdes; own == nil && out.Topic == in.Topic && serdes != nil && serdes.Origin != "" {
@@ -45,9 +50,23 @@ func (p *Plan) isRerouted(sub *graph.Sub) bool {
 	return p.Savepoint.isRerouted(p.Client.Graph, sub, p.Client.Topics.Count)
 }
 
-// source is Manifest.Source, but a rerouted input has the count and clocks of its former input.
+// isNewlySorted reports whether an input is a sorting topic, and the saved state was fed without it.
+func (m *Manifest) isNewlySorted(g *graph.Graph, sub *graph.Sub, in *graph.Input) bool {
+	if in.Sorts == nil {
+		return false
+	}
+	_, was := m.formerInput(g, sub, in)
+	return was > 0
+}
+
+// inherits reports whether an input has the count and the clocks of its former input, if it had one.
+func (p *Plan) inherits(sub *graph.Sub, in *graph.Input) bool {
+	return in.Repartition && p.isRerouted(sub) || p.Savepoint.isNewlySorted(p.Client.Graph, sub, in)
+}
+
+// source is Manifest.Source, except for an input that inherits.
 func (p *Plan) source(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
-	if former, was := p.Savepoint.formerInput(p.Client.Graph, sub, in); was > 0 && p.isRerouted(sub) {
+	if former, was := p.Savepoint.formerInput(p.Client.Graph, sub, in); was > 0 && p.inherits(sub, in) {
 		return former, was
 	}
 	return p.Savepoint.Source(sub, in)
@@ -57,7 +76,7 @@ func (p *Plan) source(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
 func (p *Plan) committed(sub *graph.Sub, partition int32) []meta.Committed {
 	all := p.Savepoint.Committed(sub, partition)
 	for _, x := range p.Positions {
-		if x.Sub == sub && x.IsRerouted {
+		if x.Sub == sub && x.inherits {
 			all[slices.Index(sub.Inputs, x.Input)] = x.Committed(partition)
 		}
 	}
