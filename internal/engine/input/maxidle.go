@@ -21,9 +21,9 @@ import (
 //
 // Without Ordered, the wait belongs to the empty queue: see queue.idleSince.
 
-// MostWaitAtRest is how long a record waits for sources upstream in a pause, in ms. A pause must
-// drain the repartition topics within seconds, even if MaxIdle is an hour. Halt.KeepsWaits
-// lifts this limit.
+// MostWaitAtRest is the longest wait that a pause sits out, in ms. It must hold within seconds, even
+// if MaxIdle is an hour. A task that rests without Halt.KeepsWaits waits no longer for sources
+// upstream.
 const MostWaitAtRest = 3000
 
 // releasesAtRest is for how many ms of a pause longer waits for a task's own sources still end. The

@@ -103,7 +103,7 @@ func (t *Task) orderedStop() engine.Stop {
 	s := engine.Stop{AwaitsAll: p.order.AwaitsAll(), Clocks: clocks.Goal{Round: t.round()}}
 	// A slow row may come at any time of a wait. The records behind it cannot go on without it.
 	s.Levels = p.stage == pause.Draining && (!p.stopsLoops || s.AwaitsAll)
-	s.KeepsWaits = p.stage != pause.None && t.Env().Plan.IsStrict()
+	s.KeepsWaits = p.stage != pause.None
 	switch {
 	case w.isFrozen():
 		s.Stage = engine.Frozen

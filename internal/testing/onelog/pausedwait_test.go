@@ -19,11 +19,11 @@ import (
 type waiting struct {
 	*world
 	maxIdle  time.Duration
-	isStrict bool
+	isSorted bool // else the topology declares no delay
 }
 
 func (w waiting) job(declare job) job {
-	if w.isStrict {
+	if w.isSorted {
 		return strictWithin(w.maxIdle, declare)
 	}
 	return ordered(declare)
@@ -90,14 +90,14 @@ func TestBackfillWaitsForRecordsThatWaitForAQuietTable(t *testing.T) {
 	for _, c := range []struct {
 		maxIdle                  time.Duration
 		partitions               int32
-		isStrict, hasSecondTopic bool
+		isSorted, hasSecondTopic bool
 	}{
 		{5 * second, 2, false, true},
 		{30 * second, 1, true, false},
 	} {
 		t.Run(c.maxIdle.String(), func(t *testing.T) {
 			inWorld(t, c.partitions, func(all *world) {
-				w := waiting{all, c.maxIdle, c.isStrict}
+				w := waiting{all, c.maxIdle, c.isSorted}
 				w.send(rows, event{ID: "tea", N: 1})
 				w.deploy(revenue(1, c.hasSecondTopic))
 				orders := w.teaOrders(2*c.maxIdle + 20*second)
@@ -119,9 +119,9 @@ func TestBackfillWaitsForRecordsThatWaitForAQuietTable(t *testing.T) {
 }
 
 func TestBackfillTakesASlowRowBeforeTheRecordsThatWaitForIt(t *testing.T) {
-	for _, isStrict := range []bool{false, true} {
+	for _, isSorted := range []bool{false, true} {
 		inWorld(t, 2, func(all *world) {
-			w := waiting{all, 25 * second, isStrict}
+			w := waiting{all, 25 * second, isSorted}
 			w.send(rows, event{ID: "tea", N: 1})
 			w.deploy(revenue(1, false))
 			orders := w.teaOrders(40 * second)
@@ -143,7 +143,7 @@ func TestBackfillNamesTheMaxPauseThatOutlastsTheWait(t *testing.T) {
 		{30 * second, second}, {30 * second, 15 * second},
 	} {
 		inWorld(t, 1, func(all *world) {
-			w, declare := waiting{all, c.maxIdle, true}, revenue(2, false)
+			w, declare := waiting{all, c.maxIdle, false}, revenue(2, false)
 			w.send(rows, event{ID: "tea", N: 1})
 			w.deploy(declare)
 			w.Wait(second)
