@@ -17,8 +17,8 @@ import (
 // Windows downstream wait for the records, and need no grace period for that.
 //
 // If no later records come, a record goes on once it has been held for wait by the wall clock, or
-// for the builder's delay if that is longer, and the input is read to its end. A restart begins that
-// time anew. With NewUnordered, the last records need kolk.Config.CloseIdle.
+// for the builder's delay if that is longer, and the input is read to its end. A restart begins
+// that time anew. With NewUnordered, the last records need kolk.Config.CloseIdle.
 //
 //	payments.
 //		SelectKey(func(_ string, p Payment) string { return p.Account }).

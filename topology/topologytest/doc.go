@@ -57,8 +57,8 @@
 // record, unless the driver has [CloseIdle].
 //
 // The driver does not read a kolk.Config. The builder's order and grace period apply here too. But
-// records wait for the wall clock only with the option [MaxIdle], and are dropped as ahead only with
-// [MaxAhead].
+// records wait for the wall clock only with the option [MaxIdle], and are dropped as ahead only
+// with [MaxAhead].
 //
 // # Differences from an application
 //

@@ -14,9 +14,9 @@ import (
 
 // If each Send were processed at once, no record could overtake another, and a sorted input would
 // sort nothing. So the driver of such a topology puts the sends off until the test reads. It then
-// cuts them into runs, such that no record is earlier than one of an earlier run. Each run is written
-// and read as a backlog, which the engine sorts as in an application. A test that sends in time order
-// has only runs of one record, and so behaves as if nothing had been put off.
+// cuts them into runs, such that no record is earlier than one of an earlier run. Each run is
+// written and read as a backlog, which the engine sorts as in an application. A test that sends in
+// time order has only runs of one record, and so behaves as if nothing had been put off.
 
 // deferred has the calls of the test that are put off, in their order.
 type deferred struct {
@@ -36,7 +36,8 @@ type call struct {
 	other  func()
 }
 
-// disorder returns the time by which the sorted inputs may be out of order, in ms; 0 if there is none.
+// disorder returns the time by which the sorted inputs may be out of order, in ms; 0 if there is
+// none.
 func (d *Driver) disorder() (ms int64) {
 	for _, in := range d.graph.Inputs() {
 		ms = max(ms, in.Disorder)
@@ -154,8 +155,8 @@ func (d *Driver) release() {
 }
 
 // runByTime lets the tasks take their records in the order of time. Without RandomSpeeds, a window
-// downstream of a repartition topic has no watermark. If one task took all its records at once, those
-// of the others would be late there.
+// downstream of a repartition topic has no watermark. If one task took all its records at once,
+// those of the others would be late there.
 func (d *Driver) runByTime() {
 	d.t.Helper()
 	defer func(was bool) { d.group.ReadsUncommitted = was }(d.group.ReadsUncommitted)

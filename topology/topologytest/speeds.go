@@ -57,8 +57,9 @@ func newSpeeds(d *Driver) *speeds {
 	return s
 }
 
-// CatchUp reads all records that the test has sent, and what Advance has brought about. A test needs
-// it with RandomSpeeds, or before it looks at a side effect of records that wait to be sorted.
+// CatchUp reads all records that the test has sent, and what Advance has brought about. A test
+// needs it with RandomSpeeds, or before it looks at a side effect of records that wait to be
+// sorted.
 func (d *Driver) CatchUp() {
 	d.t.Helper()
 	defer d.change()()

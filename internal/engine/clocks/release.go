@@ -28,7 +28,8 @@ type release struct {
 	outages int         // input.Queues.Outages at the last look
 }
 
-// heldSince says that the records up to an event time are held since a time on the clock of Process.
+// heldSince says that the records up to an event time are held since a time on the clock of
+// Process.
 type heldSince struct{ upTo, since int64 }
 
 // releasePeriods is into how many periods a wait is divided. The records of a period go together.

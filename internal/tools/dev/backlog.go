@@ -11,7 +11,8 @@ import (
 // A backlog is an input that was written before the application started. So event time decides the
 // order of its records, as in "run --until-end".
 
-// writeBacklog reads ahead, and writes the lines up to the first bad one if they are to be a backlog.
+// writeBacklog reads ahead, and writes the lines up to the first bad one if they are to be a
+// backlog.
 func (s *session) writeBacklog(ctx context.Context) error {
 	// With From, the application would skip lines that are there at its start.
 	hasFrom := slices.ContainsFunc(s.graph.Inputs(), func(in *graph.Input) bool { return in.Start != graph.Start{} })

@@ -12,8 +12,8 @@ import (
 )
 
 // A line that is processed as it comes can be overtaken by no other. So if the topology sorts an
-// input, dev first looks whether the lines are out of order, and then reads them as a backlog. Lines
-// that are in order still go one by one, which gives the same output each time.
+// input, dev first looks whether the lines are out of order, and then reads them as a backlog.
+// Lines that are in order still go one by one, which gives the same output each time.
 
 // pipeEndsWithin is how long dev reads ahead in a pipe, which may never end.
 const pipeEndsWithin = 2 * time.Second
