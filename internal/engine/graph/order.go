@@ -141,15 +141,13 @@ func (g *Graph) rankSources() {
 
 func (g *Graph) findSorted() {
 	readers := func(from *Sub) []*Sub {
-		isFed := func(in *Input) bool {
-			return in.Repartition && !in.TakesAnyOrder && len(outputsTo(in, []*Sub{from})) > 0
-		}
+		isFed := func(in *Input) bool { return in.Repartition && len(outputsTo(in, []*Sub{from})) > 0 }
 		return slices.DeleteFunc(slices.Clone(g.Subs), func(to *Sub) bool { return !slices.ContainsFunc(to.Inputs, isFed) })
 	}
 	for _, s := range g.Subs {
 		downstream := Walk(readers, s)
 		for _, in := range s.Inputs {
-			in.IsSorted = in.Repartition && len(outputsTo(in, downstream)) == 0
+			in.IsSorted = in.Repartition && !in.TakesAnyOrder && len(outputsTo(in, downstream)) == 0
 		}
 	}
 }
