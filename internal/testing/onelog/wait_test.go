@@ -282,8 +282,8 @@ func TestOrdersWaitForAProducerThatIsSlowerThanMaxIdleButNeverPauses(t *testing.
 func TestRoundTripsOfACycleDoNotAddUp(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.start(kolk.Config{MaxIdle: 10 * second}, ordered(func(b *topology.Builder) {
-			all := table(b)
-			delays(rekeyed(b).LeftJoinTable(all, withRow).SelectKey(byID).Repartition("again").LeftJoinTable(all, withRow))
+			all := history(b)
+			delays(rekeyed(b).LeftJoinAsOf(all, withRow).SelectKey(byID).Repartition("again").LeftJoinAsOf(all, withRow))
 		}))
 		w.send(in, event{ID: "o", Ref: "tea"})
 		w.Wait(30 * second)

@@ -25,7 +25,7 @@ func treatments(g *graph.Graph) string {
 			all = append(all, fmt.Sprintf("%s on its way (%s)", in.Name, in.OptOut()))
 		case in.IsWatched():
 			all = append(all, in.Name+" watched")
-		case in.TakesAnyOrder:
+		case in.Repartition && !in.IsSorted:
 			all = append(all, in.Name+" in any order")
 		}
 	}
