@@ -77,7 +77,7 @@ func delays() (*topology.Topology, error) {
 	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	departures := b.Stream(flights).
 		Filter(func(origin string, _ data.Flight) bool { return onPacificTime[origin] }).
-		GroupByKey()
+		GroupByKey(topology.AnyOrder())
 
 	departures.Windowed(hours).
 		Aggregate("delays-by-hour", serde.JSON[delay](), add).

@@ -102,7 +102,7 @@ func build() (*topology.Topology, error) {
 
 	sorted.Process("watch", func() *watch { return new(watch) }, deadlines).To(silent)
 	sorted.Map(func(_ string, u usage) (string, int64) { return u.Site, u.Wh }).
-		GroupByKey().
+		GroupByKey(topology.AnyOrder()).
 		Windowed(window.Tumbling(5*time.Minute)).
 		Reduce("energy", func(sum, wh int64) int64 { return sum + wh }).
 		Final().

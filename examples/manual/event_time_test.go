@@ -43,7 +43,7 @@ func Example_eventTimeOrder() {
 func Example_eventTimeLate() {
 	sales, totals := topology.JSONTopic[int]("sales"), topology.JSONTopic[int]("totals")
 	b := topology.New()
-	b.Stream(sales).GroupByKey().
+	b.Stream(sales).GroupByKey(topology.AnyOrder()).
 		Windowed(window.Tumbling(5*time.Minute)).
 		Reduce("sums", func(sum, cents int) int { return sum + cents }).
 		Final().ByKey(func(_ window.Key[string], sum int) int { return sum }).

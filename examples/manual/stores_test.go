@@ -59,7 +59,7 @@ func Example_storesAggregate() {
 	b := topology.New()
 
 	type total struct{ Count, Cents int64 }
-	byUser, users := b.Stream(payments).GroupByKey(), store.FiniteKeys(10_000)
+	byUser, users := b.Stream(payments).GroupByKey(topology.AnyOrder()), store.FiniteKeys(10_000)
 	byUser.Reduce("largest", users, func(most, cents int64) int64 { return max(most, cents) }).To(largest)
 	byUser.
 		Aggregate("totals", serde.JSON[total](), users, func(_ string, cents int64, t total) total {

@@ -20,7 +20,7 @@ var (
 
 func buildTakings() (*topology.Topology, error) {
 	b := topology.New()
-	sums := b.Stream(receipts).GroupByKey().
+	sums := b.Stream(receipts).GroupByKey(topology.AnyOrder()).
 		Reduce("sums", store.FiniteKeys(100), func(sum, cents int) int { return sum + cents })
 	sums.To(takings)
 	takingsStore = sums.Store()
@@ -87,7 +87,7 @@ func TestBacklogGivesTheSameTakings(t *testing.T) {
 
 func Example_testingTime() {
 	b := topology.New()
-	b.Stream(receipts).GroupByKey().
+	b.Stream(receipts).GroupByKey(topology.AnyOrder()).
 		Windowed(window.Tumbling(time.Hour)).
 		Reduce("hours", func(sum, cents int) int { return sum + cents }).
 		Final().ByKey(func(_ window.Key[string], sum int) int { return sum }).

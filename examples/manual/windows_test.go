@@ -84,7 +84,7 @@ func Example_windowsAggregate() {
 	type mean struct{ Sum, Count int }
 	degrees, means := topology.JSONTopic[int]("degrees"), topology.JSONTopic[string]("means")
 	b := topology.New()
-	b.Stream(degrees).GroupByKey().Windowed(window.Tumbling(time.Hour)).
+	b.Stream(degrees).GroupByKey(topology.AnyOrder()).Windowed(window.Tumbling(time.Hour)).
 		Aggregate("means", serde.JSON[mean](), func(_ string, v int, m mean) mean { return mean{m.Sum + v, m.Count + 1} }).
 		Final().
 		ByKey(func(k window.Key[string], m mean) string {

@@ -48,7 +48,7 @@ var (
 
 func build() (*topology.Topology, error) {
 	b := topology.NewStrict(0) // the service writes its input itself, so nothing needs to wait
-	table := b.Stream(usage).GroupByKey().
+	table := b.Stream(usage).GroupByKey(topology.AnyOrder()).
 		Reduce("sums", store.FiniteKeys(100_000), func(sum, units int64) int64 { return sum + units })
 	table.To(totals)
 	sums = table.Store()

@@ -84,7 +84,7 @@ func shop() (*topology.Topology, store.KeyValueHandle[string, int64], error) {
 		Repartition("orders-by-customer")
 	totals := byCustomer.
 		MapValues(func(o order) int64 { return o.Cents }).
-		GroupByKey().
+		GroupByKey(topology.AnyOrder()).
 		Reduce("customer-totals", store.FiniteKeys(100_000), add)
 
 	type sale struct {
@@ -95,7 +95,7 @@ func shop() (*topology.Topology, store.KeyValueHandle[string, int64], error) {
 		JoinTable(b.Table("customers", customers, store.FiniteKeys(100_000)),
 			func(o order, c customer) sale { return sale{c.Region, o.Cents} }).
 		Map(func(_ string, s sale) (string, int64) { return s.region, s.cents }).
-		GroupByKey().
+		GroupByKey(topology.AnyOrder()).
 		Windowed(hours).
 		Reduce("revenue", add).
 		Final().

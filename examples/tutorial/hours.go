@@ -16,7 +16,7 @@ type revenue struct {
 var hourly = topology.NewTopic("hourly", window.JSONKeySerde[string](), serde.JSON[revenue]())
 
 func sumHours(s topology.Stream[string, order]) {
-	s.GroupByKey().
+	s.GroupByKey(topology.AnyOrder()).
 		Windowed(window.Tumbling(time.Hour)).
 		Aggregate("hours", serde.JSON[revenue](), func(_ string, o order, r revenue) revenue {
 			return revenue{r.Orders + 1, r.Cents + o.Cents}

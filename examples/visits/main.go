@@ -51,7 +51,7 @@ func merge(_ string, earlier, later visit) visit {
 func sessions() (*topology.Topology, error) {
 	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
 	b.Stream(clicks).
-		GroupByKey().
+		GroupByKey(topology.AnyOrder()).
 		Sessions(pauses).
 		Aggregate("open-visits", serde.JSON[visit](), add, merge).
 		Final().
