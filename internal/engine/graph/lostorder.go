@@ -174,17 +174,22 @@ func (f *Flow) leadsBack(source, sender, receiver *Node) bool {
 	return slices.ContainsFunc(reached, isWriter) || sender != nil && slices.Contains(Walk(next, receiver), sender)
 }
 
-// findCut returns the last place at which one more repartition topic ends the cycle of a source.
-func (f *Flow) findCut(source *Node) (sender, receiver *Node) {
+// AdviseCut names the last place at which one more repartition topic ends the cycle of a source. It
+// is empty if there is none.
+func (f *Flow) AdviseCut(source *Node) string {
+	if source.Foreign != nil {
+		return ""
+	}
 	for _, n := range slices.Backward(f.Nodes) {
 		for _, p := range n.Parents {
 			isStream := p.Sends == Events && !n.NeedsWholeTopic && f.Output[n] == nil
 			if isStream && !f.leadsBack(source, p, n) {
-				return p, n
+				return fmt.Sprintf(`write Repartition("name"), without a change of key, between %s and %s`,
+					describeAt(p.Operator, p), describeAt(n.Operator, n))
 			}
 		}
 	}
-	return nil, nil
+	return ""
 }
 
 // describeLoss returns the Problem of an exception that is a mistake.
@@ -243,10 +248,9 @@ const acceptTiming = "build the topology with NewUnordered(), which accepts resu
 // adviseOrder returns the Remedy of an exception that is a mistake.
 func (f *Flow) adviseOrder(x OrderException) string {
 	n, c, isOfRecords := x.Node, x.Cause, f.delaysRecords(x)
-	if x.Why == InCycle && c.Foreign == nil {
-		if sender, receiver := f.findCut(c); sender != nil {
-			return fmt.Sprintf(`write Repartition("name"), without a change of key, between %s and %s`,
-				describeAt(sender.Operator, sender), describeAt(receiver.Operator, receiver))
+	if x.Why == InCycle {
+		if cut := f.AdviseCut(c); cut != "" {
+			return cut
 		}
 	}
 	switch {
@@ -269,6 +273,9 @@ func (f *Flow) adviseOrder(x OrderException) string {
 		return f.adviseLateJoin(x)
 	case f.groupsRows(n):
 		return "no shape is exact with a TTL: give the aggregate store.FiniteKeys in its place, or " + acceptTiming
+	case c.IsProcessor: // live, the timer of a quiet task can fire after InOrder has passed its time
+		return `no shape is exact: InOrder("name", time.Millisecond) right before it sorts all but a rare result ` +
+			"of a quiet partition; or " + acceptTiming
 	case n.IsProcessor || n.TimesOutAfter > 0:
 		return `write InOrder("name", time.Millisecond) right before it`
 	}
@@ -285,13 +292,11 @@ func (f *Flow) groupsRows(n *Node) bool {
 // adviseLateJoin returns the remedy for a join whose records come after later rows.
 func (f *Flow) adviseLateJoin(x OrderException) string {
 	join := lookUp{store: x.Node.Lookups[0], writers: f.tablesOf(x.Node)}
-	advice := join.adviseAsOf()
-	if x.Why == HeldResults {
-		advice = "join before that operator, or " + advice
+	advice := join.adviseAsOf() + "; that table starts empty, so an application that has run must rebuild its state " +
+		"with `dualrun start LABEL --from earliest`, or " + acceptTiming
+	if keepsTimes := x.Cause.Sorts() || x.Cause.Rows != nil; x.Why == HeldResults && keepsTimes {
+		return "join before that operator, which keeps the state if you drain the operator first " +
+			"(docs/changing.md#remove-an-operator-that-buffers); or " + advice
 	}
-	if !join.writers[0].NeedsWholeTopic {
-		return advice + "; that table starts empty, so to keep the rows of an application that has run, " + acceptTiming
-	}
-	return advice + "; if the application has run, first deploy that table beside the old one, and fill it with `backfill " +
-		join.store + "-history`"
+	return advice
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Disorder is a reason why Ordered does not decide the order of a node's records.
+// Disorder is a reason why event time does not decide the order of a node's records.
 type Disorder uint8
 
 // The reasons.
@@ -19,15 +19,15 @@ const (
 	PeriodicTimers                     // only if a processor starts one: the graph does not tell
 )
 
-// OrderException is a node whose results may differ from those of one log, in spite of Ordered.
+// OrderException is a node whose results may differ from those of one log in event-time order.
 type OrderException struct {
 	Node  *Node
 	Why   Disorder
 	Cause *Node // the source or operator upstream at which order ends; it may be Node
 }
 
-// OrderExceptions returns an exception for each node whose results depend on an order that Ordered
-// does not decide, or on the results of such a node. Nodes without state are left out.
+// OrderExceptions returns an exception for each node whose results depend on an order that event
+// time does not decide, or on the results of such a node. Nodes without state are left out.
 func (g *Graph) OrderExceptions() []OrderException {
 	return g.orderExceptions(func(OrderException) bool { return true })
 }
@@ -42,23 +42,25 @@ func (g *Graph) HarmfulExceptions(isCovered func(join *Node) bool) []OrderExcept
 	})
 }
 
-// AdvisedExceptions is OrderExceptions without those that the user need not or cannot act on.
-func (g *Graph) AdvisedExceptions() []OrderException {
-	f := NewFlow(Parents, g.Subs...)
+// AdvisedExceptions is OrderExceptions without those that the user need not act on, and those for
+// which hasAdvice returns false.
+func (g *Graph) AdvisedExceptions(hasAdvice func(OrderException) bool) []OrderException {
+	f := NewFlow(Parents|Repartitions|Rereads, g.Subs...)
 	return g.orderExceptions(func(x OrderException) bool {
-		switch {
-		case x.Why == UsersTopic:
-			return !f.isAwaitedHistory(x.Cause)
-		case !x.isDelay():
-			return true
-		case x.delaysJoinAsOf():
-			return false
-		}
-		// The manual and the comment of topology.NewStrict list punctuators and the functions of
-		// windows instead, because the graph cannot tell whether they matter.
-		aggregatesWindows := x.Node.Windows != nil && x.Node.Sends == Updates
-		return x.Why == HeldResults && !aggregatesWindows && !f.getsOnlySorted(x)
+		isAwaited := x.Why == UsersTopic && f.isAwaitedHistory(x.Cause)
+		return !isAwaited && !f.IsMendedByInOrder(x) && hasAdvice(x)
 	})
+}
+
+// IsMendedByInOrder reports whether an InOrder gives a node the order that an exception has lost, as
+// the remedy of a refusal does.
+func (f *Flow) IsMendedByInOrder(x OrderException) bool {
+	hasWatermark := x.isDelay() || x.Why == InCycle || x.Why == UsersTopic && f.Input[x.Cause].Linked
+	sharesStore := slices.ContainsFunc(f.Sub[x.Node].Nodes, func(m *Node) bool {
+		return m != x.Node && x.Node.DependsOn(m) && !slices.Contains(x.Node.Upstream(), m)
+	})
+	isOfOtherTimers := f.hasKeyedTimers(x.Cause) && f.Sub[x.Cause] != f.Sub[x.Node] // see adviseOrder
+	return hasWatermark && !isOfOtherTimers && !sharesStore && f.isSortedAgain(x)
 }
 
 // isDelay reports whether the records of the node only come later than their places.

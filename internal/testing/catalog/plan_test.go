@@ -95,5 +95,13 @@ func outputsNamedByPlan(top *topology.Topology) map[string]bool {
 	for _, limit := range plan.OrderLimits(g) {
 		named = append(named, flow.Downstream(nil, limit.Nodes...)...)
 	}
+	// The comment of NewStrict lists punctuators, which no graph shows. What InOrder has sorted again
+	// needs no line, and package lostorder compares it.
+	order := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
+	for _, x := range g.OrderExceptions() {
+		if x.Why == graph.PeriodicTimers || order.IsMendedByInOrder(x) {
+			named = append(named, flow.Downstream(nil, x.Node)...)
+		}
+	}
 	return outputsBehind(top, func(n *graph.Node) bool { return slices.Contains(named, n) })
 }

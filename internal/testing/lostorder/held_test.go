@@ -62,6 +62,8 @@ func (p pair) remedy(next operator) (operator, string) {
 		return nil, ""
 	case p.operator == "JoinTable":
 		return joinAsOf, `b.VersionedTable("rows-history", topic, bound, history), and join with JoinAsOf`
+	case p.cause == "timers":
+		return nil, "no shape is exact"
 	}
 	return sorted(next), `InOrder("name", time.Millisecond)`
 }
@@ -85,8 +87,8 @@ func eachPair(t *testing.T, keep func(pair) bool, test func(*testing.T, pair)) {
 }
 
 func hasRemedy(p pair) bool {
-	_, words := p.remedy(nil)
-	return !p.isAccepted() && words != ""
+	remedy, _ := p.remedy(nil)
+	return !p.isAccepted() && remedy != nil
 }
 
 // expectRefusal checks that only NewUnordered builds a program, and that Build gives one fault.
@@ -164,7 +166,7 @@ func TestRemedyIsExact(t *testing.T) {
 }
 
 // Nothing is due before the end of the input, so each sum, timer and open match must pass the deploy.
-// The remedy of a join needs a backfill: see TestJoinAsOfTakesOverTheRowsOfARefusedJoin in onelog.
+// For joins, see TestJoinBeforeTheHoldIsExactAndKeepsTheRows.
 func TestRemedyKeepsTheState(t *testing.T) {
 	// Unlike the results themselves, their number and the largest N do not depend on the order.
 	totals := func(all []record) map[string][2]int64 {
@@ -186,6 +188,38 @@ func TestRemedyKeepsTheState(t *testing.T) {
 			t.Errorf("got %v, want %v", totals(got), want)
 		}
 	})
+}
+
+func TestJoinBeforeTheHoldIsExactAndKeepsTheRows(t *testing.T) {
+	for name, hold := range holds {
+		t.Run(name, func(t *testing.T) {
+			first := func(b *builder) stream { return hold(b, b.Stream(in)) }
+			refused := program(first, joinTable)
+			remedy := program(func(b *builder) stream { return joinTable(b, b.Stream(in)) }, hold)
+			expectRefusal(t, refused, "join before that operator", "NewUnordered()")
+			log := drawLog(1)
+			expectExact(t, remedy, log, inTimeOrder(t, first, joinTable, log))
+
+			// All rows come before the deploy, and the records a minute after it.
+			before := log[:80]
+			after := slices.DeleteFunc(slices.Clone(log[80:]), func(r record) bool {
+				return r.topic != "in" || r.at.Sub(log[79].at) < minute
+			})
+			old, top := build(t, topology.NewUnordered(), refused), build(t, topology.New(), remedy)
+			d := topologytest.New(t, old, topologytest.Partitions(3))
+			send(d, old, before)
+			d.End() // drains the operator
+			if err := d.Upgrade(top); err != nil {
+				t.Fatal(err)
+			}
+			send(d, top, after)
+			isEarlier := func(r record) bool { return r.at.Before(after[0].at) }
+			want := slices.DeleteFunc(inTimeOrder(t, first, joinTable, slices.Concat(before, after)), isEarlier)
+			if n := wrong(slices.DeleteFunc(results(t, d), isEarlier), want); n > 0 || len(want) == 0 {
+				t.Errorf("after the deploy, %d results differ from the %d of the reference", n, len(want))
+			}
+		})
+	}
 }
 
 // upgraded returns the results of a log with a deploy after three quarters of it.

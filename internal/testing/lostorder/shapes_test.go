@@ -29,16 +29,27 @@ func windows(b *builder) topology.WindowTable[string, event] {
 
 func ofWindow(_ window.Key[string], e event) event { return e }
 
+// holds has the causes whose results have the keys and times of their records.
+var holds = map[string]operator{
+	"InOrder": func(_ *builder, s stream) stream { return s.InOrder("held", 20*second) },
+	"WaitFor": func(b *builder, s stream) stream {
+		return s.LeftJoinAsOf(b.VersionedTable("users", users, few, hour), keep, topology.WaitFor("held", 20*second))
+	},
+	"JoinTableWithin": func(b *builder, s stream) stream {
+		return s.LeftJoinTableWithin("held", b.Table("users", users, few), 20*second, keep)
+	},
+}
+
+func heldBy(name string) cause {
+	return func(b *builder) stream { return holds[name](b, b.Stream(in)) }
+}
+
 var causes = map[string]cause{
-	"nothing": func(b *builder) stream { return b.Stream(in) },
-	"InOrder": func(b *builder) stream { return b.Stream(in).InOrder("held", 20*second) },
-	"WaitFor": func(b *builder) stream {
-		return b.Stream(in).LeftJoinAsOf(b.VersionedTable("users", users, few, hour), keep, topology.WaitFor("held", 20*second))
-	},
-	"JoinTableWithin": func(b *builder) stream {
-		return b.Stream(in).LeftJoinTableWithin("held", b.Table("users", users, few), 20*second, keep)
-	},
-	"LeftJoin": func(b *builder) stream { return b.Stream(in).LeftJoin("held", b.Stream(other), within, keep) },
+	"nothing":         func(b *builder) stream { return b.Stream(in) },
+	"InOrder":         heldBy("InOrder"),
+	"WaitFor":         heldBy("WaitFor"),
+	"JoinTableWithin": heldBy("JoinTableWithin"),
+	"LeftJoin":        func(b *builder) stream { return b.Stream(in).LeftJoin("held", b.Stream(other), within, keep) },
 	"Join": func(b *builder) stream {
 		return b.Stream(in).Join("pairs", b.Stream(other), within, func(e, _ event) event { return e })
 	},

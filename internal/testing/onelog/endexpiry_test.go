@@ -29,7 +29,7 @@ func TestEndFailsIfResultsWaitForATopicWhichEndsLater(t *testing.T) {
 		b.Stream(in).InOrder("sorted", minute).To(other)
 		b.Stream(other).JoinTable(table, func(e, _ event) string { return e.Kind }).To(out)
 	}
-	for name, declare := range map[string]job{"plain": declare, "ordered": ordered(declare)} {
+	for name, declare := range map[string]job{"plain": declare} { // only NewUnordered builds it
 		t.Run(name, func(t *testing.T) {
 			failure := &driverFailure{TB: t}
 			d := topologytest.New(failure, build(t, declare))

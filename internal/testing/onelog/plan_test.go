@@ -48,7 +48,7 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 		}), []string{"cover keys: timing decides when the held results of kinds ("}},
 		"throttled rows": {ordered(func(b *topology.Builder) {
 			numbers(b.Stream(in).JoinTable(table(b).Throttle("slow", second), mix, topology.Named("rate")))
-		}), []string{"cover rate: timing decides when the held results of slow ("}},
+		}), []string{"cover rate: timing decides which rows the join finds, because slow ("}},
 		"MapRecord": {ordered(func(b *topology.Builder) {
 			same := func(r processor.Record[string, event]) processor.Record[string, event] { return r }
 			endCounts(b.Stream(in).MapRecord(same), hour)
@@ -75,21 +75,16 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 			table(b).Throttle("slow", second).SkipUnchanged().Stream()
 		}), []string{"accept a repeated row."}},
 		"cycle": {ordered(func(b *topology.Builder) {
-			t := table(b)
-			numbers(b.Stream(in).LeftJoinTable(t, withRow).SelectKey(byRef).Repartition("back").
-				LeftJoinTable(t, withRow, topology.Named("again")))
-		}), []string{"cover again: a cycle of sub-topologies, closed by topic back (plan_test.go:"}},
-		"InOrder before a join": {ordered(func(b *topology.Builder) {
-			numbers(b.Stream(in).InOrder("sorted", second).JoinTable(table(b), mix))
-		}), []string{"newer than they are; join before InOrder, or use JoinAsOf."}},
+			all := b.Stream(in)
+			fold(all.SelectKey(byRef).Repartition("back").Merge(all.FilterValues(is("paid"))))
+		}), []string{`is read as records arrive; write Repartition("name"), without a change of key, between the filter at`}},
 		"InOrder after a join": {ordered(func(b *topology.Builder) {
 			numbers(b.Stream(in).JoinTable(table(b), mix).InOrder("sorted", second))
 		}), nil},
-		"join with the result of JoinForeign": {ordered(func(b *topology.Builder) {
+		"JoinForeign": {ordered(func(b *topology.Builder) {
 			ref := func(_ string, e event) (string, bool) { return e.Ref, true }
-			t := table(b)
-			numbers(b.Stream(in).JoinTable(t.JoinForeign("fk", t, ref, rowOf).Stored("j"), mix))
-		}), []string{"JoinForeign, join the stream with one table after the other.", "use functions that give"}},
+			table(b).JoinForeign("fk", b.Table("other", other, few), ref, rowOf).Stored("j")
+		}), []string{"use functions that give"}},
 		"user's topic": {ordered(func(b *topology.Builder) {
 			b.Stream(in).To(other)
 			fold(b.Stream(other))
@@ -120,7 +115,7 @@ func TestPlanSaysWhereOrderEnds(t *testing.T) {
 func TestPlanOrderDescribesEachInput(t *testing.T) {
 	declare := func(b *topology.Builder) {
 		joined := rekeyed(b).JoinTable(b.Table("t", rows, few), mix)
-		unpaidByTimer(joined, minute, processor.StreamTime).Repartition("due").GroupByKey().Count("n", store.TTL(day))
+		unpaidByTimer(joined, minute, processor.StreamTime).Repartition("due").ToTable("n", store.TTL(day))
 	}
 	for i, want := range []map[string]graph.InputOrder{
 		{"rows": {HasRows: true, Rank: 1}, "in": {Rank: 2}},

@@ -145,7 +145,7 @@ var wrongShapes = map[string]struct {
 	}, "wait for the timeout of the Sequence at"},
 	"InOrder before a repartitioned TTL": {func(b *topology.Builder) {
 		b.Stream(in).InOrder("sorted", minute).GroupBy(byRef).Count("failures", store.TTL(hour))
-	}, "Sessions(window.Sessions(ttl))"},
+	}, `InOrder("name", time.Millisecond).GroupByKey()`},
 	"a filter before SkipUnchanged": {func(b *topology.Builder) {
 		numbers(table(b).Filter(func(string, event) bool { return true }).SkipUnchanged().Stream())
 	}, `Stored("name").SkipUnchanged()`},
@@ -171,7 +171,7 @@ func TestStrictRefusesWrongShapesAndPlanWarnsOthers(t *testing.T) {
 			if faults, _ := err.(topology.Faults); len(faults) != 1 || !strings.Contains(err.Error(), c.says) {
 				w.T.Errorf("%s: Build returns %v, want one fault with %q", name, err, c.says)
 			}
-			w.plan(c.declare).Says("topology.NewStrict refuses this", c.says, "This build can start.")
+			w.plan(c.declare).Says("topology.New refuses this", c.says, "This build can start.")
 		}
 	})
 }
@@ -186,10 +186,10 @@ func TestStrictAcceptsTheRemediesAndDoubtfulShapes(t *testing.T) {
 		},
 		"InOrder before the table": func(b *topology.Builder) {
 			sorted := b.Stream(rows).InOrder("sorted", minute).ToTable("t", few)
-			numbers(b.Stream(in).JoinTableWithin("early", sorted, minute, rowOf).JoinTable(b.Table("u", other, few), rowOf))
+			numbers(b.Stream(in).JoinTableWithin("early", sorted, minute, rowOf))
 		},
-		"timers before a join": func(b *topology.Builder) {
-			numbers(unpaidByTimer(b.Stream(in), minute, processor.StreamTime).Repartition("again").JoinTable(table(b), rowOf))
+		"timers before JoinAsOf": func(b *topology.Builder) {
+			numbers(unpaidByTimer(b.Stream(in), minute, processor.StreamTime).Repartition("again").JoinAsOf(history(b), rowOf))
 		},
 		"a TTL in the task of InOrder": func(b *topology.Builder) {
 			b.Stream(in).SelectKey(byRef).InOrder("sorted", minute).GroupByKey().Count("failures", store.TTL(hour))
@@ -240,35 +240,44 @@ func fleet(b *topology.Builder) {
 func TestPlanPrintsTheValuesAndNoAdviceForACorrectService(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		w.plan(strict(fleet), "--max-ahead", "2m").
-			Says("With NewStrict(2s), the topology is Ordered, MaxIdle is 2s, and MaxAhead is 2m0s.",
+			Says("The delay is 2s, MaxIdle is 2s, and MaxAhead is 2m0s.",
 				"a grace period of 1m2s").
 			Lacks("Order:").Lacks("Warning:").Lacks("Notice:")
-		w.plan(ordered(func(b *topology.Builder) { // nothing tells that a processor has no punctuator
-			b.Stream(in).ProcessValues("pass", func() relay { return relay{} }).Stream.GroupByKey().Count("n", few)
-		})).Says("Order: Ordered does not cover n: if pass (", "sends from a punctuator")
+		counted := func(bound store.Bound) job {
+			return strict(func(b *topology.Builder) {
+				b.Stream(in).ProcessValues("pass", func() relay { return relay{} }).Stream.GroupByKey().Count("n", bound)
+			})
+		}
+		w.plan(counted(few)).Lacks("Order:")
+		// Nothing tells that a processor has no punctuator.
+		w.plan(counted(store.TTL(hour))).Says("Order: Event-time order does not cover n: if pass (", "sends from a punctuator")
 		w.plan(strict(func(b *topology.Builder) {
-			b.Stream(in).InOrder("sorted", minute).GroupByKey().Count("failures", store.TTL(hour))
-		})).Says("Order: Ordered does not cover failures")
+			sorted := b.Stream(in).InOrder("sorted", minute)
+			sorted.GroupByKey().Count("failures", store.TTL(hour))
+			sorted.ToTable("status", store.TTL(hour))
+		})).Lacks("Order:")
 	})
 }
 
 func TestPlanWarnsOfUnsafeSettings(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
-		const waits, ahead, grace = "without both Ordered and MaxIdle", "without MaxAhead", "shorter than MaxAhead (1m0s)"
-		w.plan(directlyPriced, "--max-idle", "2s").Says(waits, "topology.NewStrict")
-		w.plan(ordered(directlyPriced), "--max-idle", "2s").Lacks("Warning:")
+		const waits, ahead, grace = "with NewUnordered, a record that is slow", "without MaxAhead", "shorter than MaxAhead (1m0s)"
+		w.plan(directlyPriced, "--max-idle", "2s").Says(waits, "topology.New")
+		w.plan(strict(directlyPriced), "--max-idle", "2s").Lacks("Warning:")
+		w.plan(strict(directlyPriced), "--max-idle", "1s").Says("Warning: MaxIdle (1s): it is shorter than the delay (2s)")
+		w.plan(strict(directlyPriced), "--max-idle", "5s").Says("it is longer than the delay (2s)", "topology.NewStrict(5s)")
 		w.plan(strictWithin(0, directlyPriced)).Lacks("Warning:")
-		w.plan(countsIn(window.Tumbling(hour).Grace(hour))).Says(ahead, "topology.NewStrict").Lacks(waits)
-		w.plan(countsIn(window.Tumbling(hour).Grace(10*second)), "--max-ahead", "1m").Says(grace, "NewStrict")
+		w.plan(countsIn(window.Tumbling(hour).Grace(hour))).Says(ahead, "topology.New").Lacks(waits)
+		w.plan(countsIn(window.Tumbling(hour).Grace(10*second)), "--max-ahead", "1m").Says(grace, "topology.New")
 		w.plan(countsIn(window.Tumbling(hour).Grace(minute)), "--max-ahead", "1m").Lacks("Warning:")
 		w.plan(strict(countsIn(window.Tumbling(hour).Grace(0)))).Says(grace)
 	})
 }
 
-func TestBatchJobWithoutOrderedSaysSo(t *testing.T) {
+func TestUnorderedBatchJobSaysSo(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		w.pastTrade(atOnce)
-		commandtest.Words(w.T, w.verb(0, pricedOrders, "run --until-end")).Says("Order: Records can reach", "b.Ordered()")
+		commandtest.Words(w.T, w.verb(0, pricedOrders, "run --until-end")).Says("Order: Records can reach", "topology.New")
 	})
 }
 
@@ -329,15 +338,15 @@ func TestRollingDeploySwitchesToStrictAndBack(t *testing.T) {
 			w.OK(former.Stop())
 			trade(until)
 		}
-		w.plan(strict(declare)).Lacks("switch from")
+		w.plan(strict(declare)).Lacks("switch to")
 		w.start(kolk.Config{}, declare)
 		trade(150 * second)
-		w.plan(strict(declare)).Says("switch from New to NewStrict", "can wait for 2s", "more than 1m0s ahead", "n kept")
+		w.plan(strict(declare)).Says("switch to event-time order from NewUnordered", "can wait for 2s", "more than 1m0s ahead", "n kept")
 		roll(strict(declare), 400*second)
-		w.plan(strict(declare)).Lacks("switch from")
-		w.plan(declare).Says("switch from NewStrict to New", "no longer processed in event-time order")
+		w.plan(strict(declare)).Lacks("switch to")
+		w.plan(declare).Says("switch to NewUnordered", "no longer processed in event-time order")
 		roll(declare, 600*second)
-		w.plan(declare).Lacks("switch from")
+		w.plan(declare).Lacks("switch to")
 		closed := batchFinals(all, minute)
 		for p := range 2 {
 			w.send(in, event{ID: keyIn("k", p, 2), At: w.at(11 * minute)})
@@ -354,7 +363,7 @@ func TestPlanAnnouncesNoSwitchOnceAnIdleApplicationHasSwitched(t *testing.T) {
 			app := w.start(kolk.Config{}, declare)
 			w.Wait(second)
 			w.OK(app.Stop())
-			w.plan(declare).Lacks("switch from")
+			w.plan(declare).Lacks("switch to")
 		}
 	})
 }

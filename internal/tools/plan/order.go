@@ -23,13 +23,13 @@ var loads = [...]string{
 
 // DescribeOrder returns Plan.Order.
 func DescribeOrder(g *graph.Graph) (lines []string) {
-	if g.IsOrdered {
+	if g.Strict != nil {
 		for _, limit := range OrderLimits(g) {
 			lines = append(lines, limit.Text)
 		}
 	} else if nodes := g.OrderDependent(); len(nodes) > 0 {
 		lines = append(lines, fmt.Sprintf("Records can reach %s out of order, through a repartition topic. "+
-			"If that matters, as for joins, TTLs and timers, add b.Ordered().", namesOf(g, nodes)))
+			"If that matters, as for joins, TTLs and timers, %s.", namesOf(g, nodes), useStrict))
 	}
 	for _, in := range g.Inputs() {
 		// With NewStrict, each line is to be a reason to act, and a snapshot leaves no choice.

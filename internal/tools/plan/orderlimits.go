@@ -1,36 +1,32 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-// disorders says why Ordered does not cover a node, and what helps. Each takes the causes.
-var disorders = [...]string{
-	graph.InCycle: "a cycle of sub-topologies, closed by %s, is read as records arrive; " +
-		"use functions that give the same result in any order",
-	graph.HeldResults: "timing decides when the held results of %s meet other state; " +
-		"in a join, JoinAsOf finds the row of a result's time",
-	graph.GlobalRows: "a global table gives %s its rows of the moment; use a Table for those of a record's time",
-	graph.Calls:      "the calls of %s get the answers of the moment; use a Table for those of a record's time",
-	graph.UsersTopic: "records lose their order in %s, which the topology writes and reads; use Repartition",
-}
-
-// These take the place of disorders for a join with a table, which no choice of functions helps.
+// These say why a node does not get its records in order, and what helps. Each takes the causes.
+// Build refuses the shapes that are known to be wrong: see graph.Mistake.
 const (
-	joinAfterInOrder = "%s holds records back, so they may find rows that are newer than they are; " +
-		"join before InOrder, or use JoinAsOf"
-	joinWithForeign = "a cycle of sub-topologies, closed by %s, is read as records arrive, so records may find old " +
-		"rows; in place of a join with the result of JoinForeign, join the stream with one table after the other"
+	inCycle     = "a cycle of sub-topologies, closed by %s, is read as records arrive; "
+	heldResults = "timing decides when the held results of %s meet other state; " +
+		"if their order matters there, put InOrder right before that operator"
+	heldRows    = "timing decides which rows the join finds, because %s holds records or rows back"
+	globalRows  = "a global table gives %s its rows of the moment; use a Table for those of a record's time"
+	calls       = "the calls of %s get the answers of the moment; use a Table for those of a record's time"
+	usersTopic  = "records lose their order in %s, which the topology writes and reads; use Repartition"
+	anyOrderFit = "use functions that give the same result in any order"
 )
 
 // These are for nodes that a delay of their records changes only in some topologies.
 const (
-	afterPunctuator = "if %s sends from a punctuator, timing decides when that meets other state; " +
-		"then use functions that give the same result in any order"
+	afterPunctuator = "if %s sends from a punctuator, timing decides which rows, timers and entries its " +
+		"records find; then put InOrder before a TTL or timers, and join with JoinAsOf"
 	shortHistory = "the results of %s may come when the rows of their times have left the history; " +
 		"give the VersionedTable a longer one"
 	windowUpdates = "timing decides when the results of %s arrive, and so which updates a window has before its last; " +
@@ -45,75 +41,76 @@ const (
 // tasks that are behind.
 const historyMargin = time.Minute
 
-// OrderLimit is a line of Plan.Order about results that depend on timing in spite of Ordered.
+// OrderLimit is a line of Plan.Order about results that depend on timing.
 type OrderLimit struct {
 	Text  string
 	Nodes []*graph.Node // whose results, or those downstream, the line is about
 }
 
-// OrderLimits returns the limits of a graph that is Ordered.
+// OrderLimits returns the limits of a graph in event-time order.
 func OrderLimits(g *graph.Graph) []OrderLimit {
 	f := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
 	return append(describeExceptions(g, f), describeLimits(g, f)...)
 }
 
 func describeExceptions(g *graph.Graph, f *graph.Flow) (limits []OrderLimit) {
+	var formats []string
 	nodes, causes := make(map[string][]*graph.Node), make(map[string][]*graph.Node)
-	isNamed := make(map[*graph.Node]bool)
-	add := func(x graph.OrderException, format string) {
-		if format != "" && !isNamed[x.Node] {
-			isNamed[x.Node] = true
-			nodes[format], causes[format] = append(nodes[format], x.Node), append(causes[format], x.Cause)
+	for _, x := range g.AdvisedExceptions(func(x graph.OrderException) bool { return adviceFor(f, x) != "" }) {
+		format := adviceFor(f, x)
+		if x.Why == graph.InCycle {
+			format += strings.ReplaceAll(cmp.Or(f.AdviseCut(x.Cause), anyOrderFit), "%", "%%")
 		}
+		if nodes[format] == nil {
+			formats = append(formats, format)
+		}
+		nodes[format], causes[format] = append(nodes[format], x.Node), append(causes[format], x.Cause)
 	}
-	for _, x := range g.AdvisedExceptions() {
-		add(x, adviceFor(f, x))
-	}
-	for _, x := range g.HarmfulExceptions(func(join *graph.Node) bool { return hasLongHistory(f, join) }) {
-		add(x, adviceForDelay(f, x))
-	}
-	formats := slices.Concat([]string{joinAfterInOrder, joinWithForeign}, disorders[:],
-		[]string{afterPunctuator, shortHistory, windowUpdates, hotWindowUpdates, cutSessions})
 	for _, format := range formats {
-		if len(nodes[format]) > 0 {
-			text := fmt.Sprintf("Ordered does not cover %s: "+format+".",
-				namesOf(g, nodes[format]), namesAndPlacesOf(g, causes[format]))
-			limits = append(limits, OrderLimit{text, nodes[format]})
-		}
+		text := fmt.Sprintf("Event-time order does not cover %s: "+format+".",
+			namesOf(g, nodes[format]), namesAndPlacesOf(g, causes[format]))
+		limits = append(limits, OrderLimit{text, nodes[format]})
 	}
 	return limits
 }
 
-// adviceFor returns the text for an exception, which takes its causes.
+// adviceFor returns the text for an exception, which takes its causes. It is empty if the node needs
+// none.
 func adviceFor(f *graph.Flow, x graph.OrderException) string {
-	writers := writersOfLookups(f, x.Node)
-	joinsTable := x.Node.LooksUpRows && len(writers) > 0
-	isForeign := func(n *graph.Node) bool { return n.Foreign != nil }
-	switch {
-	case joinsTable && x.Why == graph.HeldResults && x.Cause.Sorts():
-		return joinAfterInOrder
-	case joinsTable && x.Why == graph.InCycle && slices.ContainsFunc(f.Upstream(nil, writers...), isForeign):
-		return joinWithForeign
+	switch x.Why {
+	case graph.InCycle:
+		return inCycle
+	case graph.GlobalRows:
+		return globalRows
+	case graph.Calls:
+		return calls
+	case graph.UsersTopic:
+		return usersTopic
 	}
-	return disorders[x.Why]
+	return adviceForDelay(f, x)
 }
 
-// adviceForDelay is adviceFor for the exceptions that AdvisedExceptions leaves out. It is empty if
-// the node needs none.
+// adviceForDelay is adviceFor for a node whose records only come after later ones.
 func adviceForDelay(f *graph.Flow, x graph.OrderException) string {
 	n := x.Node
 	aggregatesWindows := n.Windows != nil && n.Sends == graph.Updates
 	switch {
-	case x.Why != graph.HeldResults && x.Why != graph.PeriodicTimers:
+	case n.JoinsAsOf && hasLongHistory(f, n):
 		return ""
 	case n.JoinsAsOf:
 		return shortHistory
-	case aggregatesWindows && f.StoreOf(n).SplitGap <= 0 && !showsUpdates(f, n):
-		return "" // windows wait for delayed records, so their last rows are the same
-	case x.Why == graph.PeriodicTimers:
+	case x.Why == graph.PeriodicTimers && f.IsTimed(n):
 		return afterPunctuator
+	case x.Why == graph.PeriodicTimers: // few processors have a punctuator, so NewStrict lists this instead
+		return ""
+	case n.LooksUpRows:
+		return heldRows
+	case !aggregatesWindows:
+		return heldResults
 	case f.StoreOf(n).SplitGap > 0:
 		return cutSessions
+	case !showsUpdates(f, n):
+		return "" // windows wait for delayed records, so their last rows are the same
 	case x.Cause.Holds == graph.UntilCommit && x.Cause.Sends == graph.Events:
 		return hotWindowUpdates
 	}

@@ -67,6 +67,8 @@ type Plan struct {
 	Warnings []Notice `json:"warnings,omitempty"`
 	// Order says where results may depend on timing, and which tables are loaded first.
 	Order []string `json:"order,omitempty"`
+	// Waits names the sorted topics, each with its operators and its opt-out.
+	Waits []string `json:"waits,omitempty"`
 	// Delays names the final results and timers that an operator upstream can delay.
 	Delays []string `json:"delays,omitempty"`
 	// Repairs says how far back a backfill can go, by the settings of the inputs.
@@ -133,8 +135,11 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 		p.notice(t.Collision())
 	}
 	p.checkRole(ctx)
-	p.warn("replicas of topics", nil, p.checkStrictness(ctx, cfg.Graph, times{cfg.MaxIdle, cfg.MaxAhead}))
+	t := times{cfg.MaxIdle, cfg.MaxAhead}
+	p.warn("replicas of topics", nil, p.checkStrictness(ctx, cfg.Graph, t))
+	p.checkNewSorting(t)
 	p.Order = DescribeOrder(cfg.Graph)
+	p.Waits = describeWaits(cfg.Graph, t)
 	p.Delays = describeDelays(cfg.Graph)
 	p.Repairs = p.describeRepairs(ctx)
 	p.warn("removed stores", nil, p.checkDeploy(ctx, inv.Topics))

@@ -8,19 +8,20 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
-// This file has what plan says of topology.NewStrict: its values, what a program without it risks,
-// and what a switch changes.
+// This file has what plan says of topology.NewStrict: its values, what a program of
+// NewUnordered risks, and what a switch changes.
 
-const useStrict = "build the topology with topology.NewStrict"
+const useStrict = "build the topology with topology.New"
 
 // times are MaxIdle and MaxAhead of the application, with their defaults.
 type times struct{ maxIdle, maxAhead time.Duration }
 
 // checkStrictness sets Plan.Settings and Plan.Warnings.
 func (p *planner) checkStrictness(ctx context.Context, g *graph.Graph, t times) error {
-	p.Warnings = slices.Concat(mistakes(g), unawaited(g, t), unprotected(g, t), p.describeSwitch(g, t))
+	p.Warnings = slices.Concat(mistakes(g), unawaited(g), otherMaxIdle(g, t), unprotected(g, t), p.describeSwitch(g, t))
 	if g.Strict != nil {
 		p.Settings = describeSettings(g.Strict, t)
 	}
@@ -28,7 +29,7 @@ func (p *planner) checkStrictness(ctx context.Context, g *graph.Graph, t times) 
 }
 
 func describeSettings(s *graph.Strict, t times) string {
-	return fmt.Sprintf("With NewStrict(%v), the topology is Ordered, MaxIdle is %v, and MaxAhead is %v. "+
+	return fmt.Sprintf("The delay is %v, MaxIdle is %v, and MaxAhead is %v. "+
 		"Windows and joins of streams without a Grace have a grace period of %v.",
 		s.MaxDelay, max(t.maxIdle, 0), t.maxAhead, s.Grace())
 }
@@ -39,22 +40,40 @@ func operators(g *graph.Graph, nodes ...*graph.Node) string {
 
 func mistakes(g *graph.Graph) (all []Notice) {
 	for _, m := range g.Mistakes() {
-		all = append(all, Notice{operators(g, m.Node), m.Problem + "; topology.NewStrict refuses this", m.Remedy})
+		all = append(all, Notice{operators(g, m.Node), m.Problem + "; topology.New refuses this", m.Remedy})
 	}
 	return all
 }
 
-// unawaited warns of joins and timers that do not wait for a slow producer. With NewStrict, no wait
+// unawaited warns of joins and timers that do not wait for a slow producer. With NewStrict(0), no wait
 // is the user's choice.
-func unawaited(g *graph.Graph, t times) []Notice {
+func unawaited(g *graph.Graph) []Notice {
 	nodes := g.NeedsWaits()
-	if len(nodes) == 0 || g.Strict != nil || g.IsOrdered && t.maxIdle > 0 {
+	if len(nodes) == 0 || g.Strict != nil {
 		return nil
 	}
 	return []Notice{{operators(g, nodes...),
-		"without both Ordered and MaxIdle, a record that is slow to reach Kafka is processed after later ones, " +
-			"so a join can find the wrong row, and a timer can fire too early",
-		useStrict + ", which sets both"}}
+		"with NewUnordered, a record that is slow to reach Kafka is processed after later ones, " +
+			"so a join can find the wrong row, and a timer can fire too early", useStrict}}
+}
+
+// otherMaxIdle warns of a MaxIdle that is not the delay. It changes the waits, and not what Build has
+// derived from the delay.
+func otherMaxIdle(g *graph.Graph, t times) []Notice {
+	if g.Strict == nil {
+		return nil
+	}
+	idle, delay := max(t.maxIdle, 0), g.Strict.MaxDelay
+	switch subject := fmt.Sprintf("MaxIdle (%v)", idle); {
+	case idle < delay:
+		return []Notice{{subject, fmt.Sprintf("it is shorter than the delay (%v), so a record that keeps to the delay "+
+			"can be processed after later ones", delay), "leave MaxIdle unset"}}
+	case idle > delay:
+		return []Notice{{subject, fmt.Sprintf("it is longer than the delay (%v), so tasks wait longer for a quiet "+
+			"partition, but the sorting within a partition and the grace period still cover only the delay", delay),
+			fmt.Sprintf("build the topology with topology.NewStrict(%v), and leave MaxIdle unset", idle)}}
+	}
+	return nil
 }
 
 // unprotected warns of windows that one clock can close too early.
@@ -122,21 +141,20 @@ func (p *planner) describeSwitch(g *graph.Graph, t times) []Notice {
 	case !hasRun || wasStrict == (g.Strict != nil):
 		return nil
 	case g.Strict == nil:
-		order := "records are no longer processed in event-time order"
-		if g.IsOrdered {
-			order = "the topology stays Ordered"
-		}
-		return []Notice{{"switch from NewStrict to New", fmt.Sprintf(state+"%s, MaxIdle is %v, and MaxAhead is %v; "+
-			"windows without a Grace lose their grace period, so open ones close at once; wrong dates in a backlog "+
-			"are accepted, and single late records no longer fire the alert", order, max(t.maxIdle, 0), t.maxAhead),
-			"set what you still need yourself: Ordered, MaxIdle, MaxAhead and Grace"}}
+		return []Notice{{"switch to NewUnordered", fmt.Sprintf(state+"records are no longer processed in event-time "+
+			"order, MaxIdle is %v, and MaxAhead is %v; windows without a Grace lose their grace period, so open ones "+
+			"close at once; wrong dates in a backlog are accepted, and single late records no longer fire the alert",
+			max(t.maxIdle, 0), t.maxAhead),
+			"set what you still need yourself: MaxIdle, MaxAhead and Grace"}}
 	}
-	return []Notice{{"switch from New to NewStrict", fmt.Sprintf(state+"results and reads with a token can wait "+
+	return []Notice{{"switch to event-time order from NewUnordered, or from New of 0.7.0", fmt.Sprintf(state+
+		"a record that is older than its row finds none; results and reads with a token can wait "+
 		"for %v; final results and unmatched records wait for a grace period of %v, unless they have their own; "+
 		"records and rows that are dated more than %v ahead are dropped, such as tomorrow's price; "+
 		"the first late record fires the alert",
 		max(t.maxIdle, 0), g.Strict.Grace(), t.maxAhead),
-		"check the timeouts of callers, and that no producer dates its records ahead on purpose"}}
+		"check the timeouts of callers, and that no producer dates its records ahead on purpose; " +
+			"to keep the former behaviour, build the topology with topology.NewUnordered"}}
 }
 
 // lastRun reports whether tasks have last committed with NewStrict, and whether they have at all.
@@ -147,9 +165,10 @@ func (p *planner) lastRun() (wasStrict, hasRun bool) {
 	for _, topic := range p.c.Resolved().InputTopics(p.c.Application) {
 		for n := range p.c.Topics.Count(topic) {
 			m := p.offsets.At(topic, n).Meta
-			isOfTask := len(m.Inputs) > 0 && !m.IsSetByRestore()
-			wasStrict, hasRun = wasStrict || m.IsStrict, hasRun || isOfTask
+			wasStrict, hasRun = wasStrict || m.IsStrict, hasRun || isOfTask(m)
 		}
 	}
 	return wasStrict, hasRun
 }
+
+func isOfTask(m meta.Meta) bool { return len(m.Inputs) > 0 && !m.IsSetByRestore() }

@@ -35,8 +35,9 @@ operators. If one fails, the store is refused: an instance would start, but exit
 
 These lines can follow:
 
-  Settings:  the values that NewStrict has chosen
+  Settings:  the delay, and the values that follow from it
   Order:     tables that are loaded first, and results that can depend on the order of arrival
+  Wait:      each topic that is sorted, the operators that need it, and how to do without the wait
   Delay:     how long an operator upstream can hold back final results and timers; such waits add
              up, on top of a window's grace period
   Repairs:   how much history the inputs keep for a backfill
@@ -136,6 +137,9 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 	}
 	for _, line := range p.Order {
 		e.Out.Say("\nOrder: %s", line)
+	}
+	for _, line := range p.Waits {
+		e.Out.Say("\nWait: %s", line)
 	}
 	for _, line := range p.Delays {
 		e.Out.Say("\nDelay: %s", line)
