@@ -24,11 +24,8 @@ type Bound struct {
 // Entries expire before later records come. But downstream of an operator other than InOrder that
 // holds records back, or of a repartition topic with topology.NewUnordered, a record may be far
 // ahead of stream time. A join then does not find a row that has expired at the record's own time,
-// but aggregates and processors still find the entry, so a count continues where it should restart.
-//
-// Do not put InOrder, Final or a timeout before an aggregate with a TTL either. Entries can then
-// expire late, and across a repartition topic a backlog can miss their expiry altogether, which is
-// why Build refuses that. Aggregate first, or use session windows in place of the TTL.
+// but a processor still finds the entry. An aggregate would continue where it should restart, so
+// Build refuses it there, except with NewUnordered. Put InOrder right before the aggregation.
 //
 // d is counted in whole milliseconds and is at least one. Build rejects a TTL for global and
 // versioned tables, and together with SourceIsChangelog.

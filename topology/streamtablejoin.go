@@ -13,9 +13,10 @@ import (
 //
 // If the row may come after the record, use JoinTableWithin, or Topic.LoadFirst.
 //
-// A record that has waited in InOrder, Final or a timeout can find a later row than the one that
-// was valid at its event time, so Build refuses such a join. Join before that operator, or use
-// JoinAsOf.
+// A record that has waited, as in InOrder, Final, a timeout or another join, can find a later row
+// than the one that was valid at its event time, so Build refuses such a join. Join before that
+// operator, or use JoinAsOf. Build also refuses the join if its records or rows pass a cycle of
+// repartition topics, or a topic that the topology writes itself.
 //
 // A row is processed before a record with the same event time. A record that is slower than the
 // delay, or out of order in a topic that is not sorted, can find a newer row: use JoinAsOf for those.

@@ -80,8 +80,8 @@ import (
 //     Kafka timestamp is just as wrong, or none of the next hundred records has a plausible time.
 //   - A tombstone has no value for TimedBy to read, so kolk guesses its time. See Topic.TimedBy.
 //   - plan names the operator in a line that begins with "Order:". It cannot tell whether the
-//     function of a window depends on order. If it does, and follows a punctuator or an operator
-//     that holds records back, its results can differ too.
+//     function of a window depends on order. If it does, and follows an operator that holds records
+//     back, its results can differ too. So can any state behind a punctuator.
 //   - Records are processed twice under at-least-once.
 //   - A pause at offsets, such as that of a cut-over, does not wait for a record that is still on
 //     its way to Kafka.

@@ -29,19 +29,15 @@ func TestEndFailsIfResultsWaitForATopicWhichEndsLater(t *testing.T) {
 		b.Stream(in).InOrder("sorted", minute).To(other)
 		b.Stream(other).JoinTable(table, func(e, _ event) string { return e.Kind }).To(out)
 	}
-	for name, declare := range map[string]job{"plain": declare} { // only NewUnordered builds it
-		t.Run(name, func(t *testing.T) {
-			failure := &driverFailure{TB: t}
-			d := topologytest.New(failure, build(t, declare))
-			d.Input(rows).Send("a", event{N: 1, At: d.At(-day)})
-			d.Input(in).Send("a", event{Kind: "order", At: d.At(second - day)})
-			if failure.text != "" {
-				t.Fatalf("before the end: %s", failure.text)
-			}
-			d.End()
-			if want := `operator "calm" still holds results that are due`; !strings.Contains(failure.text, want) {
-				t.Errorf("the failure is %q, want %q", failure.text, want)
-			}
-		})
+	failure := &driverFailure{TB: t}
+	d := topologytest.New(failure, build(t, declare)) // only NewUnordered builds it
+	d.Input(rows).Send("a", event{N: 1, At: d.At(-day)})
+	d.Input(in).Send("a", event{Kind: "order", At: d.At(second - day)})
+	if failure.text != "" {
+		t.Fatalf("before the end: %s", failure.text)
+	}
+	d.End()
+	if want := `operator "calm" still holds results that are due`; !strings.Contains(failure.text, want) {
+		t.Errorf("the failure is %q, want %q", failure.text, want)
 	}
 }

@@ -153,9 +153,9 @@ func TestTokenPassesSortedTopicsAndACycle(t *testing.T) {
 	inWorld(t, 3, func(w *world) {
 		var receipts store.KeyValueHandle[string, event]
 		app := w.start(kolk.Config{Workers: 2}, ordered(func(b *topology.Builder) {
-			accounts := table(b)
-			receipts = rekeyed(b).LeftJoinTable(accounts, withRow).SelectKey(func(_ string, e event) string { return e.Kind }).
-				Repartition("credits").LeftJoinTable(accounts, withRow).SelectKey(byID).ToTable("receipts", store.TTL(day)).Store()
+			accounts := history(b)
+			receipts = rekeyed(b).LeftJoinAsOf(accounts, withRow).SelectKey(func(_ string, e event) string { return e.Kind }).
+				Repartition("credits").LeftJoinAsOf(accounts, withRow).SelectKey(byID).ToTable("receipts", store.TTL(day)).Store()
 		})).App
 		for i := range 8 {
 			e := event{ID: fmt.Sprint("t", i), Ref: fmt.Sprint("a", i), Kind: fmt.Sprint("b", i), At: time.Now()}

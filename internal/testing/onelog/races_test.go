@@ -27,7 +27,6 @@ type racePlay func(w *world, declare job) (want []string)
 
 var races = []race{
 	{"downtime", 3, pricing(repartitionedByRef), pricesOfADowntime},
-	{"downtime and InOrder", 3, pricing(sortedByRef), pricesOfADowntime},
 	{"downtime and a waiting join", 3, func(b *topology.Builder) {
 		repartitionedByRef(b.Stream(in)).JoinTableWithin("waiting", b.Table("rows", rows, few), minute, pricedAt).To(out)
 	}, pricesOfADowntime},
@@ -37,7 +36,6 @@ var races = []race{
 	{"live checkouts", 1, pricing(repartitionedByRef), liveCheckouts},
 	{"later rows", 4, pricing(repartitionedByRef), roundsOfRows(200, 1)},
 	{"many rounds", 4, pricing(repartitionedByRef), roundsOfRows(40, 30)},
-	{"later rows and InOrder", 2, pricing(sortedByRef), roundsOfRows(100, 1)},
 	{"table with new keys", 4, func(b *topology.Builder) {
 		b.Stream(in).LeftJoinTable(b.Stream(rows).SelectKey(byRef).ToTable("rows", few),
 			func(_ event, row *event) string { return fmt.Sprint(row != nil) }).To(out)
@@ -73,8 +71,6 @@ var races = []race{
 }
 
 func repartitionedByRef(s stream) stream { return s.SelectKey(byRef).Repartition("by-ref") }
-
-func sortedByRef(s stream) stream { return s.SelectKey(byRef).InOrder("by-ref", 0) }
 
 func pricedAt(order, row event) string { return fmt.Sprint(order.N, " at ", row.N) }
 
