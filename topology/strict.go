@@ -64,14 +64,14 @@ import (
 //
 //   - A record exceeds maxDelay by less than half a second, or is less than that out of order in a
 //     topic that is not sorted.
-//   - A record is further out of order, but kolk has forgotten what it missed: a delete, an expiry, a
-//     timer, or a record that left no state. A task remembers those for about 2,000 recent keys of
-//     each store, and not over a restart.
+//   - A record is further out of order, but kolk has forgotten what it missed: a delete, an expiry,
+//     a timer, or a record that left no state. A task remembers those for about 2,000 recent keys
+//     of each store, and not over a restart.
 //   - Such a record matters only to a periodic timer, to a processor's ranges, fields or stores of
-//     windows, to MaxLength, to the time of a distinct count, or to intermediate updates. Or it reaches
-//     its operator by way of an asynchronous call, or through a repartition topic behind an operator
-//     that holds records back. Or it reaches a session or a join of streams that has an OnDrop for
-//     late or expired records.
+//     windows, to MaxLength, to the time of a distinct count, or to intermediate updates. Or it
+//     reaches its operator by way of an asynchronous call, or through a repartition topic behind an
+//     operator that holds records back. Or it reaches a session or a join of streams that has an
+//     OnDrop for late or expired records.
 //   - AnyOrder or HotKeys is declared for a function that depends on order.
 //   - The last row of a key in the log of a Table wins, even if it is older than the one before.
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.

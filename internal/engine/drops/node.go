@@ -52,8 +52,8 @@ func (n *Node) Successes() *int64 {
 	return &n.successes
 }
 
-// Overtaken returns the count that rises when a record meets, at the node, what a later event of its
-// key has done there. Only the rise during a record that is out of order means anything.
+// Overtaken returns the count that rises when a record meets, at the node, what a later event of
+// its key has done there. Only the rise during a record that is out of order means anything.
 func (n *Node) Overtaken() *int64 { return &n.overtaken }
 
 // Taken returns how many records the node has taken in. A node that nothing counts has taken in

@@ -8,8 +8,8 @@ import (
 )
 
 // Deadline is a node whose results can change, without any drop, if a record of an input comes
-// late. Counts without a TTL have none, because order does not matter to them. Nor does the end of a
-// fixed window make one, because what is too late for it is dropped.
+// late. Counts without a TTL have none, because order does not matter to them. Nor does the end of
+// a fixed window make one, because what is too late for it is dropped.
 type Deadline struct {
 	Node *Node
 	Kind DeadlineKind
@@ -21,8 +21,8 @@ type Deadline struct {
 	// IsImmediate is set if a record that does not reach Node while it is being processed never will,
 	// because an operator such as Filter or Deduplicate has removed it.
 	IsImmediate bool
-	// NeedsProof is set if a record misses the deadline only if Node says so: see drops.Node.Overtaken.
-	// Otherwise that is presumed of a record which is slower than the delay, whatever its key.
+	// NeedsProof is set if a record misses the deadline only if Node says so: see
+	// drops.Node.Overtaken. Otherwise that is presumed of any record which is slower than the delay.
 	NeedsProof bool
 	// Sorter is an InOrder that the records pass on their way to Node, or nil.
 	Sorter *Node
@@ -45,7 +45,8 @@ const (
 	InTurn
 )
 
-// Minding says what changes the results of a node with state, apart from joins, if a record is late.
+// Minding says what changes the results of a node with state, apart from joins, if a record is
+// late.
 type Minding uint8
 
 const (

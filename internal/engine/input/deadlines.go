@@ -9,8 +9,9 @@ import (
 )
 
 // A record is out of order if the task has passed its place, or if it is behind its own partition
-// and was not sorted. This file finds the deadlines that such a record may miss: see graph.Deadline.
-// It knows no keys, so package readers asks the operators whether the record has missed them.
+// and was not sorted. This file finds the deadlines that such a record may miss: see
+// graph.Deadline. It knows no keys, so package readers asks the operators whether the record has
+// missed them.
 
 // ReplayHeader has the ID of the letter in a replayed record.
 const ReplayHeader = "kolk.replay"

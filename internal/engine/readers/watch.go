@@ -12,8 +12,8 @@ import (
 // entry of a store, and counts them in drops.Node.Overtaken. It is a state.Watcher.
 //
 // An entry has the time of its last write. But nothing is left of a delete, of a timer that has
-// fired, or of a record that found no entry. So the watch remembers the last uses of some keys. A key
-// may lose its place to another, which can hide disorder but never feigns it.
+// fired, or of a record that found no entry. So the watch remembers the last uses of some keys. A
+// key may lose its place to another, which can hide disorder but never feigns it.
 type storeWatch struct {
 	env            *Config
 	writers, joins []*graph.Node // those that have deadlines
@@ -55,8 +55,8 @@ func (t *Set) watchStores() {
 	}
 }
 
-// WatchKeys is for a node without a store whose records replace one another. It returns the function
-// to call with the hash of each record's key, or nil if the node has no deadline.
+// WatchKeys is for a node without a store whose records replace one another. It returns the
+// function to call with the hash of each record's key, or nil if the node has no deadline.
 func (t *Set) WatchKeys(n *graph.Node) func(hash uint64) {
 	isOfNode := func(d graph.Deadline) bool { return d.Node == n }
 	hasDeadline := func(in *graph.Input) bool { return slices.ContainsFunc(in.Deadlines, isOfNode) }
