@@ -124,7 +124,7 @@ func TestBackfillUnderTraffic(t *testing.T) {
 			w.stop("app")
 			w.hasBug = false
 			w.start("app")
-			w.run(0, "backfill chains --execute --no-save "+start).Lacks("has failed")
+			w.run(0, "backfill chains count --execute --no-save "+start).Lacks("has failed")
 			w.run(0, "reconcile --end", w.save())
 		}
 		w.equalsBatch()

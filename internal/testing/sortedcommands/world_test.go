@@ -93,6 +93,9 @@ func (v build) declare() *topology.Builder {
 		source, rows = source.InLogOrder(), rows.InLogOrder()
 	}
 	all := b.Stream(source)
+	// A count waits for no order, so it is ahead of the other stores if they sort on the way.
+	all.GroupBy(func(string, event) string { return "all" }).Count("count", many).
+		MapValues(func(n int64) event { return event{N: int(n)} }).To(topology.JSONTopic[event]("count"))
 	switch v.way {
 	case onTheWay:
 		all, rows = all.Repartition("moved"), rows.Repartitioned()
@@ -151,7 +154,7 @@ func inWorlds(t *testing.T, body func(*world), ways ...string) {
 		ways = []string{ownTopic, onTheWay, logRows}
 	}
 	topics := map[string]int32{"orders": 2, "prices": 2}
-	for _, topic := range []string{"silences", "last", "rates", "bills", "chains", "total", "dead"} {
+	for _, topic := range []string{"silences", "last", "rates", "bills", "chains", "total", "count", "dead"} {
 		topics[topic] = 1
 	}
 	for _, way := range ways {
@@ -213,7 +216,8 @@ func (w *world) stopProducers() {
 
 // batch returns the results of all events in the order of time. events are sorted.
 func (w *world) batch(end int64) (events map[string][]string, tables map[string]map[string]int) {
-	events, tables = map[string][]string{}, map[string]map[string]int{"last": {}, "rates": {}, "chains": {}, "total": {}}
+	events = map[string][]string{}
+	tables = map[string]map[string]int{"last": {}, "rates": {}, "chains": {}, "total": {}, "count": {}}
 	due := make(map[string]int64)
 	for _, s := range slices.SortedFunc(slices.Values(w.log), func(a, b sent) int { return cmp.Compare(a.At, b.At) }) {
 		if s.topic == "prices" {
@@ -224,6 +228,7 @@ func (w *world) batch(end int64) (events map[string][]string, tables map[string]
 			events["silences"] = append(events["silences"], fmt.Sprint(s.key, event{At: at}))
 		}
 		due[s.key], tables["last"][s.key] = s.At+silence.Milliseconds(), s.N
+		tables["count"]["all"]++
 		bill := event{s.N * tables["rates"][s.key], s.At}
 		events["bills"] = append(events["bills"], fmt.Sprint(s.key, bill))
 		sum := tables["chains"][s.key]
