@@ -21,8 +21,8 @@ import (
 //
 // Without Ordered, the wait belongs to the empty queue: see queue.idleSince.
 
-// MostWaitAtRest is the longest wait that a pause sits out, in ms. It must hold within seconds, even
-// if MaxIdle is an hour. A task that rests without Halt.KeepsWaits waits no longer for sources
+// MostWaitAtRest is the longest wait that a pause sits out, in ms. It must hold within seconds,
+// even if MaxIdle is an hour. A task that rests without Halt.KeepsWaits waits no longer for sources
 // upstream.
 const MostWaitAtRest = 3000
 

@@ -15,7 +15,7 @@
 //   - Draining: tasks take no source records, wall timers or nudges, and commit at once. The stage
 //     ends when they are at rest: the topics between sub-topologies are read to their ends, and
 //     nothing was committed since a survey that moved no clock. What operators hold stays stored.
-//     A topic that sorts a source is fetched to its end, but keeps the records after a common place.
+//     A topic that sorts a source is fetched to its end, but keeps what follows a common place.
 //   - Stopping: tasks commit once more, and then have nothing to commit. When all have done so, the
 //     application is paused.
 //

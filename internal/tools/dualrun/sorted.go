@@ -43,7 +43,8 @@ func (s sorting) isAlike(other sorting) bool {
 			return slices.Contains(others, topic) && slices.Contains(ownPart, topic) != slices.Contains(othersPart, topic)
 		})
 	}
-	return agree(s.inputs, other.inputs, s.Sources, other.Sources) && agree(s.outputs, other.outputs, s.Outputs, other.Outputs)
+	return agree(s.inputs, other.inputs, s.Sources, other.Sources) &&
+		agree(s.outputs, other.outputs, s.Outputs, other.Outputs)
 }
 
 // findEnds returns the offsets and the pause.Request.Until of a cut. Both versions must have

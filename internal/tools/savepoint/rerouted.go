@@ -50,7 +50,7 @@ func (p *Plan) isRerouted(sub *graph.Sub) bool {
 	return p.Savepoint.isRerouted(p.Client.Graph, sub, p.Client.Topics.Count)
 }
 
-// isNewlySorted reports whether an input is a sorting topic, and the saved state was fed without it.
+// isNewlySorted reports whether an input is a sorting topic that the saved state did not have.
 func (m *Manifest) isNewlySorted(g *graph.Graph, sub *graph.Sub, in *graph.Input) bool {
 	if in.Sorts == nil {
 		return false
@@ -59,7 +59,7 @@ func (m *Manifest) isNewlySorted(g *graph.Graph, sub *graph.Sub, in *graph.Input
 	return was > 0
 }
 
-// inherits reports whether an input has the count and the clocks of its former input, if it had one.
+// inherits reports whether an input takes the count and the clocks of any former input.
 func (p *Plan) inherits(sub *graph.Sub, in *graph.Input) bool {
 	return in.Repartition && p.isRerouted(sub) || p.Savepoint.isNewlySorted(p.Client.Graph, sub, in)
 }
