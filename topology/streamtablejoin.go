@@ -19,9 +19,9 @@ import (
 // repartition topics, or a topic that the topology writes itself.
 //
 // A row is processed before a record with the same event time. A record that is slower than the
-// delay, or out of order in a topic that is not sorted, can find a newer row: use JoinAsOf for those.
-// The table's rows do not advance the event time of the stream, so a row of today does not make old
-// records late downstream.
+// delay, or out of order in a topic that is not sorted, can find a newer row: use JoinAsOf for
+// those. The table's rows do not advance the event time of the stream, so a row of today does not
+// make old records late downstream.
 //
 // The function of this and any other join may change its arguments and return them, because a
 // stored value that is used twice is copied deeply. So compare fields by their content, and not by

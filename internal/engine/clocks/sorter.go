@@ -34,9 +34,9 @@ func (w *Item) endOfStep() int64 {
 	return max(w.Due(), w.Time.Now()+1)
 }
 
-// moveTTLClocks takes the stores with a TTL to the record that an InOrder is about to release, whose
-// hold is their limit. Otherwise the record would find entries that have expired since the last look
-// (TestRemedyIsExact in package lostorder).
+// moveTTLClocks takes the stores with a TTL to the record that an InOrder is about to release,
+// whose hold is their limit. Otherwise the record would find entries that have expired since the
+// last look (TestRemedyIsExact in package lostorder).
 func (ag *agenda) moveTTLClocks(at int64) {
 	for _, x := range ag.of(Expiry) {
 		x.Time.moveTo(min(at, x.Time.reach(-1)))

@@ -54,8 +54,8 @@ func (f *Flow) isFeedback(x OrderException) bool {
 	return !holdsByEventTime(x.Cause) && slices.Contains(f.Downstream(nil, f.After[from]...), x.Cause)
 }
 
-// isSortedAgain reports whether all that a node gets comes from one InOrder in its own task, and the
-// cause of an exception is that InOrder or before it.
+// isSortedAgain reports whether all that a node gets comes from one InOrder in its own task, and
+// the cause of an exception is that InOrder or before it.
 func (f *Flow) isSortedAgain(x OrderException) bool {
 	between := Walk(func(n *Node) []*Node {
 		if n == x.Node {
@@ -156,7 +156,8 @@ func (f *Flow) keepsOrderOfKeys(x OrderException) bool {
 }
 
 // leadsBack reports whether the task of a source leads to a task that writes its repartition topic.
-// If sender is not nil, it answers for a graph with a further such topic between sender and receiver.
+// If sender is not nil, it answers for a graph with a further such topic between sender and
+// receiver.
 func (f *Flow) leadsBack(source, sender, receiver *Node) bool {
 	next := func(n *Node) []*Node {
 		found := slices.DeleteFunc(slices.Clone(f.Sub[n].Nodes), func(m *Node) bool {
@@ -258,15 +259,16 @@ func (f *Flow) adviseOrder(x OrderException) string {
 		return `continue with Repartition("name") on the stream that you write to the topic, and do not read it again; ` +
 			"if others write it too, " + acceptTiming
 	case x.Why == UsersTopic:
-		return "join with the table that you write to the topic, or with ToTable of that stream, and do not read it again; " +
-			"if others write it too, " + acceptTiming
+		return "join with the table that you write to the topic, or with ToTable of that stream, " +
+			"and do not read it again; if others write it too, " + acceptTiming
 	case !isOfRecords && c.Foreign != nil:
 		return "in place of JoinForeign, join the stream with the first table, and then, after SelectKey and " +
 			"Repartition, with the second; if you need JoinForeign elsewhere, " + acceptTiming
 	case !isOfRecords && c.Sorts():
 		return "leave InOrder out, and declare TimedBy and a delay that covers the disorder; or " + acceptTiming
 	case !isOfRecords:
-		return "no shape is exact and keeps the rows: if each key gets only one row, use JoinTableWithin; else " + acceptTiming
+		return "no shape is exact and keeps the rows: if each key gets only one row, use JoinTableWithin; else " +
+			acceptTiming
 	case x.Why == Calls && n.LooksUpRows:
 		return "move LookUpAsync behind the last Repartition before this join"
 	case n.LooksUpRows:

@@ -52,8 +52,8 @@ func (g *Graph) AdvisedExceptions(hasAdvice func(OrderException) bool) []OrderEx
 	})
 }
 
-// IsMendedByInOrder reports whether an InOrder gives a node the order that an exception has lost, as
-// the remedy of a refusal does.
+// IsMendedByInOrder reports whether an InOrder gives a node the order that an exception has lost,
+// as the remedy of a refusal does.
 func (f *Flow) IsMendedByInOrder(x OrderException) bool {
 	hasWatermark := x.isDelay() || x.Why == InCycle || x.Why == UsersTopic && f.Input[x.Cause].Linked
 	sharesStore := slices.ContainsFunc(f.Sub[x.Node].Nodes, func(m *Node) bool {

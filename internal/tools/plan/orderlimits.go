@@ -74,8 +74,8 @@ func describeExceptions(g *graph.Graph, f *graph.Flow) (limits []OrderLimit) {
 	return limits
 }
 
-// adviceFor returns the text for an exception, which takes its causes. It is empty if the node needs
-// none.
+// adviceFor returns the text for an exception, which takes its causes. It is empty if the node
+// needs none.
 func adviceFor(f *graph.Flow, x graph.OrderException) string {
 	switch x.Why {
 	case graph.InCycle:

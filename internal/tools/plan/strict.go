@@ -45,8 +45,8 @@ func mistakes(g *graph.Graph) (all []Notice) {
 	return all
 }
 
-// unawaited warns of joins and timers that do not wait for a slow producer. With NewStrict(0), no wait
-// is the user's choice.
+// unawaited warns of joins and timers that do not wait for a slow producer. With NewStrict(0), no
+// wait is the user's choice.
 func unawaited(g *graph.Graph) []Notice {
 	nodes := g.NeedsWaits()
 	if len(nodes) == 0 || g.Strict != nil {
@@ -57,8 +57,8 @@ func unawaited(g *graph.Graph) []Notice {
 			"so a join can find the wrong row, and a timer can fire too early", useStrict}}
 }
 
-// otherMaxIdle warns of a MaxIdle that is not the delay. It changes the waits, and not what Build has
-// derived from the delay.
+// otherMaxIdle warns of a MaxIdle that is not the delay. It changes the waits, and not what Build
+// has derived from the delay.
 func otherMaxIdle(g *graph.Graph, t times) []Notice {
 	if g.Strict == nil {
 		return nil

@@ -28,7 +28,8 @@ func describeWaits(g *graph.Graph, t times) (lines []string) {
 			operators = firstWithState(f, in)
 		}
 		if len(operators) == 0 { // it keeps the order of an output
-			operators = slices.DeleteFunc(f.Downstream(nil, in.Node), func(n *graph.Node) bool { return len(f.After[n]) > 0 })
+			isOnTheWay := func(n *graph.Node) bool { return len(f.After[n]) > 0 }
+			operators = slices.DeleteFunc(f.Downstream(nil, in.Node), isOnTheWay)
 		}
 		lines = append(lines, fmt.Sprintf("%s is sorted for %s, so its records wait %s. %s",
 			topicText(in), namesAndPlacesOf(g, operators), wait, optOut(in, t)))
@@ -51,7 +52,8 @@ func topicText(in *graph.Input) string {
 
 // optOut says how to do without the wait of a sorted topic.
 func optOut(in *graph.Input, t times) string {
-	mayCommute := len(in.NeededBy) > 0 && !slices.ContainsFunc(in.NeededBy, func(n *graph.Node) bool { return !n.MayCommute })
+	needsOrder := func(n *graph.Node) bool { return !n.MayCommute }
+	mayCommute := len(in.NeededBy) > 0 && !slices.ContainsFunc(in.NeededBy, needsOrder)
 	switch {
 	case mayCommute:
 		return "If the result is the same in any order, as for a sum, give the grouping topology.AnyOrder()."
@@ -84,7 +86,8 @@ func (p *planner) checkNewSorting(t times) {
 	if len(inputs) == 0 {
 		return
 	}
-	change := fmt.Sprintf("this build begins to sort the records by event time, so results come up to %v later", max(t.maxIdle, 0))
+	change := fmt.Sprintf("this build begins to sort the records by event time, so results come up to %v later",
+		max(t.maxIdle, 0))
 	if len(topics) > 0 {
 		change += "; it copies them to " + strings.Join(topics, " and ") + ", which it creates"
 	}
