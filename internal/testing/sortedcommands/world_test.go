@@ -178,7 +178,7 @@ func inWorlds(t *testing.T, body func(*world), ways ...string) {
 func (w *world) produce() {
 	random := rand.New(rand.NewPCG(1, 2))
 	for n := 0; !w.stops.Load(); n++ {
-		time.Sleep(110 * time.Millisecond)
+		<-time.After(110 * time.Millisecond)
 		k := random.IntN(len(keys))
 		topic, isSlow := orders, random.IntN(2) == 0
 		if n%3 == 0 { // a table keeps the last row of its log, so each key has one producer
@@ -189,7 +189,7 @@ func (w *world) produce() {
 			takes = 1500 * time.Millisecond
 		}
 		w.producers.Go(func() {
-			time.Sleep(takes)
+			<-time.After(takes)
 			w.send(topic, keys[k], e)
 		})
 	}
