@@ -135,7 +135,9 @@ func (x *orderNeeds) feedsTable(src *node) bool {
 }
 
 func (n *node) keepsHistory() bool {
-	return slices.ContainsFunc(n.stores, func(d *state.Decl) bool { return d.Layout.Form == state.ByVersion && n.changes(d) })
+	return slices.ContainsFunc(n.stores, func(d *state.Decl) bool {
+		return d.Layout.Form == state.ByVersion && n.changes(d)
+	})
 }
 
 // reach returns some nodes and all that their records affect, up to and with those for which stops
@@ -213,8 +215,8 @@ func (x *orderNeeds) makesOwnOrder(n *node) bool {
 	return sortsAll || n.op == opFinal
 }
 
-// takesAnyOrder reports whether the records of a repartition topic end in aggregations that commute,
-// and nothing goes by the updates on the way to their last values.
+// takesAnyOrder reports whether the records of a repartition topic end in aggregations that
+// commute, and nothing goes by the updates on the way to their last values.
 func (x *orderNeeds) takesAnyOrder(src *node) bool {
 	commutes := func(n *node) bool { return n.run.Commutes }
 	showsOrder := func(n *node) bool {

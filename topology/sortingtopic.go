@@ -23,7 +23,8 @@ func (s *topicSource) addSortingTopic() {
 	s.run.Operator, s.run.Placing = copier.run.Operator, copier.run.Placing
 	s.sortedBy, s.copier = &graph.Topic{Name: name, Repartition: true, Version: b.version}, copier
 
-	sink := b.addOutlet(s.topic.types, opRelay.named(name+"-repartition-sink"), settings{place: o.place, derived: true}, copier)
+	sink := b.addOutlet(s.topic.types, opRelay.named(name+"-repartition-sink"),
+		settings{place: o.place, derived: true}, copier)
 	sink.kind, sink.topic = sinkNode, s.sortedBy
 	described := s.topic.forTools()
 	sink.run.Serdes = &graph.Serdes{Key: described.Key, Value: described.Value, Origin: s.topic.name}
@@ -59,8 +60,8 @@ func (b *Builder) removeSortingTopics(declared int) {
 // readTopic returns the topic that a source reads.
 func (n *node) readTopic() *graph.Topic { return cmp.Or(n.sortedBy, n.topic) }
 
-// linkSortingTopic divides what is declared of a topic between its own input and that of its sorting
-// topic. Both have all of it before.
+// linkSortingTopic divides what is declared of a topic between its own input and that of its
+// sorting topic. Both have all of it before.
 func linkSortingTopic(user, sorted *graph.Input) {
 	user.SortedBy, user.SkipsOldRows, user.ChecksPartitions = sorted, false, sorted.ChecksPartitions
 	*sorted = graph.Input{Topic: sorted.Topic, Node: sorted.Node, Stores: sorted.Stores, Outputs: sorted.Outputs,
@@ -68,8 +69,8 @@ func linkSortingTopic(user, sorted *graph.Input) {
 			Sorting: graph.Sorting{NeededBy: sorted.NeededBy, Sorts: user, SkipsOldRows: sorted.SkipsOldRows}}}
 }
 
-// wireCopier adds the reader of a topic that has a sorting topic. A record that cannot be decoded or
-// has no time ends here.
+// wireCopier adds the reader of a topic that has a sorting topic. A record that cannot be decoded
+// or has no time ends here.
 func (s *topicSource) wireCopier(w *wiring) {
 	in, port := w.task.Sub.Inputs[w.input], s.topic.types.newPort()
 	if in.Pattern != nil { // an anchor has no records

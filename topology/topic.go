@@ -119,10 +119,11 @@ func (t Topic[K, V]) TimedByTimestamp() Topic[K, V] {
 
 // InLogOrder declares that each partition of the topic is written in the order of event time, as by
 // a single producer. Build then does not sort it, which saves a topic and the wait for the delay.
-// Disorder that changes a result fires the alert for wrong results. Debezium topics, and tables with
-// SourceIsChangelog, are always taken in log order.
+// Disorder that changes a result fires the alert for wrong results. Debezium topics, and tables
+// with SourceIsChangelog, are always taken in log order.
 //
-// Before a deploy adds InLogOrder, stop the producers and let the application process all its input.
+// Before a deploy adds InLogOrder, stop the producers and let the application process all its
+// input.
 //
 //go:noinline
 func (t Topic[K, V]) InLogOrder() Topic[K, V] {

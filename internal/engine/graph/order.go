@@ -19,8 +19,9 @@ type InputOrder struct {
 	// AwaitsLoad is set if AwaitsRows is for rows that are loaded first, and AwaitsOnlyLoad too if the
 	// stream waits for no later ones.
 	AwaitsLoad, AwaitsOnlyLoad bool
-	// IsSorted is set for a repartition topic of an ordered graph, unless it takes any order, or closes
-	// a cycle of sub-topologies. There each record would wait for a round trip of the one before it.
+	// IsSorted is set for a repartition topic of an ordered graph, unless it takes any order, or
+	// closes a cycle of sub-topologies. There each record would wait for a round trip of the one
+	// before it.
 	IsSorted bool
 	// UpstreamRanks spans the ranks of the sources that feed a sorted input.
 	UpstreamRanks Ranks

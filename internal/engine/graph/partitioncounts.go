@@ -23,9 +23,9 @@ type PartitionFault struct{ Topic, Problem, Remedy string }
 //
 // If these inputs are repartition topics, too, their counts are found first.
 //
-// An internal topic that Follows or Sorts another input gets the count of this input. If a node needs the
-// internal topic to have as many partitions as a third topic, the followed input is checked
-// instead.
+// An internal topic that Follows or Sorts another input gets the count of this input. If a node
+// needs the internal topic to have as many partitions as a third topic, the followed input is
+// checked instead.
 //
 // A topic that is missing in count is a PartitionFault only if the count of a repartition topic
 // depends on it. The caller must check for all others.

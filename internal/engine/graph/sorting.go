@@ -13,7 +13,8 @@ type Sorting struct {
 	NeededBy []*Node
 	// LogOrder says why a user's topic is taken in Kafka's order, even if NeededBy has operators.
 	LogOrder LogOrder
-	// Disorder is above zero for a user's topic that is sorted. Its places go back by up to so many ms.
+	// Disorder is above zero for a user's topic that is sorted. Its places go back by up to so many
+	// ms.
 	Disorder int64
 	// SortedBy is the sorting topic of a user's topic, and Sorts the reverse. For a pattern, that is
 	// the anchor.
@@ -22,8 +23,8 @@ type Sorting struct {
 	// reader. WriterDisorder is the Disorder of that input.
 	HasUnsorted    bool
 	WriterDisorder int64
-	// SkipsOldRows is set for a repartition topic with the rows of a Table. The table skips a row if it
-	// has taken a later one of that key in the log, as compaction would.
+	// SkipsOldRows is set for a repartition topic with the rows of a Table. The table skips a row if
+	// it has taken a later one of that key in the log, as compaction would.
 	SkipsOldRows bool
 	// TakesAnyOrder is set for a repartition topic that is not sorted, because its records only reach
 	// aggregations that commute.

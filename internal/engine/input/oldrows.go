@@ -13,8 +13,8 @@ import (
 //	0       a    12:05  comes second, and is skipped
 //	1       a    12:04  comes first
 //
-// Nothing is stored. A new owner reads from the first offset that is not done, so it sees again each
-// row that has overtaken one which still waits.
+// Nothing is stored. A new owner reads from the first offset that is not done, so it sees again
+// each row that has overtaken one which still waits.
 
 // overtakers has the rows that were done before earlier records of their writers.
 type overtakers struct {

@@ -83,8 +83,8 @@ func (q *Queue) HasAll(n int) bool {
 	return len(q.writers) == n && len(q.heads) == n && q.stampless.count == 0 && !q.hasUnsorted
 }
 
-// IsPassedByAll is HasAll for n writers whose places go back by up to disorder ms: each has written a
-// record that is further ahead of the head than that. There must be a head.
+// IsPassedByAll is HasAll for n writers whose places go back by up to disorder ms: each has written
+// a record that is further ahead of the head than that. There must be a head.
 func (q *Queue) IsPassedByAll(n int, disorder int64) bool {
 	x := &q.newest
 	if !x.isKnown {

@@ -74,8 +74,8 @@ func (s *Source) Next(r Times, behind Behind, rules Rules) Turn {
 	return Turn{Time: s.Time, skew: s.Skew}
 }
 
-// Loosen returns the time and the flags of a record's place if its source is sorted. That is its own
-// time, but no more than disorder ms before its turn.
+// Loosen returns the time and the flags of a record's place if its source is sorted. That is its
+// own time, but no more than disorder ms before its turn.
 func (s *Source) Loosen(r Times, t Turn, disorder int64) (at int64, f Flags) {
 	isLoaded := r.Offset < s.LoadEnd // the log has their order
 	switch least := t.Time - disorder; {
