@@ -66,8 +66,8 @@ func (m Meta) ForInput(s *graph.Sub, in *graph.Input) Meta {
 		name := NameHash(d.Full())
 		if !in.Feeds(slot) {
 			m.Parts = slices.DeleteFunc(m.Parts, func(p Part) bool { return p.Name == name })
-		} else if p := m.Part(name); p != nil && p.Format == FormatHash(storeFormatV1(*d)) {
-			p.Format = FormatHash(StoreFormat(d))
+		} else if p := m.Part(name); p != nil {
+			*p = p.ForStore(d)
 		}
 	}
 	for i, o := range s.Outputs {
@@ -76,6 +76,15 @@ func (m Meta) ForInput(s *graph.Sub, in *graph.Input) Meta {
 		}
 	}
 	return m
+}
+
+// ForStore returns the part of a store with today's format, if it has the one that release 098006a
+// had for the same rows. The offset of a former input keeps that format, also in a later layout.
+func (p Part) ForStore(d *state.Decl) Part {
+	if p.Format == FormatHash(storeFormatV1(*d)) {
+		p.Format = FormatHash(StoreFormat(d))
+	}
+	return p
 }
 
 // storeFormatV1 returns the StoreFormat that release 098006a had for the same rows.

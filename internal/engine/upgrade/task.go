@@ -268,7 +268,8 @@ func (r *comparison) findFormerInput(
 		// If the old input was committed with the new topic, the topic has the records that the
 		// store lacks.
 		listed = route.Stage(&all[i].Committed, part.Name) != meta.Abandoned
-		f = &finding{app: r.app, was: part, input: "its former input", next: all[i].Next, time: all[i].Meta.PartitionTime}
+		f = &finding{app: r.app, was: new(part.ForStore(d)), input: "its former input", next: all[i].Next,
+			time: all[i].Meta.PartitionTime}
 		if !listed {
 			break
 		}
