@@ -128,7 +128,8 @@ func (g grownInput) remedy(app string, hasTable bool) string {
 	// In a repartition topic such keys get another schema id, and so another partition.
 	hasSchema := slices.Contains([]string{"avro", "protobuf", "json schema"}, serde.Name(placing.Key))
 	isPlainStream := !hasTable && !hasSchema
-	onlyLooksUp := !hasTable && len(g.in.Stores) == 0
+	// Repartitioned would leave the records unread that wait in a sorting topic.
+	onlyLooksUp := !hasTable && len(g.in.Stores) == 0 && (g.in.Sorts == nil || g.isNew)
 	multiple := (g.now + g.was - 1) / g.was * g.was
 	hash := cmp.Or(placing.Hash, g.sampledHash)
 	switch {
