@@ -140,7 +140,8 @@ func (f *Facts) raiseClocksOf(p *part, previous *meta.Part) {
 func (f *Facts) Save(input int, next int64, m *meta.Meta) {
 	in := &f.inputs[input]
 	m.Inputs, m.Forgot, m.Source = f.hashes, in.forgot, in.source
-	m.Sorting = f.sorting.saved(f.hasNewRecords())
+	m.Sorting = in.sorting
+	m.Sorting.Waits = f.sorting.waitsAfter(f.hasNewRecords())
 	m.Parts = make([]meta.Part, 0, len(in.parts)+len(in.formerParts))
 	for k, i := range in.parts {
 		p := &f.parts[i]

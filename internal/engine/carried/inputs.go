@@ -19,7 +19,8 @@ type inputParts struct {
 	hasNewRecords bool  // a record was taken since the last commit
 	forgot        bool  // Meta.Forgot of the committed offset
 
-	source meta.Source // as Start has got it
+	source  meta.Source  // as Start has got it
+	sorting meta.Sorting // without Waits
 }
 
 func partsOf(sub *graph.Sub, in *graph.Input, partOfOutput map[int]int) inputParts {
@@ -36,7 +37,7 @@ func partsOf(sub *graph.Sub, in *graph.Input, partOfOutput map[int]int) inputPar
 			parts = append(parts, index)
 		}
 	}
-	return inputParts{parts: parts, since: slices.Repeat([]int64{-1}, len(parts))}
+	return inputParts{parts: parts, since: slices.Repeat([]int64{-1}, len(parts)), sorting: meta.SortingOf(in)}
 }
 
 // listFormerParts returns formerParts as the next commit lists them.
@@ -76,7 +77,9 @@ func (f *Facts) IsListed(input int, m *meta.Meta) bool {
 			return false
 		}
 	}
-	return !m.Foreign && !m.V1 && m.Sorting.Topic == f.sorting.name
+	sorting := m.Sorting
+	sorting.Waits = false
+	return !m.Foreign && !m.V1 && sorting == f.inputs[input].sorting
 }
 
 // PartOf returns what the metadata of an offset lists for a store, or nil.

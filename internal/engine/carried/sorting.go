@@ -29,12 +29,11 @@ func (s *sortingTopic) start(committed meta.Sorting) {
 	s.waits = s.waits || s.name != "" && committed.Waits
 }
 
-func (s *sortingTopic) saved(hasRecords bool) meta.Sorting {
-	return meta.Sorting{Topic: s.name, Waits: s.waits || s.name != "" && hasRecords}
-}
+// waitsAfter reports whether records may wait after the next commit.
+func (s *sortingTopic) waitsAfter(hasRecords bool) bool { return s.waits || s.name != "" && hasRecords }
 
 func (s *sortingTopic) committed(hasRecords bool) {
-	s.waits, s.isUnsaved = s.saved(hasRecords).Waits, false
+	s.waits, s.isUnsaved = s.waitsAfter(hasRecords), false
 	if hasRecords {
 		s.commits++
 	}

@@ -45,7 +45,7 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			m.Cursor = &cursor
 			d.Require(ok)
 		case tag == drainedTag || tag == waitingTag:
-			m.Sorting = Sorting{Topic: string(field), Waits: tag == waitingTag}
+			m.Sorting = decodeSorting(tag, field)
 		case tag == positionsTag:
 			m.Positions = decodePositions(field)
 		case tag == openWindowsTag:

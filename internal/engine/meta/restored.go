@@ -112,9 +112,8 @@ func (c *Committed) Restored(to Restore) Meta {
 	if to.Input.IsSorted {
 		m.Cursor = new(order.Cursor)
 	}
-	if topic := to.Input.SortedBy; topic != nil { // the restore may write records there
-		m.Sorting = Sorting{Topic: topic.Full(""), Waits: true}
-	}
+	m.Sorting = SortingOf(to.Input)
+	m.Sorting.Waits = to.Input.SortedBy != nil // the restore may write records there
 	return m
 }
 

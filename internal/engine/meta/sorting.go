@@ -3,13 +3,17 @@ package meta
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Sorting says whether records may wait that are not in the order of their writer. Such records are
 // in a sorting topic, or in a repartition topic that sorts for a source. It is never left out.
 type Sorting struct {
+	// IsSorted is set in the offsets of a user's topic that the build sorts.
+	IsSorted bool
 	// Topic is the sorting topic to which the input is copied, without the name of the application. It
-	// is empty in the offsets of the topics that have the records.
+	// is empty if there is none.
 	Topic string
 	// Waits makes 0.7.0 refuse the offset. That release would not read a sorting topic, and would
 	// misread the cursor of a repartition topic.
@@ -23,12 +27,25 @@ func (s Sorting) append(b []byte) []byte {
 	switch {
 	case s.Waits:
 		b = append(b, waitingTag)
-	case s.Topic != "":
+	case s.IsSorted:
 		b = append(b, drainedTag)
 	default:
 		return b
 	}
 	return append(binary.AppendUvarint(b, uint64(len(s.Topic))), s.Topic...)
+}
+
+func decodeSorting(tag byte, field []byte) Sorting {
+	// Without a topic, only the reader of a repartition topic says that records wait.
+	return Sorting{IsSorted: tag == drainedTag || len(field) > 0, Topic: string(field), Waits: tag == waitingTag}
+}
+
+// SortingOf returns the Sorting of an input while no record waits.
+func SortingOf(in *graph.Input) Sorting {
+	if in.SortedBy == nil {
+		return Sorting{IsSorted: in.Disorder > 0}
+	}
+	return Sorting{IsSorted: true, Topic: in.SortedBy.Full("")}
 }
 
 // HandBack updates the parts of an input whose sorting topic is drained. c is the offset of that

@@ -9,8 +9,9 @@ import (
 // Earlier releases refuse an unknown even tag, and skip an odd one.
 func TestSortingHasAnEvenTagOnlyWhileRecordsWait(t *testing.T) {
 	for field, s := range map[string]Sorting{
-		"\x16\x02-t": {Topic: "-t", Waits: true},
-		"\x15\x02-t": {Topic: "-t"},
+		"\x16\x02-t": {IsSorted: true, Topic: "-t", Waits: true},
+		"\x15\x02-t": {IsSorted: true, Topic: "-t"},
+		"\x15":       {IsSorted: true},
 		"\x16":       {Waits: true},
 	} {
 		text := Meta{Sorting: s}.Encode()
