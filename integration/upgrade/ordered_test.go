@@ -7,15 +7,14 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
-// switchOrdered rolls from the release to a build with Ordered, and goes back. See addSales in
-// package program.
+// switchOrdered rolls from the release to a build that takes records in order, and goes back. See
+// addSales in package program.
 func switchOrdered(t *testing.T, old, main string) {
 	r := &salesRun{run: newRun(t, kafka.Shared(t).Name(t), everystate.BaseOnly, false)}
 	r.args = append(r.args, "-without-base", "-sales")
@@ -41,7 +40,7 @@ func switchOrdered(t *testing.T, old, main string) {
 		in.stop()
 		in.keptLocalStores()
 	}
-	for range 5 { // without Ordered, all these sales would get the last price
+	for range 5 { // unordered, all these sales would get the last price
 		r.sell()
 		r.changePrices()
 	}
@@ -86,14 +85,4 @@ func (r *salesRun) sell() {
 		}
 	}
 	r.Produce(records)
-}
-
-func (r *salesRun) awaitMembers(n int) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Shared(r.t).Seeds()...))
-	must(r.t, err)
-	defer client.Close()
-	r.await("the instances to share the group", func() bool {
-		groups, err := kadm.NewClient(client).DescribeGroups(r.ctx, r.Group)
-		return err == nil && groups[r.Group].State == "Stable" && len(groups[r.Group].Members) == n
-	})
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/integration/child"
@@ -47,7 +48,11 @@ var flagsOf = map[everystate.Scope][]string{
 }
 
 func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) *run {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	return newRunWithin(5*time.Minute, t, app, scope, atLeastOnce)
+}
+
+func newRunWithin(limit time.Duration, t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) *run {
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	ctx, fail := context.WithCancelCause(ctx)
 	seeds := kafka.Shared(t).Seeds()
@@ -68,6 +73,16 @@ func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) 
 func (r *run) await(what string, holds func() bool) {
 	r.t.Helper()
 	must(r.t, wait.For{What: what}.UntilTrue(r.ctx, holds))
+}
+
+func (r *run) awaitMembers(n int) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Shared(r.t).Seeds()...))
+	must(r.t, err)
+	defer client.Close()
+	r.await("the instances to share the group", func() bool {
+		groups, err := kadm.NewClient(client).DescribeGroups(r.ctx, r.Group)
+		return err == nil && groups[r.Group].State == "Stable" && len(groups[r.Group].Members) == n
+	})
 }
 
 // Process also notes which builds may process the steps.

@@ -35,6 +35,7 @@ func main() {
 	flag.StringVar(&c.InstanceID, "instance", "", "id for static membership")
 	flag.Int64Var(&c.Memory, "memory", c.Memory, "for the stores, in bytes")
 	flag.DurationVar(&c.MaxIdle, "idle", 0, "how long a task waits for an input without records")
+	flag.BoolVar(&c.AllowMovedOffsets, "allow-moved", false, "accept gaps in the state")
 	brokers := flag.String("brokers", "", "seed brokers, separated by commas")
 	atLeastOnce := flag.Bool("at-least-once", false, "use no transactions")
 	hangAt := flag.String("hang-at", "", "hang at the event with this value, to be killed in a transaction")

@@ -35,12 +35,15 @@ var (
 	withSales     = flag.Bool("sales", false, "add a join and a count behind a repartition topic")
 	gates         = flag.String("gates", "", "add the part with holds, whose slow calls wait for files in this directory")
 	withLots      = flag.Bool("lots", false, "add a grouped table with a TTL to that part")
+	tapesBuilder  = flag.String("tapes", "", "run only the part with timed inputs, with New, Ordered or NewStrict")
 	isLarge       = flag.Bool("large", false, "add stores whose results show every byte of their rows")
 )
 
 // build returns the topology of the base b, with the parts that the flags choose.
 func build(b *topology.Builder, app string) (*topology.Topology, error) {
 	switch {
+	case *tapesBuilder != "":
+		return tapes(app).Build()
 	case *isStrict:
 		b = topology.NewStrict(everystate.TradesIdle)
 	case *isOrdered || *withTrades:

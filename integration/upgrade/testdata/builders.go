@@ -15,3 +15,5 @@ func Ordered(time.Duration) *topology.Builder {
 	b.Ordered()
 	return b
 }
+
+func (p *program) timed(t topology.Topic[string, string]) topology.Topic[string, string] { return t }

@@ -131,22 +131,27 @@ func TestSavepointOfReleasesGoesOn(t *testing.T) {
 	}
 	for _, release := range releases {
 		runRelease(t, release, "savepoint", func(w *releaseWorld) {
-			d := w.driver
-			var outputs []*kgo.Record
-			for name, topic := range w.recorded.Topics {
-				for _, p := range topic.Partitions {
-					for _, r := range p.Records {
-						if strings.HasPrefix(name, d.App+".out") {
-							outputs = append(outputs, &kgo.Record{Topic: name, Key: r.Key, Value: r.Value})
-						}
-					}
-				}
-			}
-			d.Produce(outputs)
-			d.Group, w.WrapConn = d.App+"2", nil // the inputs are other topics, as on another cluster
-			w.call(0, "savepoint", "restore", w.stateDir, "--execute")
-			w.Start(w.topology(), w.Config(d.Group)).Ready()
+			w.restoreSavepoint()
+			w.Start(w.topology(), w.Config(w.driver.Group)).Ready()
 			w.finish(everystate.Half, everystate.Half)
 		})
 	}
+}
+
+// restoreSavepoint restores that of the recording "savepoint" under another name.
+func (w *releaseWorld) restoreSavepoint() {
+	d := w.driver
+	var outputs []*kgo.Record
+	for name, topic := range w.recorded.Topics {
+		for _, p := range topic.Partitions {
+			for _, r := range p.Records {
+				if strings.HasPrefix(name, d.App+".out") {
+					outputs = append(outputs, &kgo.Record{Topic: name, Key: r.Key, Value: r.Value})
+				}
+			}
+		}
+	}
+	d.Produce(outputs)
+	d.Group, w.WrapConn = d.App+"2", nil // the inputs are other topics, as on another cluster
+	w.call(0, "savepoint", "restore", w.stateDir, "--execute")
 }

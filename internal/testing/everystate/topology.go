@@ -2,7 +2,8 @@
 // each release stored for it. Tests across releases use it: see internal/stored-formats.md.
 package everystate
 
-// The files topology*.go are also compiled against the latest release, without the others: see builders.go.
+// The files topology*.go are also compiled against the latest release, without the others: see
+// builders.go.
 
 import (
 	"fmt"
@@ -27,7 +28,12 @@ type program struct {
 
 // Topology declares the application. It calls peek for each event.
 func Topology(app string, peek func(key, value string)) *topology.Builder {
-	p := &program{Builder: Unordered(), app: app}
+	return AddBase(Unordered(), app, peek)
+}
+
+// AddBase is Topology with another builder.
+func AddBase(b *topology.Builder, app string, peek func(key, value string)) *topology.Builder {
+	p := &program{Builder: b, app: app}
 	p.events = p.Stream(p.topic("events")).Peek(peek)
 	p.aggregates()
 	p.windows()
@@ -45,7 +51,7 @@ func Growing(app string) *topology.Builder {
 }
 
 func (p *program) topic(name string) topology.Topic[string, string] {
-	return topology.NewTopic(p.app+"."+name, serde.String(), serde.String())
+	return p.timed(topology.NewTopic(p.app+"."+name, serde.String(), serde.String()))
 }
 
 // send writes results under their kind. Of a kind that begins with "last-", only the last result of

@@ -41,6 +41,7 @@ type releaseWorld struct {
 	recorded everystate.Recording
 	stateDir string // as the release has left it
 	isFixed  bool   // see everystate.AddPayments
+	sorts    bool   // the builder is everystate.Sorting
 }
 
 // runRelease runs body for the recording with a name. That of the base is "app".
@@ -130,14 +131,22 @@ func (w *releaseWorld) keepBoot() bool {
 
 // topology declares what was recorded.
 func (w *releaseWorld) topology() *topology.Builder {
-	app, b := w.driver.App, topology.NewUnordered()
-	switch {
+	switch app := w.driver.App; {
+	case w.sorts:
+		return w.declare(everystate.Sorting())
 	case app == everystate.Strict:
-		b = topology.NewStrict(everystate.TradesIdle)
+		return w.declare(topology.NewStrict(everystate.TradesIdle))
 	case app == peeked || w.driver.Scope == everystate.TradesOnly:
-		b = everystate.Ordered(0)
-	case w.driver.Scope.HasBase():
-		b = everystate.Topology(app, func(_, _ string) {})
+		return w.declare(everystate.Ordered(0))
+	}
+	return w.declare(topology.NewUnordered())
+}
+
+// declare adds the recorded parts to a builder.
+func (w *releaseWorld) declare(b *topology.Builder) *topology.Builder {
+	app := w.driver.App
+	if w.driver.Scope.HasBase() {
+		everystate.AddBase(b, app, func(_, _ string) {})
 	}
 	switch w.driver.Scope {
 	case everystate.TablesOnly:
@@ -202,8 +211,8 @@ func (w *releaseWorld) callIn(dir string, code int, args ...string) string {
 }
 
 // finish processes the steps from first on. The release has left those from unfinished on to this
-// build. The output must be that of an uninterrupted run.
-func (w *releaseWorld) finish(unfinished, first int) {
+// build. The output must be that of an uninterrupted run, except for the results of some kinds.
+func (w *releaseWorld) finish(unfinished, first int, except ...string) {
 	w.T.Helper()
 	w.driver.Settle()
 	w.driver.Process(first, everystate.Steps)
@@ -213,7 +222,9 @@ func (w *releaseWorld) finish(unfinished, first int) {
 			want = c.Apply(want)
 		}
 	}
-	if diff := cmp.Diff(want, w.driver.Output()); diff != "" {
+	isExcepted := func(line string) bool { return slices.Contains(except, strings.Fields(line)[0]) }
+	want, got := slices.DeleteFunc(want, isExcepted), slices.DeleteFunc(w.driver.Output(), isExcepted)
+	if diff := cmp.Diff(want, got); diff != "" {
 		w.T.Errorf("the output differs (-uninterrupted +got):\n%s", diff)
 	}
 }
