@@ -273,15 +273,16 @@ func (d *Driver) At(after time.Duration) time.Time { return d.start.Add(after) }
 // watermark, as in an application. Beyond that, stream time moves only if the driver has CloseIdle.
 // Then everything that waits for stream time happens in the right order.
 //
-// Records that wait to be sorted go on if by is at least the builder's delay. Those in an InOrder
-// go once they have been held for its wait.
+// Records that wait to be sorted go on once the builder's delay has passed since the last of them.
+// Those in an InOrder go once they have been held for its wait.
 func (d *Driver) Advance(by time.Duration) {
 	d.t.Helper()
 	defer d.change()()
 	if d.failed {
 		return
 	}
-	if by.Milliseconds() >= d.disorder() {
+	d.deferred.pass(by)
+	if d.deferred.hasWaited(d.disorder()) {
 		d.release()
 	}
 	d.deferred.inTurn(func() { d.advance(by) })

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -22,6 +23,7 @@ import (
 type deferred struct {
 	calls    []call
 	newest   int64        // event time of their records, ms
+	waited   int64        // by the last of these records, on the wall clock, ms
 	watchers atomic.Int32 // loops over store.Watch that are running
 
 	catalog *text.Catalog // decodes event times
@@ -78,7 +80,14 @@ func (x *deferred) deferSend(topic string, e *entry, at int64) {
 		x.newest = at
 	}
 	x.calls = append(x.calls, call{topic: topic, record: e, at: at})
+	x.waited = 0
 }
+
+// pass notes that the wall clock is about to move.
+func (x *deferred) pass(by time.Duration) { x.waited += by.Milliseconds() }
+
+// hasWaited reports whether all records have waited for so many ms.
+func (x *deferred) hasWaited(ms int64) bool { return x.waited >= ms }
 
 // inTurn calls f now, or after the records that are put off. If it released those, a Restart after
 // each Send would change the results.

@@ -88,6 +88,20 @@ func TestReadingGivesTheResultOfTimeOrder(t *testing.T) {
 	}
 }
 
+func TestShortAdvancesAddUpToTheDelay(t *testing.T) {
+	for steps, want := range map[int]string{1: "12", 2: "21", 60: "21"} {
+		d := sorting(t, func(b *topology.Builder) { routeOf(b).To(routes) })
+		d.Input(scans).Send("p", scan{"2", d.At(time.Second)})
+		for range steps {
+			d.Advance(time.Second)
+		}
+		d.Input(scans).Send("p", scan{"1", d.At(0)})
+		if got := d.Output(routes).Map()["p"].Status; got != want {
+			t.Errorf("after %d s: got %q, want %q", steps, got, want)
+		}
+	}
+}
+
 func TestTokenCoversRecordsThatWaitToBeSorted(t *testing.T) {
 	var handle store.KeyValueHandle[string, scan]
 	d := sorting(t, func(b *topology.Builder) { handle = routeOf(b).Store() }, topologytest.ManualCommit())
