@@ -270,7 +270,8 @@ func (f *Flow) adviseOrder(x OrderException) string {
 		return "no shape is exact and keeps the rows: if each key gets only one row, use JoinTableWithin; else " +
 			acceptTiming
 	case x.Why == Calls && n.LooksUpRows:
-		return "move LookUpAsync behind the last Repartition before this join"
+		return "move LookUpAsync behind the last Repartition before this join; " +
+			"if the key of the join comes from the answer, " + acceptTiming
 	case n.LooksUpRows:
 		return f.adviseLateJoin(x)
 	case f.groupsRows(n):

@@ -113,6 +113,12 @@ func TestRewrittenShapeIsExactAndKeepsTheState(t *testing.T) {
 	}
 }
 
+// The call cannot move behind a Repartition by a key that it has yet to find.
+func TestJoinByTheAnswerOfACallNamesNewUnordered(t *testing.T) {
+	expectRefusal(t, program(causes["calls"], rekeyed(joinTable)),
+		"if the key of the join comes from the answer, build the topology with NewUnordered()")
+}
+
 // Both joins are in the cycle, and one Repartition ends it.
 func TestEachJoinInACycleNamesTheSamePlace(t *testing.T) {
 	_, err := declared(topology.New(), pricedPayments(joinTable, unchanged)).Build()
