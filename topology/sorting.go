@@ -234,9 +234,6 @@ func (b *Builder) markSorting(g *graph.Graph) {
 	for _, n := range b.nodes {
 		if in := inputs[n.run]; in != nil {
 			in.Sorting = n.sorting
-			for _, m := range in.NeededBy {
-				m.NeedsOrder = true
-			}
 		}
 	}
 	for _, n := range b.nodes {

@@ -187,9 +187,8 @@ type Node struct {
 	OnDrop []DropRule
 	// ExpectsNoDrops is set in a topology of NewStrict: see IsUnexpected.
 	ExpectsNoDrops bool
-	// NeedsOrder is set if the node is in Sorting.NeededBy of an input. MayCommute is set if
-	// topology.AnyOrder would end that.
-	NeedsOrder, MayCommute bool
+	// MayCommute is set if topology.AnyOrder would take the node out of Sorting.NeededBy.
+	MayCommute bool
 	// Minds is set also behind an InOrder, which a record may be too late for.
 	Minds Minding
 	// Stores are the names of the stores that a user's processor may open.
