@@ -18,7 +18,8 @@ import (
 //
 // If no later records come, a record goes on once it has been held for wait by the wall clock, or
 // for the builder's delay if that is longer, and the input is read to its end. A restart begins
-// that time anew. With NewUnordered, the last records need kolk.Config.CloseIdle.
+// that time anew. With NewUnordered, and behind another InOrder, the last records need
+// kolk.Config.CloseIdle.
 //
 //	payments.
 //		SelectKey(func(_ string, p Payment) string { return p.Account }).
