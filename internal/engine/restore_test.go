@@ -138,6 +138,17 @@ func TestSourceRow(t *testing.T) {
 	}
 }
 
+// A partition has no time if its first records were dropped, and the next one still waits.
+func TestSourceRecordWithAWrongDateIsNoRowBeforeThePartitionHasATime(t *testing.T) {
+	w := newWorld(t, 1, func(w *world) { w.env.MaxAhead = 10 })
+	w.Sub.Inputs[0].DropsWrongDates = true
+	for text, want := range map[string]bool{"a=1@500": true, "a=ahead@500": false, "a=1@1010": true, "a=1@1011": false} {
+		if isRow, err := w.SourceRow(0, new(rec(3, text)), -1); isRow != want || err != nil {
+			t.Errorf("%s at the wall clock %d: got %v, %v", text, w.wall, isRow, err)
+		}
+	}
+}
+
 func TestSourceRecordThatCannotBeEncodedIsNoRow(t *testing.T) {
 	if ok, err := newWorld(t, 1, nil).SourceRow(0, new(rec(3, "a=no row@5")), 50); ok || !errors.Is(err, errBad) {
 		t.Errorf("got %v, %v", ok, err)

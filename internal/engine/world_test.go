@@ -122,6 +122,9 @@ func (r *reader) Decode(in *engine.Record) (int64, bool) {
 		return 0, false
 	}
 	r.key, r.value = string(in.Key), string(in.Value)
+	if r.value == "ahead" { // of its timestamp
+		return in.Time + 100, true
+	}
 	return in.Time, true
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -83,9 +84,7 @@ func (t *Set) Row(i int, r *input.Record, partitionTime int64) (ok bool) {
 	if !isDecoded {
 		return false
 	}
-	// The record was dropped because its event time was too far ahead. Otherwise partitionTime
-	// would be at least this time.
-	if t.env.MaxAhead > 0 && partitionTime >= 0 && at > partitionTime {
+	if t.wasDroppedAsAhead(i, r, at, partitionTime) {
 		return false
 	}
 	key, value, err := reader.Row()
@@ -94,4 +93,14 @@ func (t *Set) Row(i int, r *input.Record, partitionTime int64) (ok bool) {
 	}
 	r.Key, r.Value, r.Time = key, value, at
 	return true
+}
+
+// wasDroppedAsAhead reports whether MaxAhead has kept a processed record out of its table.
+func (t *Set) wasDroppedAsAhead(i int, r *input.Record, at, partitionTime int64) bool {
+	if partitionTime >= 0 { // had the record been taken, this would be at least its time
+		return t.env.MaxAhead > 0 && at > partitionTime
+	}
+	// All records so far were dropped, or the offset has no metadata. So only the date can tell.
+	isPastTimestamp := t.env.Sub.Inputs[i].DropsWrongDates && order.ExceedsMaxAhead(at, r.Time, t.env.MaxAhead)
+	return isPastTimestamp || order.ExceedsMaxAhead(at, t.env.Wall(), t.env.MaxAhead)
 }
