@@ -70,6 +70,12 @@ func (d *Driver) timeToSortBy(topic string, e *entry) (at int64, isDeferred bool
 	if err != nil || at < 0 || isTombstone { // it has no time, so it stays behind the records before it
 		return x.newest, len(x.calls) > 0
 	}
+	// The engine trusts no such time, so it would silently leave the records as they were sent.
+	isFuture := at > d.wall+leeway.Milliseconds() && d.opts.maxAhead == 0
+	if isFuture && inputs[i].Disorder > 0 && len(x.calls) > 0 && at < x.newest {
+		d.fail("topologytest: the event time %s is too far past the driver's wall clock to be sorted; "+
+			"use Driver.At for event times, or pass StartAt", time.UnixMilli(at).UTC().Format(time.RFC3339))
+	}
 	isLoaded := inputs[i].Load != graph.LoadsNothing && len(x.calls) == 0
 	return at, !isLoaded
 }

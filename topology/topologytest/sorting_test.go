@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -155,5 +156,31 @@ func TestNoPartitionOfSortedRecordsRunsAheadOfTheOthers(t *testing.T) {
 	}
 	if !slices.Equal(got, []int64{60, 60, 60}) {
 		t.Errorf("got the counts %v, and %d drops", got, len(d.Drops()))
+	}
+}
+
+func TestDisorderOfALaterYearAsksForStartAt(t *testing.T) {
+	later := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	run := func(opts ...topologytest.Option) (route, failure string) {
+		b := topology.New()
+		b.DefaultJSON()
+		routeOf(b).To(routes)
+		top, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		failure = fails(func(tb topologytest.TB) {
+			d := topologytest.New(tb, top, opts...)
+			d.Input(scans).Send("p", scan{"2", later.Add(time.Second)})
+			d.Input(scans).Send("p", scan{"1", later})
+			route = d.Output(routes).Map()["p"].Status
+		})
+		return route, failure
+	}
+	if _, failure := run(); !strings.Contains(failure, "pass StartAt") {
+		t.Errorf("without the option, the failure is %q", failure)
+	}
+	if route, failure := run(topologytest.StartAt(later)); route != "12" || failure != "" {
+		t.Errorf("with it, the route is %q, and the failure %q", route, failure)
 	}
 }
