@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -33,7 +34,7 @@ func newBench(t *testing.T, name string) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{t, j, topologytest.New(t, top, topologytest.Partitions(2)),
+	b := &bench{t, j, topologytest.New(t, top, topologytest.Partitions(2), topologytest.StartAt(time.Now())),
 		make(map[string]*topologytest.Input[string, string])}
 	for _, topic := range j.Inputs() {
 		b.in[topic] = b.driver.Input(topology.NewTopic(topic, serde.String(), serde.String()))
