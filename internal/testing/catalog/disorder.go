@@ -169,6 +169,12 @@ func (n *node) feeds(is func(*node) bool) bool {
 
 func (n *node) hasState() bool { return n.has(hasClock | bounded) }
 
+// waitsOutDisorder reports whether a node sorts all its records. It sends one at once that is later
+// than its wait.
+func (n *node) waitsOutDisorder() bool {
+	return n.has(sorts) && !n.follows(func(m *node) bool { return m.hasDisorder() && m.disorder > n.grace })
+}
+
 // takesAnyOrder reports whether a node may get its records in the order in which they arrive, since
 // nothing depends on that order but the sequence of results and the intermediate updates of tables.
 func (n *node) takesAnyOrder() bool {
@@ -176,7 +182,7 @@ func (n *node) takesAnyOrder() bool {
 	switch {
 	case n.out == aVersioned: // it has the same history in each order
 		return n.hasDisorder()
-	case n.needsOrder(), n.has(closes | sorts):
+	case n.needsOrder(), n.has(closes), n.waitsOutDisorder():
 		return false
 	case !isStream && (n.isSource() || n.isAggregate() || n.out.isTable()) && n.updatesMatter():
 		return false
