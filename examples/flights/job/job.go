@@ -110,7 +110,7 @@ func Topology(t Topics) (*topology.Topology, error) {
 
 	// A new day comes every day, so the store needs a time to live: a day is deleted a year after
 	// its last flight.
-	arrivals.GroupBy(func(_ string, a Arrival) StateDay { return StateDay{a.State, a.Day} }).
+	arrivals.GroupBy(func(_ string, a Arrival) StateDay { return StateDay{a.State, a.Day} }, topology.AnyOrder()).
 		Aggregate(StateStore, delayJSON, store.TTL(366*24*time.Hour).Expect(20_000), add[StateDay]).
 		To(t.StateDelays)
 	return b.Build()
