@@ -258,6 +258,16 @@ func TestRepartitionTopicStopsSortingWhileRecordsWait(t *testing.T) {
 		w.switchTo(optOuts["InLogOrder"].behind(repartition))
 		w.expectTapes()
 	})
+	// So does the topic of a count, which 0.7.0 has sorted.
+	withTapes(t, "AnyOrder", func(w *tapeWorld) {
+		w.switchTo(sorts.behind(repartition))
+		w.leaveWaiting()
+		w.switchTo(optOuts["AnyOrder"].behind(repartition))
+		w.Wait(5 * time.Second)
+		if n := len(w.Read("out")); n != len(w.events) || w.refusesLatestRelease() {
+			w.T.Errorf("%d events have %d results, and the offsets are %+v", len(w.events), n, w.offsets(""))
+		}
+	})
 }
 
 func TestOffsetsRefuseTheLatestReleaseOnlyWhileRecordsWait(t *testing.T) {
