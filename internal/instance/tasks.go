@@ -160,7 +160,7 @@ func fingerprint(s *graph.Sub) uint64 {
 		if in.Pattern != nil {
 			all = append(all, in.Full("")+" matches "+in.Pattern.Expr)
 		}
-		// A reader must wait as long as its writers' records may go back, and as their build commits places.
+		// Readers and writers must agree on how far places go back, and on whether there are any.
 		if in.Disorder > 0 || in.TakesAnyOrder {
 			all = append(all, fmt.Sprint(in.Full(""), " sorts by ", in.Disorder))
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
-// sortingTopic is what a task knows of the sorting topic that it fills. The commit that adds records
-// says that they wait: the reader might not commit again before a rollback.
+// sortingTopic is what a task knows of the sorting topic that it fills. The commit that adds
+// records says that they wait: the reader might not commit again before a rollback.
 type sortingTopic struct {
 	name      string // without the application's; empty if the task fills none
 	waits     bool   // committed records may be unprocessed

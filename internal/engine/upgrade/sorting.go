@@ -12,8 +12,8 @@ import (
 // inserted.go. But nobody has asked for it, so it must also come and go at no cost:
 //
 //   - Until its reader has committed, the offset of the input vouches for the local stores.
-//   - A build without it is refused while records wait there. Afterwards, Offsets.At lists the stores
-//     downstream as complete at the input: see meta.Meta.WithoutSorting.
+//   - A build without it is refused while records wait there. Afterwards, Offsets.At lists the
+//     stores downstream as complete at the input: see meta.Meta.WithoutSorting.
 //   - It may come back after such a build has run.
 
 // OfStores returns the offsets that have the clocks of a task's stores, by input. They are the
@@ -69,7 +69,9 @@ func onlyUndrained(all []*finding) []*finding {
 
 // compareReturning completes the finding for a sorting topic that a build has done without. The
 // topic is as good as new if that build has fed the stores itself.
-func (r *comparison) compareReturning(ctx context.Context, f *finding, previous []meta.Committed, partition int32) error {
+func (r *comparison) compareReturning(
+	ctx context.Context, f *finding, previous []meta.Committed, partition int32,
+) error {
 	f.kind = isNew
 	for _, name := range f.output.Fills {
 		isLeft := func(c meta.Committed) bool {

@@ -102,6 +102,14 @@ func (r *comparison) compareTask(
 		}
 		out = append(out, f)
 	}
+	topics, err := r.compareTopics(ctx, s, partition, previous)
+	return append(out, topics...), err
+}
+
+// compareTopics is the part of compareTask for repartition topics.
+func (r *comparison) compareTopics(
+	ctx context.Context, s *graph.Sub, partition int32, previous []meta.Committed,
+) (out []*finding, err error) {
 	for i, o := range s.Outputs {
 		if !o.Repartition {
 			continue

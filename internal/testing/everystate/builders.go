@@ -14,7 +14,7 @@ import (
 func Unordered() *topology.Builder { return topology.NewUnordered() }
 
 // Ordered returns the builder that replaces New and Ordered of 0.7.0. The delay adds to the grace
-// period of windows. With one as long as TradesIdle, their stores would be restored in longer segments.
+// period of windows. With one as long as TradesIdle, their stores would be restored anew.
 func Ordered(delay time.Duration) *topology.Builder { return topology.NewStrict(delay) }
 
 // sorting has the builders of Sorting as keys.
