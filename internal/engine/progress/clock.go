@@ -53,7 +53,9 @@ func (p *Plan) OfOperator(n *graph.Node) *Clock {
 			return !x.IsOnlyForExpiry(func(*graph.Node) bool { return true })
 		})
 	}
-	if c.HasLimit = c.HasLimit || p.merged(c.Inputs).isLost || p.joinsCopies(n); !c.HasLimit && n.GetsUpdates {
+	o := p.merged(c.Inputs)
+	c.HasLimit = c.HasLimit || o.isLost || o.hasRaced || p.joinsCopies(n)
+	if !c.HasLimit && n.GetsUpdates {
 		c.leaders = c.Inputs
 	}
 	// In one log, a row shows that the stream has nothing earlier. If it did not end the waits before

@@ -46,6 +46,9 @@ type order struct {
 	// hasCopies is set if second copies of records may come, and reach a join. Only that needs a limit
 	// for them: it would send them as unmatched, where other operators drop them.
 	hasCopies bool
+	// hasRaced is set if the records have passed a sorting topic that several tasks write. It has a
+	// watermark like any other topic, but its reader takes the records in the order of time.
+	hasRaced bool
 }
 
 // Sink is a node that writes a topic with a watermark.
@@ -230,7 +233,8 @@ func (p *Plan) merged(nodes []*graph.Node) (o order) {
 	for i, n := range nodes {
 		x := p.out(n)
 		o = order{isLost: o.isLost || x.isLost || i > 0 && x.delay != o.delay, delay: x.delay,
-			isCombined: o.isCombined || x.isCombined, hasCopies: o.hasCopies || x.hasCopies}
+			isCombined: o.isCombined || x.isCombined, hasCopies: o.hasCopies || x.hasCopies,
+			hasRaced: o.hasRaced || x.hasRaced}
 	}
 	return o
 }
@@ -244,7 +248,12 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	if in := p.flow.Input[n]; in != nil {
 		o = p.merged(p.flow.Before[n])
 		if p.tasks != nil && (in.HasUpstream() || in.AwaitsRows) {
-			o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1, n
+			if in.Sorts != nil && !in.AwaitsRows {
+				// Timers and TTLs must go by all records of the task, as they would behind the user's topic.
+				o.hasRaced = p.writerTasks(n) > 1
+			} else {
+				o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1, n
+			}
 			o.hasCopies = p.repeats && slices.ContainsFunc(p.flow.Downstream(nil, n), p.isJoin)
 		} else if slices.ContainsFunc(graph.Walk(streamsOf, p.flow.Before[n]...), p.holdsAtCommit) {
 			o.delay = n // timers before the topic go by the time of another task
@@ -312,6 +321,10 @@ func (p *Plan) lagsTask(s *graph.Sub, nodes []*graph.Node) bool {
 		task = p.out(s.Inputs[0].Node)
 	} else {
 		task.isLost = slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool {
+			if in.Sorts != nil {
+				o := p.out(in.Node)
+				return o.isLost || o.delay != nil
+			}
 			return in.HasUpstream() || in.Load != graph.LoadsNothing
 		})
 	}
@@ -321,7 +334,7 @@ func (p *Plan) lagsTask(s *graph.Sub, nodes []*graph.Node) bool {
 // IsOrdered reports whether the time of an input's partition is a watermark.
 func (p *Plan) IsOrdered(in *graph.Input) bool {
 	o := p.orders[in.Node]
-	return !o.isLost && !o.isCombined && !o.hasCopies
+	return !o.isLost && !o.isCombined && !o.hasCopies && !o.hasRaced
 }
 
 // life returns for how long the operator of a node keeps entries by event time, in ms; 0 if it has

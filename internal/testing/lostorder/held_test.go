@@ -159,6 +159,29 @@ func TestAcceptedPairIsExact(t *testing.T) {
 	})
 }
 
+// Calls and timers send after the task has taken later records. The clocks behind them must follow
+// their results, whichever sorted topic the task reads.
+func TestCallsAndTimersAreExactBehindASortedTopic(t *testing.T) {
+	topics := map[string]func(stream) stream{"sorting topic": unchanged}
+	senders := map[string]func(stream) stream{"calls": called,
+		"timers": func(s stream) stream { return silences("silent", s, 10*second) }}
+	quick := []string{"calls, TTL", "timers, JoinTable"}
+	for topic, read := range topics {
+		for sender, send := range senders {
+			for name, next := range operators(10 * second) {
+				shape := sender + ", " + name
+				if tier.Pick(!slices.Contains(quick, shape), false) {
+					continue
+				}
+				t.Run(topic+", "+shape, func(t *testing.T) {
+					log, first := drawLog(1), func(b *builder) stream { return send(read(b.Stream(in))) }
+					expectExact(t, program(first, next), log, inTimeOrder(t, first, next, log))
+				})
+			}
+		}
+	}
+}
+
 func TestRemedyIsExact(t *testing.T) {
 	eachPair(t, hasRemedy, func(t *testing.T, p pair) {
 		log, first, next := drawLog(1), causes[p.cause], operators(10 * second)[p.operator]
