@@ -302,6 +302,7 @@ type Ack struct {
 type Sorting struct {
 	Place   int64    // the latest that the task has taken: see graph.Input.LeadsPause
 	Sources []string `json:",omitzero"` // those of its inputs that Build sorts
+	Delay   int64    `json:",omitzero"` // their graph.Sorting.Disorder
 	Outputs []string `json:",omitzero"` // see graph.Graph.OutputsBeforeSorting
 }
 

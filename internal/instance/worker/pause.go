@@ -297,6 +297,7 @@ func (t *Task) sorting() *pause.Sorting {
 			s.Place = max(s.Place, t.Inputs().Place(i))
 		case in.Disorder > 0:
 			s.Sources, s.Outputs = append(s.Sources, t.topic(i)), append(s.Outputs, g.OutputsBeforeSorting(in)...)
+			s.Delay = in.Disorder
 		}
 	}
 	return s

@@ -174,6 +174,27 @@ func TestCutIsRefusedIfItWouldDrainTheLiveVersion(t *testing.T) {
 	}, ownTopic)
 }
 
+// The slow orders are stragglers only in the live version, which gives them later places. Cut by
+// time, they would wait in the version that loses the outputs, and be done in the other.
+func TestCutoverToAnotherDelayLosesNoResult(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.delay, w.lacksTimers = 200*time.Millisecond, true
+		w.start("app")
+		w.delay = 3 * time.Second
+		w.run(0, "dualrun start v2 --execute")
+		w.start(shadow)
+		w.run(verbs.Negative, "dualrun cutover v2 --execute").Says("do not sort their inputs alike")
+		w.stopProducers()
+		w.run(0, "dualrun cutover v2 --execute")
+		w.end()
+		w.Wait(10 * time.Second)
+		events, _ := w.batch(0)
+		if got, want := len(w.Read("bills")), len(events["bills"]); got != want {
+			w.T.Errorf("there are %d bills for %d orders", got, want)
+		}
+	}, ownTopic)
+}
+
 func TestDeadLetterIsReplayedOnce(t *testing.T) {
 	inWorlds(t, func(w *world) {
 		w.start("app")

@@ -80,13 +80,19 @@ const (
 // build is a version of the service.
 type build struct {
 	way    string
-	hasBug bool // in the store "chains"
+	hasBug bool          // in the store "chains"
+	delay  time.Duration // that of topology.New if it is 0
+	// lacksTimers leaves the silences out, whose clocks can refuse a cut-over by themselves.
+	lacksTimers bool
 	// failsAt is the event time of an order that becomes a dead letter.
 	failsAt *atomic.Int64
 }
 
 func (v build) declare() *topology.Builder {
 	b := topology.New()
+	if v.delay > 0 {
+		b = topology.NewStrict(v.delay)
+	}
 	b.DefaultJSON()
 	source, rows := orders, prices
 	if v.way == unsorted {
@@ -102,7 +108,9 @@ func (v build) declare() *topology.Builder {
 	case logRows:
 		rows = rows.InLogOrder()
 	}
-	all.Process("watcher", func() *watcher { return new(watcher) }, silences).To(topology.JSONTopic[event]("silences"))
+	if !v.lacksTimers {
+		all.Process("watcher", func() *watcher { return new(watcher) }, silences).To(topology.JSONTopic[event]("silences"))
+	}
 	last := all.ToTable("last", many)
 	last.Store()
 	last.To(topology.JSONTopic[event]("last"))

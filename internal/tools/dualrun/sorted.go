@@ -29,7 +29,7 @@ func sortingOf(acks []pause.Ack) (s sorting) {
 	for _, ack := range acks {
 		s.inputs, s.outputs = slices.AppendSeq(s.inputs, maps.Keys(ack.Next)), append(s.outputs, ack.Outputs...)
 		if x := ack.Sorting; x != nil {
-			s.Place = max(s.Place, x.Place)
+			s.Place, s.Delay = max(s.Place, x.Place), max(s.Delay, x.Delay)
 			s.Sources, s.Outputs = append(s.Sources, x.Sources...), append(s.Outputs, x.Outputs...)
 		}
 	}
@@ -42,6 +42,10 @@ func (s sorting) isAlike(other sorting) bool {
 		return !slices.ContainsFunc(own, func(topic string) bool {
 			return slices.Contains(others, topic) && slices.Contains(ownPart, topic) != slices.Contains(othersPart, topic)
 		})
+	}
+	// With two delays, a straggler could have its place before the cut in only one version.
+	if s.Delay > 0 && other.Delay > 0 && s.Delay != other.Delay {
+		return false
 	}
 	return agree(s.inputs, other.inputs, s.Sources, other.Sources) &&
 		agree(s.outputs, other.outputs, s.Outputs, other.Outputs)
