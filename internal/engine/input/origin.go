@@ -23,7 +23,8 @@ func (qs *Queues) HeadOrigin(input int) Origin { return qs.all[input].origin }
 // takeOrigin returns the origin of a record of a sorting topic, and removes its TopicHeader.
 func (q *queue) takeOrigin(r *Record, s *order.Stamp) Origin {
 	topic := q.in.Sorts.Name
-	if last := len(r.Headers) - 1; last >= 0 && r.Headers[last].Key == TopicHeader {
+	hasMatches := q.in.Sorts.Pattern != nil // else a header of that name is the user's
+	if last := len(r.Headers) - 1; hasMatches && last >= 0 && r.Headers[last].Key == TopicHeader {
 		name := r.Headers[last].Value // a payload never changes
 		topic, r.Headers = unsafe.String(unsafe.SliceData(name), len(name)), r.Headers[:last:last]
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -44,6 +45,17 @@ func TestMetadataHasTheUsersTopic(t *testing.T) {
 		w.produceSwapped("in", 2)
 		w.start(func(b *builder) { send(located(b.Stream(in, toLetters))) })
 		w.expect("in/0@2 with 0 headers=2", "in/0@1 with 0 headers=1")
+	})
+}
+
+// Only the sorting topic of a pattern has that header of its own.
+func TestHeaderOfAUserNamesNoTopic(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := record("in", "k", amount{N: 1, At: time.Now()})
+		r.Headers = []kgo.RecordHeader{{Key: input.TopicHeader, Value: []byte("other")}}
+		w.OK(w.Client.ProduceSync(context.Background(), r).FirstErr())
+		w.start(func(b *builder) { send(located(b.Stream(in))) })
+		w.expect("in/0@0 with 1 headers=1")
 	})
 }
 
