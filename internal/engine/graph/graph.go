@@ -23,7 +23,7 @@ type Graph struct {
 	// Notices say what Build accepts although it is probably a mistake. The check of a start reports
 	// them.
 	Notices []notice.Notice
-	// IsOrdered is set if tasks take their records as from one log: see topology.Builder.Ordered.
+	// IsOrdered is set if tasks take their records as from one log: see package order.
 	IsOrdered bool
 	// Strict is nil unless the topology is of topology.NewStrict.
 	Strict *Strict

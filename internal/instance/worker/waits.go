@@ -80,7 +80,7 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 }
 
 // declaredDelay returns for how long each record of a topology of NewStrict may wait without
-// anything being wrong. It is zero with New, whose notices must come when they always did.
+// anything being wrong. It is zero with NewUnordered, which declares no delay.
 func (t *Task) declaredDelay() time.Duration {
 	if t.worker.env.Cluster.Graph.Strict == nil {
 		return 0

@@ -44,8 +44,8 @@ periodic timers of the wall clock are postponed by the length of the pause. Keye
 times, and fire after the backlog. Global tables, standbys, rebalances and checkpoints continue,
 and a SQL sink writes the rest of its topic.
 
-All inputs first continue to a common event time, so a pause changes no result. With NewUnordered
-they do not, and the pause ends the wait for inputs upstream of a repartition topic after 3 s.
+Except with NewUnordered, all inputs first continue to a common event time, so a pause changes no
+result.
 
 Permissions:
 
