@@ -24,8 +24,8 @@ func (d *drawing) addDisorder() {
 	d.tryEach(func(c *choice) { c.disorder = d.maxDelay.Milliseconds() })
 }
 
-// sortPast declares a delay for a strict topology whose input will be long past, so that Build sorts
-// its timed sources.
+// sortPast declares a delay for a strict topology whose input will be long past, so that Build
+// sorts its timed sources.
 func (d *drawing) sortPast() {
 	if !d.isStrict || !d.choices[0].isTimed {
 		return

@@ -129,7 +129,8 @@ func (s *run) noteShapes(event, store string, hasTraffic bool) {
 		}
 	}
 	isLong := s.Case.WaitsLong()
-	for i, has := range []bool{true, processor, timers, isLong, isLong && table, isLong && hasTraffic, s.Case.IsWatched()} {
+	hasShape := []bool{true, processor, timers, isLong, isLong && table, isLong && hasTraffic, s.Case.IsWatched()}
+	for i, has := range hasShape {
 		if has {
 			s.note(shapeNote + event + "\t" + shapes[i])
 		}
