@@ -76,6 +76,21 @@ func (w *arrivalWriter) writeDisorder(n *node, p int, times []int64) {
 	}
 }
 
+// withoutTie returns the first time from t on that no other partition has, if an operator of the
+// case sorts disorder by waiting. It leaves records of the same time in their order of arrival, and
+// kolk promises none for those of different partitions.
+func (w *writer) withoutTie(n *node, p int, t int64) int64 {
+	sortsDisorder := func(m *node) bool { return m.has(sorts) && m.follows((*node).hasDisorder) }
+	if !slices.ContainsFunc(w.nodes, sortsDisorder) {
+		return t
+	}
+	ties := func(r Record) bool { return r.Time == t && (r.Topic != n.input() || int(r.Partition) != p) }
+	for slices.ContainsFunc(w.written, ties) {
+		t++
+	}
+	return t
+}
+
 // withoutOvertakenRows leaves out of a log each row of a table that comes after a later offset of
 // its key. So the table ends with the last row of its topic.
 func withoutOvertakenRows(log []logged) []logged {

@@ -163,6 +163,7 @@ func (w *writer) keyIn(n *node, p int) string {
 
 // put adds a record. A delete has no value from which TimedBy could take its time.
 func (w *writer) put(b *Burst, n *node, p int, key string, t int64) {
+	t = w.withoutTie(n, p, t)
 	w.newest[n.first+p] = max(w.newest[n.first+p], t)
 	r := Record{Topic: n.input(), Partition: int32(p), Key: []byte(key), Time: t}
 	if n.out == aStream || n.uses("TimedBy") || !n.chance("deletes", 2) || w.IntN(5) > 0 {
