@@ -32,6 +32,7 @@ func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nu
 	}
 	newest, idle := lim.newestOf(g, g.Lenders(false), q, s)
 	limit := lim.withinMaxIdle(newest, newest, idle, q)
+	g.followsWall = false
 	if !g.HasLimit && nudge.own < 0 {
 		return
 	}
@@ -44,6 +45,9 @@ func (lim *limits) deriveWatermarks(g *gate, q *Question, s *progress.Survey, nu
 			case in.HasUpstream():
 				m := s.Watermark(in.Node, limit.remote)
 				l := inputWatermark{limit: m.At, nudge: -1, by: m.By}
+				if limit.remote < newest.remote && m.At < s.Watermark(in.Node, newest.remote).At {
+					g.followsWall = true
+				}
 				if nudge.remote > limit.remote {
 					l.nudge = s.Watermark(in.Node, nudge.remote).At
 				}

@@ -84,6 +84,9 @@ type gate struct {
 	watermarks []inputWatermark // by input: what surveys have given
 	lag        clockLag
 	nudging
+	// followsWall is set if, in the last survey, a watermark has waited for records that may still be
+	// on their way to an idle source: see withinMaxIdle.
+	followsWall bool
 }
 
 // binding is a formula, with the inputs and operators of a task as they were last built.

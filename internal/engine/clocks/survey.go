@@ -35,6 +35,7 @@ type Needs struct {
 
 // The longest times between two surveys, in ms.
 const (
+	surveyForWall        = 200  // while a result waits for a watermark that moves with the wall clock
 	surveyForNudge       = 1000 // while a clock is stalled with something to do
 	surveyForIdleSources = 2500 // if its sources stand still too; longer gaps would count as their pauses
 	surveyForDownstream  = 1000 // while only tasks downstream wait, which go by its commits
@@ -134,15 +135,19 @@ func (lim *limits) needsOfLimit(g *gate, n *Needs) {
 	}
 	need.At = min(need.At, asked+every)
 	// A clock that is held back lets its stores forget nothing, even if no result waits.
-	storesGrow := g.time != nil && hoped-g.limit > lim.slack
-	need.IsUrgent = need.IsUrgent || storesGrow
+	isAwaited := g.time != nil && hoped-g.limit > lim.slack
 	for _, x := range lim.agenda.items {
 		if x.Time != nil && x.Time.link.gate == g.index {
 			due := x.Due()
 			// What is due by known needs no survey: the task only has to read on.
-			awaitsSurvey := due > known && due <= hoped && due != Never
-			need.IsUrgent = need.IsUrgent || awaitsSurvey
+			isAwaited = isAwaited || due > known && due <= hoped && due != Never
 		}
+	}
+	switch {
+	case isAwaited && g.followsWall: // each survey has a later watermark, so urgent ones would never back off
+		need.At = min(need.At, asked+surveyForWall)
+	case isAwaited:
+		need.IsUrgent = true
 	}
 }
 

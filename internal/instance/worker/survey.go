@@ -171,12 +171,6 @@ func (t *Task) waitsWithFullQueue(now int64) bool {
 	return t.Env().Plan.IsOneLog() && slices.ContainsFunc(t.inputs, isFull) && t.WaitsFor(now).Reason == engine.MaxIdle
 }
 
-// waitsOutDelay reports whether the next record of a sorted input waits for a known time.
-func (t *Task) waitsOutDelay(now int64) bool {
-	wait := t.WaitsFor(now)
-	return wait.Reason == engine.Frontier && wait.Until != engine.Never
-}
-
 // hurry ends the back-off of a lane.
 func (l *lane) hurry(index int) {
 	l.next, l.pause = l.next.Add(min(0, shortestPause(index)-l.pause)), shortestPause(index)
@@ -272,12 +266,7 @@ func (w *Worker) answer(questions map[*Task]*engine.Question, s *progress.Survey
 			w.failed(t, err)
 			return false
 		}
-		// While a record waits out the delay, watermarks follow the wall clock. Each survey then has a
-		// new one, and surveys would never back off.
-		if hasNew && !t.waitsOutDelay(w.clock.uptime()) {
-			isNew = true
-		}
-		if t.Inputs().Turn().Until != slowest.Until {
+		if isNew = isNew || hasNew; t.Inputs().Turn().Until != slowest.Until {
 			t.wait.since = time.Now() // to wait for a source that moves is no fault
 		}
 		w.fetcher.Took(t, 0) // a sorted input may have to be fetched up to the ends of the survey

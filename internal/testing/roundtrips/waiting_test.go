@@ -15,8 +15,9 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-// Some record waits all the time, and the watermark of the windows follows the wall clock.
-func TestRecordsThatWaitOutTheDelayNeedFewSurveys(t *testing.T) {
+// The record of one partition has ended a window. The other is idle, so the watermark of the window
+// follows the wall clock.
+func TestWindowThatWaitsOutTheDelayNeedsFewSurveys(t *testing.T) {
 	const records, every = 6, 10 * time.Second
 	apptest.Run(t, map[string]int32{"events": 2}, func(w *apptest.World) {
 		var surveys atomic.Int64
@@ -26,15 +27,15 @@ func TestRecordsThatWaitOutTheDelayNeedFewSurveys(t *testing.T) {
 			}
 		}}.Wrap
 		b := topology.NewStrict(30 * time.Second)
-		b.Stream(events.TimedByTimestamp()).GroupByKey().Windowed(window.Tumbling(time.Second)).
-			Reduce("texts", func(a, b string) string { return a + b }).Final()
+		b.Stream(events).Repartition("hop").GroupByKey().
+			Windowed(window.Tumbling(time.Second).Grace(0)).Count("counts").Final()
 		w.Start(b, w.Config("app")).Ready()
 		for range records {
 			w.SendAtOnce(&kgo.Record{Topic: "events", Key: []byte("k"), Value: []byte("v")})
 			w.Wait(every)
 		}
-		if perSecond := surveys.Load() / int64(records*every/time.Second); perSecond > 5 {
-			t.Errorf("%d surveys a second, want at most 5", perSecond)
+		if perSecond := surveys.Load() / int64(records*every/time.Second); perSecond > 10 {
+			t.Errorf("%d surveys a second, want at most 10", perSecond)
 		}
 	})
 }
