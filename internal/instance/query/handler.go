@@ -274,6 +274,14 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 	return a.WriteByte(wireEnd)
 }
 
+// textTimeout returns how long a question of people may take.
+func (s *Service) textTimeout(q url.Values) time.Duration {
+	if q.Has(tokenParameter) {
+		return s.longestWait()
+	}
+	return textWithin
+}
+
 // text answers people. It asks other instances where necessary.
 func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instance, at *place) error {
 	if r.Header.Get(hopHeader) != "" {
@@ -285,12 +293,8 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 	}
 	limit, isAll := usualEntries, q.Get("limit") == "all"
 	if !isAll { // else each partition has its time limit
-		within := textWithin
-		if q.Has(tokenParameter) {
-			within = s.longestWait()
-		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, within)
+		ctx, cancel = context.WithTimeout(ctx, s.textTimeout(q))
 		defer cancel()
 	}
 	if q.Has("limit") && !isAll {
