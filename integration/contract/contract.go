@@ -57,7 +57,7 @@
 //
 // Its orders of articles have 100 bytes, which begin with their number (8) and the article (12).
 // They pass the repartition topic "by-article". With the suffix -ordered, kolk runs any scenario
-// with Ordered, and with the suffix -strict with NewStrict(2 * time.Second).
+// with ordering, and with the suffix -strict with NewStrict(2 * time.Second).
 //
 //	article-price  inner join with a table, the second topic  article -> number, price (8 bytes)
 //	article-count  count with a TTL of an hour; kolk only     article -> count, every update

@@ -26,7 +26,7 @@ var bulkMinutes = []int{5, 5 + 4*subscribers}
 func minute(n int) time.Time { return time.Date(2023, 11, 14, 0, n, 0, 0, time.UTC) }
 
 // traffic writes the story's input. Each record is in Kafka before the next is sent, so the
-// guarantee of Ordered covers them all. Between start and stop, use only the atomic fields.
+// guarantee of ordering covers them all. Between start and stop, use only the atomic fields.
 type traffic struct {
 	books    *books
 	callers  *callers

@@ -2,9 +2,10 @@
 // proxy describes the links. It needs Linux.
 //
 // The products are the contenders of package bench, exactly-once, with two workers and four
-// partitions. kolk has its default settings, so unlike in package bench it compresses its output and
-// has no memory limit. Kafka Streams has no cache, so both send every update of a count. The products
-// take turns on one warm cluster. Each run has a new process and a warm-up that is not measured.
+// partitions. kolk has its default settings, so unlike in package bench it compresses its output
+// and has no memory limit. Kafka Streams has no cache, so both send every update of a count. The
+// products take turns on one warm cluster. Each run has a new process and a warm-up that is not
+// measured.
 //
 // # Backlogs
 //
@@ -12,15 +13,15 @@
 // orders by 100 regions, and sends their final sums for windows of a second without grace. A window
 // has 4,000 orders, and each input partition is in order.
 //
-// All runs share one input, which is longer than they can process. The rate comes from the committed
-// offsets, from a commit before the measured time to one after it. For windows, these are the offsets
-// of the repartition topic, which also count one transaction marker for each commit.
+// All runs share one input, which is longer than they can process. The rate comes from the
+// committed offsets, from a commit before the measured time to one after it. For windows, these are
+// the offsets of the repartition topic, which also count one transaction marker for each commit.
 //
 // Waiting is the share of time for which the goroutines of kolk's workers are blocked, according to
 // Go's block profile. Waiting for a CPU or in a system call is not included.
 //
-// Afterwards, each output record is compared with a batch computation, and none may be missing up to
-// the committed offsets. Kafka Streams drops orders as late behind the repartition topic. Its
+// Afterwards, each output record is compared with a batch computation, and none may be missing up
+// to the committed offsets. Kafka Streams drops orders as late behind the repartition topic. Its
 // windows that are too small, skipped or repeated are counted. Any other wrong result is an error.
 //
 // # Latency
@@ -32,14 +33,15 @@
 // # Light traffic
 //
 // In the case live, the products count 1,000 new keys a second. In the case hop, they count 100 a
-// second behind a repartition topic. Only kolk runs hop-ordered, which is hop with Ordered. The delay
-// of a record lasts until its count is committed in the output topic, and each count is checked.
-// The case hop-window is hop in windows of a minute, with 10 s of grace for all products. In the case
-// join, 1,000 records a second pass a left join with a table that is empty and stays quiet.
+// second behind a repartition topic. Only kolk runs hop-ordered, which is hop with ordering. The
+// delay of a record lasts until its count is committed in the output topic, and each count is
+// checked. The case hop-window is hop in windows of a minute, with 10 s of grace for all products.
+// In the case join, 1,000 records a second pass a left join with a table that is empty and stays
+// quiet.
 //
-// The product kolk-strict is built with NewStrict(2 * time.Second), so each record of that join waits
-// for 2 s. The product kolk-30ms has the settings for low latency: one worker, which commits every
-// 30 ms. Kafka Streams also runs with a commit every 10 ms here.
+// The product kolk-strict is built with NewStrict(2 * time.Second), so each record of that join
+// waits for 2 s. The product kolk-30ms has the settings for low latency: one worker, which commits
+// every 30 ms. Kafka Streams also runs with a commit every 10 ms here.
 //
 // The driver connects directly, so all delayed and counted requests are the product's. Its producer
 // lingers for 5 ms, so in the case live several records share a request.

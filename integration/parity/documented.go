@@ -65,12 +65,12 @@ import (
 //
 //   - Kafka Streams drops the records of a slower partition or path as late, and also those that
 //     have waited in an operator. In kolk, stream time waits for them.
-//   - With Ordered, the records of a repartition topic are processed in event-time order, and have
+//   - With ordering, the records of a repartition topic are processed in event-time order, and have
 //     the header kolk.p.
 //   - An operator without records keeps its results until its next record in Kafka Streams. kolk
 //     may advance its stream time while it is idle.
 //   - max.task.idle.ms runs even if no input has records. MaxIdle runs only while another input has
-//     records, and with Ordered for each record.
+//     records, and with ordering for each record.
 //   - In kolk, a task that merges or joins inputs also waits while one of their partitions has no
 //     leader, unless MaxIdle is -1.
 //   - Kafka Streams forgets a session whose gap and grace period end exactly at stream time, so a

@@ -35,8 +35,8 @@ type grownInput struct {
 // early just before it.
 //
 // Watermarks wait for the new partitions of a pattern's topic, unless it no longer fits. Without
-// Ordered or a catch-up, a key's new record can overtake an unread older one, and a table keeps the
-// older row.
+// ordering or a catch-up, a key's new record can overtake an unread older one, and a table keeps
+// the older row.
 func (c *Cluster) GrowthError(ctx context.Context, topic string, now int32) *changelog.TopicError {
 	g := grownInput{was: c.Topics.Count(topic), now: now}
 	if anchors := c.Graph.Matching(c.Application, topic); len(anchors) > 0 && now > 0 {

@@ -63,7 +63,7 @@ func (t *Task) meta(input int) meta.Meta {
 }
 
 // MetaSize returns the length in bytes of the metadata that the next commit writes for an input.
-// With Ordered, it has the longest cursor and places, which are never left out.
+// With ordering, it has the longest cursor and places, which are never left out.
 func (t *Task) MetaSize(i int) int {
 	m := t.meta(i)
 	if t.isOrdered {

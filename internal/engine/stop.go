@@ -19,7 +19,7 @@ type Stop struct {
 	// Until, unless it is nil, is the time of the last place that is taken of the topics that sort a
 	// source. Offsets then need only leave no record up to this time unread.
 	Until *int64
-	// Levels lets the stopped sources of an Ordered topology go on to the latest place that any of
+	// Levels lets the stopped sources of an ordered topology go on to the latest place that any of
 	// them has taken. The sorted topics can then drain without passing the frontier.
 	Levels bool
 	// KeepsWaits says that no record and no clock goes on before its wait for MaxIdle is over,

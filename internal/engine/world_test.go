@@ -99,7 +99,7 @@ func (w *world) Emit(topic string, partition int32, key, value []byte, at int64,
 // reader decodes text. The value "bad" is an error, and "panic" panics. Records with times before
 // 1970 are dropped.
 type reader struct {
-	readers.Reader // for Peek, which only Ordered topologies call
+	readers.Reader // for Peek, which only ordered topologies call
 
 	w          *world
 	task       *engine.Context

@@ -125,11 +125,10 @@ var (
 	Dropped = defineWrong("dropped", Warning)
 	// The operator was idle, so kolk advanced its event time. An older record then arrived, and was
 	// dropped. Raise the grace period (allowed lateness) or `MaxIdle`. One record is enough for
-	// this notice, unless an `OnDrop` accepts it. Many give `dropped` instead. Without `Ordered`, it
-	// can happen to rare records that are much older than the others, such as refunds among sales.
-	// Afterwards kolk keeps that distance.
-	// Subject: `late records of operator totals (main.go:31)`
-	// See: event-time.md
+	// this notice, unless an `OnDrop` accepts it. Many give `dropped` instead. With `NewUnordered`,
+	// it can happen to rare records that are much older than the others, such as refunds among
+	// sales. Afterwards kolk keeps that distance. Subject: `late records of operator totals
+	// (main.go:31)` See: event-time.md
 	LateAfterNudge = defineWrong("late-after-nudge", Warning)
 	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
 	// `DeadLetter`.

@@ -191,7 +191,7 @@ func (d *Driver) crash() {
 	}
 }
 
-// runInOrder is run, with the surveys without which an Ordered topology passes no repartition
+// runInOrder is run, with the surveys without which an ordered topology passes no repartition
 // topic.
 func (d *Driver) runInOrder() {
 	d.run()

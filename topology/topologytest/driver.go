@@ -339,7 +339,7 @@ func (d *Driver) idle(until int64) {
 	}
 }
 
-// firstWaitEnd returns when MaxIdle next ends for a record of an Ordered topology, or engine.Never.
+// firstWaitEnd returns when MaxIdle next ends for a record of an ordered topology, or engine.Never.
 func (d *Driver) firstWaitEnd() int64 {
 	first := int64(engine.Never)
 	for i := 0; d.graph.IsOrdered && d.opts.maxIdle > 0 && i < len(d.tasks); i++ {

@@ -89,7 +89,7 @@ func (d *Driver) setRound(r *progress.Round) {
 }
 
 // limitAtEnd ends the sources as the pause of an application does. Without it, the records of an
-// Ordered topology would wait for slow producers, by a wall clock that stands still.
+// ordered topology would wait for slow producers, by a wall clock that stands still.
 func (d *Driver) limitAtEnd(p local.Partition) int64 {
 	if graph.IsInternalName(Application, p.Topic) {
 		return engine.NoLimit

@@ -38,7 +38,7 @@ func (ag *agenda) isDueBy(next int64) bool {
 	return false
 }
 
-// wouldSkipTimer reports whether, with Ordered, a record of a time would take the clock of a
+// wouldSkipTimer reports whether, with ordering, a record of a time would take the clock of a
 // periodic timer past a time at which that is due. The row of a table can, if the other input is a
 // repartition topic. Without a step, the timer would fire only once, wherever the limit stands
 // (TestRowOfATableLetsAPunctuatorSkipNoTick).
@@ -120,7 +120,7 @@ func (ag *agenda) stepOf(x *Item, next int64) (due, reach int64) {
 		// (TestTimerThatReplacesItselfWaitsForItsClock).
 		due = max(x.nextStep, reach)
 	case x.kind == Expiry && o.link.plan.KeepsOrder && o.nudged <= o.Now() && !ag.keepsTimes(x):
-		// See expireBefore. With Ordered, it would give deletes the time of a record whose place has
+		// See expireBefore. With ordering, it would give deletes the time of a record whose place has
 		// not led the clock there (TestDeleteOfAnExpiredRowHasTheSameTimeBeforeATombstone).
 		return Never, reach
 	case o.Now() < 0: // the clock has no time yet, and the steps would begin in 1970
@@ -241,7 +241,7 @@ func (ag *agenda) keepsTimes(x *Item) bool {
 	return ag.isOrdered && x.runs < exactSteps && !ag.isSilent(x) && ag.pendingAt(x) != Never
 }
 
-// countRunsAnew is called for each record with Ordered: see keepsTimes.
+// countRunsAnew is called for each record with ordering: see keepsTimes.
 func (ag *agenda) countRunsAnew() {
 	for _, x := range ag.span(Expiry, PeriodicTimers) {
 		x.runs = 0

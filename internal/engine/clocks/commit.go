@@ -22,7 +22,7 @@ func (cs *Clocks) Start(input int, m *meta.Meta, hasBegun bool) {
 	cs.agenda.resumeExpiry()
 }
 
-// IsSwitched reports whether an offset is from before Ordered was added or removed.
+// IsSwitched reports whether an offset is from before ordering was added or removed.
 func (cs *Clocks) IsSwitched(input int, m *meta.Meta) bool { return cs.places.isSwitched(input, m) }
 
 // Follow makes the stores of a standby expire entries by the offsets that carried.Past has now.

@@ -53,13 +53,13 @@
 //	goal     A time to which a driver asks the clocks to go, in a replay or at the end of the input.
 //	round    One goal of the end of the input, for all tasks: see progress.Round.
 //	rest     A pause in which timers of the wall clock and nudges stop.
-//	place    The position of a record in the one log that Ordered makes of all inputs: see package
+//	place    The position of a record in the one log that a task makes of all inputs: see package
 //	         order. It is a watermark once the record's turn has come.
 //
 // # An example
 //
 // Two tasks read the partitions of "orders", and write the repartition topic "r". We follow a task
-// that reads "r", without Ordered. Its operator "hold" sends each record once its clock is 30 ms
+// that reads "r", without ordering. Its operator "hold" sends each record once its clock is 30 ms
 // past the record's time, as a window would. The processor sends each record from a keyed timer,
 // which it sets to the record's time plus 30 ms.
 //
@@ -140,7 +140,7 @@
 //
 // # Which clocks are nudged
 //
-// A clock downstream of a repartition topic is, and so is each clock with Ordered or CloseIdle.
+// A clock downstream of a repartition topic is, and so is each clock with ordering or CloseIdle.
 // Any other clock waits for its own next record, as in Kafka Streams. The exceptions are a clock
 // whose hold keeps another clock back, and one whose next records wait in an InOrder. nudge.go has
 // the rules, and nudging.go the ceiling.
@@ -157,7 +157,7 @@
 // A periodic timer first fires at the first time that its clock has, and is then due at the
 // multiples of its interval. If a record or a nudge takes the clock past several of those, the
 // timer fires once. A clock that follows a watermark stops at each, but leaps while more than 32
-// are ahead. advance.go has these rules, and those for Ordered.
+// are ahead. advance.go has these rules, and those for ordering.
 //
 // # The types
 //

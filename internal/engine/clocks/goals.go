@@ -7,7 +7,7 @@ import (
 )
 
 // goals answers where a clock goes without a record: by a nudge while it is stalled, towards the
-// place of the next record with Ordered, or to the end of the input. It only allows a clock to go
+// place of the next record with ordering, or to the end of the input. It only allows a clock to go
 // there. The agenda's next step moves it.
 type goals struct {
 	*host

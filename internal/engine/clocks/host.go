@@ -51,7 +51,7 @@ type host struct {
 	calls   *inflight.Calls
 
 	hasPlannedLimits bool // see progress.Plan.HasLimits
-	isOrdered        bool // the topology is Ordered
+	isOrdered        bool // the topology is ordered
 	halt             halt
 
 	hasUncommitted bool

@@ -162,7 +162,7 @@ func (lim *limits) bind(of ...*graph.Node) binding {
 	f := progress.NewFormula(of, func(n *graph.Node) bool { return lim.agenda.holds[n] != nil })
 	b := binding{f, make([]origin, len(f.Terms)), make([]progress.Value, len(f.Terms))}
 	for k, term := range f.Terms {
-		// With Ordered, the hold of a TTL's deletes ends where a stream drops them. It would keep
+		// With ordering, the hold of a TTL's deletes ends where a stream drops them. It would keep
 		// the clock of a joined table back, and a later row would replace an expired row without
 		// its delete. See TestDeletesThatAStreamDropsDelayNoExpiryOfItsTable.
 		if lim.env.Plan.HoldsBack(term.Node, of) {

@@ -86,7 +86,7 @@ func (op *Operators) NoteForward(n *graph.Node, at int64) {
 }
 
 // Send notes the event time of a record that the task sends to a topic, and returns its headers.
-// With Ordered, a sorted topic gets the record's place in one more. They are valid until the next
+// With ordering, a sorted topic gets the record's place in one more. They are valid until the next
 // call.
 func (op *Operators) Send(topic string, at int64, headers []input.Header) []input.Header {
 	op.limits.lags.noteSent(topic, at)
@@ -200,7 +200,7 @@ func (op *Operators) AwaitTimers(latest func(limit int64) int64) (noteSet func(a
 
 // HorizonOfLog returns the earliest time whose entries a late record may find in a store, if its
 // operator's clock shows now. A store expires by its own entries, which depend on the other keys of
-// the task. Without Ordered, a record finds all that the store still has.
+// the task. Without ordering, a record finds all that the store still has.
 func (op *Operators) HorizonOfLog(store string, now int64) int64 {
 	if !op.isOrdered {
 		return order.Beginning

@@ -9,10 +9,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// This file gives the results of an Ordered topology their places: rule 2 of package order.
+// This file gives the results of an ordered topology their places: rule 2 of package order.
 // orderclocks.go has rule 4, and package input the others.
 
-// places answers which place in the order the results of a task get. It is idle without Ordered.
+// places answers which place in the order the results of a task get. It is idle without ordering.
 type places struct {
 	*host
 	sources *sources

@@ -8,7 +8,7 @@ import (
 
 // When the turn of a record has come, no earlier one is in flight. So its place is a watermark of
 // all inputs whose records keep their places, and the clocks that it leads go there first. Where
-// order is lost, limits stay as they are without Ordered, and no record becomes late.
+// order is lost, limits stay as they are without ordering, and no record becomes late.
 
 // ledClocks says which clocks follow the places.
 type ledClocks struct {

@@ -263,7 +263,7 @@ func (s *simulation) run(steps int) {
 	s.require(steps < simMostSteps, "the task does not come to rest")
 }
 
-// process is engine.Task.Process without pauses and Ordered.
+// process is engine.Task.Process without pauses and ordering.
 func (s *simulation) process() (did bool) {
 	if s.clocks.MustContinue() {
 		s.clocks.Continue()

@@ -135,7 +135,7 @@ type Input struct {
 	Linked bool
 	// DropsWrongDates is set if MaxAhead also goes by the Kafka timestamps: see order.Lookahead.
 	DropsWrongDates bool
-	// Deadlines are set only with Ordered.
+	// Deadlines are set only with ordering.
 	Deadlines []Deadline
 	InputOrder
 
@@ -149,7 +149,7 @@ type Output struct {
 	// Dynamic is set if each record names its topic. Name is then only the name of the sink.
 	Dynamic bool
 	// KeepsOrder is set if no record may overtake a call on its way to the topic, even if calls must
-	// block for that: the topic has the rows of a table, or the graph is Ordered.
+	// block for that: the topic has the rows of a table, or the graph is ordered.
 	KeepsOrder bool
 	// Linked is as in Input.
 	Linked bool

@@ -25,7 +25,7 @@ type InputOrder struct {
 	IsSorted bool
 	// UpstreamRanks spans the ranks of the sources that feed a sorted input.
 	UpstreamRanks Ranks
-	// Delay is the worst that can keep records behind their places. It is set only with Ordered.
+	// Delay is the worst that can keep records behind their places. It is set only with ordering.
 	Delay Delay
 	Sorting
 }

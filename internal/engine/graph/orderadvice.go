@@ -3,7 +3,7 @@ package graph
 import "slices"
 
 // OrderDependent returns the nodes whose results may depend on the order that repartition topics
-// lose without Ordered.
+// lose without ordering.
 func (g *Graph) OrderDependent() []*Node {
 	f := NewFlow(Parents|Repartitions|SharedStores, g.Subs...)
 	var topics []*Node

@@ -7,7 +7,7 @@ import (
 )
 
 // Choose returns the input whose head goes next, or -1 if that must wait: see Wait. The heads must
-// be decoded, except those of sorted inputs. Without Ordered, it returns a single input even if
+// be decoded, except those of sorted inputs. Without ordering, it returns a single input even if
 // that is empty. Ask IsTooFarAhead before you take the head.
 func (qs *Queues) Choose(now int64) int {
 	if qs.isSingle {
@@ -100,7 +100,7 @@ func (qs *Queues) isBefore(a, b *queue) bool {
 }
 
 // turn returns the place by which the head is compared with those of other inputs. A record without
-// a place goes by its time, as without Ordered. It would overtake all unread rows.
+// a place goes by its time, as without ordering. It would overtake all unread rows.
 func (q *queue) turn() order.Place {
 	p := q.headStamp().Place
 	// A deploy that adds or removes an input shifts the ranks, but records in flight keep theirs.
@@ -127,7 +127,7 @@ func (q *queue) turnTime() int64 {
 }
 
 // HeadPlace returns the place of an input's next record. Unless the input is sorted, that must be
-// decoded. Without Ordered, places only compare as Choose does. For a source that Build sorts, it
+// decoded. Without ordering, places only compare as Choose does. For a source that Build sorts, it
 // is the least place that this or a later record can have.
 func (qs *Queues) HeadPlace(input int) order.Place {
 	q := &qs.all[input]

@@ -5,7 +5,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
-// The topics do not say when a record has reached them. So an Ordered task notes where it has
+// The topics do not say when a record has reached them. So an ordered task notes where it has
 // deviated from the order of the log, which a replay would keep.
 
 // takenPlaces has the places that were taken since the last Rollback.
@@ -86,7 +86,7 @@ func (qs *Queues) idleToCover(late, passed, waited int64) int64 {
 	return max(needed, wall-late-waited)
 }
 
-// OutOfOrder returns how many records of an input an Ordered task has taken after later ones since
+// OutOfOrder returns how many records of an input an ordered task has taken after later ones since
 // it was opened, because they had not reached Kafka then.
 func (qs *Queues) OutOfOrder(input int) int64 { return qs.all[input].behind }
 

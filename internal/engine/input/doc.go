@@ -29,7 +29,7 @@
 //	place.go, behind.go               the time and the place of a record
 //	tombstone.go                      those of a tombstone, which the other inputs decide
 //	wait.go, ends.go, permits.go      how long it waits for empty inputs, and for records in flight
-//	maxidle.go, arrivals.go           when that wait ends under Ordered
+//	maxidle.go, arrivals.go           when that wait ends with ordering
 //	rows.go, ahead.go                 how long for the rows of a table, and for slower tasks
 //	promise.go, quiet.go, disorder.go what its turn says of other inputs; idle ones; late records
 //	deadlines.go                      which late records can have changed a result

@@ -22,7 +22,7 @@ type confirmedEnd struct {
 // that goes by the time of all sources, without a limit.
 func (qs *Queues) FindMeetings(goesByAll bool) {
 	c := &qs.config
-	// With Ordered all sources meet. A permit confirms their ends too, but not after a wait.
+	// With ordering all sources meet. A permit confirms their ends too, but not after a wait.
 	hasOnlyPermits := qs.frontiers.areAwaited && c.MaxIdle <= 0
 	goesByAll = goesByAll || qs.isOneLog && !hasOnlyPermits
 	qs.meeting = 0

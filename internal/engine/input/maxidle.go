@@ -7,7 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// Under Ordered, MaxIdle belongs to each record. A record that has been in Kafka for MaxIdle is at
+// Under ordering, MaxIdle belongs to each record. A record that has been in Kafka for MaxIdle is at
 // least that old, so all earlier ones have come if producers are as quick as the user says. Until
 // then it waits for each source partition that has not passed it: in its own task, and upstream of
 // the task's sorted topics. Afterwards it needs ends that were asked for after its wait.
@@ -19,7 +19,7 @@ import (
 //	0.6 s  the second task learns of it, so there its wait has begun at 0.1 s
 //	2.1 s  the wait for the quiet prices is over; the next survey gives the permit
 //
-// Without Ordered, the wait belongs to the empty queue: see queue.idleSince.
+// Without ordering, the wait belongs to the empty queue: see queue.idleSince.
 
 // MostWaitAtRest is the longest wait that a pause sits out, in ms. It must hold within seconds,
 // even if MaxIdle is an hour. A task that rests without Halt.KeepsWaits waits no longer for sources
@@ -36,7 +36,7 @@ const noWait = order.Beginning
 // recordWaits is what the queues know of these waits, beside their arrivals. Nothing is stored, so
 // a new owner begins all waits anew.
 type recordWaits struct {
-	areUsed bool // the topology is Ordered, and has a MaxIdle
+	areUsed bool // the topology is ordered, and has a MaxIdle
 	// areReported is set if commits say which places wait here. Records that are due downstream
 	// would wait a second time otherwise, behind later ones.
 	areReported bool

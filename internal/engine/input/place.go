@@ -27,14 +27,14 @@ type placing struct {
 	rank      uint64 // see order.Place.Source
 	isOrdered bool
 	maxAhead  int64
-	// hasTurns is set if the records go through order.Source. Without Ordered, that is only needed
+	// hasTurns is set if the records go through order.Source. Without ordering, that is only needed
 	// for tombstones.
 	hasTurns, weighsTombstones bool
 
 	// The rest is of the decoded head.
 
-	stamp     order.Stamp // under Ordered, unless the input is sorted
-	goesAt    int64       // without Ordered: the time by which it is compared with other heads
+	stamp     order.Stamp // under ordering, unless the input is sorted
+	goesAt    int64       // without ordering: the time by which it is compared with other heads
 	headTurn  order.Turn  // with hasTurns
 	isInDoubt bool        // see tombstone.go
 }
@@ -106,8 +106,8 @@ func (q *queue) rules(t EventTime) order.Rules {
 		DropsWrongDates: q.in.DropsWrongDates, MaxAhead: q.maxAhead}
 }
 
-// HeadStamp returns the stamp of an input's head under Ordered. It is valid until the head changes.
-// Do not change it.
+// HeadStamp returns the stamp of an input's head under ordering. It is valid until the head
+// changes. Do not change it.
 func (qs *Queues) HeadStamp(input int) *order.Stamp { return qs.all[input].headStamp() }
 
 func (q *queue) headStamp() *order.Stamp {

@@ -55,7 +55,7 @@ func (r *run) move() {
 	case n < 66:
 		r.rollback()
 	case n < 69:
-		// Only Ordered confirms the ends of all sources.
+		// Only ordering confirms the ends of all sources.
 		r.start(r.config.HasOldEnds && r.graph.IsOrdered)
 	case n < 71:
 		r.pause()

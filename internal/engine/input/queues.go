@@ -32,7 +32,7 @@ type Config struct {
 type Queues struct {
 	config   Config
 	all      []queue
-	isOneLog bool // the topology is Ordered
+	isOneLog bool // the topology is ordered
 	isSingle bool // there is one input, and its records need no places
 
 	hasUncommitted bool
@@ -71,7 +71,7 @@ type queue struct {
 	committed  committed // what Rollback returns to
 	// position is the offset of the next fetch. end is the last known end of the partition.
 	position, end int64
-	// idleSince is when MaxIdle began to run for this queue, without Ordered. It runs while the queue
+	// idleSince is when MaxIdle began to run for this queue, without ordering. It runs while the queue
 	// is empty, its partition is read to the end, and another queue has records. Otherwise idleSince
 	// is -1, also while records wait for others that are not fetched yet.
 	idleSince int64
@@ -143,7 +143,7 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 	q.recs = append(q.recs, recs...)
 	for i := range recs {
 		r := &q.recs[len(q.recs)-len(recs)+i]
-		if len(r.Headers) > 0 && q.in.Repartition { // its writer may have had Ordered
+		if len(r.Headers) > 0 && q.in.Repartition { // its writer may have had ordering
 			takeStamp(r)
 		}
 		q.bytes += r.size()
@@ -194,7 +194,7 @@ func (qs *Queues) Head(input int) *Record {
 
 // Take says that the operators get the decoded head of an input now. It stays the head until Pop.
 // reached is the event time up to which the task has gone on without a record. Take reports whether
-// a replay of an Ordered topology would take the record at another turn.
+// a replay of an ordered topology would take the record at another turn.
 func (qs *Queues) Take(input int, reached int64) (isOutOfOrder bool) {
 	q := &qs.all[input]
 	if qs.isAligned(q) {

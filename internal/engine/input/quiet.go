@@ -8,12 +8,12 @@ import "github.com/kolkstreams/kolk/internal/engine/progress"
 // Nobody waits for a partition that has been at its end for MaxIdle, or whose event time has stood
 // still for 10 seconds and for twice MaxIdle: see progress.Patience. Such a partition takes the
 // newest time of the others. If it then gets older records, their out-of-orderness counts from that
-// time. With Ordered, it stays at least MaxIdle behind the wall clock.
+// time. With ordering, it stays at least MaxIdle behind the wall clock.
 //
 // While a partition is busy and steadily up to 10 seconds behind the wall clock, the watermark
 // keeps that distance, so final results and repartition topics can wait that much longer. Without
-// Ordered, that protects only windows. A delay that varies needs a grace period. A producer that is
-// further behind, or sends in batches, needs MaxIdle.
+// Ordering, that protects only windows. A delay that varies needs a grace period. A producer that
+// is further behind, or sends in batches, needs MaxIdle.
 //
 // The backlog of a short downtime looks like such a producer. So for up to 10 seconds, where that
 // input meets a repartition topic, a row can come before the end of an earlier wait of

@@ -3,7 +3,7 @@ package input
 import "github.com/kolkstreams/kolk/internal/engine/order"
 
 // The records of a sorted input wait in an order.Queue. The input's own queue shows only its head.
-// A build without Ordered has such a queue too if it finds a cursor: it must skip what is done.
+// A build without ordering has such a queue too if it finds a cursor: it must skip what is done.
 
 // sorting is the part of a queue for that.
 type sorting struct {
@@ -57,7 +57,7 @@ func (qs *Queues) addSorted(q *queue, recs []Record) error {
 		r := recs[i]
 		stamp, hasStamp := takeStamp(&r)
 		s := &stamp
-		// Without Ordered, a stamp is needed only to find the records that are done.
+		// Without ordering, a stamp is needed only to find the records that are done.
 		if isNeeded := q.in.IsSorted || r.Offset < q.sorted.Cursor().Seen; !hasStamp || !isNeeded {
 			s = nil
 		}

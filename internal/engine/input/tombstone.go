@@ -22,7 +22,7 @@ func weighsTombstones(c *Config, in *graph.Input) bool {
 }
 
 // WeighsOrderedTombstones reports whether the tombstones of an input go by the other inputs of its
-// sub-topology, under Ordered.
+// sub-topology, under ordering.
 func WeighsOrderedTombstones(sub *graph.Sub, in *graph.Input) bool {
 	// Tasks downstream have other inputs, and would get the rows behind the tombstone too late.
 	feedsTopic := slices.ContainsFunc(in.Outputs, func(i int) bool { return sub.Outputs[i].Repartition })

@@ -24,7 +24,7 @@ import (
 //	r      a repartition topic, which two tasks write from the partitions of the source "a"
 //	loop   a repartition topic that closes a cycle
 //
-// With Ordered and MaxIdle, most worlds are live: each record reaches the broker within
+// With ordering and MaxIdle, most worlds are live: each record reaches the broker within
 // MaxIdle of its place. Otherwise all records of sources are there from the start.
 type world struct {
 	*input.Queues

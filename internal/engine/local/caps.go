@@ -42,7 +42,7 @@ func freeNewClocks(goal clocks.Goal, upTo int64) {
 }
 
 // backlogTime returns the least time of the sources upstream of a sub-topology that have records
-// beyond the goal, or Never. With Ordered, clocks follow the records and not a watermark. So a new
+// beyond the goal, or Never. With ordering, clocks follow the records and not a watermark. So a new
 // clock would follow a task that is ahead, and close the windows that another's backlog belongs to.
 func (r *Replay) backlogTime(sub *graph.Sub) int64 {
 	least := int64(engine.Never)

@@ -10,7 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
-// The replay of an Ordered topology needs no frontier. It sees all queues, and always runs the task
+// The replay of an ordered topology needs no frontier. It sees all queues, and always runs the task
 // that has the least place.
 
 // plannedGraph returns the graph by which the tasks go. An Order that ranks partitions asks what
@@ -141,7 +141,7 @@ func (r *Replay) readRest() error {
 	return nil
 }
 
-// drainInOrder is drain for an Ordered topology.
+// drainInOrder is drain for an ordered topology.
 func (r *Replay) drainInOrder() error {
 	for {
 		t, err := r.earliestReady()

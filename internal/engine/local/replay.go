@@ -49,7 +49,7 @@ type Goal struct {
 	// watermark. So the end of a range closes the windows that the application has closed, and no
 	// other.
 	Clocks map[string][]meta.Meta
-	// Before, unless it is nil, is the time of the first place that only a later goal has. An Ordered
+	// Before, unless it is nil, is the time of the first place that only a later goal has. An ordered
 	// replay leaves the records from there on to that goal, and with them the Clocks.
 	Before *int64
 	// Passed, unless it is nil, is like Clocks, but from after the records that were then in

@@ -11,11 +11,11 @@ type Order struct {
 	Cut       Number // this and Peeked are only read: up to 0.7.0, a pause at offsets wrote them
 	Peeked    Number
 	Skew      Number // see order.Source
-	SetsBack  Number // 1 if user code has given a record of an Ordered task an earlier time
+	SetsBack  Number // 1 if user code has given a record of an ordered task an earlier time
 	Disorder  Number // the wall clock when the task last deviated from the order of the log
 }
 
-// IsOrdered reports whether a task of an Ordered topology has committed the offset. Anchors, and
+// IsOrdered reports whether a task of an ordered topology has committed the offset. Anchors, and
 // repartition topics that are not sorted, do not tell.
 func (m *Meta) IsOrdered() bool { return m.Marked().Order.Place.IsSet }
 

@@ -1,4 +1,4 @@
-// Package order has the state by which the tasks of an Ordered topology take their records as if
+// Package order has the state by which the tasks of an ordered topology take their records as if
 // all inputs were one log. It knows no task, and operators do not know it: only the input is
 // sorted. A repartition topic is a durable buffer already, so order needs no store.
 //

@@ -31,7 +31,7 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // date up to a minute ahead can do so if it is in a row of a joined table, in the first record of a
 // partition, or in several records in a row.
 //
-// Without Ordered, only a tombstone looks ahead, for the next row: see tombstone.go.
+// Without ordering, only a tombstone looks ahead, for the next row: see tombstone.go.
 
 const (
 	// Tolerance is by how many ms an event time may be past the timestamp in a plausible record.

@@ -100,8 +100,8 @@ const (
 	// Straggler is set if the record was further behind its partition than the delay, so its place is
 	// later than its time. No earlier place is in flight, so it is still a watermark.
 	Straggler
-	// OldRow is set by a restore if a later row of the key had gone first, so that tables skip this one.
-	// The new offsets no longer show that.
+	// OldRow is set by a restore if a later row of the key had gone first, so that tables skip this
+	// one. The new offsets no longer show that.
 	OldRow
 )
 

@@ -165,7 +165,7 @@ func placesOf(partitions []*Partition) *places {
 func (p *Partition) committedPlaces() (last, next int64) {
 	marks := p.Meta.Marked().Order
 	last, ok := marks.Place.Get()
-	if !ok { // its task has not committed with Ordered yet
+	if !ok { // its task has not committed with ordering yet
 		return logorder.Beginning, logorder.Beginning
 	}
 	return last, max(marks.NextPlace.Or(last)-p.Input.Disorder, logorder.Beginning)

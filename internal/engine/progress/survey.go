@@ -75,7 +75,7 @@ type Survey struct {
 	newestSent map[*graph.Node]newestSent // by sink
 	setBack    map[*graph.Node]int64
 	turns      map[int][]Turn          // by id of the sub-topology
-	places     map[*graph.Node]*places // only with Ordered
+	places     map[*graph.Node]*places // only with ordering
 	digest     func() uint64
 }
 

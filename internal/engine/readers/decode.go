@@ -40,7 +40,7 @@ func (t *Set) decodeWithTime(i int, r *input.Record) (e input.EventTime, ok bool
 	return e, ok
 }
 
-// DropInTurn is called with Ordered before the head of an input is taken. It drops the record if
+// DropInTurn is called with ordering before the head of an input is taken. It drops the record if
 // its date is wrong, and reports whether it has. The drop waits for the record's turn, because a
 // later record may still show that its date is right.
 func (t *Set) DropInTurn(i int) bool {

@@ -147,7 +147,7 @@ func TestWhenAWorkerCommitsAndFetches(t *testing.T) {
 	}
 }
 
-// Without Ordered, a task waits for MaxIdle once when an input runs empty, and then goes on.
+// Without ordering, a task waits for MaxIdle once when an input runs empty, and then goes on.
 func TestABacklogOutlastsOneWaitForMaxIdle(t *testing.T) {
 	s := newScene(backlog)
 	want := s.settle()

@@ -38,7 +38,7 @@
 // # Bounds
 //
 // Without offsets, a pause waits at most 5 s for the user's topics between sub-topologies, and for
-// the inputs of an Ordered topology to reach a common event time. It waits 2 s for watermarks to
+// the inputs of an ordered topology to reach a common event time. It waits 2 s for watermarks to
 // catch up, and leaves a record unread whose task has waited for 2 s. A paused partition does not
 // count as idle.
 //

@@ -200,7 +200,7 @@ func (o *opener) checkUnchanged() error {
 	if err != nil {
 		return err
 	}
-	// The metadata counts too: timers and Ordered change state while an offset stands still.
+	// The metadata counts too: timers and ordering change state while an offset stands still.
 	if !reflect.DeepEqual(now.Task(o.sub, o.taskID.Partition), o.committed) {
 		return errOffsetsChanged
 	}

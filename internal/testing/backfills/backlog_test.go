@@ -47,7 +47,7 @@ func TestBacklogKeepsTheWindowsOfANewStoreOpen(t *testing.T) {
 	})
 }
 
-// With Ordered, a clock follows the records of the task that is ahead.
+// With ordering, a clock follows the records of the task that is ahead.
 func TestBacklogOfATaskWithoutAnyRecordKeepsTheWindowsOpen(t *testing.T) {
 	hours := added(func(b build, in topology.Stream[string, int64]) {
 		all := in.GroupBy(func(string, int64) string { return "all" })

@@ -82,7 +82,7 @@ func (w *world) send(to string, pairs ...string) {
 
 func (w *world) expect(want counts) {
 	w.T.Helper()
-	// With Ordered, a short backlog passes for a slow producer, for which other records wait.
+	// With ordering, a short backlog passes for a slow producer, for which other records wait.
 	w.Wait(10 * time.Second)
 	w.Same("output", w.Counts("out"), want)
 }

@@ -238,7 +238,7 @@ func TestStrictServiceWithTimersGetsAVerdict(t *testing.T) {
 	})
 }
 
-// Without Ordered, the other orders of the partitions would not recognize the wrong date.
+// Without ordering, the other orders of the partitions would not recognize the wrong date.
 func TestRecordWithAWrongDateIsNoExcuse(t *testing.T) {
 	inTwoPartitions(t, func(w *world) {
 		began := time.Now()

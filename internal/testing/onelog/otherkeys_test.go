@@ -12,7 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
-// With Ordered, the results of a key must not depend on which other keys its task has.
+// With ordering, the results of a key must not depend on which other keys its task has.
 
 var (
 	loneEvents  = topology.NewTopic("events", serde.String(), serde.String())

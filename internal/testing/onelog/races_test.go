@@ -14,7 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-// race is a job with an input for which its results are right only with Ordered.
+// race is a job with an input for which its results are right only with ordering.
 type race struct {
 	name       string
 	partitions int32

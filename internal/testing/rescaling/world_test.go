@@ -69,7 +69,7 @@ type world struct {
 	counts map[string]int32
 	hash   graph.KeyHash
 	now    time.Time // event time
-	isLog  bool      // all topologies are Ordered
+	isLog  bool      // all topologies are ordered
 
 	guarantee kolk.Guarantee
 	isSending atomic.Bool // the next request for metadata is the producer's
@@ -83,7 +83,7 @@ func inWorld(t *testing.T, partitions int32, body func(w *world), opts ...kfake.
 	}, opts...)
 }
 
-// inBothModes runs body without Ordered, and with it.
+// inBothModes runs body without ordering, and with it.
 func inBothModes(t *testing.T, name string, partitions int32, body func(w *world)) {
 	for _, isLog := range []bool{false, true} {
 		t.Run(fmt.Sprint(name, ",ordered=", isLog), func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
-// Under Ordered, a plain pause leaves the records that wait for a quiet input in their repartition
+// Under ordering, a plain pause leaves the records that wait for a quiet input in their repartition
 // topic. If one of them is on its way to a replaced store, the pause goes on until all waits are
 // over. A backfill that has no such record does not wait for the others.
 //

@@ -9,7 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
-// sortedTopics are the repartition topics that an Ordered application sorts.
+// sortedTopics are the repartition topics that an ordered application sorts.
 type sortedTopics map[string]bool
 
 // findSorted goes by the offsets, since the command may have no topology.
@@ -19,7 +19,7 @@ func findSorted(ctx context.Context, c *admin.Client) (sortedTopics, error) {
 		return sorted, nil
 	}
 	offsets, err := c.Committed(ctx, false)
-	if admin.IsDenied(err) && !c.HasTopology() { // an application without Ordered needs no such right
+	if admin.IsDenied(err) && !c.HasTopology() { // an application without ordering needs no such right
 		return sorted, nil
 	}
 	for _, o := range offsets {

@@ -18,7 +18,7 @@ func AnswerWarnings(g *graph.Graph, compared ...string) []string {
 	for _, x := range g.OrderExceptions() {
 		switch {
 		case x.Why == graph.PeriodicTimers: // the graph assumes them of every processor
-		case x.Why == graph.InCycle && !g.IsOrdered: // without Ordered, that is any repartition topic
+		case x.Why == graph.InCycle && !g.IsOrdered: // without ordering, that is any repartition topic
 			unordered = append(unordered, x.Node)
 		default:
 			lasting = append(lasting, x.Node)

@@ -11,7 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
-// level lets the sources of an Ordered topology go on to the latest place before any of their
+// level lets the sources of an ordered topology go on to the latest place before any of their
 // limits. A pause at offsets passes the frontier, so other limits would change results. It returns
 // the topics whose limits it has set.
 func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.Starts, m *savepoint.Manifest) (

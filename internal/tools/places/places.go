@@ -1,5 +1,5 @@
 // Package places reads where the unread records of a source stand in the order of event time. For
-// an Ordered topology, offsets are a consistent position only if no unread record has an earlier
+// an ordered topology, offsets are a consistent position only if no unread record has an earlier
 // place than a read one.
 package places
 

@@ -78,12 +78,12 @@ func (r *Run) ApproachWithin(at, passed Position, catalog *text.Catalog) error {
 	return r.approach(at, passed, engine.Never, catalog)
 }
 
-// ApproachBefore is approach, and also stops an Ordered run before the places of some time.
+// ApproachBefore is approach, and also stops an ordered run before the places of some time.
 func (r *Run) ApproachBefore(at Position, before int64, catalog *text.Catalog) error {
 	return r.approach(at, nil, before, catalog)
 }
 
-// approach advances to a position from which the run will continue. Ordered tasks commit at
+// approach advances to a position from which the run will continue. ordered tasks commit at
 // different places, so a record beyond these offsets may be earlier than some before them. The run
 // then stops before the earliest such record of its span.
 func (r *Run) approach(at, passed Position, before int64, catalog *text.Catalog) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 )
 
-// Under Ordered, the rows up to a record's time come before the record. If InOrder or a timer
+// Under ordering, the rows up to a record's time come before the record. If InOrder or a timer
 // delays the record, timing decides which later rows come first too. That changes the row of a
 // JoinAsOf in only two cases:
 //
@@ -22,7 +22,7 @@ import (
 //
 // A join without these is covered.
 
-// asOfJoins watches the JoinAsOf nodes of an Ordered topology, and their tables.
+// asOfJoins watches the JoinAsOf nodes of an ordered topology, and their tables.
 type asOfJoins struct {
 	tables     map[string]*versionedInput // by topic
 	oldestMiss map[string]int64           // by node: the event time of a record without a row

@@ -57,11 +57,11 @@
 //     processor, or of a new key that follows an aggregation. After a failure downstream of a
 //     repartition topic, it also does if a new key follows a join, or if the recomputation drops or
 //     lacks the record.
-//   - Compaction covers all results downstream without Ordered, or if the topic has records beyond
+//   - Compaction covers all results downstream without ordering, or if the topic has records beyond
 //     the end of the comparison.
 //   - At-least-once does not cover a missing row of a plain aggregation.
 //   - CloseIdle does not cover a wrong value in a fixed window whose tasks have dropped no late
-//     record. With Ordered, it covers a task's own results only if a record came after its time.
+//     record. With ordering, it covers a task's own results only if a record came after its time.
 package reconcile
 
 import (

@@ -26,7 +26,7 @@ type kind struct {
 	text   string // with a <placeholder> for each argument; a <node> is quoted
 	remedy string // is printed after the text
 	help   string // is only in the manual
-	// needsDisorder is set if the kind explains nothing where Ordered holds: see view.isDecided.
+	// needsDisorder is set if the kind explains nothing where ordering holds: see view.isDecided.
 	needsDisorder bool
 	isOfLetters   bool // it explains only the rows that dead letters reach: see trail
 

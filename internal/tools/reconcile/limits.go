@@ -70,7 +70,7 @@ func (t *target) completeFrom(l recompute.Limit) int64 {
 }
 
 // uncompactedFrom returns the earliest time of a row that the compaction of a source cannot have
-// changed. Without Ordered there is none: a record may have met a row that was long replaced.
+// changed. Without ordering there is none: a record may have met a row that was long replaced.
 // Reach has no limit where the last value of each key is right, but events may still differ there.
 func (v *view) uncompactedFrom(t *target, source *graph.Node) int64 {
 	if l, ok := v.limitAt(recompute.Compaction, source, t.ends...); ok && v.isInOrder(t) {

@@ -99,7 +99,7 @@ func (v *view) doubtAhead(at recompute.Position) {
 	}
 }
 
-// noteMisdated notes a record that a source has dropped for its date. Only Ordered recognizes such
+// noteMisdated notes a record that a source has dropped for its date. Only ordering recognizes such
 // a record once its time has come. An order that ranks partitions would count it, and so make the
 // results seem to depend on the order.
 func (v *view) noteMisdated(d drops.Drop) {

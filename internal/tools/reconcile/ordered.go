@@ -10,7 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
-// With Ordered, the log does say in which order partitions were read, and no other order excuses a
+// With ordering, the log does say in which order partitions were read, and no other order excuses a
 // difference. That holds unless a task upstream has committed that it has deviated from the log.
 
 // orderEnds has the nodes at which the order of the log ends.
@@ -99,7 +99,7 @@ func (v *view) isInOrder(t *target) bool {
 }
 
 // isDecided reports whether the log also decides which records are late on the way to a target, and
-// which updates are sent. The limits of Ordered leave that open for some nodes.
+// which updates are sent. The limits of ordering leave that open for some nodes.
 func (v *view) isDecided(t *target) bool {
 	return v.isInOrder(t) && !v.leavesTimingOpen(t.upstream)
 }
@@ -147,7 +147,7 @@ func (v *view) outOfOrder(all []*graph.Node) []*graph.Node {
 // isOneSided reports whether a row is absent on one side.
 func isOneSided(r diff.Row) bool { return r.Want == nil || r.Got == nil }
 
-// doubtDisorder is for the timers and TTLs of an Ordered task that reads one source. Other
+// doubtDisorder is for the timers and TTLs of an ordered task that reads one source. Other
 // partitions nudge them, and no recomputation shows which records came after that.
 func (v *view) doubtDisorder() {
 	for p, c := range v.after {

@@ -10,7 +10,7 @@ import (
 
 // A task releases a held record when a later one comes, or when it is nudged. The log does not say
 // when that was, so behind a repartition topic the records of two such tasks may meet in either
-// order, also with Ordered. The orders of order.go do not show that: they nudge all tasks at the
+// order, also with ordering. The orders of order.go do not show that: they nudge all tasks at the
 // end, whichever partition they read first.
 //
 // So two more recomputations let the tasks take turns, forwards and backwards. In its turn, a task
@@ -40,7 +40,7 @@ func (j *job) tryTurns(v *view, tallies []*tally) error {
 	}
 	o := j.live()
 	o.Disorder, o.IsLazy = 0, true
-	// Without a rank, Ordered would sort the records again, and its clocks would find many late.
+	// Without a rank, ordering would sort the records again, and its clocks would find many late.
 	o.Rank = func(local.Partition) int { return 0 }
 	first, err := j.tryOrder(v, o, j.turns(v, false), tallies, nil)
 	if err != nil {

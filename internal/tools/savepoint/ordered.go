@@ -10,7 +10,7 @@ import (
 )
 
 // Unread returns the records of an internal topic that were not processed, as an input must get
-// them. With Ordered, the files also have records that the cursors of the offsets say are done.
+// them. With ordering, the files also have records that the cursors of the offsets say are done.
 func (s *Savepoint) Unread(t *Topic, to *graph.Input) Rows {
 	rows, cursors, wasSorted := s.Rows(t), make([]order.Cursor, t.Count()), false
 	for p, c := range t.offsets() {
