@@ -262,7 +262,6 @@ type NoticeHealth struct {
 	Severity                 string // "critical", "warning" or "info"
 	Subject, Problem, Remedy string // as in Notice
 	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.
-	// With topology.NewUnordered, it is false for the kind out-of-order below a minute of disorder. For
-	// the kind serde, it is false for an encryption rule.
+	// For the kind serde, it is false for an encryption rule.
 	WrongResults bool
 }

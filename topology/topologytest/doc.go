@@ -103,7 +103,7 @@
 //
 // Final results of windows, sessions and joins are the same for every seed. But which of several
 // records is the last one downstream of a repartition topic may differ, unless the topology is
-// Ordering.
+// ordering.
 //
 // Give a history times before the driver's start, such as d.At(-24*time.Hour). A record that is
 // more than a minute ahead of the wall clock moves no watermark if a filter drops it.

@@ -12,7 +12,7 @@ import "github.com/kolkstreams/kolk/internal/engine/progress"
 //
 // While a partition is busy and steadily up to 10 seconds behind the wall clock, the watermark
 // keeps that distance, so final results and repartition topics can wait that much longer. Without
-// Ordering, that protects only windows. A delay that varies needs a grace period. A producer that
+// ordering, that protects only windows. A delay that varies needs a grace period. A producer that
 // is further behind, or sends in batches, needs MaxIdle.
 //
 // The backlog of a short downtime looks like such a producer. So for up to 10 seconds, where that

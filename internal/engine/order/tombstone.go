@@ -16,16 +16,16 @@ package order
 //
 //   - If an import writes its rows faster than they happened, the tombstone goes right after the
 //     row before it.
-//   - With ordering, if the delay of the table's producer varies, also live, the tombstone is off by
-//     the difference between its delay and that of the newest row before it.
+//   - With ordering, if the delay of the table's producer varies, also live, the tombstone is off
+//     by the difference between its delay and that of the newest row before it.
 //   - With ordering, it goes too early, by the age of a backdated newest row, in these cases: the
 //     stream's backlog reaches back before that row was written, as after a reset; the row is
 //     backdated by longestDelay or less; the tombstone follows it by over half its age; the table
 //     is Repartitioned, or feeds a repartition topic.
 //   - With ordering, it goes too late, at its timestamp, if the table's producer is steadily over
 //     longestDelay behind, and the stream's next record is newer than the writing of the row.
-//   - Without ordering, it goes too early if a backdated row follows it and the backlog reaches back
-//     that far: it then goes before that row.
+//   - Without ordering, it goes too early if a backdated row follows it and the backlog reaches
+//     back that far: it then goes before that row.
 //   - Without ordering, it goes at its timestamp, after all history, if no row follows within 100
 //     records of an import. So do the rows after it. The same holds if the table's sub-topology has
 //     a processor, a window, a TTL or a versioned table, or if the table feeds one downstream.

@@ -97,8 +97,8 @@ func (w *Worker) untilCommit() time.Duration {
 
 // isPrompt reports whether it matters when the tasks of a sub-topology get their records.
 func isPrompt(g *graph.Graph, sub *graph.Sub) bool {
-	// Without ordering, arrival decides whether a record finds its row. After a sleep, the responses of
-	// two brokers would race, although the row was written long before.
+	// Without ordering, arrival decides whether a record finds its row. After a sleep, the
+	// responses of two brokers would race, although the row was written long before.
 	if len(sub.Inputs) > 1 && !g.IsOrdered {
 		return true
 	}
