@@ -183,7 +183,7 @@ func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 		c.origins = q.task.Clocks().CallOrigins(q.node)
 	}
 	q.lastHold = max(q.lastHold, *q.watermark)
-	c.hold = q.lastHold
+	c.hold, c.row.Since = q.lastHold, q.task.Clocks().CallTime(q.lastHold)
 	if !q.accepts(r, key, q.prepare(c)) { // a row that cannot be decoded would stop each later owner
 		return
 	}

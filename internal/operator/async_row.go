@@ -70,7 +70,7 @@ func CallsLayout(key, value any) state.Layout {
 
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input, arrival: t.Drops().ArrivalTime()}
-	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.Clocks().CallTime()
+	c.row.New, c.row.Headers = value, cloneHeaders(r.Headers)
 	if r.Origin.Topic != "" {
 		origin := append(binary.BigEndian.AppendUint64(nil, uint64(r.Origin.Offset)), r.Origin.Topic...)
 		c.row.Headers = append(c.row.Headers, engine.Header{Key: originHeader, Value: origin})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/inflight"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 // This file connects the asynchronous calls of package inflight with the clocks. Timers and expiry
@@ -35,6 +36,31 @@ func (lim *limits) bindCallers() {
 	for _, x := range lim.agenda.onStream() {
 		g := lim.gateOf(x.Time)
 		g.awaited = append(g.awaited, x.awaitedCalls...)
+	}
+}
+
+// followStoredCalls lets the limits of timers and TTLs go by the watermark that each record had
+// when its call began. After a restart or a rollback, the stored records share one hold, and the
+// watermark of the input may be as old. The clocks would stand still until the last result.
+func (lim *limits) followStoredCalls() {
+	if !lim.isOrdered || len(lim.afterCalls) > 0 { // the rows have no watermarks: see CallTime
+		return
+	}
+	for _, c := range lim.calls.All() {
+		calls := []*inflight.Call{c}
+		since := func() int64 { return inflight.LeastSince(calls) }
+		floor := func() int64 {
+			if c.IsEmpty() {
+				return -1
+			}
+			return since()
+		}
+		for _, g := range lim.active {
+			k := slices.IndexFunc(g.formula.Terms, func(x progress.Term) bool { return x.Node == c.Node() })
+			if k >= 0 && g.time != nil && g.time.ofTask {
+				g.formula.Terms[k].Floor, g.origins[k].holds = floor, []func() int64{since}
+			}
+		}
 	}
 }
 

@@ -220,6 +220,7 @@ func (lim *limits) bindLimits() {
 			}
 		}
 	}
+	lim.followStoredCalls()
 	for i := range lim.sinks {
 		lim.sinks[i].binding = lim.bind(lim.sinks[i].Node)
 	}

@@ -152,9 +152,12 @@ func (op *Operators) StoredHold(c *inflight.Call) int64 {
 
 // CallTime returns the time of a clock without a limit, as it would be for the present record if
 // all calls blocked. In a task without such a clock downstream of calls, it is the stream time.
-func (op *Operators) CallTime() int64 {
+// In one log, it is then at least the watermark of the record: see followStoredCalls.
+func (op *Operators) CallTime(watermark int64) int64 {
 	since, isResult := op.calls.ResultSince()
 	switch at := max(op.agenda.streamTime, op.agenda.newest); {
+	case len(op.limits.afterCalls) == 0 && op.isOrdered:
+		return max(op.agenda.streamTime, watermark)
 	case len(op.limits.afterCalls) == 0:
 		return op.agenda.streamTime
 	case isResult:

@@ -125,16 +125,40 @@ func (gl *goals) leadAfterNudges() {
 			continue
 		}
 		for _, y := range gl.agenda.of(HeldResults) {
-			g := gl.limits.gateOf(y.Time)
-			to := min(x.Time.nudged, gl.nudgeLimit(g), g.atMost)
-			if g.goal >= 0 {
-				to = min(to, g.goal)
-			}
-			isDue := to > y.Time.Now() && gl.agenda.pendingAt(y) <= to
-			if isDue && slices.Contains(y.Node.Upstream(), x.Node) && !gl.keepsOwnTime(newLedClock(g)) {
-				gl.nudgeClock(y.Time, to)
+			if to := gl.timeBehind(x, y); to > y.Time.Now() && gl.agenda.pendingAt(y) <= to {
+				gl.leadBehind(x, y, to)
 			}
 		}
+		if x.kind != KeyedTimers {
+			continue
+		}
+		// Timers and TTLs follow even if nothing is due. Otherwise the result of the next timer would
+		// find an entry that has expired (TestCallsAndTimersAreExactBehindASortedTopic).
+		for _, y := range gl.agenda.span(KeyedTimers, Expiry) {
+			if y.Node == nil || y.Node == x.Node || !y.Time.link.plan.HasLimit {
+				continue
+			}
+			if to := gl.timeBehind(x, y); to > y.Time.Now() {
+				gl.leadBehind(x, y, to)
+			}
+		}
+	}
+}
+
+// timeBehind returns how far the clock of y may follow the nudged clock of x.
+func (gl *goals) timeBehind(x, y *Item) int64 {
+	g := gl.limits.gateOf(y.Time)
+	to := min(x.Time.nudged, gl.nudgeLimit(g), g.atMost)
+	if g.goal >= 0 {
+		return min(to, g.goal)
+	}
+	return to
+}
+
+// leadBehind lets the clock of y go to a time, if y gets the results of x.
+func (gl *goals) leadBehind(x, y *Item, to int64) {
+	if slices.Contains(y.Node.Upstream(), x.Node) && !gl.keepsOwnTime(newLedClock(gl.limits.gateOf(y.Time))) {
+		gl.nudgeClock(y.Time, to)
 	}
 }
 

@@ -112,7 +112,7 @@ func (o *simOperator) receive(at int64) {
 		o.push(simWork{at: at, due: at + sketch.Life})
 		o.s.send(o.node, at)
 	case "call":
-		w := simWork{at: at, due: at, since: o.op.CallTime(), hold: *o.watermark}
+		w := simWork{at: at, due: at, since: o.op.CallTime(*o.watermark), hold: *o.watermark}
 		o.s.state.waiting[o.node.Name] = append(o.waiting(), w)
 	default:
 		o.s.send(o.node, at)

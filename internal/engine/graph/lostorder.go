@@ -276,14 +276,21 @@ func (f *Flow) adviseOrder(x OrderException) string {
 		return f.adviseLateJoin(x)
 	case f.groupsRows(n):
 		return "no shape is exact with a TTL: give the aggregate store.FiniteKeys in its place, or " + acceptTiming
-	case c.IsProcessor: // live, the timer of a quiet task can fire after InOrder has passed its time
-		return `no shape is exact: InOrder("name", time.Millisecond) right before it sorts all but a rare result ` +
-			"of a quiet partition; or " + acceptTiming
-	case n.IsProcessor || n.TimesOutAfter > 0:
-		return `write InOrder("name", time.Millisecond) right before it`
 	}
-	return `sort the records by their last key: write SelectKey(f).InOrder("name", time.Millisecond).GroupByKey() ` +
+	return adviseInOrder(x)
+}
+
+// adviseInOrder returns the remedy for timers, a timeout or a TTL whose records come out of order.
+func adviseInOrder(x OrderException) string {
+	advice := `sort the records by their last key: write SelectKey(f).InOrder("name", time.Millisecond).GroupByKey() ` +
 		"in place of GroupBy(f), or that InOrder before GroupByKey"
+	if x.Node.IsProcessor || x.Node.TimesOutAfter > 0 {
+		advice = `write InOrder("name", time.Millisecond) right before it`
+	}
+	if x.Cause.Sorts() { // a release by the wall clock moves no watermark
+		advice += "; that second InOrder keeps the last records until later ones come, unless you set CloseIdle"
+	}
+	return advice
 }
 
 // groupsRows reports whether an aggregate gets the rows of a table, which InOrder cannot sort.

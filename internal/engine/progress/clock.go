@@ -19,6 +19,7 @@ type Clock struct {
 	plan    *Plan
 	nodes   []*graph.Node // that go by the clock
 	leaders []*graph.Node // whose records move the clock
+	rivals  []*graph.Node // see rivalsOf
 	lenders [2][]Lender
 }
 
@@ -87,7 +88,27 @@ func (p *Plan) OfProcessor(s *graph.Sub, n *graph.Node) *Clock {
 	for _, store := range n.Stores {
 		users = append(users, p.flow.Writers[store]...)
 	}
-	return p.ofTask(s, users[:1], users)
+	c := p.ofTask(s, users[:1], users)
+	c.rivals = p.rivalsOf(s.Declared(), n)
+	return c
+}
+
+// rivalsOf returns the sources whose records meet the results of a processor in its task, also as
+// the rows of a join. In one log they lead its clock, or they would overtake timers that are due.
+func (p *Plan) rivalsOf(s *graph.Sub, processor *graph.Node) (sources []*graph.Node) {
+	for _, n := range s.Nodes {
+		if !slices.Contains(n.Upstream(), processor) {
+			continue
+		}
+		met := []*graph.Node{n}
+		for _, store := range slices.Concat(n.Lookups, n.Stores, n.Together) {
+			met = append(met, p.flow.Writers[store]...)
+		}
+		for _, m := range met {
+			sources = append(sources, p.sourcesOf(m)...)
+		}
+	}
+	return slices.DeleteFunc(sources, p.followsLoad)
 }
 
 // OfStore returns the clock by which the entries of a store expire.

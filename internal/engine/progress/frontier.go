@@ -251,7 +251,7 @@ func readsSorted(s *graph.Sub) bool {
 
 // IsLedBy reports whether the records of a source move the clock.
 func (c *Clock) IsLedBy(source *graph.Node) bool {
-	return slices.Contains(graph.Walk(streamsOf, c.leaders...), source)
+	return slices.Contains(graph.Walk(streamsOf, c.leaders...), source) || slices.Contains(c.rivals, source)
 }
 
 // FollowsUserTimes reports whether user code may choose the times of the clock's records: anywhere

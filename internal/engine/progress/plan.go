@@ -257,6 +257,8 @@ func (p *Plan) out(n *graph.Node) (o order) {
 			o.hasCopies = p.repeats && slices.ContainsFunc(p.flow.Downstream(nil, n), p.isJoin)
 		} else if slices.ContainsFunc(graph.Walk(streamsOf, p.flow.Before[n]...), p.holdsAtCommit) {
 			o.delay = n // timers before the topic go by the time of another task
+			// An InOrder must wait for those of a quiet task, as it does where tasks race.
+			o.isLost = o.isLost || p.isOrdered && slices.ContainsFunc(p.flow.Downstream(nil, n), (*graph.Node).Sorts)
 		} else if in.Load != graph.LoadsNothing {
 			o.delay = n // its rows overtake the records of other inputs
 		}

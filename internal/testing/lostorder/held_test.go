@@ -64,8 +64,8 @@ func (p pair) remedy(next operator) (operator, string) {
 		return nil, ""
 	case p.operator == "JoinTable":
 		return joinAsOf, `b.VersionedTable("rows-history", topic, bound, history), and join with JoinAsOf`
-	case p.cause == "timers":
-		return nil, "no shape is exact"
+	case p.cause == "InOrder":
+		return sorted(next), "that second InOrder keeps the last records until later ones come, unless you set CloseIdle"
 	}
 	return sorted(next), `InOrder("name", time.Millisecond)`
 }
@@ -162,18 +162,19 @@ func TestAcceptedPairIsExact(t *testing.T) {
 // Calls and timers send after the task has taken later records. The clocks behind them must follow
 // their results, whichever sorted topic the task reads.
 func TestCallsAndTimersAreExactBehindASortedTopic(t *testing.T) {
-	topics := map[string]func(stream) stream{"sorting topic": unchanged}
+	topics := map[string]func(stream) stream{"sorting topic": unchanged,
+		"Repartition": func(s stream) stream { return s.SelectKey(byRef).Repartition("by-ref") }}
 	senders := map[string]func(stream) stream{"calls": called,
 		"timers": func(s stream) stream { return silences("silent", s, 10*second) }}
-	quick := []string{"calls, TTL", "timers, JoinTable"}
+	quick := []string{"sorting topic, timers, JoinTable", "Repartition, calls, TTL"}
 	for topic, read := range topics {
 		for sender, send := range senders {
 			for name, next := range operators(10 * second) {
-				shape := sender + ", " + name
+				shape := topic + ", " + sender + ", " + name
 				if tier.Pick(!slices.Contains(quick, shape), false) {
 					continue
 				}
-				t.Run(topic+", "+shape, func(t *testing.T) {
+				t.Run(shape, func(t *testing.T) {
 					log, first := drawLog(1), func(b *builder) stream { return send(read(b.Stream(in))) }
 					expectExact(t, program(first, next), log, inTimeOrder(t, first, next, log))
 				})
