@@ -14,7 +14,7 @@ func TestDelayedRow(t *testing.T) {
 	number := int64(-1)
 	task := &engine.Context{Partition: 3}
 	text, k := TypeOf[string]().Codec(serde.String()), ""
-	w := &delayer{DelayOptions: DelayOptions{Store: "b", Key: text, Value: text}, task: task, number: &number,
+	w := &delayer{DelayOptions: DelayOptions{Store: "b", Key: text, Value: text}, task: task, number: &number, before: -1,
 		in: &Port{Key: new("c"), Value: new("1")}, out: &Port{Key: &k}}
 	r := &engine.Rec{Time: 5131, Offset: 1, Input: -1, Headers: []engine.Header{{Key: "h", Value: []byte("x")}}}
 	key, value, err := w.encode(r, false)
