@@ -87,6 +87,34 @@ func TestWindowsAfterHeldUpdatesAreExact(t *testing.T) {
 	}
 }
 
+// The second grouping closes a cycle, so the sessions get their records as these arrive.
+func TestSessionsInACycleAreExactUnlessTheyAreCut(t *testing.T) {
+	for sessions, want := range map[string]bool{"Cogrouped.Sessions": true, "Cogrouped.Sessions/MaxLength": false} {
+		cycle := example("Builder.Stream Stream.GroupByKey Grouped.Cogroup "+sessions+
+			" SessionCogroup.Aggregate WindowTable.Final", "0/a@1", func(c []choice) { c[3].shape = session }).draft().choices
+		regrouped := example("Builder.Stream Stream.GroupBy", "0/a@1").draft().choices[1]
+		cycle = slices.Insert(cycle, 3, regrouped, choice{entry: entryNamed("Cogrouped.And"), from: []int{2, 3}})
+		for i := range cycle {
+			cycle[i].id = nodeID(i)
+			if i > 4 {
+				cycle[i].from = []int{i - 1}
+			}
+		}
+		c := &Case{partitions: 1, IsStrict: true}
+		c.link(cycle)
+		top, err := c.Build(Hooks{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.hasExactShape(top); got != want {
+			t.Errorf("%s: exact is %v, want %v", sessions, got, want)
+		}
+		if !want && !outputsNamedByPlan(top)["out-n07"] {
+			t.Errorf("%s: plan does not name the final results", sessions)
+		}
+	}
+}
+
 func TestCheckRepeatedAcceptsRepeatsAndFindsLosses(t *testing.T) {
 	c, o := orderedExample(t, summed, addends)
 	last := o.Outputs[len(o.Outputs)-1]

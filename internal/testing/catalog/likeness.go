@@ -140,8 +140,10 @@ func (j *judge) ignoresOrder(n *node, ref *reference) bool {
 	readsState := n.has(looksUp|bounded) ||
 		slices.Contains(kinds{aRanking, aWindowRanking, aGroupedWindowTable}, n.in[0]) ||
 		slices.Contains([]string{"Stream.Deduplicate", "Stream.Sequence", "Windowed.CountDistinct"}, n.name) ||
-		slices.ContainsFunc([]string{"time-outs", "store with a TTL", "Every", "MaxLength"}, n.uses)
-	return !takesUpdates && !readsState &&
+		slices.ContainsFunc([]string{"time-outs", "store with a TTL", "Every"}, n.uses)
+	// Order decides where a session is cut. The option is on the declaration, which has no results.
+	cutsSessions := n.parents[0].uses("MaxLength")
+	return !takesUpdates && !readsState && !cutsSessions &&
 		!slices.ContainsFunc(n.parents, func(p *node) bool { return !j.ignoresOrder(p, ref) })
 }
 
