@@ -142,6 +142,7 @@ type conn struct {
 
 	// The network's mutex guards these.
 	asked    []request // not answered yet
+	awaited  *request  // of an earlier connection, while awaitAnswer waits for it
 	isClosed bool
 }
 
@@ -171,11 +172,11 @@ func (c *conn) Write(b []byte) (int, error) {
 	c.net.mu.Lock()
 	isClosed := c.isClosed
 	if !isClosed {
+		q.sentAt = time.Now()
 		if (q.key == kmsg.JoinGroup || q.key == kmsg.SyncGroup) && c.net.keepAlive != nil {
 			q.answered, q.abandoned = make(chan struct{}), make(chan struct{})
 			go c.net.attend(q, slices.Clone(b))
 		}
-		q.sentAt = time.Now()
 		c.asked = append(c.asked, q)
 	}
 	c.net.mu.Unlock()
@@ -190,11 +191,18 @@ func (c *conn) Write(b []byte) (int, error) {
 func (n *network) joiningFor(host string) (longest time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	note := func(c *conn, q request) {
+		if c.host == host && q.key == kmsg.JoinGroup {
+			longest = max(longest, time.Since(q.sentAt))
+		}
+	}
 	for c := range n.conns {
 		for _, q := range c.asked {
-			if c.host == host && q.key == kmsg.JoinGroup {
-				longest = max(longest, time.Since(q.sentAt))
-			}
+			note(c, q)
+		}
+		// A stall can outlast the client's timeout. Its next JoinGroup is then not sent yet.
+		if c.awaited != nil {
+			note(c, *c.awaited)
 		}
 	}
 	return longest
@@ -234,14 +242,23 @@ func (c *conn) awaitAnswer(frame []byte) {
 	if last, ok := c.net.lastAsked.Load(member); ok && member != "" {
 		limit := time.NewTimer(2 * time.Minute) // a member that has left gets no answer
 		defer limit.Stop()
+		earlier := last.(request)
+		c.setAwaited(&earlier)
+		defer c.setAwaited(nil)
 		select {
-		case <-last.(request).answered:
-		case <-last.(request).abandoned:
+		case <-earlier.answered:
+		case <-earlier.abandoned:
 		case <-c.closed:
 		case <-limit.C:
 		}
 		c.SetWriteDeadline(time.Time{})
 	}
+}
+
+func (c *conn) setAwaited(q *request) {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	c.awaited = q
 }
 
 func memberOf(frame []byte) (group, member string) {

@@ -130,6 +130,37 @@ func TestRemovalReleasesAJoinThatWaitsForAnEarlierAnswer(t *testing.T) {
 	})
 }
 
+func TestHostStillWaitsForItsGroupAfterItsClientHasTimedOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(nil)
+		n.keepAlive = func(string, string) {}
+		frame := new(kmsg.RequestFormatter).AppendRequest(nil, &kmsg.JoinGroupRequest{Group: "g", MemberID: "m"}, 1)
+		connect := func() *conn {
+			client, broker := net.Pipe()
+			t.Cleanup(func() { client.Close() })
+			go io.Copy(io.Discard, broker)
+			c := &conn{Conn: client, in: broker, net: n, host: "host", closed: make(chan struct{})}
+			n.conns = map[*conn]bool{c: true} // the client has left the one before
+			return c
+		}
+		first := connect()
+		first.Write(frame)
+		<-time.After(70 * time.Second)
+		second := connect()
+		go second.Write(frame)
+		<-time.After(5 * time.Second)
+		if got := n.joiningFor("host"); got != 75*time.Second {
+			t.Errorf("the host has waited for %v, want 75s", got)
+		}
+		first.answered()
+		synctest.Wait()
+		second.answered()
+		if got := n.joiningFor("host"); got != 0 {
+			t.Errorf("after the answers, the host still waits, for %v", got)
+		}
+	})
+}
+
 func TestClientsWithAPrefixSeeOnlyTheirTopics(t *testing.T) {
 	apptest.Run(t, map[string]int32{"in": 1, "b-in": 2}, func(w *apptest.World) {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(prefixed(w.Net.DialContext, "a-")))
