@@ -142,7 +142,7 @@ func (r *Replay) tasksOf(sub *graph.Sub) (n int32) {
 }
 
 func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
-	t := &running{replay: r, byInput: make([]*queue, len(sub.Inputs))}
+	t := &running{replay: r, index: notInHeap, byInput: make([]*queue, len(sub.Inputs))}
 	env := r.Env
 	env.Output = t
 	env.Retimed, env.Missed = r.Retimed, r.Missed

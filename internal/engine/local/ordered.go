@@ -129,8 +129,8 @@ func (r *Replay) reach(p order.Place) {
 	}
 }
 
-// readRest takes the records that wait for a later source record, when there is none. One that has
-// passed a cycle goes after all sources of its time, and its task may have left read by then.
+// readRest takes the records that wait for a later source record, when there is none. The last
+// steps of read can have sent them.
 func (r *Replay) readRest() error {
 	for before := int64(-1); r.isOrdered() && !r.isCutShort && r.steps > before; {
 		before = r.steps
@@ -171,6 +171,11 @@ func (r *Replay) earliestReady() (best *running, _ error) {
 		case t.mayTake(q) && place.Compare(&r.reached) <= 0:
 		case t.Wait(t.Env().Wall()).Reason != engine.DueFirst:
 			t.isReady = false
+			// Else the record would wait for the task's next one, and later records would overtake it
+			// downstream.
+			if t.mayTake(q) {
+				r.heads.note(t, place)
+			}
 		case best == nil:
 			best = t
 		}

@@ -31,6 +31,7 @@ type running struct {
 	isReady                    bool        // it is in Replay.ready
 	head                       int64       // event time of the next record of its sources
 	place                      order.Place // of its next record, when byHead last asked
+	index                      int         // in Replay.heads
 	due                        int64       // the earliest event time in its agenda, if hasDue
 	hasDue                     bool
 	caps                       caps
@@ -232,18 +233,4 @@ func (t *running) hasWork() (bool, error) {
 		}
 	}
 	return false, nil
-}
-
-// byHead is a heap of tasks.
-type byHead []*running
-
-func (h byHead) Len() int           { return len(h) }
-func (h byHead) Less(i, j int) bool { return h[i].place.Compare(&h[j].place) < 0 }
-func (h byHead) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *byHead) Push(t any)        { *h = append(*h, t.(*running)) }
-
-func (h *byHead) Pop() any {
-	t := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return t
 }

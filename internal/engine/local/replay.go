@@ -5,7 +5,6 @@ import (
 	"container/heap"
 	"context"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -27,6 +26,7 @@ type Replay struct {
 	queues   map[string][]*queue // of repartition topics, by partition
 	outbox   outbox
 	ready    []*running // a stack, so that downstream tasks go first and queues stay short
+	heads    byHead
 	goal     Goal
 	lag      int64       // see Origin.Lag
 	newest   int64       // event time of the records of sources
@@ -133,7 +133,6 @@ func (r *Replay) limit(p Partition) int64 {
 // read processes the sources of a stage in the order of event time.
 func (r *Replay) read(stage int) error {
 	for _, t := range r.tasks {
-		t.place = order.Place{Time: math.MinInt64}
 		for _, q := range t.sources {
 			if q.rank == stage {
 				q.limit = r.goal.Offsets[q.Partition]
@@ -143,16 +142,17 @@ func (r *Replay) read(stage int) error {
 	if err := r.begin(); err != nil {
 		return err
 	}
-	tasks, awaited := byHead(slices.Clone(r.tasks)), r.findAwaited()
-	for heap.Init(&tasks); len(tasks) > 0; {
-		t := tasks[0]
+	r.heads.reset(r.tasks)
+	awaited := r.findAwaited()
+	for len(r.heads) > 0 {
+		t := r.heads[0]
 		q, err := t.nextInLog()
 		if err != nil {
 			return err
 		}
 		if q == nil {
-			heap.Pop(&tasks)
-		} else if heap.Fix(&tasks, 0); tasks[0] == t {
+			heap.Pop(&r.heads)
+		} else if heap.Fix(&r.heads, 0); r.heads[0] == t {
 			r.isCutShort = r.goal.Before != nil && r.isOrdered() && t.place.Time >= *r.goal.Before
 			if r.isCutShort {
 				break
@@ -194,13 +194,14 @@ func (r *Replay) begin() error {
 	return r.finish()
 }
 
-// take processes the next record of a source, or one that has waited at the savepoint.
+// take processes the next record of a source, or one that has waited in a repartition topic.
 func (r *Replay) take(q *queue) error {
 	t := q.task
 	place := t.Inputs().HeadPlace(q.input)
 	r.reach(place)
 	if t.Sub.Inputs[q.input].Repartition {
 		r.wake(t)
+		r.heads.visitUpTo(0, &r.reached, r.wake) // other results of the same source record
 		return r.drain()
 	}
 	behind := t.Inputs().PartitionTime(q.input) - t.head
