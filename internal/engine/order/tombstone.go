@@ -21,7 +21,7 @@ package order
 //   - With ordering, it goes too early, by the age of a backdated newest row, in these cases: the
 //     stream's backlog reaches back before that row was written, as after a reset; the row is
 //     backdated by longestDelay or less; the tombstone follows it by over half its age; the table
-//     is Repartitioned, or feeds a repartition topic.
+//     is Repartitioned or sorted, or feeds a repartition topic.
 //   - With ordering, it goes too late, at its timestamp, if the table's producer is steadily over
 //     longestDelay behind, and the stream's next record is newer than the writing of the row.
 //   - Without ordering, it goes too early if a backdated row follows it and the backlog reaches

@@ -156,8 +156,10 @@ func (w *arrivalWriter) writePartition(n *node, p int, by producer, density floa
 	}
 	mayDelete := n.uses("TimedBy") && n.isOnlyLookedUp()
 	times, arrival, hotKey := w.drawTimes(density), int64(liveEpoch), n.hotKey(p)
-	// Nothing tells the task that writes a Repartitioned table whether such a row is of an import.
-	isBackdated := mayDelete && !n.has(viaTopic) && w.IntN(2) == 0
+	// Nothing tells the task that copies a Repartitioned or sorted table whether such a row is of an
+	// import. The comment of TimedBy has this limit.
+	mayBeSorted := w.MaxDelay > 0 && !n.uses(inLogOrder)
+	isBackdated := mayDelete && !n.has(viaTopic) && !mayBeSorted && w.IntN(2) == 0
 	if isBackdated { // events find the row for a while, and then comes its delete
 		w.put(w.burstAt(liveEpoch), n, p, hotKey, backdatedTo)
 		times = times[len(times)/3:]

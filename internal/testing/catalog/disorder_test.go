@@ -81,3 +81,23 @@ func TestMostExactCasesHaveRecordsThatOvertakeOthersOfTheirKey(t *testing.T) {
 		t.Errorf("only %d of %d have", overtaken, count)
 	}
 }
+
+// A sorted table cannot tell a backdated row from an import, so its next delete would go too early.
+func TestOnlyTablesThatAreNotSortedHaveBackdatedRows(t *testing.T) {
+	inOrder := 0
+	for seed := range uint64(200) {
+		c := DrawArriving(seed, Hazards{Delays: true, TimedDeletes: true})
+		for _, n := range c.nodes {
+			switch {
+			case c.MaxDelay == 0 || !c.hasBackdatedRow(n):
+			case n.uses(inLogOrder):
+				inOrder++
+			default:
+				t.Errorf("seed %d: %v has a backdated row", seed, n)
+			}
+		}
+	}
+	if inOrder == 0 {
+		t.Error("no table in log order has a backdated row")
+	}
+}
