@@ -90,6 +90,8 @@ type Hooks struct {
 	DeclaresNew bool
 	// Repartitions puts a Repartition with the old partition count after a stream that grows.
 	Repartitions bool
+	// RepartitionName, unless it is empty, is the name of that Repartition.
+	RepartitionName string
 	// Reroutes, unless it is 0, gives the topics that grow Repartitioned with so many partitions.
 	Reroutes int
 	// More, if set, declares operators that the oracle does not know.

@@ -202,7 +202,7 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 		s.node = n
 		s.made[i] = s.declareNode()
 		if n.grows() && hooks.Repartitions {
-			s.made[i] = s.toOldPartitions(s.made[i].(stream))
+			s.made[i] = s.toOldPartitions(s.made[i].(stream), hooks.RepartitionName)
 		}
 		if n.isSource() && n.out == aStream && hooks.Inspect != nil {
 			s.made[i] = s.made[i].(stream).FilterValues(func(v int64) bool { hooks.Inspect(v); return true })

@@ -3,6 +3,7 @@
 package catalog
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 
@@ -203,8 +204,8 @@ func (c *Case) finestCount() int {
 }
 
 // toOldPartitions sends the records of a grown stream to the partitions that have their state.
-func (s site) toOldPartitions(all stream) stream {
-	name, count := "grown-"+s.id, topology.Partitions(s.width)
+func (s site) toOldPartitions(all stream, name string) stream {
+	name, count := cmp.Or(name, "grown-"+s.id), topology.Partitions(s.width)
 	if s.isForeign {
 		return all.RepartitionAs(name, topology.Librdkafka, count)
 	}

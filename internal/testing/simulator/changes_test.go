@@ -62,3 +62,16 @@ func TestCommandsOnAgedTopicsAreCountedOneByOne(t *testing.T) {
 		t.Errorf("the report is:\n%s", got)
 	}
 }
+
+func TestRefusalAfterAGrowthGivesTheNameOfTheSortingTopic(t *testing.T) {
+	for refusal, want := range map[string]string{
+		`add Repartition("in-sorted", topology.Partitions(3)) with this name after`:                        "in-sorted",
+		`add RepartitionAs("in-sorted", topology.Librdkafka, topology.Partitions(3)) with this name after`: "in-sorted",
+		`add Repartition("in-sorted", topology.Partitions(5)) with this name after`:                        "",
+		`add Repartition with topology.Partitions(3) after the source`:                                     "",
+	} {
+		if got := sortingNameIn(refusal, 3); got != want {
+			t.Errorf("%s: got %q, want %q", refusal, got, want)
+		}
+	}
+}

@@ -32,7 +32,8 @@ type Edit struct {
 // release is what new builds have beside the case.
 type release struct {
 	extras                    []catalog.Extra
-	declaresNew, repartitions bool // see catalog.Hooks
+	declaresNew, repartitions bool   // see catalog.Hooks
+	repartitionName           string // likewise
 	reroutes                  int
 	isAged                    bool // see aging.restart
 	// begunAtPlan is run.begunTopics before plan approved the release; nil if that is not known.
@@ -78,7 +79,8 @@ func (h *History) firstRelease() *release {
 func (s *run) hooks(application string) catalog.Hooks {
 	now := s.release.Load()
 	hooks := catalog.Hooks{Change: s.changeOf(application), WithoutOrder: s.isUnordered.Load(), Extras: now.extras,
-		DeclaresNew: now.declaresNew, Repartitions: now.repartitions, Reroutes: now.reroutes}
+		DeclaresNew: now.declaresNew, Repartitions: now.repartitions, RepartitionName: now.repartitionName,
+		Reroutes: now.reroutes}
 	if now.isAged {
 		hooks.Inspect = s.failForPoison
 	}

@@ -76,7 +76,7 @@ func (s *run) grow(r *rand.Rand) {
 	g := &s.growth
 	if g.IsStream && g.HasState && r.IntN(4) == 0 && s.check(s.awaitOffsets(false)) {
 		s.note("grow after a deploy of Repartition")
-		alone((*run).deployRepartition)(s, r)
+		alone(func(s *run, r *rand.Rand) { s.deployRepartition(r, "") })(s, r)
 	}
 	if !s.await(g.isDue) || !s.check(s.awaitOffsets(g.AwaitsCommit)) {
 		return
@@ -90,9 +90,9 @@ func (s *run) grow(r *rand.Rand) {
 	})(s, r)
 }
 
-func (s *run) deployRepartition(r *rand.Rand) {
+func (s *run) deployRepartition(r *rand.Rand, name string) {
 	next := *s.release.Load()
-	next.repartitions = true
+	next.repartitions, next.repartitionName = true, name
 	s.tell("a deploy adds Repartition with %d partitions after %s", s.growth.From, s.growth.Topics[0])
 	s.rollOut(r, &next)
 }
@@ -186,9 +186,10 @@ func (s *run) resumeAfterGrowth(r *rand.Rand) error {
 	asksForCount := strings.Contains(message, fmt.Sprintf("topology.Partitions(%d) after the source", g.From))
 	// Only a changelog tells the old count. Without one, a start sees just a join whose inputs differ.
 	asksForJoin := !g.HasChangelog && strings.Contains(message, "add Repartition to the stream")
+	sortingName := sortingNameIn(message, g.From)
 	switch {
-	case g.IsStream && (asksForCount || asksForJoin):
-		s.deployRepartition(r)
+	case g.IsStream && (asksForCount || asksForJoin || sortingName != ""):
+		s.deployRepartition(r, sortingName)
 		s.startUp(r, name)
 		s.reached(resumedRepartitioned)
 		return nil
@@ -198,6 +199,19 @@ func (s *run) resumeAfterGrowth(r *rand.Rand) error {
 		return s.moveState(r, name, 2*g.From)
 	}
 	return fmt.Errorf("the refusal after the growth has no next step that fits: %s", message)
+}
+
+var takeOverAdvice = regexp.MustCompile(
+	`add Repartition\w*\("([^"]+)", .*topology\.Partitions\((\d+)\)\) with this name`)
+
+// sortingNameIn returns the name under which a refusal asks for a Repartition with so many
+// partitions, to take over a sorting topic. It is empty if the refusal does not.
+func sortingNameIn(refusal string, partitions int) string {
+	match := takeOverAdvice.FindStringSubmatch(refusal)
+	if match == nil || match[2] != fmt.Sprint(partitions) {
+		return ""
+	}
+	return match[1]
 }
 
 // The ways in which an application resumes after a growth.
