@@ -302,7 +302,7 @@ func (f *Flow) groupsRows(n *Node) bool {
 // adviseLateJoin returns the remedy for a join whose records come after later rows.
 func (f *Flow) adviseLateJoin(x OrderException) string {
 	join := lookUp{store: x.Node.Lookups[0], writers: f.tablesOf(x.Node)}
-	// The graph does not tell whether the input for a rebuild is still there, so this names no command.
+	// The graph does not tell whether retention has left the input, so this names no command.
 	advice := join.adviseAsOf() + "; that table starts empty, so an application that has run must rebuild its state, " +
 		"which needs all its input (docs/dual-run.md#start), or " + acceptTiming
 	if keepsTimes := x.Cause.Sorts() || x.Cause.Rows != nil; x.Why == HeldResults && keepsTimes {
