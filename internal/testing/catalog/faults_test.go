@@ -140,6 +140,17 @@ func TestCheckRepeatedAcceptsRepeatsAndFindsLosses(t *testing.T) {
 	}
 }
 
+func TestCheckRepeatedDemandsAllVersionsInAnyOrder(t *testing.T) {
+	c, o := orderedExample(t, "Builder.VersionedTable", "0/a@1 0/a@2")
+	older, newer := o.Outputs[0], o.Outputs[1]
+	if err := c.CheckRepeated(Observed{Outputs: []Record{newer, older}}); err != nil {
+		t.Errorf("the older version comes last: %v", err)
+	}
+	if c.CheckRepeated(Observed{Outputs: []Record{newer}}) == nil {
+		t.Error("a lost version passes")
+	}
+}
+
 func TestUnmatchedRecordsOfASlowProducerMayComeInAnotherOrder(t *testing.T) {
 	for lag, want := range map[int64]likeness{0: sameSequence, 3000: sameResults} {
 		c := example("Builder.Stream Builder.Stream Stream.LeftJoin", "0/a@1 1/a@1")

@@ -42,7 +42,7 @@ func (c *Case) CheckRepeated(o Observed) error {
 		for _, r := range early {
 			x := n.decoded(r)
 			isOptional := func(marks, _ rec) bool {
-				return marks == n.unchangedByRepeats(x) || n.out.isTable() && marks.name == x.name
+				return marks == n.unchangedByRepeats(x) || n.endsWithRows() && marks.name == x.name
 			}
 			maps.DeleteFunc(got, isOptional)
 			maps.DeleteFunc(want, isOptional)
@@ -62,6 +62,10 @@ func (c *Case) CheckRepeated(o Observed) error {
 	return nil
 }
 
+// endsWithRows reports whether the last result of each key is its row. A versioned table also sends
+// an update that is older than its row, so each of its updates counts like a record of a stream.
+func (n *node) endsWithRows() bool { return n.out.isTable() && n.out != aVersioned }
+
 // lastValues returns the rows of a table, or the records of a stream, by all that a repeat leaves
 // as it is. Of several, it keeps the one with the largest sum.
 func (n *node) lastValues(outputs []Record) map[rec]rec {
@@ -69,7 +73,7 @@ func (n *node) lastValues(outputs []Record) map[rec]rec {
 	for _, r := range outputs {
 		records = append(records, n.decoded(r))
 	}
-	if n.out.isTable() {
+	if n.endsWithRows() {
 		records = lastRows(records)
 	}
 	largest := map[rec]rec{}
@@ -85,7 +89,7 @@ func (n *node) lastValues(outputs []Record) map[rec]rec {
 // unchangedByRepeats returns a result without its sum, and a row also without its time.
 func (n *node) unchangedByRepeats(r rec) rec {
 	marks := r.with(valueOf(marksOf(r.value), 0))
-	if n.out.isTable() {
+	if n.endsWithRows() {
 		marks.time = 0
 	}
 	return marks
