@@ -114,7 +114,13 @@ func (t *running) nextInternal() (first *queue, least order.Place, err error) {
 		if !hasHead {
 			continue
 		}
-		if place := t.Inputs().HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
+		place := t.Inputs().HeadPlace(q.input)
+		// Such a record has no place. By its time, the result of the last timers would wait for a later
+		// source record, and be missing from the counts.
+		if t.Sub.Inputs[q.input].TakesAnyOrder {
+			place = order.Place{Time: order.Beginning}
+		}
+		if first == nil || place.Compare(&least) < 0 {
 			first, least = q, place
 		}
 	}
