@@ -101,3 +101,37 @@ func TestOnlyTablesThatAreNotSortedHaveBackdatedRows(t *testing.T) {
 		t.Error("no table in log order has a backdated row")
 	}
 }
+
+// Whether an overtaken row has been in a group for a moment decides if that group has a row of 0.
+func TestEmptyGroupEqualsNoRowIfUpdatesMayDiffer(t *testing.T) {
+	const counted = "Builder.Table Table.GroupBy GroupedTable.Count Table.MapValues"
+	c := withDisorder(counted, "0/a@1")
+	count, ref := c.nodes[2], &reference{}
+	row := func(value int64) Record {
+		return Record{Topic: count.output(), Key: []byte("a"), Value: bytesOf(value)}
+	}
+	for _, x := range []struct {
+		got, want []Record
+		passes    bool
+	}{
+		{[]Record{row(1), row(0)}, nil, true},
+		{nil, []Record{row(1), row(0)}, true},
+		{[]Record{row(1)}, nil, false},
+		{[]Record{row(0)}, []Record{row(1)}, false},
+	} {
+		ref.results = map[string][]result{}
+		for _, r := range x.want {
+			ref.results[r.Topic] = append(ref.results[r.Topic], result{Record: r})
+		}
+		if err := c.newJudge(Observed{Outputs: x.got}).compareRows(count, ref); (err == nil) != x.passes {
+			t.Errorf("%v where one log gives %v: the verdict is %v", x.got, x.want, err)
+		}
+	}
+	if got := c.exactLikeness(c.nodes[3], ref); got != unlike {
+		t.Errorf("with disorder, the likeness downstream is %d", got)
+	}
+	inOrder := example(counted, "0/a@1")
+	if inOrder.exactLikeness(inOrder.nodes[3], ref) == unlike {
+		t.Error("without disorder, the node downstream is not compared")
+	}
+}

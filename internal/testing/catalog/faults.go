@@ -73,6 +73,9 @@ func (c *Case) hasExactShape(top *topology.Topology) bool {
 
 // exactLikeness is the likeness of a node in every run under exactly-once, without a command.
 func (c *Case) exactLikeness(n *node, ref *reference) likeness {
+	if n.getsAnyEmptyGroups(func(m *node) likeness { return c.exactLikeness(m, ref) }) {
+		return unlike
+	}
 	j := &judge{Case: c}
 	like := j.likenessInOrder(n, ref)
 	if like == unlike && n.out.isTable() && j.endsWithSameRows(n, ref) {

@@ -5,6 +5,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 var oneGroupedTable = kinds{aGroupedTable}
@@ -48,6 +49,20 @@ func groupRows(b *batch) {
 		key, value := b.regroup(r.key, r.value)
 		b.row(exactly(rec{name: name{key: key}, value: value, time: r.time}))
 	}
+}
+
+// hasAnyEmptyGroups reports whether a node may have other rows of 0 than in the reference. It keeps
+// one for each group that has once had a row, so the intermediate updates of the grouped table
+// decide. No other group has 0: see regroup.
+func (n *node) hasAnyEmptyGroups(likenessOf func(*node) likeness) bool {
+	operator, isOfGroups := strings.CutPrefix(n.name, "GroupedTable.")
+	keepsThem := isOfGroups && slices.Contains([]string{"Count", "Reduce", "Aggregate"}, operator)
+	return keepsThem && likenessOf(n.parents[0].parents[0]) <= sameRows
+}
+
+// getsAnyEmptyGroups reports whether hasAnyEmptyGroups is true of a node upstream.
+func (n *node) getsAnyEmptyGroups(likenessOf func(*node) likeness) bool {
+	return slices.ContainsFunc(n.upstream()[1:], func(m *node) bool { return m.hasAnyEmptyGroups(likenessOf) })
 }
 
 // entryTTL is the TTL of a grouped table's aggregation, raised to the one that its rows declare.

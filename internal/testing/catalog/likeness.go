@@ -21,6 +21,8 @@ const (
 func (j *judge) likeness(n *node, ref *reference) likeness {
 	like := min(j.likenessInOrder(n, ref), n.likenessInAnyOrder())
 	switch {
+	case n.getsAnyEmptyGroups(func(m *node) likeness { return j.likeness(m, ref) }):
+		return unlike
 	case like == unlike || !j.getsSlowRecords(n):
 		return like
 	case j.isAlerted() || n.follows(j.mayDifferSilently):

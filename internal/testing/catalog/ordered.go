@@ -131,10 +131,14 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 		got := n.decoded(r)
 		last[got.name], wasSent[got.name] = got, true
 	}
+	hasAnyZeros := n.hasAnyEmptyGroups(func(m *node) likeness { return j.likeness(m, ref) })
+	isAbsent := func(x rec) bool { return x.isDelete || hasAnyZeros && x.value == 0 }
 	for name, got := range last {
-		isSame := func(x rec) bool { return x.value == got.value && x.isDelete == got.isDelete }
+		isSame := func(x rec) bool {
+			return x.value == got.value && x.isDelete == got.isDelete || isAbsent(x) && isAbsent(got)
+		}
 		// The reference sends nothing for a row that came and went between two of its commits.
-		isAbsentInBoth := got.isDelete && len(allowed[name]) == 0
+		isAbsentInBoth := isAbsent(got) && len(allowed[name]) == 0
 		isAllowed := isAbsentInBoth || slices.ContainsFunc(allowed[name], isSame)
 		mayBeLater := wasSent[name] && j.mayComeFromLaterEnd(n, ref, got)
 		if !isAllowed && !mayBeLater {
