@@ -64,7 +64,11 @@ type world struct {
 
 func run(t *testing.T, j job, body func(*world)) {
 	apptest.Run(t, map[string]int32{"in": 1, "other": 1, "out": 1}, func(w *apptest.World) {
-		body(&world{World: w, job: j, config: w.Config("app")})
+		config := w.Config("app")
+		if j.isOrdered { // the times of Send are decades past the virtual clock
+			config.MaxAhead = 30 * 365 * 24 * time.Hour
+		}
+		body(&world{World: w, job: j, config: config})
 	})
 }
 
