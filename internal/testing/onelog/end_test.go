@@ -160,7 +160,9 @@ func TestEndReleasesAnyTwoHoldersAndGoesNoFurther(t *testing.T) {
 		declare := func(b *topology.Builder) {
 			kinds(endHolders[last](b, "last", endLinks[link](endHolders[first](b, "first", b.Stream(in)))))
 		}
-		if rand.New(rand.NewPCG(seed, 0)).IntN(2) == 0 {
+		// Only NewUnordered accepts a timed operator behind one that holds records.
+		_, refusal := builder(ordered(declare)).Build()
+		if rand.New(rand.NewPCG(seed, 0)).IntN(2) == 0 && refusal == nil {
 			declare = ordered(declare)
 		}
 		t.Run(fmt.Sprint(first, ", link ", link, ", ", last), func(t *testing.T) {
@@ -191,7 +193,8 @@ func TestEndReleasesAnyTwoHoldersAndGoesNoFurther(t *testing.T) {
 }
 
 func endCounts(s stream, size time.Duration) {
-	finals(s.GroupBy(func(string, event) string { return "all" }).Windowed(window.Tumbling(size)).Count("counts"))
+	finals(s.GroupBy(func(string, event) string { return "all" }).
+		Windowed(window.Tumbling(size).Grace(0)).Count("counts"))
 }
 
 func TestEndIsNotExtendedByWorkThatComesAgain(t *testing.T) {

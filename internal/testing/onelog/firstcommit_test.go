@@ -62,9 +62,9 @@ func TestCatchUpReadsATableWhoseTasksHaveNeverCommitted(t *testing.T) {
 		isOrdered bool
 		want      string
 	}{
-		"Ordered":           {rows, true, "tea=1"},
-		"LoadFirst":         {rows.LoadFirst(), false, "tea=2"},
-		"loaded by Ordered": {topology.JSONTopic[event]("rows"), true, "tea=2"},
+		"Ordered":            {rows, true, "tea=1"},
+		"LoadFirst":          {rows.LoadFirst(), false, "tea=2"},
+		"LoadFirst, ordered": {topology.JSONTopic[event]("rows").LoadFirst(), true, "tea=2"},
 	} {
 		opensIn := func(d time.Duration) job {
 			return func(b *topology.Builder) {

@@ -111,7 +111,7 @@ func TestHeldRecordFollowsAllPartitionsOfAJoinDownstream(t *testing.T) {
 			w.start(kolk.Config{}, ordered(func(b *topology.Builder) {
 				isPaid := func(_ event, payment *event) string { return strconv.FormatBool(payment != nil) }
 				orders := b.Stream(in).InOrder("sorted", second)
-				orders.LeftJoin("paid", b.Stream(other), window.Within(5*second), isPaid).To(out)
+				orders.LeftJoin("paid", b.Stream(other), window.Within(5*second).Grace(0), isPaid).To(out)
 			}))
 			w.Wait(30 * second)
 			w.expect(quiet + "=false")

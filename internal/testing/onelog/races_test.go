@@ -66,7 +66,7 @@ var races = []race{
 		return late
 	}},
 	{"sessions", 3, func(b *topology.Builder) {
-		finals(b.Stream(in).GroupBy(byRef).Sessions(window.Sessions(8 * second).MaxLength(29 * second)).Count("visits"))
+		finals(b.Stream(in).GroupBy(byRef).Sessions(window.Sessions(8 * second).MaxLength(29 * second).Grace(0)).Count("visits"))
 	}, backlogOfClicks},
 }
 

@@ -45,7 +45,7 @@ func count(s stream) { s.GroupByKey().Count("counts", few).To(out) }
 
 // countWindows sends a final count for each key and every two rounds.
 func countWindows(s stream) {
-	s.GroupByKey().Windowed(window.Tumbling(2 * time.Minute)).Count("windows").Final().
+	s.GroupByKey().Windowed(window.Tumbling(2 * time.Minute).Grace(0)).Count("windows").Final().
 		ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(out)
 }
 

@@ -109,7 +109,7 @@ func TestDelaysInSteadyTraffic(t *testing.T) {
 		"a join with a quiet table":  {joinWithQuietTable, 0, [...]time.Duration{159 * ms, 207 * ms, 22 * ms, 770 * ms}},
 		"the same join with MaxIdle": {joinWithQuietTable, 5 * time.Second, [...]time.Duration{159 * ms, 5203 * ms, 22 * ms, 5025 * ms}},
 		"a caller with a token":      {countForCaller, 0, [...]time.Duration{8 * ms, 27 * ms, 6 * ms, 1408 * ms}},
-		"a Peek":                     {peekBesideOutput, 0, [...]time.Duration{1 * ms, 1 * ms, 1 * ms, 1 * ms}},
+		"a Peek":                     {peekBesideOutput, 0, [...]time.Duration{1 * ms, 40 * ms, 1 * ms, 1 * ms}},
 	} {
 		for i, mode := range modes {
 			t.Run(name+", "+mode.name, func(t *testing.T) {

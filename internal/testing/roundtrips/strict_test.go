@@ -44,7 +44,8 @@ func processEvents(b *topology.Builder) {
 	b.Stream(events).Process("one", func() sendsOne { return sendsOne{} }).To(totals)
 }
 
-// The former figures are those of a worker that fetches each record at once.
+// The former figures are those of a worker that fetches each record at once. Those of "wide windows, 10"
+// are of a count that does not wait for order, and so commits each record apart.
 func TestNewStrictNeedsFewRequests(t *testing.T) {
 	busy := []string{"rows"}
 	for name, want := range map[string]struct {
@@ -59,7 +60,7 @@ func TestNewStrictNeedsFewRequests(t *testing.T) {
 		"windows, 10":        {service{10, 2, false, countWindowsAfterHop}, nil, 140, 942 * ms, 12},
 		"windows, 100":       {service{100, 2, false, countWindowsAfterHop}, nil, 170, 320 * ms, 15},
 		"windows, 1000":      {service{1000, 2, false, countWindowsAfterHop}, nil, 270, 249 * ms, 15},
-		"wide windows, 10":   {service{10, 8, true, countWindowsAfterHop}, nil, 450, 2209 * ms, 18},
+		"wide windows, 10":   {service{10, 8, true, countWindowsAfterHop}, nil, 450, 100 * ms, 20},
 		"wide windows, 100":  {service{100, 8, true, countWindowsAfterHop}, nil, 750, 544 * ms, 55},
 		"wide windows, 1000": {service{1000, 8, true, countWindowsAfterHop}, nil, 1350, 288 * ms, 56},
 		"processor":          {service{1000, 2, false, processEvents}, nil, 160, 105 * ms, 15},
