@@ -176,7 +176,8 @@ func those(all []*node, is func(*node) bool) []*node {
 }
 
 func (n *node) isAggregation() bool {
-	return n.folds || n.run.Commutes || n.op == opDistinct || n.op == opTop
+	others := []*op{opDistinct, opTop, opRowReduce, opRowAggregate, opExtreme, opTableDistinct, opTableTop}
+	return n.folds || n.run.Commutes || slices.Contains(others, n.op)
 }
 
 // dependsOnOrder reports whether the results of n depend on the order in which some nodes work.

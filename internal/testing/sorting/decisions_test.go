@@ -48,6 +48,10 @@ func TestWhatBuildSorts(t *testing.T) {
 	regrouped := func(b *builder, opts ...topology.GroupOption) topology.Grouped[string, amount] {
 		return b.Stream(in).GroupBy(byID, opts...)
 	}
+	groupedRows := func(b *builder) topology.GroupedTable[string, int] {
+		return b.Table("t", rows, few).GroupBy(func(string, amount) (string, int) { return "all", 1 })
+	}
+	score := func(n int) int { return n }
 	for _, c := range []struct {
 		name    string
 		declare func(b *builder)
@@ -97,6 +101,14 @@ func TestWhatBuildSorts(t *testing.T) {
 		{"InOrder before a TTL", func(b *builder) { b.Stream(in).InOrder("o", time.Minute).ToTable("t", ttl) }, byTopic},
 
 		{"table", func(b *builder) { b.Table("t", rows, few).Store() }, ""},
+		{"Min of a table", func(b *builder) { groupedRows(b).Min("n", few, score) }, ""},
+		{"Count of a minimum's updates", func(b *builder) {
+			groupedRows(b).Min("n", few, score).Stream().GroupByKey().Count("updates", few)
+		}, "rows by rows-sorted (InLogOrder)"},
+		{"Count of a table's sum's updates", func(b *builder) {
+			add, remove := func(x, y int) int { return x + y }, func(x, y int) int { return x - y }
+			groupedRows(b).Reduce("n", few, add, remove).Stream().GroupByKey().Count("updates", few)
+		}, "rows by rows-sorted (InLogOrder)"},
 		{"table with a TTL", func(b *builder) { b.Table("t", rows, ttl) }, "rows by rows-sorted (InLogOrder)"},
 		{"JoinTable", func(b *builder) { b.Stream(in).JoinTable(b.Table("t", rows, few), withRow) },
 			byTopic + "; rows by rows-sorted (InLogOrder)"},
