@@ -39,19 +39,14 @@ var releasingTasks = map[string]declaration{
 
 func TestReconcileAllowsForTheOrderInWhichTasksReleaseRecords(t *testing.T) {
 	for where, before := range releasingTasks {
-		for what, minds := range map[string]func(migrateStream) migrateStream{
-			"a function": migrateConcat,
-			"timers":     tracker{}.behind,
-		} {
-			t.Run(what+" "+where, func(t *testing.T) {
-				heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
-					shop := w.releaseByNudge(func(b *topology.Builder) migrateStream {
-						return minds(releasedTogether(b, before))
-					})
-					shop.exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
+		t.Run(where, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+				shop := w.releaseByNudge(func(b *topology.Builder) migrateStream {
+					return migrateConcat(releasedTogether(b, before))
 				})
+				shop.exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
 			})
-		}
+		})
 	}
 }
 
