@@ -52,6 +52,9 @@ func (r *release) note(oldest, newest, now, wait int64) {
 
 func (r *release) removeFirst() { r.held, r.backlog = slices.Delete(r.held, 0, 1), backlog{} }
 
+// forgetBacklog lets step 2 begin anew.
+func (r *release) forgetBacklog() { r.backlog = backlog{} }
+
 // restart begins all waits anew. Producers need time to send what they could not in an outage.
 func (r *release) restart(outages int) { *r = release{outages: outages} }
 
@@ -73,7 +76,7 @@ func (lim *limits) needsOfRelease(x *Item, now int64, n *Needs) {
 	// Records that have waited may still be held, by the limit of the clock.
 	r.note(max(x.Hold(), span.Add(x.Time.waitedUpTo, 1)), x.Newest(), now, wait)
 	if len(r.held) == 0 || lim.halt.rests {
-		r.backlog = backlog{}
+		r.forgetBacklog()
 		return
 	}
 	need, _ := lim.needOfInputs(n)
@@ -102,7 +105,7 @@ func (lim *limits) passRelease(x *Item, asked *progress.Barrier, s *progress.Sur
 		return false
 	case lim.halt.rests || s.Any(func(p *progress.Partition) bool { return p.Limit != input.NoLimit }):
 		// The barrier would take the limits of the pause for the ends of the inputs.
-		r.backlog = backlog{}
+		r.forgetBacklog()
 		return false
 	}
 	r.backlog.pass(lim.host, asked, s)

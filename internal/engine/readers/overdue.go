@@ -22,7 +22,7 @@ func (t *Set) evidenceOf(m input.Miss) int64 {
 // suspicion is a deadline that the current record may miss, with evidenceOf before the operators
 // have had the record.
 type suspicion struct {
-	input.Miss
+	miss     input.Miss
 	evidence int64
 }
 
@@ -41,9 +41,9 @@ func (t *Set) suspect() {
 // countOverdue is called after the operators have had the record.
 func (t *Set) countOverdue(input int) {
 	for _, s := range t.suspicions {
-		needsNoEvidence := s.IsPresumed && !s.IsImmediate
-		if needsNoEvidence || t.evidenceOf(s.Miss) > s.evidence {
-			t.env.Queues.CountOverdue(input, s.Deadline)
+		needsNoEvidence := s.miss.IsPresumed && !s.miss.IsImmediate
+		if needsNoEvidence || t.evidenceOf(s.miss) > s.evidence {
+			t.env.Queues.CountOverdue(input, s.miss.Deadline)
 			return
 		}
 	}
