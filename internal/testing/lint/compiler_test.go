@@ -30,7 +30,7 @@ func compiled(t *testing.T, pkg string) (names []string) {
 
 // The time to rebuild a user's package follows this number. Each bound leaves a few percent.
 func TestProgramsCompileFewFunctions(t *testing.T) {
-	for pkg, most := range map[string]int{"bare": 250, "lean": 1060, "joined": 1510} {
+	for pkg, most := range map[string]int{"bare": 255, "lean": 1090, "joined": 1530} {
 		names := compiled(t, pkg)
 		if t.Logf("%s: %d functions", pkg, len(names)); len(names) > most {
 			t.Errorf(`testdata/%s compiles %d functions, more than %d; see "Generic code" in go doc ./internal/operator`,

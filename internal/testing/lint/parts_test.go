@@ -31,7 +31,7 @@ type taskPart struct {
 // taskParts are in the order of their imports: a part knows only those before it.
 var taskParts = []taskPart{
 	{"input", "Queues", ""},
-	{"current", "Record", "Config.TopicID Config.Drain"},
+	{"current", "Record", "Config.TopicID Config.Drain Config.Origin"},
 	{"global", "Readers", "Config.Context Config.Now"},
 	{"carried", "Facts", "Config.TopicID"},
 	{"drops", "Counters", `Config.Wall Config.Partitions Config.Emit Config.Lateness
