@@ -115,9 +115,9 @@ func (t *running) nextInternal() (first *queue, least order.Place, err error) {
 			continue
 		}
 		place := t.Inputs().HeadPlace(q.input)
-		// Such a record has no place. By its time, the result of the last timers would wait for a later
-		// source record, and be missing from the counts.
-		if t.Sub.Inputs[q.input].TakesAnyOrder {
+		// Such a record goes by its time. At the end, the results of the last timers would wait for a
+		// later source record, and be missing from the counts.
+		if t.replay.isEnding && t.Sub.Inputs[q.input].TakesAnyOrder {
 			place = order.Place{Time: order.Beginning}
 		}
 		if first == nil || place.Compare(&least) < 0 {
