@@ -121,7 +121,8 @@ func (q *queue) headStamp() *order.Stamp {
 // Place returns the time of the last place that was taken of an input.
 func (qs *Queues) Place(input int) int64 { return qs.all[input].source.Time }
 
-// nextPlace returns a time that the next place of an input has at least, but for its Disorder.
+// nextPlace returns a lower bound on the time of an input's next place. For a source that Build
+// sorts, the caller must subtract the input's Disorder.
 func (q *queue) nextPlace() int64 {
 	if q.known && !q.in.Repartition && !q.lacksBehind() {
 		if s := q.headStamp(); s.IsWatermark() {

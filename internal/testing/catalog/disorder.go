@@ -122,8 +122,8 @@ func (n *node) groupings() (all []*node) {
 	return all
 }
 
-// feedsOnlyFunctions reports whether a grouping has only counts and aggregates with functions of
-// the user downstream, of which AnyOrder says that they commute.
+// feedsOnlyFunctions reports whether a grouping feeds only counts and aggregates with user
+// functions. AnyOrder declares those functions commutative.
 func (n *node) feedsOnlyFunctions() bool {
 	return !slices.ContainsFunc(n.children, func(m *node) bool {
 		return m.keepsMembers() || !m.out.isWritable() && !m.feedsOnlyFunctions()
