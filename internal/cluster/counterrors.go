@@ -47,7 +47,7 @@ func (c *Cluster) GrowthError(ctx context.Context, topic string, now int32) *cha
 	for _, s := range c.Graph.Subs {
 		for _, in := range s.Inputs {
 			needsMoreTasks := max(now, g.was+1) > c.Topics.Tasks(s)
-			if source := cmp.Or(in.Sorts, in); !source.IsInternal() && source.Name == topic && s.Stateful() && needsMoreTasks {
+			if source := in.Source(); !source.IsInternal() && source.Name == topic && s.Stateful() && needsMoreTasks {
 				g.sub, g.in = s, in
 				remedy := "run `plan`, which checks all inputs and prints the next step (docs/rescaling.md)"
 				if now > 0 && len(g.topics()) == 1 { // else the remedy depends on counts that are not known here
@@ -82,7 +82,7 @@ func (c *Cluster) growthErrors(ctx context.Context, grown []grownInput) error {
 }
 
 // source returns the user's topic.
-func (g grownInput) source() *graph.Input { return cmp.Or(g.in.Sorts, g.in) }
+func (g grownInput) source() *graph.Input { return g.in.Source() }
 
 func (g grownInput) change() string {
 	switch {
@@ -112,7 +112,7 @@ func (g grownInput) isForeign(app string) bool {
 // topics returns all topics of the user that the sub-topology reads.
 func (g grownInput) topics() (names []string) {
 	for _, in := range g.sub.Inputs {
-		if source := cmp.Or(in.Sorts, in); !source.IsInternal() {
+		if source := in.Source(); !source.IsInternal() {
 			names = append(names, source.Name)
 		}
 	}

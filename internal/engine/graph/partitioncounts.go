@@ -1,7 +1,6 @@
 package graph
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -102,7 +101,7 @@ func (l *partitionCounter) root(in *Input) string {
 	for in.Follows != nil {
 		in = in.Follows
 	}
-	return cmp.Or(in.Sorts, in).Full(l.app)
+	return in.Source().Full(l.app)
 }
 
 func (l *partitionCounter) fault(topic, problem, remedy string) {

@@ -1,6 +1,9 @@
 package graph
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Sorting says whether the order of an input matters, and what Build has done about it. It is zero
 // with topology.NewUnordered.
@@ -43,8 +46,8 @@ const (
 	Restored                               // the topic is the changelog of its table
 )
 
-// IsWatched reports whether the order of a user's topic matters, although it is not sorted.
-func (in *Input) IsWatched() bool { return !in.Repartition && len(in.NeededBy) > 0 && in.Disorder == 0 }
+// Source returns the user's input that a sorting topic sorts. For any other input it returns in.
+func (in *Input) Source() *Input { return cmp.Or(in.Sorts, in) }
 
 // ClosesCycle reports whether a repartition topic of an ordered graph cannot be sorted, because it
 // closes a cycle of sub-topologies.

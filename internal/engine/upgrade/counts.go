@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -174,7 +173,7 @@ func (p countCheck) changes(counts map[string]int32, hasKept bool) (grown, chang
 	for _, s := range p.graph.Subs {
 		ofState := p.changelogCount(s)
 		for _, in := range s.Inputs {
-			source := cmp.Or(in.Sorts, in)
+			source := in.Source()
 			topic := source.Full(p.app)
 			c, read := Change{Sub: s, Input: in, Was: ofState, Now: counts[topic]}, readCount(p.offsets, topic)
 			// Such a table has no changelog that tells. Its rows would count twice downstream.

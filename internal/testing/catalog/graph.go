@@ -3,7 +3,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -18,7 +17,7 @@ func (c *Case) subOf(source *node) *subTopology {
 	if err != nil {
 		return nil
 	}
-	usersName := func(in *graph.Input) string { return cmp.Or(in.Sorts, in).Name }
+	usersName := func(in *graph.Input) string { return in.Source().Name }
 	reads := func(in *graph.Input) bool { return in.SortedBy == nil && usersName(in) == source.input() }
 	for _, sub := range graph.GraphOf(top).Subs {
 		if !slices.ContainsFunc(sub.Inputs, reads) {

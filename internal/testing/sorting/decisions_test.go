@@ -25,7 +25,7 @@ func treatments(g *graph.Graph) string {
 			all = append(all, fmt.Sprintf("%s by %s (%s)", in.Name, in.SortedBy.Name, in.OptOut()))
 		case in.Disorder > 0:
 			all = append(all, fmt.Sprintf("%s on its way (%s)", in.Name, in.OptOut()))
-		case in.IsWatched():
+		case !in.Repartition && len(in.NeededBy) > 0 && in.Disorder == 0:
 			all = append(all, in.Name+" watched")
 		case in.Repartition && !in.IsSorted:
 			all = append(all, in.Name+" in any order")
