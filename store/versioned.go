@@ -14,8 +14,8 @@ import (
 // A key has a sequence of versions. Each one is valid from its own time until the time of the next
 // version. Versions may be put in any order, also below newer ones.
 //
-// The oldest time that can be read or put is the largest time that was put, for any key, minus the
-// history. The newest version of a key stays, however old it is.
+// The history begins at the largest time that was put, for any key, minus its declared length. The
+// newest value of a key stays, however old it is. A delete is forgotten when it leaves the history.
 type Versioned[K comparable, V any] interface {
 	// Get returns the newest value. It returns false if the newest version is a delete.
 	Get(key K) (VersionedValue[V], bool)
@@ -26,8 +26,9 @@ type Versioned[K comparable, V any] interface {
 	// Put sets the value that is valid from at, in whole milliseconds, until the next version. It
 	// replaces a version with the same time. A value that its serde writes as null is a delete.
 	//
-	// Put returns false if at is older than the history. The store then stays unchanged, and the
-	// put is counted as dropped under "expired". A time before 1970 makes the record fail.
+	// Put returns false if at is older than the history and the key has a newer version; with
+	// topology.NewUnordered, also if it has none. The store then stays unchanged, and the put is
+	// counted as dropped under "expired". A time before 1970 makes the record fail.
 	Put(key K, value V, at time.Time) bool
 	// Delete sets that there is no value from at until the next version. In everything else it is
 	// like Put.
@@ -46,7 +47,7 @@ type VersionedValue[V any] struct {
 type VersionedHandle[K comparable, V any] struct{ base }
 
 // NewVersioned declares a versioned store for processors. bound limits the newest values. history
-// is how far back AsOf and Put reach, at least one millisecond. Build rejects a TTL: delete the
+// is how far back older values are kept, at least one millisecond. Build rejects a TTL: delete the
 // keys that are no longer needed. For name, key and value see NewKeyValue.
 //
 // Every put goes to the changelog in order, except those that the store refused. After a put below

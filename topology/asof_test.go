@@ -300,3 +300,41 @@ func TestAsOfFaults(t *testing.T) {
 		}
 	}
 }
+
+// An export dates each row by its last change, which may be long before the history.
+func TestVersionedTableTakesTheOnlyRowOfAKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		b       *topology.Builder
+		want    string
+		expired int
+	}{
+		"default":   {topology.New(), "map[bus:1 taxi:9 tram:3]", 1},
+		"unordered": {topology.NewUnordered(), "map[taxi:9]", 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := c.b
+			b.Stream(rides).JoinAsOf(b.VersionedTable("fares", fares, few, time.Minute),
+				func(_, fare string) string { return fare }).To(charged)
+			d := topologytest.Must(b.Build())
+			in := d.Input(fares)
+			in.SendAt(d.At(-time.Hour), "taxi", "9")
+			in.SendAt(d.At(-9*time.Hour), "taxi", "superseded")
+			in.SendAt(d.At(-9*time.Hour), "bus", "1")
+			in.SendAt(d.At(-8*time.Hour), "tram", "2")
+			in.SendAt(d.At(-7*time.Hour), "tram", "3")
+			in.SendAt(d.At(-6*time.Hour), "ferry", "4")
+			in.SendNullAt(d.At(-5*time.Hour), "ferry")
+			d.Commit()
+			d.Restart()
+			for _, vehicle := range []string{"taxi", "bus", "tram", "ferry"} {
+				d.Input(rides).SendAt(d.At(0), vehicle, "ride")
+			}
+			if got := fmt.Sprint(d.Output(charged).Map()); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+			if drops := d.Drops(processor.Expired); len(drops) != c.expired {
+				t.Errorf("expired: %v, want %d", drops, c.expired)
+			}
+		})
+	}
+}

@@ -33,8 +33,12 @@ type versions[K comparable, V any] struct {
 //
 // A value is valid from the event time of its record on, wherever the record stands in the topic.
 // history says how far back old values are needed, counted from the largest event time in the
-// partition. Records older than that are dropped and counted as "expired". The rows are always
-// stored, under name. bound estimates the number of keys; a TTL is not allowed.
+// partition. The rows are always stored, under name. bound estimates the number of keys; a TTL is
+// not allowed.
+//
+// A record that is older than the history is dropped as "expired" if its key has a newer row. So an
+// export may have rows of any age. A delete is remembered only for the history: after that, an old
+// row that is sent again comes back. NewUnordered drops every record that is older than the history.
 //
 // Old values stay longer while a record that looks them up waits in an idle partition, unless you
 // set kolk.Config.CloseIdle.

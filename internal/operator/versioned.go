@@ -8,7 +8,7 @@ import (
 )
 
 // VersionedTable returns the function that turns the records of a topic into versions of rows. Each
-// version is valid from the record's time on. Records older than the table's history are dropped.
+// version is valid from the record's time on. Records that the store refuses are dropped.
 // old reports whether updates need the version that was valid before.
 func VersionedTable[K comparable, V any](
 	t *engine.Context, n *graph.Node, rows state.Versions[K, V], old bool, next engine.Receive[K, Change[V]],

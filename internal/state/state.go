@@ -213,6 +213,9 @@ type Env struct {
 	// KeepsAborted is set if the changelog keeps what was flushed before a Rollback: without
 	// transactions.
 	KeepsAborted bool
+	// TakesOldRows makes a versioned store take a version from before its history, if the key has no
+	// newer one. Kafka Streams refuses all of them.
+	TakesOldRows bool
 	// Budget is the memory that all stores of the process share.
 	Budget *Budget
 	// Now returns the time of the record that is being processed, or stream time in a timer, in ms

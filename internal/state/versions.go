@@ -5,7 +5,7 @@ type Written uint8
 
 // The outcomes of a write.
 const (
-	// Refused: the version is older than the store's history, and nothing has changed.
+	// Refused: the version is too old, and nothing has changed. See Env.TakesOldRows.
 	Refused Written = iota
 	// Past: the key has a newer version.
 	Past

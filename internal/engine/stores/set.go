@@ -77,7 +77,7 @@ func (s *Set) open(slot int, d *state.Decl) (err error) {
 	e.live, err = d.OpenAt(c.Context, graph.Changelog(c.App, d), state.Env{
 		Slot: 2 * at.Slot, Segment: at.Segment, Keep: &e.keep, Backend: backend, Budget: c.Budget,
 		KeepsAborted: c.KeepsAborted, Queue: presentQueue{c.Current.Rec(), c.Queues, len(c.Sub.Inputs)},
-		Now: c.Now, StreamTime: func() int64 { return c.StreamTime(slot) },
+		Now: c.Now, StreamTime: func() int64 { return c.StreamTime(slot) }, TakesOldRows: c.Graph.IsOrdered,
 		Drop: func(reason string) { c.Drops.Of(c.Current.Node(), reason).Drop(c.Current.Rec()) },
 		Deleted: func(key []byte) {
 			if f := s.expired[slot]; f != nil {

@@ -76,8 +76,8 @@ func (h *history) Check() {
 	h.past.Check()
 }
 
-// oldest returns the oldest time that can be read or put. Only the newest value of a key can be
-// read at older times.
+// oldest returns the oldest time of the history. Only the newest version of a key can be read or
+// put at older times.
 func (h *history) oldest() int64 {
 	if !h.looked {
 		_, at, ok := h.past.Get([]byte{clock})
@@ -187,8 +187,12 @@ func (h *history) at(key []byte, t int64) (value []byte, from, to int64, ok bool
 // newest.
 func (h *history) put(key, value []byte, t int64) state.Written {
 	// A restore goes by the last clock and history. The owner has taken the put under earlier ones.
-	if t < h.oldest() && !h.restoring {
+	isOld := t < h.oldest()
+	if isOld && !h.restoring && !h.takesOld(key, t) {
 		return state.Refused
+	}
+	if isOld && h.latest.env.TakesOldRows {
+		h.forgetDeleted(key)
 	}
 	was, from, had, there := h.newest(key)
 	if t > h.observed {
@@ -219,11 +223,40 @@ func (h *history) put(key, value []byte, t int64) state.Written {
 	return state.Latest
 }
 
+// takesOld reports whether a version from before the history is put all the same, because its key
+// has no newer one. A delete that has left the history does not count, even if it is still stored.
+func (h *history) takesOld(key []byte, t int64) bool {
+	if !h.latest.env.TakesOldRows {
+		return false
+	}
+	_, from, had, there := h.newest(key)
+	return !there || from <= t || !had && from <= h.oldest()
+}
+
+// forgetDeleted removes what is left of a key whose delete has left the history. Otherwise an old
+// version would fare differently before and after prune has come to the key, and after a restore.
+func (h *history) forgetDeleted(key []byte) {
+	_, from, had, there := h.newest(key)
+	if had || there && from > h.oldest() {
+		return
+	}
+	if there {
+		h.unbury(key, from)
+	}
+	for h.due <= h.oldest() { // else prune has removed them
+		v, ok := h.under(key, math.MaxInt64)
+		if !ok {
+			return
+		}
+		h.dismiss(key, v.from, v.to)
+	}
+}
+
 // bury records a delete as the newest version of a key.
 func (h *history) bury(key []byte, t int64) {
 	isOld, due, resume := t <= h.oldest(), h.due, h.resume
 	if isOld && !h.restoring {
-		return // no earlier value can be put that the delete would end
+		return // the delete has left the history
 	}
 	h.a = graveName(h.a, key)
 	h.set(&h.past, h.a, []byte{}, t)

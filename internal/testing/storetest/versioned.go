@@ -14,7 +14,8 @@ import (
 // commits, aborts, checkpoints, crashes, lost disks, and changelogs of which a broker has kept the last record of each key.
 func Versioned(t *testing.T, open OpenBackend) {
 	checkWorlds(t, open, 120, func(base *world) kind {
-		w := &versionedWorld{world: base, now: newVersions(), committed: newVersions()}
+		takesOld := rapid.Bool().Draw(base.t, "takes old rows")
+		w := &versionedWorld{world: base, now: newVersions(takesOld), committed: newVersions(takesOld)}
 		w.history = rapid.SampledFrom([]int64{1, 10, 100}).Draw(w.t, "history")
 		w.handle = store.NewVersioned("rows", serde.String(), serde.Bytes(), store.FiniteKeys(100), time.Duration(w.history)*time.Millisecond)
 		return w

@@ -16,14 +16,15 @@ type version struct {
 type versions struct {
 	keys     map[string][]version
 	observed int64
+	takesOld bool // see state.Env.TakesOldRows
 }
 
-func newVersions() *versions {
-	return &versions{keys: make(map[string][]version), observed: math.MinInt64}
+func newVersions(takesOld bool) *versions {
+	return &versions{keys: make(map[string][]version), observed: math.MinInt64, takesOld: takesOld}
 }
 
 func (m *versions) clone() *versions {
-	c := &versions{keys: maps.Clone(m.keys), observed: m.observed}
+	c := &versions{keys: maps.Clone(m.keys), observed: m.observed, takesOld: m.takesOld}
 	for k, list := range c.keys {
 		c.keys[k] = slices.Clone(list)
 	}
@@ -40,10 +41,15 @@ func (m *versions) oldest(history int64) int64 {
 // put says whether the version was taken, and whether it is the newest of its key.
 func (m *versions) put(key string, value []byte, at, history int64) (taken, newest bool) {
 	m.observed = max(m.observed, at)
-	if at < m.oldest(history) {
-		return false, false
-	}
 	list := m.keys[key]
+	if oldest := m.oldest(history); at < oldest {
+		if n := len(list); n > 0 && list[n-1].value == nil && list[n-1].from <= oldest {
+			list = nil // the delete is forgotten
+		}
+		if n := len(list); !m.takesOld || n > 0 && list[n-1].from > at {
+			return false, false
+		}
+	}
 	i, found := slices.BinarySearchFunc(list, at, func(v version, at int64) int { return int(v.from - at) })
 	if found {
 		list[i].value = value

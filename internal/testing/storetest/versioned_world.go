@@ -44,7 +44,7 @@ func (w *versionedWorld) open(env state.Env) state.Live {
 
 func (w *versionedWorld) make(b state.Backend, budget *state.Budget) liveVersioned {
 	opened := state.Of(w.handle).Open(state.Env{
-		Slot: liveSlot, Backend: b, Budget: budget,
+		Slot: liveSlot, Backend: b, Budget: budget, TakesOldRows: w.now.takesOld,
 		Now: func() int64 { return 0 }, StreamTime: func() int64 { return 0 },
 		Drop: func(reason string) {
 			if reason != "expired" {
@@ -97,7 +97,8 @@ func (w *versionedWorld) key() string { return rapid.SampledFrom(versionedKeys).
 // time is one around what was observed: of few different ones, so that there are ties.
 func (w *versionedWorld) time() int64 {
 	base := max(w.now.observed, 2*w.history)
-	return max(0, base+rapid.Int64Range(-w.history-w.history/4-1, 3).Draw(w.t, "time"))
+	leap := rapid.SampledFrom([]int64{0, 0, 0, 0, -w.history, w.history}).Draw(w.t, "leap")
+	return max(0, base+leap+rapid.Int64Range(-w.history-w.history/4-1, 3).Draw(w.t, "time"))
 }
 
 func (w *versionedWorld) value() []byte {
