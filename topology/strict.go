@@ -78,7 +78,7 @@ import (
 //   - A producer's clock is ahead by less than MaxAhead.
 //   - A wrong date has already passed when its record is read, and kolk cannot recognize it: the
 //     Kafka timestamp is just as wrong, or none of the next hundred records has a plausible time.
-//   - A tombstone has no value for TimedBy to read, so kolk guesses its time. See Topic.TimedBy.
+//   - A tombstone has no value for TimedBy to read, so its time is an estimate. See Topic.TimedBy.
 //   - plan names the operator in a line that begins with "Order:". It cannot tell whether the
 //     function of a window depends on order. If it does, and follows an operator that holds records
 //     back, its results can differ too. So can any state behind a punctuator.

@@ -90,11 +90,10 @@ func (t *topicSpec) describe(name string, key, value any) bool {
 // NewStrict and InLogOrder.
 //
 // If the value is null and the serde is not serde.Optional, f is not called and the record keeps
-// its timestamp. To place such a tombstone among the records of a stream, kolk assumes that it took
-// as long to reach Kafka as the row before it. If that delay varies, or rows are backdated, a join
-// can miss a row that still existed or find one that was deleted. To avoid that, write a row that
-// has its own time and says "deleted". Or let the producer give all rows and tombstones the time of
-// their change as their Kafka timestamp.
+// its timestamp. Among the records of a stream, such a tombstone goes earlier by as long as the row
+// before it took to reach Kafka, if that was within the delay. Between two older rows, as in an
+// import, it goes just before the second. If the exact moment matters, write a row that has its own
+// time and says "deleted".
 //
 //go:noinline
 func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {

@@ -139,6 +139,7 @@ func TestLimitTombstoneOvertakesAnOrder(t *testing.T) {
 		} else {
 			rows.SendAt(at(12, 0), "ann", customer{IsDeleted: true, At: at(12, 0)})
 		}
+		rows.SendAt(at(12, 5), "cy", customer{City: "Linz", At: at(10, 0)})
 		d.CatchUp()
 		return d
 	}

@@ -145,9 +145,8 @@ var (
 	// A record has come out of order, and has met what a later event had done: the state, a timer or
 	// the TTL of its key, or a join. Either it was slower than the delay, or its topic is taken in
 	// Kafka's order. An import of old records gives the notice too. It names the setting that would
-	// have sorted the records, and ends five minutes after the last one. If kolk has only guessed the
-	// time of a tombstone, it has the severity `info` and fires no alert.
-	// Subject: `order of input orders/3`, `tombstones of input prices/3`
+	// have sorted the records, and ends five minutes after the last one.
+	// Subject: `order of input orders/3`
 	// See: alerts.md#kolkwrongresults
 	OutOfOrder = defineWrong("out-of-order", Warning)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.

@@ -135,6 +135,8 @@ type Input struct {
 	Linked bool
 	// DropsWrongDates is set if MaxAhead also goes by the Kafka timestamps: see order.Lookahead.
 	DropsWrongDates bool
+	// MaxDelay is that of Strict, in ms.
+	MaxDelay int64
 	// Deadlines are set only with ordering.
 	Deadlines []Deadline
 	InputOrder

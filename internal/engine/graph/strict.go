@@ -44,5 +44,6 @@ func (g *Graph) MakeStrict(s *Strict) {
 	}
 	for _, in := range g.Inputs() {
 		in.DropsWrongDates = in.HasOwnTime && !in.HasUpstream()
+		in.MaxDelay = s.MaxDelay.Milliseconds()
 	}
 }

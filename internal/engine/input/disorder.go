@@ -19,7 +19,6 @@ func noPlaces() takenPlaces { return takenPlaces{latest: order.Beginning} }
 // disorder counts the records of an input that came too late. It outlives a Rollback.
 type disorder struct {
 	behind     int64 // see OutOfOrder
-	guessed    int64 // see MostGuessed
 	overdue    Overdue
 	restoredTo int64 // see noteRestore; else 0
 }
@@ -29,9 +28,6 @@ type disorder struct {
 func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	taken, s := &qs.taken, q.headStamp()
 	qs.late.misses = qs.late.misses[:0]
-	if q.time.HasOtherClock && q.in.HasRows && !q.in.Repartition && s.Time >= 0 {
-		q.guessed = max(q.guessed, q.time.At-s.Time)
-	}
 	// The task that sorts such a source judges its order. But only this one can tell that a record of
 	// the future has got an early place.
 	if q.in.Disorder > 0 {
@@ -95,7 +91,3 @@ func (qs *Queues) ForgetDisorder(input int) {
 	q := &qs.all[input]
 	q.overdue = Overdue{Records: q.overdue.Records}
 }
-
-// MostGuessed returns by how many ms a tombstone of a joined table has gone before its Kafka
-// timestamp, at most: see tombstone.go of package order.
-func (qs *Queues) MostGuessed(input int) int64 { return qs.all[input].guessed }

@@ -29,7 +29,7 @@ type placing struct {
 	maxAhead  int64
 	// hasTurns is set if the records go through order.Source. Without ordering, that is only needed
 	// for tombstones.
-	hasTurns, weighsTombstones bool
+	hasTurns bool
 
 	// The rest is of the decoded head.
 
@@ -41,11 +41,11 @@ type placing struct {
 
 func newPlacing(c *Config, in *graph.Input) placing {
 	p := placing{rank: uint64(in.Rank) << 32, stamp: order.Unordered(), isOrdered: c.Plan.IsOneLog(),
-		maxAhead: c.MaxAhead, weighsTombstones: weighsTombstones(c, in)}
+		maxAhead: c.MaxAhead}
 	if in.IsMatch() {
 		p.rank |= uint64(meta.NameHash(in.Name))
 	}
-	p.hasTurns = !in.Repartition && (p.isOrdered || p.weighsTombstones)
+	p.hasTurns = !in.Repartition && (p.isOrdered || weighsTombstones(c, in))
 	return p
 }
 
@@ -84,7 +84,7 @@ func (q *queue) placeHead() {
 	if q.in.Disorder > 0 {
 		q.stamp.Time, q.stamp.Flags = q.source.Loosen(q.time.Of(r), q.headTurn, q.in.Disorder)
 	}
-	q.isInDoubt = q.weighsTombstones && q.headTurn.IsInDoubt()
+	q.isInDoubt = q.headTurn.IsInDoubt()
 	if q.isInDoubt {
 		q.goAt(r.Time)
 	}
@@ -103,7 +103,7 @@ func (q *queue) turnOf(r *Record, t EventTime) order.Turn {
 
 func (q *queue) rules(t EventTime) order.Rules {
 	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows, IsOrdered: q.isOrdered,
-		DropsWrongDates: q.in.DropsWrongDates, MaxAhead: q.maxAhead}
+		DropsWrongDates: q.in.DropsWrongDates, MaxAhead: q.maxAhead, MaxDelay: q.in.MaxDelay}
 }
 
 // HeadStamp returns the stamp of an input's head under ordering. It is valid until the head

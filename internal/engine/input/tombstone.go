@@ -1,36 +1,19 @@
 package input
 
 import (
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
-// A tombstone with order.Turn.IsInDoubt waits at its timestamp, until the head of another input
-// shows that it is part of an import. No record after its estimate goes before that: each is a
-// head first.
+// Without ordering, a tombstone with order.Turn.IsInDoubt waits at its timestamp, until the head of
+// another input shows that it is part of an import. No record after its estimate goes before that:
+// each is a head first.
 
 // weighsTombstones reports whether the tombstones of an input can go by the other inputs.
 func weighsTombstones(c *Config, in *graph.Input) bool {
-	if c.Plan.IsOneLog() {
-		return WeighsOrderedTombstones(c.Sub, in)
-	}
 	// The event time of a tombstone is today. In an import, it would fire all timers, and empty all
 	// stores with a TTL.
-	return isJoinedByOwnTime(c.Sub, in) && !c.Plan.MayMoveClocks(in)
-}
-
-// WeighsOrderedTombstones reports whether the tombstones of an input go by the other inputs of its
-// sub-topology, under ordering.
-func WeighsOrderedTombstones(sub *graph.Sub, in *graph.Input) bool {
-	// Tasks downstream have other inputs, and would get the rows behind the tombstone too late.
-	feedsTopic := slices.ContainsFunc(in.Outputs, func(i int) bool { return sub.Outputs[i].Repartition })
-	return isJoinedByOwnTime(sub, in) && !feedsTopic
-}
-
-func isJoinedByOwnTime(sub *graph.Sub, in *graph.Input) bool {
-	return in.HasOwnTime && in.HasRows && len(sub.Inputs) > 1
+	return in.HasOwnTime && in.HasRows && len(c.Sub.Inputs) > 1 && !c.Plan.MayMoveClocks(in)
 }
 
 // settleTombstones moves the heads that are part of an import to their estimates.
@@ -50,7 +33,7 @@ func (qs *Queues) isImported(input int) bool {
 		return false
 	}
 	for i := range qs.all {
-		if i != input && qs.hasHead(i) && turn.IsDueBefore(qs.earliestTurn(&qs.all[i])) {
+		if i != input && qs.hasHead(i) && turn.IsDueBefore(qs.all[i].earliestTurn()) {
 			return true
 		}
 	}
@@ -58,12 +41,9 @@ func (qs *Queues) isImported(input int) bool {
 }
 
 // earliestTurn returns the earliest time at which the head of a queue may go.
-func (qs *Queues) earliestTurn(q *queue) int64 {
-	switch {
-	case q.isInDoubt:
+func (q *queue) earliestTurn() int64 {
+	if q.isInDoubt {
 		return q.headTurn.Time
-	case qs.isOneLog:
-		return q.headStamp().Time
 	}
 	return q.goesAt
 }
@@ -74,7 +54,7 @@ func (qs *Queues) reachedByOthers(q *queue) int64 {
 	for i := range qs.all {
 		switch other := &qs.all[i]; {
 		case other == q:
-		case qs.isOneLog || other.hasTurns: // that leaves out the timestamps of tombstones
+		case other.hasTurns: // that leaves out the timestamps of tombstones
 			reached = max(reached, other.source.Time)
 		default:
 			reached = max(reached, other.partitionTime)

@@ -31,7 +31,7 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // date up to a minute ahead can do so if it is in a row of a joined table, in the first record of a
 // partition, or in several records in a row.
 //
-// Without ordering, only a tombstone looks ahead, for the next row: see tombstone.go.
+// A tombstone may look ahead for the next row, also without ordering: see tombstone.go.
 
 const (
 	// Tolerance is by how many ms an event time may be past the timestamp in a plausible record.
@@ -42,11 +42,12 @@ const (
 
 // Behind is what the records behind a record say about its turn. The zero value says nothing.
 type Behind struct {
-	witness    int64 // the event time of the record that decides
-	hasWitness bool
-	seen       uint8
-	isOpen     bool
-	isWrong    bool
+	witness     int64 // the event time of the record that decides
+	witnessSkew int64 // its Kafka timestamp, less that time
+	hasWitness  bool
+	seen        uint8
+	isOpen      bool
+	isWrong     bool
 	// followsPlausible is set if the record may be dropped, and the one before it was plausible.
 	followsPlausible bool
 }
@@ -78,13 +79,15 @@ type Lookahead struct {
 	of Times
 	// A timestamp is plausible only if it is after this one. A constant one means nothing.
 	writtenAfter int64
-	mayDrop      bool // it is dated far enough ahead for that
+	// A row before this time is behind its partition, so it says nothing about a tombstone.
+	oldestRow int64
+	mayDrop   bool // it is dated far enough ahead for that
 }
 
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
 func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
 	mayDrop := rules.isFarAhead(r) && !s.meansNothing(r) && !s.isStampedEarly(r, rules)
-	mayHideRows := !rules.IsOrdered && r.HasOtherClock && s.isInDoubt(r, rules)
+	mayHideRows := r.HasOtherClock && s.needsNextRow(r, rules)
 	mayBeWrong := rules.IsOrdered && !rules.HasRows && r.Offset >= s.LoadEnd && s.isSuspect(r, rules)
 	if !mayHideRows && !mayBeWrong && !mayDrop {
 		return Lookahead{}
@@ -93,6 +96,9 @@ func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
 	l.followsPlausible = mayDrop && s.isPlausibleBefore(r)
 	if s.Time >= 0 {
 		l.writtenAfter = min(r.Timestamp, s.written())
+	}
+	if mayHideRows && rules.IsOrdered && s.hasTaken() {
+		l.oldestRow = s.written() - s.Skew - rules.MaxDelay
 	}
 	return l
 }
@@ -134,8 +140,12 @@ func (l *Lookahead) See(next Times) {
 	l.seen++
 	hasTime := next.At >= 0 && !next.HasOtherClock
 	isPlausible := next.Timestamp > l.writtenAfter && next.At <= span.Add(next.Timestamp, Tolerance)
-	if hasTime && (isPlausible || l.of.HasOtherClock) {
-		l.witness, l.hasWitness = next.At, true
+	decides := isPlausible
+	if l.of.HasOtherClock {
+		decides = next.At >= l.oldestRow
+	}
+	if hasTime && decides {
+		l.witness, l.witnessSkew, l.hasWitness = next.At, next.Timestamp-next.At, true
 		isEarlier := next.At < l.of.At-Tolerance
 		l.isWrong = l.mayDrop && (isEarlier || l.followsPlausible)
 	}

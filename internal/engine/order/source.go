@@ -34,6 +34,7 @@ type Rules struct {
 	// DropsWrongDates is that of graph.Input. It needs MaxAhead, in ms.
 	DropsWrongDates bool
 	MaxAhead        int64
+	MaxDelay        int64 // see graph.Input
 }
 
 // isPastWall reports whether a time is more than some ms past the wall clock.

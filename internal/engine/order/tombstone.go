@@ -1,46 +1,40 @@
 package order
 
-// A tombstone under TimedBy has only its Kafka timestamp. In an import that is far too late, and
-// the rows behind it would wait for the whole stream. The timestamp less Source.Skew is an estimate
-// for that case. But if the row before it was only backdated, the estimate is far too early.
+// A tombstone under TimedBy has only its Kafka timestamp. Under ordering it goes there, less the
+// delay of the newest row before it, if that row has kept to the declared delay.
 //
-// The partition looks the same in both cases, so the other inputs of the task decide. A tombstone
-// goes at the estimate if they are in the past too, and at its timestamp otherwise:
+// Otherwise that row was backdated, or is part of an import. In an import the timestamp is far too
+// late, and the rows behind the tombstone would wait for the whole stream. So the tombstone goes at
+// its timestamp, unless the next row is earlier. It then goes before that row, by the shorter delay
+// of its two neighbours, which is exact for a producer that is steadily behind:
 //
-//	row of May 1, written June 1, 9:00; tombstone at 9:05; estimate: May 1, 0:05
-//	the next order is of May 1           the tombstone goes first
-//	the next order is of June 1, 9:02    the order goes first
+//	row of May 1, written June 1, 9:00; tombstone at 9:05
+//	the next row is of May 2             the tombstone goes just before it
+//	the next row is of April             that says nothing, so the row after it decides
+//	the next row is of June 1, 9:10      the tombstone goes at 9:05, as if no row follows
 //
-// Some input fits both readings. A record can then miss a row that was deleted later, or find one
-// that was deleted before:
-//
-//   - If an import writes its rows faster than they happened, the tombstone goes right after the
-//     row before it.
-//   - With ordering, if the delay of the table's producer varies, also live, the tombstone is off
-//     by the difference between its delay and that of the newest row before it.
-//   - With ordering, it goes too early, by the age of a backdated newest row, in these cases: the
-//     stream's backlog reaches back before that row was written, as after a reset; the row is
-//     backdated by longestDelay or less; the tombstone follows it by over half its age; the table
-//     is Repartitioned or sorted, or feeds a repartition topic.
-//   - With ordering, it goes too late, at its timestamp, if the table's producer is steadily over
-//     longestDelay behind, and the stream's next record is newer than the writing of the row.
-//   - Without ordering, it goes too early if a backdated row follows it and the backlog reaches
-//     back that far: it then goes before that row.
-//   - Without ordering, it goes at its timestamp, after all history, if no row follows within 100
-//     records of an import. So do the rows after it. The same holds if the table's sub-topology has
-//     a processor, a window, a TTL or a versioned table, or if the table feeds one downstream.
+// Without ordering, a tombstone goes at its timestamp, unless it hides an old row and the other
+// inputs of its task are in the past too. It goes at its timestamp, after all history, if no row
+// follows within 100 records, or if a clock of the topology may go by its time.
 
-// longestDelay is the skew in ms up to which ordering keeps the estimate. That is exact for a
-// producer with a steady delay, which the other inputs cannot tell from a backdated row.
-const longestDelay = 12 * 60 * 60 * 1000
+// leastDelay is the skew in ms that is a producer's delay even if none is declared.
+const leastDelay = 500
 
-// isInDoubt reports whether the turn of a tombstone is for the other inputs to decide. A short skew
-// is the delay of a producer. So is one that is not much longer than the gap between the records.
-func (s *Source) isInDoubt(r Times, rules Rules) bool {
-	gap := r.Timestamp - s.written()
-	isDelay := s.Skew <= ClockSkew || rules.IsOrdered && s.Skew <= longestDelay
-	isBackdated := !isDelay && gap <= s.Skew/2
-	return isBackdated && !s.hasTrueTime(r) && r.Offset >= s.LoadEnd && !rules.isPastWall(r.At, ClockSkew)
+// isPunctual reports whether Skew is the delay of the partition's producer.
+func (s *Source) isPunctual(rules Rules) bool {
+	return s.hasTaken() && s.Skew <= max(rules.MaxDelay, leastDelay)
+}
+
+// needsNextRow reports whether the turn of a tombstone depends on the rows behind it.
+func (s *Source) needsNextRow(r Times, rules Rules) bool {
+	if s.hasTrueTime(r) || r.Offset < s.LoadEnd {
+		return false
+	}
+	if rules.IsOrdered {
+		return !s.isPunctual(rules)
+	}
+	isBackdated := s.Skew > ClockSkew && r.Timestamp-s.written() <= s.Skew/2
+	return isBackdated && !rules.isPastWall(r.At, ClockSkew)
 }
 
 // hasTrueTime reports whether an import has given a tombstone the time of the delete: its timestamp
@@ -49,26 +43,29 @@ func (s *Source) hasTrueTime(r Times) bool { return r.Timestamp < s.written()-Cl
 
 // nextTombstone is Next for a record with HasOtherClock.
 func (s *Source) nextTombstone(r Times, behind Behind, rules Rules) Turn {
-	at := max(r.Timestamp-s.Skew, 0)
-	if s.hasTrueTime(r) {
+	at, pastEnd := max(r.Timestamp-s.Skew, 0), int64(0)
+	// A run of tombstones can be too long to see the next row. In an import it follows a row at once.
+	isRunInImport := !behind.hasWitness && behind.seen == mostBehind && r.Timestamp <= s.written()+ClockSkew
+	switch {
+	case s.hasTrueTime(r):
+		at = r.Timestamp
+	case !rules.IsOrdered:
+		if behind.hasWitness && behind.witness < s.written() {
+			at, pastEnd = min(at, behind.witness), s.written()
+		}
+	case behind.hasWitness && behind.witness < r.Timestamp:
+		at = min(max(at, r.Timestamp-behind.witnessSkew), behind.witness)
+	case s.needsNextRow(r, rules) && !isRunInImport:
 		at = r.Timestamp
 	}
 	if rules.isPastWall(at, ClockSkew) {
 		at = 0
 	}
-	// Without ordering, the estimate is only for a tombstone that would hide an old row.
-	hidesRow := behind.hasWitness && behind.witness < s.written()
-	if hidesRow {
-		at = min(at, behind.witness)
-	}
-	turn := Turn{Time: s.TimeOf(r.Offset, at), Flags: OtherClock}
-	if s.isInDoubt(r, rules) && (rules.IsOrdered || hidesRow) {
-		turn.pastEnd = s.written()
-	}
-	return turn
+	return Turn{Time: s.TimeOf(r.Offset, at), Flags: OtherClock, pastEnd: pastEnd}
 }
 
 // IsInDoubt reports whether the record is a tombstone that goes either at Time or at its timestamp.
+// Under ordering, none does.
 func (t *Turn) IsInDoubt() bool { return t.pastEnd > 0 }
 
 // IsLeftBehind reports whether a task is in the present of a tombstone in doubt, if its other

@@ -39,19 +39,15 @@ func (t *Task) outOfOrderNotices() (all []notice.Notice) {
 		if hasExpired {
 			t.Inputs().ForgetDisorder(i)
 		}
-		all = append(all, t.describeOverdue(i), t.describeGuess(i))
+		all = append(all, t.describeOverdue(i))
 	}
 	return slices.DeleteFunc(all, func(n notice.Notice) bool { return n.Problem == "" })
 }
 
-// inputNotice returns a notice about one aspect of an input, without a problem.
-func (t *Task) inputNotice(aspect string, i int) notice.Notice {
-	return notice.Notice{Kind: notice.OutOfOrder, Task: t.id(), Subject: aspect + " of input " + t.partitionName(i)}
-}
-
 // describeOverdue has a problem if a record of an input has missed a deadline.
 func (t *Task) describeOverdue(i int) notice.Notice {
-	n, x, env := t.inputNotice("order", i), t.Inputs().Overdue(i), t.worker.env
+	n := notice.Notice{Kind: notice.OutOfOrder, Task: t.id(), Subject: "order of input " + t.partitionName(i)}
+	x, env := t.Inputs().Overdue(i), t.worker.env
 	if x.Deadline == nil {
 		return n
 	}
@@ -136,21 +132,6 @@ func howToSort(in *graph.Input, d *graph.Deadline, lag, delay time.Duration) str
 		step += ", and " + longerDelay
 	}
 	return step
-}
-
-// describeGuess has a problem if a tombstone has gone long before its Kafka timestamp. That is
-// right for every import, so it fires no alert.
-func (t *Task) describeGuess(i int) notice.Notice {
-	n := t.inputNotice("tombstones", i)
-	early := time.Duration(t.Inputs().MostGuessed(i)) * time.Millisecond
-	if early <= time.Minute {
-		return n
-	}
-	n.IsSlight = true
-	n.Problem = fmt.Sprintf("a tombstone has no event time, so kolk has guessed it from the row before: up to %v before "+
-		"its Kafka timestamp; if that is too early, records of that period have found no row", early.Truncate(time.Second))
-	n.Remedy = "in place of a tombstone, write a row that has its own time and says that it is deleted"
-	return n
 }
 
 // roundUp returns the next whole second after some ms.

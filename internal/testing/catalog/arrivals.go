@@ -156,10 +156,7 @@ func (w *arrivalWriter) writePartition(n *node, p int, by producer, density floa
 	}
 	mayDelete := n.uses("TimedBy") && n.isOnlyLookedUp()
 	times, arrival, hotKey := w.drawTimes(density), int64(liveEpoch), n.hotKey(p)
-	// Nothing tells the task that copies a Repartitioned or sorted table whether such a row is of an
-	// import. The comment of TimedBy has this limit.
-	mayBeSorted := w.MaxDelay > 0 && !n.uses(inLogOrder)
-	isBackdated := mayDelete && !n.has(viaTopic) && !mayBeSorted && w.IntN(2) == 0
+	isBackdated := mayDelete && w.IntN(2) == 0
 	if isBackdated { // events find the row for a while, and then comes its delete
 		w.put(w.burstAt(liveEpoch), n, p, hotKey, backdatedTo)
 		times = times[len(times)/3:]
@@ -296,12 +293,4 @@ func (c *Case) ComparesLookUp(o Observed) bool {
 		return false
 	}
 	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.has(looksUp) && j.likeness(n, ref) != unlike })
-}
-
-// hasBackdatedRow reports whether a table must feed no repartition topic. Its next tombstone would
-// then count as one of an import: see internal/engine/order/tombstone.go.
-func (c *Case) hasBackdatedRow(n *node) bool {
-	isBackdated := func(r Record) bool { return r.Topic == n.input() && r.Time == backdatedTo }
-	return c.hasArrivals && n.isSource() &&
-		slices.ContainsFunc(c.Bursts, func(b Burst) bool { return slices.ContainsFunc(b.Records, isBackdated) })
 }

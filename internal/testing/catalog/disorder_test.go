@@ -82,23 +82,18 @@ func TestMostExactCasesHaveRecordsThatOvertakeOthersOfTheirKey(t *testing.T) {
 	}
 }
 
-// A sorted table cannot tell a backdated row from an import, so its next delete would go too early.
-func TestOnlyTablesThatAreNotSortedHaveBackdatedRows(t *testing.T) {
-	inOrder := 0
+func TestSortedTablesHaveBackdatedRows(t *testing.T) {
+	sorted := 0
 	for seed := range uint64(200) {
 		c := DrawArriving(seed, Hazards{Delays: true, TimedDeletes: true})
-		for _, n := range c.nodes {
-			switch {
-			case c.MaxDelay == 0 || !c.hasBackdatedRow(n):
-			case n.uses(inLogOrder):
-				inOrder++
-			default:
-				t.Errorf("seed %d: %v has a backdated row", seed, n)
+		c.eachRecord(func(n *node, _ int, r Record) {
+			if r.Time == backdatedTo && c.MaxDelay > 0 && !n.uses(inLogOrder) {
+				sorted++
 			}
-		}
+		})
 	}
-	if inOrder == 0 {
-		t.Error("no table in log order has a backdated row")
+	if sorted == 0 {
+		t.Error("no sorted table has a backdated row")
 	}
 }
 

@@ -81,7 +81,7 @@ func (c *Case) admits(n *node, kind ExtraKind) bool {
 	case Operator:
 		return n.out == aStream || n.out == aTable
 	case CountRows:
-		return n.out == aTable && !c.comparesFilteredDeletes(n) && !c.hasBackdatedRow(n)
+		return n.out == aTable && !c.comparesFilteredDeletes(n)
 	case CountEvents:
 		return n.out == aStream
 	}

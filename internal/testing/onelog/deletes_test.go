@@ -68,7 +68,9 @@ func (w *world) playSteps(script string, declare job) (want []string) {
 // playScript compares the results of all steps at the end.
 func (w *world) playScript(script string, declare job) {
 	w.T.Helper()
-	w.expect(w.playSteps(script, declare)...)
+	want := w.playSteps(script, declare)
+	w.Wait(3 * usualIdle)
+	w.expect(want...)
 }
 
 func TestDeleteKeepsItsPlace(t *testing.T) {
@@ -77,21 +79,31 @@ func TestDeleteKeepsItsPlace(t *testing.T) {
 		"plain":   direct,
 		"ordered": ordered(direct),
 		"rekeyed": ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) }),
+		"sorted":  strict(direct),
+		"copied": strict(func(b *topology.Builder) {
+			priceOrNone(b.Stream(in), b.Table("prices", rows.Repartitioned(), few))
+		}),
 	}
+	const strictModes = "ordered rekeyed sorted copied"
+	manyDeletes := strings.Repeat("-jam ", 120)
 	for _, c := range []struct{ name, modes, script string }{
-		{"in a downtime", "plain ordered rekeyed", "tea=1@-900 start stop ?1 ?1 -tea ?none start"},
-		{"in a downtime with backdated rows", "plain rekeyed",
+		{"in a downtime", "plain " + strictModes, "tea=1@-900 start stop ?1 ?1 -tea ?none start"},
+		{"in a downtime with backdated rows", "plain",
 			"tea=1@-900 start ?1 stop ?1 jam=1@-800 ?1 -tea ?none jam=2@-700 start"},
-		{"after one backdated row", "rekeyed", "tea=1 ?1 jam=1@-900 ?1 -tea ?none start"},
-		{"of a producer with a steady delay", "ordered rekeyed", "tea=1@-5 ?none -tea start"},
-		{"of a producer that is hours behind", "ordered", "tea=1@-600 ?none -tea start"},
-		{"in an import", "plain ordered rekeyed",
-			"tea=1@-90 -jam tea=2@-70 -tea tea=3@-50 ?1@-80 ?none@-60 ?3@-40 start"},
+		{"before a row that is older than the table", strictModes, "tea=1@-60 ?1 -tea ?none jam=1@-900 start"},
+		{"before a punctual row", strictModes, "tea=1@-900 ?1 ?1 -tea ?none tea=2 ?2 start"},
+		{"after one backdated row", strictModes, "tea=1 ?1 jam=1@-900 ?1 -tea ?none start"},
+		{"after one slow row", strictModes, "tea=1@-180 jam=1@-120 ?1@-100 ?1 -tea ?none start"},
+		{"among many after a backdated row", "sorted",
+			"tea=1@-900 " + strings.Repeat("?1 ", 70) + "-tea " + manyDeletes + "?none start"},
+		{"in an import", "plain", "tea=1@-90 -jam tea=2@-70 -tea tea=3@-50 ?1@-80 ?none@-60 ?3@-40 start"},
+		{"in an import", strictModes, "tea=1@-90 -jam tea=2@-70 -tea jam=3@-50 ?1@-80 ?2@-60 ?none@-40 start"},
+		{"at the start of an import", strictModes, "-jam tea=1@-90 ?1@-80 start"},
+		{"among many in an import", "sorted", "tea=1@-90 " + manyDeletes + "tea=2@-70 ?1@-80 ?2@-60 start"},
 		{"in an import after a restart", "plain",
 			"tea=1@-90 start stop -jam tea=2@-70 ?1@-80 ?2@-60 start"},
-		{"at the end of an import", "ordered rekeyed", "tea=1@-90 ?1@-90 -tea ?none@-90 start"},
-		{"after an import", "plain", "tea=1@-90 ?1@-80 ?1@-70 -tea ?none start"},
-		{"in an import that gives it its time", "plain rekeyed",
+		{"after an import", "plain " + strictModes, "tea=1@-90 ?1@-80 ?1@-70 -tea ?none start"},
+		{"in an import that gives it its time", "plain rekeyed sorted",
 			"tea=1@-90 -tea@-70 tea=2@-50 ?1@-80 ?none@-60 ?2@-40 start"},
 	} {
 		for mode := range strings.FieldsSeq(c.modes) {
@@ -102,6 +114,20 @@ func TestDeleteKeepsItsPlace(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Each record of the table takes 8 s to reach Kafka, which is within the delay.
+func TestDeleteOfAPunctualProducerGoesBackByItsDelay(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(rows, event{ID: "tea", N: 1, At: w.at(-8 * second)})
+		w.Wait(5 * second)
+		declare := strictWithin(10*second, func(b *topology.Builder) { priceOrNone(b.Stream(in), table(b)) })
+		want := w.playSteps("?1 ?1 ?none", declare)
+		w.Wait(6*second + second/2)
+		w.playSteps("-tea start", declare)
+		w.Wait(20 * second)
+		w.expect(want...)
+	})
 }
 
 func TestDeleteInAnImportFiresNoTimeOut(t *testing.T) {
@@ -124,7 +150,7 @@ func TestReplayGivesDeletesThePlacesOfTheApplication(t *testing.T) {
 	declare := ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) })
 	for name, script := range map[string]string{
 		"downtime": "tea=1@-900 ?1 ?1 -tea ?none start",
-		"import":   "tea=1@-90 -jam tea=2@-70 -tea tea=3@-50 -tea ?1@-80 ?none@-60 ?none@-40 start",
+		"import":   "tea=1@-90 -jam tea=2@-70 -tea jam=3@-50 ?1@-80 ?2@-60 ?none@-40 start",
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
@@ -144,7 +170,7 @@ func TestCommandsStopAtThePlaceOfADelete(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ before, command string }{
 		"catch-up":                 {"tea=1@-900 start ?1 stop ?1 ?1 -tea ?none", "savepoint catch-up --execute"},
-		"nightly run in an import": {"tea=1@-900 ?1@-900 -tea ?none@-800", nightly + " --max-idle 1m"},
+		"nightly run in an import": {"tea=1@-900 ?1@-900 -tea jam=1@-850 ?none@-800", nightly + " --max-idle 1m"},
 		"nightly run":              {"tea=1@-900 start ?1 stop ?1 ?1 -tea ?none", nightly + " --max-idle 1m"},
 	} {
 		for mode, declare := range modes {
@@ -168,23 +194,7 @@ func TestCatchUpTakesADeleteOfAnImportBeforeRecordsInFlight(t *testing.T) {
 		r := w.start(kolk.Config{MaxIdle: hour}, declare)
 		w.Wait(2 * second)
 		w.OK(r.Stop())
-		w.playSteps("-tea tea=2@-700", declare)
-		w.verb(0, declare, "savepoint catch-up --execute")
-		w.expect(want...)
-	})
-}
-
-// The same with several tasks and topics: records further upstream may go to any task.
-func TestCatchUpTakesADeleteOfAnImportBeforeRecordsInAnyPartition(t *testing.T) {
-	declare := ordered(func(b *topology.Builder) {
-		priceOrNone(b.Stream(in).SelectKey(byID).Repartition("by-id").SelectKey(byRef).Repartition("by-ref"), table(b))
-	})
-	inWorld(t, 4, func(w *world) {
-		want := w.playSteps("tea=1@-900 ?none@-800 ?2@-600", declare)
-		r := w.start(kolk.Config{MaxIdle: hour}, declare)
-		w.Wait(2 * second)
-		w.OK(r.Stop())
-		w.playSteps("-tea tea=2@-700", declare)
+		w.playSteps("-tea jam=1@-850 tea=2@-700", declare)
 		w.verb(0, declare, "savepoint catch-up --execute")
 		w.expect(want...)
 	})
@@ -199,21 +209,6 @@ func TestCatchUpLeavesALiveDeleteBehindRecordsInFlight(t *testing.T) {
 		w.Wait(2 * second)
 		w.OK(r.Stop())
 		want = append(want, w.playSteps("?1 -tea ?none", declare)...)
-		w.verb(0, declare, "savepoint catch-up --execute")
-		w.playSteps("start", declare)
-		w.expect(want...)
-	})
-}
-
-// A slow table is in the past of the tombstone, but the orders have left that behind.
-func TestCatchUpPlacesADeleteByTheNewestInput(t *testing.T) {
-	declare := ordered(func(b *topology.Builder) {
-		priceOrNone(b.Stream(in).LeftJoinTable(b.Table("slow", other, few), withRow), table(b))
-	})
-	inWorld(t, 1, func(w *world) {
-		want := w.playSteps("tea=1@-900 start ?1 stop ?1", declare)
-		w.send(other, event{ID: "jam", At: w.at(-hour)})
-		want = append(want, w.playSteps("-tea ?none", declare)...)
 		w.verb(0, declare, "savepoint catch-up --execute")
 		w.playSteps("start", declare)
 		w.expect(want...)

@@ -290,24 +290,6 @@ func (w *world) outOfOrder() (counts []int64) {
 	return counts
 }
 
-// The row of bo is two hours old when it is written, so the delete of ann goes two hours too early.
-func TestGuessedTombstoneGetsAnInfo(t *testing.T) {
-	declare := func(b *topology.Builder) {
-		numbers(b.Stream(in).LeftJoinTable(b.Table("customers", rows.Repartitioned(), few), withRow))
-	}
-	for _, declare := range []job{strict(declare), ordered(declare)} {
-		inWorld(t, 1, func(w *world) {
-			w.produce(written(rows, event{ID: "ann", At: w.at(-3 * hour)}, w.at(-3*hour)))
-			w.send(rows, event{ID: "bo", At: w.at(-2 * hour)})
-			w.until(5 * minute)
-			w.produce(tombstone(rows, "ann"))
-			w.start(kolk.Config{}, declare)
-			w.Wait(5 * second)
-			w.expectInfo("tombstones of input rows/0", "up to 2h0m0s before", "a row that has its own time")
-		})
-	}
-}
-
 // A backlog that is in order, with a record every 45 minutes in one partition.
 func TestSortedBacklogIsNotCalledOutOfOrderAfterTwoTopics(t *testing.T) {
 	inWorld(t, 2, func(w *world) {

@@ -47,10 +47,6 @@ func (j *job) cutEnds(ctx context.Context) error {
 		r.End = j.ends[r.Topic][r.Partition]
 		unread = append(unread, unreadIn(r, j.source(r.Topic), committed.At(r.Topic, r.Partition).Committed))
 	}
-	unread, err = reader.WithOtherInputs(ctx, unread)
-	if err != nil {
-		return err
-	}
 	arrived := j.endedAt.Add(-j.maxIdle).UnixMilli()
 	j.until = &arrived
 	for _, u := range unread {

@@ -81,10 +81,6 @@ func latestSorted(g *graph.Graph, m *savepoint.Manifest) int64 {
 
 // levelGroup takes the sources to a common place, which is no earlier than latest, and returns it.
 func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread, latest int64) (int64, error) {
-	group, err := r.WithOtherInputs(ctx, group)
-	if err != nil {
-		return 0, err
-	}
 	for _, u := range group {
 		// The new partitions of a sorted source may have earlier records than its backlog. So that waits
 		// in the topic that sorts it, and the restore moves it.

@@ -22,8 +22,6 @@ type Unread struct {
 	changelog.Range
 	Input *graph.Input
 	Marks meta.Marks // of the offset
-
-	others *otherInputs // nil unless its tombstones go by them: see Reader.WithOtherInputs
 }
 
 // Reader reads the sources of an application.
@@ -37,15 +35,14 @@ type Reader struct {
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
-// false. It leaves out those that have no event time. Without WithOtherInputs, a tombstone gets the
-// earliest place that it can have. If Build sorts the source, a place is that of the partition, and
-// the record may go earlier by graph.InputOrder.Disorder.
+// false. It leaves out those that have no event time. If Build sorts the source, a place is that of
+// the partition, and the record may go earlier by graph.InputOrder.Disorder.
 func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int64) bool) error {
 	if u.From >= u.End {
 		return nil
 	}
 	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, maxIdle: r.MaxIdle,
-		others: u.others, heldUntil: order.Beginning, visit: visit}
+		visit: visit}
 	s.rules.MaxAhead = r.MaxAhead
 	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
@@ -74,8 +71,6 @@ type scan struct {
 	rules     order.Rules
 	fillsTime bool
 	maxIdle   int64
-	others    *otherInputs
-	heldUntil int64         // the time of the last tombstone that goes at its timestamp
 	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
 	visit     func(offset, place int64) bool
 	isStopped bool
@@ -100,10 +95,7 @@ func (s *scan) place(isAtEnd bool) {
 		}
 		turn := s.source.Next(times, look.Behind, s.rules)
 		s.source.Take(turn)
-		if turn.IsInDoubt() && s.others != nil && s.others.areLive(&turn) {
-			s.heldUntil = max(s.heldUntil, times.Timestamp) // the rows behind it wait too
-		}
-		s.isStopped = !s.visit(times.Offset, max(turn.Time, s.heldUntil))
+		s.isStopped = !s.visit(times.Offset, turn.Time)
 	}
 }
 
@@ -118,7 +110,7 @@ func (s *scan) filled(times order.Times) order.Times {
 // Rules returns those by which a task would place a record now.
 func Rules(in *graph.Input) order.Rules {
 	return order.Rules{Wall: time.Now().UnixMilli(), HasRows: in.HasRows, IsOrdered: true,
-		DropsWrongDates: in.DropsWrongDates}
+		DropsWrongDates: in.DropsWrongDates, MaxDelay: in.MaxDelay}
 }
 
 // These stand for the event time of a record that has none. FillTime replaces only noTime.
