@@ -159,10 +159,10 @@ func nowhere(*node) bool { return false }
 // dependents returns the nodes within the reach of a source whose results depend on its order.
 func (x *orderNeeds) dependents(src *node, stops func(*node) bool) []*node {
 	reached := x.reach(stops, src)
-	// Only the last value of an aggregation is the same in any order. State that gets each of its
-	// updates as an event sees more: the first visit of a user may fall into another hour.
-	aggregations := those(reached, (*node).isAggregation)
-	streams := those(x.reach(stops, aggregations...), func(n *node) bool {
+	// Only the last row of an aggregation or of a join of tables is the same in any order. State that
+	// gets each update as an event sees more: the first visit of a user may fall into another hour.
+	combiners := those(reached, (*node).combinesRecords)
+	streams := those(x.reach(stops, combiners...), func(n *node) bool {
 		return n.run.Sends == graph.EachUpdate && !n.run.GroupsRows
 	})
 	behindUpdates := x.reach(stops, streams...)
@@ -175,8 +175,10 @@ func those(all []*node, is func(*node) bool) []*node {
 	return slices.DeleteFunc(slices.Clone(all), func(n *node) bool { return !is(n) })
 }
 
-func (n *node) isAggregation() bool {
-	others := []*op{opDistinct, opTop, opRowReduce, opRowAggregate, opExtreme, opTableDistinct, opTableTop}
+// combinesRecords reports whether n makes one row of several records.
+func (n *node) combinesRecords() bool {
+	others := []*op{opDistinct, opTop, opRowReduce, opRowAggregate, opExtreme, opTableDistinct, opTableTop,
+		opTableJoinThis, opTableJoinOther}
 	return n.folds || n.run.Commutes || slices.Contains(others, n.op)
 }
 

@@ -51,6 +51,9 @@ func TestWhatBuildSorts(t *testing.T) {
 	groupedRows := func(b *builder) topology.GroupedTable[string, int] {
 		return b.Table("t", rows, few).GroupBy(func(string, amount) (string, int) { return "all", 1 })
 	}
+	joinedRows := func(b *builder) topology.Table[string, amount] {
+		return b.Table("left", in, few).Join(b.Table("right", rows, few), func(x, _ amount) amount { return x })
+	}
 	score := func(n int) int { return n }
 	for _, c := range []struct {
 		name    string
@@ -109,6 +112,9 @@ func TestWhatBuildSorts(t *testing.T) {
 			add, remove := func(x, y int) int { return x + y }, func(x, y int) int { return x - y }
 			groupedRows(b).Reduce("n", few, add, remove).Stream().GroupByKey().Count("updates", few)
 		}, "rows by rows-sorted (InLogOrder)"},
+		{"join of tables", func(b *builder) { joinedRows(b).Stored("j") }, ""},
+		{"Count of a join's updates", func(b *builder) { joinedRows(b).Stream().GroupByKey().Count("updates", few) },
+			"in by in-sorted (InLogOrder); rows by rows-sorted (InLogOrder)"},
 		{"table with a TTL", func(b *builder) { b.Table("t", rows, ttl) }, "rows by rows-sorted (InLogOrder)"},
 		{"JoinTable", func(b *builder) { b.Stream(in).JoinTable(b.Table("t", rows, few), withRow) },
 			byTopic + "; rows by rows-sorted (InLogOrder)"},
