@@ -28,6 +28,16 @@ func (s *Counters) NoteWrong(kind notice.Kind, now int64) {
 	s.wrong, s.hasUncommitted = all, true
 }
 
+// HasUnexpected reports whether the open transaction has a drop that fires the alert.
+func (s *Counters) HasUnexpected() bool {
+	for _, c := range s.counters {
+		if c.open.Records > 0 && !c.isHarmless && c.node.decl != nil && c.node.decl.IsUnexpected(c.reason) {
+			return true
+		}
+	}
+	return false
+}
+
 // lostSoFar returns the committed totals, with the losses of the open transaction.
 func (s *Counters) lostSoFar() map[string]meta.Lost {
 	var all map[string]meta.Lost

@@ -103,7 +103,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	if w.dropDamaged() { // user code may have recovered the panic of a store
 		return false
 	}
-	w.reportInPause()
+	w.reportBeforeCommit()
 	if !w.hasWork() && w.driver.Err() == nil {
 		if w.failures == 0 || len(w.tasks) == 0 { // else the records of the failed commit are still to come
 			w.resetFailures()

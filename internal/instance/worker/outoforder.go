@@ -44,6 +44,13 @@ func (t *Task) outOfOrderNotices() (all []notice.Notice) {
 	return slices.DeleteFunc(all, func(n notice.Notice) bool { return n.Problem == "" })
 }
 
+// hasNewDisorder reports whether a record has missed a deadline since the last report.
+func (t *Task) hasNewDisorder() bool {
+	return t.lastDisorder != nil && slices.ContainsFunc(t.inputs, func(i int) bool {
+		return t.Inputs().Overdue(i).Records > t.lastDisorder[i].count
+	})
+}
+
 // describeOverdue has a problem if a record of an input has missed a deadline.
 func (t *Task) describeOverdue(i int) notice.Notice {
 	n := notice.Notice{Kind: notice.OutOfOrder, Task: t.id(), Subject: "order of input " + t.partitionName(i)}

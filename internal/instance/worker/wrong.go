@@ -20,24 +20,33 @@ func (w *Worker) reportTask(t *Task) {
 	for _, n := range w.env.Observer.Task(t.report()) {
 		// If an inherited notice were passed on, it would never end for a task that often moves.
 		isInherited := n.Subject == report.FormerNotice(t.id(), n.Kind, 0).Subject
-		isNoted := time.Since(time.UnixMilli(t.Drops().Wrong()[n.Kind])) < wrongEvery
-		if !isInherited && !isNoted {
+		if !isInherited && !t.hasNoted(n.Kind) {
 			t.Drops().NoteWrong(n.Kind, time.Now().UnixMilli())
 		}
 	}
 }
 
-// reportInPause is called before a commit. In a pause, which includes a batch job, that may be the
-// last one of a task, and the next report would come too late for the offsets.
-func (w *Worker) reportInPause() {
-	if len(w.pausing.order.Pauses) == 0 {
-		return
-	}
+// reportBeforeCommit reports the tasks whose next report may come too late for their offsets. If the
+// process died after the commit of a wrong result, no owner would ever fire the alert. In a pause,
+// which includes a batch job, each commit may be the last one.
+func (w *Worker) reportBeforeCommit() {
+	isPaused := len(w.pausing.order.Pauses) > 0
 	for _, t := range w.tasks {
-		if t.HasUncommitted() {
+		if t.HasUncommitted() && (isPaused || t.hasUnnotedWrongResult()) {
 			w.reportTask(t)
 		}
 	}
+}
+
+// hasUnnotedWrongResult reports whether a record of the open transaction fires an alert that the
+// offsets do not have yet.
+func (t *Task) hasUnnotedWrongResult() bool {
+	return t.Drops().HasUnexpected() && !t.hasNoted(notice.Dropped) ||
+		t.hasNewDisorder() && !t.hasNoted(notice.OutOfOrder)
+}
+
+func (t *Task) hasNoted(kind notice.Kind) bool {
+	return time.Since(time.UnixMilli(t.Drops().Wrong()[kind])) < wrongEvery
 }
 
 // inheritedNotices returns the notices for the wrong results that former owners have seen lately.

@@ -9,9 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/commandtest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -155,6 +158,30 @@ func TestWrongResultsOutlastDeploysAndStillEnd(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Reports are rarer than commits, and the process can die at the end of any transaction.
+func TestWrongResultIsInTheOffsetsThatPassItsRecord(t *testing.T) {
+	inShop(t, hourly(), func(s *shop) {
+		s.sendLate(0)
+		c := s.Config("shop")
+		c.CommitEvery = time.Millisecond
+		s.Start(s.builder(), c).Ready()
+		s.Wait(time.Minute + 130*time.Millisecond)
+		s.put("in", "bo", "x", 3*time.Hour)
+		var offset kadm.OffsetResponse
+		for offset.At < 2 {
+			s.Wait(time.Millisecond)
+			all, err := s.Admin.FetchOffsets(t.Context(), "shop")
+			s.OK(err)
+			offset, _ = all.Lookup("in", 0)
+		}
+		m, err := meta.DecodeMeta(offset.Metadata)
+		s.OK(err)
+		if m.Wrong[notice.Dropped] == 0 {
+			t.Errorf("the offset has the wrong results %v, want the drop", m.Wrong)
+		}
+	})
 }
 
 func TestNoticeOfANegativeCountEndsAndOutlastsADeploy(t *testing.T) {
