@@ -125,6 +125,7 @@ func (w *arrivalWriter) finish() {
 		w.Bursts = append(w.Bursts, Burst{Pause: ms(moment - before), Records: w.bursts[moment].Records})
 		before = moment
 	}
+	w.repeatOvertakenNewest()
 	w.end = before + grid + 2*w.slack
 }
 

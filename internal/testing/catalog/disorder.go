@@ -3,6 +3,7 @@
 package catalog
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -109,6 +110,33 @@ func withoutOvertakenRows(log []logged) []logged {
 	})
 }
 
+// repeatOvertakenNewest sends the newest row of a table's partition again if it is overtaken. Its
+// time counts although the table skips it, and withoutOvertakenRows would take that time from the
+// reference. TestSkippedRowStillMovesEventTime has that case.
+func (w *writer) repeatOvertakenNewest() {
+	w.eachPartition(func(n *node, p int) {
+		if n.out != aTable || !n.hasDisorder() {
+			return
+		}
+		var newest Record
+		lastBurst, isOvertaken := 0, false
+		w.eachRecord(func(source *node, burst int, r Record) {
+			switch {
+			case source != n || int(r.Partition) != p:
+				return
+			case r.Time >= newest.Time:
+				newest, isOvertaken = r, false
+			case bytes.Equal(r.Key, newest.Key):
+				isOvertaken = true
+			}
+			lastBurst = burst
+		})
+		if isOvertaken {
+			w.put(&w.Bursts[lastBurst], n, p, string(newest.Key), newest.Time)
+		}
+	})
+}
+
 // groupings returns the nodes that have grouped the records of an aggregate of streams.
 func (n *node) groupings() (all []*node) {
 	for _, p := range n.parents {
@@ -171,10 +199,15 @@ func (n *node) updatesMatter() bool {
 			return false
 		case m.out == aStream, m.out == aWindowStream:
 			// The updates of a topic's table are its log, unless an operator needs them in time order.
-			return m.feeds((*node).needsOrder) || m.follows((*node).isAggregate) && m.feeds((*node).hasState)
+			isCombined := m.follows((*node).isAggregate) || m.follows((*node).joinsTablesByKey)
+			return m.feeds((*node).needsOrder) || isCombined && m.feeds((*node).hasState)
 		}
 		return m.updatesMatter()
 	})
+}
+
+func (n *node) joinsTablesByKey() bool {
+	return slices.Contains([]string{"Table.Join", "Table.LeftJoin", "Table.OuterJoin"}, n.name)
 }
 
 // feeds reports whether something is true of a node downstream, short of a topic of the user.

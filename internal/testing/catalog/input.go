@@ -84,6 +84,7 @@ func (w *writer) write(e ending) {
 	if e == oneGoesOn || e == allGoOn {
 		w.goOn(e)
 	}
+	w.repeatOvertakenNewest()
 }
 
 func (w *writer) goOn(e ending) {

@@ -153,7 +153,8 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 	case "Stream.GroupBy", "Stream.GroupByKey":
 		offer(anyOrder, n.disorder > 0 && n.feedsOnlyFunctions() && n.chance(anyOrder, 3), 0)
 	case "Grouped.Aggregate":
-		offer("does not commute", !n.expires && !n.parents[0].uses(anyOrder), 0)
+		isDeclared := n.parents[0].uses(anyOrder) || n.parents[0].uses("HotKeys") // which implies it
+		offer("does not commute", !n.expires && !isDeclared, 0)
 	case "Stream.Sequence":
 		offer("three steps", n.uses("Overlap") && !n.uses("ThenNot"), 0)
 	case "Stream.ProcessValues":

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/testing/tier"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -62,5 +63,17 @@ func TestTableEndsWithTheLastRowOfItsLog(t *testing.T) {
 				t.Errorf("%s, seed %d: the stream has %d of %d rows", name, seed, n, sent)
 			}
 		}
+	}
+}
+
+func TestSkippedRowStillMovesEventTime(t *testing.T) {
+	kept := topology.JSONTopic[amount]("kept")
+	d := topologytest.New(t, build(t, func(b *builder) { b.Table("rows", rows, store.TTL(5*time.Second)).To(kept) }),
+		topologytest.Partitions(1))
+	d.Input(rows).Send("old", amount{N: 1, At: d.At(4500 * time.Millisecond)})
+	d.Input(rows).Send("new", amount{N: 2, At: d.At(10 * time.Second)})
+	d.Input(rows).Send("new", amount{N: 3, At: d.At(9 * time.Second)})
+	if got := d.Output(kept).Map(); len(got) != 1 || got["new"].N != 3 {
+		t.Errorf("the rows are %v, want only the last one of the log", got)
 	}
 }
