@@ -121,8 +121,8 @@ const (
 )
 
 // Nullable is implemented by serdes that have a Go value for Kafka's null. Optional makes any serde
-// Nullable. If the value serde of a source is not Nullable, the source drops records with a null
-// value and counts them as "null_value".
+// Nullable. If the value serde of a source is not Nullable, no function of a stream sees the
+// records with a null value: see topology.Builder.Stream.
 type Nullable[T any] interface {
 	Serde[T]
 	// Null returns the Go value for null.

@@ -27,6 +27,7 @@ func (b *Builder) Build() (*Topology, error) {
 	if len(b.nodes) == 0 && len(b.faults) == 0 {
 		b.faults.add(0, "topology", "nothing was declared", "begin with Builder.Stream or Builder.Table", caller())
 	}
+	b.routeTombstones()
 	b.decideTables()
 	b.placeKeys()
 	b.nameByContent()

@@ -108,6 +108,9 @@ type topicSource struct {
 	takesNull bool // addReceiver was called
 }
 
+// needsTombstones reports whether a table or a stream of s has a use for records with a null value.
+func (s *topicSource) needsTombstones(w *wiring) bool { return s.takesNull || s.passesTombstones(w) }
+
 // addReceiver adds an operator that gets all records of s, also those with a null value.
 func (s *topicSource) addReceiver[K comparable, V any](build func(*wiring) operator.SourceReceive[K, V]) {
 	s.takesNull = true
@@ -212,9 +215,10 @@ func (s *topicSource) newReader(
 	return checkKeys(w, s.node, reader, s.topic.partitionOf())
 }
 
-// Stream reads a topic as a stream of records. Records with a null value are dropped and counted as
-// "null_value", unless the serde is serde.Optional. See the package comment for the types that a
-// key may have.
+// Stream reads a topic as a stream of records. No function sees a record with a null value, unless
+// the serde is serde.Optional. Such a tombstone deletes its key in a table or a compacted topic
+// downstream: see ToTable and To. Otherwise it is dropped and counted as "null_value". See the
+// package comment for the types that a key may have.
 //
 // If several streams and tables use the same topic, it is still read only once. Each record goes to
 // them in the order in which they were declared. So if a stream is joined with a table of the same
@@ -237,9 +241,13 @@ func (s *topicSource) stream(check valueCheck) *flow {
 	}
 	out := &outlet{fields: (*fields)(s.node), node: s.node, types: s.topic.types}
 	counts := !s.events
-	s.events = true
+	s.events, s.hasTombstones = true, s.topic.value.typ.Codec(s.topic.value.s).SetNull == nil
 	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, value operator.Codec) operator.Receiver {
-		return operator.ToStream(w.task, s.run, value, counts, p.To(out.receive(w)))
+		to := operator.ToStream(w.task, s.run, value, counts, p.To(out.receive(w)))
+		if counts { // once for all streams
+			to.Delete = s.wireTombstones(w, p.Key)
+		}
+		return to
 	})
 	if check != nil {
 		s.opts.check = check

@@ -36,6 +36,7 @@ type node struct {
 	topicNode
 	sourceKeys
 	ordering
+	tombstoneWays
 	joinedTable   *node             // the table of a join with a stream, or nil
 	lookupTables  []*tableInfo      // tables whose rows the node reads
 	copartitioned [][]*node         // groups whose topics must be co-partitioned
@@ -118,8 +119,8 @@ type child struct {
 // wiring holds what is needed while the operators of one task are built.
 type wiring struct {
 	task *engine.Context
-	// built is what is already built: Receives by outlet; and by node, the CommitBuffer of an
-	// OnCommit, and the serde of a GroupedTable's keys.
+	// built is what is already built: Receives by outlet, table.take by tableInfo; and by node,
+	// the CommitBuffer of an OnCommit, and the serde of a GroupedTable's keys.
 	built         map[any]any
 	input         int // the input whose reader is being built
 	commitFlushes []commitFlush

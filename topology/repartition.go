@@ -118,13 +118,28 @@ func (f *flow) repartition(
 		x.resolve(filter, out.node)
 		filter.passNulls = filter.nullKeysWanted()
 	})
-	f.at.attach(filter, func(w *wiring) any {
-		full, port := topic.Full(w.task.Env().App), types.newPort()
+	target := func(w *wiring) operator.Target {
+		full := topic.Full(w.task.Env().App)
 		key, value := x.bind(w, full, serde.Owns)
-		send, err := operator.Sink(w.task, sink.run, operator.Target{Topic: full, Key: key, Value: value,
+		return operator.Target{Topic: full, Key: key, Value: value,
 			RawKey: b.copiesBytes(f.fromKey, x.key, key.Serde), RawValue: b.copiesBytes(f.fromValue, x.value, value.Serde),
 			Tail: span.TailOf(x.key.s), Partition: partition, Hash: o.hash, IsInternal: true, IsLenient: x.isLenient(),
-			Place: out.node.placer(w), Same: filter.sameAsSources(w.task.Sub, &x.serdes)}, port)
+			Place: out.node.placer(w), Same: filter.sameAsSources(w.task.Sub, &x.serdes)}
+	}
+	// Where null stands for a value, the functions downstream would get one that nobody has sent.
+	if partition == nil && types.value.Elem().Kind() != reflect.Pointer {
+		out.hasTombstones = true
+		sink.takeTombstones = func(w *wiring, key any, _ bool) func(*engine.Rec) {
+			if to := target(w); to.Value.SetNull == nil {
+				return f.writeTombstones(w, sink.node, to, key)
+			}
+			return nil
+		}
+	}
+	f.at.attach(filter, func(w *wiring) any {
+		to, port := target(w), types.newPort()
+		key, value := to.Key, to.Value
+		send, err := operator.Sink(w.task, sink.run, to, port)
 		w.fail(err)
 		if combine != nil && w.err == nil {
 			next := types.newPort().Sending(w.task, sink.run, x.key.typ.Format(key.Serde), x.value.typ.Format(value.Serde),
@@ -193,6 +208,7 @@ func fromTopic(
 		port := out.types.newPort()
 		next := operator.Separate(w.task, out.run, records, port.To(out.receive(w)))
 		events := operator.ToStream(w.task, out.run, value, true, next)
+		events.Delete = out.node.wireTombstones(w, port.Key)
 		if reflect.TypeOf(port.Value).Elem().Kind() == reflect.Pointer { // a null was written for a nil pointer
 			events.TakesNull = true
 		}

@@ -113,7 +113,7 @@ func (s *topicSource) repartition() *topicSource {
 		to := operator.Target{Topic: topic.Full(w.task.Env().App), RawKey: true, RawValue: true, Place: out.placer(w)}
 		send, err := operator.Sink(w.task, sink.run, to, &operator.Port{Key: p.Key, Value: new(struct{})})
 		w.fail(err)
-		if s.topic.timed != nil && !out.takesNull {
+		if s.topic.timed != nil && !out.needsTombstones(w) {
 			// A tombstone has only its Kafka timestamp, which would move the clocks downstream.
 			return operator.ToStream(w.task, s.run, value, true, send)
 		}

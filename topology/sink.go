@@ -18,6 +18,11 @@ import (
 // has changed are written with their original bytes, if the serde is the same. Records with a null
 // key are spread over the partitions, but fail if the topic is compacted.
 //
+// A compacted topic also gets the tombstones of the stream's own topic, through the operators that
+// ToTable names. But they pass none that may leave records out, because the topic would learn keys
+// that it never had: put ToTable before To there. Nor are they written with NewUnordered, with
+// PartitionedBy, or in topologytest, where no topic is compacted.
+//
 // The topic is not sorted by event time. If you have changed the key, and the records of each new
 // key must be in order, put Repartition before To. That does not help with NewUnordered.
 //
@@ -80,18 +85,34 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 	n := f.addNode(b.number(opSink, o), o).node
 	n.kind, n.topic, n.dynamic = sinkNode, &graph.Topic{Name: t.name}, choose != nil
 	n.binds, n.run.Serdes = t.bindsOutput(), t.forTools()
-	f.at.attach(n, func(w *wiring) any {
-		app, port := w.task.Env().App, f.at.types.newPort()
+	target := func(w *wiring) operator.Target {
+		app := w.task.Env().App
 		full := n.topic.Full(app)
 		key, value := t.bind(w, full, serde.Writes)
-		send, err := sink(w.task, n.run, operator.Target{Topic: full, Key: key, Value: value,
+		return operator.Target{Topic: full, Key: key, Value: value,
 			RawKey: b.copiesBytes(f.fromKey, t.key, key.Serde), RawValue: b.copiesBytes(f.fromValue, t.value, value.Serde),
 			Tail: span.TailOf(t.key.s), Partition: t.partitionOf(), Hash: t.hash, Choose: choose,
-			Check: b.unmatched(app), Same: n.sameAsSources(w.task.Sub, &t.serdes)}, port)
+			Check: b.unmatched(app), Same: n.sameAsSources(w.task.Sub, &t.serdes)}
+	}
+	f.at.attach(n, func(w *wiring) any {
+		port := f.at.types.newPort()
+		send, err := sink(w.task, n.run, target(w), port)
 		w.fail(err)
 		return port.Receive(send)
 	})
+	if needsValue := choose != nil || t.partition != nil && t.byKey == nil; !needsValue {
+		n.takeTombstones = func(w *wiring, key any, _ bool) func(*engine.Rec) {
+			return f.writeTombstones(w, n, target(w), key)
+		}
+	}
 	return n
+}
+
+// writeTombstones returns the operator of a sink for the tombstones of the key to which key points.
+func (f *flow) writeTombstones(w *wiring, sink *node, to operator.Target, key any) func(*engine.Rec) {
+	send, err := operator.TombstoneSink(w.task, sink.run, to, &operator.Port{Key: key, Value: f.at.types.newPort().Value})
+	w.fail(err)
+	return send
 }
 
 // sameAsSources compares the serdes with which n writes with those of its sources.

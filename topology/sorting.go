@@ -129,9 +129,11 @@ func (x *orderNeeds) logOrderOf(s *topicSource) graph.LogOrder {
 	return 0
 }
 
-// feedsTable reports whether a table without history reads the topic of a source.
+// feedsTable reports whether a table without history reads the topic of a source, or gets its
+// tombstones.
 func (x *orderNeeds) feedsTable(src *node) bool {
-	return slices.ContainsFunc(x.next[src], func(n *node) bool { return n.op == opTableSource && !n.keepsHistory() })
+	return slices.ContainsFunc(x.next[src], func(n *node) bool { return n.op == opTableSource && !n.keepsHistory() }) ||
+		slices.ContainsFunc(src.tombstoneEnds, func(e tombstoneEnd) bool { return e.op == opToTable })
 }
 
 func (n *node) keepsHistory() bool {

@@ -81,7 +81,7 @@ func (s *topicSource) wireCopier(w *wiring) {
 		return
 	}
 	to := operator.Receiver{Take: operator.Copy(w.task, in, w.task.Sub.Outputs[0]), TakesNull: true}
-	if !s.takesNull { // a tombstone has only its Kafka timestamp, which would move the clocks downstream
+	if !s.needsTombstones(w) { // one has only its Kafka timestamp, which would move the clocks downstream
 		to = operator.ToStream(w.task, in.Node, value, true, to.Take)
 	}
 	w.read(s.newReader(w, port, key, value, []operator.Receiver{to}))

@@ -76,13 +76,19 @@ func (t *table[K, V]) open(w *wiring) state.Table[K, V] {
 	return rows
 }
 
-// take returns the operator of a table that is read from a topic or a stream.
+// take returns the operator of a table that is read from a topic or a stream. It is built once per
+// task, because records and tombstones share it.
 func (t *table[K, V]) take(w *wiring) operator.SourceReceive[K, V] {
+	if take, ok := w.built[t.info]; ok {
+		return take.(operator.SourceReceive[K, V])
+	}
 	rows, next := t.open(w), t.at.receive(w)
 	if rows != nil {
 		operator.Expiry(w.task, t.at.run, t.kept.rows.decl.Name, rows, t.info.sendsOld, next)
 	}
-	return operator.Table(w.task, t.at.run, rows, next)
+	take := operator.Table(w.task, t.at.run, rows, next)
+	w.built[t.info] = take
+	return take
 }
 
 // of returns what the operator of a derived table needs to know: its store, and whether old values
@@ -119,8 +125,12 @@ func (t *table[K, V]) side() side[K, V] {
 // something needs them; see Builder.Table. A stream whose keys were changed goes through a
 // repartition topic of the same name.
 //
-// A stream that reads a topic drops its tombstones, so the table keeps the rows that they delete.
-// For a topic of rows, use Builder.Table, or make its value serde a serde.Optional.
+// A tombstone in the stream's topic deletes the row too, if the operators in between keep the key
+// and have no state: filters, Split, Merge, Peek, maps of values, joins with global tables, and
+// Repartition of values that are no pointers. Their functions do not see it. Behind an operator
+// that may leave records out, only rows that the table has are deleted, so that no output learns
+// other keys; the table is then stored if it is written to a topic. With NewUnordered, and behind
+// other operators, a row is deleted only by a nil value: read the topic with serde.Optional.
 //
 // The record that is processed last wins. That is the latest event, unless one takes longer than
 // the delay: see InOrder. With NewUnordered it is the last in its partition, and downstream of a
@@ -146,6 +156,13 @@ func (s Stream[K, V]) ToTable[B bounds](name string, bound B, opts ...StateOptio
 		take := t.take(w)
 		return func(r *engine.Rec, k K, v V) { take(r, k, v, false) }
 	})
+	out.takeTombstones = func(w *wiring, key any, isFiltered bool) func(*engine.Rec) {
+		var known state.Table[K, V]
+		if isFiltered {
+			known = t.open(w)
+		}
+		return operator.DeleteRow(w.task, out.run, key.(*K), known, t.take(w))
+	}
 	return Table[K, V]{t}
 }
 

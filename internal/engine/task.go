@@ -26,6 +26,8 @@ type Env struct {
 	// Partitions returns the number of partitions of a topic; 0 if the topic does not exist, and -1
 	// if nobody can say at the moment.
 	Partitions func(topic string) int32
+	// IsCompacted reports whether a topic is known to be compacted. If it is nil, none is.
+	IsCompacted func(topic string) bool
 	// CheckGrowth returns an error unless brokers confirm what Partitions says; may be nil.
 	CheckGrowth func(topic string) error
 	// Disk and Memory are the backends of the task's stores: Memory for stores declared InMemory,

@@ -85,6 +85,19 @@ func Sink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engine.Re
 	}, nil
 }
 
+// TombstoneSink is Sink for the keys of p, each with a null value.
+func TombstoneSink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engine.Rec), error) {
+	s, err := newSink(t, n, to, p.Key, p.Value)
+	if err != nil {
+		return nil, err
+	}
+	recordsIn := t.Drops().Node(n).OwnRecordsIn()
+	return func(r *engine.Rec) {
+		*recordsIn++
+		s.send(r, true)
+	}, nil
+}
+
 // TableSink is Sink for a Port whose values are Changes. A delete is written as a null.
 func TableSink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engine.Rec), error) {
 	field := func(name string) any { return pointee(p.Value).FieldByName(name).Addr().Interface() }

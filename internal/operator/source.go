@@ -24,9 +24,11 @@ type SourceReceive[K comparable, V any] func(r *engine.Rec, k K, v V, null bool)
 // Receiver is a stream or table that gets the records of a Source, through its Port.
 type Receiver struct {
 	Take      func(*engine.Rec)
-	TakesNull bool           // it also gets records with a null value
-	nulls     *drops.Counter // counts those that it does not get; may be nil
-	isStream  bool
+	TakesNull bool // it also gets records with a null value
+	// Delete gets them otherwise, if they have a key. It may be nil.
+	Delete   func(*engine.Rec)
+	nulls    *drops.Counter // counts those that neither gets; may be nil
+	isStream bool
 }
 
 // ToStream returns the Receiver of a stream. Records with a null value are left out if the serde
@@ -290,6 +292,8 @@ func (s *Source) Process(r *engine.Rec) {
 		case r.Reentry != nil && !to.isStream: // a table has had the record
 		case !s.port.isNull || to.TakesNull:
 			to.Take(r)
+		case to.Delete != nil && !r.NullKey:
+			to.Delete(r)
 		case to.nulls != nil:
 			to.nulls.Drop(r)
 		}

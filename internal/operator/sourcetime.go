@@ -39,7 +39,7 @@ func (s *Source) lacksValue() bool { return s.port.isNull && s.value.SetNull == 
 // and no receiver. That timestamp must not become the time of the partition.
 func (s *Source) isUnwantedTombstone() bool {
 	return s.timeOf != nil && s.lacksValue() &&
-		!slices.ContainsFunc(s.receivers, func(to Receiver) bool { return to.TakesNull })
+		!slices.ContainsFunc(s.receivers, func(to Receiver) bool { return to.TakesNull || to.Delete != nil })
 }
 
 // noteSnapshotEnd ends the load if the decoded record is no row of a snapshot: see LoadWhile.

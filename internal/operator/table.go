@@ -95,6 +95,26 @@ func Table[K comparable, V any](
 	}
 }
 
+// DeleteRow returns the function that passes a stream's tombstone for *key to the operator of a
+// table. If known is not nil, it leaves out the keys that have no row there.
+func DeleteRow[K comparable, V any](
+	t *engine.Context, n *graph.Node, key *K, known state.Table[K, V], take SourceReceive[K, V],
+) func(*engine.Rec) {
+	return func(r *engine.Rec) {
+		if r.IsOldRow { // its time is a guess, so the log decides whether the key has come back
+			return
+		}
+		if known != nil {
+			t.Current().SetNode(n)
+			if _, _, ok := known.Last(*key); !ok {
+				return
+			}
+		}
+		var none V
+		take(r, *key, none, true)
+	}
+}
+
 // SkipOldRows returns take for a table that reads an input. If sorting may put a row behind a later
 // one of its key, that row is left out.
 func SkipOldRows[K comparable, V any](in *graph.Input, take SourceReceive[K, V]) SourceReceive[K, V] {

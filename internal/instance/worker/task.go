@@ -466,6 +466,7 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		TopicID:      env.Cluster.Topics.ID, Former: former, ScratchDir: env.Dir.Scratch(),
 		Globals: env.Globals.load().tables, Plan: env.Surveyor.Plan, HasOldEnds: true,
 		IgnoresDelays: env.IgnoresDelays,
+		IsCompacted:   env.Cluster.Topics.NeedsKeys,
 		ConfluentKeys: env.ConfluentKeys,
 		Advise:        env.Advise,
 		AheadRecords:  env.Surveyor.aheadOf(sub, env.CommitEvery),

@@ -88,6 +88,7 @@ func Open(ctx context.Context, c *admin.Client, o Options) (_ *Job, err error) {
 	j.readClock()
 	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
 	j.Env.Partitions = func(topic string) int32 { return c.Topics.Partitions(topic) }
+	j.Env.IsCompacted = c.Topics.NeedsKeys
 	j.Env.Wall = j.wall.Load
 	j.Env.SkipRecords = skipsOf(c, o.Env.SkipRecords)
 	for _, in := range g.Inputs() {

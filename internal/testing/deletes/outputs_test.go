@@ -1,0 +1,86 @@
+//go:build scenarios
+
+package deletes_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// row returns a record of the topic users. The empty value stands for a tombstone.
+func row(key, value string) *kgo.Record {
+	r := &kgo.Record{Topic: "users", Key: []byte(key)}
+	if value != "" {
+		r.Value = []byte(value)
+	}
+	return r
+}
+
+func written(w *apptest.World, topic string) (all []string) {
+	for _, r := range w.Read(topic) {
+		all = append(all, fmt.Sprintf("%s=%.4s", r.Key, r.Value))
+	}
+	return all
+}
+
+func TestCompactedOutputGetsTombstones(t *testing.T) {
+	for name, c := range map[string]struct {
+		b    *topology.Builder
+		from topology.Topic[string, string]
+		copy string
+	}{
+		"default":   {topology.New(), users, "[ann=oslo bo=-bar ann= bo=]"},
+		"timed":     {topology.New(), timedUsers, "[ann=oslo bo=-bar ann= bo=]"},
+		"unordered": {topology.NewUnordered(), users, "[ann=oslo bo=-bar]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			apptest.Run(t, map[string]int32{"users": 1, "events": 1}, func(w *apptest.World) {
+				for _, name := range []string{"copy", "public"} {
+					w.Create(name, 1, "cleanup.policy", "compact")
+				}
+				s := c.b.Stream(c.from).MapValues(same)
+				s.To(topic("copy"))
+				s.To(topic("events"))
+				s.FilterValues(isPublic).To(topic("public"))
+				w.Start(c.b, w.Config("app")).Ready()
+				w.SendAtOnce(row("ann", dated("oslo", time.Now())), row("bo", dated("-bar", time.Now())),
+					row("ann", ""), &kgo.Record{Topic: "users"}, row("bo", ""))
+				w.Settled("app", "users")
+				equal(t, "compacted", written(w, "copy"), c.copy)
+				equal(t, "not compacted", written(w, "events"), "[ann=oslo bo=-bar]")
+				equal(t, "filtered", written(w, "public"), "[ann=oslo]")
+			})
+		})
+	}
+}
+
+// The table had no store while it ignored tombstones.
+func TestDeployStoresAFilteredTable(t *testing.T) {
+	apptest.Run(t, map[string]int32{"users": 1, "out": 1}, func(w *apptest.World) {
+		c := w.Config("app")
+		start := func(b *topology.Builder) *apptest.Instance {
+			b.Stream(users).FilterValues(isPublic).ToTable("rows", many).To(out)
+			return w.Start(b, c)
+		}
+		run := func(b *topology.Builder, records ...*kgo.Record) {
+			r := start(b).Ready()
+			w.SendAtOnce(records...)
+			w.Settled("app", "users")
+			w.OK(r.Stop())
+		}
+		run(topology.NewUnordered(), row("ann", "oslo"))
+		run(topology.New(), row("bo", "rome"), row("cy", "-bar"), row("bo", ""), row("cy", ""))
+		run(topology.NewUnordered(), row("di", "bern"))
+		equal(t, "output", written(w, "out"), "[ann=oslo bo=rome bo= di=bern]")
+		if err := start(topology.New()).Failed(); !strings.Contains(fmt.Sprint(err), "AllowMovedOffsets") {
+			t.Errorf("the store lacks a row after the rollback, and the start gives %v", err)
+		}
+	})
+}
