@@ -12,6 +12,9 @@ import (
 // controlSuffix ends the name of the topic through which operators reach all instances.
 const controlSuffix = "-control-topic"
 
+// droppedSuffix ends the name of the topic that keeps dropped records.
+const droppedSuffix = "-dropped-topic"
+
 // week is in milliseconds.
 const week = 7 * 24 * 60 * 60 * 1000
 
@@ -23,6 +26,9 @@ func (s Spec) preferred() map[string]string {
 		return map[string]string{segmentBytes: "52428800"} // small, so that a purge frees whole segments soon
 	case strings.HasSuffix(s.Name, controlSuffix):
 		// Each start reads the topic, and only closed segments are compacted.
+		return map[string]string{segmentMS: "86400000"}
+	case strings.HasSuffix(s.Name, droppedSuffix):
+		// Retention deletes whole segments, so a record stays until the last one of its segment expires.
 		return map[string]string{segmentMS: "86400000"}
 	case strings.HasSuffix(s.Name, "-changelog") && (s.Kind == KeyValue || s.Kind == Windowed):
 		// Brokers compact only when enough is dirty, so an erased value could stay for good. They refuse

@@ -227,7 +227,7 @@ var (
 	// Stop ends the application and undoes the transaction. It is the default for records that
 	// fail.
 	Stop = Policy{graph.NewPolicyField(graph.Policy{Kind: graph.Stop})}
-	// Skip drops the record and counts it. It is the default for records that operators drop.
+	// Skip drops the record and counts it. It is not kept.
 	Skip = Policy{graph.NewPolicyField(graph.Policy{Kind: graph.Skip})}
 )
 
@@ -260,9 +260,12 @@ func (dropOption) use_OnDrop_or_Named_on_a_foreign_key_join()      {}
 //
 //	OnDrop(DeadLetter("late-orders"), processor.Late)
 //
-// The records are also counted. Without reasons, the option applies to those that mean an
-// unintended loss: late, expired, ahead, null_key, null_value and no_time. kolk.Hooks reports all
-// drops of an application.
+// The records are also counted. Without reasons, the option applies to late, expired, ahead,
+// null_key, null_value and no_time. kolk.Hooks reports all drops of an application.
+//
+// Where no OnDrop applies, kolk keeps the record in an internal topic, which the command dlq reads.
+// It does so for late, expired, ahead, no_time, null_key, no_row and row_newer. For an inner join
+// that is meant as a filter, OnDrop(Skip, processor.NoRow) saves these writes.
 //
 // With Stop, a drop ends the application. A record that is late for several hopping windows gives
 // one dead letter. For the reason "ahead", give OnDrop to the source, as an option of

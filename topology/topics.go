@@ -12,8 +12,8 @@ type Topics struct {
 	Inputs []string
 	// Outputs are written, those for dead letters included. Topics that records choose are missing.
 	Outputs []string
-	// Internal are changelogs, repartition topics, anchors of patterns, and a topic for the JSON
-	// types of stores if there are any. App.Run creates them.
+	// Internal are changelogs, repartition topics, anchors of patterns, the topic for dropped records,
+	// and a topic for the JSON types of stores if there are any. App.Run creates them.
 	Internal []string
 }
 
@@ -33,6 +33,9 @@ func (t *Topology) Topics(application string) Topics {
 		if d.Source == "" {
 			out.Internal = append(out.Internal, graph.Changelog(application, d))
 		}
+	}
+	if len(g.Subs) > 0 {
+		out.Internal = append(out.Internal, graph.DroppedTopic(application))
 	}
 	if g.HasShapes() {
 		out.Internal = append(out.Internal, graph.ShapesTopic(application))

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -101,31 +100,6 @@ func TestLimitSideEffectIsRepeated(t *testing.T) {
 	}
 
 	limitsExpect(t, d, mails, "tea")
-}
-
-func TestLimitJoinDropsARecordBeforeItsRow(t *testing.T) {
-	orders, cities := topology.JSONTopic[string]("orders"), topology.JSONTopic[string]("cities")
-	parcels := topology.JSONTopic[string]("parcels")
-	address := func(product, city string) string { return product + " to " + city }
-	run := func(declare func(*topology.Builder)) *topologytest.Driver {
-		d := limitsDriver(t, declare, topologytest.MaxIdle(limitsDelay))
-		d.Input(orders).SendAt(d.At(0), "ann", "tea")
-		d.Input(cities).SendAt(d.At(100*time.Millisecond), "ann", "Bonn")
-		d.Advance(time.Minute)
-		return d
-	}
-	d := run(func(b *topology.Builder) {
-		b.Stream(orders).JoinTable(b.Table("cities", cities, limitsKeys), address).To(parcels)
-	})
-	limitsExpect(t, d, parcels)
-	if drops := d.Drops(processor.NoRow); len(drops) != 1 {
-		t.Errorf("the drops are %v, want the order", drops)
-	}
-
-	d = run(func(b *topology.Builder) {
-		b.Stream(orders).JoinTableWithin("early", b.Table("cities", cities, limitsKeys), time.Minute, address).To(parcels)
-	})
-	limitsExpect(t, d, parcels, "tea to Bonn")
 }
 
 func TestLimitDeployLeavesAWrongCount(t *testing.T) {

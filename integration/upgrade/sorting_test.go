@@ -55,6 +55,7 @@ func TestUpgradeToSorting(t *testing.T) {
 			r.Settle()
 			r.stopAll()
 			r.compareTapes(sortedFrom, sortedUntil)
+			r.compareKept(sortedFrom, sortedUntil)
 		})
 	}
 }
@@ -82,7 +83,8 @@ func newTapesRun(t *testing.T, builder string) *tapesRun {
 	return r
 }
 
-// produce sends events until stop is called. Every other one is dated before the last few.
+// produce sends events until stop is called. Every other one is dated before the last few. Each is
+// also sent without a key.
 func (r *tapesRun) produce() (stop func()) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Shared(r.t).Seeds()...), kgo.ProducerLinger(0))
 	must(r.t, err)
@@ -105,6 +107,7 @@ func (r *tapesRun) produce() (stop func()) {
 						&kgo.Record{Topic: r.App + topic, Key: []byte(key), Value: fmt.Append(nil, e.at.UnixMilli())})
 				}
 			}
+			records = append(records, &kgo.Record{Topic: r.App + ".claims", Value: fmt.Append(nil, e.at.UnixMilli())})
 			if err := client.ProduceSync(r.ctx, records...).FirstErr(); err != nil {
 				r.fail(err)
 				return
@@ -251,6 +254,25 @@ func (r *tapesRun) compareTapes(sortedFrom, sortedUntil time.Time) {
 			if diff := cmp.Diff(counts, lines[input+"-counts/"+key]); diff != "" {
 				r.t.Errorf("%s has other counts in its windows (-batch +got):\n%s", name, diff)
 			}
+		}
+	}
+}
+
+// compareKept checks the events without a key. The latest release keeps none of them. Main must have
+// kept those that were sent between two times, and none twice for one operator.
+func (r *tapesRun) compareKept(mainFrom, mainUntil time.Time) {
+	isKept, isKeptAt := make(map[string]bool), make(map[[2]string]bool)
+	for _, x := range r.Records(r.App + "-dropped-topic") {
+		i := slices.IndexFunc(x.Headers, func(h kgo.RecordHeader) bool { return h.Key == "kolk.node" })
+		id := [2]string{string(x.Value), string(x.Headers[i].Value)}
+		if x.Key != nil || isKeptAt[id] {
+			r.t.Errorf("the event %s with the key %q was kept at %s without need", id[0], x.Key, id[1])
+		}
+		isKept[id[0]], isKeptAt[id] = true, true
+	}
+	for _, e := range r.events {
+		if e.sent.After(mainFrom) && e.sent.Before(mainUntil) && !isKept[fmt.Sprint(e.at.UnixMilli())] {
+			r.t.Errorf("the event %d without a key was not kept", e.at.UnixMilli())
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/kolkstreams/kolk/internal/cluster/markers"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Markers returns the cluster as package markers needs it.
@@ -31,6 +32,7 @@ func (c *Cluster) writtenTopics() map[string]int32 {
 	for _, topic := range c.Graph.DeadLetters {
 		written[topic] = true
 	}
+	written[graph.DroppedTopic(c.Application)] = true
 	for _, out := range c.Graph.Outputs() {
 		written[out.Full(c.Application)] = true
 	}

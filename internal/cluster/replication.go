@@ -164,17 +164,9 @@ func refusesSettings(err error) bool {
 // MostReplicatedInput returns the user's input topic with the highest replication factor, and that
 // factor. It is 0 if no input exists.
 func (c *Cluster) MostReplicatedInput(ctx context.Context) (topic string, factor int16, err error) {
-	inputs, _ := c.Graph.UserTopics()
-	if len(c.Graph.Anchors()) > 0 { // internal topics are created before the matches are taken up
-		all, err := c.Find(ctx, nil)
-		if err != nil {
-			return "", 0, err
-		}
-		for _, f := range all {
-			if len(c.Graph.Matching(c.Application, f.Name)) > 0 {
-				inputs = append(inputs, f.Name)
-			}
-		}
+	inputs, err := c.inputsAndMatches(ctx)
+	if err != nil {
+		return "", 0, err
 	}
 	replicas, err := c.Replicas(ctx, inputs...)
 	for _, name := range inputs {
@@ -183,6 +175,22 @@ func (c *Cluster) MostReplicatedInput(ctx context.Context) (topic string, factor
 		}
 	}
 	return topic, factor, err
+}
+
+// inputsAndMatches returns the user's input topics, with those that patterns match now. Internal
+// topics are created before the matches are taken up.
+func (c *Cluster) inputsAndMatches(ctx context.Context) ([]string, error) {
+	inputs, _ := c.Graph.UserTopics()
+	if len(c.Graph.Anchors()) == 0 {
+		return inputs, nil
+	}
+	all, err := c.Find(ctx, nil)
+	for _, f := range all {
+		if len(c.Graph.Matching(c.Application, f.Name)) > 0 {
+			inputs = append(inputs, f.Name)
+		}
+	}
+	return inputs, err
 }
 
 // Replicas returns the replication factors of those of some topics that exist.

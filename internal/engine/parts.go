@@ -25,7 +25,7 @@ func (t *Task) openParts() error {
 		Log: e.Log, OnDecode: e.OnDecode, OnProcess: e.OnProcess, OnProduce: e.OnProduce, IsReplay: e.IsReplay,
 		HasMaxAhead: e.MaxAhead > 0, HasOtherProducers: e.HasOtherProducers, Wall: e.Wall, Partitions: e.Partitions,
 		Lateness: func(at int64) drops.Lateness { return t.clocks.View().Lateness(at) },
-		Dropped:  e.Dropped, Missed: e.Missed, DeadLettered: e.DeadLettered,
+		Dropped:  e.Dropped, Missed: e.Missed, DeadLettered: e.DeadLettered, KeepsDrops: e.KeepsDrops,
 		// Env.Output changes when the task moves to another worker.
 		Emit: func(topic string, partition int32, key, value []byte, at int64, headers []Header) error {
 			return e.Output.Emit(topic, partition, key, value, at, headers)

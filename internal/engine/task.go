@@ -93,6 +93,9 @@ type Env struct {
 	Writes []uint32
 	// ConfluentKeys is committed as meta.Source.ConfluentKeys.
 	ConfluentKeys meta.Number
+	// KeepsDrops is set if the task writes to graph.DroppedTopic. A recomputation does not, because the
+	// application has kept the records.
+	KeepsDrops bool
 	// Dropped is called for every dropped record; may be nil.
 	Dropped func(drops.Drop)
 	// Missed is called for every record for which a join finds no partner, with the cause; may be

@@ -203,7 +203,8 @@ func (d *Driver) env() engine.Env {
 		Output: (*sink)(d), Partitions: d.partitions,
 		Wall: func() int64 { return d.wall }, MaxIdle: d.opts.maxIdle, MaxAhead: d.opts.maxAhead,
 		CloseIdle: d.opts.closeIdle, Leeway: leeway.Milliseconds(), Advise: d.advise,
-		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped, Wake: d.opts.wake}
+		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped, Wake: d.opts.wake,
+		KeepsDrops: true}
 	if d.opts.delaysCalls {
 		env.Delay = d.delay
 	}

@@ -85,7 +85,8 @@ func (d *Driver) Records(topic string) []Raw {
 	return nil
 }
 
-// DeadLetters returns the records that OnError or OnDrop has sent to a dead letter topic.
+// DeadLetters returns the records that OnError or OnDrop has sent to a dead letter topic. Those
+// that an application would keep without an OnDrop are in the topic `app-dropped-topic`.
 func (d *Driver) DeadLetters(topic string) []Raw { return d.Records(topic) }
 
 // Drops returns the records that were dropped for the given reasons, in order. Without reasons it

@@ -61,7 +61,7 @@ func ACLs(g *graph.Graph, app string, deadLetters []string, role Role) (all []AC
 	}
 	add(Control, !graph.IsDual(app), []string{app + "-control-topic"}, owner, owner)
 	add("failures", true, []string{FailuresTopic(app)}, owner, owner)
-	if len(names(deadLetters, g.DeadLetters)) > 0 {
+	if len(g.Subs) > 0 || len(names(deadLetters)) > 0 {
 		add(Replayed, true, []string{ReplayedTopic(app)}, []string{"READ"}, owner)
 	}
 	group := map[Role][]string{Runs: {"READ"}, Reads: {"DESCRIBE"}, Writes: {"READ", "DELETE"}}

@@ -55,6 +55,11 @@ func Of(c *cluster.Cluster, deadLetters ...string) *Client {
 	return &Client{Cluster: c, DeadLetters: names(deadLetters, c.Graph.DeadLetters)}
 }
 
+// LetterTopics returns DeadLetters, and then the topic of dropped records. They need not exist.
+func (c *Client) LetterTopics() []string {
+	return append(slices.Clone(c.DeadLetters), graph.DroppedTopic(c.Application))
+}
+
 // HasTopology reports whether Config had a graph.
 func (c *Client) HasTopology() bool { return len(c.Graph.Subs)+len(c.Graph.Globals) > 0 }
 

@@ -30,14 +30,16 @@ const (
 	Control     = "pause and corrections"
 	Trial       = "output of a dual run"
 	Replayed    = "replayed dead letters"
+	Dropped     = "dropped records"
 )
 
 // fixedTopics has the kinds of the topics whose names follow from that of the application alone.
 var fixedTopics = map[string]string{
-	graph.ShapesTopic(""): "JSON types",
-	FailuresTopic(""):     "failures",
-	"-control-topic":      Control,
-	ReplayedTopic(""):     Replayed,
+	graph.ShapesTopic(""):  "JSON types",
+	FailuresTopic(""):      "failures",
+	"-control-topic":       Control,
+	ReplayedTopic(""):      Replayed,
+	graph.DroppedTopic(""): Dropped,
 }
 
 // ReplayedTopic returns the topic that says which dead letters were replayed.
@@ -57,6 +59,11 @@ type Topic struct {
 	Other      string `json:"other,omitempty"` // another application that has it, or may have it
 
 	ID [16]byte `json:"-"`
+}
+
+// OutlivesReset reports whether the topic has pauses, dead letters or dropped records, and no state.
+func (t Topic) OutlivesReset() bool {
+	return t.Kind == Control || t.Kind == Replayed || t.Kind == Dropped
 }
 
 // Collision returns the notice for a topic of Inventory.Shared.
@@ -159,6 +166,9 @@ func InternalTopics(g *graph.Graph, app string) (all []string) {
 				all = append(all, graph.Changelog(app, d))
 			}
 		}
+	}
+	if len(g.Subs) > 0 {
+		all = append(all, graph.DroppedTopic(app))
 	}
 	if g.HasShapes() {
 		all = append(all, graph.ShapesTopic(app))

@@ -21,8 +21,8 @@ type Config struct {
 	// OnDecode, OnProcess and OnProduce are the policies for nodes without one of their own. Unset
 	// means Stop.
 	OnDecode, OnProcess, OnProduce graph.Policy
-	// IsReplay, HasMaxAhead and HasOtherProducers follow from the fields of engine.Env.
-	IsReplay, HasMaxAhead, HasOtherProducers bool
+	// These follow from the fields of engine.Env.
+	IsReplay, HasMaxAhead, HasOtherProducers, KeepsDrops bool
 
 	Wall       func() int64
 	Partitions func(topic string) int32
@@ -41,6 +41,7 @@ type Config struct {
 type Counters struct {
 	config Config
 	task   string // its id
+	keptIn string // graph.DroppedTopic
 
 	counters map[counterKey]*Counter
 	misses   map[missKey]*Misses
@@ -61,8 +62,8 @@ type Counters struct {
 
 // New returns the counters of a task that has just been opened.
 func New(c Config) Counters {
-	return Counters{config: c, task: c.Sub.TaskID(c.Partition), counters: make(map[counterKey]*Counter),
-		misses: make(map[missKey]*Misses), nodes: make(map[*graph.Node]*Node),
+	return Counters{config: c, task: c.Sub.TaskID(c.Partition), keptIn: graph.DroppedTopic(c.App),
+		counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses), nodes: make(map[*graph.Node]*Node),
 		budgets: make(map[budgetKey]*recentFailures), timestamps: make([]recentTimestamps, len(c.Sub.Inputs))}
 }
 

@@ -16,9 +16,10 @@ import (
 // itself fails, for example.
 func hasLetter(r *current.Rec) bool { return r.IsInput() || r.Sender != nil }
 
-// SendsDeadLetters reports whether a record that a current.Sender sends can become a dead letter.
+// SendsDeadLetters reports whether a record that a current.Sender sends can become a dead letter,
+// or be kept as one.
 func (s *Counters) SendsDeadLetters() bool {
-	if s.config.OnProcess.Kind == graph.DeadLetter || s.config.OnProduce.Kind == graph.DeadLetter {
+	if s.config.KeepsDrops || s.config.OnProcess.Kind == graph.DeadLetter || s.config.OnProduce.Kind == graph.DeadLetter {
 		return true
 	}
 	keepsDrops := func(r graph.DropRule) bool { return r.Policy.Kind == graph.DeadLetter }

@@ -118,11 +118,25 @@ func (c *Counter) Drop(r *current.Rec) {
 	case graph.Stop:
 		s.stop("process", c.node.decl, c.asError())
 	case graph.DeadLetter:
-		if id := letterOf(r); hasLetter(r) && id != c.lastLetter {
-			c.lastLetter = id
+		if c.claimLetter(r) {
 			s.sendLetter(c.policy.Topic, c.node.decl, c.reason, nil, r)
 		}
+	case graph.Keep:
+		isLoss := !c.isHarmless && r.Erasure == nil // the update of an erasure has the key that must go
+		if s.config.KeepsDrops && isLoss && c.claimLetter(r) {
+			s.keep(c.node.decl, c.reason, r)
+		}
 	}
+}
+
+// claimLetter reports whether a record has a letter that was not sent yet, and notes it as sent.
+func (c *Counter) claimLetter(r *current.Rec) bool {
+	id := letterOf(r)
+	if !hasLetter(r) || id == c.lastLetter {
+		return false
+	}
+	c.lastLetter = id
+	return true
 }
 
 func (c *Counter) asError() error { return fmt.Errorf("dropped: %s", c.reason) }

@@ -42,6 +42,7 @@ const (
 	Stop
 	Skip
 	DeadLetter
+	Keep // in DroppedTopic; no user declares it
 )
 
 // DropRule is the policy for records that are dropped for certain reasons.
@@ -54,10 +55,17 @@ type DropRule struct {
 // reasons are usually lost by mistake.
 var Lossy = []string{"late", "expired", "ahead", "null_key", "null_value", "no_time"}
 
+// Kept are the reasons for which a dropped record goes to DroppedTopic, unless a DropRule applies.
+// The other reasons are the topology's choice, or leave no data to keep.
+var Kept = []string{"late", "expired", "ahead", "no_time", "null_key", "no_row", "row_newer"}
+
 // DropPolicy returns the policy for the records that a node drops for a reason, and whether the
 // user has declared it.
 func (n *Node) DropPolicy(reason string) (p Policy, isDeclared bool) {
 	p = Policy{Kind: Skip}
+	if slices.Contains(Kept, reason) {
+		p.Kind = Keep
+	}
 	for _, rule := range n.OnDrop {
 		reasons := rule.Reasons
 		if len(reasons) == 0 {

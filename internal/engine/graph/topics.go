@@ -13,7 +13,7 @@ import (
 // those of other versions.
 var internalName = regexp.MustCompile(
 	`(-changelog|-repartition|-subscription-(registration|response)-topic|-[0-9]+-anchor|` +
-		trialSuffix + `|^(dualrun-.+-)?(json-shapes|control|replayed|failures)-topic)$`)
+		trialSuffix + `|^(dualrun-.+-)?(json-shapes|control|replayed|failures|dropped)-topic)$`)
 
 // IsInternalName reports whether a topic is named like an internal topic of an application, or of
 // another version in a dual run.
@@ -24,6 +24,10 @@ func IsInternalName(app, topic string) bool {
 
 // ShapesTopic returns the name of the topic that has the JSON types of an application's stores.
 func ShapesTopic(app string) string { return app + "-json-shapes-topic" }
+
+// DroppedTopic returns the name of the topic that keeps the records which operators drop: see Kept.
+// Every application with tasks has it.
+func DroppedTopic(app string) string { return app + "-dropped-topic" }
 
 // LogTopic returns the topic from which a store is restored: its changelog, or the user's topic
 // that serves as one.

@@ -201,6 +201,8 @@ func (all *remainders) addTopics(c *cluster.Cluster) {
 	all.add("inputs:", inputs, "their retention ends; new records bring the key back")
 	all.add("outputs and their readers:", outputs, "their retention ends, or a tombstone is compacted")
 	all.add("repartition topics:", internal, "kolk deletes the processed records")
+	all.add("dropped records:", []string{graph.DroppedTopic(c.Application)},
+		"its retention ends; `dlq` leaves out those that have this key")
 }
 
 func (all *remainders) addCopies(c *cluster.Cluster) {

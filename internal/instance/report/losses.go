@@ -178,6 +178,12 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 		n.Remedy += "; if a backlog has records with wrong dates, build the topology with topology.NewStrict, " +
 			"which drops those"
 	}
+	if p, _ := k.node.DropPolicy(k.reason); p.Kind == graph.Keep && !k.goesOn {
+		n.Remedy += "; `dlq list` shows the records"
+		if n.MayBeMeant {
+			n.Remedy += "; if the join is a filter, OnDrop(Skip) with this reason ends keeping them"
+		}
+	}
 	if reason == processor.Late && c.behind > 0 {
 		n.Problem += fmt.Sprintf(", up to %v after the newest", c.behind)
 	}

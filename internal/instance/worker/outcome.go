@@ -299,6 +299,6 @@ func (w *Worker) leavesToTask(e *exactlyonce.ProduceError) bool {
 }
 
 func (env *Env) isDeadLetterTopic(topic string) bool {
-	return slices.Contains(env.Graph.DeadLetters, topic) ||
+	return slices.Contains(env.Graph.DeadLetters, topic) || topic == graph.DroppedTopic(env.Application) ||
 		topic == env.OnDecode.Topic || topic == env.OnProcess.Topic || topic == env.OnProduce.Topic
 }

@@ -470,6 +470,6 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		ConfluentKeys: env.ConfluentKeys,
 		Advise:        env.Advise,
 		AheadRecords:  env.Surveyor.aheadOf(sub, env.CommitEvery),
-		Dropped:       env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
+		Dropped:       env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered, KeepsDrops: true,
 	}
 }

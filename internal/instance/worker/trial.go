@@ -89,8 +89,9 @@ func (r *redirect) Emit(topic string, partition int32, key, value []byte, at int
 func (r *redirect) find(topic string) (d detour, err error) {
 	env := r.task.worker.env
 	own := graph.TrialTopic(env.Application, topic)
-	isInternal := func(o *graph.Output) bool { return o.Repartition && o.Full(env.Application) == topic }
-	if slices.ContainsFunc(r.task.sub.Outputs, isInternal) || r.isLive && !env.Graph.Reads(env.Application, own) {
+	isRepartition := func(o *graph.Output) bool { return o.Repartition && o.Full(env.Application) == topic }
+	isInternal := topic == graph.DroppedTopic(env.Application) || slices.ContainsFunc(r.task.sub.Outputs, isRepartition)
+	if isInternal || r.isLive && !env.Graph.Reads(env.Application, own) {
 		return detour{isReal: true}, nil
 	}
 	d = detour{own, env.Cluster.Topics.Count(own), r.isLive}

@@ -18,24 +18,28 @@ import (
 // watchFailures makes some hooks collect the failed records and dead letters of the recomputation.
 func (x *execution) watchFailures(h *local.Hooks) {
 	const skipped = string(processor.Skipped) // any failure, with or without a dead letter
-	add := func(node string, failed backfilled.Record) {
+	x.failures.Kept = new(backfilled.Failures)
+	add := func(to *backfilled.Failures, node string, failed backfilled.Record) {
 		if in := x.job.Inputs[failed.Topic]; in != nil && slices.Contains(x.scope.upstream, in.Node) {
 			failed.IsInternal = in.IsInternal()
-			x.failures.Add(node, failed)
+			to.Add(node, failed)
 		}
 	}
 	dropped, produced := h.Dropped, h.Produced
 	h.Dropped = func(d drops.Drop, from local.Origin) {
+		record := backfilled.Record{Topic: d.Topic, Partition: d.Partition, Offset: d.Offset,
+			Key: d.Key, Value: d.Value, Time: d.Time}
 		if d.Reason == skipped {
-			add(d.Node, backfilled.Record{Topic: d.Topic, Partition: d.Partition, Offset: d.Offset,
-				Key: d.Key, Value: d.Value, Time: d.Time})
+			add(&x.failures, d.Node, record)
+		} else if slices.Contains(graph.Kept, d.Reason) {
+			add(x.failures.Kept, d.Node, record)
 		}
 		dropped(d, from)
 	}
 	h.Produced = func(topic string, partition int32, r engine.Record) error {
 		if slices.Contains(x.c.DeadLetters, topic) {
 			if node, reason, failed := dlq.Failure(r); reason != skipped {
-				add(node, failed)
+				add(&x.failures, node, failed)
 			}
 		}
 		return produced(topic, partition, r)
@@ -81,9 +85,6 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 // unreadReplays returns the records within the span whose copies are after a position. The
 // recomputation ends before these copies, so it cannot notice them.
 func (p *Plan) unreadReplays(ctx context.Context, at recompute.Position) []backfilled.Record {
-	if len(p.c.DeadLetters) == 0 {
-		return nil
-	}
 	isRead := func(node string, r backfilled.Record) bool {
 		in, read := p.job.Inputs[r.Topic], p.span.Ranges[local.Partition{Topic: r.Topic, Number: r.Partition}]
 		isOnOtherBranch := slices.ContainsFunc(p.scope.Nodes, func(n *graph.Node) bool {

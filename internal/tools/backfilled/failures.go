@@ -13,6 +13,7 @@ type Record struct {
 	IsInternal bool // a recomputation has other offsets in the topic
 	Key, Value []byte
 	Time       int64 // event time
+	IsKept     bool  // it was dropped, and kolk has kept it unasked
 }
 
 // hash is equal for a record in the application and in a recomputation.
@@ -31,6 +32,9 @@ const mostFailures = 2000
 type Failures struct {
 	ByNode map[string][]failure `json:"nodes,omitempty"`
 	IsCut  bool                 `json:"cut,omitzero"` // there were more
+	// Kept are the dropped records that an application would keep. They are apart, because the many
+	// misses of a join that filters would cut the list. Release 0.7.0 does not note them.
+	Kept *Failures `json:"kept,omitzero"`
 }
 
 // failure has no key and no value, so that an erased key does not live on here.
@@ -58,6 +62,18 @@ func (f *Failures) Add(node string, r Record) {
 
 // Passed answers whether a record has passed some nodes without a failure.
 func (f *Failures) Passed(r *Record, nodes []string) Answer {
+	answer := f.lacks(r, nodes)
+	switch {
+	case !r.IsKept:
+		return answer
+	case f.Kept == nil:
+		return min(answer, Maybe)
+	}
+	return min(answer, f.Kept.lacks(r, nodes))
+}
+
+// lacks answers whether ByNode lacks a record for some nodes.
+func (f *Failures) lacks(r *Record, nodes []string) Answer {
 	answer, hash := Yes, r.hash()
 	if f.IsCut {
 		answer = Maybe

@@ -35,7 +35,7 @@ func Failure(r engine.Record) (node, reason string, failed backfilled.Record) {
 
 func (l *Letter) failed(isInternal bool) backfilled.Record {
 	return backfilled.Record{Topic: l.topic, Partition: l.partition, Offset: l.offset, IsInternal: isInternal,
-		Key: l.record.Key, Value: l.record.Value, Time: l.record.Timestamp}
+		Key: l.record.Key, Value: l.record.Value, Time: l.record.Timestamp, IsKept: l.isKept}
 }
 
 // backfills knows those that the state of the application comes from.

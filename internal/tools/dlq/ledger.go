@@ -70,6 +70,9 @@ func (g *ledger) identity(origin [16]byte, at position, node string) identity {
 
 func (g *ledger) isBeforeReset(at position) bool { return at.offset < g.resets[at.log] }
 
+// noteBeforeReset is for a letter that is known to be from before a reset which the ledger lacks.
+func (g *ledger) noteBeforeReset(at position) { g.resets[at.log] = max(g.resets[at.log], at.offset+1) }
+
 func ledgerTable(c *admin.Client, app string) cluster.Table {
 	return c.Table(admin.ReplayedTopic(app), "replayed dead letters")
 }
@@ -238,7 +241,7 @@ func Retire(ctx context.Context, c *admin.Client) error {
 
 // letterRanges leaves out the topics that do not exist.
 func letterRanges(ctx context.Context, c *admin.Client, end cluster.Bound) (all []changelog.Range, err error) {
-	for _, topic := range c.DeadLetters {
+	for _, topic := range c.LetterTopics() {
 		ranges, err := c.Ranges(ctx, end, topic)
 		if err != nil && !cluster.IsGone(err) {
 			return nil, err

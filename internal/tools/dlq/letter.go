@@ -20,12 +20,14 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 )
 
 // The states of a dead letter. The help of the command dlq list explains them.
 const (
 	Waiting     = "waiting"
+	Kept        = "kept"
 	Risky       = "risky"
 	Dropped     = "dropped"
 	Unnamed     = "unnamed"
@@ -41,7 +43,7 @@ const (
 // Replayable and Dismissible are the states in which a letter can be replayed and dismissed, and
 // States are all of a listing.
 var (
-	Replayable  = []string{Waiting, Risky, Dropped, Unnamed, BeforeReset}
+	Replayable  = []string{Waiting, Kept, Risky, Dropped, Unnamed, BeforeReset}
 	Dismissible = slices.Concat(Replayable, []string{NoSource})
 	States      = slices.Concat(Replayable, []string{Replayed, Dismissed, Twin, NoSource, Foreign})
 )
@@ -51,7 +53,7 @@ const ReplayHeader = engine.ReplayHeader
 
 const sourceHeaders = "__streams.errors."
 
-// Letter is a record of a dead letter topic.
+// Letter is a record of a dead letter topic, or a dropped record that kolk has kept.
 type Letter struct {
 	ID          string         `json:"id"`   // topic/partition@offset
 	Time        time.Time      `json:"time"` // event time
@@ -78,6 +80,7 @@ type Letter struct {
 	isCounted     bool   // a backfill has counted its record
 	isBeforeReset bool   // or before a restore with --replace
 	course        `json:"-"`
+	keptFacts     `json:"-"`
 }
 
 // course is how a letter is sent.
@@ -100,9 +103,11 @@ func parse(in changelog.Range, r changelog.Record) *Letter {
 	for _, x := range r.Headers { // the last one counts: a letter that was replayed by hand keeps its old ones
 		h[x.Key] = strings.ToValidUTF8(string(x.Value), "\uFFFD")
 	}
-	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset), Time: text.Time(max(r.Timestamp, 0)),
+	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset),
 		Application: h["kolk.application"], Node: h["kolk.node"], Reason: h["kolk.reason"],
 		Error: h[sourceHeaders+"message"], ReplayOf: h[ReplayHeader], record: r, at: position{logOf(in), r.Offset}}
+	l.parseKept(in.Topic, h)
+	l.Time = text.Time(max(l.record.Timestamp, 0))
 	l.enteredAs = h[current.ReentryHeader]
 	partition, err := strconv.ParseUint(h[sourceHeaders+"partition"], 10, 31)
 	offset, offsetErr := strconv.ParseUint(h[sourceHeaders+"offset"], 10, 63)
@@ -148,6 +153,9 @@ func (l *Letter) original() *kgo.Record {
 	r := &kgo.Record{Topic: l.topic, Partition: l.to, Key: slices.Clone(l.record.Key),
 		Value: slices.Clone(l.record.Value), Timestamp: time.UnixMilli(l.record.Timestamp)}
 	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader, current.ReentryHeader}
+	if l.isKept {
+		added = append(added, drops.TimeHeader)
+	}
 	for _, h := range l.record.Headers {
 		if !strings.HasPrefix(h.Key, sourceHeaders) && !slices.Contains(added, h.Key) {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: slices.Clone(h.Value)})

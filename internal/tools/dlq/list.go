@@ -7,12 +7,14 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 )
 
@@ -21,16 +23,19 @@ var ErrNotFound = errors.New("no such dead letter")
 
 // Options select letters.
 type Options struct {
-	IDs, States []string // empty means all
-	Except      []string // IDs
-	Limit       int      // of Listing.Letters; 0 means none
+	IDs, States, Reasons []string // empty means all
+	Topics               []string // in place of those of the client
+	Except               []string // IDs
+	Limit                int      // of Listing.Letters; 0 means none
 	// IsReplay makes a letter that is held back for two reasons need both states.
 	IsReplay bool
 	// IsDismissal leaves out the letters that only the deployment holds back, unless IDs has them.
 	IsDismissal bool
 	// ByKey says that the inputs have grown, and that the state of a key is where the declared
 	// partitioner puts it.
-	ByKey    bool
+	ByKey bool
+	// MaxAhead is that of the application, or 0 if it is not known.
+	MaxAhead time.Duration
 	Progress func(done, total int64)
 }
 
@@ -42,6 +47,10 @@ type Listing struct {
 	Warnings map[string]int `json:"warnings"`        // of the selected letters
 	States   map[string]int `json:"states"`          // also of the letters that are left out for their state
 	Spared   int            `json:"spared,omitzero"` // see Options.IsDismissal
+	// Erased is the number of kept records that are left out, because their keys were erased.
+	Erased int `json:"erased,omitzero"`
+	// HasUnreadKept is set if there are kept records, but the options do not select by ID or reason.
+	HasUnreadKept bool `json:"-"`
 	// Risks has the warnings of the risky letters that are not selected.
 	Risks map[string]int `json:"risks,omitempty"`
 	// NeedsByKey is set if a risky letter, selected or not, may need Options.ByKey.
@@ -58,13 +67,16 @@ type Listing struct {
 	scanner *scanner
 }
 
-// List reads all dead letter topics of the client.
+// List reads all dead letter topics of the client, and the kept records.
 func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options) (*Listing, error) {
-	ranges, err := c.Ranges(ctx, cluster.Stable, c.DeadLetters...)
+	ranges, hasUnreadKept, err := selectedRanges(ctx, c, o)
 	if err != nil {
 		return nil, err
 	}
 	s, err := newScanner(ctx, c, catalog, ranges, o)
+	if err == nil {
+		err = s.readControl(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -74,6 +86,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 	}
 	out := &Listing{Letters: []Letter{}, Sources: map[string]int{}, Warnings: map[string]int{}, States: map[string]int{},
 		Risks: map[string]int{}, IsRestored: s.backfills.restoredAt > 0, Aliases: c.Graph.Aliases(), scanner: s}
+	out.HasUnreadKept = hasUnreadKept
 	missing := setOf(slices.Concat(o.IDs, o.Except))
 	s.passed = func(id string) { delete(missing, id) }
 	err = s.scan(ctx, entries, func(l *Letter) error {
@@ -98,9 +111,10 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 		}
 		return nil
 	})
+	out.Erased = s.erased
 	if err == nil && len(missing) > 0 {
-		err = fmt.Errorf("%w in %v: %q; give IDs as `dlq list` prints them in its first column", ErrNotFound,
-			c.DeadLetters, slices.Sorted(maps.Keys(missing)))
+		err = fmt.Errorf("%w: %q; give IDs as `dlq list` prints them in its first column", ErrNotFound,
+			slices.Sorted(maps.Keys(missing)))
 	}
 	return out, err
 }
@@ -137,9 +151,10 @@ func setOf(ids []string) map[string]bool {
 // largestLedger is how many offsets of the ledger Newest reads at most.
 const largestLedger = 20_000
 
-// Newest returns up to n letters of the application from the ends of the partitions, the latest
-// event time first. Their state is Unknown if the ledger is long or may not be read.
-func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) (out []Letter, err error) {
+// Newest returns up to n dead letters of the application from the ends of the partitions, the latest
+// event time first, and then up to n kept records. Their state is Unknown if the ledger is long or
+// may not be read. c must be the client of an instance.
+func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) ([]Letter, error) {
 	ranges, err := letterRanges(ctx, c, cluster.Stable)
 	if err != nil || len(ranges) == 0 {
 		return nil, err
@@ -148,7 +163,10 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 		ranges[i].From = max(r.From, r.End-4*int64(n))
 	}
 	s, err := newScanner(ctx, c, catalog, ranges, Options{})
-	if err != nil {
+	if err == nil {
+		err = s.readControl(ctx)
+	}
+	if err != nil && !errors.Is(err, errControlDenied) { // an instance that may not use that topic has erased nothing
 		return nil, err
 	}
 	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
@@ -158,17 +176,19 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 	} else if err != nil {
 		return nil, err
 	}
+	byKind := make(map[bool][]Letter) // or the misses of a join would hide all dead letters
 	err = s.scan(ctx, entries, func(l *Letter) error {
+		out := byKind[l.isKept]
 		i, _ := slices.BinarySearchFunc(out, l, func(a Letter, b *Letter) int { return b.Time.Compare(a.Time) })
 		if isUnknown && slices.Contains(Replayable, l.State) {
 			l.State = Unknown
 		}
 		if l.State != Foreign && i < n {
-			out = slices.Insert(out[:min(len(out), n-1)], i, l.decoded(catalog))
+			byKind[l.isKept] = slices.Insert(out[:min(len(out), n-1)], i, l.decoded(catalog))
 		}
 		return nil
 	})
-	return out, err
+	return append(byKind[false], byKind[true]...), err
 }
 
 // scanner reads letters, and finds their states.
@@ -178,13 +198,35 @@ type scanner struct {
 	ranges   []changelog.Range
 	passed   func(id string) // is called for each letter, selected or not
 	versions []string        // see versionWarnings
+	erasures erasures
+	erased   int   // the kept records that scans have left out for that
+	resetAt  int64 // see lastReset
 }
 
 func newScanner(
 	ctx context.Context, c *admin.Client, catalog *text.Catalog, ranges []changelog.Range, o Options,
 ) (*scanner, error) {
 	f, err := newForecast(ctx, c, catalog)
-	return &scanner{o, f, ranges, func(string) {}, versionWarnings(ctx, c)}, err
+	return &scanner{Options: o, forecast: f, ranges: ranges, passed: func(string) {},
+		versions: versionWarnings(ctx, c)}, err
+}
+
+var errControlDenied = errors.New("dropped records are shown only if it is known that their keys were not erased")
+
+// readControl reads the erasures and the last reset, if there are kept records to judge.
+func (s *scanner) readControl(ctx context.Context) error {
+	if !slices.ContainsFunc(s.ranges, func(in changelog.Range) bool { return isKeptTopic(s.c, in) && in.From < in.End }) {
+		return nil
+	}
+	journal, err := correction.Journal(ctx, s.c.Cluster)
+	if cluster.IsDenied(err) {
+		return fmt.Errorf("%w: %w; grant READ on that topic", errControlDenied, err)
+	} else if err != nil {
+		return err
+	}
+	s.erasures = erasuresIn(journal)
+	s.resetAt, err = lastReset(ctx, s.c)
+	return err
 }
 
 // scan visits the letters with the selected IDs. entries is the range of the ledger.
@@ -204,11 +246,22 @@ func (s *scanner) scan(ctx context.Context, entries changelog.Range, visit func(
 				s.Progress(done+r.Offset-in.From, total)
 			}
 			l := parse(in, r)
+			if l.isKept && l.keptAt < s.resetAt {
+				g.noteBeforeReset(l.at)
+			}
 			l.isBeforeReset = g.isBeforeReset(l.at)
-			if s.passed(l.ID); len(only) > 0 && !only[l.ID] {
+			if s.passed(l.ID); len(only) > 0 && !only[l.ID] || !s.mayTake(l) {
 				return nil
 			}
-			if l.State = s.stateOf(l, g, seen); except[l.ID] { // so its twins stay out too
+			if isErased, err := s.isErased(ctx, l, s.erasures); isErased || err != nil {
+				s.erased++
+				return err
+			}
+			l.State = s.stateOf(l, g, seen)
+			if l.isKept {
+				l.State = stateOfKept(l, l.State, s.MaxAhead)
+			}
+			if except[l.ID] { // only now, so that its twins stay out too
 				return nil
 			}
 			return visit(l)

@@ -338,8 +338,12 @@ func (t *triage) checkLost() {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(sums)) {
 		if sum := sums[reason]; time.Since(sum.Last) < lostFor {
+			var command string
+			if slices.Contains(graph.Kept, reason) {
+				command = t.command("dlq", "list", "--reason", reason)
+			}
 			t.add("lost "+reason, Attention{Severity: notice.Info, Kind: "lost-records", Tasks: tasks[reason],
-				Subject: "dropped records, reason " + reason,
+				Subject: "dropped records, reason " + reason, Command: command,
 				Problem: fmt.Sprintf("%d in all, the last at %s", sum.Records, sum.Last.Format(time.RFC3339)),
 				Remedy: "unless that is meant, results lack these records until a replay or a backfill counts them; " +
 					"the total stays; docs/errors.md explains the reason"})

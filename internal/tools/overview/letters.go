@@ -5,15 +5,17 @@ import (
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 )
 
 const lettersShown = 50
 
-// DeadLetters has the newest dead letters, as `dlq list` prints them.
+// DeadLetters has the newest dead letters and kept records, as `dlq list` prints them.
 type DeadLetters struct {
 	Topics  []string     `json:"topics"`
 	Command string       `json:"command"` // that replays them
@@ -32,7 +34,10 @@ func (s *server) letters(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the dead letters: %w; or use %s", err, s.Command("dlq", "list"))
 	}
-	out := DeadLetters{Topics: c.DeadLetters, Command: s.Command(dlqWords("replay", c.DeadLetters)...), Letters: all}
+	out := DeadLetters{Topics: c.LetterTopics(), Command: s.Command(dlqWords("replay", c.DeadLetters)...), Letters: all}
+	if len(all) > 0 && strings.HasPrefix(all[0].ID, graph.DroppedTopic(c.Application)+"/") { // so there are only those
+		out.Command = s.Command("dlq", "replay", "--reason", all[0].Reason)
+	}
 	for i, l := range all {
 		all[i].Error, all[i].Key, all[i].Value = cut(l.Error), cutJSON(l.Key), cutJSON(l.Value)
 		if s.hidden != nil {

@@ -28,6 +28,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
@@ -214,8 +215,13 @@ func has(topics []admin.Topic, name string) bool {
 func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error {
 	var open []string
 	for _, t := range slices.Concat(inv.Topics, inv.Shared, inv.Unsure) {
+		isUnused, err := p.isUnusedForDrops(ctx, t)
 		switch {
-		case t.Kind == admin.Control || t.Kind == admin.Replayed: // pauses and dead letters outlive a reset
+		case err != nil:
+			return err
+		case isUnused && !o.isForRestore:
+			p.Delete = append(p.Delete, t)
+		case t.OutlivesReset():
 			p.Keep = append(p.Keep, t)
 		case t.Kind == admin.Trial && o.isForRestore: // they are outputs, and the restore goes on in them
 			p.Keep = append(p.Keep, t)
@@ -250,6 +256,16 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 		}
 	}
 	return nil
+}
+
+// isUnusedForDrops reports whether t is the topic of dropped records, and has none. A reset also
+// serves to remove an application, so it leaves that topic only for the sake of its records.
+func (p *Plan) isUnusedForDrops(ctx context.Context, t admin.Topic) (bool, error) {
+	if t.Kind != admin.Dropped {
+		return false, nil
+	}
+	ranges, err := p.c.Ranges(ctx, cluster.Written, t.Name)
+	return !slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End }), err
 }
 
 // IsEmpty reports whether the application has neither offsets nor state, and is to get no offsets.

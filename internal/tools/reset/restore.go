@@ -64,7 +64,7 @@ func (r *ForRestore) CheckACLs(ctx context.Context, ofRestore []admin.ACL) error
 	if len(p.tombstones) > 0 {
 		need(control.Topic(p.c.Application), "WRITE")
 	}
-	for _, topic := range p.c.DeadLetters {
+	for _, topic := range p.c.LetterTopics() {
 		ranges, err := p.c.Ranges(ctx, cluster.Written, topic)
 		if err != nil && !cluster.IsGone(err) {
 			return err

@@ -12,13 +12,15 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/output"
 )
 
 func dlqCommand(e *Env) *cobra.Command {
-	list := &cobra.Command{Use: "list [ID...]", Short: "Show dead letters, with their errors and what a replay would do"}
+	list := &cobra.Command{Use: "list [ID...]",
+		Short: "Show dead letters and dropped records, with their causes and what a replay would do"}
 	list.Long = aboutLetterList
 	e.selectsLetters(list, new(dlq.Options), dlq.States, nil, func(_ context.Context, x *dlq.Listing) error {
 		defer e.showLetterCounts(x, nil)
@@ -29,14 +31,14 @@ func dlqCommand(e *Env) *cobra.Command {
 	o := &dlq.Options{IsReplay: true}
 	replay.Flags().BoolVar(&o.ByKey, "by-key", false,
 		"the input now has more partitions: use the partition of the declared partitioner")
-	e.selectsLetters(replay, o, dlq.Replayable, []string{dlq.Waiting}, e.replayLetters)
+	e.selectsLetters(replay, o, dlq.Replayable, []string{dlq.Waiting, dlq.Kept}, e.replayLetters)
 	dismiss := &cobra.Command{Use: "dismiss [ID...]", Short: "Note that dead letters are never to be replayed"}
 	dismiss.Long = aboutDismissal
 	o = &dlq.Options{IsDismissal: true}
 	e.selectsLetters(dismiss, o, dlq.Dismissible, nil, e.dismissLetters)
 	dismiss.PreRunE = func(_ *cobra.Command, ids []string) error {
-		if len(o.States) == 0 && len(ids) == 0 {
-			return exit(Usage, "a dismissal is for good; give the IDs of the dead letters, or --state")
+		if len(o.States) == 0 && len(ids)+len(o.Reasons) == 0 {
+			return exit(Usage, "a dismissal is for good; give the IDs of the dead letters, or --state or --reason")
 		} else if len(o.States) == 0 {
 			o.States = slices.Clone(dlq.Dismissible)
 		}
@@ -48,12 +50,16 @@ func dlqCommand(e *Env) *cobra.Command {
 	return cmd
 }
 
+// letterReasons are the values that the header kolk.reason can have.
+var letterReasons = slices.Concat(graph.Kept,
+	[]string{"null_value", "closed", "stale", "unmatched", "duplicate", "overflow", "skipped"})
+
 // selectsLetters gives a command the arguments and flags that select letters. states are those that
 // may be selected, and usual those that are without a flag.
 func (e *Env) selectsLetters(cmd *cobra.Command, o *dlq.Options, states, usual []string,
 	then func(context.Context, *dlq.Listing) error) {
-	var topics []string
-	cmd.Flags().StringSliceVar(&topics, "topic", nil, "the dead letter `topic`, instead of those of the settings")
+	cmd.Flags().StringSliceVar(&o.Topics, "topic", nil, "the dead letter `topic`, instead of those of the settings")
+	cmd.Flags().StringSliceVar(&o.Reasons, "reason", nil, "only records that were dropped for these `reasons`, such as no_row")
 	cmd.Flags().StringSliceVar(&o.States, "state", usual,
 		"only dead letters in these `states`: "+strings.Join(states, ", "))
 	cmd.Flags().StringSliceVar(&o.Except, "except", nil, "leave out the dead letter with this `ID`")
@@ -69,17 +75,17 @@ func (e *Env) selectsLetters(cmd *cobra.Command, o *dlq.Options, states, usual [
 				return exit(Usage, "--state %q is none of %s", state, strings.Join(states, ", "))
 			}
 		}
+		for i, reason := range o.Reasons {
+			o.Reasons[i] = strings.ReplaceAll(strings.ToLower(strings.TrimSpace(reason)), "-", "_")
+			if !slices.Contains(letterReasons, o.Reasons[i]) {
+				return exit(Usage, "--reason %q is none of %s", reason, strings.Join(letterReasons, ", "))
+			}
+		}
 		ctx := cmd.Context()
 		return e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
-			if len(topics) > 0 {
-				c.DeadLetters = slices.Compact(slices.Sorted(slices.Values(topics)))
-			}
-			if len(c.DeadLetters) == 0 {
-				return exit(Usage, "neither the topology nor the settings name a dead letter topic; give --topic")
-			}
 			bar := e.Out.Progress("dead letters")
 			defer bar.End()
-			o.IDs, o.Progress = ids, bar.Set
+			o.IDs, o.Progress, o.MaxAhead = ids, bar.Set, t.MaxAhead
 			x, err := dlq.List(ctx, c, text.New(ctx, t.Graph, t.Application), *o)
 			if bar.End(); errors.Is(err, dlq.ErrNotFound) {
 				return exitError{err, Negative}
@@ -115,6 +121,7 @@ func (e *Env) showLetters(x *dlq.Listing) {
 
 var letterStates = map[string]string{
 	dlq.Waiting:   "`dlq replay` sends them",
+	dlq.Kept:      "operators have dropped them; `dlq replay` sends them only by ID, or with --reason",
 	dlq.Risky:     "a replay can make right results wrong; to send them, add --state risky",
 	dlq.Dropped:   "a replay would be dropped now, and `dlq list` says why; --state dropped sends them anyway",
 	dlq.Dismissed: "they are never sent",
@@ -123,7 +130,7 @@ var letterStates = map[string]string{
 		"then replay with --state before-reset",
 	dlq.Replayed: "they are not sent again",
 	dlq.Twin:     "another dead letter has the same input record",
-	dlq.NoSource: "they belong to no topic that is read now, so they cannot be replayed",
+	dlq.NoSource: "they belong to no topic that is read now, or were too large to be kept, so they cannot be replayed",
 	dlq.Foreign:  "they belong to other applications",
 }
 
@@ -133,8 +140,14 @@ const lettersBeforeRestore = "after a restore, records from before the savepoint
 
 // showLetterCounts gives no advice for the states in plain.
 func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
-	if len(x.States) == 0 {
+	if len(x.States)+x.Erased == 0 {
 		e.Out.Say("There are no dead letters.")
+	}
+	if x.HasUnreadKept {
+		e.Out.Say("Dropped records are left out, unless you give their IDs or --reason; `dlq list` shows them.")
+	}
+	if x.Erased > 0 {
+		e.Out.Say("%d dropped records are neither shown nor replayed, because their keys were erased since.", x.Erased)
 	}
 	if len(x.Letters) < x.Selected {
 		e.Out.Say("These are the first %d of %d dead letters; --show 0 prints all.", len(x.Letters), x.Selected)

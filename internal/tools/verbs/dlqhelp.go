@@ -2,9 +2,10 @@ package verbs
 
 const aboutDLQ = `List, replay and dismiss the records of a dead letter queue (DLQ).
 
-These commands read the dead letter topics of your topology and settings, or that of --topic, and
-keep an entry for each dead letter in memory. Run them with your service's binary. The program kolk
-has no topology, so it treats every dead letter as risky.
+These commands read the dead letter topics of your topology and settings, and the records that
+operators have dropped, which kolk keeps in <application>-dropped-topic. With --topic, they read only
+that topic. They keep an entry for each record in memory. Run them with your service's binary. The
+program kolk has no topology, so it treats every dead letter as risky.
 
 A dead letter has the key and value that its task read, which may be from a repartition topic. It
 has the event time and the headers that the record had where it failed. kolk adds these headers:
@@ -23,13 +24,16 @@ has the event time and the headers that the record had where it failed. kolk add
   kolk.sender                 in place of topic, partition and offset: the operator that held the
                               record back or made it, such as InOrder or Final
   kolk.key.format             with kolk.sender: the name of the key's serde, "text" or "null"
-  kolk.value.format           with kolk.sender: that of the value's serde, "json", "text" or "null"`
+  kolk.value.format           with kolk.sender: that of the value's serde, "json", "text" or "null"
+  kolk.time                   of a kept record: its event time in ms; its timestamp is that of the drop
+  kolk.omitted                of a kept record: it was too large, so it has no key and no value`
 
-const aboutLetterList = `Show dead letters, with their errors and what a replay would do.
+const aboutLetterList = `Show dead letters and dropped records, with their causes and what a replay would do.
 
 Each dead letter has one of these states:
 
   waiting       It has not been replayed yet.
+  kept          Likewise, for a dropped record. It is replayed only by its ID, or with --reason.
   risky         A replay can make results wrong. The column REPLAY says why.
   dropped       A replay is sure to be dropped, as a duplicate or as late.
   unnamed       It lacks the header kolk.application, so it may be another application's.
@@ -42,6 +46,9 @@ Each dead letter has one of these states:
   no-source     The application no longer reads its topic, or an operator such as Final made the
                 record. Apply it downstream yourself, or restore a savepoint from before it.
   foreign       It belongs to another application.
+
+A dropped record from before a state erase of its key is left out, unless its input feeds only other
+stores. To tell that, the command needs READ on <application>-control-topic.
 
 A replayed record passes all operators of its task again. So a dead letter is risky if a store or
 a sink may have taken the record already, or if it may replace a newer row of a table. It is also
@@ -68,6 +75,7 @@ const aboutReplay = `Send each dead letter once to the topic that it came from.
 
 Without --state, only those that are waiting are sent. One that is dropped, unnamed or before-reset
 can be risky as well, and then needs both states, as in --state dropped,risky.
+Records that kolk has kept after a drop are sent only if you give their IDs, or --reason.
 
 The record goes back to the partition that its task read, with the header kolk.replay, which its
 results inherit. An operator that changes times or headers does so a second time. If the record
@@ -100,7 +108,7 @@ const aboutDismissal = `Note that dead letters are never to be replayed. You can
 A dismissed dead letter stays in its topic. Other dead letters of the same input record are not
 replayed either. But downstream of a Deduplicate, each branch has a dead letter of its own, which
 you dismiss separately. The program kolk cannot tell the branches apart, and dismisses them all.
-Give IDs, or --state to dismiss many.
+Give IDs, or --state or --reason to dismiss many. Kept records need IDs or --reason.
 
 Some dead letters count as dropped only because the application has moved to another name, or lacks a
 changelog. --state dropped leaves those out. To dismiss them anyway, give their IDs.`

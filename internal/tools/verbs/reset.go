@@ -17,10 +17,10 @@ from the beginning. This cannot be undone. Results are sent again, and a respons
 already received can change.
 
 It deletes the group's offsets, the recorded JSON types, and the changelogs, repartition topics and
-anchors, including those of former builds. It undoes state set, and keeps existing dead letters from
-being replayed. It leaves your own topics, even one that serves as a changelog, a pause, and the
-erasures in the journal. It records the end offsets of the outputs in <application>-control-topic,
-for reconcile and dualrun compare, and only warns if it may not.
+anchors, including those of former builds. It undoes state set, and holds existing dead letters and
+dropped records back from a replay. It leaves these, your own topics, even one that serves as a
+changelog, a pause, and the erasures in the journal. It records the end offsets of the outputs in
+<application>-control-topic, for reconcile and dualrun compare, and only warns if it may not.
 
 It refuses to delete state that the inputs do not give again:
   - A total, a table or a processor's store depends on records that retention or compaction has
@@ -128,7 +128,7 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 		table.Row("delete", topic.Name, topic.Kind)
 	}
 	for _, topic := range p.Keep {
-		if topic.Kind != admin.Control && topic.Kind != admin.Replayed {
+		if !topic.OutlivesReset() {
 			topic.Kind = "its owner is not certain; --delete takes it too"
 		}
 		table.Row("keep", topic.Name, topic.Kind)

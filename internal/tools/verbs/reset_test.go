@@ -112,8 +112,8 @@ func TestResetDeletesExactlyItsOwnTopics(t *testing.T) {
 			b.exits(3, "reset", "--execute", "--delete", "shop-eu-totals-changelog").says("has no state of shop")
 			b.exits(3, "reset", "--execute", "--keep", "shop-moved-repartition").says("cannot be kept")
 			b.ok("reset", "--execute")
-			resetLeaves(w, "shop-eu-json-shapes-topic", "shop-eu-moved-repartition", "shop-eu-totals-changelog",
-				"shop-mine-repartition", "shop-prices-changelog")
+			resetLeaves(w, "shop-eu-dropped-topic", "shop-eu-json-shapes-topic", "shop-eu-moved-repartition",
+				"shop-eu-totals-changelog", "shop-mine-repartition", "shop-prices-changelog")
 			w.Send("in", "k=3")
 			w.OK(errors.Join(tallyRun(w, w.Config("shop"), shop), tallyRun(w, w.Config("shop-eu"), eu)))
 			tallyIs(w, "out", "|||")
@@ -138,7 +138,7 @@ func TestResetAsksWhereTheOwnerIsNotCertain(t *testing.T) {
 		w.OK(err)
 		bare := binaryOf(w, "shop-eu", nil)
 		bare.exits(3, "reset", "--execute").says(log, "--delete TOPIC")
-		resetLeaves(w, log)
+		resetLeaves(w, "shop-eu-dropped-topic", log)
 		for range 2 {
 			bare.ok("reset", "--execute", "--delete", log)
 		}
@@ -251,8 +251,12 @@ func TestPlanAndResetKnowEveryKindOfState(t *testing.T) {
 			deleted = append(deleted, topic.Name)
 		}
 		top, err := declare().Build()
-		if w.OK(err); !slices.Equal(deleted, top.Topics("shop").Internal) {
-			w.T.Errorf("deleted %q, want %q", deleted, top.Topics("shop").Internal)
+		w.OK(err)
+		want := slices.DeleteFunc(top.Topics("shop").Internal, func(topic string) bool {
+			return topic == keptTopic && len(w.Read(keptTopic)) > 0
+		})
+		if !slices.Equal(deleted, want) {
+			w.T.Errorf("deleted %q, want %q", deleted, want)
 		}
 	})
 }
