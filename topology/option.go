@@ -164,10 +164,9 @@ type fillOption struct{ tableMark }
 
 func (fillOption) use_From_FillTime_OnError_OnDrop_or_Named_here() {}
 
-// FillTime keeps records whose event time is before 1970. Such a record gets the largest event time
-// that was read from its partition so far. This time survives restarts and moves. If there is none
-// yet, the record is dropped and counted as "no_time". Without FillTime all such records are
-// dropped.
+// FillTime says that records without an event time are expected. Such a record gets the largest
+// event time that was read from its partition so far, and fires no alert. This time survives
+// restarts and moves. If there is none yet, the record is treated as Topic.TimedBy describes.
 func FillTime() interface {
 	SourceOption
 	TableOption

@@ -19,9 +19,10 @@ import (
 // the input. Without an event time of its own, a partition is taken in Kafka's order.
 //
 // A slower record that has changed a result fires the alert for wrong results, and so does the
-// first record that is dropped as late, expired or ahead. If the operator has an OnDrop for that
-// reason, the alert fires only when it drops more than 1 % of its records. Build refuses shapes
-// that are known to give wrong results, and says what to write instead.
+// first record that is dropped as late, expired or ahead, or whose missing time an operator needs.
+// If the operator has an OnDrop for that reason, the alert fires only when it drops more than 1 % of
+// its records. Build refuses shapes that are known to give wrong results, and says what to write
+// instead.
 //
 // # Cost
 //
@@ -51,8 +52,8 @@ import (
 // Explicit settings win, including Grace(0). The command plan prints the values.
 //
 //   - kolk.Config.MaxIdle is maxDelay.
-//   - kolk.Config.MaxAhead is a minute. A record that is dated further ahead of its Kafka timestamp
-//     is dropped in a backlog too, if the records around it have plausible times.
+//   - kolk.Config.MaxAhead is a minute. A date that is further ahead of its Kafka timestamp is
+//     recognized in a backlog too, if an earlier record with a plausible time follows it.
 //   - Windows, sessions and joins of streams have a grace period of maxDelay plus a minute.
 //
 // Package topologytest takes the order and the grace period, but MaxAhead only from its options.
@@ -77,7 +78,8 @@ import (
 //   - Compaction has removed old rows of a joined table. plan and the start name such a table.
 //   - A producer's clock is ahead by less than MaxAhead.
 //   - A wrong date has already passed when its record is read, and kolk cannot recognize it: the
-//     Kafka timestamp is just as wrong, or none of the next hundred records has a plausible time.
+//     Kafka timestamp is just as wrong, the partition got no record until that date, or none of the
+//     next hundred records has a plausible time.
 //   - A tombstone has no value for TimedBy to read, so its time is an estimate. See Topic.TimedBy.
 //   - plan names the operator in a line that begins with "Order:". It cannot tell whether the
 //     function of a window depends on order. If it does, and follows an operator that holds records

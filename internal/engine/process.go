@@ -88,7 +88,7 @@ func (t *Task) processRecord(now int64) (did bool) {
 		return t.clocks.FollowAtRest()
 	}
 	// Each of these is a step of its own. The next call chooses a record again.
-	if t.isOrdered && t.readers.DropInTurn(i) {
+	if t.isOrdered && t.readers.JudgeInTurn(i) {
 		return true
 	}
 	hasStepped := t.clocks.Before(i)

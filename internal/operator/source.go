@@ -73,10 +73,9 @@ type Source struct {
 	receivers  []Receiver
 	timeOf     func(k, v any) time.Time
 	extract    func(*engine.Rec) bool // calls timeOf in a guard
-	noTime     *drops.Counter
-	fillsTime  bool             // a record without a time gets the partition's stream time
-	guarded    bool             // a panic of a serde fails the record, not the task
-	isSnapshot func(v any) bool // see LoadWhile; may be nil
+	fillsTime  bool                   // a record without a time gets the partition's stream time
+	guarded    bool                   // a panic of a serde fails the record, not the task
+	isSnapshot func(v any) bool       // see LoadWhile; may be nil
 	sourceSerdes
 	decodedRecord
 	partitionCheck
@@ -119,7 +118,8 @@ func NewSource(
 	t *engine.Context, n *graph.Node, p *Port, key, value Codec, timeOf func(k, v any) time.Time, receivers ...Receiver,
 ) *Source {
 	s := &Source{task: t, node: n, timeOf: timeOf, receivers: receivers,
-		noTime: t.Drops().Of(n, string(processor.NoTime)), guarded: t.Drops().Policy(n, "decode").Kind != graph.Stop}
+		guarded: t.Drops().Policy(n, "decode").Kind != graph.Stop}
+	t.Drops().Of(n, string(processor.NoTime)) // so that its metric begins at 0
 	s.key, s.value, s.rowKey, s.rowValue = key, value, key, value
 	s.port, s.k, s.v = p, pointee(p.Key), pointee(p.Value)
 	s.header = func(name string) []byte {
@@ -209,12 +209,7 @@ func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 		s.Process(rec) // counts it as dropped
 		return 0, false
 	}
-	at, ok = s.eventTime(r, s.extract)
-	if ok && at < 0 {
-		s.noTime.Drop(rec)
-		return 0, false
-	}
-	return at, ok
+	return s.eventTime(r, s.extract)
 }
 
 func (s *Source) decode(r *engine.Record) (err error) {

@@ -50,21 +50,25 @@ type Counters struct {
 
 	budgets    map[budgetKey]*recentFailures
 	timestamps []recentTimestamps // by input
+	estimates  []int64            // by input: see NoteEstimate
 
 	lost                   map[string]meta.Lost  // as committed; it is replaced, never changed
+	openRedated            meta.Lost             // since the last commit
 	unjoined, openUnjoined int64                 // meta.Remarks.Unjoined as committed, and since then
 	wrong                  map[notice.Kind]int64 // see NoteWrong; it is replaced, never changed
 	choices                choices
 	strays                 []*graph.Node
 
-	hasUncommitted bool
+	hasUncommitted  bool
+	hasOpenEstimate bool // NoteEstimate was called since the last commit
 }
 
 // New returns the counters of a task that has just been opened.
 func New(c Config) Counters {
 	return Counters{config: c, task: c.Sub.TaskID(c.Partition), keptIn: graph.DroppedTopic(c.App),
 		counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses), nodes: make(map[*graph.Node]*Node),
-		budgets: make(map[budgetKey]*recentFailures), timestamps: make([]recentTimestamps, len(c.Sub.Inputs))}
+		budgets: make(map[budgetKey]*recentFailures), timestamps: make([]recentTimestamps, len(c.Sub.Inputs)),
+		estimates: make([]int64, len(c.Sub.Inputs))}
 }
 
 // Start takes over the totals in the metadata of an input's committed offset.
@@ -114,5 +118,6 @@ func (s *Counters) endTransaction() {
 	for _, c := range s.counters {
 		c.open = meta.Lost{}
 	}
-	s.openUnjoined, s.hasUncommitted = 0, false
+	s.openUnjoined, s.openRedated = 0, meta.Lost{}
+	s.hasUncommitted, s.hasOpenEstimate = false, false
 }

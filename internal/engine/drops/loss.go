@@ -6,7 +6,8 @@ import "github.com/kolkstreams/kolk/internal/engine/graph"
 type Loss struct {
 	Node   *graph.Node
 	Reason string
-	// Forwarded is set if the records were sent on without a match, as in a left join.
+	// Forwarded is set if the records were sent on without a match, as in a left join, or with an
+	// estimated time.
 	Forwarded bool
 	// RecordsIn is how many records the operator has taken in since the task was opened. Lost is
 	// how many of them it has lost.
@@ -47,5 +48,17 @@ func (s *Counters) Losses(wasNudged bool) []Loss {
 				Lost: m.count, Input: m.from})
 		}
 	}
+	for i, in := range s.config.Sub.Inputs {
+		if s.estimates[i] > 0 {
+			out = append(out, Loss{Node: in.Node, Reason: "no_time", Forwarded: true, RecordsIn: s.Node(in.Node).Taken(),
+				Lost: s.estimates[i], Input: in})
+		}
+	}
 	return out
+}
+
+// NoteEstimate counts a record of an input whose results depend on an estimate of its time.
+func (s *Counters) NoteEstimate(input int) {
+	s.estimates[input]++
+	s.hasOpenEstimate = true
 }

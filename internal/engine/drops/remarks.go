@@ -28,30 +28,41 @@ func (s *Counters) NoteWrong(kind notice.Kind, now int64) {
 	s.wrong, s.hasUncommitted = all, true
 }
 
-// HasUnexpected reports whether the open transaction has a drop that fires the alert.
+// HasUnexpected reports whether the open transaction has a drop or an estimate that fires the alert.
 func (s *Counters) HasUnexpected() bool {
 	for _, c := range s.counters {
 		if c.open.Records > 0 && !c.isHarmless && c.node.decl != nil && c.node.decl.IsUnexpected(c.reason) {
 			return true
 		}
 	}
-	return false
+	return s.hasOpenEstimate
+}
+
+// NoteRedated counts a record for meta.Redated.
+func (s *Counters) NoteRedated() {
+	s.openRedated = meta.Lost{Records: s.openRedated.Records + 1, Last: s.config.Wall()}
 }
 
 // lostSoFar returns the committed totals, with the losses of the open transaction.
 func (s *Counters) lostSoFar() map[string]meta.Lost {
 	var all map[string]meta.Lost
-	for _, c := range s.counters {
-		if c.open.Records == 0 || c.isHarmless || !slices.Contains(lossReasons, c.reason) {
-			continue
+	add := func(reason string, open meta.Lost) {
+		if open.Records == 0 {
+			return
 		}
 		if all == nil { // earlier results are still in use, and a rollback returns to s.lost
 			all = make(map[string]meta.Lost)
 			maps.Copy(all, s.lost)
 		}
-		sum := all[c.reason]
-		all[c.reason] = meta.Lost{Records: sum.Records + c.open.Records, Last: max(sum.Last, c.open.Last)}
+		sum := all[reason]
+		all[reason] = meta.Lost{Records: sum.Records + open.Records, Last: max(sum.Last, open.Last)}
 	}
+	for _, c := range s.counters {
+		if c.open.Records > 0 && !c.isHarmless && slices.Contains(lossReasons, c.reason) {
+			add(c.reason, c.open)
+		}
+	}
+	add(meta.Redated, s.openRedated)
 	if all == nil {
 		return s.lost
 	}

@@ -137,6 +137,9 @@ type Input struct {
 	DropsWrongDates bool
 	// MaxDelay is that of Strict, in ms.
 	MaxDelay int64
+	// IgnoresTime is set if no result depends on the event times of the input. It is set only with
+	// ordering.
+	IgnoresTime bool
 	// Deadlines are set only with ordering.
 	Deadlines []Deadline
 	InputOrder

@@ -85,7 +85,8 @@ func (n *Node) IsUnexpected(reason string) bool {
 	return n.ExpectsNoDrops && IsForTime(reason) && !isPlanned
 }
 
-// IsForTime reports whether a reason for drops says that a record was too old or too new.
+// IsForTime reports whether a reason for drops says that a record was too old or too new, or had no
+// time.
 func IsForTime(reason string) bool {
-	return reason == "late" || reason == "expired" || reason == "ahead"
+	return reason == "late" || reason == "expired" || reason == "ahead" || reason == "no_time"
 }

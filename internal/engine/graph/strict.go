@@ -46,4 +46,5 @@ func (g *Graph) MakeStrict(s *Strict) {
 		in.DropsWrongDates = in.HasOwnTime && !in.HasUpstream()
 		in.MaxDelay = s.MaxDelay.Milliseconds()
 	}
+	g.findIgnoredTimes()
 }

@@ -13,6 +13,12 @@ func (qs *Queues) LookAhead(input int, t EventTime) (order.Lookahead, []Record) 
 	return q.source.LookAhead(t.Of(&recs[0]), q.rules(t)), recs[1:]
 }
 
+// Estimate is order.Source.Estimate for the record that is being decoded.
+func (qs *Queues) Estimate(input int, r *Record, behind order.Behind) int64 {
+	q := &qs.all[input]
+	return q.source.Estimate(EventTime{At: -1}.Of(r), behind, q.rules(EventTime{}))
+}
+
 // IsTurnOpen reports whether further records of an input may change the turn of its head. A driver
 // that gives Add no ends must fetch them before it calls Process.
 func (qs *Queues) IsTurnOpen(input int) bool { return qs.all[input].isTurnOpen() }

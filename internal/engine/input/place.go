@@ -13,6 +13,8 @@ type EventTime struct {
 	At int64 // ms
 	// HasOtherClock is set if At is not by the clock of its topic: see order.Times.
 	HasOtherClock bool
+	IsEstimated   bool         // the record has no time of its own
+	IsRedated     bool         // see meta.Redated
 	Wall          int64        // see order.Rules
 	Behind        order.Behind // see Queues.LookAhead
 }

@@ -18,18 +18,16 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // A row that is looked up keeps its time, because it may be announced early. At an earlier place,
 // joins would find it before it holds, and it would take the clocks of its task to its time.
 //
-// With Rules.DropsWrongDates, a record or row that is dated more than MaxAhead past its timestamp
-// is dropped, as it would have been live. Its neighbours must show that timestamps mean something
-// here. So a plausible record must follow, and either be earlier than the date, as in the table, or
-// have a plausible one before the date too. For the last record of a partition, the one before
-// decides alone, unless the date is of the present. Live, each record is the last: if timestamps
-// were the scheduled times of flights, one punctual flight would condemn all delayed ones after it.
+// With Rules.DropsWrongDates, the date of a record or row is wrong if it is more than MaxAhead past
+// its timestamp, and either a plausible record with an earlier time follows, as in the table, or it
+// is still of the future and follows a plausible record. A date that has passed, and is in order,
+// may well be right: a stream processor gives its results the timestamps of their inputs.
 //
-// A wrong date is not recognized if the timestamp is as wrong, if the topic's timestamps mean
-// nothing, within an import of older records, or just before the offset of a pause, because the
-// records after that offset do not count. It then holds its partition back until its time. Live, a
-// date up to a minute ahead can do so if it is in a row of a joined table, in the first record of a
-// partition, or in several records in a row.
+// So a wrong date is not recognized if the partition gets no record until it has passed, if the
+// timestamp is as wrong, if the topic's timestamps mean nothing, within an import of older records,
+// or just before the offset of a pause, because the records after that offset do not count. It then
+// holds its partition back until its time. Live, a date up to a minute ahead can do so if it is in
+// a row of a joined table, in the first record of a partition, or in several records in a row.
 //
 // A tombstone may look ahead for the next row, also without ordering: see tombstone.go.
 
@@ -55,16 +53,12 @@ type Behind struct {
 // MayBeWrongInTurn reports whether IsWrongInTurn can be true. It needs no clock.
 func (b Behind) MayBeWrongInTurn() bool { return b.followsPlausible }
 
-// IsWrongInTurn reports whether a record that no later one has judged is to be dropped in its turn.
-// A live record is neither of the future nor long past: it takes up to maxIdle to reach Kafka, and
-// may then wait as long again.
-func (b Behind) IsWrongInTurn(at, wall, maxIdle int64) bool {
-	isOfFuture := wall > 0 && at > span.Add(wall, Tolerance)
-	isLastOfBacklog := b.seen == 0 && at < wall-ClockSkew-2*max(maxIdle, 0)
-	return b.followsPlausible && (isOfFuture || isLastOfBacklog)
+// IsWrongInTurn reports whether the date of a record that no later one has judged is wrong.
+func (b Behind) IsWrongInTurn(at, wall int64) bool {
+	return b.followsPlausible && wall > 0 && at > span.Add(wall, Tolerance)
 }
 
-// IsWrongDate reports whether the record is to be dropped as "ahead".
+// IsWrongDate reports whether a later record has shown that the date is wrong.
 func (b Behind) IsWrongDate() bool { return b.isWrong }
 
 // IsOpen reports whether a further record of the partition may change the turn.
@@ -77,7 +71,7 @@ func (b Behind) HasSeenRecords() bool { return b.seen > 0 }
 type Lookahead struct {
 	Behind
 	of Times
-	// A timestamp is plausible only if it is after this one. A constant one means nothing.
+	// A timestamp is plausible only if it is after this one: see Source.writtenAfter.
 	writtenAfter int64
 	// A row before this time is behind its partition, so it says nothing about a tombstone.
 	oldestRow int64
@@ -86,21 +80,35 @@ type Lookahead struct {
 
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
 func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
+	if r.At < 0 { // see Estimate
+		return Lookahead{Behind: Behind{isOpen: !s.knowsDelay(r, rules)}, of: r}
+	}
 	mayDrop := rules.isFarAhead(r) && !s.meansNothing(r) && !s.isStampedEarly(r, rules)
 	mayHideRows := r.HasOtherClock && s.needsNextRow(r, rules)
 	mayBeWrong := rules.IsOrdered && !rules.HasRows && r.Offset >= s.LoadEnd && s.isSuspect(r, rules)
 	if !mayHideRows && !mayBeWrong && !mayDrop {
 		return Lookahead{}
 	}
-	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: r.Timestamp, mayDrop: mayDrop}
+	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: s.writtenAfter(r), mayDrop: mayDrop}
 	l.followsPlausible = mayDrop && s.isPlausibleBefore(r)
-	if s.Time >= 0 {
-		l.writtenAfter = min(r.Timestamp, s.written())
-	}
 	if mayHideRows && rules.IsOrdered && s.hasTaken() {
 		l.oldestRow = s.written() - s.Skew - rules.MaxDelay
 	}
 	return l
+}
+
+// writtenAfter returns the timestamp that a record must exceed to say something about r. A constant
+// timestamp means nothing. But the records of a batch share theirs too, so an equal one counts if
+// the record that has set Time was plausible.
+func (s *Source) writtenAfter(r Times) int64 {
+	if s.Time < 0 {
+		return r.Timestamp
+	}
+	after := min(r.Timestamp, s.written())
+	if s.Skew >= -Tolerance {
+		return after - 1
+	}
+	return after
 }
 
 // isSuspect reports whether a record is dated ahead of its timestamp.
@@ -135,20 +143,20 @@ func (s *Source) isStampedEarly(r Times, rules Rules) bool {
 	return s.hasTaken() && r.Timestamp < s.written()-rules.MaxAhead
 }
 
-// See takes the times of the next record. At is negative if that will be dropped.
+// See takes the times of the next record. At is negative if that has none.
 func (l *Lookahead) See(next Times) {
 	l.seen++
 	hasTime := next.At >= 0 && !next.HasOtherClock
 	isPlausible := next.Timestamp > l.writtenAfter && next.At <= span.Add(next.Timestamp, Tolerance)
+	hasOwnTime := l.of.At >= 0 && !l.of.HasOtherClock
 	decides := isPlausible
-	if l.of.HasOtherClock {
+	if !hasOwnTime {
 		decides = next.At >= l.oldestRow
 	}
 	if hasTime && decides {
 		l.witness, l.witnessSkew, l.hasWitness = next.At, next.Timestamp-next.At, true
-		isEarlier := next.At < l.of.At-Tolerance
-		l.isWrong = l.mayDrop && (isEarlier || l.followsPlausible)
+		l.isWrong = l.mayDrop && next.At < l.of.At-Tolerance
 	}
-	hasTimeCome := !l.of.HasOtherClock && next.Timestamp >= l.of.At-Tolerance
+	hasTimeCome := hasOwnTime && next.Timestamp >= l.of.At-Tolerance
 	l.isOpen = !l.hasWitness && !hasTimeCome && l.seen < mostBehind
 }

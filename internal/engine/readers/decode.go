@@ -26,37 +26,30 @@ func (t *Set) DecodeHead(i int) {
 // decodeWithTime decodes the head of an input. ok is false if the record was dropped.
 func (t *Set) decodeWithTime(i int, r *input.Record) (e input.EventTime, ok bool) {
 	at, ok := t.decode(i, r)
-	if !ok {
+	switch {
+	case !ok:
 		return e, false
+	case at < 0:
+		return t.withoutTime(i, r)
+	case t.exceedsMaxAhead(i, at):
+		return t.datedAhead(i, r)
 	}
 	e = t.eventTime(i, at)
-	if e.Behind.HasSeenRecords() { // the reader has another record now
-		_, ok = t.decode(i, r)
-	}
+	ok = t.returnTo(i, r, e.Behind)
 	if ok && e.Behind.IsWrongDate() {
-		t.dropAhead(i)
-		return e, false
+		return t.datedAhead(i, r)
 	}
 	return e, ok
 }
 
-// DropInTurn is called with ordering before the head of an input is taken. It drops the record if
-// its date is wrong, and reports whether it has. The drop waits for the record's turn, because a
-// later record may still show that its date is right.
-func (t *Set) DropInTurn(i int) bool {
-	e := t.env.Queues.HeadTime(i)
-	if !e.Behind.MayBeWrongInTurn() || !e.Behind.IsWrongInTurn(e.At, t.env.Wall(), t.env.MaxIdle) {
-		return false
+// returnTo decodes a record again if a lookahead has given the reader another one. It returns
+// false if the record was dropped.
+func (t *Set) returnTo(i int, r *input.Record, behind order.Behind) bool {
+	if !behind.HasSeenRecords() {
+		return true
 	}
-	t.beginDecoding(i, t.env.Queues.Head(i))
-	t.dropAhead(i)
-	t.popHead(i)
-	return true
-}
-
-// dropAhead drops the current record.
-func (t *Set) dropAhead(i int) {
-	t.env.Drops.Of(t.env.Sub.Inputs[i].Node, "ahead").Drop(t.env.Current.Rec())
+	_, ok := t.decode(i, r)
+	return ok
 }
 
 // decode is Reader.Decode with the checks of the task.
@@ -71,15 +64,11 @@ func (t *Set) decode(i int, r *input.Record) (at int64, ok bool) {
 	t.isDecoding = true
 	at, ok = s.reader.Decode(r)
 	t.isDecoding = false
-	if ok && t.exceedsMaxAhead(i, at) {
-		t.dropAhead(i)
-		return at, false
-	}
 	return at, ok
 }
 
-// peekTime is Reader.Peek with MaxAhead. It returns -1 for a record that is dropped or fails in its
-// turn. An outage ends the call of Process.
+// peekTime is Reader.Peek with MaxAhead. It returns -1 for a record that has a bad time, or fails in
+// its turn. An outage ends the call of Process.
 func (t *Set) peekTime(i int, r *input.Record) int64 {
 	t.beginDecoding(i, r)
 	at, err := t.sources[i].reader.Peek(r)
@@ -111,13 +100,18 @@ func (t *Set) eventTime(i int, at int64) input.EventTime {
 		return e
 	}
 	e.Wall = t.wallOfPlaces(e)
+	e.Behind = t.lookAhead(i, e)
+	return e
+}
+
+// lookAhead peeks at the records behind the one that is being decoded, as far as they matter.
+func (t *Set) lookAhead(i int, e input.EventTime) order.Behind {
 	look, behind := t.env.Queues.LookAhead(i, e)
 	for k := 0; look.IsOpen() && k < len(behind); k++ {
 		at := t.peekTime(i, &behind[k])
 		look.See(input.EventTime{At: at, HasOtherClock: t.hasOtherClock}.Of(&behind[k]))
 	}
-	e.Behind = look.Behind
-	return e
+	return look.Behind
 }
 
 // wallOfPlaces returns order.Rules.Wall for a record.
@@ -127,16 +121,6 @@ func (t *Set) wallOfPlaces(e input.EventTime) int64 {
 		needed = clocks.Never
 	}
 	return max(t.env.Clocks.WallPast(needed)+t.env.Leeway, 1)
-}
-
-// exceedsMaxAhead reports whether Config.MaxAhead drops an input's record with an event time.
-func (t *Set) exceedsMaxAhead(i int, at int64) bool {
-	if t.env.MaxAhead <= 0 || !order.ExceedsMaxAhead(at, t.env.Wall(), t.env.MaxAhead) {
-		return false
-	}
-	// The end of the input may pass the wall clock. What tasks upstream then send would be lost.
-	isResultOfEnd := t.env.Sub.Inputs[i].HasUpstream() && at <= t.env.Clocks.View().FurthestGoal()
-	return !isResultOfEnd
 }
 
 // NoteOtherClock is called in Reader.Decode if the record's time is not by the clock of its topic.

@@ -18,8 +18,8 @@ import (
 // Reader is the typed side of an input. It decodes records and passes them to the operators.
 type Reader interface {
 	// Decode decodes r, and keeps the key and the value until Process or the next Decode. It
-	// returns the event time. ok is false if the record was dropped; Decode has then counted the
-	// record.
+	// returns the event time, which is negative if there is none. ok is false if the record was
+	// dropped; Decode has then counted the record.
 	Decode(r *input.Record) (at int64, ok bool)
 	// Peek returns the event time that Decode will return, or a negative one if that will drop the
 	// record. It counts and sends nothing, but replaces the decoded record. An error is one that no

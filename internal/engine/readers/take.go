@@ -8,14 +8,20 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
-	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Take makes the decoded head of an input the current record.
 func (t *Set) Take(i int) {
 	r, in := t.env.Queues.Head(i), t.env.Sub.Inputs[i]
-	t.env.Current.Take(i, r, t.env.Queues.HeadTime(i).At)
+	e := t.env.Queues.HeadTime(i)
+	t.env.Current.Take(i, r, e.At)
+	switch {
+	case e.IsRedated:
+		t.env.Drops.NoteRedated()
+	case e.IsEstimated && !in.IgnoresTime && !in.FillsTime:
+		t.env.Drops.NoteEstimate(i)
+	}
 	if len(r.Headers) > 0 && in.Repartition {
 		rec := t.env.Current.Rec()
 		rec.Headers, rec.Erasure = current.CutErasure(r.Headers)
@@ -84,7 +90,8 @@ func (t *Set) Row(i int, r *input.Record, partitionTime int64) (ok bool) {
 	if !isDecoded {
 		return false
 	}
-	if t.wasDroppedAsAhead(i, r, at, partitionTime) {
+	at, ok = t.restoredTime(i, r, at, partitionTime)
+	if !ok {
 		return false
 	}
 	key, value, err := reader.Row()
@@ -93,14 +100,4 @@ func (t *Set) Row(i int, r *input.Record, partitionTime int64) (ok bool) {
 	}
 	r.Key, r.Value, r.Time = key, value, at
 	return true
-}
-
-// wasDroppedAsAhead reports whether MaxAhead has kept a processed record out of its table.
-func (t *Set) wasDroppedAsAhead(i int, r *input.Record, at, partitionTime int64) bool {
-	if partitionTime >= 0 { // had the record been taken, this would be at least its time
-		return t.env.MaxAhead > 0 && at > partitionTime
-	}
-	// All records so far were dropped, or the offset has no metadata. So only the date can tell.
-	isPastTimestamp := t.env.Sub.Inputs[i].DropsWrongDates && order.ExceedsMaxAhead(at, r.Time, t.env.MaxAhead)
-	return isPastTimestamp || order.ExceedsMaxAhead(at, t.env.Wall(), t.env.MaxAhead)
 }

@@ -31,7 +31,7 @@ func NewLosses() *Losses {
 type lossKey struct {
 	node   *graph.Node
 	reason string
-	goesOn bool // the records go on without a partner, as in a left join
+	goesOn bool // see drops.Loss.Forwarded
 }
 
 // mayBeMeant reports whether a correct program can lose many such records: it has declared that
@@ -156,6 +156,10 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	if reason == processor.Skipped {
 		n.Kind = notice.Skipped
 	}
+	isEstimated := reason == processor.NoTime && k.goesOn
+	if isEstimated {
+		n.Subject = OperatorName(k.node) + ", estimated times"
+	}
 	why, isLoss := lossReasons[reason]
 	isUnexpected := c.lost > 0 && k.node.IsUnexpected(k.reason)
 	deservesNotice := isUnexpected || c.matters(k.goesOn, hasNotice)
@@ -166,6 +170,10 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	n.Problem = fmt.Sprintf("%s of the last %d records %s", percent(c.lost, c.taken), c.taken, why.cause)
 	n.Remedy, n.MayBeMeant = why.remedy, k.mayBeMeant()
 	switch {
+	case isEstimated:
+		n.MayBeMeant = false
+		n.Problem = c.records() + " had no event time and got an estimate, which may choose a wrong window or row"
+		n.Remedy = "correct the producer, or the function of TimedBy; if such records are meant, read the topic with FillTime"
 	case isUnexpected:
 		n.Problem, n.Remedy = describeUntimely(reason, c)
 		n.Remedy += "; to accept up to 1 % of such records, give the operator an OnDrop"
@@ -199,17 +207,25 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	return n
 }
 
-// describeUntimely describes the records that a topology of NewStrict has lost for their times.
-func describeUntimely(reason processor.Reason, c lossCount) (problem, remedy string) {
+// records names the lost records as the subject of a sentence.
+func (c lossCount) records() string {
 	records := fmt.Sprintf("%d of the last %d records", c.lost, c.taken)
 	if c.input != nil {
 		records += ", from " + strings.Join(c.input.Origins(), " or ") + ","
 	}
+	return records
+}
+
+// describeUntimely describes the records that a topology of NewStrict has lost for their times.
+func describeUntimely(reason processor.Reason, c lossCount) (problem, remedy string) {
+	records := c.records()
 	switch reason {
 	case processor.Ahead:
 		return records + " had an event time more than MaxAhead past the wall clock or their Kafka timestamp",
 			"correct the producer's clock; if the event times are right and the timestamps are early, " +
 				"stamp records when they are sent, or raise Config.MaxAhead"
+	case processor.NoTime:
+		return records + " had no event time", "correct the producer, or the function of TimedBy"
 	case processor.Expired:
 		return records + " came when the store no longer had their time", lossReasons[reason].remedy
 	}

@@ -3,12 +3,12 @@
 package onelog
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
@@ -86,6 +86,7 @@ func TestBackfillAndReconcileAgreeWithAWrongDate(t *testing.T) {
 			numbers(weighed.GroupByKey().Reduce("totals", few, func(a, b event) event { return event{N: a.N + b.N} }).Stream())
 		})
 	}
+	// Nothing shows a replay that the date of the last record was wrong.
 	for name, after := range map[string]int{"between others": 1, "last of its partition": 0} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
@@ -98,12 +99,17 @@ func TestBackfillAndReconcileAgreeWithAWrongDate(t *testing.T) {
 					w.send(in, event{ID: "ann"})
 				}
 				w.until(3 * minute)
+				if after == 0 {
+					w.verb(verbs.CannotTell, totals(1), "reconcile --store totals")
+					w.verb(verbs.Negative, totals(1), "backfill totals --no-save --execute")
+					return
+				}
 				w.verb(0, totals(1), "reconcile --store totals")
 				w.OK(app.Stop())
 				w.start(kolk.Config{}, totals(10))
 				w.verb(0, totals(10), "backfill totals --no-save --execute")
 				w.Wait(5 * second)
-				if got, want := w.lines(), fmt.Sprint("ann=", 10+10*after); got[len(got)-1] != want {
+				if got, want := w.lines(), "ann=20"; got[len(got)-1] != want {
 					w.T.Errorf("the results are %q, want %s at the end", got, want)
 				}
 			})
@@ -132,15 +138,15 @@ func TestNeighboursDecideWhetherADateIsWrong(t *testing.T) {
 		return all
 	}
 	right := func(at time.Duration) []times { return []times{{at, at}} }
-	top := build(t, strict(func(b *topology.Builder) { numbers(b.Stream(in)) }))
+	top := build(t, strict(func(b *topology.Builder) { numbers(b.Stream(in, topology.OnDrop(topology.Skip))) }))
 	for name, c := range map[string]struct {
 		log     []times
 		dropped int
 	}{
 		"between two":         {slices.Concat(right(0), []times{{1, 60}}, right(2)), 1},
 		"the first":           {slices.Concat([]times{{1, 60}}, right(2)), 1},
-		"the last":            {slices.Concat(right(0), []times{{1, 60}}), 1},
-		"a quiet partition":   {slices.Concat(right(0), []times{{1, 60}}, right(90)), 1},
+		"the last":            {slices.Concat(right(0), []times{{1, 60}}), 0},
+		"a quiet partition":   {slices.Concat(right(0), []times{{1, 60}}, right(90)), 0},
 		"an upload":           {slices.Concat(right(0), repeated(32, func(i time.Duration) times { return times{1, 60 + i} }), right(2)), 32},
 		"scheduled times":     {[]times{{0, 0}, {10, 17}, {20, 29}, {30, 42}, {40, 60}, {50, 71}}, 0},
 		"within MaxAhead":     {slices.Concat(right(0), []times{{1, 2}}, right(1)), 0},
@@ -165,26 +171,28 @@ func TestNeighboursDecideWhetherADateIsWrong(t *testing.T) {
 // The timestamps are scheduled times. Only the first flight is punctual.
 func TestLiveRecordsWithEarlyTimestampsAreKept(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
-		w.start(kolk.Config{}, strict(func(b *topology.Builder) { numbers(b.Stream(in)) }))
+		w.start(kolk.Config{}, strict(expiringCounts))
 		for i, delay := range []time.Duration{0, 70 * second, 80 * second} {
 			scheduled := w.at(time.Duration(i) * 10 * second)
 			w.Wait(time.Until(scheduled.Add(delay)))
 			w.produce(written(in, event{ID: "k", N: int64(i), At: time.Now()}, scheduled))
 		}
+		w.Wait(5 * second)
 		w.expectNoNotice()
-		w.expect("k=0", "k=1", "k=2")
+		w.expect("k=1", "k=2", "k=3")
 	})
 }
 
-// A restart brings the date within MaxAhead of the wall clock. A replay would drop the record.
+// A restart brings the date within MaxAhead of the wall clock.
 func TestWrongDateAtTheEndIsDroppedBeforeItsTime(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.send(in, event{ID: "right"})
 		w.Wait(second)
 		w.send(in, event{ID: "wrong", At: w.at(70 * second)})
 		w.Wait(30 * second)
-		w.start(kolk.Config{}, strict(func(b *topology.Builder) { numbers(b.Stream(in)) }))
+		w.start(kolk.Config{}, strict(expiringCounts))
+		w.Wait(5 * second)
 		w.expectAlert("reason ahead")
-		w.expect("right=0")
+		w.expect("right=1")
 	})
 }

@@ -204,7 +204,7 @@ func TestCommandsFindThePlacesOfTasks(t *testing.T) {
 			written(in, event{}, at(3*second)),                    // is filled
 			written(in, event{At: w.at(2 * hour)}, at(4*second)),  // is dropped
 			written(in, event{At: at(20 * minute)}, at(5*second))) // holds none back
-		declare := ordered(func(b *topology.Builder) { numbers(b.Stream(in, topology.FillTime())) })
+		declare := ordered(func(b *topology.Builder) { numbers(b.Stream(in, topology.FillTime(), topology.OnDrop(topology.Skip))) })
 		g := graph.GraphOf(build(w.T, declare))
 		target, err := w.env(declare).Target()
 		w.OK(err)

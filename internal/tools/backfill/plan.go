@@ -281,8 +281,8 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 		case !out.HasEvents:
 			out.Gets = "the values that change"
 			p.outputs = append(p.outputs, out)
-		case p.job.Settings(to.Name).HasAppendTime:
-			out.Gets = "nothing: with LogAppendTime, its events cannot be matched"
+		case p.job.WhyOtherTimes(to.Name) != "":
+			out.Gets = "nothing: its events cannot be matched, because " + p.job.WhyOtherTimes(to.Name)
 		case slices.Contains(p.o.SendPast, to.Name):
 			out.Gets, out.GetsPastEvents = "the past results that it lacks, or has with another value", true
 			p.outputs = append(p.outputs, out)

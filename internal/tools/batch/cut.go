@@ -41,7 +41,7 @@ func (j *job) cutEnds(ctx context.Context) error {
 		return err
 	}
 	reader := places.Reader{Cluster: c.Cluster, Catalog: text.New(ctx, j.graph, j.cluster.Application),
-		MaxAhead: j.maxAhead.Milliseconds(), MaxIdle: j.maxIdle.Milliseconds()}
+		MaxAhead: j.maxAhead.Milliseconds()}
 	var unread []places.Unread
 	for _, r := range ranges {
 		r.End = j.ends[r.Topic][r.Partition]

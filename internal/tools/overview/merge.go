@@ -239,6 +239,7 @@ func (f *facts) withOffsets(t Task, topics ...string) Task {
 			for reason, total := range lost {
 				t.Lost[reason] = Lost{total.Records, printable(time.UnixMilli(total.Last))}
 			}
+			delete(t.Lost, meta.Redated)
 		}
 	}
 	var lag int64

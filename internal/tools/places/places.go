@@ -30,27 +30,21 @@ type Reader struct {
 	Catalog *text.Catalog
 	// MaxAhead is that of engine.Env. Without it, a record of the future counts with the last place.
 	MaxAhead int64
-	// MaxIdle is that of engine.Env. It says for how long a record counts as live.
-	MaxIdle int64
 }
 
 // Scan visits the records with the times that a task would give their places, until visit returns
-// false. It leaves out those that have no event time. If Build sorts the source, a place is that of
+// false. It leaves out those that a task drops. If Build sorts the source, a place is that of
 // the partition, and the record may go earlier by graph.InputOrder.Disorder.
 func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int64) bool) error {
 	if u.From >= u.End {
 		return nil
 	}
-	s := scan{source: u.source(), rules: Rules(u.Input), fillsTime: u.Input.FillsTime, maxIdle: r.MaxIdle,
-		visit: visit}
+	s := scan{source: u.source(), rules: Rules(u.Input), in: u.Input, visit: visit}
 	s.rules.MaxAhead = r.MaxAhead
 	err := r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
 		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
 		if err != nil {
 			return err
-		}
-		if order.ExceedsMaxAhead(times.At, s.rules.Wall, r.MaxAhead) {
-			times.At = dropped
 		}
 		s.waiting = append(s.waiting, times)
 		s.place(false)
@@ -69,8 +63,7 @@ func (r Reader) Scan(ctx context.Context, u Unread, visit func(offset, place int
 type scan struct {
 	source    order.Source
 	rules     order.Rules
-	fillsTime bool
-	maxIdle   int64
+	in        *graph.Input
 	waiting   []order.Times // the first waits for records behind it: see order.Lookahead
 	visit     func(offset, place int64) bool
 	isStopped bool
@@ -80,29 +73,63 @@ type scan struct {
 func (s *scan) place(isAtEnd bool) {
 	for ; len(s.waiting) > 0 && !s.isStopped; s.waiting = s.waiting[1:] {
 		times := s.filled(s.waiting[0])
-		if times.At < 0 {
+		if times.At == dropped {
 			continue
 		}
-		look := s.source.LookAhead(times, s.rules)
-		for k := 1; look.IsOpen() && k < len(s.waiting); k++ {
-			look.See(s.filled(s.waiting[k]))
-		}
+		look := s.lookAhead(times)
 		if look.IsOpen() && !isAtEnd {
 			return
 		}
-		if look.IsWrongDate() || look.IsWrongInTurn(times.At, s.rules.Wall, s.maxIdle) {
+		times.At, look = s.judge(times, look)
+		if times.At == dropped {
 			continue
 		}
-		turn := s.source.Next(times, look.Behind, s.rules)
+		turn := s.source.Next(times, look, s.rules)
 		s.source.Take(turn)
 		s.isStopped = !s.visit(times.Offset, turn.Time)
 	}
 }
 
+// lookAhead returns what the other waiting records say about the first.
+func (s *scan) lookAhead(first order.Times) order.Behind {
+	if s.isAhead(first.At) {
+		return order.Behind{}
+	}
+	look := s.source.LookAhead(first, s.rules)
+	for k := 1; look.IsOpen() && k < len(s.waiting); k++ {
+		next := s.filled(s.waiting[k])
+		if s.isAhead(next.At) {
+			next.At = dropped
+		}
+		look.See(next)
+	}
+	return look.Behind
+}
+
+// judge returns the time that a task gives a record, or dropped, and what decides its turn.
+func (s *scan) judge(times order.Times, behind order.Behind) (int64, order.Behind) {
+	at := times.At
+	if at == noTime && s.in.EstimatesMissingTimes() {
+		at = s.source.Estimate(times, behind, s.rules)
+	}
+	isWrong := s.isAhead(at) || behind.IsWrongDate() || behind.IsWrongInTurn(at, s.rules.Wall)
+	switch {
+	case isWrong && s.in.ReplacesFutureTimes():
+		return order.AtMost(s.source.Estimate(times, order.Behind{}, s.rules), s.rules.Wall), order.Behind{}
+	case isWrong || at < 0:
+		return dropped, behind
+	}
+	return at, behind
+}
+
+func (s *scan) isAhead(at int64) bool {
+	return order.ExceedsMaxAhead(at, s.rules.Wall, s.rules.MaxAhead)
+}
+
 // filled applies FillTime. The last place stands for the time of the partition.
 func (s *scan) filled(times order.Times) order.Times {
-	if s.fillsTime && times.At == noTime {
-		times.At = s.source.Time
+	if s.in.FillsTime && times.At == noTime {
+		times.At = max(s.source.Time, noTime)
 	}
 	return times
 }
@@ -113,7 +140,7 @@ func Rules(in *graph.Input) order.Rules {
 		DropsWrongDates: in.DropsWrongDates, MaxDelay: in.MaxDelay}
 }
 
-// These stand for the event time of a record that has none. FillTime replaces only noTime.
+// These stand for the event time of a record that has none. Only noTime can be replaced.
 const noTime, dropped = -1, -2
 
 // TimesOf returns the times of a record of an input. At is negative if it has no event time. An

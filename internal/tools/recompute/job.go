@@ -73,7 +73,8 @@ type Job struct {
 	flow    *graph.Flow
 	reader  *changelog.Reader // of the inputs
 	topics  map[string]cluster.Settings
-	spanned Position // of the last Span
+	redated map[string]bool // by output: see findRedated
+	spanned Position        // of the last Span
 	wall    atomic.Int64
 }
 
@@ -84,7 +85,8 @@ func Open(ctx context.Context, c *admin.Client, o Options) (_ *Job, err error) {
 	}
 	g := c.Resolved()
 	j := &Job{Options: o, Graph: g, Inputs: make(map[string]*graph.Input), ctx: ctx, c: c,
-		flow: graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...), topics: make(map[string]cluster.Settings)}
+		flow: graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...), topics: make(map[string]cluster.Settings),
+		redated: make(map[string]bool)}
 	j.readClock()
 	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
 	j.Env.Partitions = func(topic string) int32 { return c.Topics.Partitions(topic) }
@@ -95,6 +97,9 @@ func Open(ctx context.Context, c *admin.Client, o Options) (_ *Job, err error) {
 		j.Inputs[in.Full(c.Application)] = in
 	}
 	if err := j.CheckSavepoint(j.Start); err != nil {
+		return nil, err
+	}
+	if err := j.findRedated(); err != nil {
 		return nil, err
 	}
 	_, outputs := g.UserTopics()

@@ -137,7 +137,7 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 		}
 		r.add(Replay, n, "%s has replayed dead letters, which count twice if their originals no longer fail", in.Name)
 	}
-	if j.Env.MaxAhead > 0 || r.lost(at)[reasonAhead] > 0 {
+	if j.Env.MaxAhead > 0 && !in.ReplacesFutureTimes() || r.lost(at)[reasonAhead] > 0 {
 		r.add(NoLongerAhead, n, "records that MaxAhead has dropped are no longer ahead, and could make others late")
 	}
 	return nil

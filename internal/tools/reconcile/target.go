@@ -165,10 +165,10 @@ func (j *job) topicTarget(name string) *target {
 		t.unfit = "it has updates of a table under other keys, or among other records"
 	case !isKnown && (j.Start != nil || j.End != nil):
 		t.unfit, t.isGap = "records choose it, so no savepoint says where it ended", true
-	case t.isByTime && j.source.Settings(name).HasAppendTime:
+	case t.isByTime && j.source.WhyOtherTimes(name) != "":
 		t.isByTime, t.isByValue = false, true
 		if j.hasPeriod() || j.is(rowByRow) {
-			t.unfit, t.isGap = "the brokers replace the times of its records", true
+			t.unfit, t.isGap = j.source.WhyOtherTimes(name), true
 		}
 	}
 	return t
