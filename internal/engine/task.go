@@ -39,6 +39,8 @@ type Env struct {
 	Budget    *state.Budget
 	// Wall returns the wall clock time in ms.
 	Wall func() int64
+	// CheckWall is called before a date is taken for wrong. It may move Wall forward, and may be nil.
+	CheckWall func()
 	// OnDecode, OnProcess and OnProduce are the policies for nodes without one of their own. Unset
 	// means Stop.
 	OnDecode, OnProcess, OnProduce graph.Policy

@@ -128,7 +128,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	env.Retention = retention.New(env.Cluster)
-	env.Surveyor = worker.NewSurveyor(env.Cluster, cfg.Config)
+	env.Surveyor = worker.NewSurveyor(env)
 	if cfg.Guarantee == exactlyonce.AtLeastOnce && env.Surveyor.Plan.WaitsForCommits() {
 		env.CommitEvery = min(env.CommitEvery, time.Second) // tasks behind a repartition topic wait for commits
 	}

@@ -15,6 +15,8 @@ type Surveyor struct {
 	MaxAhead int64 // see engine.Env
 	// HasDelays is set if records take time to arrive, as they do on real brokers: see MostAtEnd.
 	HasDelays bool
+	// Lag is by how many ms the clock that times the surveys is behind the wall clock of the tasks.
+	Lag int64
 
 	seen map[TopicPartition]*seen
 	last time.Time // of the last survey
@@ -55,16 +57,17 @@ func (s *Surveyor) Resume(now time.Time) {
 // keeps the slice.
 func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 	s.last = now
+	wall := now.UnixMilli() + s.Lag
 	for i := range partitions {
 		p := &partitions[i]
 		p.advancedAt, p.most, p.idle = -1, Never, math.MaxInt64
 		if p.time, p.sent = -1, -1; p.Meta != nil {
-			p.time, p.sent = p.Meta.Trusted(now.UnixMilli(), s.MaxAhead)
+			p.time, p.sent = p.Meta.Trusted(wall, s.MaxAhead)
 			p.untrusted = p.Meta.PartitionTime - p.time
 			p.advancedAt = p.Meta.Marked().Advanced.Or(-1)
 		}
 		if s.HasDelays && !p.Input.HasUpstream() {
-			p.most = MostAtEnd(p.time, p.advancedAt, now.UnixMilli())
+			p.most = MostAtEnd(p.time, p.advancedAt, wall)
 		}
 		p.isRead, p.quiet = p.End == 0 || p.End > 0 && p.Next >= p.End, math.MaxInt64
 		if !p.Input.IsInternal() {
@@ -74,7 +77,7 @@ func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 			p.still = math.MaxInt64 // other sources must not wait for it
 		}
 	}
-	return s.Plan.newSurvey(partitions, meta.LatestAllowed(now.UnixMilli(), s.MaxAhead))
+	return s.Plan.newSurvey(partitions, meta.LatestAllowed(wall, s.MaxAhead))
 }
 
 // look lets a source partition count as read only after it has been at its end for MaxIdle. It also

@@ -63,6 +63,9 @@ func (t *Set) JudgeInTurn(i int) bool {
 	if !e.Behind.MayBeWrongInTurn() || !e.Behind.IsWrongInTurn(e.At, t.env.Wall()) {
 		return false
 	}
+	if !e.Behind.IsWrongInTurn(e.At, t.checkedWall()) {
+		return false
+	}
 	r := t.env.Queues.Head(i)
 	t.beginDecoding(i, r)
 	e, ok := t.datedAhead(i, r)
@@ -81,7 +84,15 @@ func (t *Set) exceedsMaxAhead(i int, at int64) bool {
 	}
 	// The end of the input may pass the wall clock. What tasks upstream then send would be lost.
 	isResultOfEnd := t.env.Sub.Inputs[i].HasUpstream() && at <= t.env.Clocks.View().FurthestGoal()
-	return !isResultOfEnd
+	return !isResultOfEnd && order.ExceedsMaxAhead(at, t.checkedWall(), t.env.MaxAhead)
+}
+
+// checkedWall returns the wall clock, after the driver has made sure that it is not slow.
+func (t *Set) checkedWall() int64 {
+	if t.env.CheckWall != nil {
+		t.env.CheckWall()
+	}
+	return t.env.Wall()
 }
 
 // restoredTime returns the time of a row that is restored from its source topic, for the event

@@ -54,6 +54,7 @@ type Config struct {
 	SkipRecords               []string
 	MaxIdle, MaxAhead, Leeway int64
 	Wall                      func() int64
+	CheckWall                 func()
 	Partitions                func(topic string) int32
 	CheckGrowth               func(topic string) error
 }

@@ -222,8 +222,8 @@ func describeUntimely(reason processor.Reason, c lossCount) (problem, remedy str
 	switch reason {
 	case processor.Ahead:
 		return records + " had an event time more than MaxAhead past the wall clock or their Kafka timestamp",
-			"correct the producer's clock; if the event times are right and the timestamps are early, " +
-				"stamp records when they are sent, or raise Config.MaxAhead"
+			"correct the producer's clock, or this machine's if all records are ahead; if the event times are right and " +
+				"the timestamps are early, stamp records when they are sent, or raise Config.MaxAhead"
 	case processor.NoTime:
 		return records + " had no event time", "correct the producer, or the function of TimedBy"
 	case processor.Expired:

@@ -72,6 +72,9 @@ func (t *Task) callIfOn(w *Worker, f func()) (wasCalled bool) {
 func (t *Task) followWorker(e *engine.Env) {
 	e.Wake = t.wake
 	e.Wall = func() int64 { return t.Worker().clock.wall() }
+	if t.Worker().env.Graph.IsOrdered {
+		e.CheckWall = func() { t.Worker().checkWall() }
+	}
 	e.Yield = func(items int, isResumed bool) bool { return t.Worker().yield(items, isResumed) }
 	e.MayBlock = func() time.Duration { return t.Worker().mayBlock() }
 	e.CheckGrowth = func(topic string) error { return t.Worker().checkGrowthOf(topic) }

@@ -98,6 +98,7 @@ type Env struct {
 	pacing      pace.Instance
 	lastCommits sync.Map                  // *confirmedCommit by inputKey
 	started     atomic.Pointer[time.Time] // see uptimeStart
+	slowClock   slowClock
 	atStart     offsetsAtStart
 	asideReport sync.Mutex // is held by ReportAside
 }

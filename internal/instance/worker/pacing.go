@@ -53,9 +53,10 @@ func (p pacedTasks) At(i int) pace.Task {
 }
 
 func (p pacedTasks) NextTimer(latest time.Time) time.Time {
+	lag := p.w.clock.slow.lag(time.Now())
 	now, due := time.Now().UnixMilli(), latest.UnixMilli()
 	for _, t := range p.w.tasks {
-		due = min(due, t.Clocks().NextWall(now))
+		due = min(due, t.Clocks().NextWall(now+lag)-lag)
 	}
 	return latest.Add(time.Duration(max(due, now)-latest.UnixMilli()) * time.Millisecond)
 }

@@ -34,7 +34,8 @@ type sink struct {
 	sizes
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
-	from, to int64
+	from, to  int64
+	slowClock *slowClock
 	// mostUnsent is how much memory may wait for the brokers; 0 leaves it to volume and the client.
 	mostUnsent int64
 	earlySends earlySends
@@ -50,7 +51,7 @@ const (
 // Emit implements engine.Sink.
 func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) error {
 	if (at < s.from || at > s.to) && at != state.NoTime {
-		now := time.Now().UnixMilli()
+		now := s.slowClock.now()
 		s.from, s.to = s.topics.AcceptedTimes(now)
 		if err := s.topics.Refusal(topic, at, now); err != nil {
 			return err

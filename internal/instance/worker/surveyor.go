@@ -21,7 +21,8 @@ type Surveyor struct {
 	Plan   *progress.Plan
 	Pauses *pause.Agent // is set before tasks run
 
-	c *cluster.Cluster
+	c         *cluster.Cluster
+	slowClock *slowClock
 	// turn guards the rest. It is held over requests, and virtual time would stop at a mutex.
 	turn     chan struct{}
 	surveyor progress.Surveyor
@@ -32,10 +33,11 @@ type Surveyor struct {
 }
 
 // NewSurveyor returns the surveyor of an instance.
-func NewSurveyor(c *cluster.Cluster, cfg Config) *Surveyor {
+func NewSurveyor(env *Env) *Surveyor {
+	c, cfg := env.Cluster, env.Config
 	plan := progress.NewFor(c.Graph, c.Topics.Tasks, cfg.Guarantee == exactlyonce.AtLeastOnce)
 	patience := progress.PatienceOf(cfg.MaxIdle.Milliseconds(), cfg.CloseIdle.Milliseconds())
-	return &Surveyor{Plan: plan, c: c, turn: make(chan struct{}, 1),
+	return &Surveyor{Plan: plan, c: c, slowClock: &env.slowClock, turn: make(chan struct{}, 1),
 		surveyor: progress.Surveyor{Plan: plan, Patience: patience, MaxAhead: cfg.MaxAhead.Milliseconds(),
 			HasDelays: !cfg.IgnoresDelays}}
 }
@@ -116,6 +118,7 @@ func (m *Surveyor) surveyFrom(ctx context.Context, begins time.Time) (*progress.
 			all = append(all, x)
 		}
 	}
+	m.surveyor.Lag = m.slowClock.lag(now)
 	m.asked, m.last, m.err = now, m.surveyor.Survey(all, now), err
 	if err == nil && time.Since(now) >= outageAfter {
 		m.surveyor.Resume(time.Now())

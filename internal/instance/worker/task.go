@@ -459,7 +459,7 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 	}
 	return engine.Env{
 		App: env.Application, Context: env.ForSerdes(ctx), Log: env.Log, Partitions: env.Cluster.Topics.Partitions,
-		Budget: env.Budget, Wall: func() int64 { return time.Now().UnixMilli() },
+		Budget: env.Budget, Wall: env.slowClock.now,
 		OnDecode: env.OnDecode, OnProcess: env.OnProcess, OnProduce: env.OnProduce, SkipRecords: env.SkipRecords,
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
 		KeepsAborted: env.Guarantee == exactlyonce.AtLeastOnce,

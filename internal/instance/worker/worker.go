@@ -79,6 +79,7 @@ func (w *Worker) run() {
 			return
 		}
 		w.clock.read()
+		w.followSlowClock()
 		w.followOrder()
 		w.settleCheckpoints()
 		w.dropDamaged()
@@ -125,9 +126,10 @@ type clock struct {
 	now   atomic.Int64 // wall clock, ms; tasks that are being opened read it too
 	start time.Time    // uptime counts from here
 	busy  atomic.Int64 // uptime at which the worker last went to work; 0 while it waits for records
+	slow  *slowClock
 }
 
-func (c *clock) read() { c.now.Store(time.Now().UnixMilli()) }
+func (c *clock) read() { c.now.Store(c.slow.now()) }
 
 // wall returns the wall clock, ms.
 func (c *clock) wall() int64 { return c.now.Load() }
@@ -155,7 +157,7 @@ const (
 func New(env *Env, index int) (*Worker, error) {
 	now := time.Now()
 	w := &Worker{env: env, index: index, mailbox: mailbox{done: make(chan struct{})}}
-	w.clock.start = env.uptimeStart()
+	w.clock.start, w.clock.slow = env.uptimeStart(), &env.slowClock
 	w.fetcher = w.newFetcher()
 	w.maxRecords = env.CommitAfter
 	w.clock.read()
@@ -167,6 +169,7 @@ func New(env *Env, index int) (*Worker, error) {
 	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), mostUnsent: env.Fit.Unsent(),
 		ages:  newOutputAges(env.Cluster.Topics.OutputRetention, env.Observer.Notice),
 		sizes: sizes{batches: env.Cluster.Batches()}, quota: newQuota(env.Log.With("worker", index))}
+	w.sink.slowClock = &env.slowClock
 	w.sink.trail.init(env)
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,

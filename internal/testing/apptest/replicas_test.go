@@ -79,7 +79,7 @@ func (w *World) follower(b *topology.Builder, c kolk.Config) *follower {
 		Kafka: []kgo.Opt{kgo.Dialer(f.cable.through(w.dial))}, Internal: cluster.InternalTopics{Config: c.InternalTopics.Config},
 		TransactionTimeout: time.Minute, Notice: f.seen.Notice, Log: env.Log})
 	w.OK(err)
-	env.Surveyor = worker.NewSurveyor(env.Cluster, env.Config)
+	env.Surveyor = worker.NewSurveyor(env)
 	for _, table := range env.Graph.Globals {
 		g, err := global.Open(env.Context, table, state.Env{Backend: memstore.New()})
 		w.OK(err)

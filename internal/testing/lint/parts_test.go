@@ -39,7 +39,7 @@ var taskParts = []taskPart{
 	{"stores", "Set", "Config.Context Config.Disk Config.Memory Config.Now Config.StreamTime"},
 	{"inflight", "Calls", "Caller KeptCalls"},
 	{"clocks", "Clocks", "Config.RoomForBookmarks Config.Wall Config.Yield Config.Retimed"},
-	{"readers", "Set", "Config.Wall Config.Partitions Config.CheckGrowth Reader"},
+	{"readers", "Set", "Config.Wall Config.CheckWall Config.Partitions Config.CheckGrowth Reader"},
 }
 
 func (p taskPart) dir() string { return engineDir + "/" + p.name }

@@ -5,6 +5,7 @@ package onelog
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var untimed = topology.JSONTopic[event]("in")
@@ -208,4 +210,32 @@ func TestWrongDateIsRecognizedInALargeBatch(t *testing.T) {
 			w.expectAlert("reason ahead")
 		})
 	}
+}
+
+// Virtual time is the instance's clock. Those of the broker and the producer are ten minutes later.
+func TestSlowClockOfAnInstanceDropsNothing(t *testing.T) {
+	const lag = 10 * minute
+	inWorld(t, 2, func(w *world) {
+		w.Fake.ControlKey(kmsg.DescribeTransactions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			id := req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0]
+			resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+			resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{
+				{TransactionalID: id, State: "Ongoing", StartTimestamp: time.Now().Add(lag).UnixMilli()}}
+			return resp, nil, strings.HasSuffix(id, "-clock")
+		})
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			finals(b.Stream(in).GroupBy(byRef).Windowed(window.Tumbling(minute)).Count("n"))
+		}))
+		for i := range time.Duration(20) {
+			w.until(5*second + i*10*second)
+			now := time.Now().Add(lag)
+			w.produce(written(in, event{ID: fmt.Sprint("o", int(i)), Ref: "tea", At: now}, now))
+		}
+		w.Wait(20 * second)
+		w.expect("tea="+w.at(lag).Format(clock)+" 6", "tea="+w.at(lag+minute).Format(clock)+" 6")
+		w.expectNoNotice()
+		w.send(in, event{ID: "wrong", Ref: "tea", At: time.Now().Add(lag + 2*minute)})
+		w.expectAlert("reason ahead")
+	})
 }
