@@ -51,6 +51,7 @@ type Topics struct {
 	stated     map[string]sizeLimit  // what the brokers say; largest may have been lowered since
 	times      map[string]timeLimits // of topics that do not accept every time
 	compacted  map[string]bool       // topics that accept no record without a key
+	appendTime map[string]bool       // see Settings.HasAppendTime
 	segments   map[string]int64      // segment.bytes
 	retention  map[string]int64      // see OutputRetention
 	dirty      map[string]float64    // min.cleanable.dirty.ratio
@@ -92,6 +93,7 @@ func newTopics(cl *kgo.Client, app string) *Topics {
 		retention: make(map[string]int64), lifetimes: make(map[string]lifetimes),
 		largest: make(map[string]int32), times: make(map[string]timeLimits), compacted: make(map[string]bool),
 		stated: make(map[string]sizeLimit), segments: make(map[string]int64), dirty: make(map[string]float64),
+		appendTime: make(map[string]bool),
 	}
 }
 
@@ -194,6 +196,13 @@ func (t *Topics) NeedsKeys(topic string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.compacted[topic]
+}
+
+// HasAppendTime reports whether the brokers replace the timestamps of an output's records.
+func (t *Topics) HasAppendTime(topic string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.appendTime[topic]
 }
 
 // AcceptedTimes returns the times that all topics accept, now and later. The span is empty if a
@@ -358,6 +367,7 @@ func (t *Topics) readLimits(ctx context.Context, names ...string) error {
 			t.largest[name] = n
 			t.stated[name] = sizeLimit{bytes: n, isCap: s.Get(maxMessageBytes).IsOwn && n <= defaultBatch}
 		}
+		t.appendTime[name] = s.HasAppendTime
 		if limits := timeLimitsOf(s); limits != noTimeLimits {
 			t.times[name] = limits
 		}

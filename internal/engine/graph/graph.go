@@ -133,6 +133,9 @@ type Input struct {
 	IsCaptured bool
 	// Linked is set for a user's topic that has a watermark: see Graph.LinkTopics.
 	Linked bool
+	// TakesSentTimes is set for a user's topic that the graph writes too, and reads by its timestamps:
+	// see input.SentTimeHeader.
+	TakesSentTimes bool
 	// DropsWrongDates is set if MaxAhead also goes by the Kafka timestamps: see order.Lookahead.
 	DropsWrongDates bool
 	// MaxDelay is that of Strict, in ms.

@@ -12,7 +12,8 @@ func (out *Output) writes(in *Input) bool { return !out.Dynamic && out.Topic == 
 
 // LinkTopics finds the users' topics that the graph writes and reads again, and sets Linked at both
 // ends. A link makes results wait, so a topic gets one only if that helps: its records keep their
-// event times, reach an operator that goes by event time, and do not come back in a loop.
+// event times, reach an operator that goes by event time, and do not come back in a loop. It
+// sets TakesSentTimes too.
 func (g *Graph) LinkTopics() {
 	flow := NewFlow(Parents|Repartitions|Rereads, g.Subs...)
 	for _, n := range flow.Nodes {
@@ -21,6 +22,8 @@ func (g *Graph) LinkTopics() {
 		}
 	}
 	for _, in := range g.Inputs() {
+		isReread := !in.IsInternal() && !g.IsSource(in)
+		in.TakesSentTimes = isReread && (in.Node.Serdes == nil || in.Node.Serdes.TimeOf == nil)
 		if in.Repartition || in.HasOwnTime {
 			continue
 		}

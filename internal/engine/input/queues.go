@@ -146,6 +146,9 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 		if len(r.Headers) > 0 && q.in.Repartition { // its writer may have had ordering
 			takeStamp(r)
 		}
+		if q.in.TakesSentTimes {
+			r.TakeSentTime(q.in.Name)
+		}
 		q.bytes += r.size()
 	}
 	switch {

@@ -83,6 +83,9 @@ func (t *Set) reenter(source *graph.Node) bool {
 // and EndRestore.
 func (t *Set) Row(i int, r *input.Record, partitionTime int64) (ok bool) {
 	reader := t.sources[i].reader
+	if in := t.env.Sub.Inputs[i]; in.TakesSentTimes {
+		r.TakeSentTime(in.Name)
+	}
 	t.env.Queues.RestorePartitionTime(i, partitionTime)
 	t.isDecoding = true
 	at, isDecoded := reader.Decode(r)

@@ -18,19 +18,20 @@ import (
 // broker has acknowledged it. So keys and values are copied into chunks, and records are allocated
 // in slabs, which the garbage collector frees as a whole.
 type sink struct {
-	ctx     context.Context
-	driver  *exactlyonce.Driver
-	topics  *cluster.Topics
-	markers *markers.Guard // nil without transactions
-	chunk   []byte
-	slab    []kgo.Record
-	headers []kgo.RecordHeader // for the records of slab
-	last    *kgo.Record        // the newest record
-	turn    int32              // spreads records without a key
-	trace   context.Context    // of the record that is being processed; nil if it is not traced
-	trail   trail
-	ages    *outputAges
-	stalls  stalls
+	ctx       context.Context
+	driver    *exactlyonce.Driver
+	topics    *cluster.Topics
+	markers   *markers.Guard // nil without transactions
+	chunk     []byte
+	slab      []kgo.Record
+	headers   []kgo.RecordHeader // for the records of slab
+	last      *kgo.Record        // the newest record
+	turn      int32              // spreads records without a key
+	trace     context.Context    // of the record that is being processed; nil if it is not traced
+	trail     trail
+	ages      *outputAges
+	stalls    stalls
+	sentTimes sentTimes
 	sizes
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
@@ -71,7 +72,7 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 		}
 		partition = s.turn % n
 	}
-	r := s.record(topic, partition, key, value, at, headers)
+	r := s.record(topic, partition, key, value, at, s.sentTimes.add(topic, at, headers))
 	r.Context = s.trace
 	if s.limits != nil {
 		isTooLarge := s.isTooLarge(r)

@@ -169,7 +169,7 @@ func New(env *Env, index int) (*Worker, error) {
 	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), mostUnsent: env.Fit.Unsent(),
 		ages:  newOutputAges(env.Cluster.Topics.OutputRetention, env.Observer.Notice),
 		sizes: sizes{batches: env.Cluster.Batches()}, quota: newQuota(env.Log.With("worker", index))}
-	w.sink.slowClock = &env.slowClock
+	w.sink.slowClock, w.sink.sentTimes = &env.slowClock, newSentTimes(env)
 	w.sink.trail.init(env)
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,

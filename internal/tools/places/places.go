@@ -146,12 +146,16 @@ const noTime, dropped = -1, -2
 // TimesOf returns the times of a record of an input. At is negative if it has no event time. An
 // error is an outage.
 func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.Record) (order.Times, error) {
-	times := order.Times{Offset: x.Offset, Timestamp: x.Timestamp, At: max(x.Timestamp, noTime)}
+	r := recordOf(x)
+	if in.TakesSentTimes {
+		r.TakeSentTime(topic)
+	}
+	times := order.Times{Offset: x.Offset, Timestamp: r.Time, At: max(r.Time, noTime)}
 	if !in.HasOwnTime {
 		return times, nil
 	}
 	t, _ := catalog.Topic(topic)
-	at, err := t.EventTime(recordOf(x))
+	at, err := t.EventTime(r)
 	if current.IsOutage(err) {
 		return times, err
 	}
