@@ -29,6 +29,7 @@ type Counter struct {
 	maxLateness  int64
 	endedAt      int64
 	followsNudge bool
+	wasInSeconds bool
 	from         *graph.Input
 
 	loggedAt time.Time // of the last log line
@@ -162,6 +163,7 @@ func (c *Counter) noteEvidence(r *current.Rec) {
 	l := c.owner.config.Lateness(r.Time)
 	c.maxLateness = max(c.maxLateness, l.Behind)
 	c.followsNudge = c.followsNudge || l.FollowsNudge
+	c.wasInSeconds = c.wasInSeconds || input.LooksLikeSeconds(r.Time)
 	if r.Time < l.End {
 		c.endedAt = l.End
 	}

@@ -20,6 +20,8 @@ type Loss struct {
 	// FollowsNudge is set if a nudge had moved a clock past a record that was lost since the last call
 	// of Losses.
 	FollowsNudge bool
+	// WasInSeconds is set if the time of such a record looked like seconds.
+	WasInSeconds bool
 	// EndedAt is the event time to which the end of the input has advanced the task, in ms, if an
 	// earlier record was lost since the last call of Losses; else 0.
 	EndedAt int64
@@ -39,8 +41,8 @@ func (s *Counters) Losses(wasNudged bool) []Loss {
 		}
 		out = append(out, Loss{Node: c.node.decl, Reason: c.reason, RecordsIn: c.node.Taken(), Lost: c.records,
 			MaxLateness: c.maxLateness, WasNudged: wasNudged, EndedAt: c.endedAt, FollowsNudge: c.followsNudge,
-			Input: c.from, HasMaxAhead: s.config.HasMaxAhead})
-		c.maxLateness, c.endedAt, c.followsNudge = 0, 0, false
+			WasInSeconds: c.wasInSeconds, Input: c.from, HasMaxAhead: s.config.HasMaxAhead})
+		c.maxLateness, c.endedAt, c.followsNudge, c.wasInSeconds = 0, 0, false, false
 	}
 	for _, m := range s.misses {
 		if m.drop == nil && !m.isHarmless { // the others are among the counters

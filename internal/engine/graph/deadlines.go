@@ -24,7 +24,7 @@ type Deadline struct {
 	// NeedsProof is set if a record misses the deadline only if Node says so: see
 	// drops.Node.Overtaken. Otherwise that is presumed of any record which is slower than the delay.
 	NeedsProof bool
-	// Sorter is an InOrder that the records pass on their way to Node, or nil.
+	// Sorter is an InOrder that the records pass on their way to Node, or Node itself, or nil.
 	Sorter *Node
 	// AsOf says how to write a RecordAtJoin with JoinAsOf.
 	AsOf string
@@ -39,7 +39,8 @@ const (
 	RecordAtJoin DeadlineKind = iota + 1
 	// RowAtJoin is for a table's row, without which later records have been joined.
 	RowAtJoin
-	// AfterGrace is for a record whose match or session may be gone: see Windows.MissesSilently.
+	// AfterGrace is for a record whose match or session may be gone: see Windows.MissesSilently. It
+	// is also for one that is too late for an InOrder.
 	AfterGrace
 	// InTurn is for a record at a node that minds the order of each key's records: see Minding.
 	InTurn
@@ -166,6 +167,24 @@ func (f *Flow) findTurnDeadlines() {
 				d.Sorter = upstream[i]
 			}
 			in.Deadlines = append(in.Deadlines, d)
+		}
+	}
+}
+
+// findSorterDeadlines gives a deadline to each InOrder that sorts for the readers of an output. A
+// node downstream that minds the order has its own, and knows better.
+func (f *Flow) findSorterDeadlines() {
+	isOutput := func(n *Node) bool { return f.Output[n] != nil && !f.Output[n].Repartition }
+	hasState := func(n *Node) bool { return n.Order != AnyOrder }
+	for _, n := range f.Nodes {
+		if !n.Sorts() || !slices.ContainsFunc(f.Downstream(hasState, f.After[n]...), isOutput) {
+			continue
+		}
+		for in, wait := range f.allowances(holdsRows, n) {
+			if f.Sub[in.Node] == f.Sub[n] && !in.IsHeldUpstream() && !in.ClosesCycle() {
+				in.Deadlines = append(in.Deadlines, Deadline{Node: n, Kind: AfterGrace, Sorter: n, Allowance: wait,
+					IsImmediate: f.reachesAtOnce(in, n)})
+			}
 		}
 	}
 }

@@ -118,6 +118,7 @@ func (g *Graph) PlanOrder() {
 		}
 		f.findGraceDeadlines()
 		f.findTurnDeadlines()
+		f.findSorterDeadlines()
 		g.dropRereadDeadlines(f)
 	}
 	f.findOrigins()

@@ -30,6 +30,11 @@ type Overdue struct {
 	// Lag is by how many ms they were out of order within their own partition, if that was the cause.
 	// It is 0 for a topic that Build sorts.
 	Lag int64
+	// Ahead is by how many ms a record of the future had taken the task past the wall clock, if that
+	// was the main cause for one of them.
+	Ahead int64
+	// WasInSeconds is set if the time of one of them LooksLikeSeconds.
+	WasInSeconds bool
 }
 
 // Overdue returns that of an input.
@@ -118,6 +123,11 @@ func (qs *Queues) CountOverdue(input int, d *graph.Deadline) {
 	if !l.isWithinDelay {
 		x.NeededIdle = max(x.NeededIdle, qs.idleToCover(l.at, l.reached, qs.KnownFor(input)))
 	}
+	wall := qs.waits.now + qs.waits.toWall
+	if ahead := l.reached - wall; ahead >= leastDelay && ahead > wall-l.at {
+		x.Ahead = max(x.Ahead, ahead)
+	}
+	x.WasInSeconds = x.WasInSeconds || LooksLikeSeconds(l.at)
 }
 
 // isTooLate reports whether a record of some time, which is so many ms behind, is past a deadline.

@@ -23,6 +23,10 @@ type Record struct {
 	Offset     int64
 }
 
+// LooksLikeSeconds reports whether an event time would be between 1998 and 2054 if it were seconds.
+// As milliseconds it is in January 1970. Smaller times are usually made up on purpose.
+func LooksLikeSeconds(at int64) bool { return 900_000_000 <= at && at < 2_678_400_000 }
+
 // RemoveStamp removes the header with the place from a record of a repartition topic.
 func (r *Record) RemoveStamp() { takeStamp(r) }
 

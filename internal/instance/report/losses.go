@@ -54,12 +54,13 @@ type lossCount struct {
 	endedAt      int64         // see drops.Loss
 	input        *graph.Input  // see drops.Loss
 	hasMaxAhead  bool          // see drops.Loss
+	wasInSeconds bool          // see drops.Loss
 }
 
 func (c lossCount) plus(o lossCount) lossCount {
 	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind), c.wasNudged || o.wasNudged,
 		c.followsNudge || o.followsNudge, max(c.endedAt, o.endedAt), cmp.Or(o.input, c.input),
-		c.hasMaxAhead || o.hasMaxAhead}
+		c.hasMaxAhead || o.hasMaxAhead, c.wasInSeconds || o.wasInSeconds}
 }
 
 // lossWindow counts the records of the current period and of the one before.
@@ -142,6 +143,12 @@ var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 		"the log has an error of each task and operator, on lines with \"records skipped\""},
 }
 
+// These describe records for which input.LooksLikeSeconds. No delay or grace period helps them.
+const (
+	SecondsProblem = "some are dated January 1970, as if seconds were taken for milliseconds"
+	SecondsRemedy  = "use time.Unix in TimedBy if all producers write seconds; otherwise correct the one that does"
+)
+
 // IsLoss reports whether results lack the records that are dropped for a reason.
 func IsLoss(reason string) bool {
 	_, ok := lossReasons[processor.Reason(reason)]
@@ -186,13 +193,16 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 		n.Remedy += "; if a backlog has records with wrong dates, build the topology with topology.NewStrict, " +
 			"which drops those"
 	}
+	if c.wasInSeconds && (reason == processor.Late || reason == processor.Expired) {
+		n.Problem, n.Remedy = n.Problem+"; "+SecondsProblem, SecondsRemedy
+	}
 	if p, _ := k.node.DropPolicy(k.reason); p.Kind == graph.Keep && !k.goesOn {
 		n.Remedy += "; `dlq list` shows the records"
 		if n.MayBeMeant {
 			n.Remedy += "; if the join is a filter, OnDrop(Skip) with this reason ends keeping them"
 		}
 	}
-	if reason == processor.Late && c.behind > 0 {
+	if reason == processor.Late && c.behind > 0 && !c.wasInSeconds {
 		n.Problem += fmt.Sprintf(", up to %v after the newest", c.behind)
 	}
 	if reason == processor.Late && c.wasNudged {
@@ -288,7 +298,7 @@ func (l *Losses) Add(task string, losses []drops.Loss) (changed []notice.Notice)
 		c := lossCount{
 			taken: loss.RecordsIn - before[k].taken, lost: loss.Lost - before[k].lost,
 			behind: time.Duration(loss.MaxLateness) * time.Millisecond, wasNudged: loss.WasNudged, endedAt: loss.EndedAt,
-			followsNudge: loss.FollowsNudge, input: loss.Input, hasMaxAhead: loss.HasMaxAhead,
+			followsNudge: loss.FollowsNudge, input: loss.Input, hasMaxAhead: loss.HasMaxAhead, wasInSeconds: loss.WasInSeconds,
 		}
 		before[k] = lossCount{taken: loss.RecordsIn, lost: loss.Lost}
 		w := l.windows[k]

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -65,13 +66,9 @@ func (a *outputAges) check(x *outputAge, at int64) {
 		Remedy: "raise the topic's retention.ms above the age of the input; this notice stays until the next start"})
 }
 
-// looksLikeSeconds reports whether an event time would be between 1998 and 2054 if it were seconds.
-// As milliseconds it is in January 1970. Smaller times are usually made up on purpose.
-func looksLikeSeconds(at int64) bool { return 900_000_000 <= at && at < 2_678_400_000 }
-
 func timeUnitNotice(partition string, at int64) notice.Notice {
 	return notice.Notice{Kind: notice.TimeUnit, Subject: "unit of event time of " + partition,
 		Problem: fmt.Sprintf("its event time is %s, as if seconds were taken for milliseconds; windows and time-outs "+
 			"then take a thousand times as long", time.UnixMilli(at).UTC().Format(time.DateOnly)),
-		Remedy: "use time.Unix in TimedBy, or correct the producer's timestamps"}
+		Remedy: report.SecondsRemedy}
 }

@@ -63,13 +63,22 @@ func (t *Task) describeOverdue(i int) notice.Notice {
 	isOfPartition := x.Lag > 0 && unsorted != nil
 	cause := fmt.Sprintf("have taken up to %v to reach Kafka, and not the declared %v", roundUp(x.NeededIdle),
 		max(env.MaxIdle, 0))
-	if isOfPartition {
+	switch {
+	case isOfPartition:
 		cause = fmt.Sprintf("are out of order within their partition by up to %v", roundUp(x.Lag))
+	case x.Ahead > 0:
+		cause = fmt.Sprintf("came after a record that was dated about %v ahead of the clock", roundUp(x.Ahead))
 	}
 	n.Node = d.Node.Name
 	n.Problem = fmt.Sprintf("records of %s %s, so %s", strings.Join(origins, " or "), cause, effectOf(d))
 	switch needed := roundUp(max(x.NeededIdle, x.Lag)); {
-	case d.Kind == graph.AfterGrace:
+	case x.WasInSeconds:
+		n.Problem, n.Remedy = n.Problem+"; "+report.SecondsProblem, report.SecondsRemedy
+		return n
+	case x.Ahead > 0 && !isOfPartition:
+		n.Remedy = "correct the clock of that record's producer, which may write another input of the operator; " +
+			"or lower Config.MaxAhead, which drops such records"
+	case d.Kind == graph.AfterGrace && d.Sorter == nil:
 		n.Remedy = fmt.Sprintf("give the operator a Grace of at least %v; an OnDrop for late records ends this check", needed)
 	case d.Sorter != nil:
 		n.Remedy = fmt.Sprintf("raise the wait of %s to at least %v", report.OperatorName(d.Sorter), needed)
@@ -108,6 +117,8 @@ func effectOf(d *graph.Deadline) string {
 		return "they may have found newer rows at " + operator
 	case d.Kind == graph.RowAtJoin:
 		return operator + " may have joined later records without them"
+	case d.Node == d.Sorter:
+		return operator + " has sent them out of order"
 	case d.Kind == graph.AfterGrace:
 		return "they may have missed their match or session at " + operator
 	case d.Node.Minds == graph.MindsExpiry:

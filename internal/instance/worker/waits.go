@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -57,7 +58,7 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 		if t.Clocks().View().IsMisled(i) {
 			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.Inputs().PartitionTime(i)))
 		}
-		if looksLikeSeconds(t.Inputs().PartitionTime(i)) && !t.sub.Inputs[i].IsInternal() {
+		if input.LooksLikeSeconds(t.Inputs().PartitionTime(i)) && !t.sub.Inputs[i].IsInternal() {
 			r.Notices = append(r.Notices, timeUnitNotice(t.partitionName(i), t.Inputs().PartitionTime(i)))
 		}
 		b, ok := t.worker.env.Cluster.Blocked(t.topic(i), t.taskID.Partition)
