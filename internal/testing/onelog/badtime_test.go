@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/commandtest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -186,6 +188,26 @@ func TestCopiedTimestampsLoseNoRecord(t *testing.T) {
 	}, func(w *world) {
 		w.expectLast("card=24")
 		w.expectNoNotice()
+	})
+}
+
+// Live, the payment with an early timestamp is right. In a replay, the straggler behind it seems to
+// show that its date is wrong.
+func TestBackfillKeepsARecordThatWasNotAheadLive(t *testing.T) {
+	declare := strict(func(b *topology.Builder) {
+		b.Stream(in).GroupBy(byID).Count("n", store.TTL(hour)).MapValues(text).To(out)
+	})
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{}, declare)
+		w.send(in, event{ID: "card"})
+		w.until(2 * minute)
+		w.produce(written(in, event{ID: "card", At: time.Now()}, w.at(second)))
+		w.Wait(10 * second)
+		w.send(in, event{ID: "cash", At: w.at(minute)})
+		w.Wait(2 * minute)
+		w.verb(0, declare, "reconcile --store n")
+		commandtest.Words(t, w.verb(verbs.Negative, declare, "backfill n --no-save --execute")).Says("MaxAhead")
+		w.expect("card=1", "card=2", "cash=1")
 	})
 }
 

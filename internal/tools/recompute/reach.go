@@ -45,7 +45,7 @@ const (
 	Replay             // of dead letters
 	Failure            // of a function, which would have stopped the application
 	FewerRows          // at a join
-	NoLongerAhead      // records that MaxAhead has dropped
+	NoLongerAhead      // MaxAhead drops other records than in the application
 )
 
 // Cause is a reason why a recomputation may lack what the application has seen.
@@ -138,7 +138,7 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 		r.add(Replay, n, "%s has replayed dead letters, which count twice if their originals no longer fail", in.Name)
 	}
 	if j.Env.MaxAhead > 0 && !in.ReplacesFutureTimes() || r.lost(at)[reasonAhead] > 0 {
-		r.add(NoLongerAhead, n, "records that MaxAhead has dropped are no longer ahead, and could make others late")
+		r.add(NoLongerAhead, n, "MaxAhead may drop other records now than it has in the application")
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func (r *Reach) Conclude(run *Run, at Position) {
 				c.find(doubted)
 			}
 		case NoLongerAhead:
-			if r.mayHaveTakenAhead(r.Sub[n], run, at) {
+			if r.mayHaveTakenAhead(r.Sub[n], run, at) || r.hasMoreAhead(n, at) {
 				c.find(doubted)
 			}
 		case FewerRows:
@@ -293,6 +293,13 @@ func (r *Reach) mayHaveTakenAhead(sub *graph.Sub, run *Run, at Position) bool {
 		}
 	}
 	return false
+}
+
+// hasMoreAhead reports whether the run has taken a date of a source for wrong that the application
+// has accepted. Live, the records behind it had not come yet.
+func (r *Reach) hasMoreAhead(source *graph.Node, at Position) bool {
+	lost := r.lost(at)
+	return r.Input[source].DropsWrongDates && r.drops[source.Name].byReason[reasonAhead] > lost[reasonAhead]+lost[meta.Redated]
 }
 
 // MetadataOf returns what a task of a run would commit, by input.
