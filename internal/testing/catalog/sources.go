@@ -5,6 +5,7 @@ package catalog
 import (
 	"time"
 
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -17,6 +18,9 @@ var sourceEntries = []entry{
 		var options []topology.SourceOption
 		if s.uses("From") {
 			options = append(options, topology.From(topology.At(time.UnixMilli(readFrom))))
+		}
+		if s.uses("MaxAhead") { // else its extra records count where no operator uses the time
+			options = append(options, topology.OnDrop(topology.Skip, processor.Ahead))
 		}
 		all := s.b.Stream(s.source(), options...)
 		if s.uses("filtered future") || s.uses("wrong dates") {

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // This file draws cases of topology.NewStrict. Their records have moments of arrival, as in
@@ -58,7 +60,7 @@ func (d *drawing) strictCase(resumes bool) *Case {
 	c := &Case{MaxDelay: delay, MaxIdle: delay, IsStrict: true, isWatched: true, isLive: true, hasArrivals: true}
 	c.partitions = d.partitions
 	c.link(d.choices)
-	if slices.ContainsFunc(c.nodes, (*node).missesSlowRecords) {
+	if slices.ContainsFunc(c.nodes, (*node).missesSlowRecords) || c.keepsWrongDates() {
 		for i := range d.choices {
 			d.choices[i].badInput = ""
 		}
@@ -77,6 +79,19 @@ func (d *drawing) strictCase(resumes bool) *Case {
 func (n *node) missesSlowRecords() bool {
 	goesByOrder := n.uses("MaxLength") || n.name == "Windowed.CountDistinct"
 	return goesByOrder && n.follows((*node).isSlow)
+}
+
+// keepsWrongDates reports whether no operator uses the times of a wrong clock. Its extra records
+// would be processed, and the models do not know them.
+func (c *Case) keepsWrongDates() bool {
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.badInput == WrongClock })
+	if i < 0 {
+		return false
+	}
+	top, err := c.Build(Hooks{})
+	return err == nil && slices.ContainsFunc(graph.GraphOf(top).Inputs(), func(in *graph.Input) bool {
+		return in.Name == c.nodes[i].declaredTopic() && in.IgnoresTime
+	})
 }
 
 func (n *node) isSlow() bool { return n.badInput == SlowProducer }
