@@ -20,8 +20,8 @@ import (
 //
 // A slower record that has changed a result fires the alert for wrong results, and so does the
 // first record that is dropped as late, expired or ahead, or whose missing time an operator needs.
-// If the operator has an OnDrop for that reason, the alert fires only when it drops more than 1 % of
-// its records. Build refuses shapes that are known to give wrong results, and says what to write
+// If the operator has an OnDrop for that reason, the alert fires only when it drops more than 1 %
+// of its records. Build refuses shapes that are known to give wrong results, and says what to write
 // instead.
 //
 // # Cost

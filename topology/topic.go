@@ -84,8 +84,8 @@ func (t *topicSpec) describe(name string, key, value any) bool {
 // TimedBy takes the event time from f instead of the record's Kafka timestamp. If f returns a time
 // before 1970, such as the zero time of a missing field, kolk estimates one from the Kafka
 // timestamp and the delay of the record before. If an operator uses the time, that fires the alert
-// for wrong results, unless FillTime is set. With NewUnordered, or with an OnDrop for "no_time", the
-// record is dropped instead. For a table, return the time at which the row changed, and never a
+// for wrong results, unless FillTime is set. With NewUnordered, or with an OnDrop for "no_time",
+// the record is dropped instead. For a table, return the time at which the row changed, and never a
 // date in the future.
 //
 // If an operator depends on the order of the topic, Build sorts its records by this time: see

@@ -38,7 +38,7 @@ func (c *Cluster) BrokerTime(ctx context.Context, id string) (at int64, err erro
 	if err != nil {
 		return 0, err
 	}
-	abort := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch}
+	abort := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: add.ProducerID, ProducerEpoch: add.ProducerEpoch}
 	defer abort.RequestWith(ctx, c.Client) // if it fails, the timeout ends the transaction
 
 	described, err := c.Admin.DescribeTransactions(ctx, id)

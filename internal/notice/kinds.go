@@ -116,11 +116,11 @@ var (
 var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any match.
 	// With `NewStrict`, one record that is `late`, `expired` or `ahead` is enough, unless the
-	// operator has an `OnDrop` for it. So is one whose time was estimated, although that is not dropped.
-	// Otherwise it takes at least ten records. The notice ends
-	// five minutes after the last drop, or when the share has fallen to 0.5 %. The records are still
-	// missing from the results, and `status` shows their total for a week. A batch job does not fail
-	// for records that an `OnDrop` accepts, or that only find no match.
+	// operator has an `OnDrop` for it. So is one whose time was estimated, although that is not
+	// dropped. Otherwise it takes at least ten records. The notice ends five minutes after the last
+	// drop, or when the share has fallen to 0.5 %. The records are still missing from the results, and
+	// `status` shows their total for a week. A batch job does not fail for records that an `OnDrop`
+	// accepts, or that only find no match.
 	// Subject: `operator totals (main.go:31), reason late`
 	// See: errors.md#dropped-records
 	Dropped = defineWrong("dropped", Warning)

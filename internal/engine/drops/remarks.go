@@ -28,7 +28,7 @@ func (s *Counters) NoteWrong(kind notice.Kind, now int64) {
 	s.wrong, s.hasUncommitted = all, true
 }
 
-// HasUnexpected reports whether the open transaction has a drop or an estimate that fires the alert.
+// HasUnexpected reports whether the open transaction has a drop or estimate that fires the alert.
 func (s *Counters) HasUnexpected() bool {
 	for _, c := range s.counters {
 		if c.open.Records > 0 && !c.isHarmless && c.node.decl != nil && c.node.decl.IsUnexpected(c.reason) {

@@ -15,7 +15,7 @@ func AppendSentTime(b []byte, at int64, topic string) []byte {
 	return append(append(strconv.AppendInt(b, at, 10), ' '), topic...)
 }
 
-// TakeSentTime removes the SentTimeHeader from a record of a topic, and makes its time the record's.
+// TakeSentTime removes the SentTimeHeader from a topic's record, and gives it that time.
 func (r *Record) TakeSentTime(topic string) {
 	last := len(r.Headers) - 1
 	if last < 0 || r.Headers[last].Key != SentTimeHeader {

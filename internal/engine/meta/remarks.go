@@ -55,8 +55,8 @@ type Lost struct {
 	Last    int64 // when the last one was dropped, by the wall clock, in ms
 }
 
-// Redated is a key of Remarks.Lost, but no loss. It counts the records that have got another time in
-// place of a wrong one, because no operator uses it.
+// Redated is a key of Remarks.Lost, but no loss. It counts the records that have got another time
+// in place of a wrong one, because no operator uses it.
 const Redated = "redated"
 
 // The tags of the fields.

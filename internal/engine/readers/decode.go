@@ -67,8 +67,8 @@ func (t *Set) decode(i int, r *input.Record) (at int64, ok bool) {
 	return at, ok
 }
 
-// peekTime is Reader.Peek with MaxAhead. It returns -1 for a record that has a bad time, or fails in
-// its turn. An outage ends the call of Process.
+// peekTime is Reader.Peek with MaxAhead. It returns -1 for a record that has a bad time, or fails
+// in its turn. An outage ends the call of Process.
 func (t *Set) peekTime(i int, r *input.Record) int64 {
 	t.beginDecoding(i, r)
 	at, err := t.sources[i].reader.Peek(r)

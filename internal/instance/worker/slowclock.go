@@ -22,8 +22,8 @@ type slowClock struct {
 	asking  atomic.Pointer[clockQuestion] // the last one
 }
 
-// clockReading is a time of the broker's clock. It goes on by the monotonic clock, so it stays right
-// when the instance's own is set.
+// clockReading is a time of the broker's clock. It goes on by the monotonic clock, so it stays
+// right when the instance's own is set.
 type clockReading struct {
 	broker int64 // ms
 	readAt time.Time

@@ -135,8 +135,8 @@ func TestHelpListsDeadLetterHeaders(t *testing.T) {
 		literals = append(literals, nodesOf[*ast.BasicLit](t, "internal/engine"+dir)...)
 	}
 	for _, l := range literals {
-		// kolk.erasure and kolk.t are for repartition topics: kolk adds them to no letter.
-		if m := header.FindStringSubmatch(l.Value); m != nil && m[1] != "kolk.erasure" && m[1] != "kolk.t" {
+		inNoLetter := []string{"kolk.erasure", "kolk.t", "kolk.event-time"}
+		if m := header.FindStringSubmatch(l.Value); m != nil && !slices.Contains(inNoLetter, m[1]) {
 			headers = append(headers, m[1])
 		}
 	}

@@ -298,8 +298,8 @@ func (r *Reach) mayHaveTakenAhead(sub *graph.Sub, run *Run, at Position) bool {
 // hasMoreAhead reports whether the run has taken a date of a source for wrong that the application
 // has accepted. Live, the records behind it had not come yet.
 func (r *Reach) hasMoreAhead(source *graph.Node, at Position) bool {
-	lost := r.lost(at)
-	return r.Input[source].DropsWrongDates && r.drops[source.Name].byReason[reasonAhead] > lost[reasonAhead]+lost[meta.Redated]
+	own, lost := r.drops[source.Name].byReason[reasonAhead], r.lost(at)
+	return r.Input[source].DropsWrongDates && own > lost[reasonAhead]+lost[meta.Redated]
 }
 
 // MetadataOf returns what a task of a run would commit, by input.
