@@ -172,7 +172,7 @@ func TestWrongResultIsInTheOffsetsThatPassItsRecord(t *testing.T) {
 		var offset kadm.OffsetResponse
 		for offset.At < 2 {
 			s.Wait(time.Millisecond)
-			all, err := s.Admin.FetchOffsets(t.Context(), "shop")
+			all, err := s.Admin.FetchOffsets(s.T.Context(), "shop")
 			s.OK(err)
 			offset, _ = all.Lookup("in", 0)
 		}
