@@ -119,10 +119,20 @@ func (j *judge) compare(n *node, ref *reference, like likeness) error {
 // a later one.
 func (j *judge) compareRows(n *node, ref *reference) error {
 	allowed, last := map[name][]rec{}, map[name]rec{}
+	// Tasks upstream may have released different parts of the records that are not due. In any order,
+	// those give a row values that one log never has, and a session other bounds.
+	isUnfinished, rowOf := map[name]bool{}, func(x name) name {
+		if n.windows.shape == session {
+			return name{key: x.key}
+		}
+		return x
+	}
 	for _, r := range j.resultsOf(n, ref) {
 		x := n.decoded(r.Record)
 		if r.burst >= 0 {
 			allowed[x.name], last[x.name] = nil, rec{name: x.name, isDelete: true}
+		} else if n.takesAnyOrder() {
+			isUnfinished[rowOf(x.name)] = true
 		}
 		allowed[x.name] = append(allowed[x.name], x)
 	}
@@ -141,7 +151,7 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 		isAbsentInBoth := isAbsent(got) && len(allowed[name]) == 0
 		isAllowed := isAbsentInBoth || slices.ContainsFunc(allowed[name], isSame)
 		mayBeLater := wasSent[name] && j.mayComeFromLaterEnd(n, ref, got)
-		if !isAllowed && !mayBeLater {
+		if !isAllowed && !mayBeLater && !isUnfinished[rowOf(name)] {
 			return fmt.Errorf("%w: the row is %v, and one log gives %v", ErrMissing, got, allowed[name])
 		}
 	}
