@@ -128,7 +128,8 @@ func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.R
 	if current.IsOutage(err) {
 		return times, err
 	}
-	times.At, times.HasOtherClock = max(at, noTime), x.Value == nil
+	// Under TimedByTimestamp, a tombstone has the same clock as the rows.
+	times.At, times.HasOtherClock = max(at, noTime), x.Value == nil && in.Node.Serdes.TimeOf != nil
 	if err != nil {
 		times.At = dropped
 	}
