@@ -33,10 +33,15 @@ func (n *node) aggregates(grouping settings) {
 // planSorting sorts the users' topics whose order matters, and no repartition topic whose order
 // does not.
 func (b *Builder) planSorting() {
+	x := newOrderNeeds(b)
+	for _, n := range b.nodes {
+		// Also with NewUnordered, which may take over rows that an earlier build has sorted in part.
+		n.sorting.SkipsOldRows = n.kind == source && n.topic.Repartition && x.feedsTable(n)
+	}
 	if b.strict == nil {
 		return
 	}
-	x, subs := newOrderNeeds(b), b.subTopologies()
+	subs := b.subTopologies()
 	for _, p := range subs {
 		for _, n := range p.nodes {
 			n.run.MayCommute = n.folds && !x.goesByClock(n)
@@ -82,7 +87,10 @@ type orderNeeds struct {
 }
 
 func newOrderNeeds(b *Builder) *orderNeeds {
-	x := &orderNeeds{delay: b.strict.MaxDelay.Milliseconds(), next: make(map[*node][]*node)}
+	x := &orderNeeds{next: make(map[*node][]*node)}
+	if b.strict != nil {
+		x.delay = b.strict.MaxDelay.Milliseconds()
+	}
 	for _, n := range b.nodes {
 		for _, m := range b.nodes {
 			sharesStore := m != n && slices.ContainsFunc(m.stores, n.changes)
@@ -99,7 +107,7 @@ func (x *orderNeeds) sortingOf(src *node) (s graph.Sorting) {
 	for _, n := range x.dependents(src, x.makesOwnOrder) {
 		s.NeededBy = append(s.NeededBy, n.run)
 	}
-	s.SkipsOldRows = src.topic.Repartition && x.feedsTable(src)
+	s.SkipsOldRows = src.sorting.SkipsOldRows
 	switch {
 	case src.topic.Repartition:
 		s.TakesAnyOrder = x.takesAnyOrder(src)

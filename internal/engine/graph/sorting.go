@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Sorting says whether the order of an input matters, and what Build has done about it. It is zero
-// with topology.NewUnordered.
+// Sorting says whether the order of an input matters, and what Build has done about it. With
+// topology.NewUnordered, only SkipsOldRows is set.
 //
 // The task of a sorted input has no state. It only passes its records on, each with its event time
 // as its place, to repartition topics whose readers sort them. If the input's own operators have

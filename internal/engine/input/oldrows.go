@@ -83,6 +83,9 @@ func (x *overtakers) forget() {
 // input's head.
 func (qs *Queues) IsOldRow(input int) bool {
 	q := &qs.all[input]
+	if q.sorted == nil {
+		return false
+	}
 	e, _ := q.sorted.Head()
 	return q.overtakers.hasPassed(&e.Stamp, &q.recs[q.head])
 }

@@ -23,8 +23,12 @@ type Record struct {
 	Offset     int64
 }
 
-// RemoveStamp removes the header with the place from a record of a repartition topic.
-func (r *Record) RemoveStamp() { takeStamp(r) }
+// RemoveStamp removes the header with the place from a record of a repartition topic, and returns
+// its flags.
+func (r *Record) RemoveStamp() order.Flags {
+	s, _ := takeStamp(r)
+	return s.Flags
+}
 
 // takeStamp removes the header with the stamp from a record of a repartition topic.
 func takeStamp(r *Record) (s order.Stamp, ok bool) {

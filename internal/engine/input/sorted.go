@@ -57,8 +57,9 @@ func (qs *Queues) addSorted(q *queue, recs []Record) error {
 		r := recs[i]
 		stamp, hasStamp := takeStamp(&r)
 		s := &stamp
-		// Without ordering, a stamp is needed only to find the records that are done.
-		if isNeeded := q.in.IsSorted || r.Offset < q.sorted.Cursor().Seen; !hasStamp || !isNeeded {
+		// Without ordering, a stamp is needed only to find the records that are done, and the old rows.
+		isNeeded := q.in.IsSorted || r.Offset < q.sorted.Cursor().Seen || stamp.Flags&order.OldRow != 0
+		if !hasStamp || !isNeeded {
 			s = nil
 		}
 		q.payload = r.appendPayload(q.payload[:0])
