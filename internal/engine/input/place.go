@@ -39,6 +39,9 @@ type placing struct {
 	isInDoubt bool        // see tombstone.go
 }
 
+// Rank returns the order.Place.Source of the records of a source.
+func (qs *Queues) Rank(input int) uint64 { return qs.all[input].rank }
+
 func newPlacing(c *Config, in *graph.Input) placing {
 	p := placing{rank: uint64(in.Rank) << 32, stamp: order.Unordered(), isOrdered: c.Plan.IsOneLog(),
 		maxAhead: c.MaxAhead}

@@ -300,10 +300,11 @@ type Ack struct {
 
 // Sorting has what a command needs to find a Request.Until for two versions.
 type Sorting struct {
-	Place   int64    // the latest that the task has taken: see graph.Input.LeadsPause
-	Sources []string `json:",omitzero"` // those of its inputs that Build sorts
-	Delay   int64    `json:",omitzero"` // their graph.Sorting.Disorder
-	Outputs []string `json:",omitzero"` // see graph.Graph.OutputsBeforeSorting
+	Place int64 // the latest that the task has taken: see graph.Input.LeadsPause
+	// Sources are those of its inputs that Build sorts, each with its order.Place.Source.
+	Sources map[string]uint64 `json:",omitzero"`
+	Delay   int64             `json:",omitzero"` // their graph.Sorting.Disorder
+	Outputs []string          `json:",omitzero"` // see graph.Graph.OutputsBeforeSorting
 }
 
 func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {

@@ -290,14 +290,14 @@ func (t *Task) sorting() *pause.Sorting {
 	if !slices.ContainsFunc(g.CutByTime(), func(s *graph.Sub) bool { return s.ID == t.sub.ID }) {
 		return nil
 	}
-	s := &pause.Sorting{Place: -1}
+	s := &pause.Sorting{Place: -1, Sources: make(map[string]uint64)}
 	for _, i := range t.inputs {
 		switch in := t.sub.Inputs[i]; {
 		case in.LeadsPause():
 			s.Place = max(s.Place, t.Inputs().Place(i))
 		case in.Disorder > 0:
-			s.Sources, s.Outputs = append(s.Sources, t.topic(i)), append(s.Outputs, g.OutputsBeforeSorting(in)...)
-			s.Delay = in.Disorder
+			s.Sources[t.topic(i)], s.Delay = t.Inputs().Rank(i), in.Disorder
+			s.Outputs = append(s.Outputs, g.OutputsBeforeSorting(in)...)
 		}
 	}
 	return s

@@ -328,6 +328,9 @@ func (v *Version) fence(ctx context.Context) error {
 // hand is steps 2 to 4. c is nil if the heir resends.
 func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	if c != nil {
+		if err := c.compareWaiting(ctx); err != nil {
+			return err
+		}
 		if err := c.closeGaps(ctx); err != nil {
 			return err
 		}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/places"
@@ -26,15 +28,19 @@ type sorting struct {
 }
 
 func sortingOf(acks []pause.Ack) (s sorting) {
+	s.Sources = make(map[string]uint64)
 	for _, ack := range acks {
 		s.inputs, s.outputs = slices.AppendSeq(s.inputs, maps.Keys(ack.Next)), append(s.outputs, ack.Outputs...)
 		if x := ack.Sorting; x != nil {
 			s.Place, s.Delay = max(s.Place, x.Place), max(s.Delay, x.Delay)
-			s.Sources, s.Outputs = append(s.Sources, x.Sources...), append(s.Outputs, x.Outputs...)
+			s.Outputs = append(s.Outputs, x.Outputs...)
+			maps.Copy(s.Sources, x.Sources)
 		}
 	}
 	return s
 }
+
+func (s sorting) topics() []string { return slices.Sorted(maps.Keys(s.Sources)) }
 
 // isAlike reports whether the same records wait in both versions, for the outputs that both have.
 func (s sorting) isAlike(other sorting) bool {
@@ -47,7 +53,7 @@ func (s sorting) isAlike(other sorting) bool {
 	if s.Delay > 0 && other.Delay > 0 && s.Delay != other.Delay {
 		return false
 	}
-	return agree(s.inputs, other.inputs, s.Sources, other.Sources) &&
+	return agree(s.inputs, other.inputs, s.topics(), other.topics()) &&
 		agree(s.outputs, other.outputs, s.Outputs, other.Outputs)
 }
 
@@ -66,7 +72,7 @@ func (c *cut) findEnds(ctx context.Context, own *Version, topics []string) (_ pa
 		retry.Sleep(ctx, min(delay, time.Until(time.UnixMilli(*until).Add(delay))))
 	case c.handsOver && len(other.Sources) == 0: // from now on the outputs do without the order
 	case len(live.Sources) > 0:
-		if err := c.checkQuiet(ctx, live.Sources, delay); err != nil {
+		if err := c.checkQuiet(ctx, live.topics(), delay); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -79,7 +85,6 @@ func (c *cut) findEnds(ctx context.Context, own *Version, topics []string) (_ pa
 
 // checkQuiet refuses to drain the topics that sort some sources while records keep coming.
 func (c *cut) checkQuiet(ctx context.Context, sources []string, delay time.Duration) error {
-	sources = slices.Compact(slices.Sorted(slices.Values(sources)))
 	before, err := c.pair[0].Pauses.Ends(ctx, sources)
 	if err != nil {
 		return err
@@ -136,4 +141,70 @@ func (c *cut) cutSource(ctx context.Context, reader places.Reader, in *graph.Inp
 		}
 	}
 	return nil
+}
+
+// sourceRecord is a record of a user's topic.
+type sourceRecord struct {
+	topic     string
+	partition int32
+	offset    int64
+}
+
+// compareWaiting wraps errApart unless the same records wait to be sorted in both versions. With
+// another function for TimedBy, a record can be before the place of the cut in only one of them.
+// Its results would be lost or repeated. A record that only one version filters out looks the same.
+func (c *cut) compareWaiting(ctx context.Context) error {
+	if c.at.Until == nil {
+		return nil
+	}
+	var waiting [2]map[sourceRecord]bool
+	err := c.each(func(i int, _ *Version) (err error) {
+		waiting[i], err = c.findWaiting(ctx, i)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("read the records that wait to be sorted: %w", err)
+	}
+	return c.each(func(i int, v *Version) error {
+		for r := range waiting[i] {
+			if !waiting[1-i][r] {
+				return fmt.Errorf("%w: only %s has yet to sort %s, so the versions time or filter it differently; "+
+					"stop its producers for this command", errApart, v.Application,
+					current.RecordName(r.topic, r.partition, r.offset))
+			}
+		}
+		return nil
+	})
+}
+
+// findWaiting returns the records that the cut keeps waiting in version i, of the sources that both
+// versions sort.
+func (c *cut) findWaiting(ctx context.Context, i int) (map[sourceRecord]bool, error) {
+	v, own, other := c.pair[i], sortingOf(c.leases[i].Acks), sortingOf(c.leases[1-i].Acks)
+	byRank := make(map[uint64]string)
+	for topic, rank := range own.Sources {
+		if _, isInBoth := other.Sources[topic]; isInBoth {
+			byRank[rank] = topic
+		}
+	}
+	internal := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(own.inputs))), func(topic string) bool {
+		return !graph.IsInternalName(v.Application, topic)
+	})
+	ranges, err := v.Ranges(ctx, cluster.Stable, internal...)
+	if err != nil {
+		return nil, err
+	}
+	waiting := make(map[sourceRecord]bool)
+	for _, r := range ranges {
+		r.From = max(r.From, c.leases[i].Offsets.At(r.Topic, r.Partition).Next)
+		err := places.VisitUnsorted(ctx, v.Cluster, r, func(p order.Place) {
+			if topic, ok := byRank[p.Source]; ok && p.Time > *c.at.Until {
+				waiting[sourceRecord{topic, p.Partition, p.Offset}] = true
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return waiting, nil
 }

@@ -55,16 +55,32 @@ func FirstWaiting(ctx context.Context, c *cluster.Cluster, r changelog.Range, at
 }
 
 // PlaceOf returns the time in the stamp of a record, or order.Beginning if it has no place.
-func PlaceOf(r *engine.Record) int64 {
+func PlaceOf(r *engine.Record) int64 { return stampOf(r).Time }
+
+func stampOf(r *engine.Record) order.Stamp {
 	for _, h := range slices.Backward(r.Headers) {
 		if h.Key != order.Header {
 			continue
 		}
 		if s, ok := order.ParseStamp(h.Value); ok && s.Time > order.Beginning {
-			return s.Time
+			return s
 		}
 	}
-	return order.Beginning
+	return order.Unordered()
+}
+
+// VisitUnsorted visits the places of the records in a range of a repartition topic that its reader
+// has to sort for their source.
+func VisitUnsorted(ctx context.Context, c *cluster.Cluster, r changelog.Range, visit func(order.Place)) error {
+	if r.From >= r.End {
+		return nil
+	}
+	return c.Read(ctx, r, func(record changelog.Record) error {
+		if s := stampOf(recordOf(record)); s.Flags&order.Unsorted != 0 {
+			visit(s.Place)
+		}
+		return nil
+	})
 }
 
 func recordOf(x changelog.Record) *engine.Record {
