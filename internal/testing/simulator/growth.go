@@ -244,6 +244,10 @@ func (s *run) moveState(r *rand.Rand, old string, reroutes int) (err error) {
 		retire = "--retire" // a catch-up that was cut off may come back, with an instance of the old name
 		err = s.insist(r, old, "savepoint catch-up")
 	}
+	if err != nil && strings.Contains(err.Error(), "read the inputs through repartition topics") {
+		s.refused(growMove, err.Error())
+		err, reroutes = nil, s.growth.To
+	}
 	if err == nil {
 		err = s.insist(r, old, "savepoint create", dir)
 	}

@@ -39,15 +39,20 @@ func TestRestoreKeepsRecordsWaiting(t *testing.T) {
 	})
 }
 
+// grow stops the application, and doubles the partitions of its inputs a second later.
+func (w *world) grow() {
+	w.stop("app")
+	w.Wait(time.Second)
+	grown, err := w.Admin.UpdatePartitions(w.T.Context(), 4, "orders", "prices")
+	w.OK(errors.Join(err, grown.Error()))
+	w.Client.ForceMetadataRefresh()
+	w.Wait(2 * time.Second)
+}
+
 func TestRestoreMovesWaitingRecordsToMorePartitions(t *testing.T) {
 	inWorlds(t, func(w *world) {
 		w.start("app")
-		w.stop("app")
-		w.Wait(time.Second)
-		grown, err := w.Admin.UpdatePartitions(w.T.Context(), 4, "orders", "prices")
-		w.OK(errors.Join(err, grown.Error()))
-		w.Client.ForceMetadataRefresh()
-		w.Wait(2 * time.Second)
+		w.grow()
 		w.run(0, "savepoint catch-up --execute")
 		w.run(0, "savepoint restore --replace --by-key silences --execute", w.save())
 		w.start("app")
@@ -55,20 +60,95 @@ func TestRestoreMovesWaitingRecordsToMorePartitions(t *testing.T) {
 	}, ownTopic, onTheWay)
 }
 
-// The later row of the log is the earlier one in time. At the savepoint, only that one is done.
+// The old partitions have prices that are later than slow orders in the new ones.
+func TestCatchUpIsRefusedIfItWouldPassRecordsInNewPartitions(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.grow()
+		w.run(verbs.Negative, "savepoint catch-up --execute").Says("read the inputs through repartition topics")
+		dir := w.save()
+		w.reroutes = 4
+		w.run(0, "savepoint restore --replace --by-key silences --execute", dir)
+		w.start("app")
+		w.equalsBatch()
+	}, logRows)
+}
+
+func TestCatchUpLeavesRepartitionedRowsInLogOrderUnread(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.reroutes = 2
+		w.start("app")
+		w.grow()
+		w.run(0, "savepoint catch-up --execute")
+		w.start("app")
+		w.equalsBatch()
+	}, logRows)
+}
+
+func TestCatchUpTakesRowsInLogOrderThatPrecedeTheNewPartitions(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.stopProducers()
+		w.send(prices, "a", event{5, time.Now().UnixMilli()})
+		w.grow()
+		w.stops.Store(false)
+		w.producers.Go(w.produce)
+		w.Wait(2 * time.Second)
+		w.run(0, "savepoint catch-up --execute")
+		w.run(0, "savepoint restore --replace --by-key silences --execute", w.save())
+		w.start("app")
+		w.equalsBatch()
+	}, logRows)
+}
+
+// overtakeRow stops the application when it has taken the last price of the key "z" in the log. The
+// price before it is later in time, and still waits.
+func (w *world) overtakeRow() {
+	now := time.Now().UnixMilli()
+	w.send(prices, "z", event{1, now})
+	w.send(prices, "z", event{2, now - 1800})
+	w.Wait(900 * time.Millisecond)
+	w.stop("app")
+}
+
+func (w *world) expectLastRow() {
+	if got := w.table("rates")["z"]; got != 2 {
+		w.T.Errorf("the price is %d, want 2", got)
+	}
+}
+
+func TestSwitchToUnorderedKeepsTheLastRowOfTheLog(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.overtakeRow()
+		w.isUnordered = true
+		w.start("app")
+		w.expectLastRow()
+	}, onTheWay)
+}
+
+func TestRestoreForUnorderedKeepsTheLastRowOfTheLog(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.overtakeRow()
+		dir := w.save()
+		w.isUnordered = true
+		w.run(verbs.Negative, "savepoint restore --replace --execute", dir).Says("use the build of the savepoint")
+		w.isUnordered = false
+		w.run(0, "savepoint restore --replace --execute", dir)
+		w.isUnordered = true
+		w.start("app")
+		w.expectLastRow()
+	}, onTheWay)
+}
+
 func TestRestoreKeepsTheLastRowOfTheLog(t *testing.T) {
 	inWorlds(t, func(w *world) {
 		w.start("app")
-		now := time.Now().UnixMilli()
-		w.send(prices, "z", event{1, now})
-		w.send(prices, "z", event{2, now - 1800})
-		w.Wait(900 * time.Millisecond)
-		w.stop("app")
+		w.overtakeRow()
 		w.run(0, "savepoint restore --replace --execute", w.save())
 		w.start("app")
-		if got := w.table("rates")["z"]; got != 2 {
-			w.T.Errorf("the price is %d, want 2", got)
-		}
+		w.expectLastRow()
 	})
 }
 
@@ -184,15 +264,33 @@ func TestCutoverToAnotherDelayLosesNoResult(t *testing.T) {
 		w.run(0, "dualrun start v2 --execute")
 		w.start(shadow)
 		w.run(verbs.Negative, "dualrun cutover v2 --execute").Says("do not sort their inputs alike")
-		w.stopProducers()
-		w.run(0, "dualrun cutover v2 --execute")
-		w.end()
-		w.Wait(10 * time.Second)
-		events, _ := w.batch(0)
-		if got, want := len(w.Read("bills")), len(events["bills"]); got != want {
-			w.T.Errorf("there are %d bills for %d orders", got, want)
-		}
+		w.cutOverAtRest()
 	}, ownTopic)
+}
+
+// The last orders wait in the live version, and are done in the other.
+func TestCutoverToOtherEventTimesLosesNoResult(t *testing.T) {
+	inWorlds(t, func(w *world) {
+		w.lacksTimers = true
+		w.start("app")
+		w.backdates = time.Second
+		w.run(0, "dualrun start v2 --execute")
+		w.start(shadow)
+		w.run(verbs.Negative, "dualrun cutover v2 --execute").Says("only app has yet to sort orders/")
+		w.cutOverAtRest()
+	}, ownTopic, onTheWay)
+}
+
+// cutOverAtRest stops the producers for a cut-over. Each order must have one bill then.
+func (w *world) cutOverAtRest() {
+	w.stopProducers()
+	w.run(0, "dualrun cutover v2 --execute")
+	w.end()
+	w.Wait(10 * time.Second)
+	events, _ := w.batch(0)
+	if got, want := len(w.Read("bills")), len(events["bills"]); got != want {
+		w.T.Errorf("there are %d bills for %d orders", got, want)
+	}
 }
 
 func TestDeadLetterIsReplayedOnce(t *testing.T) {

@@ -84,6 +84,12 @@ type build struct {
 	delay  time.Duration // that of topology.New if it is 0
 	// lacksTimers leaves the silences out, whose clocks can refuse a cut-over by themselves.
 	lacksTimers bool
+	// backdates is by how much TimedBy puts orders before their time.
+	backdates time.Duration
+	// isUnordered is for topology.NewUnordered.
+	isUnordered bool
+	// reroutes, unless it is 0, is the number of partitions through which the inputs are read.
+	reroutes int
 	// failsAt is the event time of an order that becomes a dead letter.
 	failsAt *atomic.Int64
 }
@@ -93,12 +99,20 @@ func (v build) declare() *topology.Builder {
 	if v.delay > 0 {
 		b = topology.NewStrict(v.delay)
 	}
+	if v.isUnordered {
+		b = topology.NewUnordered()
+	}
 	b.DefaultJSON()
-	source, rows := orders, prices
+	source := orders.TimedBy(func(_ string, e event) time.Time { return time.UnixMilli(e.At).Add(-v.backdates) })
+	rows := prices
 	if v.way == unsorted {
 		source, rows = source.InLogOrder(), rows.InLogOrder()
 	}
 	all := b.Stream(source)
+	if v.reroutes > 0 {
+		n := topology.Partitions(v.reroutes)
+		all, rows = all.Repartition("orders-sorted", n), rows.Repartitioned(n)
+	}
 	// A count waits for no order, so it is ahead of the other stores if they sort on the way.
 	all.GroupBy(func(string, event) string { return "all" }).Count("count", many).
 		MapValues(func(n int64) event { return event{N: int(n)} }).To(topology.JSONTopic[event]("count"))

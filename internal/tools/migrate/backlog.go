@@ -32,6 +32,9 @@ type Backlog struct {
 
 	newest     recordTimes
 	needsPlace bool
+	// mayStay is set if the records need no catch-up, which would take a sorted source past the
+	// records in its new partitions.
+	mayStay bool
 }
 
 // String says how many records there are, and where.
@@ -53,12 +56,14 @@ func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in
 		return nil, nil
 	}
 	topic, _ := catalog.Topic(in.Topic)
+	meetsSorted := slices.ContainsFunc(c.Graph.CutByTime(), func(s *graph.Sub) bool { return s.ID == in.Sub.ID })
+	mayStay := meetsSorted && in.Input.Disorder == 0 && !needsPlace(in)
 	ranges, err := c.Ranges(ctx, cluster.Written, in.Topic)
 	for _, r := range ranges {
 		if err != nil || int(r.Partition) >= len(in.Offsets) {
 			break
 		}
-		b := Backlog{Topic: r.Topic, Partition: r.Partition, needsPlace: needsPlace(in)}
+		b := Backlog{Topic: r.Topic, Partition: r.Partition, needsPlace: needsPlace(in), mayStay: mayStay}
 		r.From = in.Offsets[r.Partition]
 		err = c.Read(ctx, r, func(rec changelog.Record) error {
 			p, err := topic.Partition(rec.Key, rec.Value, in.Partitions)
@@ -208,6 +213,9 @@ func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*
 	}
 	var newest recordTimes
 	for _, b := range out.Backlog {
+		if b.mayStay {
+			continue
+		}
 		limits := out.Until[b.Topic]
 		limits[b.Partition], newest = max(limits[b.Partition], b.Last+1), newest.latest(b.newest)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -37,6 +38,7 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.St
 	for _, first := range inputs {
 		// Sources that never meet may have unrelated times.
 		connected := graph.Walk(neighbours, first.Input.Node)
+		var members []*savepoint.Position
 		var group []places.Unread
 		for _, in := range inputs {
 			if levelled[in.Topic] || !g.IsSource(in.Input) || !slices.Contains(connected, in.Input.Node) {
@@ -47,14 +49,17 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.St
 			if err != nil {
 				return nil, err
 			}
-			group = append(group, unread...)
+			members, group = append(members, in), append(group, unread...)
 		}
 		sorts := len(group) > 0 && len(sorting) > 0 && slices.Contains(connected, sorting[0])
-		latest := int64(order.Beginning)
+		reached := int64(order.Beginning)
 		if sorts {
-			latest = latestSorted(g, m)
+			reached = latestSorted(g, m)
 		}
-		latest, err := x.levelGroup(ctx, r, group, latest)
+		reached, latest, err := x.levelGroup(ctx, r, group, reached)
+		if err == nil && sorts && latest > reached {
+			err = checkNewPartitions(ctx, r, starts, members, latest)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -63,6 +68,30 @@ func (x *CatchUp) level(ctx context.Context, r places.Reader, starts *upgrade.St
 		}
 	}
 	return levelled, nil
+}
+
+// checkNewPartitions refuses to go on to a place that is later than a record in a new partition of
+// a sorted source. The instance cannot read that, and it would come too late after the restore.
+func checkNewPartitions(ctx context.Context, r places.Reader, starts *upgrade.Starts, sources []*savepoint.Position,
+	place int64) error {
+	for _, in := range sources {
+		for p := in.Was; in.Input.Disorder > 0 && p < in.Partitions; p++ {
+			u, err := unreadAt(ctx, starts, in, p)
+			if err != nil {
+				return err
+			}
+			offset, isFound, err := r.FindBefore(ctx, u, place)
+			if err != nil {
+				return err
+			}
+			if isFound {
+				return savepoint.Refuse("%s is in a new partition, and earlier than unread records of a topic in log "+
+					"order, so it would come too late; leave the catch-up out, and read the inputs through repartition "+
+					"topics (docs/rescaling.md#a-count-that-is-not-a-multiple)", current.RecordName(in.Topic, p, offset))
+			}
+		}
+	}
+	return nil
 }
 
 // latestSorted returns the latest place that was taken of the topics that sort sources.
@@ -79,8 +108,11 @@ func latestSorted(g *graph.Graph, m *savepoint.Manifest) int64 {
 	return latest
 }
 
-// levelGroup takes the sources to a common place, which is no earlier than latest, and returns it.
-func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread, latest int64) (int64, error) {
+// levelGroup takes the sources to a common place, latest. reached is the latest place that is taken
+// already, and no earlier than sorted.
+func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []places.Unread, sorted int64) (
+	reached, latest int64, _ error) {
+	reached, latest = sorted, sorted
 	for _, u := range group {
 		// The new partitions of a sorted source may have earlier records than its backlog. So that waits
 		// in the topic that sorts it, and the restore moves it.
@@ -88,7 +120,7 @@ func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []place
 			continue
 		}
 		if taken, ok := u.Marks.Order.Place.Get(); ok {
-			latest = max(latest, taken)
+			reached, latest = max(reached, taken), max(latest, taken)
 		}
 		u.End = x.Until[u.Topic][u.Partition]
 		err := r.Scan(ctx, u, func(_, place int64) bool {
@@ -96,7 +128,7 @@ func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []place
 			return true
 		})
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 	}
 	for _, u := range group {
@@ -108,8 +140,8 @@ func (x *CatchUp) levelGroup(ctx context.Context, r places.Reader, group []place
 			return place <= last
 		})
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 	}
-	return latest, nil
+	return reached, latest, nil
 }

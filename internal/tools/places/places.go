@@ -155,3 +155,20 @@ func (r Reader) First(ctx context.Context, all []Unread) (int64, error) {
 	}
 	return first, nil
 }
+
+// FindBefore returns the offset of a record of a sorted source whose event time is before a place.
+// It leaves out stragglers that follow a record which is more than the delay past the place.
+func (r Reader) FindBefore(ctx context.Context, u Unread, place int64) (offset int64, isFound bool, err error) {
+	if u.From >= u.End {
+		return 0, false, nil
+	}
+	err = r.Cluster.Read(ctx, u.Range, func(x changelog.Record) error {
+		times, err := TimesOf(r.Catalog, u.Topic, u.Input, x)
+		offset, isFound = x.Offset, times.At >= 0 && times.At < place
+		if err == nil && (isFound || times.At > place+u.Input.Disorder) {
+			return cluster.ErrStop
+		}
+		return err
+	})
+	return offset, isFound, err
+}
