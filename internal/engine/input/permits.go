@@ -18,10 +18,12 @@ import (
 type frontiers struct {
 	areAwaited bool  // records need permits
 	writers    []int // by input: see progress.Plan.Writers
-	rounds     []*round
-	permits    order.Permits
-	chosen     *order.Permit  // for the record that Choose has returned; may be nil
-	slowest    progress.Cause // of the frontier that the oldest round has
+	// hasOneWriter is set if the task has one sorted input, which one task writes in order.
+	hasOneWriter bool
+	rounds       []*round
+	permits      order.Permits
+	chosen       *order.Permit  // for the record that Choose has returned; may be nil
+	slowest      progress.Cause // of the frontier that the oldest round has
 }
 
 type round struct {
@@ -38,11 +40,28 @@ const (
 )
 
 func newFrontiers(c *Config) (f frontiers) {
+	sorted := 0
 	for _, in := range c.Sub.Inputs {
-		f.writers = append(f.writers, c.Plan.Writers(in))
-		f.areAwaited = f.areAwaited || in.IsSorted && !c.IsReplay
+		writers := c.Plan.Writers(in)
+		f.writers = append(f.writers, writers)
+		if in.IsSorted {
+			sorted++
+			f.hasOneWriter = sorted == 1 && writers == 1 && !in.HasUnsorted
+		}
 	}
+	f.areAwaited = sorted > 0 && !c.IsReplay
 	return f
+}
+
+// timeToPass returns the time that the frontier must have passed before the head of a queue goes.
+func (f *frontiers) timeToPass(q *queue) int64 {
+	at := q.headStamp().Time
+	// A record of the same time could only follow it. Without this, the last record of a single
+	// partition would wait MaxIdle for that partition.
+	if f.hasOneWriter && q.in.IsSorted {
+		return at - 1
+	}
+	return at
 }
 
 // forgetSurveys is called when ends or limits have changed.
@@ -73,7 +92,8 @@ func (qs *Queues) permitFor(input int, began, now int64) (*order.Permit, Wait) {
 		return nil, Wait{Reason: Frontier, Until: never}
 	}
 	waitEnd := qs.endOfWaitUpstream(began)
-	p, toFetch := qs.frontiers.permits.Find(input, q.recs[q.head].Offset, q.headStamp().Time, waitEnd, qs.unfetched)
+	at := qs.frontiers.timeToPass(q)
+	p, toFetch := qs.frontiers.permits.Find(input, q.recs[q.head].Offset, at, waitEnd, qs.unfetched)
 	switch {
 	case p != nil:
 		return p, Wait{}
@@ -262,7 +282,7 @@ func (qs *Queues) isSpent(p *order.Permit) bool {
 		if q.next >= p.Known[i] {
 			continue
 		}
-		if !qs.hasHead(i) || q.headStamp().Time < p.Frontier || qs.unfetched(p) >= 0 {
+		if !qs.hasHead(i) || qs.frontiers.timeToPass(q) < p.Frontier || qs.unfetched(p) >= 0 {
 			return false
 		}
 	}

@@ -159,6 +159,24 @@ func TestBackfillNamesTheMaxPauseThatOutlastsTheWait(t *testing.T) {
 	}
 }
 
+func TestBackfillDoesNotWaitForMaxIdleOnceTheTableHasPassedTheRecords(t *testing.T) {
+	inWorld(t, 1, func(all *world) {
+		w := waiting{all, hour, false}
+		w.send(rows, event{ID: "tea", N: 1})
+		w.deploy(revenue(2, false))
+		sent := w.inBackground(lagged{in, event{ID: "o", Ref: "tea", At: w.at(5 * second)}, 0},
+			lagged{rows, event{ID: "tea", N: 7, At: w.at(25 * second)}, 0})
+		defer sent()
+		w.until(6 * second)
+		// This is what a refusal would name. The brokers allow no transaction that long.
+		w.command(0, revenue(2, false), backfillTotals+" --max-pause 2h2m")
+		if took := time.Since(w.began); took > 30*second {
+			t.Errorf("the backfill has ended after %v", took)
+		}
+		w.expectTotal(2)
+	})
+}
+
 // interruptions are the pauses that name no offsets.
 var interruptions = map[string]func(waiting, job){
 	"savepoint": func(w waiting, declare job) { w.command(0, declare, "savepoint create --execute "+w.T.TempDir()) },
