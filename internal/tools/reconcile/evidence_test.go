@@ -15,8 +15,8 @@ import (
 )
 
 func TestOrderIsNoExcuseWhereOrderedHolds(t *testing.T) {
-	// The cases of pastGrace, mixedUpdates, emptyGroups and changedBack are counts, which take any order.
-	decided := []*kind{moreLosses, moreLossesInOne, updatesByOrder, rowByOrder, expiryByOrder, changedRows, tooManyRows}
+	decided := []*kind{moreLosses, moreLossesInOne, updatesByOrder, rowByOrder, expiryByOrder, changedRows, tooManyRows,
+		pastGrace, mixedUpdates, emptyGroups, changedBack}
 	for _, c := range kindCases {
 		if !slices.Contains(decided, c.kind) {
 			continue

@@ -142,12 +142,12 @@ var kindCases = []kindCase{
 		s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
 	}},
 	{kind: mixedUpdates, declare: func(b *topology.Builder) {
-		counts(shuffled(b)).Stream().Filter(func(string, int64) bool { return true }).To(out)
+		counts(inTurn(shuffled(b))).Stream().Filter(func(string, int64) bool { return true }).To(out)
 	}, row: probe{of: "topic out"}, beside: probe{key: "a"}},
 	{kind: emptyGroups, declare: groupedRows,
 		row: probe{edit: func(g *group) { extra(g); clear(g.cells[got][0].value) }}, beside: probe{edit: extra}},
 	{kind: changedBack, declare: func(b *topology.Builder) {
-		counts(shuffled(b)).Filter(func(string, int64) bool { return true }).To(out)
+		counts(inTurn(shuffled(b))).Filter(func(string, int64) bool { return true }).To(out)
 	}, row: probe{of: "topic out", edit: extra}, beside: probe{of: "topic out"}, fact: func(s *scene) {
 		s.Start = new(savepoint.Savepoint)
 	}},
@@ -410,7 +410,7 @@ func hours(s stream) topology.WindowTable[string, int64] {
 func counted(b *topology.Builder)     { counts(b.Stream(words)).To(out) }
 func regrouped(b *topology.Builder)   { counts(shuffled(b)) }
 func hourly(b *topology.Builder)      { hours(b.Stream(words)) }
-func hourlyAgain(b *topology.Builder) { hours(shuffled(b)) }
+func hourlyAgain(b *topology.Builder) { hours(inTurn(shuffled(b))) }
 func expiring(b *topology.Builder)    { shuffled(b).GroupByKey().Count("r", store.TTL(time.Hour)) }
 
 func joined(b *topology.Builder) {
@@ -418,7 +418,14 @@ func joined(b *topology.Builder) {
 }
 
 func groupedRows(b *topology.Builder) {
-	latest(shuffled(b)).GroupBy(func(k, v string) (string, string) { return v, k }).Count("r", few)
+	sizes := latest(shuffled(b)).GroupBy(func(k, v string) (string, string) { return v, k }).Count("r", few)
+	inTurn(sizes.Stream().MapValues(func(n int64) string { return fmt.Sprint(n) }))
+}
+
+// inTurn adds a store that needs the order of a stream. The topic of a count is not sorted otherwise.
+func inTurn(s stream) stream {
+	s.GroupByKey().Reduce("in-turn", few, second)
+	return s
 }
 
 func ordered(declare func(*topology.Builder)) func(*topology.Builder) {
