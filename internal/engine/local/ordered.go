@@ -114,13 +114,7 @@ func (t *running) nextInternal() (first *queue, least order.Place, err error) {
 		if !hasHead {
 			continue
 		}
-		place := t.Inputs().HeadPlace(q.input)
-		// Such a record goes by its time. At the end, the results of the last timers would wait for a
-		// later source record, and be missing from the counts.
-		if t.replay.isEnding && t.Sub.Inputs[q.input].TakesAnyOrder {
-			place = order.Place{Time: order.Beginning}
-		}
-		if first == nil || place.Compare(&least) < 0 {
+		if place := t.Inputs().HeadPlace(q.input); first == nil || place.Compare(&least) < 0 {
 			first, least = q, place
 		}
 	}
@@ -145,6 +139,20 @@ func (r *Replay) readRest() error {
 		}
 	}
 	return nil
+}
+
+// settleRest is settle, and also takes what the clocks then send to repartition topics. It would
+// wait for a later source record otherwise.
+func (r *Replay) settleRest() error {
+	for {
+		if err := r.settle(); err != nil {
+			return err
+		}
+		before := r.steps
+		if err := r.readRest(); err != nil || r.steps == before {
+			return err
+		}
+	}
 }
 
 // drainInOrder is drain for an ordered topology.

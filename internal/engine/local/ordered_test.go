@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -57,6 +58,51 @@ func TestRecordThatWaitsUpstreamIsNotOvertaken(t *testing.T) {
 		}
 		if want := []string{"4000"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("rows %s: the event has found %v, want %v; %v", name, got, want, err)
+		}
+	}
+}
+
+// The application has closed the last timeouts without a later record, as CloseIdle does.
+func TestResultsOfTheLastTimersPassAllTopics(t *testing.T) {
+	type stream = topology.Stream[string, string]
+	text, one := serde.String(), store.FiniteKeys(1)
+	in, out := topology.NewTopic("in", text, text), topology.NewTopic("out", text, text)
+	for name, declare := range map[string]func(rings stream){
+		"sorted": func(rings stream) { rings.Repartition("hop").To(out) },
+		"count": func(rings stream) {
+			rings.Repartition("hop").GroupByKey().Count("counts", one).MapValues(func(int64) string { return "" }).To(out)
+		},
+		"cycle": func(rings stream) {
+			rings.FilterValues(func(string) bool { return false }).Merge(rings.Repartition("back")).To(out)
+		},
+	} {
+		b := topology.NewStrict(0)
+		declare(b.Stream(in).Process("alarm", func() *alarm { return new(alarm) }, alarms).
+			FilterValues(func(v string) bool { return v == "ring" }).WithValue(text).WithKey(text))
+		top, err := b.Build()
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		c, _ := config(t)
+		first := local.Partition{Topic: "in"}
+		c.Graph, c.Ranges = graph.GraphOf(top), map[local.Partition]local.Range{first: {End: 1}}
+		c.Fetch = func(local.Partition, local.Range) ([]engine.Record, int64, error) {
+			return []engine.Record{{Key: []byte("a"), Value: []byte("set"), Time: 1000}}, 1, nil
+		}
+		var got []int64
+		c.Output = func(_ string, rec engine.Record) error {
+			got = append(got, rec.Time)
+			return nil
+		}
+		goal := local.Goal{Offsets: map[local.Partition]int64{first: 1},
+			Clocks: map[string][]meta.Meta{"0_0": {{PartitionTime: 9000}}}}
+		r, err := local.Open(c)
+		if err == nil {
+			err = errors.Join(r.Advance(goal), r.Close())
+		}
+		if want := []int64{1400}; err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: results at %v, want %v; %v", name, got, want, err)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func (r *Replay) Advance(to Goal) error {
 	if err := r.pursue(true); err != nil {
 		return err
 	}
-	if err := r.settle(); err != nil {
+	if err := r.settleRest(); err != nil || r.isCutShort {
 		return err
 	}
 	return r.checkWaiting()
