@@ -93,7 +93,7 @@ func (t *Task) remarksInput() int {
 // Remarks returns those of the next commit.
 func (t *Task) Remarks() meta.Remarks {
 	r := t.drops.Remarks()
-	r.Writes, r.IsStrict = t.env.Writes, t.env.Plan.IsStrict()
+	r.Writes, r.IsStrict = t.env.Writes, t.env.Plan.IsOneLog()
 	r.Predates = len(t.env.Writes) > 0 && t.carried.Past().PredatesWrites()
 	return r
 }
@@ -101,5 +101,5 @@ func (t *Task) Remarks() meta.Remarks {
 // HasSwitched reports whether the committed offset of an input is of the other constructor of
 // topologies. Without a commit, plan would announce a switch for as long as the task is idle.
 func (t *Task) HasSwitched(input int, committed *meta.Meta) bool {
-	return input == t.remarksInput() && committed.IsStrict != t.env.Plan.IsStrict()
+	return input == t.remarksInput() && committed.IsStrict != t.env.Plan.IsOneLog()
 }

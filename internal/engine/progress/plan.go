@@ -28,7 +28,6 @@ type Plan struct {
 	depths  func() depths
 	alignment
 	isOrdered bool // see IsOneLog
-	isStrict  bool
 	// timerReach is graph.Graph.ReachOfTimers. It is set only in one log.
 	timerReach map[*graph.Node][]*graph.Node
 }
@@ -74,7 +73,7 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 		tasks:  tasks,
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
-	p.repeats, p.isOrdered, p.isStrict = isAtLeastOnce, g.IsOrdered, g.Strict != nil
+	p.repeats, p.isOrdered = isAtLeastOnce, g.IsOrdered
 	if p.isOrdered {
 		p.timerReach = g.ReachOfTimers()
 	}
@@ -105,9 +104,6 @@ func (p *Plan) Races() bool { return p.tasks != nil }
 
 // IsOneLog reports whether tasks take their records as from one log: see graph.Graph.IsOrdered.
 func (p *Plan) IsOneLog() bool { return p.isOrdered }
-
-// IsStrict returns the value of meta.Remarks.IsStrict.
-func (p *Plan) IsStrict() bool { return p.isStrict }
 
 // HoldsBack reports whether the hold of a node counts for the outputs of some nodes downstream. In
 // one log, that of deletes ends where they are dropped. Otherwise records of other inputs would
