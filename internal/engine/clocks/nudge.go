@@ -81,6 +81,9 @@ func (gl *goals) nextNudge() (next *Item, at int64) {
 			next, at = x, to
 		}
 	}
+	if next == nil {
+		return gl.nextRelease()
+	}
 	return next, at
 }
 

@@ -16,7 +16,7 @@ import (
 //
 // Event time is never compared with the wall clock, or each pause of an import would end the
 // sorting. Nothing is stored, so a new owner and a rollback begin the waits anew. A replay gets the
-// released records from its goal, because the operator's clock has moved past them.
+// released records from its goal, because the operator's clock has moved past them: see nextRelease.
 //
 // This is no nudge. The clocks downstream go only as far as the records, so no window closes and no
 // timer fires that is later than those.
@@ -116,4 +116,25 @@ func (lim *limits) passRelease(x *Item, asked *progress.Barrier, s *progress.Sur
 	r.removeFirst()
 	lim.setStale(true)
 	return true
+}
+
+// nextRelease returns a sorter that a goal takes past its watermark, and the time to which its clock
+// goes; nil if there is none. The other run has released records by the wall clock, while an operator
+// upstream held later ones. See TestReconcileRepeatsAReleaseBehindAnOperatorThatHoldsRecords.
+func (gl *goals) nextRelease() (*Item, int64) {
+	isShortOfGoal := func(x *Item) bool { return gl.limits.gateOf(x.Time).goal > x.Time.Now() }
+	for _, x := range gl.agenda.of(HeldResults) {
+		if !gl.isOrdered || x.Newest == nil || !isShortOfGoal(x) || x.Time.nudged > x.Time.Now() {
+			continue
+		}
+		if slices.ContainsFunc(x.upstream, isShortOfGoal) { // its records go first, also at a tie
+			continue
+		}
+		g := gl.limits.gateOf(x.Time)
+		watermark := gl.nudgeLimit(g)
+		if to := min(g.goal, span.Add(watermark, x.Node.Waits)); watermark >= 0 && to > x.Time.Now() {
+			return x, to
+		}
+	}
+	return nil, Never
 }

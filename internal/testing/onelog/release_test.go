@@ -56,6 +56,22 @@ func TestInOrderReleasesItsLastRecordsOnceTheyHaveWaited(t *testing.T) {
 	}
 }
 
+func TestReconcileRepeatsAReleaseBehindAnOperatorThatHoldsRecords(t *testing.T) {
+	declare := strict(func(b *topology.Builder) {
+		own := func(e, _ event) event { return e }
+		joined := b.Stream(in).JoinAsOf(history(b), own, topology.WaitFor("waiting", 10*second))
+		numbers(joined.InOrder("sorted", 30*second))
+	})
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{}, declare)
+		w.send(rows, event{ID: "k", At: w.at(-day)})
+		w.sendOld(2, 1, 14) // the join holds the last one
+		w.Wait(minute)
+		w.expectInOrder("k=1", "k=2")
+		w.verb(0, declare, "reconcile")
+	})
+}
+
 func TestInOrderReleasesNothingAheadOfUnreadRecords(t *testing.T) {
 	for shape, declare := range sorters {
 		for name, interrupt := range map[string]func(w *world) (end func()){
