@@ -183,7 +183,7 @@ func (a *Agent) Has(task string, ack Ack) bool {
 // Same reports whether two acknowledgements say the same to the coordinator.
 func (a Ack) Same(b Ack) bool {
 	return a.Epoch == b.Epoch && a.IsBlocked == b.IsBlocked && a.Time == b.Time && a.Survey == b.Survey &&
-		maps.Equal(a.Next, b.Next)
+		maps.Equal(a.Next, b.Next) && maps.Equal(a.Waiting, b.Waiting)
 }
 
 // Run follows the topic until ctx ends. Its jobs run apart, so no request delays an order.

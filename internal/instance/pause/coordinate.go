@@ -91,6 +91,10 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 		if n.Unread += left; left > 0 && (!ack.IsBlocked || len(p.At)+len(p.Others) > 0) {
 			n.Waits = fmt.Sprintf("%s/%d is not drained", topic, ack.Partition)
 		}
+		// The holder of a pause at offsets would take the results of these records for sent.
+		if place, waits := ack.Waiting[topic]; waits && p.At != nil && (p.Until == nil || place <= *p.Until) {
+			n.Waits = fmt.Sprintf("another pause keeps records of %s/%d waiting", topic, ack.Partition)
+		}
 	})
 	switch {
 	case p.Stage == Stopping:

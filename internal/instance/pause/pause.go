@@ -278,6 +278,7 @@ type Ack struct {
 	Process   string
 	Partition int32
 	Next      map[string]int64             // by input; past the records that the pause keeps waiting
+	Waiting   map[string]int64             `json:",omitzero"` // by input: the least place of those records
 	IsBlocked bool                         `json:",omitzero"` // it has records that it cannot take
 	Time      int64                        // stream time
 	Clocks    map[string]clocks.StoreClock `json:",omitzero"`

@@ -241,6 +241,10 @@ func (t *Task) acknowledge() (err error) {
 		switch {
 		case t.Inputs().KeepsWaiting(i):
 			ack.Next[t.topic(i)] = t.Inputs().Position(i)
+			if ack.Waiting == nil {
+				ack.Waiting = make(map[string]int64)
+			}
+			ack.Waiting[t.topic(i)] = t.Inputs().HeadPlace(i).Time
 			ack.IsBlocked = ack.IsBlocked || w.pausing.stopsLoops && !t.Inputs().Levels() // it is no longer fetched
 		case t.Inputs().Buffered(i) > 0:
 			ack.IsBlocked = true
