@@ -232,6 +232,21 @@ func TestCutoverRevivesNoErasedKey(t *testing.T) {
 	}
 }
 
+func TestCutoverRevivesNoErasedRecordThatAnOperatorHolds(t *testing.T) {
+	inWorld(t, func(b *topology.Builder) { b.Stream(in).InOrder("held", time.Minute).To(out) }, func(w *world) {
+		w.send("ann=5 bo=7")
+		w.run(0, "dualrun start v2 --execute")
+		w.start(shadow)
+		w.run(0, eraseAnn)
+		w.run(verbs.Negative, cutover).Says(`key "ann" was erased`, "--application "+shadow)
+		w.run(0, eraseAnn, "--application", shadow)
+		w.run(0, cutover)
+		w.Wait(time.Minute)
+		w.send("cy=1")
+		w.expect("bo=7")
+	})
+}
+
 func TestCutoverSendsNoErasedKeyOfATableWithoutAStore(t *testing.T) {
 	inWorld(t, totals, func(w *world) {
 		w.send("ann=5 bo=7 bo=1")

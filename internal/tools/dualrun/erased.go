@@ -37,6 +37,8 @@ type searchedLog struct {
 	topic string
 	decl  *state.Decl // nil if this build lacks the store
 	given string      // the giver's changelog of the store; empty if it has none
+	// followsTable is set if the store loses a key only with the table upstream.
+	followsTable bool
 
 	mu   sync.Mutex
 	keys map[string]*erasedKey
@@ -152,9 +154,12 @@ func (x *erasedKeys) findLogs(ctx context.Context) error {
 	x.logs = nil
 	for _, topic := range topics[1] {
 		l := &searchedLog{topic: topic, keys: make(map[string]*erasedKey)}
-		for _, d := range x.r.config.Graph.Stores() {
-			if graph.LogTopic(x.to.Application, d) == topic {
-				l.decl = d
+		for _, sub := range x.r.config.Graph.Subs {
+			for _, d := range sub.Stores {
+				if graph.LogTopic(x.to.Application, d) == topic {
+					_, isTable := sub.Tables[d.Name]
+					l.decl, l.followsTable = d, d.Derived && isTable
+				}
 			}
 		}
 		if given := x.from.Application + topic[len(x.to.Application):]; slices.Contains(topics[0], given) {
@@ -171,7 +176,7 @@ func (x *erasedKeys) findLogs(ctx context.Context) error {
 // other stores have ids for keys, or follow a store that is searched too.
 func (l *searchedLog) canErase() bool {
 	d := l.decl
-	return d == nil || d.Layout.Erasure.Refusal == "" && !d.Derived && (!d.Layout.IsByID || l.given != "")
+	return d == nil || d.Layout.Erasure.Refusal == "" && !l.followsTable && (!d.Layout.IsByID || l.given != "")
 }
 
 func (l *searchedLog) concerns(e correction.Entry) bool {
