@@ -46,6 +46,8 @@ func (o *Offsets) Situation(ctx context.Context) repair.Situation {
 			}
 		}
 	}
+	settings, _ := ReadSettings(ctx, c.Client, topics...)
+	s.Compacted = slices.DeleteFunc(topics, func(topic string) bool { return !settings[topic].Compacts })
 	s.KnowsInputs = true
 	return s
 }

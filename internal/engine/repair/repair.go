@@ -23,10 +23,12 @@ import (
 // Situation has the facts, beside the topology, that decide which commands are accepted. The zero
 // value says that none is known.
 type Situation struct {
-	// KnowsInputs is set if Cut and IsRestored are valid.
+	// KnowsInputs is set if Cut, Compacted and IsRestored are valid.
 	KnowsInputs bool
 	// Cut has the users' topics that may lack records which the application has read.
 	Cut []string
+	// Compacted has those that the brokers compact. Only reading them shows whether they lack records.
+	Compacted []string
 	// IsRestored is set if a restore or the start of a dual run has set the state.
 	IsRestored bool
 
@@ -114,9 +116,18 @@ func (s Situation) Rebuild(g *graph.Graph) string {
 		return s.Reprocess(g)
 	case len(between) > 0:
 		return "if no other producer writes " + strings.Join(between, ", ") +
-			", rebuild all state with `dualrun start LABEL --from earliest --sole-writer`" + s.sideEffects()
+			", rebuild all state with `dualrun start LABEL --from earliest --sole-writer`" + s.UnlessCompacted() +
+			s.sideEffects()
 	}
-	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.sideEffects()
+	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.UnlessCompacted() + s.sideEffects()
+}
+
+// UnlessCompacted returns the condition of a dual run from the earliest records, as the end of a step.
+func (s Situation) UnlessCompacted() string {
+	if len(s.Compacted) == 0 {
+		return ""
+	}
+	return "; it refuses if compaction has removed needed records of " + strings.Join(s.Compacted, ", ")
 }
 
 // Reprocess returns Restore, with what that command will ask for. Unlike a dual run, it sends past

@@ -73,7 +73,8 @@ func (f *finding) err(allow bool, situation func() repair.Situation) error {
 }
 
 func (f *finding) placementError(kind error, subject string, s repair.Situation) error {
-	step := "rebuild the state beside the running version, with `dualrun start LABEL --from earliest`"
+	step := "rebuild the state beside the running version, with `dualrun start LABEL --from earliest`" +
+		s.UnlessCompacted()
 	if s.LacksInput() {
 		step = Reset
 	}

@@ -198,3 +198,28 @@ func TestResetRevivesNoErasedKey(t *testing.T) {
 		w.run(0, "state journal").Says("erase totals").Lacks("set totals")
 	})
 }
+
+func TestRefusedResetNamesTheConditionsOfARestore(t *testing.T) {
+	inWorld(t, totals, func(w *world) {
+		w.send("ann=1000 bo=5")
+		w.run(0, eraseAnn)
+		w.cut(1)
+		w.stop("app")
+		w.run(verbs.Negative, "reset").Says("stop the instances, and run `savepoint restore --replace SAVEPOINT`",
+			"an erasure that it cannot repeat")
+	})
+}
+
+func TestPlanSaysThatCompactionCanRefuseADualRun(t *testing.T) {
+	const condition = "it refuses if compaction has removed needed records of in"
+	inWorld(t, func(b *topology.Builder) { b.Stream(in).To(events) }, func(w *world) {
+		w.send("ann=1000 ann=5")
+		w.declare = func(b *topology.Builder) { // no backfill repairs a store whose output is read again
+			totals(b)
+			b.Stream(out).GroupByKey().Count("updates", many)
+		}
+		w.run(0, "plan").Says("--from earliest").Lacks(condition)
+		w.compacts("in")
+		w.run(0, "plan").Says("--from earliest", condition)
+	})
+}

@@ -30,6 +30,7 @@ var acceptedRefusals = []acceptedRefusal{
 	{"the instances must stop first", "stop the instances, and run", "the other checks have passed"},
 	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
 	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", ", after the savepoint, and "},
+	{"compaction has removed records", "it refuses if compaction has removed", "compaction may have removed"},
 	{"the guarantee must change first", "switch to exactly-once first", "run the application exactly-once"},
 }
 

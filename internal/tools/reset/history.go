@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
@@ -42,7 +43,8 @@ func (p *Plan) checkHistory(ctx context.Context, journal []correction.Entry) err
 			return err
 		}
 	}
-	return survey.Rebuild("use `savepoint restore --replace` instead").Check(ctx, p.c, consent)
+	situation := repair.Situation{IsCorrected: correction.Corrected(ctx, p.c.Cluster)}
+	return survey.Rebuild(situation.Reprocess(p.c.Resolved())).Check(ctx, p.c, consent)
 }
 
 // hasLastingChangelog reports whether the reset deletes rows that never expire, by the settings of
