@@ -84,6 +84,8 @@ type orderNeeds struct {
 	delay int64 // ms
 	// next has the nodes that get the results of a node, or that use a store which it writes.
 	next map[*node][]*node
+	// behindPairs has the nodes that get the results of a join of streams.
+	behindPairs []*node
 }
 
 func newOrderNeeds(b *Builder) *orderNeeds {
@@ -99,6 +101,7 @@ func newOrderNeeds(b *Builder) *orderNeeds {
 			}
 		}
 	}
+	x.behindPairs = x.reach(nowhere, those(b.nodes, func(n *node) bool { return n.op == opJoinThis })...)
 	return x
 }
 
@@ -221,9 +224,12 @@ func (x *orderNeeds) goesByClock(n *node) bool {
 // makesOwnOrder reports whether the results of n come in the same order, whatever that of its
 // records.
 func (x *orderNeeds) makesOwnOrder(n *node) bool {
-	// The clock of a TTL does not wait for InOrder.
-	sortsAll := n.op == opInOrder && n.run.Waits >= x.delay && !slices.ContainsFunc(x.reach(nowhere, n), (*node).expires)
-	return sortsAll || n.op == opFinal
+	if n.op != opInOrder || n.run.Waits < x.delay {
+		return n.op == opFinal
+	}
+	// The clock of a TTL does not wait for InOrder. And InOrder leaves the pairs of one record, which
+	// have the same time, in the order in which its partners have come.
+	return !slices.ContainsFunc(x.reach(nowhere, n), (*node).expires) && !slices.Contains(x.behindPairs, n)
 }
 
 // takesAnyOrder reports whether the records of a repartition topic end in aggregations that

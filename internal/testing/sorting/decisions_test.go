@@ -101,6 +101,10 @@ func TestWhatBuildSorts(t *testing.T) {
 
 		{"InOrder", func(b *builder) { b.Stream(in).InOrder("o", time.Minute).ToTable("t", few) }, ""},
 		{"InOrder below the delay", func(b *builder) { b.Stream(in).InOrder("o", time.Second).ToTable("t", few) }, byTopic},
+		{"InOrder behind a join of streams", func(b *builder) {
+			pairs := b.Stream(in).Join("j", b.Stream(rows), window.Within(time.Minute), withRow)
+			pairs.InOrder("o", time.Minute).ToTable("t", few)
+		}, byTopic + "; rows by rows-sorted (InLogOrder)"},
 		{"InOrder before a TTL", func(b *builder) { b.Stream(in).InOrder("o", time.Minute).ToTable("t", ttl) }, byTopic},
 
 		{"table", func(b *builder) { b.Table("t", rows, few).Store() }, ""},
