@@ -218,9 +218,10 @@ func (n *node) feeds(is func(*node) bool) bool {
 func (n *node) hasState() bool { return n.has(hasClock | bounded) }
 
 // waitsOutDisorder reports whether a node sorts all its records. It sends one at once that is later
-// than its wait.
+// than its wait, and leaves the pairs of a join that have the same time in their order of arrival.
 func (n *node) waitsOutDisorder() bool {
-	return n.has(sorts) && !n.follows(func(m *node) bool { return m.hasDisorder() && m.disorder > n.grace })
+	outlastsWait := func(m *node) bool { return m.hasDisorder() && m.disorder > n.grace }
+	return n.has(sorts) && !n.follows(outlastsWait) && !n.follows((*node).makesPairs)
 }
 
 // takesAnyOrder reports whether a node may get its records in the order in which they arrive, since

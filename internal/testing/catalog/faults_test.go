@@ -3,9 +3,13 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
+	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
 // summed has two results of each of its last two nodes.
@@ -160,4 +164,51 @@ func TestUnmatchedRecordsOfASlowProducerMayComeInAnotherOrder(t *testing.T) {
 			t.Errorf("with a lag of %d ms the likeness is %d, want %d", lag, got, want)
 		}
 	}
+}
+
+// Most faults of the oracle need no fault of the cluster, and topologytest finds them sooner than
+// the simulator.
+func TestCheckExactAcceptsTheDriver(t *testing.T) {
+	for i := range uint64(cmp.Or(*cases, tier.Pick(10, 50))) {
+		c := DrawExact(*firstSeed + i)
+		err := checkAtArrival(c)
+		if err != nil && *shrinks {
+			c, err = smallest(c, err, checkAtArrival)
+		}
+		if err != nil {
+			t.Errorf("seed %d: %v\n%v", *firstSeed+i, err, c)
+		}
+	}
+}
+
+// checkAtArrival sends each burst at its moment. It leaves wrong dates and their alert to the
+// simulator.
+func checkAtArrival(c *Case) error {
+	top, err := c.Build(Hooks{})
+	if err != nil {
+		return err
+	}
+	var failure firstFailure
+	defer failure.close()
+	d := c.newDriver(&failure, top, topologytest.StartAt(LiveStart), topologytest.MaxIdle(c.MaxIdle))
+	for i, b := range c.Bursts {
+		d.Advance(b.Pause)
+		for _, r := range c.OnWire(i) {
+			if !hasWrongDate(r) {
+				sendTo(d, r)
+			}
+		}
+	}
+	for range 8 { // each holder waits for a nudge of its own
+		d.Advance(c.Patience / 4)
+	}
+	outputs := observe(c, d).Outputs
+	if failure.err != nil {
+		return failure.err
+	}
+	var alerts []Alert
+	if bad := c.badSource(); bad != nil {
+		alerts = []Alert{{Problem: bad.input()}}
+	}
+	return c.CheckExact(outputs, alerts, 0, nil)
 }

@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 1, "the first seed of TestDrawnCasesAtRandomSpeeds")
-	cases     = flag.Int("cases", 0, "how many seeds it runs; 0 means the fixed set")
+	firstSeed = flag.Uint64("seed", 1, "the first seed of the tests that draw cases")
+	cases     = flag.Int("cases", 0, "how many seeds they run; 0 means the fixed set")
 	shrinks   = flag.Bool("shrink", true, "whether it shrinks and tells the cases that fail")
 )
 
@@ -59,11 +59,11 @@ func atRandomSpeeds(c *Case, seed uint64, hooks Hooks) (Observed, error) {
 }
 
 // smallest returns a case that fails at the same node and cannot be shrunk further.
-func smallest(c *Case, seed uint64, failure error) (*Case, error) {
+func smallest(c *Case, failure error, run func(*Case) error) (*Case, error) {
 	node, _, _ := strings.Cut(failure.Error(), " ")
 	for s := range c.Smaller() {
-		if _, err := atRandomSpeeds(s, seed, Hooks{}); err != nil && strings.HasPrefix(err.Error(), node) {
-			return smallest(s, seed, err)
+		if err := run(s); err != nil && strings.HasPrefix(err.Error(), node) {
+			return smallest(s, err, run)
 		}
 	}
 	return c, failure
@@ -79,7 +79,10 @@ func TestDrawnCasesAtRandomSpeeds(t *testing.T) {
 		c := Draw(seed)
 		o, err := atRandomSpeeds(c, seed, Hooks{})
 		if err != nil && *shrinks {
-			c, err = smallest(c, seed, err)
+			c, err = smallest(c, err, func(s *Case) error {
+				_, err := atRandomSpeeds(s, seed, Hooks{})
+				return err
+			})
 			t.Fatalf("seed %d: %v\n%v", seed, err, c)
 		} else if err != nil {
 			t.Errorf("seed %d: %v", seed, err)

@@ -39,11 +39,16 @@ func (c *Case) referenceFor(backlog int) *reference {
 	return c.references[backlog]
 }
 
-// exceptLastReleases leaves to the end of the input what an InOrder has released after the last of
-// so many records, if an operator upstream holds results. It waits for that operator's watermark,
-// which the records of all keys move in the reference, and those of one task in an application.
+// exceptLastReleases leaves to the end of the input what only the wall clock has made due at an
+// InOrder, after the last of so many records, if an operator before or behind it holds results. The
+// records of all keys move the watermarks between them in the reference, and those of one task in
+// an application.
 func (c *Case) exceptLastReleases(records int, ref *reference) {
-	waitsForHolder := func(m *node) bool { return m.name == "Stream.InOrder" && m.isBehind }
+	isInOrder := func(m *node) bool { return m.name == "Stream.InOrder" }
+	waitsForHolder := func(m *node) bool {
+		isBehindInOrder := slices.ContainsFunc(m.parents, func(p *node) bool { return p.follows(isInOrder) })
+		return isInOrder(m) && m.isBehind || m.has(holds) && isBehindInOrder
+	}
 	for _, n := range c.nodes {
 		if c.partitions == 1 || c.CloseIdle > 0 || !n.follows(waitsForHolder) {
 			continue
