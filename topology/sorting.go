@@ -33,10 +33,15 @@ func (n *node) aggregates(grouping settings) {
 // planSorting sorts the users' topics whose order matters, and no repartition topic whose order
 // does not.
 func (b *Builder) planSorting() {
+	x := newOrderNeeds(b)
+	for _, n := range b.nodes {
+		// Also with NewUnordered, which may take over rows that an earlier build has sorted in part.
+		n.sorting.SkipsOldRows = n.kind == source && n.topic.Repartition && x.feedsTable(n)
+	}
 	if b.strict == nil {
 		return
 	}
-	x, subs := newOrderNeeds(b), b.subTopologies()
+	subs := b.subTopologies()
 	for _, p := range subs {
 		for _, n := range p.nodes {
 			n.run.MayCommute = n.folds && !x.goesByClock(n)
@@ -79,10 +84,15 @@ type orderNeeds struct {
 	delay int64 // ms
 	// next has the nodes that get the results of a node, or that use a store which it writes.
 	next map[*node][]*node
+	// behindPairs has the nodes that get the results of a join of streams.
+	behindPairs []*node
 }
 
 func newOrderNeeds(b *Builder) *orderNeeds {
-	x := &orderNeeds{delay: b.strict.MaxDelay.Milliseconds(), next: make(map[*node][]*node)}
+	x := &orderNeeds{next: make(map[*node][]*node)}
+	if b.strict != nil {
+		x.delay = b.strict.MaxDelay.Milliseconds()
+	}
 	for _, n := range b.nodes {
 		for _, m := range b.nodes {
 			sharesStore := m != n && slices.ContainsFunc(m.stores, n.changes)
@@ -91,6 +101,7 @@ func newOrderNeeds(b *Builder) *orderNeeds {
 			}
 		}
 	}
+	x.behindPairs = x.reach(nowhere, those(b.nodes, func(n *node) bool { return n.op == opJoinThis })...)
 	return x
 }
 
@@ -99,7 +110,7 @@ func (x *orderNeeds) sortingOf(src *node) (s graph.Sorting) {
 	for _, n := range x.dependents(src, x.makesOwnOrder) {
 		s.NeededBy = append(s.NeededBy, n.run)
 	}
-	s.SkipsOldRows = src.topic.Repartition && x.feedsTable(src)
+	s.SkipsOldRows = src.sorting.SkipsOldRows
 	switch {
 	case src.topic.Repartition:
 		s.TakesAnyOrder = x.takesAnyOrder(src)
@@ -215,9 +226,12 @@ func (x *orderNeeds) goesByClock(n *node) bool {
 // makesOwnOrder reports whether the results of n come in the same order, whatever that of its
 // records.
 func (x *orderNeeds) makesOwnOrder(n *node) bool {
-	// The clock of a TTL does not wait for InOrder.
-	sortsAll := n.op == opInOrder && n.run.Waits >= x.delay && !slices.ContainsFunc(x.reach(nowhere, n), (*node).expires)
-	return sortsAll || n.op == opFinal
+	if n.op != opInOrder || n.run.Waits < x.delay {
+		return n.op == opFinal
+	}
+	// The clock of a TTL does not wait for InOrder. And InOrder leaves the pairs of one record, which
+	// have the same time, in the order in which its partners have come.
+	return !slices.ContainsFunc(x.reach(nowhere, n), (*node).expires) && !slices.Contains(x.behindPairs, n)
 }
 
 // takesAnyOrder reports whether the records of a repartition topic end in aggregations that

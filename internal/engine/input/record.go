@@ -27,8 +27,12 @@ type Record struct {
 // As milliseconds it is in January 1970. Smaller times are usually made up on purpose.
 func LooksLikeSeconds(at int64) bool { return 900_000_000 <= at && at < 2_678_400_000 }
 
-// RemoveStamp removes the header with the place from a record of a repartition topic.
-func (r *Record) RemoveStamp() { takeStamp(r) }
+// RemoveStamp removes the header with the place from a record of a repartition topic, and returns
+// its flags.
+func (r *Record) RemoveStamp() order.Flags {
+	s, _ := takeStamp(r)
+	return s.Flags
+}
 
 // takeStamp removes the header with the stamp from a record of a repartition topic.
 func takeStamp(r *Record) (s order.Stamp, ok bool) {
