@@ -30,8 +30,8 @@ type FixedKeyProcessor[K comparable, V any, V2 any] interface {
 // transaction would send them again. Before the first record of a partition no event time is known,
 // so an entry with a TTL that Init writes then expires with this record.
 //
-// Build rejects an Init that takes the other kind of context than Process. An Init or a Close with
-// any other signature is not called, and Health has a notice.
+// Build rejects an Init or a Close with any other signature, because it would never be called. If
+// the function that makes the processor returns an interface, the task fails when it begins.
 type Initializer[K2 comparable, V2 any] interface {
 	Init(ctx *Context[K2, V2]) error
 }

@@ -22,8 +22,8 @@ func (b *Builder) Build() (*Topology, error) {
 	default:
 		return b.built, nil
 	}
-	declared := slices.Clone(b.faults)
-	defer func() { b.faults = declared }()
+	declared, noticed := slices.Clone(b.faults), slices.Clone(b.notices)
+	defer func() { b.faults, b.notices = declared, noticed }()
 	if len(b.nodes) == 0 && len(b.faults) == 0 {
 		b.faults.add(0, "topology", "nothing was declared", "begin with Builder.Stream or Builder.Table", caller())
 	}
@@ -69,10 +69,11 @@ func (b *Builder) Build() (*Topology, error) {
 		g.MakeStrict(b.strict)
 		b.refuseMistakes(g)
 	}
+	b.checkUpdatesAsEvents()
 	if len(b.faults) > 0 {
 		return nil, b.faults.sorted()
 	}
-	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates(), b.updatesAsEvents())
+	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.keptDeletedRows())
 	graph.SetGraph(&t.built, g)
 	b.built = t
 	return t, nil

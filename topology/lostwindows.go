@@ -3,29 +3,40 @@ package topology
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// bindsOutput is binds for a sink of the user. It also gives a notice if the keys have windows
-// that their serde does not write.
-func (x *serdes) bindsOutput() func(context.Context, string) error {
-	binds := x.binds(serde.Writes)
-	return func(ctx context.Context, topic string) error {
-		err := binds(ctx, topic)
-		if err == nil && x.key.losesWindows(ctx, topic) {
-			usertopic.New(ctx, topic, true).Notice("windows",
-				fmt.Sprintf("the serde %s writes the same key for different windows, so readers cannot tell their "+
-					"results apart, and compaction keeps only one of them", serde.Name(x.key.s)),
-				"use window.KeySerde, or window.SessionKeySerde for sessions, or window.JSONKeySerde, which changes the "+
-					"keys for the topic's readers; if keys without windows are meant, use WindowStream.ByKey")
+// bindsOutput is binds for the sink n of the user. It also reports keys whose windows their serde
+// does not write. Build does that, unless the serde may ask a registry, which is left to the start.
+func (x *serdes) bindsOutput(n *node) func(context.Context, string) error {
+	const remedy = "use window.KeySerde, or window.SessionKeySerde for sessions, or window.JSONKeySerde, which changes " +
+		"the keys for the topic's readers; if keys without windows are meant, use WindowStream.ByKey"
+	problem := fmt.Sprintf("the serde %s writes the same key for different windows, so readers cannot tell their "+
+		"results apart, and compaction keeps only one of them", serde.Name(x.key.s))
+	binds, isRefused := x.binds(serde.Writes), n.b.strict != nil
+	if isRefused && x.key.s != nil && !x.key.typ.IsBinder(x.key.s) {
+		if x.key.losesWindows(context.Background(), n.topic.Name) {
+			n.fault(problem, remedy)
 		}
-		return err
+		return binds
+	}
+	return func(ctx context.Context, topic string) error {
+		if err := binds(ctx, topic); err != nil || !x.key.losesWindows(ctx, topic) {
+			return err
+		}
+		if isRefused {
+			return &state.Unbound{Topic: topic, Key: true, Err: errors.New(problem + "; " + remedy)}
+		}
+		usertopic.New(ctx, topic, true).Notice("windows", problem, remedy)
+		return nil
 	}
 }
 

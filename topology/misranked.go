@@ -2,10 +2,8 @@ package topology
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // The values of node.forRows.
@@ -16,26 +14,26 @@ const (
 	distinctWindowRows = "WindowTable.Regroup and GroupedWindowTable.CountDistinct, or " + distinctRows + ","
 )
 
-// rankedUpdates returns a notice for each operator that takes the updates of a table for events,
-// although another one would take them for rows.
-func (b *Builder) rankedUpdates() (all []notice.Notice) {
+const orChanges = "; if each update is meant to count, take them from Changes in place of Stream, as the comment " +
+	"of Table.Changes shows, which keeps the state"
+
+// checkUpdatesAsEvents reports the aggregations and rankings that take the updates of a table for
+// events, although another operator would take them for rows.
+func (b *Builder) checkUpdatesAsEvents() {
 	for _, n := range b.nodes {
-		if n.forRows == "" {
-			continue
+		aggregates := n.run.Sends == graph.Updates && !n.run.ReplacesRows && n.run.Keys != graph.SlotKeys
+		if n.forRows != "" {
+			if stream := n.tableStream(func(*tableInfo) bool { return true }); stream != nil {
+				n.mistake("updates", fmt.Sprintf("it gets the updates of a table from the Stream at %s, so the earlier "+
+					"values of a row still count, and so do deleted rows", stream.run.Place),
+					"for the present rows, use "+n.forRows+" under a new name"+orChanges)
+			}
+		} else if stream := n.tableStream((*tableInfo).isAggregate); aggregates && stream != nil {
+			n.mistake("updates", fmt.Sprintf("it gets each update of an aggregate from the Stream at %s, so intermediate "+
+				"results count too: a count of 3 arrives as 1, 2 and 3", stream.run.Place),
+				"use the table's GroupBy, or Final for windows, and aggregate under a new name"+orChanges)
 		}
-		events := graph.Walk(eventSenders, n.parents...)
-		i := slices.IndexFunc(events, func(x *node) bool { return x.updatesOf != nil && !x.updatesOf.isFinal() })
-		if i < 0 {
-			continue
-		}
-		all = append(all, notice.Notice{Kind: notice.RankedUpdates, Node: n.run.Name,
-			Subject: fmt.Sprintf("operator %s (%s)", n.run.Label(), n.run.Place),
-			Problem: fmt.Sprintf("it gets the updates of a table from the Stream at %s, so the earlier values of a row "+
-				"still count, and so do deleted rows", events[i].run.Place),
-			Remedy: "for the present rows, use " + n.forRows + " under a new name; if each update is meant to count, " +
-				"use Changes in place of Stream"})
 	}
-	return all
 }
 
 // eventSenders returns the nodes whose events reach n, also through a repartition topic.

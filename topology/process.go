@@ -32,7 +32,7 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 		return Processed[K2, V2]{}
 	}
 	out := stage[K2, V2](s.s.at.node, s.s.rekeyedBy, opProcess.named(name), newProcessor != nil, gather(s.s.at.b, opts))
-	out.node.checkInit(reflect.TypeFor[P](), reflect.TypeFor[*processor.Context[K2, V2]]())
+	out.node.checkMethods(reflect.TypeFor[P](), reflect.TypeFor[*processor.Context[K2, V2]]())
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		out.node.watchStores(w)
 		return operator.Process(w.task, out.run, newProcessor, out.receive(w), out.node.named(w))
@@ -52,7 +52,7 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 	}
 	out := stage[K, V2](s.s.at.node, s.s.rekeyedBy, opProcessValues.named(name), newProcessor != nil,
 		gather(s.s.at.b, opts))
-	out.node.checkInit(reflect.TypeFor[P](), reflect.TypeFor[*processor.FixedKeyContext[K, V2]]())
+	out.node.checkMethods(reflect.TypeFor[P](), reflect.TypeFor[*processor.FixedKeyContext[K, V2]]())
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		out.node.watchStores(w)
 		return operator.ProcessValues(w.task, out.run, newProcessor, check(w, out.run, s.s), out.receive(w),
@@ -92,10 +92,15 @@ func stage[K comparable, V any](from, rekeyedBy *node, l label, given bool, o se
 	return out
 }
 
-// checkInit reports a processor whose Init takes the other kind of context than ctx.
-func (n *node) checkInit(p, ctx reflect.Type) {
+// checkMethods reports an Init or a Close of the processor type p that would never be called. ctx is
+// the type of its context.
+func (n *node) checkMethods(p, ctx reflect.Type) {
 	if problem, remedy := operator.OtherInit(p, ctx); problem != "" {
 		n.fault(problem, remedy)
+		return
+	}
+	for _, m := range operator.UncalledMethods(p, ctx) {
+		n.mistake(m.Name, m.Problem, m.Remedy)
 	}
 }
 

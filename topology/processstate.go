@@ -11,30 +11,29 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Other operators with state refuse input that is partitioned in the wrong way. A processor only
-// gets notices: kolk cannot know by which keys it uses its stores, so the program may be right.
+// Other operators with state refuse input that is partitioned in the wrong way. kolk cannot know by
+// which keys a processor uses its stores, so such a program may be right, and says so with PerTask.
 
 type perTaskOption struct{ processMark }
 
 // PerTask declares that a processor does not need all records of a key in one task. For example,
-// its stores hold a batch or partial sums. Without PerTask, a processor with stores gets the notice
-// split-state if its keys were changed without Repartition, or if its inputs are not
-// co-partitioned. The option changes nothing else.
+// its stores hold a batch or partial sums, or its input has one partition. Without PerTask, Build
+// refuses a processor with stores whose keys were changed without Repartition, and one whose inputs
+// are not co-partitioned gets the notice split-state. The option changes nothing else, so a deploy
+// that adds it keeps the state.
 func PerTask() ProcessOption { return perTaskOption{} }
 
 const orPerTask = "; if each task is meant to have its own state, add topology.PerTask()"
 
-// checkKeys notes whether the processor n has state by key, and gives a notice if it gets new keys.
+// checkKeys notes whether the processor n has state by key, and reports it if it gets new keys.
 func (n *node) checkKeys(rekeyedBy *node, o settings) {
 	n.hasKeyedState = len(n.stores) > 0 && !o.isPerTask
 	if !n.hasKeyedState || rekeyedBy == nil {
 		return
 	}
-	n.b.notices = append(n.b.notices, notice.Notice{Kind: notice.SplitState, Node: n.run.Name,
-		Subject: fmt.Sprintf("keys of processor %s (%s)", n.run.Label(), n.run.Place),
-		Problem: fmt.Sprintf("the operator at %s may change them, so with several partitions each task has only a part "+
-			"of a key's state", rekeyedBy.run.Place),
-		Remedy: "call Repartition before the processor" + orPerTask})
+	n.mistake("keys", fmt.Sprintf("it has stores, and the operator at %s may change its keys, so with several "+
+		"partitions each task has only a part of a key's state", rekeyedBy.run.Place),
+		"call Repartition before the processor, and rebuild the state that it has"+orPerTask+", which keeps the state")
 }
 
 // watchStores makes the checks of the processor n that need a task.

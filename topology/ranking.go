@@ -60,7 +60,7 @@ type Ranking[K comparable, V any] struct {
 // A record that is older than the TTL is dropped and counted as "expired".
 //
 // Each record counts for itself. To rank rows that change, such as counts, use TableTop. If each
-// update of a table is really meant to count, take them from Table.Changes, which gives no notice.
+// update of a table is really meant to count, take them from Table.Changes.
 //
 // Top is no method, because Go allows no method of Grouped[K, V] to lead to a Grouped[K, []V].
 func Top[K comparable, V any, S cmp.Ordered](

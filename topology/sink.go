@@ -84,7 +84,7 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 	b.useTopic(t, o.place)
 	n := f.addNode(b.number(opSink, o), o).node
 	n.kind, n.topic, n.dynamic = sinkNode, &graph.Topic{Name: t.name}, choose != nil
-	n.binds, n.run.Serdes = t.bindsOutput(), t.forTools()
+	n.binds, n.run.Serdes = t.bindsOutput(n), t.forTools()
 	target := func(w *wiring) operator.Target {
 		app := w.task.Env().App
 		full := n.topic.Full(app)

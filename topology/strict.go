@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/operator"
 )
 
 // NewStrict returns an empty Builder with safe defaults. maxDelay is the longest time from an event
@@ -101,6 +102,17 @@ func NewStrict(maxDelay time.Duration) *Builder {
 }
 
 const longestDelay = 366 * 24 * time.Hour
+
+// mistake reports a shape that gives wrong results, unless the user says that it is meant.
+// NewUnordered accepts what Kafka Streams accepts, so there it is only a notice. part is what the
+// notice is about, such as "keys".
+func (n *node) mistake(part, problem, remedy string) {
+	if n.b.strict != nil {
+		n.fault(problem, remedy)
+		return
+	}
+	n.b.notices = append(n.b.notices, operator.Mistake(n.run, part, problem, remedy))
+}
 
 // refuseMistakes reports the shapes that are known to give wrong results as faults.
 func (b *Builder) refuseMistakes(g *graph.Graph) {

@@ -225,7 +225,9 @@ func mapTable[K comparable, V, V2 any](from *table[K, V], f func(K, V) V2, o set
 
 // Stream returns the updates as a stream of events, without the deletes. So a ToTable downstream
 // keeps deleted rows: to give a table another key, use GroupBy. It has every update, so a count of
-// 3 arrives as 1, 2 and 3: to aggregate a table, also use GroupBy.
+// 3 arrives as 1, 2 and 3: to aggregate a table, also use GroupBy. Build refuses to aggregate the
+// Stream of an aggregate, and to rank that of any table. If each update is meant to count, use
+// Changes.
 func (t Table[K, V]) Stream() Stream[K, V] {
 	if t.t == nil {
 		return Stream[K, V]{}
@@ -239,6 +241,13 @@ func (t Table[K, V]) Stream() Stream[K, V] {
 // value of an event. An update that leaves its row the same is a change too, unless you call
 // SkipUnchanged first. With a TTL, an expired row arrives as a delete, and the next update of its
 // key as a new row.
+//
+// These lines give the same events as Stream, and tell Build that each update is meant to count. A
+// deploy that puts them in its place keeps the state. WithValue has the serde of the table's values.
+//
+//	counts.Changes(func(_ string, c topology.Change[int64]) *int64 { return c.New }).
+//		FilterValues(func(n *int64) bool { return n != nil }).
+//		MapValues(func(n *int64) int64 { return *n }).WithValue(serde.Int64())
 func (t Table[K, V]) Changes[R any](f func(K, Change[V]) R, opts ...NodeOption) Stream[K, R] {
 	if t.t == nil {
 		return Stream[K, R]{}

@@ -7,19 +7,14 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// updatesAsEvents returns a notice for each table that is built from the Stream of another table,
-// and probably differs from what was meant. rankedUpdates covers rankings and distinct counts.
-func (b *Builder) updatesAsEvents() (all []notice.Notice) {
+// keptDeletedRows returns a notice for each ToTable that gets a table's updates without its deletes.
+func (b *Builder) keptDeletedRows() (all []notice.Notice) {
 	for _, n := range b.nodes {
-		if n.run.Sends != graph.Updates || n.forRows != "" || n.run.Keys == graph.SlotKeys {
+		if !n.run.ReplacesRows {
 			continue
 		}
-		matters, describe := (*tableInfo).isAggregate, aggregatedUpdates
-		if n.run.ReplacesRows {
-			matters, describe = (*tableInfo).deletesRows, lostDeletes
-		}
-		if stream := n.tableStream(matters); stream != nil {
-			all = append(all, describe(n.run, stream.run))
+		if stream := n.tableStream((*tableInfo).deletesRows); stream != nil {
+			all = append(all, lostDeletes(n.run, stream.run))
 		}
 	}
 	return all
@@ -59,15 +54,6 @@ func lostDeletes(n, stream *graph.Node) notice.Notice {
 			"so deleted rows stay", stream.Place),
 		Remedy: "to give a table another key, use Table.GroupBy, as in docs/recipes.md#another-key-for-a-table; " +
 			"if the rows are meant to stay, nothing needs to change"}
-}
-
-func aggregatedUpdates(n, stream *graph.Node) notice.Notice {
-	return notice.Notice{Kind: notice.AggregatedUpdates, Node: n.Name,
-		Subject: fmt.Sprintf("updates at operator %s (%s)", n.Label(), n.Place),
-		Problem: fmt.Sprintf("it gets each update of an aggregate from the Stream at %s, so intermediate results "+
-			"count too: a count of 3 arrives as 1, 2 and 3", stream.Place),
-		Remedy: "use the table's GroupBy, or Final for windows, and aggregate under a new name; " +
-			"if each update is meant to count, use Changes in place of Stream"}
 }
 
 // origin returns the source, aggregate or join from which the rows of t are computed.

@@ -18,7 +18,7 @@ import (
 // The key is written as by serde.JSON, so only with its exported fields. Times are in UTC and
 // always have milliseconds; a year after 9999 is an error. Keys of other producers may have spaces,
 // another order of members, and other time zones. Join their topic as Repartitioned. Do not use
-// serde.JSON for a Key: it leaves the window out, and kolk gives a notice for that.
+// serde.JSON for a Key: it leaves the window out, and Build refuses that.
 //
 // Records are partitioned by the bytes before `,"start"`. So all windows of a key share a
 // partition, but not the one that KeySerde gives them. Build reports joins that would miss records

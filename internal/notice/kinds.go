@@ -172,16 +172,12 @@ var (
 	// Subject: `task 0_3`
 	// See: hot-keys.md
 	HotKey = define("hot-key", Warning, "state", "top")
-	// A ranking or a distinct count of a stream gets the updates of a table, so old values of its rows
-	// still count. The notice stays as long as the topology is so.
-	// Subject: `operator best (main.go:31)`
-	// See: rankings.md#rows-that-change
-	RankedUpdates = defineRisk("ranked-updates", Info)
-	// An aggregation gets each update of another aggregate, so a sum adds up the intermediate
-	// results. Every start has the notice.
-	// Subject: `updates at operator total (main.go:31)`
-	// See: windows.md#when-results-are-sent
-	AggregatedUpdates = defineRisk("aggregated-updates", Info)
+	// A topology of `NewUnordered` has a mistake that `Build` otherwise refuses, such as a sum of the
+	// updates of a count. Every start has the notice.
+	// Subject: `updates of operator total (main.go:31)`, `keys of operator track (main.go:31)`, `Init
+	// of operator track (main.go:31)`
+	// See: kafka-streams.md
+	Mistake = defineRisk("mistake", Info)
 	// `ToTable` or a compacted output gets the `Stream` of a table, which leaves out deletes. Every
 	// start has the notice.
 	// Subject: `deletes at operator by-mail (main.go:31)`
@@ -192,15 +188,9 @@ var (
 	// Subject: `values of topic orders: placeholder`
 	// See: cdc.md#set-up-the-connector
 	Placeholder = defineRisk("placeholder", Info)
-	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
-	// stays until the next start.
-	// Subject: `Init of processor track (main.go:31)`
-	// See: processors.md#life-cycle
-	UncalledMethod = defineRisk("uncalled-method", Info)
-	// The state of one key may be split over tasks: a processor with stores gets changed keys or
-	// inputs that are not co-partitioned, or `Deduplicate` gets one id with different keys.
-	// Subject: `keys of processor track (main.go:31)`, `inputs of processor track (main.go:31)`, `ids
-	// of operator seen (main.go:31)`
+	// The state of one key may be split over tasks: a processor with stores gets inputs that are not
+	// co-partitioned, or `Deduplicate` gets one id with different keys.
+	// Subject: `inputs of processor track (main.go:31)`, `ids of operator seen (main.go:31)`
 	// See: processors.md#state-and-partitions
 	SplitState = defineRisk("split-state", Info)
 	// Several tasks use the same processor, which has stores or an `Init`.

@@ -21,6 +21,13 @@ func Advise(t *engine.Context, n notice.Notice) {
 	}
 }
 
+// Mistake returns the notice for a mistake that only topology.NewUnordered accepts. part is what
+// it is about, such as "keys".
+func Mistake(n *graph.Node, part, problem, remedy string) notice.Notice {
+	return notice.Notice{Kind: notice.Mistake, Node: n.Name, Subject: part + " of " + nameAndPlace(n), Problem: problem,
+		Remedy: remedy}
+}
+
 // processorUse is a processor, as a pointer, at a node.
 type processorUse struct {
 	node      *graph.Node

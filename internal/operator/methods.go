@@ -1,14 +1,13 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -44,28 +43,45 @@ func contextKind(t reflect.Type) string {
 
 func initSignature(ctx reflect.Type) string { return fmt.Sprintf("Init(ctx %v) error", ctx) }
 
-// noticeUncalled sets a notice if a processor has an Init or a Close that kolk does not call. It
-// looks at the value, because the declared type may be an interface.
-func noticeUncalled(t *engine.Context, n *graph.Node, p any, ctx reflect.Type, callsInit bool) {
-	all := reflect.TypeOf(p)
-	if all == nil {
-		return
+// Uncalled is an Init or a Close of a processor that kolk does not call.
+type Uncalled struct{ Name, Problem, Remedy string }
+
+// UncalledMethods takes the types of a processor and of its context. It finds none for an
+// interface, whose values may have other methods.
+func UncalledMethods(p, ctx reflect.Type) (all []Uncalled) {
+	if p.Kind() == reflect.Interface {
+		return nil
 	}
-	hint := ""
-	if all.Kind() != reflect.Pointer {
-		all, hint = reflect.PointerTo(all), " (with a pointer receiver, return a pointer)"
+	withAll, hint := p, ""
+	if p.Kind() != reflect.Pointer {
+		withAll, hint = reflect.PointerTo(p), " (with a pointer receiver, return a pointer)"
 	}
-	report := func(name, signature string) {
-		usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.UncalledMethod, Node: n.Name,
-			Subject: fmt.Sprintf("%s of processor %s (%s)", name, n.Label(), n.Place),
-			Problem: fmt.Sprintf("it is never called, because %T has no method %s", p, signature),
-			Remedy:  "give it this signature" + hint + ", or another name if kolk is not to call it"})
+	check := func(name, signature string, in ...reflect.Type) {
+		_, has := withAll.MethodByName(name)
+		m, _ := p.MethodByName(name)
+		called := reflect.FuncOf(in, []reflect.Type{reflect.TypeFor[error]()}, false)
+		if has && m.Type != called {
+			all = append(all, Uncalled{name,
+				fmt.Sprintf("its %s is never called, because %v has no method %s", name, p, signature),
+				"give it this signature" + hint + ", or another name if kolk is not to call it"})
+		}
 	}
-	if _, has := all.MethodByName("Init"); has && !callsInit {
-		report("Init", initSignature(ctx))
+	check("Init", initSignature(ctx), p, ctx)
+	check("Close", "Close() error", p)
+	return all
+}
+
+// checkMethods does for the processor p what Build could not, because its declared type is an
+// interface.
+func checkMethods(t *engine.Context, n *graph.Node, p any, declared, ctx reflect.Type) error {
+	if p == nil || declared.Kind() != reflect.Interface {
+		return nil
 	}
-	_, callsClose := p.(processor.Closer)
-	if _, has := all.MethodByName("Close"); has && !callsClose {
-		report("Close", "Close() error")
+	for _, m := range UncalledMethods(reflect.TypeOf(p), ctx) {
+		if t.Env().Plan.IsStrict() {
+			return errors.New(m.Problem + "; " + m.Remedy)
+		}
+		Advise(t, Mistake(n, m.Name, m.Problem, m.Remedy))
 	}
+	return nil
 }

@@ -18,8 +18,10 @@ func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 compar
 	var p P
 	makeProcessor(t, n, func() (any, error) {
 		p = newProcessor()
-		i, ok := any(p).(processor.Initializer[K2, V2])
-		if noticeUncalled(t, n, p, reflect.TypeOf(ctx), ok); ok {
+		if err := checkMethods(t, n, p, reflect.TypeFor[P](), reflect.TypeOf(ctx)); err != nil {
+			return nil, err
+		}
+		if i, ok := any(p).(processor.Initializer[K2, V2]); ok {
 			return p, i.Init(ctx)
 		}
 		return p, nil
@@ -40,8 +42,10 @@ func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 
 	var p P
 	makeProcessor(t, n, func() (any, error) {
 		p = newProcessor()
-		i, ok := any(p).(processor.FixedKeyInitializer[K, V2])
-		if noticeUncalled(t, n, p, reflect.TypeOf(ctx), ok); ok {
+		if err := checkMethods(t, n, p, reflect.TypeFor[P](), reflect.TypeOf(ctx)); err != nil {
+			return nil, err
+		}
+		if i, ok := any(p).(processor.FixedKeyInitializer[K, V2]); ok {
 			return p, i.Init(ctx)
 		}
 		return p, nil

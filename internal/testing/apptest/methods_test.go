@@ -72,7 +72,7 @@ func TestMethodsThatAreNeverCalledGetNotices(t *testing.T) {
 		got := make(map[string]int64)
 		for _, n := range w.Start(b, w.Config("app")).Ready().App.Health().AllNotices {
 			subject, _, _ := strings.Cut(n.Subject, " (")
-			got[strings.Replace(subject, "of processor ", "", 1)]++
+			got[strings.Replace(subject, "of operator ", "", 1)]++
 		}
 		w.Same("notices", got, map[string]int64{"Init value": 1, "Close value": 1, "Init types": 1, "Init interface": 1,
 			"Init errors": 1, "Close errors": 1})

@@ -216,7 +216,7 @@ func TestAddedFinalWindowsMayTakeTheEndPastAnExpiry(t *testing.T) {
 }
 
 func TestExpiryAheadOfAStreamMakesNoWindowOfAnotherTaskDue(t *testing.T) {
-	checkOnlyEventsMakeWindowsDue(t, "Stream.GroupByKey Grouped.CountDistinct/TTL Table.Stream", "0/a@1 0/d@2 0/a@5 ",
+	checkOnlyEventsMakeWindowsDue(t, "Stream.GroupByKey Grouped.CountDistinct/TTL Table.Changes", "0/a@1 0/d@2 0/a@5 ",
 		"out-n10")
 }
 

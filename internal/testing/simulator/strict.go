@@ -38,8 +38,7 @@ var notStrict = []string{
 
 // noticesOfShapes are about mistakes in a topology, which random ones do have. That of keys is for
 // a topic of librdkafka without PartitionedAs.
-var noticesOfShapes = []notice.Kind{notice.RankedUpdates, notice.AggregatedUpdates, notice.LostDeletes,
-	notice.SplitState, notice.SharedProcessor, notice.Keys}
+var noticesOfShapes = []notice.Kind{notice.LostDeletes, notice.SplitState, notice.SharedProcessor, notice.Keys}
 
 // drawStrict returns a history of catalog.DrawStrict.
 func drawStrict(seed uint64) *History {

@@ -87,7 +87,7 @@ func TestWhatBuildSorts(t *testing.T) {
 			byKey(b).Sessions(window.Sessions(time.Minute).MaxLength(time.Hour)).Count("n")
 		}, byTopic},
 		{"Count of a count's updates", func(b *builder) {
-			regrouped(b).Count("n", few).Stream().GroupByKey().Windowed(hourly).Count("hours")
+			eachUpdate(regrouped(b).Count("n", few)).GroupByKey().Windowed(hourly).Count("hours")
 		}, onItsWay},
 		{"Count beside a need", func(b *builder) {
 			regrouped(b).Count("n", few)
@@ -110,11 +110,11 @@ func TestWhatBuildSorts(t *testing.T) {
 		{"table", func(b *builder) { b.Table("t", rows, few).Store() }, ""},
 		{"Min of a table", func(b *builder) { groupedRows(b).Min("n", few, score) }, ""},
 		{"Count of a minimum's updates", func(b *builder) {
-			groupedRows(b).Min("n", few, score).Stream().GroupByKey().Count("updates", few)
+			eachUpdate(groupedRows(b).Min("n", few, score)).GroupByKey().Count("updates", few)
 		}, "rows by rows-sorted (InLogOrder)"},
 		{"Count of a table's sum's updates", func(b *builder) {
 			add, remove := func(x, y int) int { return x + y }, func(x, y int) int { return x - y }
-			groupedRows(b).Reduce("n", few, add, remove).Stream().GroupByKey().Count("updates", few)
+			eachUpdate(groupedRows(b).Reduce("n", few, add, remove)).GroupByKey().Count("updates", few)
 		}, "rows by rows-sorted (InLogOrder)"},
 		{"join of tables", func(b *builder) { joinedRows(b).Stored("j") }, ""},
 		{"Count of a join's updates", func(b *builder) { joinedRows(b).Stream().GroupByKey().Count("updates", few) },
@@ -158,4 +158,10 @@ func TestRefusedBuildCanBeRepeated(t *testing.T) {
 	if first == nil || second == nil || first.Error() != second.Error() {
 		t.Errorf("Build has returned %v, and then %v; want the same refusal", first, second)
 	}
+}
+
+// eachUpdate is Table.Stream for an aggregation that is meant to count each update.
+func eachUpdate[V any](t topology.Table[string, V]) topology.Stream[string, V] {
+	return t.Changes(func(_ string, c topology.Change[V]) *V { return c.New }).
+		FilterValues(func(v *V) bool { return v != nil }).MapValues(func(v *V) V { return *v })
 }

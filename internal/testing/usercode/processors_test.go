@@ -181,7 +181,7 @@ func TestApplicationHasTheNoticesOfProcessors(t *testing.T) {
 		for _, n := range host.Of(app).Snapshot().Infos {
 			got[string(n.Kind)]++
 		}
-		w.Same("notices", got, map[string]int64{"split-state": 2, "shared-processor": 1, "table-write": 1})
+		w.Same("notices", got, map[string]int64{"mistake": 1, "split-state": 1, "shared-processor": 1, "table-write": 1})
 	})
 }
 
@@ -193,5 +193,5 @@ func TestDevShowsTheNotices(t *testing.T) {
 	e := &verbs.Env{Service: verbs.Service{Config: kolk.Config{Logger: slog.New(slog.DiscardHandler)},
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return mistakes().Build() }}}
 	commandtest.Words(t, commandtest.Run(t, e, 0, "dev", file)).
-		Says("Notice: keys of processor p", "Notice: branch at operator", "Notice: writes to store r")
+		Says("Notice: keys of operator p", "Notice: branch at operator", "Notice: writes to store r")
 }

@@ -78,6 +78,21 @@ func TestKeySerdeThatLosesTheWindowGetsANotice(t *testing.T) {
 	})
 }
 
+func TestBoundKeySerdeThatLosesTheWindowIsRefusedAtTheStart(t *testing.T) {
+	t.Parallel()
+	declare := func() *topology.Builder {
+		b := topology.New()
+		b.Stream(topology.JSONTopic[string]("in")).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("counts").
+			To(topology.NewTopic[hourKey]("out", boundHours{}, serde.Int64()))
+		return b
+	}
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		if err := w.Start(declare(), w.Config("shop")).Failed(); !strings.Contains(fmt.Sprint(err), "WindowStream.ByKey") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestCorrectionWarnsOnlyOfStoresThatAStreamFeeds(t *testing.T) {
 	t.Parallel()
 	declare := ofStream(func(_ *topology.Builder, s textStream) {
