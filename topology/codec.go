@@ -62,7 +62,7 @@ func (c anyCodec) find(b *Builder) any {
 	if d, ok := b.defaults[c.typ.Of]; ok {
 		return d.serde
 	}
-	if c.typ.Builtin == nil && b.defaultsToJSON && lostInJSON(c.typ.Of) == "" {
+	if c.typ.Builtin == nil && b.defaultsToJSON && lostInJSON(c.typ.Of, false) == "" {
 		return c.typ.JSON()
 	}
 	return c.typ.Builtin
@@ -74,8 +74,8 @@ func (c *codec[T]) find(b *Builder) (serde.Serde[T], bool) {
 	return s, s != nil
 }
 
-// require returns the serde. If there is none, it reports a fault at n and returns nil. what is
-// "key" or "value".
+// require returns the serde for a store or a repartition topic. If there is none, it reports a fault
+// at n and returns nil. what is "key" or "value".
 func (c anyCodec) require(n *node, what string) any {
 	if c.conflict != nil {
 		n.fault(fmt.Sprintf("the serde of the %s is not clear: %s merges streams with different ones", what,
@@ -86,7 +86,9 @@ func (c anyCodec) require(n *node, what string) any {
 	if s == nil {
 		n.fault(fmt.Sprintf("no serde is known for its %s, the type %v that %s makes", what, c.typ.Of, c.from.run.Name),
 			n.b.serdeRemedy(c.typ.Of)+", or give one with "+with(what))
+		return nil
 	}
+	n.checkKept(s, what)
 	return s
 }
 

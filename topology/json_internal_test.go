@@ -54,7 +54,7 @@ func TestWhatJSONWouldLose(t *testing.T) {
 		{struct{ F func() }{}, "cannot hold a func()"},
 		{map[order]int{}, "cannot hold a map"},
 	} {
-		if got := lostInJSON(reflect.TypeOf(c.value)); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := lostInJSON(reflect.TypeOf(c.value), false); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%T: %q, want %q", c.value, got, c.want)
 		}
 	}

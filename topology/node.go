@@ -37,6 +37,7 @@ type node struct {
 	sourceKeys
 	ordering
 	tombstoneWays
+	valueType     reflect.Type      // of the values that it sends
 	joinedTable   *node             // the table of a join with a stream, or nil
 	lookupTables  []*tableInfo      // tables whose rows the node reads
 	copartitioned [][]*node         // groups whose topics must be co-partitioned
@@ -228,7 +229,7 @@ func (b *Builder) addOutlet(t types, l label, o settings, parents ...*node) *out
 	name := l.name
 	n := &node{b: b, id: len(b.nodes), parents: parents,
 		run: &graph.Node{Name: name, Traits: l.op.traits, Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
-	n.op, n.run.Operator = l.op, l.op.kind()
+	n.op, n.run.Operator, n.valueType = l.op, l.op.kind(), t.value.Elem()
 	n.run.OnlyMaps = n.run.OnlyMaps && t.value.Elem().Kind() != reflect.Pointer // nil is null
 	n.onlyReads = slices.Contains(valueReaders, l.op)
 	if b.built != nil {

@@ -85,7 +85,7 @@ func stage[K comparable, V any](from, rekeyedBy *node, l label, given bool, o se
 		out.run.Stores = append(out.run.Stores, d.Name)
 		if !b.owns(d) && !b.checked[d] {
 			b.checked[d] = true
-			b.later = append(b.later, func() { b.checkDeclared(d, out.id) })
+			b.later = append(b.later, func() { b.checkDeclared(d, out.node) })
 		}
 	}
 	out.node.checkKeys(rekeyedBy, o)
@@ -110,10 +110,11 @@ func (b *Builder) owns(d *state.Decl) bool {
 }
 
 // checkDeclared reports the faults of a store that the user declared.
-func (b *Builder) checkDeclared(d *state.Decl, at int) {
+func (b *Builder) checkDeclared(d *state.Decl, at *node) {
 	for _, f := range d.Faults {
-		b.faults.add(at, d.Name, f.Problem, f.Remedy, d.Place)
+		b.faults.add(at.id, d.Name, f.Problem, f.Remedy, d.Place)
 	}
+	b.checkKeptByProcessor(d, at)
 }
 
 // named returns the Receive of each named output.

@@ -220,13 +220,5 @@ func fromTopic(
 // nullKeysWanted reports whether a node after n needs records with a null key. Nodes behind further
 // repartition topics count too.
 func (n *node) nullKeysWanted() bool {
-	senders := func(x *node) []*node {
-		if x.from != nil {
-			return []*node{x.from}
-		}
-		return x.parents
-	}
-	return slices.ContainsFunc(n.b.nodes, func(x *node) bool {
-		return x.nullKeys && slices.Contains(graph.Walk(senders, x), n)
-	})
+	return slices.ContainsFunc(n.b.nodes, func(x *node) bool { return x.nullKeys && slices.Contains(x.upstream(), n) })
 }

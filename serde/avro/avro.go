@@ -46,9 +46,10 @@
 // time as it was written, even "infinity". Structured times need a struct.
 //
 // Stores and repartition topics keep times in the unit of the tag, which is milliseconds by
-// default. Health has a notice if the input has finer times; use a tag such as timestamp-micros
-// then. A time.Duration without a tag is rounded to milliseconds, and fails above 24.8 days. For
-// finer or longer ones, use the tag time-micros.
+// default. So where a function's result is stored, Build wants a unit for each time.Duration, such
+// as time-micros, and for each time.Time unless all inputs are Avro in milliseconds. Health has a
+// notice if an input has finer times than its Go type. With time-millis, a duration above 24.8 days
+// fails.
 //
 // # Unions of records
 //

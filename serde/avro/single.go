@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/serde"
@@ -24,6 +25,9 @@ func SingleObject[T any](older ...string) serde.Serde[T] {
 // unbound is a SingleObject serde before Bind, which parses the schemas. It is comparable, so that
 // equal declarations are equal serdes.
 type unbound[T any] struct{ older string }
+
+// DerivedFormat is for shape.DerivedOf.
+func (unbound[T]) DerivedFormat() shape.Derived { return typed[T]{} }
 
 var errUnbound = errors.New("serde: avro.SingleObject must be bound first: " +
 	"use Topic.Record and Topic.Decode, or serde.Bind")
