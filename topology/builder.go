@@ -167,9 +167,7 @@ func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
 func (s *topicSource) wire(w *wiring) {
 	in, port := w.task.Sub.Inputs[w.input], s.topic.types.newPort()
 	if in.Pattern != nil { // an anchor has no records, but the operators are needed without any match too
-		for _, take := range s.receivers {
-			take(w, port, s.topic.value.typ.Codec(s.topic.value.s))
-		}
+		s.buildReceivers(w, port, s.topic.value.typ.Codec(s.topic.value.s))
 		return
 	}
 	full := in.Name
@@ -183,10 +181,7 @@ func (s *topicSource) wire(w *wiring) {
 	if value.Serde == nil {
 		return
 	}
-	receivers := make([]operator.Receiver, len(s.receivers))
-	for i, take := range s.receivers {
-		receivers[i] = take(w, port, value)
-	}
+	receivers := s.buildReceivers(w, port, value)
 	if s.copier != nil { // that has checked each record, and made its event time the timestamp
 		w.read(operator.NewSource(w.task, s.run, port, key, value, nil, receivers...))
 		return

@@ -15,6 +15,13 @@ import (
 var valuePassers = slices.Concat(valueReaders, []*op{opSource, opSink, opRelay, opKeyFilter, opMerge, opInOrder,
 	opJoinBuffer, opTableSource, opToTable, opTableFilter, opSkipUnchanged, opToStream, opUpdates, opOnCommit, opSuppress})
 
+// sendsDecoded reports whether all values that n sends are as a source has decoded them.
+func (n *node) sendsDecoded() bool {
+	return !slices.ContainsFunc(graph.Walk(func(x *node) []*node { return x.parents }, n), func(x *node) bool {
+		return x.kind != source && !slices.Contains(valuePassers, x.op)
+	})
+}
+
 // makes reports whether n sends values of the type t, or pointers to it, that a function has made.
 func (n *node) makes(t reflect.Type) bool {
 	sent := n.valueType

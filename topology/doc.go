@@ -34,8 +34,9 @@
 // as failed; see OnError. To call a slow service, use Stream.LookUpAsync.
 //
 // The function of a join may change its argument and return it: other calls of the same join do not
-// see the change. But branches and overlapping windows share the pointers, maps and slices in a
-// value, so copy those before you change them. The comment of [Stream] has the rules.
+// see the change. But overlapping windows, and the branches behind a function, share the pointers,
+// maps and slices in a value, so copy those before you change them. The comment of [Stream] has the
+// rules.
 //
 // # Words
 //

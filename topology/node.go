@@ -126,6 +126,7 @@ type wiring struct {
 	input         int // the input whose reader is being built
 	commitFlushes []commitFlush
 	asSent        bool // new lookups still find an expired row until its delete has been sent
+	isShared      bool // a later branch gets the same decoded values: see buildChild
 	err           error
 }
 
@@ -285,7 +286,7 @@ func (p *outlet) receive(w *wiring) any {
 	}
 	children := make([]operator.Child, len(p.children))
 	for i, child := range p.children {
-		children[i].Receive = child.build(w)
+		children[i].Receive = p.buildChild(w, i)
 		children[i].RecordsIn = w.task.Drops().Node(child.node.run).RecordsIn()
 		if (len(children) > 1 || p.kind == source) && w.task.MayReenter() {
 			children[i].Parent, children[i].Node = p.node.run, child.node.run

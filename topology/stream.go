@@ -16,10 +16,12 @@ import (
 //
 // # Shared values
 //
-// All uses of a stream or table get the same value, in the order in which you declared them, so
-// they share its pointers, maps and slices. So do the records of a FlatMap or processor that sends
-// one value several times, and the results of overlapping windows that contain the record. These
-// rules say when a function may change its argument in place:
+// The uses of a stream or table get each value in the order in which you declared them. Each has
+// its own copy of a value that was read from a topic, except for the targets of unexported pointers.
+// But they share the pointers, maps and slices of a value that a function has made. So do the
+// records of a FlatMap or processor that sends one value several times, and the results of
+// overlapping windows that contain the record. These rules say when a function may change its
+// argument in place:
 //
 //   - Map, MapValues and processors may, unless the value is shared in one of these ways.
 //   - The function of a join may: see Stream.JoinTable.

@@ -25,7 +25,9 @@ func (p *outlet) fanOut(w *wiring, port *operator.Port, children []operator.Chil
 		if c.node.onlyReads {
 			children[i].Receive = watch.Enter(w.fingerprintAt(c.node), children[i].Receive)
 		}
-		children[i].Receive = watch.Branch(nodes, i, children[i].Receive)
+		if !p.node.sendsDecoded() {
+			children[i].Receive = watch.Branch(nodes, i, children[i].Receive)
+		}
 	}
 	all := port.FanOut(children)
 	switch {

@@ -3,7 +3,6 @@ package manual
 import (
 	"errors"
 	"reflect"
-	"slices"
 	"testing"
 	"time"
 
@@ -162,26 +161,4 @@ func TestLimitRenamedJSONFieldIsZero(t *testing.T) {
 	if letters := d.DeadLetters("bad-orders"); len(letters) != 1 {
 		t.Errorf("there are %d dead letters, want 1", len(letters))
 	}
-}
-
-func TestLimitBranchesShareAValue(t *testing.T) {
-	cards := topology.JSONTopic[[]string]("cards")
-	masked, archive := topology.JSONTopic[[]string]("masked"), topology.JSONTopic[string]("archive")
-	run := func(clones bool) *topologytest.Driver {
-		d := limitsDriver(t, func(b *topology.Builder) {
-			stream := b.Stream(cards)
-			stream.MapValues(func(numbers []string) []string {
-				if clones {
-					numbers = slices.Clone(numbers)
-				}
-				numbers[0] = "****"
-				return numbers
-			}).To(masked)
-			stream.MapValues(func(numbers []string) string { return numbers[0] }).To(archive)
-		})
-		d.Input(cards).Send("ann", []string{"12345678"})
-		return d
-	}
-	limitsExpect(t, run(false), archive, "****")
-	limitsExpect(t, run(true), archive, "12345678")
 }

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -126,7 +125,6 @@ func Example_transformingSharedValue() {
 
 	stream := b.Stream(cards)
 	stream.MapValues(func(numbers []string) []string {
-		numbers = slices.Clone(numbers) // without this line, the archive gets the masks too
 		for i, n := range numbers {
 			numbers[i] = "****" + n[len(n)-4:]
 		}

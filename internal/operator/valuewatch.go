@@ -10,8 +10,21 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// ValueWatch reports changes in place of the values that one node sends. Branches share a value,
-// because a copy for each would cost every program. Its methods wrap an engine.Receive.
+// CopyValues returns the engine.Receive that gives next a copy of each value. p is a new Port.
+func CopyValues(p *Port, next any) any {
+	walker := deep.NewWalker(pointee(p.Value).Type())
+	if walker == nil {
+		return next
+	}
+	send := p.To(next)
+	return p.Receive(func(r *engine.Rec) {
+		walker.Copy(p.Value)
+		send(r)
+	})
+}
+
+// ValueWatch reports changes in place of the values that one node sends. Branches share a value
+// that a function has made. Its methods wrap an engine.Receive.
 //
 // Joins copy a stored value that they use twice, but these stay shared, and are reported too: in a
 // join of streams, references that the serde leaves out or resolves to shared data; a value that

@@ -191,7 +191,11 @@ func TestChangeOfAValueThatIsUsedAgainIsReported(t *testing.T) {
 		}},
 		"held first values": {"a", func(b builder) { windowed(b, hopping).Reduce("w", f.join).OnCommit().MapValues(f.mark) }},
 		"computed row":      {"a.b1", func(b builder) { l, r := tables(b); l.MapValues(maps.Clone[doc]).OnCommit().Join(r, f.join) }},
-		"two branches":      {"a", func(b builder) { l, _ := tables(b); l.MapValues(func(v doc) doc { return v }).Join(l, f.join) }},
+		"two branches": {"a", func(b builder) {
+			l, _ := tables(b)
+			made := l.MapValues(maps.Clone[doc])
+			made.MapValues(func(v doc) doc { return v }).Join(made, f.join)
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f = functions{maps.Clone[doc]}
@@ -242,7 +246,7 @@ func TestChangeOfASharedValueIsReported(t *testing.T) {
 		"read twice":  {"", func(s stream) { s.FlatMapValues(twice).MapValues(pure) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			drive(t, "ab", func(b builder) { c.declare(b.Stream(left)) }).wantsNotice(c.want)
+			drive(t, "ab", func(b builder) { c.declare(b.Stream(left).MapValues(maps.Clone[doc])) }).wantsNotice(c.want)
 		})
 	}
 }
