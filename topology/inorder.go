@@ -31,7 +31,7 @@ import (
 // through a repartition topic of the same name.
 //
 // A table does not wait for these records, so join it before InOrder, or use JoinAsOf. A deploy
-// that removes InOrder loses the records that wait in it.
+// that removes InOrder is refused while records wait in it.
 func (s Stream[K, V]) InOrder(name string, wait time.Duration, opts ...NodeOption) Stream[K, V] {
 	return streamOf[K, V](flowOf(s.s).inOrder(name, wait, opts))
 }

@@ -19,9 +19,9 @@ import (
 //
 // If kolk.App.Run would refuse to start the new version, Upgrade returns the same error, and the
 // driver goes on with the current version. Reasons are state in another format, a JSON type that
-// would drop or misread stored members, a store that a rolled-back version has left behind, and a
-// store that seems to be renamed. Inputs and Outputs of the test stay valid. Of the options only
-// AllowMovedOffsets has an effect.
+// would drop or misread stored members, a store that a rolled-back version has left behind, a store
+// that seems to be renamed, and records that wait in a removed operator. Inputs and Outputs of the
+// test stay valid. Of the options only AllowMovedOffsets has an effect.
 func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	d.t.Helper()
 	defer d.change()()

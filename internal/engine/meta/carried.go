@@ -27,6 +27,7 @@ const (
 	truncatedClock
 	startClock
 	removedClock
+	lostClock
 	olderClock
 	inheritedClock
 	loadClock

@@ -56,6 +56,10 @@ func StartClock(store string, log uint16) Clock {
 // RemovedClock has the wall clock time at which a task first ran without an input, by NameHash.
 func RemovedClock(input uint32) Clock { return removedClock.of(fmt.Sprintf("%08x", input)) }
 
+// LostClock has the wall clock time at which a user gave up the records that waited in a removed
+// store, by its full name.
+func LostClock(store string) Clock { return lostClock.of(hashText(store)) }
+
 // OlderClock belongs to a store that is older than its repartition topic. It has the store's
 // Part.Since in the offsets of the former input, plus 1: a clock of -1 is not committed.
 func OlderClock(store, topic string) Clock { return olderClock.of(hashText(store + "/" + topic)) }

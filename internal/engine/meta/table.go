@@ -45,6 +45,7 @@ var table = []spec{
 	{"/truncated", carriedClock, stays, kept, home{clock: truncatedClock, api: "GapTruncated"}},
 	{"/start/<hash>", carriedClock, stays, kept, home{clock: startClock, api: "StartClock"}},
 	{"/removed/<hash>", carriedClock, stays, kept, home{clock: removedClock, api: "RemovedClock"}},
+	{"/lost/<hash>", carriedClock, stays, kept, home{clock: lostClock, api: "LostClock"}},
 	{"/older/<hash>", carriedClock, stays, kept, home{clock: olderClock, api: "OlderClock"}},
 	{"/inherited/<hash>", carriedClock, stays, kept, home{clock: inheritedClock, api: "InheritedClock"}},
 	{"/load:<hash>", carriedClock, stays, kept, home{clock: loadClock, api: "LoadClock"}},

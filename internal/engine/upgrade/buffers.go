@@ -13,7 +13,7 @@ import (
 //
 // All that is left of the store's declaration is the hash of its format. So IsBuffer tries the
 // formats of such stores, with the built-in serdes and those of g. These texts are stored, and
-// never change. TestPlanWarnsOfWhatWaitsInARemovedOperator has a case for each.
+// never change. TestRemovedOperatorIsRefusedUntilItIsDrained has a case for each.
 func IsBuffer(g *graph.Graph, format uint64) bool {
 	has := func(field, value string) bool { return meta.HasField(format, field, value) }
 	if has("kind", "suppress") || has("kind", "unmatched") || has("kind", "timers") {

@@ -34,6 +34,8 @@ type Result struct {
 	Since map[string]int64
 	// Older has the clocks that tasks must commit, by the name of a store: see meta.OlderClock.
 	Older map[string]map[meta.Clock]int64
+	// Lost has the full names of the removed stores whose waiting records the user has given up.
+	Lost []string
 
 	accepted map[partitionKey]meta.Gap // see AcceptedGap
 }
@@ -46,8 +48,7 @@ type comparison struct {
 	allow bool
 	// situation is only for the texts of refusals and notices.
 	situation func() repair.Situation
-	// Only Compare sets the fields below.
-	added map[string]int64 // see Result.Since
+	added     map[string]int64 // see Result.Since; only Compare sets it
 	// formats has the formats of all stores that committed offsets list, by NameHash. The format is 0
 	// if no record was read for the store.
 	formats map[uint32]uint64
@@ -67,7 +68,11 @@ func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partiti
 	for _, f := range found {
 		faults = append(faults, f.err(allow, r.situation))
 	}
-	return errors.Join(Merge(faults)...)
+	waiting, err := r.waitingInTask(ctx, r.past.Task(s, partition), partition)
+	if err != nil {
+		return err
+	}
+	return errors.Join(Merge(append(faults, refuseWaiting(waiting)...))...)
 }
 
 // Compare says whether a start is refused. counts are the numbers of partitions of all inputs and
@@ -87,24 +92,13 @@ func Compare(
 func CompareState(
 	ctx context.Context, g *graph.Graph, app string, counts map[string]int32, past Past, allow bool,
 ) (*Result, error) {
-	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow, situation: situationIn(ctx, past),
-		formats: make(map[uint32]uint64)}
+	r := &comparison{graph: g, app: app, past: history{past, app}, allow: allow, situation: situationIn(ctx, past)}
 	r.added = r.since(counts)
 	all, err := r.past.All(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range all {
-		for _, p := range c.Meta.Parts {
-			if p.Format == 0 {
-				continue
-			}
-			if c.Meta.PartitionTime < 0 {
-				p.Format = 0
-			}
-			r.formats[p.Name] = max(r.formats[p.Name], p.Format)
-		}
-	}
+	r.formats = formatsIn(all)
 	found, err := r.compareAll(ctx, counts)
 	if err != nil {
 		return nil, err
@@ -145,11 +139,37 @@ func CompareState(
 	r.noteMissingRows(out, counts, all)
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		if !r.hasStore(BaseOf(name)) { // users may keep older versions of a store as long as they want
-			out.Notices = append(out.Notices, r.removedNotice(name, lost[name]))
+			out.Notices = append(out.Notices, r.removedNotice(name))
 		}
+	}
+	waiting, err := r.findWaiting(ctx, lost, anyPartition)
+	if err != nil {
+		return nil, err
+	}
+	if allow {
+		out.Lost = slices.Sorted(maps.Keys(waiting))
+	} else {
+		out.Faults = append(out.Faults, refuseWaiting(waiting)...)
 	}
 	out.Faults = Merge(out.Faults)
 	return out, nil
+}
+
+// formatsIn returns comparison.formats.
+func formatsIn(all []meta.Committed) map[uint32]uint64 {
+	formats := make(map[uint32]uint64)
+	for _, c := range all {
+		for _, p := range c.Meta.Parts {
+			if p.Format == 0 {
+				continue
+			}
+			if c.Meta.PartitionTime < 0 {
+				p.Format = 0
+			}
+			formats[p.Name] = max(formats[p.Name], p.Format)
+		}
+	}
+	return formats
 }
 
 func (r *comparison) repair(stores ...string) string {
@@ -176,14 +196,10 @@ func (r *comparison) lacksRecords(o *graph.Output) bool {
 	return lacks
 }
 
-func (r *comparison) removedNotice(name string, format uint64) notice.Notice {
-	n := notice.Notice{Kind: notice.RemovedStore, Subject: "store " + name,
+func (r *comparison) removedNotice(name string) notice.Notice {
+	return notice.Notice{Kind: notice.RemovedStore, Subject: "store " + name,
 		Problem: fmt.Sprintf("the topology no longer has it, but its changelog %s-%s-changelog exists", r.app, name),
 		Remedy:  "delete the topic once you will not roll back to a build that has the store"}
-	if IsBuffer(r.graph, format) {
-		n.Problem += ", and anything that still waits in it is never sent"
-	}
-	return n
 }
 
 // compareAll calls compareTask for all tasks. It returns each difference once, and counts the other

@@ -20,7 +20,7 @@ var gapTexts = map[meta.Gap]struct{ name, effect string }{
 	meta.GapMoved:     {"moved offsets", "the records between the old and the new offsets are missing, or count twice"},
 	meta.GapAbsent:    {"missing offsets", "records that were read again count twice"},
 	meta.GapBehind:    {"state that was left behind", "it lacks the records that another version has read"},
-	meta.GapUnread:    {"unread records", "what was left in a former repartition topic is missing"},
+	meta.GapUnread:    {"unread records", "what was left in a former repartition topic or operator is missing"},
 	meta.GapChangelog: {"a new changelog", "its store lacks what it had before"},
 	meta.GapTruncated: {"a truncated changelog", "a restore lacks the entries that were not written since"},
 	meta.GapCopied: {"a copied changelog", "unless it is of the same moment as the offsets, which a mirror does not " +
@@ -32,6 +32,7 @@ var gapTexts = map[meta.Gap]struct{ name, effect string }{
 func (o *opener) acceptGaps() error {
 	now := time.Now().UnixMilli()
 	o.noteRemovedInputs(now)
+	o.noteLostRecords(now)
 	var topics []string
 	for _, i := range o.inputs {
 		topics = append(topics, o.topic(i))
@@ -59,6 +60,20 @@ func (o *opener) acceptGaps() error {
 		}
 	}
 	return nil
+}
+
+// noteLostRecords makes the task commit which waiting records the user has given up, so that later
+// starts are not refused. A build that has the store again takes that back for the next removal.
+func (o *opener) noteLostRecords(now int64) {
+	for _, store := range o.env.Past.Lost {
+		o.Accept(meta.LostClock(store), now)
+		o.Accept(meta.GapUnread.Clock(), now)
+	}
+	for _, d := range o.env.Graph.Stores() {
+		if clock := meta.LostClock(d.Full()); o.Carried().KeptTime(clock) >= 0 {
+			o.Accept(clock, -1)
+		}
+	}
 }
 
 func (o *opener) acceptStateGaps(now int64) error {

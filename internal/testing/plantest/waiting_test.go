@@ -6,9 +6,12 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -72,24 +75,108 @@ func (w *watch) Process(_ *processor.Context[string, string], r processor.Record
 	return nil
 }
 
-func TestPlanWarnsOfWhatWaitsInARemovedOperator(t *testing.T) {
+func TestRemovedOperatorIsRefusedUntilItIsDrained(t *testing.T) {
 	for name, j := range map[string]job{"InOrder": sorting, "LeftJoin": leftJoining, "JoinTableWithin": awaiting,
 		"Suppress": throttling, "Sequence": matching, "LookUpAsync": calling, "timers": timing} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				w.run(j, "a=1", "b=2")
 				w.plan(0, j).lacks("wait there", "rollback")
-				w.plan(0, copying).saysOnce("wait there (entries now: ", "drain the operator").lacks("now: 0")
+				w.plan(verbs.Negative, copying).saysOnce("wait there (entries: ", "drain the operator")
+				w.expectRefusal(copying)
 
 				w.config.CloseIdle = time.Second
 				r := w.Start(j.builder(), w.config).Ready()
 				w.Wait(3 * wait)
 				w.OK(r.Stop())
-				w.plan(0, copying).saysOnce("entries now: 0")
-				printed{w.T, fmt.Sprint(w.run(copying, "c=3"))}.saysOnce("still waits in it is never sent")
+				w.plan(0, copying).saysOnce("begin to wait there")
+				w.run(copying, "c=3")
 			})
 		})
 	}
+}
+
+func (w *world) expectRefusal(j job) {
+	w.T.Helper()
+	printed{w.T, fmt.Sprint(w.Start(j.builder(), w.config).Failed())}.saysOnce("would lose the records")
+}
+
+func (w *world) expectOutput(want string) {
+	w.T.Helper()
+	var values []string
+	for _, r := range w.Read("out") {
+		values = append(values, string(r.Value))
+	}
+	if slices.Sort(values); strings.Join(values, "") != want {
+		w.T.Errorf("the output has %v, want %s", values, want)
+	}
+}
+
+// byValue makes the next operator with state read a repartition topic.
+func byValue(_ *topology.Builder, s stream) stream {
+	return s.SelectKey(func(_, v string) string { return v })
+}
+
+var beforeTheBuffer = map[string]job{"same keys": copying, "other keys": byValue}
+
+func TestInOrderIsRemovedUnderTrafficWithoutALoss(t *testing.T) {
+	for name, before := range beforeTheBuffer {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.run(before.then(sorting), "a=1", "b=2")
+				w.expectRefusal(before)
+				unsorted := before.then(func(_ *topology.Builder, s stream) stream { return s.InOrder("sorted", 0) })
+				r := w.Start(unsorted.builder(), w.config).Ready()
+				for range 15 {
+					w.Send("in", "a=3", "b=3")
+					w.Wait(time.Second)
+				}
+				w.Send("in", "a=4")
+				w.OK(r.App.Pause(w.T.Context(), "deploy"))
+				w.Send("in", "b=5")
+				w.OK(r.Stop())
+				r = w.Start(before.builder(), w.config)
+				w.Wait(3 * time.Second)
+				w.OK(r.App.Resume(w.T.Context()))
+				w.Wait(15 * time.Second)
+				w.OK(r.Stop())
+				w.expectOutput("12" + strings.Repeat("3", 30) + "45")
+			})
+		})
+	}
+}
+
+func TestLossOfWaitingRecordsIsAcceptedOnce(t *testing.T) {
+	for name, before := range beforeTheBuffer {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.run(before.then(sorting), "a=1", "b=2")
+				w.config.AllowMovedOffsets = true
+				if got := fmt.Sprint(w.run(before)); !strings.Contains(got, "or operator is missing") {
+					w.T.Errorf("got the notices %s", got)
+				}
+				w.config.AllowMovedOffsets = false
+				w.run(before)
+
+				w.run(before.then(sorting), "a=3") // a rollback
+				w.expectRefusal(before)
+			})
+		})
+	}
+}
+
+func TestTaskRefusesABufferThatFilledDuringARollingDeploy(t *testing.T) {
+	inWorld(t, func(w *world) {
+		old := w.Start(job(sorting).builder(), w.config).Ready()
+		next := w.Start(job(copying).builder(), w.Config("app"))
+		w.Wait(5 * time.Second)
+		w.Send("in", "a=1", "b=2")
+		w.Wait(3 * time.Second)
+		w.OK(old.Stop())
+		if err := next.Failed(); !strings.Contains(fmt.Sprint(err), "would lose the records") {
+			w.T.Errorf("got %v", err)
+		}
+	})
 }
 
 func hourly(s stream, name string) topology.WindowStream[string, string] {

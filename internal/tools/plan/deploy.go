@@ -3,14 +3,10 @@ package plan
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/repair"
@@ -46,11 +42,10 @@ func (p *planner) checkDeploy(ctx context.Context, topics []admin.Topic) error {
 		return err
 	}
 	p.checkReplaced(ctx, removed)
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
 	for _, r := range removed {
 		if r.isBuffer {
-			p.checkBuffer(ctx, r)
+			p.add(Notice{r.subject(), "if records or timers begin to wait there before the deploy, this build is refused",
+				"`pause` the previous build before the deploy (docs/changing.md#remove-an-operator-that-buffers)"})
 		}
 		if r.fallsBehind {
 			p.add(Notice{r.subject(), "this build stops updating that state, so a rollback can be refused",
@@ -109,40 +104,6 @@ func (p *planner) writesVariantOf(topic string) bool {
 	return slices.ContainsFunc(p.c.Graph.Outputs(), func(o *graph.Output) bool {
 		return slices.ContainsFunc(o.Variants(), func(v graph.Topic) bool { return v.Full(p.c.Application) == topic })
 	})
-}
-
-// checkBuffer also warns of an empty buffer, which may fill before the deploy.
-func (p *planner) checkBuffer(ctx context.Context, r removal) {
-	n, err := p.countRows(ctx, r.topic)
-	count := fmt.Sprintf("entries now: %d", n)
-	if err != nil {
-		count = "not counted: " + err.Error()
-	}
-	p.add(Notice{r.subject(), "this build loses the records or timers that wait there (" + count + ")",
-		"drain the operator with the previous build first (docs/changing.md#remove-an-operator-that-buffers)"})
-}
-
-func (p *planner) countRows(ctx context.Context, topic string) (n int, err error) {
-	ranges, err := p.c.Ranges(ctx, cluster.Stable, topic)
-	if err != nil {
-		return 0, err
-	}
-	for _, r := range ranges {
-		keys := make(map[string]bool)
-		err := p.c.Read(ctx, r, func(row changelog.Record) error {
-			if row.Value == nil {
-				delete(keys, string(row.Key))
-			} else {
-				keys[string(row.Key)] = true
-			}
-			return nil
-		})
-		if err != nil {
-			return 0, err
-		}
-		n += len(keys)
-	}
-	return n, nil
 }
 
 // hasVerdict reports whether a store of this build has one of some verdicts.
