@@ -38,8 +38,8 @@ func ExampleTopic_InLogOrder() {
 		fmt.Println(top.Topics("shop").Internal)
 	}
 	// Output:
-	// [shop-steps-sorted-repartition]
-	// []
+	// [shop-dropped-topic shop-steps-sorted-repartition]
+	// [shop-dropped-topic]
 }
 
 // A sum is the same in any order, so its records need not wait to be sorted.

@@ -44,7 +44,7 @@ func TestMatchesAreJoinedWithATable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := top.Topics("app"); !slices.Equal(got.Inputs, []string{"in-names"}) || got.Internal[0] != "app-in-3-anchor" {
+	if got := top.Topics("app"); !slices.Equal(got.Inputs, []string{"in-names"}) || got.Internal[1] != "app-in-3-anchor" {
 		t.Errorf("topics: %v", got)
 	}
 	if got := top.Describe(); !strings.Contains(got, "in-source (topics: in-.*)") {

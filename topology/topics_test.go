@@ -34,6 +34,7 @@ func ExampleTopology_Topics() {
 	// Output:
 	// [clicks users]
 	// [bad-users popular-clicks]
+	// clicks-app-dropped-topic
 	// clicks-app-popular-changelog
 	// clicks-app-popular-repartition
 	// clicks-app-users-changelog

@@ -85,8 +85,8 @@ func TestDemoOnCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Four of the demo, two to repartition by, the changelogs of three stores, and their JSON types.
-		if left := topics.Names(); !keep && len(left) > 0 || keep && len(left) != 10 {
+		// Four of the demo, two to repartition by, the changelogs of three stores, their JSON types, and drops.
+		if left := topics.Names(); !keep && len(left) > 0 || keep && len(left) != 11 {
 			t.Errorf("keep %v: topics %v are there", keep, left)
 		}
 		if left := groups.Groups(); keep != (len(left) == 1) {

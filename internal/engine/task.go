@@ -95,8 +95,8 @@ type Env struct {
 	Writes []uint32
 	// ConfluentKeys is committed as meta.Source.ConfluentKeys.
 	ConfluentKeys meta.Number
-	// KeepsDrops is set if the task writes to graph.DroppedTopic. A recomputation does not, because the
-	// application has kept the records.
+	// KeepsDrops is set if the task writes to graph.DroppedTopic. A recomputation does not, because
+	// the application has kept the records.
 	KeepsDrops bool
 	// Dropped is called for every dropped record; may be nil.
 	Dropped func(drops.Drop)

@@ -61,7 +61,7 @@ type Topic struct {
 	ID [16]byte `json:"-"`
 }
 
-// OutlivesReset reports whether the topic has pauses, dead letters or dropped records, and no state.
+// OutlivesReset reports whether the topic is about pauses, replays or drops, and has no state.
 func (t Topic) OutlivesReset() bool {
 	return t.Kind == Control || t.Kind == Replayed || t.Kind == Dropped
 }

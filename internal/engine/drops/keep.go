@@ -37,7 +37,7 @@ func (s *Counters) keep(n *graph.Node, reason string, r *current.Rec) {
 	}
 }
 
-// describesDrop reports whether a header says where a record is from, or where and why it was dropped.
+// describesDrop reports whether a header says where a record is from, or how it was dropped.
 func describesDrop(h input.Header) bool {
 	switch h.Key {
 	case "__streams.errors.topic", "__streams.errors.partition", "__streams.errors.offset",

@@ -82,7 +82,8 @@ func TestAddedOperatorsDoNotRenameState(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name := range found {
-			if strings.HasPrefix(name, "app-") && name != "app-counts-changelog" && name != "app-counts-repartition" {
+			if strings.HasPrefix(name, "app-") && name != "app-counts-changelog" && name != "app-counts-repartition" &&
+				name != "app-dropped-topic" {
 				t.Errorf("topic %s was made too", name)
 			}
 		}

@@ -238,7 +238,8 @@ func (w *World) nothing() {
 		w.T.Fatal(err)
 	}
 	for name := range found {
-		if name != "words" && name != "users" && name != "app-counts-changelog" && name != "painted" && name != "totals" {
+		if name != "words" && name != "users" && name != "app-counts-changelog" && name != "app-dropped-topic" &&
+			name != "painted" && name != "totals" {
 			w.T.Errorf("topic %s was created", name)
 		}
 		if name != "words" && len(w.Read(name)) > 0 {

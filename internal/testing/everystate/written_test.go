@@ -109,6 +109,9 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 		out["subscription"] = fmt.Sprintf("%q", from.Subscription)
 	}
 	for name, topic := range from.Topics {
+		if name == app+"-dropped-topic" { // the release neither writes nor reads it
+			continue
+		}
 		for i, p := range topic.Partitions {
 			at := fmt.Sprint(name, "/", i)
 			metadata := exactlyonce.SplitMetadata(p.Metadata)

@@ -88,7 +88,7 @@ func TestConfigurationPageFitsConfig(t *testing.T) {
 // cell begins with second count.
 func errorsPageLists(t *testing.T, section, second string, want []string) {
 	t.Helper()
-	_, text, _ := strings.Cut(read(t, "docs/errors.md"), "\n## "+section+"\n")
+	_, text, _ := strings.Cut(read(t, "docs/errors.md"), "# "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n#")
 	var got []string
 	for _, m := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\| "+second).FindAllStringSubmatch(text, -1) {
@@ -112,19 +112,19 @@ func literalsIn(root ast.Node) (all []string) {
 }
 
 func TestErrorsPageListsDropReasons(t *testing.T) {
-	var reasons, lossy []string
+	var reasons, kept []string
 	for _, v := range nodesOf[*ast.ValueSpec](t, "processor") {
 		if kind, ok := v.Type.(*ast.Ident); ok && kind.Name == "Reason" {
 			reasons = append(reasons, literalsIn(v)...)
 		}
 	}
 	for _, v := range nodesOf[*ast.ValueSpec](t, "internal/engine/graph") {
-		if v.Names[0].Name == "Lossy" {
-			lossy = literalsIn(v)
+		if v.Names[0].Name == "Kept" {
+			kept = literalsIn(v)
 		}
 	}
-	errorsPageLists(t, "Dropped records", "", reasons)
-	errorsPageLists(t, "Dropped records", "yes", lossy)
+	errorsPageLists(t, "Reasons", "", reasons)
+	errorsPageLists(t, "Reasons", "yes", kept)
 }
 
 func TestHelpListsDeadLetterHeaders(t *testing.T) {

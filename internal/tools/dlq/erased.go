@@ -22,8 +22,8 @@ func erasuresIn(journal []correction.Entry) erasures {
 	return all
 }
 
-// isErased reports whether a kept record is from before an erasure of its key. Its event time counts
-// too, because the record is kept once more when a reset reads it again.
+// isErased reports whether a kept record is from before an erasure of its key. Its event time
+// counts too, because the record is kept once more when a reset reads it again.
 func (f *forecast) isErased(ctx context.Context, l *Letter, all erasures) (bool, error) {
 	if len(all) == 0 || !l.isKept || l.record.Key == nil {
 		return false, nil
@@ -63,8 +63,9 @@ func (f *forecast) mayShareKeys(topic, store string) bool {
 	return !meetsOthers
 }
 
-// asKeyOf returns the key of a letter as a store encodes it, since a producer may spell it otherwise
-// or give it another schema id. It returns the letter's own bytes if the store cannot have the key.
+// asKeyOf returns the key of a letter as a store encodes it, since a producer may spell it
+// otherwise or give it another schema id. It returns the letter's own bytes if the store cannot
+// have the key.
 func (f *forecast) asKeyOf(ctx context.Context, l *Letter, store string) ([]byte, error) {
 	s, err := f.catalog.Store(store)
 	if err != nil {

@@ -45,7 +45,8 @@ func isKeptTopic(c *admin.Client, in changelog.Range) bool {
 // selectedRanges returns the ranges in which List looks for letters. Those of kept records come
 // last, so that such a record is the twin of a dead letter, and not the other way round. hasUnread
 // is set if there are kept records that the options cannot select.
-func selectedRanges(ctx context.Context, c *admin.Client, o Options) (all []changelog.Range, hasUnread bool, err error) {
+func selectedRanges(ctx context.Context, c *admin.Client, o Options) (
+	all []changelog.Range, hasUnread bool, err error) {
 	kept := graph.DroppedTopic(c.Application)
 	topics := c.DeadLetters
 	if len(o.Topics) > 0 {

@@ -151,9 +151,9 @@ func setOf(ids []string) map[string]bool {
 // largestLedger is how many offsets of the ledger Newest reads at most.
 const largestLedger = 20_000
 
-// Newest returns up to n dead letters of the application from the ends of the partitions, the latest
-// event time first, and then up to n kept records. Their state is Unknown if the ledger is long or
-// may not be read. c must be the client of an instance.
+// Newest returns up to n dead letters of the application from the ends of the partitions, the
+// latest event time first, and then up to n kept records. Their state is Unknown if the ledger is
+// long or may not be read. c must be the client of an instance.
 func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) ([]Letter, error) {
 	ranges, err := letterRanges(ctx, c, cluster.Stable)
 	if err != nil || len(ranges) == 0 {

@@ -215,11 +215,11 @@ func has(topics []admin.Topic, name string) bool {
 func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error {
 	var open []string
 	for _, t := range slices.Concat(inv.Topics, inv.Shared, inv.Unsure) {
-		isUnused, err := p.isUnusedForDrops(ctx, t)
+		canGo, err := p.hasNoDropsToKeep(ctx, t)
 		switch {
 		case err != nil:
 			return err
-		case isUnused && !o.isForRestore:
+		case canGo && !o.isForRestore:
 			p.Delete = append(p.Delete, t)
 		case t.OutlivesReset():
 			p.Keep = append(p.Keep, t)
@@ -258,14 +258,20 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 	return nil
 }
 
-// isUnusedForDrops reports whether t is the topic of dropped records, and has none. A reset also
-// serves to remove an application, so it leaves that topic only for the sake of its records.
-func (p *Plan) isUnusedForDrops(ctx context.Context, t admin.Topic) (bool, error) {
+// hasNoDropsToKeep reports whether t is the topic of dropped records, and can go. A reset also serves
+// to remove an application, so it leaves that topic only for the sake of its records. No real output
+// lacks those of a shadow, which also forgets the erasures that would hide them.
+func (p *Plan) hasNoDropsToKeep(ctx context.Context, t admin.Topic) (bool, error) {
 	if t.Kind != admin.Dropped {
 		return false, nil
 	}
 	ranges, err := p.c.Ranges(ctx, cluster.Written, t.Name)
-	return !slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End }), err
+	hasRecords := slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End })
+	if err != nil || !hasRecords || !graph.IsDual(p.c.Application) {
+		return !hasRecords, err
+	}
+	role, err := pause.RoleIn(ctx, p.c.Cluster)
+	return !role.IsLive && role.Heir == "", err
 }
 
 // IsEmpty reports whether the application has neither offsets nor state, and is to get no offsets.

@@ -59,7 +59,8 @@ var letterReasons = slices.Concat(graph.Kept,
 func (e *Env) selectsLetters(cmd *cobra.Command, o *dlq.Options, states, usual []string,
 	then func(context.Context, *dlq.Listing) error) {
 	cmd.Flags().StringSliceVar(&o.Topics, "topic", nil, "the dead letter `topic`, instead of those of the settings")
-	cmd.Flags().StringSliceVar(&o.Reasons, "reason", nil, "only records that were dropped for these `reasons`, such as no_row")
+	cmd.Flags().StringSliceVar(&o.Reasons, "reason", nil,
+		"only records that were dropped for these `reasons`, such as no_row")
 	cmd.Flags().StringSliceVar(&o.States, "state", usual,
 		"only dead letters in these `states`: "+strings.Join(states, ", "))
 	cmd.Flags().StringSliceVar(&o.Except, "except", nil, "leave out the dead letter with this `ID`")
