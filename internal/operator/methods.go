@@ -78,7 +78,7 @@ func checkMethods(t *engine.Context, n *graph.Node, p any, declared, ctx reflect
 		return nil
 	}
 	for _, m := range UncalledMethods(reflect.TypeOf(p), ctx) {
-		if t.Env().Plan.IsStrict() {
+		if t.Env().Plan.IsOneLog() {
 			return errors.New(m.Problem + "; " + m.Remedy)
 		}
 		Advise(t, Mistake(n, m.Name, m.Problem, m.Remedy))
