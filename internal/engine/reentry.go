@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"fmt"
+	"hash/fnv"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/input"
@@ -9,6 +11,17 @@ import (
 
 // ReplayHeader has the ID of the letter in a replayed record.
 const ReplayHeader = input.ReplayHeader
+
+// newReading returns the id of a meta.Reading that begins now. It is 0 for a recomputation, which
+// takes all records: it may miss a row for which the application has replayed the record.
+func (e *Env) newReading() int64 {
+	if e.IsReplay {
+		return 0
+	}
+	h := fnv.New64a()
+	fmt.Fprint(h, e.App, " ", e.Wall())
+	return int64(h.Sum64()>>1 | 1)
+}
 
 // MayReenter reports whether a record of the task can have a Reentry.
 func (t *Context) MayReenter() bool {

@@ -17,6 +17,8 @@ type Config struct {
 	Committed []meta.Committed
 	// Former has the stores that other inputs fed in the version before: see upgrade.Starts.Clocks.
 	Former meta.Meta
+	// Reading is the id for each input that has no present meta.Reading; 0 if none is to begin.
+	Reading int64
 }
 
 // Facts are what a task keeps in the metadata of its offsets.
@@ -28,6 +30,7 @@ type Facts struct {
 	hashes []uint32 // meta.NameHash of each input topic, without those that a pattern has matched
 
 	sorting sortingTopic
+	reading int64 // see Config
 
 	clocks  map[meta.Clock]*number
 	marks   map[meta.Mark]*number
@@ -50,7 +53,7 @@ type part struct {
 
 // New returns the facts of a task before its first Start.
 func New(c Config) Facts {
-	f := Facts{sub: c.Sub, past: Past{sub: c.Sub, committed: c.Committed, former: c.Former},
+	f := Facts{sub: c.Sub, past: Past{sub: c.Sub, committed: c.Committed, former: c.Former}, reading: c.Reading,
 		sorting: sortingTopicOf(c.Sub), clocks: make(map[meta.Clock]*number), marks: make(map[meta.Mark]*number)}
 	for slot, d := range c.Sub.Stores {
 		p := part{store: d.Name, listed: meta.Part{Name: nameOf(d), Format: meta.FormatHash(meta.StoreFormat(d))}}
@@ -91,6 +94,7 @@ func (f *Facts) Past() *Past { return &f.past }
 func (f *Facts) Start(input int, next int64, m *meta.Meta) {
 	in := &f.inputs[input]
 	in.formerParts, in.from, in.hasNewRecords, in.source, in.forgot = nil, next, false, m.Source, m.Forgot
+	f.beginReading(input)
 	f.sorting.start(m.Sorting)
 	committed := meta.Committed{Next: next, Meta: *m}
 	for k, i := range in.parts {

@@ -51,6 +51,18 @@ func (in *inputParts) listFormerParts() []meta.Part {
 	return out
 }
 
+// beginReading gives a user's topic a present meta.Reading, unless its offset has had one.
+func (f *Facts) beginReading(input int) {
+	in, decl := &f.inputs[input], f.sub.Inputs[input]
+	present := &in.source.Readings.Present
+	if f.reading != 0 && !decl.IsInternal() && decl.Pattern == nil && !present.ID.IsSet {
+		*present = meta.Reading{ID: meta.Some(f.reading), From: meta.Some(min(present.From.Or(in.from), in.from))}
+	}
+}
+
+// Readings returns those of an input.
+func (f *Facts) Readings(input int) meta.Readings { return f.inputs[input].source.Readings }
+
 // NoteRecord says that the task has processed or dropped a record of an input.
 func (f *Facts) NoteRecord(input int) { f.inputs[input].hasNewRecords = true }
 

@@ -17,6 +17,7 @@ type Restore struct {
 	TopicID func(topic string) [16]byte
 
 	Next, End int64 // the offset to commit, and the end of the partition
+	Waiting   int64 // how many records right before Next wait in a sorting topic
 	// KeepsOffsets is set if the records of the topic are at the same offsets as in the saved one.
 	KeepsOffsets bool
 	IsNew        bool // the saved topic does not have the partition
@@ -69,6 +70,7 @@ var (
 		return was
 	}}
 	loadMoved = rule{"fits it to the new offsets", moveLoad}
+	passSaved = rule{text: "makes the present pass the saved one"} // see Readings.restored
 )
 
 func moveLoad(was Number, saved int64, to *Restore) Number {
@@ -103,6 +105,7 @@ func (c *Committed) Restored(to Restore) Meta {
 			m.change(r, to.Sub, func(n Number) Number { return r.restore.apply(n, c.Next, &to) })
 		}
 	}
+	m.Source.Readings = was.Source.Readings.restored(&to)
 	if m.HasMarks() {
 		m.Marks.keepsLoad = true // the next owner would take an unfinished load for finished
 	}

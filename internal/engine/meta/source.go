@@ -28,6 +28,8 @@ type Source struct {
 	// ConfluentKeys is set if the application has keys of a schema registry, and stores them in
 	// Confluent's encoding unless it chooses the legacy one. Up to 0.7.0, that was the default.
 	ConfluentKeys Number
+	// Readings are those of a user's topic. Without them, a task takes every replayed record.
+	Readings Readings
 }
 
 // These are the values of Source.ConfluentKeys.

@@ -14,6 +14,10 @@ var table = []spec{
 	{"/tasks", entry, spare, dropped, metaField(func(m *Meta) *Number { return &m.Source.TaskCount })},
 	{"/began", entry, mayGo, droppedIfMoved, metaField(func(m *Meta) *Number { return &m.Source.Began })},
 	{"/keys", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.Source.ConfluentKeys })},
+	{"/pass", entry, spare, passSaved, metaField(func(m *Meta) *Number { return &m.Source.Readings.Present.ID })},
+	{"/pass@", entry, spare, passSaved, metaField(func(m *Meta) *Number { return &m.Source.Readings.Present.From })},
+	{"/saved", entry, spare, passSaved, metaField(func(m *Meta) *Number { return &m.Source.Readings.Saved.ID })},
+	{"/saved@", entry, spare, passSaved, metaField(func(m *Meta) *Number { return &m.Source.Readings.Saved.From })},
 	{"/reset", entry, mayGo, kept, metaField(func(m *Meta) *Number { return &m.SetBy.Reset })},
 	{"/restore", entry, mayGo, newStamp, metaField(func(m *Meta) *Number { return &m.SetBy.Restore })},
 	{"/<other>", entry, mayGo, kept, home{entries: unknownEntries, api: "Unknown"}},
@@ -94,6 +98,6 @@ var table = []spec{
 }
 
 // spares leave out, in this order, what must not cost any other field its room, nor the positions
-// theirs. A store without open windows is accepted, and the task count can be guessed. Each reports
-// whether the metadata had something to leave out.
+// theirs. A store without open windows is accepted, the task count can be guessed, and only replays
+// need the readings. Each reports whether the metadata had something to leave out.
 var spares = []func(*Meta) bool{(*Meta).dropOpenWindows, (*Meta).dropSpareEntries}

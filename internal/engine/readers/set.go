@@ -52,6 +52,7 @@ type Config struct {
 	Log                       *slog.Logger
 	Plan                      *progress.Plan
 	SkipRecords               []string
+	IsReplay                  bool
 	MaxIdle, MaxAhead, Leeway int64
 	Wall                      func() int64
 	CheckWall                 func()

@@ -25,6 +25,9 @@ func (t *Set) Take(i int) {
 	if len(r.Headers) > 0 && in.Repartition {
 		rec := t.env.Current.Rec()
 		rec.Headers, rec.Erasure = current.CutErasure(r.Headers)
+	} else if slices.ContainsFunc(r.Headers, isCopyHeader) { // results that come back to the topic are no copies
+		rec := t.env.Current.Rec()
+		rec.Headers = slices.DeleteFunc(slices.Clone(rec.Headers), isCopyHeader)
 	}
 	if t.env.Current.IsTimed() { // otherwise the source sets its node only when it needs to
 		t.env.Current.SetNode(in.Node)

@@ -140,7 +140,7 @@ func wasMatch(offsets []meta.Committed) bool {
 func (x *Starts) source(ctx context.Context, s *graph.Sub, in *graph.Input, c meta.Committed, next int64) (
 	meta.Source, error) {
 	was := c.Meta.Source
-	out := meta.Source{Offset: was.Offset, Anchor: was.Anchor, TopicID: was.TopicID}
+	out := meta.Source{Offset: was.Offset, Anchor: was.Anchor, TopicID: was.TopicID, Readings: was.Readings}
 	if !in.IsInternal() {
 		out.TaskCount = meta.Some(int64(x.count(in.Name)))
 	}

@@ -64,7 +64,8 @@ func (s *letterShop) declare(b build) {
 	}
 }
 
-// withLetter has a price of 2, an order of 1, and the letter of an order of 100. The fix is deployed.
+// withLetter has a price of 2, an order of 1, and the letter of an order of 100. The fix is
+// deployed.
 func withLetter(t *testing.T, name string, s letterShop, body func(*letterShop)) {
 	inWorld(t, name, s.declare, func(w *world) {
 		s.world, w.isOrdered = w, true
@@ -208,12 +209,13 @@ func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 	})
 }
 
-// 0.5.0 leaves no note of a backfill, and its replay sends every letter.
-func TestLetterIsReplayedAfterABackfillWithoutANote(t *testing.T) {
+// 0.5.0 leaves no note of a backfill.
+func TestLetterIsHeldAfterABackfillWithoutANote(t *testing.T) {
 	withLetter(t, "before the savepoint", letterShop{}, func(s *letterShop) {
 		s.exits(0, execute+"s --start "+s.save())
 		s.replaceNotes(nil)
-		s.replays("", 1, 202, `may count twice in "s"`)
+		s.exits(0, "dlq replay --execute", "Letters sent: 0.", `may count twice in "s"`)
+		s.replays("--state risky", 1, 202)
 	})
 }
 
@@ -254,13 +256,14 @@ func TestLetterThatNoBackfillHasCountedIsReplayed(t *testing.T) {
 	})
 }
 
-func TestReplayWarnsOfALaterRow(t *testing.T) {
+func TestReplayHoldsALetterWhoseRowHasChanged(t *testing.T) {
 	withLetter(t, "price", letterShop{}, func(s *letterShop) {
-		if _, text := s.command(s.T.Context(), "dlq list"); strings.Contains(text, "later row") {
+		if _, text := s.command(s.T.Context(), "dlq list"); strings.Contains(text, "risky") {
 			s.T.Errorf("no price has changed: %s", text)
 		}
 		s.put("customers", "9")
-		s.replays("", 1, 902, `may join a later row of "prices"`, "backfill instead")
+		s.exits(0, "dlq replay --execute", "Letters sent: 0.", `joins a row of "prices" that has changed`, "backfill instead")
+		s.replays("--state risky", 1, 902)
 	})
 }
 

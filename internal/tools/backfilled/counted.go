@@ -9,8 +9,7 @@ type Answer uint8
 
 // The answers, in the order of their certainty.
 const (
-	No      Answer = iota
-	Unnoted        // the backfill has left no note, as those of 0.5.0, so nothing points either way
+	No Answer = iota
 	Maybe
 	Yes
 )
@@ -37,10 +36,8 @@ func (all Notes) HasCounted(stamp int64, q *Question) Answer {
 		return No
 	case n == nil && q.Time > stamp: // the record did not exist yet
 		return No
-	case n == nil && isRestored: // the note may be in the control topic of another application
+	case n == nil: // 0.5.0 left no note, and after a restore it may be in the control topic of another application
 		return Maybe
-	case n == nil:
-		return Unnoted
 	case q.IsInternal && q.IsBeforeReset && !isRestored: // the note has the offsets of a later topic
 		return Maybe
 	}

@@ -80,20 +80,15 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 //
 // The answer is uncertain if the note cannot be read, or if the backfill may have kept the record's
 // window, lacked history for another reason than retention, found an erased or corrected key, or
-// had over 2,000 failures. If there is no note at all, the dead letter only gets a warning and
-// stays Waiting, unless a savepoint was restored since.
+// had over 2,000 failures. So it is if there is no note at all.
 func (f *forecast) counted(n *graph.Node, l *Letter, isBeforeReset bool) backfilled.Answer {
 	b := f.backfills
 	if b.stamps[n] == 0 {
 		return backfilled.No
 	}
-	notes, err := b.notes()
-	answer := notes.HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
+	notes, _ := b.notes() // without them, the answer is uncertain
+	return notes.HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
 		Store: f.far.StoreOf(n), Way: b.ways[n], RestoredAt: b.restoredAt, IsBeforeReset: isBeforeReset})
-	if err != nil && answer == backfilled.Unnoted { // else a timeout would release a counted letter
-		return backfilled.Maybe
-	}
-	return answer
 }
 
 // warnOfBackfills answers whether a replay would count the record a second time after a backfill.
@@ -122,22 +117,18 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 		}
 	}
 	if len(twice[backfilled.Yes]) > 0 {
-		doubted := slices.Concat(stores[backfilled.Maybe], stores[backfilled.Unnoted])
-		step := nextStep(stores[backfilled.No], doubted, ends)
+		step := nextStep(stores[backfilled.No], stores[backfilled.Maybe], ends)
 		l.Warnings = append(l.Warnings,
 			fmt.Sprintf("counts twice in %s, whose backfill has counted it: %s", twice[backfilled.Yes], step))
 		return backfilled.Yes
 	}
-	suspects := slices.Concat(twice[backfilled.Maybe], twice[backfilled.Unnoted])
+	suspects := twice[backfilled.Maybe]
 	if len(suspects) == 0 {
 		return backfilled.No
 	}
 	l.Warnings = append(l.Warnings, fmt.Sprintf("may count twice in %s, whose backfill may have counted it: "+
 		"compare the row of its key with `explain`", suspects))
-	if len(twice[backfilled.Maybe]) > 0 {
-		return backfilled.Maybe
-	}
-	return backfilled.Unnoted
+	return backfilled.Maybe
 }
 
 // writesTable reports whether a node writes a table that a backfill can name.

@@ -161,20 +161,19 @@ func (f *forecast) place(l *Letter, isBeforeReset, byKey bool) (isRisky bool) {
 			was = int32(len(log.Partitions))
 		}
 	}
-	warn := func(format string, args ...any) { l.Warnings = append(l.Warnings, fmt.Sprintf(format, args...)) }
 	switch hasGrown := was > 0 && was < in.partitions; {
 	case was >= in.partitions:
 	case err == nil && (byKey || hasGrown && wasAt(was)):
 		if l.to = to; to != l.partition {
-			warn("goes to another partition, because %s has grown", l.topic)
+			l.warn("goes to another partition, because %s has grown", l.topic)
 		}
 	case hasGrown:
-		warn("may miss the state of its key: %s has grown, and the declared partitioner did not place the record", l.topic)
+		l.warn("may miss the state of its key: %s has grown, and the declared partitioner did not place the record", l.topic)
 		return true
 	case err == nil && to != l.partition:
 		for n := l.partition + 1; n < in.partitions; n++ {
 			if wasAt(n) {
-				warn("may miss the state of its key if %s has grown; then give --by-key", l.topic)
+				l.warn("may miss the state of its key if %s has grown; then give --by-key", l.topic)
 				l.needsByKey = true
 				return true
 			}

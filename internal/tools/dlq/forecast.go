@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -37,10 +39,12 @@ type forecast struct {
 	situation    repair.Situation
 	// inputTimes has the latest event time that was read, by topic.
 	inputTimes map[string]int64
+	offsets    cluster.GroupOffsets
 	// These ask the brokers when a letter first needs them.
 	changelogs func() (kadm.TopicDetails, error)
 	moved      func() (string, error)
 	heir       func() (pause.Heir, error)
+	settings   func() map[string]cluster.Settings // of the inputs
 }
 
 // input is a topic that the application reads. Without a topology, sub and node are nil.
@@ -63,7 +67,12 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.moved = sync.OnceValues(f.whyMoved)
 	f.heir = sync.OnceValues(func() (pause.Heir, error) { return pause.FindHeir(ctx, c.Cluster, 10*time.Second) })
+	f.settings = sync.OnceValue(func() map[string]cluster.Settings {
+		all, _ := cluster.ReadSettings(ctx, c.Client, slices.Collect(maps.Keys(f.inputs))...) // see isCopyNeeded
+		return all
+	})
 	offsets, err := c.Committed(ctx, false)
+	f.offsets = offsets
 	for _, o := range offsets {
 		f.lock = cmp.Or(f.lock, o.Meta.Lock())
 		f.inputTimes[o.Topic] = max(f.inputTimes[o.Topic], o.Meta.PartitionTime)
@@ -224,7 +233,7 @@ func (f *forecast) newRoute(in input, key routeKey) *route {
 	if r.isJudged = true; isCutOff || hasSeenIt(failed) {
 		return r
 	}
-	r.failed, r.lookups = failed, f.lookupsAt(slices.Concat(way, f.far.Downstream(hasSeenIt, first)))
+	r.failed, r.lookups = failed, f.lookupsAt(in.node, slices.Concat(way, f.far.Downstream(hasSeenIt, first)))
 	hasEffect := func(n *graph.Node) bool {
 		return n.WrittenStore != "" || n.IsProcessor || n.SetsTime || len(f.far.After[n]) == 0 ||
 			f.far.Output[n] != nil && !f.far.Output[n].Repartition

@@ -40,6 +40,8 @@ type mark struct {
 	IsDismissed bool   `json:"dismissed,omitzero"`
 	// CoversNodes is set for a dismissal without a topology, which cannot tell the nodes apart.
 	CoversNodes bool `json:"all,omitzero"`
+	// Reading is that of the current.CopyHeader; nil if the copy has none.
+	Reading *int64 `json:"reading,omitzero"`
 }
 
 // markOf returns the entry of a letter, or of one of its twins. With isAlone, the letter is about
@@ -103,7 +105,9 @@ func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until 
 		return nil, err
 	}
 	for at, m := range g.settled {
-		g.covering[g.identity(m.origin, at, m.Node)] = m
+		if id := g.identity(m.origin, at, m.Node); m.written >= g.covering[id].written {
+			g.covering[id] = m
+		}
 	}
 	return g, nil
 }
@@ -166,9 +170,12 @@ func (w *writer) entry(format string, args ...any) *kgo.Record {
 // settle returns the entry of a letter.
 func (w *writer) settle(l *Letter, isDismissed, hasTopology bool) *kgo.Record {
 	r := w.entry(replayedKey, l.at.log, l.at.offset, l.origin())
-	// It cannot fail: parse has made the node's name valid UTF-8.
-	r.Value, _ = json.Marshal(mark{Node: l.scope, HasEntered: !isDismissed && l.reentry != "", IsDismissed: isDismissed,
-		CoversNodes: isDismissed && !hasTopology})
+	m := mark{Node: l.scope, HasEntered: !isDismissed && l.reentry != "", IsDismissed: isDismissed,
+		CoversNodes: isDismissed && !hasTopology}
+	if !isDismissed && l.copyOf != nil {
+		m.Reading = &l.copyOf.Reading
+	}
+	r.Value, _ = json.Marshal(m) // it cannot fail: parse has made the node's name valid UTF-8
 	return r
 }
 

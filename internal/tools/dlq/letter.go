@@ -78,6 +78,7 @@ type Letter struct {
 	isHeld        bool   // see route
 	needsByKey    bool   // its key has another partition now, if the topic has grown
 	isCounted     bool   // a backfill has counted its record
+	isUnchecked   bool   // a table that it joins was too long to read
 	isBeforeReset bool   // or before a restore with --replace
 	course        `json:"-"`
 	keptFacts     `json:"-"`
@@ -88,6 +89,8 @@ type course struct {
 	to      int32  // the partition
 	scope   string // the only node that the letter is about; empty if it is about the whole record
 	reentry string // the value of current.ReentryHeader, if it gets one
+	// copyOf is the value of current.CopyHeader; nil if tasks cannot be told to skip the copy.
+	copyOf *current.Copy
 }
 
 // position is where a letter lies. It has the topic's id, because a new topic reuses the offsets.
@@ -121,6 +124,10 @@ func parse(in changelog.Range, r changelog.Record) *Letter {
 	return l
 }
 
+func (l *Letter) warn(format string, args ...any) {
+	l.Warnings = append(l.Warnings, fmt.Sprintf(format, args...))
+}
+
 // origin is equal for all letters of one input record.
 func (l *Letter) origin() [16]byte {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s%s", l.Source, len(l.record.Key), l.record.Key, l.record.Value))
@@ -129,10 +136,7 @@ func (l *Letter) origin() [16]byte {
 
 // decoded returns the letter with Key and Value, and without the memory of its fetch.
 func (l *Letter) decoded(catalog *text.Catalog) Letter {
-	var headers []engine.Header
-	for _, h := range l.record.Headers {
-		headers = append(headers, engine.Header(h))
-	}
+	headers := headersOf(&l.record)
 	topic, _ := catalog.Topic(l.topic)
 	decode := func(c *text.Codec, b []byte) jsontext.Value {
 		v, err := c.JSON(b, headers...)
@@ -152,7 +156,8 @@ func (l *Letter) decoded(catalog *text.Catalog) Letter {
 func (l *Letter) original() *kgo.Record {
 	r := &kgo.Record{Topic: l.topic, Partition: l.to, Key: slices.Clone(l.record.Key),
 		Value: slices.Clone(l.record.Value), Timestamp: time.UnixMilli(l.record.Timestamp)}
-	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader, current.ReentryHeader}
+	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader, current.ReentryHeader,
+		current.CopyHeader}
 	if l.isKept {
 		added = append(added, drops.TimeHeader)
 	}
@@ -162,6 +167,9 @@ func (l *Letter) original() *kgo.Record {
 		}
 	}
 	r.Headers = append(r.Headers, kgo.RecordHeader{Key: ReplayHeader, Value: []byte(l.ID)})
+	if l.copyOf != nil {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: current.CopyHeader, Value: l.copyOf.Bytes()})
+	}
 	if l.reentry != "" {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: current.ReentryHeader, Value: []byte(l.reentry)})
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -148,12 +149,12 @@ func setOf(ids []string) map[string]bool {
 	return set
 }
 
-// largestLedger is how many offsets of the ledger Newest reads at most.
+// largestLedger is how many offsets of the ledger, or of a joined table, Newest reads at most.
 const largestLedger = 20_000
 
 // Newest returns up to n dead letters of the application from the ends of the partitions, the
 // latest event time first, and then up to n kept records. Their state is Unknown if the ledger is
-// long or may not be read. c must be the client of an instance.
+// long or may not be read, or a table that they join is long. c must be the client of an instance.
 func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) ([]Letter, error) {
 	ranges, err := letterRanges(ctx, c, cluster.Stable)
 	if err != nil || len(ranges) == 0 {
@@ -170,6 +171,7 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 		return nil, err
 	}
 	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
+	s.rows.longest = largestLedger
 	isUnknown := cluster.IsDenied(err) || entries.End > largestLedger
 	if isUnknown {
 		entries = changelog.Range{}
@@ -180,7 +182,7 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 	err = s.scan(ctx, entries, func(l *Letter) error {
 		out := byKind[l.isKept]
 		i, _ := slices.BinarySearchFunc(out, l, func(a Letter, b *Letter) int { return b.Time.Compare(a.Time) })
-		if isUnknown && slices.Contains(Replayable, l.State) {
+		if (isUnknown || l.isUnchecked) && slices.Contains(Replayable, l.State) {
 			l.State = Unknown
 		}
 		if l.State != Foreign && i < n {
@@ -201,14 +203,19 @@ type scanner struct {
 	erasures erasures
 	erased   int   // the kept records that scans have left out for that
 	resetAt  int64 // see lastReset
+	rows     *histories
+	// replayers returns the other versions of a dual run by the origins of the letters that they have
+	// replayed.
+	replayers func() (map[[16]byte]string, error)
 }
 
 func newScanner(
 	ctx context.Context, c *admin.Client, catalog *text.Catalog, ranges []changelog.Range, o Options,
 ) (*scanner, error) {
 	f, err := newForecast(ctx, c, catalog)
-	return &scanner{Options: o, forecast: f, ranges: ranges, passed: func(string) {},
-		versions: versionWarnings(ctx, c)}, err
+	return &scanner{Options: o, forecast: f, ranges: ranges, passed: func(string) {}, versions: versionWarnings(ctx, c),
+		rows:      newHistories(ctx, c, catalog, ranges),
+		replayers: sync.OnceValues(func() (map[[16]byte]string, error) { return readReplayers(ctx, c) })}, err
 }
 
 var errControlDenied = errors.New("dropped records are shown only if it is known that their keys were not erased")
@@ -292,19 +299,22 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	l.scope, l.reentry, l.isHeld = r.scope, r.reentry, r.isHeld
 	id := whole
 	id.node = l.scope
-	if _, ok := g.covering[id]; ok || seen[id] || g.covering[whole].CoversNodes {
+	if m, ok := g.covering[id]; ok && !s.isSkipped(l, m) || seen[id] || g.covering[whole].CoversNodes {
 		return Twin
 	}
 	isDropped := s.warn(l, r)
 	isMisplaced := s.place(l, id.isBeforeReset, s.ByKey)
 	counted := s.warnOfBackfills(l, r, id.isBeforeReset)
 	l.isCounted = counted == backfilled.Yes
-	if counted < backfilled.Maybe && !isDropped {
-		r.warnOfLaterRows(l)
+	s.nameOriginal(l)
+	rows := asThen
+	if counted == backfilled.No && !isDropped {
+		rows = s.warnOfRows(l, r)
 	}
+	isDropped, l.isUnchecked = isDropped || rows == stillMissing, rows == unchecked
+	isReadAgain, isReplayedElsewhere := s.warnIfReadAgain(l), s.warnOfReplayers(l)
 	// --state before-reset only says that the record is not read again. It does not accept these.
-	// Unnoted only warns, or a replay that was right with 0.5.0 would send nothing.
-	hasOwnRisk := isMisplaced || counted >= backfilled.Maybe
+	hasOwnRisk := isMisplaced || counted != backfilled.No || rows == changed || isReadAgain || isReplayedElsewhere
 	isRisky := r.isRisky || hasOwnRisk || len(s.versions) > 0
 	l.Warnings = append(l.Warnings, s.versions...)
 	if l.Application == "" && !in.isInternal && !id.isBeforeReset {

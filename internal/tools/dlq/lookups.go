@@ -1,38 +1,48 @@
 package dlq
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // lookup is a table whose present row a replay would join.
 type lookup struct {
 	table  string
-	latest int64 // the event time of its latest input
+	node   string // the join
+	latest int64  // the event time of the table's latest input
+	// hasKey is set if the row has the key of the letter.
+	hasKey bool
 	// canBackfill is set if a backfill can join the record with the row of its time.
 	canBackfill bool
 }
 
-// lookupsAt returns the tables that some nodes join.
-func (f *forecast) lookupsAt(nodes []*graph.Node) (all []lookup) {
-	add := func(x lookup) {
-		if !slices.Contains(all, x) {
-			all = append(all, x)
+// lookupsAt returns the tables that some nodes join, which are downstream of a source.
+func (f *forecast) lookupsAt(source *graph.Node, nodes []*graph.Node) (all []lookup) {
+	var rekeyed []*graph.Node
+	for _, n := range f.far.Downstream(nil, source) {
+		if n.Keys != graph.SameKeys && f.far.Input[n] == nil {
+			rekeyed = append(rekeyed, f.far.Downstream(nil, n)...)
 		}
 	}
 	for _, n := range nodes {
 		for _, table := range n.Globals { // no offset says when it has changed
-			add(lookup{table: table, latest: math.MaxInt64})
+			all = append(all, lookup{table: table, node: n.Name, latest: math.MaxInt64})
 		}
 		for _, table := range n.Lookups {
-			writers := f.far.Writers[table]
-			hasHistory := len(writers) > 0 && f.far.StoreOf(writers[0]).Layout.Form == state.ByVersion
-			if n.LooksUpRows && !hasHistory {
-				add(lookup{table, f.latestInput(writers), slices.ContainsFunc(f.far.Downstream(nil, n), f.canBackfill)})
+			writers, form := f.far.Writers[table], state.Form(0)
+			if len(writers) > 0 {
+				form = f.far.StoreOf(writers[0]).Layout.Form
+			}
+			if n.LooksUpRows && form != state.ByVersion {
+				all = append(all, lookup{table: table, node: n.Name, latest: f.latestInput(writers),
+					hasKey:      form == state.ByKey && !slices.Contains(rekeyed, n),
+					canBackfill: slices.ContainsFunc(f.far.Downstream(nil, n), f.canBackfill)})
 			}
 		}
 	}
@@ -50,17 +60,54 @@ func (f *forecast) latestInput(nodes []*graph.Node) int64 {
 	return latest
 }
 
-// warnOfLaterRows holds no letter back: the row of its key may be the same, or the user may want
-// the present one.
-func (r *route) warnOfLaterRows(l *Letter) {
+// rowState says which row a replay would join. Of several tables, the highest counts.
+type rowState uint8
+
+const (
+	asThen       rowState = iota // that of the record's time, or the first one if it had none
+	unchecked                    // see histories.longest
+	stillMissing                 // none, like the original
+	changed                      // another one, as far as is known
+)
+
+// warnOfRows compares the rows that a replay would join with those of the record's time.
+func (s *scanner) warnOfRows(l *Letter, r *route) (worst rowState) {
 	for _, x := range r.lookups {
-		if x.latest <= l.record.Timestamp {
+		hadNoRow := l.Reason == string(processor.NoRow) && l.Node == x.node
+		if !hadNoRow && x.latest <= l.record.Timestamp {
 			continue
 		}
-		step := "do not replay it"
-		if x.canBackfill {
-			step = "backfill instead"
+		found, what := s.compareRows(l, x, hadNoRow)
+		if found == changed && x.canBackfill && !hadNoRow {
+			what += ": if that is wrong, backfill instead"
 		}
-		l.Warnings = append(l.Warnings, fmt.Sprintf("may join a later row of %q: if that is wrong, %s", x.table, step))
+		if what != "" && !slices.Contains(l.Warnings, what) {
+			l.Warnings = append(l.Warnings, what)
+		}
+		worst = max(worst, found)
 	}
+	return worst
+}
+
+func (s *scanner) compareRows(l *Letter, x lookup, hadNoRow bool) (_ rowState, warning string) {
+	if !x.hasKey {
+		return changed, fmt.Sprintf("may join a later row of %q, whose key is not known", x.table)
+	}
+	versions, err := s.rows.of(x.table, l)
+	if errors.Is(err, errTooLong) {
+		return unchecked, ""
+	} else if err != nil {
+		return changed, fmt.Sprintf("may join a later row of %q, which cannot be checked (%v)", x.table, err)
+	}
+	then, now := versions.at(l.record.Timestamp), versions.at(math.MaxInt64)
+	if hadNoRow && !then.exists {
+		then = versions.firstAfter(l.record.Timestamp)
+	}
+	switch {
+	case hadNoRow && !now.exists:
+		return stillMissing, fmt.Sprintf("still finds no row in %q", x.table)
+	case then.exists != now.exists || then.hash != now.hash:
+		return changed, fmt.Sprintf("joins a row of %q that has changed since", x.table)
+	}
+	return asThen, ""
 }

@@ -16,11 +16,11 @@ import (
 )
 
 // AtSavepoint returns the letters whose records a restore of a savepoint of app would lack, the
-// input records that it would read together with their replayed copies, and the later letters that
-// a replay would make such copies of. ends has the saved ends of the dead letter topics, by
-// hexadecimal id. isInput tells users' topics from repartition topics, whose later records a
-// restore does not have. unread returns the offsets of an input that the application had yet to
-// read. reads tells whether the restored application reads a record of an input.
+// input records whose replayed copies it would not know to skip, and the later letters whose
+// records it processes itself. ends has the saved ends of the dead letter topics, by hexadecimal
+// id. isInput tells users' topics from repartition topics, whose later records a restore does not
+// have. unread returns the offsets of an input that the application had yet to read. reads tells
+// whether the restored application reads a record of an input.
 func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.Time, ends map[string][]int64,
 	isInput func(topic string) bool, unread func(topic string, partition int32) (from, end int64),
 	reads func(topic string, partition int32, offset int64) bool,
@@ -35,6 +35,9 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 	alone := behindDeduplications(c)
 	entered := make(map[string][]string) // the IDs of letters, by input
 	for _, in := range ranges {
+		if isKeptTopic(c, in) && len(now.settled) == 0 || !isKeptTopic(c, in) && len(ends) == 0 {
+			continue
+		}
 		saved := ends[fmt.Sprintf("%x", in.ID)]
 		if err := c.Read(ctx, in, func(r changelog.Record) error {
 			l := parse(in, r)
@@ -42,7 +45,14 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 			_, wasSettled := then.markOf(l, alone[l.Node])
 			// The restored application has other changelogs, so it drops a copy for one node as a duplicate.
 			isReadAgain := isSettled && !m.HasEntered && isInput(l.topic)
-			switch isOld := int(in.Partition) < len(saved) && r.Offset < saved[in.Partition]; {
+			// The record was read before the savepoint and has failed after it, so the savepoint has it in a
+			// sorting topic or a store.
+			next, _ := unread(l.topic, l.partition)
+			isHeld := l.offset < next && (saved != nil || l.isKept)
+			isOld := int(in.Partition) < len(saved) && r.Offset < saved[in.Partition] ||
+				l.isKept && l.keptAt <= created.UnixMilli()
+			switch {
+			case l.isKept && !isSettled: // a join that filters has millions
 			case cmp.Or(l.Application, app) != app || l.Source == "" || m.IsDismissed || r.Offset < then.resets[l.at.log]:
 			case isOld && !wasSettled && !isReadAgain:
 				lacking = append(lacking, l.ID)
@@ -50,9 +60,11 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 				if from, end := unread(l.topic, l.partition); from < end || isInput(l.topic) {
 					entered[l.topic] = append(entered[l.topic], l.ID)
 				}
-			case isOld || !isInput(l.topic) || !reads(l.topic, l.partition, l.offset):
+			case isOld || !isInput(l.topic) || !isHeld && !reads(l.topic, l.partition, l.offset):
 			case m.at == l.at:
-				doubled = append(doubled, l.Source)
+				if m.Reading == nil || !reads(l.topic, l.partition, l.offset) {
+					doubled = append(doubled, l.Source)
+				}
 			case !isSettled && r.Offset >= now.resets[l.at.log]: // else a reset has held it back
 				later = append(later, l.ID)
 			}

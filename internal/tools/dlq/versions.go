@@ -3,9 +3,11 @@ package dlq
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
@@ -30,4 +32,55 @@ func versionWarnings(ctx context.Context, c *admin.Client) (all []string) {
 		}
 	}
 	return all
+}
+
+// readReplayers returns the other versions of a dual run by the origins of the letters that they
+// have replayed. It goes by their ledgers, which outlive their groups.
+func readReplayers(ctx context.Context, c *admin.Client) (map[[16]byte]string, error) {
+	if !graph.IsDual(c.Application) {
+		return nil, nil
+	}
+	topics, err := c.Admin.ListTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	replayers := make(map[[16]byte]string)
+	for _, topic := range topics.Names() {
+		app, isLedger := strings.CutSuffix(topic, admin.ReplayedTopic(""))
+		if !isLedger || app == c.Application || graph.DualName(app, "") != graph.DualName(c.Application, "") {
+			continue
+		}
+		entries, err := ledgerTable(c, app).Range(ctx, cluster.Stable)
+		if err != nil {
+			return nil, err
+		}
+		g, err := readLedger(ctx, c, entries, math.MaxInt64)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range g.settled {
+			if !m.IsDismissed {
+				replayers[m.origin] = app
+			}
+		}
+	}
+	return replayers, nil
+}
+
+// warnOfReplayers reports whether another version may have replayed the record of a letter. This
+// one has skipped that copy, but they share the outputs.
+func (s *scanner) warnOfReplayers(l *Letter) bool {
+	replayers, err := s.replayers()
+	if err != nil {
+		l.warn("it is not known whether another version has replayed it: %v", err)
+		return true
+	}
+	if len(replayers) == 0 {
+		return false
+	}
+	app, isReplayed := replayers[l.origin()]
+	if isReplayed {
+		l.warn("version %s has replayed it, so the outputs may get its results twice", app)
+	}
+	return isReplayed
 }

@@ -2,6 +2,7 @@ package savepoint
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -35,4 +36,34 @@ func (s *Savepoint) Unread(t *Topic, to *graph.Input) Rows {
 		}
 		return emit(p, r)
 	})
+}
+
+// Unprocessed returns, by partition of an input, the offset from which the restored application
+// processes every record. That is before Position.Offsets if the last records had only been copied
+// to the sorting topic.
+func (p *Plan) Unprocessed(ctx context.Context, in *Position) ([]int64, error) {
+	from := slices.Clone(in.Offsets)
+	i := slices.IndexFunc(p.Fills, func(f *Fill) bool { return f.Input != nil && f.Input.Input == in.Input.SortedBy })
+	if i < 0 || p.Fills[i].Saved == nil || in.Input.IsMatch() || in.Input.Pattern != nil { // matches share that topic
+		return from, nil
+	}
+	type origin struct {
+		partition int32
+		offset    int64
+	}
+	waiting := make(map[origin]bool)
+	err := p.Savepoint.Unread(p.Fills[i].Saved, in.Input.SortedBy)(ctx, func(partition int32, r *engine.Record) error {
+		if last := len(r.Headers) - 1; last >= 0 && r.Headers[last].Key == order.Header {
+			if s, ok := order.ParseStamp(r.Headers[last].Value); ok && s.Flags&order.Unsorted != 0 {
+				waiting[origin{partition, s.Offset}] = true
+			}
+		}
+		return nil
+	})
+	for partition := range int32(len(from)) {
+		for p.KeepsOffsets(in, partition) && waiting[origin{partition, from[partition] - 1}] {
+			from[partition]--
+		}
+	}
+	return from, err
 }

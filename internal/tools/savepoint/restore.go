@@ -336,9 +336,14 @@ func (x *restore) unlock(ctx context.Context) error {
 		if len(x.ranges[in.Topic]) != len(in.Offsets) {
 			return fmt.Errorf("topic %s has another number of partitions than at the beginning", in.Topic)
 		}
+		unprocessed, err := x.Unprocessed(ctx, in)
+		if err != nil {
+			return err
+		}
 		for partition, next := range in.Offsets {
-			saved := in.Committed(int32(partition))
-			m := saved.Restored(x.target(in, int32(partition)))
+			saved, to := in.Committed(int32(partition)), x.target(in, int32(partition))
+			to.Waiting = next - unprocessed[partition]
+			m := saved.Restored(to)
 			// compare holds the totals against a recomputation of all input.
 			if x.startsDualRun() && in.origin(int32(partition)) == int32(partition) {
 				m.Lost, m.Unjoined = saved.Meta.Lost, saved.Meta.Unjoined

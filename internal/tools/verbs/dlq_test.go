@@ -226,7 +226,8 @@ func TestDLQReplaysOnlyItsOwnLettersAsTheyWereRead(t *testing.T) {
 		b.ok("dlq", "replay", "--state=risky", "--execute").says("sent: 1.", `read them again too: ["audit"]`)
 		r := w.Read("in")[0]
 		got := fmt.Sprintf("%d %#v %#v %d %s", r.Partition, r.Key, r.Value, r.Timestamp.UnixMilli(), r.Headers)
-		if got != "1 []byte{} []byte(nil) 1700000000123 [{trace 7} {kolk.combined \x02} {kolk.replay dead/0@0}]" {
+		const want = "1 []byte{} []byte(nil) 1700000000123 [{trace 7} {kolk.combined \x02} {kolk.replay dead/0@0} "
+		if !strings.HasPrefix(got, want+"{kolk.replay.of in ") || len(r.Headers) != 4 {
 			w.T.Errorf("the replayed record: %q", got)
 		}
 		b.ok("dlq", "replay", "--state", "unnamed", "--execute").says("sent: 0.", "add --state risky")
@@ -251,7 +252,7 @@ func TestDLQLettersFromBeforeAResetAreNotReplayed(t *testing.T) {
 		binaryOf(w, "shop", nil).ok("reset", "--execute", "--dead-letters", "dead").says("keep shop-replayed-topic")
 		w.OK(tallyRun(w, w.Config("shop"), tally{}.declare))
 		produce(w, []*kgo.Record{dlqLetter("shop", 1, "b")})
-		dlqHas(b, "replayed", "before-reset"+dlqUnjudged, "risky"+dlqUnjudged)
+		dlqHas(b, "replayed", "before-reset"+dlqUnjudged+"; may count twice: its record is read again", "risky"+dlqUnjudged)
 	})
 }
 

@@ -19,6 +19,7 @@ has the event time and the headers that the record had where it failed. kolk add
   kolk.node                   the name of the source, operator or sink
   kolk.reason                 why the record was dropped, or "skipped" if it failed
   kolk.replay                 the dead letter from which the record was replayed, if it was
+  kolk.replay.of              only in a replayed record: where its original is, and who has read it
   kolk.replay.node            the node for which the record was replayed, if it was
   kolk.combined               how many records HotKeys has combined for a Count, as a varint
   kolk.sender                 in place of topic, partition and offset: the operator that held the
@@ -35,7 +36,7 @@ Each dead letter has one of these states:
   waiting       It has not been replayed yet.
   kept          Likewise, for a dropped record. It is replayed only by its ID, or with --reason.
   risky         A replay can make results wrong. The column REPLAY says why.
-  dropped       A replay is sure to be dropped, as a duplicate or as late.
+  dropped       A replay is sure to be dropped: as a duplicate, as late, or for lack of a row.
   unnamed       It lacks the header kolk.application, so it may be another application's.
   before-reset  It is from before a reset, so its record is read again anyway, unless a restore
                 or --from has skipped it.
@@ -56,12 +57,14 @@ risky if its node is gone, if its generated name may be another node's now, if i
 partitions and kolk cannot be sure where its key's state is, and in a dual run or a retired version.
 Give operators names with topology.Named, so that a later build can still find them.
 
-"May join a later row" is only a warning, and the dead letter stays waiting. Replay it if the row
-of its key has not changed since. Otherwise backfill, and dismiss it.
+A dead letter is also risky if the row that it would be joined with has changed since its event time.
+The command reads the table's changelog for that. If the record has found no row, the first row that
+came afterwards counts as unchanged. With a global table, or a key that changes before the join, the
+row is not known, so any later row makes it risky. To accept today's row, add --state risky.
 
 If a backfill has counted the record, the column REPLAY gives the next step. If it says that a
-backfill may have counted it, look at the key with the command explain, even if the dead letter is
-waiting. Replay it by its ID if the row lacks the record, and dismiss it otherwise.
+backfill may have counted it, look at the key with the command explain. Replay it by its ID and
+with --state risky if the row lacks the record, and dismiss it otherwise.
 
 The warnings are a forecast, which assumes that the record takes every branch. A record that could
 not be decoded is judged by its Kafka timestamp. There is no warning of lateness for joins of
@@ -79,8 +82,12 @@ Records that kolk has kept after a drop are sent only if you give their IDs, or 
 
 The record goes back to the partition that its task read, with the header kolk.replay, which its
 results inherit. An operator that changes times or headers does so a second time. If the record
-fails again, it becomes a new dead letter. Other consumers of the topic read the record again too,
-and after a reset your application reads both the original and the copy.
+fails again, it becomes a new dead letter. Other consumers of the topic read the record again too.
+
+Whoever reads the original again skips the copy as a duplicate: your application after a reset or a
+restore, the new version of a dual run, and other kolk applications. If the original fails there
+too, it gets a dead letter of its own. A copy in a compacted topic, in the topic of a table, or in
+another partition than the original is never skipped.
 
 Each replay is recorded in the topic <application>-replayed-topic, in the same transaction, so it
 is safe to run the command again. Keep that topic as long as the dead letters. The totals of

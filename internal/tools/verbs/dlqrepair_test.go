@@ -94,7 +94,8 @@ func TestDLQRepairsALetterBehindDeduplicateInItsBranchAlone(t *testing.T) {
 			sent("raw bad", "table bad")
 		})
 
-		// Another reader, like this one after a reset, has the original. It takes each copy for a duplicate.
+		// Another reader, like this one after a reset, has the original. It takes each copy for a
+		// duplicate.
 		dlqBinary(w, "audit", branchedBehindDeduplicate(&broken)).whileRunning(func() {
 			sent(slices.Concat([]string{"called bad", "checked bad", "once bad"}, slices.Repeat([]string{"raw bad"}, 6),
 				slices.Repeat([]string{"table bad"}, 6))...)
@@ -190,7 +191,7 @@ func TestDLQReplayAfterGrowthFindsTheState(t *testing.T) {
 		dlqRun(w, grown)
 		replay := []string{"dlq", "replay", "--execute", "--state", "before-reset"}
 		grown.ok(replay...).says("sent: 0.", "1 risky")
-		grown.ok(append(replay, "--by-key")...).says("sent: 1.")
+		grown.ok(append(replay, "--by-key", "--state", "risky")...).says("sent: 1.")
 		if !slices.ContainsFunc(w.Read("in"), func(r *kgo.Record) bool { return string(r.Key) == key && r.Partition == 3 }) {
 			t.Error("the letter is not in the partition of its key")
 		}
@@ -243,7 +244,7 @@ func TestDLQLetsNoLetterEnterWhoseRecordMayHavePassedSince(t *testing.T) {
 		produce(w, []*kgo.Record{unnamed})
 		b.whileRunning(func() {
 			outHas(w, "bad")
-			for _, state := range []string{"before-reset", "unnamed"} {
+			for _, state := range []string{"before-reset,dropped,risky", "unnamed"} {
 				b.ok("dlq", "replay", "--execute", "--state", state).says("sent: 1.")
 				outHas(w, "bad")
 			}
@@ -479,7 +480,8 @@ func TestDLQHoldsALetterWhoseRecordTheHeirHasReadAgain(t *testing.T) {
 	})
 }
 
-// withLaterLetter has the stopped application shop, and its savepoint from before the letter of in/0@1.
+// withLaterLetter has the stopped application shop, and its savepoint from before the letter of
+// in/0@1.
 func withLaterLetter(t *testing.T, body func(w *apptest.World, shop binary, dir string)) {
 	t.Parallel()
 	savepointWorld(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
@@ -504,11 +506,10 @@ func TestRestoreCountsNoLetterWhoseRecordItSkips(t *testing.T) {
 			return shop.ok("savepoint", "restore", dir, "--application=shop2", "--from="+from)
 		}
 		restore("in/0@1").says("1 dead letters from after the savepoint")
-		restore("in/0@2").lacks("twice")
-		restore("in=latest").lacks("twice")
+		restore("in/0@2").lacks("after the savepoint")
+		restore("in=latest").lacks("after the savepoint")
 		shop.ok("dlq", "replay", "--execute").says("sent: 1.")
-		restore("in/0@1").says("--skip in/0@1")
-		restore("in/0@2").lacks("twice")
+		restore("in/0@1").lacks("twice")
 	})
 }
 
@@ -518,7 +519,7 @@ func TestRestoreCountsTheLettersThatNoResetHasHeldBack(t *testing.T) {
 		dlqHas(shop, "waiting")
 		shop.ok("savepoint", "restore", dir).says("1 dead letters from after the savepoint")
 		shop.ok("reset", "--execute")
-		shop.ok("savepoint", "restore", dir).lacks("twice")
+		shop.ok("savepoint", "restore", dir).lacks("after the savepoint")
 	})
 }
 

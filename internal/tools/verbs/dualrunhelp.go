@@ -13,7 +13,7 @@ All other commands act on one version:
   - Run "state set" and "state erase" for both. A cut-over refuses while the version that takes
     over has an erased key, and lists the other corrections that it may lack.
   - Replay dead letters before the start. Afterwards they count as risky, because the other version
-    also reads a record that is replayed to an input, but not one for a repartition topic.
+    may count the record twice, or miss it.
   - After a "reset" of the new version, run "dualrun start" before it runs again.
   - On another cluster, restore a savepoint under a name without -dualrun-. If the topology reads a
     topic that it writes, create that savepoint while the topic has no lag.`

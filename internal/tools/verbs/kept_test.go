@@ -62,7 +62,8 @@ func withServedBilling(t *testing.T, body func(billing)) {
 	})
 }
 
-// send produces a record of the present time, and waits until it is processed. An empty key is null.
+// send produces a record of the present time, and waits until it is processed. An empty key is
+// null.
 func (b billing) send(topic, key, value string) {
 	r := &kgo.Record{Topic: topic, Value: []byte(value)}
 	if key != "" {
@@ -205,12 +206,12 @@ func TestKeptRecordOfAnErasedKeyIsNeitherShownNorReplayed(t *testing.T) {
 			b.send("orders", "bo", "jam")
 			b.send("customers", "ann", "Bonn")
 			b.send("parcels", "bo", "box")
-			id := b.lists("tea no_row kept", "jam no_row kept")[0].ID
+			id := b.lists("tea no_row kept", "jam no_row dropped")[0].ID
 			b.ok("state", "erase", "customers", "ann", "--execute").says(keptTopic)
 			b.ok("state", "erase", "parcel-counts", "bo", "--execute") // no order meets that store
 			b.w.Wait(time.Second)
 			b.send("orders", "ann", "oil")
-			b.lists("jam no_row kept", "oil no_row kept")
+			b.lists("jam no_row dropped", "oil no_row dropped")
 			b.ok("dlq", "replay", id, "--execute").says("sent: 0.", "keys were erased").lacks("tea")
 			if shown := b.page(); len(shown.Letters) != 2 {
 				t.Errorf("the page: %+v", shown)

@@ -157,7 +157,8 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 		e.Out.Say("If there are dead letters, give --dead-letters TOPIC, so that they cannot be replayed afterwards.")
 	}
 	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Replayed }) {
-		e.Out.Say("A dead letter that was replayed to an input is in it twice, and both are read.")
+		e.Out.Say("Replayed records count once, except those that kolk 0.7.0 or older has replayed, and those that went " +
+			"to a compacted topic or to another partition.")
 	}
 	if len(t.SkipRecords) > 0 {
 		e.Out.Say("Remove the skipped records that name repartition topics: other records will have these offsets.")

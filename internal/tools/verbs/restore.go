@@ -155,7 +155,7 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 			ends[t.ID] = append(ends[t.ID], t.Partitions[i].End)
 		}
 	}
-	if len(ends) == 0 || p.IsDone {
+	if p.IsDone {
 		return
 	}
 	isInput := func(topic string) bool { return s.Topic(topic) != nil && s.Topic(topic).Role == savepoint.Input }
@@ -165,10 +165,18 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 		}
 		return 0, 0
 	}
+	unprocessed := make(map[string][]int64)
+	for _, x := range p.Positions {
+		from, err := p.Unprocessed(ctx, x)
+		if err != nil {
+			p.Note("The dead letters are not checked: %v.", err)
+			return
+		}
+		unprocessed[x.Topic] = from
+	}
 	reads := func(topic string, partition int32, offset int64) bool {
-		return slices.ContainsFunc(p.Positions, func(x *savepoint.Position) bool {
-			return x.Topic == topic && (int(partition) >= len(x.Offsets) || x.Offsets[partition] <= offset)
-		})
+		from, ok := unprocessed[topic]
+		return ok && (int(partition) >= len(from) || from[partition] <= offset)
 	}
 	lacking, doubled, later, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput, unread, reads)
 	if err != nil {
@@ -179,13 +187,13 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 			"savepoint of %s from after their replay, or produce them again.", n, lacking[0], s.Application)
 	}
 	if len(doubled) > 0 {
-		p.Note("The inputs have %d records from after the savepoint, and their copies from `dlq replay`. Unless they "+
-			"still fail, they count twice. To leave them out, start with `run --skip %s`", len(doubled),
-			strings.Join(doubled, ","))
+		p.Note("The inputs have %d records from after the savepoint, and copies from `dlq replay` that tasks cannot tell "+
+			"from new records. Unless they still fail, they count twice. To leave them out, start with `run --skip %s`",
+			len(doubled), strings.Join(doubled, ","))
 	}
 	if len(later) > 0 {
-		p.Note("%s has %d dead letters from after the savepoint, such as %s. %s reads their records itself, so a replay "+
-			"would count them twice.", s.Application, len(later), later[0], p.Application)
+		p.Note("%s has %d dead letters from after the savepoint, such as %s. %s reads their records itself, so do not "+
+			"replay them.", s.Application, len(later), later[0], p.Application)
 	}
 }
 

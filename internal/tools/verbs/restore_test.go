@@ -92,7 +92,7 @@ func TestRestoreNamesTheDeadLettersThatItLacks(t *testing.T) {
 	})
 }
 
-func TestRestoreNamesTheRecordsThatAReplayHasDoubled(t *testing.T) {
+func TestCopyCountsIfItsOriginalIsSkipped(t *testing.T) {
 	t.Parallel()
 	savepointWorld(t, map[string]int32{"in": 1, "dead": 1, "out": 1}, func(w *apptest.World) {
 		poison := "7b"
@@ -117,7 +117,7 @@ func TestRestoreNamesTheRecordsThatAReplayHasDoubled(t *testing.T) {
 		plain.exits(verbs.CannotTell, "reconcile").says("in has replayed dead letters")
 		b.ok("savepoint", "restore", dir, "--assume-partitions=2").says("1 to 2", "without --assume-partitions")
 		b.ok("reset", "--execute")
-		b.restore(0, dir).says("count twice", "--skip in/0@47")
+		b.restore(0, dir).lacks("count twice")
 		b.Config.SkipRecords = []string{"in/0@47"}
 		migrateGives(w, b, "ab")
 	})
