@@ -26,8 +26,7 @@ import (
 // Pass the Topic that the topology reads, so that the record gets the right serdes and partition.
 // Another Topic of that name works if the topology can decode its bytes. A partitioner that the
 // topology declares then applies, unless both use PartitionedBy. If neither declares one, Send uses
-// Java's, or for the topic of a global table that of librdkafka or sarama if a sample of its keys
-// fits.
+// Java's. For the input of a store it uses that of librdkafka or sarama if a sample of its keys fits.
 //
 // Send does not run your operators, so it also succeeds for a record that is then dropped or fails.
 // It only refuses a record that would stop the application on arrival: one that its source cannot

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -101,11 +102,10 @@ func taskHealthOf(r report.TaskStatus) TaskHealth {
 	for _, k := range r.LargeKeys {
 		h.LargeKeys = append(h.LargeKeys, LargeKey(k))
 	}
-	for _, p := range r.PartitionChecks {
-		if e := p.Example; p.Misplaced > 0 {
-			h.Misplaced = append(h.Misplaced, Misplaced{Topic: p.Topic, Sampled: p.Sampled, Elsewhere: p.Misplaced,
-				Partition: e.Partition, Offset: e.Offset, Key: e.Key, Wanted: e.Expected})
-		}
+	for _, p := range keycheck.Wrong(r.PartitionChecks) {
+		e := p.Example
+		h.Misplaced = append(h.Misplaced, Misplaced{Topic: p.Topic, Sampled: p.Sampled, Elsewhere: p.Misplaced,
+			Partition: e.Partition, Offset: e.Offset, Key: e.Key, Wanted: e.Expected})
 	}
 	return h
 }

@@ -39,9 +39,10 @@ type Owner struct {
 //
 // A reader sees committed entries that have not expired. If another instance has a key, the reader
 // queries that instance. If a processor writes the store, kolk does not know a key's partition, so
-// Get tries each in turn. Reads of a key never go back in time, with two exceptions: [AllowStale],
-// and an instance that has lost its network, which responds from its last commit until it notices
-// that the group has evicted it.
+// Get tries each in turn. So it does for a missing key, until the keys of the input have shown
+// which client partitions it. Reads of a key never go back in time, with two exceptions:
+// [AllowStale], and an instance that has lost its network, which responds from its last commit
+// until it notices that the group has evicted it.
 //
 // A loop sees each partition as one commit has left it, and may take up to five minutes for each.
 // You can break out of it without closing anything. A loop pauses each task while it copies the
@@ -80,8 +81,7 @@ type reader struct {
 // bound has the serdes of a store, bound to their topic.
 type bound struct {
 	key, value  *codec
-	partitionOf func(key any) (int32, error) // nil if only the tasks know the partition of a key
-	isGuess     bool                         // the key may be in another partition
+	partitionOf state.Locator[any] // nil if only the tasks know the partition of a key
 }
 
 // result is an entry that a query has found.
@@ -122,7 +122,7 @@ func (r *reader) bind(ctx context.Context) (*bound, error) {
 	c := &bound{key: key, value: value}
 	if p, ok := r.decl.KeyPartitioner.(state.AnyPartitioner); ok {
 		var err error
-		if c.partitionOf, c.isGuess, err = p.OfAny(ctx, r.view, key.typ); err != nil {
+		if c.partitionOf, err = p.OfAny(ctx, r.view, key.typ); err != nil {
 			return nil, r.failed(err)
 		}
 	}
@@ -161,10 +161,12 @@ func (r *reader) ask(ctx context.Context, key any, q state.Question,
 	q.IsReverse = isReverse(ctx, &q)
 	first := int32(-1)
 	if c.partitionOf != nil {
-		if first, err = c.partitionOf(key); err != nil {
+		var isGuess bool
+		first, isGuess, err = c.partitionOf(ctx, key, false)
+		if err != nil {
 			return r.failed(err)
 		}
-		if found, err := r.askOne(ctx, c, first, &q, visit); found || err != nil || !c.isGuess {
+		if found, err := r.askOne(ctx, c, first, &q, visit); found || err != nil || !isGuess {
 			return err
 		}
 	}
@@ -352,7 +354,7 @@ func (r *reader) owner(ctx context.Context, key any) (Owner, error) {
 	var p int32
 	switch {
 	case c.partitionOf != nil:
-		if p, err = c.partitionOf(key); err != nil {
+		if p, _, err = c.partitionOf(ctx, key, true); err != nil {
 			return Owner{}, r.failed(err)
 		}
 	case r.view.Tasks() > 1:

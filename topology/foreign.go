@@ -19,9 +19,9 @@ import (
 // changes. The tables need not be co-partitioned.
 //
 // To find the other row's partition, the foreign key is encoded with the other table's serde and
-// schema. If librdkafka or sarama writes that table, declare its PartitionedAs, or most rows find
-// no match. Declare it Repartitioned if its producers serialize keys differently from kolk, or may
-// change their key schema.
+// schema. If librdkafka or sarama writes that table, declare its PartitionedAs. Declare it
+// Repartitioned if its producers serialize keys differently from kolk, or may change their key
+// schema.
 //
 // An update of t goes through two internal topics before the result changes. An update of the other
 // table goes through one topic, once for each row that refers to it. Until then the result has the

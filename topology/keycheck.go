@@ -35,7 +35,7 @@ func checkKeys(w *wiring, n *node, reader *operator.Source, partition func(k, v 
 	if p.IsInternal {
 		p.Origins = n.origins()
 	}
-	p.JoinsByBytes = n.joinsByBytes()
+	p.JoinsByBytes, p.TakesAnyHash = n.joinsByBytes(), n.takesAnyHash()
 	reader.CheckPartitions(p, span.TailOf(n.keySerde().s), partition)
 	if s := n.spellingStore(); s != nil {
 		own := anyCodec{s: s.keys, typ: n.key.typ}
@@ -72,11 +72,16 @@ func (n *node) origins() (names []string) {
 	return names
 }
 
+// spellingsMayDiffer reports whether equal keys of a source and its peers can have different bytes.
+func (n *node) spellingsMayDiffer() bool {
+	mayDiffer := func(p *node) bool { return !hasOneSpelling(p.keyName()) || p.keyName() != n.keyName() }
+	return slices.ContainsFunc(n.peers, mayDiffer)
+}
+
 // spellingStore returns the store with whose keys those of a source and its peers are compared, or
 // nil if they need no comparison. Unlike the serde of a source, that of a store can always encode.
 func (n *node) spellingStore() *storeRef {
-	mayDiffer := func(p *node) bool { return !hasOneSpelling(p.keyName()) || p.keyName() != n.keyName() }
-	if !slices.ContainsFunc(n.peers, mayDiffer) || n.placedBy().hasPartitioner && !n.joinsByBytes() {
+	if !n.spellingsMayDiffer() || n.placedBy().hasPartitioner && !n.joinsByBytes() {
 		return nil
 	}
 	var found *storeRef

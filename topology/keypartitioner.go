@@ -5,16 +5,15 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
 // partitionOfKeys returns the function that computes the partition of a key in the topic of a
 // source. It gets a pointer to the key. See state.KeyPartitioner.
-func (n *node) partitionOfKeys(
-	ctx context.Context, v state.View,
-) (_ func(any) (int32, error), isGuess bool, err error) {
-	by := n.placedBy()
+func (n *node) partitionOfKeys(ctx context.Context, v state.View) (state.Locator[any], error) {
+	by, mayHaveOtherBytes := n.placedBy(), false
 	key, at := by.keySerde(), by.keyTarget(v.App())
 	if by.byKey == nil {
 		isUsers := !n.topic.Repartition
@@ -23,32 +22,37 @@ func (n *node) partitionOfKeys(
 		}
 		bound, err := key.typ.Bind(ctx, key.s, at)
 		if err != nil || isUsers && n.keyName() != "json" && !encodesAlike(key.s, bound) {
-			return nil, false, err // the serde of a source need not encode
+			return nil, err // the serde of a source need not encode
 		}
-		key.s, isGuess = bound, isUsers && !hasOneSpelling(n.keyName()) || n.copiesKeys()
+		key.s, mayHaveOtherBytes = bound, isUsers && !hasOneSpelling(n.keyName()) || n.copiesKeys()
 	}
 	placer, topic := by.placerWith(key.typ.Codec(key.s)), by.topic.Full(v.App())
-	return func(k any) (int32, error) {
+	return func(ctx context.Context, k any, mayWait bool) (int32, bool, error) {
 		count := v.Partitions(topic)
 		if count == 0 {
 			if err := v.Err(); err != nil { // the application has just stopped
-				return 0, err
+				return 0, false, err
 			}
-			return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", topic, state.ErrRestoring)
+			return 0, false, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", topic, state.ErrRestoring)
 		}
-		own := placer // queries run concurrently
-		return own.Partition(k, count)
-	}, isGuess, nil
+		own, isGuess := placer, mayHaveOtherBytes // queries run concurrently
+		if n.isUndeclared() && count > 1 {
+			hash, isSure := v.Producers(ctx, topic, mayWait)
+			own.Hash, isGuess = graph.KeyHash(hash), isGuess || !isSure
+		}
+		partition, err := own.Partition(k, count)
+		return partition, isGuess, err
+	}, nil
 }
 
 //go:noinline
 func newKeyPartitioner[K comparable](src *node) state.KeyPartitioner[K] {
-	return func(ctx context.Context, v state.View) (func(K) (int32, error), bool, error) {
-		of, isGuess, err := src.partitionOfKeys(ctx, v)
+	return func(ctx context.Context, v state.View) (state.Locator[K], error) {
+		of, err := src.partitionOfKeys(ctx, v)
 		if of == nil {
-			return nil, false, err
+			return nil, err
 		}
-		return func(k K) (int32, error) { return of(&k) }, isGuess, nil
+		return func(ctx context.Context, k K, mayWait bool) (int32, bool, error) { return of(ctx, &k, mayWait) }, nil
 	}
 }
 

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"reflect"
 	"slices"
@@ -34,6 +35,8 @@ type sourceKeys struct {
 	// Build sets these:
 	peers  []*node // the sources that must be co-partitioned, with this one
 	leader *node   // nil if the bytes of the topic's own keys decide
+	// These are as in graph.Placing.
+	isKeyed, hasTable, canFollow bool
 }
 
 func (n *node) setKeys(key anyCodec) { n.key, n.keyType = key, key.typ.Of }
@@ -102,6 +105,7 @@ func (b *Builder) placeKeys() {
 		first := slices.MinFunc(n.peers, func(x, y *node) int {
 			return cmp.Or(rank(x)-rank(y), strings.Compare(x.topic.Name, y.topic.Name))
 		})
+		n.canFollow = rank(n) >= repartitioned
 		switch r := rank(n); {
 		case first.hasPartitioner && first.byKey == nil: // checkPartitioners reports it
 		case r == repartitioned,
@@ -109,6 +113,49 @@ func (b *Builder) placeKeys() {
 			r == foreign && (n.root().origin != nil || first.hash != graph.Java):
 			n.leader = first
 		}
+	}
+	for _, n := range b.nodes {
+		for _, src := range sourcesOf(slices.Concat(n.copartitioned...)) {
+			src.isKeyed = true
+		}
+		if n.run.ReplacesRows {
+			for _, src := range n.sources() {
+				src.hasTable = true
+			}
+		}
+	}
+}
+
+// isUndeclared reports whether a source reads a user's topic that names no partitioner.
+func (n *node) isUndeclared() bool {
+	return !n.topic.Repartition && !n.hasPartitioner && n.hash == graph.Java
+}
+
+// takesAnyHash returns graph.Placing.TakesAnyHash.
+func (n *node) takesAnyHash() bool {
+	return n.isUndeclared() && !slices.ContainsFunc(n.peers, func(p *node) bool { return !p.isUndeclared() })
+}
+
+// keyEncoder returns graph.Placing.BindKey.
+func (n *node) keyEncoder(app string) func(context.Context) (func(any) []byte, error) {
+	by := n.placedBy()
+	// WithKey may give JoinForeign a serde that writes the bytes of the table's producers.
+	hasOtherSerde := n.leader == nil && by != n && !serde.Same(n.keys(), by.keys())
+	hasUnknownBytes := by.topic.Repartition && (by.copiesKeys() || hasSchema(by.keyName()))
+	if !n.spellingsMayDiffer() || hasOtherSerde || hasUnknownBytes || by.topic.Pattern != nil {
+		return nil
+	}
+	return func(ctx context.Context) (func(any) []byte, error) {
+		key := by.keySerde()
+		bound, err := key.typ.Bind(ctx, key.s, by.keyTarget(app))
+		if err != nil {
+			return nil, err
+		}
+		codec, tail := key.typ.Codec(bound), span.TailOf(key.s)
+		return func(k any) []byte {
+			b := operator.TryEncode(codec, nil, k)
+			return b[:max(0, len(b)-tail)]
+		}, nil
 	}
 }
 
@@ -221,7 +268,11 @@ func (n *node) placer(w *wiring) *operator.Placer {
 func (n *node) placing(app string) graph.Placing {
 	by := n.placedBy()
 	p := graph.Placing{Own: n.root().keys(), Key: by.keys(), At: by.keyTarget(app), Hash: by.hash, ByKey: by.byKey,
-		IsByValue: by.hasPartitioner && by.byKey == nil}
+		IsByValue: by.hasPartitioner && by.byKey == nil, TakesAnyHash: n.takesAnyHash(),
+		IsKeyed: n.isKeyed, IsTable: n.hasTable, CanFollow: n.canFollow}
+	if len(n.peers) > 0 {
+		p.Group, p.BindKey = 1+n.peers[0].id, n.keyEncoder(app)
+	}
 	if with := by.joinedWith(); with != nil && by.topic.Repartition && by.leader == nil && span.TailOf(p.Key) == 0 {
 		p.At.JoinedWith = with.topic.Name
 	}

@@ -19,12 +19,15 @@ var (
 	Sarama = Partitioner{graph.Sarama}
 )
 
-// PartitionedAs declares which client's partitioner has placed the topic's records. Sinks, queries
-// and JoinForeign then choose partitions as that client does. It replaces PartitionedBy.
+// PartitionedAs declares which client's partitioner has placed the topic's records. Sinks,
+// JoinForeign and the repartition topics before a join then choose partitions as that client does.
+// It replaces PartitionedBy. Queries and kolk.App.Send need no declaration, since they find the
+// partitioner in a sample of the keys. Nor do joins of topics of the same client, global tables, or
+// the left table of JoinForeign.
 //
 // It moves no records. To join topics of different clients, also repartition the stream: see
-// Repartitioned. Two topics of the same client can be joined without any declaration, and global
-// tables and the left table of JoinForeign need none either.
+// Repartitioned. App.Run ends with a kolk.TopicError that names these lines if about 50 keys prove
+// that they are missing.
 //
 // librdkafka sends empty keys to random partitions. If the empty key has state, use Repartitioned.
 //

@@ -65,12 +65,14 @@ func slotPartitioner[K comparable](ofKeys any) any {
 	if !ok {
 		return nil
 	}
-	ofSlots := func(ctx context.Context, v state.View) (func(Slot[K]) (int32, error), bool, error) {
-		of, isGuess, err := p(ctx, v)
+	ofSlots := func(ctx context.Context, v state.View) (state.Locator[Slot[K]], error) {
+		of, err := p(ctx, v)
 		if of == nil {
-			return nil, isGuess, err
+			return nil, err
 		}
-		return func(s Slot[K]) (int32, error) { return of(s.Key) }, isGuess, err
+		return func(ctx context.Context, s Slot[K], mayWait bool) (int32, bool, error) {
+			return of(ctx, s.Key, mayWait)
+		}, nil
 	}
 	return state.KeyPartitioner[Slot[K]](ofSlots)
 }

@@ -24,7 +24,7 @@ type account struct {
 }
 
 // Each topic has rows for the ids below accounts, and then tombstones for those below closed.
-const accounts, closed = 40, 4
+const accounts, closed = 24, 4 // too few for a refusal
 
 // writeAccounts writes three topics, whose names end with the program that encodes or sends the keys.
 func writeAccounts(t *testing.T, c *kafka.Cluster, prefix string) {

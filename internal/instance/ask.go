@@ -18,10 +18,26 @@ func (in *Instance) Process() string { return in.env.Dir.Process() }
 
 // Partitions returns the number of partitions of a topic; 0 if the topic is not known.
 func (in *Instance) Partitions(topic string) int32 {
-	if n := in.env.Cluster.Topics.Count(topic); n > 0 {
-		return n
+	return in.env.Cluster.Topics.Count(in.runningTopic(topic))
+}
+
+// runningTopic translates the name of a topic that a query has: see Config.Declared.
+func (in *Instance) runningTopic(topic string) string {
+	if in.env.Cluster.Topics.Count(topic) > 0 {
+		return topic
 	}
-	return in.env.Cluster.Topics.Count(graph.RealTopic(in.env.Application, topic)) // see Config.Declared
+	return graph.RealTopic(in.env.Application, topic)
+}
+
+// Producers returns the hash that has probably placed the keys of an input.
+func (in *Instance) Producers(ctx context.Context, topic string, mayWait bool) (_ graph.KeyHash, isSure bool) {
+	topic = in.runningTopic(topic)
+	if mayWait {
+		if err := in.keys.Await(ctx, topic); err != nil {
+			in.env.Log.Debug("the partitioner of an input is not known", "topic", topic, "error", err)
+		}
+	}
+	return in.keys.Hash(topic)
 }
 
 // Ask asks a store of a task about the last commit. slot is the index of the store. isHere is false

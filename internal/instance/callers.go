@@ -14,7 +14,7 @@ func (in *Instance) newSender() *sender.Sender {
 	env := in.env
 	app := intake.Config{Graph: env.Graph, Application: env.Application, OnDecode: env.OnDecode, OnProcess: env.OnProcess,
 		ForSerdes: func() context.Context { return env.ForSerdes(env.Context) }}
-	return sender.New(env.Cluster, app, func(topic string) int32 { return in.globals.Partitions(topic) })
+	return sender.New(env.Cluster, app, in.keys, func(topic string) int32 { return in.globals.Partitions(topic) })
 }
 
 // PauseReasons implements query.Instance.

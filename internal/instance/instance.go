@@ -24,6 +24,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/failover"
 	"github.com/kolkstreams/kolk/internal/instance/globals"
+	"github.com/kolkstreams/kolk/internal/instance/keysample"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/sender"
@@ -75,13 +76,14 @@ type Instance struct {
 	fatal   chan error         // the first error that ends the instance
 	globals *globals.Tables
 	sender  *sender.Sender
+	keys    *keysample.Sampler
 	workers []*worker.Worker
 	group   atomic.Pointer[rebalance.Membership] // nil while the instance is out of the group
 	member  rebalance.MembershipConfig
 	owners  *failover.Monitor // nil without Config.Failover
 	background
 	tasks tasks
-	agent sync.WaitGroup // of env.Pauses, and of watchWriters
+	agent sync.WaitGroup // of env.Pauses, watchWriters and watchKeys
 
 	hasMetOldMember atomic.Bool   // see acceptAssignment
 	drainTook       time.Duration // of CloseTimeout
@@ -115,6 +117,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if err != nil {
 		return nil, err
 	}
+	in.keys = in.newSampler()
 	in.sender = in.newSender()
 	go env.Cluster.WatchBrokers(env.Context)
 	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)
@@ -159,8 +162,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if err != nil {
 		return nil, err
 	}
-	steps.begin(step{doing: "preparing the serdes"})
-	if err := in.bindSerdes(&keys); err != nil {
+	if err := in.checkSerdesAndKeys(steps, &keys); err != nil {
 		return nil, err
 	}
 	steps.begin(withGroup("waiting for the group to assign tasks"))
@@ -231,6 +233,7 @@ func (in *Instance) watch() {
 	go in.watchWorkers()
 	go in.balanceWorkers()
 	in.agent.Go(in.watchWriters)
+	in.agent.Go(in.watchKeys)
 	go env.Cluster.WatchInputs(env.Context)
 	go env.Cluster.WatchMarkers(env.Context)
 	go func() { in.Fail(env.Cluster.WatchTopics(env.Context)) }()
@@ -289,6 +292,16 @@ func (in *Instance) checkState(ctx context.Context) (cluster.GroupOffsets, error
 		env.Observer.Notice(n)
 	}
 	return found.Committed, env.Cluster.CompareShapes(ctx)
+}
+
+// checkSerdesAndKeys binds the serdes first, because a sample of the inputs encodes keys with them.
+func (in *Instance) checkSerdesAndKeys(steps *startup, changes *usertopic.KeyChanges) error {
+	steps.begin(step{doing: "preparing the serdes"})
+	if err := in.bindSerdes(changes); err != nil {
+		return err
+	}
+	steps.begin(step{doing: "sampling the keys of the inputs"})
+	return in.keys.CheckStart(in.env.Context)
 }
 
 // bindSerdes prepares all serdes. If one fails, the instance does not join the group: a task that
@@ -417,6 +430,7 @@ func (in *Instance) close() {
 	in.env.Copier.Close()
 	if in.env.Cluster != nil {
 		in.sender.Close()
+		in.keys.Wait()
 		in.env.Cluster.Close()
 	}
 	in.agent.Wait()

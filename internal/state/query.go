@@ -200,6 +200,10 @@ type View interface {
 	Topic() string
 	// Partitions returns the number of partitions of a topic; 0 if the topic is unknown.
 	Partitions(topic string) int32
+	// Producers returns the graph.KeyHash that has probably placed the keys of an input that declares
+	// none. isSure is set if no key is known to be elsewhere. With mayWait, it reads the topic first
+	// if it knows too little.
+	Producers(ctx context.Context, topic string, mayWait bool) (hash uint8, isSure bool)
 	// Tasks returns the number of tasks that have the store.
 	Tasks() int32
 	// Ask calls visit for what the task on a partition answers, until visit returns false.
@@ -235,25 +239,30 @@ type Owner struct {
 	IsHere  bool   // the instance is this one
 }
 
-// KeyPartitioner returns a function that computes the partition of a key. The partition is the one
-// that the topic in front of the store has for the key. isGuess is set if producers may encode the
-// key in another way, and so put it elsewhere.
-type KeyPartitioner[K any] func(ctx context.Context, v View) (of func(key K) (int32, error), isGuess bool, err error)
+// Locator returns the partition that the topic in front of a store has for a key. isGuess is set if
+// producers may encode or hash the key in another way, and so put it elsewhere. mayWait is as in
+// View.Producers.
+type Locator[K any] func(ctx context.Context, key K, mayWait bool) (partition int32, isGuess bool, err error)
+
+// KeyPartitioner returns the Locator of a store; nil if only the tasks know their keys.
+type KeyPartitioner[K any] func(ctx context.Context, v View) (Locator[K], error)
 
 // AnyPartitioner is a KeyPartitioner without its type.
 type AnyPartitioner interface {
 	// OfAny returns no function if the keys are of another type than t.
-	OfAny(ctx context.Context, v View, t reflect.Type) (of func(key any) (int32, error), isGuess bool, err error)
+	OfAny(ctx context.Context, v View, t reflect.Type) (Locator[any], error)
 }
 
 // OfAny implements AnyPartitioner.
-func (p KeyPartitioner[K]) OfAny(ctx context.Context, v View, t reflect.Type) (func(any) (int32, error), bool, error) {
+func (p KeyPartitioner[K]) OfAny(ctx context.Context, v View, t reflect.Type) (Locator[any], error) {
 	if t != reflect.TypeFor[K]() {
-		return nil, false, nil
+		return nil, nil
 	}
-	of, isGuess, err := p(ctx, v)
+	of, err := p(ctx, v)
 	if of == nil {
-		return nil, false, err
+		return nil, err
 	}
-	return func(key any) (int32, error) { return of(key.(K)) }, isGuess, err
+	return func(ctx context.Context, key any, mayWait bool) (int32, bool, error) {
+		return of(ctx, key.(K), mayWait)
+	}, nil
 }

@@ -44,6 +44,9 @@ func (v view) Partitions(topic string) int32 {
 	return v.d.partitions(topic)
 }
 
+// Producers implements state.View. The driver writes its inputs as they are declared.
+func (v view) Producers(context.Context, string, bool) (uint8, bool) { return uint8(graph.Java), true }
+
 func (v view) Tasks() (n int32) {
 	defer v.enter()()
 	if v.d.openGlobal(v.decl.Name) != nil {

@@ -1,5 +1,6 @@
 // Package control reads and writes the control topic of an application: a small compacted topic
-// through which operators reach all instances. It exists only once an operator has needed it.
+// through which operators reach all instances. It exists only once an operator has needed it, or
+// an instance has found that an input has another partitioner than Java's.
 //
 // Failures have a topic of their own, so that status can name a poison record when all instances
 // and their logs are gone. Its errors may quote records. A crash must not create the control

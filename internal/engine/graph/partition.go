@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"context"
 	"hash/crc32"
 
 	"github.com/kolkstreams/kolk/serde"
@@ -62,6 +63,11 @@ func (h KeyHash) Code() string {
 	return [...]string{Java: "topology.Partitioner{}", Librdkafka: "topology.Librdkafka", Sarama: "topology.Sarama"}[h]
 }
 
+// Client returns the name of the client, for messages.
+func (h KeyHash) Client() string {
+	return [...]string{Java: "Java", Librdkafka: "librdkafka", Sarama: "sarama"}[h]
+}
+
 // Partition returns the partition of an encoded key in a topic with n partitions.
 func (h KeyHash) Partition(key []byte, n int32) int32 {
 	switch h {
@@ -86,4 +92,20 @@ type Placing struct {
 	Hash      KeyHash
 	ByKey     any  // a func(K, int) int that replaces the hash, or nil
 	IsByValue bool // a function decides that may use the value
+
+	// Group is the same for all sources whose equal keys must meet. It is 0 for one without keys.
+	Group int
+	// TakesAnyHash is set if the producers of the group may use any hash, as long as it is the same:
+	// none is declared, and kolk places the keys of no topic.
+	TakesAnyHash bool
+	// IsKeyed is set if a built-in operator needs all records of a key in one task. IsTable is set if
+	// the records are rows.
+	IsKeyed, IsTable bool
+	// CanFollow is set for a repartition topic that takes the declared hash of the group's other
+	// topics.
+	CanFollow bool
+	// BindKey returns the function that encodes a pointer to a key as Key does, or else returns nil.
+	// BindKey is nil if the bytes that kolk hashes are not known, or if no key of the group can have
+	// other bytes.
+	BindKey func(context.Context) (func(key any) []byte, error)
 }

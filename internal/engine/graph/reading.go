@@ -2,6 +2,7 @@ package graph
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -24,21 +25,58 @@ type Decoder func(key, value []byte, header func(name string) []byte) (k, v any,
 func (r *Reading) Hashed(key []byte) []byte { return key[:max(0, len(key)-r.Tail)] }
 
 // HashFit finds the client whose partitioner has placed some keys. The zero value is ready.
-type HashFit struct{ isRuledOut [Sarama + 1]bool }
+type HashFit struct {
+	keys   int64
+	placed [Sarama + 1]int64 // keys that are where each hash puts them
+}
 
 // Add notes that a key is in one of n partitions.
 func (f *HashFit) Add(key []byte, partition, n int32) {
-	for h, isRuledOut := range f.isRuledOut {
-		f.isRuledOut[h] = isRuledOut || KeyHash(h).Partition(key, n) != partition
+	f.keys++
+	for h := range f.placed {
+		if KeyHash(h).Partition(key, n) == partition {
+			f.placed[h]++
+		}
 	}
 }
 
-// Hash returns the first hash that fits all keys. If none does, it returns Java and false.
-func (f *HashFit) Hash() (_ KeyHash, fits bool) {
-	for h, isRuledOut := range f.isRuledOut {
-		if !isRuledOut {
-			return KeyHash(h), true
-		}
+// Plus returns the fit of the keys of both.
+func (f HashFit) Plus(o HashFit) HashFit {
+	f.keys += o.keys
+	for h := range f.placed {
+		f.placed[h] += o.placed[h]
 	}
-	return Java, false
+	return f
 }
+
+// Keys returns the number of keys.
+func (f HashFit) Keys() int64 { return f.keys }
+
+// Fits reports whether a hash has placed all keys.
+func (f HashFit) Fits(h KeyHash) bool { return f.placed[h] == f.keys }
+
+// Hash returns the first hash that fits all keys. If none does, it returns Java and false.
+func (f HashFit) Hash() (_ KeyHash, fits bool) {
+	h := slices.Index(f.placed[:], f.keys)
+	return KeyHash(max(0, h)), h >= 0
+}
+
+// IsAmbiguous reports whether several hashes fit all keys, as they do if there is none.
+func (f HashFit) IsAmbiguous() bool {
+	first, fits := f.Hash()
+	return fits && slices.Contains(f.placed[first+1:], f.keys)
+}
+
+// Usual returns the hash that has placed all keys but a few strays. If none has, it returns Java
+// and false.
+func (f HashFit) Usual() (_ KeyHash, exists bool) {
+	most := slices.Max(f.placed[:])
+	if !IsNearlyAll(most, f.keys) {
+		return Java, false
+	}
+	return KeyHash(slices.Index(f.placed[:], most)), true
+}
+
+// IsNearlyAll reports whether at most one key in 20 is missing from a part. Such strays come from
+// somebody who has sent a record by hand, and say nothing about a topic's producers.
+func IsNearlyAll(part, all int64) bool { return 20*part >= 19*all }

@@ -32,13 +32,14 @@ type Topic struct {
 	// Serdes is the same for all readers of the topic, as Build has checked.
 	Serdes *graph.Serdes
 
-	name        string
-	forSerdes   func() context.Context
-	binding     atomic.Pointer[binding]
-	hasTasks    bool // else only global tables read it
-	mustDecode  bool // a record that cannot be decoded stops the application
-	longestKey  int
-	storeOfKeys string // has that limit
+	name         string
+	forSerdes    func() context.Context
+	binding      atomic.Pointer[binding]
+	hasTasks     bool // else only global tables read it
+	needsOwnHash bool // see TakesAnyPartitioner
+	mustDecode   bool // a record that cannot be decoded stops the application
+	longestKey   int
+	storeOfKeys  string // has that limit
 }
 
 // stops reports whether a failure at a node stops the application. Under other policies a program
@@ -64,6 +65,7 @@ func (c Config) Topic(name string) *Topic {
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, c.Graph.Subs...)
 	for _, in := range append(inputs, c.Graph.Matching(c.Application, name)...) {
 		t.Serdes, t.hasTasks = in.Node.Serdes, true
+		t.needsOwnHash = !in.ChecksPartitions || !in.Node.Placing(c.Application).TakesAnyHash
 		t.mustDecode = t.mustDecode || stops(in.Node, c.OnDecode)
 		mayLoseKey := func(n *graph.Node) bool { return mayDropOrRekey(n) || c.survivesLongKey(flow, n) }
 		for _, n := range flow.Downstream(mayLoseKey, in.Node) {
@@ -111,9 +113,10 @@ func (t *Topic) limitKeys(d *state.Decl) {
 	}
 }
 
-// TakesAnyPartitioner reports whether the topology leaves the partitioner to the producers.
+// TakesAnyPartitioner reports whether the topology leaves the partitioner to the producers, and
+// needs the records of a key in one partition.
 func (t *Topic) TakesAnyPartitioner() bool {
-	return !t.hasTasks && t.Serdes.Hash == graph.Java && t.Serdes.Partition == nil
+	return !t.needsOwnHash && t.Serdes.Hash == graph.Java && t.Serdes.Partition == nil
 }
 
 // Fit checks a record, and moves it to the partition, out of n, where the topology expects it. If

@@ -12,14 +12,34 @@ import (
 // KeyNotices returns the notices for what tasks have found in their samples of keys. Their
 // problems show keys.
 func KeyNotices(checks []PartitionCheck) (out []notice.Notice) {
-	topics := sumByTopic(checks)
-	for _, topic := range slices.Sorted(maps.Keys(topics)) {
-		if p := topics[topic]; p.Misplaced > 0 {
-			out = append(out,
-				notice.Notice{Kind: notice.Keys, Subject: "topic " + topic, Problem: p.Problem(), Remedy: p.Remedy()})
-		}
+	for _, p := range Wrong(checks) {
+		out = append(out,
+			notice.Notice{Kind: notice.Keys, Subject: "topic " + p.Topic, Problem: p.Problem(), Remedy: p.Remedy()})
 	}
 	return append(out, SpellingNotices(checks)...)
+}
+
+// Wrong returns the sums of the topics with keys in wrong partitions. It leaves out those whose
+// keys meet all the same, because one client has placed them and those of the other topics.
+func Wrong(checks []PartitionCheck) (out []PartitionCheck) {
+	if !slices.ContainsFunc(checks, func(p PartitionCheck) bool { return p.Misplaced > 0 }) {
+		return nil
+	}
+	topics := sumByTopic(checks)
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		p := topics[topic]
+		all := p.all
+		for _, other := range topics {
+			if slices.Contains(p.With, other.Topic) || slices.Contains(other.With, topic) {
+				all = all.Plus(other.all)
+			}
+		}
+		_, hasOneHash := all.Hash()
+		if isAdopted := p.TakesAnyHash && hasOneHash; p.Misplaced > 0 && !isAdopted {
+			out = append(out, p)
+		}
+	}
+	return out
 }
 
 // SpellingNotices returns those KeyNotices that are about the bytes of keys: at most one for each

@@ -25,6 +25,7 @@ type PartitionCheck struct {
 	// HasPartitioner is set if the topic is declared with a partitioner of its own.
 	HasPartitioner bool
 	Hash           graph.KeyHash
+	TakesAnyHash   bool     // see graph.Placing
 	With           []string // the topics that must be co-partitioned with it
 	HasRows        bool     // it feeds a table that is looked up
 	// For an internal topic only the Spelling is checked. Origins are the user's topics upstream of
@@ -41,9 +42,8 @@ type PartitionCheck struct {
 	Example Misplaced
 
 	skip int // records with a key before the next check
-	// crc32 and fnv count the keys in a wrong partition that partitioners with these hashes put
-	// there.
-	crc32, fnv int64
+	// all has the sampled keys, and misplaced those in a wrong partition.
+	all, misplaced graph.HashFit
 	// fewer counts those that the topic's own hash puts there if it has fewer partitions.
 	fewer int64
 }
@@ -71,18 +71,14 @@ func (p *PartitionCheck) Count(hashed []byte, partitions, actual, expected int32
 	if p.Sampled++; p.Sampled >= sampleFirst {
 		p.skip = sampleEvery - 1
 	}
+	p.all.Add(hashed, actual, partitions)
 	if actual == expected || p.IsInternal {
 		return
 	}
 	if p.Misplaced++; p.Misplaced == 1 {
 		p.Example = Misplaced{Partition: actual, Expected: expected, Offset: offset, Key: key()}
 	}
-	if graph.Librdkafka.Partition(hashed, partitions) == actual {
-		p.crc32++
-	}
-	if graph.Sarama.Partition(hashed, partitions) == actual {
-		p.fnv++
-	}
+	p.misplaced.Add(hashed, actual, partitions)
 	for n := actual + 1; n < partitions && p.fewer == p.Misplaced-1; n++ { // one key that does not fit ends it
 		if p.Hash.Partition(hashed, n) == actual {
 			p.fewer++
@@ -113,7 +109,8 @@ func (p *PartitionCheck) Remedy() string {
 // HasGrown reports whether fewer partitions explain all keys in a wrong one, and no other hash
 // does. It is a guess.
 func (p *PartitionCheck) HasGrown() bool {
-	return p.Misplaced >= sampleSure && p.FitsFewer() && max(p.crc32, p.fnv) < p.Misplaced
+	_, hasOtherHash := p.misplaced.Hash()
+	return p.Misplaced >= sampleSure && p.FitsFewer() && !hasOtherHash
 }
 
 // FitsFewer reports whether keys are in a wrong partition, and fewer partitions explain them all.
@@ -122,31 +119,26 @@ func (p *PartitionCheck) FitsFewer() bool {
 	return p.Misplaced > 0 && !p.HasPartitioner && p.fewer == p.Misplaced
 }
 
+// IsSuspect reports whether a key was not in the partition, or did not have the bytes, that the
+// topology declares.
+func (p *PartitionCheck) IsSuspect() bool { return p.Misplaced > 0 || !p.Spelling.isOwn() }
+
 func (p *PartitionCheck) producerRemedy() string {
-	declare := func(client string) string {
-		add := "add .PartitionedAs(topology." + client + ")"
-		switch {
-		case len(p.With) == 0:
-			return ", or " + add + " to the Topic, which keeps all state"
-		case p.HasRows: // with a join, PartitionedAs is not enough: the other side must follow
-			// It may be the stream here, and feed the table of another join.
-			return ", or, if it is the table of this join, " + add +
-				" to this Topic and .Repartitioned() to the stream's, which keeps the table's rows"
-		}
-		return ""
-	}
-	cure, sure := ", or "+repartitioned(p.Topic)+remedyCost, p.Misplaced >= sampleSure
+	cure := ", or " + repartitioned(p.Topic) + remedyCost
+	hash, isKnown := p.misplaced.Hash()
 	switch {
 	case p.HasPartitioner:
 		return "its producers do not partition as the topic's PartitionedBy says: correct one of them" + cure
 	case p.Hash != graph.Java:
 		return "its producers do not partition as the topic's PartitionedAs says: correct one of them" + cure
-	case sure && p.crc32 == p.Misplaced:
-		return "they lie where clients on librdkafka put them unless told otherwise: set partitioner=murmur2_random in " +
-			"the producer and write the topic anew" + declare("Librdkafka") + cure
-	case sure && p.fnv == p.Misplaced:
-		return "they lie where sarama and goka put them unless told otherwise: set a murmur2 partitioner in the producer " +
-			"and write the topic anew" + declare("Sarama") + cure
+	case isKnown && p.Misplaced >= sampleSure:
+		cause := "they lie where " + hash.Client() + " puts them: "
+		if !p.HasRows || !p.all.Fits(hash) {
+			return cause + repartitioned(p.Topic) + remedyCost
+		}
+		// It may be the stream here, and feed the table of another join.
+		return cause + "if it is the table of this join, add .PartitionedAs(" + hash.Code() +
+			") to this Topic and .Repartitioned() to the stream's, which keeps the table's rows" + cure
 	}
 	const asJava = "let its producers hash keys as Java's do " +
 		"(murmur2; partitioner=murmur2_random in clients on librdkafka)"
@@ -161,8 +153,8 @@ func (p PartitionCheck) Add(o PartitionCheck) PartitionCheck {
 	if p.Misplaced == 0 {
 		p.Example = o.Example
 	}
-	p.Sampled, p.Misplaced, p.crc32, p.fnv = p.Sampled+o.Sampled, p.Misplaced+o.Misplaced, p.crc32+o.crc32, p.fnv+o.fnv
-	p.fewer += o.fewer
+	p.Sampled, p.Misplaced, p.fewer = p.Sampled+o.Sampled, p.Misplaced+o.Misplaced, p.fewer+o.fewer
+	p.all, p.misplaced = p.all.Plus(o.all), p.misplaced.Plus(o.misplaced)
 	p.Spelling.merge(o.Spelling)
 	return p
 }

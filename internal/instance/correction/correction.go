@@ -122,6 +122,12 @@ type search struct {
 
 func (s *search) Owner(int32) (state.Owner, error) { return state.Owner{IsHere: true}, nil }
 
+// Producers is always sure, so that a new key gets the partition that Send would choose.
+func (s *search) Producers(ctx context.Context, topic string, _ bool) (uint8, bool) {
+	hash, _ := s.View.Producers(ctx, topic, true)
+	return hash, true
+}
+
 func (s *search) Ask(_ context.Context, partition int32, _ *state.Question, _ visitor) error {
 	s.partitions = append(s.partitions, partition)
 	return nil
@@ -184,8 +190,8 @@ func (x *correction) locate(ctx context.Context) error {
 		return fmt.Errorf("the key belongs in partition %d; leave --partition out", s.partitions[0])
 	case len(s.partitions) == 1:
 		x.partition = s.partitions[0]
-		x.plan.Warnings = append(x.plan.Warnings, "no partition has the key, so it goes where the declared partitioner "+
-			"puts it; that is wrong if its producers use another one")
+		x.plan.Warnings = append(x.plan.Warnings, "no partition has the key, so it goes where the input's partitioner "+
+			"puts it; that is wrong if its producers have one of their own that is not declared")
 		return nil
 	}
 	return errors.New("the key is new, and the topology does not say where it belongs; " +

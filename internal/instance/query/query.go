@@ -34,6 +34,8 @@ type Instance interface {
 	Process() string
 	// Partitions returns the number of partitions of a topic; 0 if the topic is not known.
 	Partitions(topic string) int32
+	// Producers is as in state.View.
+	Producers(ctx context.Context, topic string, mayWait bool) (hash graph.KeyHash, isSure bool)
 	// Ask asks a store of a task. isHere is false if the instance does not have the task.
 	Ask(ctx context.Context, sub *graph.Sub, partition int32, slot int,
 		q *state.Question, visit func(state.Found) bool) (isHere bool, err error)
@@ -197,6 +199,15 @@ func (v view) Partitions(topic string) int32 {
 		return 0
 	}
 	return in.Partitions(topic)
+}
+
+func (v view) Producers(ctx context.Context, topic string, mayWait bool) (uint8, bool) {
+	in, err := v.s.cfg.Instance()
+	if err != nil {
+		return uint8(graph.Java), false
+	}
+	hash, isSure := in.Producers(ctx, topic, mayWait)
+	return uint8(hash), isSure
 }
 
 func (v view) Tasks() int32 { return v.tasksOf(v.at.sub) }

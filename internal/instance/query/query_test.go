@@ -54,6 +54,10 @@ type fake struct {
 
 func (f *fake) Process() string         { return f.id }
 func (f *fake) Partitions(string) int32 { return partitions }
+
+func (f *fake) Producers(context.Context, string, bool) (graph.KeyHash, bool) {
+	return graph.Java, true
+}
 func (f *fake) AskGlobal(context.Context, string, *state.Question, func(state.Found) bool) error {
 	return errors.New("there is no global table")
 }

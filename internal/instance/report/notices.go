@@ -70,11 +70,10 @@ func (s *Status) keyLogs(r Task) (logs []func()) {
 			s.isLogged[key], logs = true, append(logs, func() { s.log.Warn(message+"; see the notice in Health", args...) })
 		}
 	}
-	for _, p := range r.PartitionChecks {
-		if e := p.Example; p.Misplaced > 0 {
-			once(p.Topic, "keys are in wrong partitions", "topic", p.Topic,
-				"partition", e.Partition, "offset", e.Offset, "wanted", e.Expected, "remedy", s.Reword(p.Remedy()))
-		}
+	for _, p := range keycheck.Wrong(r.PartitionChecks) {
+		e := p.Example
+		once(p.Topic, "keys are in wrong partitions", "topic", p.Topic,
+			"partition", e.Partition, "offset", e.Offset, "wanted", e.Expected, "remedy", s.Reword(p.Remedy()))
 	}
 	for _, n := range keycheck.SpellingNotices(r.PartitionChecks) {
 		once(n.Subject, "equal keys have different bytes", "subject", n.Subject, "remedy", n.Remedy)
@@ -156,12 +155,14 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 }
 
 // keyNotices returns the notices that follow from the keys that all tasks have sampled.
-func (s *Snapshot) keyNotices() []notice.Notice {
-	var checks []keycheck.PartitionCheck
+func (s *Snapshot) keyNotices() []notice.Notice { return keycheck.KeyNotices(s.PartitionChecks()) }
+
+// PartitionChecks returns what all tasks have found in their samples of keys.
+func (s *Snapshot) PartitionChecks() (checks []keycheck.PartitionCheck) {
 	for _, t := range sorted(s.Tasks) {
 		checks = append(checks, t.PartitionChecks...)
 	}
-	return keycheck.KeyNotices(checks)
+	return checks
 }
 
 // overBound returns a notice if a store has many more entries than it was declared to have.

@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/intake"
 	"github.com/kolkstreams/kolk/internal/instance/group"
+	"github.com/kolkstreams/kolk/internal/instance/keysample"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -40,6 +41,7 @@ type Sender struct {
 	c      *cluster.Cluster
 	grown  func(topic string) int32
 	intake intake.Config
+	keys   *keysample.Sampler
 	unsent atomic.Int64
 
 	hasBegun atomic.Bool   // see awaitStart
@@ -51,7 +53,7 @@ type Sender struct {
 
 	mu      sync.Mutex
 	current *producer // nil until a call needs one
-	inputs  map[string]*input
+	inputs  map[string]*intake.Topic
 	shapes  map[string]shape     // of the topics that current has written
 	ends    map[state.Mark]int64 // offsets that partitions have reached; the keys have no Next
 }
@@ -63,10 +65,10 @@ type shape struct {
 
 // New returns a Sender without a connection. grown returns how many partitions of a topic global
 // tables read, which follow its growth.
-func New(c *cluster.Cluster, app intake.Config, grown func(topic string) int32) *Sender {
+func New(c *cluster.Cluster, app intake.Config, keys *keysample.Sampler, grown func(topic string) int32) *Sender {
 	open, end := context.WithCancel(context.Background())
-	return &Sender{c: c, grown: grown, shapes: make(map[string]shape), ends: make(map[state.Mark]int64),
-		asking: make(chan struct{}, 1), intake: app, inputs: make(map[string]*input), open: open, end: end}
+	return &Sender{c: c, keys: keys, grown: grown, shapes: make(map[string]shape), ends: make(map[state.Mark]int64),
+		asking: make(chan struct{}, 1), intake: app, inputs: make(map[string]*intake.Topic), open: open, end: end}
 }
 
 func (s *Sender) count(topic string) int32 { return max(s.c.Topics.Count(topic), s.grown(topic)) }

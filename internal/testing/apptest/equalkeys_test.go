@@ -297,7 +297,7 @@ func TestPartitionedAsKeepsStateAndPartitionsSinks(t *testing.T) {
 		table.To(plainKeys.topic("left", nil).PartitionedAs(topology.Sarama))
 		table.Store()
 		r, _, notices := w.runJoin("app", b)
-		if w.OK(r.Stop()); len(notices) != 1 || !strings.Contains(notices[0].Remedy, ".PartitionedAs(topology.Librdkafka)") {
+		if w.OK(r.Stop()); len(notices) > 0 {
 			t.Errorf("notices %+v", notices)
 		}
 		if sent := w.Read("left"); len(sent) != keyCount ||

@@ -76,18 +76,19 @@ func greet(repartition bool, in topology.Topic[string, string]) *topology.Builde
 	return b
 }
 
-// A stream that a client on librdkafka wrote finds only rows that lie right by chance. Health says
-// so, with an example and what to do, and the log once; what it says to do makes all of them match.
+// A stream that a client on librdkafka wrote finds only rows that lie right by chance. If the keys
+// are too few for a refusal, Health says so, with an example and what to do, and the log once; what
+// it says to do makes all of them match.
 func TestHealthNamesKeysInWrongPartitions(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 6, "users": 6, "painted": 1}, func(w *World) {
 		var users, events []string
-		for i := range 30 {
+		for i := range 20 {
 			users = append(users, fmt.Sprintf("k%d=u%d", i, i))
 			events = append(events, fmt.Sprintf("k%d=e%d", i, i))
 		}
 		right, elsewhere := 0, 0
-		for i := range 30 {
+		for i := range 20 {
 			if k := fmt.Sprint("k", i); byCRC(k, 6) == byJava(k, 6) {
 				right++
 			} else {
@@ -108,8 +109,8 @@ func TestHealthNamesKeysInWrongPartitions(t *testing.T) {
 		}
 		n := h.Notices[0]
 		if n.Subject != "topic words" || !strings.Contains(n.Problem,
-			fmt.Sprintf("of 30 sampled keys %d lie in another partition", elsewhere)) ||
-			!strings.Contains(n.Remedy, "partitioner=murmur2_random") || !strings.Contains(n.Remedy, ".Repartitioned() to the Topic of words;") {
+			fmt.Sprintf("of 20 sampled keys %d lie in another partition", elsewhere)) ||
+			!strings.Contains(n.Remedy, "where librdkafka puts them") || !strings.Contains(n.Remedy, ".Repartitioned() to the Topic of words;") {
 			t.Errorf("notice %+v", n)
 		}
 		var sum int64

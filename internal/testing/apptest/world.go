@@ -93,7 +93,12 @@ func (w *World) Slow(key kmsg.Key, d time.Duration) {
 		now := time.Now().UnixNano()
 		end := max(now, free.Load()) + int64(d)
 		free.Store(end)
-		w.Fake.SleepControl(func() { <-time.After(time.Duration(end - now)) })
+		w.Fake.SleepControl(func() {
+			select {
+			case <-time.After(time.Duration(end - now)):
+			case <-w.T.Context().Done(): // an instance may have stopped during a request
+			}
+		})
 		return nil, nil, false
 	})
 }

@@ -27,6 +27,9 @@ func (View) Topic() string { return "app-store-changelog" }
 // Partitions returns the number of partitions of every topic.
 func (v View) Partitions(string) int32 { return v.Tasks() }
 
+// Producers implements state.View.
+func (v View) Producers(context.Context, string, bool) (uint8, bool) { return 0, true }
+
 // Tasks returns the number of stores.
 func (v View) Tasks() int32 { return int32(len(v.Stores)) }
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kolkstreams/kolk/internal/instance/keysample"
 	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/internal/notice"
-	"github.com/kolkstreams/kolk/internal/tools/keysample"
 )
 
 func (x *examiner) otherWriters(ctx context.Context) error {
@@ -26,8 +26,11 @@ func (x *examiner) otherWriters(ctx context.Context) error {
 }
 
 func (x *examiner) keys(ctx context.Context) error {
-	found, seen, err := keysample.Notices(ctx, x.c.Cluster)
-	x.warn(found, err)
+	seen, err := keysample.Look(ctx, x.c.Cluster)
+	for _, refusal := range seen.Refusals {
+		x.add(Problem, "topic "+refusal.Topic, refusal.Problem, refusal.Remedy)
+	}
+	x.warn(seen.Notices, err)
 	for _, topic := range seen.Empty {
 		x.add(Unchecked, "topic "+topic, "the sample of an input has no key", "")
 	}

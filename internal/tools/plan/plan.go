@@ -24,11 +24,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/instance/keysample"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/tools/keysample"
 )
 
 // What becomes of a store.
@@ -148,8 +148,13 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	p.warn("dead letter topics", nil, p.checkDeadLetters(ctx))
 	found, _, lookErr := writers.Find(ctx, p.c.Cluster, shared)
 	p.warn("other writers of the outputs", p.checkNewcomer(ctx, found, shared), lookErr)
-	found, _, lookErr = keysample.Notices(ctx, p.c.Cluster)
-	p.warn("partitions of keys", slices.DeleteFunc(found, p.isRefusedTopic), lookErr)
+	keys, lookErr := keysample.Look(ctx, p.c.Cluster)
+	if p.c.TopicFaults == nil { // else the topics need other changes first
+		for _, refusal := range keys.Refusals {
+			p.refuse(refusal)
+		}
+	}
+	p.warn("partitions of keys", slices.DeleteFunc(keys.Notices, p.isRefusedTopic), lookErr)
 	return &p.Plan, cmp.Or(err, context.Cause(ctx))
 }
 

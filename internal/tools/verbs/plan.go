@@ -50,10 +50,10 @@ It does not check state directories, global tables, Init of processors, the size
 metadata, or whether the previous build can read a new Avro or Protobuf schema. It assumes that
 instances may create topics, raise their limits and register schemas.
 
-Plan samples the keys of the inputs of joins and stores. If they are in the wrong partitions, it
-names the partitioner that fits, or says that the topic has probably been given more partitions. The
-sample does not compare serialized forms, and leaves out topics with PartitionedBy or
-PartitionedByKey.
+Plan samples the keys of the inputs of joins and stores, as a start does. If many keys prove that
+the inputs do not meet, it refuses the build, and names the line to add. It only warns of a few
+misplaced keys, of a partitioner that it does not know, and of a topic that has probably been given
+more partitions. The sample leaves out topics with PartitionedBy or PartitionedByKey.
 
 --sinks checks the SQL sinks, and runs neither them nor the application. For an upsert it compares
 the names of the columns, which needs SELECT on the table. For sqlsink.New it prepares the

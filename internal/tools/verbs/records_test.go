@@ -50,15 +50,16 @@ func TestPlanAndDoctorSampleTheKeysOfInputs(t *testing.T) {
 				To(tallyTopic("out"))
 		}
 		python := tallyTopic("python")
-		reading(python, reduces).ok("plan").says("topic python: of 40 sampled keys", "PartitionedAs(topology.Librdkafka)")
-		reading(python, reduces).ok("doctor").says("keys warning of 40 sampled keys", "where: topic python")
-		reading(python, joins).ok("plan").says("must meet the keys of java", "Repartitioned()").lacks("PartitionedAs")
+		reading(python, joins).exits(3, "plan").says("topic python:", "cannot meet the equal keys of java",
+			"add .Repartitioned() to the Topic of python").lacks("PartitionedAs")
+		reading(python, joins).exits(3, "doctor").says("keys problem", "where: topic python")
 		looksUpPython := func(b *topology.Builder, s topology.Stream[string, string]) {
 			s.JoinTable(b.Table("rows", python, store.FiniteKeys(99)), func(a, b string) string { return a + b }).
 				To(tallyTopic("out"))
 		}
-		reading(tallyTopic("java"), looksUpPython).ok("plan").
-			says("PartitionedAs(topology.Librdkafka) to this Topic and .Repartitioned() to the stream's")
+		reading(tallyTopic("java"), looksUpPython).exits(3, "plan").
+			says("PartitionedAs(topology.Librdkafka) to the Topic of python, and add .Repartitioned() to the Topic of java")
+		reading(tallyTopic("grown"), reduces).ok("doctor").says("keys warning of 40 sampled keys", "where: topic grown")
 		reading(tallyTopic("grown"), reduces).ok("plan").says("topic grown: of 40", "probably got more partitions")
 		reading(tallyTopic("java"), reduces).ok("doctor").says("keys ok none of 40 sampled keys")
 		for _, in := range []topology.Topic[string, string]{tallyTopic("empty"),
@@ -66,7 +67,7 @@ func TestPlanAndDoctorSampleTheKeysOfInputs(t *testing.T) {
 			reading(in, reduces).ok("plan").lacks("Notice")
 			reading(in, reduces).ok("doctor").says("keys unchecked", "where: topic").lacks("keys ok")
 		}
-		for _, right := range []binary{reading(tallyTopic("java"), reduces),
+		for _, right := range []binary{reading(tallyTopic("java"), reduces), reading(python, reduces),
 			reading(python, copies), reading(python.PartitionedAs(topology.Librdkafka), reduces),
 			reading(python.Repartitioned(), joins)} {
 			right.ok("plan").lacks("Notice")
@@ -104,7 +105,7 @@ func TestTimerOnAKeyOfAnotherPartitionerDoesNotStopTheApplication(t *testing.T) 
 		suffix, notice string
 		restarts       bool // so that the tasks have no sample when the timers fire
 	}{
-		{graph.Librdkafka.Partition, "", "topic in", false},
+		{graph.Librdkafka.Partition, "", "", false},
 		{byLastDigit, "", "keys of operator track", true},
 		{graph.Partition, "-made-up", "keys of operator track", false},
 	} {
@@ -123,7 +124,8 @@ func TestTimerOnAKeyOfAnotherPartitionerDoesNotStopTheApplication(t *testing.T) 
 			}
 			w.Wait(70 * time.Second)
 			h := r.App.Health()
-			if n := len(w.Read("out")); n != 40 || len(h.Notices) == 0 || !strings.HasPrefix(h.Notices[0].Subject, c.notice) {
+			hasNotice := len(h.Notices) > 0 && strings.HasPrefix(h.Notices[0].Subject, c.notice)
+			if n := len(w.Read("out")); n != 40 || hasNotice != (c.notice != "") {
 				t.Errorf("%d of 40 time-outs; error %v; notices %v, want %q", n, h.Err, h.Notices, c.notice)
 			}
 		})

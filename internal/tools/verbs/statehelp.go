@@ -59,7 +59,7 @@ that confirms the write. "--expect any" turns that check off.
 
 Which entry:
   For a window or session, give its start with --window. It must exist. In a versioned store, the
-  newest version is replaced. A new key goes where the declared partitioner puts it, with the event
+  newest version is replaced. A new key goes where the input's partitioner puts it, with the event
   time of its task. A store with a TTL refuses it if it would expire at once.
 
   Give --partition if the key is in several partitions, or if the topology does not tell where a new

@@ -1,0 +1,69 @@
+package keysample
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
+)
+
+// sureBits is the evidence with which queries ask only one partition: five keys of four partitions.
+// That is far less than a proof, since the next sample corrects it.
+const sureBits = 10
+
+// producers is what an instance knows about the producers of a group. The zero value knows nothing.
+type producers struct {
+	last graph.HashFit // of the last sample that had keys
+	all  graph.HashFit // of all samples; stores keep the keys that have left the topics
+	// proven has the hashes that samples have proven, also in earlier runs, with the latest at its
+	// end.
+	proven     []graph.KeyHash
+	partitions int32
+}
+
+// remember takes what earlier runs have proven, and the oldest keys of the topics.
+func (p *producers) remember(proven []graph.KeyHash, oldest graph.HashFit) {
+	p.proven, p.all = proven, p.all.Plus(oldest)
+}
+
+// add takes a sample. It reports whether proven has changed.
+func (p *producers) add(g keycheck.Group) (isNews bool) {
+	var fit graph.HashFit
+	for _, s := range g {
+		fit = fit.Plus(s.Fit())
+	}
+	if fit.Keys() == 0 {
+		return false
+	}
+	p.last, p.all, p.partitions = fit, p.all.Plus(fit), g[0].Partitions
+	hash, isKnown := fit.Usual()
+	if !isKnown || !keycheck.IsProof(fit.Keys(), p.partitions) || hash == p.lastProven() {
+		return false
+	}
+	isSame := func(h graph.KeyHash) bool { return h == hash }
+	p.proven = append(slices.DeleteFunc(slices.Clone(p.proven), isSame), hash)
+	return true
+}
+
+// lastProven is Java if no hash was proven.
+func (p *producers) lastProven() graph.KeyHash {
+	if len(p.proven) == 0 {
+		return graph.Java
+	}
+	return p.proven[len(p.proven)-1]
+}
+
+// isAmbiguous reports whether more keys could change the result of hash.
+func (p *producers) isAmbiguous() bool { return p.last.IsAmbiguous() }
+
+// hash returns the hash of the producers. isSure is set if no key is known to be elsewhere, and
+// enough keys were seen.
+func (p *producers) hash() (_ graph.KeyHash, isSure bool) {
+	hash := p.lastProven()
+	if !p.last.Fits(hash) {
+		hash, _ = p.last.Usual()
+	}
+	hadOthers := slices.ContainsFunc(p.proven, func(h graph.KeyHash) bool { return h != hash })
+	hasEnough := !p.isAmbiguous() && keycheck.Bits(p.last.Keys(), p.partitions) >= sureBits
+	return hash, hasEnough && p.all.Fits(hash) && !hadOthers
+}
