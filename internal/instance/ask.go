@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
 	"github.com/kolkstreams/kolk/rebalance"
@@ -50,6 +51,11 @@ func (in *Instance) Ask(ctx context.Context, sub *graph.Sub, partition int32, sl
 	}
 	if err := in.checkWatcher(q); err != nil {
 		return true, err
+	}
+	// The group's client may learn of an eviction a minute after a worker, if its request to join is
+	// lost.
+	if slices.ContainsFunc(in.workers, (*worker.Worker).IsEvicted) {
+		return true, fmt.Errorf("%w: the group has evicted instance %s", state.ErrMoved, in.Process())
 	}
 	if _, isBounded := stale.MaxAge(ctx); isBounded {
 		if _, holds := in.Identity(); !holds { // another owner may have been committing for any time

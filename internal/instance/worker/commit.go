@@ -40,6 +40,7 @@ type commits struct {
 	isInDoubt      bool  // see wasCommitted
 
 	refusedAt    time.Time    // when the group refused a commit, or was last asked to assign again
+	isEvicted    atomic.Bool  // see IsEvicted
 	commitDueAt  atomic.Int64 // uptime at which the timer fired; 0 before
 	slow         slowRecord
 	waitingSince int64 // uptime since which something waits for the end of a step; 0 if nothing does
@@ -322,6 +323,7 @@ func (w *Worker) Resume() {
 		if w.state == waitingForGroup && w.env.Context.Err() == nil {
 			w.driver.Resume()
 			w.state = processing
+			w.isEvicted.Store(false)
 		}
 	})
 }

@@ -69,6 +69,7 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 	case exactlyonce.Refused:
 		if w.state == processing {
 			w.state, w.refusedAt = waitingForGroup, time.Now()
+			w.isEvicted.Store(isEviction(out.Err))
 		}
 		w.env.Log.Warn("commit refused by the group; waiting for it to assign again", "worker", w.index, "error", out.Err)
 		return false
@@ -302,3 +303,13 @@ func (env *Env) isDeadLetterTopic(topic string) bool {
 	return slices.Contains(env.Graph.DeadLetters, topic) || topic == graph.DroppedTopic(env.Application) ||
 		topic == env.OnDecode.Topic || topic == env.OnProcess.Topic || topic == env.OnProduce.Topic
 }
+
+// isEviction reports whether the group has refused a commit because it no longer has the member.
+func isEviction(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.FencedMemberEpoch) ||
+		errors.Is(err, kerr.FencedInstanceID) || errors.Is(err, kerr.GroupIDNotFound)
+}
+
+// IsEvicted reports whether the group has told the worker that other members may run the instance's
+// tasks, and has not assigned again. Any goroutine may call it.
+func (w *Worker) IsEvicted() bool { return w.isEvicted.Load() }
