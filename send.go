@@ -24,12 +24,14 @@ import (
 // handlers, and not in a topology. It needs the ACL WRITE on the topic.
 //
 // Pass the Topic that the topology reads, so that the record gets the right serdes and partition.
-// Another Topic of that name works if the topology can decode its bytes. A partitioner that the
-// topology declares then applies, unless both use PartitionedBy. If neither declares one, Send uses
-// Java's. For the input of a store it uses that of librdkafka or sarama if a sample of its keys fits.
+// Another Topic of that name may have other Go types, but Send refuses a serde that writes another
+// format than the topology's, or other bytes for a key. serde.Bytes sends any value. A partitioner
+// that the topology declares applies, unless both use PartitionedBy. If neither declares one, Send
+// uses Java's. For the input of a store it uses that of librdkafka or sarama if a sample of its
+// keys fits.
 //
 // Send does not run your operators, so it also succeeds for a record that is then dropped or fails.
-// It only refuses a record that would stop the application on arrival: one that its source cannot
+// But it refuses a record that would stop the application on arrival: one that its source cannot
 // decode under the policy Stop, or whose key is sure to reach a store and is too long for it (about
 // 64,000 bytes). It does not decode the record while the source's schema registry is down.
 //

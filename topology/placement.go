@@ -212,10 +212,13 @@ func (n *node) commonLeader() *node {
 // neverMeets reports whether equal keys surely have different bytes in two topics. A serde of the
 // user may well write the bytes of another one.
 func (n *node) neverMeets(o *node) bool {
-	isKnown := func(name string) bool {
-		return hasOneSpelling(name) || hasSchema(name) || name == "json" || name == "uuid" || name == "protobuf-key"
-	}
-	return n.keyName() != o.keyName() && isKnown(n.keyName()) && isKnown(o.keyName())
+	return n.keyName() != o.keyName() && isKnownFormat(n.keyName()) && isKnownFormat(o.keyName())
+}
+
+// isKnownFormat reports whether serdes with another name surely write other bytes than one with
+// this name, if they are known too.
+func isKnownFormat(name string) bool {
+	return hasOneSpelling(name) || hasSchema(name) || name == "json" || name == "uuid" || name == "protobuf-key"
 }
 
 // root returns n, or for a topic of a foreign-key join the source of the table that it belongs to.

@@ -12,7 +12,7 @@ import (
 )
 
 func (t *topicSpec) reading() *graph.Reading {
-	return &graph.Reading{Bind: t.bindDecoder, Partition: t.partitionOf(),
+	return &graph.Reading{Bind: t.bindDecoder, Partition: t.partitionOf(), CheckSerdes: t.checkSerdes,
 		IsByValue: t.partition != nil && t.byKey == nil, Tail: span.TailOf(t.key.s)}
 }
 

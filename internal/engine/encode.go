@@ -15,6 +15,7 @@ type Encoded struct {
 	// IsPlaced is set if a declared partitioner has chosen Partition, and IsByFunction if that is a
 	// function of the user.
 	IsPlaced, IsByFunction bool
+	SentKey, SentValue     graph.Sent
 }
 
 // Encode encodes a record as a sink would, for a topic with n partitions.
@@ -32,6 +33,8 @@ func Encode[K comparable, V any](c TopicCodecs[K, V], key K, isNullKey bool, val
 			return e, fmt.Errorf("encode the value: %w", err)
 		}
 	}
+	e.SentKey = graph.Sent{Codec: c.Key, Given: &key, Bytes: e.Key}
+	e.SentValue = graph.Sent{Codec: c.Value, Given: &value, Bytes: e.Value}
 	e.IsByFunction = c.Partition != nil
 	e.IsPlaced = e.IsByFunction || c.hash != graph.Java
 	switch {

@@ -13,8 +13,17 @@ type Reading struct {
 	Bind func(ctx context.Context, topic string, use serde.Use) (Decoder, error)
 	// Partition is the topic's partitioner for the results of a Decoder; nil if a hash decides.
 	Partition func(key, value any, n int) int
-	IsByValue bool // Partition may use the value
-	Tail      int  // bytes at the end of a key that are not hashed
+	// CheckSerdes returns an error if a caller's serdes have not written what the topic's own would.
+	CheckSerdes func(key, value Sent) error
+	IsByValue   bool // Partition may use the value
+	Tail        int  // bytes at the end of a key that are not hashed
+}
+
+// Sent is the key or the value of a record of Send.
+type Sent struct {
+	Codec any // of the caller's Topic
+	Given any // a pointer to what Codec has encoded
+	Bytes []byte
 }
 
 // Decoder returns pointers to the key and the value of a record. header is nil if the serdes get no

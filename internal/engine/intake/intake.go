@@ -1,6 +1,6 @@
 // Package intake fits the records of Send to the sources that read them. It applies the topology's
-// partitioner, and refuses records that would stop the application. It works on bytes, so callers
-// may use other Go types and serdes than the topology.
+// partitioner, and refuses records that would stop the application, or that another serde has
+// encoded differently. It works on bytes, so callers may use other Go types than the topology.
 package intake
 
 import (
@@ -127,6 +127,9 @@ func (t *Topic) Fit(e *engine.Encoded, headers processor.Headers, n int32) error
 			len(e.Key), t.storeOfKeys, t.longestKey)
 	}
 	reading := t.Serdes.Reading
+	if err := reading.CheckSerdes(e.SentKey, e.SentValue); err != nil {
+		return err
+	}
 	if t.Serdes.Hash != graph.Java && e.Key != nil {
 		e.Partition = t.Serdes.Hash.Partition(reading.Hashed(e.Key), n)
 	}

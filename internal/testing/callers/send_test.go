@@ -22,10 +22,11 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
+var asBytes = topology.NewTopic("in", serde.String(), serde.Bytes())
+
 func byLastByte(key string, n int) int { return int(key[len(key)-1]) % n }
 
 func TestSendPartitionsAsTheTopologySays(t *testing.T) {
-	asBytes := topology.NewTopic("in", serde.String(), serde.Bytes())
 	for _, declared := range []input{in.PartitionedAs(topology.Librdkafka), in.PartitionedByKey(byLastByte)} {
 		declare := func(b *topology.Builder) table {
 			return b.Stream(declared).GroupByKey().Reduce("rows", many, both).Store()
@@ -156,13 +157,13 @@ func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 					w.tune = func(c *kolk.Config) { c.OnDecodeError, c.OnProcessError = topology.Skip, topology.Skip }
 				}
 				a := w.start()
-				_, err := a.App.Send(w.T.Context(), in, c.key, c.value)
+				_, err := a.App.Send(w.T.Context(), asBytes, c.key, []byte(c.value))
 				if c.refusal == "" {
 					w.OK(err)
 				} else if !says(err, c.refusal) || len(w.Read("in")) > 0 {
 					w.T.Fatalf("got %v, want %q before the write", err, c.refusal)
 				}
-				w.expect(a, w.send(a, in, "next", `"JSON"`), "next", "JSON")
+				w.expect(a, w.send(a, texts, "next", "JSON"), "next", "JSON")
 				if c.refusal != "" { // from another producer, the record does stop the application
 					w.Send("in", c.key+"="+c.value)
 					if a.Failed() == nil {
@@ -171,6 +172,65 @@ func TestSendRefusesOnlyWhatWouldStopTheApplication(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// sendWith sends a record with the serdes of a caller to a topology with its own, and returns what
+// that has read.
+func sendWith[K, K2 comparable, V, V2 any](
+	t *testing.T, caller topology.Topic[K, V], k K, v V, own topology.Topic[K2, V2],
+) string {
+	b, read := topology.NewUnordered(), ""
+	b.Stream(own).Peek(func(k K2, v V2) { read = fmt.Sprint(k, "=", v) })
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := topologytest.New(t, top)
+	if _, err := d.Send(t.Context(), caller, k, v); says(err, "writes other bytes") {
+		return "refused"
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	d.CatchUp()
+	return read
+}
+
+func with[K comparable, V any](key serde.Serde[K], value serde.Serde[V]) topology.Topic[K, V] {
+	return topology.NewTopic("in", key, value)
+}
+
+func TestSendRefusesASerdeThatWritesOtherBytes(t *testing.T) {
+	type (
+		ab   struct{ A, B int }
+		same struct{ A, B int }
+		ba   struct{ B, A int }
+		id   string
+	)
+	text, quoted := serde.String(), serde.JSON[string]()
+	wrapped := func(s serde.Serde[string]) serde.Serde[string] { return &registered{Serde: s} }
+	byAB := with(serde.JSON[ab](), text)
+	for name, c := range map[string]struct{ got, want string }{
+		"quoted value":    {sendWith(t, with(text, quoted), "k", "v", in), "refused"},
+		"quoted key":      {sendWith(t, with(quoted, text), "k", "v", in), "refused"},
+		"quoted id":       {sendWith(t, with(serde.JSON[id](), text), "k", "v", in), "refused"},
+		"quoted optional": {sendWith(t, with(text, serde.Optional(quoted)), "k", new("v"), in), "refused"},
+		"binary key":      {sendWith(t, with(serde.Int64(), text), 7, "v", in), "refused"},
+		"other number":    {sendWith(t, with(text, serde.Float64()), "k", 1, with(text, serde.Int64())), "refused"},
+		"order of a key":  {sendWith(t, with(serde.JSON[ba](), text), ba{2, 1}, "v", byAB), "refused"},
+		"other own serde": {sendWith(t, with(text, wrapped(quoted)), "k", "v", in), "refused"},
+
+		"equal own serde":  {sendWith(t, with(wrapped(text), wrapped(text)), "k", "v", in), "k=v"},
+		"optional":         {sendWith(t, with(text, serde.Optional(text)), "k", new("v"), in), "k=v"},
+		"other key type":   {sendWith(t, with(serde.JSON[same](), text), same{1, 2}, "v", byAB), "{1 2}=v"},
+		"other value type": {sendWith(t, with(text, serde.JSON[ba]()), "k", ba{2, 1}, with(text, serde.JSON[ab]())), "k={1 2}"},
+		"text of a key":    {sendWith(t, in, `{"A": 1, "B": 2}`, "v", byAB), "{1 2}=v"},
+		"read as text":     {sendWith(t, with(text, serde.JSON[ab]()), "k", ab{1, 2}, in), `k={"A":1,"B":2}`},
+		"bytes":            {sendWith(t, asBytes, "k", []byte(`"v"`), with(text, quoted)), "k=v"},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s: %s, want %s", name, c.got, c.want)
+		}
 	}
 }
 
@@ -221,14 +281,16 @@ func TestSendWorksWhileTheReadersRegistryIsDown(t *testing.T) {
 		a := w.start()
 		values.isDown.Store(true)
 		for range 3 {
-			w.expect(a, w.send(a, in, "k", `"v"`), "k", "v")
+			token, err := a.App.Send(w.T.Context(), asBytes, "k", []byte(`"v"`))
+			w.OK(err)
+			w.expect(a, token, "k", "v")
 		}
 		if n := values.unanswered.Load(); n != 1 {
 			w.T.Errorf("%d calls have waited for the registry, want 1", n)
 		}
 		values.isDown.Store(false)
 		w.Wait(time.Minute)
-		_, err := a.App.Send(w.T.Context(), in, "k", "no JSON")
+		_, err := a.App.Send(w.T.Context(), asBytes, "k", []byte("no JSON"))
 		if !says(err, "cannot read") {
 			w.T.Errorf("after the outage: %v", err)
 		}
