@@ -261,6 +261,11 @@ func TestWindowsOfYearsAgoAreRestored(t *testing.T) {
 			b.run()
 		})
 	}
+	t.Run("results", func(t *testing.T) {
+		b := &bed{t: t, cluster: cluster, app: "results", cl: cluster.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))}
+		b.adm = kadm.NewClient(b.cl)
+		b.copyOldRecords()
+	})
 }
 
 func (b *bed) run() {

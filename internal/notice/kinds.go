@@ -335,8 +335,8 @@ var (
 	// An output topic has got more partitions, so a key may be in two.
 	// Subject: `output totals`
 	GrownOutput = defineRisk("grown-output", Warning)
-	// A result was older than the retention of its topic when it was written. The notice stays until
-	// the next start.
+	// A result was older than the retention of its topic, and no transaction has protected it, as
+	// under at-least-once. The notice stays until the next start.
 	// Subject: `retention of output totals`
 	// See: operations.md#old-records
 	ExpiredOutput = defineRisk("expired-output", Info)

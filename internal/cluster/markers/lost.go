@@ -128,9 +128,13 @@ func (b Brokers) repair(stop context.Context, l *lost, begun func(epoch int16)) 
 	if err := add(ctx, b.Client, id, pid, epoch, []partition{l.partition}); err != nil {
 		return err
 	}
-	end := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Commit: l.outcome == committed}
+	return b.end(ctx,
+		&kmsg.EndTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Commit: l.outcome == committed})
+}
+
+func (b Brokers) end(ctx context.Context, req *kmsg.EndTxnRequest) error {
 	return patiently.Do(ctx, func() error {
-		resp, err := end.RequestWith(ctx, b.Client)
+		resp, err := req.RequestWith(ctx, b.Client)
 		if err != nil {
 			return err
 		}

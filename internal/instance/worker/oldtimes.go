@@ -1,37 +1,82 @@
 package worker
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"time"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// outputAges finds results that are older than the retention of their topic. A nil one finds none.
+// Brokers delete the leading segments of a partition whose timestamps are all older than the
+// retention. A transaction's marker has the broker's time, so it protects its segment and all later
+// ones. But the marker after old results is over segment.ms newer than they are, and so begins a
+// new segment. Only a marker before them keeps them. Their timestamps must stay, since consumers
+// take event time from them.
+
+// outputAges keeps old results for at least half of their topic's retention. A nil one does
+// nothing.
 type outputAges struct {
-	retention func(topic string) int64 // cluster.Topics.OutputRetention, which takes a lock
-	notify    func(notice.Notice)
-	topics    map[string]*outputAge
-	last      *outputAge
+	retention   func(topic string) int64 // cluster.Topics.OutputRetention, which takes a lock
+	partitions  func(topic string) int32
+	mark        func(topic string, partitions int32) error
+	notify      func(notice.Notice)
+	topics      map[string]*outputAge
+	last        *outputAge
+	transaction int64 // counts from 1
 }
 
 type outputAge struct {
-	topic  string
-	cutoff int64 // earlier times were expired at the last look at the clock
-	left   int64 // records until the next look
+	topic       string
+	transaction int64 // in which cutoff was computed
+	cutoff      int64 // earlier times need a recent marker
+	// The last attempt to write markers:
+	markedAt   time.Time
+	partitions int32
+	err        error
+	hasNotice  bool
 }
 
-const ageCheckEvery = 256 // records
+const (
+	// markAgainAfter keeps a short retention, or brokers that fail, from slowing each transaction
+	// down.
+	markAgainAfter = 15 * time.Second
+	// longestRetention is in ms. Some topics have the largest int64, which no Duration holds.
+	longestRetention = int64(math.MaxInt64 / time.Millisecond)
+)
 
-func newOutputAges(retention func(topic string) int64, notify func(notice.Notice)) *outputAges {
-	return &outputAges{retention: retention, notify: notify, topics: make(map[string]*outputAge), last: new(outputAge)}
+var errNoTransactions = errors.New("only exactly-once protects such results")
+
+func (w *Worker) newOutputAges() *outputAges {
+	env := w.env
+	mark := func(topic string, partitions int32) error {
+		if env.Guarantee == exactlyonce.AtLeastOnce {
+			return errNoTransactions
+		}
+		// The worker's own transaction may be open, and must not time out meanwhile.
+		err := env.Cluster.Markers().Write(w.ctx, w.transactionalID()+"-marker", topic, partitions, env.TransactionTimeout/3)
+		if err != nil {
+			return fmt.Errorf("the transaction that protects it has failed: %w", err)
+		}
+		return nil
+	}
+	return &outputAges{retention: env.Cluster.Topics.OutputRetention, partitions: env.Cluster.Topics.Count, mark: mark,
+		notify: env.Observer.Notice, topics: make(map[string]*outputAge), last: new(outputAge), transaction: 1}
 }
 
-// note takes the time of a record that is being written.
-func (a *outputAges) note(topic string, at int64) {
+// endTransaction makes the next record of each topic look at the clock.
+func (a *outputAges) endTransaction() {
+	if a != nil {
+		a.transaction++
+	}
+}
+
+// protect takes the time of a record that is about to be written.
+func (a *outputAges) protect(topic string, at int64) {
 	if a == nil || at == state.NoTime {
 		return
 	}
@@ -42,27 +87,41 @@ func (a *outputAges) note(topic string, at int64) {
 			a.topics[topic] = a.last
 		}
 	}
-	a.last.left--
-	if a.last.left < 0 || at < a.last.cutoff {
+	if a.last.transaction != a.transaction || at < a.last.cutoff {
 		a.check(a.last, at)
 	}
 }
 
 func (a *outputAges) check(x *outputAge, at int64) {
-	x.cutoff, x.left = 0, ageCheckEvery
-	retention := a.retention(x.topic)
+	x.transaction, x.cutoff = a.transaction, 0
+	retention, now := time.Duration(min(a.retention(x.topic), longestRetention))*time.Millisecond, time.Now()
 	if retention == 0 {
 		return
 	}
-	x.cutoff = time.Now().UnixMilli() - retention
+	x.cutoff = now.Add(-retention / 2).UnixMilli()
 	if at >= x.cutoff {
 		return
 	}
-	x.cutoff, x.left = 0, math.MaxInt64 // one notice is enough
+	lasts, partitions := max(markAgainAfter, retention/4), a.partitions(x.topic)
+	if x.err != nil {
+		lasts = markAgainAfter
+	}
+	if now.Sub(x.markedAt) >= lasts || partitions != x.partitions {
+		x.err = a.mark(x.topic, partitions)
+		x.markedAt, x.partitions = time.Now(), partitions
+	}
+	x.cutoff = now.Add(-retention).UnixMilli()
+	if x.err != nil && !x.hasNotice && at >= x.cutoff {
+		return // only an expired result gets a notice
+	}
+	x.cutoff = 0
+	if x.err == nil || x.hasNotice {
+		return
+	}
+	x.hasNotice = true
 	a.notify(notice.Notice{Kind: notice.ExpiredOutput, Subject: "retention of output " + x.topic,
 		Problem: fmt.Sprintf("a result has the event time %s, and the topic keeps records for %v, so the brokers may "+
-			"delete it before it is read", time.UnixMilli(at).UTC().Format(time.RFC3339),
-			time.Duration(retention)*time.Millisecond),
+			"delete it before it is read; %v", time.UnixMilli(at).UTC().Format(time.RFC3339), retention, x.err),
 		Remedy: "raise the topic's retention.ms above the age of the input; this notice stays until the next start"})
 }
 

@@ -40,6 +40,7 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 	defer func() { w.sink.oversized = "" }()
 	w.records, w.sink.flushed, w.addsPartitions = 0, 0, false
 	w.sink.volume.endTransaction()
+	w.sink.ages.endTransaction()
 	if !w.checkMarkers(out.Kind) {
 		return false
 	}

@@ -87,7 +87,7 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 	if s.markers != nil {
 		s.markers.Add(r)
 	}
-	s.ages.note(topic, at)
+	s.ages.protect(topic, at)
 	s.trail.add(r)
 	s.send(r, func(r *kgo.Record) { s.driver.Produce(s.ctx, r) })
 	return nil

@@ -167,7 +167,7 @@ func New(env *Env, index int) (*Worker, error) {
 		w.interrupt.Store(true)
 	})
 	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), mostUnsent: env.Fit.Unsent(),
-		ages:  newOutputAges(env.Cluster.Topics.OutputRetention, env.Observer.Notice),
+		ages:  w.newOutputAges(),
 		sizes: sizes{batches: env.Cluster.Batches()}, quota: newQuota(env.Log.With("worker", index))}
 	w.sink.slowClock, w.sink.sentTimes = &env.slowClock, newSentTimes(env)
 	w.sink.trail.init(env)

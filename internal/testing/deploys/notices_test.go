@@ -3,6 +3,7 @@
 package deploys
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -56,22 +58,60 @@ func (w *world) sendAt(at time.Time) {
 	w.Wait(15 * time.Second)
 }
 
-func TestResultOlderThanTheRetentionOfItsTopicHasANotice(t *testing.T) {
+// logOf returns a letter for each offset of a topic: m for a marker, and r for a record.
+func (w *world) logOf(topic string) (letters string) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+		kgo.ConsumeTopics(topic), kgo.KeepControlRecords())
+	w.OK(err)
+	defer client.Close()
+	for int64(len(letters)) < w.Fake.PartitionInfo(topic, 0).HighWatermark {
+		for _, r := range client.PollFetches(w.T.Context()).Records() {
+			letters += map[bool]string{true: "m", false: "r"}[r.Attrs.IsControl()]
+		}
+	}
+	return letters
+}
+
+// integration/retention shows that brokers keep the results after such a marker.
+func TestOldResultsFollowARecentMarker(t *testing.T) {
 	for name, settings := range map[string][]string{
-		"expired":     {"retention.ms", "3600000"},
+		"expiring":    {"retention.ms", "120000"},
 		"unlimited":   {"retention.ms", "-1"},
-		"compacted":   {"retention.ms", "3600000", "cleanup.policy", "compact"},
-		"append time": {"retention.ms", "3600000", "message.timestamp.type", "LogAppendTime"},
+		"largest":     {"retention.ms", "9223372036854775807"},
+		"compacted":   {"retention.ms", "120000", "cleanup.policy", "compact"},
+		"append time": {"retention.ms", "120000", "message.timestamp.type", "LogAppendTime"},
 	} {
 		inWorld(t, name, func(w *world) {
 			w.Create("copy", 1, settings...)
 			w.deploy(copying("copy"))
-			w.sendAt(time.Now().Add(-50 * time.Minute))
-			w.expectText(w.notices(), "retention of output", false)
-			w.sendAt(time.Now().Add(-70 * time.Minute))
-			w.expectText(w.notices().Infos, "retention of output copy", name == "expired")
+			w.sendAt(time.Now().Add(-50 * time.Second))
+			w.sendAt(time.Now().Add(-70 * time.Second))
+			w.sendAt(time.Now().Add(-time.Hour)) // the marker is still recent
+			w.Wait(5 * time.Second)
+			w.sendAt(time.Now().Add(-time.Hour))
+			want := "rm rm rm rm"
+			if name == "expiring" {
+				want = "rm mrm rm mrm"
+			}
+			if got := w.logOf("copy"); got != strings.ReplaceAll(want, " ", "") {
+				w.T.Errorf("the topic has %s, want %s", got, want)
+			}
+			w.expectText(w.notices().Infos, "retention of output", false)
 		})
 	}
+}
+
+func TestExpiredResultHasANoticeUnderAtLeastOnce(t *testing.T) {
+	inWorld(t, "expired", func(w *world) {
+		w.Create("copy", 1, "retention.ms", "3600000")
+		c := w.Config("app")
+		c.Guarantee = kolk.AtLeastOnce
+		w.running = w.Start(builder(copying("copy")), c).Ready()
+		w.sendAt(time.Now().Add(-50 * time.Minute))
+		w.expectText(w.notices().Infos, "retention of output", false)
+		w.sendAt(time.Now().Add(-70 * time.Minute))
+		w.expectText(w.notices().Infos, "retention of output copy", true)
+	})
 }
 
 func TestSecondsTakenForMillisecondsHaveANotice(t *testing.T) {
