@@ -74,8 +74,8 @@ func (c *codec[T]) find(b *Builder) (serde.Serde[T], bool) {
 	return s, s != nil
 }
 
-// require returns the serde for a store or a repartition topic. If there is none, it reports a fault
-// at n and returns nil. what is "key" or "value".
+// require returns the serde for a store or a repartition topic. If there is none, it reports a
+// fault at n and returns nil. what is "key" or "value".
 func (c anyCodec) require(n *node, what string) any {
 	if c.conflict != nil {
 		n.fault(fmt.Sprintf("the serde of the %s is not clear: %s merges streams with different ones", what,

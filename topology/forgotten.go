@@ -11,7 +11,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// forgetting is what a serde does not bring back of the values of a type. The zero value is nothing.
+// forgetting is what a serde does not bring back of the values of a type. The zero value is
+// nothing.
 type forgetting struct {
 	of reflect.Type
 	shape.Forgotten
@@ -23,8 +24,8 @@ func forgottenBy(s any, hasFineTimes bool) forgetting {
 	if t := shape.OfSerde(s); t != nil && t.Err == nil {
 		of := t.Nodes[0].Go
 		return forgetting{of, shape.Forgotten{Problem: lostInJSON(of, true),
-			Remedy: `change the type so that JSON keeps all of it, or tag a field that is meant to be forgotten with json:"-"; ` +
-				"docs/changing.md#json-types says how to keep the state"}}
+			Remedy: `change the type so that JSON keeps all of it, or tag a field that is meant to be forgotten ` +
+				`with json:"-"; docs/changing.md#json-types says how to keep the state`}}
 	}
 	if d := shape.DerivedOf(s); d != nil {
 		return forgetting{withoutPointer(d.GoType()), d.Forgets(hasFineTimes)}

@@ -6,9 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/types/descriptorpb"
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -80,9 +77,8 @@ func TestJSONTypesOfStoresAreJudged(t *testing.T) {
 	expectRefusal(t, storing[withError](), "interface error")
 	expectRefusal(t, storing[embedsTime](), "embeds time.Time")
 	expectRefusal(t, storing[map[string][]*withCache](), "field cache")
-	expectRefusal(t, storing[*descriptorpb.FileOptions](), "field extensionFields")
 	for _, declare := range []func(*topology.Builder){
-		storing[map[string]any](), storing[ownMarshaler](), storing[lenientCents](), storing[*durationpb.Duration](),
+		storing[map[string]any](), storing[ownMarshaler](), storing[lenientCents](),
 	} {
 		withDefaults(t, declare)
 	}

@@ -107,8 +107,8 @@ func lostByEmbedding(t reflect.Type, isChosen bool) string {
 	return ""
 }
 
-// writesOnly reports whether the zero t has the JSON of its field f alone. Reflection cannot tell an
-// inherited marshaler from the struct's own.
+// writesOnly reports whether the zero t has the JSON of its field f alone. Reflection cannot tell
+// an inherited marshaler from the struct's own.
 func writesOnly(t reflect.Type, f reflect.StructField) (isSame bool) {
 	defer func() { _ = recover() }() // the user's marshaler may never get a zero value otherwise
 	whole, part := reflect.New(t), reflect.New(withoutPointer(f.Type))

@@ -92,8 +92,8 @@ func stage[K comparable, V any](from, rekeyedBy *node, l label, given bool, o se
 	return out
 }
 
-// checkMethods reports an Init or a Close of the processor type p that would never be called. ctx is
-// the type of its context.
+// checkMethods reports an Init or a Close of the processor type p that would never be called. ctx
+// is the type of its context.
 func (n *node) checkMethods(p, ctx reflect.Type) {
 	if problem, remedy := operator.OtherInit(p, ctx); problem != "" {
 		n.fault(problem, remedy)

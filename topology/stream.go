@@ -17,9 +17,9 @@ import (
 // # Shared values
 //
 // The uses of a stream or table get each value in the order in which you declared them. Each has
-// its own copy of a value that was read from a topic, except for the targets of unexported pointers.
-// But they share the pointers, maps and slices of a value that a function has made. So do the
-// records of a FlatMap or processor that sends one value several times, and the results of
+// its own copy of a value that was read from a topic, except for the targets of unexported
+// pointers. But they share the pointers, maps and slices of a value that a function has made. So do
+// the records of a FlatMap or processor that sends one value several times, and the results of
 // overlapping windows that contain the record. These rules say when a function may change its
 // argument in place:
 //

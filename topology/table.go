@@ -243,7 +243,8 @@ func (t Table[K, V]) Stream() Stream[K, V] {
 // key as a new row.
 //
 // These lines give the same events as Stream, and tell Build that each update is meant to count. A
-// deploy that puts them in its place keeps the state. WithValue has the serde of the table's values.
+// deploy that puts them in its place keeps the state. WithValue has the serde of the table's
+// values.
 //
 //	counts.Changes(func(_ string, c topology.Change[int64]) *int64 { return c.New }).
 //		FilterValues(func(n *int64) bool { return n != nil }).

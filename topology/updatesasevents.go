@@ -7,7 +7,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// keptDeletedRows returns a notice for each ToTable that gets a table's updates without its deletes.
+// keptDeletedRows returns a notice for each ToTable that gets a table's updates without its
+// deletes.
 func (b *Builder) keptDeletedRows() (all []notice.Notice) {
 	for _, n := range b.nodes {
 		if !n.run.ReplacesRows {

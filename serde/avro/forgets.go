@@ -38,7 +38,8 @@ type structField struct {
 	in reflect.Type
 }
 
-// fieldsIn returns the fields of all structs in a value, except those that are meant to be left out.
+// fieldsIn returns the fields of all structs in a value, except those that are meant to be left
+// out.
 func fieldsIn(t reflect.Type, seen map[reflect.Type]bool) (all []structField) {
 	t = elementOf(t)
 	writesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]())
@@ -79,7 +80,8 @@ func (f structField) forgotten(hasFineTimes bool) shape.Forgotten {
 	switch t := deref(f.Type); {
 	case !f.IsExported() && (!f.Anonymous || t.Kind() != reflect.Struct):
 		return shape.Forgotten{Problem: field + " is not exported",
-			Remedy: `export it with a default in its tag, or tag it avro:"-" if it is meant to be forgotten; both keep the state`}
+			Remedy: `export it with a default in its tag, or tag it avro:"-" if it is meant to be forgotten; ` +
+				"both keep the state"}
 	case f.unit() != "" || !isCut(elementOf(t), hasFineTimes):
 		return shape.Forgotten{}
 	case t == durationType:

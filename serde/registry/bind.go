@@ -43,14 +43,6 @@ func (u unbound[T]) Decode([]byte) (v T, err error)         { return v, errUnbou
 // JSONType implements shape.Serde.
 func (u unbound[T]) JSONType() *shape.Type { return shape.OfSerde(u.format) }
 
-// DerivedFormat is for shape.DerivedOf. A schema that the user has given says what is to be kept.
-func (u unbound[T]) DerivedFormat() shape.Derived {
-	if d, ok := u.format.(shape.Derived); ok && u.set.schema == "" {
-		return d
-	}
-	return nil
-}
-
 // binding is the last result of Bind for one serde and target.
 type binding struct {
 	turn       chan struct{} // has one element while a call of Bind sends requests

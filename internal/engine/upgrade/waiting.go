@@ -83,7 +83,9 @@ func refuseWaiting(waiting map[string]int) (faults []error) {
 
 // waitingInTask is findWaiting for a task that opens. In a rolling deploy, the previous build may
 // have filled a buffer since this instance started.
-func (r *comparison) waitingInTask(ctx context.Context, previous []meta.Committed, partition int32) (map[string]int, error) {
+func (r *comparison) waitingInTask(
+	ctx context.Context, previous []meta.Committed, partition int32,
+) (map[string]int, error) {
 	own := make(map[uint32]bool)
 	for _, d := range r.graph.Stores() {
 		own[meta.NameHash(d.Full())] = true
